@@ -201,12 +201,10 @@ func (c *manyNodes) connect(ctx context.Context, r *report) error {
 	}
 	clients := float64(c.per * len(c.nodes))
 	each := func(after, before float64) float64 { return (after - before) / clients }
-	heap, stack := each(after.heap, before.heap), each(after.stack, before.stack)
 	r.add(measureManyMemory, targetTransaction, "clients", "", clients)
 	r.add(measureManyMemory, targetTransaction, "nodes", "", float64(len(c.nodes)))
-	r.add(measureManyMemory, targetTransaction, "heap+stack", "bytes", heap+stack)
-	r.add(measureManyMemory, targetTransaction, "heap", "bytes", heap)
-	r.add(measureManyMemory, targetTransaction, "stack", "bytes", stack)
+	// Idle clients have no goroutine, so the growth of the stacks alone is noise and can be negative.
+	r.add(measureManyMemory, targetTransaction, "heap+stack", "bytes", each(after.heap+after.stack, before.heap+before.stack))
 	r.add(measureManyMemory, targetTransaction, "resident", "bytes", each(after.resident, before.resident))
 	return nil
 }
@@ -320,7 +318,7 @@ func (w *waits) report(r *report, measure, class string) {
 	r.add(measure, class, "max/p50", "", w.over...)
 }
 
-const measureManyCheck = "beside"
+const measureManyCheck = "after the run"
 
 // check returns an error for what must not have happened.
 func (c *manyNodes) check(ctx context.Context, r *report) error {
