@@ -1,0 +1,33 @@
+package clientrecovery
+
+import (
+	"os"
+	"testing"
+
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/tds"
+)
+
+// The file is what a driver sends to recover a session that release 0.3.1 sealed with the keys
+// of begin. Never regenerate it.
+func TestReleasedSessionIsRecovered(t *testing.T) {
+	brought, err := os.ReadFile("testdata/0.3.1/recovery.bin")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var state statement.State
+	s, answer, _, err := begin(t, brought, &state)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := &state.Settings
+	noCount, _ := got.Flag(statement.NoCount)
+	if answer.Database != "app2" || got.Language() != "Deutsch" || got.ContextInfo() != "0xAB01" || !noCount {
+		t.Errorf("the session is in %q with %+v", answer.Database, *got)
+	}
+	// Drivers ignore an update unless its sequence number continues the last one, which was 1.
+	token, err := tds.DecodeSessionState(s.AppendUpdate(nil, true, got, &defaults)[5:])
+	if err != nil || token.SeqNo != 2 {
+		t.Errorf("the next update is %+v, %v", token, err)
+	}
+}

@@ -1,0 +1,34 @@
+package directory
+
+import (
+	"os"
+	"testing"
+
+	"sluice.internal/sluice.git/configs"
+)
+
+// releasedConfig is the configuration with which the saved copy in testdata was written.
+func releasedConfig(t *testing.T) *configs.Config {
+	c := fileConfig(t)
+	c.Proxy.InstanceID, c.Directory.File = "node-1", "/nonexistent/tenants.csv"
+	return c
+}
+
+// Release 0.3.1 wrote the copy, and chose its name. Never regenerate it.
+func TestReleasedCopyStartsANode(t *testing.T) {
+	c := releasedConfig(t)
+	// A node accepts only a copy that its own user owns, which a checkout need not be.
+	if err := os.CopyFS(c.Limits.StateDir, os.DirFS("testdata/0.3.1")); err != nil {
+		t.Fatal(err)
+	}
+	s, err := (*State)(nil).Next(t.Context(), c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	expect(t, s, 4, "b1", "tenants.csv")
+	for name, want := range map[string]string{"MÜLLER GmbH": "b2", "shop": "b12", "closed": ""} {
+		if got, found := s.Mapping.Lookup(name); got != want || !found {
+			t.Errorf("%s is in %q (listed: %v), want %q", name, got, found, want)
+		}
+	}
+}
