@@ -36,6 +36,8 @@ func (p *Pool) answerAttention() {
 		}
 		if d := p.on(txstate.EvUnpinned); d.Release {
 			p.releaseIdle(bucket.Used)
+		} else {
+			p.startHold()
 		}
 	})
 }
