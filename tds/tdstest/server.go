@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -32,6 +33,7 @@ type Server struct {
 	scripts  []Script
 	running  sync.WaitGroup
 	stopped  chan struct{} // closed by Close
+	filter   atomic.Pointer[Filter]
 
 	mu      sync.Mutex
 	changed chan struct{} // closed and replaced when received or ended grows
@@ -41,6 +43,13 @@ type Server struct {
 	records []Record
 	closed  bool
 }
+
+// Filter sees each message before the script does. A message that it has handled reaches
+// neither the script nor the server's records.
+type Filter func(c *ServerConn, m tds.Message) (handled bool, err error)
+
+// SetFilter sets the filter of all connections.
+func (s *Server) SetFilter(f Filter) { s.filter.Store(&f) }
 
 // NewServer starts a server on a loopback port. The n-th connection runs the
 // n-th script, those after the last one the last again. It stops when the test

@@ -36,13 +36,22 @@ func (c *ServerConn) run(script Script) error {
 // Conn returns the connection that messages go over.
 func (c *ServerConn) Conn() net.Conn { return c.conn }
 
-// Receive reads and records the next message.
+// Receive reads and records the next message that the server's Filter does not handle.
 func (c *ServerConn) Receive() (tds.Message, error) {
-	m, err := c.read()
-	if err == nil {
-		c.server.record(Record{c.Number, m})
+	for {
+		m, err := c.read()
+		handled := false
+		if filter := c.server.filter.Load(); err == nil && filter != nil {
+			handled, err = (*filter)(c, m)
+		}
+		if err != nil {
+			return m, err
+		}
+		if !handled {
+			c.server.record(Record{c.Number, m})
+			return m, nil
+		}
 	}
-	return m, err
 }
 
 // Expect reads the next message, which must be of the type.
