@@ -11,6 +11,7 @@ import (
 
 // A client's connection need not be one over TCP, nor a socket at all.
 func TestAcceptsAnyConnection(t *testing.T) {
+	t.Parallel()
 	unix := func(t *testing.T) (client, server net.Conn) {
 		l, err := net.Listen("unix", filepath.Join(t.TempDir(), "s"))
 		if err != nil {

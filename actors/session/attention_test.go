@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -61,6 +60,7 @@ func statuses(t *testing.T, c *tdstest.Client, n int) (all []tds.DoneStatus) {
 }
 
 func TestAttentionWhileRunning(t *testing.T) {
+	t.Parallel()
 	for _, tc := range []struct {
 		name string
 		end  func(*tdstest.ServerConn) error
@@ -99,6 +99,7 @@ func TestAttentionWhileRunning(t *testing.T) {
 // The second attention comes before the first is acknowledged: one
 // acknowledgement answers both.
 func TestAttentionTwice(t *testing.T) {
+	t.Parallel()
 	release := make(chan struct{})
 	s := newServer(t, sqlServer(interruptible(func(c *tdstest.ServerConn) error {
 		<-release
@@ -123,6 +124,7 @@ func TestAttentionTwice(t *testing.T) {
 // An attention with nothing to interrupt is acknowledged by the server, as is
 // one that meets the end of its response.
 func TestAttentionWhenIdle(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(interruptible(tdstest.AcknowledgeAttention)))
 	n := startNode(t, s.Addr(), nil)
 	c := n.connect(credentials())
@@ -142,6 +144,7 @@ func TestAttentionWhenIdle(t *testing.T) {
 // Attentions race the end of their responses, over and over; the client sees
 // the response whole or cut, then one acknowledgement, and stays in step.
 func TestAttentionRacesTheResponse(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(interruptible(tdstest.AcknowledgeAttention)))
 	n := startNode(t, s.Addr(), nil)
 	c := n.connect(credentials())
@@ -174,6 +177,7 @@ func TestAttentionRacesTheResponse(t *testing.T) {
 // With two requests on their way nobody can tell which one an attention cut
 // short: the session ends and the backend is not used again.
 func TestAttentionOfPipelinedRequests(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(interruptible(inTwo)))
 	n := startNode(t, s.Addr(), nil)
 	c := n.connect(credentials())
@@ -193,6 +197,7 @@ func TestAttentionOfPipelinedRequests(t *testing.T) {
 // A message given up half-way ends with the IGNORE bit and gets one answer and
 // no acknowledgement (MS-TDS 2.2.1.7).
 func TestIgnoredRequest(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, _ string) error {
 		if m.Status&tds.StatusIgnore != 0 {
 			return reply(tds.DoneError)(c)
@@ -228,6 +233,7 @@ func poolings(t *testing.T, f func(t *testing.T, change func(*setup))) {
 // A client whose source fails in the middle of a message takes the message back
 // by an attention; one acknowledgement answers both.
 func TestAttentionAmidAMessage(t *testing.T) {
+	t.Parallel()
 	batch := tds.SQLBatch{Text: "INSERT t VALUES ('" + strings.Repeat("x", 1000)}.Append(nil, tds.V74)
 	long := tds.SQLBatch{Text: longText("INSERT")}.Append(nil, tds.V74)
 	poolings(t, func(t *testing.T, change func(*setup)) {
@@ -272,18 +278,17 @@ func TestAttentionAmidAMessage(t *testing.T) {
 
 // So it is with a long message that gets no connection, whose end nobody has waited for.
 func TestAttentionAmidAMessageThatIsRefused(t *testing.T) {
-	n := startNode(t, newServer(t, sqlServer(answerAll)).Addr(), func(o *setup) {
-		transactionPooled(1)(o)
-		o.queue = bucket.QueueSettings{Timeout: time.Millisecond, MaxSize: 10}
-	})
+	t.Parallel()
+	n := startNode(t, newServer(t, sqlServer(answerAll)).Addr(), transactionPooled(1))
 	c, other := n.connect(credentials()), n.connect(credentials())
-	n.gauges(1, 1, 0) // no other request may have to queue
 	query(t, other, "CREATE TABLE #t (a int)")
 	long := tds.SQLBatch{Text: longText("INSERT")}.Append(nil, tds.V74)
-	if _, err := c.Conn().Write(unended(tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, 4096, long))); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "it is refused", func() bool { return n.governor.QueueTimeout.(*count).get() == 1 })
+	n.withQueueTimeout(time.Millisecond, func() {
+		if _, err := c.Conn().Write(unended(tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, 4096, long))); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "it is refused", func() bool { return n.governor.QueueTimeout.(*count).get() == 1 })
+	})
 	if err := c.Attention(); err != nil {
 		t.Fatal(err)
 	}
@@ -304,6 +309,7 @@ func unended(msg []byte) []byte {
 // A request that its application takes back before its first byte is an empty
 // message with the IGNORE bit.
 func TestRequestTakenBackEmpty(t *testing.T) {
+	t.Parallel()
 	poolings(t, func(t *testing.T, change func(*setup)) {
 		s := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 			if m.Status&tds.StatusIgnore != 0 {
@@ -340,6 +346,7 @@ func TestRequestTakenBackEmpty(t *testing.T) {
 // The next request may come right behind an attention, and so may the next
 // attention.
 func TestRequestBehindAnAttention(t *testing.T) {
+	t.Parallel()
 	poolings(t, func(t *testing.T, change func(*setup)) {
 		s := newServer(t, sqlServer(interruptible(tdstest.AcknowledgeAttention)))
 		n := startNode(t, s.Addr(), change)

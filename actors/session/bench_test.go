@@ -5,7 +5,6 @@ import (
 	"net"
 	"runtime"
 	"testing"
-	"time"
 
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
@@ -14,7 +13,7 @@ import (
 // echoServer answers every request of len(request) bytes with response, and
 // costs no allocation.
 func echoServer(request, response []byte) tdstest.Script {
-	return tdstest.Script{plainBegin(), tdstest.LoginOK(), func(c *tdstest.ServerConn) error {
+	return tdstest.Script{plainBegin(), checkedLogin, func(c *tdstest.ServerConn) error {
 		got := make([]byte, len(request))
 		ack := tds.EnvChange{Type: tds.EnvResetConnection}.Append(nil)
 		afterReset := tds.AppendMessage(nil, tds.PacketReply, 0, 51, 4096, append(ack, response[tds.HeaderSize:]...))
@@ -84,7 +83,7 @@ func BenchmarkRoundTrip(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			s := newServer(b, echoServer(request, response))
 			cfg := credentials()
-			n := startNode(b, s.Addr(), func(o *setup) { o.tls, o.mars = name == "TLS", 1<<20 })
+			n := startNode(b, s.Addr(), func(o *setup) { o.tls = name == "TLS" })
 			var c *tdstest.Client
 			var err error
 			switch name {
@@ -104,7 +103,6 @@ func BenchmarkRoundTrip(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			_ = c.Conn().SetDeadline(time.Time{})
 			got := make([]byte, len(response))
 			b.ReportAllocs()
 			for b.Loop() {

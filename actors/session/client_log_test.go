@@ -61,6 +61,7 @@ func value(t *testing.T, line, name string) string {
 
 // The line of a client that has ended says where its time went.
 func TestClientLine(t *testing.T) {
+	t.Parallel()
 	for _, pooling := range []string{"session", "transaction"} {
 		t.Run(pooling, func(t *testing.T) {
 			s := &txServer{slow: untilAttention}
@@ -115,7 +116,7 @@ func TestClientLine(t *testing.T) {
 					}
 				}
 			}
-			if q, err := time.ParseDuration(value(t, second, "queued")); err != nil || q < 20*time.Millisecond || q > time.Minute {
+			if q, err := time.ParseDuration(value(t, second, "queued")); err != nil || q < 20*time.Millisecond || q > testwait.Timeout {
 				t.Errorf("queued for %v, %v", q, err)
 			}
 			if d, err := time.ParseDuration(value(t, first, "in_transaction")); err != nil || d < 20*time.Millisecond {
@@ -128,6 +129,7 @@ func TestClientLine(t *testing.T) {
 // Of many clients as many are logged as was asked for, and all that failed or
 // waited long.
 func TestClientSample(t *testing.T) {
+	t.Parallel()
 	var out logBook
 	s := sampled(t, &out, 3, time.Second)
 	for range 9 {
@@ -169,6 +171,7 @@ func TestUnsampledClientsCostNothing(t *testing.T) {
 
 // A client that gives up while it waits has waited all the same, and for what.
 func TestAWaitThatTheClientBreaksOff(t *testing.T) {
+	t.Parallel()
 	for _, pooling := range []string{"session", "transaction"} {
 		for _, opening := range []bool{false, true} {
 			var dialing sync.WaitGroup
@@ -186,7 +189,6 @@ func TestAWaitThatTheClientBreaksOff(t *testing.T) {
 				if o.limit = 1; pooling == "transaction" {
 					o.transaction = transactionSettings()
 				}
-				o.target.ConnectTimeout = time.Second
 			})
 			log := n.logged(0, 20*time.Millisecond)
 			if !opening {
@@ -234,6 +236,7 @@ func TestAWaitThatTheClientBreaksOff(t *testing.T) {
 // A storm of clients that are turned away for one reason has one line a second, which
 // counts the others.
 func TestStormsAreLoggedOnceASecond(t *testing.T) {
+	t.Parallel()
 	for name, err := range map[string]error{
 		"queue full":      &refusal.Error{Cause: refusal.QueueFull},
 		"no waiting":      fmt.Errorf("at login: %w", &refusal.Error{Cause: refusal.PoolExhausted}),

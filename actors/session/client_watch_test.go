@@ -11,6 +11,7 @@ import (
 
 // A connection that rests is not the client's while the rest of its request is on the way.
 func TestSlowRequestHoldsNoConnection(t *testing.T) {
+	t.Parallel()
 	n, _ := startTransactionPooling(t, &txServer{}, transactionPooled(2))
 	n.srv.Metrics.Tenants = tenantstats.NewTable()
 	c := n.connect(credentials())

@@ -13,7 +13,7 @@ import (
 
 // reset closes a TCP connection so that its peer gets an RST.
 func reset(c net.Conn) {
-	_ = c.(*net.TCPConn).SetLinger(0)
+	_ = c.(tcpConn).SetLinger(0)
 	_ = c.Close()
 }
 
@@ -25,6 +25,7 @@ var endings = map[string]func(net.Conn){
 // The client leaves during a request: the server is told to stop, the
 // connection is cleaned and serves the next client.
 func TestClientVanishesWhileRunning(t *testing.T) {
+	t.Parallel()
 	for name, leave := range endings {
 		for how, end := range map[string]func(*tdstest.ServerConn) error{"two messages": inTwo, "merged": reply(tds.DoneError | tds.DoneAttention)} {
 			t.Run(name+" "+how, func(t *testing.T) {
@@ -47,6 +48,7 @@ func TestClientVanishesWhileRunning(t *testing.T) {
 // The client leaves while a response streams that it does not read: its
 // writer is blocked, and has to be freed.
 func TestClientVanishesWhileItsResponseStreams(t *testing.T) {
+	t.Parallel()
 	for name, leave := range endings {
 		t.Run(name, func(t *testing.T) {
 			stop := make(chan struct{})
@@ -85,7 +87,7 @@ func TestClientVanishesWhileItsResponseStreams(t *testing.T) {
 			}
 			if name == "FIN" {
 				// Its receive buffer stays full: nothing else frees the writer.
-				_ = c.Conn().(*net.TCPConn).CloseWrite()
+				_ = c.Conn().(tcpConn).CloseWrite()
 			} else {
 				leave(c.Conn())
 			}
@@ -96,6 +98,7 @@ func TestClientVanishesWhileItsResponseStreams(t *testing.T) {
 }
 
 func TestClientVanishesBetweenRequests(t *testing.T) {
+	t.Parallel()
 	for name, leave := range endings {
 		t.Run(name, func(t *testing.T) {
 			s := newServer(t, sqlServer(answerAll))
@@ -113,6 +116,7 @@ func TestClientVanishesBetweenRequests(t *testing.T) {
 
 // Half a request has reached the server: nothing but closing helps.
 func TestClientVanishesMidRequest(t *testing.T) {
+	t.Parallel()
 	for name, leave := range endings {
 		t.Run(name, func(t *testing.T) {
 			s := newServer(t, sqlServer(answerAll))
@@ -138,6 +142,7 @@ func TestClientVanishesMidRequest(t *testing.T) {
 // A part of a packet has not reached the server: the connection is as good as
 // it was.
 func TestClientVanishesMidHeader(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
 	n := startNode(t, s.Addr(), nil)
 	c := n.connect(credentials())
@@ -151,6 +156,7 @@ func TestClientVanishesMidHeader(t *testing.T) {
 // The server dies: the client reads why if it has seen nothing of a response
 // yet, and is cut off if it has.
 func TestBackendDies(t *testing.T) {
+	t.Parallel()
 	part := tds.AppendMessage(nil, tds.PacketReply, 0, 51, 4096, make([]byte, 5000))[:4096] // a first packet
 	for _, tc := range []struct {
 		name  string
@@ -203,6 +209,7 @@ func TestBackendDies(t *testing.T) {
 // A client whose server has gone while both were idle must learn it before its
 // driver's pool gives the connection to somebody.
 func TestBackendDiesWhileIdle(t *testing.T) {
+	t.Parallel()
 	for name, end := range endings {
 		t.Run(name, func(t *testing.T) {
 			die := make(chan struct{})
@@ -226,8 +233,9 @@ func TestBackendDiesWhileIdle(t *testing.T) {
 // The server closed while a warm connection waited: the next login gets
 // another one and notices nothing.
 func TestBackendDiesInThePool(t *testing.T) {
+	t.Parallel()
 	die, dead := make(chan struct{}), make(chan struct{})
-	s := newServer(t, tdstest.Script{plainBegin(), tdstest.LoginOK(), tdstest.WaitFor(die), func(c *tdstest.ServerConn) error {
+	s := newServer(t, tdstest.Script{plainBegin(), checkedLogin, tdstest.WaitFor(die), func(c *tdstest.ServerConn) error {
 		defer close(dead)
 		return c.Conn().Close()
 	}}, sqlServer(answerAll))
@@ -243,9 +251,10 @@ func TestBackendDiesInThePool(t *testing.T) {
 // A request too large for the sockets' buffers, and a server that dies without
 // reading it: the client gets to write all of it and then reads why.
 func TestBackendDiesMidRequest(t *testing.T) {
+	t.Parallel()
 	for name, end := range endings {
 		t.Run(name, func(t *testing.T) {
-			s := newServer(t, tdstest.Script{plainBegin(), tdstest.LoginOK(), func(c *tdstest.ServerConn) error {
+			s := newServer(t, tdstest.Script{plainBegin(), checkedLogin, func(c *tdstest.ServerConn) error {
 				if _, err := io.ReadFull(c.Conn(), make([]byte, 100)); err != nil {
 					return err
 				}
@@ -271,6 +280,7 @@ func TestBackendDiesMidRequest(t *testing.T) {
 // A server that does not react to the attention for a client that is gone is
 // given up, and its slot freed.
 func TestStalledDrain(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(interruptible(func(*tdstest.ServerConn) error { return nil })))
 	n := startNode(t, s.Addr(), func(o *setup) { o.cleanTimeout, o.limit = 50*time.Millisecond, 1 })
 	c := n.connect(credentials())
@@ -284,6 +294,7 @@ func TestStalledDrain(t *testing.T) {
 
 // The server dies after the client has.
 func TestBackendDiesDuringDrain(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(interruptible(func(c *tdstest.ServerConn) error { return c.Conn().Close() })))
 	n := startNode(t, s.Addr(), nil)
 	c := n.connect(credentials())

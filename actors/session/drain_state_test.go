@@ -13,6 +13,7 @@ import (
 )
 
 func TestDrainWaitsForClientsWithState(t *testing.T) {
+	t.Parallel()
 	for mode, pooling := range map[string]func(*setup){"session": func(o *setup) { o.limit = 10 }, "transaction": transactionPooled(10)} {
 		t.Run(mode, func(t *testing.T) {
 			s := &txServer{}
@@ -72,6 +73,7 @@ func TestDrainWaitsForClientsWithState(t *testing.T) {
 
 // go-mssqldb retries a request only if writing it fails, which takes a TCP reset.
 func TestDrainResetsGoClientsAfterALongResponse(t *testing.T) {
+	t.Parallel()
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux reports whether a response was delivered")
 	}

@@ -14,6 +14,7 @@ import (
 // Clients that can go on elsewhere are let go first, a few at a time. What they
 // find is the end of the connection and nothing before it.
 func TestDrainBeginsWithClientsThatCanGoOn(t *testing.T) {
+	t.Parallel()
 	s := &txServer{}
 	n := startNode(t, newServer(t, s.script(), s.script()).Addr(), transactionPooled(2))
 	keys, err := recovery.NewKeys("east", []byte("0123456789abcdef"))
@@ -47,6 +48,7 @@ func TestDrainBeginsWithClientsThatCanGoOn(t *testing.T) {
 // Java's pools ask before they hand out a connection, but not one that was used a moment
 // ago: its client is let go later, or when the pool asks.
 func TestDrainLetsJavasPoolsAsk(t *testing.T) {
+	t.Parallel()
 	s := &txServer{}
 	n := startNode(t, newServer(t, s.script(), s.script()).Addr(), transactionPooled(2))
 	cfg := credentials()
@@ -81,10 +83,11 @@ func TestDrainLetsJavasPoolsAsk(t *testing.T) {
 // What an INSERT has left can be asked for as long as its backend waits for that: no
 // other node knows it.
 func TestDrainWaitsForTheQuestionAfterAnInsert(t *testing.T) {
+	t.Parallel()
 	s := &txServer{}
 	n, _ := startTransactionPooling(t, s, func(o *setup) {
 		transactionPooled(2)(o)
-		o.transaction.Linger = time.Second
+		o.transaction.Linger = time.Hour
 	})
 	c := n.connect(credentials())
 	if r, err := c.Query("INSERT t VALUES (1)"); err != nil || r.Err() != nil {

@@ -45,6 +45,7 @@ func transactional(gate <-chan struct{}) handler {
 }
 
 func TestDrain(t *testing.T) {
+	t.Parallel()
 	gate := make(chan struct{})
 	s := newServer(t, sqlServer(transactional(gate)))
 	n := startNode(t, s.Addr(), func(o *setup) { o.limit = 10 })
@@ -94,6 +95,7 @@ func TestDrain(t *testing.T) {
 // A client that sends its next request with the answer to the last one, while
 // the session leaves: the backend must not go back with that request on it.
 func TestDrainRacesRequests(t *testing.T) {
+	t.Parallel()
 	arrived := make(chan struct{}, 100)
 	s := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		if m.Type == tds.PacketAttention {
@@ -134,6 +136,7 @@ func TestDrainRacesRequests(t *testing.T) {
 }
 
 func TestKill(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(interruptible(inTwo)))
 	n := startNode(t, s.Addr(), nil)
 	idle, busy, silent := n.connect(credentials()), n.connect(credentials()), n.dial()
@@ -152,8 +155,12 @@ func TestKill(t *testing.T) {
 // A request is stuck because the server does not read, and the session is to
 // end.
 func TestKillWhileTheServerDoesNotRead(t *testing.T) {
-	s := newServer(t, tdstest.Script{plainBegin(), tdstest.LoginOK(), tdstest.WaitFor(make(chan struct{}))})
-	n := startNode(t, s.Addr(), func(o *setup) { o.cleanTimeout = 50 * time.Millisecond })
+	t.Parallel()
+	s := newServer(t, tdstest.Script{plainBegin(), checkedLogin, tdstest.WaitFor(make(chan struct{}))})
+	n := startNode(t, s.Addr(), func(o *setup) {
+		abortsSilentServers(o)
+		o.cleanTimeout = 50 * time.Millisecond
+	})
 	c := n.connect(credentials())
 	sent := make(chan struct{})
 	go func() {
@@ -168,6 +175,7 @@ func TestKillWhileTheServerDoesNotRead(t *testing.T) {
 }
 
 func TestSessionTimeout(t *testing.T) {
+	t.Parallel()
 	gate := make(chan struct{})
 	s := newServer(t, sqlServer(transactional(gate)))
 	n := startNode(t, s.Addr(), func(o *setup) { o.timeouts.Session = 300 * time.Millisecond })
@@ -176,8 +184,9 @@ func TestSessionTimeout(t *testing.T) {
 	if err := busy.Batch("wait", 0); err != nil {
 		t.Fatal(err)
 	}
+	eventually(t, "the request runs", func() bool { return len(received(s, tds.PacketSQLBatch)) == 2 })
+	n.expire("one stays", func() bool { return n.srv.Connections() == 1 && n.errors.get(refusal.SessionExpired.String()) >= 2 })
 	closed(t, idle)
-	eventually(t, "one stays", func() bool { return n.srv.Connections() == 1 })
 	close(gate)
 	if r, err := busy.Read(); err != nil || r.Rows != 1 {
 		t.Errorf("got %d rows, %v", r.Rows, err)
@@ -189,6 +198,7 @@ func TestSessionTimeout(t *testing.T) {
 // The actor stops without having been told that its client is gone: the
 // backend must not stay leased, nor open without a slot.
 func TestActorStops(t *testing.T) {
+	t.Parallel()
 	for name, attach := range map[string]string{"pooled": "", "dedicated": "x.mdf"} {
 		t.Run(name, func(t *testing.T) {
 			s := newServer(t, sqlServer(interruptible(inTwo)))
@@ -217,6 +227,7 @@ const errTest = testError("told to stop by the test")
 
 // A panic in the code that serves one client ends that session alone.
 func TestPanicEndsOneSession(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
 	n := startNode(t, s.Addr(), nil)
 	other, victim := n.connect(credentials()), n.connect(credentials())

@@ -11,6 +11,7 @@ import (
 // A session that fails for one client after another, though it can be reset, is
 // closed, in both poolings.
 func TestBackendThatFailsForEverybody(t *testing.T) {
+	t.Parallel()
 	poolings(t, func(t *testing.T, change func(*setup)) {
 		srv := newServer(t, tdstest.Script{plainBegin(), tdstest.LoginOK(), func(c *tdstest.ServerConn) error {
 			spoilt := false

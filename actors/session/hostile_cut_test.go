@@ -9,6 +9,7 @@ import (
 // A client that hangs up at any byte of its login costs nobody else anything, and the
 // server hears nothing of it.
 func TestLoginCutAtEveryByte(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
 	n := startNode(t, s.Addr(), nil)
 	served := n.connect(credentials())

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/internal/testwait"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -49,6 +50,7 @@ func helloOf(size, have int) []byte {
 func wrapped(b []byte) []byte { return tds.AppendMessage(nil, tds.PacketPreLogin, 0, 0, 4096, b) }
 
 func TestHostileClients(t *testing.T) {
+	t.Parallel()
 	const answered = true // the client reads an answer to its PRELOGIN before it goes on
 	plainHello := preLogin(tds.EncryptNotSupported)
 	tlsHello := preLogin(tds.EncryptOn)
@@ -96,21 +98,28 @@ func TestHostileClients(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			n := startNode(t, "127.0.0.1:1", func(o *setup) {
-				o.tls, o.strict = true, tc.strict
-				if tc.reason == "login_timeout" {
-					o.loginTimeout = 500 * time.Millisecond // the answer to PRELOGIN must come within it
+			var (
+				n *node
+				c net.Conn
+			)
+			testwait.Lengthen(t, 200*time.Millisecond, func(timeout time.Duration) error {
+				n = startNode(t, "127.0.0.1:1", func(o *setup) {
+					o.tls, o.strict = true, tc.strict
+					if tc.reason == "login_timeout" {
+						o.loginTimeout = timeout
+					}
+				})
+				c = n.dial().Conn()
+				// The node may have hung up before all is written.
+				_, _ = c.Write(tc.first)
+				if tc.answer {
+					if _, err := tds.ReadMessage(c, nil, 4096); err != nil {
+						return err
+					}
+					_, _ = c.Write(tc.then)
 				}
+				return nil
 			})
-			c := n.dial().Conn()
-			// The node may have hung up before all is written.
-			_, _ = c.Write(tc.first)
-			if tc.answer {
-				if _, err := tds.ReadMessage(c, nil, 4096); err != nil {
-					t.Fatal(err)
-				}
-				_, _ = c.Write(tc.then)
-			}
 			if tc.hangUp {
 				_ = c.Close()
 			} else {
@@ -127,6 +136,7 @@ func TestHostileClients(t *testing.T) {
 
 // One byte at a time does not hold the login's deadline off.
 func TestSlowClientIsDropped(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, "127.0.0.1:1", func(o *setup) { o.loginTimeout = 150 * time.Millisecond })
 	c := n.dial().Conn()
 	tick := time.NewTicker(10 * time.Millisecond)
@@ -145,16 +155,24 @@ func TestSlowClientIsDropped(t *testing.T) {
 
 // The deadline of the login is not that of the session.
 func TestLoginTimeoutEndsWithTheLogin(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
-	n := startNode(t, s.Addr(), func(o *setup) { o.loginTimeout = 300 * time.Millisecond })
-	c := n.connect(credentials())
-	silent := n.dial()
-	closed(t, silent) // which takes as long as the time-out
-	query(t, c, "SELECT n")
+	testwait.Lengthen(t, 200*time.Millisecond, func(timeout time.Duration) error {
+		n := startNode(t, s.Addr(), func(o *setup) { o.loginTimeout = timeout })
+		c := n.dial()
+		if err := c.Connect(credentials()); err != nil {
+			return err
+		}
+		silent := n.dial()
+		closed(t, silent) // which takes as long as the time-out
+		query(t, c, "SELECT n")
+		return nil
+	})
 }
 
 // A client that breaks TLS after its login ends its own session only.
 func TestGarbageInsideTLS(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
 	n := startNode(t, s.Addr(), func(o *setup) { o.tls = true })
 	cfg := credentials()

@@ -37,6 +37,7 @@ func registered(n int) *Server {
 
 // The first of many are found, in order, and no more are kept than asked for.
 func TestFind(t *testing.T) {
+	t.Parallel()
 	srv := registered(5000)
 	var top []ranked
 	for _, c := range []struct {

@@ -33,6 +33,7 @@ func startLegacy(t *testing.T, pooled bool, limits Timeouts) (n *node, direct *t
 // Drains and timeouts know the transactions of TDS 7.1 clients. A step that begins with + leaves
 // one open, - leaves none, and ? leaves none although only the server knows that.
 func TestTDS71TransactionsAreFollowed(t *testing.T) {
+	t.Parallel()
 	steps := []string{
 		"+BEGIN TRAN BEGIN TRAN", "+COMMIT", "+COMMIT BEGIN TRAN", "-ROLLBACK",
 		"-SET IMPLICIT_TRANSACTIONS ON", "+INSERT k VALUES (2)", "-IF @@TRANCOUNT > 0 COMMIT TRAN",
@@ -75,6 +76,7 @@ func TestTDS71TransactionsAreFollowed(t *testing.T) {
 }
 
 func TestTDS71Drain(t *testing.T) {
+	t.Parallel()
 	bothPoolings(t, func(t *testing.T, pooled bool) {
 		n, direct := startLegacy(t, pooled, Timeouts{})
 		idle, busy := n.connect71(), n.connect71()
@@ -95,15 +97,15 @@ func TestTDS71Drain(t *testing.T) {
 }
 
 func TestTDS71Timeouts(t *testing.T) {
+	t.Parallel()
 	const limit = 100 * time.Millisecond
 	for cause, limits := range map[refusal.Cause]Timeouts{refusal.IdleTransactionTimeout: {IdleTransaction: limit}, refusal.TransactionTimeout: {Transaction: limit}} {
 		bothPoolings(t, func(t *testing.T, pooled bool) {
 			n, direct := startLegacy(t, pooled, limits)
 			c, other := n.connect71(), n.connect71()
 			query(t, other, "SELECT 1 AS a")
-			// On a busy machine the timeout may already end this request.
-			_, _ = c.Query("EXEC opens INSERT k VALUES (1)")
-			eventually(t, "the transaction has timed out", func() bool { return n.errors.get(cause.String()) == 1 })
+			_, _ = c.Query("EXEC opens INSERT k VALUES (1)") // error 266: the procedure leaves a transaction open
+			n.expire("the transaction has timed out", func() bool { return n.errors.get(cause.String()) == 1 })
 			eventually(t, "it is rolled back", func() bool { return answerTo(t, direct, "SELECT COUNT(*) AS n FROM k") == "0" })
 			query(t, other, "SELECT 1 AS a")
 		})
@@ -111,8 +113,10 @@ func TestTDS71Timeouts(t *testing.T) {
 }
 
 func TestTDS71QueryTimeout(t *testing.T) {
+	t.Parallel()
 	bothPoolings(t, func(t *testing.T, pooled bool) {
 		n, _ := startLegacy(t, pooled, Timeouts{Query: 100 * time.Millisecond})
+		n.srv.KeepTime()
 		r, err := n.connect71().Query("WAITFOR DELAY '00:10'")
 		if err != nil || !slices.Equal(numbers(r), []int32{int32(refusal.QueryTimeout)}) {
 			t.Errorf("got %v, %v", numbers(r), err)

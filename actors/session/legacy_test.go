@@ -17,6 +17,7 @@ func (n *node) connect71() *tdstest.Client {
 
 // An attention in place of a bulk load's rows reaches the server and frees the connection.
 func TestAbandonedBulkLoad(t *testing.T) {
+	t.Parallel()
 	for _, inTransaction := range []bool{false, true} {
 		n, srv, _ := startPrepared(t, 1)
 		c := n.connect(credentials())
@@ -46,6 +47,7 @@ func TestAbandonedBulkLoad(t *testing.T) {
 
 // What a server reports in a cancelled response pins only if its next response upholds it.
 func TestCancelPinsOnlyForLastingState(t *testing.T) {
+	t.Parallel()
 	for withdrawn, want := range map[bool]string{true: "", false: "server_state"} {
 		srv := newServer(t, resettingServer(func(c *tdstest.ServerConn, _ tds.Message, text string) error {
 			if text == "SELECT slow" {

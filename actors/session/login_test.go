@@ -17,6 +17,7 @@ import (
 )
 
 func TestLoginsAndEncryption(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
 	n := startNode(t, s.Addr(), func(o *setup) { o.tls, o.strict = true, true })
 	plain := startNode(t, s.Addr(), nil)
@@ -75,6 +76,7 @@ func TestLoginsAndEncryption(t *testing.T) {
 }
 
 func TestLoginRequiresTLS(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
 	n := startNode(t, s.Addr(), func(o *setup) { o.tls, o.encryption = true, tds.OfferRequired })
 	c := n.dial()
@@ -89,6 +91,7 @@ func TestLoginRequiresTLS(t *testing.T) {
 }
 
 func TestWarmReuse(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
 	n := startNode(t, s.Addr(), func(o *setup) { o.target.ServerName = "srv.example" })
 	var answers [][]byte
@@ -123,6 +126,7 @@ func TestWarmReuse(t *testing.T) {
 }
 
 func TestWrongPasswordNeverGetsAWarmBackend(t *testing.T) {
+	t.Parallel()
 	words := tds.ServerError{Number: 18456, State: 1, Class: 14, Text: "Login failed for user 'u'.", Server: "sql1"}
 	s := newServer(t, sqlServer(answerAll), tdstest.Script{plainBegin(), tdstest.LoginFail(words)}, sqlServer(answerAll))
 	n := startNode(t, s.Addr(), nil)
@@ -148,6 +152,7 @@ func TestWrongPasswordNeverGetsAWarmBackend(t *testing.T) {
 }
 
 func TestNoRoute(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
 	n := startNode(t, s.Addr(), nil)
 	cfg := credentials()
@@ -167,6 +172,7 @@ func TestNoRoute(t *testing.T) {
 }
 
 func TestMappedCredentials(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
 	n := startNode(t, s.Addr(), func(o *setup) { o.username, o.password = "shared", "of the bucket" })
 	sum := func(user, password string) bucket.Digest { return n.srv.Credentials.Digest("", user, password) }
@@ -210,6 +216,7 @@ func TestMappedCredentials(t *testing.T) {
 }
 
 func TestBackendUnavailable(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, tdstest.Script{tdstest.Hangup})
 	n := startNode(t, s.Addr(), nil)
 	c := n.dial()
@@ -224,9 +231,10 @@ func TestBackendUnavailable(t *testing.T) {
 }
 
 func TestQueueing(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
 	n := startNode(t, s.Addr(), func(o *setup) {
-		o.limit, o.queue = 1, bucket.QueueSettings{Timeout: 20 * time.Second, MaxSize: 2}
+		o.limit, o.queue = 1, bucket.QueueSettings{Timeout: patience, MaxSize: 2}
 	})
 	holder := n.connect(credentials())
 	query(t, holder, "SELECT n")
@@ -278,6 +286,7 @@ func TestQueueing(t *testing.T) {
 }
 
 func TestQueueTimeout(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
 	n := startNode(t, s.Addr(), func(o *setup) {
 		o.limit, o.queue = 1, bucket.QueueSettings{Timeout: 30 * time.Millisecond, MaxSize: 2}
@@ -293,6 +302,7 @@ func TestQueueTimeout(t *testing.T) {
 // A login that cannot be pooled but has a password: the password must reach
 // the server.
 func TestDedicatedPasswordLogin(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
 	n := startNode(t, s.Addr(), func(o *setup) { o.target.ServerName = "srv.example" })
 	cfg := credentials()
@@ -310,6 +320,7 @@ func TestDedicatedPasswordLogin(t *testing.T) {
 }
 
 func TestServerRefusesWithBackendTLSOff(t *testing.T) {
+	t.Parallel()
 	cert := tdstest.Certificate(t, 0)
 	s := newServer(t, tdstest.Script{tdstest.Begin(tdstest.Handshake{Encryption: tds.EncryptRequired, Certificate: &cert})})
 	n := startNode(t, s.Addr(), func(o *setup) { o.target.Encryption = backend.EncryptOff })
@@ -322,6 +333,7 @@ func TestServerRefusesWithBackendTLSOff(t *testing.T) {
 
 // A client that was told to encrypt and logs in in clear is told once more.
 func TestClearLoginIsToldToEncrypt(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
 	n := startNode(t, s.Addr(), func(o *setup) { o.tls, o.encryption = true, tds.OfferRequired })
 	c := n.dial()
@@ -343,6 +355,7 @@ func TestClearLoginIsToldToEncrypt(t *testing.T) {
 
 // jTDS sends no PRELOGIN unless it is to encrypt.
 func TestLoginWithoutPreLogin(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
 	for _, tc := range []struct {
 		offer   tds.Offer
@@ -376,10 +389,11 @@ func TestLoginWithoutPreLogin(t *testing.T) {
 // Drivers that ask for MARS work without it if told so, and say by themselves
 // that there can be no second open result.
 func TestMARSIsDeclined(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, resettingServer(answerAll))
 	for name, share := range map[string]*TransactionSettings{"session": nil, "transaction": transactionSettings()} {
 		asked := &count{}
-		n := startNode(t, s.Addr(), func(o *setup) { o.transaction = share })
+		n := startNode(t, s.Addr(), func(o *setup) { o.transaction, o.mars = share, 0 })
 		n.srv.Metrics.MARS = asked
 		for want := range 2 {
 			c := n.dial()

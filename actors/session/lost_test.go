@@ -11,6 +11,7 @@ import (
 
 // A session whose client has gone, and that was not told, is found and ended.
 func TestLostSession(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, newServer(t, sqlServer(answerAll)).Addr(), nil)
 	other := n.connect(credentials())
 	here, there := net.Pipe()

@@ -89,9 +89,10 @@ func openStream(t testing.TB, m *smp.Mux) *tdstest.Client {
 	return tdstest.NewClient(s)
 }
 
-func withMARS(o *setup) { o.limit, o.mars = 10, 16<<20 }
+func withMARS(o *setup) { o.limit = 10 }
 
 func TestIdleClientsWithMARSAreParked(t *testing.T) {
+	t.Parallel()
 	for _, withTLS := range []bool{false, true} {
 		t.Run(fmt.Sprint("tls=", withTLS), func(t *testing.T) {
 			s := newServer(t, sqlServer(answerAll))
@@ -128,6 +129,7 @@ func TestIdleClientsWithMARSAreParked(t *testing.T) {
 }
 
 func TestParkingRacesRequestsOfStreams(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
 	n := startNode(t, s.Addr(), func(o *setup) { withMARS(o); o.tls = true })
 	n.park(2 * time.Millisecond)
@@ -154,6 +156,7 @@ func TestParkingRacesRequestsOfStreams(t *testing.T) {
 
 // A client whose request waits for a connection beside others is not idle.
 func TestClientThatWaitsBesideIsNotIdle(t *testing.T) {
+	t.Parallel()
 	gate := make(chan struct{})
 	open := sync.OnceFunc(func() { close(gate) })
 	s := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
@@ -171,6 +174,7 @@ func TestClientThatWaitsBesideIsNotIdle(t *testing.T) {
 		transactionPooled(1)(o)
 		o.timeouts.ClientIdle = time.Hour
 	})
+	n.srv.KeepTime()
 	defer open()
 	client := n.multiplexed()
 	a, b := openStream(t, client), openStream(t, client)

@@ -162,6 +162,7 @@ func TestMemoryOfClientsBeforeLogin(t *testing.T) {
 // there can be 300,000 of these. A field that does not fit costs each client 64
 // bytes or more: first see whether another order of the fields has room for it.
 func TestClientsFitTheirMemory(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct{ is, most uintptr }{
 		"Session":                {unsafe.Sizeof(Session{}), 112},
 		"client.Conn":            {unsafe.Sizeof(client.Conn{}), 704 - 8},

@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -20,7 +21,9 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/mars"
 	"sluice.internal/sluice.git/actors/workload"
+	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/roundtrip"
+	"sluice.internal/sluice.git/internal/testwait"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -77,6 +80,7 @@ type node struct {
 	log      logOutput // of the sessions
 	t        testing.TB
 	srv      *Server
+	bucket   bucket.Config
 	governor *bucket.Metrics
 	dropped  counts
 	errors   counts
@@ -121,16 +125,37 @@ type setup struct {
 	roundTrips   *roundtrip.Counters
 }
 
-// startNode serves the bucket "b1", whose server is at address; logins to the
-// database "nowhere" have no route.
+// abortsSilentServers frees a slot a second after its server has ignored the close. By default
+// the slot stays reserved, for minutes if the server's host responds.
+func abortsSilentServers(o *setup) { o.target.ServerKeepAlive = 0 }
+
+// rounds is how often a test repeats a random or racing step: a quarter of n under -short.
+func rounds(n int) int {
+	if testing.Short() {
+		return (n + 3) / 4
+	}
+	return n
+}
+
+// patience replaces the default of each timeout that a busy machine could exceed. It is shorter
+// than testwait.Timeout, so that a test fails with the node's error.
+const patience = testwait.Timeout * 3 / 4
+
+// startNode serves the bucket "b1", whose server is at address; logins to the database "nowhere"
+// have no route. It has the shipped defaults, except that it is patient, encrypts nothing unless
+// asked, and leaves the sweepers to the test: see expire and park.
 func startNode(t testing.TB, address string, change func(*setup)) *node {
 	t.Helper()
+	d := configs.Defaults()
 	o := setup{
-		limit: 4, queue: bucket.QueueSettings{Timeout: 20 * time.Second, MaxSize: 100},
-		loginTimeout: 20 * time.Second, cleanTimeout: 20 * time.Second,
-		target: backend.Target{Bucket: "b1", Address: address, ConnectTimeout: 20 * time.Second, CleanTimeout: 20 * time.Second},
+		limit: 4, queue: bucket.QueueSettings{Timeout: patience, MaxSize: d.Proxy.MaxQueueSize},
+		loginTimeout: patience, cleanTimeout: patience, strict: d.TLS.Strict, mars: d.Proxy.MARSMemory << 20,
+		target: backend.Target{
+			Bucket: "b1", Address: address, ConnectTimeout: patience, CleanTimeout: patience,
+			KeepAlive: d.Proxy.ClientKeepAlive, ServerKeepAlive: d.Pool.ServerKeepAlive, DeadServerTimeout: d.Pool.DeadServerTimeout,
+			SkipResetCheck: !d.Pool.ResetCheck, ShareDatabases: d.Pool.ShareDatabases, Enclaves: new(backend.Enclaves),
+		},
 	}
-	o.target.SkipResetCheck = true // scripts expect only the requests of their test
 	if change != nil {
 		change(&o)
 	}
@@ -148,19 +173,27 @@ func startNode(t testing.TB, address string, change func(*setup)) *node {
 	}
 	cfg := bucket.Config{
 		ID: "b1", Node: "n1",
-		Settings: bucket.Settings{Limit: o.limit, MaxIdleTime: time.Hour, MaxParallelLogins: 8, ReverifyAfter: time.Hour},
-		Queue:    o.queue, Target: &o.target, Metrics: n.governor, Log: log,
+		Settings: bucket.Settings{
+			Limit: o.limit, MaxIdleTime: d.Pool.MaxIdleTime, MaxLifetime: d.Pool.MaxLifetime, CheckEvery: d.Proxy.HealthCheckInterval,
+			MaxParallelLogins: d.Pool.MaxParallelLogins, RefuseEarly: d.Proxy.RefuseEarly, FailedLogins: d.Clients.FailedLogins,
+			ReverifyAfter: d.Auth.ReverifyAfter,
+		},
+		Queue: o.queue, Target: &o.target, Metrics: n.governor, Log: log,
 	}
 	if o.bucket != nil {
 		o.bucket(&cfg)
 	}
+	n.bucket = cfg
 	governor := bucket.Spawn(sys, cfg, &workers, poller)
 	n.srv = &Server{
 		System: sys, Node: "n1", Log: slog.New(slog.NewTextHandler(&n.log, nil)), Credentials: NewCredentials(), Poller: poller,
 		Strict: o.strict, LoginTimeout: o.loginTimeout, CleanTimeout: o.cleanTimeout, ErrorStyle: o.style,
-		Match: backend.Match{NodeName: "n1"}, Product: tds.ProductVersion{Major: 16}, MARS: mars.Memory{Limit: o.mars},
+		Match: backend.Match{
+			AppName: true, OtherApps: true, DetectHost: d.DetectsHostName(), NodeName: "n1", MaxPacket: d.Proxy.PacketSizeLimit,
+		},
+		MaxHandshakes: d.Clients.MaxHandshakes, Product: tds.ProductVersion{Major: 16}, MARS: mars.Memory{Limit: o.mars},
 	}
-	n.srv.Metrics = &Metrics{LoginSeconds: &count{}, Dropped: n.dropped.of, Statements: workload.NewTable(500)} // as by default
+	n.srv.Metrics = &Metrics{LoginSeconds: &count{}, Dropped: n.dropped.of, Statements: workload.NewTable(d.Admin.Statements)}
 	if o.tls {
 		n.cert = tdstest.Certificate(t, 0)
 		n.srv.Encryption = cmp.Or(o.encryption, tds.OfferFull)
@@ -183,9 +216,6 @@ func startNode(t testing.TB, address string, change func(*setup)) *node {
 		Mapping: o.mapping, Timeouts: func(Client) *Timeouts { return &o.timeouts }, ShortestTimeout: keepTimeOften,
 		Buckets: map[string]*Bucket{"b1": {ID: "b1", Governor: governor, Username: o.username, Password: o.password, Metrics: bm, Transaction: o.transaction, Traffic: new(workload.Traffic)}},
 	})
-	if o.timeouts != (Timeouts{}) {
-		n.srv.KeepTime()
-	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -206,7 +236,7 @@ func startNode(t testing.TB, address string, change func(*setup)) *node {
 		n.listener.Close()
 		<-accepting
 		n.srv.KillAll(refusal.Draining)
-		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), testwait.Timeout)
 		defer cancel()
 		if err := sys.Shutdown(ctx, nil); err != nil {
 			t.Error(err)
@@ -224,20 +254,52 @@ func startNode(t testing.TB, address string, change func(*setup)) *node {
 
 func (n *node) addr() string { return n.listener.Addr().String() }
 
+// expire enforces the clients' timeouts until cond is true. None expires at another time, however
+// slowly the test's other steps run.
+func (n *node) expire(what string, cond func() bool) {
+	n.t.Helper()
+	n.srv.KeepTime()
+	defer n.srv.StopTime()
+	testwait.Until(n.t, what, cond)
+}
+
+// expireOne enforces the clients' timeouts until one has expired for that cause.
+func (n *node) expireOne(cause refusal.Cause) {
+	n.t.Helper()
+	n.expire(cause.String(), func() bool { return n.errors.get(cause.String()) > 0 })
+}
+
+// withQueueTimeout shortens the queue timeout during f only, so that the test's other requests
+// may wait for a connection that is still on its way back to the pool.
+func (n *node) withQueueTimeout(d time.Duration, f func()) {
+	n.t.Helper()
+	configure := func(q bucket.QueueSettings) {
+		if err := n.srv.Routing.Load().Buckets["b1"].Governor.Tell(bucket.Configure{Settings: n.bucket.Settings, Queue: q}); err != nil {
+			n.t.Fatal(err)
+		}
+	}
+	short := n.bucket.Queue
+	short.Timeout = d
+	configure(short)
+	f()
+	configure(n.bucket.Queue)
+}
+
+// timesOutInQueue sends a batch that must get no connection within d.
+func (n *node) timesOutInQueue(c *tdstest.Client, text string, d time.Duration) {
+	n.t.Helper()
+	n.withQueueTimeout(d, func() {
+		n.t.Helper()
+		if r, err := c.Query(text); err != nil || !slices.Equal(numbers(r), []int32{int32(refusal.QueueTimeout)}) {
+			n.t.Errorf("got %v, %v, want a queue timeout", numbers(r), err)
+		}
+	})
+}
+
 // eventually waits for a condition that has no event of its own.
 func eventually(t testing.TB, what string, cond func() bool) {
 	t.Helper()
-	tick := time.NewTicker(500 * time.Microsecond)
-	defer tick.Stop()
-	limit := time.NewTimer(time.Minute)
-	defer limit.Stop()
-	for !cond() {
-		select {
-		case <-tick.C:
-		case <-limit.C:
-			t.Fatalf("did not happen: %s", what)
-		}
-	}
+	testwait.Until(t, what, cond)
 }
 
 // gauges waits until the bucket has these numbers of connections open, idle and leased.
@@ -246,7 +308,7 @@ func (n *node) gauges(open, idle, leased int64) {
 	g := &n.governor.Gauges
 	tick := time.NewTicker(500 * time.Microsecond)
 	defer tick.Stop()
-	limit := time.NewTimer(time.Minute)
+	limit := time.NewTimer(testwait.Timeout)
 	defer limit.Stop()
 	for g.Open.Load() != open || g.Unused() != idle || g.InUse() != leased {
 		select {
@@ -274,14 +336,41 @@ func (n *node) clientTLS() *tls.Config {
 // dial connects a client that has said nothing yet.
 func (n *node) dial() *tdstest.Client {
 	n.t.Helper()
-	c, err := tdstest.Dial(n.addr())
+	return dial(n.t, n.addr())
+}
+
+func dial(t testing.TB, address string) *tdstest.Client {
+	t.Helper()
+	conn, err := net.Dial("tcp", address)
 	if err != nil {
-		n.t.Fatal(err)
+		t.Fatal(err)
 	}
-	// A test that went wrong must not wait for ever.
-	_ = c.Conn().SetDeadline(time.Now().Add(time.Minute))
-	n.t.Cleanup(func() { _ = c.Close() })
+	if _, measured := t.(*testing.B); !measured {
+		conn = progressConn{conn.(*net.TCPConn)}
+	}
+	c := tdstest.NewClient(conn)
+	t.Cleanup(func() { _ = c.Close() })
 	return c
+}
+
+// progressConn renews its deadline with each read and write, so that only a stall exceeds it.
+type progressConn struct{ tcpConn }
+
+// tcpConn omits ReadFrom and WriteTo, through which io.Copy would bypass the deadline.
+type tcpConn interface {
+	net.Conn
+	CloseWrite() error
+	SetLinger(sec int) error
+}
+
+func (c progressConn) Read(b []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(testwait.Timeout)) // Read reports a closed connection
+	return c.tcpConn.Read(b)
+}
+
+func (c progressConn) Write(b []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(testwait.Timeout)) // Write reports a closed connection
+	return c.tcpConn.Write(b)
 }
 
 // connect logs a client in.

@@ -40,6 +40,7 @@ func (n *node) park(after time.Duration) {
 }
 
 func TestIdleSessionsAreParked(t *testing.T) {
+	t.Parallel()
 	for _, withTLS := range []bool{false, true} {
 		t.Run(fmt.Sprint("tls=", withTLS), func(t *testing.T) {
 			s := newServer(t, sqlServer(answerAll))
@@ -72,6 +73,7 @@ func TestIdleSessionsAreParked(t *testing.T) {
 }
 
 func TestBackendDiesWhileItsClientIsParked(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
 	n := startNode(t, s.Addr(), nil)
 	n.park(5 * time.Millisecond)
@@ -85,6 +87,7 @@ func TestBackendDiesWhileItsClientIsParked(t *testing.T) {
 
 // Clients whose sessions are parked all the time notice nothing.
 func TestParkingRacesRequests(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
 	n := startNode(t, s.Addr(), func(o *setup) { o.limit, o.tls = 8, true })
 	n.park(2 * time.Millisecond)
@@ -110,6 +113,7 @@ func TestParkingRacesRequests(t *testing.T) {
 // A client whose request was just read is neither parked nor let go, however long it was
 // idle before: the rest of the request is still to be read.
 func TestWhoseRequestHasComeIsNotIdle(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, newServer(t, (&txServer{}).script()).Addr(), transactionPooled(1))
 	c := n.connect(credentials())
 	query(t, c, "SELECT 1")

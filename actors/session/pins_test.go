@@ -61,11 +61,12 @@ func encrypting(enclave bool) tdstest.Script {
 }
 
 func TestDotnetIsPooled(t *testing.T) {
+	t.Parallel()
 	for name, share := range map[string]*TransactionSettings{"session": nil, "transaction": transactionSettings()} {
 		for _, enclave := range []bool{false, true} {
 			t.Run(name, func(t *testing.T) {
 				s := newServer(t, encrypting(enclave))
-				n := startNode(t, s.Addr(), func(o *setup) { o.transaction, o.target.Enclaves = share, new(backend.Enclaves) })
+				n := startNode(t, s.Addr(), func(o *setup) { o.transaction = share })
 				pins := &pinCounts{}
 				n.srv.Routing.Load().Buckets["b1"].Pins = pins
 				const clients = 3
@@ -99,6 +100,7 @@ func TestDotnetIsPooled(t *testing.T) {
 
 // With pooling: observe clients that are not pooled at all are counted by why.
 func TestObserveCountsTheUnpooled(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
 	n := startNode(t, s.Addr(), nil)
 	var seen counts

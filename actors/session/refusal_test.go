@@ -9,6 +9,7 @@ import (
 
 // There is one place that makes tokens of a refusal, so that all name the node and the bucket.
 func TestRefusalsAreToldInOnePlace(t *testing.T) {
+	t.Parallel()
 	files, err := filepath.Glob("internal/*/*.go")
 	if err != nil {
 		t.Fatal(err)

@@ -2,6 +2,7 @@ package session
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"strings"
@@ -105,6 +106,59 @@ func received(s *tdstest.Server, typ tds.PacketType) (all []tdstest.Record) {
 	return all
 }
 
+// newServer starts a scripted server that passes the reset check. Its scripts and records have
+// only the requests that come after the check.
 func newServer(t testing.TB, scripts ...tdstest.Script) *tdstest.Server {
-	return tdstest.NewServer(t, scripts...)
+	s := tdstest.NewServer(t, scripts...)
+	s.SetFilter(passResetCheck)
+	return s
+}
+
+// passResetCheck answers all batches of the reset check if m is the first: one creates session
+// state, one looks for it after a reset, and one cleans the connection.
+func passResetCheck(c *tdstest.ServerConn, m tds.Message) (handled bool, err error) {
+	if !beginsResetCheck(c, m) {
+		return false, nil
+	}
+	done := tds.Done{}.Append(nil, c.Version)
+	if err := c.Reply(done); err != nil {
+		return true, err
+	}
+	for range 2 {
+		if m, err = tds.ReadMessage(c.Conn(), nil, 1<<16); err != nil {
+			return true, err
+		}
+		if m.Status&tds.StatusReset == 0 {
+			return true, fmt.Errorf("%w: no reset in the reset check", tdstest.ErrScript)
+		}
+		if err := c.Reply(append(tds.EnvChange{Type: tds.EnvResetConnection}.Append(nil), done...)); err != nil {
+			return true, err
+		}
+	}
+	return true, nil
+}
+
+func beginsResetCheck(c *tdstest.ServerConn, m tds.Message) bool {
+	if m.Type != tds.PacketSQLBatch || len(m.Payload) > 1<<14 { // long requests are not worth decoding
+		return false
+	}
+	b, err := tds.DecodeSQLBatch(m.Payload, c.Version)
+	return err == nil && strings.HasPrefix(b.Text, "EXEC sp_getapplock @Resource = N'sluice_")
+}
+
+// checkedLogin accepts a node's first pooled login and passes the reset check, for scripts that do
+// not go on with Receive.
+func checkedLogin(c *tdstest.ServerConn) error {
+	if err := tdstest.LoginOK()(c); err != nil || c.Number > 0 {
+		return err
+	}
+	m, err := tds.ReadMessage(c.Conn(), nil, 1<<16)
+	if err != nil {
+		return err
+	}
+	handled, err := passResetCheck(c, m)
+	if !handled {
+		return fmt.Errorf("%w: %v instead of the reset check", tdstest.ErrScript, m.Type)
+	}
+	return err
 }

@@ -15,6 +15,7 @@ func refuseAsMirror() tdstest.Step {
 
 // The node follows the partner within one slot. The client is never told of it.
 func TestRelayedLoginFollowsTheMirroringPartner(t *testing.T) {
+	t.Parallel()
 	partner := newServer(t, tdstest.Script{plainBegin(), tdstest.LoginOK(), loop(answerAll)})
 	announce := tds.EnvChange{Type: tds.EnvMirrorPartner, New: strings.Replace(partner.Addr(), ":", ",", 1)}.Append(nil)
 	first := newServer(t, tdstest.Script{plainBegin(), tdstest.LoginOK(announce), loop(answerAll)}, tdstest.Script{plainBegin(), refuseAsMirror()})
@@ -37,6 +38,7 @@ func TestRelayedLoginFollowsTheMirroringPartner(t *testing.T) {
 
 // An NTLM login cannot be repeated by the node, so the client's next one goes to the other server.
 func TestNTLMLoginFindsThePrimaryAtTheSecondAttempt(t *testing.T) {
+	t.Parallel()
 	response := tdstest.Expect(tds.PacketSSPI, nil)
 	mirror := newServer(t, tdstest.Script{plainBegin(), leg("first"), response, refuseAsMirror()})
 	principal := newServer(t, tdstest.Script{plainBegin(), leg("second"), response, tdstest.LoginOK(), loop(answerAll)})

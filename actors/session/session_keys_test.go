@@ -43,6 +43,7 @@ func keeper(keeps bool) tdstest.Script {
 // some servers keep them at a reset. Others serve the next client with the same
 // connection, and are asked about it once.
 func TestKeysOfTheSessionContextStayWithTheirClient(t *testing.T) {
+	t.Parallel()
 	for _, keeps := range []bool{true, false} {
 		srv := newServer(t, keeper(keeps))
 		n := startNode(t, srv.Addr(), func(o *setup) { o.limit = 1 })

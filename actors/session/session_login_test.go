@@ -2,11 +2,13 @@ package session
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 	"testing"
 	"time"
 
 	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/testwait"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -43,6 +45,7 @@ func sspi(t *testing.T, r tdstest.Response, err error) string {
 }
 
 func TestRelayedLogin(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, tdstest.Script{
 		plainBegin(), leg("challenge"), tdstest.Expect(tds.PacketSSPI, nil), leg("more"),
 		tdstest.Expect(tds.PacketSSPI, nil), tdstest.LoginOK(), loop(interruptible(inTwo)),
@@ -93,6 +96,7 @@ func TestRelayedLogin(t *testing.T) {
 }
 
 func TestRelayedLoginRefused(t *testing.T) {
+	t.Parallel()
 	words := tds.ServerError{Number: 18452, State: 1, Class: 14, Text: "Login failed. The login is from an untrusted domain.", Server: "sql1"}
 	s := newServer(t, tdstest.Script{plainBegin(), leg("challenge"), tdstest.Expect(tds.PacketSSPI, nil), tdstest.LoginFail(words)})
 	n := startNode(t, s.Addr(), nil)
@@ -112,6 +116,7 @@ func TestRelayedLoginRefused(t *testing.T) {
 }
 
 func TestRelayedLoginFails(t *testing.T) {
+	t.Parallel()
 	for _, tc := range []struct {
 		name   string
 		script tdstest.Script
@@ -138,6 +143,7 @@ func TestRelayedLoginFails(t *testing.T) {
 
 // A login that goes back and forth without end is ended.
 func TestRelayedLoginIsBounded(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, tdstest.Script{plainBegin(), func(c *tdstest.ServerConn) error {
 		for {
 			if err := leg("again")(c); err != nil {
@@ -174,6 +180,7 @@ func TestRelayedLoginIsBounded(t *testing.T) {
 // The client leaves at each stage: the slot comes back once the connection is
 // closed.
 func TestRelayedLoginClientVanishes(t *testing.T) {
+	t.Parallel()
 	stall := tdstest.WaitFor(make(chan struct{}))
 	for _, tc := range []struct {
 		name   string
@@ -184,23 +191,35 @@ func TestRelayedLoginClientVanishes(t *testing.T) {
 		{"while the server thinks", tdstest.Script{plainBegin(), stall}, tds.PacketLogin7},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			s := newServer(t, tc.script)
-			n := startNode(t, s.Addr(), func(o *setup) { o.target.ConnectTimeout = 300 * time.Millisecond })
-			c := n.dial()
-			greet(t, c)
-			l := integrated()
-			if err := c.Send(tds.PacketLogin7, 0, l.Append(nil)); err != nil {
-				t.Fatal(err)
-			}
-			s.WaitReceived(tc.wait, 1)
-			_ = c.Close()
-			n.gauges(0, 0, 0)
-			n.gone()
+			t.Parallel()
+			testwait.Lengthen(t, 300*time.Millisecond, func(timeout time.Duration) error {
+				s := newServer(t, tc.script)
+				n := startNode(t, s.Addr(), func(o *setup) {
+					abortsSilentServers(o)
+					o.target.ConnectTimeout = timeout
+				})
+				c := n.dial()
+				greet(t, c)
+				l := integrated()
+				if err := c.Send(tds.PacketLogin7, 0, l.Append(nil)); err != nil {
+					t.Fatal(err)
+				}
+				arrived := func() bool { return len(received(s, tc.wait)) > 0 }
+				eventually(t, "the stage is reached", func() bool { return arrived() || n.srv.Connections() == 0 })
+				if !arrived() {
+					return errors.New("the login ended before that stage")
+				}
+				_ = c.Close()
+				n.gauges(0, 0, 0)
+				n.gone()
+				return nil
+			})
 		})
 	}
 }
 
 func TestRelayedLoginKilled(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, tdstest.Script{plainBegin(), leg("challenge"), loop(answerAll)})
 	n := startNode(t, s.Addr(), nil)
 	c := n.dial()
@@ -214,6 +233,7 @@ func TestRelayedLoginKilled(t *testing.T) {
 
 // A drain that comes while the login is under way takes effect after it.
 func TestRelayedLoginDrained(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, tdstest.Script{plainBegin(), leg("challenge"), tdstest.Expect(tds.PacketSSPI, nil), tdstest.LoginOK(), loop(answerAll)})
 	n := startNode(t, s.Addr(), nil)
 	c := n.dial()
@@ -234,6 +254,7 @@ func TestRelayedLoginDrained(t *testing.T) {
 
 // The echo of what the server wants is about the server, not about this node.
 func TestFederatedLogin(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, tdstest.Script{plainBegin(), tdstest.LoginOK(), loop(answerAll)})
 	n := startNode(t, s.Addr(), nil)
 	c := n.dial()

@@ -77,6 +77,7 @@ func inPieces(r *rand.Rand, w io.Writer, b []byte) error {
 // see the very bytes that the other has sent, but for the status bits that
 // mean nothing to clients.
 func TestRelayIsByteIdentical(t *testing.T) {
+	t.Parallel()
 	for _, mode := range []string{"plain", "wrapped TLS", "strict"} {
 		for _, size := range []int{tds.MinPacketSize, 4096, 8000, tds.MaxPacketSize} {
 			t.Run(fmt.Sprint(mode, " ", size), func(t *testing.T) {
@@ -99,7 +100,7 @@ func TestRelayIsByteIdentical(t *testing.T) {
 					}
 					return nil
 				}
-				s := newServer(t, tdstest.Script{plainBegin(), tdstest.LoginOK(), serve})
+				s := newServer(t, tdstest.Script{plainBegin(), checkedLogin, serve})
 				defer close(next)
 				n := startNode(t, s.Addr(), func(o *setup) { o.tls, o.strict = true, true })
 				cfg := credentials()
@@ -111,7 +112,7 @@ func TestRelayIsByteIdentical(t *testing.T) {
 				}
 				c := n.connect(cfg)
 				r := rand.New(rand.NewPCG(seed, 1))
-				for i := range 24 {
+				for i := range rounds(24) {
 					var x exchange
 					x.request, _ = message(r, tds.PacketSQLBatch, []int{0, 1, 500, 9000, 70000}[i%5], size, tds.StatusReset)
 					x.response, x.masked = message(r, tds.PacketReply, []int{0, 13, 600, 40000, 120000, 3}[i%6], size, 0xFE)
@@ -139,6 +140,7 @@ func TestRelayIsByteIdentical(t *testing.T) {
 
 // A client and a server that send a byte at a time, from the login on.
 func TestRelayDribbling(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, _ string) error {
 		slow := tdstest.NewFaultConn(c.Conn())
 		slow.Dribble = true
@@ -166,6 +168,7 @@ func TestRelayDribbling(t *testing.T) {
 
 // Requests sent without waiting for answers are answered in order.
 func TestPipelining(t *testing.T) {
+	t.Parallel()
 	gate := make(chan struct{})
 	s := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		if text == "q0" {
@@ -199,6 +202,7 @@ func TestPipelining(t *testing.T) {
 
 // What a server says beyond its answer belongs to nobody.
 func TestUnsolicitedBytesEndTheSession(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, _ string) error {
 		one := tds.AppendMessage(nil, tds.PacketReply, 0, 51, 4096, tdstest.IntRows(1)(c, m))
 		_, err := c.Conn().Write(append(one, one...))
@@ -212,6 +216,7 @@ func TestUnsolicitedBytesEndTheSession(t *testing.T) {
 }
 
 func TestMixedMessageBreaksTheBackend(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
 	n := startNode(t, s.Addr(), nil)
 	c := n.connect(credentials())
@@ -229,6 +234,7 @@ func TestMixedMessageBreaksTheBackend(t *testing.T) {
 }
 
 func TestPacketsThatMakeNoSense(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
 	n := startNode(t, s.Addr(), nil)
 	for _, typ := range []tds.PacketType{tds.PacketLogin7, tds.PacketPreLogin, tds.PacketSSPI, tds.PacketReply, 0x53} {
@@ -251,6 +257,7 @@ func TestPacketsThatMakeNoSense(t *testing.T) {
 // A request that comes in pieces slower than a client is watched after, many
 // times in a row, so that watching begins and ends at odd moments.
 func TestManySlowRequests(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		timer := time.NewTimer(client.WatchAfter - time.Millisecond + time.Duration(len(text)%10)*client.WatchAfter/8)
 		defer timer.Stop()

@@ -2,6 +2,7 @@ package session
 
 import (
 	"bytes"
+	"cmp"
 	"net/netip"
 	"slices"
 	"testing"
@@ -19,6 +20,7 @@ func redirectTo(s *tdstest.Server) tdstest.Step {
 
 // A Kerberos ticket of the default MaxTokenSize follows a redirect within one slot.
 func TestRelayedLoginFollowsRedirects(t *testing.T) {
+	t.Parallel()
 	last := newServer(t, tdstest.Script{plainBegin(), tdstest.LoginOK(), loop(answerAll)})
 	first := newServer(t, tdstest.Script{plainBegin(), redirectTo(last), loop(answerAll)})
 	n := startNode(t, first.Addr(), func(o *setup) { o.limit = 1 })
@@ -40,20 +42,27 @@ func TestRelayedLoginFollowsRedirects(t *testing.T) {
 
 // A client may take longer than the login timeout for its token, and is asked for it only once.
 func TestSlowTokenFollowsRedirects(t *testing.T) {
-	const loginTimeout = 500 * time.Millisecond
+	t.Parallel()
 	ask := func(c *tdstest.ServerConn) error {
 		return c.Reply([]byte{byte(tds.TokenFedAuthInfo), 4, 0, 0, 0, 0, 0, 0, 0})
 	}
 	token := tdstest.Expect(tds.PacketFedAuthToken, nil)
 	last := newServer(t, tdstest.Script{plainBegin(), ask, token, tdstest.LoginOK(), loop(answerAll)})
 	first := newServer(t, tdstest.Script{plainBegin(), ask, token, redirectTo(last)})
-	n := startNode(t, first.Addr(), func(o *setup) { o.loginTimeout = loginTimeout })
-	c := n.dial()
-	greet(t, c, tds.OptFedAuthRequired)
-	if r, err := c.SendLogin(tds.Login7{Version: tds.V74, Features: []tds.Feature{{ID: tds.FeatureFedAuth, Data: []byte{4, 3}}}}); err != nil || r.Err() != nil {
-		t.Fatal(err, r.Err())
-	}
-	testwait.Pause(t.Context(), loginTimeout*5/4)
+	var c *tdstest.Client
+	testwait.Lengthen(t, 500*time.Millisecond, func(timeout time.Duration) error {
+		c = startNode(t, first.Addr(), func(o *setup) { o.loginTimeout = timeout }).dial()
+		p := tds.PreLogin{Encryption: tds.EncryptNotSupported}
+		p.Set(tds.OptVersion, tds.OptEncryption, tds.OptFedAuthRequired)
+		if _, err := c.PreLogin(p); err != nil {
+			return err
+		}
+		r, err := c.SendLogin(tds.Login7{Version: tds.V74, Features: []tds.Feature{{ID: tds.FeatureFedAuth, Data: []byte{4, 3}}}})
+		if err == nil && r.Err() == nil {
+			testwait.Pause(t.Context(), timeout*5/4)
+		}
+		return cmp.Or(err, r.Err())
+	})
 	sent := bytes.Repeat([]byte{9}, 6000)
 	if err := c.Send(tds.PacketFedAuthToken, 0, sent); err != nil {
 		t.Fatal(err)
@@ -88,6 +97,7 @@ func ntlmLogin(t *testing.T, n *node, serverName string) (*tdstest.Client, tdste
 // An NTLM response is valid only for the server that sent the challenge, so the client logs in
 // again. It is never given the second server's address.
 func TestRedirectedNTLMLoginIsRepeated(t *testing.T) {
+	t.Parallel()
 	for name, back := range map[string]*tds.Routing{"tcp:sluice.example,14330": {Server: "sluice.example", Port: 14330}, "sluice.example": nil} {
 		t.Run(name, func(t *testing.T) {
 			response := tdstest.Expect(tds.PacketSSPI, nil)
@@ -115,6 +125,7 @@ func TestRedirectedNTLMLoginIsRepeated(t *testing.T) {
 }
 
 func TestRememberedRedirectIsForgottenAfterAFailure(t *testing.T) {
+	t.Parallel()
 	response := tdstest.Expect(tds.PacketSSPI, nil)
 	last := newServer(t, tdstest.Script{plainBegin(), leg("second"), response})
 	first := newServer(t, tdstest.Script{plainBegin(), leg("first"), response, redirectTo(last)})

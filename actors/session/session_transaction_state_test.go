@@ -10,6 +10,7 @@ import (
 // Timeouts and drains act on the state of a client's transaction, so both modes must get it right
 // also when the server announces nothing.
 func TestTransactionStateWithoutAnAnnouncement(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		steps       func(t *testing.T, c *tdstest.Client)
 		open, empty bool

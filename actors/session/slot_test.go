@@ -43,7 +43,7 @@ func sockets(t *testing.T, s *tdstest.Server) int {
 func governed(t *testing.T, s *tdstest.Server, slots int, change func(*setup)) *node {
 	t.Helper()
 	n := startNode(t, s.Addr(), func(o *setup) {
-		o.cleanTimeout = 20 * time.Second
+		abortsSilentServers(o)
 		o.bucket = func(c *bucket.Config) {
 			c.Governed = true
 			c.Report = func(u bucket.Usage) {
@@ -104,6 +104,7 @@ func told(t *testing.T, c *tdstest.Client) {
 // A client that waits for an answer is told why there is none; an idle one is
 // closed, and so is one that has begun to read an answer.
 func TestSlotLost(t *testing.T) {
+	t.Parallel()
 	part := tds.AppendMessage(nil, tds.PacketReply, 0, 51, 4096, make([]byte, 5000))[:4096]
 	s := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		switch text {
@@ -155,9 +156,10 @@ func TestSlotLost(t *testing.T) {
 // A request too large for the sockets' buffers, of which the server reads
 // nothing: the client gets to write all of it and then reads why.
 func TestSlotLostMidRequest(t *testing.T) {
+	t.Parallel()
 	stall := make(chan struct{})
 	reached := make(chan struct{})
-	s := newServer(t, tdstest.Script{plainBegin(), tdstest.LoginOK(), func(c *tdstest.ServerConn) error {
+	s := newServer(t, tdstest.Script{plainBegin(), checkedLogin, func(c *tdstest.ServerConn) error {
 		_, err := io.ReadFull(c.Conn(), make([]byte, 100))
 		close(reached)
 		<-stall
@@ -178,6 +180,7 @@ func TestSlotLostMidRequest(t *testing.T) {
 
 // A login for which a connection is being opened is called off.
 func TestSlotLostWhileDialling(t *testing.T) {
+	t.Parallel()
 	for name, begin := range map[string]tdstest.Step{
 		"prelogin": func(c *tdstest.ServerConn) error { _, err := c.Receive(); return hangup(err) },
 		"login":    plainBegin(),
@@ -219,6 +222,7 @@ func TestSlotLostWhileDialling(t *testing.T) {
 
 // A session that opened its connection itself loses it in each phase.
 func TestSlotLostWithAnOwnConnection(t *testing.T) {
+	t.Parallel()
 	relayed := func(t *testing.T, n *node) *tdstest.Client {
 		c := n.dial()
 		greet(t, c)
@@ -270,6 +274,7 @@ func TestSlotLostWithAnOwnConnection(t *testing.T) {
 
 // A client that does not read what streams to it cannot hold a slot.
 func TestSlotLostWithAClientThatDoesNotRead(t *testing.T) {
+	t.Parallel()
 	row := tds.AppendMessage(nil, tds.PacketReply, 0, 51, 4096, make([]byte, 8000))[:4096]
 	for _, dedicated := range []bool{false, true} {
 		t.Run(fmt.Sprintf("dedicated %t", dedicated), func(t *testing.T) {
@@ -315,6 +320,7 @@ func TestSlotLostWithAClientThatDoesNotRead(t *testing.T) {
 
 // Without the right to dial nothing is opened, for nobody.
 func TestNoRightToDial(t *testing.T) {
+	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
 	n := startNode(t, s.Addr(), func(o *setup) {
 		o.style = refusal.StyleDrivers

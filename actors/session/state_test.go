@@ -14,6 +14,7 @@ import (
 
 // Every message in every stage.
 func TestStep(t *testing.T) {
+	t.Parallel()
 	pooled := &bucket.Lease{ID: 1, Conn: &backend.Conn{}}
 	dedicated := &bucket.Lease{ID: 2}
 	other := &bucket.Lease{ID: 3, Conn: &backend.Conn{}}

@@ -16,6 +16,7 @@ import (
 
 // Whoever keeps time after a reload also meets clients that have not logged in yet.
 func TestTimekeepingMeetsClientsBeforeTheirLogin(t *testing.T) {
+	t.Parallel()
 	srv := new(Server)
 	srv.Routing.Store(&Routing{Timeouts: func(c Client) *Timeouts {
 		t.Errorf("time-outs of %+v, which has no bucket", c)
@@ -25,6 +26,7 @@ func TestTimekeepingMeetsClientsBeforeTheirLogin(t *testing.T) {
 }
 
 func TestTimekeepingCostsNothingWithoutTimeouts(t *testing.T) {
+	t.Parallel()
 	for shortest, want := range map[time.Duration]time.Duration{
 		0: time.Second, time.Hour: time.Second, 10 * time.Second: 500 * time.Millisecond, 50 * time.Millisecond: 20 * time.Millisecond,
 	} {
@@ -35,7 +37,7 @@ func TestTimekeepingCostsNothingWithoutTimeouts(t *testing.T) {
 }
 
 // lateRig is a node with time-outs in front of one scripted server.
-func lateRig(t *testing.T, pooled bool, limits Timeouts, slow func(*tdstest.ServerConn, []byte) error) (*node, *txServer, *logged) {
+func lateRig(t *testing.T, pooled bool, limits Timeouts, slow func(*tdstest.ServerConn, []byte) error, change ...func(*setup)) (*node, *txServer, *logged) {
 	t.Helper()
 	tx := &txServer{slow: slow}
 	s := newServer(t, tx.script())
@@ -43,7 +45,10 @@ func lateRig(t *testing.T, pooled bool, limits Timeouts, slow func(*tdstest.Serv
 		if o.limit = 3; pooled {
 			transactionPooled(3)(o)
 		}
-		o.timeouts, o.cleanTimeout = limits, 300*time.Millisecond
+		o.timeouts = limits
+		for _, f := range change {
+			f(o)
+		}
 	})
 	log := new(logged)
 	n.log.to(log)
@@ -86,6 +91,7 @@ func isTold(t *testing.T, c *tdstest.Client, want refusal.Cause) {
 
 // The second half of a transaction that was rolled back must not run.
 func TestIdleTransactionTimeout(t *testing.T) {
+	t.Parallel()
 	for _, limits := range []Timeouts{{IdleTransaction: 100 * time.Millisecond}, {Transaction: 100 * time.Millisecond}} {
 		cause := refusal.IdleTransactionTimeout
 		if limits.Transaction > 0 {
@@ -98,7 +104,7 @@ func TestIdleTransactionTimeout(t *testing.T) {
 			query(t, c, "UPDATE t SET secret = 'hunter2'")
 			query(t, other, "BEGIN TRAN")
 			query(t, other, "COMMIT")
-			eventually(t, "the transaction is over", func() bool { return n.errors.get(cause.String()) == 1 })
+			n.expireOne(cause)
 			if pooled {
 				n.gauges(2, 2, 0)
 			} else {
@@ -124,17 +130,19 @@ func TestIdleTransactionTimeout(t *testing.T) {
 }
 
 func TestClientIdleTimeout(t *testing.T) {
+	t.Parallel()
 	bothPoolings(t, func(t *testing.T, pooled bool) {
 		n, _, _ := lateRig(t, pooled, Timeouts{ClientIdle: 100 * time.Millisecond}, nil)
 		fresh, idle, busy := n.connect(credentials()), n.connect(credentials()), n.connect(credentials())
 		query(t, busy, "BEGIN TRAN")
 		query(t, busy, "SELECT n")
 		query(t, idle, "SELECT n")
+		n.expire("one stays", func() bool { return n.srv.Connections() == 1 })
 		closed(t, fresh)
 		closed(t, idle)
 		query(t, busy, "COMMIT")
+		n.expire("all have gone", func() bool { return n.srv.Connections() == 0 })
 		closed(t, busy)
-		n.gone()
 		if got := n.errors.get("client_idle_timeout"); got != 3 {
 			t.Errorf("counted %d times", got)
 		}
@@ -144,6 +152,7 @@ func TestClientIdleTimeout(t *testing.T) {
 // A request that runs for too long is cancelled at the server, whose connection
 // lives on.
 func TestQueryTimeout(t *testing.T) {
+	t.Parallel()
 	for name, slow := range map[string]func(*tdstest.ServerConn, []byte) error{
 		"before an answer": untilAttention,
 		"amid rows": func(c *tdstest.ServerConn, head []byte) error {
@@ -165,6 +174,7 @@ func TestQueryTimeout(t *testing.T) {
 				if err := c.Batch("slow 1", 0); err != nil {
 					t.Fatal(err)
 				}
+				n.expireOne(refusal.QueryTimeout)
 				isTold(t, c, refusal.QueryTimeout)
 				n.gauges(1, 1, 0)
 				query(t, n.connect(credentials()), "SELECT after it")
@@ -179,6 +189,7 @@ func TestQueryTimeout(t *testing.T) {
 // A server that does not answer the attention loses the connection, and the client
 // is told all the same.
 func TestQueryTimeoutOfDeafServer(t *testing.T) {
+	t.Parallel()
 	bothPoolings(t, func(t *testing.T, pooled bool) {
 		n, _, _ := lateRig(t, pooled, Timeouts{Query: 50 * time.Millisecond}, func(c *tdstest.ServerConn, _ []byte) error {
 			for {
@@ -186,7 +197,8 @@ func TestQueryTimeoutOfDeafServer(t *testing.T) {
 					return err
 				}
 			}
-		})
+		}, func(o *setup) { o.cleanTimeout = 300 * time.Millisecond })
+		n.srv.KeepTime()
 		c := n.connect(credentials())
 		if err := c.Batch("slow", 0); err != nil {
 			t.Fatal(err)
@@ -198,7 +210,9 @@ func TestQueryTimeoutOfDeafServer(t *testing.T) {
 
 // A reload holds for clients that are connected.
 func TestTimeoutsAfterReload(t *testing.T) {
+	t.Parallel()
 	n, _, _ := lateRig(t, false, Timeouts{Session: time.Hour}, nil)
+	n.srv.KeepTime()
 	c := n.connect(credentials())
 	query(t, c, "SELECT n")
 	now := *n.srv.Routing.Load() //nolint:govet // nobody changes it
@@ -215,8 +229,10 @@ func TestTimeoutsAfterReload(t *testing.T) {
 // An operator who sets a time limit in an emergency learns what the clients did that are
 // over it already.
 func TestStatementFromBeforeTheTimeout(t *testing.T) {
+	t.Parallel()
 	bothPoolings(t, func(t *testing.T, pooled bool) {
 		n, _, log := lateRig(t, pooled, Timeouts{Session: time.Hour}, nil)
+		n.srv.KeepTime()
 		c := n.connect(credentials())
 		query(t, c, "BEGIN TRAN")
 		query(t, c, "UPDATE t SET secret = 'hunter2'")

@@ -112,6 +112,7 @@ func startSetUpAhead(t *testing.T) (n *node, s *setupServer, a, b *tdstest.Clien
 }
 
 func TestSetupIsSentAhead(t *testing.T) {
+	t.Parallel()
 	n, s, a, b := startSetUpAhead(t)
 	for _, c := range []*tdstest.Client{a, b, a} {
 		play(t, c, "SELECT 1")
@@ -131,6 +132,7 @@ func TestSetupIsSentAhead(t *testing.T) {
 }
 
 func TestBeginIsPartOfTheSetup(t *testing.T) {
+	t.Parallel()
 	n, s, a, b := startSetUpAhead(t)
 	play(t, a, "begin")
 	play(t, b, "begin")
@@ -156,6 +158,7 @@ func TestBeginIsPartOfTheSetup(t *testing.T) {
 
 // A client keeps its session as it is if a reset would lose a value, or if it reads such values.
 func TestNoSetupAheadOverValues(t *testing.T) {
+	t.Parallel()
 	for _, text := range []string{"EXEC p", "SELECT @@ROWCOUNT"} {
 		n, s, a, _ := startSetUpAhead(t)
 		play(t, a, text)
@@ -170,6 +173,7 @@ func TestNoSetupAheadOverValues(t *testing.T) {
 
 // A named transaction needs its own BEGIN.
 func TestNamedTransactionTakesNoSpare(t *testing.T) {
+	t.Parallel()
 	_, s, a, _ := startSetUpAhead(t)
 	play(t, a, "begin", "SELECT 1", "commit", "SELECT 2", "commit")
 	s.expect(t, "begin", "SELECT 1", "commit", "!"+arithAbort+thenBegin, "SELECT 2", "commit", "BEGIN TRANSACTION")
@@ -180,6 +184,7 @@ func TestNamedTransactionTakesNoSpare(t *testing.T) {
 
 // A request never runs after a setup that has failed.
 func TestSetupAheadFails(t *testing.T) {
+	t.Parallel()
 	for name, tt := range map[string]struct {
 		answer func(c *tdstest.ServerConn, reset []byte) error
 		want   []string
@@ -208,6 +213,7 @@ func TestSetupAheadFails(t *testing.T) {
 
 // If a server does not announce the BEGIN of a setup batch, the request runs on another connection.
 func TestBeginInSetupIsNotAnnounced(t *testing.T) {
+	t.Parallel()
 	_, s, a, b := startSetUpAhead(t)
 	play(t, b, "begin")
 	play(t, a, "EXEC p") // after which nothing is sent ahead
@@ -219,6 +225,7 @@ func TestBeginInSetupIsNotAnnounced(t *testing.T) {
 
 // A client can cancel while its connection's setup is still running.
 func TestCancelBehindSetupAhead(t *testing.T) {
+	t.Parallel()
 	n, s, a, b := startSetUpAhead(t)
 	s.onNextSetup(untilAttention)
 	play(t, a, "SELECT 1")
@@ -244,6 +251,7 @@ func TestCancelBehindSetupAhead(t *testing.T) {
 
 // Clients that mostly need the same setup, so that it is sent ahead, see what they see alone.
 func TestSetupAheadRandom(t *testing.T) {
+	t.Parallel()
 	const state = "SELECT CONCAT(@@ROWCOUNT, '|', @@TRANCOUNT, '|', @@OPTIONS, '|', @@LOCK_TIMEOUT, '|', DB_NAME(), '|', @@IDENTITY, '|', SESSION_CONTEXT(N'k'), '|', " +
 		"(SELECT transaction_isolation_level FROM sys.dm_exec_sessions WHERE session_id = @@SPID), '|', (SELECT COUNT(*) FROM db.dbo.t%d))"
 	changes := []string{
@@ -251,7 +259,7 @@ func TestSetupAheadRandom(t *testing.T) {
 		"SET TRANSACTION ISOLATION LEVEL SERIALIZABLE", "SET TRANSACTION ISOLATION LEVEL READ COMMITTED",
 		"EXEC sp_set_session_context N'k', N'%d' SELECT 1", "EXEC sp_set_session_context N'k', NULL SELECT 1",
 	}
-	for seed := range uint64(8) {
+	for seed := range uint64(rounds(8)) {
 		r := rand.New(rand.NewPCG(seed, 35))
 		n, _, _ := startPrepared(t, 1+int(seed%2), withHold(time.Microsecond))
 		_, other, _ := startPrepared(t, 1)

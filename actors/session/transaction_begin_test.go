@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/internal/testwait"
 	"sluice.internal/sluice.git/tds"
@@ -49,6 +48,7 @@ func commits(t testing.TB, c *tdstest.Client) {
 
 // Clients with autocommit off have a backend while they do something.
 func TestIdleTransactionsHoldNothing(t *testing.T) {
+	t.Parallel()
 	n, srv, _ := startPrepared(t, 5)
 	query(t, n.connect(credentials()), "CREATE TABLE t (a int)")
 	clients := make([]*tdstest.Client, 100)
@@ -123,6 +123,7 @@ func (b *beginner) script() tdstest.Script {
 // What the server says against a begin is the answer to the first request, and
 // the client knows that there is no transaction.
 func TestBeginIsRefused(t *testing.T) {
+	t.Parallel()
 	s := &beginner{do: func(c *tdstest.ServerConn, n int) (bool, error) {
 		if n > 1 {
 			return false, nil
@@ -145,6 +146,7 @@ func TestBeginIsRefused(t *testing.T) {
 
 // A server that goes while nothing has run in a transaction costs its client nothing.
 func TestServerGoesBeforeTheBegin(t *testing.T) {
+	t.Parallel()
 	s := &beginner{do: func(_ *tdstest.ServerConn, n int) (bool, error) { return n%2 == 1, io.EOF }}
 	n := startNode(t, newServer(t, s.script()).Addr(), transactionPooled(1))
 	c := n.connect(credentials())
@@ -162,6 +164,7 @@ func TestServerGoesBeforeTheBegin(t *testing.T) {
 // A request that is refused or given up while it waits leaves the transaction as
 // it was: empty, and open.
 func TestEmptyTransactionOutlivesRequests(t *testing.T) {
+	t.Parallel()
 	n, _, _ := startPrepared(t, 1)
 	other, c := n.connect(credentials()), n.connect(credentials())
 	begins(t, c)
@@ -188,6 +191,7 @@ func TestEmptyTransactionOutlivesRequests(t *testing.T) {
 // The client sees its own descriptor wherever a transaction ends, however the
 // response comes in packets.
 func TestDescriptorsInPieces(t *testing.T) {
+	t.Parallel()
 	const real = 0x0102030405060708
 	size := 0
 	srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
@@ -226,8 +230,9 @@ func TestDescriptorsInPieces(t *testing.T) {
 
 // The isolation level comes with the begin, and stays with the client.
 func TestIsolationComesWithTheBegin(t *testing.T) {
+	t.Parallel()
 	const level = "SELECT 1 WHERE @@TRANCOUNT = %d AND 4 = (SELECT transaction_isolation_level FROM sys.dm_exec_sessions WHERE session_id = @@SPID)"
-	n, srv, _ := startPrepared(t, 1)
+	n, srv, _ := startPrepared(t, 1, func(o *setup) { o.transaction.Code = nil }) // catalog queries would be counted
 	c, o := n.connect(credentials()), n.connect(credentials())
 	query(t, o, "SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
 	before := srv.Stats().Requests
@@ -249,6 +254,7 @@ func TestIsolationComesWithTheBegin(t *testing.T) {
 
 // A request names a transaction that the node has begun and that is over.
 func TestStrayEmptyTransaction(t *testing.T) {
+	t.Parallel()
 	n, _, _ := startPrepared(t, 2)
 	c := n.connect(credentials())
 	begins(t, c)
@@ -264,17 +270,19 @@ func TestStrayEmptyTransaction(t *testing.T) {
 // A client whose transaction is empty is idle: it is drained, in both poolings,
 // and the end of session_timeout ends it.
 func TestEmptyTransactionIsIdle(t *testing.T) {
+	t.Parallel()
 	for _, pooled := range []bool{true, false} {
 		for _, way := range []string{"begin", "commit and begin", "text"} {
 			for _, expires := range []bool{false, true} {
 				t.Run(fmt.Sprint("shared ", pooled, ", ", way, ", expires ", expires), func(t *testing.T) {
+					t.Parallel()
 					_, srv, _ := startPrepared(t, 1)
 					n := startNode(t, srv.Addr().String(), func(o *setup) {
 						if o.limit = 3; pooled {
 							transactionPooled(3)(o)
 						}
 						if expires {
-							o.timeouts.Session = 300 * time.Millisecond
+							o.timeouts.Session = time.Millisecond
 						}
 					})
 					cfg := credentials()
@@ -301,7 +309,9 @@ func TestEmptyTransactionIsIdle(t *testing.T) {
 							t.Errorf("%+v", s)
 						}
 					})
-					if !expires {
+					if expires {
+						n.srv.KeepTime()
+					} else {
 						n.srv.Drain()
 					}
 					closed(t, c)
@@ -314,6 +324,7 @@ func TestEmptyTransactionIsIdle(t *testing.T) {
 
 // One in which something has run is not.
 func TestUsedTransactionIsNotIdle(t *testing.T) {
+	t.Parallel()
 	for _, pooled := range []bool{true, false} {
 		t.Run(fmt.Sprint("shared ", pooled), func(t *testing.T) {
 			_, srv, _ := startPrepared(t, 1)
@@ -342,18 +353,16 @@ func TestUsedTransactionIsNotIdle(t *testing.T) {
 // The queue is short: a client that gets no backend is told so, and is still in
 // its transaction.
 func TestEmptyTransactionInTheQueue(t *testing.T) {
+	t.Parallel()
 	s := &txServer{}
-	n, _ := startTransactionPooling(t, s, func(o *setup) {
-		transactionPooled(1)(o)
-		o.queue = bucket.QueueSettings{Timeout: 50 * time.Millisecond, MaxSize: 10}
-	})
+	n, _ := startTransactionPooling(t, s, transactionPooled(1))
 	a, b := n.connect(credentials()), n.connect(credentials())
 	query(t, a, "BEGIN TRAN")
 	begins(t, b)
 	told := b.Transaction
-	r, err := b.Query("SELECT 1")
-	if err != nil || !slices.Equal(numbers(r), []int32{int32(refusal.QueueTimeout)}) || b.Transaction != told {
-		t.Errorf("%v, %v", r, err)
+	n.timesOutInQueue(b, "SELECT 1", 50*time.Millisecond)
+	if b.Transaction != told {
+		t.Errorf("the transaction is %d, want %d", b.Transaction, told)
 	}
 	query(t, a, "COMMIT")
 	query(t, b, "SELECT 1")
@@ -362,10 +371,11 @@ func TestEmptyTransactionInTheQueue(t *testing.T) {
 
 // What an INSERT leaves can be asked for after the commit too.
 func TestIdentityAfterCommit(t *testing.T) {
+	t.Parallel()
 	_, srv, _ := startPrepared(t, 1)
 	n := startNode(t, srv.Addr().String(), func(o *setup) {
 		transactionPooled(1)(o)
-		o.transaction.Linger = 10 * time.Second
+		o.transaction.Linger = time.Hour
 	})
 	c := n.connect(credentials())
 	query(t, c, "CREATE TABLE numbered (id int IDENTITY(1, 1), a int)")
@@ -384,6 +394,7 @@ func TestIdentityAfterCommit(t *testing.T) {
 // An INSERT that makes no identity value shows none of another client's, whatever
 // has had the client keep its connection before.
 func TestIdentityOfOthersInAKeptConnection(t *testing.T) {
+	t.Parallel()
 	for name, keep := range map[string]func(*testing.T, *tdstest.Client){
 		"a transaction that began late": func(t *testing.T, c *tdstest.Client) { begins(t, c) },
 		"one that a commit has begun": func(t *testing.T, c *tdstest.Client) {
@@ -416,6 +427,7 @@ func TestIdentityOfOthersInAKeptConnection(t *testing.T) {
 // anything has run in the transaction, whatever backend it has, and in versions
 // whose transactions are begun by text.
 func TestLevelOfATransactionBegunLate(t *testing.T) {
+	t.Parallel()
 	const serializable = 4
 	level := func(c *tdstest.Client, v tds.Version) string {
 		t.Helper()
@@ -454,10 +466,11 @@ func TestLevelOfATransactionBegunLate(t *testing.T) {
 // A cancel can come while the server begins the client's transaction: it is the
 // client's all the same, and ends when the client ends it.
 func TestCancelWhileATransactionIsBegun(t *testing.T) {
+	t.Parallel()
 	n, _, _ := startPrepared(t, 2)
 	c := n.connect(credentials())
 	query(t, c, "CREATE TABLE #t (a int)") // so that it keeps its backend
-	for i := range 200 {
+	for i := range rounds(200) {
 		begins(t, c)
 		if err := c.Batch("SELECT 1", 0); err != nil {
 			t.Fatal(err)
@@ -484,6 +497,7 @@ func TestCancelWhileATransactionIsBegun(t *testing.T) {
 // Type information, which ODBC drivers ask for when they connect, does not begin the
 // client's transaction. The next statement does.
 func TestTypeInformationHoldsNothing(t *testing.T) {
+	t.Parallel()
 	n, _, _ := startPrepared(t, 1)
 	c, other := n.connect(credentials()), n.connect(credentials())
 	begins(t, c)

@@ -23,7 +23,6 @@ func BenchmarkTransactionRoundTrip(b *testing.B) {
 				}
 			})
 			c := n.connect(credentials())
-			_ = c.Conn().SetDeadline(time.Time{})
 			got := make([]byte, len(response))
 			b.ReportAllocs()
 			for b.Loop() {
@@ -52,7 +51,6 @@ func BenchmarkTransactionAdded(b *testing.B) {
 	conns := []net.Conn{direct, nil, nil}
 	for i, change := range []func(*setup){func(*setup) {}, transactionPooled(2)} {
 		c := startNode(b, s.Addr(), change).connect(credentials())
-		_ = c.Conn().SetDeadline(time.Time{})
 		conns[i+1] = c.Conn()
 	}
 	got := make([]byte, len(response))
@@ -98,7 +96,6 @@ func BenchmarkTransactionQueue(b *testing.B) {
 	conns := make(chan net.Conn, clients)
 	for range clients {
 		c := n.connect(credentials())
-		_ = c.Conn().SetDeadline(time.Time{})
 		conns <- c.Conn()
 	}
 	b.SetParallelism(clients / runtime.GOMAXPROCS(0))

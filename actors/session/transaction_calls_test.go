@@ -17,6 +17,7 @@ func prepExecRPC(text string) []byte {
 // Clients that call procedures as ODBC does share one backend, whether there is
 // such a procedure or not.
 func TestTransactionODBCCalls(t *testing.T) {
+	t.Parallel()
 	n, _, pins := startPrepared(t, 1)
 	clients := []*tdstest.Client{n.connect(credentials()), n.connect(credentials())}
 	query(t, clients[0], "CREATE PROCEDURE dbo.p @a int AS SELECT @a AS a")
@@ -47,6 +48,7 @@ func TestTransactionODBCCalls(t *testing.T) {
 
 // A cursor pins its client while it is open, and no longer.
 func TestTransactionCursorEnds(t *testing.T) {
+	t.Parallel()
 	n, _, pins := startPrepared(t, 1)
 	a, b := n.connect(credentials()), n.connect(credentials())
 	output := append(tds.ParamHeader{Status: tds.ParamByRef, Type: intN}.Append(nil), 0)
@@ -73,6 +75,7 @@ func TestTransactionCursorEnds(t *testing.T) {
 // A cursor whose opening was cancelled does not keep the connection: the client has no
 // handle for it, and what there may be of it is gone before the next request.
 func TestCursorThatWasCancelled(t *testing.T) {
+	t.Parallel()
 	for _, proc := range []tds.ProcID{tds.ProcCursorOpen, tds.ProcCursorExecute, tds.ProcCursorPrepExec, tds.ProcCursorPrepare} {
 		begun := make(chan struct{}, 1)
 		srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, _ string) error {
@@ -141,6 +144,7 @@ func call(t *testing.T, c *tdstest.Client, proc tds.ProcID, params []byte) tdste
 // Cursors whose rows come without metadata, as ODBC's, PHP's and jTDS' ask for, on a
 // server that leaves it out.
 func TestCursorRowsWithoutMetadata(t *testing.T) {
+	t.Parallel()
 	const cursor = 180150003
 	row := []byte{byte(tds.TokenRow), 1, 2, 3, 4}
 	ended := []byte{byte(tds.TokenReturnStatus), 0, 0, 0, 0, byte(tds.TokenDoneProc), 0, 0, 0xE0, 0, 0, 0, 0, 0, 0, 0, 0, 0}

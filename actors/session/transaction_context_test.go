@@ -11,6 +11,7 @@ import (
 // After a request that gives a key of the session context a value that no text
 // shows, the server is asked for it. Clients that it does not tell stay where they are.
 func TestContextIsReadBack(t *testing.T) {
+	t.Parallel()
 	const ask = "SELECT SESSION_CONTEXT(N'tenant') PRINT ''"
 	unknown := func(c *tdstest.ServerConn) []byte { // before SQL Server 2016
 		e := tds.ServerError{Number: 195, Class: 15, Text: "'SESSION_CONTEXT' is not a recognized built-in function name."}

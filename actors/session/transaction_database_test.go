@@ -11,6 +11,7 @@ import (
 // A client whose database is gone is told so, keeps its connection, and can go on in
 // another one. Nothing of it runs in the login's database instead.
 func TestTransactionClosedDatabase(t *testing.T) {
+	t.Parallel()
 	for _, begun := range []bool{false, true} {
 		n, srv, _ := startPrepared(t, 2)
 		c, other := n.connect(credentials()), n.connect(credentials())

@@ -8,6 +8,7 @@ import (
 
 // A reset that leaves the transaction open leaves the client its backend.
 func TestTransactionResetKeepsTransaction(t *testing.T) {
+	t.Parallel()
 	s := &txServer{}
 	n, _ := startTransactionPooling(t, s, transactionPooled(2))
 	c := n.connect(credentials())
@@ -39,6 +40,7 @@ func TestTransactionResetKeepsTransaction(t *testing.T) {
 // After an error that ends the connection nobody gets it, and the client is
 // hung up on as the server would do.
 func TestTransactionFatalError(t *testing.T) {
+	t.Parallel()
 	s := &txServer{}
 	n, _ := startTransactionPooling(t, s, transactionPooled(2))
 	a, b := n.connect(credentials()), n.connect(credentials())
@@ -53,6 +55,7 @@ func TestTransactionFatalError(t *testing.T) {
 // A backend that is kept for a client dies in the moment in which the client's
 // next request comes. The race detector looks on.
 func TestTransactionBackendDiesAsRequestComes(t *testing.T) {
+	t.Parallel()
 	s := &txServer{}
 	n, _ := startTransactionPooling(t, s, transactionPooled(2))
 	for range 50 {
@@ -70,6 +73,7 @@ func TestTransactionBackendDiesAsRequestComes(t *testing.T) {
 
 // Nobody gets the answer of a server that did not do the node's reset.
 func TestAnswerWithoutResetIsNotPassedOn(t *testing.T) {
+	t.Parallel()
 	s := &txServer{deaf: true}
 	n, _ := startTransactionPooling(t, s, transactionPooled(1))
 	a, b := n.connect(credentials()), n.connect(credentials())

@@ -67,6 +67,7 @@ func (k *killer) all() []string {
 // A session that the server ends while the node makes it ready has answered
 // nothing: the request is made ready for again, on another one.
 func TestEndedWhilePreparing(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name, kill, request string
 		want                []string
@@ -110,6 +111,7 @@ func TestEndedWhilePreparing(t *testing.T) {
 
 // A client whose backend is lost with something of its own in it is told so.
 func TestEndedWithStateWhilePreparing(t *testing.T) {
+	t.Parallel()
 	for _, text := range []string{"INSERT t VALUES (1)", longText("INSERT t VALUES (1)")} {
 		k := &killer{}
 		n := startNode(t, newServer(t, k.script()).Addr(), func(o *setup) {
@@ -130,6 +132,7 @@ func TestEndedWithStateWhilePreparing(t *testing.T) {
 
 // What is over pins nobody, though no text says that it is over; what is not does.
 func TestTransactionAsksWhatErrorsLeft(t *testing.T) {
+	t.Parallel()
 	n, _, _ := startPrepared(t, 1)
 	c := n.connect(credentials())
 	query(t, c, "CREATE TABLE t (id int IDENTITY PRIMARY KEY, v int NOT NULL) CREATE TABLE u (id int IDENTITY, v int)")
@@ -158,6 +161,7 @@ func TestTransactionAsksWhatErrorsLeft(t *testing.T) {
 
 // A document that could not be prepared needs no call to remove it.
 func TestTransactionDocumentNotPrepared(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		if !strings.Contains(text, "<a>") {
 			return rowsReset(c, m)
@@ -179,7 +183,8 @@ func TestTransactionDocumentNotPrepared(t *testing.T) {
 
 // A procedure that is called late in a long batch is read as soon as the batch has run.
 func TestProcedureLateInALongBatch(t *testing.T) {
-	n, srv, _ := startPrepared(t, 1, func(o *setup) { o.transaction.Code = new(modules.Library) })
+	t.Parallel()
+	n, srv, _ := startPrepared(t, 1)
 	query(t, connectDirectly(t, srv), "CREATE PROCEDURE p AS SELECT 1 AS a")
 	c := n.connect(credentials())
 	late := longText("SELECT 1 AS a") + "EXEC p"
@@ -193,7 +198,8 @@ func TestProcedureLateInALongBatch(t *testing.T) {
 // Nor does anybody know what triggers a long batch sets off, unless it is asked first which
 // tables have some.
 func TestTriggerLateInALongBatch(t *testing.T) {
-	n, srv, _ := startPrepared(t, 1, func(o *setup) { o.transaction.Code = new(modules.Library) })
+	t.Parallel()
+	n, srv, _ := startPrepared(t, 1)
 	direct := connectDirectly(t, srv)
 	query(t, direct, "CREATE TABLE t (a int)")
 	query(t, direct, "CREATE TRIGGER sets ON t AFTER INSERT AS EXEC sp_set_session_context N'k', N'v'")

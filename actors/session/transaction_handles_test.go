@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
@@ -27,6 +26,7 @@ func tokensOf(r tdstest.Response) string {
 // On a connection that another client has used, sp_execute takes one message, which
 // carries the reset, and is answered as on a connection of the client's own.
 func TestExecuteAfterAReset(t *testing.T) {
+	t.Parallel()
 	output := append(tds.ParamHeader{Status: tds.ParamByRef, Type: intN}.Append(nil), 0)
 	for _, v := range []tds.Version{tds.V71, tds.V74} {
 		n, srv, pins := startPrepared(t, 1)
@@ -65,6 +65,7 @@ func TestExecuteAfterAReset(t *testing.T) {
 // The handle is taken out of the response wherever the server's packets end, and a request
 // whose reset is refused is repeated on another connection.
 func TestHandleIsOmittedAcrossPackets(t *testing.T) {
+	t.Parallel()
 	value := func(ordinal uint16, n uint32) []byte {
 		return tds.ReturnValue{Ordinal: ordinal, Status: 1, Type: intN, Value: binary.LittleEndian.AppendUint32([]byte{4}, n)}.Append(nil, tds.V74)
 	}
@@ -144,7 +145,6 @@ func BenchmarkExecuteAfterAReset(b *testing.B) {
 	var params [2][]byte
 	for i := range clients {
 		clients[i] = n.connect(credentials())
-		_ = clients[i].Conn().SetDeadline(time.Time{})
 		for _, token := range exchange(clients[i], tds.ProcPrepare, prepareParams("@a int", "SELECT @a * 2 AS r")).Tokens {
 			if rv, err := tds.DecodeReturnValue(token.Body, tds.V74, false); token.Kind == tds.TokenReturnValue && err == nil {
 				h, _ := rv.Int()

@@ -39,6 +39,7 @@ func resetTexts(t *testing.T, srv *tdstest.Server) (texts []string) {
 
 // The first message after a change of clients carries the reset, and no other message does.
 func TestHandoffResets(t *testing.T) {
+	t.Parallel()
 	type step struct {
 		client int
 		text   string
@@ -70,7 +71,10 @@ func TestHandoffResets(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			srv := newServer(t, (&txServer{}).script())
-			n := startNode(t, srv.Addr(), transactionPooled(1))
+			n := startNode(t, srv.Addr(), func(o *setup) {
+				transactionPooled(1)(o)
+				o.transaction.Linger = 0 // a hold adds queries that save the identity, depending on timing
+			})
 			clients := []*tdstest.Client{n.connect(credentials()), n.connect(credentials())}
 			for _, s := range tt.steps {
 				if r := query(t, clients[s.client], s.text); len(r.EnvChanges(tds.EnvResetConnection)) > 0 {
@@ -86,6 +90,7 @@ func TestHandoffResets(t *testing.T) {
 
 // A client's own reset bit serves as the handoff reset, and is verified in the same way.
 func TestHandoffByTheClientsReset(t *testing.T) {
+	t.Parallel()
 	for _, ignoresResets := range []bool{false, true} {
 		srv := newServer(t, (&txServer{deaf: ignoresResets}).script())
 		n := startNode(t, srv.Addr(), transactionPooled(1))
@@ -106,6 +111,7 @@ func TestHandoffByTheClientsReset(t *testing.T) {
 
 // TDS 7.1 has the reset bit but no acknowledgement.
 func TestHandoffWithoutAcknowledgement(t *testing.T) {
+	t.Parallel()
 	srv := newServer(t, tdstest.Script{plainBegin(), tdstest.LoginOK(), loopAll(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		if strings.Contains(text, "SUBSTRING(CONTEXT_INFO()") { // the probe for what a reset keeps
 			return c.Reply(textAnswer("0")(c))
@@ -132,6 +138,7 @@ func TestHandoffWithoutAcknowledgement(t *testing.T) {
 // A request whose reset the server refuses has not run, whatever the error number, and runs
 // on another connection. A client whose cancel makes the reset fail stays connected.
 func TestHandoffResetFails(t *testing.T) {
+	t.Parallel()
 	for _, cancels := range []bool{false, true} {
 		arrived := make(chan struct{}, 1)
 		srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, _ string) error {
@@ -172,6 +179,7 @@ func TestHandoffResetFails(t *testing.T) {
 // A request that is killed may have run in part, even if the reset's acknowledgement was lost
 // with its output. It is never sent again.
 func TestKilledRequestIsNotRepeated(t *testing.T) {
+	t.Parallel()
 	srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, _ string) error {
 		if m.Status&tds.StatusReset == 0 {
 			return answerAll(c, m, "")

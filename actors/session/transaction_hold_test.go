@@ -12,6 +12,7 @@ import (
 // A request that comes as the hold for an identity ends finds the bucket
 // informed: it is served, whoever was first.
 func TestTransactionHoldEndsAsARequestComes(t *testing.T) {
+	t.Parallel()
 	const hold = 300 * time.Microsecond
 	s := &txServer{}
 	n, _ := startTransactionPooling(t, s, func(o *setup) {

@@ -13,6 +13,7 @@ import (
 // A response that nobody can follow is passed on, and pins the client to a
 // connection that nobody gets after it.
 func TestTransactionUnreadableResponse(t *testing.T) {
+	t.Parallel()
 	garbage := append([]byte{0x42}, "this is no token"...)
 	srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		switch {
@@ -45,6 +46,7 @@ func TestTransactionUnreadableResponse(t *testing.T) {
 
 // What cannot be read is not a reason to tell the client of the server's state.
 func TestTransactionUnreadableThenState(t *testing.T) {
+	t.Parallel()
 	srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		switch {
 		case m.Type == tds.PacketAttention:
@@ -73,6 +75,7 @@ func TestTransactionUnreadableThenState(t *testing.T) {
 // A server that answers twice is out of step: what it said goes to nobody else,
 // and the client, which has its answer, is closed with the connection.
 func TestTransactionServerAnswersTwice(t *testing.T) {
+	t.Parallel()
 	srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		if m.Type == tds.PacketAttention {
 			return tdstest.AcknowledgeAttention(c)
@@ -102,6 +105,7 @@ func TestTransactionServerAnswersTwice(t *testing.T) {
 
 // A second answer that comes late finds the connection idle.
 func TestTransactionServerSpeaksUnasked(t *testing.T) {
+	t.Parallel()
 	late := make(chan struct{})
 	srv := newServer(t, tdstest.Script{plainBegin(), tdstest.LoginOK(), func(c *tdstest.ServerConn) error {
 		m, err := c.Receive()
@@ -136,6 +140,7 @@ func TestTransactionServerSpeaksUnasked(t *testing.T) {
 
 // A handle of another client is unknown, whoever had the connection.
 func TestTransactionForeignHandle(t *testing.T) {
+	t.Parallel()
 	ran := make(chan tds.Message, 10)
 	srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, _ string) error {
 		if m.Type == tds.PacketAttention {
@@ -201,6 +206,7 @@ func TestTransactionForeignHandle(t *testing.T) {
 
 // A descriptor that is nobody's, or another client's, takes no backend.
 func TestTransactionStrayDescriptors(t *testing.T) {
+	t.Parallel()
 	s := &txServer{}
 	n, _ := startTransactionPooling(t, s, transactionPooled(2))
 	owner, c := n.connect(credentials()), n.connect(credentials())

@@ -43,6 +43,7 @@ func preparedAs(c *tdstest.ServerConn, handle int32) []byte {
 // and is answered at once, whatever the server does. It keeps the backend that
 // can still be used.
 func TestCancelWhilePreparing(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		name string
 		deaf bool
@@ -86,6 +87,7 @@ func TestCancelWhilePreparing(t *testing.T) {
 // What a request needs, such as a schema lock, may take as long as the client waits for it,
 // and no longer.
 func TestPreparationWaitsAsTheClientDoes(t *testing.T) {
+	t.Parallel()
 	var deaf, locked atomic.Bool
 	reached := make(chan struct{}, 4)
 	unlock := make(chan struct{})
@@ -103,7 +105,7 @@ func TestPreparationWaitsAsTheClientDoes(t *testing.T) {
 	}))
 	n := startNode(t, srv.Addr(), func(o *setup) {
 		transactionPooled(2)(o)
-		o.cleanTimeout, o.target.CleanTimeout = 20*time.Millisecond, 20*time.Second
+		o.cleanTimeout = 20 * time.Millisecond
 	})
 	c, other := n.connect(credentials()), n.connect(credentials())
 	handle := rpc(t, c, tds.ProcPrepare, prepareParams("@a int", "UPDATE t SET a = @a"))
@@ -142,6 +144,7 @@ func TestPreparationWaitsAsTheClientDoes(t *testing.T) {
 // A client that leaves frees the backend that is being made ready for it, also
 // with a request of which it has not sent all.
 func TestLeavingWhilePreparing(t *testing.T) {
+	t.Parallel()
 	for _, text := range []string{"SELECT 1", "SELECT 1 --" + strings.Repeat("x", maxJudged/2)} {
 		var deaf atomic.Bool
 		reached := make(chan struct{}, 4)
@@ -154,7 +157,9 @@ func TestLeavingWhilePreparing(t *testing.T) {
 		}))
 		n := startNode(t, srv.Addr(), func(o *setup) {
 			transactionPooled(2)(o)
-			o.cleanTimeout = 20 * time.Millisecond
+			if len(text) > maxJudged/2 { // also the interval at which the client of an unfinished request is checked
+				o.cleanTimeout = 20 * time.Millisecond
+			}
 		})
 		c, other := n.connect(credentials()), n.connect(credentials())
 		query(t, c, "SET DATEFIRST 3")

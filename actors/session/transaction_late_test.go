@@ -32,6 +32,7 @@ func learned(r tdstest.Response) string {
 // A client whose transactions the node begins late, and one that is alone with
 // the server, learn the same, whatever they do in whatever order.
 func TestLateBeginRandom(t *testing.T) {
+	t.Parallel()
 	n, _, _ := startPrepared(t, 2)
 	_, other, _ := startPrepared(t, 3) // a server of its own: writers wait for each other
 	texts := []string{
@@ -45,7 +46,7 @@ func TestLateBeginRandom(t *testing.T) {
 	names := []string{"", "", "", "t", "s", strings.Repeat("long", 9)}
 	manager := []tds.TransMgrType{tds.TMBegin, tds.TMBegin, tds.TMBegin, tds.TMCommit, tds.TMCommit, tds.TMRollback, tds.TMSave}
 	for _, library := range []string{"", dbLibrary} {
-		for seed := range uint64(30) {
+		for seed := range uint64(rounds(30)) {
 			r := rand.New(rand.NewPCG(seed, 7))
 			cfg := credentials()
 			cfg.Login.CltIntName = library

@@ -14,6 +14,7 @@ import (
 // A client that cancels while its settings are restored finds nothing of the previous client
 // afterwards.
 func TestTransactionGivenUpBeforeSent(t *testing.T) {
+	t.Parallel()
 	replaying, goOn := make(chan struct{}, 1), make(chan struct{})
 	hold := false
 	srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
@@ -63,6 +64,7 @@ func TestTransactionGivenUpBeforeSent(t *testing.T) {
 
 // A probe that leaves a transaction open costs the connection: nobody else may run in it.
 func TestProbeLeavesATransactionOpen(t *testing.T) {
+	t.Parallel()
 	srv := newServer(t, optionsServer(func(c *tdstest.ServerConn) []byte {
 		begin := tds.EnvChange{Type: tds.EnvBeginTransaction, NewBytes: tds.TransactionBytes(7)}.Append(nil)
 		return append(begin, textAnswer("2|2147483647|-1|7|mdy|2|us_english|app")(c)...)
@@ -82,6 +84,7 @@ func TestProbeLeavesATransactionOpen(t *testing.T) {
 // What a backend remembers of an earlier client is not shown to the next one, whatever that has
 // run there before, and however long the request that asks is.
 func TestTransactionIdentityOfOthers(t *testing.T) {
+	t.Parallel()
 	for _, read := range []string{"SCOPE_IDENTITY()", "@@IDENTITY"} {
 		for _, size := range []func(string) string{strings.Clone, longText} {
 			n, srv, _ := startPrepared(t, 1)
@@ -99,6 +102,7 @@ func TestTransactionIdentityOfOthers(t *testing.T) {
 // A server's numbers of prepared statements, named in a text, are found only by
 // the client that has them from that server.
 func TestTransactionHandlesOfOthersInText(t *testing.T) {
+	t.Parallel()
 	batch := func(text string) func(*testing.T, *tdstest.Client) {
 		return func(t *testing.T, c *tdstest.Client) {
 			if err := c.Batch(text, 0); err != nil {
@@ -119,13 +123,14 @@ func TestTransactionHandlesOfOthersInText(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			n, srv, _ := startPrepared(t, 1)
 			a, b := n.connect(credentials()), n.connect(credentials())
+			before := srv.Stats().Resets // of the reset check
 			rpc(t, a, tds.ProcPrepare, append(prepareParams("", "SELECT 41"), intParam(nil, 1)...))
 			query(t, b, "SELECT 1")
 			ask(t, b)
 			if r, err := b.Read(); err != nil || r.Rows != 0 {
 				t.Errorf("%d rows of what another client has prepared, %v", r.Rows, err)
 			}
-			if resets := srv.Stats().Resets; resets != 1 {
+			if resets := srv.Stats().Resets - before; resets != 1 {
 				t.Errorf("%d resets", resets)
 			}
 		})
@@ -135,6 +140,7 @@ func TestTransactionHandlesOfOthersInText(t *testing.T) {
 // Not every server leaves the isolation level alone when it resets: it is
 // stated again.
 func TestTransactionIsolationAfterReset(t *testing.T) {
+	t.Parallel()
 	const level = "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE"
 	for _, own := range []bool{false, true} {
 		t.Run(fmt.Sprint("own ", own), func(t *testing.T) {
@@ -164,6 +170,7 @@ func TestTransactionIsolationAfterReset(t *testing.T) {
 // A database that cannot be opened, of which servers say that the login failed
 // too, does not make the logins of the same user's other clients unknown.
 func TestTransactionUnknownDatabaseOfOneClient(t *testing.T) {
+	t.Parallel()
 	n, _, _ := startPrepared(t, 2)
 	a, b := n.connect(credentials()), n.connect(credentials())
 	c := n.dial()
@@ -180,6 +187,7 @@ func TestTransactionUnknownDatabaseOfOneClient(t *testing.T) {
 
 // A session that stops before it has read that its login is kept says so too.
 func TestTransactionLoginOfStoppedSession(t *testing.T) {
+	t.Parallel()
 	n, _, _ := startPrepared(t, 1)
 	routing, arrived, goOn := *n.srv.Routing.Load(), make(chan struct{}), make(chan struct{})
 	routing.Route = func(*tds.Login7) string {

@@ -13,6 +13,7 @@ import (
 // A client's own reset keeps its isolation level only where the server's does, as SQL Server's
 // does and Azure SQL Database's does not. The server is asked once.
 func TestOwnResetTreatsTheLevelLikeTheServer(t *testing.T) {
+	t.Parallel()
 	const set = "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE"
 	for afterReset, kept := range map[string]bool{"4": true, "2": false} {
 		srv := newServer(t, resettingServer(func(c *tdstest.ServerConn, _ tds.Message, text string) error {

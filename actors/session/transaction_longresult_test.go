@@ -11,6 +11,7 @@ import (
 
 // A long result reaches the client whole, with the error that ends it.
 func TestLongResultsEndAsTheyShould(t *testing.T) {
+	t.Parallel()
 	const rows = 50_000
 	long := func(c *tdstest.ServerConn, end func([]byte) []byte) error {
 		b := tds.AppendColMetadata(nil, []tds.Column{{Type: tds.TypeInfo{ID: tds.TypeInt4}}}, c.Version)

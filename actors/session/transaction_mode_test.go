@@ -11,6 +11,7 @@ import (
 // A client that has a database to itself has the connection to itself too. It is
 // closed when the client leaves: a reset would not give the database back.
 func TestTransactionSingleUser(t *testing.T) {
+	t.Parallel()
 	srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		var b []byte
 		if m.Status&tds.StatusReset != 0 {

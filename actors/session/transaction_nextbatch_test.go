@@ -58,7 +58,6 @@ func tryNextBatch(t testing.TB, v nextBatchRead, pause time.Duration, tries, cli
 		c := n.connect(credentials())
 		readers.Go(func() {
 			for try := int(next.Add(1)); try <= tries; try = int(next.Add(1)) {
-				_ = c.Conn().SetDeadline(time.Now().Add(time.Minute))
 				want, err := v.set(c, try)
 				testwait.Pause(t.Context(), pause)
 				got, readErr := valueOrLost(c, v.read)
@@ -92,6 +91,7 @@ func tryNextBatch(t testing.TB, v nextBatchRead, pause time.Duration, tries, cli
 }
 
 func TestNextBatchUnderContention(t *testing.T) {
+	t.Parallel()
 	for _, v := range nextBatchReads {
 		if tryNextBatch(t, v, 20*time.Millisecond, 12, 6, 3).right.Load() == 0 {
 			t.Errorf("%s: no read was right", v.name)

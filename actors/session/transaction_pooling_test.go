@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
@@ -20,6 +19,7 @@ func startTransactionPooling(t testing.TB, s *txServer, change func(*setup)) (*n
 }
 
 func TestTransactionManyClientsOnFewBackends(t *testing.T) {
+	t.Parallel()
 	s := &txServer{}
 	n, srv := startTransactionPooling(t, s, transactionPooled(2))
 	clients := make([]*tdstest.Client, 100)
@@ -53,6 +53,7 @@ func TestTransactionManyClientsOnFewBackends(t *testing.T) {
 }
 
 func TestTransactionTransactions(t *testing.T) {
+	t.Parallel()
 	for _, manager := range []bool{false, true} {
 		t.Run(fmt.Sprint("manager ", manager), func(t *testing.T) {
 			s := &txServer{}
@@ -93,6 +94,7 @@ func TestTransactionTransactions(t *testing.T) {
 
 // A request of a transaction that is over goes to no server.
 func TestTransactionStrayTransaction(t *testing.T) {
+	t.Parallel()
 	s := &txServer{}
 	n, _ := startTransactionPooling(t, s, transactionPooled(2))
 	c := n.connect(credentials())
@@ -111,21 +113,13 @@ func TestTransactionStrayTransaction(t *testing.T) {
 
 // A client that waits for too long gets an error, and its session goes on.
 func TestTransactionQueueTimeout(t *testing.T) {
+	t.Parallel()
 	s := &txServer{}
-	n, _ := startTransactionPooling(t, s, func(o *setup) {
-		transactionPooled(1)(o)
-		o.queue = bucket.QueueSettings{Timeout: 50 * time.Millisecond, MaxSize: 10}
-	})
+	n, _ := startTransactionPooling(t, s, transactionPooled(1))
 	a, b := n.connect(credentials()), n.connect(credentials())
 	query(t, a, "BEGIN TRAN")
 	for _, text := range []string{"SELECT 1", longText("SELECT 2")} {
-		r, err := b.Query(text)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := numbers(r); len(got) != 1 || got[0] != int32(refusal.QueueTimeout) {
-			t.Errorf("got %v", got)
-		}
+		n.timesOutInQueue(b, text, 50*time.Millisecond)
 	}
 	query(t, a, "COMMIT")
 	query(t, b, "SELECT 3")
@@ -138,6 +132,7 @@ func longText(s string) string {
 
 // Requests longer than what is read ahead pass too.
 func TestTransactionLongRequest(t *testing.T) {
+	t.Parallel()
 	s := &txServer{}
 	n, _ := startTransactionPooling(t, s, transactionPooled(1))
 	c := n.connect(credentials())
@@ -155,6 +150,7 @@ func TestTransactionLongRequest(t *testing.T) {
 
 // Clients that leave at any time leave nothing behind.
 func TestTransactionDisconnect(t *testing.T) {
+	t.Parallel()
 	s := &txServer{slow: untilAttention}
 	n, srv := startTransactionPooling(t, s, transactionPooled(1))
 	t.Run("idle", func(t *testing.T) {
@@ -204,6 +200,7 @@ func TestTransactionDisconnect(t *testing.T) {
 }
 
 func TestTransactionAttention(t *testing.T) {
+	t.Parallel()
 	s := &txServer{slow: untilAttention}
 	n, srv := startTransactionPooling(t, s, transactionPooled(1))
 	c := n.connect(credentials())
@@ -256,6 +253,7 @@ func TestTransactionAttention(t *testing.T) {
 
 // Attentions race the grant and the end of the response, over and over.
 func TestTransactionAttentionRaces(t *testing.T) {
+	t.Parallel()
 	s := &txServer{}
 	n, _ := startTransactionPooling(t, s, transactionPooled(1))
 	a, b := n.connect(credentials()), n.connect(credentials())
@@ -274,7 +272,7 @@ func TestTransactionAttentionRaces(t *testing.T) {
 			}
 		}
 	})
-	for i := range 300 {
+	for i := range rounds(300) {
 		if err := a.Batch("SELECT 2", 0); err != nil {
 			t.Fatal(err)
 		}
@@ -300,6 +298,7 @@ func TestTransactionAttentionRaces(t *testing.T) {
 
 // A client that does not wait for its answers gets them in order.
 func TestTransactionPipelining(t *testing.T) {
+	t.Parallel()
 	s := &txServer{}
 	n, _ := startTransactionPooling(t, s, transactionPooled(1))
 	c := n.connect(credentials())
@@ -325,6 +324,7 @@ func TestTransactionPipelining(t *testing.T) {
 // The login of a client whose credentials are proven takes no backend, though
 // all are busy.
 func TestTransactionLoginWithoutBackend(t *testing.T) {
+	t.Parallel()
 	s := &txServer{}
 	n, srv := startTransactionPooling(t, s, transactionPooled(1))
 	a := n.connect(credentials())
@@ -346,6 +346,7 @@ func TestTransactionLoginWithoutBackend(t *testing.T) {
 // A backend that the server closes while it is idle is not the clients' matter;
 // one with a transaction is.
 func TestTransactionBackendDies(t *testing.T) {
+	t.Parallel()
 	s := &txServer{}
 	n, _ := startTransactionPooling(t, s, transactionPooled(1))
 	c := n.connect(credentials())

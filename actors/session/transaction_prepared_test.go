@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/actors/modules"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
@@ -44,7 +45,7 @@ func startPrepared(t testing.TB, limit int, change ...func(*setup)) (*node, *san
 	pins := &pinsSeen{}
 	n := startNode(t, srv.Addr().String(), func(o *setup) {
 		transactionPooled(limit)(o)
-		o.transaction.Pins = pins
+		o.transaction.Pins, o.transaction.Code = pins, new(modules.Library)
 		for _, f := range change {
 			f(o)
 		}
@@ -55,11 +56,7 @@ func startPrepared(t testing.TB, limit int, change ...func(*setup)) (*node, *san
 // connectDirectly logs a client in to the server, without a node.
 func connectDirectly(t testing.TB, srv *sandbox.Server) *tdstest.Client {
 	t.Helper()
-	c, err := tdstest.Dial(srv.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
+	c := dial(t, srv.Addr().String())
 	if err := c.Connect(credentials()); err != nil {
 		t.Fatal(err)
 	}
@@ -115,6 +112,7 @@ func handleOf(t *testing.T, c *tdstest.Client) (handle int32) {
 
 // What took too long is told by its text, however it was run.
 func TestPreparedStatementThatTookTooLong(t *testing.T) {
+	t.Parallel()
 	n, _, _ := startPrepared(t, 1, func(o *setup) { o.timeouts.IdleTransaction = 100 * time.Millisecond })
 	log := new(logged)
 	n.log.to(log)
@@ -122,12 +120,13 @@ func TestPreparedStatementThatTookTooLong(t *testing.T) {
 	h := rpc(t, c, tds.ProcPrepare, prepareParams("@a int", "SELECT @a * 2 AS r"))
 	query(t, c, "BEGIN TRAN")
 	rpc(t, c, tds.ProcExecute, intParam(intParam(nil, h), 7))
-	eventually(t, "the log tells the statement", func() bool { return strings.Contains(log.String(), `statement="SELECT @a * ? AS r"`) })
+	n.expire("the log tells the statement", func() bool { return strings.Contains(log.String(), `statement="SELECT @a * ? AS r"`) })
 }
 
 // Clients that take turns on one backend keep their prepared statements, although each
 // handoff resets the session.
 func TestTransactionPreparedAcrossResets(t *testing.T) {
+	t.Parallel()
 	n, srv, pins := startPrepared(t, 1)
 	clients := []*tdstest.Client{n.connect(credentials()), n.connect(credentials())}
 	turn := func() {
@@ -164,6 +163,7 @@ func TestTransactionPreparedAcrossResets(t *testing.T) {
 // What is prepared may itself show what another client left: then it is not
 // there any more.
 func TestTransactionPreparedReadsNothingOfAnother(t *testing.T) {
+	t.Parallel()
 	n, srv, _ := startPrepared(t, 1)
 	a, b := n.connect(credentials()), n.connect(credentials())
 	query(t, a, "SELECT 1 AS one UNION ALL SELECT 2")
@@ -177,6 +177,7 @@ func TestTransactionPreparedReadsNothingOfAnother(t *testing.T) {
 // A message of which only the beginning was seen when a backend was taken is
 // judged by all of its calls, not by the prepared statement that comes first.
 func TestTransactionLongCallBeforeAnother(t *testing.T) {
+	t.Parallel()
 	for _, more := range []bool{false, true} {
 		n, _, pins := startPrepared(t, 1)
 		c := n.connect(credentials())
@@ -202,6 +203,7 @@ func TestTransactionLongCallBeforeAnother(t *testing.T) {
 // A batch of several prepared statements that is longer than what is looked at first is
 // answered as by the server itself, on a backend that has none of them.
 func TestTransactionLongBatchOfStatements(t *testing.T) {
+	t.Parallel()
 	n, srv, pins := startPrepared(t, 2)
 	direct := connectDirectly(t, srv)
 	var answers []string
@@ -276,6 +278,7 @@ func TestTransactionLongBatchOfStatements(t *testing.T) {
 // A cursor that is prepared has its number changed in all calls of a long batch. One that a
 // long request opens alone ties its client until it is closed, like others.
 func TestTransactionLongCursorRequests(t *testing.T) {
+	t.Parallel()
 	n, _, _ := startPrepared(t, 1)
 	c := n.connect(credentials())
 	output := append(tds.ParamHeader{Status: tds.ParamByRef, Type: intN}.Append(nil), 0)
@@ -323,6 +326,7 @@ func TestTransactionLongCursorRequests(t *testing.T) {
 // In the text of a batch a client's handle becomes the backend's where the text runs it,
 // and stays as it is where it is a value.
 func TestTransactionHandlesInTexts(t *testing.T) {
+	t.Parallel()
 	n, _, _ := startPrepared(t, 1)
 	c := n.connect(credentials())
 	h := rpc(t, c, tds.ProcPrepare, prepareParams("@a int", "SELECT CAST(@a * 2 AS nvarchar(20)) AS r"))

@@ -14,6 +14,7 @@ import (
 // A transaction that the server does not announce is found by asking, where
 // there is a doubt, and pins the client until it ends.
 func TestSilentTransactions(t *testing.T) {
+	t.Parallel()
 	const asked = " | SELECT @@TRANCOUNT"
 	s := &quietServer{}
 	n := startQuiet(t, s, AskWhereDoubtful)
@@ -73,6 +74,7 @@ func TestSilentTransactions(t *testing.T) {
 // A server that may keep CONTEXT_INFO and the session context at a reset shows
 // them to nobody else.
 func TestContextOutlivesReset(t *testing.T) {
+	t.Parallel()
 	recovers := tds.FeatureExtAck{Features: []tds.Feature{{ID: tds.FeatureSessionRecovery}}}.Append(nil)
 	for _, text := range []string{"SET CONTEXT_INFO 0x0102", "EXEC sp_set_session_context N'k', N'v'", "EXEC sp_set_session_context @k, N'v'"} {
 		s := &quietServer{keep: true}
@@ -106,6 +108,7 @@ func TestContextOutlivesReset(t *testing.T) {
 
 // What nobody says is taken for the worst.
 func TestSilentTransactionsUntold(t *testing.T) {
+	t.Parallel()
 	s := &quietServer{}
 	n := startQuiet(t, s, AskWhereDoubtful)
 	c := s.connect(n)
@@ -123,6 +126,7 @@ func TestSilentTransactionsUntold(t *testing.T) {
 }
 
 func TestAnnouncingModes(t *testing.T) {
+	t.Parallel()
 	recovers := tds.FeatureExtAck{Features: []tds.Feature{{ID: tds.FeatureSessionRecovery}}}.Append(nil)
 	for _, tt := range []struct {
 		name string
@@ -154,6 +158,7 @@ func TestAnnouncingModes(t *testing.T) {
 
 // An attention, or the client's end, while the server is asked.
 func TestAskingIsInterrupted(t *testing.T) {
+	t.Parallel()
 	asked, answer := make(chan struct{}, 1), make(chan struct{})
 	var known atomic.Bool // what the node asks at the first login
 	srv := newServer(t, tdstest.Script{plainBegin(), tdstest.LoginOK([]byte{}), loop(func(c *tdstest.ServerConn, m tds.Message, text string) error {
@@ -228,6 +233,7 @@ func textAnswer(text string) func(c *tdstest.ServerConn) []byte {
 
 // After an error in a batch that sets options, the server is asked for them.
 func TestOptionsAreReadBack(t *testing.T) {
+	t.Parallel()
 	const nocount = "512|2147483647|-1|7|mdy|2|us_english|app"
 	denied := func(c *tdstest.ServerConn) []byte {
 		e := tds.ServerError{Number: 300, Class: 14, Text: "VIEW SERVER STATE permission was denied"}
@@ -297,6 +303,7 @@ func TestOptionsAreReadBack(t *testing.T) {
 // Between INSERT BULK and the rows nothing is asked: the server would not take
 // the rows any more.
 func TestNothingIsAskedInABulkLoad(t *testing.T) {
+	t.Parallel()
 	s := &quietServer{}
 	n := startQuiet(t, s, AskAlways)
 	c := s.connect(n)

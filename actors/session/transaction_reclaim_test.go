@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/modules"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/reclaim"
@@ -16,7 +15,7 @@ import (
 
 // startUnreadable is a node with that number of backends, whose server does not show what
 // the procedure "sealed" does.
-func startUnreadable(t *testing.T, limit int, wait time.Duration, o sandbox.Options) *node {
+func startUnreadable(t *testing.T, limit int, o sandbox.Options) *node {
 	t.Helper()
 	o.Databases, o.Logins = []string{"db"}, map[string]sandbox.Login{"u": {Password: "p"}}
 	srv, err := sandbox.Start(o)
@@ -27,7 +26,6 @@ func startUnreadable(t *testing.T, limit int, wait time.Duration, o sandbox.Opti
 	n := startNode(t, srv.Addr().String(), func(o *setup) {
 		transactionPooled(limit)(o)
 		o.transaction.Code, o.transaction.Idle = new(modules.Library), &reclaim.Clients{Least: 20 * time.Millisecond}
-		o.queue = bucket.QueueSettings{Timeout: wait, MaxSize: 100}
 	})
 	c := n.connect(credentials())
 	query(t, c, "CREATE PROCEDURE sealed WITH ENCRYPTION AS EXEC sp_set_session_context N'tenant', N'first'")
@@ -65,8 +63,9 @@ func habitual(t *testing.T, n *node) {
 // Clients that call code which cannot be read share connections all the same, if
 // their driver resets them before the next user has them.
 func TestReclaimFromClientsThatReset(t *testing.T) {
+	t.Parallel()
 	const see = "SELECT 1 WHERE SESSION_CONTEXT(N'tenant') IS NOT NULL"
-	n := startUnreadable(t, 2, 20*time.Second, sandbox.Options{})
+	n := startUnreadable(t, 2, sandbox.Options{})
 	habitual(t, n)
 	var clients []*tdstest.Client
 	for range 5 {
@@ -88,7 +87,8 @@ func TestReclaimFromClientsThatReset(t *testing.T) {
 // A client that comes back without a reset after all is told that its state is
 // gone, and does not go on without it. It happens to an application once.
 func TestReclaimedStateIsNotMissedInSilence(t *testing.T) {
-	n := startUnreadable(t, 1, time.Second, sandbox.Options{})
+	t.Parallel()
+	n := startUnreadable(t, 1, sandbox.Options{})
 	habitual(t, n)
 	a, b := n.connect(credentials()), n.connect(credentials())
 	query(t, a, "EXEC sealed")
@@ -107,18 +107,14 @@ func TestReclaimedStateIsNotMissedInSilence(t *testing.T) {
 
 	again(t, b, "EXEC sealed")
 	c := n.connect(credentials())
-	if err := c.Batch("SELECT 1", 0); err != nil {
-		t.Fatal(err)
-	}
-	if r, err := c.Read(); err != nil || !slices.Equal(numbers(r), []int32{int32(refusal.QueueTimeout)}) {
-		t.Errorf("%v, %v", err, r.Err())
-	}
+	n.timesOutInQueue(c, "SELECT 1", time.Second)
 	query(t, b, "SELECT 1")
 }
 
 // The reset may come with the begin of a transaction, which the node answers itself.
 func TestReclaimedBeforeABeginWithReset(t *testing.T) {
-	n := startUnreadable(t, 1, 20*time.Second, sandbox.Options{})
+	t.Parallel()
+	n := startUnreadable(t, 1, sandbox.Options{})
 	habitual(t, n)
 	a, b := n.connect(credentials()), n.connect(credentials())
 	query(t, a, "EXEC sealed")
@@ -135,6 +131,7 @@ func TestReclaimedBeforeABeginWithReset(t *testing.T) {
 // Nothing is reclaimed that a client is known to need, or may need as its driver
 // resets nothing.
 func TestNotReclaimed(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name, text string
 		resets     bool
@@ -147,18 +144,14 @@ func TestNotReclaimed(t *testing.T) {
 		{"server that tells of no locks", "EXEC leads", true, sandbox.Options{NoSessionRecovery: true}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			n := startUnreadable(t, 1, 300*time.Millisecond, c.server)
+			t.Parallel()
+			n := startUnreadable(t, 1, c.server)
 			if c.resets {
 				habitual(t, n)
 			}
 			a, b := n.connect(credentials()), n.connect(credentials())
 			query(t, a, c.text)
-			if err := b.Batch("SELECT 1", 0); err != nil {
-				t.Fatal(err)
-			}
-			if r, err := b.Read(); err != nil || !slices.Equal(numbers(r), []int32{int32(refusal.QueueTimeout)}) {
-				t.Errorf("%v, %v", err, r.Err())
-			}
+			n.timesOutInQueue(b, "SELECT 1", 300*time.Millisecond)
 			query(t, a, "SELECT 1")
 		})
 	}

@@ -16,6 +16,7 @@ func blind(o *setup) { o.transaction.Judge.Blind = true }
 // What the server reports is restored for its client and hidden from the next one, even if
 // the analyzer sees nothing.
 func TestReportedChangesWithoutAnalysis(t *testing.T) {
+	t.Parallel()
 	const level = "(SELECT transaction_isolation_level FROM sys.dm_exec_sessions WHERE session_id = @@SPID)"
 	for text, condition := range map[string]string{
 		"SET NOCOUNT ON":        "@@OPTIONS & 512 = 512",
@@ -49,6 +50,7 @@ func TestReportedChangesWithoutAnalysis(t *testing.T) {
 
 // A reported change that cannot be read back pins, unless the analyzer explains it.
 func TestUnreadableReportedChange(t *testing.T) {
+	t.Parallel()
 	for want, change := range map[string][]func(*setup){"": nil, "set_option": {blind}} {
 		n, _, _ := startPrepared(t, 1, change...)
 		query(t, n.connect(credentials()), "SET DEADLOCK_PRIORITY -3")
@@ -60,6 +62,7 @@ func TestUnreadableReportedChange(t *testing.T) {
 
 // The server corrects a wrong prediction, and is asked only once for the same change.
 func TestReportCorrectsThePrediction(t *testing.T) {
+	t.Parallel()
 	srv := newServer(t, resettingServer(func(c *tdstest.ServerConn, _ tds.Message, text string) error {
 		switch {
 		case text == statement.ReadBack:
@@ -83,6 +86,7 @@ func TestReportCorrectsThePrediction(t *testing.T) {
 
 // A USE in dynamic SQL outlives its scope on some servers, announced or not.
 func TestUseInAnRPC(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct{ announced, after string }{{"other", "other"}, {"other", "db"}, {"", "other"}} {
 		srv := newServer(t, resettingServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 			var b []byte
@@ -107,6 +111,7 @@ func TestUseInAnRPC(t *testing.T) {
 
 // An RPC of sp_reset_connection frees the connection's handles, whose numbers are then reused.
 func TestResetByName(t *testing.T) {
+	t.Parallel()
 	n, _, _ := startPrepared(t, 1)
 	c := n.connect(credentials())
 	const one, two = "SELECT 1 AS a", "SELECT 1 AS a UNION ALL SELECT 2"
@@ -131,6 +136,7 @@ func TestResetByName(t *testing.T) {
 // Open keys and the seed of RAND are cleared explicitly before another client gets the
 // connection, however the pin ends: no reset is known to clear them.
 func TestResidueIsCleared(t *testing.T) {
+	t.Parallel()
 	silence := func(o *setup) { o.transaction.Silenced = statement.SetOf(statement.OpenKey, statement.RandSeed) }
 	for _, text := range []string{"OPEN SYMMETRIC KEY k DECRYPTION BY CERTIFICATE c", "SELECT RAND(42)"} {
 		for _, ending := range []string{"reset", "disconnect", "silence"} {
@@ -164,6 +170,7 @@ func TestResidueIsCleared(t *testing.T) {
 
 // Only a syntax error proves that nothing of a batch ran.
 func TestErrorsThatProveNothingRan(t *testing.T) {
+	t.Parallel()
 	for text, want := range map[string]string{
 		"SET STATISTICS IO ON SELECT FROM":         "",
 		"SET STATISTICS IO ON EXEC('SELECT FROM')": "set_option",
@@ -179,6 +186,7 @@ func TestErrorsThatProveNothingRan(t *testing.T) {
 // A client that turns autocommit off and on again, as JDBC does, needs no setup afterwards. What it
 // has set itself meanwhile is still restored.
 func TestOptionsReturnToTheirDefaults(t *testing.T) {
+	t.Parallel()
 	for between, options := range map[string]int{"SELECT 1": 0, "SET NOCOUNT ON": 512, "SET XACT_ABORT ON SET NOCOUNT OFF": 16384} {
 		n, _, _ := startPrepared(t, 1)
 		cfg := credentials()

@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -39,6 +38,7 @@ func batchOf(text string, tran uint64) []byte {
 // A reset comes once. The request that brings it may reach no server, in any of
 // these ways; the next one finds nothing of the last user's all the same.
 func TestResetThatReachesNoServer(t *testing.T) {
+	t.Parallel()
 	read := func(t *testing.T, c *tdstest.Client) {
 		t.Helper()
 		if _, err := c.Read(); err != nil {
@@ -62,9 +62,11 @@ func TestResetThatReachesNoServer(t *testing.T) {
 		taken bool // others have all the connections that are free
 		lose  func(t *testing.T, n *node, c *tdstest.Client)
 	}{
-		{"refused in the queue", true, func(t *testing.T, _ *node, c *tdstest.Client) {
-			sendReset(t, c, tds.PacketSQLBatch, 0, batchOf("SELECT 1", 0))
-			read(t, c)
+		{"refused in the queue", true, func(t *testing.T, n *node, c *tdstest.Client) {
+			n.withQueueTimeout(100*time.Millisecond, func() {
+				sendReset(t, c, tds.PacketSQLBatch, 0, batchOf("SELECT 1", 0))
+				read(t, c)
+			})
 		}},
 		{"cancelled in the queue", true, func(t *testing.T, _ *node, c *tdstest.Client) {
 			sendReset(t, c, tds.PacketSQLBatch, 0, batchOf("SELECT 1", 0))
@@ -116,11 +118,9 @@ func TestResetThatReachesNoServer(t *testing.T) {
 		}},
 	} {
 		t.Run(way.name, func(t *testing.T) {
+			t.Parallel()
 			_, srv, _ := startPrepared(t, 1)
-			n := startNode(t, srv.Addr().String(), func(o *setup) {
-				transactionPooled(2)(o)
-				o.queue = bucket.QueueSettings{Timeout: 100 * time.Millisecond, MaxSize: 10}
-			})
+			n := startNode(t, srv.Addr().String(), transactionPooled(2))
 			c := n.connect(credentials())
 			query(t, c, "CREATE TABLE numbered (id int IDENTITY(1, 1), a int)")
 			query(t, c, "CREATE PROCEDURE p_context AS EXEC sp_set_session_context N'tenant', N'first'")
@@ -134,11 +134,13 @@ func TestResetThatReachesNoServer(t *testing.T) {
 					if way.taken {
 						for range 2 {
 							o := n.connect(credentials())
-							if r, err := o.Query("BEGIN TRAN"); err != nil {
-								t.Fatal(err)
-							} else if r.Err() == nil {
-								others = append(others, o)
-							}
+							n.withQueueTimeout(100*time.Millisecond, func() { // c may be pinned to one of the two
+								if r, err := o.Query("BEGIN TRAN"); err != nil {
+									t.Fatal(err)
+								} else if r.Err() == nil {
+									others = append(others, o)
+								}
+							})
 						}
 					}
 					way.lose(t, n, c)
@@ -159,6 +161,7 @@ func TestResetThatReachesNoServer(t *testing.T) {
 // Drivers name their transaction until they are told of its end, also in the
 // request that resets the connection, which may be lost.
 func TestUndoneTransactionIsTold(t *testing.T) {
+	t.Parallel()
 	n, _, _ := startPrepared(t, 1)
 	c := n.connect(credentials())
 	for name, open := range map[string]func(){

@@ -8,11 +8,11 @@ import (
 	"net"
 	"strings"
 	"testing"
-	"time"
 
 	_ "github.com/microsoft/go-mssqldb"
 
 	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/testwait"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -20,6 +20,7 @@ import (
 // A killed query ends without a word of why, and the server hangs up a moment
 // later: whoever waits for the backend gets another one.
 func TestKilledQueryCostsNobodyElse(t *testing.T) {
+	t.Parallel()
 	killed := make(chan struct{})
 	srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		if text != "killed" {
@@ -72,6 +73,7 @@ func startSlowText(t *testing.T, s *tdstest.Server, c *tdstest.Client, text stri
 // A session that cannot be reset ends with an error instead of the request's
 // answer. The request was not run: another backend does it.
 func TestUnresettableBackend(t *testing.T) {
+	t.Parallel()
 	for _, number := range []int32{18056, 18059, 18456} {
 		srv := newServer(t, tdstest.Script{plainBegin(), tdstest.LoginOK(), func(c *tdstest.ServerConn) error {
 			for spoilt := false; ; {
@@ -130,6 +132,7 @@ func TestUnresettableBackend(t *testing.T) {
 // After the loss of its backend a client is told so in a way that makes its
 // driver's pool drop the connection: the next call has a new one.
 func TestDriverDropsALostConnection(t *testing.T) {
+	t.Parallel()
 	poolings(t, func(t *testing.T, change func(*setup)) {
 		srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 			switch {
@@ -147,7 +150,7 @@ func TestDriverDropsALostConnection(t *testing.T) {
 		}
 		defer func() { _ = db.Close() }()
 		db.SetMaxOpenConns(1)
-		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), testwait.Timeout)
 		defer cancel()
 		for range 3 {
 			got := 0

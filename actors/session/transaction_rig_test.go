@@ -7,13 +7,20 @@ import (
 	"testing"
 
 	"sluice.internal/sluice.git/actors/prepared"
+	"sluice.internal/sluice.git/actors/session/reclaim"
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// transactionSettings is transaction pooling without a hold for identities.
+// transactionSettings are the shipped defaults, except that stored code is not read: scripted
+// servers have no catalog. startPrepared reads it.
 func transactionSettings() *TransactionSettings {
-	return &TransactionSettings{Statements: prepared.NewStore(prepared.Limits{})}
+	return &TransactionSettings{
+		Statements: prepared.NewStore(prepared.Limits{}), Judge: statement.Judge{Texts: statement.NewTexts()},
+		Linger: configs.Defaults().Pool.IdentityHold, Transactions: AskWhereDoubtful, Idle: new(reclaim.Clients),
+	}
 }
 
 // transactionPooled makes a node pool by transaction, on that number of backends.

@@ -6,8 +6,6 @@ import (
 	"testing"
 
 	nodequery "sluice.internal/sluice.git/actors/session/internal/query"
-
-	"sluice.internal/sluice.git/actors/modules"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -25,6 +23,7 @@ func answerTo(t *testing.T, c *tdstest.Client, text string) string {
 // Clients that use one backend in turns are told how many rows their own last request had,
 // as on a connection of their own.
 func TestRowCountOfTheLastRequest(t *testing.T) {
+	t.Parallel()
 	n, srv, pins := startPrepared(t, 1)
 	direct := connectDirectly(t, srv)
 	query(t, direct, "CREATE TABLE t (a int) INSERT t VALUES (1), (2), (3)")
@@ -67,7 +66,8 @@ func TestRowCountOfTheLastRequest(t *testing.T) {
 // What the node asks a backend for itself, and resets, change nothing of what the client reads
 // there of its last request.
 func TestRowCountBehindQuestions(t *testing.T) {
-	n, srv, _ := startPrepared(t, 1, func(o *setup) { o.transaction.Code = new(modules.Library) })
+	t.Parallel()
+	n, srv, _ := startPrepared(t, 1)
 	direct := connectDirectly(t, srv)
 	query(t, direct, "CREATE TABLE t (a int) INSERT t VALUES (1), (2), (3)")
 	c, other := n.connect(credentials()), n.connect(credentials())
@@ -101,6 +101,7 @@ func TestRowCountBehindQuestions(t *testing.T) {
 // Nor does what is asked of a server that does not announce transactions while one is open. Its
 // clients of TDS 7.1 are told shorter counts.
 func TestRowCountInATransaction(t *testing.T) {
+	t.Parallel()
 	for _, v := range []tds.Version{tds.V71, tds.V74} {
 		n, _, _ := startPrepared(t, 1)
 		cfg := credentials()
@@ -127,7 +128,8 @@ func TestRowCountInATransaction(t *testing.T) {
 // Nor does a question to the backend that a client keeps after it. Where the number is not known,
 // the client gets none that the answer had.
 func TestRowCountBehindAQuestionToItsOwn(t *testing.T) {
-	n, srv, _ := startPrepared(t, 1, func(o *setup) { o.transaction.Code = new(modules.Library) })
+	t.Parallel()
+	n, srv, _ := startPrepared(t, 1)
 	query(t, connectDirectly(t, srv), "CREATE PROCEDURE p AS SELECT 1 AS n")
 	c := n.connect(credentials())
 	if got := answerTo(t, c, "IF @@ROWCOUNT = 0 EXEC p ELSE SELECT 2 AS n"); got != "1" {
@@ -146,6 +148,7 @@ func TestRowCountBehindAQuestionToItsOwn(t *testing.T) {
 // A request that runs no statement leaves @@ROWCOUNT and @@ERROR as another client's has set them:
 // the next one, or a transaction that begins with it, does not show them.
 func TestRowCountOfOthersBehindARequestWithoutStatements(t *testing.T) {
+	t.Parallel()
 	n, _, _ := startPrepared(t, 1)
 	other := n.connect(credentials())
 	for _, quiet := range []string{"sp_prepare", "-- ping", "DECLARE @a int", "EXEC sp_executesql N''", "IF 1 = 0 SELECT 1 AS a"} {
@@ -174,6 +177,7 @@ func TestRowCountOfOthersBehindARequestWithoutStatements(t *testing.T) {
 
 // A batch of which only the beginning was seen when a backend was taken is told the same.
 func TestRowCountInLongBatches(t *testing.T) {
+	t.Parallel()
 	n, srv, _ := startPrepared(t, 1)
 	query(t, connectDirectly(t, srv), "CREATE TABLE t (a int) INSERT t VALUES (1), (2), (3)")
 	c, other := n.connect(credentials()), n.connect(credentials())
@@ -189,6 +193,7 @@ func TestRowCountInLongBatches(t *testing.T) {
 // A statement that could not even be prepared has had no rows: the number of an earlier request
 // is not the last one's.
 func TestRowCountOfWhatWasNotRun(t *testing.T) {
+	t.Parallel()
 	prepared := 0
 	srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, _ string) error {
 		if m.Type != tds.PacketRPC {
@@ -222,6 +227,7 @@ func TestRowCountOfWhatWasNotRun(t *testing.T) {
 
 // A server that does not understand the batch which leaves a number does not get the request.
 func TestRowCountThatAServerRefuses(t *testing.T) {
+	t.Parallel()
 	srv := newServer(t, resettingServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		if strings.Contains(text, "TOP (3)") {
 			e := tds.ServerError{Number: 103010, State: 1, Class: 16, Text: "Parse error"}
@@ -250,6 +256,7 @@ func TestRowCountThatAServerRefuses(t *testing.T) {
 }
 
 func TestRowCountText(t *testing.T) {
+	t.Parallel()
 	_, srv, _ := startPrepared(t, 1)
 	c := connectDirectly(t, srv)
 	for _, rows := range []uint64{0, 1, 2, 9, 10, 11, 100, 101, 12345, nodequery.MaxRows} {

@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/actors/modules"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
@@ -37,6 +36,7 @@ func holds(t *testing.T, c *tdstest.Client, condition string) {
 // A client is free as soon as its transaction ends, on a node that has read no code yet, and
 // finds its state again after another client has used the only connection.
 func TestSettledAtTheCommit(t *testing.T) {
+	t.Parallel()
 	const (
 		tenant = "CAST(SESSION_CONTEXT(N'tenant') AS int) = 7"
 		commit = "IF @@TRANCOUNT > 0 COMMIT TRAN"
@@ -61,7 +61,7 @@ func TestSettledAtTheCommit(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n, srv, _ := startPrepared(t, 1, func(o *setup) { o.transaction.Code, o.transaction.Linger = new(modules.Library), time.Millisecond })
+			n, srv, _ := startPrepared(t, 1, func(o *setup) { o.transaction.Linger = time.Millisecond })
 			direct := connectDirectly(t, srv)
 			for _, text := range []string{
 				"CREATE TABLE t (a int) CREATE TABLE audited (a int) INSERT t VALUES (1), (2), (3)",

@@ -34,6 +34,7 @@ func inPackets(c *tdstest.ServerConn, payload []byte, size int) error {
 // What the server says of its session reaches no client, however it comes in
 // packets, and all the rest does.
 func TestSessionStateIsLeftOut(t *testing.T) {
+	t.Parallel()
 	for _, value := range []int{0, 1, 300} {
 		t.Run(fmt.Sprint(value, " bytes"), func(t *testing.T) {
 			rows := tdstest.IntRows(1, 2)(&tdstest.ServerConn{Version: tds.V74}, tds.Message{})
@@ -87,6 +88,7 @@ func TestSessionStateIsLeftOut(t *testing.T) {
 // A session that keeps its backend asks for nothing and is told nothing: what
 // it relays must not depend on who had the backend before.
 func TestSessionPoolingAsksForNoRecovery(t *testing.T) {
+	t.Parallel()
 	srv := newServer(t, sqlServer(answerAll))
 	n := startNode(t, srv.Addr(), nil)
 	login := credentials()
@@ -134,6 +136,7 @@ func tellingServer() tdstest.Script {
 // A server whose session could not be made again, by its own word, pins the
 // client to it until it says otherwise.
 func TestServerStatePins(t *testing.T) {
+	t.Parallel()
 	srv := newServer(t, tellingServer())
 	n := startNode(t, srv.Addr(), transactionPooled(2))
 	c := n.connect(credentials())
@@ -178,6 +181,7 @@ func TestServerStatePins(t *testing.T) {
 
 // Silenced reasons do not pin, but a reset comes before anybody else.
 func TestSilencedReasons(t *testing.T) {
+	t.Parallel()
 	srv := newServer(t, tellingServer())
 	n := startNode(t, srv.Addr(), func(o *setup) {
 		transactionPooled(1)(o)

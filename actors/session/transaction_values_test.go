@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/actors/modules"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
@@ -42,7 +41,7 @@ func answerOrLost(t *testing.T, c *tdstest.Client, text string) string {
 }
 
 func withHold(d time.Duration) func(*setup) {
-	return func(o *setup) { o.transaction.Linger, o.transaction.Code = d, new(modules.Library) }
+	return func(o *setup) { o.transaction.Linger = d }
 }
 
 const (
@@ -52,6 +51,7 @@ const (
 
 // Another client takes the only backend after every step.
 func TestValuesOfEarlierBatches(t *testing.T) {
+	t.Parallel()
 	const insert = "INSERT t (a) VALUES (1)"
 	late := "/*" + strings.Repeat(" ", 40000) + "*/"
 	for name, tt := range map[string]struct {
@@ -131,6 +131,7 @@ func TestValuesOfEarlierBatches(t *testing.T) {
 
 // The values are restored, or the request is refused, without ending the client's transaction.
 func TestValuesInALaterTransaction(t *testing.T) {
+	t.Parallel()
 	for hold, want := range map[time.Duration]string{0: lost, time.Microsecond: "41/41"} {
 		n, srv, _ := startPrepared(t, 1, withHold(hold))
 		query(t, connectDirectly(t, srv), identityTables)
@@ -148,6 +149,7 @@ func TestValuesInALaterTransaction(t *testing.T) {
 }
 
 func TestIdentityUnderContention(t *testing.T) {
+	t.Parallel()
 	n, srv, _ := startPrepared(t, 2, withHold(50*time.Microsecond))
 	query(t, connectDirectly(t, srv), identityTables)
 	var clients sync.WaitGroup

@@ -11,6 +11,7 @@ import (
 // The table of statements has batches, calls with a text and prepared statements by
 // what they run, in both kinds of pooling, and no values.
 func TestStatementsAreCounted(t *testing.T) {
+	t.Parallel()
 	for name, change := range map[string]func(*setup){"session pooling": nil, "transaction pooling": transactionPooled(2)} {
 		t.Run(name, func(t *testing.T) {
 			srv, err := sandbox.Start(sandbox.Options{Databases: []string{"db"}, Logins: map[string]sandbox.Login{"u": {Password: "p"}}})
