@@ -31,6 +31,7 @@ func parsed(t *testing.T, payload []byte, v tds.Version) tdstest.Response {
 // The answer that a client of each version gets must be one that it can read,
 // in the order in which SQL Server sends it.
 func TestAnswerRoundTrip(t *testing.T) {
+	t.Parallel()
 	for _, v := range []tds.Version{tds.V71, 0x71000000, tds.V72, tds.V73A, tds.V73B, tds.V74, tds.V80} {
 		t.Run(v.String(), func(t *testing.T) {
 			client := tds.Login7{Version: v, UserName: "u", Database: "db", PacketSize: 8000}
@@ -85,6 +86,7 @@ func TestAnswerRoundTrip(t *testing.T) {
 }
 
 func TestAnswerDropsWhatClientsMustNotSee(t *testing.T) {
+	t.Parallel()
 	asked := tds.Login7{Version: tds.V74, Features: []tds.Feature{
 		{ID: tds.FeatureUTF8Support, Data: []byte{1}}, {ID: tds.FeatureSessionRecovery, Data: []byte{0}},
 	}}
@@ -137,6 +139,7 @@ func TestAnswerDropsWhatClientsMustNotSee(t *testing.T) {
 
 // The same answer for the same login, byte for byte: drivers cache parts of it.
 func TestAnswerIsStable(t *testing.T) {
+	t.Parallel()
 	l := tds.Login7{Version: tds.V74, Database: "db"}
 	a, err := parseAnswer(serverAnswer(l), tds.V74, 4096)
 	if err != nil {
@@ -148,6 +151,7 @@ func TestAnswerIsStable(t *testing.T) {
 }
 
 func TestParseAnswerRefusals(t *testing.T) {
+	t.Parallel()
 	e := (&tds.ServerError{Number: 18456, Class: 14, State: 1, Text: "Login failed"}).Append(nil, tds.V74)
 	e2 := (&tds.ServerError{Number: 4060, Class: 11, State: 1, Text: "Cannot open database"}).Append(nil, tds.V74)
 	info := (&tds.ServerError{Number: 5701, Text: "Changed"}).Append(nil, tds.V74)

@@ -14,6 +14,7 @@ import (
 // A dial is called off, or out of time, as the system has just made its
 // connection. The server has one more then, whose end has to be waited for.
 func TestConnectionMadeAsTheDialEnds(t *testing.T) {
+	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -45,6 +46,7 @@ func TestConnectionMadeAsTheDialEnds(t *testing.T) {
 
 // One that the server never had leaves nothing to wait for.
 func TestDialWithoutAnswerLeavesNothing(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	d := dialer{end: func(*net.TCPConn) { t.Error("there is a connection to end") }}

@@ -18,6 +18,7 @@ func browserResponse(text string) []byte {
 }
 
 func TestNamedInstanceIsFoundAgainAfterARestart(t *testing.T) {
+	t.Parallel()
 	browser, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -57,6 +58,7 @@ func TestNamedInstanceIsFoundAgainAfterARestart(t *testing.T) {
 }
 
 func TestInstancePort(t *testing.T) {
+	t.Parallel()
 	for response, want := range map[string]string{
 		string(browserResponse(`InstanceName;X;tcp;1;;InstanceName;HR;np;\\A\pipe;TCP;50123;;`)): "50123",
 		string(browserResponse(`InstanceName;HR;np;\\A\pipe;;`)):                                 "not enabled",

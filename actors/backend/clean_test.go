@@ -25,6 +25,7 @@ func dialed(t *testing.T, steps ...tdstest.Step) (*Conn, *tdstest.Server) {
 }
 
 func TestClean(t *testing.T) {
+	t.Parallel()
 	done := func(s tds.DoneStatus) []byte { return tds.Done{Status: s}.Append(nil, tds.V74) }
 	reset := tds.EnvChange{Type: tds.EnvResetConnection}.Append(nil)
 	answer := func(b ...[]byte) tdstest.Step {
@@ -88,6 +89,7 @@ func TestClean(t *testing.T) {
 }
 
 func TestCleanTimesOut(t *testing.T) {
+	t.Parallel()
 	c, _ := dialed(t, tdstest.Expect(tds.PacketSQLBatch, nil), tdstest.WaitFor(never))
 	c.cleanTimeout = 50 * time.Millisecond
 	if err := c.Clean(context.Background()); err == nil || !strings.Contains(err.Error(), "timeout") {
@@ -96,6 +98,7 @@ func TestCleanTimesOut(t *testing.T) {
 }
 
 func TestCleanCancelled(t *testing.T) {
+	t.Parallel()
 	c, s := dialed(t, tdstest.Expect(tds.PacketSQLBatch, nil), tdstest.WaitFor(never))
 	ctx, cancel := context.WithCancel(context.Background())
 	failed := make(chan error, 1)
@@ -109,6 +112,7 @@ func TestCleanCancelled(t *testing.T) {
 
 // What one Clean sets must not reach the next user of the connection.
 func TestCleanLeavesNoDeadline(t *testing.T) {
+	t.Parallel()
 	release := make(chan struct{})
 	late := func(c *tdstest.ServerConn, m tds.Message) []byte {
 		if m.Status&tds.StatusReset == 0 {
@@ -116,12 +120,16 @@ func TestCleanLeavesNoDeadline(t *testing.T) {
 		}
 		return tds.Done{}.Append(nil, c.Version)
 	}
-	c, s := dialed(t, tdstest.Serve(map[tds.PacketType]tdstest.Answer{tds.PacketSQLBatch: late}))
-	c.cleanTimeout = time.Second
-	if err := c.Clean(context.Background()); err != nil {
-		t.Fatal(err)
-	}
-	timer := time.AfterFunc(1100*time.Millisecond, func() { close(release) }) // past the deadline of Clean
+	var (
+		c *Conn
+		s *tdstest.Server
+	)
+	testwait.Lengthen(t, 200*time.Millisecond, func(timeout time.Duration) error {
+		c, s = dialed(t, tdstest.Serve(map[tds.PacketType]tdstest.Answer{tds.PacketSQLBatch: late}))
+		c.cleanTimeout = timeout
+		return c.Clean(context.Background())
+	})
+	timer := time.AfterFunc(c.cleanTimeout+100*time.Millisecond, func() { close(release) }) // past the deadline of Clean
 	defer timer.Stop()
 	batch := tds.SQLBatch{Text: "x"}.Append(nil, tds.V74)
 	if _, err := c.Net.Write(tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, 4096, batch)); err != nil {
@@ -137,6 +145,7 @@ func TestCleanLeavesNoDeadline(t *testing.T) {
 
 // What comes with a reset is what the server needs and takes.
 func TestCleaning(t *testing.T) {
+	t.Parallel()
 	recovery := []tds.Feature{{ID: tds.FeatureSessionRecovery}}
 	const secrets = reseed + " " + closeKeys
 	const all = setLevel + " " + secrets + " " + EndTransaction // in this order: Babelfish takes no level after an expression
@@ -162,6 +171,7 @@ func TestCleaning(t *testing.T) {
 // On servers whose reset may leave a transaction, it ends after what sets the
 // session up, an isolation level for one.
 func TestAfterReset(t *testing.T) {
+	t.Parallel()
 	for _, tc := range []struct {
 		t    Traits
 		want string
@@ -179,6 +189,7 @@ func TestAfterReset(t *testing.T) {
 
 // Nobody else gets a session with something in it that outlives resets.
 func TestCleanRefusesWhatIsKept(t *testing.T) {
+	t.Parallel()
 	c, s := dialed(t, tdstest.WaitFor(never))
 	c.Kept = true
 	if err := c.Clean(context.Background()); !errors.Is(err, ErrKept) {
@@ -191,6 +202,7 @@ func TestCleanRefusesWhatIsKept(t *testing.T) {
 
 // An outstanding response is not mistaken for that of the cleaning, which names its transaction.
 func TestCleanReadsAnUnreadResponse(t *testing.T) {
+	t.Parallel()
 	const descriptor = 0x3300000001
 	reset := tds.EnvChange{Type: tds.EnvResetConnection}.Append(nil)
 	named := make(chan uint64, 1)

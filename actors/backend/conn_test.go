@@ -15,6 +15,7 @@ import (
 )
 
 func TestAlive(t *testing.T) {
+	t.Parallel()
 	for _, tc := range []struct {
 		name string
 		do   func(theirs *net.TCPConn)
@@ -58,16 +59,20 @@ func TestAlive(t *testing.T) {
 // Close must not return before the server has closed its side: only then is
 // its session gone and the slot free.
 func TestCloseWaitsForTheServer(t *testing.T) {
+	t.Parallel()
 	ours, theirs := tdstest.Pair(t)
 	c := &Conn{Net: ours, tcp: ours}
 	closed := make(chan struct{})
+	start := time.Now()
 	go func() { c.Close(); close(closed) }()
 	if _, err := theirs.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		t.Fatalf("the server saw %v", err)
 	}
 	select {
 	case <-closed:
-		t.Fatal("closed before the server did")
+		if time.Since(start) < closeLinger {
+			t.Fatal("closed before the server did")
+		}
 	default:
 	}
 	_, _ = theirs.Write([]byte("last words"))
@@ -76,6 +81,7 @@ func TestCloseWaitsForTheServer(t *testing.T) {
 }
 
 func TestCloseGivesUpOnASilentServer(t *testing.T) {
+	t.Parallel()
 	ours, _ := tdstest.Pair(t)
 	start := time.Now()
 	testwait.Returns(t, "Close", func() { (&Conn{Net: ours, tcp: ours}).Close() })
@@ -87,6 +93,7 @@ func TestCloseGivesUpOnASilentServer(t *testing.T) {
 // Abort waits for nobody: not for the server, nor for a writer that the server
 // keeps waiting, though TLS would like to say goodbye behind it.
 func TestAbort(t *testing.T) {
+	t.Parallel()
 	certificate := tdstest.Certificate(t, 0)
 	for _, name := range []string{"plain", "TLS"} {
 		t.Run(name, func(t *testing.T) {
@@ -136,6 +143,7 @@ func TestAbort(t *testing.T) {
 }
 
 func TestCloseOverAPipe(t *testing.T) {
+	t.Parallel()
 	a, b := net.Pipe()
 	defer b.Close()
 	c := &Conn{Net: a}

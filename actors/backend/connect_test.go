@@ -13,6 +13,7 @@ import (
 
 // Addresses of one name: those that do not answer must not use up the time.
 func TestDialBeside(t *testing.T) {
+	t.Parallel()
 	type host struct {
 		after time.Duration // 0: never
 		err   error
@@ -92,6 +93,7 @@ type named struct {
 func (n *named) Close() error { n.open.Add(-1); return nil }
 
 func TestConnectByName(t *testing.T) {
+	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

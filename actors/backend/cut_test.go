@@ -36,6 +36,7 @@ func TestLoginAnswerCutAtEveryByte(t *testing.T) {
 // A redirect closes one connection and opens the next, in one slot: not before the
 // server has let go of the first.
 func TestDialWaitsForTheConnectionBefore(t *testing.T) {
+	t.Parallel()
 	next := tdstest.NewServer(t, tdstest.Script{plain(), tdstest.LoginOK(), serveBatches()})
 	hold := make(chan struct{})
 	defer close(hold)

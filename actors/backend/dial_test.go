@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"net"
 	"strconv"
 	"strings"
@@ -24,7 +25,7 @@ func login() *tds.Login7 {
 }
 
 func target(s *tdstest.Server) *Target {
-	return &Target{Bucket: "b1", Address: s.Addr(), ConnectTimeout: 20 * time.Second, CleanTimeout: 20 * time.Second, Learnt: &Learnt{}}
+	return &Target{Bucket: "b1", Address: s.Addr(), ConnectTimeout: testwait.Timeout, CleanTimeout: testwait.Timeout, Learnt: &Learnt{}}
 }
 
 func plain() tdstest.Step {
@@ -48,6 +49,7 @@ func preLoginOnly(e tds.Encryption) tdstest.Step {
 }
 
 func TestDialEncryption(t *testing.T) {
+	t.Parallel()
 	small, large := tdstest.Certificate(t, 0), tdstest.Certificate(t, 200)
 	other := tdstest.Certificate(t, 0)
 	trust := func(c tls.Certificate) *tls.Config { return &tls.Config{RootCAs: tdstest.Roots(c)} }
@@ -134,6 +136,7 @@ func received(s *tdstest.Server, typ tds.PacketType) (all []tds.Message) {
 // A LOGIN7 of several packets with encryption of the login only: the first
 // packet is encrypted, the rest is not (MS-TDS 2.2.6.5).
 func TestSendLoginLargerThanAPacket(t *testing.T) {
+	t.Parallel()
 	cert := tdstest.Certificate(t, 0)
 	l := login()
 	l.Features = []tds.Feature{{ID: tds.FeatureUTF8Support, Data: make([]byte, 6000)}}
@@ -182,6 +185,7 @@ func TestSendLoginLargerThanAPacket(t *testing.T) {
 }
 
 func TestDialRefused(t *testing.T) {
+	t.Parallel()
 	s := tdstest.NewServer(t, tdstest.Script{plain(), tdstest.LoginFail(tds.ServerError{Number: 18456, State: 8, Class: 14, Text: "Login failed for user 'u'.", Server: "sql1", Line: 1})})
 	_, err := Dial(context.Background(), target(s), login(), Key{})
 	var refused *LoginError
@@ -198,6 +202,7 @@ func TestDialRefused(t *testing.T) {
 
 // A server that refuses may hang up instead of ending its message.
 func TestDialRefusedInAnUnfinishedMessage(t *testing.T) {
+	t.Parallel()
 	refuse := func(c *tdstest.ServerConn) error {
 		body := (&tds.ServerError{Number: 17809, Class: 20, Text: "too many connections"}).Append(nil, tds.V74)
 		head := tds.Header{Type: tds.PacketReply, Length: tds.HeaderSize + len(body)}.Append(nil)
@@ -212,6 +217,7 @@ func TestDialRefusedInAnUnfinishedMessage(t *testing.T) {
 }
 
 func TestDialFailures(t *testing.T) {
+	t.Parallel()
 	cert := tdstest.Certificate(t, 0)
 	full := tdstest.Handshake{Encryption: tds.EncryptOn, Certificate: &cert}
 	http := []byte("HTTP/1.1 400 Bad Request\r\n\r\n")
@@ -258,17 +264,21 @@ func TestDialFailures(t *testing.T) {
 			s := tdstest.NewServer(t, tc.script)
 			tg := target(s)
 			tg.Encryption, tg.TLS = tc.mode, &tls.Config{InsecureSkipVerify: true}
-			if tc.stalls {
-				tg.ConnectTimeout = 600 * time.Millisecond // enough for what comes before the stall
-			}
 			// Shorter than the target's other timeouts: if one of those applied, the cause would differ.
-			ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), testwait.Timeout*3/4)
 			defer cancel()
-			_, err := Dial(ctx, tg, login(), Key{})
-			var d *DialError
-			if !errors.As(err, &d) || d.Stage != tc.stage || d.Address != tg.Address {
-				t.Fatalf("got %v, want a DialError at %s", err, tc.stage)
-			}
+			var err error
+			testwait.Lengthen(t, 200*time.Millisecond, func(timeout time.Duration) error {
+				if tc.stalls {
+					tg.ConnectTimeout = timeout
+				}
+				_, err = Dial(ctx, tg, login(), Key{})
+				var d *DialError
+				if !errors.As(err, &d) || d.Stage != tc.stage || d.Address != tg.Address {
+					return fmt.Errorf("got %w, want a DialError at %s", err, tc.stage)
+				}
+				return nil
+			})
 			if tc.stalls != errors.Is(err, errConnectTimeout) {
 				t.Errorf("because of %v", err)
 			}
@@ -280,13 +290,14 @@ func TestDialFailures(t *testing.T) {
 }
 
 func TestDialNobodyListens(t *testing.T) {
+	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	addr := l.Addr().String()
 	l.Close()
-	_, err = Dial(context.Background(), &Target{Address: addr, ConnectTimeout: 5 * time.Second}, login(), Key{})
+	_, err = Dial(context.Background(), &Target{Address: addr, ConnectTimeout: testwait.Timeout}, login(), Key{})
 	if d := (*DialError)(nil); !errors.As(err, &d) || d.Stage != StageConnect {
 		t.Errorf("got %v", err)
 	}
@@ -294,6 +305,7 @@ func TestDialNobodyListens(t *testing.T) {
 
 // A governor that ends cuts its dials short.
 func TestDialCancelled(t *testing.T) {
+	t.Parallel()
 	s := tdstest.NewServer(t, tdstest.Script{preLoginOnly(tds.EncryptNotSupported), tdstest.WaitFor(never)})
 	why := errors.New("shutting down")
 	ctx, cancel := context.WithCancelCause(context.Background())
@@ -312,6 +324,7 @@ func TestDialCancelled(t *testing.T) {
 // A dial that is cut off does not wait for the server, which may have a session
 // by then.
 func TestDialCut(t *testing.T) {
+	t.Parallel()
 	seen := make(chan error, 1)
 	s := tdstest.NewServer(t, tdstest.Script{plain(), func(c *tdstest.ServerConn) error {
 		_, err := c.Conn().Read(make([]byte, 1))
@@ -356,6 +369,7 @@ func hostPort(t *testing.T, s *tdstest.Server) (string, int) {
 }
 
 func TestDialFollowsRedirects(t *testing.T) {
+	t.Parallel()
 	last := tdstest.NewServer(t, tdstest.Script{plain(), tdstest.LoginOK(), serveBatches()})
 	second := tdstest.NewServer(t, tdstest.Script{plain(), redirect(func() (string, int) { return hostPort(t, last) }, "replica"), serveBatches()})
 	first := tdstest.NewServer(t, tdstest.Script{plain(), redirect(func() (string, int) { return hostPort(t, second) }, ""), serveBatches()})
@@ -379,6 +393,7 @@ func TestDialFollowsRedirects(t *testing.T) {
 }
 
 func TestDialBoundsRedirects(t *testing.T) {
+	t.Parallel()
 	var s *tdstest.Server
 	s = tdstest.NewServer(t, tdstest.Script{plain(), redirect(func() (string, int) { return hostPort(t, s) }, ""), serveBatches()})
 	_, err := Dial(context.Background(), target(s), login(), Key{})

@@ -32,6 +32,7 @@ func followName(answer func(at time.Duration, lookup int) []string) (retired []t
 func oneOf(i int) []string { return []string{strconv.Itoa(i)} }
 
 func TestRoundRobinDNSDoesNotChurn(t *testing.T) {
+	t.Parallel()
 	rng := rand.New(rand.NewPCG(1, 2))
 	for name, tc := range map[string]struct {
 		answer func(time.Duration, int) []string
@@ -50,6 +51,7 @@ func TestRoundRobinDNSDoesNotChurn(t *testing.T) {
 }
 
 func TestDNSChangeRetires(t *testing.T) {
+	t.Parallel()
 	const change = 10 * time.Minute
 	for name, tc := range map[string]struct {
 		during   func(since time.Duration, lookup int) int // the address after the change

@@ -12,6 +12,7 @@ import (
 // TestEnclavesAreLearnt: a pooled connection never has a version of column
 // encryption that adds fields to requests, whatever server and client speak.
 func TestEnclavesAreLearnt(t *testing.T) {
+	t.Parallel()
 	vbs := []byte{3, 3, 'V', 0, 'B', 0, 'S', 0}
 	for _, tc := range []struct {
 		name   string
@@ -80,6 +81,7 @@ func TestEnclavesAreLearnt(t *testing.T) {
 
 // Clients that speak different versions share connections.
 func TestVersionsOfColumnEncryptionShareAKey(t *testing.T) {
+	t.Parallel()
 	var keys []Key
 	for _, version := range []byte{1, 2, 3} {
 		l := feature(tds.FeatureColumnEncryption, version)
@@ -95,6 +97,7 @@ func TestVersionsOfColumnEncryptionShareAKey(t *testing.T) {
 // The login that finds out about enclaves carries no request of the node, which would be malformed
 // there. SqlClient's login is such a one, and may be a bucket's first.
 func TestNoProbeOnTheEnclaveLogin(t *testing.T) {
+	t.Parallel()
 	for name, change := range map[string]func(*Target){
 		"shared databases": func(to *Target) { to.ShareDatabases = true },
 		"failover hosts":   func(to *Target) { to.FailoverAddresses = []string{to.Address} },

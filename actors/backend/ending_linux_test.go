@@ -13,6 +13,7 @@ import (
 // What a server sends does not show that it hears anything. One that has not got
 // the end of a connection has the session, and an RST would not reach it either.
 func TestEndThatTheServerDoesNotHear(t *testing.T) {
+	t.Parallel()
 	c, theirs, told := unanswered(t, 2*time.Second)
 	tdstest.Deafen(t, theirs, true)
 	if _, err := theirs.Write(make([]byte, 1000)); err != nil {
@@ -34,6 +35,7 @@ func TestEndThatTheServerDoesNotHear(t *testing.T) {
 // A socket that blocks, if only for a moment, can keep whoever reads it just then
 // until the server speaks, also when the connection is aborted.
 func TestSecondHandleNeverMakesTheSocketBlock(t *testing.T) {
+	t.Parallel()
 	ours, _ := tdstest.Pair(t)
 	raw, err := ours.SyscallConn()
 	if err != nil {

@@ -24,8 +24,10 @@ func unanswered(t *testing.T, keepAlive time.Duration) (*Conn, *net.TCPConn, cha
 // The end of a connection is the server's: as long as it has not closed its
 // side, it may still have the session.
 func TestEndThatTheServerTakesItsTimeFor(t *testing.T) {
+	t.Parallel()
 	for name, stop := range map[string]func(*Conn){"closed": func(*Conn) {}, "aborted": (*Conn).Abort} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			c, theirs, told := unanswered(t, 100*time.Millisecond) // its system answers, so this is not the end
 			stop(c)
 			c.Close()
@@ -52,6 +54,7 @@ func TestEndThatTheServerTakesItsTimeFor(t *testing.T) {
 }
 
 func TestEndThatIsAnswered(t *testing.T) {
+	t.Parallel()
 	for name, answer := range map[string]func(c *net.TCPConn, begun func()){
 		"closed": func(c *net.TCPConn, _ func()) { c.Close() },
 		"reset":  func(c *net.TCPConn, _ func()) { reset(c) },
@@ -88,6 +91,7 @@ func TestEndThatIsAnswered(t *testing.T) {
 
 // Whoever reads a connection that is aborted gets an error at once.
 func TestAbortWakesTheReader(t *testing.T) {
+	t.Parallel()
 	c, _, _ := unanswered(t, time.Minute)
 	woken := make(chan error)
 	go func() {
@@ -102,10 +106,11 @@ func TestAbortWakesTheReader(t *testing.T) {
 
 // A server that cannot be reached has ended the connection by its keep-alive.
 func TestEndOfAnUnreachableServer(t *testing.T) {
+	t.Parallel()
 	ours, _ := tdstest.Pair(t)
-	e := end(ours, 300*time.Millisecond)
-	e.unreachable = true // as after an error of the network
 	start := time.Now()
+	e := end(ours, 300*time.Millisecond)
+	e.unreachable = true                // as after an error of the network
 	testwait.Returns(t, "Wait", e.Wait) // well before maxUnanswered
 	if took := time.Since(start); took < 250*time.Millisecond {
 		t.Errorf("took %s", took)
@@ -115,6 +120,7 @@ func TestEndOfAnUnreachableServer(t *testing.T) {
 // A session that ends and a bucket that takes its slot away may close a
 // connection at the same time: both return when it is closed, told once.
 func TestClosedTwiceAtATime(t *testing.T) {
+	t.Parallel()
 	c, theirs, told := unanswered(t, time.Minute)
 	defer theirs.Close()
 	var both sync.WaitGroup

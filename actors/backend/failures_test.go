@@ -3,6 +3,7 @@ package backend
 import "testing"
 
 func TestFailures(t *testing.T) {
+	t.Parallel()
 	type step struct {
 		client uint64 // 0: somebody is served
 		number int32

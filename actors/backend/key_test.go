@@ -7,6 +7,7 @@ import (
 )
 
 func TestPacketSize(t *testing.T) {
+	t.Parallel()
 	for _, tc := range []struct{ asked, limit, want int }{
 		{0, 0, 4096},
 		{0, 512, 512},
@@ -37,6 +38,7 @@ func TestPacketSize(t *testing.T) {
 }
 
 func TestUnpooled(t *testing.T) {
+	t.Parallel()
 	for _, tc := range []struct {
 		name   string
 		login  tds.Login7
@@ -75,6 +77,7 @@ func base() tds.Login7 {
 // What the server fixes at login must tell two keys apart, and what it does
 // not must let clients share.
 func TestKeyAgreement(t *testing.T) {
+	t.Parallel()
 	match := Match{NodeName: "node"}
 	named := Match{NodeName: "node", AppName: true, HostName: true}
 	for _, tc := range []struct {
@@ -123,6 +126,7 @@ func TestKeyAgreement(t *testing.T) {
 }
 
 func TestRequest(t *testing.T) {
+	t.Parallel()
 	l := base()
 	l.Version = tds.V80
 	l.OptionFlags2 = tds.LoginODBC | tds.LoginIntegratedSecurity

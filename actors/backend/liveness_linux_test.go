@@ -83,6 +83,7 @@ func TestOnlyDeadServersAreAborted(t *testing.T) {
 
 // The slot of a connection that the system drops is free at once.
 func TestSystemKeepAliveOutlastsTheServers(t *testing.T) {
+	t.Parallel()
 	for _, tg := range []Target{{DeadServerTimeout: 12 * time.Second, ServerKeepAlive: 40 * time.Second}, {DeadServerTimeout: time.Hour}, {DeadServerTimeout: 3 * time.Second, ServerKeepAlive: 2 * time.Hour}} {
 		k := tg.keepAliveConfig()
 		if total := k.Idle + time.Duration(k.Count)*k.Interval; total < tg.ServerKeepAlive || total <= tg.DeadServerTimeout || k.Count > maxKeepAliveProbes {

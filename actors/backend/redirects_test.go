@@ -7,6 +7,7 @@ import (
 )
 
 func TestRedirectsAreKeptByDatabaseAndIntent(t *testing.T) {
+	t.Parallel()
 	var r Redirects
 	reader, to := tds.Login7{Database: "a", TypeFlags: tds.LoginReadOnlyIntent}, tds.Routing{Server: "replica", Port: 1433}
 	r.Set(&reader, &to)

@@ -114,6 +114,7 @@ func replacing(part, with string) func(_, text string) string {
 }
 
 func TestResetCheck(t *testing.T) {
+	t.Parallel()
 	kept := func(state string) ResetCheck { return ResetCheck{Failure: "a reset does not clear " + state} }
 	untested := func(state string) ResetCheck {
 		return ResetCheck{Failure: "cannot test whether a reset clears " + state}
@@ -162,6 +163,7 @@ func TestResetCheck(t *testing.T) {
 }
 
 func TestResetCheckRunsOncePerServer(t *testing.T) {
+	t.Parallel()
 	e := &faultyEngine{}
 	s, to := e.start(t)
 	var wg sync.WaitGroup
@@ -194,6 +196,7 @@ func TestResetCheckRunsOncePerServer(t *testing.T) {
 }
 
 func TestNoResetCheckOutsideOfPools(t *testing.T) {
+	t.Parallel()
 	e := &faultyEngine{}
 	_, to := e.start(t)
 	alone := *to
@@ -211,6 +214,7 @@ func TestNoResetCheckOutsideOfPools(t *testing.T) {
 }
 
 func TestDeniedStateIsCheckedForOtherLogins(t *testing.T) {
+	t.Parallel()
 	deny := replacing("sp_getapplock", "RAISERROR('permission denied', 14, 1)")
 	e := &faultyEngine{keeps: `EXEC sp_getapplock .*?Timeout = 0`, rewrite: func(user, text string) string {
 		if user == "u" {
@@ -228,6 +232,7 @@ func TestDeniedStateIsCheckedForOtherLogins(t *testing.T) {
 }
 
 func TestIncompleteResetCheckFailsAndIsRepeated(t *testing.T) {
+	t.Parallel()
 	e := &faultyEngine{}
 	e.hangs.Store(true)
 	_, to := e.start(t)
@@ -247,6 +252,7 @@ func TestIncompleteResetCheckFailsAndIsRepeated(t *testing.T) {
 }
 
 func TestAbandonedResetCheckPassesToTheNextLogin(t *testing.T) {
+	t.Parallel()
 	var fs findings
 	_, finish, _ := fs.claim(t.Context(), kind{}, "u")
 	cancelled, cancel := context.WithCancel(t.Context())

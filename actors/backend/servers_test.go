@@ -33,6 +33,7 @@ func (w *world) order(database string) []string {
 }
 
 func TestMirroringIsPerDatabase(t *testing.T) {
+	t.Parallel()
 	w := newWorld()
 	mirrored, other := w.login("sales", "a:1", "A", "b,2"), w.login("hr", "a:1", "A", "")
 	if got := w.order("SALES"); !slices.Equal(got, []string{"a:1", "b:2"}) {
@@ -48,6 +49,7 @@ func TestMirroringIsPerDatabase(t *testing.T) {
 }
 
 func TestSearchOrder(t *testing.T) {
+	t.Parallel()
 	w := newWorld("b:1", "c:1")
 	w.login("master", "a:1", "A", "")
 	w.login("sales", "c:1", "C", "")
@@ -64,6 +66,7 @@ func TestSearchOrder(t *testing.T) {
 }
 
 func TestReadOnlyDatabaseDoesNotChurnThePool(t *testing.T) {
+	t.Parallel()
 	w := newWorld()
 	other, neutral, c := w.login("hr", "a:1", "A", ""), w.login("master", "a:1", "A", ""), w.login("archive", "a:1", "A", "")
 	replaced := 0
@@ -81,6 +84,7 @@ func TestReadOnlyDatabaseDoesNotChurnThePool(t *testing.T) {
 
 // Behind one address, a role error and then another server's name prove a failover. Neither does alone.
 func TestFailoverBehindOneAddressRetiresTheOldServer(t *testing.T) {
+	t.Parallel()
 	w := newWorld()
 	for _, move := range [][2]string{{"A", "B"}, {"B", "A"}, {"A", "B"}} {
 		other := w.login("hr", "a:1", move[0], "")
@@ -96,6 +100,7 @@ func TestFailoverBehindOneAddressRetiresTheOldServer(t *testing.T) {
 }
 
 func TestPartnerAddress(t *testing.T) {
+	t.Parallel()
 	for name, want := range map[string]string{
 		"SQL2": "SQL2:1433", "sql2,1500": "sql2:1500", "TCP:sql2, 1500": "sql2:1500", `sql2\HR`: `sql2\HR`, `sql2\HR,1500`: "sql2:1500", "::1,9": "[::1]:9",
 		"": "", ",1": "", `sql2\`: "", "sql2,0": "", "sql2,70000": "", "sql\n2": "",

@@ -16,6 +16,7 @@ import (
 )
 
 func TestTLSConfig(t *testing.T) {
+	t.Parallel()
 	tg := &Target{TLS: &tls.Config{}}
 	if got := tg.tlsConfig("db.example", false); got.ServerName != "db.example" || !got.DynamicRecordSizingDisabled {
 		t.Errorf("%+v", got.ServerName)
@@ -49,6 +50,7 @@ func tlsServer(cfg *tls.Config, then func(*tdstest.ServerConn, *tls.Conn) error)
 
 // SQL Server hangs up when a TLS record holds more than one packet.
 func TestOnePacketARecord(t *testing.T) {
+	t.Parallel()
 	cert := tdstest.Certificate(t, 0)
 	l := login()
 	l.PacketSize = tds.MaxPacketSize // more than a record holds
@@ -191,6 +193,7 @@ func TestOldServers(t *testing.T) {
 // A redirect goes to another machine, whose certificate has its name; an
 // instance may stand behind it. It may also have the name that was configured.
 func TestRedirectsAreVerified(t *testing.T) {
+	t.Parallel()
 	cert, foreign := tdstest.Certificate(t, 0), tdstest.Certificate(t, 0)
 	roots := tdstest.Roots(cert)
 	roots.AddCert(foreign.Leaf)
@@ -225,6 +228,7 @@ func TestRedirectsAreVerified(t *testing.T) {
 }
 
 func TestVerifyAny(t *testing.T) {
+	t.Parallel()
 	cert := tdstest.Certificate(t, 0)
 	s := tls.ConnectionState{PeerCertificates: []*x509.Certificate{cert.Leaf}}
 	for _, tc := range []struct {

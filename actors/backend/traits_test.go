@@ -93,6 +93,7 @@ func (h *habits) start(t *testing.T) *tdstest.Server {
 // What a server does is found out at the first login to it, whatever version of
 // the protocol that speaks, and not what it calls itself.
 func TestTraitsAreLearnt(t *testing.T) {
+	t.Parallel()
 	for _, tc := range []struct {
 		name    string
 		h       habits
@@ -144,6 +145,7 @@ func TestTraitsAreLearnt(t *testing.T) {
 // In session pooling nothing is asked of servers that can be cleaned as SQL
 // Server can. Of one that cannot, the first login after that finds out why.
 func TestTraitsAfterARefusedCleaning(t *testing.T) {
+	t.Parallel()
 	h := habits{unknown: []string{"@@TRANCOUNT", "ISOLATION"}}
 	s := h.start(t)
 	to := target(s)
@@ -169,6 +171,7 @@ func TestTraitsAfterARefusedCleaning(t *testing.T) {
 // Where a client may have set keys of the session context, a connection can be
 // cleaned only if the server does not keep them. One login's lesson holds for all.
 func TestCleanAfterKeysOfTheSessionContext(t *testing.T) {
+	t.Parallel()
 	for _, tc := range []struct {
 		name  string
 		h     habits
@@ -201,6 +204,7 @@ func TestCleanAfterKeysOfTheSessionContext(t *testing.T) {
 
 // A server that does not survive the questions is taken for the worst, and used.
 func TestTraitsOfAServerThatHangsUp(t *testing.T) {
+	t.Parallel()
 	h := habits{hangsUp: "sp_executesql"}
 	s := h.start(t)
 	c, err := Dial(context.Background(), target(s), login(), Key{Transaction: true})

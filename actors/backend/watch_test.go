@@ -33,6 +33,7 @@ func flush(t *testing.T, w *idle.Poller) {
 }
 
 func TestWatcherNoticesOnce(t *testing.T) {
+	t.Parallel()
 	for name, hangUp := range map[string]func(*net.TCPConn){
 		"FIN":             func(c *net.TCPConn) { c.Close() },
 		"half close":      func(c *net.TCPConn) { _ = c.CloseWrite() },
@@ -58,6 +59,7 @@ func TestWatcherNoticesOnce(t *testing.T) {
 }
 
 func TestWatcherOfAPeerAlreadyGone(t *testing.T) {
+	t.Parallel()
 	w := watcher(t)
 	ours, theirs := tdstest.Pair(t)
 	c := &Conn{Net: ours, tcp: ours}
@@ -69,6 +71,7 @@ func TestWatcherOfAPeerAlreadyGone(t *testing.T) {
 }
 
 func TestWatcherIgnoresDataAndOwnClose(t *testing.T) {
+	t.Parallel()
 	w := watcher(t)
 	var n atomic.Int32
 	for _, end := range []func(*Conn){(*Conn).Abort, (*Conn).Close} {
@@ -95,6 +98,7 @@ func TestWatcherIgnoresDataAndOwnClose(t *testing.T) {
 // A connection that gets a closed one's descriptor must not inherit its watch,
 // and must be noticed itself.
 func TestWatcherReusedDescriptor(t *testing.T) {
+	t.Parallel()
 	w := watcher(t)
 	for range 50 {
 		var old, young atomic.Int32
@@ -119,6 +123,7 @@ func TestWatcherReusedDescriptor(t *testing.T) {
 }
 
 func TestWatcherClosed(t *testing.T) {
+	t.Parallel()
 	w := watcher(t)
 	w.Close()
 	w.Close()
