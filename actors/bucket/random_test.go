@@ -25,6 +25,9 @@ func TestRandomSchedules(t *testing.T) {
 // TestModelNotices breaks the governor in ways that the model must notice:
 // otherwise its silence in TestRandomSchedules would mean nothing.
 func TestModelNotices(t *testing.T) {
+	if testing.Short() {
+		t.Skip("tests the model; TestRandomSchedules tests the bucket")
+	}
 	if raceEnabled {
 		t.Skip("has one goroutine: see raceEnabled")
 	}

@@ -42,7 +42,11 @@ func TestTenantsGetTheirShare(t *testing.T) {
 				}
 				r := newRig(t, Settings{Limit: load.limit}, QueueSettings{Timeout: time.Minute})
 				r.srv.login = 20 * time.Millisecond
-				const warmUp, span = time.Second, 6 * time.Second
+				const warmUp = time.Second
+				span := 6 * time.Second
+				if testing.Short() && load.hold < 100*time.Millisecond {
+					span = 2 * time.Second
+				}
 				var wg sync.WaitGroup
 				var mu sync.Mutex
 				begin := time.Now()

@@ -107,7 +107,11 @@ func TestTurnsByWeight(t *testing.T) {
 	if raceEnabled {
 		t.Skip("has one goroutine: see raceEnabled")
 	}
-	for seed := range uint64(200) {
+	seeds := uint64(200)
+	if testing.Short() {
+		seeds = 10
+	}
+	for seed := range seeds {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		g := newTurnsRig()
 		tenants := make([]Tenant, 2+rng.IntN(6))
