@@ -1,7 +1,6 @@
-package sluice_test
+package lint
 
 import (
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -18,15 +17,7 @@ var (
 // Every link in a Markdown file that stays in the repository leads somewhere.
 func TestLinks(t *testing.T) {
 	files := 0
-	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case d.IsDir() && (d.Name() == "node_modules" || len(d.Name()) > 1 && d.Name()[0] == '.'):
-			return filepath.SkipDir
-		case !strings.HasSuffix(path, ".md"):
-			return nil
-		}
+	err := walk(".md", func(path string) error {
 		files++
 		text, err := os.ReadFile(path)
 		if err != nil {

@@ -1,11 +1,10 @@
-package sluice_test
+package lint
 
 import (
 	"go/ast"
 	"go/parser"
 	"go/token"
 	"go/types"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -201,15 +200,7 @@ func root(e ast.Expr) string {
 // sources are the Go files of this module by folder, parsed once for all tests.
 var sources = sync.OnceValues(func() (map[string][]*ast.File, error) {
 	all := map[string][]*ast.File{}
-	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case d.IsDir() && (d.Name() == "node_modules" || d.Name() == "testdata" || len(d.Name()) > 1 && d.Name()[0] == '.'):
-			return filepath.SkipDir
-		case d.IsDir() || !strings.HasSuffix(path, ".go"):
-			return nil
-		}
+	err := walk(".go", func(path string) error {
 		f, err := parser.ParseFile(files, path, nil, parser.ParseComments|parser.SkipObjectResolution)
 		all[filepath.Dir(path)] = append(all[filepath.Dir(path)], f)
 		return err
