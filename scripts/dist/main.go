@@ -58,6 +58,10 @@ func run(root, to, described, targets string) error {
 	if err != nil {
 		return err
 	}
+	selected, err := parseTargets(targets)
+	if err != nil {
+		return err
+	}
 	work, err := os.MkdirTemp("", "sluice-dist-")
 	if err != nil {
 		return err
@@ -70,13 +74,28 @@ func run(root, to, described, targets string) error {
 	if err := r.generate(); err != nil {
 		return err
 	}
-	for name := range strings.SplitSeq(targets, ",") {
-		system, arch, _ := strings.Cut(name, "/")
-		if err := r.make(target{system, arch}); err != nil {
-			return fmt.Errorf("%s: %w", name, err)
+	for _, t := range selected {
+		if err := r.make(t); err != nil {
+			return fmt.Errorf("%s/%s: %w", t.os, t.arch, err)
 		}
 	}
 	return r.checksums()
+}
+
+// parseTargets reads a list of platforms, separated by commas or spaces.
+func parseTargets(list string) ([]target, error) {
+	var all []target
+	for name := range strings.FieldsSeq(strings.ReplaceAll(list, ",", " ")) {
+		system, arch, _ := strings.Cut(name, "/")
+		if system != "linux" && system != "darwin" || arch == "" {
+			return nil, fmt.Errorf("unsupported platform %q: use linux/ARCH or darwin/ARCH, such as linux/amd64", name)
+		}
+		all = append(all, target{system, arch})
+	}
+	if len(all) == 0 {
+		return nil, errors.New("the list of platforms is empty")
+	}
+	return all, nil
 }
 
 // commitTime is SOURCE_DATE_EPOCH, or the time of the last commit.
