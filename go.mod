@@ -66,3 +66,12 @@ require (
 	modernc.org/mathutil v1.7.1 // indirect
 	modernc.org/memory v1.12.1 // indirect
 )
+
+// Builds and package managers fill these directories, also while tests run.
+ignore (
+	./bin
+	./scripts/drivers/dotnet
+	./scripts/drivers/jdbc
+	./scripts/drivers/tiberius
+	node_modules
+)

@@ -3,5 +3,5 @@
 package redisledger
 
 // raceEnabled shortens what the race detector makes ten times as slow and can find
-// nothing in: `make test` runs this package without it as well.
+// nothing in: `make test-full` runs this package without it as well.
 const raceEnabled = true

@@ -23,10 +23,13 @@ func Build(ctx context.Context, dir string, race bool) (path string, err error) 
 		return "", err
 	}
 	args = append(args, clock...)
+	cgo := "CGO_ENABLED=0"
 	if race {
-		args = append(args, "-race")
+		args, cgo = append(args, "-race"), "CGO_ENABLED=1"
 	}
-	out, err := exec.CommandContext(ctx, "go", append(args, "sluice.internal/sluice.git/cmd/node")...).CombinedOutput()
+	build := exec.CommandContext(ctx, "go", append(args, "sluice.internal/sluice.git/cmd/node")...)
+	build.Env = append(build.Environ(), cgo)
+	out, err := build.CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("building the node: %w\n%s", err, out)
 	}

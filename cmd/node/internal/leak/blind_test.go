@@ -31,6 +31,8 @@ func TestLeakOracleWithBlindAnalyzer(t *testing.T) {
 			clients, steps := *flagClients, *flagSteps
 			if *flagStatements > 0 {
 				steps = int(*flagStatements) / clients
+			} else if testing.Short() {
+				steps /= 5
 			}
 			s := ownedServer(t, clients, reports)
 			c := nodetest.Config(nodetest.Bucket("bucket-001", s, *flagBackends, "app1"))

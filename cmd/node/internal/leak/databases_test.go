@@ -4,6 +4,7 @@ import "testing"
 
 // Clients that log in to different databases share backends, and still see what each would see alone.
 func TestLeakOracleAcrossDatabases(t *testing.T) {
+	variant(t)
 	if *flagServer != "" {
 		t.Skip("the namesakes are the sandbox's")
 	}

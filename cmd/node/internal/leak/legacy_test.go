@@ -5,6 +5,7 @@ import "testing"
 // Servers tell TDS 7.1 clients of neither resets nor transactions. Here such clients share their
 // backends with each other.
 func TestLeakOracleWithTDS71(t *testing.T) {
+	variant(t)
 	x := trial{clients: 6, backends: 2, steps: 100, statements: *flagStatements, seed: *flagSeed, faults: *flagFaults, legacy: true}
 	x.run(t)
 }

@@ -89,6 +89,7 @@ func TestLeakOracle(t *testing.T) {
 
 // Nodes come and go, and clients with session recovery see nothing of it.
 func TestLeakOracleWithRestarts(t *testing.T) {
+	variant(t)
 	x := trial{clients: 10, backends: 3, steps: 100, seed: *flagSeed, every: 300}
 	x.run(t)
 	if x.replaced == 0 || x.recovered.Load() == 0 {
@@ -98,11 +99,20 @@ func TestLeakOracleWithRestarts(t *testing.T) {
 
 // While the server misbehaves clients see errors, but never a wrong answer.
 func TestLeakOracleWithFaults(t *testing.T) {
+	variant(t)
 	needsEmbedded(t, "it injects faults into the server")
 	x := trial{clients: 10, backends: 3, steps: 100, seed: *flagSeed, faults: 20}
 	x.run(t)
 	if x.struck.Load() == 0 {
 		t.Error("no client met a fault")
+	}
+}
+
+// variant marks a further run of the oracle, which only the full tests include.
+func variant(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("-short runs the oracle once, in TestLeakOracle")
 	}
 }
 
