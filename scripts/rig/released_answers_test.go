@@ -35,7 +35,7 @@ var different = []*regexp.Regexp{
 	regexp.MustCompile(`^proxy_redis_.*"recover"`),
 }
 
-// missing lists what of an answer of the first release this program has not.
+// missing lists the names in a release's answer that this program lacks.
 func (f forms) missing(now forms) (all []string) {
 	for _, name := range slices.Sorted(maps.Keys(f)) {
 		meant := slices.ContainsFunc(different, func(r *regexp.Regexp) bool { return r.MatchString(name) })
@@ -76,7 +76,7 @@ func (f forms) addMetrics(page []byte) {
 	}
 }
 
-// compared are a node of the first release and one of this program, in the same state.
+// compared are a node of a release and one of this program, in the same state.
 type compared struct {
 	*Cluster
 	t        *testing.T
@@ -257,6 +257,7 @@ func (c compared) commands(which func(usage string) bool) {
 
 func sameAnswers(t *testing.T, p programs) {
 	c := startCompared(t, p)
+	c.occupy()
 	c.http(http.MethodGet, "/debug/actors?id=CLIENT")
 	var page struct{ Kinds []struct{ Kind string } }
 	text, _, err := c.Probe.Get(t.Context(), c.Nodes[0], "/debug/actors?kind=session")
@@ -302,7 +303,6 @@ func startCompared(t *testing.T, p programs) compared {
 		}
 		c.consoles[n] = open(t, n, "sluice")
 	}
-	c.occupy()
 	return c
 }
 
@@ -369,7 +369,7 @@ func sameFlags(t *testing.T, p programs) {
 	}
 	old := of(p.old)
 	if len(old) < 50 {
-		t.Errorf("the first release has %v", old)
+		t.Errorf("the release has %v", old)
 	}
 	if missing := old.missing(of(p.now)); len(missing) > 0 {
 		t.Error(strings.Join(missing, "\n"))

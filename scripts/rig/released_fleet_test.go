@@ -21,7 +21,7 @@ import (
 )
 
 // mixed is a fleet whose nodes run different programs, with applications that work all
-// the time. Its configuration is one that the first release knows.
+// the time. Its configuration is one that every release knows.
 type mixed struct {
 	*Cluster
 	t *testing.T
@@ -198,12 +198,12 @@ func (f *mixed) share(what string) {
 	}
 }
 
-// replacedNodes has this program take the place of the first release, and the other way
-// round, with the same files. Only nodes of the first release may cut clients off.
+// replacedNodes replaces a release with this program and back, with the same files. Only
+// nodes of the release may disconnect clients.
 func replacedNodes(t *testing.T, p programs) {
 	f := startMixed(t, p, 3*shareWithin, p.old, p.old, p.old)
-	f.share("the first release")
-	for _, next := range []struct{ name, former, program string }{{"this program", p.old, p.now}, {"the first release again", p.now, p.old}} {
+	f.share("the release")
+	for _, next := range []struct{ name, former, program string }{{"this program", p.old, p.now}, {"the release again", p.now, p.old}} {
 		for i, n := range f.Nodes {
 			f.away[i].Store(true)
 			f.cut.Store(next.former == p.old)
@@ -255,8 +255,8 @@ func killedProcesses(t *testing.T, p programs) {
 	f.share("two nodes were killed with their guards, and each was followed by the other program")
 }
 
-// vanishedMachines are missed after hold_time. Most witnesses are of the first release,
-// which does not wait for server_keep_alive.
+// vanishedMachines are missed after hold_time. Most witnesses run the release. Those of
+// 0.1.0 do not wait for server_keep_alive.
 func vanishedMachines(t *testing.T, p programs) {
 	f := startMixed(t, p, shareWithin/3, p.old, p.now, p.old, p.old, p.now)
 	f.share("a mixed fleet")

@@ -9,49 +9,14 @@ import (
 	"slices"
 	"testing"
 
+	"sluice.internal/sluice.git/internal/releasetest"
 	"sluice.internal/sluice.git/sandbox/redisd"
 )
 
-// firstRelease is the commit whose nodes, files and answers every later program gets
-// along with (docs/reference/formats.md).
-const firstRelease = "991a3cf"
-
-// programs are that of the first release and that of this code.
+// programs are the binaries of a release and of this code.
 type programs struct {
 	old, now string
-	source   string // folder with all files of the first release
-}
-
-// bothPrograms builds them. The first release comes from the history of this repository.
-func bothPrograms(t *testing.T) (p programs) {
-	t.Helper()
-	needRedis(t)
-	p.source = t.TempDir()
-	run := func(dir, name string, args ...string) error {
-		cmd := exec.CommandContext(t.Context(), name, args...)
-		cmd.Dir = dir
-		out, err := cmd.CombinedOutput()
-		if err != nil {
-			err = fmt.Errorf("%s: %w\n%s", cmd, err, out)
-		}
-		return err
-	}
-	files := filepath.Join(t.TempDir(), "released.tar")
-	if err := run("../..", "git", "archive", "--output", files, firstRelease); err != nil {
-		t.Skipf("there is no history back to %s, the first release: %v", firstRelease, err)
-	}
-	if err := run(p.source, "tar", "-xf", files); err != nil {
-		t.Fatal(err)
-	}
-	p.old = filepath.Join(t.TempDir(), programName)
-	if err := run(p.source, "go", "build", "-o", p.old, "./cmd/node"); err != nil {
-		t.Fatal(err)
-	}
-	var err error
-	if p.now, err = Build(t.Context(), t.TempDir(), false); err != nil {
-		t.Fatal(err)
-	}
-	return p
+	source   string // directory with all files of the release
 }
 
 const redisProgram = "redis-server"
@@ -84,19 +49,39 @@ func embeddedRedis() {
 }
 
 // What was stored opens in every later release, and old and new nodes run side by side.
-func TestProgramBesideTheFirstRelease(t *testing.T) {
-	p := bothPrograms(t)
-	for name, what := range map[string]func(*testing.T, programs){
-		"nodes are replaced one by one, and back": replacedNodes,
-		"slots of killed processes come back":     killedProcesses,
-		"slots of vanished machines come back":    vanishedMachines,
-		"answers have the former names and types": sameAnswers,
-		"commands have the former flags":          sameFlags,
-		"former examples start a node":            formerExamples,
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			what(t, p)
+func TestProgramWithEarlierReleases(t *testing.T) {
+	needRedis(t)
+	now, err := Build(t.Context(), t.TempDir(), false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	releases := releasetest.All()
+	for _, r := range releases {
+		t.Run(r.Version, func(t *testing.T) {
+			p := programs{now: now}
+			p.old, p.source = r.Build(t)
+			for _, check := range []struct {
+				name    string
+				run     func(*testing.T, programs)
+				applies bool
+			}{
+				{"nodes are replaced one by one, and back", replacedNodes, true},
+				{"slots of killed processes come back", killedProcesses, true},
+				{"slots of vanished machines come back", vanishedMachines, true},
+				{"commands have the former flags", sameFlags, true},
+				{"nodes answer each other's calls", callsBetweenVersions, r.Calls},
+				{"pauses apply to both versions", pausesBetweenVersions, r.Calls},
+				// These two depend on the layout of the first release's source.
+				{"answers have the former names and types", sameAnswers, r == releases[0]},
+				{"former examples start a node", formerExamples, r == releases[0]},
+			} {
+				if check.applies {
+					t.Run(check.name, func(t *testing.T) {
+						t.Parallel()
+						check.run(t, p)
+					})
+				}
+			}
 		})
 	}
 }

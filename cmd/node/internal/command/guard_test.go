@@ -134,21 +134,18 @@ func (p *program) wait() error {
 }
 
 // builtProgram is the content of the binary, which is built once for all tests.
-var builtProgram = sync.OnceValues(func() ([]byte, error) { return buildIn(".", "../../sluice") })
-
-func buildIn(dir, pkg string) ([]byte, error) {
+var builtProgram = sync.OnceValues(func() ([]byte, error) {
 	tmp, err := os.MkdirTemp("", "sluice")
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(tmp) }()
-	cmd := exec.Command("go", "build", "-o", filepath.Join(tmp, "sluice"), pkg)
-	cmd.Dir = dir
+	cmd := exec.Command("go", "build", "-o", filepath.Join(tmp, "sluice"), "../../sluice")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("build: %w\n%s", err, out)
 	}
 	return os.ReadFile(filepath.Join(tmp, "sluice"))
-}
+})
 
 // newProgram installs the program and writes its configuration.
 func newProgram(t *testing.T, s *sandbox.Server, r *redisd.Server) *program {

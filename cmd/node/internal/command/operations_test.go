@@ -2,9 +2,6 @@ package command
 
 import (
 	"fmt"
-	"net"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -75,49 +72,4 @@ func TestProgramOperations(t *testing.T) {
 	has("SHOW NODES", "alive")
 	p.checkPeak(limit)
 	p.stop()
-}
-
-// lastWithoutOverlap is the last release with version 1 of the handover.
-const lastWithoutOverlap = "5a2b439"
-
-// An upgrade from that release and a rollback to it drain first, and refuse no client.
-func TestProgramIsUpgradedFromAnEarlierReleaseAndRolledBack(t *testing.T) {
-	t.Parallel()
-	source := t.TempDir()
-	files := filepath.Join(source, "release.tar")
-	if out, err := exec.Command("git", "-C", "../../../..", "archive", "--output", files, lastWithoutOverlap).CombinedOutput(); err != nil {
-		t.Skipf("no Git history back to %s: %v: %s", lastWithoutOverlap, err, out)
-	}
-	if out, err := exec.Command("tar", "-C", source, "-xf", files).CombinedOutput(); err != nil {
-		t.Fatalf("tar: %v: %s", err, out)
-	}
-	earlier, err := buildIn(source, "./cmd/node")
-	if err != nil {
-		t.Fatal(err)
-	}
-	withAndWithoutRedis(t, func(t *testing.T, p *program, port net.Addr) {
-		current, _ := builtProgram()
-		p.installBinary(earlier)
-		p.start()
-		main, clients := p.cmd.Process.Pid, startNewcomers(t, port)
-		upgradeTo := func(binary []byte) int {
-			p.installBinary(binary)
-			return p.upgrade()
-		}
-		for _, overlaps := range []int{0, 1} {
-			if pid := upgradeTo(current); pid != main {
-				t.Errorf("after the upgrade process %d serves, not the main process", pid)
-			}
-			for range overlaps {
-				if p.upgrade() == main {
-					t.Error("the next upgrade has not started a new process")
-				}
-			}
-			if upgradeTo(earlier); !runs(t, main, p.binary) {
-				t.Error("after the rollback the main process does not run the earlier release")
-			}
-		}
-		clients.end()
-		p.stop()
-	})
 }

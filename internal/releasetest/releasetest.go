@@ -1,0 +1,62 @@
+// Package releasetest builds earlier releases from the Git history, for tests of compatibility.
+package releasetest
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// Release is a version that later ones must stay compatible with (docs/reference/formats.md).
+type Release struct {
+	Version, Commit string
+	// Handover is the version of its in-place upgrade; 0: it has none.
+	Handover int
+	// Calls means that it answers calls between nodes, and so has FLEET commands and pauses.
+	Calls bool
+}
+
+// All returns the releases that tests compare with, oldest first. Of releases that have the same
+// formats, it has the latest.
+func All() []Release {
+	return []Release{
+		{Version: "0.1.0", Commit: "991a3cf"},
+		{Version: "0.2.0", Commit: "5a2b439", Handover: 1},
+		{Version: "0.3.1", Commit: "e3a55b9d", Handover: 2, Calls: true},
+	}
+}
+
+// Build returns the path of the release's binary and the directory with its source. It skips the
+// test if the Git history lacks the release. Each call links the binary again, so share the result
+// between subtests.
+func (r Release) Build(t *testing.T) (binary, source string) {
+	t.Helper()
+	run := func(dir string, argv ...string) (string, error) {
+		cmd := exec.CommandContext(t.Context(), argv[0], argv[1:]...)
+		cmd.Dir = dir
+		out, err := cmd.CombinedOutput()
+		if err != nil {
+			return "", fmt.Errorf("%s: %w\n%s", cmd, err, out)
+		}
+		return strings.TrimSpace(string(out)), nil
+	}
+	source, dir := t.TempDir(), t.TempDir()
+	archive, binary := filepath.Join(dir, "source.tar"), filepath.Join(dir, "sluice")
+	root, err := run(".", "git", "rev-parse", "--show-toplevel")
+	if err == nil {
+		_, err = run(root, "git", "archive", "--output", archive, r.Commit)
+	}
+	if err != nil {
+		t.Skipf("no Git history back to release %s: %v", r.Version, err)
+	}
+	if _, err := run(source, "tar", "-xf", archive); err != nil {
+		t.Fatal(err)
+	}
+	// With -trimpath, the build cache does not depend on the temporary directory.
+	if _, err := run(source, "go", "build", "-trimpath", "-buildvcs=false", "-o", binary, "./cmd/node"); err != nil {
+		t.Fatal(err)
+	}
+	return binary, source
+}

@@ -1,0 +1,120 @@
+package rig
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+)
+
+// startPeers starts a node of the release and one of this program, and waits until each
+// answers the other's calls.
+func startPeers(t *testing.T, p programs) compared {
+	t.Helper()
+	c := startCompared(t, p)
+	for _, n := range c.Nodes {
+		becomes(t, n.Name+" reaches both nodes", shareWithin, func(context.Context) bool {
+			return slices.Equal(c.column(n, "FLEET SHOW VERSION", "node_error"), []string{"", ""})
+		})
+	}
+	if t.Failed() {
+		t.FailNow()
+	}
+	return c
+}
+
+// column runs a console command, and returns one column's sorted values. NULL is "".
+func (c compared) column(n *Node, command, name string) (all []string) {
+	c.t.Helper()
+	rows, err := c.consoles[n].QueryContext(c.t.Context(), command)
+	if err != nil {
+		c.t.Fatalf("%s: %s: %v", n.Name, command, err)
+	}
+	defer rows.Close() //nolint:errcheck // read to its end
+	names, err := rows.Columns()
+	if err != nil || !slices.Contains(names, name) {
+		c.t.Fatalf("%s: %s has the columns %v: %v", n.Name, command, names, err)
+	}
+	var value any
+	values := make([]any, len(names))
+	for i := range values {
+		values[i] = new(any)
+	}
+	values[slices.Index(names, name)] = &value
+	for rows.Next() {
+		if err := rows.Scan(values...); err != nil {
+			c.t.Fatal(err)
+		}
+		if value == nil {
+			value = ""
+		}
+		all = append(all, fmt.Sprint(value))
+	}
+	if err := rows.Err(); err != nil {
+		c.t.Fatal(err)
+	}
+	slices.Sort(all)
+	return all
+}
+
+func (c compared) wantColumn(n *Node, command, name string, want ...string) {
+	c.t.Helper()
+	if got := c.column(n, command, name); !slices.Equal(got, want) {
+		c.t.Errorf("%s: %s: %s is %q, want %q", n.Name, command, name, got, want)
+	}
+}
+
+// callsBetweenVersions runs FLEET commands and the readiness report from each version.
+func callsBetweenVersions(t *testing.T, p programs) {
+	c := startPeers(t, p)
+	for _, n := range c.Nodes {
+		if err := open(t, n, Database(0)).PingContext(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for i, n := range c.Nodes {
+		other := c.Nodes[1-i]
+		c.wantColumn(n, "FLEET SHOW CLIENTS WHERE database = '"+Database(0)+"'", "node", NodeName(1), NodeName(2))
+
+		c.command(n, "FLEET PAUSE "+BucketName(1))
+		c.wantColumn(other, "SHOW DATABASES "+BucketName(1), "paused", "true")
+		c.command(n, "FLEET RESUME "+BucketName(1))
+		c.wantColumn(other, "SHOW DATABASES "+BucketName(1), "paused", "false")
+
+		var report struct{ Nodes []string }
+		text, _, err := c.Probe.Get(t.Context(), n, "/debug/report")
+		if err == nil {
+			err = json.Unmarshal(text, &report)
+		}
+		if err != nil || len(report.Nodes) != 2 {
+			t.Errorf("the report of %s does not cover both nodes: %v\n%s", n.Name, err, text)
+		}
+	}
+}
+
+// pausesBetweenVersions pauses a database from one version, and resumes it from the other.
+func pausesBetweenVersions(t *testing.T, p programs) {
+	c := startPeers(t, p)
+	for i, n := range c.Nodes {
+		other := c.Nodes[1-i]
+		c.command(n, "PAUSE DATABASE "+Database(0))
+		db, result := open(t, other, Database(0)), make(chan error, 1)
+		go func() { result <- db.PingContext(t.Context()) }()
+		becomes(t, other.Name+" holds a client", shareWithin, func(context.Context) bool {
+			return slices.Equal(c.column(other, "SHOW PAUSES", "waiting"), []string{"1"})
+		})
+		c.wantColumn(n, "FLEET SHOW PAUSES", "name", Database(0), Database(0))
+		c.command(other, "RESUME DATABASE "+Database(0))
+		select {
+		case err := <-result:
+			if err != nil {
+				t.Errorf("the held client: %v", cause(err))
+			}
+		case <-time.After(shareWithin):
+			t.Fatal("the client is still held")
+		}
+		c.wantColumn(n, "FLEET SHOW PAUSES", "name")
+	}
+}
