@@ -104,11 +104,17 @@ func TestIdleTransactionTimeout(t *testing.T) {
 			query(t, c, "UPDATE t SET secret = 'hunter2'")
 			query(t, other, "BEGIN TRAN")
 			query(t, other, "COMMIT")
+			eventually(t, "both requests are over", func() bool {
+				return !slices.ContainsFunc(n.srv.sessions.conns(), func(c *client.Conn) bool { return c.Info().Phase == "busy" })
+			})
 			n.expireOne(cause)
 			if pooled {
 				n.gauges(2, 2, 0)
 			} else {
 				n.gauges(2, 1, 1)
+			}
+			for _, conn := range n.srv.sessions.conns() {
+				conn.EnforceTimeouts(time.Now().Add(time.Hour)) // a transaction expires only once
 			}
 			if err := c.Batch("UPDATE the second half", 0); err != nil {
 				t.Fatal(err)

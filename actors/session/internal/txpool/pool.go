@@ -130,6 +130,7 @@ func (p *Pool) Start(g bucket.Grant) {
 func (p *Pool) step(e txstate.Event) (d txstate.Decision) {
 	d, p.core = p.control.step(e)
 	switch {
+	case p.core.Stage() == txstate.Over: // after a timeout, the client outlives its pool and its transaction
 	case p.core.Open() || p.outOfStep:
 		p.conn.SetTransaction(client.OpenTransaction)
 	case p.core.Deferred():
