@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -306,17 +307,16 @@ func eventually(t testing.TB, what string, cond func() bool) {
 func (n *node) gauges(open, idle, leased int64) {
 	n.t.Helper()
 	g := &n.governor.Gauges
-	tick := time.NewTicker(500 * time.Microsecond)
-	defer tick.Stop()
-	limit := time.NewTimer(testwait.Timeout)
-	defer limit.Stop()
-	for g.Open.Load() != open || g.Unused() != idle || g.InUse() != leased {
-		select {
-		case <-tick.C:
-		case <-limit.C:
-			n.t.Fatalf("open, idle, leased are %d, %d, %d instead of %d, %d, %d", g.Open.Load(), g.Unused(), g.InUse(), open, idle, leased)
+	reached := false
+	defer func() {
+		if !reached {
+			n.t.Logf("open, idle, leased are %d, %d, %d", g.Open.Load(), g.Unused(), g.InUse())
 		}
-	}
+	}()
+	eventually(n.t, fmt.Sprintf("open, idle, leased are %d, %d, %d", open, idle, leased), func() bool {
+		return g.Open.Load() == open && g.Unused() == idle && g.InUse() == leased
+	})
+	reached = true
 }
 
 // gone waits until no client is connected.

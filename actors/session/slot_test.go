@@ -47,7 +47,10 @@ func governed(t *testing.T, s *tdstest.Server, slots int, change func(*setup)) *
 		o.bucket = func(c *bucket.Config) {
 			c.Governed = true
 			c.Report = func(u bucket.Usage) {
-				if k := sockets(t, s); u.Slots == 0 && k > u.Open {
+				if u.Slots > 0 { // the kernel's list is slow to read
+					return
+				}
+				if k := sockets(t, s); k > u.Open {
 					t.Errorf("%d sockets are open, the bucket counts %d", k, u.Open)
 				}
 			}

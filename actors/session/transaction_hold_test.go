@@ -23,7 +23,7 @@ func TestTransactionHoldEndsAsARequestComes(t *testing.T) {
 	for range 16 {
 		c := n.connect(credentials())
 		wg.Go(func() {
-			for range 100 {
+			for range rounds(100) {
 				r, err := c.Query("INSERT t VALUES (1)")
 				if err != nil || r.Err() != nil {
 					t.Errorf("%v, %v", r.Err(), err)

@@ -50,10 +50,7 @@ func TestLateBeginRandom(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 7))
 			cfg := credentials()
 			cfg.Login.CltIntName = library
-			alone, err := tdstest.Dial(other.Addr().String())
-			if err != nil {
-				t.Fatal(err)
-			}
+			alone := dial(t, other.Addr().String())
 			if err := alone.Connect(cfg); err != nil {
 				t.Fatal(err)
 			}

@@ -100,6 +100,7 @@ func TestValuesOfEarlierBatches(t *testing.T) {
 		"SETERROR and identity":   {[]string{insert + " RAISERROR('x', 1, 1) WITH SETERROR"}, readIdentities, "41/41"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			n, srv, _ := startPrepared(t, 1, withHold(time.Microsecond))
 			direct := connectDirectly(t, srv)
 			play(t, direct, identityTables+" CREATE TABLE texts (s nvarchar(99)) INSERT texts VALUES ('SELECT STR(@@IDENTITY, 2) AS v')",
@@ -156,7 +157,7 @@ func TestIdentityUnderContention(t *testing.T) {
 	for range 6 {
 		c := n.connect(credentials())
 		clients.Go(func() {
-			for i := range 40 {
+			for i := range rounds(40) {
 				id, err := valueOrLost(c, "INSERT t (a) OUTPUT inserted.id VALUES (1)")
 				for j := 0; j < i%3 && err == nil; j++ {
 					_, err = valueOrLost(c, "SELECT "+strconv.Itoa(j)+" AS a")
