@@ -7,10 +7,15 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"sluice.internal/sluice.git/gossip"
 	"sluice.internal/sluice.git/limits"
 )
+
+// listTimeout bounds the wait for the ledger's list of nodes. It is short because it delays the
+// call itself, and the last known list can take its place.
+const listTimeout = time.Second
 
 // roster is what a node knows of the fleet's processes.
 type roster struct {
@@ -31,7 +36,7 @@ func (f *Fleet) callees(ctx context.Context) []Result {
 	}
 	v := f.slots.View()
 	r := roster{self: f.self, sibling: f.siblingProcess(), sessions: v.Sessions, joined: v.Phase == "inside" && len(v.Sessions) > 0}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout(f.params))
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	if reply, err := f.ledger.Do(ctx, limits.List{}); err == nil && reply.Status == limits.OK && v.Ledger == "open" {
 		r.sessions, r.current = append(slices.Collect(maps.Keys(reply.Sessions)), reply.Missing...), true

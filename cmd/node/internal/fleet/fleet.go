@@ -157,9 +157,10 @@ func New(cfg *configs.Config, o Options) (*Fleet, error) {
 	return f, nil
 }
 
-// callTimeout bounds a call to the ledger: one that takes longer is of little
-// use to a heartbeat.
-func callTimeout(p limits.Params) time.Duration { return min(time.Second, p.Heartbeat) }
+// callTimeout bounds a call to the ledger. A late reply still renews the node's slots, and a
+// repeated call only adds to the load of a slow Redis. But two failed calls and a third through
+// another node must fit into half of the hold time.
+func callTimeout(p limits.Params) time.Duration { return min(3*time.Second, p.Hold/6) }
 
 // Govern gives the governor of b its slots from this fleet.
 func (f *Fleet) Govern(c *bucket.Config, b configs.EffectiveBucket) {
