@@ -11,12 +11,7 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m,
-		// net/http keeps this for a moment after an answer.
-		goleak.IgnoreTopFunction("internal/poll.runtime_pollWait"),
-	)
-}
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // program builds the node for a test that runs it.
 func program(t *testing.T) string {

@@ -17,12 +17,7 @@ import (
 	"sluice.internal/sluice.git/scripts/load"
 )
 
-func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m,
-		// net/http keeps this for a moment after an answer.
-		goleak.IgnoreTopFunction("internal/poll.runtime_pollWait"),
-	)
-}
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestCommandLines(t *testing.T) {
 	for args, want := range map[string]string{

@@ -14,9 +14,6 @@ import (
 func Main(m *testing.M) {
 	redisledger.LogClient(slog.New(slog.DiscardHandler)) // nodes log the failed calls themselves
 	goleak.VerifyTestMain(m,
-		// database/sql and net/http keep these for a moment after Close.
-		goleak.IgnoreTopFunction("internal/poll.runtime_pollWait"),
-		goleak.IgnoreTopFunction("database/sql.(*DB).connectionOpener"),
 		// A pool that cannot reach Redis looks once more, a second later, and
 		// finds that it is closed.
 		goleak.IgnoreAnyFunction("github.com/redis/go-redis/v9/internal/pool.(*ConnPool).tryDial"),
