@@ -157,6 +157,7 @@ func TestCheckConnects(t *testing.T) {
 	expect("the login was not tested")
 	expect("not configured, skipped")
 	expect("no ledger exists yet for gossip.cluster_name test", addr...)
+	r.Hold = 18 * time.Second
 	r.StartAll("node-1")
 	same := append(addr, "--limits.hold_time", r.Hold.String(), "--limits.loan_time", r.Loan.String())
 	expect("matches this node's configuration", same...)

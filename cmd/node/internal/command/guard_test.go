@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
+	"sluice.internal/sluice.git/internal/testwait"
 	"sluice.internal/sluice.git/limits"
 	"sluice.internal/sluice.git/limits/redisledger"
 	"sluice.internal/sluice.git/sandbox"
@@ -67,8 +68,8 @@ func (p *program) start() {
 			p.t.Logf("log:\n%s", text)
 		}
 	})
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: time.Second}
-	nodetest.Within(p.t, 20*time.Second, "the node is ready", func() bool {
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: testwait.Timeout}
+	nodetest.Eventually(p.t, "the node is ready", func() bool {
 		r, err := client.Get("http://" + p.health + "/health/ready")
 		if err != nil {
 			return false
@@ -127,7 +128,7 @@ func (p *program) wait() error {
 	select {
 	case err := <-p.exited:
 		return err
-	case <-time.After(20 * time.Second):
+	case <-time.After(testwait.Timeout):
 		p.t.Fatal("the node does not end")
 		return nil
 	}
@@ -179,7 +180,7 @@ buckets: [{id: bucket-001, host: %s, port: %d, databases: [app1], max_connection
 // holds waits until the node's one session owns all slots, and returns it.
 func holds(t *testing.T, l *redisledger.Ledger) (s limits.Session) {
 	t.Helper()
-	nodetest.Within(t, 15*time.Second, "one session owns the slots", func() bool {
+	nodetest.Eventually(t, "one session owns the slots", func() bool {
 		all := nodetest.SessionsOf(t, l, "node-1")
 		for session, st := range all {
 			s = session
@@ -209,7 +210,7 @@ func TestProgramsReportADeath(t *testing.T) {
 	ledger := nodetest.Ledger(t, r.Addr(), "test")
 	gone := func(what string, old limits.Session) {
 		t.Helper()
-		took := nodetest.Within(t, 15*time.Second, what, func() bool {
+		took := nodetest.Eventually(t, what, func() bool {
 			_, there := nodetest.SessionsOf(t, ledger, "node-1")[old]
 			return !there
 		})
@@ -225,13 +226,13 @@ func TestProgramsReportADeath(t *testing.T) {
 	p.kill(p.cmd.Process.Pid)
 	_ = p.wait()
 	gone("node killed, guard alive", first)
-	nodetest.Within(t, 15*time.Second, "the guard has ended", func() bool { n, g := p.processes(); return len(n)+len(g) == 0 })
+	nodetest.Eventually(t, "the guard has ended", func() bool { n, g := p.processes(); return len(n)+len(g) == 0 })
 
 	p.start()
 	second := holds(t, ledger)
 	_, guards = p.processes()
 	p.kill(guards[0])
-	nodetest.Within(t, 15*time.Second, "the guard is dead", func() bool { _, g := p.processes(); return len(g) == 0 })
+	nodetest.Eventually(t, "the guard is dead", func() bool { _, g := p.processes(); return len(g) == 0 })
 	p.kill(p.cmd.Process.Pid)
 	_ = p.wait()
 	if _, there := nodetest.SessionsOf(t, ledger, "node-1")[second]; !there {

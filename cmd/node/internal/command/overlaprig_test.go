@@ -13,10 +13,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
 	"sluice.internal/sluice.git/cmd/node/internal/status"
+	"sluice.internal/sluice.git/internal/testwait"
 )
 
 // limit is the max_connections of a program.
@@ -53,7 +53,7 @@ func (p *program) checkPeak(most int) {
 
 // status returns /health, which is empty if the node does not answer.
 func (p *program) status() (h status.Health) {
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 20 * time.Second}
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: testwait.Timeout}
 	if r, err := client.Get("http://" + p.health + "/health"); err == nil {
 		_ = json.NewDecoder(r.Body).Decode(&h)
 		_ = r.Body.Close()

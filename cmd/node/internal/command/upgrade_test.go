@@ -22,6 +22,7 @@ import (
 
 	"sluice.internal/sluice.git/cmd/node/internal/node"
 	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
+	"sluice.internal/sluice.git/internal/testwait"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/sandbox/redisd"
 )
@@ -95,7 +96,7 @@ func startNewcomers(t *testing.T, to net.Addr) *newcomers {
 }
 
 func once(c *mssql.Connector) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testwait.Timeout)
 	defer cancel()
 	conn, err := c.Connect(ctx)
 	if err != nil {
@@ -107,7 +108,7 @@ func once(c *mssql.Connector) error {
 // end waits until there were a thousand.
 func (n *newcomers) end() {
 	n.t.Helper()
-	nodetest.Within(n.t, time.Minute, "a thousand clients have come", func() bool { return n.served.Load() >= 1000 })
+	nodetest.Eventually(n.t, "a thousand clients have come", func() bool { return n.served.Load() >= 1000 })
 	n.stop()
 	n.all.Wait()
 	n.t.Logf("%d clients, %d failed, the longest took %v", n.served.Load(), n.failed.Load(), time.Duration(n.longest.Load()))
@@ -141,7 +142,7 @@ func TestProgramIsSignalledWhileItIsUpgraded(t *testing.T) {
 	for range 1000 {
 		signal()
 	}
-	nodetest.Within(t, 20*time.Second, "the next program is ready", func() bool {
+	nodetest.Eventually(t, "the next program is ready", func() bool {
 		return exec.Command(p.binary, "health", "--ready", "--address", p.health).Run() == nil
 	})
 	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
@@ -192,7 +193,7 @@ func TestProgramIsToldToEndWhileItIsUpgraded(t *testing.T) {
 	if err := p.cmd.Process.Signal(syscall.SIGUSR2); err != nil {
 		t.Fatal(err)
 	}
-	nodetest.Within(t, 20*time.Second, "the program is about to end", func() bool {
+	nodetest.Eventually(t, "the program is about to end", func() bool {
 		text, err := os.ReadFile(p.log)
 		return err == nil && strings.Contains(string(text), "readiness check now fails")
 	})
@@ -218,7 +219,7 @@ func TestProgramIsToldToEndBeforeItIsUpgraded(t *testing.T) {
 	if err := p.cmd.Process.Signal(syscall.SIGUSR2); err != nil {
 		t.Fatal(err)
 	}
-	nodetest.Within(t, 20*time.Second, "the next program is asked", func() bool {
+	nodetest.Eventually(t, "the next program is asked", func() bool {
 		_, err := os.Stat(asked)
 		return err == nil
 	})

@@ -166,8 +166,10 @@ func TestConsoleRoles(t *testing.T) {
 }
 
 func TestConsolePause(t *testing.T) {
+	t.Parallel()
 	for _, pooling := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {
 		t.Run(string(pooling), func(t *testing.T) {
+			t.Parallel()
 			s := nodetest.Server(t, sandbox.Options{})
 			c := nodetest.ConsoleConfig(nodetest.Bucket("bucket-001", s, 3, "app1"))
 			c.Proxy.Pooling, c.Pool.IdentityHold, c.Proxy.QueueTimeout = pooling, 0, 4*time.Second

@@ -9,9 +9,9 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
-	"time"
 
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/testwait"
 )
 
 func discard(configs.Log) *slog.Logger { return slog.New(slog.DiscardHandler) }
@@ -27,7 +27,7 @@ func TestGuardWithBadOrders(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Timeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, exe, "guard")
 	cmd.Stdin = strings.NewReader("{}")

@@ -101,8 +101,8 @@ func TestMistakesOfANewNode(t *testing.T) {
 		}},
 		{"other hold time", func(t *testing.T) *nodetest.Node {
 			n := started(t, newcomer("other-hold", func(c *configs.Config) { c.Limits.HoldTime = 2 * r.Hold }))
-			n.Complains(t, "hold=18s", "hold=36s")
-			if _, why := n.Get(t, "health", "/health/ready"); !strings.Contains(why, "hold=18s") {
+			n.Complains(t, "hold=45s", "hold=1m30s")
+			if _, why := n.Get(t, "health", "/health/ready"); !strings.Contains(why, "hold=45s") {
 				t.Errorf("it is not ready because: %s", why)
 			}
 			old.Complains(t, "other-hold", "different configuration")
@@ -146,7 +146,7 @@ func TestMistakesOfANewNode(t *testing.T) {
 func TestKeyOfTheLedgerHoldsSomethingElse(t *testing.T) {
 	t.Parallel()
 	r := nodetest.NewFleet(t, 8)
-	r.Hurry()
+	r.Hurry() // the node waits for the hold time before it creates a ledger
 	c := redis.NewClient(&redis.Options{Addr: r.Redis.Addr()})
 	defer nodetest.Closing(t, c)
 	if err := c.Set(t.Context(), redisledger.Key("test"), "a cache", 0).Err(); err != nil {

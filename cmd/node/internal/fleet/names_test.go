@@ -20,9 +20,9 @@ func TestRenamedBucketKeepsItsLimit(t *testing.T) {
 	r.Granting()
 	l := r.Traffic("WAITFOR DELAY '00:00:00.100'")
 	first := l.Run(2*limit, 0)
-	nodetest.Within(t, 30*time.Second, "clients of the first use the limit", func() bool { return r.Nodes[0].InUse() == limit })
+	nodetest.Eventually(t, "clients of the first use the limit", func() bool { return r.Nodes[0].InUse() == limit })
 	second := l.Run(2*limit, 1)
-	nodetest.Within(t, 30*time.Second, "both have a part", func() bool { return r.Nodes[0].InUse() > 0 && renamed.InUse() > 0 })
+	nodetest.Eventually(t, "both have a part", func() bool { return r.Nodes[0].InUse() > 0 && renamed.InUse() > 0 })
 	testwait.Pause(t.Context(), time.Second) // of load on both nodes
 	second()
 	first()

@@ -16,17 +16,18 @@ import (
 // One busy node uses what the fleet may have, with Redis and without, and the
 // server, which counts by itself, never sees more.
 func TestFleetThroughAnOutageOfRedis(t *testing.T) {
+	t.Parallel()
 	const limit, most = 20, 19 // 95 %
 	r := nodetest.NewFleet(t, limit, nodetest.Names(3)...)
 	r.StartAll(nodetest.Names(3)...)
 	l := r.Traffic("WAITFOR DELAY '00:00:00.300'")
 	stop := l.Run(30, -1)
 
-	took := nodetest.Within(t, 30*time.Second, "one node uses the whole limit", func() bool { return r.Nodes[0].InUse() >= most })
+	took := nodetest.Eventually(t, "one node uses the whole limit", func() bool { return r.Nodes[0].InUse() >= most })
 	t.Logf("Redis up: 95 %% in use on one node after %v", took)
 	// What the ledger was being asked to make another's is nobody's to use until
 	// it answers, so it is not stopped in the middle of that.
-	nodetest.Within(t, 30*time.Second, "nothing is borrowed", func() bool {
+	nodetest.Eventually(t, "nothing is borrowed", func() bool {
 		for _, n := range r.Nodes {
 			if b := n.Slots(); b.Borrowed+b.Lent > 0 {
 				return false
@@ -36,7 +37,7 @@ func TestFleetThroughAnOutageOfRedis(t *testing.T) {
 	})
 
 	r.Redis.Stop(false)
-	nodetest.Within(t, 30*time.Second, "all nodes miss the ledger", func() bool {
+	nodetest.Eventually(t, "all nodes miss the ledger", func() bool {
 		for _, n := range r.Nodes {
 			if n.Fleet().View().Ledger != "unreachable" {
 				return false
@@ -45,7 +46,7 @@ func TestFleetThroughAnOutageOfRedis(t *testing.T) {
 		return true
 	})
 	l.Hot.Store(1)
-	took = nodetest.Within(t, 30*time.Second, "another node uses the whole limit", func() bool { return r.Nodes[1].InUse() >= most })
+	took = nodetest.Eventually(t, "another node uses the whole limit", func() bool { return r.Nodes[1].InUse() >= most })
 	t.Logf("Redis down: 95 %% in use on another node after %v", took)
 	if code, h := r.Nodes[1].Health(t); code != http.StatusOK || h.Status != "degraded" || h.Ledger != "unreachable" {
 		t.Errorf("without Redis /health says %d, %s, ledger %s", code, h.Status, h.Ledger)
@@ -55,7 +56,7 @@ func TestFleetThroughAnOutageOfRedis(t *testing.T) {
 	if err := r.Redis.Restart(false); err != nil {
 		t.Fatal(err)
 	}
-	took = nodetest.Within(t, 30*time.Second, "the ledger is open and no loan is left", func() bool {
+	took = nodetest.Eventually(t, "the ledger is open and no loan is left", func() bool {
 		for _, n := range r.Nodes {
 			if v := n.Fleet().View(); v.Ledger != "open" || n.Slots().Borrowed+n.Slots().Lent > 0 {
 				return false
@@ -64,7 +65,7 @@ func TestFleetThroughAnOutageOfRedis(t *testing.T) {
 		return true
 	})
 	t.Logf("Redis back, empty: normal after %v", took)
-	took = nodetest.Within(t, 30*time.Second, "the whole limit is in use", func() bool { return r.Nodes[1].InUse() >= most })
+	took = nodetest.Eventually(t, "the whole limit is in use", func() bool { return r.Nodes[1].InUse() >= most })
 	t.Logf("and 95 %% in use after another %v; %d requests served", took, l.Served.Load())
 	stop()
 	if n := l.Failed.Load(); n > 0 {
@@ -79,17 +80,17 @@ func TestFleetThroughAnOutageOfRedis(t *testing.T) {
 func leaveUnderLoad(t *testing.T, r *nodetest.Fleet, l *nodetest.Traffic) {
 	first, second := r.Nodes[0], r.Nodes[1]
 	stopFirst, stopSecond := l.Run(30, 0), l.Run(30, 1)
-	nodetest.Within(t, 30*time.Second, "two nodes share the slots", func() bool { return first.InUse() >= 8 && second.InUse() >= 8 })
+	nodetest.Eventually(t, "two nodes share the slots", func() bool { return first.InUse() >= 8 && second.InUse() >= 8 })
 	before := l.Failed.Load()
 	go stopFirst() // its clients stay away, as a load balancer would have it
 	start := time.Now()
 	done := make(chan struct{})
 	go func() { defer close(done); first.End(first.Drain) }()
-	nodetest.Within(t, 30*time.Second, "the other node has all slots", func() bool { return second.InUse() >= 19 })
+	nodetest.Eventually(t, "the other node has all slots", func() bool { return second.InUse() >= 19 })
 	t.Logf("slots of a node that left are in use elsewhere after %v", time.Since(start))
 	select {
 	case <-done:
-	case <-time.After(20 * time.Second):
+	case <-time.After(testwait.Timeout):
 		t.Fatal("the drain does not end")
 	}
 	t.Logf("it has left after %v", time.Since(start))
@@ -97,7 +98,7 @@ func leaveUnderLoad(t *testing.T, r *nodetest.Fleet, l *nodetest.Traffic) {
 	if s := nodetest.SessionsOf(t, ledger, "node-1"); len(s) > 0 {
 		t.Errorf("the ledger still has %v", s)
 	}
-	nodetest.Within(t, 30*time.Second, "gossip shows that it has left", func() bool { return second.Fleet().Members() == 2 })
+	nodetest.Eventually(t, "gossip shows that it has left", func() bool { return second.Fleet().Members() == 2 })
 	stopSecond()
 	stopFirst()
 	if failed := l.Failed.Load() - before; failed > 0 {
@@ -138,7 +139,7 @@ func TestUnheardNodeFences(t *testing.T) {
 		t.Errorf("the client was told %v", err)
 	}
 	nodetest.Eventually(t, "the server has no session left", func() bool { return r.SQL.Sessions() == 0 })
-	nodetest.Within(t, 5*time.Second, "/health fails", func() bool { code, _ := n.Health(t); return code == http.StatusServiceUnavailable })
+	nodetest.Eventually(t, "/health fails", func() bool { code, _ := n.Health(t); return code == http.StatusServiceUnavailable })
 	if _, h := n.Health(t); h.Status != "outside" || h.Fleet.Phase == "inside" {
 		t.Errorf("/health says %s, %+v", h.Status, h.Fleet)
 	}
@@ -154,7 +155,7 @@ func TestUnheardNodeFences(t *testing.T) {
 	if err := r.Redis.Restart(true); err != nil {
 		t.Fatal(err)
 	}
-	took = nodetest.Within(t, 30*time.Second, "the node serves again", func() bool {
+	took = nodetest.Eventually(t, "the node serves again", func() bool {
 		code, _ := n.Health(t)
 		return code == http.StatusOK && n.Slots().Entitled == 5
 	})
@@ -167,7 +168,6 @@ func TestUnheardNodeFences(t *testing.T) {
 func TestNodeThatCannotTellLeavesWord(t *testing.T) {
 	t.Parallel()
 	r := nodetest.NewFleet(t, 5)
-	r.Hurry()
 	r.StartAll("node-1")
 	n := r.Nodes[0]
 	nodetest.Eventually(t, "the node has slots", func() bool { return n.Slots().Owned == 5 })

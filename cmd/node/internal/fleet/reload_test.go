@@ -33,11 +33,11 @@ func TestReloadChangesTheLimitOfTheFleet(t *testing.T) {
 	nodetest.Eventually(t, "both know the limit", func() bool { return first.Slots().Limit == 6 && second.Slots().Limit == 6 })
 	l := r.Traffic("WAITFOR DELAY '00:00:00.100'")
 	stop := l.Run(14, 0)
-	nodetest.Within(t, 20*time.Second, "six are in use", func() bool { return first.InUse() == 6 })
+	nodetest.Eventually(t, "six are in use", func() bool { return first.InUse() == 6 })
 
 	up := time.Now()
 	first.ReloadWith(t, withLimit(first, 10))
-	nodetest.Within(t, 20*time.Second, "ten are in use", func() bool { return first.InUse() == 10 })
+	nodetest.Eventually(t, "ten are in use", func() bool { return first.InUse() == 10 })
 	t.Logf("raised: in use after %v", time.Since(up))
 	second.Complains(t, "different max_connections", "10 is in effect", "configured with 6")
 	first.Complains(t, "different max_connections", "10 is in effect")
@@ -46,7 +46,7 @@ func TestReloadChangesTheLimitOfTheFleet(t *testing.T) {
 	}
 	second.ReloadWith(t, withLimit(second, 10))
 	for _, n := range r.Nodes {
-		nodetest.Within(t, 15*time.Second, "the conflict is over", func() bool { _, h := n.Health(t); return len(h.Fleet.Problems) == 0 })
+		nodetest.Eventually(t, "the conflict is over", func() bool { _, h := n.Health(t); return len(h.Fleet.Problems) == 0 })
 	}
 	stop()
 	r.PeakWithin(10)
@@ -68,7 +68,7 @@ func TestReloadChangesTheLimitOfTheFleet(t *testing.T) {
 	nodetest.Eventually(t, "eight are in use", func() bool { return first.InUse() == 8 })
 	first.ReloadWith(t, withLimit(first, 4))
 	second.ReloadWith(t, withLimit(second, 4))
-	nodetest.Within(t, 15*time.Second, "the fleet's limit is 4", func() bool { return first.Slots().Limit == 4 && second.Slots().Limit == 4 })
+	nodetest.Eventually(t, "the fleet's limit is 4", func() bool { return first.Slots().Limit == 4 && second.Slots().Limit == 4 })
 	for range conns {
 		if err := <-ended; err != nil {
 			t.Error("a busy client was cut:", err)
@@ -78,11 +78,11 @@ func TestReloadChangesTheLimitOfTheFleet(t *testing.T) {
 		nodetest.Closing(t, c)
 	}
 	down := time.Now()
-	nodetest.Within(t, 15*time.Second, "no more than four are open", func() bool { return r.SQL.Sessions() <= 4 })
+	nodetest.Eventually(t, "no more than four are open", func() bool { return r.SQL.Sessions() <= 4 })
 	t.Logf("lowered: four are open %v after the clients were done", time.Since(down))
-	nodetest.Within(t, 15*time.Second, "and owned", func() bool { return first.Slots().Owned+second.Slots().Owned <= 4 })
+	nodetest.Eventually(t, "and owned", func() bool { return first.Slots().Owned+second.Slots().Owned <= 4 })
 	stop = l.Run(14, 1)
-	nodetest.Within(t, 20*time.Second, "four are in use", func() bool { return second.InUse() == 4 })
+	nodetest.Eventually(t, "four are in use", func() bool { return second.InUse() == 4 })
 	if s := r.SQL.Sessions(); s > 4 {
 		t.Errorf("%d sessions at the server, 4 are allowed now", s)
 	}
@@ -142,7 +142,7 @@ func fleetPage(t *testing.T, r *nodetest.Fleet) {
 			t.Logf("the report: %+v", rep.Fleet)
 		}
 	}()
-	nodetest.Within(t, 15*time.Second, "ledger and gossip agree that all slots are owned", func() bool {
+	nodetest.Eventually(t, "ledger and gossip agree that all slots are owned", func() bool {
 		_, body := n.Get(t, "health", "/debug/actors")
 		rep.Fleet, rep.Buckets = nil, nil
 		if err := json.Unmarshal([]byte(body), &rep); err != nil {

@@ -13,6 +13,7 @@ import (
 // connections. Each has its own while there is room, and none costs a login for
 // nearly every request, unless names are to be matched strictly.
 func TestApplicationNamesShareWhereThereIsNoRoom(t *testing.T) {
+	t.Parallel()
 	const rounds, names = 20, 3
 	yes, no := true, false
 	for _, pooling := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {

@@ -55,6 +55,7 @@ func executeAll(t *testing.T, c *sql.Conn, texts ...string) {
 
 // Even the only connection of a bucket is enough to read definitions for other logins.
 func TestBucketLoginReadsDefinitions(t *testing.T) {
+	t.Parallel()
 	s := executeOnlyServer(t)
 	n := nodetest.Start(t, readerConfig(s, 1, nodetest.Password))
 	for _, c := range [][2]string{{"EXEC usp_1", ""}, {"EXEC opens", "open_key"}, {"INSERT orders VALUES (1)", "open_key"}, {"EXEC no_such", ""}} {
@@ -75,6 +76,7 @@ func TestBucketLoginReadsDefinitions(t *testing.T) {
 
 // On a cold node more clients than connections call unread procedures in transactions at once.
 func TestBucketLoginUnderABurst(t *testing.T) {
+	t.Parallel()
 	s := executeOnlyServer(t)
 	n := nodetest.Start(t, readerConfig(s, 4, nodetest.Password))
 	var clients []*sql.Conn
@@ -95,6 +97,7 @@ func TestBucketLoginUnderABurst(t *testing.T) {
 // Clients that commit before the reader has a connection stay pinned, and are released
 // while they are idle, unless their code did leave something.
 func TestIdleClientsAreReleasedAfterTheLookup(t *testing.T) {
+	t.Parallel()
 	n := nodetest.Start(t, readerConfig(executeOnlyServer(t), 3, nodetest.Password))
 	quiet, opener, other := n.Conn(t, "app1"), n.Conn(t, "app1"), n.Conn(t, "app1")
 	executeAll(t, quiet, "BEGIN TRAN")
@@ -110,6 +113,7 @@ func TestIdleClientsAreReleasedAfterTheLookup(t *testing.T) {
 }
 
 func TestRejectedBucketLogin(t *testing.T) {
+	t.Parallel()
 	s := executeOnlyServer(t)
 	n := nodetest.Start(t, readerConfig(s, 2, "wrong"))
 	for i := range 5 {
@@ -127,6 +131,7 @@ func TestRejectedBucketLogin(t *testing.T) {
 }
 
 func TestStatelessProceduresAreReloaded(t *testing.T) {
+	t.Parallel()
 	s := executeOnlyServer(t)
 	n := nodetest.Start(t, readerConfig(s, 2, ""))
 	if got := pinsAfter(t, n, "EXEC usp_1"); got != "unseen_code" || !strings.Contains(n.Log.String(), "pool.stateless_procedures") {
@@ -142,6 +147,7 @@ func TestStatelessProceduresAreReloaded(t *testing.T) {
 
 // A procedure that the catalog lacks pins nobody, unless the client may have created it itself.
 func TestProceduresThatDoNotExist(t *testing.T) {
+	t.Parallel()
 	n, _ := codeNode(t, 3)
 	for _, text := range []string{"EXEC no_such", "EXEC nowhere.dbo.p", "EXEC app2..no_such EXEC sp_no_such", "DELETE nowhere.dbo.t"} {
 		if got := pinsAfter(t, n, text); got != "" {

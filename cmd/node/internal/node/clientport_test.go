@@ -16,7 +16,6 @@ import (
 func TestPortOfANodeThatCannotServe(t *testing.T) {
 	t.Parallel()
 	r := nodetest.NewFleet(t, 8)
-	r.Hurry()
 	r.Redis.Stop(true)
 	n := r.Start(r.Config("node-1"))
 	reachable := func() bool {
@@ -51,7 +50,6 @@ func TestPortOfANodeThatCannotServe(t *testing.T) {
 func TestKeepPortOpen(t *testing.T) {
 	t.Parallel()
 	r := nodetest.NewFleet(t, 8)
-	r.Hurry()
 	r.Redis.Stop(true)
 	c := r.Config("node-1")
 	c.Proxy.KeepPortOpen, c.Admin.Users = true, nodetest.ConsoleConfig().Admin.Users

@@ -38,6 +38,7 @@ func routedTo(n *nodetest.Node, database string) string {
 }
 
 func TestDirectoryChangesArePublished(t *testing.T) {
+	t.Parallel()
 	c := directoryConfig(t, "app1,b2\n")
 	n := nodetest.Start(t, c)
 	nodetest.One[int](t, n.Conn(t, "app1"), "SELECT 1")
@@ -63,6 +64,7 @@ func TestDirectoryChangesArePublished(t *testing.T) {
 }
 
 func TestDirectoryOutage(t *testing.T) {
+	t.Parallel()
 	c := directoryConfig(t, "app1,b2\n")
 	n := nodetest.Start(t, c)
 	replaceDirectory(t, c, "app1,b1\napp2,b3\n")
@@ -107,6 +109,7 @@ func TestDirectoryOutage(t *testing.T) {
 }
 
 func TestShowRoute(t *testing.T) {
+	t.Parallel()
 	c := directoryConfig(t, "app1,b2\nnew,NULL\n")
 	c.Routes = []configs.Route{{Database: "app*", ReadOnly: new(true), Bucket: "b1"}, {Database: "fixed", Bucket: "b2"}}
 	for i := range 10_100 {
@@ -137,6 +140,7 @@ func TestShowRoute(t *testing.T) {
 }
 
 func TestReloadDoesNotStrandListedDatabases(t *testing.T) {
+	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})
 	c := nodetest.Config(nodetest.Bucket("b1", s, 2, "app1"), nodetest.Bucket("b2", s, 2, "app2"))
 	n := nodetest.Start(t, c)

@@ -14,6 +14,7 @@ import (
 // under each tls.mode. This driver verifies the certificate even where the login
 // alone is encrypted.
 func TestClientsEncryptAsConfigured(t *testing.T) {
+	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})
 	certFile, keyFile := nodetest.CertificateFiles(t)
 	type way struct {

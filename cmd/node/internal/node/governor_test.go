@@ -15,6 +15,7 @@ import (
 // A governor that panics takes its bucket away for a moment only. /health, the
 // metric of the alert, and the errors of clients say what happened.
 func TestBucketWhoseGovernorPanics(t *testing.T) {
+	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})
 	n := nodetest.Start(t, nodetest.Config(nodetest.Bucket("bucket-001", s, 2, "app1")))
 	const restarts = `proxy_actor_restarts_total{kind="bucket"}`

@@ -12,6 +12,7 @@ import (
 // A hundred connected clients with the defaults of their driver get on with five
 // connections: a client without an open transaction holds none.
 func TestIdleClientsHoldNoConnection(t *testing.T) {
+	t.Parallel()
 	const clients, backends = 100, 5
 	s := nodetest.Server(t, sandbox.Options{MaxConnections: backends})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, backends, "app1"))

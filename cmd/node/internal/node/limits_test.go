@@ -76,7 +76,7 @@ func TestFullQueueAndTimeoutSayWhy(t *testing.T) {
 			db, err := sql.Open("sqlserver", nodetest.DSN(n.TDS(), "app1"))
 			if err == nil {
 				defer nodetest.Closing(t, db)
-				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second) // shorter than any default timeout
+				ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second) // shorter than the default queue_timeout
 				defer cancel()
 				err = db.PingContext(ctx)
 			}
@@ -113,6 +113,7 @@ func TestFullQueueAndTimeoutSayWhy(t *testing.T) {
 }
 
 func TestWaiterThatLeavesMakesRoom(t *testing.T) {
+	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 1, "app1"))
 	c.Proxy.MaxQueueSize = 1
@@ -149,6 +150,7 @@ func TestWaiterThatLeavesMakesRoom(t *testing.T) {
 
 // Idle connections of one login make room for another login.
 func TestIdleConnectionsOfOthersAreEvicted(t *testing.T) {
+	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{Logins: map[string]sandbox.Login{
 		nodetest.User: {Password: nodetest.Password}, "second": {Password: "Other!456"},
 	}})
@@ -176,6 +178,7 @@ func TestIdleConnectionsOfOthersAreEvicted(t *testing.T) {
 }
 
 func TestWarmBackendCostsNoLogin(t *testing.T) {
+	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})
 	n := nodetest.Start(t, nodetest.Config(nodetest.Bucket("bucket-001", s, 5, "app1")))
 	spids := map[int]bool{}

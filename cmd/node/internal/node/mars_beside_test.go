@@ -23,6 +23,7 @@ func shared(t *testing.T, connections, memory int) (*nodetest.Node, *sandbox.Ser
 	s := nodetest.Server(t, sandbox.Options{NoMARS: true})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, connections, "app1"))
 	c.Proxy.Pooling, c.Proxy.MARSMemory, c.Pool.MaxParallelLogins = configs.PoolingTransaction, memory, 8
+	c.Proxy.QueueTimeout = time.Hour // a client may queue behind many large results
 	return nodetest.Start(t, c), s
 }
 
@@ -210,8 +211,8 @@ func TestClientsWithResultsOpenShareAFullBucket(t *testing.T) {
 							t.Error(err)
 							return
 						}
-						if _, _, err := packet(a); err != nil {
-							t.Error(err)
+						if _, last, err := packet(a); err != nil || last {
+							t.Errorf("the result does not begin: %v, or a response of one packet: %v", err, last)
 							return
 						}
 						for _, other := range []*tdstest.Client{b, c} {

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
@@ -26,12 +25,7 @@ func login(database string) tds.Login7 {
 // greet asks a node for MARS.
 func greet(t *testing.T, n *nodetest.Node) (*tdstest.Client, tds.PreLogin) {
 	t.Helper()
-	c, err := tdstest.Dial(n.TDS().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	_ = c.Conn().SetDeadline(time.Now().Add(time.Minute))
+	c := n.Dial(t)
 	ask := tds.PreLogin{Encryption: tds.EncryptNotSupported, MARS: 1}
 	ask.Set(tds.OptVersion, tds.OptEncryption, tds.OptMARS)
 	answer, err := c.PreLogin(ask)
@@ -100,6 +94,7 @@ func number(t *testing.T, c *tdstest.Client, text string) string {
 func bothPoolings(t *testing.T, memory int, test func(t *testing.T, n *nodetest.Node, s *sandbox.Server)) {
 	for _, mode := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {
 		t.Run(string(mode), func(t *testing.T) {
+			t.Parallel()
 			// What the server can do itself does not matter.
 			s := nodetest.Server(t, sandbox.Options{NoMARS: true})
 			c := nodetest.Config(nodetest.Bucket("bucket-001", s, 2, "app1"))
@@ -159,6 +154,7 @@ func finish(t *testing.T, c *tdstest.Client) (size int) {
 }
 
 func TestStreamsOfAClientAreOneSession(t *testing.T) {
+	t.Parallel()
 	bothPoolings(t, 256, func(t *testing.T, n *nodetest.Node, s *sandbox.Server) {
 		open := multiplexed(t, n, "app1")
 		a, b := open(), open()
@@ -188,6 +184,7 @@ func TestStreamsOfAClientAreOneSession(t *testing.T) {
 
 // In transaction pooling a client with MARS holds nothing between its requests.
 func TestClientsWithMARSShareABackend(t *testing.T) {
+	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 1, "app1"))
 	c.Proxy.Pooling, c.Proxy.MARSMemory = configs.PoolingTransaction, 256
@@ -214,6 +211,7 @@ func TestClientsWithMARSShareABackend(t *testing.T) {
 }
 
 func TestAttentionMeetsItsStream(t *testing.T) {
+	t.Parallel()
 	bothPoolings(t, 256, func(t *testing.T, n *nodetest.Node, s *sandbox.Server) {
 		open := multiplexed(t, n, "app1")
 		running, waiting, third := open(), open(), open()
@@ -257,6 +255,7 @@ func TestAttentionMeetsItsStream(t *testing.T) {
 // What does not fit into memory costs the request that would have to wait for it,
 // and nothing else.
 func TestResultsThatNobodyReadsAreBounded(t *testing.T) {
+	t.Parallel()
 	bothPoolings(t, 4, func(t *testing.T, n *nodetest.Node, _ *sandbox.Server) {
 		open := multiplexed(t, n, "app1")
 		a, b := open(), open()
@@ -276,6 +275,7 @@ func TestResultsThatNobodyReadsAreBounded(t *testing.T) {
 }
 
 func TestDrainingWaitsForResultsToBeRead(t *testing.T) {
+	t.Parallel()
 	bothPoolings(t, 256, func(t *testing.T, n *nodetest.Node, _ *sandbox.Server) {
 		open := multiplexed(t, n, "app1")
 		a, b := open(), open()
@@ -291,6 +291,7 @@ func TestDrainingWaitsForResultsToBeRead(t *testing.T) {
 }
 
 func TestMARSCanBeDeclined(t *testing.T) {
+	t.Parallel()
 	bothPoolings(t, 0, func(t *testing.T, n *nodetest.Node, _ *sandbox.Server) {
 		c, answer := greet(t, n)
 		if answer.MARS != 0 {
@@ -305,6 +306,7 @@ func TestMARSCanBeDeclined(t *testing.T) {
 }
 
 func TestWhoBreaksTheRulesOfMARSIsHungUpOn(t *testing.T) {
+	t.Parallel()
 	bothPoolings(t, 256, func(t *testing.T, n *nodetest.Node, _ *sandbox.Server) {
 		c, _ := greet(t, n)
 		if r, err := c.SendLogin(login("app1")); err != nil || r.Err() != nil {

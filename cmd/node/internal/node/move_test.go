@@ -64,15 +64,10 @@ func (w *twoServers) await(p session.Pause, active, waiting int) {
 
 func (w *twoServers) dial() *tdstest.Client {
 	w.t.Helper()
-	c, err := tdstest.Dial(w.TDS().String())
-	if err == nil {
-		w.t.Cleanup(func() { _ = c.Close() })
-		_ = c.Conn().SetDeadline(time.Now().Add(time.Minute))
-		ask := tds.PreLogin{Encryption: tds.EncryptNotSupported}
-		ask.Set(tds.OptVersion, tds.OptEncryption)
-		_, err = c.PreLogin(ask)
-	}
-	if err != nil {
+	c := w.Dial(w.t)
+	ask := tds.PreLogin{Encryption: tds.EncryptNotSupported}
+	ask.Set(tds.OptVersion, tds.OptEncryption)
+	if _, err := c.PreLogin(ask); err != nil {
 		w.t.Fatal(err)
 	}
 	return c

@@ -65,11 +65,10 @@ func untilDone(t *testing.T, console *sql.Conn, command string) (rows []map[stri
 	return rows
 }
 
-// It does not run in parallel: other tests would starve the fleet's heartbeats.
 func TestTenantsMoveUnderWriteLoad(t *testing.T) {
+	t.Parallel()
 	tenants := []string{"app1", "app2"}
 	f := nodetest.NewFleet(t, 12)
-	f.Hold, f.Heartbeat = time.Minute, 2*time.Second // a busy machine must not cut clients off
 	f.Key = "MDEyMzQ1Njc4OWFiY2RlZg=="
 	from, to := nodetest.Server(t, sandbox.Options{Databases: tenants}), nodetest.Server(t, sandbox.Options{Databases: tenants})
 	direct := func(s *sandbox.Server, database string) *sql.DB {

@@ -11,10 +11,12 @@ import (
 
 	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/testwait"
 	"sluice.internal/sluice.git/sandbox"
 )
 
 func TestUnknownTargetIs4060(t *testing.T) {
+	t.Parallel()
 	s1, s2 := nodetest.Server(t, sandbox.Options{}), nodetest.Server(t, sandbox.Options{Databases: []string{"app2"}})
 	n := nodetest.Start(t, nodetest.Config(nodetest.Bucket("bucket-001", s1, 5, "app1"), nodetest.Bucket("bucket-002", s2, 5, "app2")))
 	if got := nodetest.One[string](t, n.Conn(t, "app1"), "SELECT DB_NAME()"); got != "app1" {
@@ -33,6 +35,7 @@ func TestUnknownTargetIs4060(t *testing.T) {
 }
 
 func TestReloadLeavesOthersAlone(t *testing.T) {
+	t.Parallel()
 	s1, s2, s3 := nodetest.Server(t, sandbox.Options{}), nodetest.Server(t, sandbox.Options{Databases: []string{"app2"}}), nodetest.Server(t, sandbox.Options{Databases: []string{"app3"}})
 	n := nodetest.Start(t, nodetest.Config(nodetest.Bucket("bucket-001", s1, 5, "app1"), nodetest.Bucket("bucket-002", s2, 5, "app2")))
 	kept, removed := n.Conn(t, "app1"), n.Conn(t, "app2")
@@ -59,8 +62,10 @@ func TestReloadLeavesOthersAlone(t *testing.T) {
 }
 
 func TestDrainWaitsForTransactions(t *testing.T) {
+	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 5, "app1"))
+	c.ShutdownTimeout = time.Hour // only the end of the transaction ends the drain
 	n := nodetest.Start(t, c)
 	idle, busy := n.Conn(t, "app1"), n.Conn(t, "app1")
 	nodetest.One[int](t, idle, "SELECT 1")
@@ -84,7 +89,7 @@ func TestDrainWaitsForTransactions(t *testing.T) {
 	}
 	select {
 	case <-done:
-	case <-time.After(15 * time.Second):
+	case <-time.After(testwait.Timeout):
 		t.Fatal("the drain does not end")
 	}
 	nodetest.Eventually(t, "the server has no sessions left", func() bool { return s.Sessions() == 0 })
@@ -95,16 +100,17 @@ func TestDrainWaitsForTransactions(t *testing.T) {
 }
 
 func TestKilledBackendIsTold(t *testing.T) {
+	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})
 	n := nodetest.Start(t, nodetest.Config(nodetest.Bucket("bucket-001", s, 5, "app1")))
 	c := n.Conn(t, "app1")
 	spid := nodetest.One[int](t, c, "SELECT @@SPID")
-	running := make(chan error, 1)
+	before, running := s.Stats().Requests, make(chan error, 1)
 	go func() {
 		_, err := c.ExecContext(t.Context(), "WAITFOR DELAY '00:00:30'")
 		running <- err
 	}()
-	nodetest.Eventually(t, "the query runs", func() bool { return s.Stats().Requests >= 2 })
+	nodetest.Eventually(t, "the query runs", func() bool { return s.Stats().Requests > before })
 	s.KillSession(spid)
 	if err := <-running; err == nil {
 		t.Error("the query of a killed session succeeded")
@@ -117,6 +123,7 @@ func TestKilledBackendIsTold(t *testing.T) {
 }
 
 func TestDyingServerIsNoticedWhileIdle(t *testing.T) {
+	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})
 	n := nodetest.Start(t, nodetest.Config(nodetest.Bucket("bucket-001", s, 5, "app1")))
 	nodetest.One[int](t, n.Conn(t, "app1"), "SELECT 1") // keeps its backend, idle
@@ -135,6 +142,7 @@ func TestDyingServerIsNoticedWhileIdle(t *testing.T) {
 }
 
 func TestEndpoints(t *testing.T) {
+	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})
 	n := nodetest.Start(t, nodetest.Config(nodetest.Bucket("bucket-001", s, 5, "app1")))
 	c := n.Conn(t, "app1", "app name", "endpoints")
@@ -205,6 +213,7 @@ func kill(t *testing.T, n *nodetest.Node, id uint64) {
 }
 
 func TestDebugNeedsTokenOnceThereIsOne(t *testing.T) {
+	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 5, "app1"))
 	c.Admin.Token = "0123456789abcdef0123456789abcdef"

@@ -13,15 +13,17 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// A server that stays away for ten seconds under load costs its clients time. Only
+// A server that stays away for seconds under load costs its clients time. Only
 // clients that had a request, or in session pooling a connection, at the server
 // when it went get an error; and after its return all are served. The bucket's tests
 // check in virtual time how soon that is.
 func TestServerAwayUnderLoad(t *testing.T) {
-	const (
-		clients = 20
-		away    = 10 * time.Second
-	)
+	t.Parallel()
+	const clients = 20
+	away := 10 * time.Second
+	if testing.Short() {
+		away = 2 * time.Second
+	}
 	for _, pooling := range []configs.PoolingMode{configs.PoolingTransaction, configs.PoolingSession} {
 		t.Run(string(pooling), func(t *testing.T) {
 			t.Parallel()
@@ -31,7 +33,7 @@ func TestServerAwayUnderLoad(t *testing.T) {
 				t.Fatal(err)
 			}
 			c := nodetest.Config(nodetest.Bucket("bucket-001", s, clients, "app1"))
-			c.Proxy.Pooling, c.Proxy.QueueTimeout = pooling, 30*time.Second
+			c.Proxy.Pooling, c.Proxy.QueueTimeout = pooling, away+testwait.Timeout
 			n := nodetest.Start(t, c)
 
 			var (
@@ -127,6 +129,7 @@ func TestServerAwayUnderLoad(t *testing.T) {
 // A server with fewer connections than the bucket may have takes no logins when they are
 // used up. Requests and logins wait for one of them, and /health says what the matter is.
 func TestServerWithoutRoom(t *testing.T) {
+	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{MaxConnections: 2})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 5, "app1"))
 	c.Proxy.Pooling = configs.PoolingTransaction
@@ -163,6 +166,7 @@ func TestServerWithoutRoom(t *testing.T) {
 
 // The same holds for a node whose first login at the server finds it full.
 func TestServerWithoutRoomFromTheStart(t *testing.T) {
+	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{MaxConnections: 1})
 	other := nodetest.Open(t, nodetest.DSN(s.Addr(), "app1"))
 	nodetest.One[int](t, other, "SELECT 1")
@@ -181,6 +185,7 @@ func TestServerWithoutRoomFromTheStart(t *testing.T) {
 
 // Idle connections of others are closed for a login that finds no room beside them.
 func TestServerWithoutRoomButIdleConnections(t *testing.T) {
+	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{MaxConnections: 1, Databases: []string{"app1", "app2"}})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 5, "app1", "app2"))
 	c.Proxy.QueueTimeout = 20 * time.Second

@@ -50,6 +50,7 @@ func leased(t *testing.T, n *nodetest.Node) float64 {
 
 // What a procedure leaves behind is not in any text, but the server tells.
 func TestServerTellsOfUnseenState(t *testing.T) {
+	t.Parallel()
 	n := sharedNode(t, 3, sandbox.Options{}, func(c *configs.Config) { c.Pool.Procedures = configs.ProceduresTrust })
 	a, b := n.Conn(t, "app1"), n.Conn(t, "app1")
 	for _, text := range []string{
@@ -91,6 +92,7 @@ func TestServerTellsOfUnseenState(t *testing.T) {
 
 // After an error the options are asked for, and follow the client.
 func TestOptionsAfterAnError(t *testing.T) {
+	t.Parallel()
 	n := sharedNode(t, 2, sandbox.Options{}, nil)
 	a, b := n.Conn(t, "app1"), n.Conn(t, "app1")
 	if err := execute(t, a, "SET LOCK_TIMEOUT 4711 SET DATEFIRST 3 SELECT 1/0"); err == nil {
@@ -109,6 +111,7 @@ func TestOptionsAfterAnError(t *testing.T) {
 
 // A client that was seen to ask for what its last batch left is waited for.
 func TestReadersAreWaitedFor(t *testing.T) {
+	t.Parallel()
 	n := sharedNode(t, 3, sandbox.Options{}, func(c *configs.Config) { c.Pool.IdentityHold = 10 * time.Second })
 	a, b := n.Conn(t, "app1"), n.Conn(t, "app1")
 	if err := execute(t, a, "CREATE TABLE counted (v int) INSERT counted VALUES (1), (2), (3)"); err != nil {
@@ -137,6 +140,7 @@ func TestReadersAreWaitedFor(t *testing.T) {
 
 // A client comes back to its last backend as long as nobody else had it.
 func TestLastBackendIsPreferred(t *testing.T) {
+	t.Parallel()
 	n := sharedNode(t, 3, sandbox.Options{}, nil)
 	a, b, c := n.Conn(t, "app1"), n.Conn(t, "app1"), n.Conn(t, "app1")
 	if err := execute(t, a, "CREATE TABLE numbered (id int IDENTITY(1, 1), v int)"); err != nil {

@@ -14,6 +14,7 @@ import (
 
 // A pin shows where it is looked for, and is gone when what it was for is.
 func TestPinsAreExplained(t *testing.T) {
+	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 2, "app1"))
 	c.Proxy.Pooling, c.Pool.IdentityHold = configs.PoolingTransaction, 0
@@ -57,6 +58,7 @@ func TestPinsAreExplained(t *testing.T) {
 
 // Observing pools by session, and counts.
 func TestObserve(t *testing.T) {
+	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 2, "app1"))
 	c.Proxy.Pooling = configs.PoolingObserve
@@ -96,6 +98,7 @@ func TestObserve(t *testing.T) {
 
 // The identity of a row can be asked for in the next batch.
 func TestIdentityInTheNextBatch(t *testing.T) {
+	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 3, "app1"))
 	c.Proxy.Pooling, c.Pool.IdentityHold = configs.PoolingTransaction, 10*time.Second
@@ -116,6 +119,7 @@ func TestIdentityInTheNextBatch(t *testing.T) {
 
 // Routes and buckets pool their clients in their own ways, also after a reload.
 func TestPoolingOfRoutes(t *testing.T) {
+	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 6, "app1"))
 	c.Pool.IdentityHold = 0
@@ -187,6 +191,7 @@ func reasons() (all []statement.Reason) {
 
 // The configuration knows the reasons there are.
 func TestConfiguredReasons(t *testing.T) {
+	t.Parallel()
 	for _, r := range reasons() {
 		name := r.String()
 		_, fixed := configs.FixedReasons[name]

@@ -86,6 +86,7 @@ func (c productClient) expectBoundHandle() {
 // TestProducts runs what differs between servers through a node. The second client shares the
 // first one's only connection: at once in transaction pooling, afterwards in session pooling.
 func TestProducts(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"2022", "2025", "azure"} {
 		for _, pooling := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {
 			t.Run(fmt.Sprint(name, "/", pooling), func(t *testing.T) { testProduct(t, name, pooling) })

@@ -24,6 +24,7 @@ const sqlClient = "Core Microsoft SqlClient Data Provider"
 // After Close and Open, SqlClient names the login's database and language again. If it then has
 // to recover, it forgets the reset that it meant to send.
 func TestRecoveryAppliesAPendingReset(t *testing.T) {
+	t.Parallel()
 	a, b := twoNodes(t, nil)
 	for _, text := range []string{manySettings, "USE app2", "SET LANGUAGE Deutsch; SET LOCK_TIMEOUT 5"} {
 		d := pooledCarrier(t, a, sqlClient)
@@ -40,6 +41,7 @@ func TestRecoveryAppliesAPendingReset(t *testing.T) {
 }
 
 func TestContextIsRecoveredOnlyForItsOwnUser(t *testing.T) {
+	t.Parallel()
 	const context = "EXEC sp_set_session_context N'tenant', N'7'"
 	a, b := twoNodes(t, nil)
 	for _, tc := range []struct {

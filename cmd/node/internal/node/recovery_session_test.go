@@ -14,6 +14,7 @@ const serversSettings = `USE app2; SET LANGUAGE Deutsch; SET NOCOUNT ON; SET LOC
 // In session pooling it is the server that tells clients of their session, and that goes
 // on with it, also where others have had the connection before.
 func TestTheServersRecoveryPasses(t *testing.T) {
+	t.Parallel()
 	for _, like := range []string{"SqlClient", "JDBC"} {
 		t.Run(like, func(t *testing.T) {
 			s := nodetest.Server(t, sandbox.Options{Databases: []string{"app1", "app2"}})
@@ -68,6 +69,7 @@ func TestTheServersRecoveryPasses(t *testing.T) {
 
 // A session is good for the kind of pooling that it was told in.
 func TestSessionsDoNotChangeTheirPooling(t *testing.T) {
+	t.Parallel()
 	shared, own := twoNodes(t, func(c *configs.Config) { c.Proxy.Pooling = configs.PoolingSession })
 	for _, way := range [][2]*nodetest.Node{{shared, own}, {own, shared}} {
 		d := newCarrier(t, way[0], "SqlClient")

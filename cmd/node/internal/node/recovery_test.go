@@ -122,6 +122,7 @@ const manySettings = `USE app2; SET LANGUAGE Deutsch; SET NOCOUNT ON; SET LOCK_T
 	EXEC sp_set_session_context N'tenant', N'it''s 7'`
 
 func TestClientsGoOnAtAnotherNode(t *testing.T) {
+	t.Parallel()
 	for _, like := range []string{"SqlClient", "JDBC"} {
 		t.Run(like, func(t *testing.T) {
 			a, b := twoNodes(t, nil)
@@ -163,6 +164,7 @@ func TestClientsGoOnAtAnotherNode(t *testing.T) {
 }
 
 func TestTiedSessionsAreNotRecoverable(t *testing.T) {
+	t.Parallel()
 	a, _ := twoNodes(t, nil)
 	d := newCarrier(t, a, "SqlClient")
 	for _, step := range []struct {
@@ -212,6 +214,7 @@ func TestTiedSessionsAreNotRecoverable(t *testing.T) {
 
 // The end of a response may lie in two packets, wherever it is cut.
 func TestNewsBehindRowsOfAllLengths(t *testing.T) {
+	t.Parallel()
 	a, b := twoNodes(t, nil)
 	d := newCarrier(t, a, "SqlClient")
 	for n := range 520 {
@@ -231,6 +234,7 @@ func TestNewsBehindRowsOfAllLengths(t *testing.T) {
 }
 
 func TestForeignSessionsAreRefused(t *testing.T) {
+	t.Parallel()
 	for name, tc := range map[string]struct {
 		node   func(*configs.Config)
 		client func(*carrier)
@@ -274,6 +278,7 @@ func TestForeignSessionsAreRefused(t *testing.T) {
 }
 
 func TestKeysChangeWithoutALoss(t *testing.T) {
+	t.Parallel()
 	a, b := twoNodes(t, func(c *configs.Config) { c.Recovery.Key, c.Recovery.OtherKey = anotherKey, recoveryKey })
 	d := newCarrier(t, a, "SqlClient")
 	d.do(manySettings)
@@ -288,6 +293,7 @@ func TestKeysChangeWithoutALoss(t *testing.T) {
 
 // Without a key clients are promised nothing.
 func TestNoPromiseWithoutAKey(t *testing.T) {
+	t.Parallel()
 	n := sharedNode(t, 2, sandbox.Options{}, nil)
 	d := &carrier{t: t, Recovery: &tdstest.Recovery{}, login: tds.Login7{UserName: nodetest.User, Password: nodetest.Password, Database: "app1"}}
 	if err := d.connect(n); !errors.Is(err, tdstest.ErrNoRecovery) {
@@ -297,6 +303,7 @@ func TestNoPromiseWithoutAKey(t *testing.T) {
 
 // A client with MARS has one session, whichever of its streams was told of it.
 func TestClientsWithMARSGoOnAtAnotherNode(t *testing.T) {
+	t.Parallel()
 	a, b := twoNodes(t, nil)
 	d := &carrier{t: t, Recovery: &tdstest.Recovery{}}
 	want := ""

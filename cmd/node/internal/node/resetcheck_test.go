@@ -25,6 +25,7 @@ func (unresettableSession) Reset(bool) {}
 
 // The analyzer is blind, so only the reset check stands between the clients.
 func TestFailedResetCheckStopsSharing(t *testing.T) {
+	t.Parallel()
 	for _, tc := range []struct {
 		name    string
 		pooling configs.PoolingMode

@@ -12,9 +12,11 @@ import (
 // go-mssqldb has no session recovery, but its pool does not notice either that a node
 // was restarted: requests that cannot be written go out on another connection.
 func TestTheGoPoolGoesOnAfterARestart(t *testing.T) {
+	t.Parallel()
 	for _, mode := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {
 		for _, encrypt := range []string{"disable", "true"} {
 			t.Run(string(mode)+"/encrypt="+encrypt, func(t *testing.T) {
+				t.Parallel()
 				s := nodetest.Server(t, sandbox.Options{})
 				cert, key := nodetest.CertificateFiles(t)
 				port := nodetest.Port(t)

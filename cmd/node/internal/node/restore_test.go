@@ -9,6 +9,7 @@ import (
 
 // Two clients of one connection each keep their own read-only key, with its exact value.
 func TestReadOnlyKeysAreRestored(t *testing.T) {
+	t.Parallel()
 	n, _ := codeNode(t, 1)
 	values := []string{"ac\\\r\nme ", "it's \\"}
 	a, b := n.Conn(t, "app1"), n.Conn(t, "app1")
@@ -36,6 +37,7 @@ func TestReadOnlyKeysAreRestored(t *testing.T) {
 // A client in browse mode shares its connection, also after the node has read definitions
 // and options there.
 func TestBrowseModeDoesNotPin(t *testing.T) {
+	t.Parallel()
 	n, _ := codeNode(t, 1, "CREATE PROCEDURE Answer AS SELECT 42")
 	c := n.Conn(t, "app1")
 	for _, text := range []string{"SET NO_BROWSETABLE ON SET STATISTICS TIME ON", "EXEC Answer", "DECLARE @n int = 3 SET DATEFIRST @n"} {

@@ -65,6 +65,7 @@ func pinsAfter(t *testing.T, n *nodetest.Node, text string) string {
 // A key that a procedure has opened is open for the statements that follow, and
 // for nobody else's.
 func TestKeysOpenedByProcedures(t *testing.T) {
+	t.Parallel()
 	n, _ := codeNode(t, 2,
 		"CREATE TABLE cards (v varbinary(100))",
 		"CREATE PROCEDURE OpenKeys AS OPEN SYMMETRIC KEY k DECRYPTION BY CERTIFICATE c",
@@ -94,6 +95,7 @@ func TestKeysOpenedByProcedures(t *testing.T) {
 
 // Code that leaves nothing pins nobody, whatever it looks like; a pin has its reason.
 func TestStoredCodeThatBinds(t *testing.T) {
+	t.Parallel()
 	n, _ := codeNode(t, 4,
 		"CREATE TABLE t (a int PRIMARY KEY)", "CREATE TABLE parent (a int PRIMARY KEY)",
 		"CREATE TABLE child (a int REFERENCES parent (a) ON DELETE CASCADE)", "CREATE TABLE quiet (a int)",
@@ -139,6 +141,7 @@ func TestStoredCodeThatBinds(t *testing.T) {
 
 // What a trigger leaves stays with the client whose statement fired it.
 func TestTriggersThatSetContext(t *testing.T) {
+	t.Parallel()
 	n, _ := codeNode(t, 2,
 		"CREATE TABLE orders (a int)", "CREATE TRIGGER marks ON orders AFTER INSERT AS EXEC sp_set_session_context 'seen', 'yes'")
 	a, b := n.Conn(t, "app1"), n.Conn(t, "app1")
@@ -157,6 +160,7 @@ func TestTriggersThatSetContext(t *testing.T) {
 
 // Clients share one connection though procedures tell it who they are.
 func TestContextSetByProcedures(t *testing.T) {
+	t.Parallel()
 	n, _ := codeNode(t, 1,
 		"CREATE PROCEDURE SetTenant @t int AS EXEC sp_set_session_context N'tenant', @t",
 		"CREATE PROCEDURE MarkUser @u varbinary(128) AS SET CONTEXT_INFO @u",
@@ -210,6 +214,7 @@ func TestContextSetByProcedures(t *testing.T) {
 
 // A definition that somebody changes past the node counts from the next look on.
 func TestChangedDefinitions(t *testing.T) {
+	t.Parallel()
 	n, direct := codeNode(t, 2, "CREATE PROCEDURE p AS SELECT 1", "CREATE TABLE t (a int)")
 	after := func(text string) string { return pinsAfter(t, n, text) }
 	if got := after("EXEC p"); got != "" {
@@ -233,6 +238,7 @@ func TestChangedDefinitions(t *testing.T) {
 // In a transaction nothing is asked. What ran there is read when it is over, and
 // what a client changes through the node counts at once.
 func TestStoredCodeInTransactions(t *testing.T) {
+	t.Parallel()
 	n, _ := codeNode(t, 2, "CREATE PROCEDURE quiet AS SELECT 1", "CREATE PROCEDURE opens AS OPEN SYMMETRIC KEY k DECRYPTION BY CERTIFICATE c")
 	for _, c := range [][2]string{{"quiet", ""}, {"opens", "open_key"}} {
 		a := n.Conn(t, "app1")
@@ -259,6 +265,7 @@ func TestStoredCodeInTransactions(t *testing.T) {
 // @@IDENTITY is the key that a trigger made for the client. Without
 // pool.identity_hold it is not saved, and reading it may fail.
 func TestIdentitiesMadeByTriggers(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name, with string
 		hold       time.Duration

@@ -37,6 +37,7 @@ func leave(t *testing.T, via *net.TCPAddr, database string) {
 // A client that needs a database alone does not meet the connections that others
 // have left.
 func TestDatabaseIsLetGo(t *testing.T) {
+	t.Parallel()
 	for _, pooling := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {
 		t.Run(string(pooling), func(t *testing.T) {
 			s := nodetest.Server(t, sandbox.Options{Databases: []string{"app1", "app2", "app3", "app4", "app5", "app6", "app7"}})
@@ -84,6 +85,7 @@ func TestDatabaseIsLetGo(t *testing.T) {
 
 // So do those that other nodes keep.
 func TestDatabaseIsLetGoByAllNodes(t *testing.T) {
+	t.Parallel()
 	r := nodetest.NewFleet(t, 20)
 	r.StartAll(nodetest.Names(3)...)
 	nodetest.Eventually(t, "all have heard of each other", func() bool {

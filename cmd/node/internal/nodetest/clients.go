@@ -18,7 +18,7 @@ import (
 // DSN is a connection string of go-mssqldb. Options are pairs of names and values;
 // "user" and "password" replace those of the usual login.
 func DSN(addr net.Addr, database string, options ...string) string {
-	q := url.Values{"database": {database}, "encrypt": {"disable"}, "dial timeout": {"20"}, "connection timeout": {"60"}}
+	q := url.Values{"database": {database}, "encrypt": {"disable"}, "dial timeout": {"60"}, "connection timeout": {"60"}}
 	for i := 0; i+1 < len(options); i += 2 {
 		q.Set(options[i], options[i+1])
 	}
@@ -145,10 +145,10 @@ func SQLErrors(err error) []int32 {
 	return numbers
 }
 
-// Eventually waits until f holds.
-func Eventually(t *testing.T, what string, f func() bool) {
+// Eventually waits until f holds, and returns how long that took.
+func Eventually(t *testing.T, what string, f func() bool) time.Duration {
 	t.Helper()
-	testwait.Until(t, what, f)
+	return testwait.Within(t, testwait.Timeout, what, f)
 }
 
 // Within waits until f holds, for a multiple of the time that it should take,

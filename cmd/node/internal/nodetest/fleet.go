@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -40,7 +41,7 @@ type Fleet struct {
 	t *testing.T
 }
 
-// Times of a fleet whose tests wait for what they bound. A machine that stands
+// Times of a fleet whose test waits for the hold time. A machine that stands
 // still for longer than ShortHold fences its nodes.
 const (
 	ShortHold      = 4 * time.Second
@@ -48,12 +49,12 @@ const (
 	ShortHeartbeat = 300 * time.Millisecond
 )
 
-// NewFleet returns a fleet without nodes. Its hold time is long enough for a busy
-// machine.
+// NewFleet returns a fleet without nodes. It has the default hold time, so that a busy machine
+// fences no node. Heartbeats and loans are shorter, because tests wait for them.
 func NewFleet(t *testing.T, limit int, witnesses ...string) *Fleet {
 	t.Helper()
 	f := &Fleet{
-		t: t, Limit: limit, Witnesses: witnesses, Hold: 18 * time.Second, Loan: 6 * time.Second, Heartbeat: 500 * time.Millisecond,
+		t: t, Limit: limit, Witnesses: witnesses, Hold: configs.Defaults().Limits.HoldTime, Loan: 6 * time.Second, Heartbeat: 500 * time.Millisecond,
 		StateDir: t.TempDir(), SQL: Server(t, sandbox.Options{}),
 	}
 	var err error
@@ -71,16 +72,16 @@ func (f *Fleet) Hurry() { f.Hold, f.Loan, f.Heartbeat = ShortHold, ShortLoan, Sh
 func (f *Fleet) Config(name string) *configs.Config {
 	c := Config(Bucket("bucket-001", f.SQL, f.Limit, "app1"))
 	c.Proxy.InstanceID = name
-	c.Proxy.QueueTimeout = time.Minute
-	c.ShutdownTimeout = 2 * time.Second
+	c.Proxy.QueueTimeout = testwait.Timeout // clients wait while slots move
 	c.Redis.Addr, c.Redis.HeartbeatInterval = f.Redis.Addr(), f.Heartbeat
 	c.Gossip.BindAddr, c.Gossip.BindPort, c.Gossip.PeerPort = "127.0.0.1", 0, 0
-	c.Gossip.Preset, c.Gossip.ClusterName, c.Gossip.SecretKey = configs.GossipLocal, "test", f.Key
+	c.Gossip.ClusterName, c.Gossip.SecretKey = "test", f.Key
 	if f.Join != "" {
 		c.Gossip.Join = []string{f.Join}
 	}
 	c.Limits.HoldTime, c.Limits.LoanTime, c.Limits.StateDir = f.Hold, f.Loan, f.StateDir
-	c.Limits.Witnesses, c.Limits.Guard = f.Witnesses, false
+	c.Limits.Witnesses = f.Witnesses
+	c.Limits.Guard = false     // it would be a second process of the test binary
 	c.Pool.ServerKeepAlive = 0 // its server is on loopback and answers at once
 	return c
 }
@@ -167,20 +168,19 @@ func (n *Node) Health(t *testing.T) (int, status.Health) {
 func (n *Node) Complains(t *testing.T, words ...string) {
 	t.Helper()
 	var h status.Health
-	start := time.Now()
-	for found := false; !found; testwait.Pause(t.Context(), 20*time.Millisecond) {
+	found := false
+	defer func() {
+		if !found {
+			t.Logf("/health shows %+v", h.Fleet)
+		}
+	}()
+	Eventually(t, fmt.Sprintf("%s complains of %q", n.Config.Proxy.InstanceID, words), func() bool {
 		_, h = n.Health(t)
-		for _, p := range h.Fleet.Problems {
-			all := true
-			for _, w := range words {
-				all = all && strings.Contains(p, w)
-			}
-			found = found || all
-		}
-		if !found && time.Since(start) > 15*time.Second {
-			t.Fatalf("%s does not complain of %q: %+v", n.Config.Proxy.InstanceID, words, h.Fleet)
-		}
-	}
+		found = slices.ContainsFunc(h.Fleet.Problems, func(problem string) bool {
+			return !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(problem, w) })
+		})
+		return found
+	})
 }
 
 // Ledger looks into a fleet's ledger without being of the fleet.

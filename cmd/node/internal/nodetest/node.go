@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
-	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session"
@@ -21,6 +21,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/node"
 	"sluice.internal/sluice.git/cmd/node/internal/telemetry"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/testwait"
 	"sluice.internal/sluice.git/sandbox"
 )
 
@@ -57,15 +58,15 @@ func Bucket(id string, s *sandbox.Server, limit int, databases ...string) config
 	return configs.Bucket{ID: id, Host: addr.IP.String(), Port: addr.Port, Databases: databases, MaxConnections: limit}
 }
 
-// Config is a configuration for loopback with the given buckets.
+// Config returns the shipped defaults with the given buckets, free ports on loopback and a
+// debug log. The first login to a server runs the reset check, so a test that counts the
+// server's requests or injects a fault connects a client first.
 func Config(buckets ...configs.Bucket) *configs.Config {
 	c := configs.Defaults()
 	c.Proxy.InstanceID = "node-1"
 	c.Proxy.ListenAddr, c.Proxy.AdminAddr = "127.0.0.1", "127.0.0.1"
 	c.Proxy.ListenPort, c.Proxy.HealthCheckPort, c.Proxy.MetricsPort = 0, 0, 0
 	c.Log.Level = "debug"
-	c.Pool.ResetCheck = false // tests count the requests that a server gets, and inject faults into the first
-	c.ShutdownTimeout = 5 * time.Second
 	c.Buckets = buckets
 	return c
 }
@@ -78,6 +79,8 @@ type Node struct {
 
 	Next *configs.Config // that a reload reads
 	once sync.Once
+
+	received atomic.Int64 // bytes, by the clients of Dial
 }
 
 // An Option changes something of a node that has no configuration key.
@@ -158,7 +161,7 @@ func (n *Node) Gauges() *bucket.Gauges { return n.Status().Buckets()[0].Gauges }
 // Get fetches a page of one of the node's HTTP ports.
 func (n *Node) Get(t *testing.T, port, path string) (int, string) {
 	t.Helper()
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 10 * time.Second}
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: testwait.Timeout}
 	r, err := client.Get(fmt.Sprintf("http://%s%s", n.Addr(port), path))
 	if err != nil {
 		t.Fatal(err)

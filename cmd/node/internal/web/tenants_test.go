@@ -32,19 +32,24 @@ func topTenants(t *testing.T, n *nodetest.Node, query string) tenantsReport {
 
 // The tenants that wait, use and fail most are found in either way of pooling.
 func TestTopTenants(t *testing.T) {
+	t.Parallel()
 	for _, pooling := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {
 		t.Run(string(pooling), func(t *testing.T) {
+			t.Parallel()
 			s := nodetest.Server(t, sandbox.Options{})
 			c := nodetest.Config(nodetest.Bucket("bucket-001", s, 1, "app1"))
 			c.Proxy.Pooling, c.Proxy.QueueTimeout = pooling, 200*time.Millisecond
 			n := nodetest.Start(t, c)
 			greedy := n.Open(t, "app1", "app name", "greedy")
-			done := make(chan error, 1)
+			if err := greedy.PingContext(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			before, done := s.Stats().Requests, make(chan error, 1)
 			go func() {
 				_, err := greedy.ExecContext(context.Background(), "WAITFOR DELAY '00:00:03'")
 				done <- err
 			}()
-			nodetest.Eventually(t, "it is at work", func() bool { return s.Stats().Requests > 0 })
+			nodetest.Eventually(t, "it is at work", func() bool { return s.Stats().Requests > before })
 			if got := topTenants(t, n, "by=use").Tenants; len(got) == 0 || got[0].App != "greedy" {
 				t.Errorf("a lease under way is not shown: %+v", got)
 			}
