@@ -73,19 +73,22 @@ func (i *idleSet) spare() int {
 	return n
 }
 
-// takeSpare takes the spare connection that has been idle longest.
-func (i *idleSet) takeSpare() *backend.Conn {
-	var passed []*backend.Conn
-	for c := range i.kept {
-		if i.remove(c) {
-			passed = append(passed, c)
+// oldestSpare returns the spare connection that has been idle longest. There must be one.
+func (i *idleSet) oldestSpare() (oldest *backend.Conn) {
+	for _, s := range i.byKey {
+		at := slices.IndexFunc(s.conns, func(c *backend.Conn) bool { return i.kept[c].tenant == nil })
+		if at >= 0 && (oldest == nil || s.conns[at].IdleSince.Before(oldest.IdleSince)) {
+			oldest = s.conns[at]
 		}
 	}
-	oldest := i.takeOldest()
-	for _, c := range passed {
-		i.put(c)
-	}
 	return oldest
+}
+
+// takeSpare takes that connection.
+func (i *idleSet) takeSpare() *backend.Conn {
+	c := i.oldestSpare()
+	i.remove(c)
+	return c
 }
 
 // forgetKept releases the connections that were kept until now. It returns for how long

@@ -1,16 +1,11 @@
 package bucket
 
-import (
-	"time"
+import "time"
 
-	"sluice.internal/sluice.git/actors/backend"
-)
-
-// takeOtherApp takes an idle connection that fits r but for the application name
-// that the server shows, nil if there is none. It is for requests that would
-// otherwise close somebody's connection to open one, or wait: with more names in
-// use than connections nearly every request would log in.
-func (s *state) takeOtherApp(r *Request, now time.Time) *backend.Conn {
+// otherApp returns idle connections that fit r except for the application name that the
+// server shows, or nil. It is for requests that would otherwise replace a connection or wait:
+// with more names in use than connections, nearly every request would log in.
+func (s *state) otherApp(r *Request, now time.Time) *idleStack {
 	if !r.Key.OtherApps || r.Dedicated || s.conns.idle.len() == 0 || !s.proven(r, now) {
 		return nil
 	}
@@ -26,8 +21,5 @@ func (s *state) takeOtherApp(r *Request, now time.Time) *backend.Conn {
 			best = stack
 		}
 	}
-	if best == nil {
-		return nil
-	}
-	return s.conns.idle.takeFrom(best, r)
+	return best
 }

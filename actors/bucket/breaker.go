@@ -145,7 +145,7 @@ var errNoAnswer = errors.New("bucket: no response to a login")
 // destination waits. The request that the login was for goes on waiting. Its next login is
 // not given up: the server may be slow, and not away.
 func (s *state) yield() []effect {
-	if s.reach.slow == 0 || s.queue.waiting == 0 || s.conns.open < s.limit() || s.conns.idle.len() > 0 || s.conns.closing+s.conns.passing+len(s.conns.busy) > 0 {
+	if s.reach.slow == 0 || s.queue.waiting == 0 || s.conns.open < s.limit() || s.conns.idle.len() > 0 || s.conns.closing+len(s.conns.passing)+len(s.conns.busy) > 0 {
 		return nil
 	}
 	for _, d := range s.conns.dials {

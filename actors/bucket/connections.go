@@ -16,17 +16,17 @@ import (
 // connections are the connections to the server, and their count: open has each of them
 // from before it is dialled until its close is complete.
 type connections struct {
-	open   int                 // dialling, idle, leased, being cleaned, being closed
-	dials  []*dial             // under way, oldest first
-	idle   idleSet             // for the next request of their key
-	leases map[actor.ID]*Lease // by session, also those of sessions that dial by themselves
-	busy   []*cleaning         // being cleaned or checked, oldest first
+	open    int                 // dialling, idle, leased, being cleaned, being closed
+	dials   []*dial             // under way, oldest first
+	idle    idleSet             // for the next request of their key
+	leases  map[actor.ID]*Lease // by session, also those of sessions that dial by themselves
+	busy    []*cleaning         // being cleaned or checked, oldest first
+	passing []*Request          // each waits for a close, to take over the slot
 
 	closing    int // being closed to free their slots
 	unanswered int // of closing: closed here, and perhaps not by the server
 	inherited  int // of closing: those of earlier governors, which failed
 	unsettled  int // earlier governors of whose connections some may be open
-	passing    int // being closed to pass their slots on
 	doomed     int // of dials and busy: those cut, whose end is still to be told
 	warmUps    int // of dials: those for nobody
 
@@ -71,7 +71,7 @@ func (cs *connections) surplus(limit int) int { return cs.open - cs.closing - cs
 
 // unaccounted is what open and the connections that are known differ by.
 func (cs *connections) unaccounted() int {
-	return cs.open - cs.idle.len() - len(cs.leases) - len(cs.dials) - len(cs.busy) - cs.closing - cs.passing
+	return cs.open - cs.idle.len() - len(cs.leases) - len(cs.dials) - len(cs.busy) - cs.closing - len(cs.passing)
 }
 
 // dial opens a connection in a slot that was taken: for r, or for nobody if r is nil.
@@ -190,12 +190,15 @@ func (cs *connections) closed() {
 // pass closes a connection to pass its slot on to r. The slot changes hands only
 // when the connection is gone.
 func (cs *connections) pass(c *backend.Conn, r *Request) effect {
-	cs.passing++
+	cs.passing = append(cs.passing, r)
 	return doClose{conn: c, then: r, why: "evicted"}
 }
 
 // passed is the end of that. The slot is still taken.
-func (cs *connections) passed() { cs.passing-- }
+func (cs *connections) passed(r *Request) {
+	at := slices.Index(cs.passing, r)
+	cs.passing = slices.Delete(cs.passing, at, at+1)
+}
 
 // shrink closes idle connections above the limit.
 func (cs *connections) shrink(limit int, cut bool) []effect {
@@ -211,7 +214,7 @@ func (cs *connections) shrink(limit int, cut bool) []effect {
 // not count: with more open than the limit allows, slotClosed gives it up.
 func (cs *connections) cutDown(limit int, a *accounts, now time.Time) []effect {
 	var out []effect
-	over := func() bool { return cs.surplus(limit) > cs.passing }
+	over := func() bool { return cs.surplus(limit) > len(cs.passing) }
 	for i := 0; i < len(cs.busy) && over(); i++ {
 		if b := cs.busy[i]; !b.cut {
 			b.cut = true
@@ -300,4 +303,26 @@ func (cs *connections) hasKey() func(backend.Key) bool {
 		}
 		return inUse[k]
 	}
+}
+
+// atLeast reports whether n connections that can serve requests with key k are open or being opened.
+func (cs *connections) atLeast(n int, k *backend.Key) bool {
+	enough := func(other *backend.Key) bool {
+		if serves(other, k) {
+			n--
+		}
+		return n <= 0
+	}
+	for c := range cs.inUse() {
+		if enough(&c.Key) {
+			return true
+		}
+	}
+	for _, stack := range cs.idle.byKey {
+		if slices.ContainsFunc(stack.conns, func(c *backend.Conn) bool { return enough(&c.Key) }) {
+			return true
+		}
+	}
+	opens := func(r *Request) bool { return r != nil && !r.Dedicated && enough(&r.Key) }
+	return slices.ContainsFunc(cs.passing, opens) || slices.ContainsFunc(cs.dials, func(d *dial) bool { return opens(d.req) })
 }

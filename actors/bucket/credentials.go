@@ -63,13 +63,6 @@ func (s *state) mayTry(r *Request) bool {
 	return !slices.ContainsFunc(s.conns.dials, func(d *dial) bool { return d.req != nil && d.req.Digest == digest && !d.slow() })
 }
 
-// passwordsInDoubt reports whether mayTry can be false for some request.
-func (s *state) passwordsInDoubt() bool {
-	return s.lockout.Restricts() || slices.ContainsFunc(s.conns.dials, func(d *dial) bool {
-		return d.req != nil && d.req.Key.Transaction && !s.lockout.Fresh(d.req.Digest, s.now)
-	})
-}
-
 // stranded reports whether r can neither log in nor wait for a connection of its pool key.
 func (s *state) stranded(r *Request, connected func(backend.Key) bool) bool {
 	if !r.Trusted || !s.lockout.Restricts() {

@@ -1,8 +1,8 @@
 //go:build !race
 
 // The race detector of Go 1.26 aborts the process when some hundred goroutines
-// of one synctest bubble wait on timers (golang/go#78156), so `make test` runs
-// this file without it. Other tests look for races in the same code.
+// of one synctest bubble wait on timers (golang/go#78156), so this file runs only
+// without it. Other tests look for races in the same code.
 
 package bucket
 

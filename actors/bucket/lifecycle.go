@@ -137,7 +137,6 @@ func (s *state) restSince(c *backend.Conn, since, now time.Time) []effect {
 		return out
 	}
 	s.conns.idle.put(c)
-	s.queue.rested(&c.Key)
 	return s.offer()
 }
 
@@ -159,7 +158,7 @@ func (s *state) slotClosed(then *Request) []effect {
 		s.conns.closed()
 		return s.offer()
 	}
-	s.conns.passed()
+	s.conns.passed(then)
 	if !then.Dedicated {
 		s.reach.loginEnds(destinationOf(&then.Key)) // useSlot counts it again
 	}

@@ -5,16 +5,18 @@ import "time"
 // rateLimited reports whether Settings.LoginRate forbids starting a login now.
 func (s *state) rateLimited() bool { return s.rate.Delay(s.now) > 0 }
 
-// awaitLogin schedules another look at the queue for when the next login may start.
+// awaitLogin schedules another look at the queue for when the rate limit or the pace of
+// replacements allows the next login.
 func (s *state) awaitLogin() []effect {
-	if s.queue.waiting == 0 || s.rateTimer {
+	if s.queue.waiting == 0 {
 		return nil
 	}
-	after := s.rate.Delay(s.now)
-	if after == 0 {
+	after := max(s.rate.Delay(s.now), s.pace.next.Sub(s.now))
+	at := s.now.Add(after)
+	if after == 0 || s.loginAt.After(s.now) && !s.loginAt.After(at) {
 		return nil
 	}
-	s.rateTimer = true
+	s.loginAt = at
 	return []effect{doAwaitLogin{after}}
 }
 
@@ -23,12 +25,12 @@ type doAwaitLogin struct{ after time.Duration }
 
 func (doAwaitLogin) effect() {}
 
-// loginDue means that the rate limit allows another login.
+// loginDue means that another login may start.
 type loginDue struct{}
 
 func (loginDue) bucketMsg() {}
 
 func (s *state) loginMayBegin(now time.Time) []effect {
-	s.now, s.rateTimer = now, false
+	s.now = now
 	return s.offer()
 }

@@ -130,7 +130,7 @@ func (g *Governor) publish() {
 	m.Leased.Store(int64(len(s.conns.leases)))
 	m.Dialing.Store(int64(len(s.conns.dials)))
 	m.Cleaning.Store(int64(len(s.conns.busy)))
-	m.Closing.Store(int64(s.conns.closing + s.conns.passing))
+	m.Closing.Store(int64(s.conns.closing + len(s.conns.passing)))
 	if n := int64(s.conns.unanswered); m.Unanswered.Load() != n {
 		m.Unanswered.Store(n)
 	}

@@ -111,6 +111,7 @@ func (m *model) grant(e doGrant) []effect {
 		m.own++
 	case l.Warm:
 		m.warm(c, l)
+		m.checkOvertaking(c)
 		m.leave(l.Conn, placeLeased)
 		if m.rng.IntN(10) == 0 {
 			m.places[l.Conn] = placeHeld
@@ -266,6 +267,7 @@ func (m *model) close(e doClose) {
 			m.fail("a slot is passed on with %d open, limit %d", m.st.conns.open, m.limit)
 		}
 		m.start(m.clients[e.then.Session])
+		m.checkReplacement(e.then, e.conn)
 	}
 	m.later(func() {
 		m.move(e.conn, placeClosed, placeClosing)

@@ -189,7 +189,7 @@ func (m *model) believe(u Usage) {
 			inUse++
 		}
 	}
-	inUse += m.dials - m.st.conns.warmUps + m.st.conns.passing
+	inUse += m.dials - m.st.conns.warmUps + len(m.st.conns.passing)
 	if want := (Usage{Version: f.version, Slots: m.limit, Open: m.st.conns.open, InUse: inUse, Idle: idle, Waiting: waiting, Oldest: oldest, Acquired: u.Acquired}); u != want {
 		m.fail("reported %+v, in fact %+v", u, want)
 	}

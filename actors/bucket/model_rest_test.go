@@ -59,8 +59,9 @@ func (m *model) anyLeaseBack() bool {
 
 // servable reports whether one of those who wait could be served.
 func (m *model) servable() bool {
-	may := m.st.servable()
-	return may != nil && m.st.queue.waitsFor(may)
+	st := m.st
+	slot := !st.rateLimited() && (st.conns.open < m.limit || st.conns.idle.spare() > 0)
+	return st.queue.waitsFor(func(r *Request) bool { return !st.full(r) && (st.warmFits(r, m.now) || slot && st.mayOpen(r)) })
 }
 
 // rested checks that with nothing under way nobody waits for what is there.

@@ -25,17 +25,19 @@ const (
 
 // client is a session as the model sees it.
 type client struct {
-	req      *Request
-	arrival  int // order among all requests
-	password string
-	answers  int
-	lease    *Lease
-	returned bool // its lease has been sent back
-	rests    bool // its lease
-	cut      bool // its lease was taken away
-	stopped  bool
-	queued   bool // it is in the queue
-	started  bool // got a slot, or a dial, or a connection
+	req       *Request
+	arrival   int // order among all requests
+	password  string
+	answers   int
+	lease     *Lease
+	returned  bool // its lease has been sent back
+	rests     bool // its lease
+	cut       bool // its lease was taken away
+	stopped   bool
+	queued    bool      // it is in the queue
+	waited    bool      // it has been in the queue
+	overtaken time.Time // when it was first passed over at the head of the queue
+	started   bool      // got a slot, or a dial, or a connection
 }
 
 // model surrounds a state with a queue, a server and sessions that behave at
@@ -69,7 +71,9 @@ type model struct {
 	noQueue   bool                 // the queue's actor has failed
 	deaf      func() bool          // nil, or whether a question does not reach the queue
 	lastOpen  int
+	replaced  time.Time // when a connection was last replaced avoidably
 	timeout   time.Duration
+	crowded   bool // in this run connected clients with two pool keys wait long
 	tenants   bool // in this run requests have some
 
 	// mutate, where a test sets it, breaks something on purpose. It returns
@@ -110,6 +114,9 @@ func newModel(seed uint64) *model {
 	m.fleet = newFleet(m)
 	m.vacates = rng.IntN(4) == 0
 	m.tenants = seed%3 == 1
+	if m.crowded = seed%4 == 3; m.crowded {
+		m.timeout *= 10
+	}
 	return m
 }
 
@@ -191,13 +198,19 @@ func (m *model) arrive() {
 	id := actor.ID(len(m.clients) + 1)
 	user := []string{"ann", "bob", "eve"}[m.rng.IntN(3)]
 	database := []string{"db1", "db2"}[m.rng.IntN(2)]
+	if m.crowded && user != "ann" {
+		user = "bob"
+	}
+	if m.crowded {
+		database = "db1"
+	}
 	password := m.passwords[user+"/"+database]
 	if m.rng.IntN(10) == 0 {
 		password = []string{"wrong", "p", "q"}[m.rng.IntN(3)]
 	}
 	r := request(id, user, database, password)
 	r.Dedicated = m.rng.IntN(12) == 0
-	r.Trusted = !r.Dedicated && m.proven(r) && m.rng.IntN(2) == 0
+	r.Trusted = !r.Dedicated && m.proven(r) && (m.rng.IntN(2) == 0 || m.crowded)
 	r.arrived, r.deadline = m.now, m.now.Add(m.timeout)
 	m.tenantOf(r)
 	c := &client{req: r, arrival: len(m.clients), password: password}
@@ -324,7 +337,8 @@ func (m *model) lookAtQueue() {
 	}
 	if !m.noQueue {
 		for r := range m.q.All() {
-			m.clients[r.Session].queued = true
+			c := m.clients[r.Session]
+			c.queued, c.waited = true, true
 		}
 	}
 }

@@ -130,7 +130,18 @@ func TestModelNotices(t *testing.T) {
 			return []effect{e}
 		})},
 		{"idle connections that nobody is asked about", "idle connection of its key", once(func(m *model, e effect) []effect {
-			m.st.queue.fresh = nil
+			clear(m.st.queue.groups.byKey)
+			return []effect{e}
+		})},
+		{"a replacement at every mismatch", "avoidable", once(func(m *model, e effect) []effect {
+			m.st.pace.last = time.Time{}
+			return []effect{e}
+		})},
+		{"overtaken without a bound", "overtaken for", once(func(m *model, e effect) []effect {
+			m.st.pace.last = m.now
+			for _, r := range m.st.pending {
+				r.overtaken = time.Time{}
+			}
 			return []effect{e}
 		})},
 		{"a question to the queue unheard", "", func() func(m *model, e effect) []effect {

@@ -38,7 +38,7 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 	}
 	back := s.recallFor(r, now)
 	if s.queue.waiting == 0 || s.conns.open < s.limit() && s.warmFits(r, now) && !(r.bounded() && r.tenant.waits > 0) {
-		if out, ok := s.serve(r, now); ok {
+		if out, ok := s.serve(r, now, false); ok {
 			return join(back, out)
 		}
 	}
@@ -49,9 +49,6 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 		return append(back, s.refuse(r, errWouldTimeOut)...)
 	}
 	out := append(back, s.enqueue(r, false)...)
-	if r.queued && s.warmFits(r, now) {
-		s.queue.rested(&r.Key)
-	}
 	return append(out, s.offer()...)
 }
 
@@ -65,10 +62,10 @@ func (s *state) keptFrom(in *idleStack, r *Request) bool {
 	return s.conns.open >= s.limit() && s.conns.idle.keptFrom(in, r.tenant)
 }
 
-// serve gives r a warm connection, or starts to open one for it, evicting the
-// least recently used idle one where all slots are taken. ok is false if r has
-// to wait.
-func (s *state) serve(r *Request, now time.Time) (out []effect, ok bool) {
+// serve gives r a warm connection, or starts to open one for it. If all slots are taken, it
+// replaces the connection that has been idle longest, provided that the pace allows it or the
+// chooser has chosen r. ok is false if r has to wait.
+func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok bool) {
 	if s.paused || s.conns.recovering() || s.full(r) || s.keptFromReserve(r) {
 		return nil, false
 	}
@@ -83,8 +80,8 @@ func (s *state) serve(r *Request, now time.Time) (out []effect, ok bool) {
 	}
 	may := s.mayOpen(r) && !s.rateLimited()
 	if !may || s.conns.open >= s.limit() {
-		if c := s.takeOtherApp(r, now); c != nil {
-			return s.grant(r, c, true), true
+		if other := s.otherApp(r, now); other != nil {
+			return s.grant(r, s.conns.idle.takeFrom(other, r), true), true
 		}
 	}
 	if !may {
@@ -96,7 +93,7 @@ func (s *state) serve(r *Request, now time.Time) (out []effect, ok bool) {
 		s.loginStarts(r, now)
 		s.accounts.serve(r, now)
 		return s.useSlot(r), true
-	case s.conns.open == s.limit() && s.conns.idle.spare() > 0:
+	case s.conns.open == s.limit() && s.conns.idle.spare() > 0 && (chosen || s.mayReplace(r, nil)):
 		s.loginStarts(r, now)
 		s.accounts.serve(r, now)
 		if !r.Dedicated {
@@ -133,7 +130,7 @@ func (s *state) deadOnGrant(r *Request, l *Lease, now time.Time) []effect {
 	out := []effect{s.close(l.Conn, "died while idle")}
 	s.pending[r.Session] = r
 	if s.queue.waiting == 0 || s.warmFits(r, now) { // a slot is for the request that waits first
-		if more, ok := s.serve(r, now); ok {
+		if more, ok := s.serve(r, now, false); ok {
 			return append(out, more...)
 		}
 	}
@@ -141,12 +138,17 @@ func (s *state) deadOnGrant(r *Request, l *Lease, now time.Time) []effect {
 	return append(out, s.offer()...)
 }
 
-// answer answers a login that has no need of a connection; nil if it has.
-func (s *state) answer(r *Request, now time.Time) []effect {
+// storedAnswer returns the response for a login that needs no connection, or nil.
+func (s *state) storedAnswer(r *Request, now time.Time) *backend.Answer {
 	if !r.AnswerOnly || !s.proven(r, now) {
 		return nil
 	}
-	a := s.logins.Answer(r.Key)
+	return s.logins.Answer(r.Key)
+}
+
+// answer answers a login that has no need of a connection; nil if it has.
+func (s *state) answer(r *Request, now time.Time) []effect {
+	a := s.storedAnswer(r, now)
 	if a == nil || !s.logins.Store(r.loginID(), r.Login) {
 		return nil
 	}

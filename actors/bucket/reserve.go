@@ -33,7 +33,7 @@ func (s *state) reserved() int {
 
 // unused is how many more requests the limit allows to have a connection.
 func (s *state) unused() int {
-	return s.limit() - len(s.conns.leases) - (len(s.conns.dials) - s.conns.warmUps) - s.conns.passing
+	return s.limit() - len(s.conns.leases) - (len(s.conns.dials) - s.conns.warmUps) - len(s.conns.passing)
 }
 
 // onlyReserveLeft reports whether the next request would use the reserve.
@@ -64,12 +64,8 @@ func (s *state) oldestLeases() map[uint32]uint64 {
 
 // nextForReserve takes the request that is to use the reserve out of the queue. A blocker got its
 // connection before the clients that it blocks, so the process with the oldest lease comes first.
-func (s *state) nextForReserve() *Request {
+func (s *state) nextForReserve(servable func(*Request) bool) *Request {
 	if !s.stall.active || s.unused() <= 0 {
-		return nil
-	}
-	servable := s.servable()
-	if servable == nil {
 		return nil
 	}
 	var first *Request

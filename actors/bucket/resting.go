@@ -189,7 +189,7 @@ func (s *state) recallAll(now time.Time) []effect {
 // letRest is called at the end of a turn: connections may rest again unless
 // somebody wants them.
 func (s *state) letRest(now time.Time) []effect {
-	wanted := s.queue.waiting > 0 || s.paused || s.closed || s.conns.recovering() || len(s.vacancies.vacant) > 0 || s.conns.passing > 0 ||
+	wanted := s.queue.waiting > 0 || s.paused || s.closed || s.conns.recovering() || len(s.vacancies.vacant) > 0 || len(s.conns.passing) > 0 ||
 		len(s.conns.dials) > 0 || s.conns.surplus(s.limit()) > 0
 	if wanted != s.conns.rests.inDemand.Load() {
 		s.conns.rests.inDemand.Store(wanted)

@@ -63,8 +63,9 @@ type Request struct {
 	gone     bool         // the session has stopped or was answered
 	yielded  bool         // a login for it was given up for others
 	use
-	limited bool         // counted in accounts.bounded
-	dialing atomic.Int64 // since when a connection is being opened for it, in Unix nanoseconds; 0: none is
+	group     *keyGroup    // while it is in the queue
+	overtaken time.Time    // when another request first took its turn; zero if none has
+	dialing   atomic.Int64 // since when a connection is being opened for it, in Unix nanoseconds; 0: none is
 }
 
 // GiveBack is the state in which a lease's connection comes back.
@@ -120,7 +121,8 @@ type state struct {
 	stall     stall
 	reach     reach
 	rate      logins.RateLimiter
-	rateTimer bool      // a doAwaitLogin is pending
+	pace      pace
+	loginAt   time.Time // when the latest doAwaitLogin fires
 	demandAt  time.Time // when demandDue comes
 	minIdle   minIdle
 	vacancies vacancies
@@ -181,7 +183,7 @@ func newState(set Settings) *state {
 	s := &state{
 		pending:   map[actor.ID]*Request{},
 		conns:     newConnections(),
-		queue:     waitList{inQueue: func(f func(*queue.State[*Request])) { f(waiting) }},
+		queue:     waitList{inQueue: func(f func(*queue.State[*Request])) { f(waiting) }, groups: keyGroups{byKey: map[backend.Key]*keyGroup{}}},
 		accounts:  newAccounts(),
 		entitled:  entitlement{acked: true},
 		logins:    logins.NewCache(),

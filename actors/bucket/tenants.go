@@ -24,7 +24,6 @@ type accounts struct {
 	tenants map[string]*tenant
 	users   map[string]*tenant // whose connections are bounded
 	waiting int                // tenants with requests in the queue
-	bounded int                // requests that wait and may have to for their own tenant or user
 	changed []*tenant          // tenants with requests in the queue that does not know yet what they have paid
 	paid    float64            // by the last tenant served, before that
 	usual   float64            // seconds for which a request uses a connection
@@ -85,10 +84,6 @@ func (a *accounts) count(n *tenant) {
 	n.counted = n.Weight
 }
 
-// matter reports whether another request may be next than the one that has
-// waited longest.
-func (a *accounts) matter() bool { return a.waiting > 1 || a.bounded > 0 }
-
 func (r *Request) bounded() bool { return r.tenant.Most > 0 || r.user != nil }
 
 // waits notes that r goes into the queue, and uses nothing.
@@ -100,10 +95,6 @@ func (a *accounts) waits(r *Request) {
 	r.queued = true
 	if r.user != nil {
 		r.user.waits++
-	}
-	if r.bounded() {
-		r.limited = true
-		a.bounded++
 	}
 	n := r.tenant
 	a.count(n)
@@ -118,10 +109,6 @@ func (a *accounts) leaves(r *Request) {
 	r.queued = false
 	if r.user != nil {
 		r.user.waits--
-	}
-	if r.limited {
-		r.limited = false
-		a.bounded--
 	}
 	if r.tenant.waits--; r.tenant.waits == 0 {
 		a.waiting--

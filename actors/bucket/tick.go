@@ -51,6 +51,7 @@ func (s *state) tick(now time.Time, warm *backend.Key) []effect {
 	out = append(out, s.refuseStranded()...)
 	s.checkStall(now)
 	s.conns.idle.purge()
+	s.queue.groups.purge()
 	s.logins.Expire(now)
 	return append(out, s.offer()...) // one may have been lost on a full mailbox
 }
@@ -69,7 +70,7 @@ func (s *state) recycle(now time.Time) []effect {
 	s.logins.ForgetServer()
 	s.lockout = logins.NewLockout()
 	clear(s.reach.away)
-	s.reach.reached, s.reach.server = false, breaker{}
+	s.reach.reached, s.reach.server, s.reach.unreachableAt = false, breaker{}, time.Time{}
 	return append(s.recallAll(now), s.closeIdle("target changed")...)
 }
 

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/queue"
 )
 
@@ -18,12 +17,12 @@ type waitList struct {
 	asks    func(*queue.State[*Request]) // by it
 	waiting int                          // requests in the queue
 	head    *Request                     // the one that has waited longest; nil if none waits
-	// fresh are keys of idle connections that those who wait were not asked about.
-	fresh []backend.Key
-	flow  flow
+	groups  keyGroups
+	flow    flow
 
-	entry entry
-	pick  pick
+	entry   entry
+	pick    pick
+	chooser chooser
 }
 
 // entry and pick are the two questions that every queued request needs. They are reused, because
@@ -36,9 +35,9 @@ type (
 		err    error
 	}
 	pick struct {
-		ask   func(*queue.State[*Request])
-		fits  func(*Request) bool
-		found *Request
+		ask    func(*queue.State[*Request])
+		choose func(*queue.State[*Request]) *Request
+		found  *Request
 	}
 )
 
@@ -52,26 +51,6 @@ func (l *waitList) ask(f func(*queue.State[*Request])) {
 	}
 	l.asks = f
 	l.inQueue(l.turn)
-}
-
-// rested notes that a connection of key k is idle while requests wait. Should
-// the one at the head have to wait for other backend logins to end, one
-// further back may be able to use it.
-func (l *waitList) rested(k *backend.Key) {
-	if l.waiting > 0 && !l.isFresh(k) {
-		l.fresh = append(l.fresh, *k)
-	}
-}
-
-// isFresh compares in place: a copy of a key would make the frame of every
-// caller large.
-func (l *waitList) isFresh(k *backend.Key) bool {
-	for i := range l.fresh {
-		if l.fresh[i] == *k {
-			return true
-		}
-	}
-	return false
 }
 
 // enqueue has r wait at its place in the order. It is refused if the queue does not let
@@ -95,6 +74,7 @@ func (s *state) enqueue(r *Request, again bool) []effect {
 		return s.refuse(r, e.err)
 	}
 	s.queue.waiting++
+	s.queue.groups.join(r)
 	return nil
 }
 
@@ -103,11 +83,7 @@ func (s *state) requeue(r *Request) []effect {
 	if r.AtOnce {
 		return s.refuse(r, ErrNotNow)
 	}
-	out := s.enqueue(r, true)
-	if s.conns.idle.has(&r.Key) {
-		s.queue.rested(&r.Key)
-	}
-	return out
+	return s.enqueue(r, true)
 }
 
 // dequeued notes that r is not in the queue any more.
@@ -115,6 +91,7 @@ func (l *waitList) dequeued(r *Request, a *accounts) {
 	if l.waiting--; l.waiting == 0 {
 		l.head = nil
 	}
+	l.groups.leave(r)
 	a.leaves(r)
 }
 
@@ -127,7 +104,7 @@ func (s *state) offer() []effect {
 	}
 	waited := r.waited
 	r.waited = s.now.Sub(r.arrived)
-	out, ok := s.serve(r, s.now)
+	out, ok := s.serve(r, s.now, true)
 	if !ok {
 		r.waited = waited
 		return append(s.enqueue(r, true), s.awaitLogin()...)
@@ -142,59 +119,28 @@ type doOffer struct{}
 
 func (doOffer) effect() {}
 
-// next takes a request out of the queue that can be served now, nil if there is none.
-func (s *state) next() *Request {
-	if s.queue.waiting == 0 {
-		s.queue.fresh = nil
-	}
-	if s.queue.waiting == 0 || s.closed || s.paused || s.conns.recovering() {
-		return nil
-	}
-	if s.onlyReserveLeft() {
-		return s.nextForReserve()
-	}
-	if s.reach.trouble() || s.passwordsInDoubt() || s.accounts.matter() || len(s.conns.idle.kept) > 0 {
-		return s.dequeue(s.servable())
-	}
-	free := s.conns.open < s.limit()
-	if !s.reach.loginsTaken(s.set.MaxParallelLogins) && !s.rateLimited() {
-		if free || s.conns.open == s.limit() && s.conns.idle.len() > 0 {
-			return s.dequeue(func(*Request) bool { return true })
-		}
-		return nil
-	}
-	// The first request may have an idle connection that fits while others'
-	// logins are under way: it takes nothing from those behind.
-	if first := s.queue.head; s.conns.open == s.limit() && first != nil && first.Trusted && s.warmFits(first, s.now) {
-		return s.dequeue(func(r *Request) bool { return r == first })
-	}
-	for free && len(s.queue.fresh) > 0 {
-		k := &s.queue.fresh[0]
-		if s.conns.idle.has(k) {
-			if r := s.dequeue(func(r *Request) bool { return r.Key == *k && s.warmFits(r, s.now) }); r != nil {
-				return r
-			}
-		}
-		s.queue.fresh = s.queue.fresh[1:]
-	}
-	return nil
+// dequeue takes the next request of those that fit out of the queue; nil: none does.
+func (s *state) dequeue(fits func(*Request) bool) *Request {
+	return s.dequeueBy(func(q *queue.State[*Request]) *Request {
+		r, _ := q.Peek(fits, s.now)
+		return r
+	})
 }
 
-// dequeue takes the next request of those that fit out of the queue; nil: none does.
-func (s *state) dequeue(fits func(*Request) bool) (r *Request) {
-	if fits == nil {
-		return nil
-	}
+// dequeueBy takes the request that choose returns out of the queue, unless that is nil.
+func (s *state) dequeueBy(choose func(*queue.State[*Request]) *Request) (r *Request) {
 	p := &s.queue.pick
 	if p.ask == nil {
 		p.ask = func(q *queue.State[*Request]) {
 			s.accounts.tell(q)
-			p.found, _ = q.Next(p.fits, s.now)
+			if p.found = p.choose(q); p.found != nil {
+				q.Remove(p.found.Session)
+			}
 		}
 	}
-	p.fits = fits
+	p.choose = choose
 	s.queue.ask(p.ask)
-	if r, p.found, p.fits = p.found, nil, nil; r != nil {
+	if r, p.found, p.choose = p.found, nil, nil; r != nil {
 		s.queue.dequeued(r, s.accounts)
 	}
 	return r
@@ -221,18 +167,6 @@ func (s *state) upcoming() (r *Request) {
 	return r
 }
 
-// servable returns which requests could be served now, nil if none could. Others whose
-// server or database is away can be passed, and those whose tenant uses all that it may.
-func (s *state) servable() func(*Request) bool {
-	slot := !s.reach.loginsTaken(s.set.MaxParallelLogins) && !s.rateLimited() && (s.conns.open < s.limit() || s.conns.open == s.limit() && s.conns.idle.spare() > 0)
-	if !slot && s.conns.idle.len() == 0 {
-		return nil
-	}
-	return func(r *Request) bool {
-		return !s.full(r) && (s.warmFits(r, s.now) || slot && s.mayOpen(r))
-	}
-}
-
 // timedOut refuses those who have waited for as long as they may.
 func (s *state) timedOut(now time.Time) (out []effect) {
 	s.now = now
@@ -251,7 +185,7 @@ func (s *state) queueAgain() (out []effect) {
 	for _, r := range all {
 		s.queue.dequeued(r, s.accounts)
 	}
-	s.queue.fresh, s.queue.head = nil, nil
+	s.queue.head = nil
 	for _, r := range all {
 		out = append(out, s.requeue(r)...)
 	}

@@ -215,3 +215,31 @@ func TestStateRandom(t *testing.T) {
 		}
 	}
 }
+
+// Peek prunes its search of the tenants. It must still find what a full search finds.
+func TestPeekFindsTheFirstInTurn(t *testing.T) {
+	now := epoch
+	for seed := range uint64(200) {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		s, tenants := NewState[int](0), 1+rng.IntN(30)
+		paid := make([]float64, tenants)
+		for i := range paid {
+			paid[i] = float64(rng.IntN(4))
+		}
+		fits := map[int]bool{}
+		want, wantPaid := 0, 0.0
+		for id := 1; id <= 60; id++ {
+			tenant := rng.IntN(tenants)
+			w := Waiter[int]{ID: actor.ID(id), Tenant: fmt.Sprint(tenant), Paid: paid[tenant], Order: uint64(id), Deadline: now.Add(time.Hour), Request: id}
+			if err := s.Enqueue(w, false, now); err != nil {
+				t.Fatal(err)
+			}
+			if fits[id] = rng.IntN(15) == 0; fits[id] && (want == 0 || w.Paid < wantPaid) {
+				want, wantPaid = id, w.Paid
+			}
+		}
+		if got, ok := s.Peek(func(id int) bool { return fits[id] }, now); got != want || ok != (want != 0) || s.Len() != 60 {
+			t.Fatalf("seed %d: got %d, want %d; %d wait", seed, got, want, s.Len())
+		}
+	}
+}

@@ -17,11 +17,20 @@ func (s *State[R]) Pay(tenant string, paid float64) {
 // Next takes the request out of the queue whose turn it is, of those that fits, which it
 // returns with ok. No request is served after its deadline.
 func (s *State[R]) Next(fits func(R) bool, now time.Time) (r R, ok bool) {
-	p := s.find(func(p *place[R]) bool { return p.Deadline.After(now) && fits(p.Request) })
+	p := s.find(0, nil, fits, now)
 	if p == nil {
 		return r, false
 	}
 	s.remove(p)
+	return p.Request, true
+}
+
+// Peek returns the request that Next would take, and leaves it in the queue.
+func (s *State[R]) Peek(fits func(R) bool, now time.Time) (r R, ok bool) {
+	p := s.find(0, nil, fits, now)
+	if p == nil {
+		return r, false
+	}
 	return p.Request, true
 }
 
@@ -33,29 +42,26 @@ func (s *State[R]) Upcoming() (r R) {
 	return r
 }
 
-// find returns the place whose turn it is, of those that may be served.
-func (s *State[R]) find(may func(*place[R]) bool) *place[R] {
-	if len(s.next) == 0 {
-		return nil
+// find returns the first place in turn that fits, from the heap's subtree at i, or best if
+// none comes before best. No place in a subtree comes before the first one of its root.
+func (s *State[R]) find(i int, best *place[R], fits func(R) bool, now time.Time) *place[R] {
+	if i >= len(s.next) {
+		return best
 	}
-	if p := s.next[0].waiting[0]; may(p) {
-		return p
-	}
-	var best *place[R]
-	for _, l := range s.next {
-		if best != nil && best.queue.paid < l.paid {
+	for at, p := range s.next[i].waiting {
+		late := best != nil && !p.before(best)
+		if !late && !(fits(p.Request) && p.Deadline.After(now)) {
 			continue
 		}
-		for _, p := range l.waiting {
-			if may(p) {
-				if best == nil || p.before(best) {
-					best = p
-				}
-				break
-			}
+		if !late {
+			best = p
 		}
+		if at == 0 {
+			return best
+		}
+		break
 	}
-	return best
+	return s.find(2*i+2, s.find(2*i+1, best, fits, now), fits, now)
 }
 
 // before reports whether p is to be served before o.

@@ -1,0 +1,86 @@
+package bucket
+
+import (
+	"time"
+
+	"sluice.internal/sluice.git/actors/queue"
+)
+
+// next takes a request out of the queue that can be served now, nil if there is none.
+func (s *state) next() *Request {
+	s.pace.next = time.Time{}
+	if s.queue.waiting == 0 || s.closed || s.paused || s.conns.recovering() {
+		return nil
+	}
+	c := &s.queue.chooser
+	if c.state == nil {
+		c.init(s)
+	}
+	switch {
+	case !c.survey():
+		return nil
+	case s.onlyReserveLeft():
+		return s.nextForReserve(c.servable)
+	}
+	return s.dequeueBy(c.choose)
+}
+
+// chooser decides which waiter gets an idle connection or a free slot: the one whose turn it
+// is, unless that needs a replacement which the pace denies (replace.go). Then the first waiter
+// that can use an idle connection overtakes it.
+type chooser struct {
+	*state
+	mayLogIn bool // there is a slot for a login, and the limits on logins allow one
+	reusable bool // some idle connection matches the pool key of a waiter
+
+	// Method values, which would otherwise be allocated for each request.
+	choose           func(*queue.State[*Request]) *Request
+	servable, reuses func(*Request) bool
+}
+
+func (c *chooser) init(s *state) {
+	*c = chooser{state: s, choose: c.chooseFrom, servable: c.canServe, reuses: c.canReuse}
+}
+
+// survey notes what the bucket has to offer, and reports whether any waiter could take it.
+func (c *chooser) survey() bool {
+	open, limit := c.conns.open, c.limit()
+	c.mayLogIn = (open < limit || open == limit && c.conns.idle.spare() > 0) &&
+		!c.reach.loginsTaken(c.set.MaxParallelLogins) && !c.rateLimited()
+	c.reusable = c.queue.groups.match(&c.conns.idle)
+	return c.mayLogIn || c.reusable
+}
+
+// canReuse reports whether r can have an idle connection now.
+func (c *chooser) canReuse(r *Request) bool {
+	return c.queue.groups.matched(r.group) && !c.full(r) && (c.warmFits(r, c.now) || c.otherApp(r, c.now) != nil)
+}
+
+// canServe reports whether r could be served now, if need be by a replacement. Requests whose
+// server or database is unavailable, or whose tenant is at its limit, hold up nobody.
+func (c *chooser) canServe(r *Request) bool {
+	return c.canReuse(r) || c.mayLogIn && !c.full(r) && c.mayOpen(r)
+}
+
+func (c *chooser) chooseFrom(q *queue.State[*Request]) *Request {
+	first, ok := q.Peek(c.servable, c.now)
+	if !ok || c.conns.open < c.limit() || c.canReuse(first) || c.storedAnswer(first, c.now) != nil {
+		return first
+	}
+	var rival *Request
+	if c.reusable {
+		rival, _ = q.Peek(c.reuses, c.now)
+	}
+	if c.mayReplace(first, rival) {
+		return first
+	}
+	if rival == nil {
+		return nil
+	}
+	// The rival takes exactly one waiter's turn: that of the first one that still has its own.
+	loser, _ := q.Peek(func(r *Request) bool { return r == rival || r.overtaken.IsZero() && c.canServe(r) }, c.now)
+	if loser != rival {
+		loser.overtaken = c.now
+	}
+	return rival
+}

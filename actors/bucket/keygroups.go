@@ -1,0 +1,68 @@
+package bucket
+
+import "sluice.internal/sluice.git/actors/backend"
+
+// keyGroups counts the waiters by the connections that they could use, so that a long queue is
+// searched only if the search can succeed, and without comparing keys.
+type keyGroups struct {
+	byKey map[backend.Key]*keyGroup
+	round uint64 // of the latest match
+}
+
+// keyGroup is the waiters of one pool key, or of keys that differ only in an application name
+// that does not matter when the pool is full.
+type keyGroup struct {
+	waiting int
+	round   uint64 // of the latest match that found an idle connection for the group
+}
+
+func groupKey(k backend.Key) backend.Key {
+	if k.OtherApps {
+		k.AppName = ""
+	}
+	return k
+}
+
+// join counts r as waiting.
+func (g *keyGroups) join(r *Request) {
+	k := groupKey(r.Key)
+	if r.group = g.byKey[k]; r.group == nil {
+		r.group = &keyGroup{}
+		g.byKey[k] = r.group
+	}
+	r.group.waiting++
+}
+
+func (g *keyGroups) leave(r *Request) {
+	r.group.waiting--
+	r.group = nil
+}
+
+// match marks the groups that have an idle connection, and reports whether there are any.
+func (g *keyGroups) match(idle *idleSet) (found bool) {
+	g.round++
+	if idle.len() == 0 {
+		return false
+	}
+	for _, stack := range idle.byKey {
+		if len(stack.conns) == 0 {
+			continue
+		}
+		if group := g.byKey[groupKey(stack.conns[0].Key)]; group != nil && group.waiting > 0 {
+			group.round, found = g.round, true
+		}
+	}
+	return found
+}
+
+// matched reports whether the latest match marked a group.
+func (g *keyGroups) matched(group *keyGroup) bool { return group.round == g.round }
+
+// purge drops the groups without waiters.
+func (g *keyGroups) purge() {
+	for k, group := range g.byKey {
+		if group.waiting == 0 {
+			delete(g.byKey, k)
+		}
+	}
+}

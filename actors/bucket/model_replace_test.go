@@ -1,0 +1,49 @@
+package bucket
+
+import (
+	"time"
+
+	"sluice.internal/sluice.git/actors/backend"
+)
+
+// checkOvertaking is called when c gets an idle connection in a full bucket. No earlier request of
+// the same tenant may be passed over for longer than maxOvertaken, if a login could start for it.
+func (m *model) checkOvertaking(c *client) {
+	st := m.st
+	if !c.waited || c.started || st.conns.open != m.limit || st.rateLimited() || st.reach.loginsTaken(st.set.MaxParallelLogins) || m.tenants {
+		return
+	}
+	var first *client
+	for _, o := range m.clients {
+		if m.waits(o) && !o.started && o.arrival < c.arrival && !m.heldUp(o) && (first == nil || o.arrival < first.arrival) {
+			first = o
+		}
+	}
+	switch {
+	case first == nil:
+	case first.overtaken.IsZero():
+		first.overtaken = m.now
+	case m.now.Sub(first.overtaken) > min(maxOvertaken, m.timeout/2):
+		m.fail("session %d has been overtaken for %v", first.req.Session, m.now.Sub(first.overtaken))
+	}
+}
+
+// checkReplacement is called when a connection is closed for r. If a waiter could have used an
+// idle connection and r's key has another one, the replacement was avoidable and must be paced.
+func (m *model) checkReplacement(r *Request, closed *backend.Conn) {
+	usable, wanted := false, false
+	for c, p := range m.places {
+		usable = usable || c.Key == r.Key && p == placeLeased
+	}
+	for _, o := range m.clients {
+		wanted = wanted || m.waits(o) && o.req.Trusted && o.req.Key == closed.Key && !m.st.full(o.req)
+	}
+	atBound := !r.overtaken.IsZero() && m.now.Sub(r.overtaken) >= min(maxOvertaken, m.timeout/2)
+	if !r.Trusted || !usable || !wanted || atBound {
+		return
+	}
+	if since := m.now.Sub(m.replaced); since < min(turnover/time.Duration(m.limit), maxInterval)/urgency {
+		m.fail("an avoidable replacement follows another after %v", since)
+	}
+	m.replaced = m.now
+}

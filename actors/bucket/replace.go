@@ -1,0 +1,90 @@
+package bucket
+
+import "time"
+
+// A full bucket serves a request that can use none of the idle connections by replacing one:
+// it closes the connection and logs in with the request's pool key. The slot serves nobody
+// meanwhile, so replacing at every mismatch would make a queue slow the pool down. Instead, an
+// idle connection goes to the first waiter that can use it, and is replaced only at the pace
+// defined here. Each replacement goes to the waiter whose turn it is, which belongs to the key
+// that lags furthest, so every key's share of the pool follows its demand.
+
+const (
+	// maxOvertaken is how long a request may be overtaken after it has lost its turn. Then a
+	// connection is replaced for it, whatever the pace. It is overdue after a third of that time.
+	maxOvertaken = 3 * time.Second
+	// turnover is the time in which replacements at the normal pace renew the whole pool.
+	turnover = 10 * time.Second
+	// maxInterval is the longest time between them, which applies to small pools.
+	maxInterval = time.Second
+	// urgency is how many times faster the pace is for a request that is stranded or overdue.
+	urgency = 4
+	// unusedAfter is the idle time after which a connection's own key evidently does not need it.
+	unusedAfter = 250 * time.Millisecond
+)
+
+// claim describes a request that needs a replacement, and what stands against it.
+type claim struct {
+	*Request
+	stranded  bool      // no connection that is open or being opened can serve it
+	contested bool      // another waiter can use an idle connection
+	needed    bool      // that waiter lags too, or would be stranded for the sake of a request that is not
+	idleSince time.Time // of the connection that would be closed
+}
+
+// overtakenFor returns how long the request has been overtaken, and how long it may be. A short
+// queue timeout must not expire meanwhile.
+func (c claim) overtakenFor(now time.Time) (elapsed, bound time.Duration) {
+	if !c.overtaken.IsZero() {
+		elapsed = now.Sub(c.overtaken)
+	}
+	return elapsed, min(maxOvertaken, c.deadline.Sub(c.arrived)/2)
+}
+
+// pace limits how often connections are replaced.
+type pace struct {
+	last time.Time // of the latest replacement that counted
+	next time.Time // when the claim that was last denied may succeed; zero if none is waiting for that
+}
+
+// admit reports whether a connection may be replaced now, in a pool of limit connections.
+func (p *pace) admit(c claim, limit int, now time.Time) bool {
+	elapsed, bound := c.overtakenFor(now)
+	overdue := elapsed >= bound/3
+	interval := min(turnover/time.Duration(max(limit, 1)), maxInterval)
+	switch {
+	case elapsed >= bound:
+		return true
+	case c.needed:
+		return false
+	case c.stranded && (overdue || !c.contested):
+		return true // the login is unavoidable
+	case c.stranded || overdue:
+		interval /= urgency
+	}
+	p.next = p.last.Add(interval)
+	if !c.contested {
+		unused := c.idleSince.Add(min(unusedAfter, bound))
+		if !now.Before(unused) {
+			p.next = time.Time{}
+			return true
+		}
+		if unused.Before(p.next) {
+			p.next = unused
+		}
+	}
+	if now.Before(p.next) {
+		return false
+	}
+	*p = pace{last: now}
+	return true
+}
+
+// mayReplace reports whether an idle connection may be closed for r. Rival is the first
+// waiter that can use an idle connection, or nil.
+func (s *state) mayReplace(r, rival *Request) bool {
+	c := claim{Request: r, contested: rival != nil, idleSince: s.conns.idle.oldestSpare().IdleSince}
+	c.stranded = r.Dedicated || !s.proven(r, s.now) || !s.conns.atLeast(1, &r.Key)
+	c.needed = c.contested && (!rival.overtaken.IsZero() || !c.stranded && !s.conns.atLeast(2, &rival.Key))
+	return s.pace.admit(c, s.limit(), s.now)
+}

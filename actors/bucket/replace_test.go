@@ -1,0 +1,313 @@
+package bucket
+
+import (
+	"cmp"
+	"container/heap"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"sluice.internal/sluice.git/actors/actor"
+)
+
+// traffic runs a state against clients and a server in virtual time.
+type traffic struct {
+	t      *testing.T
+	st     *state
+	rng    *rand.Rand
+	now    time.Time
+	events events
+
+	login, query time.Duration // what the server takes; a query takes that on average
+	stalledUntil time.Time
+
+	sessions actor.ID
+	then     map[*Request]func() // what a client does after its call
+	calls    []call
+	logins   int
+}
+
+// call is a request that got a connection.
+type call struct {
+	user             string
+	arrived, granted time.Time
+}
+
+type event struct {
+	at time.Time
+	do func()
+}
+
+// events is a heap.
+type events []event
+
+func (e events) Len() int           { return len(e) }
+func (e events) Less(i, j int) bool { return e[i].at.Before(e[j].at) }
+func (e events) Swap(i, j int)      { e[i], e[j] = e[j], e[i] }
+func (e *events) Push(x any)        { *e = append(*e, x.(event)) }
+
+func (e *events) Pop() any {
+	last := (*e)[len(*e)-1]
+	*e = (*e)[:len(*e)-1]
+	return last
+}
+
+func newTraffic(t *testing.T, limit int, login, query time.Duration) *traffic {
+	x := &traffic{
+		t: t, st: newState(Settings{Limit: limit, MaxParallelLogins: 64, ReverifyAfter: time.Hour}),
+		rng: rand.New(rand.NewPCG(1, 1)), now: epoch, login: login, query: query, then: map[*Request]func(){},
+	}
+	var tick func()
+	tick = func() {
+		x.carryOut(x.st.tick(x.now, nil))
+		x.after(tickEvery, tick)
+	}
+	x.after(tickEvery, tick)
+	return x
+}
+
+func (x *traffic) after(d time.Duration, f func()) { heap.Push(&x.events, event{x.now.Add(d), f}) }
+
+// onServer is after for work that a stall delays.
+func (x *traffic) onServer(d time.Duration, f func()) {
+	x.after(max(x.stalledUntil.Sub(x.now), 0)+d, f)
+}
+
+// around returns a random duration with a mean of d.
+func (x *traffic) around(d time.Duration) time.Duration {
+	return time.Duration(x.rng.ExpFloat64() * float64(d))
+}
+
+// run lets d pass, and returns the calls and the number of logins in that time.
+func (x *traffic) run(d time.Duration) (calls []call, logins int) {
+	x.calls, x.logins = nil, 0
+	end := x.now.Add(d)
+	for x.events[0].at.Before(end) {
+		e := heap.Pop(&x.events).(event)
+		x.now, x.st.now = e.at, e.at
+		e.do()
+	}
+	x.now = end
+	return x.calls, x.logins
+}
+
+func (x *traffic) carryOut(effects []effect) {
+	for ; len(effects) > 0; effects = effects[1:] {
+		switch e := effects[0].(type) {
+		case doOffer:
+			effects = append(effects, x.st.offer()...)
+		case doGrant:
+			x.calls = append(x.calls, call{e.req.Key.User, e.req.arrived, x.now})
+			x.onServer(x.query/2+x.around(x.query/2), func() {
+				x.carryOut(x.st.release(e.req.Session, e.lease.ID, Known, x.now))
+				x.then[e.req]()
+				delete(x.then, e.req)
+			})
+		case doDial:
+			x.logins++
+			x.onServer(x.login, func() { x.carryOut(x.st.dialed(e.dial, newConn(e.dial.req.Key, x.now), nil, x.now)) })
+		case doClose:
+			x.onServer(time.Millisecond, func() { x.carryOut(x.st.slotClosed(e.then)) })
+		case doAwaitLogin:
+			x.after(e.after, func() { x.carryOut(x.st.loginMayBegin(x.now)) })
+		case doAwait:
+			x.after(e.after, func() { x.carryOut(x.st.anticipatedOver(x.now)) })
+		default:
+			x.t.Fatalf("unexpected effect %#v", e)
+		}
+	}
+}
+
+// send makes one call with the pool key of a user.
+func (x *traffic) send(user, tenant string, then func()) {
+	x.sessions++
+	r := request(x.sessions, user, "db", "p")
+	r.Trusted, r.Key.Transaction, r.Login, r.Tenant.Name = true, true, nil, tenant
+	r.arrived, r.deadline = x.now, x.now.Add(time.Minute)
+	x.then[r] = then
+	x.carryOut(x.st.acquire(r, x.now))
+}
+
+// loop adds n clients that send one call after another.
+func (x *traffic) loop(n int, user, tenant string) {
+	var again func()
+	again = func() { x.after(x.around(time.Millisecond), func() { x.send(user, tenant, again) }) }
+	for range n {
+		again()
+	}
+}
+
+// open adds calls that arrive at a rate per second, whether or not earlier ones have ended.
+func (x *traffic) open(rate int, user string) {
+	x.after(x.around(time.Second/time.Duration(rate)), func() {
+		x.send(user, "", func() {})
+		x.open(rate, user)
+	})
+}
+
+func meanWait(calls []call) (sum time.Duration) {
+	for _, c := range calls {
+		sum += c.granted.Sub(c.arrived)
+	}
+	return sum / time.Duration(len(calls))
+}
+
+func share(calls []call, user string) float64 {
+	others := slices.DeleteFunc(slices.Clone(calls), func(c call) bool { return c.user == user })
+	return 1 - float64(len(others))/float64(len(calls))
+}
+
+// longestOvertaken returns the longest time that a call waited after its turn in order of arrival.
+func longestOvertaken(calls []call) (longest time.Duration) {
+	inOrder := slices.SortedStableFunc(slices.Values(calls), func(a, b call) int { return a.arrived.Compare(b.arrived) })
+	for i, c := range inOrder {
+		longest = max(longest, c.granted.Sub(calls[i].granted))
+	}
+	return longest
+}
+
+func TestStandingQueueCausesFewLogins(t *testing.T) {
+	const login, query = 200 * time.Millisecond, 20 * time.Millisecond
+	for _, load := range []struct {
+		name                 string
+		limit, keys, clients int
+		tenants              bool
+		throughput           float64 // relative to connections that are never replaced
+	}{
+		{"short queue", 50, 5, 65, false, 0.9},
+		{"long queue", 50, 5, 500, false, 0.9},
+		{"queue of several seconds", 20, 5, 3000, false, 0.9},
+		{"tenants", 50, 5, 2500, true, 0.9},
+		{"small pool", 8, 4, 32, false, 0.9},
+		{"a connection per key", 2, 2, 20, false, 0.9},
+		{"more keys than connections", 16, 20, 800, false, 0.85},
+	} {
+		t.Run(load.name, func(t *testing.T) {
+			t.Parallel()
+			x := newTraffic(t, load.limit, login, query)
+			for i := range load.clients {
+				tenant := ""
+				if load.tenants {
+					tenant = fmt.Sprint(i)
+				}
+				x.loop(1, fmt.Sprint("user", i%load.keys), tenant)
+			}
+			x.run(3 * time.Second)
+			const span = 5 * time.Second
+			calls, logins := x.run(span)
+			throughput := float64(len(calls)) / float64(load.limit*int(span/query))
+			t.Logf("%d calls, %d logins, throughput %.2f, overtaken for at most %v", len(calls), logins, throughput, longestOvertaken(calls))
+			if logins*1000 >= 20*len(calls) || throughput < load.throughput {
+				t.Errorf("want fewer than 20 logins per 1,000 calls, and a throughput of %.2f", load.throughput)
+			}
+			if got := longestOvertaken(calls); got > maxOvertaken+login && !load.tenants {
+				t.Errorf("a call was overtaken for %v", got)
+			}
+		})
+	}
+}
+
+func TestPoolRecoversFromAStall(t *testing.T) {
+	for _, login := range []time.Duration{20 * time.Millisecond, 200 * time.Millisecond, 900 * time.Millisecond} {
+		x := newTraffic(t, 50, login, 25*time.Millisecond) // 20% busy
+		for i, rate := range []int{200, 100, 60, 30, 10} {
+			x.open(rate, fmt.Sprint("user", i))
+		}
+		x.run(5 * time.Second)
+		x.stalledUntil = x.now.Add(3 * time.Second)
+		_, logins := x.run(3*time.Second + 5*time.Second)
+		calls, _ := x.run(2 * time.Second)
+		t.Logf("%d logins of %v", logins, login)
+		if wait := meanWait(calls); wait > time.Millisecond {
+			t.Errorf("logins of %v: the mean wait is %v, 5 s after the stall", login, wait)
+		}
+	}
+}
+
+// A key that gets a sudden load takes its share of a busy pool, and is overtaken for a bounded time meanwhile.
+func TestShareFollowsDemand(t *testing.T) {
+	// If the queue is longer than maxOvertaken, the shares keep swinging, and only the bounds hold.
+	for clients, settles := range map[int]bool{40: true, 400: true, 1000: false} {
+		const limit, login = 20, 200 * time.Millisecond
+		x := newTraffic(t, limit, login, 20*time.Millisecond)
+		x.loop(clients, "ann", "")
+		x.run(2 * time.Second)
+		x.loop(3*clients, "bob", "")
+		shift, logins := x.run(turnover)
+		calls, _ := x.run(turnover)
+		t.Logf("%d clients: share %.2f after %d logins, overtaken for at most %v", clients, share(calls, "bob"), logins, longestOvertaken(shift))
+		if got := share(calls, "bob"); settles && math.Abs(got-0.75) > 0.03 {
+			t.Errorf("%d clients: three quarters of them got %.2f of the calls", clients, got)
+		}
+		if most := urgency * limit; logins > most {
+			t.Errorf("%d clients: %d logins, the pace allows %d", clients, logins, most)
+		}
+		if got := longestOvertaken(shift); got > maxOvertaken+login {
+			t.Errorf("%d clients: a call was overtaken for %v", clients, got)
+		}
+	}
+}
+
+// Tenants share the pool equally although neither can use the other's connections.
+func TestTenantsWithOwnKeysShareEqually(t *testing.T) {
+	x := newTraffic(t, 20, 200*time.Millisecond, 20*time.Millisecond)
+	x.loop(500, "large", "large")
+	x.run(2 * time.Second)
+	x.loop(20, "small", "small")
+	x.run(turnover)
+	calls, _ := x.run(turnover)
+	if got := share(calls, "small"); got < 0.45 || got > 0.55 {
+		t.Errorf("the small tenant got %.2f of the calls", got)
+	}
+}
+
+// Where every call needs a login, the pace does not delay it.
+func TestUnavoidableLoginsAreNotPaced(t *testing.T) {
+	x := newTraffic(t, 10, 10*time.Millisecond, 10*time.Millisecond)
+	for i := range 1000 {
+		x.after(time.Duration(i)*5*time.Millisecond, func() { x.send(fmt.Sprint("user", i), "", func() {}) })
+	}
+	calls, _ := x.run(6 * time.Second)
+	slowest := slices.MaxFunc(calls, func(a, b call) int { return cmp.Compare(a.granted.Sub(a.arrived), b.granted.Sub(b.arrived)) })
+	if wait := slowest.granted.Sub(slowest.arrived); len(calls) != 1000 || wait > 2*x.login {
+		t.Errorf("%d calls, the longest wait is %v", len(calls), wait)
+	}
+}
+
+func TestPace(t *testing.T) {
+	const ms = time.Millisecond
+	waiter := func(timeout, overtakenFor time.Duration) *Request {
+		r := &Request{arrived: epoch, deadline: epoch.Add(timeout)}
+		if overtakenFor > 0 {
+			r.overtaken = epoch.Add(-overtakenFor)
+		}
+		return r
+	}
+	patient, overdue := waiter(time.Minute, 0), waiter(time.Minute, maxOvertaken/3)
+	for name, tt := range map[string]struct {
+		claim claim
+		after time.Duration // since the last replacement, in a pool of 20
+	}{
+		"contested":            {claim{Request: patient, contested: true}, 500 * ms},
+		"overdue":              {claim{Request: overdue, contested: true}, 125 * ms},
+		"at the bound":         {claim{Request: waiter(time.Minute, maxOvertaken), contested: true, needed: true}, 0},
+		"stranded":             {claim{Request: patient, stranded: true, contested: true}, 125 * ms},
+		"stranded and overdue": {claim{Request: overdue, stranded: true, contested: true}, 0},
+		"unavoidable":          {claim{Request: patient, stranded: true, idleSince: epoch}, 0},
+		"just released":        {claim{Request: patient, idleSince: epoch}, unusedAfter},
+		"long idle":            {claim{Request: patient, idleSince: epoch.Add(-time.Second)}, 0},
+		"short timeout":        {claim{Request: waiter(100*ms, 0), idleSince: epoch}, 50 * ms},
+		"no queue":             {claim{Request: waiter(0, 0), idleSince: epoch}, 0},
+	} {
+		p, due := pace{last: epoch}, epoch.Add(tt.after)
+		if tt.after > 0 && (p.admit(tt.claim, 20, epoch) || !p.next.Equal(due)) {
+			t.Errorf("%s: the next look is after %v, want %v", name, p.next.Sub(epoch), tt.after)
+		}
+		if !p.admit(tt.claim, 20, due) {
+			t.Errorf("%s: not admitted after %v", name, tt.after)
+		}
+	}
+}
