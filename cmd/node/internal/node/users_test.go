@@ -64,9 +64,9 @@ func TestUsersHaveTheirBounds(t *testing.T) {
 	nodetest.Eventually(t, "there is room for another", func() bool { return ping("app1", "app") == nil })
 }
 
-// Clients of one address, and logins of an address or a user, have theirs.
+// Clients of one address, and logins of an address or a user, have theirs. The test does not
+// run in parallel, because other tests would slow its logins.
 func TestStormsHaveTheirBounds(t *testing.T) {
-	t.Parallel()
 	for name, tt := range map[string]struct {
 		set  func(*configs.Config)
 		want refusal.Cause
@@ -81,18 +81,25 @@ func TestStormsHaveTheirBounds(t *testing.T) {
 			c := nodetest.Config(nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{}), 50, "app1"))
 			tt.set(c)
 			n := nodetest.Start(t, c)
-			var numbers []int32
-			for served := 0; len(numbers) == 0; served++ {
-				db := n.Open(t, "app1")
-				numbers = nodetest.SQLErrors(db.PingContext(t.Context()))
-				if len(numbers) == 0 && served == 49 {
-					t.Fatal("50 clients are let in")
-				} else if len(numbers) > 0 && served < 2 {
-					t.Errorf("only %d clients are let in", served)
+			for served := range 2 {
+				if err := n.Open(t, "app1").PingContext(t.Context()); err != nil {
+					t.Fatalf("only %d clients are let in: %v", served, err)
 				}
 			}
-			if !slices.Contains(numbers, int32(tt.want)) {
-				t.Errorf("errors %v, not %d", numbers, tt.want)
+			// One at a time, logins on a busy machine would stay below the rate limit.
+			results := make([]error, 48)
+			var burst sync.WaitGroup
+			for i := range results {
+				db := n.Open(t, "app1")
+				burst.Go(func() { results[i] = db.PingContext(t.Context()) })
+			}
+			burst.Wait()
+			refused := slices.DeleteFunc(results, func(err error) bool { return err == nil })
+			if len(refused) == 0 {
+				t.Error("50 clients are let in")
+			}
+			for _, err := range refused {
+				wantNumbers(t, err, int32(tt.want))
 			}
 		})
 	}

@@ -150,10 +150,3 @@ func Eventually(t *testing.T, what string, f func() bool) time.Duration {
 	t.Helper()
 	return testwait.Within(t, testwait.Timeout, what, f)
 }
-
-// Within waits until f holds, for a multiple of the time that it should take,
-// and returns how long it took.
-func Within(t *testing.T, most time.Duration, what string, f func() bool) time.Duration {
-	t.Helper()
-	return testwait.Within(t, most, what, f)
-}
