@@ -2,6 +2,7 @@ package sandbox
 
 import (
 	"fmt"
+	"strings"
 
 	"sluice.internal/sluice.git/sandbox/tsql"
 	"sluice.internal/sluice.git/tds"
@@ -28,6 +29,14 @@ func (s *Server) SetRole(r Role) {
 	}
 	s.replica.ReadOnly.Store(r != RolePrimary)
 	s.role.Store(int32(r))
+}
+
+// SetSecondary makes the server a readable secondary for the given databases only.
+func (s *Server) SetSecondary(databases ...string) {
+	s.replica.Secondary.Clear()
+	for _, name := range databases {
+		s.replica.Secondary.Store(strings.ToLower(name), true)
+	}
 }
 
 // SetPartner sets the mirroring partner that logins announce in ENVCHANGE 13, as

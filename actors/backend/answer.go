@@ -26,6 +26,8 @@ type Answer struct {
 	Shareable bool
 	// Partner is the database's mirroring partner. Clients are not told, or they would bypass the node.
 	Partner string
+
+	server string // Key.Server of the neutral connections that can serve this login
 }
 
 // LoginError is a login that the server refused: its own words, to be passed

@@ -18,6 +18,79 @@ func (k Key) Neutral() Key {
 	return k
 }
 
+// NeutralKey returns the key of the neutral connections at the server that answered k's login.
+func (a *Answer) NeutralKey(k Key) Key {
+	k.Server = a.server
+	return k.Neutral()
+}
+
+// NeutralServer returns Key.Server of the neutral connections that can serve a database. ok is
+// false if only a login to the database can find its primary. The answer may be out of date, so
+// the user of such a connection runs PrimaryCheck.
+func (t *Target) NeutralServer(database string) (address string, ok bool) {
+	s := t.Servers
+	if len(t.FailoverAddresses) == 0 || s == nil {
+		return "", true
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	p, ok := s.placements.Get(placementOf(database, "", false))
+	if !ok || p.cohort == nil || !p.lostAt.IsZero() || !p.readOnlyAt.IsZero() || s.isUnreachable(p.address, time.Now()) {
+		return "", false
+	}
+	return p.address, true
+}
+
+// dialNeutral logs in to the neutral database of key.Server.
+func dialNeutral(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error) {
+	s := t.Search(l)
+	s.tried = 1 // it shares the time with the search that follows a failure
+	at := s.at(key.Server)
+	c, ip, err := dialServer(ctx, at, l, key)
+	switch {
+	case err == nil:
+		t.Servers.tried(at.Address, true, time.Now())
+		c.origin = t.Servers.foundNeutral(instance{at.Address, c.Answer.serverName()}, ip)
+		return c, nil
+	case refusalOf(err) != nil || calledOff(ctx):
+		return nil, err
+	}
+	s.Failed(at, err)
+	return nil, &searchError{err, s.failures, true}
+}
+
+// foundNeutral returns the origin of a neutral connection, which stays when a database moves.
+func (s *Servers) foundNeutral(at instance, ip string) origin {
+	if s == nil {
+		return origin{}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return origin{servers: s, instance: at, server: getOrAdd(s.instances, at), ip: s.ipCohort(hostOf(at.address), ip)}
+}
+
+// notPrimary is the message of PrimaryCheck.
+const notPrimary = "Sluice: this server is not primary for the database"
+
+// PrimaryCheck returns a statement that ends its batch with an error if a database is read-only, as
+// on a readable secondary. It follows the USE that takes a connection out of the neutral database:
+// a server that changes its role disconnects only the sessions in the affected databases.
+func PrimaryCheck(database string) string {
+	return "\nIF " + readOnlyCondition("N'"+strings.ReplaceAll(database, "'", "''")+"'") + " BEGIN RAISERROR('" + notPrimary + "', 16, 1) RETURN END"
+}
+
+// RoleErrorOf returns the number for ReportRoleError if e is the error of PrimaryCheck, or another
+// one of a server that is not primary. Otherwise it returns 0.
+func RoleErrorOf(e *tds.ServerError) int32 {
+	switch {
+	case e.NotPrimary():
+		return e.Number
+	case e.Text == notPrimary:
+		return errorReadOnly
+	}
+	return 0
+}
+
 // ShareableQuery returns 1 if the session was authenticated by the server, not by a contained
 // database, and the edition supports USE: Standard, Enterprise, Express or Managed Instance.
 // Every login may see its own session. Before SQL Server 2012 the query fails.
@@ -25,8 +98,8 @@ const ShareableQuery = "SELECT CASE WHEN authenticating_database_id IN (0, 1) AN
 	"THEN 1 ELSE 0 END FROM sys.dm_exec_sessions WHERE session_id = @@SPID"
 
 // mayShare reports whether a login is a candidate for Answer.Shareable. Read-only intent is
-// routed by database. A login that names none already shares its connections. A database
-// that can fail over by itself may be on another server than a neutral connection.
+// routed by database. A login that names none already shares its connections. A mirrored
+// database can move to a partner that the bucket does not list.
 func (c *Conn) mayShare() bool {
 	k, a := &c.Key, c.Answer
 	return k.Transaction && a.Partner == "" && k.Database != "" && k.TypeFlags&tds.LoginReadOnlyIntent == 0 &&

@@ -169,7 +169,7 @@ func Dial(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error)
 
 // dialServer logs in at t.Address. ip is the address that its host name led to, "" if it has none.
 func dialServer(ctx context.Context, t *Target, l *tds.Login7, key Key) (c *Conn, ip string, err error) {
-	address, login, probe := t.Address, *l, t.ShareDatabases && len(t.FailoverAddresses) == 0
+	address, login, probe := t.Address, *l, t.ShareDatabases
 	login.ServerName = t.LoginName()
 	for range maxRedirects {
 		if c, err = dialOnce(ctx, t, address, &login); err != nil {

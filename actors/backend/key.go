@@ -27,6 +27,9 @@ type Key struct {
 	// requests. They are kept apart from those that one client has until it leaves:
 	// what is left behind in them is known, but need not be what a login leaves.
 	Transaction bool
+	// Server is the address of a neutral connection in a bucket with failover hosts, whose
+	// databases can have different primaries. Other connections follow their own database.
+	Server string
 }
 
 // Match is what clients must have in common to share backend connections, of

@@ -61,7 +61,12 @@ func (s *Servers) demoted(key placementKey, by instance, now time.Time) {
 }
 
 // updateabilityQuery needs no permission. Its last statement leaves @@ROWCOUNT as a login does.
-const updateabilityQuery = "SELECT CASE WHEN CAST(DATABASEPROPERTYEX(DB_NAME(), 'Updateability') AS nvarchar(20)) = N'READ_ONLY' THEN 1 ELSE 0 END " + nothing
+var updateabilityQuery = "SELECT CASE WHEN " + readOnlyCondition("DB_NAME()") + " THEN 1 ELSE 0 END " + nothing
+
+// readOnlyCondition is true if the database that an expression names is read-only.
+func readOnlyCondition(database string) string {
+	return "CAST(DATABASEPROPERTYEX(" + database + ", 'Updateability') AS nvarchar(20)) = N'READ_ONLY'"
+}
 
 // isReadOnly asks whether the database of a new connection is read-only, as on a readable
 // secondary. A server that does not know the question counts as writable.

@@ -108,6 +108,9 @@ var errReadOnly = errors.New("the database is read-only")
 
 // dial logs in at the primary of the login's database.
 func dial(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error) {
+	if key.Server != "" {
+		return dialNeutral(ctx, t, l, key)
+	}
 	s := t.Search(l)
 	// A mirror refuses logins, but a listed host may be a readable secondary.
 	probe := len(t.FailoverAddresses) > 0 && !l.ReadOnly()
@@ -120,8 +123,8 @@ func dial(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error)
 		if err == nil {
 			return c, nil
 		}
-		if ctx.Err() != nil && !errors.Is(context.Cause(ctx), errConnectTimeout) {
-			return nil, err // called off, which says nothing about the server
+		if calledOff(ctx) {
+			return nil, err
 		}
 		if s.Failed(at, err); ctx.Err() != nil {
 			return nil, s.Err()
@@ -131,6 +134,11 @@ func dial(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error)
 		return s.attempt(ctx, s.at(f.address), key, accessReadOnly)
 	}
 	return nil, s.Err()
+}
+
+// calledOff reports whether a dial was canceled, which says nothing about the server.
+func calledOff(ctx context.Context) bool {
+	return ctx.Err() != nil && !errors.Is(context.Cause(ctx), errConnectTimeout)
 }
 
 // attempt logs in at one server. With accessWritable it fails if the database is read-only there.
@@ -151,6 +159,9 @@ func (s *Search) attempt(ctx context.Context, at *Target, key Key, can access) (
 			_ = c.giveWay(ctx, at.Address) // s.stays has the result
 			return nil, &DialError{StageLogin, at.Address, err}
 		}
+	}
+	if len(s.target.FailoverAddresses) > 0 {
+		c.Answer.server = at.Address
 	}
 	c.origin = s.found(at, ip, c.Answer, can)
 	return c, nil

@@ -36,7 +36,7 @@ type Event struct {
 const (
 	// maxPlacements and maxTracked bound the databases, and the servers and names, that are
 	// remembered. Clients and servers choose both.
-	maxPlacements = 8192
+	maxPlacements = 32 << 10
 	maxTracked    = 256
 	// unreachableFor is how long a server that could not be reached is tried last.
 	unreachableFor = time.Minute

@@ -98,6 +98,8 @@ type reach struct {
 	dialing       int                 // backend logins in progress or about to start
 	dialingTo     map[destination]int // the same by where to
 	slow          int                 // of them, those that are taking long
+	// neutralServer is backend.Target.NeutralServer; nil: there is one server.
+	neutralServer func(database string) (string, bool)
 }
 
 func newReach() reach {

@@ -91,6 +91,31 @@ func (s *state) closeRetired(now time.Time) []effect {
 	return out
 }
 
+// route makes a request for a neutral connection ask for one at its database's primary. If that is
+// not known, the request logs in to its own database, which finds it.
+func (s *reach) route(r *Request) {
+	if r.LoginDatabase == "" || s.neutralServer == nil {
+		return
+	}
+	if address, ok := s.neutralServer(r.LoginDatabase); ok {
+		r.Key.Server = address
+	} else {
+		r.useOwnDatabase()
+	}
+}
+
+// leaveServer is for a request whose login has failed. If it was routed to a server, its next login
+// searches for the primary.
+func (r *Request) leaveServer() {
+	if r.Key.Server != "" {
+		r.useOwnDatabase()
+	}
+}
+
+func (r *Request) useOwnDatabase() {
+	r.Key.Database, r.Key.Server, r.LoginDatabase = r.LoginDatabase, "", ""
+}
+
 // recoveryTime is how long after an outage a server may still be recovering its databases.
 const recoveryTime = time.Minute
 

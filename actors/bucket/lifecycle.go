@@ -21,6 +21,7 @@ func (s *state) dialed(d *dial, c *backend.Conn, err error, now time.Time) []eff
 	if err != nil {
 		out = append(out, s.loginFailed(r, err, now)...)
 		if !d.cut && !s.closed && (s.reach.waitsOut(r, err, now) || s.outlivesPassword(r, err)) {
+			r.leaveServer()
 			out = append(out, s.requeue(r)...)
 			if hasNoRoom(err) && s.conns.closing == 0 && s.conns.idle.spare() > 0 {
 				out = append(out, s.close(s.conns.idle.takeSpare(), "evicted")) // r cannot use it

@@ -22,7 +22,7 @@ func (r *Request) loginID() logins.ID {
 		id.Key.HostName = ""
 	}
 	if r.LoginDatabase != "" {
-		id.Key.Database = r.LoginDatabase
+		id.Key.Database, id.Key.Server = r.LoginDatabase, ""
 	}
 	return id
 }

@@ -23,6 +23,7 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 	case s.pending[r.Session] != nil || s.conns.leases[r.Session] != nil:
 		return []effect{doRefuse{r, errTwice}}
 	}
+	s.reach.route(r)
 	s.arrived++
 	r.order = s.arrived
 	s.accounts.enter(r)
@@ -110,6 +111,7 @@ func (s *state) useSlot(r *Request) []effect {
 		return s.grant(r, nil, false)
 	}
 	r.Digest = s.credentials(r).Digest
+	s.reach.route(r) // its database may have moved while it waited
 	return []effect{s.dial(r, &r.Key)}
 }
 

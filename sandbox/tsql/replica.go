@@ -3,6 +3,7 @@ package tsql
 import (
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 )
 
@@ -11,6 +12,7 @@ import (
 type Replica struct {
 	ServerName string      // @@SERVERNAME of its sessions
 	ReadOnly   atomic.Bool // applies to all databases but the system databases
+	Secondary  sync.Map    // has the lower-case names of further databases that are read-only
 }
 
 func (s *Session) serverName() string {
@@ -23,7 +25,11 @@ func (s *Session) serverName() string {
 // readOnly reports whether the session's server has a read-only copy of d.
 func (s *Session) readOnly(d *database) bool {
 	r := s.login.Replica
-	return r != nil && r.ReadOnly.Load() && !IsSystemDatabase(d.name)
+	if r == nil {
+		return false
+	}
+	_, secondary := r.Secondary.Load(strings.ToLower(d.name))
+	return secondary || r.ReadOnly.Load() && !IsSystemDatabase(d.name)
 }
 
 // IsSystemDatabase reports whether name is master, tempdb, model or msdb.

@@ -35,6 +35,6 @@ func (c *Cache) ForgetDatabase(database string) {
 // Neutral connections count for all databases that they serve: the server checks each USE.
 func (c *Cache) PruneAnswers(connected func(backend.Key) bool) {
 	maps.DeleteFunc(c.answers, func(k backend.Key, a *backend.Answer) bool {
-		return !connected(k) && (a == nil || !a.Shareable || !connected(k.Neutral()))
+		return !connected(k) && (a == nil || !a.Shareable || !connected(a.NeutralKey(k)))
 	})
 }

@@ -75,7 +75,7 @@ func (p *Pool) guessSetup(l *bucket.Lease, s *backendSession) (resets, begins bo
 	case p.shouldRefresh():
 		return false, false // the backend rests for that
 	case s.checkouts.repeated && s.checkouts.arrival == p.settingsPrint(settings):
-		resets = !settings.Context() && p.valuesRestorable(s) // context values differ from client to client
+		resets = !s.routed && !settings.Context() && p.valuesRestorable(s) // context values differ from client to client
 		return resets, resets && p.takesSpare(settings)
 	}
 	return false, s.checkouts.resumed && p.takesSpare(settings) && p.last == noRows && !s.prepared.Due()

@@ -17,16 +17,22 @@ import (
 )
 
 // With pool.share_databases a client uses neutral backends, which have logged in to
-// backend.NeutralDatabase. Three rules keep its requests in its own database:
+// backend.NeutralDatabase. Four rules keep its requests in its own database:
 //
 //   - A reset puts a neutral backend in the neutral database, and a request is sent only after
 //     the server has confirmed a USE of the client's.
 //   - A request therefore never carries a reset. The node sends that first, with the USE.
+//   - With failover hosts, the batch with that USE also checks that the server is the database's
+//     primary. The bucket's choice of a server is only a prediction.
 //   - If a neutral backend fails the client in any way, the client uses backends that log in to
 //     its own database for a while, and gets whatever answer the server has for those.
 
-// unsharedFor is that while.
-const unsharedFor = time.Minute
+// unsharedFor is that while. After a database has moved to another listed server it is
+// unsharedAfterMove, because one login finds the database for all of its clients.
+const (
+	unsharedFor       = time.Minute
+	unsharedAfterMove = 2 * time.Second
+)
 
 // never is Pool.sharesFrom of a client that has stopped sharing for good.
 const never = math.MaxUint32
@@ -38,8 +44,8 @@ func (p *Pool) shares() bool {
 }
 
 // stopSharing makes the client use backends of its own database for a while.
-func (p *Pool) stopSharing(why error) {
-	p.sharesFrom = uint32((p.conn.Age() + unsharedFor) / time.Second)
+func (p *Pool) stopSharing(while time.Duration, why error) {
+	p.sharesFrom = uint32((p.conn.Age() + while) / time.Second)
 	p.conn.Host().Log.Debug("database cannot use a shared connection; logging in to it directly",
 		"bucket", p.conn.Bucket().ID, "user", p.login.key.User, "database", p.login.key.Database, "err", why)
 }
@@ -48,9 +54,20 @@ func (p *Pool) stopSharing(why error) {
 // databases, so they are retired only if a login to the client's own reaches another server.
 func (p *Pool) reportRoleError(s *backendSession, number int32) {
 	p.lease.Conn.ReportRoleError(number, p.login.key.Database)
-	if s.neutral {
-		p.stopSharing(fmt.Errorf("error %d", number))
+	switch why := fmt.Errorf("error %d", number); {
+	case s.routed:
+		p.stopSharing(unsharedAfterMove, why)
+	case s.neutral:
+		p.stopSharing(unsharedFor, why)
 	}
+}
+
+// primaryCheck returns what must follow the setup of a backend that has the given settings.
+func (l *backendLogin) primaryCheck(s *backendSession, has statement.Settings) string {
+	if !s.routed || has.Database() != backend.NeutralDatabase {
+		return ""
+	}
+	return backend.PrimaryCheck(l.key.Database)
 }
 
 // requireLoginDatabase keeps a request that calls ORIGINAL_DB_NAME() off a neutral backend, and its
@@ -80,7 +97,7 @@ func (p *Pool) sharingRefused(req *bucket.Request, err error) bool {
 	if req.LoginDatabase == "" || !errors.As(err, &refused) {
 		return false
 	}
-	p.stopSharing(err)
+	p.stopSharing(unsharedFor, err)
 	return true
 }
 
@@ -96,7 +113,11 @@ func (w preparation) leaveNeutral(err error) error {
 		return err
 	}
 	w.s.requireReset()
-	w.p.stopSharing(err)
+	if e, ok := errors.AsType[*tds.ServerError](err); ok && backend.RoleErrorOf(e) != 0 {
+		w.p.reportRoleError(w.s, backend.RoleErrorOf(e))
+	} else {
+		w.p.stopSharing(unsharedFor, err)
+	}
 	return errPostponed
 }
 
@@ -142,7 +163,7 @@ func (w preparation) returnToDatabase() error {
 	if !ok {
 		return errNotEntered
 	}
-	q := query.Batch(roundtrip.Setup, use, p.conn.Version())
+	q := query.Batch(roundtrip.Setup, use+p.login.primaryCheck(s, p.login.afterReset(s)), p.conn.Version())
 	tds.SetTransaction(q.Body, r.msg.headers.Transaction)
 	if r.msg.reset {
 		q.Reset = r.msg.status & (tds.StatusReset | tds.StatusResetSkipTran)

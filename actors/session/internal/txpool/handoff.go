@@ -26,6 +26,7 @@ type backendSession struct {
 	// needsCleaning: the bucket must run backend.Conn.Clean when the connection returns.
 	needsCleaning bool
 	neutral       bool // it has not logged in to its owner's database, see databases.go
+	routed        bool // it is neutral, and its server is one of several
 
 	settings statement.Settings
 	prepared *prepared.Cache
@@ -107,6 +108,7 @@ func (p *Pool) claim(c *backend.Conn, s *backendSession, want *statement.Setting
 	if s.checkouts.resumed = c.Session.Owner == me && s.user == p.resets.count; s.checkouts.resumed {
 		return
 	}
+	s.routed = c.Key.Server != ""
 	if s.neutral = c.Key.Database != p.login.key.Database; c.Session.Owner != 0 {
 		s.requireReset()
 	} else if s.neutral {

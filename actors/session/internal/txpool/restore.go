@@ -35,7 +35,7 @@ func (t restorer) plan(want *statement.Settings, isolation byte) string {
 	for {
 		sql, ok := statement.Replay(t.from().WithIsolation(isolation), *want, t.login.base)
 		if ok || t.session.needsReset {
-			return sql
+			return sql + t.login.primaryCheck(t.session, t.from())
 		}
 		t.session.requireReset()
 	}
