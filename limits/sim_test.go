@@ -116,6 +116,8 @@ func TestSimulation(t *testing.T) {
 	switch {
 	case *simFor > 0:
 		seeds = 1 << 40
+	case seeds == 0 && testing.Short():
+		seeds = 3
 	case seeds == 0 && raceEnabled:
 		seeds = 8 // one of each setup
 	case seeds == 0:

@@ -12,6 +12,9 @@ func TestMemoryKeepsTheContract(t *testing.T) {
 
 // The walk must come to all ends of calls, or it would prove little.
 func TestWalkComesEverywhere(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it tests the random walk, not a ledger")
+	}
 	seen := map[limits.Status]int{}
 	for seed := range uint64(200) {
 		for status, n := range Lockstep(t, NewMemory(), seed, 200) {
