@@ -162,8 +162,8 @@ external: ## run the leak oracle and the driver suites against the server in SLU
 
 ##@ Benchmarks
 
-mission: ## serve 2,500 tenants on 50 connections from a cold start and write docs/results/mission.md
-	$(GO) run ./scripts/mission --document docs/results/mission.md
+mission: ## serve 2,500 tenants on 50 connections and write docs/results/mission.md; ONLY=all-realistic rewrites that part
+	$(GO) run ./scripts/mission --document docs/results/mission.md$(if $(ONLY), --only $(ONLY))
 
 bench: ## compare with a direct connection and with HAProxy, a local grant with a call to Redis, and count those calls
 	scripts/bench/run.sh

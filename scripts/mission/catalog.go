@@ -23,7 +23,7 @@ var (
 // No tenant's schema is in the catalog, and the procedures differ only in their names.
 // One response therefore serves all queries that differ only in those names.
 type catalogCache struct {
-	responses sync.Map // func() (rig.Recording, error), by the query about tenant 0 and procedure 0
+	responses recordings // by the query about tenant 0 and procedure 0
 }
 
 func (c *catalogCache) run(ctx context.Context, s *tsql.Session, sql string, sink tsql.Sink) error {
@@ -32,14 +32,23 @@ func (c *catalogCache) run(ctx context.Context, s *tsql.Session, sql string, sin
 		return s.Run(ctx, sql, sink)
 	}
 	sql = numberedProcedure.ReplaceAllString(tenantSchema.ReplaceAllString(sql, tenantName(0)), procedureName(0))
-	record, _ := c.responses.LoadOrStore(sql, sync.OnceValues(func() (r rig.Recording, err error) {
-		err = s.Run(context.WithoutCancel(ctx), sql, &r)
-		return r, err
-	}))
-	response, err := record.(func() (rig.Recording, error))()
 	if len(named) == 1 {
 		sink = renamingSink{sink, named[0]}
 	}
+	return c.responses.replay(sql, sink, func(k tsql.Sink) error { return s.Run(context.WithoutCancel(ctx), sql, k) })
+}
+
+// recordings are responses that are computed once.
+type recordings struct {
+	byKey sync.Map // func() (rig.Recording, error)
+}
+
+func (r *recordings) replay(key any, sink tsql.Sink, compute func(tsql.Sink) error) error {
+	record, _ := r.byKey.LoadOrStore(key, sync.OnceValues(func() (response rig.Recording, err error) {
+		err = compute(&response)
+		return response, err
+	}))
+	response, err := record.(func() (rig.Recording, error))()
 	if err != nil {
 		return err
 	}

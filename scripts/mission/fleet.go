@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"sync"
 
 	"sluice.internal/sluice.git/sandbox/redisd"
@@ -15,6 +16,7 @@ type fleet struct {
 	dir     string
 	network rig.Loopback
 	redis   *redisd.Server // nil for a single node
+	standby *standby       // nil without failover_hosts
 	nodes   []*node
 }
 
@@ -23,6 +25,11 @@ func startFleet(ctx context.Context, o options, l layout, dir string, serverPort
 	if l.nodes > 1 {
 		if f.redis, err = redisd.Start("127.0.0.1:0"); err != nil {
 			return nil, err
+		}
+	}
+	if l.failoverHosts {
+		if f.standby, err = startStandby(); err != nil {
+			return nil, errors.Join(err, f.stop())
 		}
 	}
 	for range min(max(l.nodes, 1), o.connections) {
@@ -66,6 +73,21 @@ func (f *fleet) heldConnections(ctx context.Context) (held int, err error) {
 	return held, nil
 }
 
+// metrics returns the sum of the nodes' metrics.
+func (f *fleet) metrics(ctx context.Context) (rig.Metrics, error) {
+	sum := rig.Metrics{}
+	for _, n := range f.nodes {
+		page, err := n.get(ctx, n.ports.Metrics, "/metrics")
+		if err != nil {
+			return nil, err
+		}
+		for name, value := range rig.ParseMetrics(page) {
+			sum[name] += value
+		}
+	}
+	return sum, nil
+}
+
 func (f *fleet) stop() error {
 	errs := make([]error, len(f.nodes))
 	var wg sync.WaitGroup
@@ -75,5 +97,33 @@ func (f *fleet) stop() error {
 	if wg.Wait(); f.redis != nil {
 		f.redis.Stop(false)
 	}
+	if f.standby != nil {
+		errs = append(errs, f.standby.stop())
+	}
 	return errors.Join(errs...)
+}
+
+// standby is a failover host that never becomes the primary: it closes every connection.
+type standby struct {
+	net.Listener
+	accepting sync.WaitGroup
+}
+
+func startStandby() (*standby, error) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, err
+	}
+	s := &standby{Listener: l}
+	s.accepting.Go(func() {
+		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+			_ = c.Close()
+		}
+	})
+	return s, nil
+}
+
+func (s *standby) stop() error {
+	defer s.accepting.Wait()
+	return s.Close()
 }

@@ -14,16 +14,24 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
+// Streams of random numbers for one seed.
+const (
+	scheduleStream = iota
+	balancerStream
+	migrationStream
+	firstWorkerStream
+)
+
 // A call is one unit of a tenant's work: a request, or a transaction.
 type call struct {
-	due       time.Duration // after the start of the load
-	procedure int
+	due    time.Duration // after the start of the load
+	choice int           // below procedures; selects what the call does
 }
 
 // schedule returns each tenant's calls in order. Arrivals are a Poisson process
 // with exactly rate × duration calls; they do not depend on the responses.
 func schedule(o options) [][]call {
-	r := rand.New(rand.NewPCG(o.seed, 0))
+	r := rand.New(rand.NewPCG(o.seed, scheduleStream))
 	due := make([]time.Duration, o.calls())
 	for i := range due {
 		due[i] = time.Duration(r.Int64N(int64(o.duration)))
@@ -39,16 +47,43 @@ func schedule(o options) [][]call {
 
 // outcomes collects how calls ended.
 type outcomes struct {
-	mu        sync.Mutex
-	latencies []time.Duration // of served calls, from the time they were due
-	last      time.Duration   // when the last call was served
-	errors    map[string]int  // by kind
+	mu      sync.Mutex
+	samples []sample
+	errors  map[string]int // by kind
 }
 
-func (out *outcomes) served(due, now time.Duration) {
+// A sample is a call's times, after the start of the load. A call that was not
+// served ends with the grace period, so that it does not improve the latencies.
+type sample struct {
+	due, end time.Duration
+	served   bool
+}
+
+// latencies returns the sorted latencies of some calls, from the time they were due.
+func (out *outcomes) latencies(include func(sample) bool) (all []time.Duration) {
+	for _, s := range out.samples {
+		if include(s) {
+			all = append(all, s.end-s.due)
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+// lastServed returns when the last call was served.
+func (out *outcomes) lastServed() (last time.Duration) {
+	for _, s := range out.samples {
+		if s.served {
+			last = max(last, s.end)
+		}
+	}
+	return last
+}
+
+func (out *outcomes) add(s sample) {
 	out.mu.Lock()
 	defer out.mu.Unlock()
-	out.latencies, out.last = append(out.latencies, now-due), max(out.last, now)
+	out.samples = append(out.samples, s)
 }
 
 func (out *outcomes) failed(stage string, err error) {
@@ -68,14 +103,17 @@ func (out *outcomes) failed(stage string, err error) {
 
 const connectWithin = time.Minute
 
-// connectAll connects all tenants at once, spread over the addresses, and returns those that logged in.
-func connectAll(ctx context.Context, o options, w workload, addresses []string, out *outcomes) []*tenant {
+// connectAll connects the tenants, atOnce at a time and spread over the addresses, and returns those that logged in.
+func connectAll(ctx context.Context, o options, w workload, addresses []string, atOnce int, out *outcomes) []*tenant {
 	all := make([]*tenant, o.tenants)
-	deadline, balancer := time.Now().Add(connectWithin), rand.New(rand.NewPCG(o.seed, 1))
+	deadline, balancer := time.Now().Add(connectWithin), rand.New(rand.NewPCG(o.seed, balancerStream))
 	var wg sync.WaitGroup
+	connecting := make(chan struct{}, atOnce)
 	for id := 0; id < o.tenants && ctx.Err() == nil; id++ {
 		address := addresses[balancer.IntN(len(addresses))]
+		connecting <- struct{}{}
 		wg.Go(func() {
+			defer func() { <-connecting }()
 			t := &tenant{id: id, account: w.layout.account(id)}
 			if err := t.connect(address, w.manualCommit, deadline); err != nil {
 				out.failed("login: ", err)
@@ -89,30 +127,82 @@ func connectAll(ctx context.Context, o options, w workload, addresses []string, 
 	return slices.DeleteFunc(all, func(t *tenant) bool { return t == nil })
 }
 
-// offer makes every call when it is due, or as soon as the tenant's previous call
-// has ended. Calls that have not ended after the grace period are abandoned.
-func offer(ctx context.Context, o options, w workload, tenants []*tenant, out *outcomes) {
-	calls, start := schedule(o), time.Now()
-	ctx, cancel := context.WithDeadline(ctx, start.Add(o.duration+o.grace))
-	defer cancel()
-	var wg sync.WaitGroup
+func closeAll(tenants []*tenant) {
 	for _, t := range tenants {
+		t.close()
+	}
+}
+
+// A load makes the tenants' calls for the duration of its options. Calls that have
+// not ended after the grace period are abandoned.
+type load struct {
+	options
+	workload workload
+	tenants  []*tenant
+	out      *outcomes
+	start    time.Time
+}
+
+// offer makes every call when it is due, or as soon as the tenant's previous call has ended.
+func (l load) offer(ctx context.Context) {
+	ctx, cancel := l.limit(ctx)
+	defer cancel()
+	calls := schedule(l.options)
+	var wg sync.WaitGroup
+	for _, t := range l.tenants {
 		wg.Go(func() {
-			conn := t.client.Conn()
-			_ = conn.SetDeadline(time.Time{}) // on a broken connection the first call fails
-			defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })()
 			for _, c := range calls[t.id] {
-				if !rig.Sleep(ctx, c.due-time.Since(start)) {
-					return
-				}
-				switch err := t.run(w, c); {
-				case err == nil:
-					out.served(c.due, time.Since(start))
-				case !errors.Is(err, os.ErrDeadlineExceeded):
-					out.failed("", err)
+				l.call(ctx, t, c)
+			}
+		})
+	}
+	wg.Wait()
+}
+
+// saturate keeps n calls in progress, each of a random idle tenant.
+func (l load) saturate(ctx context.Context, n int) {
+	ctx, cancel := l.limit(ctx)
+	defer cancel()
+	n = min(n, len(l.tenants))
+	var wg sync.WaitGroup
+	for worker := range n {
+		wg.Go(func() {
+			// Each worker has every nth tenant, so no tenant makes two calls at a time.
+			r, own := rand.New(rand.NewPCG(l.seed, uint64(worker)+firstWorkerStream)), (len(l.tenants)-worker+n-1)/n
+			for due := time.Since(l.start); due < l.duration; due = time.Since(l.start) {
+				if !l.call(ctx, l.tenants[worker+n*r.IntN(own)], call{due, r.IntN(procedures)}) {
+					return // a broken connection would fail in a tight loop
 				}
 			}
 		})
 	}
 	wg.Wait()
+}
+
+// limit returns a context that ends with the grace period, and then interrupts the calls in progress.
+func (l load) limit(ctx context.Context) (context.Context, func()) {
+	setDeadlines := func(deadline time.Time) {
+		for _, t := range l.tenants {
+			_ = t.client.Conn().SetDeadline(deadline) // on a broken connection the next call fails
+		}
+	}
+	setDeadlines(time.Time{})
+	ctx, cancel := context.WithDeadline(ctx, l.start.Add(l.duration+l.grace))
+	stop := context.AfterFunc(ctx, func() { setDeadlines(time.Now()) })
+	return ctx, func() { stop(); cancel() }
+}
+
+// call waits until a call is due, makes it, and reports whether it was served.
+func (l load) call(ctx context.Context, t *tenant, c call) bool {
+	s := sample{due: c.due, end: l.duration + l.grace}
+	if rig.Sleep(ctx, c.due-time.Since(l.start)) {
+		switch err := t.run(l.workload, c); {
+		case err == nil:
+			s.end, s.served = time.Since(l.start), true
+		case !errors.Is(err, os.ErrDeadlineExceeded):
+			l.out.failed("", err)
+		}
+	}
+	l.out.add(s)
+	return s.served
 }

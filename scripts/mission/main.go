@@ -1,78 +1,18 @@
 // Mission measures the workload that Sluice is built for: thousands of mostly idle
-// tenants on a small pool, from a cold start. See README.md.
+// tenants on a small pool. See README.md.
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
-	"math"
 	"os"
 	"os/signal"
-	"slices"
-	"strings"
 	"syscall"
-	"time"
 
 	"sluice.internal/sluice.git/scripts/rig"
 )
-
-type options struct {
-	sluice, nodeFlags    string
-	only                 string
-	tenants, connections int
-	rate                 float64
-	duration, grace      time.Duration
-	loginTime, queryTime time.Duration
-	seed                 uint64
-	document, keep       string
-}
-
-func (o options) calls() int { return int(math.Round(o.rate * o.duration.Seconds())) }
-
-func parseOptions(args []string) (o options, err error) {
-	f := flag.NewFlagSet("mission", flag.ContinueOnError)
-	f.StringVar(&o.sluice, "sluice", "", "binary to measure (default: build this checkout)")
-	f.StringVar(&o.nodeFlags, "node-flags", "", "additional flags for the node")
-	f.StringVar(&o.only, "only", "", "comma-separated workloads, see docs/results/mission.md (default: all)")
-	f.IntVar(&o.tenants, "tenants", 2500, "connected clients")
-	f.IntVar(&o.connections, "connections", 50, "max_connections of the bucket")
-	f.Float64Var(&o.rate, "rate", 417, "calls offered per second")
-	f.DurationVar(&o.duration, "duration", 30*time.Second, "how long calls are offered")
-	f.DurationVar(&o.grace, "grace", time.Second, "how long calls may take to finish afterwards")
-	f.DurationVar(&o.loginTime, "login-time", 20*time.Millisecond, "time of a login at the server")
-	f.DurationVar(&o.queryTime, "query-time", 2*time.Millisecond, "minimum time of a query or commit at the server")
-	f.Uint64Var(&o.seed, "seed", 1, "seed of the arrival times, tenants and procedures")
-	f.StringVar(&o.document, "document", "", "Markdown file to write the results to")
-	f.StringVar(&o.keep, "keep", "", "directory in which to keep the nodes' configuration and logs")
-	if err := f.Parse(args); err != nil {
-		return o, err
-	}
-	if f.NArg() > 0 {
-		return o, fmt.Errorf("unexpected argument %q", f.Arg(0))
-	}
-	if o.tenants < 1 || o.connections < 1 || o.duration <= 0 || o.calls() < 1 {
-		return o, errors.New("--tenants, --connections, --rate and --duration must be positive")
-	}
-	return o, nil
-}
-
-func selectWorkloads(only string) (selected []workload, err error) {
-	all := workloads()
-	if only == "" {
-		return all, nil
-	}
-	for name := range strings.SplitSeq(only, ",") {
-		i := slices.IndexFunc(all, func(w workload) bool { return w.name == name })
-		if i < 0 {
-			return nil, fmt.Errorf("unknown workload %q", name)
-		}
-		selected = append(selected, all[i])
-	}
-	return selected, nil
-}
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -89,7 +29,7 @@ func measure(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	selected, err := selectWorkloads(o.only)
+	realistic, simple, err := selectWorkloads(o)
 	if err != nil {
 		return err
 	}
@@ -103,24 +43,49 @@ func measure(ctx context.Context, args []string) error {
 			return err
 		}
 	}
-	fmt.Print(tableHeader)
-	var results []result
 	var failed []error
-	for _, w := range selected {
+	// finish writes a part as soon as it is measured, so that an error in the next does not lose it.
+	finish := func(heading, text string) {
+		if o.document != "" {
+			failed = append(failed, writeSection(o.document, heading, text))
+		}
+	}
+	check := func(name string, f faults) {
+		if len(f) > 0 {
+			failed = append(failed, fmt.Errorf("workload %s failed", name))
+		}
+	}
+
+	var measurements []measurement
+	for _, v := range realistic {
+		v.sluice = o.sluice
+		m, err := runVariant(ctx, v, dir)
+		if err != nil {
+			return fmt.Errorf("%s: %w", v.name, err)
+		}
+		measurements = append(measurements, m)
+		fmt.Println(m.text(measurements[0]))
+		check(v.name, m.faults())
+	}
+	if len(realistic) > 0 {
+		finish(realisticHeading, realisticSection(o, measurements))
+	}
+
+	var results []result
+	for i, w := range simple {
+		if i == 0 {
+			fmt.Print(tableHeader)
+		}
 		r, err := run(ctx, o, w, dir)
 		if err != nil {
-			return fmt.Errorf("%s: %w", w.name, err)
+			return errors.Join(append(failed, fmt.Errorf("%s: %w", w.name, err))...)
 		}
 		fmt.Print(r.tableRow())
 		results = append(results, r)
-		if len(r.faults()) > 0 {
-			failed = append(failed, fmt.Errorf("workload %s failed", w.name))
-		}
+		check(w.name, r.faults())
 	}
-	if o.document != "" {
-		var page bytes.Buffer
-		writeDocument(&page, o, "go run ./scripts/mission "+strings.Join(args, " "), results)
-		failed = append(failed, os.WriteFile(o.document, page.Bytes(), 0o644))
+	if len(simple) > 0 {
+		finish(simpleHeading, simpleSection(o, results))
 	}
 	return errors.Join(failed...)
 }

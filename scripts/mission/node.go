@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -46,12 +47,15 @@ func (f *fleet) startNode(ctx context.Context, o options, l layout, serverPort i
 	if n.ports, err = n.network.Ports(); err != nil {
 		return nil, err
 	}
-	login, name := "", fmt.Sprint("node-", len(f.nodes)+1)
+	bucket, name := "", fmt.Sprint("node-", len(f.nodes)+1)
 	if l.executeOnly {
-		login = fmt.Sprintf(", username: %s, password: %s", catalogUser, password)
+		bucket = fmt.Sprintf(", username: %s, password: %s", catalogUser, password)
+	}
+	if f.standby != nil {
+		bucket += fmt.Sprintf(", failover_hosts: [%q]", f.standby.Addr())
 	}
 	config, bootstrap := filepath.Join(f.dir, name+".yaml"), f.redis != nil && len(f.nodes) == 0
-	text := fmt.Sprintf(nodeConfig, name, n.ports.TDS, n.ports.Health, n.ports.Metrics, f.dir, bootstrap, serverPort, o.connections, login) + f.membership(n)
+	text := fmt.Sprintf(nodeConfig, name, n.ports.TDS, n.ports.Health, n.ports.Metrics, f.dir, bootstrap, serverPort, o.connections, bucket) + f.membership(n)
 	if l.databases > 0 {
 		text += "pool: {share_databases: true}\n"
 	}
@@ -62,7 +66,7 @@ func (f *fleet) startNode(ctx context.Context, o options, l layout, serverPort i
 	if n.process, err = rig.StartProcess(name, filepath.Join(f.dir, name+".log"), argv); err != nil {
 		return nil, err
 	}
-	ready := rig.Eventually(ctx, nodeStartWithin, func() bool { return !n.process.Running() || n.get(ctx, "/health/ready", nil) == nil })
+	ready := rig.Eventually(ctx, nodeStartWithin, func() bool { return !n.process.Running() || n.ready(ctx) })
 	if !ready || !n.process.Running() {
 		return nil, errors.Join(fmt.Errorf("the node did not become ready:\n%s", n.process.Tail()), n.stop())
 	}
@@ -73,32 +77,38 @@ func (n *node) address(port int) string { return net.JoinHostPort(n.network.Node
 
 func (n *node) stop() error { return n.process.End(syscall.SIGTERM, nodeStopWithin) }
 
-// get requests a page of the health port and decodes it into v, unless v is nil.
-func (n *node) get(ctx context.Context, path string, v any) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.address(n.ports.Health)+path, nil)
+// get requests a page of the health or metrics port.
+func (n *node) get(ctx context.Context, port int, path string) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.address(port)+path, nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	resp, err := n.http.Do(req)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s: %s", path, resp.Status)
+		return nil, fmt.Errorf("%s: %s", path, resp.Status)
 	}
-	if v == nil {
-		return nil
-	}
-	return json.NewDecoder(resp.Body).Decode(v)
+	return io.ReadAll(resp.Body)
+}
+
+func (n *node) ready(ctx context.Context) bool {
+	_, err := n.get(ctx, n.ports.Health, "/health/ready")
+	return err == nil
 }
 
 // heldConnections returns how many server connections clients still hold after
 // the node has had some time to release them.
 func (n *node) heldConnections(ctx context.Context) (held int, err error) {
 	rig.Eventually(ctx, releaseWithin, func() bool {
+		var page []byte
 		var h rig.Health
-		held, err = 0, n.get(ctx, "/health", &h)
+		if page, err = n.get(ctx, n.ports.Health, "/health"); err == nil {
+			err = json.Unmarshal(page, &h)
+		}
+		held = 0
 		for _, b := range h.Buckets {
 			held += b.InUse
 		}

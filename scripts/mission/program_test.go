@@ -1,6 +1,7 @@
 package main
 
 import (
+	"strings"
 	"testing"
 
 	"sluice.internal/sluice.git/scripts/rig"
@@ -21,6 +22,38 @@ func TestProgramServesManyTenants(t *testing.T) {
 			}
 			if faults := r.faults(); len(faults) > 0 || len(r.latencies) != 200 {
 				t.Errorf("%d of 200 calls were served; %q", len(r.latencies), faults)
+			}
+		})
+	}
+}
+
+// The realistic workload at a small size, with every option in some run. Only counts are asserted.
+func TestProgramServesRealisticWorkload(t *testing.T) {
+	sluice, err := rig.Build(t.Context(), t.TempDir(), false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, flags := range map[string]string{
+		"stall": "--stall 200ms --recovery 200ms --catalog-time 1ms",
+		"fleet": "--nodes 3 --bucket-login --failover-hosts",
+		"queue": "--queue 20 --work-time 20ms",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			v := variant{name: name, options: testOptions(t, smallRealistic+flags)}
+			v.sluice = sluice
+			m := runSmall(t, v)
+			if v.queue == 0 && len(m.out.samples) != 200 {
+				t.Errorf("%d calls, want 200", len(m.out.samples))
+			}
+			if v.queue > 0 && len(m.queueLengths) == 0 {
+				t.Error("the queue was not sampled")
+			}
+			if _, reported := m.last.waitedRoundTrips(); !reported || m.last.logins == 0 {
+				t.Errorf("round trips reported: %t; %d logins", reported, m.last.logins)
+			}
+			if text := m.text(m); strings.Contains(text, "after the end of a 200ms stall") != (v.stall > 0) {
+				t.Errorf("the stall is misreported:\n%s", text)
 			}
 		})
 	}

@@ -2,12 +2,8 @@ package main
 
 import (
 	"fmt"
-	"io"
-	"runtime"
 	"strings"
-	"time"
 
-	"sluice.internal/sluice.git/scripts/rig"
 	"sluice.internal/sluice.git/scripts/stats"
 )
 
@@ -17,25 +13,19 @@ const tableHeader = `| Workload | Calls served per second | Errors | p50 (ms) | 
 
 func (r result) tableRow() string {
 	ms := func(q float64) float64 { return stats.Quantile(r.latencies, q).Seconds() * 1000 }
-	verdict := "passed"
-	if faults := r.faults(); len(faults) > 0 {
-		verdict = "FAILED: " + strings.Join(faults, "; ")
-	}
 	return fmt.Sprintf("| `%s` | %.0f | %d | %.1f | %.1f | %.1f | %.0f | %d | %d | %.1f | %.1f | %s |\n",
 		r.workload.name, r.rate(), r.errorCount(), ms(0.5), ms(0.9), ms(0.99), ms(1), r.peak, r.first.logins,
-		r.laterLogins(), r.perThousandRequests(r.server.nodeQueries), verdict)
+		r.laterLogins(), r.perThousandRequests(r.server.nodeQueries), r.faults().verdict())
 }
 
-// writeDocument writes the page of docs/results.
-func writeDocument(w io.Writer, o options, command string, results []result) {
-	fmt.Fprintf(w, `# Many tenants on one bucket
+// simpleSection returns the part of the page about the simple workloads.
+func simpleSection(o options, results []result) string {
+	w := new(strings.Builder)
+	fmt.Fprintf(w, `%d tenants connect at once, and then offer %g calls per second for %v. Unless its workload says otherwise, a run has one node, one login and one database, with default transaction pooling and `+"`max_connections: %d`"+`. Workloads with several databases set `+"`pool.share_databases`"+`. Each workload starts new nodes, and there is no warm-up. The embedded server takes %v per login and at least %v per query or commit; it is not Microsoft SQL Server. [scripts/mission](../../scripts/mission/README.md) explains the method and the columns.
 
-%d tenants connect at once, and then offer %g calls per second for %v. Unless its workload says otherwise, a run has one node, one login and one database, with default transaction pooling and `+"`max_connections: %d`"+`. Workloads with several databases set `+"`pool.share_databases`"+`. Each workload starts new nodes, and there is no warm-up. The embedded server takes %v per login and at least %v per query or commit; it is not Microsoft SQL Server. [scripts/mission](../../scripts/mission/README.md) explains the method and the columns.
+%s
 
-Written by `+"`%s`"+` on %s: %s, %d cores, %s, %s. Tenants, node and server share the machine.
-
-`, o.tenants, o.rate, o.duration, o.connections, o.loginTime, o.queryTime,
-		command, time.Now().Format(time.DateOnly), rig.CPUModel(), runtime.NumCPU(), runtime.GOOS, runtime.Version())
+`, o.tenants, o.rate, o.duration, o.connections, o.loginTime, o.queryTime, provenance(o))
 	fmt.Fprint(w, tableHeader)
 	for _, r := range results {
 		fmt.Fprint(w, r.tableRow())
@@ -44,4 +34,5 @@ Written by `+"`%s`"+` on %s: %s, %d cores, %s, %s. Tenants, node and server shar
 	for _, r := range results {
 		fmt.Fprintf(w, "| `%s` | %s |\n", r.workload.name, r.workload.summary)
 	}
+	return w.String()
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -43,21 +44,43 @@ func (r result) perThousandRequests(n int) float64 {
 	return 1000 * float64(n) / float64(max(1, r.server.requests))
 }
 
-// faults lists the reasons why the workload failed; none means that it passed.
-func (r result) faults() (all []string) {
-	add := func(n int, what string) {
-		if n > 0 {
-			all = append(all, fmt.Sprintf("%s: %d", what, n))
-		}
+// faults are the reasons why a run failed; none means that it passed.
+type faults []string
+
+func (f *faults) add(n int, what string) {
+	if n > 0 {
+		*f = append(*f, fmt.Sprintf("%s: %d", what, n))
 	}
-	for _, kind := range slices.Sorted(maps.Keys(r.errors)) {
-		add(r.errors[kind], kind)
+}
+
+func (f *faults) addErrors(byKind map[string]int) {
+	for _, kind := range slices.Sorted(maps.Keys(byKind)) {
+		f.add(byKind[kind], kind)
 	}
-	add(r.offered-len(r.latencies), "calls not served")
-	add(r.peak-r.limit, "server connections above the limit")
-	add(r.held, "server connections held after the load")
-	add(r.server.notReset, "requests on another tenant's connection without a reset")
-	add(r.server.autocommits, "updates outside their transaction")
-	add(r.lostUpdates, "committed updates lost")
-	return all
+}
+
+func (f faults) verdict() string {
+	if len(f) == 0 {
+		return "passed"
+	}
+	return "FAILED: " + strings.Join(f, "; ")
+}
+
+// Faults that any workload can have.
+const (
+	notServed  = "calls not served"
+	aboveLimit = "server connections above the limit"
+	stillHeld  = "server connections held after the load"
+	notReset   = "requests on another tenant's connection without a reset"
+)
+
+func (r result) faults() (f faults) {
+	f.addErrors(r.errors)
+	f.add(r.offered-len(r.latencies), notServed)
+	f.add(r.peak-r.limit, aboveLimit)
+	f.add(r.held, stillHeld)
+	f.add(r.server.notReset, notReset)
+	f.add(r.server.autocommits, "updates outside their transaction")
+	f.add(r.lostUpdates, "committed updates lost")
+	return f
 }

@@ -6,7 +6,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"sluice.internal/sluice.git/scripts/rig"
@@ -15,15 +14,23 @@ import (
 // Server logins in the first 1/warmUpPart of the load fill the pool, and are counted apart.
 const warmUpPart = 10
 
+// runDir makes the directory of one run.
+func runDir(o options, parent, name string) (dir string, cleanUp func(), err error) {
+	dir = filepath.Join(parent, name)
+	return dir, func() {
+		if o.keep == "" {
+			_ = os.RemoveAll(dir) // a temporary directory
+		}
+	}, rig.RunDir(dir)
+}
+
 // run measures one workload on a new server and new nodes, whose files are below dir.
 func run(ctx context.Context, o options, w workload, dir string) (r result, err error) {
-	dir = filepath.Join(dir, w.name)
-	if err := rig.RunDir(dir); err != nil {
+	dir, cleanUp, err := runDir(o, dir, w.name)
+	if err != nil {
 		return r, err
 	}
-	if o.keep == "" {
-		defer os.RemoveAll(dir) //nolint:errcheck // a temporary directory
-	}
+	defer cleanUp()
 	s, err := startServer(ctx, o, w.layout)
 	if err != nil {
 		return r, err
@@ -36,21 +43,16 @@ func run(ctx context.Context, o options, w workload, dir string) (r result, err 
 	defer func() { err = errors.Join(err, f.stop()) }()
 
 	var out outcomes
-	tenants := connectAll(ctx, o, w, f.addresses(), &out)
-	defer func() {
-		for _, t := range tenants {
-			t.close()
-		}
-	}()
+	tenants := connectAll(ctx, o, w, f.addresses(), o.tenants, &out)
+	defer closeAll(tenants)
 	warm := make(chan counts, 1)
 	time.AfterFunc(o.duration/warmUpPart, func() { warm <- counts{s.Stats().TotalLogins, s.engine.observations().requests} })
-	offer(ctx, o, w, tenants, &out)
+	load{o, w, tenants, &out, time.Now()}.offer(ctx)
 	held, err := f.heldConnections(ctx)
 	if err != nil {
 		return r, err
 	}
 
-	slices.Sort(out.latencies)
 	stats := s.Stats()
 	var first counts
 	select {
@@ -59,7 +61,8 @@ func run(ctx context.Context, o options, w workload, dir string) (r result, err 
 		return r, ctx.Err()
 	}
 	r = result{
-		workload: w, offered: o.calls(), latencies: out.latencies, elapsed: max(o.duration, out.last), errors: out.errors,
+		workload: w, offered: o.calls(), latencies: out.latencies(func(s sample) bool { return s.served }),
+		elapsed: max(o.duration, out.lastServed()), errors: out.errors,
 		limit: o.connections, peak: stats.PeakConnections, first: first, logins: stats.TotalLogins, held: held, server: s.engine.observations(),
 	}
 	for _, t := range tenants {

@@ -21,6 +21,25 @@ type server struct {
 }
 
 func startServer(ctx context.Context, o options, l layout) (*server, error) {
+	config := serverOptions(o, l)
+	inner, err := newDatabases(ctx, config.Databases, setup(o.tenants), database)
+	if err != nil {
+		return nil, err
+	}
+	e := &engine{Engine: inner, queryTime: o.queryTime, seen: observations{committed: map[int]int{}}}
+	if l.halfLoad {
+		e.queryTime = time.Duration(float64(o.connections) / 2 / o.rate * float64(time.Second))
+	}
+	config.Engine = e
+	s, err := sandbox.Start(config)
+	if err != nil {
+		return nil, err
+	}
+	return &server{s, e}, nil
+}
+
+// serverOptions returns the options, apart from the engine, of a server with the layout's logins and databases.
+func serverOptions(o options, l layout) sandbox.Options {
 	databases := []string{database}
 	logins := map[string]sandbox.Login{catalogUser: {Password: password}, appUser: {Password: password, ExecuteOnly: l.executeOnly}}
 	for id := range o.tenants {
@@ -30,24 +49,36 @@ func startServer(ctx context.Context, o options, l layout) (*server, error) {
 			databases = append(databases, a.database)
 		}
 	}
-	inner, err := tsql.New(tsql.Options{Databases: databases, ServerName: "mission"})
+	return sandbox.Options{LoginDelay: o.loginTime, Encryption: sandbox.EncryptionOff, Databases: databases, Logins: logins}
+}
+
+// newDatabases returns an engine with databases, and runs the batches in those that are to be filled.
+func newDatabases(ctx context.Context, databases, batches []string, fill ...string) (*tsql.Engine, error) {
+	e, err := tsql.New(tsql.Options{Databases: databases, ServerName: "mission"})
 	if err != nil {
 		return nil, err
 	}
-	e := &engine{Engine: inner, queryTime: o.queryTime, seen: observations{committed: map[int]int{}}}
-	if l.halfLoad {
-		e.queryTime = time.Duration(float64(o.connections) / 2 / o.rate * float64(time.Second))
+	for _, name := range fill {
+		if err := runBatches(ctx, e, name, batches); err != nil {
+			return nil, errors.Join(fmt.Errorf("creating the database %s: %w", name, err), e.Close())
+		}
 	}
-	if err := e.setup(ctx, setup(o.tenants)); err != nil {
-		return nil, errors.Join(fmt.Errorf("creating the database: %w", err), e.Close())
-	}
-	s, err := sandbox.Start(sandbox.Options{
-		Engine: e, LoginDelay: o.loginTime, Encryption: sandbox.EncryptionOff, Databases: databases, Logins: logins,
-	})
+	return e, nil
+}
+
+func runBatches(ctx context.Context, e *tsql.Engine, database string, batches []string) error {
+	s, err := e.NewSession(1, tsql.LoginOptions{User: catalogUser, Database: database, ANSIDefaults: true})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return &server{s, e}, nil
+	defer s.Close()
+	var sink errorSink
+	for _, batch := range append(append([]string{"BEGIN TRANSACTION"}, batches...), "COMMIT") {
+		if err := errors.Join(s.Run(ctx, batch, &sink), sink.err); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // observations are what the server has seen of requests.
@@ -80,21 +111,6 @@ func (e *engine) observations() observations {
 	seen := e.seen
 	seen.committed = maps.Clone(seen.committed)
 	return seen
-}
-
-func (e *engine) setup(ctx context.Context, batches []string) error {
-	s, err := e.Engine.NewSession(1, tsql.LoginOptions{User: catalogUser, Database: database, ANSIDefaults: true})
-	if err != nil {
-		return err
-	}
-	defer s.Close()
-	var sink errorSink
-	for _, batch := range append(append([]string{"BEGIN TRANSACTION"}, batches...), "COMMIT") {
-		if err := errors.Join(s.Run(ctx, batch, &sink), sink.err); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // NewSession implements sandbox.Engine.

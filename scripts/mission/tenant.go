@@ -22,6 +22,10 @@ type tenant struct {
 	client *tdstest.Client
 
 	uncommitted, committed int // updates that were acknowledged
+
+	// In the realistic workload:
+	calls        int   // begun so far; the number of a call identifies its write
+	acknowledged []int // calls whose write was committed
 }
 
 // connect logs in. The deadline stays on the connection.
@@ -32,12 +36,14 @@ func (t *tenant) connect(address string, manualCommit bool, deadline time.Time) 
 	if err := t.client.Conn().SetDeadline(deadline); err != nil {
 		return err
 	}
-	err = t.client.Connect(tdstest.ClientConfig{Encryption: tds.EncryptNotSupported, Login: tds.Login7{
-		PacketSize: tds.DefaultPacketSize, OptionFlags1: tds.LoginUseDB | tds.LoginInitDBFatal | tds.LoginSetLang, OptionFlags2: tds.LoginODBC,
-		HostName: "mission", AppName: "mission", UserName: t.user, Password: password, Database: t.database,
-	}})
+	login := t.driver.login()
+	login.UserName, login.Password, login.Database = t.user, password, t.database
+	err = t.client.Connect(tdstest.ClientConfig{Encryption: tds.EncryptNotSupported, Login: login})
+	if err == nil {
+		err = t.driver.initialize(t)
+	}
 	if err == nil && manualCommit {
-		_, err = t.response(t.client.TransMgr(tds.TransMgr{Type: tds.TMBegin}))
+		err = t.transaction(tds.TransMgr{Type: tds.TMBegin}, 0)
 	}
 	return err
 }
@@ -59,7 +65,7 @@ func (t *tenant) run(w workload, c call) error {
 	if err != nil {
 		end.Type = tds.TMRollback
 	}
-	if _, endErr := t.response(t.client.TransMgr(end)); err == nil {
+	if endErr := t.transaction(end, 0); err == nil {
 		err = endErr
 	}
 	if err == nil {
@@ -67,6 +73,22 @@ func (t *tenant) run(w workload, c call) error {
 	}
 	t.uncommitted = 0
 	return err
+}
+
+func (t *tenant) transaction(m tds.TransMgr, status tds.Status) error {
+	m.Headers.Transaction = t.client.Transaction
+	_, err := t.response(t.client.Send(tds.PacketTransMgr, status, m.Append(nil, t.client.Version)))
+	return err
+}
+
+// batches sends batches one at a time, until one fails.
+func (t *tenant) batches(texts ...string) error {
+	for _, text := range texts {
+		if _, err := t.response(t.client.Batch(text, 0)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (t *tenant) executeSQL(text string) (tdstest.Response, error) {

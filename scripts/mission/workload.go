@@ -30,6 +30,9 @@ type layout struct {
 	nodes       int // 0: one
 	// halfLoad makes queries take so long that half of the connections are in use.
 	halfLoad bool
+	// mixedDrivers gives each tenant one of the imitated drivers.
+	mixedDrivers  bool
+	failoverHosts bool
 }
 
 const (
@@ -77,7 +80,7 @@ func readThenProcedure(t *tenant, c call) error {
 	if err := read(t, c); err != nil {
 		return err
 	}
-	return t.expectOwnName(t.procedure("dbo." + procedureName(c.procedure)))
+	return t.expectOwnName(t.procedure("dbo." + procedureName(c.choice)))
 }
 
 // Names on the server.
@@ -93,10 +96,16 @@ func tenantName(id int) string { return fmt.Sprintf("tenant_%06d", id) }
 func procedureName(i int) string { return fmt.Sprintf("order_step_%03d", i) }
 
 // account is where a tenant connects to and finds its data.
-type account struct{ user, database, schema string }
+type account struct {
+	user, database, schema string
+	driver                 *driver
+}
 
 func (l layout) account(id int) account {
-	a := account{user: appUser, database: database, schema: "dbo"}
+	a := account{user: appUser, database: database, schema: "dbo", driver: &driver{appName: "mission"}}
+	if l.mixedDrivers {
+		a.driver = driverOf(id)
+	}
 	if l.ownSchema {
 		a.schema = tenantName(id)
 	}

@@ -33,11 +33,11 @@ func (p *Probe) Metrics(ctx context.Context, n *Node) (Metrics, error) {
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("%s: /metrics: %s", n.Name, resp.Status)
 	}
-	return parseMetrics(body), nil
+	return ParseMetrics(body), nil
 }
 
-// parseMetrics reads the Prometheus text format. Lines that are none are left out.
-func parseMetrics(page []byte) Metrics {
+// ParseMetrics reads the Prometheus text format. Lines that are none are left out.
+func ParseMetrics(page []byte) Metrics {
 	m := Metrics{}
 	for lines := bufio.NewScanner(bytes.NewReader(page)); lines.Scan(); {
 		line := lines.Text()

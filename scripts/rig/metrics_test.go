@@ -3,7 +3,7 @@ package rig
 import "testing"
 
 func TestParseMetrics(t *testing.T) {
-	m := parseMetrics([]byte(`# HELP a it
+	m := ParseMetrics([]byte(`# HELP a it
 # TYPE a gauge
 a 3
 b{bucket_id="x",pin_reason="temp table"} 2

@@ -68,7 +68,7 @@ var metricType = regexp.MustCompile(`(?m)^# TYPE (\w+) (\w+)$`)
 
 // addMetrics takes in metrics with their labels.
 func (f forms) addMetrics(page []byte) {
-	for name := range parseMetrics(page) {
+	for name := range ParseMetrics(page) {
 		f[name] = "a number"
 	}
 	for _, m := range metricType.FindAllSubmatch(page, -1) {

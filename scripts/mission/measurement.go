@@ -1,0 +1,179 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	"sluice.internal/sluice.git/sandbox"
+	"sluice.internal/sluice.git/scripts/rig"
+)
+
+const (
+	// connectAtOnce keeps the tenants' logins within proxy.login_wait when server logins are slow.
+	connectAtOnce = 100
+	// extraGrace is added to --grace for slow queries and for a queue to drain.
+	extraGrace = 4 * time.Second
+	// afterStallLength is how long calls are sampled once the pool should have recovered.
+	afterStallLength = 2 * time.Second
+	queueSampleEvery = 200 * time.Millisecond
+)
+
+// A period is a part of the load, in times after its start.
+type period struct{ from, to time.Duration }
+
+func (p period) length() time.Duration         { return p.to - p.from }
+func (p period) contains(t time.Duration) bool { return p.from <= t && t < p.to }
+
+func (o options) measured() period    { return period{o.warmUp, o.warmUp + o.duration} }
+func (o options) beforeStall() period { return period{o.warmUp, o.warmUp + o.duration/3} }
+
+func (o options) afterStall() period {
+	from := o.beforeStall().to + o.stall + o.recovery
+	return period{from, min(from+afterStallLength, o.measured().to)}
+}
+
+// A measurement is what one variant of the realistic workload achieved.
+type measurement struct {
+	variant
+	out          *outcomes
+	first, last  counters  // at the ends of the measured period
+	queueLengths []float64 // during it, with --queue
+
+	peak, held, notReset int
+	writes               writeCheck
+}
+
+// counters are totals of the server and the nodes.
+type counters struct {
+	at                               time.Duration // after the start of the load
+	messages, catalogQueries, logins int
+	nodes                            rig.Metrics
+}
+
+// waitedRoundTrips returns the nodes' own requests for which a client waited. Nodes before 0.3.1 do not report them.
+func (c counters) waitedRoundTrips() (n float64, reported bool) {
+	for name, value := range c.nodes {
+		if strings.HasPrefix(name, "proxy_node_round_trips_total{") {
+			if reported = true; strings.Contains(name, `waited="true"`) {
+				n += value
+			}
+		}
+	}
+	return n, reported
+}
+
+// latencies returns those of the calls that were due in a period.
+func (m measurement) latencies(p period) []time.Duration {
+	return m.out.latencies(func(s sample) bool { return p.contains(s.due) })
+}
+
+// served returns the number of calls that ended between the two readings of the counters.
+func (m measurement) served() (n int) {
+	for _, s := range m.out.samples {
+		if s.served && (period{m.first.at, m.last.at}).contains(s.end) {
+			n++
+		}
+	}
+	return n
+}
+
+func (m measurement) faults() (f faults) {
+	f.addErrors(m.out.errors)
+	f.add(len(m.out.latencies(func(s sample) bool { return !s.served })), notServed)
+	if !m.direct {
+		f.add(m.peak-m.connections, aboveLimit)
+	}
+	f.add(m.held, stillHeld)
+	f.add(m.notReset, notReset)
+	f.add(m.writes.lost, "writes lost")
+	f.add(m.writes.repeated, "writes repeated")
+	f.add(m.writes.misrouted, "writes misrouted")
+	return f
+}
+
+// testbed is the server and the nodes of one variant.
+type testbed struct {
+	server *sandbox.Server
+	engine *scriptedEngine
+	fleet  *fleet // without nodes in the direct run
+}
+
+// runVariant measures a variant on a new server and new nodes, whose files are below dir.
+func runVariant(ctx context.Context, v variant, dir string) (m measurement, err error) {
+	dir, cleanUp, err := runDir(v.options, dir, v.name)
+	if err != nil {
+		return m, err
+	}
+	defer cleanUp()
+	w, b := v.workload(), testbed{fleet: new(fleet)}
+	if b.server, b.engine, err = startScriptedServer(ctx, v.options, w.layout); err != nil {
+		return m, err
+	}
+	defer func() { err = errors.Join(err, b.server.Close()) }()
+	addresses := []string{b.server.Addr().String()}
+	if !v.direct {
+		if b.fleet, err = startFleet(ctx, v.options, w.layout, dir, b.server.Addr().(*net.TCPAddr).Port); err != nil {
+			return m, err
+		}
+		defer func() { err = errors.Join(err, b.fleet.stop()) }()
+		addresses = b.fleet.addresses()
+	}
+
+	m = measurement{variant: v, out: new(outcomes)}
+	tenants := connectAll(ctx, v.options, w, addresses, connectAtOnce, m.out)
+	defer closeAll(tenants)
+	l := load{v.options, w, tenants, m.out, time.Now()}
+	l.duration, l.grace = v.measured().to, v.grace+extraGrace
+	var wg sync.WaitGroup
+	wg.Go(func() { migrate(ctx, l, addresses) })
+	wg.Go(func() {
+		if v.stall > 0 && rig.Sleep(ctx, v.beforeStall().to-time.Since(l.start)) {
+			b.engine.stall(v.stall)
+		}
+	})
+	wg.Go(func() {
+		if v.queue > 0 {
+			l.saturate(ctx, v.connections+v.queue)
+		} else {
+			l.offer(ctx)
+		}
+	})
+	err = b.observe(ctx, l.start, &m)
+	if wg.Wait(); err != nil {
+		return m, err
+	}
+	m.held, err = b.fleet.heldConnections(ctx)
+	m.peak, m.notReset, m.writes = b.server.Stats().PeakConnections, int(b.engine.notReset.Load()), b.engine.journal.verify(tenants)
+	return m, err
+}
+
+// observe reads the counters at both ends of the measured period, and samples a standing queue between them.
+func (b testbed) observe(ctx context.Context, start time.Time, m *measurement) (err error) {
+	p := m.measured()
+	if m.first, err = b.countersAt(ctx, start, p.from); err != nil {
+		return err
+	}
+	for at := p.from; m.queue > 0 && at < p.to; at = time.Since(start) + queueSampleEvery {
+		c, err := b.countersAt(ctx, start, at)
+		if err != nil {
+			return err
+		}
+		m.queueLengths = append(m.queueLengths, c.nodes.Sum("proxy_queue_length"))
+	}
+	m.last, err = b.countersAt(ctx, start, p.to)
+	return err
+}
+
+func (b testbed) countersAt(ctx context.Context, start time.Time, at time.Duration) (c counters, err error) {
+	if !rig.Sleep(ctx, at-time.Since(start)) {
+		return c, ctx.Err()
+	}
+	s := b.server.Stats()
+	c = counters{at: time.Since(start), messages: s.Requests, catalogQueries: int(b.engine.catalogQueries.Load()), logins: s.TotalLogins}
+	c.nodes, err = b.fleet.metrics(ctx)
+	return c, err
+}

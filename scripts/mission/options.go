@@ -1,0 +1,119 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"flag"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+)
+
+type options struct {
+	args                 []string // that they were parsed from
+	sluice, nodeFlags    string
+	only                 string
+	tenants, connections int
+	rate                 float64
+	duration, grace      time.Duration
+	loginTime, queryTime time.Duration
+	seed                 uint64
+	document, keep       string
+
+	// Of the realistic workload:
+	warmUp                     time.Duration
+	catalogTime, workTime      time.Duration
+	stall, recovery            time.Duration
+	migrations                 float64
+	nodes, queue               int
+	bucketLogin, failoverHosts bool
+}
+
+func (o options) calls() int { return int(math.Round(o.rate * o.duration.Seconds())) }
+
+func parseOptions(args []string) (o options, err error) {
+	o.args = args
+	f := flag.NewFlagSet("mission", flag.ContinueOnError)
+	f.StringVar(&o.sluice, "sluice", "", "binary to measure (default: build this checkout)")
+	f.StringVar(&o.nodeFlags, "node-flags", "", "additional flags for the node")
+	f.StringVar(&o.only, "only", "", "comma-separated workloads of docs/results/mission.md, "+allRealistic+" or "+allSimple+" (default: all)")
+	f.IntVar(&o.tenants, "tenants", 2500, "connected clients")
+	f.IntVar(&o.connections, "connections", 50, "max_connections of the bucket")
+	f.Float64Var(&o.rate, "rate", 417, "calls offered per second")
+	f.DurationVar(&o.duration, "duration", 15*time.Second, "how long calls are measured")
+	f.DurationVar(&o.grace, "grace", time.Second, "how long calls may take to finish afterwards")
+	f.DurationVar(&o.loginTime, "login-time", 20*time.Millisecond, "time of a login at the server")
+	f.DurationVar(&o.queryTime, "query-time", 2*time.Millisecond, "simple: minimum time of a query or commit at the server")
+	f.Uint64Var(&o.seed, "seed", 1, "seed of the arrival times, tenants and calls")
+	f.StringVar(&o.document, "document", "", "Markdown file to write the results to; a part that was not run is kept")
+	f.StringVar(&o.keep, "keep", "", "directory in which to keep the nodes' configuration and logs")
+
+	f.DurationVar(&o.warmUp, "warm-up", 10*time.Second, "realistic: how long calls are made before they are measured")
+	f.BoolVar(&o.bucketLogin, "bucket-login", false, "realistic: tenants cannot read definitions; the bucket's login can")
+	f.DurationVar(&o.catalogTime, "catalog-time", 0, "realistic: additional time of a catalog query")
+	f.DurationVar(&o.workTime, "work-time", 0, "realistic: additional time of each call's statement")
+	f.DurationVar(&o.stall, "stall", 0, "realistic: how long the server stops answering requests, after a third of --duration")
+	f.DurationVar(&o.recovery, "recovery", 5*time.Second, "realistic: time after the end of the stall at which latency is compared")
+	f.Float64Var(&o.migrations, "migrations", 1, "realistic: migrations per second")
+	f.IntVar(&o.nodes, "nodes", 1, "realistic: number of nodes")
+	f.IntVar(&o.queue, "queue", 0, "realistic: ignore --rate and keep this many more calls in progress than there are connections")
+	f.BoolVar(&o.failoverHosts, "failover-hosts", false, "realistic: configure failover_hosts")
+	if err := f.Parse(args); err != nil {
+		return o, err
+	}
+	if f.NArg() > 0 {
+		return o, fmt.Errorf("unexpected argument %q", f.Arg(0))
+	}
+	return o, o.validate()
+}
+
+func (o options) validate() error {
+	switch {
+	case o.tenants < 1 || o.connections < 1 || o.nodes < 1 || o.duration <= 0 || o.calls() < 1:
+		return errors.New("--tenants, --connections, --nodes, --rate and --duration must be positive")
+	case min(o.warmUp, o.catalogTime, o.workTime, o.stall, o.recovery) < 0 || o.migrations < 0 || o.queue < 0:
+		return errors.New("times, --migrations and --queue must not be negative")
+	case o.queue > 0 && o.connections+o.queue > o.tenants:
+		return errors.New("--tenants must be at least --connections plus --queue")
+	case o.stall > 0 && o.afterStall().length() <= 0:
+		return errors.New("--stall plus --recovery must be less than two thirds of --duration")
+	}
+	return nil
+}
+
+// Names for all workloads of a part.
+const (
+	allRealistic = "all-realistic"
+	allSimple    = "all-simple"
+)
+
+// selectWorkloads returns what --only names. Variants of the realistic workload follow their baseline.
+func selectWorkloads(o options) (realistic []variant, simple []workload, err error) {
+	for name := range strings.SplitSeq(cmp.Or(o.only, allRealistic+","+allSimple), ",") {
+		before := len(realistic) + len(simple)
+		for _, v := range variants() {
+			if name != v.name && name != allRealistic {
+				continue
+			}
+			// The command line overrides the variant's flags.
+			if v.options, err = parseOptions(slices.Concat(strings.Fields(v.flags), o.args)); err != nil {
+				return nil, nil, fmt.Errorf("%s: %w", v.name, err)
+			}
+			realistic = append(realistic, v)
+		}
+		for _, w := range workloads() {
+			if name == w.name || name == allSimple {
+				simple = append(simple, w)
+			}
+		}
+		if len(realistic)+len(simple) == before {
+			return nil, nil, fmt.Errorf("unknown workload %q", name)
+		}
+	}
+	if len(realistic) > 0 {
+		realistic = slices.Insert(realistic, 0, baseline(o))
+	}
+	return realistic, simple, nil
+}

@@ -1,0 +1,145 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"sluice.internal/sluice.git/scripts/rig"
+)
+
+// A variant is the realistic workload with some options.
+type variant struct {
+	name, flags, summary string
+	direct               bool // tenants connect to the server
+	options                   // the flags, and then the command line
+}
+
+func variants() []variant {
+	// 100 ms per statement lets 50 connections serve about as many calls as the other variants offer.
+	const queue = "--queue 100 --work-time 100ms"
+	return []variant{
+		{name: "realistic", summary: "One node; the tenants' login can read definitions"},
+		{name: "bucket-login", flags: "--bucket-login", summary: "Only the bucket's login can read definitions"},
+		{name: "slow-catalog", flags: "--catalog-time 20ms", summary: "Catalog queries are slow"},
+		{name: "failover", flags: "--failover-hosts", summary: "The bucket has a failover host, which is never needed"},
+		{name: "three-nodes", flags: "--nodes 3", summary: "Three nodes share the limit"},
+		{name: "stall", flags: "--login-time 200ms --stall 3s", summary: "Logins are slow, and the server stops answering once"},
+		{name: "queue", flags: queue, summary: "More calls are in progress than there are connections"},
+		{name: "queue-failover", flags: queue + " --failover-hosts", summary: "As `queue`, with a failover host"},
+	}
+}
+
+// baseline returns the run with which the variants are compared. It has no caches to fill, so it is short.
+func baseline(o options) variant {
+	o.warmUp, o.duration, o.stall, o.queue = min(o.warmUp, time.Second), min(o.duration, 10*time.Second), 0, 0
+	o.loginTime = 0 // all logins precede the load
+	return variant{name: "direct", summary: "No Sluice: each tenant has a server connection", direct: true, options: o}
+}
+
+func (v variant) workload() workload {
+	return workload{name: v.name, call: mixedCall, layout: layout{
+		databases: perTenant, mixedDrivers: true, executeOnly: v.bucketLogin, failoverHosts: v.failoverHosts, nodes: v.nodes,
+	}}
+}
+
+type operationKind int
+
+const (
+	lookup operationKind = iota
+	insert
+	procedure
+	slowQuery
+)
+
+// An operation is the statement or procedure of one call.
+type operation struct {
+	kind          operationKind
+	text          string
+	transactional bool // even if the driver's default is autocommit
+}
+
+func (k operationKind) writes() bool { return k == insert || k == procedure }
+
+const (
+	// callParam carries the number of a tenant's call. In a batch, batchLabel replaces it and tenantParam.
+	callParam  = "@call"
+	batchLabel = " /* tenant %d call %d */"
+
+	lookupText    = "SELECT DB_NAME() FROM dbo.orders WHERE id = " + callParam
+	insertText    = "INSERT dbo.orders (quantity) VALUES (" + callParam + ")"
+	slowQueryText = "SELECT MAX(DB_NAME()) FROM dbo.audit WHERE id <= " + callParam
+
+	tenantProcedures = 10
+	slowQueryTime    = 500 * time.Millisecond
+)
+
+// operationOf returns 30% INSERTs, 20% procedures, 0.5% slow queries, and otherwise lookups.
+// A third of the writes are transactional.
+func operationOf(c call) operation {
+	switch permille := 1000 * c.choice / procedures; {
+	case permille < 300:
+		return operation{insert, insertText, c.choice%3 == 0}
+	case permille < 500:
+		return operation{procedure, "dbo." + procedureName(c.choice%tenantProcedures), c.choice%3 == 0}
+	case permille < 505:
+		return operation{kind: slowQuery, text: slowQueryText}
+	default:
+		return operation{kind: lookup, text: lookupText}
+	}
+}
+
+func mixedCall(t *tenant, c call) error {
+	t.calls++
+	op := operationOf(c)
+	err := t.driver.perform(t, op)
+	if err == nil && op.kind.writes() {
+		t.acknowledged = append(t.acknowledged, t.calls)
+	}
+	return err
+}
+
+// tenantObjects returns the batches that create the objects of a tenant's database.
+func tenantObjects() []string {
+	batches := []string{
+		"CREATE TABLE dbo.orders (id int IDENTITY PRIMARY KEY, quantity int NOT NULL)",
+		"CREATE TABLE dbo.lines (id int NOT NULL, quantity int NOT NULL)",
+		"CREATE TABLE dbo.audit (id int NOT NULL, login nvarchar(128) NOT NULL)",
+		"CREATE TRIGGER dbo.orders_audit ON dbo.orders AFTER INSERT, UPDATE AS SET NOCOUNT ON; INSERT dbo.audit SELECT id, SUSER_SNAME() FROM inserted",
+	}
+	for i := range tenantProcedures {
+		batches = append(batches, "CREATE "+procedureDefinition(i))
+	}
+	return batches
+}
+
+func procedureDefinition(i int) string {
+	return fmt.Sprintf(`PROCEDURE dbo.%s @call int, @tenant int AS
+SET NOCOUNT ON;
+CREATE TABLE #work (quantity int);
+INSERT #work SELECT quantity FROM dbo.lines WHERE id = @call;
+UPDATE dbo.orders SET quantity = quantity + 1 WHERE id = @call;
+SELECT DB_NAME()`, procedureName(i))
+}
+
+// migrate alters procedures in random tenants' databases during a load, each on a new connection.
+func migrate(ctx context.Context, l load, addresses []string) {
+	if l.migrations == 0 {
+		return
+	}
+	r := rand.New(rand.NewPCG(l.seed, migrationStream))
+	interval := time.Duration(float64(time.Second) / l.migrations)
+	for due := interval / 2; due < l.duration && rig.Sleep(ctx, due-time.Since(l.start)); due = max(due+interval, time.Since(l.start)) {
+		t := &tenant{account: l.workload.layout.account(r.IntN(l.options.tenants))}
+		t.driver = sqlClient()
+		err := t.connect(addresses[r.IntN(len(addresses))], false, l.start.Add(l.duration+l.grace))
+		if err == nil {
+			err = t.batches("ALTER " + procedureDefinition(r.IntN(tenantProcedures)))
+		}
+		t.close()
+		if err != nil {
+			l.out.failed("migration: ", err)
+		}
+	}
+}

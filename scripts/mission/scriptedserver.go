@@ -1,0 +1,61 @@
+package main
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"sluice.internal/sluice.git/sandbox"
+	"sluice.internal/sluice.git/sandbox/tsql"
+	"sluice.internal/sluice.git/scripts/rig"
+)
+
+// Every message takes a random time between these at the server.
+const (
+	minMessageTime = time.Millisecond
+	maxMessageTime = 5 * time.Millisecond
+)
+
+// scriptedEngine is the engine of the realistic workload. The embedded engine keeps
+// settings, transactions and the current database; tenants' statements are scripted.
+type scriptedEngine struct {
+	*tsql.Engine
+	workTime, catalogTime time.Duration
+	catalog               tenantCatalog
+	journal               journal
+
+	stalledUntil             atomic.Int64 // Unix nanoseconds
+	catalogQueries, notReset atomic.Int64
+}
+
+func startScriptedServer(ctx context.Context, o options, l layout) (*sandbox.Server, *scriptedEngine, error) {
+	config := serverOptions(o, l)
+	inner, err := newDatabases(ctx, slices.Concat(config.Databases, templates()), tenantObjects(), templates()...)
+	if err != nil {
+		return nil, nil, err
+	}
+	e := &scriptedEngine{Engine: inner, workTime: o.workTime, catalogTime: o.catalogTime}
+	e.catalog.engine, e.catalog.settled = inner, time.Now().Add(settleTime)
+	config.Engine = e
+	s, err := sandbox.Start(config)
+	return s, e, err
+}
+
+// NewSession implements sandbox.Engine.
+func (e *scriptedEngine) NewSession(spid int, o tsql.LoginOptions) (sandbox.EngineSession, error) {
+	s, err := e.Engine.NewSession(spid, o)
+	if err != nil {
+		return nil, err
+	}
+	return &scriptedSession{Session: s, engine: e, login: o, sessionState: newSessionState(o)}, nil
+}
+
+func (e *scriptedEngine) stall(d time.Duration) { e.stalledUntil.Store(time.Now().Add(d).UnixNano()) }
+
+// delay takes the time of one message.
+func (e *scriptedEngine) delay(ctx context.Context) {
+	stalled := max(0, time.Until(time.Unix(0, e.stalledUntil.Load())))
+	rig.Sleep(ctx, stalled+minMessageTime+rand.N(maxMessageTime-minMessageTime))
+}

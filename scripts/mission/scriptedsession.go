@@ -1,0 +1,262 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"sluice.internal/sluice.git/sandbox/tsql"
+	"sluice.internal/sluice.git/scripts/rig"
+	"sluice.internal/sluice.git/tds"
+)
+
+// scriptedSession is one server connection of the realistic workload.
+type scriptedSession struct {
+	*tsql.Session
+	engine *scriptedEngine
+	login  tsql.LoginOptions
+	sessionState
+	uncommitted []write
+}
+
+// sessionState is what a reset clears.
+type sessionState struct {
+	database                string
+	tenant                  int      // of the last statement
+	prepared                []string // by handle - 1
+	identity, scopeIdentity string   // "" is NULL
+}
+
+func newSessionState(login tsql.LoginOptions) sessionState {
+	return sessionState{database: login.Database, tenant: noTenant}
+}
+
+func (s *scriptedSession) Reset(keepTransaction bool) {
+	s.Session.Reset(keepTransaction)
+	if s.sessionState = newSessionState(s.login); !keepTransaction {
+		s.uncommitted = nil
+	}
+}
+
+// receive takes the time of a message, and returns the sink for its response.
+func (s *scriptedSession) receive(ctx context.Context, sink tsql.Sink) tsql.Sink {
+	s.engine.delay(ctx)
+	return followingSink{sink, s}
+}
+
+// followingSink applies the embedded engine's changes of database and transaction to a session.
+type followingSink struct {
+	tsql.Sink
+	session *scriptedSession
+}
+
+func (k followingSink) EnvChange(e tsql.EnvChange) {
+	switch s := k.session; e.Kind {
+	case tsql.EnvDatabase:
+		s.database = e.New
+	case tsql.EnvCommit:
+		s.commit()
+	case tsql.EnvRollback:
+		s.uncommitted = nil
+	}
+	k.Sink.EnvChange(e)
+}
+
+func (s *scriptedSession) commit() {
+	s.engine.journal.commit(s.uncommitted)
+	s.uncommitted = nil
+}
+
+func (s *scriptedSession) Begin(isolation byte, name string, sink tsql.Sink) error {
+	return s.Session.Begin(isolation, name, s.receive(context.Background(), sink))
+}
+
+func (s *scriptedSession) Commit(name string, sink tsql.Sink) error {
+	return s.Session.Commit(name, s.receive(context.Background(), sink))
+}
+
+func (s *scriptedSession) Rollback(name string, sink tsql.Sink) error {
+	return s.Session.Rollback(name, s.receive(context.Background(), sink))
+}
+
+// Values of CurCmd in a DONE token.
+const (
+	cmdSelect = 0xC1
+	cmdInsert = 0xC3
+	cmdAlter  = 0xDE
+)
+
+var labeledBatch = regexp.MustCompile(strings.ReplaceAll(regexp.QuoteMeta(batchLabel), "%d", `(\d+)`))
+
+func (s *scriptedSession) Run(ctx context.Context, sql string, sink tsql.Sink) error {
+	sink = s.receive(ctx, sink)
+	if label := labeledBatch.FindString(sql); label != "" {
+		r := request{text: sql}
+		if _, err := fmt.Sscanf(label, batchLabel, &r.tenant, &r.call); err != nil {
+			return err
+		}
+		return s.statement(ctx, r, sink)
+	}
+	switch {
+	case strings.HasPrefix(sql, "ALTER PROCEDURE"):
+		s.engine.catalog.migrate(s.database)
+		sink.Done(tsql.Done{CurCmd: cmdAlter})
+		return nil
+	case catalogView.MatchString(sql):
+		s.engine.catalogQueries.Add(1)
+		rig.Sleep(ctx, s.engine.catalogTime)
+		return s.engine.catalog.run(ctx, s.login, s.database, sql, sink)
+	}
+	return s.Session.Run(ctx, ownSessionRow.Replace(s.substituteIdentities(sql)), sink)
+}
+
+// ownSessionRow replaces a session's row of sys.dm_exec_sessions with constants, because
+// the embedded engine needs milliseconds of CPU time for it. No tenant changes these values.
+var ownSessionRow = strings.NewReplacer("FROM sys.dm_exec_sessions WHERE session_id = @@SPID", "",
+	"authenticating_database_id", "1", "transaction_isolation_level", "2", "date_format", "'mdy'")
+
+// identityInsert matches a statement by which the node sets identity values, in the batch's scope or in its own.
+var identityInsert = regexp.MustCompile(`(EXEC \(')?DECLARE @i TABLE \(n (?:int|numeric\(38, 0\) IDENTITY\((\d+), 1\))\) INSERT @i (?:DEFAULT VALUES|VALUES \(0\))(?:'\))?`)
+
+// substituteIdentities applies a batch's changes of the identity values, and returns it with
+// the values as constants. The embedded engine does not have them, since it executes no INSERT.
+func (s *scriptedSession) substituteIdentities(sql string) string {
+	if !strings.Contains(sql, "IDENTITY") {
+		return sql
+	}
+	for _, m := range identityInsert.FindAllStringSubmatch(sql, -1) {
+		if s.identity = m[2]; m[1] == "" {
+			s.scopeIdentity = m[2]
+		}
+	}
+	constant := func(value string) string { return "CAST(" + cmp.Or(value, "NULL") + " AS int)" }
+	sql = strings.ReplaceAll(identityInsert.ReplaceAllString(sql, ""), "@@IDENTITY", constant(s.identity))
+	return strings.ReplaceAll(sql, "SCOPE_IDENTITY()", constant(s.scopeIdentity))
+}
+
+var errUnknownHandle = errors.New("unknown statement handle")
+
+func (s *scriptedSession) Execute(ctx context.Context, proc string, params []tsql.Param, sink tsql.Sink) error {
+	sink = s.receive(ctx, sink)
+	param := func(i int) (text string, number int) {
+		if i < 0 || i >= len(params) {
+			return "", 0
+		}
+		text, _ = params[i].Value.(string)
+		n, _ := params[i].Value.(int64)
+		return text, int(n)
+	}
+	r, prepares := request{text: proc, nested: true}, false
+	r.tenant, _ = describe(params)
+	_, r.call = param(len(params) - 2)
+	switch strings.TrimPrefix(proc, "sys.") {
+	case "sp_executesql":
+		r.text, _ = param(0)
+	case "sp_prepare", "sp_prepexec":
+		r.text, _ = param(2)
+		s.prepared, prepares = append(s.prepared, r.text), true
+	case "sp_execute":
+		_, handle := param(0)
+		if handle < 1 || handle > len(s.prepared) {
+			return errUnknownHandle
+		}
+		r.text = s.prepared[handle-1]
+	case "sp_unprepare":
+		sink.ReturnStatus(0)
+		return nil
+	}
+	if r.tenant != noTenant {
+		if err := s.statement(ctx, r, sink); err != nil {
+			return err
+		}
+	} else if !prepares {
+		return s.Session.Execute(ctx, proc, params, sink)
+	}
+	if sink.ReturnStatus(0); prepares {
+		handle := params[0]
+		handle.Value = int64(len(s.prepared))
+		sink.ReturnValue(0, handle)
+	}
+	return nil
+}
+
+// A request is a tenant's operation as the server receives it.
+type request struct {
+	text         string
+	tenant, call int
+	nested       bool // in an RPC
+}
+
+func (r request) kind() operationKind {
+	switch {
+	case strings.HasPrefix(r.text, "INSERT"):
+		return insert
+	case strings.HasPrefix(r.text, "dbo."):
+		return procedure
+	case strings.Contains(r.text, "dbo.audit"):
+		return slowQuery
+	default:
+		return lookup
+	}
+}
+
+// statement answers an operation. Writes go to the journal, because the embedded
+// engine allows only one writing transaction at a time.
+func (s *scriptedSession) statement(ctx context.Context, r request, sink tsql.Sink) error {
+	if s.tenant != noTenant && s.tenant != r.tenant {
+		s.engine.notReset.Add(1)
+	}
+	s.tenant = r.tenant
+	if err := s.beginImplicitTransaction(ctx, sink); err != nil {
+		return err
+	}
+	kind, answer, work := r.kind(), s.database, s.engine.workTime
+	if kind == slowQuery {
+		work += slowQueryTime
+	}
+	if !rig.Sleep(ctx, work) {
+		return ctx.Err()
+	}
+	if kind.writes() {
+		if s.uncommitted = append(s.uncommitted, write{r.tenant, r.call, s.database}); s.Transaction() == 0 {
+			s.commit()
+		}
+	}
+	if kind == insert {
+		answer = strconv.Itoa(r.call)
+		if s.identity = answer; !r.nested {
+			s.scopeIdentity = answer
+		}
+		if sink.Done(tsql.Done{CurCmd: cmdInsert, Count: 1, HasCount: true, Nested: r.nested}); !strings.Contains(r.text, "SELECT") {
+			return nil
+		}
+	}
+	column := tsql.Column{Nullable: true, Type: tds.TypeInfo{ID: tds.TypeNVarChar, Size: 256, Collation: [5]byte(tds.DefaultCollation())}}
+	if err := errors.Join(sink.Columns([]tsql.Column{column}), sink.Row([]tsql.Value{answer})); err != nil {
+		return err
+	}
+	sink.Done(tsql.Done{CurCmd: cmdSelect, Count: 1, HasCount: true, Nested: r.nested})
+	return nil
+}
+
+// beginImplicitTransaction does what reading a table does under SET IMPLICIT_TRANSACTIONS ON.
+func (s *scriptedSession) beginImplicitTransaction(ctx context.Context, sink tsql.Sink) error {
+	if s.Transaction() != 0 {
+		return nil
+	}
+	changes := changeSink{to: sink}
+	err := s.Session.Run(ctx, "IF @@OPTIONS & 2 <> 0 SELECT id FROM "+templates()[0]+".dbo.lines", &changes)
+	return errors.Join(err, changes.err)
+}
+
+// changeSink passes on only ENVCHANGE tokens.
+type changeSink struct {
+	errorSink
+	to tsql.Sink
+}
+
+func (k *changeSink) EnvChange(e tsql.EnvChange) { k.to.EnvChange(e) }
