@@ -107,9 +107,9 @@ func leaveUnderLoad(t *testing.T, r *nodetest.Fleet, l *nodetest.Traffic) {
 }
 
 // A node that nobody hears closes its connections in time, says so, and comes
-// back by itself.
+// back by itself. The test does not run in parallel, because the load of others could
+// starve the embedded Redis and fence the node early.
 func TestUnheardNodeFences(t *testing.T) {
-	t.Parallel()
 	r := nodetest.NewFleet(t, 5)
 	r.Hurry()
 	r.StartAll("node-1")

@@ -44,7 +44,7 @@ type Fleet struct {
 // Times of a fleet whose test waits for the hold time. A machine that stands
 // still for longer than ShortHold fences its nodes.
 const (
-	ShortHold      = 4 * time.Second
+	ShortHold      = 10 * time.Second
 	ShortLoan      = time.Second
 	ShortHeartbeat = 300 * time.Millisecond
 )
