@@ -15,12 +15,15 @@ const (
 	maxOvertaken = 3 * time.Second
 	// turnover is the time in which replacements at the normal pace renew the whole pool.
 	turnover = 10 * time.Second
-	// maxInterval is the longest time between them, which applies to small pools.
+	// callsPerLogin is how many calls share the cost of one replacement at the normal pace.
+	// Some key always lags by chance, so a standing queue uses all that this pace allows.
+	callsPerLogin = 500
+	// maxInterval is the longest time between replacements, for small pools and slow calls.
 	maxInterval = time.Second
-	// urgency is how many times faster the pace is for a request that is stranded or overdue.
+	// urgency is how many times faster the pace is for a request that is stranded or falls further behind.
 	urgency = 4
 	// unusedAfter is the idle time after which a connection's own key evidently does not need it.
-	unusedAfter = 250 * time.Millisecond
+	unusedAfter = 500 * time.Millisecond
 )
 
 // claim describes a request that needs a replacement, and what stands against it.
@@ -43,14 +46,23 @@ func (c claim) overtakenFor(now time.Time) (elapsed, bound time.Duration) {
 
 // pace limits how often connections are replaced.
 type pace struct {
-	last time.Time // of the latest replacement that counted
-	next time.Time // when the claim that was last denied may succeed; zero if none is waiting for that
+	last  time.Time     // of the latest replacement that counted
+	calls uint64        // the bucket's count of calls at that time
+	lag   time.Duration // the longest overtaking at a replacement, while the first waiter stays overdue
+	next  time.Time     // when the claim that was last denied may succeed; zero if none is waiting for that
 }
 
-// admit reports whether a connection may be replaced now, in a pool of limit connections.
-func (p *pace) admit(c claim, limit int, now time.Time) bool {
+// admit reports whether a connection may be replaced now, in a pool of limit connections
+// that has served a number of calls.
+func (p *pace) admit(c claim, limit int, calls uint64, now time.Time) bool {
 	elapsed, bound := c.overtakenFor(now)
 	overdue := elapsed >= bound/3
+	if !overdue {
+		p.lag = 0
+	}
+	// A lag that has stopped growing needs no urgency: the key is catching up, and more
+	// connections would only make another key lag.
+	growing := overdue && elapsed >= p.lag+bound/2/time.Duration(max(limit, 1))
 	interval := min(turnover/time.Duration(max(limit, 1)), maxInterval)
 	switch {
 	case elapsed >= bound:
@@ -59,8 +71,10 @@ func (p *pace) admit(c claim, limit int, now time.Time) bool {
 		return false
 	case c.stranded && (overdue || !c.contested):
 		return true // the login is unavoidable
-	case c.stranded || overdue:
+	case c.stranded || growing:
 		interval /= urgency
+	case calls-p.calls < callsPerLogin:
+		interval = maxInterval
 	}
 	p.next = p.last.Add(interval)
 	if !c.contested {
@@ -76,7 +90,7 @@ func (p *pace) admit(c claim, limit int, now time.Time) bool {
 	if now.Before(p.next) {
 		return false
 	}
-	*p = pace{last: now}
+	*p = pace{last: now, calls: calls, lag: max(p.lag, elapsed)}
 	return true
 }
 
@@ -86,5 +100,5 @@ func (s *state) mayReplace(r, rival *Request) bool {
 	c := claim{Request: r, contested: rival != nil, idleSince: s.conns.idle.oldestSpare().IdleSince}
 	c.stranded = r.Dedicated || !s.proven(r, s.now) || !s.conns.atLeast(1, &r.Key)
 	c.needed = c.contested && (!rival.overtaken.IsZero() || !c.stranded && !s.conns.atLeast(2, &rival.Key))
-	return s.pace.admit(c, s.limit(), s.now)
+	return s.pace.admit(c, s.limit(), s.conns.granted, s.now)
 }

@@ -210,6 +210,26 @@ func TestStandingQueueCausesFewLogins(t *testing.T) {
 	}
 }
 
+// With many tenants, each call is for a random key, so the demand of the keys fluctuates.
+func TestFluctuatingDemandCausesFewLogins(t *testing.T) {
+	for _, inProgress := range []int{60, 150, 400, 1000} {
+		const limit, query, span = 50, 100 * time.Millisecond, 40 * time.Second
+		x := newTraffic(t, limit, 200*time.Millisecond, query)
+		var again func()
+		again = func() { x.send(fmt.Sprint("user", x.rng.IntN(5)), "", again) }
+		for range inProgress {
+			again()
+		}
+		x.run(5 * time.Second)
+		calls, logins := x.run(span)
+		throughput := float64(len(calls)) / float64(limit*span/query)
+		t.Logf("%d calls in progress: %d calls, %d logins, throughput %.2f", inProgress, len(calls), logins, throughput)
+		if logins*1000 >= 10*len(calls) || throughput < 0.85 {
+			t.Error("want fewer than 10 logins per 1,000 calls, and a throughput of 0.85")
+		}
+	}
+}
+
 func TestPoolRecoversFromAStall(t *testing.T) {
 	for _, login := range []time.Duration{20 * time.Millisecond, 200 * time.Millisecond, 900 * time.Millisecond} {
 		x := newTraffic(t, 50, login, 25*time.Millisecond) // 20% busy
@@ -297,17 +317,21 @@ func TestPace(t *testing.T) {
 		"stranded":             {claim{Request: patient, stranded: true, contested: true}, 125 * ms},
 		"stranded and overdue": {claim{Request: overdue, stranded: true, contested: true}, 0},
 		"unavoidable":          {claim{Request: patient, stranded: true, idleSince: epoch}, 0},
-		"just released":        {claim{Request: patient, idleSince: epoch}, unusedAfter},
+		"just released":        {claim{Request: patient, idleSince: epoch.Add(-100 * ms)}, unusedAfter - 100*ms},
 		"long idle":            {claim{Request: patient, idleSince: epoch.Add(-time.Second)}, 0},
 		"short timeout":        {claim{Request: waiter(100*ms, 0), idleSince: epoch}, 50 * ms},
 		"no queue":             {claim{Request: waiter(0, 0), idleSince: epoch}, 0},
 	} {
 		p, due := pace{last: epoch}, epoch.Add(tt.after)
-		if tt.after > 0 && (p.admit(tt.claim, 20, epoch) || !p.next.Equal(due)) {
+		if tt.after > 0 && (p.admit(tt.claim, 20, callsPerLogin, epoch) || !p.next.Equal(due)) {
 			t.Errorf("%s: the next look is after %v, want %v", name, p.next.Sub(epoch), tt.after)
 		}
-		if !p.admit(tt.claim, 20, due) {
+		if !p.admit(tt.claim, 20, callsPerLogin, due) {
 			t.Errorf("%s: not admitted after %v", name, tt.after)
 		}
+	}
+	p := pace{last: epoch}
+	if p.admit(claim{Request: patient, contested: true}, 20, callsPerLogin-1, epoch) || !p.next.Equal(epoch.Add(maxInterval)) {
+		t.Errorf("after few calls, the next look is after %v", p.next.Sub(epoch))
 	}
 }
