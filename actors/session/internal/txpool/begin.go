@@ -2,7 +2,6 @@ package txpool
 
 import (
 	"errors"
-	"time"
 
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/deferred"
@@ -30,8 +29,8 @@ func (r *request) transactionRequest() (m statement.TransactionText, ok bool) {
 func (p *Pool) mayDefer(want *statement.Settings, isolation byte) bool {
 	neverAsks := p.settings.Transactions == AskNever
 	switch {
-	case p.core.Held() && isolation != 0 && want.WithIsolation(isolation) != *want:
-		return false // the client's backend would not get the level
+	case !want.Executes() && want.WithIsolation(isolation) != *want:
+		return false // a SET could not give the client's backend the level
 	case want.MayBe(statement.ImplicitTransactions, false), p.outOfStep, p.core.Unannounced() && neverAsks:
 		return false // the BEGIN may be a nested one
 	case !p.conn.Version().AtLeast(tds.V72) && neverAsks:
@@ -103,12 +102,6 @@ func (p *Pool) deferBegin(dst []byte, t deferred.Transaction) []byte {
 	p.setIsolation(t.Isolation())
 	p.tran = t
 	return p.tran.Announce(dst, p.conn.Version())
-}
-
-func (p *Pool) setIsolation(level byte) {
-	if level != 0 {
-		p.state.Settle(p.state.Settings.WithIsolation(level), time.Now())
-	}
 }
 
 // nameTransaction puts the server's descriptor in the place of the node's in a new request. If

@@ -28,6 +28,8 @@ type backendSession struct {
 	neutral       bool // it has not logged in to its owner's database, see databases.go
 	routed        bool // it is neutral, and its server is one of several
 
+	owedLevel uint8 // an isolation level that the owner was given without the server; 0: none
+
 	settings statement.Settings
 	prepared *prepared.Cache
 	recovery statement.Recovery

@@ -1,9 +1,55 @@
 package txpool
 
 import (
+	"fmt"
+	"time"
+
+	"sluice.internal/sluice.git/actors/session/internal/query"
 	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )
+
+// setIsolation gives the client the level that its BEGIN names; 0 names none. The level outlasts
+// the transaction, even an empty one, so a backend that the client holds is owed it.
+func (p *Pool) setIsolation(level byte) {
+	if level == 0 {
+		return
+	}
+	p.state.Settle(p.state.Settings.WithIsolation(level), time.Now())
+	if p.lease == nil {
+		return
+	}
+	s := p.session()
+	if s.owedLevel = level; s.settings.WithIsolation(level) == s.settings {
+		s.owedLevel = 0
+	}
+}
+
+// restoreLevel gives a backend that the client has kept the level that it is owed. A backend that
+// was just acquired gets the level with the other settings.
+func (w preparation) restoreLevel() error {
+	s := w.s
+	if s.owedLevel != 0 && !w.r.run.fresh {
+		level := statement.Settings{}.WithIsolation(s.owedLevel)
+		sql, _ := statement.Replay(level.Forget(1<<statement.Isolation), level, statement.Settings{}) // every level has a SET
+		q := query.Batch(roundtrip.Setup, sql, w.p.conn.Version())
+		if open := w.p.core.Transaction(); open != 0 {
+			tds.SetTransaction(q.Body, open)
+		}
+		s.settings = s.settings.Forget(1 << statement.Isolation) // a cancelled SET may have run
+		result, err := w.r.Run(q)
+		if err != nil {
+			return err
+		}
+		if result.Error != nil {
+			return fmt.Errorf("%w: %w", errSettingsRefused, result.Error)
+		}
+		s.settings = s.settings.WithIsolation(s.owedLevel)
+	}
+	s.owedLevel = 0
+	return nil
+}
 
 // A reset keeps the isolation level on SQL Server and clears it on Azure SQL Database. A client's
 // own reset must do what the server's does, so the level is read back after such resets until one

@@ -44,9 +44,9 @@ func (r *request) nextFollows() bool {
 func (p *Pool) nestNext(r *request) error {
 	err := r.next.tran.Nest(r, p.core.Transaction(), p.conn.Version())
 	if err == nil {
-		s, level := p.session(), r.next.tran.Isolation()
-		p.setIsolation(level)
-		s.settings = s.settings.WithIsolation(level)
+		s := p.session()
+		s.settings = r.next.tran.ApplyIsolation(s.settings, p.conn.Version())
+		p.setIsolation(r.next.tran.Isolation())
 	}
 	return err
 }

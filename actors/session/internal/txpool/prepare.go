@@ -75,6 +75,9 @@ func (w preparation) makeReady() (answer []byte, rolledBack bool, err error) {
 			return nil, false, err
 		}
 	}
+	if err := w.restoreLevel(); err != nil {
+		return nil, false, err
+	}
 	switch {
 	case w.s.neutral:
 		err = w.prepareNeutral()

@@ -1,0 +1,60 @@
+package session
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"sluice.internal/sluice.git/tds"
+)
+
+// A request that ends a transaction and begins the next at another isolation level opens none at
+// the server. Whatever the client does next has that level, also on a connection that it has kept.
+func TestNextTransactionAtAnotherLevel(t *testing.T) {
+	t.Parallel()
+	const level = "(SELECT transaction_isolation_level FROM sys.dm_exec_sessions WHERE session_id = @@SPID) = %d AND @@TRANCOUNT = %d"
+	for name, tt := range map[string]struct {
+		work string
+		kept bool
+	}{
+		"released": {"SELECT 1", false},
+		"pinned":   {"CREATE TABLE #t (a int)", true},
+		"held":     {"SELECT @@ROWCOUNT", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n, _, _ := startPrepared(t, 1, withHold(time.Hour))
+			c, other := n.connect(credentials()), n.connect(credentials())
+			next := func(how tds.TransMgrType, isolation byte) {
+				t.Helper()
+				was := c.Transaction
+				r := manage(t, c, tds.TransMgr{Type: how, BeginNext: true, Isolation: isolation})
+				if r.Err() != nil || c.Transaction == was || c.Transaction < 1<<63 {
+					t.Fatalf("transaction %x after %x is not the node's: %v", c.Transaction, was, r.Err())
+				}
+				if !tt.kept {
+					holds(t, other, fmt.Sprintf(level, 2, 0))
+				}
+			}
+			begins(t, c)
+			play(t, c, tt.work)
+			for i, isolation := range []byte{4, 1, 2, 3} {
+				next([]tds.TransMgrType{tds.TMCommit, tds.TMRollback}[i%2], isolation)
+				holds(t, c, fmt.Sprintf(level, isolation, 1))
+			}
+			// The level outlasts an empty transaction, and a request that runs outside of it.
+			next(tds.TMCommit, 1)
+			next(tds.TMCommit, 0)
+			query(t, c, "sp_datatype_info 12")
+			holds(t, c, fmt.Sprintf(level, 1, 1))
+			next(tds.TMRollback, 4)
+			manage(t, c, tds.TransMgr{Type: tds.TMCommit})
+			holds(t, c, fmt.Sprintf(level, 4, 0))
+			// A commit that ends only a nested transaction sets the level too.
+			begins(t, c)
+			query(t, c, "BEGIN TRANSACTION")
+			manage(t, c, tds.TransMgr{Type: tds.TMCommit, BeginNext: true, Isolation: 3})
+			holds(t, c, fmt.Sprintf(level, 3, 2))
+		})
+	}
+}
