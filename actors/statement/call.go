@@ -5,10 +5,7 @@ import "strings"
 // call judges the call of a procedure. Without ok the arguments are not all
 // known, and nothing is concluded from what is missing.
 func (r *reader) call(name string, args []argument, ok bool) {
-	p := procedureNamed(name)
-	if p == procMsdb {
-		p = r.inMsdb()
-	}
+	p := r.procedureCalled(name)
 	ok = nameByPlace(args, p.parameters()) && ok
 	switch p {
 	case procUser:

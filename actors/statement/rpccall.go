@@ -100,8 +100,8 @@ func (c *rpc) named(text []byte) {
 }
 
 func (c *rpc) known(s system) {
-	if s.proc == procMsdb {
-		s.proc = c.outer.inMsdb()
+	if s.proc == procMsdb || s.proc == procUser {
+		s.proc = c.outer.procedureCalled(s.name)
 	}
 	c.call.system = s
 	if s.proc == procUser && !c.outer.callStored(c.outer.callee) {

@@ -1,8 +1,11 @@
 package statement
 
+import "strings"
+
 // OnlyDescribesServer reports whether a batch, or the procedure name of an RPC, is a single
-// call of sp_datatype_info or sp_server_info with numbers as arguments. ODBC drivers send these
-// when they connect. They read no user data, so they need not run in the client's transaction.
+// call of sp_datatype_info or sp_server_info, in any version, with numbers as arguments. ODBC
+// drivers send these when they connect. They read no user data, so they need not run in the
+// client's transaction.
 func OnlyDescribesServer(utf16 []byte) bool {
 	const longest = 200 // bytes
 	if len(utf16) > longest {
@@ -21,7 +24,7 @@ func OnlyDescribesServer(utf16 []byte) bool {
 		toks = toks[1:]
 	}
 	name := parseName(toks)
-	if name.last() == nil || name.n > 3 || l.broken || l.odd {
+	if name.last() == nil || !name.last().isSystem() || name.n > 3 || l.broken || l.odd {
 		return false
 	}
 	for _, t := range toks[name.size:] {
@@ -29,6 +32,6 @@ func OnlyDescribesServer(utf16 []byte) bool {
 			return false
 		}
 	}
-	text := name.last().text
-	return is(text, "SP_DATATYPE_INFO") || is(text, "SP_DATATYPE_INFO_90") || is(text, "SP_DATATYPE_INFO_100") || is(text, "SP_SERVER_INFO")
+	family := familyOf(strings.ToLower(name.last().value()), name.objectName().Schema)
+	return family == "sp_datatype_info" || family == "sp_server_info"
 }

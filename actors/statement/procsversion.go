@@ -1,0 +1,47 @@
+package statement
+
+import (
+	"slices"
+	"strings"
+)
+
+// Drivers call catalog procedures by versioned names, such as sp_columns_100 and
+// sp_indexes_100_rowset, and new releases of SQL Server add versions. A version does what its
+// family does. But a name that the server lacks resolves to a user's procedure, so a version is
+// trusted only in the schema sys, where users can create nothing, or if SQL Server ships it.
+
+// shippedVersions are the versioned names that are trusted in any schema.
+var shippedVersions = strings.Fields(`
+sp_columns_100 sp_columns_100_rowset sp_columns_170 sp_columns_90 sp_datatype_info_100 sp_datatype_info_170 sp_datatype_info_90
+sp_indexes_100_rowset sp_procedure_params_100_managed sp_procedure_params_100_rowset sp_procedure_params_90_rowset
+sp_provider_types_100_rowset sp_special_columns_100 sp_special_columns_90 sp_sproc_columns_100 sp_sproc_columns_90
+sp_statistics_100 sp_table_type_columns_100 sp_tablecollations_100 sp_tablecollations_90
+`)
+
+// familyOf returns a lowercase name without its version. It returns the name itself if that has
+// no version, or may be a user's.
+func familyOf(name string, schema []byte) string {
+	if !is(schema, "SYS") && !slices.Contains(shippedVersions, name) {
+		return name
+	}
+	words := strings.Split(name, "_")
+	for i, word := range words {
+		if word != "" && strings.Trim(word, "0123456789") == "" {
+			return strings.Join(slices.Delete(words, i, i+1), "_")
+		}
+	}
+	return name
+}
+
+// procedureCalled is procedureNamed for the procedure that is being called, whose database and
+// schema can decide whether it is a user's.
+func (r *reader) procedureCalled(name string) procedure {
+	switch p := procedureNamed(name); {
+	case p == procMsdb:
+		return r.inMsdb()
+	case p == procUser && harmlessProcedures[familyOf(strings.ToLower(name), r.callee.Schema)] == procHarmless:
+		return procHarmless
+	default:
+		return p
+	}
+}
