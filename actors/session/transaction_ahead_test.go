@@ -79,6 +79,9 @@ func (s *setupServer) script() tdstest.Script {
 			if answer != nil {
 				return answer(c, body)
 			}
+			if strings.HasSuffix(text, "USE [other]") {
+				body = tds.EnvChange{Type: tds.EnvDatabase, New: "other"}.Append(body)
+			}
 			if open != 0 && (text == "commit" || strings.Contains(text, "ROLLBACK")) {
 				body, open = tds.EnvChange{Type: tds.EnvCommitTransaction, OldBytes: tds.TransactionBytes(open)}.Append(body), 0
 			}
@@ -169,6 +172,26 @@ func TestNoSetupAheadOverValues(t *testing.T) {
 		}
 		s.mu.Unlock()
 	}
+}
+
+// USE could block, and delay a next user that needs another database. A BEGIN is still sent ahead.
+func TestUseIsNotSentAhead(t *testing.T) {
+	t.Parallel()
+	const use = "USE [other]"
+	s := new(setupServer)
+	n := startNode(t, newServer(t, s.script()).Addr(), transactionPooled(1))
+	a, b := n.connect(credentials()), n.connect(credentials())
+	play(t, a, use)
+	play(t, b, use)
+	s.expect(t, use, "!"+use)
+	for _, c := range []*tdstest.Client{a, b, a, b} {
+		play(t, c, "SELECT 1")
+		s.expect(t, "!"+use, "SELECT 1")
+	}
+	play(t, b, "begin", "SELECT 2", "commit")
+	s.expect(t, "begin", "SELECT 2", "commit", "BEGIN TRANSACTION")
+	play(t, n.connect(credentials()), "SELECT 3")
+	s.expect(t, "!"+rollBackFirst, "SELECT 3")
 }
 
 // A named transaction needs its own BEGIN.

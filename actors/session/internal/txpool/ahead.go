@@ -1,8 +1,6 @@
 package txpool
 
 import (
-	"hash/maphash"
-
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/client"
@@ -19,45 +17,40 @@ import (
 // user reads it first, or else backend.Conn.Clean does.
 //
 // A wrong guess costs time but never isolation. A reset stays due until a client has read the
-// acknowledgement, and has found the settings to be exactly its own.
+// acknowledgement, and has found the settings to be exactly its own. A setup with USE is never sent
+// ahead: USE waits for a lock on one tenant's database, and the next user may be another tenant.
 
 // setupAhead describes a setup batch whose response is unread.
 type setupAhead struct {
 	resets, begins bool
 	sent           deferred.Mark
-	home           string // the login database, to which backendSession.settings are relative
 	trips          *roundtrip.Counters
 }
 
 // checkouts is what a backend's recent checkouts suggest about the next one.
 type checkouts struct {
-	arrival  uint64 // Pool.settingsPrint of the last client that took it over from another
+	arrival  uint64 // fingerprint of the settings of the last client that took it over from another
 	repeated bool   // the one before needed the same, and no reset has been sent ahead since
 	resumed  bool   // the current user also had it last
 }
 
-// handOver records that a client with some settingsPrint has taken the backend over.
+// handOver records that a client with some settings has taken the backend over.
 func (c *checkouts) handOver(settings uint64) {
 	*c = checkouts{arrival: settings, repeated: settings == c.arrival}
 }
 
-var printSeed = maphash.MakeSeed()
-
-// settingsPrint identifies some settings of the client, and its database if backends are shared
-// across databases. It only guides guesses, so collisions are harmless.
-func (p *Pool) settingsPrint(settings *statement.Settings) uint64 {
-	if p.shares() {
-		return settings.Fingerprint() ^ maphash.String(printSeed, p.login.base.Database())
+// setupPrint identifies some settings and the client's need for a BEGIN. The bucket chooses
+// backends by it, so collisions are harmless.
+func (p *Pool) setupPrint(settings *statement.Settings) uint64 {
+	if p.takesSpare(settings) {
+		return settings.Fingerprint() + 1
 	}
 	return settings.Fingerprint()
 }
 
-// setupPrint is settingsPrint with the client's need for a BEGIN. The bucket chooses backends by it.
-func (p *Pool) setupPrint(settings *statement.Settings) uint64 {
-	if p.takesSpare(settings) {
-		return p.settingsPrint(settings) + 1
-	}
-	return p.settingsPrint(settings)
+// needsUse reports whether a reset would take the backend out of its current database.
+func (s *backendSession) needsUse() bool {
+	return s.neutral || s.settings.Database() != ""
 }
 
 // guessSetup decides what to send ahead on a backend that the client is releasing. It guesses
@@ -74,8 +67,8 @@ func (p *Pool) guessSetup(l *bucket.Lease, s *backendSession) (resets, begins bo
 		return false, false // the server's own values are better than restored ones
 	case p.shouldRefresh():
 		return false, false // the backend rests for that
-	case s.checkouts.repeated && s.checkouts.arrival == p.settingsPrint(settings):
-		resets = !s.routed && !settings.Context() && p.valuesRestorable(s) // context values differ from client to client
+	case s.checkouts.repeated && s.checkouts.arrival == settings.Fingerprint() && !s.needsUse():
+		resets = !settings.Context() && p.valuesRestorable(s) // context values differ from client to client
 		return resets, resets && p.takesSpare(settings)
 	}
 	return false, s.checkouts.resumed && p.takesSpare(settings) && p.last == noRows && !s.prepared.Due()
@@ -110,7 +103,7 @@ func (p *Pool) sendAhead(l *bucket.Lease, s *backendSession) error {
 		l.Conn.Session.Print = ^l.Conn.Session.Print // another client would still need a reset
 	}
 	s.turn, l.Conn.Session.Unread = 0, true
-	s.ahead = setupAhead{resets: resets, begins: begins, sent: deferred.Now(), home: p.login.base.Database(), trips: metrics.RoundTrips}
+	s.ahead = setupAhead{resets: resets, begins: begins, sent: deferred.Now(), trips: metrics.RoundTrips}
 	q := setupBatch(sql, s.spare, begins, p.conn.Version())
 	_, err := l.Conn.Net.Write(tds.AppendMessage(nil, q.Type, status, 0, p.conn.PacketSize(), q.Body))
 	return err
@@ -150,7 +143,7 @@ func (w preparation) readAhead() error {
 		s.requireReset()
 	case ahead.begins && s.spare.Descriptor == 0:
 		return errSpareUnknown
-	case ahead.resets && s.settings == r.judged.want && ahead.home == p.login.base.Database() && (!s.neutral || result.Database != ""):
+	case ahead.resets && s.settings == r.judged.want:
 		p.resetAcknowledged(s)
 		s.settings = r.judged.want
 	}

@@ -117,7 +117,7 @@ func (p *Pool) claim(c *backend.Conn, s *backendSession, want *statement.Setting
 		s.settings = s.settings.WithDatabase(backend.NeutralDatabase)
 	}
 	if c.Session.Owner != me {
-		s.checkouts.handOver(p.settingsPrint(want))
+		s.checkouts.handOver(want.Fingerprint())
 	}
 	c.Session.Owner, s.user = me, p.resets.count
 	s.turn, s.wrote = 0, p.turns.wrote
