@@ -226,3 +226,39 @@ func pinned(n *node) string {
 	}
 	return strings.Join(all, " ")
 }
+
+// State ends when the server says so, whether or not a reset restarts the numbers of its tokens.
+func TestSessionStateNumbersAfterReset(t *testing.T) {
+	t.Parallel()
+	for _, restarts := range []bool{false, true} {
+		srv := newServer(t, tdstest.Script{plainBegin(), tdstest.LoginOK(), func(c *tdstest.ServerConn) error {
+			seq := uint32(40)
+			return loopAll(func(c *tdstest.ServerConn, m tds.Message, text string) error {
+				if m.Type == tds.PacketAttention {
+					return tdstest.AcknowledgeAttention(c)
+				}
+				var b []byte
+				if m.Status&tds.StatusReset != 0 {
+					if b = (tds.EnvChange{Type: tds.EnvResetConnection}).Append(b); restarts {
+						seq = 0
+					}
+				}
+				if good := text == "SELECT 'GOOD'"; good || text == "SELECT 'BAD'" {
+					seq++
+					b = append(b, stateToken(seq, good, 90, 1)...)
+				}
+				return c.Reply(tds.Done{}.Append(b, c.Version))
+			})(c)
+		}})
+		n := startNode(t, srv.Addr(), transactionPooled(1))
+		a, b := n.connect(credentials()), n.connect(credentials())
+		for i, c := range []*tdstest.Client{a, a, b, a} {
+			query(t, c, "SELECT 'BAD'")
+			during := pinned(n)
+			query(t, c, "SELECT 'GOOD'")
+			if after := pinned(n); during != "server_state" || after != "" {
+				t.Fatalf("restarts %v, round %d: pinned by %q, then by %q", restarts, i, during, after)
+			}
+		}
+	}
+}

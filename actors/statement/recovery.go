@@ -15,15 +15,16 @@ type Recovery struct {
 	off  bool      // the server tells no more, or told of no state in particular
 }
 
-// Apply reads a SESSIONSTATE token. Tokens come in the order of their
-// numbers; an older one, which no server should send, can only take away trust.
+// Apply reads a SESSIONSTATE token. One with a lower number than its predecessor can only take
+// away trust. Numbering goes on from there, because a reset that was not announced may have
+// restarted it.
 func (r *Recovery) Apply(s tds.SessionState) {
 	if s.SeqNo == tds.RecoveryOff || len(s.States) == 0 && !s.Recoverable {
 		r.off = true
 		return
 	}
 	old := s.SeqNo < r.last
-	r.last = max(r.last, s.SeqNo)
+	r.last = s.SeqNo
 	for _, v := range s.States {
 		word, bit := v.ID/64, uint64(1)<<(v.ID%64)
 		switch {
@@ -36,8 +37,9 @@ func (r *Recovery) Apply(s tds.SessionState) {
 }
 
 // Reset notes an acknowledged RESETCONNECTION, from which on only what
-// changes is told. A server that has given up does not begin again.
-func (r *Recovery) Reset() { r.bad = [4]uint64{} }
+// changes is told. A server that has given up does not begin again. The next token may
+// have any number: it is not known whether SQL Server restarts them.
+func (r *Recovery) Reset() { *r = Recovery{off: r.off} }
 
 // Off reports whether the server has given up, after which the connection should
 // serve nobody else: what is left behind in it would go unnoticed, and no reset

@@ -29,6 +29,10 @@ func TestRecovery(t *testing.T) {
 		{"an old token says good", []tds.SessionState{token(5, false, 8), token(4, true, 8)}, false},
 		{"an old token says bad", []tds.SessionState{token(5, true, 8), token(4, false, 8)}, false},
 		{"reset", []tds.SessionState{token(0, false, 8), reset}, true},
+		{"numbers go on after a reset", []tds.SessionState{token(7, false, 8), reset, token(8, false, 8), token(9, true, 8)}, true},
+		{"numbers restart after a reset", []tds.SessionState{token(7, false, 8), reset, token(1, false, 8), token(2, true, 8)}, true},
+		{"bad after a restart", []tds.SessionState{token(7, true, 8), reset, token(1, false, 8)}, false},
+		{"numbers restart unannounced", []tds.SessionState{token(7, true, 8), token(1, false, 8), token(2, true, 8)}, true},
 		{"given up", []tds.SessionState{token(tds.RecoveryOff, true, 8), reset}, false},
 		{"bad in general", []tds.SessionState{token(0, false), token(1, true, 8)}, false},
 	}

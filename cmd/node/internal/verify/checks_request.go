@@ -44,9 +44,6 @@ func requestChecks() []check {
 				p.reset("SELECT 1")
 				second := p.setup(p.batch("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ")).states
 				p.require(len(second) > 0, "no SESSIONSTATE token after a reset")
-				if len(first) > 0 && len(second) > 0 {
-					p.require(second[0].SeqNo > first[0].SeqNo, "SESSIONSTATE numbering restarts after a reset")
-				}
 			},
 		},
 		{

@@ -73,9 +73,6 @@ func TestEveryCheckFailsOnViolation(t *testing.T) {
 		return tds.EnvChange{Type: tds.EnvResetConnection}.Append(payload)
 	}
 	noStates := dropTokens(5, func(t tds.Token, _ []byte) bool { return t == tds.TokenSessionState })
-	restartedStates := func(payload []byte, v tds.Version) []byte {
-		return append(tds.SessionState{SeqNo: 1, States: []tds.SessionStateValue{{ID: 7, Value: []byte{4}}}}.Append(nil), noStates(payload, v)...)
-	}
 	inline := func(call, sql string) []failure {
 		return []failure{{violation{request: replaceBatch(call, sql)}, "after the request"}}
 	}
@@ -113,7 +110,6 @@ func TestEveryCheckFailsOnViolation(t *testing.T) {
 		"cancel-acknowledged": {{violation{request: replaceBatch("SELECT 1", "SELECT 2")}, "after the cancel"}},
 		"session-state": {
 			{violation{response: noStates}, "no SESSIONSTATE"},
-			{violation{response: restartedStates}, "numbering restarts"},
 		},
 		"session-state-withdrawn": {{violation{response: noWithdrawal}, "still unrecoverable"}},
 		"reset-rpc":               {{violation{request: unscoped("SELECT 1")}, "after the reset"}},
