@@ -114,7 +114,10 @@ var ErrMalformed = errors.New("malformed packet")
 
 // Next returns the header of the packet at the start of what is buffered, and
 // its bytes, reading until it is whole. It stays buffered until it is taken.
-func (c *Conn) Next() (tds.Header, []byte, error) {
+func (c *Conn) Next() (tds.Header, []byte, error) { return c.Await(nil) }
+
+// Await is Next that calls waiting, unless it is nil, before each read.
+func (c *Conn) Await(waiting func()) (tds.Header, []byte, error) {
 	for {
 		b := c.Buffered()
 		if len(b) >= tds.HeaderSize {
@@ -125,6 +128,9 @@ func (c *Conn) Next() (tds.Header, []byte, error) {
 			if len(b) >= h.Length {
 				return h, b[:h.Length], nil
 			}
+		}
+		if waiting != nil {
+			waiting()
 		}
 		if err := c.fill(); err != nil {
 			if errors.Is(err, io.EOF) && len(b) > 0 {

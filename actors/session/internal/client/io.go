@@ -23,13 +23,13 @@ type Input interface {
 }
 
 // Input returns the client's packets.
-func (c *Conn) Input() Input { return &c.stream }
+func (c *Conn) Input() Input { return input{c} }
 
 // SkipMessage reads the rest of a request that will not be served, so that the client is ready
 // to read the reason. It returns true if the client gives the request up by an attention.
 func (c *Conn) SkipMessage() (attention bool) {
 	for {
-		h, _, err := c.stream.Next()
+		h, _, err := c.Input().Next()
 		if err != nil {
 			return false
 		}

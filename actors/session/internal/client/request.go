@@ -68,6 +68,7 @@ func (c *Conn) dispatch(h tds.Header, packet []byte) bool {
 	step := c.stepOf(h, packet)
 	m := Message{Header: h, Packet: packet}
 	c.mu.Lock()
+	c.endStall()
 	woken := c.cancelParking()
 	was, service := c.phase, c.service
 	v := c.admit(&m, validates)
@@ -220,6 +221,8 @@ type Result struct {
 	Hold time.Duration
 	// Stateful means that the session has state, other than its pins, that a reconnect would lose.
 	Stateful bool
+	// AwaitsRows means that the server waits for the rows of a bulk load.
+	AwaitsRows bool
 }
 
 // Next is what the goroutine that has ended an exchange does next.
@@ -248,6 +251,9 @@ func (c *Conn) EndRequest(r Result) Next {
 	report := c.answered(now, r.Rows, r.Failed)
 	c.backend.holdUntil, c.drain.stateful = now+r.Hold, r.Stateful
 	leaves := c.timeouts.cancelled.Load() != nil || c.overdue(now) && !c.tran.open() && !otherStreams
+	if r.AwaitsRows {
+		c.beginStall()
+	}
 	next := phaseIdle
 	if leaves || r.Last {
 		next = phaseDone

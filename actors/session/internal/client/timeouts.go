@@ -25,6 +25,7 @@ type elapsed struct {
 	running     time.Duration // since the server has had the whole request
 	transaction time.Duration // in which something has run
 	age         time.Duration
+	stalled     time.Duration // since the last data of an unfinished request
 }
 
 // exceeded returns the timeout that has expired, and by how much; 0 if none has. Timeouts that
@@ -57,6 +58,7 @@ func (t *Timeouts) logsStatement() bool {
 // timeoutState is a client's timeouts, and what an expired one has caused.
 type timeoutState struct {
 	limits    atomic.Pointer[Timeouts]
+	stalledAt atomic.Int64                  // the age at which the wait for more of a request began; 0: there is none
 	cancelled atomic.Pointer[refusal.Error] // why the running request was cancelled; nil: it was not
 	told      bool                          // the client has that error; owned by the response's reader
 
@@ -106,7 +108,10 @@ func (c *Conn) penalty(cause refusal.Cause, by time.Duration, e elapsed) penalty
 func (c *Conn) EnforceTimeouts(now time.Time) {
 	t := &c.timeouts
 	limits := t.limits.Load()
-	if limits == nil || *limits == (Timeouts{}) {
+	if limits == nil {
+		limits = &Timeouts{}
+	}
+	if *limits == (Timeouts{}) && t.stalledAt.Load() == 0 {
 		return
 	}
 	concurrent := c.lane.Besides() > 0 // timeouts are set after the handshake
@@ -122,11 +127,15 @@ func (c *Conn) EnforceTimeouts(now time.Time) {
 	}
 	cause, by := limits.exceeded(e)
 	penalty := c.penalty(cause, by, e)
+	detail := ""
+	if stall := limits.stalled(e, c.mode == ModeTransaction); stall != 0 && penalty != penaltyRollBack {
+		cause, penalty, detail = stall, penaltyInterrupt, "the client stopped sending in the middle of a request"
+	}
 	if penalty == penaltyNone {
 		c.mu.Unlock()
 		return
 	}
-	why, service, text := c.Error(cause, nil, ""), c.service, t.statement
+	why, service, text := c.Error(cause, nil, detail), c.service, t.statement
 	if text == "" && c.stats.shape != nil { // from before there was a timeout
 		text = c.stats.shape.Text
 	}
@@ -184,18 +193,22 @@ func (c *Conn) elapsed(now time.Duration, concurrent bool) elapsed {
 	if c.phase == phaseIdle && (e.transaction > 0 || !concurrent) {
 		e.idle = max(now-c.since, 1)
 	}
+	if at := time.Duration(c.timeouts.stalledAt.Load()); at != 0 {
+		e.stalled = max(now-at, 0)
+	}
 	return e
 }
 
 // logTimeout logs what an operator needs to find the client's code.
 func (c *Conn) logTimeout(cause refusal.Cause, e elapsed, statement string) {
-	if cause == refusal.ClientIdleTimeout || cause == refusal.SessionExpired {
+	if cause == refusal.ClientIdleTimeout && e.stalled == 0 || cause == refusal.SessionExpired {
 		return // the line about its end has everything
 	}
 	c.host.Log.LogAttrs(context.Background(), slog.LevelWarn, "client exceeded a timeout", slog.String("reason", cause.String()),
 		slog.String("client", c.Address().String()), slog.Uint64("id", uint64(c.owner.ID())), slog.String("bucket", c.Bucket().ID),
 		slog.String("user", c.who.user), slog.String("database", c.who.database), slog.String("app", c.who.app), slog.String("host", c.who.host),
-		milliseconds("idle", e.idle), milliseconds("running", e.running), milliseconds("in_transaction", e.transaction), slog.String("statement", statement))
+		milliseconds("idle", e.idle), milliseconds("running", e.running), milliseconds("in_transaction", e.transaction),
+		milliseconds("stalled", e.stalled), slog.String("statement", statement))
 }
 
 func milliseconds(name string, d time.Duration) slog.Attr {
@@ -209,6 +222,7 @@ func (c *Conn) rollBack(why *refusal.Error) {
 	r := &rolledBack{conn: c, was: c.service, mode: c.mode, why: why, released: make(chan struct{})}
 	c.mode, c.service, c.movable = modeRolledBack, r, false
 	c.tran.set(NoTransaction, 0)
+	c.endStall()
 	c.Go(func() {
 		how := r.was.Close(bucket.Used)
 		c.Detach(c.Now())

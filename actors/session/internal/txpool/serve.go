@@ -10,6 +10,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/query"
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
 	"sluice.internal/sluice.git/actors/session/packets"
+	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -140,6 +141,7 @@ func (p *Pool) endRequest(r *request) bool {
 	p.scheduleRefresh(at)
 	p.reclaiming.offer(p, at)
 	result := client.Result{At: at, Rows: found.Rows, Failed: found.Failed || r.err != nil, Hold: p.startHold(), Stateful: p.withholdsContext()}
+	result.AwaitsRows = pinnedBy(&p.state, statement.BulkLoad)
 	return p.conn.EndRequest(result) == client.NextRead
 }
 
