@@ -116,9 +116,14 @@ func (cs *connections) takeDialling(k *backend.Key) *Request {
 	if from == nil {
 		return nil
 	}
-	from.passed = true
-	cs.warmUps++
+	cs.disown(from)
 	return from.req
+}
+
+// disown lets a login go on for nobody.
+func (cs *connections) disown(d *dial) {
+	d.passed = true
+	cs.warmUps++
 }
 
 // lease gives a connection to the session of r; with c nil the right to open one.

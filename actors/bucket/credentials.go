@@ -18,6 +18,9 @@ type Revoked struct {
 	User     string `json:"user"`
 	Database string `json:"database"`
 	Hint     uint32 `json:"hint"` // see logins.Hint
+	// Everywhere means that a test has shown the password to be changed, and not only refused by
+	// one contained database.
+	Everywhere bool `json:"everywhere,omitempty"`
 }
 
 // ResetRefused tells a governor that the server refused to reset a connection of a user.
@@ -60,7 +63,7 @@ func (s *state) mayTry(r *Request) bool {
 	if p != logins.Alone {
 		return p == logins.Parallel
 	}
-	return !slices.ContainsFunc(s.conns.dials, func(d *dial) bool { return d.req != nil && d.req.Digest == digest && !d.slow() })
+	return !s.awaitsChecks(r, digest) && !slices.ContainsFunc(s.conns.dials, func(d *dial) bool { return d.req != nil && d.req.Digest == digest && !d.slow() })
 }
 
 // stranded reports whether r can neither log in nor wait for a connection of its pool key.
@@ -96,26 +99,32 @@ func (s *state) outlivesPassword(r *Request, err error) bool {
 // loginRefused records that the login for r failed.
 func (s *state) loginRefused(r *Request, err error) (out []effect) {
 	id := r.loginID()
-	if logins.BadCredentials(err) && s.proven(r, s.now) && s.lockout.Revoke(id.Digest, r.Key.Database, s.now) {
+	everywhere := s.lockout.Tested(id.Digest, r.Key.Database)
+	if logins.BadCredentials(err) && s.proven(r, s.now) && s.lockout.Revoke(id.Digest, r.Key.Database, everywhere, s.now) {
+		out = s.checkForTest(id.Key.User, id.Digest)
 		login := r.Login
 		if login == nil {
 			login = s.logins.Load(id)
 		}
 		if login != nil {
-			out = append(out, doAnnounce{Revoked{User: id.Key.User, Database: r.Key.Database, Hint: logins.Hint(id.Key.User, login.Password)}})
+			out = append(out, doAnnounce{Revoked{User: id.Key.User, Database: r.Key.Database, Hint: logins.Hint(id.Key.User, login.Password), Everywhere: everywhere}})
 		}
 	}
 	s.logins.Refused(id, err)
 	return out
 }
 
-// revoked applies another node's finding.
-func (s *state) revoked(m Revoked) []effect {
+// revoked applies another node's finding. That node gets time for its test, so that the nodes of a
+// fleet do not each make one.
+func (s *state) revoked(m Revoked) (out []effect) {
 	s.logins.Reverify(m.User)
 	for _, digest := range s.logins.Matching(m.User, m.Hint) {
-		s.lockout.Revoke(digest, m.Database, s.now)
+		if s.lockout.Revoke(digest, m.Database, m.Everywhere, s.now) && !m.Everywhere {
+			s.lockout.Suspect(m.User)
+			out = append(out, s.checkForTest(m.User, digest)...)
+		}
 	}
-	return s.refuseStranded()
+	return append(out, s.refuseStranded()...)
 }
 
 // resetRefused stops trusting a user's cached credentials if the server has rejected the login

@@ -112,7 +112,7 @@ func (s *state) useSlot(r *Request) []effect {
 	}
 	r.Digest = s.credentials(r).Digest
 	s.reach.route(r) // its database may have moved while it waited
-	return []effect{s.dial(r, &r.Key)}
+	return s.dialFor(r)
 }
 
 func (s *state) grant(r *Request, c *backend.Conn, warm bool) []effect {

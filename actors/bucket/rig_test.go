@@ -176,6 +176,8 @@ type sess struct {
 	dedicated bool
 	// trusted makes it one that has logged in before.
 	trusted bool
+	// transaction makes it a client of transaction pooling.
+	transaction bool
 	// unwatched makes it one whose end nobody tells.
 	unwatched bool
 	died      chan *Lease
@@ -193,7 +195,8 @@ func (s *sess) askIn(database, user, password string) {
 	s.rig.t.Helper()
 	req := request(s.ref.ID(), user, database, password)
 	req.cancel, req.Dedicated, req.Trusted = nil, s.dedicated, s.trusted
-	req.Tenant, req.User = s.tenant, s.user
+	req.Tenant, req.User, req.Key.Transaction = s.tenant, s.user, s.transaction
+	req.Login.Version = tds.V74 // so that a stored login can be loaded
 	err := s.rig.gov.Tell(Acquire{
 		Request: req,
 		Watch: func(c *actor.Context[Msg], wrap func(actor.Down) Msg) func() {

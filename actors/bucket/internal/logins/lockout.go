@@ -18,18 +18,31 @@ type Lockout struct {
 }
 
 // revocation records where a password that used to be accepted was refused. Each contained
-// database has its own users, so the first refusal says nothing about other databases.
+// database has its own users, and refuses like a changed password once it is dropped. So refusals
+// only put the password in doubt, however many there are. One login to another database, the
+// test, then decides: with the first refusal that stays below the lowest common lockout threshold,
+// which is 3.
 type revocation struct {
 	databases []string
-	strikes   int // refusals since the last success in any database
+	standing  standing
+	tests     []string // the databases that were chosen for a test of the current doubt
 	at        time.Time
 }
+
+// standing is what is known of a password outside the databases that have refused it.
+type standing uint8
+
+const (
+	valid   standing = iota // it was accepted after the last refusal
+	inDoubt                 // no test has ended since the last refusal
+	changed                 // the test was refused
+)
 
 const (
 	// freshFor is how long after a successful login a password may be used in parallel.
 	freshFor = time.Second
-	// maxStrikes is below the lowest common lockout threshold, which is 3.
-	maxStrikes = 2
+	// maxTests limits the tests of one doubt that fail for other reasons than the password.
+	maxTests = 8
 	// revokedFor is the longest common period in which Windows counts failed logins.
 	revokedFor = 30 * time.Minute
 	// maxRevokedDatabases limits the databases of one revocation; the oldest is dropped.
@@ -55,7 +68,7 @@ func NewLockout() *Lockout {
 // ForNode returns the permission of a login that the node makes for a connected client.
 func (l *Lockout) ForNode(id ID, now time.Time) Permission {
 	switch r := l.revoked[id.Digest]; {
-	case r != nil && (r.strikes >= maxStrikes || slices.Contains(r.databases, FoldName(id.Key.Database))):
+	case r != nil && (r.standing == changed || slices.Contains(r.databases, FoldName(id.Key.Database))):
 		return Never
 	case len(l.suspected) > 0 && l.suspected[FoldName(id.Key.User)]:
 		return Later
@@ -70,7 +83,7 @@ func (l *Lockout) Fresh(d Digest, now time.Time) bool { return now.Sub(l.accepte
 
 // ForClient returns the permission of a client's own login.
 func (l *Lockout) ForClient(id ID) Permission {
-	if r := l.revoked[id.Digest]; r != nil && r.strikes > 0 {
+	if r := l.revoked[id.Digest]; r != nil && r.standing != valid {
 		return Alone
 	}
 	return Parallel
@@ -89,16 +102,15 @@ func (l *Lockout) Accepted(id ID, now time.Time) {
 		return
 	}
 	database := FoldName(id.Key.Database)
-	r.strikes, r.databases = 0, slices.DeleteFunc(r.databases, func(d string) bool { return d == database })
+	r.standing, r.tests, r.databases = valid, nil, slices.DeleteFunc(r.databases, func(d string) bool { return d == database })
 	if len(r.databases) == 0 {
 		delete(l.revoked, id.Digest)
 	}
 }
 
-// Revoke records that a password which used to be accepted was refused in a database. It reports
-// whether that is news.
-func (l *Lockout) Revoke(d Digest, database string, now time.Time) bool {
-	delete(l.acceptedAt, d)
+// Revoke records that a password which used to be accepted was refused in a database. everywhere
+// means that this was a test. Revoke reports whether that is news.
+func (l *Lockout) Revoke(d Digest, database string, everywhere bool, now time.Time) bool {
 	r := l.revoked[d]
 	if r == nil {
 		if len(l.revoked) >= maxGroups {
@@ -108,12 +120,46 @@ func (l *Lockout) Revoke(d Digest, database string, now time.Time) bool {
 		l.revoked[d] = r
 	}
 	r.at, database = now, FoldName(database)
-	if slices.Contains(r.databases, database) {
+	known := slices.Contains(r.databases, database)
+	if known && (!everywhere || r.standing == changed) {
 		return false
 	}
-	r.strikes++
-	r.databases = append(r.databases[max(len(r.databases)+1-maxRevokedDatabases, 0):], database)
+	delete(l.acceptedAt, d)
+	if r.standing = max(r.standing, inDoubt); everywhere {
+		r.standing = changed
+	}
+	if !known {
+		r.databases = append(r.databases[max(len(r.databases)+1-maxRevokedDatabases, 0):], database)
+	}
 	return true
+}
+
+// InDoubt reports whether the node's next login with a password is a test, and returns the time
+// of the last refusal.
+func (l *Lockout) InDoubt(d Digest) (since time.Time, ok bool) {
+	if r := l.revoked[d]; r != nil && r.standing == inDoubt {
+		return r.at, true
+	}
+	return time.Time{}, false
+}
+
+// MayTest reports whether a database is worth choosing for the test of a password in doubt.
+func (l *Lockout) MayTest(d Digest, database string) bool {
+	r, database := l.revoked[d], FoldName(database)
+	return r != nil && len(r.tests) < maxTests && !slices.Contains(r.databases, database) && !slices.Contains(r.tests, database)
+}
+
+// Testing records that a test of a password in doubt begins.
+func (l *Lockout) Testing(d Digest, database string) {
+	if r := l.revoked[d]; r != nil {
+		r.tests = append(r.tests[max(len(r.tests)+1-maxTests, 0):], FoldName(database))
+	}
+}
+
+// Tested reports whether a login to a database was a test.
+func (l *Lockout) Tested(d Digest, database string) bool {
+	r := l.revoked[d]
+	return r != nil && slices.Contains(r.tests, FoldName(database))
 }
 
 // Suspect delays the node's logins for a user until the next Expire. A password change can make

@@ -4,6 +4,7 @@ import (
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/rand"
+	"slices"
 
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
@@ -97,6 +98,11 @@ func (c *Cache) Newest(id ID) Digest {
 		return d
 	}
 	return id.Digest
+}
+
+// Using returns the stored logins with some credentials, the most recently used last.
+func (c *Cache) Using(d Digest) []ID {
+	return slices.DeleteFunc(c.sealed.byID.Keys(), func(id ID) bool { return id.Digest != d })
 }
 
 // Matching returns the stored credentials of a user whose password has the given Hint.
