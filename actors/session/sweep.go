@@ -65,14 +65,16 @@ func (s *Server) KeepTime() {
 	var last *Routing
 	startSweeper(&s.timekeeper, func(time.Time) time.Duration {
 		r := s.Routing.Load()
-		enforce := func(m member) { // also without Timeouts: a stall has a default limit
-			if r != last {
-				s.setTimeouts(m.conn)
+		if r.Timeouts != nil || last != nil && last.Timeouts != nil {
+			enforce := func(m member) {
+				if r != last {
+					s.setTimeouts(m.conn)
+				}
+				m.conn.EnforceTimeouts(time.Now())
 			}
-			m.conn.EnforceTimeouts(time.Now())
+			s.sessions.each(enforce)
+			s.branches.each(enforce)
 		}
-		s.sessions.each(enforce)
-		s.branches.each(enforce)
 		last = r
 		return keepTimeAfter(r.ShortestTimeout)
 	})

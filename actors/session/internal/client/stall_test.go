@@ -12,24 +12,21 @@ import (
 
 func TestWhichTimeoutEndsAStall(t *testing.T) {
 	t.Parallel()
-	const long = defaultStallTimeout + 1
+	const long = 24 * time.Hour
 	for name, tt := range map[string]struct {
 		limits Timeouts
 		e      elapsed
-		shares bool
 		want   refusal.Cause
 	}{
-		"the default":                    {Timeouts{}, elapsed{stalled: long}, true, refusal.QueryTimeout},
-		"within the default":             {Timeouts{}, elapsed{stalled: defaultStallTimeout}, true, 0},
-		"no default in session pooling":  {Timeouts{}, elapsed{stalled: long}, false, 0},
-		"no default in a transaction":    {Timeouts{}, elapsed{stalled: long, transaction: long}, true, 0},
-		"a setting replaces the default": {Timeouts{Query: time.Hour}, elapsed{stalled: long}, true, 0},
-		"the shortest":                   {Timeouts{Query: 9, IdleTransaction: 2, ClientIdle: 5}, elapsed{stalled: 3}, false, refusal.IdleTransactionTimeout},
-		"client_idle_timeout":            {Timeouts{ClientIdle: 2}, elapsed{stalled: 3}, false, refusal.ClientIdleTimeout},
-		"but not in a transaction":       {Timeouts{ClientIdle: 2}, elapsed{stalled: 3, transaction: 3}, false, 0},
-		"a client that has not stalled":  {Timeouts{Query: 1}, elapsed{age: long}, true, 0},
+		"no timeout is set":             {Timeouts{}, elapsed{stalled: long}, 0},
+		"within the timeout":            {Timeouts{Query: long}, elapsed{stalled: long}, 0},
+		"query_timeout":                 {Timeouts{Query: time.Hour}, elapsed{stalled: long}, refusal.QueryTimeout},
+		"the shortest":                  {Timeouts{Query: 9, IdleTransaction: 2, ClientIdle: 5}, elapsed{stalled: 3}, refusal.IdleTransactionTimeout},
+		"client_idle_timeout":           {Timeouts{ClientIdle: 2}, elapsed{stalled: 3}, refusal.ClientIdleTimeout},
+		"but not in a transaction":      {Timeouts{ClientIdle: 2}, elapsed{stalled: 3, transaction: 3}, 0},
+		"a client that has not stalled": {Timeouts{Query: 1}, elapsed{age: long}, 0},
 	} {
-		if got := tt.limits.stalled(tt.e, tt.shares); got != tt.want {
+		if got := tt.limits.stalled(tt.e); got != tt.want {
 			t.Errorf("%s: got %d, want %d", name, got, tt.want)
 		}
 	}

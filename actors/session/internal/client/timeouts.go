@@ -108,10 +108,7 @@ func (c *Conn) penalty(cause refusal.Cause, by time.Duration, e elapsed) penalty
 func (c *Conn) EnforceTimeouts(now time.Time) {
 	t := &c.timeouts
 	limits := t.limits.Load()
-	if limits == nil {
-		limits = &Timeouts{}
-	}
-	if *limits == (Timeouts{}) && t.stalledAt.Load() == 0 {
+	if limits == nil || *limits == (Timeouts{}) {
 		return
 	}
 	concurrent := c.lane.Besides() > 0 // timeouts are set after the handshake
@@ -128,7 +125,7 @@ func (c *Conn) EnforceTimeouts(now time.Time) {
 	cause, by := limits.exceeded(e)
 	penalty := c.penalty(cause, by, e)
 	detail := ""
-	if stall := limits.stalled(e, c.mode == ModeTransaction); stall != 0 && penalty != penaltyRollBack {
+	if stall := limits.stalled(e); stall != 0 && penalty != penaltyRollBack {
 		cause, penalty, detail = stall, penaltyInterrupt, "the client stopped sending in the middle of a request"
 	}
 	if penalty == penaltyNone {
