@@ -176,6 +176,7 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 	console.ServeFleet(n, n.status, n.log.Logger)
 	n.fleet.Handle(reportTopic, n.serveReport)
 	n.fleet.Handle(topicRevoked, n.answerRevoked)
+	n.fleet.Handle(topicRevokedV2, n.answerRevoked)
 	n.metrics.Watch(n.status)
 	for _, b := range n.cfg.EffectiveBuckets() {
 		if err := n.addBucket(n.cfg, b); err != nil {

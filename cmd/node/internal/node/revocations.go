@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"sync"
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
@@ -14,7 +15,10 @@ import (
 // whole fleet stay below the account lockout threshold.
 
 const (
-	topicRevoked = "revoked.v1"
+	// topicRevoked reports one refusal. topicRevokedV2 adds that a test has shown the password
+	// to be changed. Releases that lack the second topic conclude that from two refusals.
+	topicRevoked   = "revoked.v1"
+	topicRevokedV2 = "revoked.v2"
 	// announceWithin bounds the wait for other nodes. One that misses the warning tries the
 	// password itself.
 	announceWithin = 2 * time.Second
@@ -27,6 +31,17 @@ type revocation struct {
 	Bucket string `json:"bucket"`
 }
 
+// versions returns the warning in each format that it is sent in, by topic.
+func (r revocation) versions() map[string]revocation {
+	all := map[string]revocation{}
+	if r.Everywhere {
+		all[topicRevokedV2] = r
+	}
+	r.Everywhere = false
+	all[topicRevoked] = r
+	return all
+}
+
 // announceRevoked does not block.
 func (n *Node) announceRevoked(r revocation) {
 	if n.announcing.Add(1) > maxAnnouncing {
@@ -35,13 +50,22 @@ func (n *Node) announceRevoked(r revocation) {
 	}
 	n.workers.Go(func() {
 		defer n.announcing.Add(-1)
-		payload, err := json.Marshal(r)
-		if err != nil {
-			return
-		}
 		ctx, cancel := context.WithTimeout(context.Background(), announceWithin)
 		defer cancel()
-		failures := fleet.Failures(n.fleet.CallAll(ctx, topicRevoked, payload))
+		var calls sync.WaitGroup
+		var failures string
+		for topic, warning := range r.versions() {
+			calls.Go(func() {
+				payload, err := json.Marshal(warning)
+				if err != nil {
+					return
+				}
+				if results := n.fleet.CallAll(ctx, topic, payload); topic == topicRevoked {
+					failures = fleet.Failures(results)
+				}
+			})
+		}
+		calls.Wait()
 		n.log.Warn("server refused a previously accepted login; it will not be retried for connected clients",
 			"bucket", r.Bucket, "user", r.User, "database", r.Database, "nodes_not_warned", failures)
 	})
