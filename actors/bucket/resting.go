@@ -27,17 +27,62 @@ const (
 
 // rests is what a governor shares with its leases.
 type rests struct {
-	wanted   atomic.Bool   // connections are to be released, not to rest
-	inDemand atomic.Bool   // wanted, as of the end of the governor's last turn
-	n        *atomic.Int64 // that rest
-	metrics  *Metrics      // nil: nobody counts
+	wanted   atomic.Bool               // connections are to be released, not to rest
+	inDemand atomic.Bool               // wanted, as of the end of the governor's last turn
+	stopped  atomic.Bool               // the bucket is paused or closed
+	oldest   atomic.Pointer[time.Time] // connections born before it have an outdated target; nil: none has
+	lifetime atomic.Int64              // Settings.MaxLifetime
+	n        *atomic.Int64             // that rest
+	metrics  *Metrics                  // nil: nobody counts
+}
+
+// Claim is how urgently the bucket needs a leased connection back.
+type Claim uint8
+
+// The claims.
+const (
+	Unclaimed Claim = iota // the session may use the connection again without asking
+	Wanted                 // others wait, or the connection has reached its maximum lifetime
+	Revoking               // no further request may start on it: the bucket is paused, or the connection is retired
+)
+
+// Claim returns the bucket's claim as of the end of the governor's last turn. A session must
+// consult it before any reuse of the connection outside a transaction or pin.
+func (l *Lease) Claim(now time.Time) Claim {
+	r := l.rests
+	if r == nil {
+		return Wanted
+	}
+	if oldest := r.oldest.Load(); r.stopped.Load() || l.Conn.Retired() || oldest != nil && l.Conn.Born.Before(*oldest) {
+		return Revoking
+	}
+	if lifetime := time.Duration(r.lifetime.Load()); r.inDemand.Load() || lifetime > 0 && now.Sub(l.Conn.Born) >= lifetime {
+		return Wanted
+	}
+	return Unclaimed
+}
+
+// publish updates what Claim reads. It avoids writes, because every request reads these fields.
+func (r *rests) publish(wanted, stopped bool, oldest time.Time, lifetime time.Duration) {
+	if r.inDemand.Load() != wanted {
+		r.inDemand.Store(wanted)
+	}
+	if r.stopped.Load() != stopped {
+		r.stopped.Store(stopped)
+	}
+	if known := r.oldest.Load(); known == nil || !known.Equal(oldest) {
+		r.oldest.Store(new(oldest))
+	}
+	if r.lifetime.Load() != int64(lifetime) {
+		r.lifetime.Store(int64(lifetime))
+	}
 }
 
 // Rest is for a connection that is in the state Known. The session keeps it until
 // it resumes or the governor recalls it. False means that it has to be released.
 func (l *Lease) Rest(now time.Time) bool {
 	r := l.rests
-	if r == nil || r.wanted.Load() || l.Conn.Retired() {
+	if r == nil || r.wanted.Load() || l.Claim(now) != Unclaimed {
 		return false
 	}
 	l.restsSince.Store(int64(now.Sub(restEpoch)))
@@ -134,6 +179,7 @@ func (cs *connections) resting() []*Lease {
 // endRests keeps sessions from resuming what a governor that stops has cut.
 func (cs *connections) endRests() {
 	cs.rests.wanted.Store(true)
+	cs.rests.stopped.Store(true)
 	for _, l := range cs.leases {
 		if l.phase.CompareAndSwap(resting, recalled) {
 			cs.rests.n.Add(-1)
@@ -191,9 +237,7 @@ func (s *state) recallAll(now time.Time) []effect {
 func (s *state) letRest(now time.Time) []effect {
 	wanted := s.queue.waiting > 0 || s.paused || s.closed || s.conns.recovering() || len(s.vacancies.vacant) > 0 || len(s.conns.passing) > 0 ||
 		len(s.conns.dials) > 0 || s.conns.surplus(s.limit()) > 0
-	if wanted != s.conns.rests.inDemand.Load() {
-		s.conns.rests.inDemand.Store(wanted)
-	}
+	s.conns.rests.publish(wanted, s.paused || s.closed, s.oldest, s.set.MaxLifetime)
 	if wanted && !s.conns.rests.wanted.Load() {
 		return s.recallAll(now)
 	}

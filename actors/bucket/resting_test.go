@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"sluice.internal/sluice.git/actors/backend"
 )
 
 // login has a session log in, and use its connection as one that shares from then on.
@@ -106,4 +108,34 @@ func TestRestingConnectionsHaveOneUser(t *testing.T) {
 	}
 	all.Wait()
 	r.end()
+}
+
+// A connection that was in use when it became too old does not rest afterwards.
+func TestLeaseInUseLearnsOfItsClaim(t *testing.T) {
+	for name, want := range map[string]Claim{"new target": Revoking, "max_lifetime": Wanted} {
+		synctest.Test(t, func(t *testing.T) {
+			set, queue := Settings{Limit: 1, MaxLifetime: time.Hour}, QueueSettings{Timeout: time.Minute}
+			r := newRig(t, set, queue)
+			a := r.session(16)
+			a.login(t)
+			time.Sleep(time.Minute)
+			synctest.Wait()
+			if got := a.lease.Claim(time.Now()); got != Unclaimed {
+				t.Errorf("%s: the claim is %d at first", name, got)
+			}
+			if name == "new target" {
+				if err := r.gov.Tell(Configure{Settings: set, Queue: queue, Target: &backend.Target{Address: "new:1433"}, Recycle: true}); err != nil {
+					t.Fatal(err)
+				}
+			} else {
+				time.Sleep(time.Hour)
+			}
+			synctest.Wait()
+			if got := a.lease.Claim(time.Now()); got != want || a.lease.Rest(time.Now()) {
+				t.Errorf("%s: the claim is %d, want %d and no rest", name, got, want)
+			}
+			a.release(Known)
+			r.end()
+		})
+	}
 }
