@@ -127,13 +127,14 @@ func (r *reader) callStored(n ObjectName) bool {
 	if r.j.Code == nil {
 		return false
 	}
-	// Whatever is known of it, its client is waited for as after an INSERT.
-	r.v.Effects |= Unseen | Identity | Writes | Remembered
+	// The summary tells whether it writes or inserts, but not in which order its statements run.
+	r.v.Effects |= Unseen
 	r.tran, r.transacted = tranUnclear, true
 	r.mayBegin(kwExec)
 	if n, ok := r.resolved(n); ok {
 		r.runs(r.j.Code.Procedure(n), n, false)
 	} else {
+		r.v.Effects |= Identity | Writes | Remembered
 		r.unknownCode(known(tds.DecodeUTF16(n.Name)))
 	}
 	return true
