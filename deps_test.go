@@ -46,6 +46,7 @@ var layers = []layer{
 	{folder: "actors/session/internal/deferred", never: sessionIO},
 	{folder: "actors/session/internal/driver", only: []string{"tds"}},
 	{folder: "actors/session/internal/gate", only: []string{"actors/session/internal/gate"}, stdOnly: true},
+	{folder: "actors/session/internal/lastvalues", never: sessionIO},
 	{folder: "actors/session/internal/query", never: sessionIO},
 	{folder: "actors/session/internal/response", only: []string{"tds"}},
 	{folder: "actors/session/internal/serverstate", never: sessionIO},

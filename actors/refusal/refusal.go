@@ -197,7 +197,14 @@ type Error struct {
 	Waited time.Duration // in the queue
 	Detail string
 	Err    error // what lies behind, for logs; clients see Detail
+	Fatal  bool  // it ends the connection, even if its cause usually does not
 }
+
+// fatalClass is the severity at which drivers consider a connection closed.
+const fatalClass = 20
+
+// Closes reports whether the connection ends with the error.
+func (e *Error) Closes() bool { return e.Fatal || e.Cause.Describe().Closes }
 
 // At returns e with its node and bucket filled in where they are missing; e
 // itself is not changed.
@@ -256,6 +263,9 @@ func (e *Error) Error() string {
 // SQL Server would have used comes first, because drivers and tools know it.
 func (e *Error) Tokens(dst []byte, v tds.Version, style Style) []byte {
 	info := e.Cause.Describe()
+	if e.Fatal {
+		info.Class, info.Retry = max(info.Class, fatalClass), 0
+	}
 	own := tds.ServerError{Number: int32(e.Cause), State: 1, Class: info.Class, Text: e.Error(), Server: e.Node, Line: 1}
 	first := own
 	switch {

@@ -1,11 +1,16 @@
 package session
 
 import (
+	"cmp"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/roundtrip"
 	"sluice.internal/sluice.git/internal/testwait"
 )
 
@@ -34,4 +39,162 @@ func TestTransactionHoldEndsAsARequestComes(t *testing.T) {
 		})
 	}
 	wg.Wait()
+}
+
+func (n *node) tellBucket(m bucket.Msg) {
+	n.t.Helper()
+	if err := n.srv.Routing.Load().Buckets["b1"].Governor.Tell(m); err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+// The hold never expires here, so the other client is served only if the loop yields.
+func TestLoopYieldsToAWaiter(t *testing.T) {
+	t.Parallel()
+	const insert = "INSERT t (a) VALUES (1)"
+	for name, loop := range map[string][]string{
+		"inserts":              {insert},
+		"identity, two":        {insert, readIdentities},
+		"identity, one batch":  {readIdentities + " " + insert},
+		"conditional insert":   {"INSERT t (a) SELECT 1 " + readIdentities},
+		"row counts":           {"SELECT @@ROWCOUNT AS n"},
+		"procedure":            {"EXEC p"},
+		"commit that begins":   {"begin", insert, "commit", insert, "commit"},
+		"guard after an error": {"SELECT @@ERROR AS n", "SELECT 1 / 0 AS a", "SELECT @@ERROR AS n", insert},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n, srv, _ := startPrepared(t, 1, withHold(time.Hour))
+			play(t, connectDirectly(t, srv), identityTables, "CREATE PROCEDURE p AS INSERT u (a) VALUES (1)")
+			c, other := n.connect(credentials()), n.connect(credentials())
+			round := func() {
+				for _, text := range loop {
+					switch text {
+					case "begin":
+						if c.Transaction == 0 {
+							begins(t, c)
+						}
+					case "commit":
+						commits(t, c)
+					default:
+						if r, err := c.Query(text); err != nil || r.Err() != nil && !slices.Equal(numbers(r), []int32{8134}) {
+							t.Fatal(text, err, r.Err())
+						}
+					}
+				}
+			}
+			round()
+			served := make(chan error, 1)
+			go func() {
+				r, err := other.Query("SELECT 1 AS a")
+				served <- cmp.Or(err, r.Err())
+			}()
+			eventually(t, "the other client is served", func() bool { round(); return len(served) > 0 })
+			if err := <-served; err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+// Requests that the node answers by itself do not extend a hold.
+func TestEmptyTransactionsDoNotRenewTheHold(t *testing.T) {
+	t.Parallel()
+	n, srv, _ := startPrepared(t, 1, withHold(200*time.Millisecond))
+	query(t, connectDirectly(t, srv), identityTables)
+	c := n.connect(credentials())
+	query(t, c, "INSERT t (a) VALUES (1)")
+	begins(t, c)
+	eventually(t, "the backend is released", func() bool { commits(t, c); return n.governor.Gauges.InUse() == 0 })
+}
+
+// After a change of target, neither a hold nor a resting lease keeps the old connection, even for
+// a request that reads its values.
+func TestShortcutsYieldToANewTarget(t *testing.T) {
+	t.Parallel()
+	for name, text := range map[string]string{"hold": "INSERT t (a) VALUES (1)", "rest": "BEGIN TRAN"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n, srv, _ := startPrepared(t, 1, withHold(time.Hour))
+			query(t, connectDirectly(t, srv), identityTables)
+			c := n.connect(credentials())
+			query(t, c, text)
+			logins := n.logins.get()
+			n.tellBucket(bucket.Configure{Settings: n.bucket.Settings, Queue: n.bucket.Queue, Target: n.bucket.Target, Recycle: true})
+			n.tellBucket(bucket.Pause{})
+			eventually(t, "the bucket is paused", func() bool { return n.governor.Gauges.Paused.Load() != 0 })
+			n.tellBucket(bucket.Resume{})
+			eventually(t, "the bucket has resumed", func() bool { return n.governor.Gauges.Paused.Load() == 0 })
+			want := "41/41"
+			if name == "rest" {
+				query(t, c, "COMMIT")
+				want = "/"
+			}
+			if got := answerOrLost(t, c, readIdentities); got != want || n.logins.get() == logins {
+				t.Errorf("got %s after %d logins, want %s on a new connection", got, n.logins.get()-logins, want)
+			}
+		})
+	}
+}
+
+func TestHoldYieldsToAPause(t *testing.T) {
+	t.Parallel()
+	n, srv, _ := startPrepared(t, 1, withHold(time.Hour))
+	query(t, connectDirectly(t, srv), identityTables)
+	c := n.connect(credentials())
+	query(t, c, "INSERT t (a) VALUES (1)")
+	n.tellBucket(bucket.Pause{})
+	eventually(t, "the bucket is paused", func() bool { return n.governor.Gauges.Paused.Load() != 0 })
+	n.withQueueTimeout(time.Millisecond, func() {
+		eventually(t, "a request waits for the pause", func() bool {
+			r, err := c.Query(readIdentities)
+			return err == nil && slices.Equal(numbers(r), []int32{int32(refusal.Paused)})
+		})
+	})
+	n.tellBucket(bucket.Resume{})
+	if got := answerOrLost(t, c, readIdentities); got != "41/41" {
+		t.Errorf("got %s after the pause", got)
+	}
+}
+
+// A procedure that inserts nothing takes no hold, and causes no save.
+func TestProcedureWithoutInsertsTakesNoHold(t *testing.T) {
+	t.Parallel()
+	n, srv, _ := startPrepared(t, 1, withHold(time.Hour))
+	play(t, connectDirectly(t, srv), identityTables, "CREATE PROCEDURE inner_p AS UPDATE t SET a = 1", "CREATE PROCEDURE p AS SELECT 7 AS a EXEC inner_p")
+	for range 3 {
+		query(t, n.connect(credentials()), "EXEC p")
+	}
+	if saves := n.trips.get(roundtrip.SaveValues.String()); saves != 0 {
+		t.Errorf("%d saves", saves)
+	}
+}
+
+// A check of @@ERROR that cannot run after a failure ends the session, whichever of the two
+// requests the node has refused.
+func TestGuardThatCannotRunEndsTheSession(t *testing.T) {
+	t.Parallel()
+	const guard = "IF @@ERROR <> 0 PRINT 'stop'"
+	for _, refused := range []string{"step", "guard"} {
+		t.Run(refused, func(t *testing.T) {
+			t.Parallel()
+			n, _, _ := startPrepared(t, 1)
+			c, other := n.connect(credentials()), n.connect(credentials())
+			if refused == "guard" {
+				if _, err := c.Query("SELECT 1 / 0 AS a"); err != nil {
+					t.Fatal(err)
+				}
+				query(t, other, "BEGIN TRAN SELECT 1 AS a")
+				n.timesOutInQueue(c, guard, time.Millisecond)
+			} else {
+				query(t, other, "BEGIN TRAN SELECT 1 AS a")
+				n.timesOutInQueue(c, "SELECT 1 AS a", time.Millisecond)
+				query(t, other, "COMMIT")
+				if got := answerOrLost(t, c, guard); got != ended {
+					t.Errorf("got %s", got)
+				}
+			}
+			closed(t, c)
+		})
+	}
 }

@@ -69,6 +69,9 @@ func tryNextBatch(t testing.TB, v nextBatchRead, pause time.Duration, tries, cli
 					counts.right.Add(1)
 				case got == lost:
 					counts.refused.Add(1)
+				case got == ended:
+					counts.refused.Add(1)
+					c = n.connect(credentials())
 				default:
 					counts.wrong.Add(1)
 				}

@@ -16,13 +16,19 @@ import (
 // lost stands for the error that a value of an earlier batch cannot be restored.
 const lost = "lost"
 
-// valueOrLost returns the only value in the response to a batch, or lost.
+// ended stands for the same error with a severity that ends the session.
+const ended = "ended"
+
+// valueOrLost returns the only value in the response to a batch, or lost, or ended.
 func valueOrLost(c *tdstest.Client, text string) (string, error) {
 	r, err := c.Query(text)
 	if err != nil {
 		return "", err
 	}
 	if e := (*tds.ServerError)(nil); errors.As(r.Err(), &e) && e.Number == int32(refusal.ValueLost) {
+		if e.Class >= 20 {
+			return ended, nil
+		}
 		return lost, nil
 	}
 	if r.Err() != nil {
@@ -75,14 +81,14 @@ func TestValuesOfEarlierBatches(t *testing.T) {
 		"set in the batch":      {[]string{insert + " SELECT 1 / 0 AS a"}, insert + " SELECT CONCAT(@@ERROR, @@ROWCOUNT, '/', @@IDENTITY) AS v", "01/42"},
 		"procedure, first read": {[]string{"EXEC p"}, readIdentities, lost},
 		"procedure, a reader":   {[]string{readIdentities, "EXEC p"}, readIdentities, "/-9000000000"},
-		"error":                 {[]string{"SELECT 1 / 0 AS a"}, "SELECT @@ERROR AS v", lost},
+		"error":                 {[]string{"SELECT 1 / 0 AS a"}, "SELECT @@ERROR AS v", ended},
 		"error, then none":      {[]string{"SELECT 1 / 0 AS a", "PRINT 'x'"}, "SELECT @@ERROR AS v", "0"},
 		"NOCOUNT, first read":   {[]string{insert, "SET NOCOUNT ON", "UPDATE t SET a = 2"}, "SELECT @@ROWCOUNT AS v", lost},
 		"NOCOUNT, a reader":     {[]string{insert, "SELECT @@ROWCOUNT AS v", "SET NOCOUNT ON", "UPDATE t SET a = 2"}, "SELECT @@ROWCOUNT AS v", "1"},
 
 		"count in a procedure":    {[]string{insert + ", (2)"}, "EXEC last_count", "2/0"},
 		"count in a nested call":  {[]string{"EXEC last_count", insert + ", (2)"}, "EXEC outer_count", "2/0"},
-		"error in a procedure":    {[]string{"SELECT 1 / 0 AS a"}, "EXEC last_count", lost},
+		"error in a procedure":    {[]string{"SELECT 1 / 0 AS a"}, "EXEC last_count", ended},
 		"skipped in a procedure":  {[]string{"EXEC maybe_insert", insert}, "EXEC maybe_insert", "41"},
 		"skipped insert":          {[]string{insert}, "IF 1 = 0 " + insert + " " + readIdentities, "41/41"},
 		"insert of no rows":       {[]string{insert}, "INSERT t (a) SELECT 1 WHERE 1 = 0 " + readIdentities, "41/41"},
@@ -92,10 +98,10 @@ func TestValuesOfEarlierBatches(t *testing.T) {
 		"encrypted procedure":     {[]string{insert + ", (2)"}, "EXEC hidden", "2/42"},
 		"late count":              {[]string{insert + ", (2)"}, late + "SELECT @@ROWCOUNT AS v", "2"},
 		"late, lost count":        {[]string{insert, "SET NOCOUNT ON", "UPDATE t SET a = 2"}, late + "SELECT @@ROWCOUNT AS v", lost},
-		"late error":              {[]string{"SELECT 1 / 0 AS a"}, late + "SELECT @@ERROR AS v", lost},
+		"late error":              {[]string{"SELECT 1 / 0 AS a"}, late + "SELECT @@ERROR AS v", ended},
 		"late, lost identity":     {[]string{"EXEC p"}, late + readIdentities, lost},
 		"failed insert, a reader": {[]string{readIdentities, insert + " SELECT 1 / 0 AS a"}, readIdentities, "41/41"},
-		"SETERROR":                {[]string{"RAISERROR('x', 1, 1) WITH SETERROR"}, "SELECT @@ERROR AS v", lost},
+		"SETERROR":                {[]string{"RAISERROR('x', 1, 1) WITH SETERROR"}, "SELECT @@ERROR AS v", ended},
 		"SETERROR, then rows":     {[]string{"RAISERROR('x', 1, 1) WITH SETERROR " + insert}, "SELECT @@ERROR AS v", "0"},
 		"SETERROR and identity":   {[]string{insert + " RAISERROR('x', 1, 1) WITH SETERROR"}, readIdentities, "41/41"},
 	} {
@@ -124,6 +130,10 @@ func TestValuesOfEarlierBatches(t *testing.T) {
 			}
 			if got := answerOrLost(t, c, tt.read); got != tt.want {
 				t.Errorf("got %s, want %s", got, tt.want)
+			}
+			if tt.want == ended {
+				closed(t, c)
+				return
 			}
 			query(t, c, "SELECT 1 AS a") // the session is still usable
 		})

@@ -131,7 +131,7 @@ func (c *Conn) ReportError(err error) (tokens []byte, fatal bool) {
 	} else if own != nil {
 		c.host.Metrics.Dropped(kind).Inc()
 	}
-	return tokens, own == nil || own.Cause.Describe().Closes
+	return tokens, own == nil || own.Closes()
 }
 
 // AppendRefusal appends the tokens of an error of the node, with the names of node and bucket.

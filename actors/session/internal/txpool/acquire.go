@@ -31,7 +31,10 @@ func (p *Pool) acquire(r *request) txstate.Decision {
 	}
 	g := bucket.Grant{Lease: p.conn.Lane().AtHand()}
 	if g.Lease == nil {
-		g.Lease = p.resume(now)
+		if g.Lease = p.resume(now); g.Lease != nil && g.Lease.Claim(now) == bucket.Revoking {
+			p.released(p.conn.Bucket().Governor.TellHere(p.releaseOf(g.Lease, bucket.Known)))
+			g.Lease = nil
+		}
 	}
 	if g.Lease == nil {
 		p.conn.BeginWait(nil)
@@ -130,6 +133,7 @@ func (p *Pool) attach(l *bucket.Lease, r *request) txstate.Decision {
 		return d
 	}
 	p.lease = l
+	p.values.Acquired()
 	s := p.session()
 	p.claim(l.Conn, s, &r.judged.want)
 	s.raw = p.server.Reattach(l.Conn.Net, s.raw)

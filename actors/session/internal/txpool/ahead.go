@@ -63,20 +63,15 @@ func (p *Pool) guessSetup(l *bucket.Lease, s *backendSession) (resets, begins bo
 		return false, false
 	case s.needsReset || s.spare.Descriptor != 0 || s.settings != *settings || l.Conn.Session.Unread:
 		return false, false // the client's request has not run
-	case p.learned.readsLast():
+	case p.values.IsReader():
 		return false, false // the server's own values are better than restored ones
 	case p.shouldRefresh():
 		return false, false // the backend rests for that
 	case s.checkouts.repeated && s.checkouts.arrival == settings.Fingerprint() && !s.needsUse():
-		resets = !settings.Context() && p.valuesRestorable(s) // context values differ from client to client
+		resets = !settings.Context() && p.values.SurvivesReset(&s.values) // context values differ from client to client
 		return resets, resets && p.takesSpare(settings)
 	}
-	return false, s.checkouts.resumed && p.takesSpare(settings) && p.last == noRows && !s.prepared.Due()
-}
-
-// valuesRestorable reports whether the client would lose no value if its backend were reset.
-func (p *Pool) valuesRestorable(s *backendSession) bool {
-	return !p.last.hasError() && p.last.rows != 0 && !p.identity.unsavedIn(&s.identity)
+	return false, s.checkouts.resumed && p.takesSpare(settings) && p.values.Blank() && !s.prepared.Due()
 }
 
 // sendAhead sends the setup that guessSetup chooses, if any. After an error the backend is broken.
@@ -102,7 +97,8 @@ func (p *Pool) sendAhead(l *bucket.Lease, s *backendSession) error {
 	} else {
 		l.Conn.Session.Print = ^l.Conn.Session.Print // another client would still need a reset
 	}
-	s.turn, l.Conn.Session.Unread = 0, true
+	s.values.Queried(false)
+	l.Conn.Session.Unread = true
 	s.ahead = setupAhead{resets: resets, begins: begins, sent: deferred.Now(), trips: metrics.RoundTrips}
 	q := setupBatch(sql, s.spare, begins, p.conn.Version())
 	_, err := l.Conn.Net.Write(tds.AppendMessage(nil, q.Type, status, 0, p.conn.PacketSize(), q.Body))

@@ -156,13 +156,6 @@ func (r *request) fitsBranch(writes bool) bool {
 	return true
 }
 
-// ranOnBranch notes that branches have run requests of the client.
-func (p *Pool) ranOnBranch(wrote bool) {
-	if p.turns.elsewhere(wrote); wrote {
-		p.identity = lostIdentities(p.turns.now)
-	}
-}
-
 // asksForLost reports whether the request reads what a branch has left on its connection.
 func (r *request) asksForLost(l *mars.Lost) bool {
 	e := r.effects()

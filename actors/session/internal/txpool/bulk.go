@@ -37,7 +37,7 @@ func (p *Pool) answerAttention() {
 		if d := p.on(txstate.EvUnpinned); d.Release {
 			p.releaseIdle(bucket.Used)
 		} else {
-			p.startHold()
+			p.hold.start(p)
 		}
 	})
 }

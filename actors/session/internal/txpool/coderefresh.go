@@ -63,7 +63,7 @@ func (p *Pool) shouldRefresh() bool {
 	case p.core.Left() || p.control.hasStopped() || p.conn.Lane().IsBeside():
 		return false
 	}
-	return !p.last.hasError() && !p.last.many && p.catalogReadable()
+	return p.values.SurvivesQuery() && p.catalogReadable()
 }
 
 // refreshIdle refreshes the catalog on the backend of an idle client that is outside a transaction.
@@ -76,10 +76,8 @@ func (p *Pool) refreshIdle() bucket.GiveBack {
 	}
 	server := query.Prober{Server: idleRunner{p}, Format: p.login.format}
 	err := k.shelf.Refresh(k.reliance, func(sql string) (rows []string, ok bool, err error) {
-		if p.last.rows == 0 && p.hasLast(s) { // the client may read it next
-			if p.last.rows, err = server.RowCount(); err != nil {
-				return nil, false, err
-			}
+		if err := p.values.SaveRowCount(&s.values, server); err != nil { // the client may read it next
+			return nil, false, err
 		}
 		return server.Catalog(sql)
 	})

@@ -159,6 +159,6 @@ func (p *Pool) settledWhileIdle() {
 	} else if d := p.on(txstate.EvUnpinned); d.Release {
 		p.releaseIdle(d.How)
 	} else {
-		p.startHold()
+		p.hold.start(p)
 	}
 }

@@ -47,8 +47,7 @@ func (p *Pool) conclude(r *request) txstate.Event {
 	if p.noteEnvChanges(r, s); !o.IsOpen {
 		p.checkReports(r, s)
 	}
-	p.learned.effects |= r.effects() & (statement.ReadsLast | statement.NeedsEarlier | statement.MayNeedIdentity | statement.Inserts)
-	e.AwaitsNext = !inWrongDatabase && (dropped || p.settings.Linger > 0 && (p.learned.readsLast() || !o.Errors && r.leavesIdentity()))
+	e.AwaitsNext = !inWrongDatabase && (dropped || p.settings.Linger > 0 && p.values.Holds(!o.Errors && r.leavesIdentity()))
 	switch t := &a.Transaction; {
 	case t.Opened():
 		p.step(txstate.Event{Kind: txstate.EvBegan, Transaction: t.Descriptor})
@@ -208,14 +207,13 @@ func (p *Pool) concludePins(r *request, o statement.Outcome) {
 func (p *Pool) concludeTurn(r *request, s *backendSession) {
 	mars := p.conn.Lane()
 	if ran, wrote := mars.RanBeside(); ran { // and was over before this one
-		p.ranOnBranch(wrote)
+		p.values.RanElsewhere(wrote)
 		mars.Lost().Add(wrote, false)
 	}
-	p.turns.record(r, s)
-	p.last = p.last.after(r)
-	p.concludeIdentity(r, s)
-	mars.Counted(uint16(p.last.rows))
-	mars.Lost().Ended(s.wrote == p.turns.now)
+	left := r.left()
+	wrote := p.values.Record(&s.values, &left)
+	mars.Counted(uint16(p.values.RowCount()))
+	mars.Lost().Ended(wrote)
 }
 
 // decide ends a response once it is known what the request left.
@@ -226,8 +224,11 @@ func (p *Pool) decide(r *request, e txstate.Event) txstate.Decision {
 		r.next.tokens = p.deferBegin(nil, r.next.tran)
 	}
 	p.decidePins(r, &e)
-	if p.holdsToSave = !e.AwaitsNext && !open && !e.Pinned && !e.Suspect && !e.Failing && p.shouldSave(); p.holdsToSave {
+	if e.AwaitsNext {
+		p.hold.grant(p.values.HoldTime(p.settings.Linger))
+	} else if !open && !e.Pinned && !e.Suspect && !e.Failing && p.shouldSave() {
 		e.AwaitsNext = true
+		p.hold.grant(0) // the values are saved as soon as the client has its response
 	}
 	p.conn.SetPins(p.state.Pins(), p.settings.Pins)
 	d := p.step(e)

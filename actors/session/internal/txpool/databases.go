@@ -71,7 +71,7 @@ func (l *backendLogin) primaryCheck(s *backendSession, has statement.Settings) s
 }
 
 // requireLoginDatabase keeps a request that calls ORIGINAL_DB_NAME() off a neutral backend, and its
-// client from then on. It returns errPostponed, or a lostValue if the client cannot move now.
+// client from then on. It returns errPostponed, or lostLoginDatabase if the client cannot move now.
 func (w preparation) requireLoginDatabase() error {
 	if !w.s.neutral || !w.r.known().UsesLoginDatabase() {
 		return nil

@@ -111,12 +111,7 @@ func (w preparation) recheckGate() error {
 	case v == nil:
 		return nil
 	case p.core.Free() && !p.outOfStep && r.msg.typ != tds.PacketBulkLoad:
-		if !r.msg.reset && !w.s.needsReset && p.shouldSave() {
-			if err := p.save(r); errors.Is(err, query.ErrCancelled) || !query.Answered(err) {
-				return err
-			}
-		}
-		return errPostponed
+		return w.moveToOtherBackend()
 	case v.Pause != "":
 		var err error
 		var e *refusal.Error
@@ -132,16 +127,4 @@ func (w preparation) recheckGate() error {
 		}
 	}
 	return nil
-}
-
-// refuseAtGate answers a request that recheckGate has stopped.
-func (p *Pool) refuseAtGate(r *request, why *refusal.Error) txstate.Decision {
-	r.err = why
-	if !why.Cause.Describe().Closes && r.msg.typ != tds.PacketBulkLoad { // whose server would wait for the rows
-		tokens, _ := p.conn.ReportError(why)
-		return p.answerEarly(r, client.FailedDone(r.msg.typ).Append(tokens, p.conn.Version()), false)
-	}
-	p.answerError(r, why)
-	p.conn.Close(bucket.Broken, why)
-	return txstate.Decision{Act: txstate.ActEnd, How: bucket.Broken}
 }

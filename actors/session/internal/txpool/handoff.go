@@ -8,6 +8,7 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/prepared"
 	"sluice.internal/sluice.git/actors/session/internal/deferred"
+	"sluice.internal/sluice.git/actors/session/internal/lastvalues"
 	"sluice.internal/sluice.git/actors/session/internal/response"
 	"sluice.internal/sluice.git/actors/session/internal/serverstate"
 	"sluice.internal/sluice.git/actors/statement"
@@ -36,11 +37,7 @@ type backendSession struct {
 	reports  serverstate.Tracker
 	raw      syscall.RawConn // of the connection, nil until it was taken
 
-	wrongRowCount bool   // @@ROWCOUNT and @@ERROR are not those of the owner's last request
-	turn          uint64 // number of the owner's last request that ran here, see turns
-	wrote         uint64 // the owner's last write that the identity values here account for
-
-	identity heldIdentities
+	values lastvalues.Backend
 
 	spare     deferred.Spare // see spare.go
 	ahead     setupAhead     // while backend.Session.Unread
@@ -63,8 +60,8 @@ func (s *backendSession) Resetting() { s.prepared.Forget() }
 
 // Cleaned implements backend.SessionState.
 func (s *backendSession) Cleaned() {
-	s.needsReset, s.needsCleaning, s.settings, s.wrongRowCount = false, false, statement.Settings{}, false
-	s.turn, s.identity, s.spare = 0, heldIdentities{}, deferred.Spare{}
+	s.needsReset, s.needsCleaning, s.settings, s.spare = false, false, statement.Settings{}, deferred.Spare{}
+	s.values.Cleaned()
 	s.takeAhead(false)
 	s.recovery.Reset()
 	s.reports.Clear()
@@ -99,7 +96,8 @@ func (s *backendSession) report(t tds.Token, body []byte) error {
 
 // requireReset makes the next message on the connection carry the reset bit.
 func (s *backendSession) requireReset() {
-	s.needsReset, s.identity = true, heldIdentities{}
+	s.needsReset = true
+	s.values.ResetDue()
 	s.prepared.Forget()
 }
 
@@ -120,13 +118,13 @@ func (p *Pool) claim(c *backend.Conn, s *backendSession, want *statement.Setting
 		s.checkouts.handOver(want.Fingerprint())
 	}
 	c.Session.Owner, s.user = me, p.resets.count
-	s.turn, s.wrote = 0, p.turns.wrote
+	p.values.TakeOver(&s.values)
 }
 
 // resetAcknowledged records that the server has reset the session.
 func (p *Pool) resetAcknowledged(s *backendSession) {
 	s.needsReset, s.settings = false, p.login.afterReset(s)
-	s.wrongRowCount, s.wrote, s.identity = false, p.turns.wrote, heldIdentities{}
+	p.values.BackendReset(&s.values)
 }
 
 // leavesResidue reports whether the client's pins may stand for state that a reset is not

@@ -1,14 +1,12 @@
 package txpool
 
 import (
-	"errors"
 	"sync/atomic"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/actors/session/internal/query"
 	"sluice.internal/sluice.git/actors/statement"
 )
 
@@ -86,7 +84,7 @@ func (p *Pool) onOtherHost() bool {
 }
 
 // requireHostName returns errPostponed if the request must move to a backend with the client's
-// host name, and a lostValue if it must but cannot.
+// host name, and lostHostName if it must but cannot.
 func (w preparation) requireHostName() error {
 	p := w.p
 	if p.detectHostName(w.r, w.r.known().Pins()); !p.ownHost || !p.onOtherHost() {
@@ -99,17 +97,6 @@ func (w preparation) requireHostName() error {
 		return nil
 	}
 	return w.moveToOtherBackend()
-}
-
-// moveToOtherBackend saves the client's identity values, and returns errPostponed.
-func (w preparation) moveToOtherBackend() error {
-	p := w.p
-	if !w.r.msg.reset && !w.s.needsReset && p.shouldSave() {
-		if err := p.save(w.r); errors.Is(err, query.ErrCancelled) || !query.Answered(err) {
-			return err
-		}
-	}
-	return errPostponed
 }
 
 // calledHostName is called after the client has run or sent code that calls HOST_NAME().

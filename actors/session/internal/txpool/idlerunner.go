@@ -29,7 +29,7 @@ func (i idleRunner) Run(q query.Request) (query.Result, error) {
 	if err := s.dropSpareBefore(&q, i, p.conn.Version()); err != nil {
 		return query.Result{}, err
 	}
-	s.turn, s.wrongRowCount = 0, true
+	s.values.Queried(true)
 	p.conn.Bucket().Metrics.RoundTrips.Count(q.Purpose, false)
 	if err := p.server.Send(tds.AppendMessage(nil, q.Type, 0, 0, p.conn.PacketSize(), q.Body)); err != nil {
 		return query.Result{}, err

@@ -39,7 +39,7 @@ func (r *request) transmitLong(st tds.Status) (clientErr, serverErr error) {
 		switch {
 		case changes:
 			serverErr = out.sendRewritten(payload, last)
-		case len(out.rest) > 0, r.run.refusal != nil:
+		case len(out.rest) > 0, r.run.refusal != nil, r.run.fatal:
 			serverErr = out.send(payload, last)
 		default:
 			serverErr = p.server.Send(packet)
@@ -75,10 +75,16 @@ func (r *request) readRest(payload []byte, last bool) {
 // has all but the last packet, whose IGNORE bit makes it discard the request (MS-TDS 2.2.1.7).
 func (r *request) checkRest() {
 	p, v := r.pooling, r.scan.End()
-	if lost := p.lostInRest(r, &v); lost != "" {
-		r.run.refusal = p.reportLost(r, lost)
-		r.discarded()
+	lost := r.lostInRest(&v)
+	if lost == "" {
+		return
 	}
+	why := r.lostValueError(lost, v.Effects)
+	if r.err, r.run.fatal = why, why.Fatal; !why.Fatal {
+		r.run.refusal, _ = p.conn.ReportError(why)
+	}
+	p.values.Refused()
+	r.discarded()
 }
 
 // discarded notes that the server runs none of a request of which it has a part.

@@ -22,6 +22,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/clientrecovery"
 	"sluice.internal/sluice.git/actors/session/internal/deferred"
+	"sluice.internal/sluice.git/actors/session/internal/lastvalues"
 	"sluice.internal/sluice.git/actors/session/internal/serverstate"
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
 	"sluice.internal/sluice.git/actors/session/packets"
@@ -65,27 +66,24 @@ type Pool struct {
 	control control
 
 	// The rest belongs to the owner.
-	core        txstate.Machine // a copy, as of the owner's last step
-	pending     *Login          // until Start
-	lease       *bucket.Lease   // nil without a backend
-	server      packets.Conn    // of the lease
-	resting     *bucket.Lease   // released, but can be resumed until another client needs it
-	hold        hold
-	state       statement.State         // of the client's session
-	recovery    *clientrecovery.Session // nil: the client has no session recovery
-	handles     prepared.Handles
-	tran        deferred.Transaction
-	resets      resets
-	learned     observations
-	outOfStep   bool   // a response could not be parsed
-	ownHost     bool   // it uses only backends with its own host name
-	holdsToSave bool   // the backend is released as soon as its values are saved
-	sharesFrom  uint32 // seconds after it connected, see stopSharing
-	last        lastStatement
-	inferred    serverstate.Inferred
-	identity    *identities // nil until a request may have changed them
-	code        storedCode
-	turns       turns
+	core       txstate.Machine // a copy, as of the owner's last step
+	pending    *Login          // until Start
+	lease      *bucket.Lease   // nil without a backend
+	server     packets.Conn    // of the lease
+	resting    *bucket.Lease   // released, but can be resumed until another client needs it
+	hold       hold
+	state      statement.State         // of the client's session
+	recovery   *clientrecovery.Session // nil: the client has no session recovery
+	handles    prepared.Handles
+	tran       deferred.Transaction
+	resets     resets
+	learned    observations
+	outOfStep  bool // a response could not be parsed
+	ownHost    bool // it uses only backends with its own host name
+	inferred   serverstate.Inferred
+	sharesFrom uint32 // seconds after it connected, see stopSharing
+	values     lastvalues.Client
+	code       storedCode
 
 	reclaiming reclaiming
 }
@@ -99,7 +97,7 @@ func New(conn *client.Conn, settings *Settings, login *Login) *Pool {
 }
 
 func newPool(conn *client.Conn, settings *Settings, login *backendLogin) *Pool {
-	return &Pool{conn: conn, settings: settings, login: login, last: noRows, died: conn.Owner().BackendDied, handles: settings.Statements.NewHandles()}
+	return &Pool{conn: conn, settings: settings, login: login, values: lastvalues.New(), died: conn.Owner().BackendDied, handles: settings.Statements.NewHandles()}
 }
 
 // Start implements client.Service.

@@ -5,6 +5,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
+	"sluice.internal/sluice.git/actors/session/internal/lastvalues"
 	"sluice.internal/sluice.git/actors/session/internal/query"
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
 	"sluice.internal/sluice.git/actors/session/packets"
@@ -24,10 +25,11 @@ func (p *Pool) prepare(r *request) txstate.Decision {
 		err = errNotEntered
 	}
 	if stopped, ok := errors.AsType[gateError](err); ok {
-		return p.refuseAtGate(r, stopped.why)
+		return p.refusePrepared(r, stopped.why)
 	}
-	if lost, ok := errors.AsType[lostValue](err); ok {
-		return p.answerEarly(r, p.refuseLost(r, lost), false)
+	if lost, ok := errors.AsType[lastvalues.Lost](err); ok {
+		r.plan.NotRun()
+		return p.refusePrepared(r, r.lostValueError(lost, r.effects()))
 	}
 	switch {
 	case errors.Is(err, packets.ErrNotSilent):
@@ -118,7 +120,7 @@ func (w preparation) restorer() restorer {
 func (w preparation) restoreSettings() error {
 	p, r, s, v := w.p, w.r, w.s, w.p.conn.Version()
 	t, want := w.restorer(), &r.judged.want
-	if p.turns.behind(s) {
+	if p.values.Outdated(&s.values) {
 		s.requireReset()
 	}
 	var byBegin byte
@@ -199,7 +201,7 @@ func (r *request) stale() bool { return r.pooling.lease.Conn.Born.Before(r.msg.s
 
 // answerEarly answers a request that has failed while its backend was prepared.
 func (p *Pool) answerEarly(r *request, answer []byte, rolledBack bool) txstate.Decision {
-	p.last = lastStatement{failed: true}
+	p.values.Failed()
 	if rolledBack {
 		p.state.TransactionDone(true, false)
 		p.on(txstate.EvEnded)

@@ -35,17 +35,10 @@ const (
 
 // observations are what earlier requests have shown of the client and of its servers.
 type observations struct {
-	effects statement.Effects // of its requests: reads of earlier values, and Inserts
-
 	announced      bool // the server has announced a transaction that a batch began
 	unannounced    bool // it has not announced one
 	tranUnknown    bool // nobody waited for the answer when it was last asked for a transaction
 	optionsUnknown bool // it did not tell the client's options when it was asked
-}
-
-// readsLast reports whether the client has read any value of an earlier request.
-func (o *observations) readsLast() bool {
-	return o.effects&(statement.ReadsLast|statement.NeedsEarlier) != 0
 }
 
 // announcing notes what a response shows of how the server treats transactions; was means
@@ -124,13 +117,11 @@ func (o *observations) tranDoubtful(r *request, unannounced bool, mode Announcin
 
 // inTransaction asks whether a transaction is open, which SQL Server does not tell clients of
 // TDS 7.1.
-func (p *Pool) inTransaction(r *request) (bool, error) {
-	s := p.session()
-	turn := s.turn
-	open, kept, err := r.prober().InTransaction(!p.conn.Version().AtLeast(tds.V72) && !p.login.traits.Leaves())
-	if kept && !p.last.hasError() { // the query has cleared @@ERROR
-		s.turn, s.wrongRowCount = turn, false
-	}
+func (p *Pool) inTransaction(r *request) (open bool, err error) {
+	p.values.Probe(&p.session().values, func() (kept bool) {
+		open, kept, err = r.prober().InTransaction(!p.conn.Version().AtLeast(tds.V72) && !p.login.traits.Leaves())
+		return kept
+	})
 	return open, err
 }
 

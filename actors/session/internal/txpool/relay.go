@@ -27,6 +27,8 @@ func (p *Pool) relay(r *request) (next txstate.Decision, ended bool) {
 	case clientErr != nil: // the server has a part of a request
 		p.conn.Close(bucket.Broken, client.ClientLost(clientErr))
 		return next, true
+	case r.run.fatal:
+		return next, !p.refuse(r, r.err)
 	case serverErr != nil && !r.run.long:
 		return p.notRun(r, serverErr), false
 	case serverErr != nil:

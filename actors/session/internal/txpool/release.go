@@ -6,7 +6,6 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/actors/session/internal/txstate"
 	"sluice.internal/sluice.git/actors/statement"
 )
 
@@ -93,59 +92,4 @@ func (p *Pool) Park() {
 			p.released(p.conn.Bucket().Governor.Tell(p.releaseOf(l, bucket.Known)))
 		}
 	})
-}
-
-// hold bounds how long a backend waits for the client's next request.
-type hold struct {
-	timer *time.Timer
-	until time.Duration // as the age of the client's connection
-}
-
-// unsavedHoldFactor extends the hold for a value that the client is known to read, and that cannot
-// be saved. The default hold then covers a round trip between continents.
-const unsavedHoldFactor = 25
-
-func (h *hold) stop() {
-	if h.timer != nil {
-		h.timer.Stop()
-	}
-}
-
-// startHold starts that wait if nothing else keeps the backend, and returns its duration.
-func (p *Pool) startHold() time.Duration {
-	if !p.core.Held() || !p.core.AwaitsNext() || !p.core.Free() {
-		return 0
-	}
-	h, linger := &p.hold, p.settings.Linger
-	switch {
-	case p.holdsToSave:
-		h.until = 0
-		p.owner.submit(p.endHold)
-		return 0
-	case p.readsUnsavable():
-		linger *= unsavedHoldFactor
-	}
-	if h.until = p.conn.Age() + linger; h.timer == nil {
-		h.timer = time.AfterFunc(linger, func() { p.owner.submit(p.endHold) })
-	} else {
-		h.timer.Reset(linger)
-	}
-	return linger
-}
-
-func (p *Pool) endHold() {
-	if p.conn.Age() < p.hold.until { // the timer was for an earlier request, and is set again
-		return
-	}
-	d := p.on(txstate.EvHoldOver)
-	if !d.Release {
-		return
-	}
-	if d.How == bucket.Known && p.shouldSave() {
-		d.How = p.saveIdle()
-	}
-	if d.How == bucket.Known && p.shouldRefresh() {
-		d.How = p.refreshIdle()
-	}
-	p.releaseIdle(d.How)
 }

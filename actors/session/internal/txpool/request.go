@@ -6,6 +6,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/prepared"
 	"sluice.internal/sluice.git/actors/session/internal/deferred"
+	"sluice.internal/sluice.git/actors/session/internal/query"
 	"sluice.internal/sluice.git/actors/session/internal/response"
 	"sluice.internal/sluice.git/actors/session/internal/serverstate"
 	"sluice.internal/sluice.git/actors/statement"
@@ -84,10 +85,12 @@ type backendRun struct {
 	outsideDatabase bool               // it runs outside of the client's database, which is closed
 	long            bool               // it was longer than the buffer when it was sent
 	hasRowCount     bool               // the backend has the @@ROWCOUNT of the client's last request
+	fatal           bool               // a long request was refused with an error that ends the session
 	refusal         []byte             // error tokens for a long request that the server was told to ignore
 	sent            time.Time          // when the server had all of it
 	diverged        statement.Options  // in which the backend may differ from the client afterwards
 	lesson          serverstate.Lesson // what to remember of the options that are read back
+	prober          query.Prober       // see valueServer
 	code            codeWait           // for the bucket's catalog reader
 }
 

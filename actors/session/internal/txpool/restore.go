@@ -90,7 +90,8 @@ func (t restorer) apply(sql string, want *statement.Settings, begins bool) error
 			return err
 		}
 	}
-	s.settings, s.wrongRowCount = *want, false
+	s.settings = *want
+	s.values.SettingsApplied()
 	return nil
 }
 

@@ -35,7 +35,7 @@ func (r *request) Run(q query.Request) (query.Result, error) {
 		client.Inc(p.conn.Bucket().Metrics.Resets)
 	}
 	p.watchClient(r, p.conn.Now())
-	s.turn, s.wrongRowCount = 0, s.wrongRowCount || selects // the query overwrites @@ROWCOUNT
+	s.values.Queried(selects)
 	if !p.control.beginQuery(r.pollAt()) {
 		return query.Result{}, query.ErrCancelled
 	}
@@ -53,7 +53,7 @@ func (r *request) Run(q query.Request) (query.Result, error) {
 	case !resets:
 	case in.Reset, err == nil && resetDone(&in.Summary, in.version):
 		p.resetAcknowledged(s)
-		s.wrongRowCount = selects
+		s.values.Queried(selects)
 	case err == nil:
 		err = errNotReset
 	}

@@ -49,7 +49,7 @@ func (p *Pool) serve(r *request) bool {
 	answer := p.judge(r)
 	if answer == nil {
 		if answer = p.answerTransaction(r); answer != nil {
-			p.last = noRows
+			p.values.TransactionAnswered()
 		}
 	}
 	switch {
@@ -57,9 +57,9 @@ func (p *Pool) serve(r *request) bool {
 		p.answer(r, answer)
 		return true
 	case r.asksForLost(p.conn.Lane().Lost()):
-		p.answerError(r, p.conn.Error(refusal.UnreadResults, nil, ""))
-		return true
+		return p.refuse(r, p.conn.Error(refusal.UnreadResults, nil, ""))
 	}
+	p.hold.admit(p, r)
 	p.conn.Running(r.describe())
 	p.conn.CloseIdleConnections(p.state.Settings.Database(), r.msg.typ, r.payload(), r.msg.complete)
 	return p.carryOut(r, p.step(txstate.Event{
@@ -85,14 +85,12 @@ func (p *Pool) carryOut(r *request, d txstate.Decision) bool {
 				return false
 			}
 		case txstate.ActRefuse:
-			if p.answerError(r, r.err) {
-				p.conn.Close(bucket.Broken, r.err)
+			if !p.refuse(r, r.err) {
 				return false
 			}
 			d = p.on(txstate.EvWritten)
 		case txstate.ActStray:
-			p.answerError(r, p.conn.Error(refusal.StrayTransaction, nil, ""))
-			return true
+			return p.refuse(r, p.conn.Error(refusal.StrayTransaction, nil, ""))
 		case txstate.ActIgnored:
 			p.answer(r, tds.Done{Status: tds.DoneError}.Append(nil, p.conn.Version()))
 			return true
@@ -140,7 +138,7 @@ func (p *Pool) endRequest(r *request) bool {
 	p.watchUnread()
 	p.scheduleRefresh(at)
 	p.reclaiming.offer(p, at)
-	result := client.Result{At: at, Rows: found.Rows, Failed: found.Failed || r.err != nil, Hold: p.startHold(), Stateful: p.withholdsContext()}
+	result := client.Result{At: at, Rows: found.Rows, Failed: found.Failed || r.err != nil, Hold: p.hold.start(p), Stateful: p.withholdsContext()}
 	result.AwaitsRows = pinnedBy(&p.state, statement.BulkLoad)
 	return p.conn.EndRequest(result) == client.NextRead
 }
@@ -151,13 +149,14 @@ func (p *Pool) readRequest(r *request, m client.Message) error {
 	p.reclaiming.withdraw(p)
 	p.code.reliance = modules.NoReliance
 	if ran, wrote := lane.RanBeside(); ran {
-		p.ranOnBranch(wrote)
-		p.last = lastStatement{rows: query.RowCount(lane.LastBeside())}
-		lane.Lost().Add(wrote, wrote && p.last.rows == 0)
+		rows := query.RowCount(lane.LastBeside())
+		p.values.RanElsewhere(wrote)
+		p.values.CountedElsewhere(rows)
+		lane.Lost().Add(wrote, wrote && rows == 0)
 	}
 	r.msg.typ, r.msg.status, r.msg.spid, r.msg.pause = h.Type, h.Status, h.SPID, m.Pause
 	if p.resets.take(r); r.msg.reset {
-		p.last, p.identity = noRows, nil
+		p.values.Reset()
 		lane.Lost().Reset()
 	}
 	p.reclaiming.note(p, r, p.conn.CountRequest(h.Type) == 1)

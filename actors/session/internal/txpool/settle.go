@@ -14,7 +14,7 @@ import (
 // unsettled reports whether probes could free the client now.
 func (p *Pool) unsettled(r *request) bool {
 	found := &r.response.found
-	if p.learned.readsLast() && (found.Failed || found.Raised || found.Rows > query.MaxRows) {
+	if p.values.IsReader() && (found.Failed || found.Raised || found.Rows > query.MaxRows) {
 		return false // a probe would destroy an @@ERROR or @@ROWCOUNT that cannot be restored
 	}
 	return p.codeUnsettled() || p.stateUnsettled()
@@ -34,8 +34,8 @@ func (p *Pool) settle(r *request) (err error) {
 		return nil
 	}
 	// The probes overwrite @@ROWCOUNT, which this client may read next.
-	if p.learned.readsLast() && p.last.rows == 0 && p.session().turn == p.turns.now {
-		p.last.rows, err = r.prober().RowCount()
+	if p.values.IsReader() {
+		err = p.values.SaveRowCount(&p.session().values, r.valueServer())
 	}
 	if err == nil && p.codeUnsettled() {
 		err = p.settleCode(r.prober())

@@ -1,4 +1,4 @@
-package txpool
+package lastvalues
 
 import (
 	"sluice.internal/sluice.git/actors/session/internal/query"
@@ -7,7 +7,7 @@ import (
 
 // A client's SCOPE_IDENTITY() and @@IDENTITY each have a version: the number of the last request
 // that may have changed the value. A backend records which versions it holds. A request that reads
-// a value runs only on a backend that holds the current version. This file does no I/O.
+// a value runs only on a backend that holds the current version.
 
 // identities are the client's identity values, with the indexes of query.Identities. The zero
 // value is that of a new session.
@@ -28,10 +28,10 @@ type heldIdentities [2]uint64
 // identityEffects are the effects of requests that read and that change each value.
 var identityEffects = [2]struct {
 	needs, changes statement.Effects
-	name           lostValue
+	name           Lost
 }{
-	query.ScopeIdentity:   {statement.NeedsScopeIdentity, statement.BatchIdentity, "SCOPE_IDENTITY()"},
-	query.SessionIdentity: {statement.NeedsIdentity, statement.Identity, "@@IDENTITY"},
+	query.ScopeIdentity:   {statement.NeedsScopeIdentity, statement.BatchIdentity, LostScopeIdentity},
+	query.SessionIdentity: {statement.NeedsIdentity, statement.Identity, LostIdentity},
 }
 
 // in reports whether a backend that holds some version is certain to return the right value.
@@ -104,7 +104,10 @@ const unknownVersion = ^uint64(0)
 
 // missing returns a value that a request needs and a backend lacks, or "". restorable reports
 // whether any such value is saved.
-func (ids *identities) missing(needs statement.Effects, held *heldIdentities) (name lostValue, restorable bool) {
+func (ids *identities) missing(needs statement.Effects, held *heldIdentities) (name Lost, restorable bool) {
+	if ids == nil {
+		return "", false
+	}
 	for i, v := range ids {
 		if needs&identityEffects[i].needs != 0 && !v.in(held[i]) {
 			name, restorable = identityEffects[i].name, restorable || !v.unsaved

@@ -1,0 +1,71 @@
+package lastvalues
+
+import (
+	"time"
+
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/statement"
+)
+
+// After a request, its backend may be held for a moment, in case the next request reads a value.
+// Outside a transaction or pin, Serves alone decides whether that request may use the backend
+// without asking the bucket.
+
+// unsavableHoldFactor extends the hold for a value that the client is known to read, and that
+// cannot be saved. The default hold then covers a round trip between continents.
+const unsavableHoldFactor = 25
+
+// maxOvertakes is how many requests a hold can serve ahead of waiting clients, before its client
+// must queue again.
+const maxOvertakes = 4
+
+// Holds reports whether the backend is to be held after a request. inserted means that the request
+// has succeeded and may have inserted rows, or has committed such a request.
+func (c *Client) Holds(inserted bool) bool { return inserted || c.IsReader() }
+
+// HoldTime returns how long the backend is held, given pool.identity_hold.
+func (c *Client) HoldTime(configured time.Duration) time.Duration {
+	if c.readsUnsavable() {
+		return configured * unsavableHoldFactor
+	}
+	return configured
+}
+
+// Acquired records that the bucket has given the client a backend.
+func (c *Client) Acquired() { c.overtakes = 0 }
+
+// Serves reports whether a held backend may serve a request. If not, the hold must end, and the
+// request must ask the bucket.
+//
+// A backend that the bucket does not want serves any request, like a resting lease. One that it is about
+// to close serves none. Otherwise one request that reads an earlier value may overtake the waiting clients,
+// and a few more if their value would be lost.
+func (c *Client) Serves(b *Backend, r *Request, claim bucket.Claim) bool {
+	if claim == bucket.Unclaimed {
+		return true
+	}
+	if claim == bucket.Wanted && (c.overtakes == 0 && r.needs() != 0 || c.overtakes < maxOvertakes && c.wouldLose(b, r)) {
+		c.overtakes++
+		return true
+	}
+	c.cutShort = true
+	return false
+}
+
+// wouldLose reports whether a request may read a value that it can get only on this backend.
+func (c *Client) wouldLose(b *Backend, r *Request) bool {
+	reads, saves := r.needs(), c.ShouldSave(b)
+	switch {
+	case r.Blind || !r.Settings.Executes():
+		return false
+	case r.Unknown:
+		reads = statement.NeedsEarlier
+	case r.Effects&statement.MayNeedIdentity != 0:
+		reads |= needsIdentities
+	}
+	if reads&needsIdentities != 0 && c.identity != nil && (r.Fragile || !saves && c.identity.unsavedIn(&b.identity)) {
+		return true
+	}
+	return c.current(b) && (reads&statement.NeedsError != 0 && c.last.hasError() ||
+		reads&statement.NeedsRowCount != 0 && c.last.rows == 0 && (!saves || c.last.many))
+}

@@ -1,0 +1,146 @@
+// Package lastvalues keeps the values that one request of a client leaves for its later ones in
+// transaction pooling: SCOPE_IDENTITY(), @@IDENTITY, @@ROWCOUNT and @@ERROR.
+//
+// A Client knows what the values should be, and a Backend which of them a server session has. The
+// package decides how long a backend is held for the next request and which request may use it
+// (hold.go), and when values are saved and restored (restore.go). A request that is seen to read a
+// value gets the right one, or is refused. Queries go through a Server; there is no other I/O.
+package lastvalues
+
+import (
+	"sluice.internal/sluice.git/actors/session/internal/query"
+	"sluice.internal/sluice.git/actors/session/internal/response"
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/tds"
+)
+
+// Lost is the name of a value that a request reads and that cannot be restored.
+type Lost string
+
+// The values that can be lost.
+const (
+	LostRowCount      Lost = "@@ROWCOUNT"
+	LostError         Lost = "@@ERROR"
+	LostIdentity      Lost = "@@IDENTITY"
+	LostScopeIdentity Lost = "SCOPE_IDENTITY()"
+)
+
+func (v Lost) Error() string { return string(v) + " cannot be restored" }
+
+// Client is the state of one client. Use New to create it.
+type Client struct {
+	identity  *identities       // nil until a request may have changed them
+	turn      uint64            // number of the last request
+	writes    uint32            // counts the requests that may have written
+	habits    statement.Effects // of all its requests: reads of earlier values, and Inserts
+	last      lastStatement
+	overtakes uint8 // requests that the hold has served ahead of waiting clients
+	cutShort  bool  // the hold has yielded since the last request ran
+}
+
+// New returns the state of a client that has just logged in.
+func New() Client { return Client{last: noRows} }
+
+// Reset applies a reset that the client has asked for.
+func (c *Client) Reset() { c.last, c.identity = noRows, nil }
+
+// TransactionAnswered records that the node has answered a begin, commit or rollback by itself.
+func (c *Client) TransactionAnswered() { c.last = noRows }
+
+// Refused records that a request got an error instead of being run. No backend has that @@ERROR.
+func (c *Client) Refused() { c.last.refused = true }
+
+// Failed records that a request has failed while its backend was prepared.
+func (c *Client) Failed() { c.last = lastStatement{failed: true, refused: true} }
+
+// Missed records the effects of a request that was refused because it reads a lost value, so that
+// the value is kept next time.
+func (c *Client) Missed(e statement.Effects) { c.habits |= e & statement.NeedsEarlier }
+
+// RanElsewhere records requests that have run on a backend which the client cannot use again.
+func (c *Client) RanElsewhere(wrote bool) {
+	if c.turn++; wrote {
+		c.writes++
+		c.identity = lostIdentities(c.turn)
+	}
+}
+
+// CountedElsewhere records the @@ROWCOUNT of the last such request.
+func (c *Client) CountedElsewhere(rows query.RowCount) { c.last = lastStatement{rows: rows} }
+
+// Outcome describes a request that a backend has answered.
+type Outcome struct {
+	Response *response.Summary
+	Effects  statement.Effects
+	Type     tds.PacketType
+	Analyzed bool // Effects is complete
+	Ignored  bool // the server was told to discard the request
+	Unparsed bool // Response is incomplete
+	OneCall  bool // it is an RPC request with a single call
+	NoCount  bool // NOCOUNT may have been ON
+}
+
+// Record notes which values a request has left on a backend. It reports whether the request may
+// have written.
+func (c *Client) Record(b *Backend, o *Outcome) (wrote bool) {
+	if o.setsLast() {
+		b.wrongRowCount = false
+	} else if b.turn != c.turn {
+		b.wrongRowCount = true
+	}
+	c.turn++
+	if b.turn = c.turn; b.wrongRowCount {
+		b.turn = 0
+	}
+	if wrote = !o.Analyzed || o.Effects&(statement.Writes|statement.Identity|statement.Unseen) != 0; wrote {
+		c.writes++
+		b.writes = c.writes
+	}
+	c.last, c.cutShort = c.last.after(o), false
+	c.habits |= o.Effects & (statement.ReadsLast | statement.NeedsEarlier | statement.MayNeedIdentity | statement.Inserts)
+	c.recordIdentity(b, o)
+	return wrote
+}
+
+func (c *Client) recordIdentity(b *Backend, o *Outcome) {
+	if o.Ignored || o.Type == tds.PacketTransMgr {
+		return
+	}
+	e := o.Effects
+	if !o.Analyzed {
+		e = statement.Identity | statement.BatchIdentity
+	}
+	if e&statement.Resets != 0 && !o.Response.Failed {
+		c.identity, b.identity = nil, heldIdentities{}
+	}
+	if e&statement.Identity == 0 {
+		return
+	}
+	if c.identity == nil {
+		c.identity = new(identities)
+	}
+	c.identity.record(e, c.turn, &b.identity)
+}
+
+// RowCount returns the client's @@ROWCOUNT, as far as it is known.
+func (c *Client) RowCount() query.RowCount { return c.last.rows }
+
+// IsReader reports whether the client has ever read a value of an earlier request.
+func (c *Client) IsReader() bool { return c.habits&(statement.ReadsLast|statement.NeedsEarlier) != 0 }
+
+// Blank reports whether @@ROWCOUNT and @@ERROR are both 0, as after a BEGIN.
+func (c *Client) Blank() bool { return c.last == noRows }
+
+// SurvivesQuery reports whether @@ROWCOUNT and @@ERROR can be restored after a query of the node,
+// provided that SaveRowCount comes first.
+func (c *Client) SurvivesQuery() bool { return !c.last.hasError() && !c.last.many }
+
+// SurvivesReset reports whether the client would lose no value if the backend were reset.
+func (c *Client) SurvivesReset(b *Backend) bool {
+	return !c.last.hasError() && c.last.rows != 0 && !c.identity.unsavedIn(&b.identity)
+}
+
+// ReadsFailure reports whether a request with effects e reads an @@ERROR that may not be 0.
+func (c *Client) ReadsFailure(e statement.Effects) bool {
+	return e&statement.NeedsError != 0 && (c.last.hasError() || c.last.refused)
+}

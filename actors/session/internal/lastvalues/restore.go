@@ -1,0 +1,214 @@
+package lastvalues
+
+import (
+	"errors"
+
+	"sluice.internal/sluice.git/actors/session/internal/query"
+	"sluice.internal/sluice.git/actors/statement"
+)
+
+// Server runs the node's queries on a backend. query.Prober implements it. Whoever sends the
+// queries calls Backend.Queried.
+type Server interface {
+	Values(transaction uint64) (query.Identities, query.RowCount, error)
+	RowCount() (query.RowCount, error)
+	SetIdentities(ids query.Identities, s *statement.Settings, transaction uint64) (query.Identities, error)
+	SetRowCount(n query.RowCount, s *statement.Settings, transaction uint64) (ok bool, err error)
+}
+
+// Request describes a request that is about to run.
+type Request struct {
+	Settings    *statement.Settings // with which it runs
+	Transaction uint64              // descriptor of the open transaction
+	Effects     statement.Effects
+	Blind       bool // it cannot read earlier values: it resets the session, or is bulk rows
+	Unknown     bool // it may read any value: it is too long to buffer, or runs unknown code
+	Trusted     bool // it runs code that the configuration says not to read
+	Open        bool // a transaction is open
+	Fragile     bool // on this server an error can end a transaction, and a SET outlive its scope
+}
+
+const (
+	needsLast       = statement.NeedsRowCount | statement.NeedsError
+	needsIdentities = statement.NeedsIdentity | statement.NeedsScopeIdentity
+	readsIdentities = needsIdentities | statement.MayNeedIdentity
+)
+
+// needs returns the values of earlier requests that the request is known to read.
+func (r *Request) needs() statement.Effects {
+	if r.Blind || !r.Settings.Executes() {
+		return 0
+	}
+	return r.Effects & statement.NeedsEarlier
+}
+
+// mayNeed returns the values that a request is not known to read, but may. They are restored if
+// that is possible, and the request runs in any case.
+func (c *Client) mayNeed(b *Backend, r *Request) statement.Effects {
+	switch {
+	case r.Blind || !r.Settings.Executes() || c.QueryWouldInterfere(b, r):
+	case r.Unknown:
+		return statement.NeedsEarlier
+	case r.Effects&statement.MayNeedIdentity != 0, r.Trusted && c.cutShort:
+		return needsIdentities
+	case r.Effects&statement.Identity != 0: // it may leave them unchanged for a later read
+		return c.habits & needsIdentities
+	}
+	return 0
+}
+
+// unrestorable returns which of @@ERROR and @@ROWCOUNT is among reads and cannot be set, or "".
+func (c *Client) unrestorable(r *Request, reads statement.Effects) Lost {
+	unsafe := r.Fragile && (r.Open || r.Settings.MayBe(statement.ImplicitTransactions, false))
+	switch {
+	case c.ReadsFailure(reads):
+		return LostError
+	case reads&statement.NeedsRowCount != 0 && (c.last.rows == 0 || unsafe):
+		return LostRowCount
+	case reads&statement.NeedsError != 0 && unsafe:
+		return LostError
+	}
+	return ""
+}
+
+// QueryWouldInterfere reports whether a query of the node would destroy a value that a request reads.
+func (c *Client) QueryWouldInterfere(b *Backend, r *Request) bool {
+	return !r.Blind && c.current(b) && c.unrestorable(r, r.Effects) != ""
+}
+
+// Missing returns a value that a request reads and the backend lacks, or "". hasRowCount is the
+// result of RestoreRowCount.
+func (c *Client) Missing(b *Backend, r *Request, hasRowCount bool) Lost {
+	needs := r.needs()
+	switch {
+	case c.lacksError(b, needs):
+		return LostError
+	case needs&statement.NeedsRowCount != 0 && !hasRowCount:
+		return LostRowCount
+	}
+	lost, _ := c.identity.missing(needs, &b.identity)
+	return lost
+}
+
+// lacksError reports whether needs includes an @@ERROR that may not be 0, and the backend lacks it.
+func (c *Client) lacksError(b *Backend, needs statement.Effects) bool {
+	return c.ReadsFailure(needs) && (c.last.refused || !c.current(b))
+}
+
+// RestoreIdentity gives the backend the client's identity values, if the request may read them.
+// It returns a Lost if the request does, and that is not possible.
+func (c *Client) RestoreIdentity(b *Backend, r *Request, server Server) error {
+	if c.identity == nil { // the values are NULL, as on any backend that the client can have
+		return nil
+	}
+	needs := r.needs()
+	wants := needs | c.mayNeed(b, r)
+	if lacking, _ := c.identity.missing(wants, &b.identity); lacking != "" && (!r.Fragile || !r.Open) {
+		if err := c.copyIdentity(b, r, wants, server); errors.Is(err, query.ErrCancelled) || !query.Answered(err) {
+			return err
+		}
+	}
+	if lost, _ := c.identity.missing(needs, &b.identity); lost != "" {
+		return lost
+	}
+	return nil
+}
+
+// copyIdentity sets the saved values on the backend. That overwrites both, so it first saves what
+// only this backend has.
+func (c *Client) copyIdentity(b *Backend, r *Request, wants statement.Effects, server Server) error {
+	ids, held := c.identity, &b.identity
+	if ids.unsavedIn(held) {
+		if err := c.Save(b, server, r.Transaction); err != nil {
+			return err
+		}
+	}
+	if _, restorable := ids.missing(wants, held); !restorable {
+		return nil
+	}
+	read, err := server.SetIdentities(ids.saved(), r.Settings, r.Transaction)
+	if err != nil {
+		*held = heldIdentities{unknownVersion, unknownVersion}
+		return err
+	}
+	ids.restored(read, held)
+	return nil
+}
+
+// RestoreRowCount gives the backend the client's @@ROWCOUNT and @@ERROR, if the request may read
+// them, and reports whether the backend has that @@ROWCOUNT. It returns a Lost if the request reads
+// a value that cannot be restored. No other query may follow it.
+func (c *Client) RestoreRowCount(b *Backend, r *Request, server Server) (has bool, err error) {
+	reads := r.needs() & needsLast
+	switch {
+	case c.lacksError(b, reads):
+		return false, LostError
+	case c.current(b):
+		return true, nil
+	case reads == 0:
+		has = c.last == noRows && (b.resetDue || !b.wrongRowCount)
+		if has || c.mayNeed(b, r)&statement.NeedsRowCount == 0 || c.unrestorable(r, statement.NeedsRowCount) != "" {
+			return has, nil
+		}
+	}
+	if lost := c.unrestorable(r, reads); lost != "" {
+		return false, lost
+	}
+	switch ok, err := server.SetRowCount(max(c.last.rows, noRows.rows), r.Settings, r.Transaction); {
+	case err != nil:
+		return false, err
+	case ok:
+		b.wrongRowCount = false
+		return true, nil
+	case reads == 0:
+		return false, nil
+	case reads == statement.NeedsError:
+		return false, LostError
+	}
+	return false, LostRowCount
+}
+
+// ShouldSave reports whether the backend has the only copy of a value that is worth a query before
+// the backend is released.
+func (c *Client) ShouldSave(b *Backend) bool {
+	unsaved := c.identity.unsavedIn(&b.identity)
+	switch {
+	case c.readsUnsavable():
+		return false
+	case c.last.failed || c.last.many: // the query destroys @@ERROR or @@ROWCOUNT for good
+		return unsaved && c.habits&readsIdentities != 0
+	}
+	// Few clients read what triggers and procedures generate, so the others do not pay for a query.
+	return unsaved && c.habits&(statement.Inserts|readsIdentities) != 0 ||
+		c.habits&statement.NeedsRowCount != 0 && c.last.rows == 0 && c.current(b)
+}
+
+// readsUnsavable reports whether the client has an @@ERROR or @@ROWCOUNT that cannot be restored,
+// and has read that value before.
+func (c *Client) readsUnsavable() bool {
+	return c.last.hasError() && c.habits&statement.NeedsError != 0 || c.last.many && c.habits&statement.NeedsRowCount != 0
+}
+
+// Save reads the client's values from its backend.
+func (c *Client) Save(b *Backend, server Server, transaction uint64) error {
+	current := c.current(b)
+	read, rows, err := server.Values(transaction)
+	if err != nil {
+		return err
+	}
+	if c.identity != nil {
+		c.identity.save(read, &b.identity)
+	}
+	if current {
+		c.last.rows = rows
+	}
+	return nil
+}
+
+// SaveRowCount reads @@ROWCOUNT if only the backend has it. No transaction is open.
+func (c *Client) SaveRowCount(b *Backend, server Server) (err error) {
+	if c.last.rows == 0 && c.current(b) {
+		c.last.rows, err = server.RowCount()
+	}
+	return err
+}

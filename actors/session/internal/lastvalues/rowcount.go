@@ -1,0 +1,58 @@
+package lastvalues
+
+import (
+	"sluice.internal/sluice.git/actors/session/internal/query"
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/tds"
+)
+
+// lastStatement is what is known of the client's @@ROWCOUNT and @@ERROR.
+type lastStatement struct {
+	rows    query.RowCount
+	many    bool // @@ROWCOUNT may be too large to restore
+	failed  bool // the request had an error or was cancelled
+	raised  bool // see response.Summary.Raised
+	refused bool // the node has answered a later request with an error, which no backend has seen
+}
+
+// hasError reports whether the server's @@ERROR may not be 0, which is the only value that can be
+// restored.
+func (l lastStatement) hasError() bool { return l.failed || l.raised }
+
+// noRows is the state of a new session, and after a transaction has begun or ended.
+var noRows = lastStatement{rows: query.CountOf(0)}
+
+// after returns the state after a request.
+func (l lastStatement) after(o *Outcome) lastStatement {
+	a, e, sets := o.Response, o.Effects, o.setsLast()
+	switch {
+	case o.Ignored:
+		return l
+	case a.Failed || a.Cancelled || o.Unparsed:
+		return lastStatement{failed: true}
+	case o.Type == tds.PacketTransMgr, e&statement.Resets != 0 && o.OneCall:
+		return noRows
+	}
+	next := lastStatement{many: a.Rows > query.MaxRows, failed: l.failed && !sets, raised: a.Raised || l.raised && !sets, refused: l.refused && !sets}
+	switch {
+	case !o.Analyzed || e&statement.Unseen != 0:
+	case a.Counted && e&statement.Uncounted == 0:
+		next.rows = query.CountOf(a.LastCount)
+	case a.Counted || o.NoCount:
+	case a.HidesCount && sets:
+	case a.Rows == 0 && e&statement.Writes != 0: // NOCOUNT may be the server's default
+	case sets && e&statement.Uncounted == 0, !sets && l == noRows && a.Rows == 0:
+		next.rows = noRows.rows // statements without a count, such as PRINT, set it to 0
+	}
+	return next
+}
+
+// setsLast reports whether statements of the request have run that set @@ROWCOUNT and @@ERROR.
+func (o *Outcome) setsLast() bool {
+	a := o.Response
+	if o.Ignored || a.Cancelled || o.Type == tds.PacketTransMgr {
+		return false
+	}
+	reported := o.Type == tds.PacketSQLBatch && a.Counted && a.LastCount <= query.MaxRows
+	return reported || !o.Analyzed || o.Effects&statement.LeavesLast == 0
+}

@@ -1,0 +1,91 @@
+package txpool
+
+import (
+	"time"
+
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/session/internal/query"
+	"sluice.internal/sluice.git/actors/session/internal/txstate"
+)
+
+// hold times how long a backend waits for the client's next request. Package lastvalues decides
+// its length, and which request it may serve.
+type hold struct {
+	timer *time.Timer
+	// until is the end of the hold, as the age of the client's connection. Before the hold has
+	// started, it is the negated length.
+	until time.Duration
+}
+
+// grant allows one hold of some length. Only a response from a server does, so requests that the
+// node answers by itself cannot extend a hold.
+func (h *hold) grant(length time.Duration) { h.until = -length }
+
+func (h *hold) started() bool { return h.until > 0 }
+
+func (h *hold) stop() {
+	if h.timer != nil {
+		h.timer.Stop()
+	}
+}
+
+// holding reports whether only a hold keeps the client's backend.
+func holding(m *txstate.Machine) bool { return m.Held() && m.AwaitsNext() && m.Free() }
+
+// start starts or continues the hold if nothing else keeps the backend, and returns the time left.
+func (h *hold) start(p *Pool) time.Duration {
+	if !holding(&p.core) {
+		return 0
+	}
+	now := max(p.conn.Age(), 1)
+	if !h.started() {
+		h.until = now - h.until
+	}
+	switch left := h.until - now; {
+	case left <= 0:
+		p.owner.submit(func() { h.expire(p) })
+		return 0
+	case h.timer == nil:
+		h.timer = time.AfterFunc(left, func() { p.owner.submit(func() { h.expire(p) }) })
+	default:
+		h.timer.Reset(left)
+	}
+	return h.until - now
+}
+
+func (h *hold) expire(p *Pool) {
+	if h.started() && max(p.conn.Age(), 1) >= h.until { // else the timer was for an earlier request
+		h.end(p)
+	}
+}
+
+// admit ends the hold unless it may serve a request that has just arrived.
+func (h *hold) admit(p *Pool, r *request) {
+	if !holding(&p.core) {
+		return
+	}
+	reads := r.reads(r.known())
+	if !p.values.Serves(&p.session().values, &reads, p.lease.Claim(r.msg.start)) {
+		h.end(p)
+	}
+}
+
+// end saves the client's values and releases the backend.
+func (h *hold) end(p *Pool) {
+	d := p.on(txstate.EvHoldOver)
+	if !d.Release {
+		return
+	}
+	h.stop()
+	if d.How == bucket.Known && p.shouldSave() {
+		server := query.Prober{Server: idleRunner{p}, Format: p.login.format}
+		if err := p.values.Save(&p.session().values, server, 0); !query.Answered(err) {
+			p.conn.Host().Log.Warn("failed to save identity values; closing the backend", "bucket", p.conn.Bucket().ID, "err", err)
+			d.How = bucket.Broken
+		}
+	}
+	if d.How == bucket.Known && p.shouldRefresh() {
+		d.How = p.refreshIdle()
+	}
+	p.releaseIdle(d.How)
+}
