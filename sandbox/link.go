@@ -44,6 +44,7 @@ type linked struct {
 	*net.TCPConn
 	link *Link
 	done <-chan struct{} // ends every wait
+	hang *hang
 }
 
 func (c linked) Read(b []byte) (int, error) {
@@ -51,18 +52,20 @@ func (c linked) Read(b []byte) (int, error) {
 	if n > 0 {
 		c.wait(n)
 	}
+	c.hang.wait(c.done)
 	return n, err
 }
 
 func (c linked) Write(b []byte) (int, error) {
 	c.wait(len(b))
+	c.hang.wait(c.done)
 	return c.TCPConn.Write(b)
 }
 
 // over puts a new connection on the link, if there is one.
 func (s *Server) over(c net.Conn) net.Conn {
 	if t, ok := c.(*net.TCPConn); ok && s.opts.Link != nil {
-		return linked{t, s.opts.Link, s.ctx.Done()}
+		return linked{t, s.opts.Link, s.ctx.Done(), &s.witness.hang}
 	}
 	return c
 }

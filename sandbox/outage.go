@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -89,4 +91,33 @@ func (s *Server) closeListener() error {
 		return err
 	}
 	return nil
+}
+
+// Hang emulates a stopped process on a working host. The system accepts connections and
+// acknowledges packets, but the server answers nothing, and counts even closed connections until
+// wake is called. It needs Options.Link.
+func (s *Server) Hang() (wake func(), err error) {
+	over := make(chan struct{})
+	if s.opts.Link == nil || !s.witness.hang.over.CompareAndSwap(nil, &over) {
+		return nil, errors.New("sandbox: the server has no link, or already hangs")
+	}
+	return sync.OnceFunc(func() {
+		s.witness.hang.over.Store(nil)
+		close(over)
+	}), nil
+}
+
+// hang is the state of Hang.
+type hang struct {
+	over atomic.Pointer[chan struct{}] // nil while the server runs
+}
+
+// wait returns when the server runs, or done is closed.
+func (h *hang) wait(done <-chan struct{}) {
+	if over := h.over.Load(); over != nil {
+		select {
+		case <-*over:
+		case <-done:
+		}
+	}
 }

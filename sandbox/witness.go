@@ -55,6 +55,7 @@ type witness struct {
 	start time.Time
 	max   int // sessions; 0 no limit
 	keep  int
+	hang  hang // a server that hangs notices no close
 
 	mu     sync.Mutex
 	peers  *peerWatch // nil once the server is closed
@@ -165,7 +166,7 @@ func (w *witness) countOut(c *witnessed) {
 
 // sweep counts out the connections whose clients have closed their end.
 func (w *witness) sweep() {
-	if w.peers == nil {
+	if w.peers == nil || w.hang.over.Load() != nil {
 		return
 	}
 	w.peers.closed(func(id uint32) {

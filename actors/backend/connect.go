@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"sluice.internal/sluice.git/actors/backend/internal/census"
 )
 
 const (
@@ -63,10 +65,10 @@ func connect(ctx context.Context, d *dialer, address string) (net.Conn, error) {
 // connect opens a TCP connection for t. An address that is silent may belong to a host that has
 // vanished, so it gets connectAttempt at a time: then the name is looked up again, or the search
 // goes on to the next server.
-func (t *Target) connect(ctx context.Context, address string) (net.Conn, error) {
+func (t *Target) connect(ctx context.Context, address string, entry *census.Entry) (net.Conn, error) {
 	var stays atomic.Bool // the slot is still taken by an attempt that was given up
 	d := dialer{target: *t, end: func(c *net.TCPConn) {
-		closer := t.closer(c)
+		closer := t.closer(c, entry)
 		if closer.close(); closer.stays {
 			stays.Store(true)
 		}

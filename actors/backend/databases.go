@@ -38,7 +38,7 @@ func (t *Target) NeutralServer(database string) (address string, ok bool) {
 	if !ok || p.cohort == nil || !p.lostAt.IsZero() || !p.readOnlyAt.IsZero() || s.isUnreachable(p.address, time.Now()) {
 		return "", false
 	}
-	return p.address, true
+	return p.address, t.Census == nil || t.Census.Responsive(p.address)
 }
 
 // dialNeutral logs in to the neutral database of key.Server.

@@ -59,7 +59,12 @@ func Open(ctx context.Context, t *Target, address string, fedAuth bool) (*Wire, 
 		ctx, cancel = context.WithTimeoutCause(ctx, time.Until(by)/2, errSlowHandshake)
 		defer cancel()
 	}
-	c, err := t.connect(ctx, address)
+	entry, err := t.admit(address)
+	if err != nil {
+		return nil, &DialError{StageConnect, address, err}
+	}
+	defer entry.Release() // each socket holds it too
+	c, err := t.connect(ctx, address, entry)
 	if err != nil {
 		if t.Learnt != nil && !errors.Is(ctx.Err(), context.Canceled) {
 			t.Learnt.resets.forget()
@@ -67,7 +72,7 @@ func Open(ctx context.Context, t *Target, address string, fedAuth bool) (*Wire, 
 		return nil, &DialError{StageConnect, address, becauseOf(ctx, err)}
 	}
 	w := &Wire{Address: address, target: t, tcp: c.(*net.TCPConn)}
-	w.closer = t.closer(w.tcp)
+	w.closer = t.closer(w.tcp, entry)
 	w.closer.watch(t)
 	stop := context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) })
 	stage, err := w.negotiate(fedAuth)
@@ -78,6 +83,7 @@ func Open(ctx context.Context, t *Target, address string, fedAuth bool) (*Wire, 
 		w.end(ctx)
 		return nil, &DialError{stage, address, becauseOf(ctx, err)}
 	}
+	entry.Greeted(time.Now())
 	return w, nil
 }
 
@@ -127,6 +133,7 @@ func (w *Wire) SendLogin(l *tds.Login7) error {
 // Conn returns the connection of a login that a session relays. Nothing is known here of
 // what the server said, so it must not be pooled.
 func (w *Wire) Conn(v tds.Version) *Conn {
+	w.loggedIn("")
 	return &Conn{Net: rawio.Unwrap(w.server.Conn), tcp: w.tcp, closer: w.closer, Version: v, Born: time.Now()}
 }
 
@@ -256,12 +263,18 @@ func dialOnce(ctx context.Context, t *Target, address string, l *tds.Login7) (*C
 	}
 	stop := context.AfterFunc(ctx, func() { _ = w.tcp.SetDeadline(time.Unix(1, 0)) })
 	a, spid, err := w.login(l)
+	refused := refusalOf(err)
+	if err == nil {
+		w.loggedIn(a.serverName())
+	} else if refused != nil {
+		w.loggedIn(refused.Errors[0].Server)
+	}
 	if !stop() && err == nil {
 		err = context.Cause(ctx)
 	}
 	if err != nil {
 		w.end(ctx)
-		if refused := (*LoginError)(nil); errors.As(err, &refused) {
+		if refused != nil {
 			return nil, refused
 		}
 		return nil, &DialError{StageLogin, address, becauseOf(ctx, err)}

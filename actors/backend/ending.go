@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"sluice.internal/sluice.git/actors/backend/internal/census"
 )
 
 // A server has a connection until it has seen the end of it, not until this
@@ -42,6 +44,8 @@ type Ending struct {
 	// keepAlive is how long a server keeps a connection whose peer it cannot reach
 	// any more.
 	keepAlive time.Duration
+	entry     *census.Entry // set once the close counts as unanswered
+	released  sync.Once
 }
 
 // end sends the FIN, without waiting for anything.
@@ -57,6 +61,7 @@ type closer struct {
 	keepAlive  time.Duration
 	unanswered func(*Ending) // nil: nobody waits for ends that take long
 	watchdog   *watchdog     // nil: there is none
+	entry      *census.Entry // held until the server cannot have the connection
 
 	once   sync.Once
 	ending *Ending   // nil if the socket was reset
@@ -66,8 +71,9 @@ type closer struct {
 	stays bool
 }
 
-func (t *Target) closer(tcp *net.TCPConn) *closer {
-	return &closer{tcp: tcp, keepAlive: t.ServerKeepAlive, unanswered: t.Unanswered}
+func (t *Target) closer(tcp *net.TCPConn, entry *census.Entry) *closer {
+	entry.Hold()
+	return &closer{tcp: tcp, entry: entry, keepAlive: t.ServerKeepAlive, unanswered: t.Unanswered}
 }
 
 // close ends the connection and waits for the server, for closeLinger at most.
@@ -81,13 +87,18 @@ func (c *closer) close() {
 func (c *closer) wait() {
 	e := c.ending
 	switch {
-	case e == nil || e.wait(closeLinger):
+	case e == nil:
+	case e.wait(closeLinger):
+		c.entry.Answered(time.Now())
 	case c.unanswered != nil && c.keepAlive > 0:
-		c.stays = true
+		c.stays, e.entry = true, c.entry
+		c.entry.Unanswered(time.Now())
 		c.unanswered(e)
+		return
 	default:
 		reset(e.tcp)
 	}
+	c.entry.Release()
 }
 
 // abort gives whoever uses the socket an error, at once.
@@ -112,6 +123,7 @@ func reset(tcp *net.TCPConn) {
 func (e *Ending) GiveUp() {
 	close(e.given)
 	_ = e.tcp.Close()
+	e.released.Do(e.entry.Release)
 }
 
 // interrupt takes a socket from those who read or write it, who get an error at
@@ -190,17 +202,18 @@ func (e *Ending) wait(d time.Duration) bool {
 // closed it, or its keep-alive has, or it has taken maxUnanswered to do so. It
 // is called once, by one goroutine.
 func (e *Ending) Wait() {
-	if e.wait(max(time.Until(e.since.Add(e.keepAlive)), 0)) {
-		return
-	}
+	defer e.released.Do(e.entry.Release)
+	answered := e.wait(max(time.Until(e.since.Add(e.keepAlive)), 0))
 	// Where the server's system has acknowledged the FIN, its keep-alive finds a
 	// peer, and the server itself has yet to close.
-	for !e.unreachable && acknowledged(e.tcp) && !e.vanished() && time.Since(e.since) < maxUnanswered {
-		if e.wait(closeLinger) {
-			return
-		}
+	for !answered && !e.unreachable && acknowledged(e.tcp) && !e.vanished() && time.Since(e.since) < maxUnanswered {
+		answered = e.wait(closeLinger)
 	}
-	reset(e.tcp)
+	if answered {
+		e.entry.Answered(time.Now())
+	} else {
+		reset(e.tcp)
+	}
 }
 
 // vanished reports whether the server has ignored probes for as long as its own keep-alive takes.

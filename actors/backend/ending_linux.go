@@ -2,6 +2,7 @@ package backend
 
 import (
 	"net"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -19,6 +20,14 @@ func ended(tcp *net.TCPConn) bool {
 	const finWait2 = 5
 	info := infoOf(tcp)
 	return info != nil && info.State == finWait2
+}
+
+// lastData returns how long ago the peer last sent data, or -1 if that is unknown.
+func lastData(tcp *net.TCPConn) time.Duration {
+	if info := infoOf(tcp); info != nil {
+		return time.Duration(info.Last_data_recv) * time.Millisecond
+	}
+	return -1
 }
 
 func infoOf(tcp *net.TCPConn) (info *unix.TCPInfo) {

@@ -2,7 +2,10 @@
 
 package backend
 
-import "net"
+import (
+	"net"
+	"time"
+)
 
 // acknowledged is not known here: what the server's keep-alive needs is all
 // that is waited for.
@@ -10,3 +13,6 @@ func acknowledged(*net.TCPConn) bool { return false }
 
 // ended is not known either.
 func ended(*net.TCPConn) bool { return false }
+
+// lastData is not known either.
+func lastData(*net.TCPConn) time.Duration { return -1 }

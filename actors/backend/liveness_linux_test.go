@@ -18,7 +18,7 @@ func watched(t *testing.T, tg *Target) (*Conn, *net.TCPConn, chan struct{}) {
 	if err := ours.SetKeepAliveConfig(tg.keepAliveConfig()); err != nil {
 		t.Fatal(err)
 	}
-	c, died := &Conn{Net: ours, tcp: ours, closer: tg.closer(ours)}, make(chan struct{})
+	c, died := &Conn{Net: ours, tcp: ours, closer: tg.closer(ours, nil)}, make(chan struct{})
 	c.closer.watch(tg)
 	c.Watch(nil, func() { close(died) })
 	t.Cleanup(c.Abort)

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"sluice.internal/sluice.git/actors/backend/internal/census"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -30,6 +31,8 @@ type Search struct {
 	plan   plan
 	tried  int
 	stays  *atomic.Bool // a server may still count an earlier attempt
+	// verifies means that a login succeeds only where its database is writable.
+	verifies bool
 
 	failures []failure
 }
@@ -54,9 +57,19 @@ func (s *Search) Next() *Target {
 }
 
 // mayContinue reports whether another server may be tried. Credentials that the primary has
-// rejected are not: a secondary could still have an old password.
+// rejected are not: a secondary could still have an old password. A primary that is merely full is
+// passed over only by a login that would prove another server to be primary.
 func (s *Search) mayContinue() bool {
-	return !s.stays.Load() && !slices.ContainsFunc(s.failures, func(f failure) bool { return f.address == s.plan.home && rejectsCredentials(f.err) })
+	return !s.stays.Load() && !slices.ContainsFunc(s.failures, func(f failure) bool {
+		return f.address == s.plan.home && (rejectsCredentials(f.err) || !s.verifies && isFull(f))
+	})
+}
+
+func isFull(f failure) bool { return errors.Is(f.err, census.ErrFull) }
+
+// mayBeWritable reports whether a server that was not asked may be able to write to the database.
+func (s *Search) mayBeWritable() bool {
+	return slices.ContainsFunc(s.failures, func(f failure) bool { return isFull(f) || s.plan.wasWritable && errors.Is(f.err, census.ErrSilent) })
 }
 
 // at returns the search's target with one of its addresses.
@@ -79,7 +92,9 @@ func (s *Search) at(address string) *Target {
 // Failed records the error of an attempt.
 func (s *Search) Failed(at *Target, err error) {
 	s.failures = append(s.failures, failure{at.Address, err})
-	s.target.Servers.tried(at.Address, !unreachable(err, at.Address), time.Now())
+	if !errors.Is(err, census.ErrFull) {
+		s.target.Servers.tried(at.Address, !unreachable(err, at.Address), time.Now())
+	}
 }
 
 // Skip makes the next search for the database begin at another server. It is for a refused login
@@ -112,8 +127,26 @@ func dial(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error)
 		return dialNeutral(ctx, t, l, key)
 	}
 	s := t.Search(l)
+	c, err := s.run(ctx, key)
+	if err != nil {
+		return nil, err
+	}
+	others := s.dueVisits(c)
+	if len(others) == 0 {
+		return c, nil
+	}
+	if err := c.giveWay(ctx, c.origin.instance.address); err != nil {
+		return nil, err
+	}
+	visit(ctx, t, l, others)
+	return t.Search(l).run(ctx, key)
+}
+
+// run tries the servers until one is primary.
+func (s *Search) run(ctx context.Context, key Key) (*Conn, error) {
 	// A mirror refuses logins, but a listed host may be a readable secondary.
-	probe := len(t.FailoverAddresses) > 0 && !l.ReadOnly()
+	probe := len(s.target.FailoverAddresses) > 0 && !s.login.ReadOnly()
+	s.verifies = probe && !s.plan.everywhere
 	for at := s.Next(); at != nil; at = s.Next() {
 		can := accessUnknown
 		if probe && (!s.plan.readOnly || at.Address != s.plan.home) {
@@ -130,7 +163,7 @@ func dial(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error)
 			return nil, s.Err()
 		}
 	}
-	if f := s.first(func(f failure) bool { return errors.Is(f.err, errReadOnly) }); f != nil && s.mayContinue() && !(s.plan.wasWritable && s.lostWithin(readOnlyGrace)) {
+	if f := s.first(func(f failure) bool { return errors.Is(f.err, errReadOnly) }); f != nil && s.mayContinue() && !s.mayBeWritable() && !(s.plan.wasWritable && s.lostWithin(readOnlyGrace)) {
 		return s.attempt(ctx, s.at(f.address), key, accessReadOnly)
 	}
 	return nil, s.Err()
@@ -190,10 +223,13 @@ func (s *Search) Err() error {
 		failed      = s.first(func(f failure) bool { return refusalOf(f.err) == nil })
 		answered    = s.first(func(f failure) bool { return !unreachable(f.err, f.address) })
 		demoted     = s.first(func(f failure) bool { return hasRoleError(f.err) })
+		full        = s.first(isFull)
 	)
 	switch {
 	case credentials != nil:
 		return credentials.err
+	case full != nil:
+		return &searchError{full.err, s.failures, true}
 	case answered == nil && !s.target.Servers.anyReachable(time.Now()) && s.tried == len(s.plan.addresses):
 		if len(s.failures) == 1 {
 			return failed.err

@@ -123,11 +123,11 @@ type origin struct {
 	database, server, ip *cohort
 }
 
-// Retired reports whether the connection leads to a server that is no longer primary. It may
-// finish its current use, and must then be closed.
+// Retired reports whether the connection leads to a server that is no longer primary, or is silent.
+// It may finish its current use, and must then be closed.
 func (c *Conn) Retired() bool {
 	o := &c.origin
-	return o.database.isRetired() || o.server.isRetired() || o.ip.isRetired()
+	return o.database.isRetired() || o.server.isRetired() || o.ip.isRetired() || c.closer != nil && c.closer.entry.Silent()
 }
 
 // instance is a server, by the address at which it was reached and the name that it gave.
@@ -171,11 +171,12 @@ type plan struct {
 	home        string   // where it is expected to succeed
 	served      bool     // it has succeeded before
 	wasWritable bool     // the database was, at its last login
+	everywhere  bool     // every server has the database
 	readOnly    bool     // a recent search has found no server that can write to it
 }
 
 func (s *Servers) plan(t *Target, l *tds.Login7, now time.Time) plan {
-	configured := append([]string{t.Address}, t.FailoverAddresses...)
+	configured := t.Addresses()
 	if s == nil {
 		return plan{addresses: configured, home: t.Address}
 	}
@@ -187,7 +188,7 @@ func (s *Servers) plan(t *Target, l *tds.Login7, now time.Time) plan {
 	}
 	r := plan{home: cmp.Or(s.latest, t.Address), served: p.users&s.userBit(l) != 0}
 	r.wasWritable, r.readOnly = p.address != "" && p.readOnlyAt.IsZero(), now.Sub(p.readOnlyAt) < readOnlyGrace && p.cohort != nil
-	if !p.everywhere {
+	if r.everywhere = p.everywhere || strings.EqualFold(l.Database, NeutralDatabase); !p.everywhere {
 		r.home = cmp.Or(p.address, r.home)
 	}
 	var unreachable []string
@@ -291,7 +292,7 @@ func (s *Servers) found(t *Target, l *tds.Login7, address, ip string, a *Answer,
 		if p.address != address && (!p.everywhere || s.current == "") {
 			s.current = address
 		}
-		if !p.everywhere && p.address != address && slices.Contains(append([]string{t.Address}, t.FailoverAddresses...), address) {
+		if !p.everywhere && p.address != address && slices.Contains(t.Addresses(), address) {
 			s.latest = address
 		}
 	}

@@ -60,6 +60,8 @@ type Target struct {
 	DeadServerTimeout time.Duration
 	// Servers remembers where the databases are; nil: each login starts at Address.
 	Servers *Servers
+	// Census admits each connection to its server; nil: connections are not counted by server.
+	Census *Census
 	// LookupHost resolves host names; nil: the system's resolver does.
 	LookupHost func(ctx context.Context, host string) ([]string, error)
 	// Connecting, if set, is called before a connection is made to a TCP port.

@@ -30,6 +30,8 @@ type connections struct {
 	doomed     int // of dials and busy: those cut, whose end is still to be told
 	warmUps    int // of dials: those for nobody
 
+	excused excused // of open: those that count only against a server that does not respond
+
 	rests   *rests // shared with the leases
 	nextID  uint64 // of leases
 	granted uint64 // leases so far
@@ -67,7 +69,9 @@ func (cs *connections) freeSlot() { cs.open-- }
 
 // surplus is how many more connections than the limit allows will be open once
 // those being closed are gone.
-func (cs *connections) surplus(limit int) int { return cs.open - cs.closing - cs.doomed - limit }
+func (cs *connections) surplus(limit int) int {
+	return cs.open - cs.closing - cs.doomed - (limit - cs.excused.closed)
+}
 
 // unaccounted is what open and the connections that are known differ by.
 func (cs *connections) unaccounted() int {

@@ -63,8 +63,11 @@ func (e *entitlement) part(most, configured int) int {
 	return max(1, (most*e.slots+configured-1)/configured)
 }
 
-// limit is how many connections may be open.
-func (s *state) limit() int { return s.entitled.limit(s.set.Limit) }
+// slots is how many connections each server may have.
+func (s *state) slots() int { return s.entitled.limit(s.set.Limit) }
+
+// limit is how many connections may be open in all.
+func (s *state) limit() int { return s.slots() + s.conns.excused.all }
 
 // entitle takes a new number of slots.
 func (s *state) entitle(e Entitle) []effect {
@@ -72,6 +75,9 @@ func (s *state) entitle(e Entitle) []effect {
 		return nil
 	}
 	s.entitled = entitlement{governed: true, version: e.Version, slots: max(e.Slots, 0), told: s.entitled.told}
+	if e.Force { // what is left must fit at every server; the next turn counts again
+		s.conns.excused.all, s.conns.excused.closed = 0, 0
+	}
 	out := append(s.recallAll(s.now), s.conns.shrink(s.limit(), e.Force)...)
 	if e.Force {
 		out = append(out, s.conns.cutDown(s.limit(), s.accounts, s.now)...)

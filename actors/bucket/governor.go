@@ -45,6 +45,7 @@ type Governor struct {
 	lastDeath time.Time // of a connection that the server closed
 	poller    *idle.Poller
 	failovers failovers
+	tally     tally
 }
 
 // tickEvery is how often expiry, health checks and MinIdle are looked at.
@@ -147,6 +148,7 @@ func (g *Governor) Receive(c *actor.Context[Msg], m Msg) {
 		m = own.msg
 	}
 	g.state.now = now
+	g.recount()
 	switch m := m.(type) {
 	case Acquire:
 		g.acquire(c, &m, now)
@@ -249,6 +251,7 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 		g.failovers.checking = false
 	case tick:
 		g.checkNames(now)
+		g.reviewServers(now)
 		g.run(c, g.state.tick(now, g.warmKey()))
 		c.After(tickEvery, tick{})
 		g.publishRefusal()
@@ -331,7 +334,7 @@ func (g *Governor) unserved(r *Request, why queue.Reason) error {
 		if !r.deadline.After(r.arrived) {
 			err.Cause, err.Waited = refusal.PoolExhausted, 0
 		}
-		if err.Detail = g.state.overItsShare(r); err.Detail == "" && g.state.entitled.governed && g.state.limit() < g.state.set.Limit {
+		if err.Detail = g.state.overItsShare(r); err.Detail == "" && g.state.entitled.governed && g.state.slots() < g.state.set.Limit {
 			err.Detail = g.shortOfSlots()
 		}
 		m.QueueTimeout.Inc()

@@ -33,7 +33,18 @@ type Lease struct {
 	// When it last began to rest, and was resumed, from restEpoch.
 	restsSince, resumedAt atomic.Int64
 	socket                *dedicatedSocket // with dedicated
+	user                  atomic.Value     // a User
 }
+
+// User is the client that has a lease.
+type User interface {
+	// Busy reports whether it has a request in progress. It must not block.
+	Busy() bool
+}
+
+// SetUser lets the bucket tell a connection that awaits a response from one whose client is idle.
+// All users must have the same type.
+func (l *Lease) SetUser(u User) { l.user.Store(u) }
 
 // Lost reports whether the bucket has taken the slot back by force. The lease's
 // connection is closed then, or about to be, and need not be given back.

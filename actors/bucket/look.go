@@ -85,7 +85,7 @@ func (g *Governor) Inspect() any {
 	s := g.state
 	resting := s.conns.resting()
 	info := Info{
-		Bucket: g.cfg.ID, Address: g.cfg.Target.Address, Limit: s.set.Limit, Slots: s.limit(),
+		Bucket: g.cfg.ID, Address: g.cfg.Target.Address, Limit: s.set.Limit, Slots: s.slots(),
 		Open: s.conns.open, Leased: len(s.conns.leases) - len(resting), Idle: s.conns.idle.len() + len(resting),
 		Dialing: s.reach.dialing, Cleaning: len(s.conns.busy), Closing: s.conns.closing, Unanswered: s.conns.unanswered,
 		Unaccounted: s.conns.unaccounted(), Waiting: s.queue.waiting, Closed: s.closed, Paused: s.paused,

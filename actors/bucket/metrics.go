@@ -124,7 +124,7 @@ func (g *Governor) countDatabaseEviction(e doClose) {
 func (g *Governor) publish() {
 	s, m := g.state, &g.cfg.Metrics.Gauges
 	m.Limit.Store(int64(s.set.Limit))
-	m.Slots.Store(int64(s.limit()))
+	m.Slots.Store(int64(s.slots()))
 	m.Open.Store(int64(s.conns.open))
 	m.Idle.Store(int64(s.conns.idle.len()))
 	m.Leased.Store(int64(len(s.conns.leases)))

@@ -12,7 +12,7 @@ type Usage struct {
 	Bucket  string
 	Version uint64 // of the last Entitle seen
 	Slots   int    // that may be used
-	Open    int    // connections, from before their dial until they are closed
+	Open    int    // connections, from before their dial until they are closed, at the server that has most
 	InUse   int    // leases, and dials for requests with what they wait for
 	Idle    int
 	Waiting int // requests in the queue; 0 while the bucket is paused, or its own connections may do
@@ -26,7 +26,7 @@ type Usage struct {
 func (s *state) usage() Usage {
 	idle := s.conns.idle.len() + int(s.conns.rests.n.Load())
 	u := Usage{
-		Version: s.entitled.version, Slots: s.limit(), Open: s.conns.open, Idle: idle, Waiting: s.wanting(), Acquired: s.conns.granted, Tenants: s.accounts.active,
+		Version: s.entitled.version, Slots: s.slots(), Open: s.slotsInUse(), Idle: idle, Waiting: s.wanting(), Acquired: s.conns.granted, Tenants: s.accounts.active,
 		InUse: s.conns.open - idle - len(s.conns.busy) - s.conns.closing - s.conns.warmUps,
 	}
 	if r := s.queue.head; r != nil && !s.paused {
@@ -39,11 +39,11 @@ func (s *state) usage() Usage {
 // With tick, once a second, every change counts; else a grant within the slots, with nobody
 // waiting, does not.
 func (s *state) reportDue(tick bool) bool {
-	t := &s.entitled.told
+	t, open := &s.entitled.told, s.slotsInUse()
 	switch {
 	case !s.entitled.acked, (s.wanting() > 0) != (t.Waiting > 0):
 		return true
-	case s.conns.open != t.Open && (s.queue.waiting > 0 || s.closed || max(s.conns.open, t.Open) > s.limit()):
+	case open != t.Open && (s.queue.waiting > 0 || s.closed || max(open, t.Open) > s.slots()):
 		return true
 	}
 	return tick && s.usage() != *t
@@ -57,6 +57,7 @@ func (s *state) report() Usage {
 
 // endTurn shows the state that a turn has left.
 func (g *Governor) endTurn(ticked bool) {
+	g.tally.setLimit(g.state.slots()) // before an Entitle is acknowledged
 	g.publish()
 	if g.cfg.Report != nil && g.state.reportDue(ticked) {
 		u := g.state.report()

@@ -8,7 +8,7 @@ import (
 
 // A connection that was closed here and not yet by its server keeps its slot.
 // It counts like one that is being closed, until the server has answered or
-// must have given it up.
+// must have given it up. Another server can use the slot meanwhile: see tally.go.
 
 type (
 	// unanswered comes before the message that tells of the close itself, so the
@@ -30,6 +30,7 @@ func (m unanswered) Discarded() { m.ending.GiveUp() }
 func (g *Governor) watched(t *backend.Target) *backend.Target {
 	own := *t
 	own.Learnt, own.Servers = &backend.Learnt{}, g.trackServers(t)
+	own.Census = g.countFor(t)
 	g.state.reach.neutralServer = own.NeutralServer
 	own.Unanswered = func(e *backend.Ending) {
 		if g.self.Send(g.ctx, unanswered{e}) != nil {

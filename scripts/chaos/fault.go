@@ -44,6 +44,7 @@ const (
 	ServerDemote Fault = "server-demote" // the servers exchange roles; sessions stay on the read-only old primary
 	ServerCrash  Fault = "server-crash"  // the primary crashes and its replica takes over; it returns as the replica
 	ServerVanish Fault = "server-vanish" // the same, but the primary's host sends no packet until it returns
+	ServerHang   Fault = "server-hang"   // the same, but the primary's process stops while its host answers, and then wakes
 	DNSChange    Fault = "dns-change"    // the host name moves to the other server; the old one stays writable
 	LoadUniform  Fault = "load-uniform"  // no fault: clients choose any node
 	LoadOn       Fault = "load-on"       // no fault: clients choose this node
@@ -102,6 +103,7 @@ var faults = map[Fault]traits{
 	ServerDemote: {target: targetServer, weight: 3},
 	ServerCrash:  {target: targetServer, lasts: true, weight: 4},
 	ServerVanish: {target: targetServer, lasts: true, weight: 4},
+	ServerHang:   {target: targetServer, lasts: true, weight: 4},
 	DNSChange:    {target: targetServer, weight: 8},
 	LoadUniform:  {target: targetLoad},
 	LoadOn:       {target: targetLoad},
@@ -152,7 +154,7 @@ func (f Fault) fits(form string) bool {
 
 // failsOver reports whether a fault makes another server the primary.
 func (f Fault) failsOver() bool {
-	return f == ServerOver || f == ServerDemote || f == ServerCrash || f == ServerVanish || f == DNSChange
+	return f == ServerOver || f == ServerDemote || f == ServerCrash || f == ServerVanish || f == ServerHang || f == DNSChange
 }
 
 // fitsServers reports whether a fault can be applied to servers in that form.
@@ -160,7 +162,7 @@ func (f Fault) fitsServers(form string) bool {
 	switch f {
 	case DNSChange:
 		return form == rig.ServersDNS
-	case ServerDemote: // a mirror has no sessions
+	case ServerDemote, ServerHang: // a mirror has no sessions
 		return form == rig.ServersDNS || form == rig.ServersHosts
 	}
 	return !f.failsOver() || form != rig.ServersSingle

@@ -223,7 +223,7 @@ func (g *generator) length(f Fault) time.Duration {
 		return g.between(100*time.Millisecond, 3*time.Second)
 	case ServerOver:
 		return g.between(100*time.Millisecond, 2*time.Second)
-	case ServerVanish:
+	case ServerVanish, ServerHang:
 		return g.between(time.Second, g.Hold*8/5)
 	case ServerAway, ServerCrash:
 		return g.between(500*time.Millisecond, 4*time.Second)

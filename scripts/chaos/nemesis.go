@@ -190,6 +190,13 @@ func failOver(p *rig.Pair, s Step) (undo func() error, err error) {
 	case DNSChange:
 		p.MoveName()
 		return nil, nil
+	case ServerHang:
+		wake, err := old.Hang()
+		if err != nil {
+			return nil, err
+		}
+		p.Promote()
+		return func() error { wake(); return nil }, nil
 	case ServerCrash:
 		err = old.Crash()
 	case ServerVanish:

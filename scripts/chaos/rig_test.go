@@ -98,6 +98,7 @@ at 200ms server-over bucket-1 for 300ms
 at 1s upgrade node-1 for 1s
 at 1500ms server-demote bucket-1
 at 2500ms server-vanish bucket-1 for 500ms
+at 3200ms server-hang bucket-1 for 600ms
 at 4s server-crash bucket-1 for 1s
 `
 	res := runOf(t, program(t), schedule, "--nodes", "1", "--linger", "50")

@@ -79,6 +79,8 @@ func scenarios() map[string]scenario {
 		"server-crash": {about: "the principal of a mirrored database crashes, and later the new one", servers: rig.ServersMirror, length: 18 * s, steps: one(
 			atServer(1, ServerCrash, 5*s), atServer(9, ServerCrash, 5*s))},
 		"server-vanish": {about: "the primary's host vanishes and DNS moves to the replica, as in a Multi-AZ failover", servers: rig.ServersDNS, length: 36 * s, steps: one(atServer(1, ServerVanish, 32*s))},
+		"server-hang": {about: "the primary's process hangs and a listed host takes over; a node dies meanwhile, and the old primary wakes", servers: rig.ServersHosts, length: 52 * s, steps: one(
+			atServer(1, ServerHang, 45*s), at(34, LoadOn, 1, 0), at(38, Kill, 2, 2*s), at(44, LoadUniform, 0, 0))},
 		"dns-change": {about: "the host name moves to another server and back; both stay writable", servers: rig.ServersDNS, length: 24 * s, steps: one(
 			atServer(1, DNSChange, 0), atServer(13, DNSChange, 0))},
 		"cut-redis":  {about: "a node and Redis do not hear each other, for longer than the hold time", network: true, length: 24 * s, steps: func(o *Options) []Step { return []Step{at(1, CutRedis, 2, o.Hold*2)} }},

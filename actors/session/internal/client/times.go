@@ -112,6 +112,7 @@ const (
 
 // Attach records that the client has a backend from now on.
 func (c *Conn) Attach(l *bucket.Lease) {
+	l.SetUser(c)
 	since, waited := l.Held()
 	var spid uint16
 	if l.Conn != nil {
@@ -121,6 +122,15 @@ func (c *Conn) Attach(l *bucket.Lease) {
 	defer c.mu.Unlock()
 	b := &c.backend
 	b.attached, b.warm, b.spid, b.since, b.waited, b.holdUntil = true, l.Warm, spid, since.Sub(c.born), waited, 0
+}
+
+// Busy implements bucket.User. A client whose lock is held is making progress.
+func (c *Conn) Busy() bool {
+	if !c.mu.TryLock() {
+		return false
+	}
+	defer c.mu.Unlock()
+	return c.phase == phaseBusy
 }
 
 // Detach records that the client has no backend any more. In transaction pooling it counts the

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
+	"strconv"
 	"strings"
 	"time"
 
@@ -68,6 +70,7 @@ func runSandbox(ctx context.Context, o sandboxOptions, out, errs io.Writer) erro
 	s, err := sandbox.Start(sandbox.Options{
 		Addr: o.listen, MaxConnections: o.maxConnections, LoginDelay: o.loginDelay, Databases: o.databases, Encryption: enc, Logger: log.Logger,
 		Logins: map[string]sandbox.Login{o.user: {Password: o.password}}, Product: product,
+		ServerName: `SANDBOX\P` + strconv.Itoa(os.Getpid()), // as with real servers, two must not have one name
 	})
 	if err != nil {
 		return err

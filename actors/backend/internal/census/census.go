@@ -1,0 +1,240 @@
+// Package census counts a bucket's connections against the servers that may have them, and
+// decides whether a server has room for another. It does no I/O. The argument is in
+// limits/DESIGN.md, under "Failover".
+package census
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Reasons why a connection is not admitted.
+var (
+	ErrFull   = errors.New("the server may already have all of this node's connections")
+	ErrSilent = errors.New("the server is not responding")
+)
+
+const (
+	// probeEvery is the least time between probes of a silent server while one is unanswered.
+	probeEvery = 30 * time.Second
+	// maxServers bounds the addresses without connections that are remembered.
+	maxServers = 256
+)
+
+// Census has one entry for each connection of a bucket, from before its dial until its server
+// cannot have it any more. The zero value is ready to use, on any goroutine.
+type Census struct {
+	troubled atomic.Bool // some server is not responsive
+
+	mu        sync.Mutex
+	limit     int
+	servers   map[string]*server // by address
+	entries   map[*Entry]struct{}
+	troubleAt time.Time // when a server last stopped being responsive
+}
+
+// server is what is known about one address.
+type server struct {
+	name      string // that its logins report; "" if there was none, or more than one
+	ambiguous bool
+	state     atomic.Int32 // a State
+	heardAt   time.Time    // its latest response of any kind
+	provenAt  time.Time    // its latest response on a connection whose login was answered
+	visits    visits
+}
+
+// Entry is one connection. A nil *Entry is not counted.
+type Entry struct {
+	census *Census
+	server *server
+
+	// All of these are guarded by the census.
+	holders      int
+	name         string // that its login reported
+	admittedAt   time.Time
+	greeted      bool                 // PRELOGIN was answered, so a login may have been sent
+	loggedIn     bool                 // its login was answered
+	unansweredAt time.Time            // since when its close is unanswered
+	lastData     func() time.Duration // the time since it received data; negative if unknown
+}
+
+func (e *Entry) closed() bool { return !e.unansweredAt.IsZero() }
+
+// abandoned reports whether the connection was closed before it could become a session.
+func (e *Entry) abandoned() bool { return e.closed() && !e.greeted }
+
+func (e *Entry) serverName() string { return cmp.Or(e.name, e.server.name) }
+
+// countsAt reports whether the connection may be at the server with an address and a name. Two
+// addresses are taken for one server unless their logins have reported different names.
+func (e *Entry) countsAt(s *server, name string) bool {
+	switch own := e.serverName(); {
+	case e.server == s:
+		return true
+	case own != "" && name != "":
+		return own == name
+	}
+	return !e.abandoned()
+}
+
+func (c *Census) load(s *server) (n int) {
+	for e := range c.entries {
+		if e.countsAt(s, s.name) {
+			n++
+		}
+	}
+	return n
+}
+
+func (c *Census) server(address string) *server {
+	address = strings.ToLower(address)
+	if s := c.servers[address]; s != nil {
+		return s
+	}
+	if c.servers == nil {
+		c.servers, c.entries = map[string]*server{}, map[*Entry]struct{}{}
+	}
+	if len(c.servers) >= maxServers+len(c.entries) {
+		used := map[*server]bool{}
+		for e := range c.entries {
+			used[e.server] = true
+		}
+		maps.DeleteFunc(c.servers, func(_ string, s *server) bool { return !used[s] })
+	}
+	c.servers[address] = &server{}
+	return c.servers[address]
+}
+
+// SetLimit sets how many connections each server may have. Once it has returned, no server's
+// count rises above the limit.
+func (c *Census) SetLimit(limit int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.limit = limit
+}
+
+// Add counts a connection that the bucket's own count has admitted.
+func (c *Census) Add(address string, now time.Time) *Entry {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.add(c.server(address), now)
+}
+
+func (c *Census) add(s *server, now time.Time) *Entry {
+	e := &Entry{census: c, server: s, holders: 1, admittedAt: now}
+	c.entries[e] = struct{}{}
+	return e
+}
+
+// Admit counts a connection if its server has room for it.
+func (c *Census) Admit(address string, now time.Time) (*Entry, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := c.server(address)
+	switch {
+	case c.load(s) < c.limit && !c.awaitsProbe(s, now):
+		return c.add(s, now), nil
+	case s.is(Silent):
+		return nil, ErrSilent
+	}
+	return nil, ErrFull
+}
+
+// awaitsProbe reports whether a server gets one connection at a time, and has that one. This
+// applies to a silent server, and to one that is to take its place until a login confirms its name.
+func (c *Census) awaitsProbe(s *server, now time.Time) bool {
+	silent := s.is(Silent)
+	if !silent && (len(c.entries) < c.limit || !s.provenAt.Before(c.troubleAt)) {
+		return false
+	}
+	for e := range c.entries {
+		if e.server == s && !e.loggedIn && (!e.closed() || silent && now.Sub(e.admittedAt) < probeEvery) {
+			return true
+		}
+	}
+	return false
+}
+
+// Heaviest returns the most connections that any one server may have.
+func (c *Census) Heaviest() (most int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	type place struct {
+		server *server
+		name   string
+	}
+	seen := map[place]bool{}
+	for at := range c.entries {
+		p, n := place{at.server, at.serverName()}, 0
+		if seen[p] {
+			continue
+		}
+		seen[p] = true
+		for e := range c.entries {
+			// A connection with a name is counted, with all that have none, under that name.
+			if e.countsAt(p.server, p.name) && (p.name != "" || e.server == p.server || e.serverName() == "") {
+				n++
+			}
+		}
+		most = max(most, n)
+	}
+	return most
+}
+
+func (e *Entry) update(f func()) {
+	if e == nil {
+		return
+	}
+	e.census.mu.Lock()
+	defer e.census.mu.Unlock()
+	f()
+}
+
+// Hold keeps the connection counted until one more call of Release.
+func (e *Entry) Hold() { e.update(func() { e.holders++ }) }
+
+// Release stops counting the connection, unless it is still held.
+func (e *Entry) Release() {
+	e.update(func() {
+		if e.holders--; e.holders == 0 {
+			delete(e.census.entries, e)
+		}
+	})
+}
+
+// Greeted records that the server has answered PRELOGIN.
+func (e *Entry) Greeted(now time.Time) {
+	e.update(func() {
+		e.greeted = true
+		e.server.heard(now)
+	})
+}
+
+// LoggedIn records that the server has accepted or refused the login, and the name that it gave,
+// if any. lastData returns how long ago the connection received data, or a negative time.
+func (e *Entry) LoggedIn(name string, lastData func() time.Duration, now time.Time) {
+	e.update(func() {
+		s := e.server
+		e.loggedIn, e.name, e.lastData = true, strings.ToLower(name), lastData
+		s.provenAt = now
+		s.heard(now)
+		switch {
+		case name == "" || s.ambiguous:
+		case s.name == "":
+			s.name = e.name
+		case s.name != e.name: // a listener or a load balancer, whose next server is unknown
+			s.name, s.ambiguous = "", true
+		}
+	})
+}
+
+// Unanswered records that the connection was closed here, and not by its server.
+func (e *Entry) Unanswered(now time.Time) { e.update(func() { e.unansweredAt = now }) }
+
+// Answered records that the server has closed the connection.
+func (e *Entry) Answered(now time.Time) { e.update(func() { e.server.heard(now) }) }

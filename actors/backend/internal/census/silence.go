@@ -1,0 +1,127 @@
+package census
+
+import "time"
+
+// State is whether a server responds. It affects only availability: Admit enforces the limit in
+// every state.
+type State int32
+
+// States of a server.
+const (
+	Responsive State = iota
+	// Stalled means that the connections have long been waiting for a response. The server may
+	// hang, or its queries may be slow.
+	Stalled
+	// Silent means that the server does not even answer a close.
+	Silent
+)
+
+func (s *server) is(state State) bool { return State(s.state.Load()) == state }
+
+// heard records a response, which makes the server responsive.
+func (s *server) heard(at time.Time) {
+	if at.After(s.heardAt) {
+		s.heardAt = at
+		s.state.Store(int32(Responsive))
+	}
+}
+
+// Silent reports whether the connection's server is silent.
+func (e *Entry) Silent() bool { return e != nil && e.server.is(Silent) }
+
+// Responsive reports whether the server at an address is responsive.
+func (c *Census) Responsive(address string) bool {
+	if !c.troubled.Load() {
+		return true
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.server(address).is(Responsive)
+}
+
+// jitter is the error of the operating system's time of the last data.
+const jitter = 100 * time.Millisecond
+
+// Review updates the servers' states, and returns the addresses of those that have stopped
+// responding. stalled means that requests are waiting for connections that have long awaited a response.
+// timeout is how long a response may take before it counts as missing.
+func (c *Census) Review(stalled bool, timeout time.Duration, now time.Time) (stopped []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for e := range c.entries {
+		if e.lastData == nil || e.closed() {
+			continue
+		}
+		if ago := e.lastData(); ago >= 0 && now.Add(-ago).Sub(e.server.heardAt) > jitter {
+			e.server.heard(now.Add(-ago))
+			e.server.provenAt = e.server.heardAt
+		}
+	}
+	troubled := false
+	for address, s := range c.servers {
+		was := State(s.state.Load())
+		is := max(was, c.judge(s, stalled, timeout, now))
+		if s.state.Store(int32(is)); was == Responsive && is != Responsive {
+			c.troubleAt, stopped = now, append(stopped, address)
+		}
+		troubled = troubled || is != Responsive
+	}
+	c.troubled.Store(troubled)
+	return stopped
+}
+
+// judge returns the state that a server's connections show. A server with room is tested by the
+// next connection to it. A full one can be judged only by those that it has.
+func (c *Census) judge(s *server, stalled bool, timeout time.Duration, now time.Time) (state State) {
+	quiet := now.Sub(s.heardAt) >= 2*timeout && c.load(s) >= c.limit
+	for e := range c.entries {
+		switch {
+		case e.server != s:
+		case e.abandoned() && s.heardAt.Before(e.admittedAt), quiet && e.closed() && now.Sub(e.unansweredAt) >= timeout:
+			return Silent
+		case quiet && e.loggedIn && stalled:
+			state = Stalled
+		}
+	}
+	return state
+}
+
+// Excused returns how many connections are at servers that do not respond, and take no room at
+// one of the given addresses that does. Of these, closed were closed here.
+func (c *Census) Excused(addresses []string) (all, closed int) {
+	if !c.troubled.Load() {
+		return 0, 0
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, address := range addresses {
+		s, n, m := c.server(address), 0, 0
+		if !s.is(Responsive) {
+			continue
+		}
+		for e := range c.entries {
+			if e.server.is(Responsive) || e.countsAt(s, s.name) {
+				continue
+			}
+			if n++; e.closed() {
+				m++
+			}
+		}
+		if n > all {
+			all, closed = n, m
+		}
+	}
+	return all, closed
+}
+
+// ForgetStates makes all servers responsive. It replaces Review where that does not apply.
+func (c *Census) ForgetStates() {
+	if !c.troubled.Swap(false) {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, s := range c.servers {
+		s.state.Store(int32(Responsive))
+	}
+}

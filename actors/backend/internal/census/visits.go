@@ -1,0 +1,31 @@
+package census
+
+import "time"
+
+// A server that is down is asked for its name again at intervals that double between these.
+const (
+	firstVisit = time.Minute
+	lastVisit  = 16 * time.Minute
+)
+
+// visits schedules the logins that ask a server for its name.
+type visits struct {
+	next     time.Time
+	interval time.Duration
+}
+
+// DueVisits returns those of the addresses whose servers have never answered a login, and that
+// the caller is to try now. A name must be known before it is needed: a login at a second
+// address of a full server would already exceed the limit.
+func (c *Census) DueVisits(addresses []string, now time.Time) (due []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, address := range addresses {
+		s := c.server(address)
+		if v := &s.visits; s.provenAt.IsZero() && s.is(Responsive) && !now.Before(v.next) {
+			v.interval = min(max(2*v.interval, firstVisit), lastVisit)
+			v.next, due = now.Add(v.interval), append(due, address)
+		}
+	}
+	return due
+}

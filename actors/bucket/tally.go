@@ -1,0 +1,96 @@
+package bucket
+
+import (
+	"time"
+
+	"sluice.internal/sluice.git/actors/backend"
+)
+
+// The limit protects a server, so a slot is the right to one connection at each of a bucket's
+// servers. backend.Census enforces that at every dial. The bucket normally keeps its total within
+// its slots too, and exceeds them only by the connections at servers that do not respond.
+
+// tally is the governor's part in counting connections by server.
+type tally struct {
+	census    backend.Census
+	limit     int       // that the census has
+	addresses []string  // of the target, if it has failover hosts
+	granted   uint64    // leases up to the last review
+	movedAt   time.Time // the last review that found the bucket idle or making progress
+}
+
+// excused are the connections that count only against a server that does not respond.
+type excused struct {
+	all, closed int
+	// heaviest returns the most connections at any one server. It is nil unless connections were
+	// excused since the total was last within the slots.
+	heaviest func() int
+}
+
+func (t *tally) setLimit(slots int) {
+	if t.limit != slots {
+		t.limit = slots
+		t.census.SetLimit(slots)
+	}
+}
+
+// countFor returns the census for a new target. It lives as long as the governor's connections.
+func (g *Governor) countFor(t *backend.Target) *backend.Census {
+	if g.tally.addresses = nil; len(t.FailoverAddresses) > 0 {
+		g.tally.addresses = t.Addresses()
+	}
+	g.recount()
+	return &g.tally.census
+}
+
+// recount updates the connections that are excused. It begins each turn, because a connection
+// leaves the census before the governor is told.
+func (g *Governor) recount() {
+	s, e := g.state, &g.state.conns.excused
+	switch e.all, e.closed = g.tally.census.Excused(g.tally.addresses); {
+	case e.all > 0 && e.heaviest == nil:
+		e.heaviest = g.tally.census.Heaviest
+	case e.all == 0 && s.conns.open <= s.slots():
+		e.heaviest = nil
+	}
+}
+
+// reviewServers looks for servers that have stopped responding, if others could take their place.
+func (g *Governor) reviewServers(now time.Time) {
+	t, target := &g.tally, g.cfg.Target
+	if t.addresses == nil || target.DeadServerTimeout <= 0 {
+		t.census.ForgetStates()
+		return
+	}
+	if cs := &g.state.conns; t.granted != cs.granted || !cs.awaitServer() {
+		t.granted, t.movedAt = cs.granted, now
+	}
+	// A session that dials by itself cannot wait for a server to have room.
+	first := g.state.queue.head
+	stalled := first != nil && !first.Dedicated && now.Sub(t.movedAt) >= target.DeadServerTimeout
+	for _, address := range t.census.Review(stalled, target.DeadServerTimeout, now) {
+		g.cfg.Log.Warn("server is not responding; looking for a primary among the other hosts", "bucket", g.cfg.ID, "server", address)
+	}
+	g.recount()
+}
+
+// awaitServer reports whether no connection is idle, and at least half of the leased ones await a
+// response. The others belong to clients that are pinned, or idle in a transaction.
+func (cs *connections) awaitServer() bool {
+	busy := 0
+	for _, l := range cs.leases {
+		if u, ok := l.user.Load().(User); ok && u.Busy() {
+			busy++
+		}
+	}
+	return cs.idle.len() == 0 && busy > 0 && 2*busy >= len(cs.leases)
+}
+
+// slotsInUse is how many slots the node must keep, so that no server exceeds the limit when other
+// nodes use the rest. A dial under way may still fill any server up to the slots.
+func (s *state) slotsInUse() int {
+	if heaviest := s.conns.excused.heaviest; heaviest != nil && s.conns.open > s.slots() {
+		return min(s.conns.open, max(s.slots(), heaviest()))
+	}
+	return s.conns.open
+}

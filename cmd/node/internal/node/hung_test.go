@@ -1,0 +1,193 @@
+package node_test
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"net"
+	"runtime"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
+	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/testwait"
+	"sluice.internal/sluice.git/sandbox"
+)
+
+const hungLimit = 3
+
+// newHangingReplicas returns replicas whose primary can hang, and short times to notice that.
+func newHangingReplicas(t *testing.T) replicas {
+	t.Helper()
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux shows that a host has acknowledged a close")
+	}
+	one := nodetest.Server(t, sandbox.Options{ServerName: "one", Link: &sandbox.Link{}})
+	two := nodetest.Server(t, sandbox.Options{ServerName: "two", ReplicaOf: one})
+	two.SetRole(sandbox.RoleSecondary)
+	r := replicas{one, two, nodetest.Config(nodetest.Bucket("b", one, hungLimit, "app1"))}
+	r.tune(r.config)
+	return r
+}
+
+func (r replicas) tune(c *configs.Config) {
+	c.Buckets[0].FailoverHosts = []string{r.two.Addr().String()}
+	c.Proxy.Pooling, c.Proxy.QueueTimeout = configs.PoolingTransaction, testwait.Timeout
+	c.Pool.DeadServerTimeout, c.Pool.ServerKeepAlive = 3*time.Second, time.Second
+}
+
+// hang stops the primary. It wakes at the latest when the test ends.
+func (r replicas) hang(t *testing.T) (wake func()) {
+	t.Helper()
+	wake, err := r.one.Hang()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(wake)
+	return wake
+}
+
+func (r replicas) promoteTwo() {
+	r.one.SetRole(sandbox.RoleSecondary)
+	r.two.SetRole(sandbox.RolePrimary)
+}
+
+func (r replicas) withinLimit(t *testing.T) {
+	t.Helper()
+	for _, s := range []*sandbox.Server{r.one, r.two} {
+		if peak := s.Stats().PeakConnections; peak > hungLimit {
+			t.Errorf("%s had %d connections, and the limit is %d", s.Addr(), peak, hungLimit)
+		}
+	}
+}
+
+// fillPool opens all connections at one server at once, and returns clients that hold none.
+func fillPool(t *testing.T, n *nodetest.Node, server string) (clients []*sql.Conn) {
+	t.Helper()
+	for range hungLimit {
+		clients = append(clients, n.Conn(t, "app1"))
+	}
+	var open []*sql.Tx
+	for _, c := range clients {
+		tx := nodetest.Begin(t, c)
+		if got := nodetest.One[string](t, tx, "SELECT @@SERVERNAME"); got != server {
+			t.Fatalf("served by %s, want %s", got, server)
+		}
+		open = append(open, tx)
+	}
+	for _, tx := range open {
+		if err := tx.Commit(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return clients
+}
+
+// occupy has each client send a request that it never cancels. The result waits for their ends.
+func occupy(t *testing.T, n *nodetest.Node, clients []*sql.Conn) (wait func()) {
+	t.Helper()
+	var running sync.WaitGroup
+	for _, c := range clients {
+		running.Go(func() { _, _ = c.ExecContext(context.Background(), "SELECT 1") })
+	}
+	nodetest.Eventually(t, "a busy pool", func() bool { return n.InUse() == len(clients) })
+	return running.Wait
+}
+
+func TestHungPrimaryWithABusyPoolDoesNotBlockTheNewOne(t *testing.T) {
+	t.Parallel()
+	r := newHangingReplicas(t)
+	n := nodetest.Start(t, r.config)
+	clients := fillPool(t, n, "one")
+	wake := r.hang(t)
+	ended := occupy(t, n, clients)
+	r.promoteTwo()
+	fillPool(t, n, "two")
+	wake()
+	ended()
+	nodetest.Eventually(t, "the old primary's connections to close", func() bool { return r.one.Stats().Connections == 0 })
+	r.withinLimit(t)
+}
+
+// The node cannot tell slow queries from a hang. It must not turn to a secondary because of them.
+func TestStalledPrimaryKeepsItsRequests(t *testing.T) {
+	t.Parallel()
+	r := newHangingReplicas(t)
+	n := nodetest.Start(t, r.config)
+	clients, late := fillPool(t, n, "one"), n.Conn(t, "app1")
+	wake := r.hang(t)
+	ended := occupy(t, n, clients)
+	before, served := r.two.TotalLogins(), make(chan string, 1)
+	go func() {
+		var server string
+		err := late.QueryRowContext(t.Context(), "SELECT @@SERVERNAME").Scan(&server)
+		served <- fmt.Sprint(server, " ", err)
+	}()
+	nodetest.Eventually(t, "searches at the secondary", func() bool { return r.two.TotalLogins() > before+2 })
+	wake()
+	ended()
+	if got := <-served; got != "one <nil>" {
+		t.Errorf("the waiting request got %s", got)
+	}
+	r.withinLimit(t)
+}
+
+// The failover host is the hung server under another name.
+func TestSecondNameOfAHungServerGetsNoConnection(t *testing.T) {
+	t.Parallel()
+	r := newHangingReplicas(t)
+	r.config.Buckets[0].FailoverHosts = []string{fmt.Sprintf("localhost:%d", r.one.Addr().(*net.TCPAddr).Port)}
+	r.config.Proxy.HealthCheckInterval, r.config.Pool.CleanTimeout = time.Second, time.Second
+	n := nodetest.Start(t, r.config)
+	clients := fillPool(t, n, "one")
+	wake := r.hang(t)
+	nodetest.Eventually(t, "unanswered closes", func() bool { return n.Gauges().Unanswered.Load() == hungLimit })
+	served := make(chan error, 1)
+	go func() { served <- clients[0].QueryRowContext(t.Context(), "SELECT 1").Scan(new(int)) }()
+	nodetest.Eventually(t, "the hang to be noticed", func() bool { return strings.Contains(n.Log.String(), "server is not responding") })
+	wake()
+	if err := <-served; err != nil {
+		t.Error(err)
+	}
+	r.withinLimit(t)
+}
+
+// A node uses its slots at the new primary, and gives none to a node that still dials the old one.
+func TestSlotsOfAHungServerStayWithTheirNode(t *testing.T) {
+	t.Parallel()
+	r := newHangingReplicas(t)
+	f := nodetest.NewFleet(t, hungLimit)
+	f.SQL = r.one
+	start := func(name string) *nodetest.Node {
+		c := f.Config(name)
+		r.tune(c)
+		c.Proxy.HealthCheckInterval, c.Pool.CleanTimeout = time.Second, time.Second
+		return f.Start(c)
+	}
+	first := start("n1")
+	fillPool(t, first, "one")
+	wake := r.hang(t)
+	r.promoteTwo()
+	nodetest.Eventually(t, "unanswered closes", func() bool { return first.Gauges().Unanswered.Load() == hungLimit })
+	fillPool(t, first, "two")
+
+	second := start("n2")
+	served := make(chan error, 1)
+	db := second.Open(t, "app1")
+	go func() { served <- db.PingContext(t.Context()) }()
+	nodetest.Eventually(t, "the first node to make room at the new primary", func() bool { return r.two.Sessions() < hungLimit })
+	if got := nodetest.One[string](t, first.Conn(t, "app1"), "SELECT @@SERVERNAME"); got != "two" {
+		t.Errorf("served by %s", got)
+	}
+	if kept, given := first.Slots().Owned, second.Slots().Owned; kept != hungLimit || given != 0 {
+		t.Errorf("the nodes own %d and %d slots", kept, given)
+	}
+	wake()
+	if err := <-served; err != nil {
+		t.Error(err)
+	}
+	r.withinLimit(t)
+}
