@@ -27,9 +27,9 @@ const (
 	// maxDiscarded bounds what is read of a response that nobody wants, in
 	// bytes. A server that goes on sending is there to get an RST.
 	maxDiscarded = 1 << 20
-	// maxUnanswered is how long a server that is reachable may take to close a
+	// MaxUnanswered is how long a server that is reachable may take to close a
 	// connection: it may be rolling back, or hang.
-	maxUnanswered = 5 * time.Minute
+	MaxUnanswered = 5 * time.Minute
 )
 
 // Ending is a connection that is closed here and may still be open at the
@@ -199,14 +199,14 @@ func (e *Ending) wait(d time.Duration) bool {
 }
 
 // Wait returns when the server cannot have the connection any more: it has
-// closed it, or its keep-alive has, or it has taken maxUnanswered to do so. It
+// closed it, or its keep-alive has, or it has taken MaxUnanswered to do so. It
 // is called once, by one goroutine.
 func (e *Ending) Wait() {
 	defer e.released.Do(e.entry.Release)
 	answered := e.wait(max(time.Until(e.since.Add(e.keepAlive)), 0))
 	// Where the server's system has acknowledged the FIN, its keep-alive finds a
 	// peer, and the server itself has yet to close.
-	for !answered && !e.unreachable && acknowledged(e.tcp) && !e.vanished() && time.Since(e.since) < maxUnanswered {
+	for !answered && !e.unreachable && acknowledged(e.tcp) && !e.vanished() && time.Since(e.since) < MaxUnanswered {
 		answered = e.wait(closeLinger)
 	}
 	if answered {

@@ -111,7 +111,7 @@ func TestEndOfAnUnreachableServer(t *testing.T) {
 	start := time.Now()
 	e := end(ours, 300*time.Millisecond)
 	e.unreachable = true                // as after an error of the network
-	testwait.Returns(t, "Wait", e.Wait) // well before maxUnanswered
+	testwait.Returns(t, "Wait", e.Wait) // well before MaxUnanswered
 	if took := time.Since(start); took < 250*time.Millisecond {
 		t.Errorf("took %s", took)
 	}

@@ -13,7 +13,7 @@ import (
 
 // run carries out effects, and those that they cause, in order.
 func (g *Governor) run(c *actor.Context[Msg], effects []effect) {
-	g.tally.setLimit(g.state.slots())
+	g.limitServers()
 	for len(effects) > 0 {
 		e := effects[0]
 		effects = join(effects[1:], g.do(c, e))

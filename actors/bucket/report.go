@@ -57,7 +57,7 @@ func (s *state) report() Usage {
 
 // endTurn shows the state that a turn has left.
 func (g *Governor) endTurn(ticked bool) {
-	g.tally.setLimit(g.state.slots()) // before an Entitle is acknowledged
+	g.limitServers() // before the report gives a slot away
 	g.publish()
 	if g.cfg.Report != nil && g.state.reportDue(ticked) {
 		u := g.state.report()

@@ -27,10 +27,17 @@ type excused struct {
 	heaviest func() int
 }
 
-func (t *tally) setLimit(slots int) {
-	if t.limit != slots {
-		t.limit = slots
-		t.census.SetLimit(slots)
+// limitServers tells the census how many connections each server may have. When slots are taken
+// away, a dial under way keeps its own, provided that slotsInUse still reports it.
+func (g *Governor) limitServers() {
+	t, s := &g.tally, g.state
+	limit := s.slots()
+	if s.conns.excused.heaviest == nil {
+		limit = max(limit, min(t.limit, s.conns.open))
+	}
+	if t.limit != limit {
+		t.limit = limit
+		t.census.SetLimit(limit)
 	}
 }
 

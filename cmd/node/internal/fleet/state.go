@@ -211,7 +211,7 @@ func reportDeath(ctx context.Context, l keeper.Ledger, r stateRecord, loan time.
 	} else {
 		wait = max(wait, r.LentUntil-monotonic()+settleTime)
 	}
-	serversDone, cutOff := monotonic()+r.KeepAlive, false
+	closes := orphans{since: monotonic(), keepAlive: r.KeepAlive, dropAfter: orphanTimeout()}
 	for pause := wait; ; pause = retryDeath {
 		t := time.NewTimer(pause)
 		select {
@@ -223,12 +223,9 @@ func reportDeath(ctx context.Context, l keeper.Ledger, r stateRecord, loan time.
 		if r.PID != 0 && r.Boot == bootID() && r.Started == startedAt(r.PID) && r.Started != 0 {
 			continue // it is still ending
 		}
-		if monotonic() < serversDone && r.Boot == bootID() {
-			// A connection with unread data is reset, and nobody repeats that for a
-			// server that has not got it. Where packets vanish there may be such ones.
-			n, unheard, err := unended(r.Ports)
-			if cutOff = cutOff || unheard > 0; err == nil && (n > 0 || cutOff) {
-				continue // servers may still have connections of it
+		if r.KeepAlive > 0 && r.Boot == bootID() {
+			if all, unheard, err := unended(r.Ports); err == nil && closes.pending(all, unheard, monotonic()) {
+				continue
 			}
 		}
 		if err := leaveAll(ctx, l, r.Sessions); err != nil {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // unended counts connections of this machine to one of these ports that are
@@ -57,4 +58,14 @@ func countUnended(r io.Reader, ports []int) (all, unheard int, err error) {
 		}
 	}
 	return all, unheard, lines.Err()
+}
+
+// orphanTimeout returns how long the system waits for a server to answer the close of a dead
+// process, once the server's host has acknowledged it.
+func orphanTimeout() time.Duration {
+	text, _ := os.ReadFile("/proc/sys/net/ipv4/tcp_fin_timeout") // empty after an error
+	if seconds, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil {
+		return time.Duration(seconds) * time.Second
+	}
+	return time.Minute
 }

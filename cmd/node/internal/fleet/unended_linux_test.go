@@ -65,7 +65,7 @@ func TestUnended(t *testing.T) {
 }
 
 // The slots of a process that died are not free while a server still has
-// connections of it, unless that has ended them by its keep-alive.
+// connections of it. Its keep-alive does not end those whose close its host has acknowledged.
 func TestDeathIsReportedWhenServersKnow(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -84,7 +84,7 @@ func TestDeathIsReportedWhenServersKnow(t *testing.T) {
 	defer s.Close()
 	c.Close()
 	record := stateRecord{
-		PID: 1 << 30, Started: 1, Boot: bootID(), Sessions: []limits.Session{"x"}, Ports: []int{l.Addr().(*net.TCPAddr).Port}, KeepAlive: time.Hour,
+		PID: 1 << 30, Started: 1, Boot: bootID(), Sessions: []limits.Session{"x"}, Ports: []int{l.Addr().(*net.TCPAddr).Port}, KeepAlive: time.Second,
 	}
 	report := func(within time.Duration) error {
 		ctx, cancel := context.WithTimeout(t.Context(), within)
@@ -93,10 +93,6 @@ func TestDeathIsReportedWhenServersKnow(t *testing.T) {
 	}
 	if err := report(3 * time.Second); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("reported while the server has the connection: %v", err)
-	}
-	record.KeepAlive = time.Second
-	if err := report(time.Minute); err != nil {
-		t.Errorf("after the server's keep-alive: %v", err)
 	}
 	record.KeepAlive = time.Hour
 	s.Close()
