@@ -330,3 +330,22 @@ func TestBackendIsOutdated(t *testing.T) {
 		t.Error("a query makes up for an INSERT that ran elsewhere")
 	}
 }
+
+// A hold that yields to other clients must not lose what it would have kept.
+func TestYieldingHoldSavesIdentity(t *testing.T) {
+	g, s := newRig(t), new(server)
+	g.acquire(s)
+	g.run(s, step{inserts: inProcedure, id: "7", rows: 1})
+	between := step{rows: 1}
+	if g.c.Serves(&s.Backend, between.request(), bucket.Wanted) {
+		t.Fatal("the hold serves a request that reads nothing")
+	}
+	for _, st := range []step{between, {reads: statement.NeedsIdentity, rows: 1}} {
+		g.release(s)
+		lend(s)
+		g.acquire(s)
+		if lost := g.run(s, st); lost != "" {
+			t.Errorf("%s was lost", lost)
+		}
+	}
+}

@@ -178,8 +178,9 @@ func (c *Client) ShouldSave(b *Backend) bool {
 	case c.last.failed || c.last.many: // the query destroys @@ERROR or @@ROWCOUNT for good
 		return unsaved && c.habits&readsIdentities != 0
 	}
-	// Few clients read what triggers and procedures generate, so the others do not pay for a query.
-	return unsaved && c.habits&(statement.Inserts|readsIdentities) != 0 ||
+	// Few clients read what triggers and procedures generate, so the others do not pay for a query,
+	// unless their hold has yielded before its time was over.
+	return unsaved && (c.cutShort || c.habits&(statement.Inserts|readsIdentities) != 0) ||
 		c.habits&statement.NeedsRowCount != 0 && c.last.rows == 0 && c.current(b)
 }
 
