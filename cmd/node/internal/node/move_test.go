@@ -185,9 +185,13 @@ func TestMappedClientsFollowWithTheNewBucketsLogin(t *testing.T) {
 	if got := nodetest.One[string](t, free, "SELECT SUSER_NAME() + @@SERVERNAME"); got != "poolNEW" {
 		t.Errorf("got %q", got)
 	}
-	if _, err := bound.ExecContext(t.Context(), "SELECT 1"); err == nil || !strings.Contains(w.Log.String()+err.Error(), "is not allowed to access that bucket") {
-		t.Errorf("a user of the old bucket only got %v", err)
+	_, err := bound.ExecContext(t.Context(), "SELECT 1")
+	if err == nil {
+		t.Fatal("a user of the old bucket only has followed")
 	}
+	nodetest.Eventually(t, "the error or the log has the reason", func() bool {
+		return strings.Contains(w.Log.String()+err.Error(), "is not allowed to access that bucket")
+	})
 }
 
 func TestClientsThatCannotFollowAreDisconnected(t *testing.T) {
