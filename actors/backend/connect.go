@@ -76,14 +76,17 @@ func (t *Target) connect(ctx context.Context, address string, entry *census.Entr
 	d.Timeout, d.KeepAliveConfig = connectAttempt, t.keepAliveConfig()
 	for {
 		c, err := connect(ctx, &d, address)
-		silent := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
-		if by, bounded := ctx.Deadline(); !silent || t.searching || stays.Load() || !bounded || ctx.Err() != nil {
+		if by, bounded := ctx.Deadline(); !timedOut(err) || t.searching || stays.Load() || !bounded || ctx.Err() != nil {
 			return c, err
 		} else if !time.Now().Before(by) {
 			<-ctx.Done() // which has the cause
 			return nil, err
 		}
 	}
+}
+
+func timedOut(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
 }
 
 // dialBeside returns the first connection to one of addresses. It returns when

@@ -59,6 +59,19 @@ func Open(ctx context.Context, t *Target, address string, fedAuth bool) (*Wire, 
 		ctx, cancel = context.WithTimeoutCause(ctx, time.Until(by)/2, errSlowHandshake)
 		defer cancel()
 	}
+	if t.Census == nil || len(t.FailoverAddresses) == 0 {
+		return open(ctx, t, address, fedAuth)
+	}
+	end, err := t.Census.AwaitTurn(ctx, address)
+	if err != nil {
+		return nil, &DialError{StageConnect, address, err}
+	}
+	w, err := open(ctx, t, address, fedAuth)
+	end(errors.Is(err, errSlowHandshake) || errors.Is(err, errConnectTimeout) || timedOut(err))
+	return w, err
+}
+
+func open(ctx context.Context, t *Target, address string, fedAuth bool) (*Wire, error) {
 	entry, err := t.admit(address)
 	if err != nil {
 		return nil, &DialError{StageConnect, address, err}

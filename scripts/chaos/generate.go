@@ -223,7 +223,10 @@ func (g *generator) length(f Fault) time.Duration {
 		return g.between(100*time.Millisecond, 3*time.Second)
 	case ServerOver:
 		return g.between(100*time.Millisecond, 2*time.Second)
-	case ServerVanish, ServerHang:
+	case ServerHang:
+		// The limit does not cover a hang that outlasts the session of a node that has ended.
+		return g.between(500*time.Millisecond, g.Hold*4/5)
+	case ServerVanish:
 		return g.between(time.Second, g.Hold*8/5)
 	case ServerAway, ServerCrash:
 		return g.between(500*time.Millisecond, 4*time.Second)

@@ -46,6 +46,7 @@ type server struct {
 	heardAt   time.Time    // its latest response of any kind
 	provenAt  time.Time    // its latest response on a connection whose login was answered
 	visits    visits
+	probe     *probe // nil if none is running
 }
 
 // Entry is one connection. A nil *Entry is not counted.

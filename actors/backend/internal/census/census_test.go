@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -189,5 +190,33 @@ func (n *modelNode) advance(i int, hung map[string]bool, now time.Time) {
 		c.entry.Answered(now)
 		c.entry.Release()
 		n.conns = slices.Delete(n.conns, i, i+1)
+	}
+}
+
+func TestHandshakesWaitForTheFirstOne(t *testing.T) {
+	t.Parallel()
+	for _, want := range []error{nil, ErrSilent} {
+		synctest.Test(t, func(t *testing.T) {
+			c, results := &Census{limit: 5}, make(chan error, 3)
+			end, _ := c.AwaitTurn(t.Context(), "a")
+			for range cap(results) {
+				go func() {
+					_, err := c.AwaitTurn(t.Context(), "a")
+					results <- err
+				}()
+			}
+			if synctest.Wait(); len(results) > 0 {
+				t.Fatal("a second handshake began")
+			}
+			if want == nil {
+				loggedIn(t, c, "a", "A", time.Now())
+			}
+			end(want != nil)
+			for range cap(results) {
+				if err := <-results; !errors.Is(err, want) {
+					t.Errorf("got %v, want %v", err, want)
+				}
+			}
+		})
 	}
 }

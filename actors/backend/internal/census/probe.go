@@ -1,0 +1,52 @@
+package census
+
+import (
+	"context"
+	"time"
+)
+
+// heardWithin is how recent a server's last response must be for several handshakes at once.
+const heardWithin = 5 * time.Second
+
+// probe is the one handshake with a server that may hang.
+type probe struct {
+	done     chan struct{}
+	timedOut bool // set before done is closed
+}
+
+// AwaitTurn returns when a handshake with a server may begin. If the server has not responded
+// recently, only one runs at a time, and the others share its timeout. The caller must call end
+// when its own handshake is over.
+func (c *Census) AwaitTurn(ctx context.Context, address string) (end func(timedOut bool), err error) {
+	for {
+		c.mu.Lock()
+		s := c.server(address)
+		running := s.probe
+		switch {
+		case time.Since(s.heardAt) < heardWithin || s.is(Silent): // Admit refuses without a wait
+			c.mu.Unlock()
+			return func(bool) {}, nil
+		case running == nil:
+			s.probe = &probe{done: make(chan struct{})}
+			c.mu.Unlock()
+			return func(timedOut bool) { c.endProbe(s, timedOut) }, nil
+		}
+		c.mu.Unlock()
+		select {
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		case <-running.done:
+			if running.timedOut {
+				return nil, ErrSilent
+			}
+		}
+	}
+}
+
+func (c *Census) endProbe(s *server, timedOut bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s.probe.timedOut = timedOut
+	close(s.probe.done)
+	s.probe = nil
+}
