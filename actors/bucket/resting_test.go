@@ -118,7 +118,7 @@ func TestLeaseInUseLearnsOfItsClaim(t *testing.T) {
 			r := newRig(t, set, queue)
 			a := r.session(16)
 			a.login(t)
-			time.Sleep(time.Minute)
+			<-time.After(time.Minute)
 			synctest.Wait()
 			if got := a.lease.Claim(time.Now()); got != Unclaimed {
 				t.Errorf("%s: the claim is %d at first", name, got)
@@ -128,7 +128,7 @@ func TestLeaseInUseLearnsOfItsClaim(t *testing.T) {
 					t.Fatal(err)
 				}
 			} else {
-				time.Sleep(time.Hour)
+				<-time.After(time.Hour)
 			}
 			synctest.Wait()
 			if got := a.lease.Claim(time.Now()); got != want || a.lease.Rest(time.Now()) {

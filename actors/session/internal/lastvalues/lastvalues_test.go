@@ -152,6 +152,14 @@ func (g *rig) run(s *server, st step) Lost {
 	return ""
 }
 
+// mustRun is run for a request that must not be refused.
+func (g *rig) mustRun(s *server, st step) {
+	g.t.Helper()
+	if lost := g.run(s, st); lost != "" {
+		g.t.Fatalf("%+v: %s was lost", st, lost)
+	}
+}
+
 func randomStep(r *rand.Rand, n int) step {
 	st := step{rows: []uint64{0, 1, 2, 3, query.MaxRows + 1}[r.IntN(5)], fails: r.IntN(6) == 0, noCount: r.IntN(5) == 0}
 	for _, e := range []statement.Effects{statement.NeedsError, statement.NeedsRowCount, statement.NeedsIdentity, statement.NeedsScopeIdentity} {
@@ -250,7 +258,7 @@ func TestUnsavableValueCannotRenewTheHoldForever(t *testing.T) {
 	t.Parallel()
 	g, s, st := newRig(t), new(server), step{reads: statement.NeedsError, fails: true}
 	g.acquire(s)
-	g.run(s, st)
+	g.mustRun(s, st)
 	if got := g.c.HoldTime(time.Millisecond); got != unsavableHoldFactor*time.Millisecond {
 		t.Errorf("the hold is %v", got)
 	}
@@ -258,7 +266,7 @@ func TestUnsavableValueCannotRenewTheHoldForever(t *testing.T) {
 		if got := g.c.Serves(&s.Backend, st.request(), bucket.Wanted); got != (i < maxOvertakes) {
 			t.Fatalf("request %d is served: %v", i, got)
 		}
-		g.run(s, st)
+		g.mustRun(s, st)
 	}
 }
 
@@ -270,7 +278,7 @@ func TestSavesOnlyWhatMayHaveChanged(t *testing.T) {
 		queries int
 	}{{step{rows: 1}, 0}, {step{inserts: inBatch, id: "1", rows: 1}, 1}, {step{rows: 2}, 1}, {step{inserts: inProcedure, id: "2"}, 2}} {
 		g.acquire(s)
-		g.run(s, tt.step)
+		g.mustRun(s, tt.step)
 		if g.release(s); s.queries != tt.queries {
 			t.Errorf("%d queries after request %d, want %d", s.queries, i, tt.queries)
 		}
@@ -282,7 +290,7 @@ func TestTrustedCodeAfterAYield(t *testing.T) {
 	t.Parallel()
 	g, s := newRig(t), new(server)
 	g.acquire(s)
-	g.run(s, step{inserts: inBatch, id: "5", rows: 1})
+	g.mustRun(s, step{inserts: inBatch, id: "5", rows: 1})
 	call := &Request{Settings: new(statement.Settings), Effects: statement.Unseen | statement.Identity, Trusted: true}
 	if g.c.Serves(&s.Backend, call, bucket.Wanted) {
 		t.Fatal("the call overtakes")
@@ -300,7 +308,7 @@ func TestErrorAfterARefusalIsLost(t *testing.T) {
 	t.Parallel()
 	g, s := newRig(t), new(server)
 	g.acquire(s)
-	g.run(s, step{rows: 3})
+	g.mustRun(s, step{rows: 3})
 	g.c.Refused()
 	if lost := g.run(s, step{reads: statement.NeedsRowCount, rows: 1}); lost != "" {
 		t.Errorf("a retry is refused: %v", lost)
@@ -335,7 +343,7 @@ func TestBackendIsOutdated(t *testing.T) {
 func TestYieldingHoldSavesIdentity(t *testing.T) {
 	g, s := newRig(t), new(server)
 	g.acquire(s)
-	g.run(s, step{inserts: inProcedure, id: "7", rows: 1})
+	g.mustRun(s, step{inserts: inProcedure, id: "7", rows: 1})
 	between := step{rows: 1}
 	if g.c.Serves(&s.Backend, between.request(), bucket.Wanted) {
 		t.Fatal("the hold serves a request that reads nothing")
@@ -344,8 +352,6 @@ func TestYieldingHoldSavesIdentity(t *testing.T) {
 		g.release(s)
 		lend(s)
 		g.acquire(s)
-		if lost := g.run(s, st); lost != "" {
-			t.Errorf("%s was lost", lost)
-		}
+		g.mustRun(s, st)
 	}
 }

@@ -91,9 +91,7 @@ func TestClientsNeedACertificate(t *testing.T) {
 	}
 	check("at first", mine, foreign)
 	for _, why := range []string{"didn't provide a certificate", "unknown authority", "has expired"} {
-		if !strings.Contains(n.Log.String(), why) {
-			t.Errorf("the log does not say %q", why)
-		}
+		nodetest.Eventually(t, "the log contains "+why, func() bool { return strings.Contains(n.Log.String(), why) })
 	}
 
 	if err := os.WriteFile(c.TLS.ClientCAFile, []byte("nothing"), 0o600); err != nil {

@@ -164,9 +164,7 @@ func TestRevokedCertificatesAreRefused(t *testing.T) {
 	}
 	check("with an old list", false, false)
 	for _, why := range []string{"is revoked", "no current revocation list", "has expired; it was valid until"} {
-		if !strings.Contains(n.Log.String(), why) {
-			t.Errorf("the log does not say %q", why)
-		}
+		nodetest.Eventually(t, "the log contains "+why, func() bool { return strings.Contains(n.Log.String(), why) })
 	}
 	if got := node.CertificateWarnings(c); len(got) != 1 || !strings.Contains(got[0], "has expired") {
 		t.Errorf("check says %q", got)
