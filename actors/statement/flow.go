@@ -50,6 +50,9 @@ func (r *reader) context(k keyword) {
 			r.start(kwExec)
 		}
 	case kwInto:
+		if r.stmt != kwFetch && r.stmt != kwSelect { // OUTPUT ... INTO and RECEIVE ... INTO insert rows too
+			r.inserts()
+		}
 		if r.paren > 0 && r.prev != kwInsert && r.prev != kwMerge || r.paren == 0 && r.stmt == kwSelect {
 			r.into = 1
 		}
