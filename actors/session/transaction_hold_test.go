@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -157,11 +158,11 @@ func TestHoldYieldsToAPause(t *testing.T) {
 	}
 }
 
-// A procedure that inserts nothing takes no hold, and causes no save.
-func TestProcedureWithoutInsertsTakesNoHold(t *testing.T) {
+// A read-only procedure takes no hold, and causes no save.
+func TestReadOnlyProcedureTakesNoHold(t *testing.T) {
 	t.Parallel()
 	n, srv, _ := startPrepared(t, 1, withHold(time.Hour))
-	play(t, connectDirectly(t, srv), identityTables, "CREATE PROCEDURE inner_p AS UPDATE t SET a = 1", "CREATE PROCEDURE p AS SELECT 7 AS a EXEC inner_p")
+	play(t, connectDirectly(t, srv), identityTables, "CREATE PROCEDURE inner_p AS SELECT a FROM t", "CREATE PROCEDURE p AS SELECT 7 AS a EXEC inner_p")
 	for range 3 {
 		query(t, n.connect(credentials()), "EXEC p")
 	}
@@ -170,17 +171,51 @@ func TestProcedureWithoutInsertsTakesNoHold(t *testing.T) {
 	}
 }
 
+// A client's first read of what a writing procedure has left is right, although another client waits.
+func TestWritingProcedureKeepsItsValues(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct{ body, read string }{
+		"row count":   {"SET NOCOUNT ON UPDATE t SET a = a", "SELECT @@ROWCOUNT AS n"},
+		"OUTPUT INTO": {"UPDATE t SET a = a OUTPUT inserted.a INTO u (a)", readIdentities},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			setup := []string{identityTables, "INSERT t (a) VALUES (1), (2)", "CREATE PROCEDURE p AS " + tt.body}
+			_, twin, _ := startPrepared(t, 1)
+			direct := connectDirectly(t, twin)
+			play(t, direct, setup...)
+			direct = connectDirectly(t, twin)
+			query(t, direct, "EXEC p")
+
+			n, srv, _ := startPrepared(t, 1, withHold(time.Hour))
+			play(t, connectDirectly(t, srv), setup...)
+			c, other := n.connect(credentials()), n.connect(credentials())
+			query(t, c, "EXEC p")
+			if err := other.Batch("SELECT 1 AS a", 0); err != nil {
+				t.Fatal(err)
+			}
+			eventually(t, "the other client waits", func() bool { return n.governor.Gauges.Waiting.Load() == 1 })
+			if got, want := answerOrLost(t, c, tt.read), answerOrLost(t, direct, tt.read); got != want {
+				t.Errorf("got %s, want %s", got, want)
+			}
+		})
+	}
+}
+
 // A check of @@ERROR that cannot run after a failure ends the session, whichever of the two
 // requests the node has refused.
 func TestGuardThatCannotRunEndsTheSession(t *testing.T) {
 	t.Parallel()
-	const guard = "IF @@ERROR <> 0 PRINT 'stop'"
-	for _, refused := range []string{"step", "guard"} {
+	for _, refused := range []string{"step", "guard", "long guard"} {
+		guard := "IF @@ERROR <> 0 PRINT 'stop'"
+		if refused == "long guard" {
+			guard = "/*" + strings.Repeat("x", 40_000) + "*/ " + guard
+		}
 		t.Run(refused, func(t *testing.T) {
 			t.Parallel()
 			n, _, _ := startPrepared(t, 1)
 			c, other := n.connect(credentials()), n.connect(credentials())
-			if refused == "guard" {
+			if refused != "step" {
 				if _, err := c.Query("SELECT 1 / 0 AS a"); err != nil {
 					t.Fatal(err)
 				}

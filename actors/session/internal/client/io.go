@@ -27,12 +27,16 @@ func (c *Conn) Input() Input { return input{c} }
 
 // SkipMessage reads the rest of a request that will not be served, so that the client is ready
 // to read the reason. It returns true if the client gives the request up by an attention.
-func (c *Conn) SkipMessage() (attention bool) {
+func (c *Conn) SkipMessage() (attention bool) { return c.ScanMessage(func([]byte) {}) }
+
+// ScanMessage is SkipMessage for a caller that needs to see the payload of each packet.
+func (c *Conn) ScanMessage(see func(payload []byte)) (attention bool) {
 	for {
-		h, _, err := c.Input().Next()
+		h, packet, err := c.Input().Next()
 		if err != nil {
 			return false
 		}
+		see(packet[tds.HeaderSize:])
 		c.stream.Take(h.Length)
 		if h.EOM() {
 			return h.Type == tds.PacketAttention

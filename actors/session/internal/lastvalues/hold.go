@@ -19,9 +19,9 @@ const unsavableHoldFactor = 25
 // must queue again.
 const maxOvertakes = 4
 
-// Holds reports whether the backend is to be held after a request. inserted means that the request
-// has succeeded and may have inserted rows, or has committed such a request.
-func (c *Client) Holds(inserted bool) bool { return inserted || c.IsReader() }
+// Holds reports whether the backend is to be held after a request. leftValue means that the request
+// has succeeded and may have left a value that clients commonly read next.
+func (c *Client) Holds(leftValue bool) bool { return leftValue || c.IsReader() }
 
 // HoldTime returns how long the backend is held, given pool.identity_hold.
 func (c *Client) HoldTime(configured time.Duration) time.Duration {

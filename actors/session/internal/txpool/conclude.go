@@ -47,7 +47,7 @@ func (p *Pool) conclude(r *request) txstate.Event {
 	if p.noteEnvChanges(r, s); !o.IsOpen {
 		p.checkReports(r, s)
 	}
-	e.AwaitsNext = !inWrongDatabase && (dropped || p.settings.Linger > 0 && p.values.Holds(!o.Errors && r.leavesIdentity()))
+	e.AwaitsNext = !inWrongDatabase && (dropped || p.settings.Linger > 0 && p.values.Holds(!o.Errors && r.leavesValue()))
 	switch t := &a.Transaction; {
 	case t.Opened():
 		p.step(txstate.Event{Kind: txstate.EvBegan, Transaction: t.Descriptor})
@@ -72,10 +72,13 @@ func (p *Pool) outcome(r *request, unannounced bool) statement.Outcome {
 	return o
 }
 
-// leavesIdentity reports whether the client's next request may ask for an identity value: the
-// request has inserted rows, or committed a transaction whose last request had.
-func (r *request) leavesIdentity() bool {
-	return r.judged.commits || r.judged.known && r.judged.verdict.Effects&statement.Identity != 0
+// leavesValue reports whether the client's next request may ask for a value that the response did
+// not contain. That is an identity, if the request has inserted rows or committed a transaction
+// whose last request had, or the row count of a procedure that writes.
+func (r *request) leavesValue() bool {
+	const writingCall = statement.Unseen | statement.Writes
+	e := r.judged.verdict.Effects
+	return r.judged.commits || r.judged.known && (e&statement.Identity != 0 || e&writingCall == writingCall)
 }
 
 // concludeReset notes what a reset has done to the client's session and to the server's. It

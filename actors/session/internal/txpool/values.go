@@ -123,7 +123,15 @@ func (r *request) lostValueError(v lastvalues.Lost, e statement.Effects) *refusa
 // @@ERROR after a failure, the error ends the session: tools such as sqlcmd continue after other
 // errors, and would run the step that the check guards.
 func (r *request) fatalIfGuard(why *refusal.Error, e statement.Effects) *refusal.Error {
-	if why.Closes() || r.msg.reset || !r.pooling.values.ReadsFailure(e) {
+	if why.Closes() || r.msg.reset || !r.pooling.values.ReadsFailure(statement.NeedsError) {
+		return why
+	}
+	if !r.msg.complete && r.judged.scans && r.msg.typ == tds.PacketSQLBatch { // the check may be in the rest
+		r.msg.owesAck, r.msg.complete = r.pooling.conn.ScanMessage(r.scan.Add), true
+		r.judged.verdict, r.judged.scans = r.scan.End(), false
+		e |= r.judged.verdict.Effects
+	}
+	if e&statement.NeedsError == 0 {
 		return why
 	}
 	fatal := *why
