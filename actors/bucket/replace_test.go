@@ -56,6 +56,9 @@ func (e *events) Pop() any {
 }
 
 func newTraffic(t *testing.T, limit int, login, query time.Duration) *traffic {
+	if raceEnabled {
+		t.Skip("has one goroutine: see raceEnabled")
+	}
 	x := &traffic{
 		t: t, st: newState(Settings{Limit: limit, MaxParallelLogins: 64, ReverifyAfter: time.Hour}),
 		rng: rand.New(rand.NewPCG(1, 1)), now: epoch, login: login, query: query, then: map[*Request]func(){},

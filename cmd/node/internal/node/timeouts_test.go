@@ -11,6 +11,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/testwait"
 	"sluice.internal/sluice.git/sandbox"
 )
 
@@ -31,7 +32,7 @@ func TestTimeoutsThroughDriver(t *testing.T) {
 		c.Users = []configs.UserRule{{User: "S*", Timeouts: configs.Timeouts{IdleTransactionTimeout: &short}}}
 		n := nodetest.Start(t, c)
 
-		db := n.Open(t, "app1")
+		db := n.Open(t, "app1", "app name", "patient") // only the statement that is to time out can do so
 		db.SetMaxOpenConns(1)
 		if _, err := db.ExecContext(t.Context(), "CREATE TABLE late (n int)"); err != nil {
 			t.Fatal(err)
@@ -52,11 +53,14 @@ func TestTimeoutsThroughDriver(t *testing.T) {
 			t.Errorf("%s: the statement is not in the log, or a value is", pooling)
 		}
 
-		_, err = db.ExecContext(t.Context(), "WAITFOR DELAY '00:00:20'")
+		hasty := n.Open(t, "app1")
+		_, err = hasty.ExecContext(t.Context(), "WAITFOR DELAY '00:00:20'")
 		wantCause(t, err, refusal.QueryTimeout)
-		nodetest.One[int](t, db, "SELECT 1")
-		patient := n.Open(t, "app1", "app name", "patient")
-		if _, err = patient.ExecContext(t.Context(), "WAITFOR DELAY '00:00:00.500'"); err != nil {
+		testwait.Lengthen(t, short, func(time.Duration) error { // the driver has dropped that connection
+			_, err := hasty.ExecContext(t.Context(), "SELECT 1")
+			return err
+		})
+		if _, err = db.ExecContext(t.Context(), "WAITFOR DELAY '00:00:00.500'"); err != nil {
 			t.Errorf("%s: the route's time-out does not count: %v", pooling, err)
 		}
 	}
