@@ -2,7 +2,6 @@ package sandbox
 
 import (
 	"fmt"
-	"strings"
 
 	"sluice.internal/sluice.git/sandbox/tsql"
 	"sluice.internal/sluice.git/tds"
@@ -32,12 +31,7 @@ func (s *Server) SetRole(r Role) {
 }
 
 // SetSecondary makes the server a readable secondary for the given databases only.
-func (s *Server) SetSecondary(databases ...string) {
-	s.replica.Secondary.Clear()
-	for _, name := range databases {
-		s.replica.Secondary.Store(strings.ToLower(name), true)
-	}
-}
+func (s *Server) SetSecondary(databases ...string) { s.replica.Secondary.Store(&databases) }
 
 // SetPartner sets the mirroring partner that logins announce in ENVCHANGE 13, as
 // host or host,port.

@@ -3,16 +3,15 @@ package tsql
 import (
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 )
 
 // Replica is one of several servers that share an Engine, and so the same data.
 // It must not be copied.
 type Replica struct {
-	ServerName string      // @@SERVERNAME of its sessions
-	ReadOnly   atomic.Bool // applies to all databases but the system databases
-	Secondary  sync.Map    // has the lower-case names of further databases that are read-only
+	ServerName string                   // @@SERVERNAME of its sessions
+	ReadOnly   atomic.Bool              // applies to all databases but the system databases
+	Secondary  atomic.Pointer[[]string] // further databases that are read-only
 }
 
 func (s *Session) serverName() string {
@@ -28,7 +27,8 @@ func (s *Session) readOnly(d *database) bool {
 	if r == nil {
 		return false
 	}
-	_, secondary := r.Secondary.Load(strings.ToLower(d.name))
+	names := r.Secondary.Load()
+	secondary := names != nil && slices.ContainsFunc(*names, func(name string) bool { return strings.EqualFold(name, d.name) })
 	return secondary || r.ReadOnly.Load() && !IsSystemDatabase(d.name)
 }
 
