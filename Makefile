@@ -86,7 +86,7 @@ program: ## test the binary with Redis, HAProxy and Prometheus, and inject fault
 		$$(grep -rl --include='*_test.go' --exclude-dir=bin --exclude-dir=node_modules '^func TestProgram' . | xargs -n 1 dirname | sort -u)
 
 drivers: ## compare real SQL Server drivers through a node and directly
-	$(RACE_TEST) -parallel 2 -timeout 80m -run '^TestDrivers' ./cmd/node/internal/command
+	$(RACE_TEST) -parallel 3 -timeout 80m -run '^TestDrivers' ./cmd/node/internal/command
 
 # ./... does not include nested modules.
 lint: $(LINT) ## run golangci-lint with go vet, and check comments and links

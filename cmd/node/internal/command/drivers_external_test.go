@@ -31,7 +31,7 @@ func TestDriversOnExternalServer(t *testing.T) {
 	for _, suite := range driverSuites(driversPython(t)) {
 		t.Run(suite.name, func(t *testing.T) {
 			suite.require(t)
-			t.Setenv("DRIVERS_DIRECT", filepath.Join(t.TempDir(), "results")) // the same for both
+			results := filepath.Join(t.TempDir(), "results") // the same for both
 			for _, pooling := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {
 				t.Run(string(pooling), func(t *testing.T) {
 					c := nodetest.Config(configs.Bucket{ID: "bucket-001", Host: direct.Hostname(), Port: port, MaxConnections: 60})
@@ -39,7 +39,7 @@ func TestDriversOnExternalServer(t *testing.T) {
 					c.BackendTLS.Mode, c.Log.Level = configs.BackendTLSOff, "warn"
 					pooled := *direct
 					pooled.Host = nodetest.Start(t, c).TDS().String()
-					compareDrivers(t, direct.String(), pooled.String(), append([]string{suite.name, "--"}, strings.Fields(os.Getenv("CASES"))...)...)
+					compareDrivers(t, results, direct.String(), pooled.String(), append([]string{suite.name, "--"}, strings.Fields(os.Getenv("CASES"))...)...)
 				})
 			}
 		})

@@ -35,6 +35,7 @@ func TestDriversInSeparateProcessesHoldNoConnection(t *testing.T) {
 			inserts          bool
 		}{{"connected", "DROP TABLE", false}, {"finished", "COUNT(*)", true}} {
 			t.Run(d.name+"/"+stage.name, func(t *testing.T) {
+				t.Parallel()
 				suites[slices.IndexFunc(suites, func(s driverSuite) bool { return s.name == d.suite })].require(t)
 				c := nodetest.Config(nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{}), processes, "app1"))
 				c.Proxy.Pooling, c.BackendTLS.Mode, c.Log.Level = configs.PoolingTransaction, configs.BackendTLSOff, "info"

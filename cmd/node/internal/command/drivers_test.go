@@ -25,6 +25,7 @@ func TestDriversSeeNoDifference(t *testing.T) {
 	certFile, keyFile := nodetest.CertificateFiles(t)
 	for _, suite := range driverSuites(python) {
 		t.Run(suite.name, func(t *testing.T) {
+			t.Parallel()
 			suite.require(t)
 			cert, err := tls.LoadX509KeyPair(certFile, keyFile)
 			if err != nil {
@@ -34,7 +35,7 @@ func TestDriversSeeNoDifference(t *testing.T) {
 				Databases: []string{"app1", "app2"}, Certificate: &cert,
 				Logins: map[string]sandbox.Login{nodetest.User: {Password: nodetest.Password}, "second": {Password: "Other!456", Database: "app2"}},
 			})
-			t.Setenv("DRIVERS_DIRECT", filepath.Join(t.TempDir(), "results")) // the same for both
+			results := filepath.Join(t.TempDir(), "results") // the same for both
 			for _, pooling := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {
 				t.Run(string(pooling), func(t *testing.T) {
 					c := nodetest.Config(nodetest.Bucket("bucket-001", s, 60, "app1", "app2", "master"))
@@ -43,7 +44,7 @@ func TestDriversSeeNoDifference(t *testing.T) {
 					c.BackendTLS.Mode = configs.BackendTLSVerifyFull
 					c.BackendTLS.CAFile, c.BackendTLS.ServerName = certFile, "localhost"
 					n := nodetest.Start(t, c)
-					compareDrivers(t, driverDSN(s.Addr(), certFile), driverDSN(n.TDS(), certFile), suite.name)
+					compareDrivers(t, results, driverDSN(s.Addr(), certFile), driverDSN(n.TDS(), certFile), suite.name)
 				})
 			}
 			if st := s.Stats(); st.PeakSessions > 60 {
@@ -64,12 +65,13 @@ func TestDriversLeaveNothingOnTheirBackend(t *testing.T) {
 			continue
 		}
 		t.Run(suite.name, func(t *testing.T) {
+			t.Parallel()
 			suite.require(t)
 			direct, behind := nodetest.Server(t, sandbox.Options{}), nodetest.Server(t, sandbox.Options{})
 			c := nodetest.Config(nodetest.Bucket("bucket-001", behind, 1, "app1"))
 			c.BackendTLS.Mode = configs.BackendTLSOff
 			n := nodetest.Start(t, c)
-			compareDrivers(t, plainDSN(direct.Addr()), plainDSN(n.TDS()), suite.name, "--", "reconnect/")
+			compareDrivers(t, "", plainDSN(direct.Addr()), plainDSN(n.TDS()), suite.name, "--", "reconnect/")
 			st := behind.Stats()
 			t.Logf("%d logins at the server, %d resets, at most %d sessions", st.TotalLogins, st.Resets, st.PeakSessions)
 			if st.PeakSessions != 1 || st.Resets < 10 {
@@ -152,13 +154,16 @@ func driverCases(t *testing.T, dsn, suite, cases string) *exec.Cmd {
 	return exec.CommandContext(t.Context(), "bash", "../../../../scripts/drivers/run.sh", dsn, suite, "--", cases)
 }
 
-func compareDrivers(t *testing.T, direct, node string, args ...string) {
+// compareDrivers runs suites directly and through a node. The direct results are kept in the file
+// results for the next comparison, unless that is "".
+func compareDrivers(t *testing.T, results, direct, node string, args ...string) {
 	t.Helper()
 	script, err := filepath.Abs("../../../../scripts/drivers/compare.sh")
 	if err != nil {
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(t.Context(), "bash", append([]string{script, direct, node}, args...)...)
+	cmd.Env = append(cmd.Environ(), "DRIVERS_DIRECT="+results)
 	out, err := cmd.CombinedOutput()
 	lines := strings.Split(strings.TrimSpace(string(out)), "\n")
 	t.Log(lines[len(lines)-1])
