@@ -183,10 +183,10 @@ func (e *Engine) NewSession(spid int, o LoginOptions) (*Session, error) {
 	s := &Session{eng: e, spid: spid, login: o, db: d, loginTime: time.Now().UTC()}
 	s.opts = initialOptions(o)
 	s.top = &frame{s: s}
+	s.publish(false) // before other sessions can list it
 	e.mu.Lock()
 	e.sessions[s] = struct{}{}
 	e.mu.Unlock()
-	s.publish(false)
 	return s, nil
 }
 

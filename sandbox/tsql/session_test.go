@@ -359,3 +359,34 @@ func BenchmarkRun(b *testing.B) {
 		}
 	})
 }
+
+// sys.dm_exec_sessions can be read while other sessions log in.
+func TestSessionsAreListedDuringLogins(t *testing.T) {
+	e, err := New(Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = e.Close() }()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for spid := range 2000 {
+			s, err := e.NewSession(51+spid, LoginOptions{})
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			s.Close()
+		}
+	}()
+	for {
+		select {
+		case <-done:
+			return
+		default:
+			if infos := e.sessionInfos(); len(infos) > 1 || len(infos) == 1 && infos[0].ID < 51 {
+				t.Errorf("listed %+v", infos)
+			}
+		}
+	}
+}
