@@ -28,7 +28,7 @@ type excused struct {
 }
 
 // limitServers tells the census how many connections each server may have. When slots are taken
-// away, a dial under way keeps its own, provided that slotsInUse still reports it.
+// away, a dial in progress keeps its own, provided that slotsInUse still reports it.
 func (g *Governor) limitServers() {
 	t, s := &g.tally, g.state
 	limit := s.slots()
@@ -94,7 +94,7 @@ func (cs *connections) awaitServer() bool {
 }
 
 // slotsInUse is how many slots the node must keep, so that no server exceeds the limit when other
-// nodes use the rest. A dial under way may still fill any server up to the slots.
+// nodes use the rest. A dial in progress may still fill any server up to the slots.
 func (s *state) slotsInUse() int {
 	if heaviest := s.conns.excused.heaviest; heaviest != nil && s.conns.open > s.slots() {
 		return min(s.conns.open, max(s.slots(), heaviest()))

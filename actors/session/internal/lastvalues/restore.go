@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// Server runs the node's queries on a backend. query.Prober implements it. Whoever sends the
+// Server runs the node's queries on a backend. query.Prober implements it. The sender of the
 // queries calls Backend.Queried.
 type Server interface {
 	Values(transaction uint64) (query.Identities, query.RowCount, error)
