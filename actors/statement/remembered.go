@@ -19,6 +19,13 @@ func (v *Verdict) RunsUnknownCode() bool {
 		slices.ContainsFunc(v.events, func(e event) bool { return e.reason == UnseenCode })
 }
 
+// LeavesValue reports whether the request may leave a value that its response does not contain, and
+// that clients commonly read next: an identity, or the row count of a procedure that writes.
+func (v *Verdict) LeavesValue() bool {
+	const writingCall = Unseen | Writes
+	return v.Effects&Identity != 0 || v.Effects&writingCall == writingCall
+}
+
 // generating follows the INSERT ... VALUES statements that every path to the current token runs.
 type generating struct {
 	values      bool // the current statement has a VALUES clause

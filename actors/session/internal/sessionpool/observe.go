@@ -108,7 +108,7 @@ func (w *observer) conclude(o statement.Outcome) {
 		w.apply(&r.verdict, o)
 		w.concludeHandles()
 		w.noteCode(&r.verdict)
-		inserted = inserted || r.verdict.Effects&statement.Identity != 0
+		inserted = inserted || r.verdict.LeavesValue()
 	case r.manager != nil:
 		w.state.ApplyManager(r.manager, o)
 	}

@@ -73,12 +73,9 @@ func (p *Pool) outcome(r *request, unannounced bool) statement.Outcome {
 }
 
 // leavesValue reports whether the client's next request may ask for a value that the response did
-// not contain. That is an identity, if the request has inserted rows or committed a transaction
-// whose last request had, or the row count of a procedure that writes.
+// not contain. A commit counts if the last request of its transaction did.
 func (r *request) leavesValue() bool {
-	const writingCall = statement.Unseen | statement.Writes
-	e := r.judged.verdict.Effects
-	return r.judged.commits || r.judged.known && (e&statement.Identity != 0 || e&writingCall == writingCall)
+	return r.judged.commits || r.judged.known && r.judged.verdict.LeavesValue()
 }
 
 // concludeReset notes what a reset has done to the client's session and to the server's. It
