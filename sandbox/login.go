@@ -136,7 +136,8 @@ func (c *conn) open(a *loginAnswer, r *packetReader, user string, account Login)
 	engine, err := c.srv.engine.NewSession(ses.spid, tsql.LoginOptions{
 		User: user, Database: l.Database, Language: l.Language, AppName: l.AppName, HostName: l.HostName,
 		ANSIDefaults: l.OptionFlags2&tds.LoginODBC != 0 || l.TypeFlags&tds.LoginOLEDB != 0,
-		ExecuteOnly:  account.ExecuteOnly, Contained: contained, Replica: &c.srv.replica,
+		ExecuteOnly:  account.ExecuteOnly, HideTables: account.HideTables, Master: account.Master,
+		Contained: contained, Replica: &c.srv.replica,
 	})
 	if err != nil {
 		ses.cancel(nil)

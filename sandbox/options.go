@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"sluice.internal/sluice.git/sandbox/tsql"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -70,6 +71,11 @@ type Login struct {
 	Database string // default database; empty: the first of Options.Databases
 	// ExecuteOnly hides the definitions of modules, as the lack of VIEW DEFINITION does.
 	ExecuteOnly bool
+	// HideTables omits tables and views from the catalog views, with their triggers and
+	// constraints, as for a login that has no permission on them. Queries still work.
+	HideTables bool
+	// Master is what the login may do in master; the default is everything.
+	Master tsql.MasterAccess
 }
 
 // SSPI makes the server accept integrated logins with a fixed exchange of one

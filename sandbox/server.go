@@ -28,14 +28,15 @@ var (
 
 // Server is a running server. Its methods may be called from any goroutine.
 type Server struct {
-	opts    Options
-	log     *slog.Logger
-	engine  Engine
-	cert    *tls.Certificate // nil if it does not encrypt
-	logins  loginStore
-	witness *witness
-	faults  faults
-	dog     watchdog
+	opts          Options
+	log           *slog.Logger
+	engine        Engine
+	cert          *tls.Certificate // nil if it does not encrypt
+	logins        loginStore
+	witness       *witness
+	faults        faults
+	catalogFaults catalogFaults
+	dog           watchdog
 
 	handshake tds.ServerHandshake
 

@@ -18,9 +18,35 @@ func (e *Engine) aggregates() map[string]*sqlite.FunctionImpl {
 	return map[string]*sqlite.FunctionImpl{
 		"dsum":       impl(1, func() sqlite.AggregateFunction { return &decimalSum{} }),
 		"onlyone":    impl(2, func() sqlite.AggregateFunction { return &onlyOne{eng: e} }),
+		"xorsum":     impl(1, func() sqlite.AggregateFunction { return &xorSum{} }),
 		"percentile": impl(4, func() sqlite.AggregateFunction { return &percentile{} }),
 	}
 }
+
+// xorSum is CHECKSUM_AGG. As on SQL Server, two equal values cancel each other.
+type xorSum struct{ sum, rows int64 }
+
+func (x *xorSum) add(v driver.Value, rows int64) error {
+	if n, ok := v.(int64); ok {
+		x.sum, x.rows = x.sum^n, x.rows+rows
+	}
+	return nil
+}
+
+func (x *xorSum) Step(_ *sqlite.FunctionContext, args []driver.Value) error { return x.add(args[0], 1) }
+
+func (x *xorSum) WindowInverse(_ *sqlite.FunctionContext, args []driver.Value) error {
+	return x.add(args[0], -1)
+}
+
+func (x *xorSum) WindowValue(*sqlite.FunctionContext) (driver.Value, error) {
+	if x.rows == 0 {
+		return nil, nil
+	}
+	return x.sum, nil
+}
+
+func (x *xorSum) Final(*sqlite.FunctionContext) {}
 
 // onlyOne is onlyone(run, value), the value of a subquery that must not have two
 // rows.

@@ -130,7 +130,11 @@ type LoginOptions struct {
 	// ExecuteOnly is a login without VIEW DEFINITION: the text of every module is
 	// NULL, and HAS_PERMS_BY_NAME reports no permission but EXECUTE.
 	ExecuteOnly bool
-	Contained   bool // the user is authenticated by Database, not by the server
+	// HideTables omits tables and views from the catalog views, with their triggers and
+	// constraints, as for a login that has no permission on them.
+	HideTables bool
+	Master     MasterAccess
+	Contained  bool // the user is authenticated by Database, not by the server
 	// Replica is the server that the session is on; nil: the engine's own.
 	Replica *Replica
 }

@@ -62,7 +62,10 @@ func (c *compiler) bindAggregate(x *funcExpr, sc *scope) (*bexpr, error) {
 	case "STRING_AGG":
 		return c.stringAgg(x, args, sc, over)
 	case "CHECKSUM_AGG":
-		return nil, errUnsupported(x.name)
+		if !a.t.isInt() || a.t.kind == kBigInt {
+			return nil, abortf(8117, "Operand data type %s is invalid for checksum_agg operator.", kindNames[a.t.kind])
+		}
+		return c.newLeaf("xorsum("+distinct+c.sqlOf(a)+")"+over, tInt, true), nil
 	}
 	return c.deviation(x.name, a, over)
 }

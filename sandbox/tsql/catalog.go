@@ -40,7 +40,7 @@ type table struct {
 	store    string // its name in SQLite
 	session  bool   // lives in the session's temp database
 	readOnly bool   // a table-valued parameter
-	created  time.Time
+	dates
 	cols     []*column
 	keys     []*index
 	checks   []*check
@@ -153,7 +153,21 @@ type view struct {
 	colNames []string
 	sel      *selectStmt
 	text     string
-	created  time.Time
+	dates
+}
+
+// dates are the create_date and modify_date of an object.
+type dates struct{ created, modified time.Time }
+
+func newDates() dates { return dates{created: time.Now().UTC()} }
+
+// touch sets modify_date. It equals create_date until the first change.
+func (d *dates) touch() {
+	if d.modified.IsZero() {
+		d.modified = d.created
+	} else {
+		d.modified = time.Now().UTC()
+	}
 }
 
 type proc struct {
@@ -237,7 +251,8 @@ func (c *catalog) get(d *database, schema, name string) any {
 	return d.objects[objectKey(schema, name)]
 }
 
-// put sets or, with nil, removes an object and returns what undoes that.
+// put sets or, with nil, removes an object and returns what undoes that. It sets
+// the object's modify_date, so o must not be shared yet.
 func (c *catalog) put(d *database, schema, name string, o any) (undo func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -249,6 +264,9 @@ func (c *catalog) put(d *database, schema, name string, o any) (undo func()) {
 		} else {
 			d.objects[key] = o
 		}
+	}
+	if dated, ok := o.(interface{ touch() }); ok {
+		dated.touch()
 	}
 	set(o)
 	return func() {
@@ -358,6 +376,9 @@ func (s *Session) lookup(f *frame, n tableName) (*table, *view, error) {
 			}
 		}
 		return nil, nil, nil
+	}
+	if err := s.checkReference(n); err != nil {
+		return nil, nil, err
 	}
 	d := s.database(n.db)
 	if d == nil {

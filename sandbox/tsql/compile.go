@@ -52,14 +52,15 @@ type site struct {
 // compiler turns one statement into SQLite text. A parameter ?1 is the number
 // of the execution, the others are the values of params.
 type compiler struct {
-	s      *Session
-	f      *frame
-	sites  []site
-	nleaf  int
-	params []*bexpr
-	prefix []string // common table expressions of the whole statement
-	nalias int
-	tables []*table // tables read
+	s       *Session
+	f       *frame
+	sites   []site
+	nleaf   int
+	params  []*bexpr
+	prefix  []string // common table expressions of the whole statement
+	nalias  int
+	tables  []*table // tables read
+	catalog []CatalogRead
 	// virtual: a virtual table is read, for which SQLite takes a snapshot of all tables.
 	virtual bool
 	// sources are those of base tables, by their names in SQLite's text.

@@ -71,6 +71,8 @@ type Engine struct {
 	plans   planCache
 	started time.Time
 
+	catalogHook atomic.Pointer[CatalogHook]
+
 	// What the server brings along, by name; read only.
 	views    map[string]sysRows
 	procs    map[string]builtinProc
@@ -181,6 +183,9 @@ func (e *Engine) NewSession(spid int, o LoginOptions) (*Session, error) {
 	}
 	o.Database = d.name
 	s := &Session{eng: e, spid: spid, login: o, db: d, loginTime: time.Now().UTC()}
+	if err := s.checkAccess(d); err != nil {
+		return nil, exported(err)
+	}
 	s.opts = initialOptions(o)
 	s.top = &frame{s: s}
 	s.publish(false) // before other sessions can list it

@@ -7,7 +7,6 @@ import (
 	"crypto/sha512"
 	"encoding/json"
 	"fmt"
-	"hash/crc32"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -238,19 +237,8 @@ func stringFuncs(m map[string]scalarFunc) {
 		}, str(v[0])), nil
 	}}
 	m["HASHBYTES"] = scalarFunc{2, 2, "na", fixed(varbinary(8000)), false, false, false, hashBytes}
-	checksum := func(_ *ectx, v []Value, t []typ) (Value, error) {
-		h := crc32.NewIEEE()
-		for i, x := range v {
-			s, err := toText(x, t[i], convOpts{})
-			if x == nil || err != nil {
-				s = "\x00"
-			}
-			h.Write([]byte(strings.ToLower(strings.TrimRight(s, " ")) + "\x01"))
-		}
-		return int64(int32(h.Sum32())), nil
-	}
-	m["CHECKSUM"] = scalarFunc{1, -1, "a", fixed(tInt), true, true, false, checksum}
-	m["BINARY_CHECKSUM"] = m["CHECKSUM"]
+	m["CHECKSUM"] = scalarFunc{1, -1, "a", fixed(tInt), true, true, false, checksum(strings.ToLower)}
+	m["BINARY_CHECKSUM"] = scalarFunc{1, -1, "a", fixed(tInt), true, true, false, checksum(strings.Clone)}
 	m["ISNUMERIC"] = scalarFunc{1, 1, "a", fixed(tInt), true, true, false, func(_ *ectx, v []Value, t []typ) (Value, error) {
 		if v[0] == nil {
 			return int64(0), nil

@@ -174,18 +174,8 @@ func systemFuncs(m map[string]scalarFunc) {
 	}}
 	yes := scalarFunc{1, 3, "a", fixed(tInt), true, false, false, func(*ectx, []Value, []typ) (Value, error) { return int64(1), nil }}
 	m["IS_SRVROLEMEMBER"], m["IS_MEMBER"], m["IS_ROLEMEMBER"] = yes, yes, yes
-	m["HAS_DBACCESS"] = scalarFunc{1, 1, "n", fixed(tInt), true, false, false, func(x *ectx, v []Value, _ []typ) (Value, error) {
-		if x.s.eng.cat.db(str(v[0])) == nil {
-			return nil, nil
-		}
-		return int64(1), nil
-	}}
-	m["HAS_PERMS_BY_NAME"] = scalarFunc{3, 5, "a", fixed(tInt), true, false, false, func(x *ectx, v []Value, _ []typ) (Value, error) {
-		if x.s.login.ExecuteOnly && !strings.EqualFold(str(v[2]), "EXECUTE") {
-			return int64(0), nil
-		}
-		return int64(1), nil
-	}}
+	m["HAS_DBACCESS"] = scalarFunc{1, 1, "n", fixed(tInt), true, false, false, hasDBAccess}
+	m["HAS_PERMS_BY_NAME"] = scalarFunc{3, 5, "a", fixed(tInt), true, false, false, hasPermsByName}
 	m["CONNECTIONPROPERTY"] = scalarFunc{1, 1, "n", fixed(tSysName), false, false, false, func(_ *ectx, v []Value, _ []typ) (Value, error) {
 		return map[string]Value{"net_transport": "TCP", "protocol_type": "TSQL", "auth_scheme": "SQL", "client_net_address": "127.0.0.1"}[strings.ToLower(str(v[0]))], nil
 	}}

@@ -2,7 +2,6 @@ package tsql
 
 import (
 	"strings"
-	"time"
 )
 
 // function is a user-defined function. It returns a value, the rows of a query,
@@ -131,7 +130,7 @@ func (r *runner) createFunction(x *createFunctionStmt) error {
 		params: x.params, returnsClause: x.returns, body: x.body, text: x.text, module: newModule(x.hidden),
 	}
 	if old, ok := r.s.eng.cat.get(d, f.schema, f.name).(*function); ok { // altered
-		f.id, f.created = old.id, old.created
+		f.id, f.dates = old.id, old.dates
 	}
 	return r.s.write(r.ctx, true, func(*store) error {
 		r.s.onRollback(r.s.eng.cat.put(d, f.schema, f.name, f))
@@ -177,7 +176,7 @@ type synonym struct {
 	db           *database
 	schema, name string
 	base         tableName
-	created      time.Time
+	dates
 }
 
 type createSynonymStmt struct {
@@ -204,7 +203,7 @@ func (r *runner) createSynonym(x *createSynonymStmt) error {
 		return err
 	}
 	d := r.s.database(x.name.db)
-	y := &synonym{id: r.s.eng.cat.newID(), db: d, schema: orDBO(x.name.schema), name: x.name.name, base: x.base, created: time.Now().UTC()}
+	y := &synonym{id: r.s.eng.cat.newID(), db: d, schema: orDBO(x.name.schema), name: x.name.name, base: x.base, dates: newDates()}
 	return r.s.write(r.ctx, true, func(*store) error {
 		r.s.onRollback(r.s.eng.cat.put(d, y.schema, y.name, y))
 		return nil
@@ -212,9 +211,9 @@ func (r *runner) createSynonym(x *createSynonymStmt) error {
 }
 
 func synonymRows(s *Session) (rows [][]Value) {
-	s.eng.cat.each(s.db, func(o any) {
+	s.eachVisible(func(o any) {
 		if y, ok := o.(*synonym); ok {
-			rows = append(rows, []Value{y.name, y.id, "[" + strings.ReplaceAll(y.base.full(), ".", "].[") + "]", s.schemaID(y.db, y.schema), "SN", "SYNONYM", y.created, y.created})
+			rows = append(rows, []Value{y.name, y.id, "[" + strings.ReplaceAll(y.base.full(), ".", "].[") + "]", s.schemaID(y.db, y.schema), "SN", "SYNONYM", y.created, y.modified})
 		}
 	})
 	return rows

@@ -124,7 +124,7 @@ func (r *runner) newTable(x *createTableStmt, session bool) (*table, error) {
 		d = s.eng.tempdb
 	}
 	id := s.eng.cat.newID()
-	t := &table{id: id, db: d, schema: x.name.schema, name: x.name.name, store: storeName(id, session), session: session, created: time.Now().UTC()}
+	t := &table{id: id, db: d, schema: x.name.schema, name: x.name.name, store: storeName(id, session), session: session, dates: newDates()}
 	if t.schema == "" || session || global {
 		t.schema = "dbo"
 	}
@@ -241,7 +241,10 @@ func (r *runner) createView(x *createViewStmt) error {
 		return err
 	}
 	d := r.s.database(x.name.db)
-	v := &view{id: r.s.eng.cat.newID(), db: d, schema: orDBO(x.name.schema), name: x.name.name, colNames: x.cols, sel: x.sel, text: x.text, created: time.Now().UTC()}
+	v := &view{id: r.s.eng.cat.newID(), db: d, schema: orDBO(x.name.schema), name: x.name.name, colNames: x.cols, sel: x.sel, text: x.text, dates: newDates()}
+	if old, ok := r.s.eng.cat.get(d, v.schema, v.name).(*view); ok { // altered
+		v.id, v.dates = old.id, old.dates
+	}
 	return r.s.write(r.ctx, true, func(*store) error {
 		r.s.onRollback(r.s.eng.cat.put(d, v.schema, v.name, v))
 		return nil
@@ -265,7 +268,7 @@ func (r *runner) createProc(x *createProcStmt) error {
 	}
 	p := &proc{id: r.s.eng.cat.newID(), db: d, schema: orDBO(x.name.schema), name: x.name.name, params: x.params, body: x.body, text: x.text, module: newModule(x.hidden)}
 	if old, ok := r.s.eng.cat.get(d, p.schema, p.name).(*proc); ok { // altered
-		p.id, p.created = old.id, old.created
+		p.id, p.dates = old.id, old.dates
 	}
 	return r.s.write(r.ctx, true, func(*store) error {
 		r.s.onRollback(r.s.eng.cat.put(d, p.schema, p.name, p))

@@ -130,6 +130,9 @@ func splitName(s string) (tableName, error) {
 
 // call runs a procedure: a built-in one or one of the database.
 func (r *runner) call(name tableName, args []procArg) (int64, error) {
+	if err := r.s.checkReference(name); err != nil {
+		return 0, err
+	}
 	if p, _ := r.findProc(name); p != nil {
 		return r.callProc(p, args)
 	}

@@ -93,6 +93,9 @@ func (r *runner) use(x *useStmt) error {
 	if d == nil {
 		return errNoDatabase(x.db).class(16).fatal()
 	}
+	if err := r.s.checkAccess(d); err != nil {
+		return err
+	}
 	if err := r.s.eng.enter(d, r.s); err != nil {
 		return err
 	}

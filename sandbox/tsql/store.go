@@ -162,6 +162,9 @@ func (s *Session) runQuery(ctx context.Context, c *compiler, q *query, n int, ro
 
 // execute runs SQLite text that calls back into the expressions of c.
 func (s *Session) execute(ctx context.Context, c *compiler, sql string, row func(ex *execution, vals []driver.Value) error) error {
+	if err := s.eng.beforeCatalogRead(ctx, c.catalog); err != nil {
+		return err
+	}
 	st, err := s.open()
 	if err != nil {
 		return err

@@ -2,7 +2,7 @@ package tsql
 
 import "strings"
 
-// rename is sp_rename: of tables, views, procedures and triggers, and of columns and indexes.
+// rename is sp_rename: of tables, modules and synonyms, and of columns and indexes.
 func rename(r *runner, args []procArg) (int64, error) {
 	a := want(args, 3, "@objname", "@newname", "@objtype")
 	kind, to := strings.ToUpper(str(a[2].val)), str(a[1].val)
@@ -78,6 +78,14 @@ func renamedObject(o any, kind, part, to string) (renamed any, schema string) {
 		p := *x
 		p.name = to
 		return &p, x.schema
+	case *function:
+		f := *x
+		f.name = to
+		return &f, x.schema
+	case *synonym:
+		y := *x
+		y.name = to
+		return &y, x.schema
 	case *trigger:
 		g := *x
 		g.name = to

@@ -110,7 +110,7 @@ func systemViews() map[string]sysRows {
 		"sys.all_columns":     define(columnCols, allColumnRows).with(ownColumns),
 		"sys.types":           define("name:n system_type_id:t user_type_id:i schema_id:i max_length:s precision:t scale:t is_nullable:b is_user_defined:b is_table_type:b is_assembly_type:b collation_name:n default_object_id:i=0", typeRows),
 		"sys.indexes": define("object_id:i name:n index_id:i type:t type_desc:n is_unique:b is_primary_key:b is_unique_constraint:b data_space_id:i=1 fill_factor:t=0 is_disabled:b is_hypothetical:b has_filter:b filter_definition:m ignore_dup_key:b", func(s *Session) (rows [][]Value) {
-			s.eng.cat.each(s.db, func(o any) {
+			s.eachVisible(func(o any) {
 				if t, ok := o.(*table); ok {
 					for i, k := range t.keys {
 						kind, desc := int64(2), "NONCLUSTERED"
@@ -126,7 +126,7 @@ func systemViews() map[string]sysRows {
 		"sys.servers":  define("server_id:i name:n", func(s *Session) [][]Value { return [][]Value{{int64(0), s.serverName()}} }),
 		"sys.messages": define("message_id:i language_id:s severity:t is_event_logged:b text:m", func(*Session) [][]Value { return nil }),
 		"information_schema.tables": define("TABLE_CATALOG:n TABLE_SCHEMA:n TABLE_NAME:n TABLE_TYPE:v", func(s *Session) (rows [][]Value) {
-			s.eng.cat.each(s.db, func(o any) {
+			s.eachVisible(func(o any) {
 				schema, name, kind := describe(o)
 				switch kind {
 				case "TABLE":
@@ -188,6 +188,7 @@ func (c *compiler) sysView(x *namedTable, sc *scope) (string, error) {
 		s.db = d
 		defer func() { s.db = old }()
 	}
+	c.catalog = append(c.catalog, CatalogRead{Database: s.db.name, View: schema + "." + strings.ToLower(n.name)})
 	if written != nil {
 		return c.viewSQL(written, x, sc)
 	}
@@ -214,13 +215,13 @@ func (s *Session) schemaID(d *database, name string) int64 {
 }
 
 func objectRows(s *Session) (rows [][]Value) {
-	s.eng.cat.each(s.db, func(o any) {
+	s.eachVisible(func(o any) {
 		switch x := o.(type) {
 		case *table:
 			sid := s.schemaID(x.db, x.schema)
-			rows = append(rows, []Value{x.name, x.id, sid, "U ", "USER_TABLE", x.created, x.created, false, int64(0)})
+			rows = append(rows, []Value{x.name, x.id, sid, "U ", "USER_TABLE", x.created, x.modified, false, int64(0)})
 		case *view:
-			rows = append(rows, []Value{x.name, x.id, s.schemaID(x.db, x.schema), "V ", "VIEW", x.created, x.created, false, int64(0)})
+			rows = append(rows, []Value{x.name, x.id, s.schemaID(x.db, x.schema), "V ", "VIEW", x.created, x.modified, false, int64(0)})
 		case *proc:
 			rows = append(rows, []Value{x.name, x.id, s.schemaID(x.db, x.schema), "P ", "SQL_STORED_PROCEDURE", x.created, x.modified, false, int64(0)})
 		case *trigger:
@@ -229,9 +230,14 @@ func objectRows(s *Session) (rows [][]Value) {
 			code, desc := x.kind()
 			rows = append(rows, []Value{x.name, x.id, s.schemaID(x.db, x.schema), code, desc, x.created, x.modified, false, int64(0)})
 		case *synonym:
-			rows = append(rows, []Value{x.name, x.id, s.schemaID(x.db, x.schema), "SN", "SYNONYM", x.created, x.created, false, int64(0)})
+			rows = append(rows, []Value{x.name, x.id, s.schemaID(x.db, x.schema), "SN", "SYNONYM", x.created, x.modified, false, int64(0)})
 		}
 	})
+	for _, name := range []string{"sys.key_constraints", "sys.foreign_keys", "sys.check_constraints", "sys.default_constraints"} {
+		for _, row := range s.eng.views[name].rows(s) {
+			rows = append(rows, row[:strings.Count(objectCols, " ")])
+		}
+	}
 	if s.db == s.eng.tempdb {
 		for _, t := range s.temps {
 			rows = append(rows, []Value{t.t.name, t.t.id, int64(1), "U ", "USER_TABLE", t.t.created, t.t.created, false, int64(0)})
@@ -284,7 +290,7 @@ func columnRows(s *Session) (rows [][]Value) {
 			rows = append(rows, []Value{id, c.name, int64(i + 1), int64(st.id), user, int64(c.t.maxLength()), p, scale, coll, c.nullable, c.identity, t != nil && t.cols[i].computed != nil, t.defaultID(i), nil})
 		}
 	}
-	s.eng.cat.each(s.db, add)
+	s.eachVisible(add)
 	if s.db == s.eng.tempdb {
 		for _, t := range s.temps {
 			add(t.t)
@@ -298,7 +304,7 @@ func allColumnRows(s *Session) [][]Value {
 }
 
 func schemaColumns(s *Session) (rows [][]Value) {
-	s.eng.cat.each(s.db, func(o any) {
+	s.eachVisible(func(o any) {
 		schema, name, kind := describe(o)
 		if kind == "" {
 			return

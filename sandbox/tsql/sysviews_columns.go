@@ -43,7 +43,7 @@ func widen(views map[string]sysRows) {
 func detailViews() map[string]sysRows {
 	return map[string]sysRows{
 		"sys.trigger_events": define("object_id:i type:i type_desc:n is_first:b is_last:b event_group_type:i event_group_type_desc:n is_trigger_event:b=1", func(s *Session) (rows [][]Value) {
-			s.eng.cat.each(s.db, func(o any) {
+			s.eachVisible(func(o any) {
 				if g, ok := o.(*trigger); ok {
 					for i, verb := range triggerVerbs {
 						if slices.Contains(g.verbs, verb) {

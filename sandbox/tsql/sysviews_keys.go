@@ -167,7 +167,7 @@ func keyViews() map[string]sysRows {
 
 func (s *Session) eachTable(f func(t *table)) {
 	var all []*table
-	s.eng.cat.each(s.db, func(o any) {
+	s.eachVisible(func(o any) {
 		if t, ok := o.(*table); ok {
 			all = append(all, t)
 		}
@@ -180,7 +180,7 @@ func (s *Session) eachTable(f func(t *table)) {
 
 // constraintRow begins the row of a constraint with what all objects have.
 func (s *Session) constraintRow(t *table, name string, number int, kind, text string) []Value {
-	return []Value{name, t.id*constraintIDs + int64(number), s.schemaID(t.db, t.schema), kind, text, t.created, t.created, false, t.id}
+	return []Value{name, t.id*constraintIDs + int64(number), s.schemaID(t.db, t.schema), kind, text, t.created, t.modified, false, t.id}
 }
 
 // keyOf finds the key over exactly these columns.
@@ -225,7 +225,7 @@ func defaultText(c *column) string {
 }
 
 func schemaViews(s *Session) (rows [][]Value) {
-	s.eng.cat.each(s.db, func(o any) {
+	s.eachVisible(func(o any) {
 		if v, ok := o.(*view); ok {
 			rows = append(rows, []Value{s.db.name, v.schema, v.name, v.text})
 		}
@@ -234,7 +234,7 @@ func schemaViews(s *Session) (rows [][]Value) {
 }
 
 func schemaRoutines(s *Session) (rows [][]Value) {
-	s.eng.cat.each(s.db, func(o any) {
+	s.eachVisible(func(o any) {
 		if p, ok := o.(*proc); ok {
 			rows = append(rows, []Value{s.db.name, p.schema, p.name, s.db.name, p.schema, p.name, "PROCEDURE"})
 		}

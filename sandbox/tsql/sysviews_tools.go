@@ -16,7 +16,7 @@ func toolViews() map[string]sysRows {
 		"sys.parameters":     define(parameters, parameterRows),
 		"sys.all_parameters": define(parameters, parameterRows),
 		"sys.table_types": define("name:n schema_id:i type_table_object_id:i user_type_id:i is_user_defined:b is_table_type:b system_type_id:t=243", func(s *Session) (rows [][]Value) {
-			s.eng.cat.each(s.db, func(o any) {
+			s.eachVisible(func(o any) {
 				if t, ok := o.(*tableType); ok {
 					rows = append(rows, []Value{t.name, s.schemaID(t.db, t.schema), t.id, t.id, true, true})
 				}
@@ -61,7 +61,7 @@ func parameterRows(s *Session) (rows [][]Value) {
 		st := sysTypeOf(t)
 		rows = append(rows, []Value{id, name, int64(at), int64(st.id), int64(st.id), int64(t.maxLength()), int64(t.prec), int64(t.scale), output, preset})
 	}
-	s.eng.cat.each(s.db, func(o any) {
+	s.eachVisible(func(o any) {
 		var id int64
 		var params []procParam
 		switch x := o.(type) {

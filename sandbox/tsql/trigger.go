@@ -1,20 +1,14 @@
 package tsql
 
-import (
-	"slices"
-	"time"
-)
+import "slices"
 
 // module is what procedures and triggers have in common.
 type module struct {
-	created, modified time.Time
-	hidden            bool // WITH ENCRYPTION
+	dates
+	hidden bool // WITH ENCRYPTION
 }
 
-func newModule(hidden bool) module {
-	now := time.Now().UTC()
-	return module{now, now, hidden}
-}
+func newModule(hidden bool) module { return module{newDates(), hidden} }
 
 // trigger runs after the statements that change a table.
 type trigger struct {
@@ -87,7 +81,7 @@ func (r *runner) createTrigger(x *createTriggerStmt) error {
 		id: c.newID(), db: t.db, schema: t.schema, name: x.name.name, on: t.id, verbs: x.verbs, body: x.body, text: x.text, module: newModule(x.hidden), instead: x.instead,
 	}
 	if old, ok := c.get(g.db, g.schema, g.name).(*trigger); ok { // altered
-		g.id, g.created = old.id, old.created
+		g.id, g.dates = old.id, old.dates
 	}
 	return r.s.write(r.ctx, true, func(*store) error {
 		r.s.onRollback(c.put(g.db, g.schema, g.name, g))
@@ -113,12 +107,12 @@ func (c *catalog) triggers(t *table) (all []*trigger) {
 func moduleRows(s *Session) (rows [][]Value) {
 	add := func(id int64, text string, hidden bool) {
 		row := []Value{id, text}
-		if hidden || s.login.ExecuteOnly {
+		if hidden || !s.seesDefinitions(s.db) {
 			row[1] = nil
 		}
 		rows = append(rows, row)
 	}
-	s.eng.cat.each(s.db, func(o any) {
+	s.eachVisible(func(o any) {
 		switch x := o.(type) {
 		case *proc:
 			add(x.id, x.text, x.hidden)
@@ -134,7 +128,7 @@ func moduleRows(s *Session) (rows [][]Value) {
 }
 
 func triggerRows(s *Session) (rows [][]Value) {
-	s.eng.cat.each(s.db, func(o any) {
+	s.eachVisible(func(o any) {
 		if g, ok := o.(*trigger); ok {
 			rows = append(rows, []Value{g.name, g.id, g.on, g.disabled, "TR", int64(1), false, g.instead, g.created, g.modified})
 		}
@@ -146,7 +140,7 @@ func foreignKeyRows(s *Session) (rows [][]Value) {
 	action := func(name string) Value {
 		return int64(max(slices.Index([]string{"", "CASCADE", "SET NULL", "SET DEFAULT"}, name), 0))
 	}
-	s.eng.cat.each(s.db, func(o any) {
+	s.eachVisible(func(o any) {
 		if t, ok := o.(*table); ok {
 			for _, k := range t.foreign {
 				rows = append(rows, []Value{k.name, t.id, k.ref, action(k.onDelete), action(k.onUpdate)})
