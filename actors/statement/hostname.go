@@ -4,6 +4,12 @@ package statement
 // when the backend logged in.
 const UsesHostName Effects = 1 << 28
 
+// LoginValueCalls are the lower-case texts by which a catalog search finds the definitions that
+// may use a value fixed at login. Do not modify the list.
+var LoginValueCalls = []string{
+	"host_name(", "host_name (", "app_name(", "app_name (", "program_name(", "program_name (", "host_id(", "host_id (",
+}
+
 // UsesLoginDatabase reports whether the request calls ORIGINAL_DB_NAME(), which was also fixed then.
 func (v *Verdict) UsesLoginDatabase() bool { return v.loginDatabase }
 
