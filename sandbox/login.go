@@ -134,7 +134,7 @@ func (c *conn) open(a *loginAnswer, r *packetReader, user string, account Login)
 	}
 	_, contained, _ := c.srv.opts.contained(l.Database, l.UserName, l.Password)
 	engine, err := c.srv.engine.NewSession(ses.spid, tsql.LoginOptions{
-		User: user, Database: l.Database, Language: l.Language, AppName: l.AppName, HostName: l.HostName,
+		User: user, Database: l.Database, Language: l.Language, AppName: l.AppName, HostName: l.HostName, ProcessID: l.ClientPID,
 		ANSIDefaults: l.OptionFlags2&tds.LoginODBC != 0 || l.TypeFlags&tds.LoginOLEDB != 0,
 		ExecuteOnly:  account.ExecuteOnly, HideTables: account.HideTables, Master: account.Master,
 		Contained: contained, Replica: &c.srv.replica,

@@ -20,6 +20,7 @@ type Key struct {
 	PacketSize               int
 	Features                 string // ids and data, sorted
 	AppName, HostName        string // empty if the pool does not tell them apart
+	ProcessID                uint32 // of a client that calls HOST_ID(); otherwise 0
 	// OtherApps means that a connection with another AppName will do where there is
 	// no room for one with this.
 	OtherApps bool
@@ -45,6 +46,13 @@ type Match struct {
 	// with its own HostName. In session pooling every client does.
 	DetectHost bool
 	MaxPacket  int // largest packet size asked for, in bytes; 0 is 8000
+}
+
+// ForSessionPooling returns m for a client that keeps its first backend. Such a client cannot
+// move when it calls HOST_NAME() or APP_NAME(), so it needs its own names from the start.
+func (m Match) ForSessionPooling() Match {
+	m.HostName, m.OtherApps = m.HostName || m.DetectHost, false
+	return m
 }
 
 const (

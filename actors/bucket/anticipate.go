@@ -28,7 +28,7 @@ const (
 func (a *accounts) keepFor(c *backend.Conn, next *Request, limit int) time.Duration {
 	usual := time.Duration(a.usual * float64(time.Second))
 	pause := min(max(usual/8, anticipated), mostAnticipated)
-	if serves(&c.Key, &next.Key) {
+	if serves(&c.Key, next) {
 		pause = min(pause, usual/time.Duration(max(limit, 1)))
 	}
 	if pause < leastAnticipated {
@@ -37,9 +37,10 @@ func (a *accounts) keepFor(c *backend.Conn, next *Request, limit int) time.Durat
 	return pause
 }
 
-// serves reports whether a connection with key c can serve a request with key k.
-func serves(c, k *backend.Key) bool {
-	if !k.OtherApps {
+// serves reports whether a connection with key c can serve r.
+func serves(c *backend.Key, r *Request) bool {
+	k := &r.Key
+	if !r.takesOtherApp() {
 		return *c == *k
 	}
 	other := *c

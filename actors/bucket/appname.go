@@ -2,11 +2,13 @@ package bucket
 
 import "time"
 
+func (r *Request) takesOtherApp() bool { return r.Key.OtherApps && !r.OwnAppName }
+
 // otherApp returns idle connections that fit r except for the application name that the
 // server shows, or nil. It is for requests that would otherwise replace a connection or wait:
 // with more names in use than connections, nearly every request would log in.
 func (s *state) otherApp(r *Request, now time.Time) *idleStack {
-	if !r.Key.OtherApps || r.Dedicated || s.conns.idle.len() == 0 || !s.proven(r, now) {
+	if !r.takesOtherApp() || r.Dedicated || s.conns.idle.len() == 0 || !s.proven(r, now) {
 		return nil
 	}
 	var best *idleStack

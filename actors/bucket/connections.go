@@ -314,10 +314,10 @@ func (cs *connections) hasKey() func(backend.Key) bool {
 	}
 }
 
-// atLeast reports whether n connections that can serve requests with key k are open or being opened.
-func (cs *connections) atLeast(n int, k *backend.Key) bool {
+// atLeast reports whether n connections that can serve r are open or being opened.
+func (cs *connections) atLeast(n int, r *Request) bool {
 	enough := func(other *backend.Key) bool {
-		if serves(other, k) {
+		if serves(other, r) {
 			n--
 		}
 		return n <= 0
@@ -332,6 +332,6 @@ func (cs *connections) atLeast(n int, k *backend.Key) bool {
 			return true
 		}
 	}
-	opens := func(r *Request) bool { return r != nil && !r.Dedicated && enough(&r.Key) }
+	opens := func(o *Request) bool { return o != nil && !o.Dedicated && enough(&o.Key) }
 	return slices.ContainsFunc(cs.passing, opens) || slices.ContainsFunc(cs.dials, func(d *dial) bool { return opens(d.req) })
 }

@@ -142,6 +142,7 @@ func (g *Governor) dial(d *dial) {
 		if login == nil {
 			if login = g.state.logins.Load(id); login != nil {
 				login.HostName, login.Database = cmp.Or(r.HostName, login.HostName), r.Key.Database
+				login.ClientPID = r.Key.ProcessID
 			}
 		}
 		id.Key = r.Key

@@ -18,6 +18,7 @@ var (
 
 func (r *Request) loginID() logins.ID {
 	id := logins.ID{Key: r.Key, Digest: r.Digest}
+	id.Key.ProcessID = 0
 	if r.HostName != "" {
 		id.Key.HostName = ""
 	}

@@ -98,7 +98,7 @@ func (p *pace) admit(c claim, limit int, calls uint64, now time.Time) bool {
 // waiter that can use an idle connection, or nil.
 func (s *state) mayReplace(r, rival *Request) bool {
 	c := claim{Request: r, contested: rival != nil, idleSince: s.conns.idle.oldestSpare().IdleSince}
-	c.stranded = r.Dedicated || !s.proven(r, s.now) || !s.conns.atLeast(1, &r.Key)
-	c.needed = c.contested && (!rival.overtaken.IsZero() || !c.stranded && !s.conns.atLeast(2, &rival.Key))
+	c.stranded = r.Dedicated || !s.proven(r, s.now) || !s.conns.atLeast(1, r)
+	c.needed = c.contested && (!rival.overtaken.IsZero() || !c.stranded && !s.conns.atLeast(2, rival))
 	return s.pace.admit(c, s.limit(), s.conns.granted, s.now)
 }

@@ -31,6 +31,8 @@ type Request struct {
 	// HostName, if set, replaces the host name of the stored login. That login is then
 	// the one that was stored under Key without a host name.
 	HostName string
+	// OwnAppName overrides Key.OtherApps: only a connection with Key.AppName fits.
+	OwnAppName bool
 	// LoginDatabase, if set, is the database of the stored login. Key then names the one to log
 	// in to, see backend.Key.Neutral.
 	LoginDatabase string

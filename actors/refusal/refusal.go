@@ -60,7 +60,7 @@ const (
 	Moved        Cause = 50036 // the mapping names another bucket, and the client cannot follow
 	ClientPaused Cause = 50037 // an operator paused the client's database, user, application or address
 
-	WrongHostName   Cause = 50038 // a request calls HOST_NAME() on a shared backend that it cannot leave
+	WrongHostName   Cause = 50038 // a request calls HOST_NAME(), APP_NAME() or HOST_ID() on a shared backend that it cannot leave
 	NodeUnavailable Cause = 50039 // the node cannot serve, and proxy.keep_port_open is set
 )
 
@@ -169,7 +169,7 @@ func (c Cause) Describe() Info {
 	case ClientPaused:
 		return Info{"client_paused", 16, serviceBusy, "the request was not run, because an operator has paused this client", false}
 	case WrongHostName:
-		return Info{"wrong_host_name", 16, 0, "the request was not run, because HOST_NAME() would return the name of a shared connection", false}
+		return Info{"wrong_host_name", 16, 0, "the request was not run, because HOST_NAME(), APP_NAME() or HOST_ID() would return the value of a shared connection", false}
 	case NodeUnavailable:
 		return Info{"node_unavailable", 20, unavailable, "this node cannot serve clients; connect to another node or retry later", true}
 	case UnreadResults:

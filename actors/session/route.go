@@ -118,7 +118,9 @@ func (s *Session) requestBackend(r *Routing, b *Bucket) *refusal.Error {
 		return err
 	}
 	match := s.srv.Match
-	match.HostName = match.HostName || match.DetectHost && p.transaction == nil // such a client cannot move later
+	if p.transaction == nil {
+		match = match.ForSessionPooling()
+	}
 	send, key := backend.Request(l, match)
 	req := &bucket.Request{Key: key, Login: &send, Digest: s.srv.Credentials.Digest(b.ID, send.UserName, send.Password), From: s.conn.IP()}
 	if backend.MayUseEnclaves(l) {

@@ -16,7 +16,14 @@ type BackendUse uint8
 const (
 	ByHostName BackendUse = 1 << iota
 	BySPID
+	ByAppName
+	ByProcessID
 )
+
+var loginUses = [...]struct {
+	use   BackendUse
+	value LoginValues
+}{{ByHostName, LoginHostName}, {ByAppName, LoginAppName}, {ByProcessID, LoginProcessID}}
 
 // BackendUseOf analyzes the definition of a function, view, synonym or column default, which may
 // name others that n lists.
@@ -27,13 +34,15 @@ func (n *Names) BackendUseOf(definition string) (use BackendUse) {
 	for r.lex.next(&t); t.kind > tokCut; r.lex.next(&t) {
 		use |= n.backendUse(&t)
 		r.spid.step(&t, true)
-		r.followHostName(&t)
+		r.followLoginValues(&t)
 	}
 	if r.spid.endStatement(); r.spid.found {
 		use |= BySPID
 	}
-	if r.v.Effects&UsesHostName != 0 {
-		use |= ByHostName
+	for _, u := range loginUses {
+		if r.v.login&u.value != 0 {
+			use |= u.use
+		}
 	}
 	return use
 }
@@ -75,7 +84,9 @@ func (r *reader) mentionBackendUse(t *token, names *Names) {
 		return
 	}
 	r.spid.found = r.spid.found || use&BySPID != 0
-	if use&ByHostName != 0 {
-		r.v.Effects |= UsesHostName
+	for _, u := range loginUses {
+		if use&u.use != 0 {
+			r.useLoginValues(u.value)
+		}
 	}
 }

@@ -80,7 +80,7 @@ func (j Judge) MayWrite(text string) *Module {
 	for r.lex.next(&t); t.kind > tokCut; r.lex.next(&t) {
 		r.mention(&t)
 		r.spid.step(&t, true)
-		r.followHostName(&t)
+		r.followLoginValues(&t)
 	}
 	r.pinForSPID()
 	r.settle()

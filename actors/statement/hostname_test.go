@@ -25,3 +25,30 @@ func TestUsesHostName(t *testing.T) {
 		}
 	}
 }
+
+func TestLoginValues(t *testing.T) {
+	code := stock([2]string{"stamp", "CREATE PROC stamp AS UPDATE t SET app = APP_NAME(), pid = HOST_ID()"})
+	names := NewNames(nil, nil)
+	code.names = names.WithBackendUses(map[string]BackendUse{"mine": names.BackendUseOf("CREATE VIEW mine AS SELECT PROGRAM_NAME() p")})
+	j := Judge{Code: code, Texts: NewTexts()}
+	for text, want := range map[string]LoginValues{
+		"SELECT app_name (), HOST_NAME()":         LoginAppName | LoginHostName,
+		"EXEC ('SELECT HOST_ID()')":               LoginProcessID,
+		"EXEC stamp":                              LoginAppName | LoginProcessID,
+		"SELECT p FROM mine":                      LoginAppName,
+		"SELECT ORIGINAL_DB_NAME()":               LoginDatabase,
+		"SELECT program_name, app_name FROM apps": 0,
+	} {
+		for round := range 3 { // later verdicts come from the cache
+			v := j.Batch(u16(text), true, Settings{})
+			if v.LoginValues() != want || (v.Effects&UsesHostName != 0) != (want&^LoginDatabase != 0) {
+				t.Errorf("%s, round %d: values %b, effects %b; want values %b", text, round, v.LoginValues(), v.Effects, want)
+			}
+		}
+	}
+	for _, call := range LoginValueCalls {
+		if v := j.Batch(u16("SELECT "+call+")"), true, Settings{}); v.LoginValues() == 0 || v.LoginValues() != LoginValueOf(call) {
+			t.Errorf("%s: the analysis finds %b, LoginValueOf returns %b", call, v.LoginValues(), LoginValueOf(call))
+		}
+	}
+}

@@ -19,7 +19,7 @@ type Module struct {
 	sets    bool     // it sets CONTEXT_INFO
 	unread  []Reference
 
-	loginDatabase bool // it calls ORIGINAL_DB_NAME()
+	login LoginValues
 }
 
 // Unread lists the code that the module runs and Code did not know, sorted and
@@ -31,7 +31,7 @@ func (m *Module) Harmless() bool { return len(m.changes) == 0 && len(m.unread) =
 
 // Same reports whether two modules have the same effect.
 func (m *Module) Same(o *Module) bool {
-	return m.effects == o.effects && m.sets == o.sets && m.context == o.context && m.loginDatabase == o.loginDatabase &&
+	return m.effects == o.effects && m.sets == o.sets && m.context == o.context && m.login == o.login &&
 		slices.Equal(m.changes, o.changes) && slices.Equal(m.unread, o.unread)
 }
 
@@ -68,7 +68,7 @@ func Trusted() *Module { return &Module{effects: Identity | Writes | Remembered 
 // Join, state that one member of a cycle makes and another ends can alternate.
 func Join(a, b *Module) *Module {
 	m := &Module{effects: a.effects | b.effects, sets: a.sets || b.sets, unread: slices.Concat(a.unread, b.unread)}
-	m.loginDatabase = a.loginDatabase || b.loginDatabase
+	m.login = a.login | b.login
 	if m.sets {
 		m.context = m.context.Forget(1 << ContextInfo)
 	}
@@ -143,7 +143,7 @@ func (r *reader) module() *Module {
 	if r.v.cursor.writes {
 		r.unknownCode("sp_cursor")
 	}
-	m := &Module{effects: r.v.Effects &^ (Cut | Resets | ReadsLast | LeavesLast | Inserts | NeedsScopeIdentity), unread: r.v.unread, loginDatabase: r.v.loginDatabase}
+	m := &Module{effects: r.v.Effects &^ (Cut | Resets | ReadsLast | LeavesLast | Inserts | NeedsScopeIdentity), unread: r.v.unread, login: r.v.login}
 	m.changes = summarize(r.v.events, r.v.Effects)
 	if m.sets = r.v.varied.Has(ContextInfo); m.sets {
 		m.context.contextInfo = r.v.Settings.contextInfo
@@ -160,7 +160,7 @@ func (r *reader) runs(m *Module, n ObjectName, triggers bool) {
 		return
 	}
 	r.moduleReads(m.effects, triggers)
-	r.v.loginDatabase = r.v.loginDatabase || m.loginDatabase
+	r.v.login |= m.login
 	r.v.Effects |= m.effects &^ (NeedsEarlier | MayNeedIdentity)
 	for i := range m.unread {
 		r.unknownCode(known(m.unread[i].Name))

@@ -15,8 +15,8 @@ type Names struct {
 	objects map[uint32]struct{}
 	partial bool
 
-	uses          map[uint32]BackendUse
-	callsHostName bool
+	uses  map[uint32]BackendUse
+	login LoginValues
 }
 
 // NewNames makes Names of the names of objects. The second list, once that of other
@@ -31,7 +31,7 @@ func NewNames(objects, _ []string) *Names {
 
 // Partial returns n as names that are not all there are: a login does not see the
 // objects on which it has no permission, though its writes may reach them.
-func (n *Names) Partial() *Names { return &Names{n.objects, true, n.uses, n.callsHostName} }
+func (n *Names) Partial() *Names { return &Names{n.objects, true, n.uses, n.login} }
 
 // Has reports whether a name in UTF-16LE may be among them.
 func (n *Names) Has(name []byte) bool {

@@ -51,7 +51,7 @@ type reading struct {
 	lockStatus
 	tracing
 	spid          spidUse
-	afterHostName bool // the last token was the word HOST_NAME
+	loginFunction LoginValues // of the function that the last token named
 
 	moreUnread map[Reference]bool // v.unread after its first
 
@@ -148,7 +148,7 @@ func (r *reader) run() {
 		}
 		r.token(&t)
 		r.followSPID(&t)
-		r.followHostName(&t)
+		r.followLoginValues(&t)
 		r.prev = t.kw
 	}
 	r.lex.pos = len(r.lex.b) // the rest of a CREATE PROCEDURE

@@ -240,7 +240,7 @@ func (r *reader) absorb(n *reader, lasts bool) {
 		r.addUnread(ref)
 	}
 	r.v.defines, r.v.catches, r.v.compacted = r.v.defines || n.v.defines, r.v.catches || n.v.catches || len(n.v.unread) > 0 && r.inTry(), r.v.compacted || n.v.compacted
-	r.v.namesObjects, r.v.loginDatabase = r.v.namesObjects || n.v.namesObjects, r.v.loginDatabase || n.v.loginDatabase
+	r.v.namesObjects, r.v.login = r.v.namesObjects || n.v.namesObjects, r.v.login|n.v.login
 	r.v.cursor.writes = r.v.cursor.writes || n.v.cursor.writes
 	r.undone |= n.undone
 	r.tran, r.transacted, r.jumps = n.tran, n.transacted, r.jumps || n.jumps

@@ -78,6 +78,8 @@ type PreparedText struct {
 const (
 	found = 1 << (32 + iota) // the effects are there
 	namesObjects
+
+	loginShift = 40 // of the LoginValues
 )
 
 // place returns where the effects are for a judge and a client with settings s.
@@ -107,6 +109,7 @@ func (p *PreparedText) recall(j *Judge, v *Verdict, nested bool) (e Effects, ok 
 		}
 	}
 	v.Effects, v.namesObjects = v.Effects|e, v.namesObjects || stored&namesObjects != 0
+	v.login |= LoginValues(stored >> loginShift)
 	return e, true
 }
 
@@ -163,7 +166,7 @@ func (r *reader) read(text []byte, p *PreparedText) {
 	if dependsOnNames(r.v.Effects, names) {
 		p.names.Store(names)
 	}
-	stored := uint64(r.v.Effects) | found
+	stored := uint64(r.v.Effects) | found | uint64(r.v.login)<<loginShift
 	if r.v.namesObjects {
 		stored |= namesObjects
 	}
@@ -185,6 +188,6 @@ func (r *reader) forgettable() bool {
 	const shown = Identity | BatchIdentity | Writes | ReadsLast | Implicit | Remembered | ReadsRemembered | ReadsScopeIdentity | Uncounted | LeavesLast |
 		NeedsEarlier | MayNeedIdentity | UsesHostName | Inserts
 	v := &r.v
-	return v.Effects&^shown == 0 && len(v.events) == 0 && len(v.unread) == 0 && !v.cursor.writes && !v.defines && !v.loginDatabase &&
+	return v.Effects&^shown == 0 && len(v.events) == 0 && len(v.unread) == 0 && !v.cursor.writes && !v.defines &&
 		!r.assigned && !r.jumps && len(r.awaiting) == 0 && !r.seen.fired && (!r.seen.writes || v.Effects&Writes != 0)
 }

@@ -101,19 +101,19 @@ type Verdict struct {
 	// Digest of the text; set if the request pins.
 	Digest string
 
-	varied        Options // took a value at some time that differs from before
-	wire          Options // of Database and Language: the response says what they are
-	scoped        Options // of those two: set in a scope of its own
-	events        []event
-	unread        []Reference
-	defines       bool
-	toName        bool // see RollsBackToName
-	namesObjects  bool
-	loginDatabase bool
-	catches       bool // unread code ran inside TRY, which hides its errors
-	compacted     bool // events were replaced by their net effect
-	cursor        cursorUse
-	firstly       Settings // what it was judged with
+	varied       Options // took a value at some time that differs from before
+	wire         Options // of Database and Language: the response says what they are
+	scoped       Options // of those two: set in a scope of its own
+	events       []event
+	unread       []Reference
+	defines      bool
+	toName       bool // see RollsBackToName
+	namesObjects bool
+	login        LoginValues
+	catches      bool // unread code ran inside TRY, which hides its errors
+	compacted    bool // events were replaced by their net effect
+	cursor       cursorUse
+	firstly      Settings // what it was judged with
 }
 
 // Harmless tells that the request leaves settings and pins as they were.

@@ -126,6 +126,7 @@ type Sink interface {
 type LoginOptions struct {
 	User, Database, Language string
 	AppName, HostName        string
+	ProcessID                uint32
 	ANSIDefaults             bool // fODBC or fOLEDB of LOGIN7
 	// ExecuteOnly is a login without VIEW DEFINITION: the text of every module is
 	// NULL, and HAS_PERMS_BY_NAME reports no permission but EXECUTE.

@@ -3,6 +3,7 @@ package tsql
 import (
 	"crypto/rand"
 	"encoding/binary"
+	"fmt"
 	"strings"
 )
 
@@ -91,7 +92,7 @@ func systemFuncs(m map[string]scalarFunc) {
 	m["HOST_NAME"] = text(tSysName, func(s *Session) Value { return s.login.HostName })
 	m["APP_NAME"] = text(tSysName, func(s *Session) Value { return s.login.AppName })
 	m["PROGRAM_NAME"] = m["APP_NAME"]
-	m["HOST_ID"] = text(typ{kind: kChar, size: 10}, func(*Session) Value { return "1         " })
+	m["HOST_ID"] = text(typ{kind: kChar, size: 10}, func(s *Session) Value { return fmt.Sprintf("%-10d", s.login.ProcessID) })
 	m["ORIGINAL_DB_NAME"] = text(tSysName, func(s *Session) Value { return s.login.Database })
 	m["SESSION_ID"] = text(tInt, func(s *Session) Value { return int64(s.spid) })
 	m["GETANSINULL"] = text(tSmallInt, func(*Session) Value { return int64(1) })

@@ -133,7 +133,7 @@ func (w *observer) apply(v *statement.Verdict, o statement.Outcome) {
 	if o.NotCompiled {
 		return
 	}
-	if v.Effects&statement.UsesHostName != 0 {
+	if v.LoginValues()&statement.LoginHostName != 0 {
 		w.record.Note(readiness.Cause{Reason: readiness.ReasonHostName, Statement: v.Digest})
 	}
 	if v.Effects&(statement.NeedsError|statement.NeedsRowCount) != 0 {

@@ -66,9 +66,7 @@ func (p *Pool) noteUnread(v *statement.Verdict, now time.Time) {
 	if k.defined && v.CallsMissing() {
 		p.state.Pin(statement.UnseenCode, ownProcedure, v.Digest, now)
 	}
-	if v.Effects&statement.UsesHostName != 0 {
-		p.calledHostName()
-	}
+	p.usedLoginValues(v.LoginValues())
 	k.defined = k.defined || v.Defines()
 	for _, ref := range v.Unread() {
 		switch o := (unreadCode{k.shelf, ref}); {

@@ -10,88 +10,135 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// HOST_NAME() is fixed at a backend's login. A client that calls it therefore uses only
-// backends with its own host name from then on. A transaction or a pin can keep a client on
-// a shared backend at its first call. That request is refused, and all clients with the same login
-// key then get their own host name in advance.
+// The host name, application name and process id are fixed at a backend's login. A client that
+// uses one of these values therefore gets only backends with its own value from then on. A
+// transaction or a pin can keep a client on another backend at its first use. That request is
+// refused, and all clients with the same login key then get their own value in advance.
 
-// hostName is a client's host name where it is not part of the login's key.
-type hostName struct {
-	name   string
-	first  bool // a shared backend that is opened for the client logs in with it
-	detect bool // the client gets backends with this name once it needs them
+// ownValues are a client's values that its login key does not guarantee.
+type ownValues struct {
+	host    string
+	process uint32
+	first   bool                  // a shared backend that is opened for the client logs in with host
+	detect  statement.LoginValues // the client gets backends with these once it needs them
 }
 
-func hostNameOf(l *Login) hostName {
-	if l.Match.HostName || l.Login7.HostName == "" {
-		return hostName{}
+func ownValuesOf(l *Login) (o ownValues) {
+	if !l.Match.HostName {
+		o.host, o.first = l.Login7.HostName, l.Match.FirstHost
 	}
-	return hostName{name: l.Login7.HostName, first: l.Match.FirstHost, detect: l.Match.DetectHost}
+	if l.Match.DetectHost && o.host != "" {
+		o.detect |= statement.LoginHostName
+	}
+	if l.Match.DetectHost || l.Match.HostName {
+		o.process = l.Login7.ClientPID
+		o.detect |= statement.LoginProcessID
+	}
+	if l.Key.OtherApps {
+		o.detect |= statement.LoginAppName
+	}
+	return o
 }
 
-// maxHostNameUsers bounds hostNameUsers; the oldest entry is evicted.
-const maxHostNameUsers = 4096
+// maxValueUsers bounds valueUsers; the least recently added entry is evicted.
+const maxValueUsers = 4096
 
-// hostNameUsers are the login keys of a bucket whose clients get their own host name in advance.
-type hostNameUsers struct {
-	keys atomic.Pointer[lru.Cache[backend.Key, struct{}]] // nil while there are none
+// valueUsers are the login keys of a bucket whose clients get their own values in advance.
+type valueUsers struct {
+	keys atomic.Pointer[lru.Cache[valueUser, struct{}]] // nil while there are none
 }
 
-func (u *hostNameUsers) has(k *backend.Key) bool {
-	keys := u.keys.Load()
-	return keys != nil && keys.Contains(*k)
+type valueUser struct {
+	key   backend.Key
+	value statement.LoginValues // a single one
 }
 
-// add reports whether the key is new.
-func (u *hostNameUsers) add(k *backend.Key) bool {
+var sharedValues = [...]struct {
+	value   statement.LoginValues
+	warning string
+}{
+	{statement.LoginHostName, "HOST_NAME() was called on a shared connection; this application now gets connections with its own host name; set pool.match_host_name to prevent this"},
+	{statement.LoginAppName, "APP_NAME() was called on a shared connection; this application now gets connections with its own application name; set pool.match_app_name to prevent this"},
+	{statement.LoginProcessID, "HOST_ID() was called on a shared connection; this application now gets connections with its own process id"},
+}
+
+func (u *valueUsers) of(k *backend.Key) (used statement.LoginValues) {
+	if keys := u.keys.Load(); keys != nil {
+		for _, v := range sharedValues {
+			if keys.Contains(valueUser{*k, v.value}) {
+				used |= v.value
+			}
+		}
+	}
+	return used
+}
+
+// add reports whether the entry is new.
+func (u *valueUsers) add(user valueUser) bool {
 	if u.keys.Load() == nil {
-		keys, _ := lru.New[backend.Key, struct{}](maxHostNameUsers) // fails only for a size below 1
+		keys, _ := lru.New[valueUser, struct{}](maxValueUsers) // fails only for a size below 1
 		u.keys.CompareAndSwap(nil, keys)
 	}
-	known, _ := u.keys.Load().ContainsOrAdd(*k, struct{}{})
+	known, _ := u.keys.Load().ContainsOrAdd(user, struct{}{})
 	return !known
 }
 
-// nameHost sets the host name of a request for a backend.
+// nameHost sets the client's own values in a request for a backend.
 func (p *Pool) nameHost(req *bucket.Request) {
-	switch h := &p.login.host; {
-	case p.ownHost:
-		req.HostName, req.Key.HostName = h.name, h.name
-	case h.first:
-		req.HostName = h.name
+	switch o := &p.login.own; {
+	case p.needs&statement.LoginHostName != 0:
+		req.HostName, req.Key.HostName = o.host, o.host
+	case o.first:
+		req.HostName = o.host
 	}
+	if p.needs&statement.LoginProcessID != 0 {
+		req.Key.ProcessID = p.login.own.process
+	}
+	req.OwnAppName = p.needs&statement.LoginAppName != 0
 }
 
-// detectHostName notes whether the client needs its own host name, by what is known of the
-// request. A client that cannot move later needs the name if any code in its database does.
+// detectHostName notes which of its own values the client needs, by what is known of the
+// request. A client that cannot move later needs those that any code in its database uses.
 func (p *Pool) detectHostName(r *request, pins bool) {
-	if p.ownHost || !p.login.host.detect {
+	detect := p.login.own.detect
+	if p.needs == detect {
 		return
 	}
-	e := r.effects()
-	p.ownHost = e&statement.UsesHostName != 0 || p.settings.hostNameUsers.has(&p.login.key) ||
-		(pins || p.transacts(r, e)) && p.code.shelf != nil && p.code.shelf.Names().CallsHostName()
+	v := r.known()
+	used := v.LoginValues() | p.settings.valueUsers.of(&p.login.key)
+	if (pins || p.transacts(r, v.Effects)) && p.code.shelf != nil {
+		used |= p.code.shelf.Names().LoginValues()
+	}
+	p.needs |= used & detect
 }
 
-// lacksHostName reports whether a request with effects e would get another name than the client's.
-func (p *Pool) lacksHostName(e statement.Effects) bool {
-	return e&statement.UsesHostName != 0 && p.login.host.detect && p.onOtherHost()
-}
-
-// onOtherHost reports whether the client's backend lacks the client's host name.
-func (p *Pool) onOtherHost() bool {
-	return p.lease != nil && p.lease.Conn.Key.HostName != p.login.host.name
+// lacks returns those of the values for which the client's backend does not have the client's own.
+func (p *Pool) lacks(used statement.LoginValues) statement.LoginValues {
+	if used &= p.login.own.detect; used == 0 || p.lease == nil {
+		return 0
+	}
+	has := &p.lease.Conn.Key
+	if has.HostName == p.login.own.host {
+		used &^= statement.LoginHostName
+	}
+	if has.AppName == p.login.key.AppName {
+		used &^= statement.LoginAppName
+	}
+	if has.ProcessID == p.login.own.process {
+		used &^= statement.LoginProcessID
+	}
+	return used
 }
 
 // requireHostName returns errPostponed if the request must move to a backend with the client's
-// host name, and lostHostName if it must but cannot.
+// own values, and lostHostName if it must but cannot.
 func (w preparation) requireHostName() error {
 	p := w.p
-	if p.detectHostName(w.r, w.r.known().Pins()); !p.ownHost || !p.onOtherHost() {
+	if p.detectHostName(w.r, w.r.known().Pins()); p.lacks(p.needs) == 0 {
 		return nil
 	}
 	if !p.core.Free() || p.conn.Lane().IsBeside() {
-		if p.lacksHostName(w.r.effects()) && w.r.judged.want.Executes() {
+		if p.lacks(w.r.known().LoginValues()) != 0 && w.r.judged.want.Executes() {
 			return lostHostName
 		}
 		return nil
@@ -99,14 +146,16 @@ func (w preparation) requireHostName() error {
 	return w.moveToOtherBackend()
 }
 
-// calledHostName is called after the client has run or sent code that calls HOST_NAME().
-func (p *Pool) calledHostName() {
-	if !p.login.host.detect {
-		return
-	}
-	p.ownHost = true
-	if k := &p.login.key; p.onOtherHost() && p.settings.hostNameUsers.add(k) {
-		p.conn.Host().Log.Warn("HOST_NAME() was called on a shared connection; this application now gets connections with its own host name; set pool.match_host_name to prevent this",
-			"bucket", p.conn.Bucket().ID, "user", k.User, "database", k.Database, "app", k.AppName)
+// usedLoginValues is called after the client has run or sent code that uses these values.
+func (p *Pool) usedLoginValues(used statement.LoginValues) {
+	p.needs |= used & p.login.own.detect
+	lacked := p.lacks(used)
+	for _, v := range sharedValues {
+		if k := &p.login.key; lacked&v.value != 0 && p.settings.valueUsers.add(valueUser{*k, v.value}) {
+			p.conn.Host().Log.Warn(v.warning, "bucket", p.conn.Bucket().ID, "user", k.User, "database", k.Database, "app", k.AppName)
+		}
 	}
 }
+
+// calledHostName is usedLoginValues where only the effect UsesHostName is known.
+func (p *Pool) calledHostName() { p.usedLoginValues(statement.LoginNames) }

@@ -28,7 +28,7 @@ type backendLogin struct {
 	digest    bucket.Digest
 	kept      uint64
 	told      uint32 // see promises
-	host      hostName
+	own       ownValues
 	format    response.Format
 	traits    backend.Traits     // of its server
 	recovers  bool               // the server reports state that a new login would not have

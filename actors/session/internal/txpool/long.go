@@ -79,7 +79,7 @@ func (r *request) checkRest() {
 	if lost == "" {
 		return
 	}
-	why := r.lostValueError(lost, v.Effects)
+	why := r.lostValueError(lost, &v)
 	if r.err, r.run.fatal = why, why.Fatal; !why.Fatal {
 		r.run.refusal, _ = p.conn.ReportError(why)
 	}

@@ -51,7 +51,7 @@ type Settings struct {
 	readBacks    readBacks
 	levelAtReset atomic.Int32 // see level.go
 
-	hostNameUsers hostNameUsers
+	valueUsers valueUsers
 }
 
 // Pool is the client.Service of transaction pooling. It is small, because most clients are idle.
@@ -78,8 +78,8 @@ type Pool struct {
 	tran       deferred.Transaction
 	resets     resets
 	learned    observations
-	outOfStep  bool // a response could not be parsed
-	ownHost    bool // it uses only backends with its own host name
+	outOfStep  bool                  // a response could not be parsed
+	needs      statement.LoginValues // it uses only backends that have its own
 	inferred   serverstate.Inferred
 	sharesFrom uint32 // seconds after it connected, see stopSharing
 	values     lastvalues.Client
@@ -90,7 +90,7 @@ type Pool struct {
 
 // New returns the service of a client whose login the bucket has verified.
 func New(conn *client.Conn, settings *Settings, login *Login) *Pool {
-	p := newPool(conn, settings, &backendLogin{key: login.Key, digest: login.Digest, kept: login.Kept, host: hostNameOf(login)})
+	p := newPool(conn, settings, &backendLogin{key: login.Key, digest: login.Digest, kept: login.Kept, own: ownValuesOf(login)})
 	p.pending = login
 	p.handles.BeginAt(rand.Int32N(prepared.Elsewhere))
 	return p

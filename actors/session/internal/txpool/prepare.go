@@ -29,7 +29,7 @@ func (p *Pool) prepare(r *request) txstate.Decision {
 	}
 	if lost, ok := errors.AsType[lastvalues.Lost](err); ok {
 		r.plan.NotRun()
-		return p.refusePrepared(r, r.lostValueError(lost, r.effects()))
+		return p.refusePrepared(r, r.lostValueError(lost, r.known()))
 	}
 	switch {
 	case errors.Is(err, packets.ErrNotSilent):

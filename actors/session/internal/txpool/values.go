@@ -90,7 +90,7 @@ func (r *request) lostInRest(v *statement.Verdict) lastvalues.Lost {
 	switch {
 	case !r.judged.want.Executes():
 		return ""
-	case p.lacksHostName(v.Effects):
+	case p.lacks(v.LoginValues()) != 0:
 		return lostHostName
 	case s.neutral && v.UsesLoginDatabase():
 		return lostLoginDatabase
@@ -99,16 +99,15 @@ func (r *request) lostInRest(v *statement.Verdict) lastvalues.Lost {
 	return p.values.Missing(&s.values, &reads, r.run.hasRowCount)
 }
 
-// lostValueError returns the error for a request with effects e that reads a lost value, and learns
-// from it.
-func (r *request) lostValueError(v lastvalues.Lost, e statement.Effects) *refusal.Error {
-	p := r.pooling
+// lostValueError returns the error for a request that reads a lost value, and learns from it.
+func (r *request) lostValueError(v lastvalues.Lost, verdict *statement.Verdict) *refusal.Error {
+	p, e := r.pooling, verdict.Effects
 	p.values.Missed(e)
 	var why *refusal.Error
 	switch v {
 	case lostHostName:
-		p.calledHostName()
-		why = p.conn.Error(refusal.WrongHostName, nil, "retry after the transaction ends or on a new connection, or set pool.match_host_name")
+		p.usedLoginValues(verdict.LoginValues())
+		why = p.conn.Error(refusal.WrongHostName, nil, "retry after the transaction ends or on a new connection, or set pool.match_host_name or pool.match_app_name")
 	case lostLoginDatabase:
 		p.sharesFrom = never
 		why = p.conn.Error(refusal.ValueLost, nil, "ORIGINAL_DB_NAME() would return the wrong database on a connection that several databases share; retry after the transaction ends, or set pool.share_databases to false")

@@ -1,0 +1,104 @@
+package statement
+
+import "strings"
+
+// LoginValues is a set of values that were fixed when the backend logged in.
+type LoginValues uint8
+
+// Values that are fixed at login.
+const (
+	LoginHostName  LoginValues = 1 << iota // HOST_NAME()
+	LoginAppName                           // APP_NAME() and PROGRAM_NAME()
+	LoginProcessID                         // HOST_ID()
+	LoginDatabase                          // ORIGINAL_DB_NAME()
+
+	// LoginNames are assumed where only UsesHostName is known.
+	LoginNames = LoginHostName | LoginAppName
+)
+
+// UsesHostName is the effect of using a value that identifies the client: any of the
+// LoginValues except LoginDatabase.
+const UsesHostName Effects = 1 << 28
+
+// LoginValueCalls are the lower-case texts by which a catalog search finds the definitions that
+// may have the effect UsesHostName. Do not modify the list.
+var LoginValueCalls = []string{
+	"host_name(", "host_name (", "app_name(", "app_name (", "program_name(", "program_name (", "host_id(", "host_id (",
+}
+
+var loginFunctions = [...]struct {
+	name  string
+	value LoginValues
+}{
+	{"HOST_NAME", LoginHostName},
+	{"APP_NAME", LoginAppName},
+	{"PROGRAM_NAME", LoginAppName},
+	{"HOST_ID", LoginProcessID},
+	{"ORIGINAL_DB_NAME", LoginDatabase},
+}
+
+// LoginValueOf returns the value that an element of LoginValueCalls stands for.
+func LoginValueOf(call string) LoginValues {
+	for _, f := range loginFunctions {
+		if strings.EqualFold(strings.TrimRight(call, " ("), f.name) {
+			return f.value
+		}
+	}
+	return 0
+}
+
+// LoginValues returns the values that the request, or code that it runs, uses.
+func (v *Verdict) LoginValues() LoginValues { return v.login }
+
+// UsesLoginDatabase reports whether the request calls ORIGINAL_DB_NAME().
+func (v *Verdict) UsesLoginDatabase() bool { return v.login&LoginDatabase != 0 }
+
+// LoginValues returns the values that the module, or code that it runs, uses.
+func (m *Module) LoginValues() LoginValues { return m.login }
+
+// UsesHostName reports whether the module has the effect of that name.
+func (m *Module) UsesHostName() bool { return m.effects&UsesHostName != 0 }
+
+// WithLoginValues returns n for a database in which modules or column defaults use these values too.
+func (n *Names) WithLoginValues(used LoginValues) *Names {
+	with := *n
+	with.login |= used
+	return &with
+}
+
+// WithHostNameCall is WithLoginValues for a search that does not report which call it has found.
+func (n *Names) WithHostNameCall() *Names { return n.WithLoginValues(LoginNames) }
+
+// LoginValues returns the values that any code of the database is known to use. n may be nil.
+func (n *Names) LoginValues() LoginValues {
+	if n == nil {
+		return 0
+	}
+	return n.login
+}
+
+// CallsHostName reports whether LoginValues has LoginHostName.
+func (n *Names) CallsHostName() bool { return n.LoginValues()&LoginHostName != 0 }
+
+// followLoginValues looks for calls of loginFunctions. Without parentheses, such a name is a column's.
+func (r *reader) followLoginValues(t *token) {
+	if r.loginFunction != 0 && t.is('(') && !r.body {
+		r.useLoginValues(r.loginFunction)
+	}
+	r.loginFunction = 0
+	if t.kind != tokWord {
+		return
+	}
+	for i := range loginFunctions {
+		if f := &loginFunctions[i]; len(t.text) == 2*len(f.name) && is(t.text, f.name) {
+			r.loginFunction = f.value
+		}
+	}
+}
+
+func (r *reader) useLoginValues(used LoginValues) {
+	r.v.login |= used
+	if used&^LoginDatabase != 0 {
+		r.v.Effects |= UsesHostName
+	}
+}
