@@ -1,6 +1,7 @@
 package configs
 
 import (
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -12,6 +13,7 @@ type Router struct {
 	c       *Config
 	ids     map[string]string // bucket ids, by folded id
 	listed  map[string]int32  // index into c.Buckets or inSeveral, by folded database name
+	listing []string          // ids of the buckets that get logins by their database lists
 	routes  *ruleIndex
 	users   *ruleIndex
 	tenants *ruleIndex
@@ -30,12 +32,16 @@ func NewRouter(c *Config) *Router {
 	r.listed = make(map[string]int32, count)
 	for i, b := range c.Buckets {
 		r.ids[FoldName(b.ID)] = b.ID
+		before := len(r.listed)
 		for name := range b.listed {
 			key, at := FoldName(name), int32(i)
 			if other, taken := r.listed[key]; taken && other != at {
 				at = inSeveral
 			}
 			r.listed[key] = at
+		}
+		if len(r.listed) > before && c.usesLists() {
+			r.listing = append(r.listing, b.ID)
 		}
 	}
 	r.routes = newRuleIndex(len(c.Routes), 4, func(i, field int) string {
@@ -87,6 +93,12 @@ func (r *Router) Route(l Login, directory DirectoryLookup) Decision {
 			return Decision{Bucket: r.ids[FoldName(id)], By: ByDirectory}
 		}
 	}
+	return r.fallback(l)
+}
+
+// fallback decides on a login that neither a route nor the directory knows.
+func (r *Router) fallback(l Login) Decision {
+	c := r.c
 	if c.usesLists() {
 		if i, ok := r.listed[FoldName(l.Database)]; ok && i != inSeveral {
 			return Decision{Bucket: c.Buckets[i].ID, By: ByDatabaseList}
@@ -102,6 +114,25 @@ func (r *Router) Route(l Login, directory DirectoryLookup) Decision {
 		return Decision{Bucket: c.Buckets[0].ID, By: ByOnlyBucket}
 	}
 	return Decision{By: ByNothing}
+}
+
+// Fallbacks returns the buckets to which logins with a directory name can go if the directory does
+// not have that name. A login that chooses a bucket by its server name is not considered, unless
+// the names are server names.
+func (r *Router) Fallbacks(name string) (buckets []string) {
+	var l Login
+	switch r.c.Directory.Key {
+	case DirectoryByUser:
+		buckets = slices.Clone(r.listing)
+	case DirectoryByServerName:
+		buckets, l.ServerName = slices.Clone(r.listing), name
+	default:
+		l.Database = name
+	}
+	if id := r.fallback(l).Bucket; id != "" && !slices.Contains(buckets, id) {
+		buckets = append(buckets, id)
+	}
+	return buckets
 }
 
 // MatchRoute returns the index of the first route that matches l, or -1.

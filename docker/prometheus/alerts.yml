@@ -258,6 +258,15 @@ groups:
           description: '{{ $labels.instance }} routes by its last good mapping, and does not see tenants that were added or moved since.'
           runbook_url: docs/runbook.md#sluicedirectorystale
 
+      - alert: SluiceDirectoryNamesMissing
+        expr: proxy_directory_missing_names > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Names are missing from the tenant directory of {{ $labels.instance }}'
+          description: '{{ $labels.instance }} keeps their last bucket, because their removal would send them to another server. Restore them or confirm the removal.'
+          runbook_url: docs/runbook.md#sluicedirectorynamesmissing
+
       - alert: SluiceDirectoryNotSaved
         expr: proxy_directory_saved == 0
         for: 10m

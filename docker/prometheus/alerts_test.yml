@@ -788,6 +788,31 @@ tests:
         eval_time: 15m
         exp_alerts: []
 
+  - name: SluiceDirectoryNamesMissing fires
+    interval: 15s
+    input_series:
+      - series: 'proxy_directory_missing_names{instance="n1:9090"}'
+        values: '3x60'
+    alert_rule_test:
+      - alertname: SluiceDirectoryNamesMissing
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {instance: 'n1:9090', severity: warning}
+            exp_annotations:
+              summary: 'Names are missing from the tenant directory of n1:9090'
+              description: 'n1:9090 keeps their last bucket, because their removal would send them to another server. Restore them or confirm the removal.'
+              runbook_url: docs/runbook.md#sluicedirectorynamesmissing
+
+  - name: SluiceDirectoryNamesMissing does not fire
+    interval: 15s
+    input_series:
+      - series: 'proxy_directory_missing_names{instance="n1:9090"}'
+        values: '0x56 3x4'
+    alert_rule_test:
+      - alertname: SluiceDirectoryNamesMissing
+        eval_time: 15m
+        exp_alerts: []
+
   - name: SluiceDirectoryNotSaved fires
     interval: 15s
     input_series:

@@ -70,9 +70,12 @@ func (f *findings) checkDirectory(ctx context.Context, cfg *configs.Config, conn
 		f.passed = append(f.passed, source+": not run without --connect")
 		return nil
 	}
-	m, err := directory.Read(ctx, cfg)
+	m, err := directory.Preview(ctx, cfg)
 	if err != nil {
 		return err
+	}
+	if w := m.MissingWarning(); w != "" {
+		f.warnings = append(f.warnings, source+": "+w)
 	}
 	for _, w := range m.Warnings {
 		f.warnings = append(f.warnings, source+": "+w)

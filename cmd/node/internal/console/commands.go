@@ -16,6 +16,7 @@ var commands = []struct {
 	{"SHOW", "SHOW BUCKETS", configs.RoleStats, "buckets: this node's slots, connections and limit, and the fleet's totals"},
 	{"SHOW", "SHOW DATABASES [bucket]", configs.RoleStats, "databases, with their bucket and number of connections"},
 	{"SHOW", "SHOW ROUTE name", configs.RoleStats, "the bucket that a database or directory name is routed to, and why"},
+	{"SHOW", "SHOW REMOVALS [bucket]", configs.RoleStats, "names that the directory no longer has, and that keep their last bucket until CONFIRM"},
 	{"SHOW", "SHOW STATS [bucket]", configs.RoleStats, "request counts, durations and wait times since the node started"},
 	{"SHOW", "SHOW STATEMENTS [bucket]", configs.RoleStats, "normalized statements, ordered by total connection time"},
 	{"SHOW", "SHOW TENANTS [bucket]", configs.RoleStats, "tenants, ordered by total connection time"},
@@ -46,6 +47,8 @@ var commands = []struct {
 	{"KILL", "KILL client ...", configs.RoleOperator, "disconnect clients of this node, by their ids in SHOW CLIENTS (not SPIDs)"},
 	{"KILL", "KILL WHERE filter", configs.RoleOperator, "disconnect the clients of this node that match the filter"},
 	{"RELOAD", "RELOAD", configs.RoleAdmin, "reload this node's configuration, like SIGHUP"},
+	{"CONFIRM", "CONFIRM REMOVAL name", configs.RoleAdmin, "on this node, let a name in SHOW REMOVALS go to another server"},
+	{"CONFIRM", "CONFIRM REMOVALS count", configs.RoleAdmin, "the same for all names in SHOW REMOVALS, if there are that many"},
 	{"DRAIN", "DRAIN", configs.RoleAdmin, "shut this node down gracefully, like SIGTERM"},
 	{"SHUTDOWN", "SHUTDOWN", configs.RoleAdmin, "alias of DRAIN"},
 }

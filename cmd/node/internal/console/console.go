@@ -14,6 +14,7 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/directory"
 	"sluice.internal/sluice.git/cmd/node/internal/status"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/tds"
@@ -23,6 +24,8 @@ import (
 type Node interface {
 	// Reload reads the configuration again.
 	Reload() error
+	// ConfirmRemovals lets names that the directory lacks go to another server, and counts them.
+	ConfirmRemovals(directory.Confirmation) (int, error)
 	// Vacate closes idle connections in a database of a bucket's server, "" for all
 	// of its databases, on all nodes.
 	Vacate(bucket, database string)

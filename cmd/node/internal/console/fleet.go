@@ -16,7 +16,7 @@ import (
 )
 
 // fleetVerbs are the commands that take the prefix FLEET.
-var fleetVerbs = []string{"SHOW", "KILL", "PAUSE", "RESUME", "DISABLE", "ENABLE", "WAIT_CLOSE", "RELOAD"}
+var fleetVerbs = []string{"SHOW", "KILL", "PAUSE", "RESUME", "DISABLE", "ENABLE", "WAIT_CLOSE", "RELOAD", "CONFIRM"}
 
 const (
 	answerWithin = 5 * time.Second // for a node's answer, after the time that the command waits
@@ -76,7 +76,7 @@ func checkFleet(st piece) *refusal.Error {
 // timeFor returns how long nodes may take to answer a command.
 func (o *operator) timeFor(st piece) time.Duration {
 	switch st.verb {
-	case "RELOAD":
+	case "RELOAD", "CONFIRM":
 		return reloadWithin
 	case "PAUSE", "WAIT_CLOSE":
 		wait, _ := patience(st.verb, st.args[max(len(st.args)-1, 0):])

@@ -25,7 +25,7 @@ const (
 )
 
 // mostArgs is how many words may follow a command.
-var mostArgs = map[string]int{"PAUSE": 2, "RESUME": 1, "DISABLE": 1, "ENABLE": 1, "RECONNECT": 2, "WAIT_CLOSE": 2, "KILL": 1000, "SHUTDOWN": 1}
+var mostArgs = map[string]int{"PAUSE": 2, "RESUME": 1, "DISABLE": 1, "ENABLE": 1, "RECONNECT": 2, "WAIT_CLOSE": 2, "KILL": 1000, "SHUTDOWN": 1, "CONFIRM": 2}
 
 // order carries out a command that changes something.
 func (o *operator) order(st piece, a *session.ConsoleAnswer) (status.Table, *refusal.Error) {
@@ -51,13 +51,15 @@ func (o *operator) order(st piece, a *session.ConsoleAnswer) (status.Table, *ref
 		return o.local(o.waitClose(st.args))
 	case "KILL":
 		return o.local(o.kill(st))
+	case "CONFIRM":
+		return o.local(o.confirm(st.args))
 	case "RELOAD":
 		if err := o.node.Reload(); errors.Is(err, directory.ErrStale) {
 			return status.Table{}, badCommand("RELOAD incomplete: %v", err)
 		} else if err != nil {
 			return status.Table{}, badCommand("RELOAD failed, keeping the current configuration: %s", strings.TrimSpace(err.Error()))
 		}
-		return o.local(said("reloaded; the log lists any changes that require a restart"), nil)
+		return o.local(said("reloaded; the log lists any changes that require a restart"+o.missingNames()), nil)
 	}
 	if len(st.args) > 0 && !wordIn(st.args[0], []string{"WAIT_FOR_CLIENTS", "WAIT_FOR_SERVERS"}) {
 		return status.Table{}, badCommand("SHUTDOWN accepts only WAIT_FOR_CLIENTS; it always waits for clients, for up to shutdown_timeout")

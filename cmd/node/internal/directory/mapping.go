@@ -6,6 +6,9 @@ package directory
 import (
 	"errors"
 	"fmt"
+	"iter"
+	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -29,6 +32,8 @@ type Mapping struct {
 	entries map[string]entry // by folded name
 	buckets []string         // ids; the first is "", for unassigned names
 	counts  []int            // names per bucket
+	// missing has the last bucket of names that the source lacks, by folded name; see KeepMissing.
+	missing map[string]string
 
 	// Warnings are about input that was accepted, but may not mean what its author thinks.
 	Warnings []string
@@ -38,11 +43,46 @@ type entry struct{ bucket, line int32 }
 
 // Lookup returns the bucket of a name. It is "" for a name that is listed without one.
 func (m *Mapping) Lookup(name string) (bucket string, found bool) {
-	e, found := m.entries[configs.FoldName(compose(name))]
-	return m.buckets[e.bucket], found
+	key := keyOf(name)
+	if e, found := m.entries[key]; found {
+		return m.buckets[e.bucket], true
+	}
+	bucket, found = m.missing[key]
+	return bucket, found
 }
 
-// Len returns the number of names.
+func keyOf(name string) string { return configs.FoldName(compose(name)) }
+
+// display returns a folded name for people to read. Folding leaves some letters in upper case.
+func display(key string) string {
+	if lower := strings.ToLower(key); configs.FoldName(lower) == key {
+		return lower
+	}
+	return key
+}
+
+// firstNames returns the first few of some folded names, in order.
+func firstNames(keys iter.Seq[string]) (first []string) {
+	const few = 3
+	for key := range keys {
+		if i, _ := slices.BinarySearch(first, key); i < few {
+			first = slices.Insert(first, i, key)
+			first = first[:min(len(first), few)]
+		}
+	}
+	return first
+}
+
+// examples quotes the first few of some folded names.
+func examples(keys iter.Seq[string]) string {
+	names := firstNames(keys)
+	for i, key := range names {
+		names[i] = strconv.Quote(display(key))
+	}
+	return strings.Join(names, ", ")
+}
+
+// Len returns the number of names in the source.
 func (m *Mapping) Len() int { return len(m.entries) }
 
 // Count returns the number of names that are mapped to a bucket.

@@ -32,3 +32,17 @@ func TestReleasedCopyStartsANode(t *testing.T) {
 		}
 	}
 }
+
+func TestReleasedCopyProtectsItsNames(t *testing.T) {
+	c := releasedConfig(t)
+	c.DefaultBucket = "b1"
+	if err := os.CopyFS(c.Limits.StateDir, os.DirFS("testdata/0.3.1")); err != nil {
+		t.Fatal(err)
+	}
+	s, err := (*State)(nil).Next(t.Context(), c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Directory.File = fileConfig(t).Directory.File
+	expectMissing(t, advance(t, s, c, "t0,b1\nclosed,\n").Mapping, "müller gmbh", "shop")
+}

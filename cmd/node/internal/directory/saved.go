@@ -19,8 +19,13 @@ import (
 )
 
 // The saved copy of a mapping is a line of JSON (savedHeader), then one line per name: the
-// position of its bucket in the header, a tab, and the folded name.
-const savedVersion = 1
+// position of its bucket in the header, a tab, and the folded name. Version 2 adds a line for each
+// missing name: the id of its last bucket, a tab, and the folded name. A mapping without missing
+// names is saved as version 1, so that a rollback can use it.
+const (
+	savedVersion        = 1
+	savedVersionMissing = 2
+)
 
 type savedHeader struct {
 	Version  int       `json:"version"`
@@ -28,6 +33,7 @@ type savedHeader struct {
 	Read     time.Time `json:"read"`
 	Buckets  []string  `json:"buckets"`
 	Entries  int       `json:"entries"`
+	Missing  int       `json:"missing,omitempty"`
 	Checksum uint32    `json:"checksum"`
 }
 
@@ -40,8 +46,8 @@ func savedPath(c *configs.Config, source string) string {
 // checksum does not depend on the order of the entries.
 func (m *Mapping) checksum() (sum uint32) {
 	var line []byte
-	for name, e := range m.entries {
-		line = append(append(append(line[:0], m.buckets[e.bucket]...), '\t'), name...)
+	for name, bucket := range m.all {
+		line = append(append(append(line[:0], bucket...), '\t'), name...)
 		sum += crc32.ChecksumIEEE(line)
 	}
 	return sum
@@ -55,9 +61,16 @@ func save(path, source string, m *Mapping, read time.Time) error {
 	}
 	defer func() { _ = os.Remove(f.Name()) }() // unless it was renamed
 	w := bufio.NewWriter(f)
-	err = json.NewEncoder(w).Encode(savedHeader{savedVersion, source, read, m.buckets[1:], m.Len(), m.checksum()})
+	h := savedHeader{savedVersion, source, read, m.buckets[1:], m.Len(), m.Missing(), m.checksum()}
+	if h.Missing > 0 {
+		h.Version = savedVersionMissing
+	}
+	err = json.NewEncoder(w).Encode(h)
 	for name, e := range m.entries {
 		fmt.Fprintf(w, "%d\t%s\n", e.bucket, name) // Flush returns the error
+	}
+	for name, bucket := range m.missing {
+		fmt.Fprintf(w, "%s\t%s\n", bucket, name)
 	}
 	if err := errors.Join(err, w.Flush(), f.Sync(), f.Close()); err != nil {
 		return err
@@ -74,8 +87,8 @@ func save(path, source string, m *Mapping, read time.Time) error {
 }
 
 // loadSaved reads the copy of a source's mapping, and when that was read from the source.
-func loadSaved(path, source string) (*Mapping, time.Time, error) {
-	f, err := openOwn(path)
+func loadSaved(path, source string, trusts func(owner int) bool) (*Mapping, time.Time, error) {
+	f, err := openTrusted(path, trusts)
 	if err != nil {
 		return nil, time.Time{}, err
 	}
@@ -86,35 +99,42 @@ func loadSaved(path, source string) (*Mapping, time.Time, error) {
 	switch {
 	case !lines.Scan() || json.Unmarshal(lines.Bytes(), &h) != nil:
 		return nil, time.Time{}, errDamaged
-	case h.Version != savedVersion:
-		return nil, time.Time{}, fmt.Errorf("its format version is %d, not %d", h.Version, savedVersion)
+	case h.Version != savedVersion && h.Version != savedVersionMissing:
+		return nil, time.Time{}, fmt.Errorf("its format version is %d, and the latest known is %d", h.Version, savedVersionMissing)
 	case h.Source != source:
 		return nil, time.Time{}, errors.New("it is a copy of another source")
 	}
 	b := newBuilder(h.Buckets, "line")
-	for line := 2; lines.Scan(); line++ {
+	for line := 2; b.m.Len() < h.Entries && lines.Scan(); line++ {
 		number, name, _ := strings.Cut(lines.Text(), "\t")
 		i, err := strconv.Atoi(number)
 		if err != nil || i < 0 || i > len(h.Buckets) || b.add(line, name, b.m.buckets[i]) != nil {
 			return nil, time.Time{}, errDamaged
 		}
 	}
-	if lines.Err() != nil || b.m.Len() != h.Entries || b.m.checksum() != h.Checksum {
+	b.m.missing = map[string]string{}
+	for b.m.Missing() <= maxEntries && lines.Scan() {
+		bucket, name, _ := strings.Cut(lines.Text(), "\t")
+		b.m.missing[name] = bucket
+	}
+	if lines.Err() != nil || b.m.Len() != h.Entries || b.m.Missing() != h.Missing || b.m.checksum() != h.Checksum {
 		return nil, time.Time{}, errDamaged
 	}
 	m, err := b.finish()
 	return m, h.Read, err
 }
 
-// openOwn opens a file only if it belongs to this user. The default for limits.state_dir is the
+func isThisUser(owner int) bool { return owner == os.Geteuid() }
+
+// openTrusted opens a file only if its owner is trusted. The default for limits.state_dir is the
 // temporary directory, where anyone can create files.
-func openOwn(path string) (*os.File, error) {
+func openTrusted(path string, trusts func(owner int) bool) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
 	}
 	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
-		if stat, ok := info.Sys().(*syscall.Stat_t); ok && int(stat.Uid) == os.Geteuid() {
+		if stat, ok := info.Sys().(*syscall.Stat_t); ok && trusts(int(stat.Uid)) {
 			return f, nil
 		}
 	}

@@ -3,7 +3,10 @@ package directory
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"path/filepath"
 
 	"sluice.internal/sluice.git/configs"
@@ -34,6 +37,26 @@ func CheckSettings(d configs.Directory) (err error) {
 func CheckStart(ctx context.Context, c *configs.Config) error {
 	_, err := (*State)(nil).Next(ctx, c)
 	return err
+}
+
+// Preview returns the mapping that a reload would put in force, or the error that it would report.
+// The node's saved copy stands for the node's mapping, and is not changed.
+func Preview(ctx context.Context, c *configs.Config) (*Mapping, error) {
+	m, err := Read(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	id := fingerprint(c.Directory)
+	path := savedPath(c, id)
+	// Root checks the files of a service that runs as another user.
+	previous, _, err := loadSaved(path, id, func(owner int) bool { return isThisUser(owner) || os.Geteuid() == 0 })
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		m.Warnings = append(m.Warnings, fmt.Sprintf("removed names were not checked, because the node's saved copy %s cannot be used: %v", path, err))
+	}
+	if err := (&State{Mapping: previous}).accept(m, previous, c); err != nil {
+		return nil, sourceError(c.Directory, err)
+	}
+	return m, nil
 }
 
 // Describe names a source in messages.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"os"
 	"time"
 
@@ -25,7 +26,8 @@ type State struct {
 	SaveErr   error     // why Mapping has no saved copy
 	Source    string    // for messages
 	changes   Changes   // made by the latest read
-	id, saved string    // fingerprint of the source, and path of the copy
+	key       configs.DirectoryKey
+	id, saved string // fingerprint of the source, and path of the copy
 	unsaved   bool
 }
 
@@ -37,17 +39,21 @@ func (s *State) Next(ctx context.Context, c *configs.Config) (*State, error) {
 	if !d.Enabled() {
 		return nil, nil
 	}
-	next := State{Source: Describe(d), id: fingerprint(d)}
+	next := State{Source: Describe(d), key: d.Key, id: fingerprint(d)}
 	var noCopy error
 	if s != nil && s.id == next.id {
 		next = *s
 		next.changes, next.unsaved = Changes{}, s.SaveErr != nil
 	} else if next.saved = savedPath(c, next.id); s == nil {
-		next.Mapping, next.Read, noCopy = loadSaved(next.saved, next.id)
+		next.Mapping, next.Read, noCopy = loadSaved(next.saved, next.id, isThisUser)
 	}
 	m, err := Read(ctx, c)
 	if err == nil {
-		if err = next.accept(m, d.MaxRemovedPercent); err != nil {
+		previous := next.Mapping
+		if previous == nil && s != nil && s.key == d.Key { // another source for the same names
+			previous = s.Mapping
+		}
+		if err = next.accept(m, previous, c); err != nil {
 			err = sourceError(d, err)
 		}
 	}
@@ -60,16 +66,22 @@ func (s *State) Next(ctx context.Context, c *configs.Config) (*State, error) {
 	return nil, err
 }
 
-// accept makes m the last good mapping, unless it removes too many names.
-func (s *State) accept(m *Mapping, maxRemovedPercent int) error {
+// accept makes m the last good mapping, unless it removes too many names. It keeps the missing
+// names of previous, which may be nil.
+func (s *State) accept(m, previous *Mapping, c *configs.Config) error {
 	changes := Changes{Added: m.Len()}
 	if s.Mapping != nil {
 		changes = m.changesFrom(s.Mapping)
-		if err := changes.checkRemovals(s.Mapping.Len(), maxRemovedPercent); err != nil {
+		if err := changes.checkRemovals(s.Mapping.Len(), c.Directory.MaxRemovedPercent); err != nil {
 			return err
 		}
 	}
-	if s.Read, s.changes = time.Now(), changes; changes != (Changes{}) {
+	if previous != nil && (changes != (Changes{}) || previous.Missing() > 0) {
+		if err := m.keepFrom(previous, c); err != nil {
+			return err
+		}
+	}
+	if s.Read, s.changes = time.Now(), changes; changes != (Changes{}) || m.Missing() != s.Mapping.Missing() {
 		s.Mapping, s.unsaved = m, true
 	}
 	return nil
@@ -102,6 +114,9 @@ func (s *State) Commit(previous *State, log *slog.Logger) {
 		log.Info("directory loaded", "source", s.Source, "entries", s.Mapping.Len(), "added", s.changes.Added, "moved", s.changes.Moved, "removed", s.changes.Removed)
 		for _, w := range s.Mapping.Warnings {
 			log.Warn(s.Source + ": " + w)
+		}
+		if n := s.Mapping.Missing(); n > 0 {
+			log.Error("names are missing from the directory; keeping their last bucket until CONFIRM REMOVALS", "source", s.Source, "missing", n, "examples", examples(maps.Keys(s.Mapping.missing)))
 		}
 	}
 }

@@ -20,7 +20,7 @@ func fileConfig(tb testing.TB) *configs.Config {
 	c := configs.Defaults()
 	c.Limits.StateDir, c.Directory.File = tb.TempDir(), filepath.Join(tb.TempDir(), "tenants.csv")
 	for _, id := range testBuckets {
-		c.Buckets = append(c.Buckets, configs.Bucket{ID: id})
+		c.Buckets = append(c.Buckets, configs.Bucket{ID: id, Host: id})
 	}
 	return c
 }
@@ -125,7 +125,7 @@ func TestUnusableSavedCopy(t *testing.T) {
 		{good[:len(good)-len("1\tt0\n")], "damaged"},
 		{bytes.Replace(good, []byte("1\tt0"), []byte("2\tt0"), 1), "damaged"},
 		{bytes.Replace(good, []byte("1\tt0"), []byte("9\tt0"), 1), "damaged"},
-		{bytes.Replace(good, []byte(`"version":1`), []byte(`"version":2`), 1), "format version is 2"},
+		{bytes.Replace(good, []byte(`"version":1`), []byte(`"version":3`), 1), "format version is 3"},
 		{bytes.Replace(good, []byte(s.id), []byte("x"), 1), "another source"},
 	} {
 		write(t, s.saved, string(tt.data))

@@ -64,15 +64,38 @@ func (n *Node) refreshDirectoryPeriodically() {
 func (n *Node) refreshDirectory() {
 	n.reloading.Lock()
 	defer n.reloading.Unlock()
+	n.readDirectory()
+}
+
+// ConfirmRemovals lets names that the directory lacks go to another server, and returns how many
+// there were. It reads the source first, because this node may not have seen the removal yet.
+func (n *Node) ConfirmRemovals(c directory.Confirmation) (int, error) {
+	n.reloading.Lock()
+	defer n.reloading.Unlock()
+	n.readDirectory()
+	old := n.directory
+	state, err := old.Confirm(c)
+	if err != nil || state == old {
+		return 0, err
+	}
+	n.publishDirectory(state)
+	return old.Mapping.Missing() - state.Mapping.Missing(), nil
+}
+
+func (n *Node) readDirectory() {
 	old := n.directory
 	state, err := old.Next(n.operators, n.cfg)
 	if err != nil { // a relative path, or a file in the connection string, no longer resolves
 		failed := *old
 		failed.Err, state = err, &failed
 	}
-	if state == nil || n.operators.Err() != nil {
-		return
+	if state != nil && n.operators.Err() == nil {
+		n.publishDirectory(state)
 	}
+}
+
+func (n *Node) publishDirectory(state *directory.State) {
+	old := n.directory
 	state.Commit(old, n.log.Logger)
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -108,6 +108,41 @@ func TestDirectoryOutage(t *testing.T) {
 	}
 }
 
+func TestRemovedNameKeepsItsServerUntilConfirmed(t *testing.T) {
+	t.Parallel()
+	c := directoryConfig(t, "app1,b2\napp2,b2\napp3,b2\n")
+	c.DefaultBucket, c.Buckets[0] = "b1", nodetest.Bucket("b1", nodetest.Server(t, sandbox.Options{}), 2)
+	n := nodetest.Start(t, c)
+	replaceDirectory(t, c, "app3,b2\n")
+	n.Next = c
+	if rows := nodetest.Rows(t, n.Console(t, configs.RoleAdmin), "RELOAD"); !strings.Contains(rows[0]["result"], "CONFIRM REMOVALS 2") {
+		t.Errorf("RELOAD: %v", rows)
+	}
+	n.End(n.Close)
+	n = nodetest.Start(t, c)
+	expect := func(missing float64, app1, app2 string) {
+		t.Helper()
+		_, health := n.Get(t, "health", "/health")
+		if got, _ := n.Metric(t, "proxy_directory_missing_names"); got != missing || strings.Contains(health, "degraded") != (missing > 0) || routedTo(n, "app1") != app1 || routedTo(n, "app2") != app2 {
+			t.Errorf("%v missing, app1 in %s, app2 in %s, health %s", got, routedTo(n, "app1"), routedTo(n, "app2"), health)
+		}
+	}
+	console := n.Console(t, configs.RoleAdmin)
+	if rows := nodetest.Rows(t, console, "FLEET SHOW REMOVALS"); len(rows) != 2 || rows[0]["name"]+rows[0]["bucket"]+rows[0]["after_confirmation"] != "app1b2b1" {
+		t.Errorf("SHOW REMOVALS: %v", rows)
+	}
+	for command, want := range map[string]string{"CONFIRM REMOVALS": "requires", "CONFIRM REMOVALS 1": "is 2, not 1", "CONFIRM REMOVAL app3": "still lists"} {
+		if _, err := nodetest.QueryRows(t.Context(), console, command); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", command, err)
+		}
+	}
+	expect(2, "b2", "b2")
+	nodetest.Rows(t, console, "CONFIRM REMOVAL app1")
+	expect(1, "b1", "b2")
+	nodetest.Rows(t, console, "FLEET CONFIRM REMOVALS 1")
+	expect(0, "b1", "b1")
+}
+
 func TestShowRoute(t *testing.T) {
 	t.Parallel()
 	c := directoryConfig(t, "app1,b2\nnew,NULL\n")

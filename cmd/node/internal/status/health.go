@@ -61,7 +61,7 @@ func (n *Node) Health() Health {
 			h.Status = "degraded"
 		}
 	}
-	if h.Directory = directoryHealth(n.Routes().Directory); h.Directory != nil && h.Directory.Error+h.Directory.SaveError != "" {
+	if h.Directory = directoryHealth(n.Routes().Directory); h.Directory != nil && h.Directory.Error+h.Directory.SaveError+h.Directory.Warning != "" {
 		h.Status = "degraded"
 	}
 	inForce := map[string]int64{}

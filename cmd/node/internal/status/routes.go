@@ -3,6 +3,7 @@ package status
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"sluice.internal/sluice.git/cmd/node/internal/directory"
@@ -22,13 +23,15 @@ type DirectoryHealth struct {
 	Read      time.Time `json:"read"`                 // when the source last delivered the mapping in force
 	Error     string    `json:"error,omitempty"`      // why the latest read failed
 	SaveError string    `json:"save_error,omitempty"` // why there is no copy for the next start
+	Missing   int       `json:"missing,omitempty"`    // names that the source lacks, and that keep their last bucket
+	Warning   string    `json:"warning,omitempty"`    // describes them
 }
 
 func directoryHealth(s *directory.State) *DirectoryHealth {
 	if s == nil {
 		return nil
 	}
-	h := &DirectoryHealth{Source: s.Source, Entries: s.Mapping.Len(), Read: s.Read}
+	h := &DirectoryHealth{Source: s.Source, Entries: s.Mapping.Len(), Read: s.Read, Missing: s.Mapping.Missing(), Warning: s.Mapping.MissingWarning()}
 	if s.Err != nil {
 		h.Error = s.Err.Error()
 	}
@@ -68,6 +71,24 @@ func showRoute(_ context.Context, n *Node, q Query) Table {
 	return t
 }
 
+// showRemovals lists the names that the directory's source lacks, and that keep their last bucket.
+func showRemovals(_ context.Context, n *Node, q Query) Table {
+	t := NewTable("name", "bucket", "after_confirmation")
+	r := n.Routes()
+	if r.Directory == nil {
+		return t
+	}
+	for _, name := range r.Directory.Mapping.MissingNames() {
+		if id, _ := r.Directory.Mapping.Lookup(name); q.Bucket == "" || strings.EqualFold(id, q.Bucket) {
+			t.Add(name, id, strings.Join(r.Router.Fallbacks(name), ", "))
+		}
+	}
+	if len(q.Where) == 0 {
+		t.truncate(q.Rows)
+	}
+	return t
+}
+
 func withName(l configs.Login, key configs.DirectoryKey, name string) configs.Login {
 	switch key {
 	case configs.DirectoryByUser:
@@ -102,6 +123,9 @@ func (r Routes) explain(d configs.Decision, name string) string {
 			text += "; refused: the name has no bucket"
 		} else if d.Bucket == "" {
 			text += "; refused: bucket " + id + " is not configured"
+		}
+		if r.Directory.Mapping.IsMissing(name) {
+			text += "; the source no longer has the name, see SHOW REMOVALS"
 		}
 		if r.Directory.Err != nil {
 			text += "; the latest read failed, see /health"

@@ -24,7 +24,7 @@ func Views() map[string]View {
 		"nodes": showNodes, "pins": showPins, "config": showConfig, "lists": showLists, "version": showVersion,
 		"databases": showDatabases, "users": showUsers, "servers": showBackends, "sockets": showSockets,
 		"stats": showStats, "statements": showStatements, "tenants": showTenants, "pooling": showPooling, "client": showClient,
-		"route":  showRoute,
+		"route": showRoute, "removals": showRemovals,
 		"pauses": showPauses,
 	}
 }

@@ -143,6 +143,7 @@ var unmoved = map[string]string{
 	"proxy_backend_reset_check_failed":              "TestFailedResetCheckStopsSharing does",
 
 	"proxy_directory_entries":                             "TestDirectoryOutage does",
+	"proxy_directory_missing_names":                       "TestRemovedNameKeepsItsServerUntilConfirmed does",
 	"proxy_directory_saved":                               "TestDirectoryOutage does",
 	"proxy_directory_last_read_successful":                "TestDirectoryOutage does",
 	"proxy_directory_last_read_success_timestamp_seconds": "TestDirectoryOutage does",

@@ -1,0 +1,126 @@
+package directory
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+
+	"sluice.internal/sluice.git/configs"
+)
+
+// A source that lacks a name does not show whether the name was removed or the source is incomplete.
+// So a removal alone never sends a name to another server: an operator must confirm it.
+
+// KeepMissing returns the names that keep their last bucket although the source lacks them.
+// previous has every name in force before the read with its bucket, including those kept earlier.
+// listed reports whether the source has a name now. reroutes reports whether a name would go to
+// another server than that of a bucket if the directory did not have it.
+func KeepMissing(previous iter.Seq2[string, string], listed func(name string) bool, reroutes func(name, bucket string) bool) map[string]string {
+	kept := map[string]string{}
+	for name, bucket := range previous {
+		if !listed(name) && reroutes(name, bucket) {
+			kept[name] = bucket
+		}
+	}
+	return kept
+}
+
+// Reroutes returns the last argument of KeepMissing for a configuration. A refusal is not another
+// server. For a name without a configured bucket, whose logins are refused, every server is.
+func Reroutes(c *configs.Config) func(name, bucket string) bool {
+	router, servers := configs.NewRouter(c), map[string]string{}
+	for _, b := range c.EffectiveBuckets() {
+		servers[configs.FoldName(b.ID)] = strings.ToLower(b.Addr())
+	}
+	return func(name, bucket string) bool {
+		server := servers[configs.FoldName(bucket)]
+		return slices.ContainsFunc(router.Fallbacks(name), func(id string) bool { return servers[configs.FoldName(id)] != server })
+	}
+}
+
+// all yields the folded names in force, with their buckets.
+func (m *Mapping) all(yield func(name, bucket string) bool) {
+	for name, e := range m.entries {
+		if !yield(name, m.buckets[e.bucket]) {
+			return
+		}
+	}
+	maps.All(m.missing)(yield)
+}
+
+// keepFrom adds the names that m must keep from the previous mapping.
+func (m *Mapping) keepFrom(previous *Mapping, c *configs.Config) error {
+	listed := func(name string) bool { _, found := m.entries[name]; return found }
+	if m.missing = KeepMissing(previous.all, listed, Reroutes(c)); len(m.missing) > maxEntries {
+		return fmt.Errorf("more than %d removals are unconfirmed", maxEntries)
+	}
+	return nil
+}
+
+// Missing returns the number of names that the source lacks, and that keep their last bucket.
+func (m *Mapping) Missing() int { return len(m.missing) }
+
+// IsMissing reports whether name is one of them.
+func (m *Mapping) IsMissing(name string) bool {
+	_, found := m.missing[keyOf(name)]
+	return found
+}
+
+// MissingNames returns them in order, and in lower case.
+func (m *Mapping) MissingNames() []string {
+	names := slices.Sorted(maps.Keys(m.missing))
+	for i, name := range names {
+		names[i] = display(name)
+	}
+	return names
+}
+
+// MissingWarning describes them for an operator. It is "" if there are none.
+func (m *Mapping) MissingWarning() string {
+	if len(m.missing) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("missing names keep their last bucket, because their removal would send them to another server: %d, such as %s; restore them, or see SHOW REMOVALS and run CONFIRM REMOVALS %[1]d",
+		len(m.missing), examples(maps.Keys(m.missing)))
+}
+
+// Confirmation is an operator's consent to removals: to that of Name, or else to all of them if
+// there are Count. The count keeps it from covering names that the operator has not seen.
+type Confirmation struct {
+	Name  string
+	Count int
+}
+
+// ErrNone means that no directory is configured.
+var ErrNone = errors.New("no directory is configured")
+
+// Confirm returns the state in which the confirmed names have lost their last bucket. A name that
+// has already lost it is no error, so that a command for the fleet can be repeated.
+func (s *State) Confirm(c Confirmation) (*State, error) {
+	switch {
+	case s == nil:
+		return nil, ErrNone
+	case s.Err != nil:
+		return nil, s.Err
+	}
+	next, m := *s, *s.Mapping
+	switch _, listed := m.entries[keyOf(c.Name)]; {
+	case listed:
+		return nil, fmt.Errorf("%s still lists %q", s.Source, c.Name)
+	case c.Name != "":
+		m.missing = maps.Clone(m.missing)
+		delete(m.missing, keyOf(c.Name))
+	case len(m.missing) != c.Count && len(m.missing) > 0:
+		return nil, fmt.Errorf("the number of missing names is %d, not %d; SHOW REMOVALS lists them", len(m.missing), c.Count)
+	default:
+		m.missing = nil
+	}
+	if len(m.missing) == s.Mapping.Missing() {
+		return s, nil
+	}
+	next.Mapping, next.changes, next.unsaved = &m, Changes{}, true
+	return &next, nil
+}
