@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,13 @@ const (
 	nothing        = "IF 1 = 0 SELECT 1"
 )
 
+// zeroContext removes a CONTEXT_INFO that may be an earlier client's, and reports that it did.
+// What was never set must stay NULL.
+const (
+	contextZeroed = "sluice: CONTEXT_INFO was cleared"
+	zeroContext   = "IF CONTEXT_INFO() IS NOT NULL BEGIN SET CONTEXT_INFO 0x PRINT '" + contextZeroed + "' END"
+)
+
 // ErrKept means that something is left in a session that no reset takes back.
 var ErrKept = errors.New("backend: the connection has state that a reset does not clear")
 
@@ -32,9 +40,10 @@ var ErrNotReset = errors.New("backend: reset was not acknowledged")
 // cleaning is the batch that comes with a reset. It clears what a reset keeps or may keep: the
 // isolation level, open keys and the seed of RAND. Where it is not known that
 // RESETCONNECTION takes a session back to the login's database and empties
-// CONTEXT_INFO, the batch does: Babelfish leaves both as they are. What was never
-// set must stay NULL.
-func (a *Answer) cleaning() string {
+// CONTEXT_INFO, the batch does: Babelfish leaves both as they are.
+func (a *Answer) cleaning() string { return a.cleaningWith(!a.Traits.Contextless) }
+
+func (a *Answer) cleaningWith(zero bool) string {
 	var parts []string
 	if !a.Traits.OneLevel {
 		parts = append(parts, setLevel) // first: Babelfish refuses it after an expression
@@ -49,8 +58,8 @@ func (a *Answer) cleaning() string {
 		parts = append(parts, EndTransaction)
 	}
 	doubtful := a.Traits.Keeps || a.Database != "" && !a.Recovers()
-	if doubtful && !a.Traits.Contextless {
-		parts = append(parts, "IF CONTEXT_INFO() IS NOT NULL SET CONTEXT_INFO 0x")
+	if doubtful && zero {
+		parts = append(parts, zeroContext)
 	}
 	if doubtful && a.Database != "" {
 		parts = append(parts, "USE ["+strings.ReplaceAll(a.Database, "]", "]]")+"]")
@@ -110,15 +119,13 @@ func (c *Conn) clean() error {
 	if err := c.skipUnread(); err != nil {
 		return err
 	}
-	batch := tds.SQLBatch{Headers: tds.AllHeaders{Transaction: c.Session.Transaction}, Text: c.Answer.cleaning()}.Append(make([]byte, 0, 256), c.Version)
-	payload, err := c.exchange(tds.PacketSQLBatch, tds.StatusReset, batch)
-	if err != nil {
-		return err
+	response, err := c.resetWith(c.Session.Transaction, c.Answer.cleaning())
+	if err == nil && !c.Answer.Traits.Keeps && bytes.Contains(response, tds.AppendUTF16(nil, contextZeroed)) {
+		// The value may have come from the reset itself, as a logon trigger's does. No client's
+		// value is left now, so whatever another reset sets can stay.
+		_, err = c.resetWith(0, c.Answer.cleaningWith(false))
 	}
-	if err := checkReset(payload, c.Version); err != nil {
-		if refused := (*tds.ServerError)(nil); errors.As(err, &refused) && c.learnt != nil {
-			c.learnt.refused(c.Answer)
-		}
+	if err != nil {
 		return err
 	}
 	// More than was asked for would be read as the answer to the next user's request.
@@ -126,6 +133,20 @@ func (c *Conn) clean() error {
 		return fmt.Errorf("%w: the server closed the connection or sent unexpected data", ErrUnsynced)
 	}
 	return nil
+}
+
+// resetWith runs a batch with RESETCONNECTION, and returns the response.
+func (c *Conn) resetWith(transaction uint64, text string) ([]byte, error) {
+	batch := tds.SQLBatch{Headers: tds.AllHeaders{Transaction: transaction}, Text: text}.Append(make([]byte, 0, 256), c.Version)
+	payload, err := c.exchange(tds.PacketSQLBatch, tds.StatusReset, batch)
+	if err != nil {
+		return nil, err
+	}
+	err = checkReset(payload, c.Version)
+	if refused := (*tds.ServerError)(nil); errors.As(err, &refused) && c.learnt != nil {
+		c.learnt.refused(c.Answer)
+	}
+	return payload, err
 }
 
 // skipUnread reads an outstanding response, and notes the transaction that it announces.

@@ -153,8 +153,8 @@ func TestCleaning(t *testing.T) {
 		a    Answer
 		want string
 	}{
-		{Answer{Database: "app1"}, all + " IF CONTEXT_INFO() IS NOT NULL SET CONTEXT_INFO 0x USE [app1]"},
-		{Answer{Database: "a]b"}, all + " IF CONTEXT_INFO() IS NOT NULL SET CONTEXT_INFO 0x USE [a]]b]"},
+		{Answer{Database: "app1"}, all + " " + zeroContext + " USE [app1]"},
+		{Answer{Database: "a]b"}, all + " " + zeroContext + " USE [a]]b]"},
 		{Answer{Database: "app1", Features: recovery}, all},
 		{Answer{}, all},
 		{Answer{Database: "app1", Traits: Traits{Contextless: true}}, all + " USE [app1]"},

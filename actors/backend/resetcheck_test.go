@@ -133,7 +133,7 @@ func TestResetCheck(t *testing.T) {
 		{name: "lock", keeps: `EXEC sp_getapplock .*?Timeout = 0`, want: kept("application locks")},
 		{name: "transaction", keeps: keepsTransaction, want: ResetCheck{Cleaned: "open transactions"}},
 		{name: "CONTEXT_INFO", keeps: setContext, want: ResetCheck{Cleaned: "CONTEXT_INFO"}},
-		{name: "cleanup has no effect", keeps: setContext, rewrite: replacing("IS NOT NULL SET CONTEXT_INFO", nothing), want: kept("CONTEXT_INFO")},
+		{name: "cleanup has no effect", keeps: setContext, rewrite: replacing(zeroContext, nothing), want: kept("CONTEXT_INFO")},
 		{name: "no such procedure", rewrite: replacing("sp_set_session_context", "EXEC sp_missing")},
 		{name: "no such syntax", rewrite: replacing("CURSOR GLOBAL", "SELECT FROM")},
 		{name: "everything is refused", rewrite: replacing("", "RAISERROR('no', 16, 1)"), want: untested(
