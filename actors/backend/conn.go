@@ -32,8 +32,8 @@ type Conn struct {
 	// back: nobody else may have the connection (Clean). It is never unset, and
 	// belongs to the same as Session.
 	Kept bool
-	// Keys means that a client may have set keys of the session context, which few
-	// servers keep at a reset: Clean finds out. It belongs to the same as Session.
+	// Keys means that a client may have set keys of the session context or IDENTITY_INSERT,
+	// which few servers keep at a reset: Clean finds out. It belongs to the same as Session.
 	Keys bool
 	// Failures belong to the session that leases the connection.
 	Failures Failures

@@ -249,8 +249,8 @@ func TestOptionsAreReadBack(t *testing.T) {
 	}{
 		{"told", textAnswer(nocount), "SET NOCOUNT ON SELECT 1/0", "", 1, "SET NOCOUNT ON"}, // the second time it holds already
 		{"not set", textAnswer("0|2147483647|-1|7|mdy|2|us_english|app"), "SET NOCOUNT ON SELECT 1/0", "", 2, "SET NOCOUNT OFF"},
-		{"denied", denied, "SET NOCOUNT ON SELECT 1/0", "set_option", 1, ""},
-		{"nonsense", textAnswer("what?"), "SET NOCOUNT ON SELECT 1/0", "set_option", 1, ""},
+		{"denied", denied, "SET NOCOUNT ON SELECT 1/0", "set_option", 2, ""}, // the full and the narrow query, once each
+		{"nonsense", textAnswer("what?"), "SET NOCOUNT ON SELECT 1/0", "set_option", 2, ""},
 		{"not to be told", textAnswer(nocount), "SET ROWCOUNT 7 SELECT 1/0", "set_option", 0, ""},
 		{"pinned anyway", textAnswer(nocount), "SET NOCOUNT ON CREATE TABLE #t (a int) SELECT 1/0", "temp_table set_option", 0, ""},
 	} {

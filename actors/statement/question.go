@@ -29,7 +29,13 @@ func (st *State) Readable() bool {
 
 // Question is a batch that asks the server for what Readable says is not known,
 // for Recall; "" if that is nothing, or context only.
-func (st *State) Question() string {
+func (st *State) Question() string { return st.question(readable) }
+
+// NarrowQuestion is Question for a server that lacks a part of ReadBack: it names only the
+// options that are not known. RecallNarrow reads its answer.
+func (st *State) NarrowQuestion() string { return st.question(st.lacking()) }
+
+func (st *State) question(options Options) string {
 	var ends []string
 	for i := range st.pins {
 		if c := st.pins[i].gone(); c != "" {
@@ -40,13 +46,13 @@ func (st *State) Question() string {
 		if st.Settings.Unfollowed()&^(1<<ContextInfo) == 0 {
 			return ""
 		}
-		return ReadBack
+		return readBackOf(options)
 	}
 	told := st.findOut() + "SELECT CONCAT(" + strings.Join(ends, ", '|', ") + ", '/'"
 	if st.Settings.Unfollowed() == 0 {
 		return told + ")"
 	}
-	return told + ", " + strings.TrimPrefix(ReadBack, "SELECT CONCAT(")
+	return told + ", " + strings.TrimPrefix(readBackOf(options), "SELECT CONCAT(")
 }
 
 const (
@@ -130,7 +136,14 @@ func (p *Pin) gone() string {
 // Recall reads the answer to Question: pins that have ended, and options
 // whose value was not known. The others keep theirs: what a login made stays
 // unsaid.
-func (st *State) Recall(answer string, now time.Time) error {
+func (st *State) Recall(answer string, now time.Time) error { return st.recall(readable, answer, now) }
+
+// RecallNarrow is Recall for the answer to NarrowQuestion.
+func (st *State) RecallNarrow(answer string, now time.Time) error {
+	return st.recall(st.lacking(), answer, now)
+}
+
+func (st *State) recall(fields Options, answer string, now time.Time) error {
 	var asked []*Pin
 	for i := range st.pins {
 		if p := &st.pins[i]; p.gone() != "" {
@@ -151,7 +164,7 @@ func (st *State) Recall(answer string, now time.Time) error {
 	}
 	var err error
 	if st.Settings.Unfollowed() != 0 || len(asked) == 0 {
-		err = st.recallOptions(options, now)
+		err = st.recallOptions(fields, options, now)
 	}
 	st.drop(func(p *Pin) bool { return p.ended })
 	return err

@@ -1,8 +1,10 @@
 package statement
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -22,44 +24,102 @@ var optionBits = [...]Option{
 	NoCount, AnsiNullDfltOn, AnsiNullDfltOff, ConcatNullYieldsNull, NumericRoundAbort, XactAbort,
 }
 
+// readField is one field of the answer to ReadBack.
+type readField struct {
+	options    Options
+	expression string
+	inView     bool // a column of sys.dm_exec_sessions
+	parse      func(s *Settings, value string) bool
+}
+
+var readFields = [...]readField{
+	{followedFlags & readable, "@@OPTIONS", false, parseNumber((*Settings).setOptionBits)},
+	{1 << TextSize, "@@TEXTSIZE", false, parseOption(TextSize)},
+	{1 << LockTimeout, "@@LOCK_TIMEOUT", false, parseOption(LockTimeout)},
+	{1 << DateFirst, "@@DATEFIRST", false, parseOption(DateFirst)},
+	{1 << DateFormat, "date_format", true, (*Settings).setDateFormat},
+	{1 << Isolation, "transaction_isolation_level", true, parseNumber(func(s *Settings, n int64) bool {
+		s.setIsolation(uint8(n))
+		return n >= 1 && n <= 5
+	})},
+	{1 << Language, "@@LANGUAGE", false, func(s *Settings, name string) bool {
+		s.language, s.unknown = name, s.unknown&^(1<<Language)
+		return name != ""
+	}},
+	{1 << Database, "DB_NAME()", false, func(s *Settings, name string) bool {
+		s.database, s.unknown = name, s.unknown&^(1<<Database)
+		return name != ""
+	}},
+}
+
+func parseNumber(set func(*Settings, int64) bool) func(*Settings, string) bool {
+	return func(s *Settings, value string) bool {
+		n, err := strconv.ParseInt(value, 10, 32)
+		return err == nil && set(s, n)
+	}
+}
+
+func parseOption(o Option) func(*Settings, string) bool {
+	return parseNumber(func(s *Settings, n int64) bool { return s.setNumber(o, n) })
+}
+
+func (s *Settings) setOptionBits(n int64) bool {
+	for i, o := range optionBits {
+		bit := Options(1) << o
+		s.unknown &^= bit
+		s.known |= bit
+		s.on &^= bit
+		if n>>(i+1)&1 != 0 {
+			s.on |= bit
+		}
+	}
+	return true
+}
+
+func fieldsOf(o Options) (fields []*readField) {
+	for i := range readFields {
+		if readFields[i].options&o != 0 {
+			fields = append(fields, &readFields[i])
+		}
+	}
+	return fields
+}
+
+// readBackOf is ReadBack with only the fields that have one of the options.
+func readBackOf(o Options) string {
+	if o == readable {
+		return ReadBack
+	}
+	var expressions []string
+	from := ""
+	for _, f := range fieldsOf(o) {
+		if expressions = append(expressions, f.expression); f.inView {
+			from = " FROM sys.dm_exec_sessions WHERE session_id = @@SPID"
+		}
+	}
+	return "SELECT CONCAT(" + cmp.Or(strings.Join(expressions, ", '|', "), "''") + ", '')" + from
+}
+
 // ParseReadBack returns s with the values of options that a server answered to
 // ReadBack. What it does not tell stays as it was, unknown options too:
 // ROWCOUNT, DEADLOCK_PRIORITY, QUERY_GOVERNOR_COST_LIMIT, CONTEXT_INFO,
 // SESSION_CONTEXT, REMOTE_PROC_TRANSACTIONS and options that are not followed.
 func ParseReadBack(answer string, s Settings) (Settings, error) {
-	f := strings.SplitN(answer, "|", 8)
-	if len(f) != 8 {
-		return s, fmt.Errorf("%w: %d fields", ErrReadBack, len(f))
-	}
-	var n [6]int64
-	for i, t := range f[:6] {
-		if i == 4 {
-			continue
-		}
-		v, err := strconv.ParseInt(t, 10, 32)
-		if err != nil {
-			return s, fmt.Errorf("%w: field %d: %w", ErrReadBack, i, err)
-		}
-		n[i] = v
+	return parseReadBackOf(readable, answer, s)
+}
+
+func parseReadBackOf(o Options, answer string, s Settings) (Settings, error) {
+	fields := fieldsOf(o)
+	values := strings.SplitN(answer, "|", len(fields))
+	if len(values) != len(fields) {
+		return s, fmt.Errorf("%w: %d fields", ErrReadBack, len(values))
 	}
 	next := s
-	for i, o := range optionBits {
-		bit := Options(1) << o
-		next.unknown &^= bit
-		next.known |= bit
-		next.on &^= bit
-		if n[0]>>(i+1)&1 != 0 {
-			next.on |= bit
+	for i, f := range slices.Backward(fields) { // the language before the date options, which depend on it
+		if !f.parse(&next, values[i]) {
+			return s, fmt.Errorf("%w: invalid value of %s", ErrReadBack, f.expression)
 		}
 	}
-	next.language, next.database = f[6], f[7]
-	ok := next.setNumber(TextSize, n[1]) && next.setNumber(LockTimeout, n[2]) && next.setDateFormat(f[4]) &&
-		n[5] >= 1 && n[5] <= 5 && f[6] != "" && f[7] != ""
-	next.unknown &^= 1<<Language | 1<<Database
-	if !ok || !next.setNumber(DateFirst, n[3]) {
-		return s, fmt.Errorf("%w: a value out of range", ErrReadBack)
-	}
-	next.setIsolation(uint8(n[5]))
 	return next, nil
 }
 
@@ -73,17 +133,22 @@ const silencing Options = 1<<FmtOnly | 1<<NoExec | 1<<ParseOnly
 // PARSEONLY and the SHOWPLAN options are OFF.
 func (s *Settings) Executes() bool { return s.dry() == 0 }
 
-// recallOptions sets the options whose value was not known, from the answer to ReadBack.
-func (st *State) recallOptions(answer string, now time.Time) error {
-	read, err := ParseReadBack(answer, st.Settings)
-	if err != nil {
-		return err
-	}
+// lacking are the readable options whose values are not known.
+func (st *State) lacking() Options {
 	lack := st.Settings.unknown & readable
 	if lack.Has(Language) {
 		lack |= 1<<DateFirst | 1<<DateFormat
 	}
-	s := st.Settings.Adopt(read, lack)
+	return lack
+}
+
+// recallOptions sets the options whose value was not known, from the answer to readBackOf(asked).
+func (st *State) recallOptions(asked Options, answer string, now time.Time) error {
+	read, err := parseReadBackOf(asked, answer, st.Settings)
+	if err != nil {
+		return err
+	}
+	s := st.Settings.Adopt(read, st.lacking())
 	s.unknown &^= silencing
 	s.dates()
 	st.Settle(s, now)

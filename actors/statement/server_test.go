@@ -164,6 +164,12 @@ func TestAgainstServer(t *testing.T) {
 				t.Fatalf("%q: %v can be read back: %v", text, was, recalled.Readable())
 			}
 			if recalled.Readable() {
+				narrow := State{Settings: st.Settings}
+				narrow.Settle(st.Settings, time.Now())
+				q := narrow.NarrowQuestion()
+				if err := narrow.RecallNarrow(run(t, client, q).rows[0], time.Now()); err != nil || narrow.Pinned() || narrow.Settings.Relative(base) != actual.Relative(base) {
+					t.Fatalf("%q\n%s: %v\nread back %+v\nactual    %+v", text, q, err, narrow.Settings.Relative(base), actual.Relative(base))
+				}
 				if err := recalled.Recall(run(t, client, ReadBack).rows[0], time.Now()); err != nil || recalled.Pinned() {
 					t.Fatalf("%q: %v, pinned by %v", text, err, recalled.Pins())
 				}

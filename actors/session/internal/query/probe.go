@@ -2,6 +2,7 @@ package query
 
 import (
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"sluice.internal/sluice.git/actors/modules"
@@ -91,19 +92,35 @@ func (p Prober) InTransaction(keepRowCount bool) (open, kept bool, err error) {
 
 // ReadBack reads the options and context values that are not known, and asks whether uncertain
 // pins still exist. What the server does not return keeps its pin. No transaction may be open.
-func (p Prober) ReadBack(state *statement.State) error {
+//
+// One query reads all options, so that the server compiles few texts. If it fails, a second names
+// only those that are needed. narrow records that this helped, and the first is then skipped.
+func (p Prober) ReadBack(state *statement.State, narrow *atomic.Bool) error {
 	if err := p.readContext(state); err != nil {
 		return err
+	}
+	ask := func(text string, recall func(string, time.Time) error) error {
+		answer, err := p.value(committed(text, &state.Settings))
+		if err != nil {
+			return err
+		}
+		return recall(answer, time.Now())
 	}
 	text := state.Question()
 	if text == "" {
 		return nil
 	}
-	answer, err := p.value(committed(text, &state.Settings))
-	if err != nil {
-		return err
+	if !narrow.Load() {
+		err := ask(text, state.Recall)
+		if !IsServerError(err) && !errors.Is(err, statement.ErrReadBack) || state.NarrowQuestion() == text {
+			return err
+		}
 	}
-	return state.Recall(answer, time.Now())
+	err := ask(state.NarrowQuestion(), state.RecallNarrow)
+	if err == nil {
+		narrow.Store(true)
+	}
+	return err
 }
 
 func (p Prober) readContext(state *statement.State) error {

@@ -12,13 +12,13 @@ import (
 // wordWatch scans the requests of session pooling, which are not parsed, for words that
 // indicate session state. A false match costs only time.
 type wordWatch struct {
-	found atomic.Uint32                // of foundContext and foundState
-	last  [2*len(contextName) - 1]byte // of the previous payload, for a word that spans two packets
+	found atomic.Uint32                                      // of foundContext and foundState
+	last  [2*max(len(contextName), len(insertName)) - 1]byte // of the previous payload, for a word that spans two packets
 	n     uint8
 }
 
 const (
-	// foundContext: the client may have set session context keys, which some servers keep at a reset.
+	// foundContext: the client may have set session context keys or IDENTITY_INSERT, which some servers keep at a reset.
 	foundContext = 1 << iota
 	// foundState: since its last reset, it may have created a temporary table or taken an
 	// application lock. A drain then waits for it.
@@ -30,6 +30,7 @@ func (w *wordWatch) has(what uint32) bool { return w.found.Load()&what != 0 }
 // Each name has one underscore.
 const (
 	contextName = "session_context"
+	insertName  = "identity_insert"
 	lockName    = "sp_getapplock"
 )
 
@@ -62,7 +63,7 @@ func (w *wordWatch) payload(b []byte) {
 
 func (w *wordWatch) scan(b []byte) {
 	for at := index(b, '_', 0); at >= 0; at = index(b, '_', at+1) {
-		if hasName(b, at, contextName, len("session")) {
+		if hasName(b, at, contextName, len("session")) || hasName(b, at, insertName, len("identity")) {
 			w.found.Or(foundContext)
 		} else if hasName(b, at, lockName, len("sp")) {
 			w.found.Or(foundState)

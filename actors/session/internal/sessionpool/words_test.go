@@ -15,6 +15,7 @@ func TestWordWatch(t *testing.T) {
 		{"exec SP_SET_SESSION_CONTEXT N'k', 1", true},
 		{"SELECT Session_Context(N'k')", true},
 		{"session_context", true},
+		{"SET Identity_Insert t ON", true},
 		{"EXEC sp_set_session_contex", false},
 		{"ession_context, sp_session-context, session__context", false},
 		{"SELECT a_b, c_d FROM _e", false},

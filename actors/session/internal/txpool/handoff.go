@@ -127,12 +127,6 @@ func (p *Pool) resetAcknowledged(s *backendSession) {
 	p.values.BackendReset(&s.values)
 }
 
-// leavesResidue reports whether the client's pins may stand for state that a reset is not
-// known to clear: open keys and the seed of RAND. backend.Conn.Clean clears both.
-func (p *Pool) leavesResidue() bool {
-	return pinnedBy(&p.state, statement.OpenKey, statement.RandSeed, statement.UnseenCode, statement.TooLong, statement.NotUnderstood)
-}
-
 // reportRefusedReset tells the bucket if the server has refused a reset, because the login may
 // have been disabled or its password changed.
 func (p *Pool) reportRefusedReset(found *response.Summary) {

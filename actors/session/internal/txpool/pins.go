@@ -39,11 +39,26 @@ func (p *Pool) mustKeep(digest string, unannounced bool, now time.Time) bool {
 	case !p.state.Pinned():
 		p.state.Pin(statement.ServerState, "", digest, now)
 	}
-	for _, reason := range [...]statement.Reason{statement.OpenKey, statement.RandSeed} { // see leavesResidue
-		s.needsCleaning = s.needsCleaning || p.settings.Silenced.Has(reason) && pinnedBy(&p.state, reason)
-	}
+	s.needsCleaning = s.needsCleaning || p.leavesResidueOf(p.settings.Silenced&^statement.SetOf(statement.UnseenCode))
 	p.state.Silence(p.settings.Silenced)
+	if !p.state.Pinned() {
+		p.learned.unanswered = 0
+	}
 	return p.state.Pinned()
+}
+
+// leavesResidue reports whether the client's pins may stand for state that a reset is not known
+// to clear. On SQL Server, that is open keys and the seed of RAND, which backend.Conn.Clean clears.
+// A server whose reset is known to keep some state may keep any, and the backend must be closed.
+func (p *Pool) leavesResidue() bool { return p.leavesResidueOf(^statement.ReasonSet(0)) }
+
+func (p *Pool) leavesResidueOf(among statement.ReasonSet) bool {
+	if p.login.traits.Keeps {
+		among &^= statement.SetOf(statement.Transaction, statement.BulkLoad)
+	} else {
+		among &= statement.SetOf(statement.OpenKey, statement.RandSeed, statement.UnseenCode, statement.TooLong, statement.NotUnderstood)
+	}
+	return among != 0 && slices.ContainsFunc(p.state.Pins(), func(pin statement.Pin) bool { return among.Has(pin.Reason) })
 }
 
 // pinnedBy reports whether one of some reasons pins a client.

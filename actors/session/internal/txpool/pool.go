@@ -51,7 +51,8 @@ type Settings struct {
 	readBacks    readBacks
 	levelAtReset atomic.Int32 // see level.go
 
-	valueUsers valueUsers
+	narrowReadBack atomic.Bool // see query.Prober.ReadBack
+	valueUsers     valueUsers
 }
 
 // Pool is the client.Service of transaction pooling. It is small, because most clients are idle.

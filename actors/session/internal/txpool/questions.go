@@ -35,10 +35,10 @@ const (
 
 // observations are what earlier requests have shown of the client and of its servers.
 type observations struct {
-	announced      bool // the server has announced a transaction that a batch began
-	unannounced    bool // it has not announced one
-	tranUnknown    bool // nobody waited for the answer when it was last asked for a transaction
-	optionsUnknown bool // it did not tell the client's options when it was asked
+	announced   bool   // the server has announced a transaction that a batch began
+	unannounced bool   // it has not announced one
+	tranUnknown bool   // nobody waited for the answer when it was last asked for a transaction
+	unanswered  uint32 // questionOf the read-back that has failed since the client was pinned; 0: none
 }
 
 // announcing notes what a response shows of how the server treats transactions; was means

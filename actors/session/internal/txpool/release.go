@@ -44,6 +44,9 @@ func (p *Pool) detach(how bucket.GiveBack, now time.Time) (*bucket.Lease, bucket
 	p.server.Detach()
 	p.conn.Detach(now)
 	l.Conn.Session.Transaction = s.spare.Descriptor
+	if p.login.traits.Keeps && (s.needsCleaning || how == bucket.Used && p.leavesResidue()) {
+		l.Conn.Kept = true
+	}
 	switch broken := p.control.setBackend(nil); {
 	case broken, how == bucket.Used && (p.outOfStep || s.recovery.Off() || p.state.Lasting()):
 		return l, bucket.Broken // a reset would not make it as good as new

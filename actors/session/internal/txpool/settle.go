@@ -2,9 +2,11 @@ package txpool
 
 import (
 	"errors"
+	"hash/crc32"
 	"time"
 
 	"sluice.internal/sluice.git/actors/session/internal/query"
+	"sluice.internal/sluice.git/actors/statement"
 )
 
 // An idle client outside a transaction keeps its connection only for state that exists. State
@@ -25,7 +27,12 @@ func (p *Pool) codeUnsettled() bool {
 }
 
 func (p *Pool) stateUnsettled() bool {
-	return !p.learned.optionsUnknown && p.state.Readable()
+	return p.state.Readable() && (p.learned.unanswered == 0 || p.learned.unanswered != questionOf(&p.state))
+}
+
+// questionOf identifies what a read-back would ask. It is never 0.
+func questionOf(s *statement.State) uint32 {
+	return max(crc32.ChecksumIEEE([]byte(s.ContextQuestion()+s.NarrowQuestion())), 1)
 }
 
 // settle runs the probes. No transaction is open.
@@ -41,9 +48,11 @@ func (p *Pool) settle(r *request) (err error) {
 		err = p.settleCode(r.prober())
 	}
 	if err == nil && p.stateUnsettled() {
-		err = r.prober().ReadBack(&p.state)
+		err = r.prober().ReadBack(&p.state, &p.settings.narrowReadBack)
 		// Under FMTONLY and its like a probe returns nothing. Other failures would repeat.
-		p.learned.optionsUnknown = err != nil && !errors.Is(err, query.ErrCancelled) && p.state.Settings.Executes()
+		if err != nil && !errors.Is(err, query.ErrCancelled) && p.state.Settings.Executes() {
+			p.learned.unanswered = questionOf(&p.state)
+		}
 	}
 	r.run.lesson.Learn(p.state.Settings, p.settings.readBacks.get())
 	p.adoptSettings(r, p.session(), p.state.Settings, time.Now())

@@ -1,0 +1,190 @@
+package node_test
+
+import (
+	"context"
+	"database/sql"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
+	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/sandbox"
+	"sluice.internal/sluice.git/sandbox/tsql"
+)
+
+// alteredEngine is the emulator with another reset, or without a feature.
+type alteredEngine struct {
+	*tsql.Engine
+	logon   string         // runs at each login and reset, as a logon trigger does
+	keeps   *regexp.Regexp // statements whose effect survives a reset; may be nil
+	lacks   string         // a batch that contains this fails
+	refused atomic.Int32
+}
+
+type alteredSession struct {
+	*tsql.Session
+	engine *alteredEngine
+	kept   []string
+	fresh  bool // the next batch is the first since a login or reset
+}
+
+func (e *alteredEngine) NewSession(spid int, o tsql.LoginOptions) (sandbox.EngineSession, error) {
+	s, err := e.Engine.NewSession(spid, o)
+	return &alteredSession{Session: s, engine: e, fresh: true}, err
+}
+
+func (s *alteredSession) Reset(keepTransaction bool) {
+	s.Session.Reset(keepTransaction)
+	s.fresh = true
+}
+
+func (s *alteredSession) Run(ctx context.Context, text string, sink tsql.Sink) error {
+	e := s.engine
+	if s.fresh {
+		s.fresh = false
+		if err := s.Session.Run(ctx, strings.Join(s.kept, " ")+" "+e.logon, withoutDone{sink}); err != nil {
+			return err
+		}
+	}
+	if e.lacks != "" && strings.Contains(text, e.lacks) {
+		e.refused.Add(1)
+		text = "SELECT unsupported"
+	}
+	if e.keeps != nil {
+		s.kept = append(s.kept, e.keeps.FindAllString(text, -1)...)
+	}
+	return s.Session.Run(ctx, text, sink)
+}
+
+type withoutDone struct{ tsql.Sink }
+
+func (withoutDone) Done(tsql.Done) {}
+
+// start returns a node with one connection to the engine, whose server has no session recovery.
+func (e *alteredEngine) start(t *testing.T, change func(*configs.Config), schema ...string) *nodetest.Node {
+	t.Helper()
+	var err error
+	if e.Engine, err = tsql.New(tsql.Options{Databases: []string{"app1", "app2"}}); err != nil {
+		t.Fatal(err)
+	}
+	s := nodetest.Server(t, sandbox.Options{Engine: e, NoSessionRecovery: true})
+	mustExec(t, nodetest.Conn(t, nodetest.DSN(s.Addr(), "app1")), schema...)
+	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 1, "app1"))
+	change(c)
+	return nodetest.Start(t, c)
+}
+
+// visit runs f on a new client connection, and closes it.
+func visit(t *testing.T, n *nodetest.Node, f func(db *sql.DB, c *sql.Conn)) {
+	t.Helper()
+	db := n.Open(t, "app1")
+	c, err := db.Conn(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	f(db, c)
+	nodetest.Closing(t, db)
+}
+
+var keptByBabelfish = regexp.MustCompile(`SET CONTEXT_INFO 0x\w*|SET IDENTITY_INSERT orders \w+`)
+
+func TestContextInfoAfterAChangeOfClients(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		logon string
+		keeps *regexp.Regexp
+		want  int
+	}{
+		"logon trigger":  {logon: "SET CONTEXT_INFO 0xAB", want: 0xAB},
+		"reset keeps it": {keeps: keptByBabelfish},
+	} {
+		for _, check := range []bool{true, false} {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				e := &alteredEngine{logon: tc.logon, keeps: tc.keeps}
+				n := e.start(t, func(c *configs.Config) { c.Pool.ResetCheck = check })
+				for i := range 3 {
+					visit(t, n, func(_ *sql.DB, c *sql.Conn) {
+						if got := nodetest.One[int](t, c, "SELECT ISNULL(CAST(SUBSTRING(CONTEXT_INFO(), 1, 1) AS int), 0)"); got != tc.want {
+							t.Errorf("reset check %v: client %d read %#x, want %#x", check, i, got, tc.want)
+						}
+						mustExec(t, c, "SET CONTEXT_INFO 0x77")
+						nodetest.Closing(t, c)
+					})
+				}
+			})
+		}
+	}
+}
+
+func TestKeptIdentityInsertReachesNoOtherClient(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		pooling configs.PoolingMode
+		silence []string
+		resets  bool
+	}{
+		"session pooling": {pooling: configs.PoolingSession},
+		"client leaves":   {pooling: configs.PoolingTransaction},
+		"client resets":   {pooling: configs.PoolingTransaction, resets: true},
+		"pin is silenced": {pooling: configs.PoolingTransaction, silence: []string{"identity_insert"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			e := &alteredEngine{keeps: keptByBabelfish}
+			n := e.start(t, func(c *configs.Config) {
+				c.Proxy.Pooling, c.Pool.ResetCheck = tc.pooling, false
+				if tc.silence != nil {
+					c.Routes = []configs.Route{{Database: "app1", Bucket: "bucket-001", Pins: &configs.Pins{Silence: tc.silence}}}
+				}
+			}, "CREATE TABLE orders (id int IDENTITY, a int)")
+			visit(t, n, func(db *sql.DB, c *sql.Conn) {
+				mustExec(t, c, "SET IDENTITY_INSERT orders ON")
+				nodetest.Closing(t, c)
+				if tc.resets { // the driver resets the connection when it takes it from its pool
+					nodetest.One[int](t, db, "SELECT 1")
+				}
+			})
+			mustExec(t, n.Conn(t, "app1"), "INSERT orders (a) VALUES (1)")
+		})
+	}
+}
+
+// A server that lacks one part of the read-back still frees the clients that do not need that part.
+func TestReadBackWithoutAVariable(t *testing.T) {
+	t.Parallel()
+	for _, lacks := range []string{"@@TEXTSIZE", "@@DATEFIRST", "sys.dm_exec_sessions"} {
+		t.Run(lacks, func(t *testing.T) {
+			t.Parallel()
+			e := &alteredEngine{lacks: lacks}
+			n := e.start(t, func(c *configs.Config) { c.Proxy.Pooling, c.Pool.ResetCheck = configs.PoolingTransaction, false })
+			clients := map[string]*sql.Conn{"5": n.Conn(t, "app1"), "6": n.Conn(t, "app1")}
+			for timeout, c := range clients {
+				mustExec(t, c, "IF 1 = 1 SET LOCK_TIMEOUT "+timeout)
+			}
+			for timeout, c := range clients {
+				if got := nodetest.One[string](t, c, "SELECT @@LOCK_TIMEOUT"); got != timeout {
+					t.Errorf("got %s, want %s", got, timeout)
+				}
+			}
+			if got := e.refused.Load(); got != 1 {
+				t.Errorf("the server refused %d queries, want 1", got)
+			}
+		})
+	}
+}
+
+// A failed read-back does not prevent later ones that ask for something else.
+func TestReadBackAfterAFailure(t *testing.T) {
+	t.Parallel()
+	e := &alteredEngine{lacks: "@@TEXTSIZE"}
+	n := e.start(t, func(c *configs.Config) { c.Proxy.Pooling, c.Pool.ResetCheck = configs.PoolingTransaction, false })
+	c := n.Conn(t, "app1")
+	mustExec(t, c, "IF 1 = 1 SET TEXTSIZE 100", "IF 1 = 1 SET LOCK_TIMEOUT 5", "SET TEXTSIZE 200")
+	mustExec(t, n.Conn(t, "app1"), "SELECT 1") // needs the only connection
+	if got := nodetest.One[int](t, c, "SELECT @@LOCK_TIMEOUT"); got != 5 {
+		t.Errorf("got %d", got)
+	}
+}
