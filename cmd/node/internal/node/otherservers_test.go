@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"regexp"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -76,18 +77,6 @@ func (e *alteredEngine) start(t *testing.T, change func(*configs.Config), schema
 	return nodetest.Start(t, c)
 }
 
-// visit runs f on a new client connection, and closes it.
-func visit(t *testing.T, n *nodetest.Node, f func(db *sql.DB, c *sql.Conn)) {
-	t.Helper()
-	db := n.Open(t, "app1")
-	c, err := db.Conn(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	f(db, c)
-	nodetest.Closing(t, db)
-}
-
 var keptByBabelfish = regexp.MustCompile(`SET CONTEXT_INFO 0x\w*|SET IDENTITY_INSERT orders \w+`)
 
 func TestContextInfoAfterAChangeOfClients(t *testing.T) {
@@ -106,13 +95,12 @@ func TestContextInfoAfterAChangeOfClients(t *testing.T) {
 				e := &alteredEngine{logon: tc.logon, keeps: tc.keeps}
 				n := e.start(t, func(c *configs.Config) { c.Pool.ResetCheck = check })
 				for i := range 3 {
-					visit(t, n, func(_ *sql.DB, c *sql.Conn) {
-						if got := nodetest.One[int](t, c, "SELECT ISNULL(CAST(SUBSTRING(CONTEXT_INFO(), 1, 1) AS int), 0)"); got != tc.want {
-							t.Errorf("reset check %v: client %d read %#x, want %#x", check, i, got, tc.want)
-						}
-						mustExec(t, c, "SET CONTEXT_INFO 0x77")
-						nodetest.Closing(t, c)
-					})
+					c := loginTo(t, n, login("app1")) // unlike go-mssqldb, it sends no reset of its own
+					if got := number(t, c, "SELECT CONCAT(ISNULL(CAST(SUBSTRING(CONTEXT_INFO(), 1, 1) AS int), 0), '')"); got != strconv.Itoa(tc.want) {
+						t.Errorf("reset check %v: client %d read %s, want %d", check, i, got, tc.want)
+					}
+					run(t, c, "SET CONTEXT_INFO 0x77")
+					nodetest.Closing(t, c)
 				}
 			})
 		}
@@ -140,13 +128,14 @@ func TestKeptIdentityInsertReachesNoOtherClient(t *testing.T) {
 					c.Routes = []configs.Route{{Database: "app1", Bucket: "bucket-001", Pins: &configs.Pins{Silence: tc.silence}}}
 				}
 			}, "CREATE TABLE orders (id int IDENTITY, a int)")
-			visit(t, n, func(db *sql.DB, c *sql.Conn) {
-				mustExec(t, c, "SET IDENTITY_INSERT orders ON")
-				nodetest.Closing(t, c)
-				if tc.resets { // the driver resets the connection when it takes it from its pool
-					nodetest.One[int](t, db, "SELECT 1")
-				}
-			})
+			db := n.Open(t, "app1")
+			if _, err := db.ExecContext(t.Context(), "SET IDENTITY_INSERT orders ON"); err != nil {
+				t.Fatal(err)
+			}
+			if tc.resets { // the driver resets the connection when it takes it from its pool
+				nodetest.One[int](t, db, "SELECT 1")
+			}
+			nodetest.Closing(t, db)
 			mustExec(t, n.Conn(t, "app1"), "INSERT orders (a) VALUES (1)")
 		})
 	}
