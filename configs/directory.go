@@ -12,7 +12,8 @@ const (
 	DirectoryByServerName DirectoryKey = "server_name"
 )
 
-func (k DirectoryKey) of(l Login) string {
+// Of returns the name that is looked up for a login.
+func (k DirectoryKey) Of(l Login) string {
 	switch k {
 	case DirectoryByUser:
 		return l.User

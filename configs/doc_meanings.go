@@ -72,6 +72,7 @@ var meanings = map[string]string{
 
 	"combine_routes":                "If it is not set and routes would leave a listed database without its bucket, Sluice warns at startup and rejects a reload that causes this.",
 	"directory.connection_string":   "Use the ADO.NET, ODBC (`odbc:`) or URL (`sqlserver://`) format of go-mssqldb.",
+	"directory.refresh_interval":    "Unless it is 0, a login with an unknown name also causes a read, at most once per second.",
 	"directory.max_removed_percent": "Up to five removals are always accepted.",
 
 	"routes[].server_name":  "Pattern for the server name in the login.",

@@ -89,7 +89,7 @@ func (r *Router) Route(l Login, directory DirectoryLookup) Decision {
 		return Decision{Bucket: r.ids[FoldName(c.Routes[i].Bucket)], By: ByRoute, Route: i}
 	}
 	if directory != nil {
-		if id, found := directory(c.Directory.Key.of(l)); found {
+		if id, found := directory(c.Directory.Key.Of(l)); found {
 			return Decision{Bucket: r.ids[FoldName(id)], By: ByDirectory}
 		}
 	}

@@ -46,7 +46,7 @@ func (s *Session) acquire(c *actor.Context[Msg], m *loggedIn) {
 		err = s.openConsole(r.Console, l)
 	case unavailable != nil:
 		err = &refusal.Error{Cause: refusal.NodeUnavailable, Detail: *unavailable}
-	case s.holdLogin(m):
+	case s.awaitDirectory(r, m), s.holdLogin(m):
 	default:
 		s.pending = &pendingLogin{login7: l, certificate: m.certificate}
 		var b *Bucket
@@ -211,6 +211,9 @@ func (s *Session) answered(c *actor.Context[Msg], g *granted) bool {
 	default:
 		l := &sessionpool.Login{Login7: p.login7, Timeout: s.srv.LoginTimeout, Recovery: p.serverRecovery, Observing: p.observing, Unpooled: p.unpooled}
 		s.conn.Serve(client.ModeSession, sessionpool.New(s.conn, g.Lease, l))
+	}
+	if g.Err == nil {
+		s.noteAccepted()
 	}
 	s.endLogin(g.Err == nil)
 	return true

@@ -30,6 +30,8 @@ type Routing struct {
 	// its backends; nil: as the bucket says.
 	Pooling func(*tds.Login7, *Bucket) (*TransactionSettings, *Observing)
 	Buckets map[string]*Bucket
+	// Directory is the source of Route that changes without a reload; nil: there is none.
+	Directory Directory
 }
 
 // Bucket is a bucket as sessions see it.

@@ -106,7 +106,7 @@ func (s *Server) clientHost() *client.Host {
 	s.hostOnce.Do(func() {
 		s.host = client.Host{
 			Node: s.Node, Log: s.Log, Metrics: s.Metrics, ErrorStyle: s.ErrorStyle, Grace: s.CleanTimeout,
-			Poller: s.Poller, Serving: &s.Serving, CloseIdle: s.LetGo, Gate: (*serverGate)(s),
+			Poller: s.Poller, Serving: &s.Serving, CloseIdle: s.LetGo, Misplaced: s.misplaced, Gate: (*serverGate)(s),
 			Terms: func() (func(Client) Terms, uint64) {
 				r := s.Routing.Load()
 				return r.Terms, r.Generation

@@ -30,6 +30,7 @@ type (
 	loggedIn struct {
 		login       *tds.Login7
 		certificate *login.Certificate
+		reread      bool // it has waited for the directory
 	}
 	// loginResumed ends the wait of a login at the gate. Without an error, the login is routed now.
 	loginResumed struct {

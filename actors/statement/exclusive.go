@@ -18,12 +18,22 @@ const CurrentDatabase = "CURRENT"
 // values and comments. A name given by a variable is not seen. payload is the message with
 // its ALL_HEADERS or, without whole, its beginning.
 func ExclusiveDatabases(typ tds.PacketType, payload []byte, whole bool, v tds.Version) []string {
+	return sorted(databasesIn(typ, payload, whole, v).exclusive)
+}
+
+// AffectedDatabases returns ExclusiveDatabases, and likewise the names in CREATE DATABASE.
+func AffectedDatabases(typ tds.PacketType, payload []byte, whole bool, v tds.Version) (exclusive, created []string) {
+	found := databasesIn(typ, payload, whole, v)
+	return sorted(found.exclusive), sorted(found.created)
+}
+
+func databasesIn(typ tds.PacketType, payload []byte, whole bool, v tds.Version) databases {
 	if typ != tds.PacketSQLBatch && typ != tds.PacketRPC || !mayNeedDatabase(payload) {
-		return nil
+		return databases{}
 	}
 	h, err := tds.DecodeAllHeaders(payload, v)
 	if err != nil {
-		return nil
+		return databases{}
 	}
 	var found databases
 	if typ == tds.PacketRPC {
@@ -31,7 +41,7 @@ func ExclusiveDatabases(typ tds.PacketType, payload []byte, whole bool, v tds.Ve
 	} else {
 		found.inText(payload[h.Size:], whole)
 	}
-	return found.sorted()
+	return found
 }
 
 // Wanted is ExclusiveDatabases for a text, or a whole payload of unknown type. It reads the
@@ -42,12 +52,12 @@ func Wanted(payload []byte) []string {
 	if !mayNeedDatabase(payload) {
 		return nil
 	}
-	found := databases(ExclusiveDatabases(tds.PacketRPC, payload, true, tds.V74))
-	found = append(found, ExclusiveDatabases(tds.PacketSQLBatch, payload, true, tds.V74)...)
+	found := databasesIn(tds.PacketRPC, payload, true, tds.V74)
+	found.exclusive = append(found.exclusive, ExclusiveDatabases(tds.PacketSQLBatch, payload, true, tds.V74)...)
 	found.inRPC(payload, tds.V71)
 	found.inText(payload, true)
 	found.inText(payload[1:], true)
-	return found.sorted()
+	return sorted(found.exclusive)
 }
 
 // mayNeedDatabase reports whether any of the words that matter is among the bytes. Each has
@@ -91,15 +101,17 @@ func startsWord(b []byte, word string) bool {
 	return true
 }
 
-// databases collects the names for ExclusiveDatabases.
-type databases []string
+// databases collects the names for AffectedDatabases.
+type databases struct{ exclusive, created databaseNames }
 
-func (d *databases) sorted() []string {
-	slices.Sort(*d)
-	return slices.Compact(*d)
+type databaseNames []string
+
+func sorted(names databaseNames) []string {
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
-func (d *databases) add(name string) {
+func (d *databaseNames) add(name string) {
 	if name != "" && !strings.Contains(name, unknownPart) {
 		*d = append(*d, name)
 	}
@@ -112,7 +124,9 @@ func (d *databases) inText(text []byte, whole bool) {
 			verb, t := e.toks[i-1].kw, &e.toks[i]
 			if t.kw == kwDatabase && (verb == kwAlter || verb == kwDrop || verb == kwRestore) ||
 				verb == kwRestore && t.kind == tokWord && is(t.text, "LOG") {
-				d.inList(e.toks[i+1:])
+				d.exclusive.inList(e.toks[i+1:])
+			} else if t.kw == kwDatabase && verb == kwCreate && !isPermission(e.toks[:i-1], e.toks[i+1:]) {
+				d.created.inList(e.toks[i+1:])
 			}
 		}
 		for proc, rest := range e.calls() {
@@ -125,8 +139,18 @@ func (d *databases) inText(text []byte, whole bool) {
 	})
 }
 
+// isPermission reports whether CREATE DATABASE between some tokens is the name of a permission.
+func isPermission(before, after []token) bool {
+	if len(before) > 0 {
+		if t := &before[len(before)-1]; t.is(',') || t.kind == tokWord && (is(t.text, "GRANT") || is(t.text, "DENY") || is(t.text, "REVOKE")) {
+			return true
+		}
+	}
+	return len(after) > 0 && after[0].kind == tokWord && (is(after[0].text, "TO") || is(after[0].text, "FROM"))
+}
+
 // inList reads a list of names, after IF EXISTS perhaps.
-func (d *databases) inList(toks []token) {
+func (d *databaseNames) inList(toks []token) {
 	if len(toks) > 1 && toks[0].kw == kwIf && toks[1].kw == kwExists {
 		toks = toks[2:]
 	}
@@ -156,7 +180,7 @@ func (d *databases) inCall(proc string, args []argument) {
 			name, _ = find(args, "@objname", 0).text()
 		}
 	}
-	d.add(name)
+	d.exclusive.add(name)
 }
 
 // inRPC reads the calls of an RPC message after ALL_HEADERS, which may end anywhere.

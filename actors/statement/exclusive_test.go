@@ -8,6 +8,24 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
+func TestCreatedDatabases(t *testing.T) {
+	for text, want := range map[string]string{
+		"create database [a b] collate Latin1_General_CI_AS":    "a b",
+		"IF DB_ID('x') IS NULL EXEC('CREATE DATABASE x')":       "x",
+		"DROP DATABASE y CREATE DATABASE x ON (NAME = a), (b)":  "x",
+		"PRINT 'CREATE DATABASE x' -- CREATE DATABASE y":        "",
+		"CREATE DATABASE SCOPED CREDENTIAL c WITH IDENTITY='i'": "",
+		"GRANT CREATE DATABASE TO app":                          "",
+		"DENY ALTER, CREATE DATABASE DDL EVENT NOTIFICATION":    "",
+		"CREATE DATABASE": "",
+	} {
+		_, created := AffectedDatabases(tds.PacketSQLBatch, tds.AppendUTF16(nil, text), true, tds.V71)
+		if got := strings.Join(created, ","); got != want {
+			t.Errorf("%s: %q", text, got)
+		}
+	}
+}
+
 func TestWanted(t *testing.T) {
 	for _, tt := range []struct{ text, want string }{
 		{"DROP DATABASE app1", "app1"},

@@ -8,7 +8,6 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/driver"
-	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -182,26 +181,6 @@ func (c *Conn) CountRequest(typ tds.PacketType) uint64 {
 
 // CountPacket counts a packet of the client.
 func (c *Conn) CountPacket(typ tds.PacketType) { Inc(c.Bucket().Metrics.ClientPackets[typ]) }
-
-// CloseIdleConnections closes the idle connections that would block a request: those in a
-// database that it drops, renames, restores or alters. It returns when they are closed or the
-// wait has timed out. payload is the request or, without whole, its beginning. in is the client's
-// current database, "" for that of its login.
-func (c *Conn) CloseIdleConnections(in string, typ tds.PacketType, payload []byte, whole bool) {
-	if c.host.CloseIdle == nil {
-		return
-	}
-	for _, database := range statement.ExclusiveDatabases(typ, payload, whole, c.version) {
-		if database == statement.CurrentDatabase {
-			if database = in; in == "" {
-				database = c.who.database
-			}
-		}
-		if database != "" {
-			c.host.CloseIdle(c.Bucket().ID, database)
-		}
-	}
-}
 
 // RequestSent records when the server had all of the request. The query timeout counts from
 // then.

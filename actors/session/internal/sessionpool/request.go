@@ -42,7 +42,7 @@ func (p *Pool) request(m client.Message) bool {
 		p.conn.Unexpected(h)
 		return false
 	}
-	p.inspect(h, m.Packet)
+	p.inspect(h, m.Packet, !m.Begins)
 	return p.forward(h, m.Begins, !m.Begins) && (!m.Begins || p.relay())
 }
 
@@ -87,7 +87,7 @@ func (p *Pool) noteAttention(repeated bool) {
 }
 
 // inspect records what the first packet of a request shows.
-func (p *Pool) inspect(h tds.Header, packet []byte) {
+func (p *Pool) inspect(h tds.Header, packet []byte, pipelined bool) {
 	c, v, payload := p.conn, p.format.Version, packet[tds.HeaderSize:]
 	c.CountRequest(h.Type)
 	if p.observer != nil {
@@ -97,7 +97,7 @@ func (p *Pool) inspect(h tds.Header, packet []byte) {
 		p.running(c.Describe(h.Type, nil), false)
 		return
 	}
-	c.CloseIdleConnections("", h.Type, payload, h.EOM())
+	c.BeforeDatabaseChange("", h.Type, payload, h.EOM(), pipelined)
 	headers, err := tds.DecodeAllHeaders(payload, v)
 	if err != nil {
 		c.SetTransaction(client.OpenTransaction)

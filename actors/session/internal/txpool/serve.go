@@ -61,7 +61,7 @@ func (p *Pool) serve(r *request) bool {
 	}
 	p.hold.admit(p, r)
 	p.conn.Running(r.describe())
-	p.conn.CloseIdleConnections(p.state.Settings.Database(), r.msg.typ, r.payload(), r.msg.complete)
+	p.conn.BeforeDatabaseChange(p.state.Settings.Database(), r.msg.typ, r.payload(), r.msg.complete, false)
 	return p.carryOut(r, p.step(txstate.Event{
 		Kind: txstate.EvRequest, Transaction: r.msg.headers.Transaction, Bulk: r.msg.typ == tds.PacketBulkLoad, Ignored: r.msg.ignored,
 	}))

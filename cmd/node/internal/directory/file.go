@@ -38,18 +38,44 @@ func readFile(ctx context.Context, path string, key configs.DirectoryKey, bucket
 	if before.Size() > maxFileSize {
 		return nil, fmt.Errorf("too large: the limit is %d MiB", maxFileSize>>20)
 	}
-	select {
-	case <-time.After(min(settleTime, settleTime-time.Since(before.ModTime()))):
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	if err := settle(ctx, before); err != nil {
+		return nil, err
 	}
 	m, parseErr := parseCSV(io.LimitReader(f, before.Size()), key, bucketIDs)
 	after, err := f.Stat()
 	switch {
 	case err != nil:
 		return nil, err
-	case after.Size() != before.Size() || !after.ModTime().Equal(before.ModTime()):
+	case !sameVersion(before, after):
 		return nil, errChanging
 	}
 	return m, parseErr
+}
+
+// settle waits until a file's last change is settleTime ago.
+func settle(ctx context.Context, file os.FileInfo) error {
+	select {
+	case <-time.After(min(settleTime, settleTime-time.Since(file.ModTime()))):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// sameVersion reports whether a file is unchanged. nil stands for one that does not exist.
+func sameVersion(a, b os.FileInfo) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
+}
+
+// Outdated reports whether the source may have changed since the latest read. A query always may
+// have. A changed file is given time to settle.
+func (s *State) Outdated(ctx context.Context, d configs.Directory) bool {
+	if s == nil || d.File == "" {
+		return s != nil
+	}
+	now, err := os.Stat(d.File)
+	return !sameVersion(s.file, now) && (err != nil || settle(ctx, now) == nil)
 }

@@ -27,7 +27,8 @@ type State struct {
 	Source    string    // for messages
 	changes   Changes   // made by the latest read
 	key       configs.DirectoryKey
-	id, saved string // fingerprint of the source, and path of the copy
+	id, saved string      // fingerprint of the source, and path of the copy
+	file      os.FileInfo // before the latest read; nil if there is none
 	unsaved   bool
 }
 
@@ -47,6 +48,7 @@ func (s *State) Next(ctx context.Context, c *configs.Config) (*State, error) {
 	} else if next.saved = savedPath(c, next.id); s == nil {
 		next.Mapping, next.Read, noCopy = loadSaved(next.saved, next.id, isThisUser)
 	}
+	next.file, _ = os.Stat(d.File) // Read reports the error
 	m, err := Read(ctx, c)
 	if err == nil {
 		previous := next.Mapping

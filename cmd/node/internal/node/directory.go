@@ -5,9 +5,11 @@ import (
 	"slices"
 	"time"
 
+	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cmd/node/internal/directory"
 	"sluice.internal/sluice.git/cmd/node/internal/status"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/tds"
 )
 
 // The directory is read and published with n.reloading held, so a slow read never replaces the
@@ -61,6 +63,18 @@ func (n *Node) refreshDirectoryPeriodically() {
 	}
 }
 
+// rereadDirectoryForLogins runs until the node closes.
+func (n *Node) rereadDirectoryForLogins() {
+	outdated := func() bool { return n.routes().Directory.Outdated(n.operators, n.config().Directory) }
+	n.rereader.Run(n.operators, outdated, func() error {
+		n.refreshDirectory()
+		if s := n.routes().Directory; s != nil {
+			return s.Err
+		}
+		return nil
+	})
+}
+
 func (n *Node) refreshDirectory() {
 	n.reloading.Lock()
 	defer n.reloading.Unlock()
@@ -102,6 +116,7 @@ func (n *Node) publishDirectory(state *directory.State) {
 	if n.directory = state; state.Mapping != old.Mapping {
 		r := *n.sessions.Routing.Load()
 		r.Route = routeLogin(n.router, state.Lookup())
+		r.Directory = n.sessionDirectory()
 		r.Generation++
 		n.sessions.Routing.Store(&r)
 	}
@@ -121,3 +136,18 @@ func (n *Node) routes() status.Routes {
 	defer n.mu.Unlock()
 	return status.Routes{Router: n.router, Directory: n.directory}
 }
+
+// sessionDirectory returns the directory for the Routing that is being published. It needs n.mu.
+func (n *Node) sessionDirectory() session.Directory {
+	if n.directory == nil {
+		return nil
+	}
+	return sessionDirectory{directory.Logins{Router: n.router, Mapping: n.directory.Mapping, Rereader: n.rereader, Unlisted: &n.unlisted}}
+}
+
+// sessionDirectory implements session.Directory.
+type sessionDirectory struct{ directory.Logins }
+
+func (d sessionDirectory) Reread(l *tds.Login7) func() { return d.Logins.Reread(asLogin(l)) }
+
+func (d sessionDirectory) Accepted(l *tds.Login7) { d.Logins.Accepted(asLogin(l)) }

@@ -45,7 +45,9 @@ type Node struct {
 	status   *status.Node
 	pauses   pause.Pauses
 	texts    *statement.Texts
-	code     modules.Cache  // of all buckets
+	code     modules.Cache // of all buckets
+	rereader *directory.Rereader
+	unlisted directory.Unlisted
 	workers  sync.WaitGroup // of the governors and the keeper
 
 	reloading    sync.Mutex // one reload at a time: the last to read the files is the last to be applied
@@ -111,7 +113,7 @@ func New(cfg *configs.Config, o Options) (*Node, error) {
 		log: o.Log, read: o.Read, cfg: cfg, poller: poller, metrics: telemetry.NewMetrics(), buckets: map[string]*runningBucket{},
 		addrs: map[string]net.Addr{}, stop: make(chan struct{}, 1), sockets: o.Sockets,
 		upgrade: upgradeState{next: o.Next, done: make(chan struct{})}, texts: statement.NewTexts(), blind: o.BlindAnalyzer,
-		reloaded: make(chan struct{}, 1), firstStart: max(cfg.Limits.HoldTime, cfg.Pool.ServerKeepAlive),
+		rereader: directory.NewRereader(), reloaded: make(chan struct{}, 1), firstStart: max(cfg.Limits.HoldTime, cfg.Pool.ServerKeepAlive),
 	}
 	if n.sockets == nil {
 		n.sockets = &sockets.Sockets{}
@@ -223,6 +225,7 @@ func (n *Node) activate() {
 		n.log.Warn("inherited sockets match no configured port and are not served", "addresses", idle)
 	}
 	n.background.Go(n.refreshDirectoryPeriodically)
+	n.background.Go(n.rereadDirectoryForLogins)
 	n.background.Go(func() { n.status.Record(n.operators) })
 	n.background.Go(func() { n.status.Audit(n.operators, n.log.Logger) })
 	n.log.Info("serving", "tds", n.addrs["tds"].String(), "buckets", len(n.buckets), "node", n.sessions.Node, "version", n.status.Version,

@@ -94,7 +94,7 @@ func (n *Node) publishRouting() {
 		Route: routeLogin(n.router, n.directory.Lookup()), Mapping: mapping(n.cfg, n.sessions.Credentials),
 		Console:      console.New(n.operators, n.cfg, n, n.status, n.log.Logger),
 		ClientSample: n.cfg.Log.ClientSample, ClientSlow: n.cfg.Log.ClientSlow,
-		Pooling: n.poolLogins(n.cfg), Buckets: map[string]*session.Bucket{},
+		Pooling: n.poolLogins(n.cfg), Directory: n.sessionDirectory(), Buckets: map[string]*session.Bucket{},
 	}
 	for id, b := range n.buckets {
 		r.Buckets[id] = &b.Bucket

@@ -1,0 +1,65 @@
+package session
+
+import (
+	"sluice.internal/sluice.git/actors/session/internal/client"
+	"sluice.internal/sluice.git/tds"
+)
+
+// Directory is the tenant directory, of which a Routing has the state at one time.
+type Directory interface {
+	// Reread returns nil if the login can be routed now. Otherwise it returns a function that must
+	// be called, and that waits a bounded time for a newer Routing.
+	Reread(*tds.Login7) (wait func())
+	// Accepted notes that a login has succeeded.
+	Accepted(*tds.Login7)
+	// BucketOf returns the bucket to which the directory sends a database, or "".
+	BucketOf(database string) string
+}
+
+// awaitDirectory makes a login wait, once, if it may be that of a new tenant. It is routed afterwards.
+func (s *Session) awaitDirectory(r *Routing, m *loggedIn) bool {
+	if r.Directory == nil || m.reread {
+		return false
+	}
+	wait := r.Directory.Reread(m.login)
+	if wait == nil {
+		return false
+	}
+	m.reread = true
+	s.conn.Go(func() {
+		wait()
+		s.tell(loginResumed{login: m}, nil)
+	})
+	return true
+}
+
+func (s *Session) noteAccepted() {
+	if d := s.srv.Routing.Load().Directory; d != nil {
+		d.Accepted(routedLogin(s.conn.Client()))
+	}
+}
+
+// misplaced returns the bucket of a database that a client creates, if that bucket has another
+// server than the client's. The directory counts first, because a route may have chosen the
+// server for the client that provisions tenants.
+func (s *Server) misplaced(c *client.Conn, database string) (bucket string) {
+	who := c.Client()
+	who.Database = database
+	if d := s.Routing.Load().Directory; d != nil {
+		if wait := d.Reread(&tds.Login7{Database: database}); wait != nil {
+			wait()
+		}
+	}
+	r := s.Routing.Load()
+	if r.Directory != nil {
+		bucket = r.Directory.BucketOf(database)
+	}
+	if bucket == "" {
+		bucket = r.Route(routedLogin(who))
+	}
+	b := r.Buckets[bucket]
+	if b == nil || b.ID == who.Bucket || b.Server != "" && b.Server == c.Bucket().Server.Value() {
+		return ""
+	}
+	return b.ID
+}

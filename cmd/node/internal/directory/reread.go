@@ -1,0 +1,109 @@
+package directory
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+const (
+	// maxWait is how long a login waits for a read, and maxWaiting how many do at a time. A waiting
+	// login counts as a client, so a flood of unknown names must not wait in full.
+	maxWait    = 3 * time.Second
+	maxWaiting = 256
+	// A read is followed by a pause of pauseFactor times its duration, within these limits.
+	pauseFactor = 4
+	minPause    = time.Second
+	failedPause = 5 * time.Second // the minimum after a failure
+	maxPause    = 30 * time.Second
+)
+
+// Rereader reads the source for logins with unknown names. A login waits for a read that begins
+// after it has arrived, and shares that read with all others. No method but Run does I/O.
+type Rereader struct {
+	requested chan struct{} // has a value while next is set and Run has not noticed
+
+	mu        sync.Mutex
+	next      chan struct{} // closed after the next read; nil: none is requested
+	waiting   int
+	began     time.Time     // of the read in progress; zero: there is none
+	took      time.Duration // the last read
+	notBefore time.Time     // the end of its pause
+}
+
+// NewRereader returns a Rereader, which needs Run.
+func NewRereader() *Rereader { return &Rereader{requested: make(chan struct{}, 1)} }
+
+func pauseAfter(took time.Duration) time.Duration {
+	return min(max(pauseFactor*took, minPause), maxPause)
+}
+
+// Request asks for a read. It returns a function that waits for it and must be called, or nil if
+// waiting is pointless because the read would end too late. With hurry, it also returns nil if the
+// read cannot begin now.
+func (r *Rereader) Request(hurry bool) (wait func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.next == nil {
+		r.next = make(chan struct{})
+		r.requested <- struct{}{}
+	}
+	delay, took := max(time.Until(r.notBefore), 0), r.took
+	if !r.began.IsZero() {
+		running := time.Since(r.began)
+		took = max(took, running)
+		delay = took - running + pauseAfter(took)
+	}
+	if delay+took > maxWait || hurry && delay > 0 || r.waiting == maxWaiting {
+		return nil
+	}
+	r.waiting++
+	done := r.next
+	return func() {
+		select {
+		case <-done:
+		case <-time.After(maxWait):
+		}
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.waiting--
+	}
+}
+
+// Run serves requests until ctx ends. outdated is a cheap test of whether a read could bring
+// anything new, and is not rate-limited. read returns once its result is in force.
+func (r *Rereader) Run(ctx context.Context, outdated func() bool, read func() error) {
+	for {
+		select {
+		case <-r.requested:
+		case <-ctx.Done():
+			return
+		}
+		select {
+		case <-time.After(time.Until(r.notBefore)):
+		case <-ctx.Done():
+			return
+		}
+		r.serve(outdated, read)
+	}
+}
+
+func (r *Rereader) serve(outdated func() bool, read func() error) {
+	r.mu.Lock()
+	done := r.next
+	r.next, r.began = nil, time.Now()
+	r.mu.Unlock()
+	defer close(done)
+	var took, pause time.Duration
+	if outdated() {
+		began := time.Now()
+		err := read()
+		took = time.Since(began)
+		if pause = pauseAfter(took); err != nil {
+			pause = max(pause, failedPause)
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.began, r.took, r.notBefore = time.Time{}, took, time.Now().Add(pause)
+}

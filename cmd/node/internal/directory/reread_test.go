@@ -1,0 +1,162 @@
+package directory
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"sluice.internal/sluice.git/configs"
+)
+
+// slowSource is a query in virtual time.
+type slowSource struct {
+	*Rereader
+	begun, ended atomic.Int64
+}
+
+func startSource(t *testing.T, takes time.Duration, result error) *slowSource {
+	s := &slowSource{Rereader: NewRereader()}
+	ctx, cancel := context.WithCancel(t.Context())
+	t.Cleanup(cancel)
+	go s.Run(ctx, func() bool { return true }, func() error {
+		s.begun.Add(1)
+		defer s.ended.Add(1)
+		select {
+		case <-time.After(takes):
+		case <-ctx.Done():
+		}
+		return result
+	})
+	return s
+}
+
+func waited(wait func()) time.Duration {
+	began := time.Now()
+	if wait != nil {
+		wait()
+	}
+	return time.Since(began)
+}
+
+func TestFloodOfUnknownNames(t *testing.T) {
+	for name, tt := range map[string]struct {
+		takes    time.Duration
+		result   error
+		maxReads int64
+		allFresh bool
+	}{
+		"fast":    {10 * time.Millisecond, nil, 61, true},
+		"slow":    {2 * time.Second, nil, 7, false},
+		"failing": {time.Millisecond, errors.New("login failed"), 13, false},
+		"hung":    {time.Hour, nil, 1, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := startSource(t, tt.takes, tt.result)
+				var logins sync.WaitGroup
+				tick := time.Tick(20 * time.Millisecond)
+				for i := range 3000 { // a minute
+					logins.Go(func() {
+						before := s.begun.Load()
+						d := waited(s.Request(false))
+						if d > maxWait || name == "hung" && i > 150 && d > 0 {
+							t.Errorf("login %d waited for %s", i, d)
+						}
+						if tt.allFresh && s.ended.Load() <= before {
+							t.Errorf("login %d got no read that began after it", i)
+						}
+					})
+					<-tick
+				}
+				if logins.Wait(); s.begun.Load() > tt.maxReads {
+					t.Errorf("%d reads", s.begun.Load())
+				}
+			})
+		})
+	}
+}
+
+func TestWaitingLoginsAreBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := NewRereader()
+		first := r.Request(false)
+		for range maxWaiting - 1 {
+			r.Request(false)
+		}
+		if r.Request(false) != nil {
+			t.Error("too many logins wait")
+		}
+		if first(); r.Request(false) == nil {
+			t.Error("a login that has stopped waiting still counts")
+		}
+	})
+}
+
+func testLogins(t *testing.T, r *Rereader, change func(*configs.Config)) Logins {
+	c := fileConfig(t)
+	c.DefaultBucket, c.Buckets[1].Databases = "b1", []string{"listed"}
+	c.Routes, c.CombineRoutes = []configs.Route{{Database: "routed", Bucket: "b2"}}, new(true)
+	change(c)
+	m, err := parse("known,b2\nunassigned,\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return Logins{configs.NewRouter(c), m, r, new(Unlisted)}
+}
+
+func TestWhichLoginsReread(t *testing.T) {
+	for name, tt := range map[string]struct {
+		change func(*configs.Config)
+		want   string
+	}{
+		"default_bucket": {func(*configs.Config) {}, " unassigned new"},
+		"refusal":        {func(c *configs.Config) { c.DefaultBucket = "" }, " unassigned new master"},
+		"no refresh":     {func(c *configs.Config) { c.Directory.RefreshInterval = 0 }, ""},
+		"by user":        {func(c *configs.Config) { c.Directory.Key = configs.DirectoryByUser }, " unassigned new listed"},
+	} {
+		d, got := testLogins(t, NewRereader(), tt.change), ""
+		d.Accepted(configs.Login{Database: "MASTER", User: "MASTER"})
+		for _, name := range []string{"known", "unassigned", "new", "listed", "routed", "master", ""} {
+			if d.Reread(configs.Login{Database: name, User: name}) != nil {
+				got += " " + name
+			}
+		}
+		if got != tt.want {
+			t.Errorf("%s: %q wait, want %q", name, got, tt.want)
+		}
+	}
+}
+
+func TestCommonUnlistedNamesDoNotWaitForTheRateLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := testLogins(t, startSource(t, 10*time.Millisecond, nil).Rereader, func(*configs.Config) {})
+		var total time.Duration
+		for i := range 1000 {
+			l := configs.Login{Database: fmt.Sprint("db", i)}
+			total += waited(d.Reread(l))
+			d.Accepted(l)
+		}
+		if total > commonNames*minPause {
+			t.Errorf("the logins waited for %s", total)
+		}
+	})
+}
+
+func TestOnlyAChangedFileIsOutdated(t *testing.T) {
+	c := fileConfig(t)
+	s := advance(t, nil, c, tenants(1, "b1"))
+	for _, text := range []string{"invalid", tenants(2, "b1")} {
+		if s.Outdated(t.Context(), c.Directory) {
+			t.Errorf("outdated before %q is written", text)
+		}
+		if write(t, c.Directory.File, text); !s.Outdated(t.Context(), c.Directory) {
+			t.Errorf("not outdated by %q", text)
+		}
+		s = advance(t, s, c, text)
+	}
+}

@@ -1,0 +1,54 @@
+package directory
+
+import (
+	"hash/maphash"
+	"sync"
+	"time"
+)
+
+const (
+	// generationSize bounds Unlisted, which has two generations of names.
+	generationSize = 1 << 18
+	// Unlisted names are common at a site where commonNames new ones log in within commonWithin.
+	commonNames  = 5
+	commonWithin = time.Minute
+)
+
+var nameSeed = maphash.MakeSeed()
+
+// Unlisted remembers names that the directory lacks, and with which a client has logged in anyway,
+// such as master on default_bucket. They are not new tenants. The least recently used are
+// forgotten. The zero value is ready for concurrent use.
+type Unlisted struct {
+	mu            sync.Mutex
+	recent, older map[uint64]struct{}
+	added         [commonNames]time.Time // of the latest new names, oldest first
+}
+
+// Add records a successful login.
+func (u *Unlisted) Add(name string) {
+	key := maphash.String(nameSeed, keyOf(name))
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if !u.has(key) {
+		u.added[copy(u.added[:], u.added[1:])] = time.Now()
+	}
+	if u.recent == nil || len(u.recent) == generationSize {
+		u.older, u.recent = u.recent, map[uint64]struct{}{}
+	}
+	u.recent[key] = struct{}{}
+}
+
+// Has reports whether a name was added, and whether many others have been lately.
+func (u *Unlisted) Has(name string) (found, common bool) {
+	key := maphash.String(nameSeed, keyOf(name))
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.has(key), time.Since(u.added[0]) < commonWithin
+}
+
+func (u *Unlisted) has(key uint64) bool {
+	_, recent := u.recent[key]
+	_, older := u.older[key]
+	return recent || older
+}
