@@ -46,7 +46,7 @@ func check(ctx context.Context, cfg *configs.Config, connect, verbose bool, out 
 		return err
 	}
 	f := findings{warnings: slices.Concat(cfg.Warnings, node.CertificateWarnings(cfg))}
-	failure := f.checkDirectory(ctx, cfg, connect)
+	failure := f.checkDirectory(ctx, cfg, connect, verbose)
 	if failure != nil && cfg.Directory.File != "" {
 		return failure
 	}
@@ -61,7 +61,7 @@ func check(ctx context.Context, cfg *configs.Config, connect, verbose bool, out 
 }
 
 // checkDirectory reads the tenant directory. A query is run only with connect.
-func (f *findings) checkDirectory(ctx context.Context, cfg *configs.Config, connect bool) error {
+func (f *findings) checkDirectory(ctx context.Context, cfg *configs.Config, connect, verbose bool) error {
 	source := directory.Describe(cfg.Directory)
 	switch {
 	case !cfg.Directory.Enabled():
@@ -80,8 +80,21 @@ func (f *findings) checkDirectory(ctx context.Context, cfg *configs.Config, conn
 	for _, w := range m.Warnings {
 		f.warnings = append(f.warnings, source+": "+w)
 	}
-	f.passed = append(f.passed, source+": "+plural(m.Len(), "name"))
+	f.passed = append(f.passed, source+": "+plural(m.Len(), "name"), "directory: "+m.Columns, "directory: sample: "+m.Sample(),
+		"directory: names per bucket: "+countsPerBucket(m, cfg.Buckets, verbose))
 	return nil
+}
+
+func countsPerBucket(m *directory.Mapping, buckets []configs.Bucket, verbose bool) string {
+	var counts []string
+	for i, b := range buckets {
+		if i == maxLines && !verbose {
+			counts = append(counts, fmt.Sprintf("and %d more with --verbose", len(buckets)-i))
+			break
+		}
+		counts = append(counts, fmt.Sprintf("%s %d", b.ID, m.Count(b.ID)))
+	}
+	return strings.Join(counts, ", ")
 }
 
 func (f *findings) checkRedis(ctx context.Context, cfg *configs.Config) error {

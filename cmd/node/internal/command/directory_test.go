@@ -18,6 +18,9 @@ func TestCommandsReadTheDirectory(t *testing.T) {
 		{"check", "a,b1\nb,b1\n", "tenants.csv: 2 names"},
 		{"check", "a,b1\nb,NULL\n", "names without a bucket, whose logins are refused: 1"},
 		{"check", "a,b1\nb,b2\n", "line 2: unknown bucket"},
+		{"check", "Bucket,Note,DB\nb1,x,Acme\n", `names from column 3 ("DB"), buckets from column 1 ("Bucket")`},
+		{"check", "b,b1\na,\n", "sample: \"a\" in no bucket, \"b\" in b1\ndirectory: names per bucket: b1 1\n"},
+		{"check", "[a],b1\n", `tenants.csv: names such as "[a]"`},
 		{"takeover", "", "tenants.csv: no entries"},
 	} {
 		buckets := []byte("buckets: [{id: b1, host: 127.0.0.1, max_connections: 1}]\n")

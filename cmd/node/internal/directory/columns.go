@@ -23,16 +23,30 @@ var (
 	}
 )
 
+func plainTitle(cell string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.IsLetter(r) || unicode.IsDigit(r) {
+			return unicode.ToLower(r)
+		}
+		return -1
+	}, cell)
+}
+
+// describe names the columns for an operator. header may be nil.
+func (c columns) describe(header []string) string {
+	column := func(i int) string {
+		if i < len(header) && header[i] != "" {
+			return fmt.Sprintf("column %d (%.70q)", i+1, header[i])
+		}
+		return fmt.Sprintf("column %d", i+1)
+	}
+	return "names from " + column(c.name) + ", buckets from " + column(c.bucket)
+}
+
 // findTitles returns the positions of the cells that are one of titles.
 func findTitles(cells, titles []string) (found []int) {
 	for i, cell := range cells {
-		title := strings.Map(func(r rune) rune {
-			if unicode.IsLetter(r) || unicode.IsDigit(r) {
-				return unicode.ToLower(r)
-			}
-			return -1
-		}, cell)
-		if slices.Contains(titles, title) {
+		if slices.Contains(titles, plainTitle(cell)) {
 			found = append(found, i)
 		}
 	}

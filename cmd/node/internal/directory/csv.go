@@ -19,8 +19,14 @@ const headLines = 50
 // null is how SSMS and sqlcmd write NULL.
 const null = "NULL"
 
-// decoration matches what sqlcmd and SSMS write around a result.
-var decoration = regexp.MustCompile(`^(-+|\(\d+ rows? affected\)|Completion time: .*)$`)
+// What sqlcmd and SSMS write around a result, in any language.
+var (
+	dashes = regexp.MustCompile(`^-+$`)
+	// trailer matches a whole line with the row count or the completion time.
+	trailer = regexp.MustCompile(`^(\([^()]*\d+[^()]*(\(\pL+\)[^()]*)*\)|Completion time: .*|[^:]+[:：] ?\d{4}-\d\d-\d\dT\d\d:\S+)$`)
+	// contextChange matches the message of USE, which quotes a database in a sentence.
+	contextChange = regexp.MustCompile(`^\pL.* ['"«].+['"»].*[.。]$`)
+)
 
 // parseCSV reads a directory as Excel, SSMS, sqlcmd or PowerShell saves it.
 func parseCSV(r io.Reader, key configs.DirectoryKey, bucketIDs []string) (*Mapping, error) {
@@ -47,8 +53,17 @@ func parseCSV(r io.Reader, key configs.DirectoryKey, bucketIDs []string) (*Mappi
 		}
 		data.WriteByte('\n')
 	}
-	p := csvParser{layout: l, builder: b}
-	if err := p.readRows(newCSVReader(io.MultiReader(strings.NewReader(data.String()), rest), l.delimiter)); err != nil {
+	p := csvParser{layout: l, builder: b, rivals: rivalsOf(l.header, l.columns, key)}
+	b.m.Columns = l.describe(l.header)
+	if rows := io.MultiReader(strings.NewReader(data.String()), rest); l.spaced != nil {
+		err = p.readSpaced(rows)
+	} else {
+		err = p.readRows(newCSVReader(rows, l.delimiter))
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := p.rivals.judge(b.m, key); err != nil {
 		return nil, err
 	}
 	if text.partial && p.lastLine == text.count-1 {
@@ -65,6 +80,7 @@ func parseCSV(r io.Reader, key configs.DirectoryKey, bucketIDs []string) (*Mappi
 type csvParser struct {
 	layout
 	*builder
+	rivals     rivals
 	lastLine   int    // of the latest entry
 	lastBucket string // as written there
 	lastColumn int    // the last one in that line
@@ -116,6 +132,11 @@ func (p *csvParser) addRow(line int, cells []string) error {
 	if bucket == null && !p.isBucket(bucket) {
 		bucket = ""
 	}
+	for i := range p.rivals {
+		if r := &p.rivals[i]; r.column < len(cells) {
+			r.see(name, cells[r.column])
+		}
+	}
 	err := p.add(line, compose(name), bucket)
 	if err != nil && first {
 		return fmt.Errorf("%w; if this line is a header, name the second column bucket", err)
@@ -125,12 +146,16 @@ func (p *csvParser) addRow(line int, cells []string) error {
 
 // isFiller reports whether a row is blank, a comment, a repeated header or decoration.
 func (p *csvParser) isFiller(cells []string) bool {
-	return len(cells) == 0 || strings.HasPrefix(cells[0], "#") || decoration.MatchString(cells[0]) || slices.Equal(cells, p.header)
+	return len(cells) == 0 || strings.HasPrefix(cells[0], "#") || dashes.MatchString(cells[0]) ||
+		len(cells) == 1 && trailer.MatchString(cells[0]) || slices.Equal(cells, p.header)
 }
 
 // checkLastLine rejects a last line without a line break if its last value could be the
 // beginning of another: a file that was cut off in "b12" must not send the tenant to b1.
 func (p *csvParser) checkLastLine() error {
+	if p.spaced != nil {
+		return p.errorf(p.lastLine, "the file may be truncated; end the line with a line break")
+	}
 	if p.lastColumn == p.name {
 		return p.errorf(p.lastLine, "the file may be truncated in the middle of a name; end the line with a line break")
 	}

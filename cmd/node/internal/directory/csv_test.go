@@ -49,6 +49,12 @@ var dialects = map[string]string{
 	"Add-Content":            "\ufeffapp1,b1\r\nM\xfcller,b2\r\n",
 	"SSMS":                   "\ufeffapp1      ,b1 \r\nNULL,b12\r\nMüller    ,b2 \r\n",
 	"sqlcmd":                 "db_name|bucket_id\n-------|---------\napp1|b1\nMüller|b2\n\n(2 rows affected)\n",
+	"sqlcmd default":         "Changed database context to 'c'.\ndatabase   bucket\n---------- ------\napp1       b1    \nMüller     b2    \n\n(2 rows affected)\n",
+	"sqlcmd -W":              "database bucket\n-------- ------\napp1 b1\nMüller b2\n\n(2 row(s) affected)\n",
+	"sqlcmd -h-1":            "Changed database context to 'c'.\napp1       b1    \nMüller     b2    \n\n(2 ligne(s) affectée(s))\n",
+	"sqlcmd -h-1 -s;":        "Der Datenbankkontext wurde in \"c\" geändert.\napp1;b1\nMüller;b2\n\n(2 Zeilen betroffen)\n",
+	"SSMS report":            "id  note   database bucket\n--- ------ -------- ------\n  1 a, b   app1     b1\n  2        Müller   b2\n\n(2 Zeilen betroffen)\n\n\nAbschlusszeit: 2026-03-01T10:00:00.1234567+01:00\n",
+	"SSMS without titles":    "\n------- ---\napp1    b1\nMüller  b2\n",
 	"typed":                  "# tenants\napp1, B1\n\n# moved, see ticket\nMÜLLER, b2\u00a0\n",
 	"concatenated":           "\ufeffname,bucket\napp1,b1\n\ufeffname,bucket\nMüller,b2\nAPP1,b1\n",
 	"key column among other": "name,server,database,bucket\nA,sql1,app1,b1\nB,sql2,Müller,b2\n",
@@ -79,26 +85,73 @@ func TestUnusualNames(t *testing.T) {
 	}
 }
 
+func TestNamesWithSpacesInAlignedText(t *testing.T) {
+	want := map[string]string{"abcdefgh ij": "b1", "a b2": "b12", "new": ""}
+	for _, text := range []string{
+		"database     bucket\n------------ ------\nabcdefgh ij  b1\na b2         b12\nnew          NULL\n",
+		"database bucket\n-------- ------\nabcdefgh ij b1\na b2 b12\nnew \n",
+		"bucket database\n------ --------\nb1 abcdefgh ij\nb12 a b2\nNULL new\n",
+	} {
+		if m, err := parse(text); err != nil || !maps.Equal(contents(m), want) {
+			t.Errorf("%q: %+v, %v", text, m, err)
+		}
+	}
+}
+
+// These were read correctly before ambiguous columns became an error.
+func TestOtherColumnsThatAreNotAmbiguous(t *testing.T) {
+	for text, warnings := range map[string]int{
+		"Name,DatabaseServer,db_size,Bucket\na,s1,1,b1\nb,s2,2,b2\n": 0,
+		"Database,CatalogName,Bucket\na,x,b1\nb,y,b2\n":              0,
+		"TenantName,CatalogName,Bucket\na,A,b1\nb,NULL,b2\n":         1,
+		"Name,ProductCatalog,Bucket\na,standard,b1\nb,standard,b2\n": 1,
+	} {
+		if m, err := parse(text); err != nil || !maps.Equal(contents(m), map[string]string{"a": "b1", "b": "b2"}) || len(m.Warnings) != warnings {
+			t.Errorf("%q: %+v, %v", text, m, err)
+		}
+	}
+}
+
+func TestSuspectNames(t *testing.T) {
+	for name, want := range map[string]string{
+		"m?ller": "UTF-8", "trial_*": "routes", "[acme]": "brackets", "'acme'": "quotes", "1.23E+15": "Excel", "MÃ¼ller": "encoding",
+		"o'brien": "", "São João": "", "a[1]": "", "1e5": "",
+	} {
+		m, err := parse(name + ",b1\n")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(m.Warnings, ";"); !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("%s: %q", name, got)
+		}
+	}
+}
+
 func TestRejectedFiles(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                                 "no entries",
-		"\ufeffdatabase,bucket\r\n":        "no entries",
-		"a,NULL\n":                         "no entries",
-		"a,b1\nb,b2\nA ,b2\n":              `line 3: "A" is mapped to bucket "b2", but line 1 maps it to "b1"`,
-		"sep=;\nname;bucket\n\na;b9\n":     `line 4: unknown bucket "b9" for "a"`,
-		"a,b9\nb,b1\n":                     `line 1: unknown bucket "b9"`,
-		"Kunde;Ziel\na;b1\n":               "if this line is a header, name the second column bucket",
-		"user,bucket\na,b1\n":              "line 1: the column \"user\" does not fit directory.key database",
-		"x,y,bucket\na,b,b1\n":             "line 1: exactly one column must be named database",
-		"a,b1,x\n":                         "line 1: 3 columns",
-		"name,bucket\na,b2,b1\n":           "line 2: 3 columns, but the header has 2",
-		"a,b1\n,b2\n":                      "line 2: the name is empty",
-		"a,b1\n\"b\nc\",b2\n":              "line 2: the name \"b\\nc\" contains a control character",
-		"a,b1\nb":                          "line 2: a name and a bucket are expected",
-		"a,b1\nb,":                         "line 2: the file may be truncated",
-		"a,b2\nb,b1":                       `line 2: the file may be truncated: it ends in bucket "b1", which could be the beginning of "b12"`,
-		"a,b1\n\"b\",\"b":                  "line 2: extraneous or missing \"",
-		"a,b1\nb,b2\n\x00\x00\x00":         "line 3: contains zero bytes",
+		"":                             "no entries",
+		"\ufeffdatabase,bucket\r\n":    "no entries",
+		"a,NULL\n":                     "no entries",
+		"a,b1\nb,b2\nA ,b2\n":          `line 3: "A" is mapped to bucket "b2", but line 1 maps it to "b1"`,
+		"sep=;\nname;bucket\n\na;b9\n": `line 4: unknown bucket "b9" for "a"`,
+		"a,b9\nb,b1\n":                 `line 1: unknown bucket "b9"`,
+		"Kunde;Ziel\na;b1\n":           "if this line is a header, name the second column bucket",
+		"user,bucket\na,b1\n":          "line 1: the column \"user\" does not fit directory.key database",
+		"x,y,bucket\na,b,b1\n":         "line 1: exactly one column must be named database",
+		"a,b1,x\n":                     "line 1: 3 columns",
+		"name,bucket\na,b2,b1\n":       "line 2: 3 columns, but the header has 2",
+		"a,b1\n,b2\n":                  "line 2: the name is empty",
+		"a,b1\n\"b\nc\",b2\n":          "line 2: the name \"b\\nc\" contains a control character",
+		"a,b1\nb":                      "line 2: a name and a bucket are expected",
+		"a,b1\nb,":                     "line 2: the file may be truncated",
+		"a,b2\nb,b1":                   `line 2: the file may be truncated: it ends in bucket "b1", which could be the beginning of "b12"`,
+		"a,b1\n\"b\",\"b":              "line 2: extraneous or missing \"",
+		"a,b1\nb,b2\n\x00\x00\x00":     "line 3: contains zero bytes",
+		"a b1\n1 b b2\n":               "line 2: cannot tell the columns apart",
+		"db bucket\n-- ------\na b9\n": `line 3: unknown bucket "b9"`,
+		"db bucket\n-- ------\na b1\nMsg 1205, Level 13, State 1\n": "line 4: unknown bucket",
+		"a,b1\n(2 b),b9\n": "line 2: unknown bucket",
+		"TenantName,CatalogName,Bucket\na,A,b1\nB Ltd,b,b2\n": `ambiguous: the database could be "B Ltd" or "b"`,
 		"PK\x03\x04":                       "save it as CSV",
 		strings.Repeat("n", 129) + ",b1\n": "longer than 128 characters",
 	} {
@@ -115,7 +168,7 @@ func TestRejectedFiles(t *testing.T) {
 // Wherever a file is cut off, no name gets another bucket than in the whole file.
 func TestTruncationNeverMisroutes(t *testing.T) {
 	const rows = "database,bucket\r\nt1,b12\r\n\"t12\",\"b12\"\r\nü,b1\r\nt3,b12\r\n"
-	for _, text := range []string{rows, utf16(unicode.LittleEndian, unicode.UseBOM, rows), "bucket,database\nb1,t1\nb12,t23\nb1,t2\n", "b,t,bucket,name\n,,b1,t1\n,,b12,t23\n,,b1,t2\n"} {
+	for _, text := range []string{rows, utf16(unicode.LittleEndian, unicode.UseBOM, rows), "db      bucket\n------- ------\nt1 b1 x b12\nt2      b12\n", "bucket,database\nb1,t1\nb12,t23\nb1,t2\n", "b,t,bucket,name\n,,b1,t1\n,,b12,t23\n,,b1,t2\n"} {
 		whole, err := parse(text)
 		if err != nil {
 			t.Fatal(err)

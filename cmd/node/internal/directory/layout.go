@@ -17,6 +17,7 @@ type layout struct {
 	delimiter rune
 	skip      int      // lines before the data: sep=, #TYPE, a title, the header
 	header    []string // nil if there is none
+	spaced    *spacing // nil if the delimiter separates the cells
 	columns
 }
 
@@ -41,23 +42,35 @@ func detectLayout(lines []string, key configs.DirectoryKey, isBucket func(string
 			switch {
 			case len(cells) < 2:
 			case slices.ContainsFunc(cells, isBucket) && !isHeader(cells, key):
-				l.delimiter = d
+				l.delimiter, l.skip = d, skipMessages(lines[:i], l.skip)
 				return l, nil
 			case len(findTitles(cells, bucketTitles)) > 0 && (isHeader(cells, key) || !strings.HasPrefix(line, "#")):
 				found, err := columnsOf(cells, key)
 				if err != nil {
 					return l, fmt.Errorf("line %d: %w", i+1, err)
 				}
-				return layout{d, i + 1, cells, found}, nil
+				return layout{delimiter: d, skip: i + 1, header: cells, columns: found}, nil
 			case l.delimiter == 0 && !strings.HasPrefix(line, "#"):
 				l.delimiter = d
 			}
 		}
 	}
+	if spaced, err := detectSpacing(lines, key, isBucket); spaced.spaced != nil || err != nil {
+		return spaced, err
+	}
 	if l.delimiter == 0 {
 		l.delimiter = candidates[0]
 	}
 	return l, nil
+}
+
+// skipMessages returns the first line from some position on that is neither blank nor the message
+// of a USE.
+func skipMessages(lines []string, from int) int {
+	for from < len(lines) && (trim(lines[from]) == "" || contextChange.MatchString(trim(lines[from]))) {
+		from++
+	}
+	return from
 }
 
 // isHeader reports whether both columns have their usual titles.

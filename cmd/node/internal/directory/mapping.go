@@ -4,9 +4,11 @@
 package directory
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -35,6 +37,8 @@ type Mapping struct {
 	// missing has the last bucket of names that the source lacks, by folded name; see KeepMissing.
 	missing map[string]string
 
+	// Columns says which columns of the source were read. It is "" for a saved copy.
+	Columns string
 	// Warnings are about input that was accepted, but may not mean what its author thinks.
 	Warnings []string
 }
@@ -78,6 +82,15 @@ func examples(keys iter.Seq[string]) string {
 	names := firstNames(keys)
 	for i, key := range names {
 		names[i] = strconv.Quote(display(key))
+	}
+	return strings.Join(names, ", ")
+}
+
+// Sample returns the first few names in alphabetical order, with their buckets.
+func (m *Mapping) Sample() string {
+	names := firstNames(maps.Keys(m.entries))
+	for i, key := range names {
+		names[i] = fmt.Sprintf("%q in %s", display(key), cmp.Or(m.buckets[m.entries[key].bucket], "no bucket"))
 	}
 	return strings.Join(names, ", ")
 }
@@ -195,6 +208,7 @@ func (b *builder) finish() (*Mapping, error) {
 	if unassigned > 0 {
 		b.m.Warnings = append(b.m.Warnings, fmt.Sprintf("names without a bucket, whose logins are refused: %d", unassigned))
 	}
+	b.m.Warnings = append(b.m.Warnings, b.m.suspectWarnings()...)
 	return b.m, nil
 }
 

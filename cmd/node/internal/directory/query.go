@@ -91,7 +91,9 @@ func runQuery(ctx context.Context, db *sql.DB, d configs.Directory, bucketIDs []
 		targets[i] = new(any)
 	}
 	targets[at.name], targets[at.bucket] = &name, &bucket
+	others := rivalsOf(titles, at, d.Key)
 	b := newBuilder(bucketIDs, "row")
+	b.m.Columns = at.describe(titles)
 	for row := 1; rows.Next(); row++ {
 		if err := rows.Scan(targets...); err != nil {
 			return nil, b.errorf(row, "%v", err)
@@ -102,11 +104,20 @@ func runQuery(ctx context.Context, db *sql.DB, d configs.Directory, bucketIDs []
 		if err := b.add(row, compose(trim(name.String)), trim(bucket.String)); err != nil {
 			return nil, err
 		}
+		for i := range others {
+			var value sql.NullString
+			if value.Scan(*targets[others[i].column].(*any)) == nil {
+				others[i].see(trim(name.String), trim(value.String))
+			}
+		}
 	}
 	if rows.NextResultSet() {
 		return nil, errNoResult
 	}
 	if err := rows.Err(); err != nil {
+		return nil, err
+	}
+	if err := others.judge(b.m, d.Key); err != nil {
 		return nil, err
 	}
 	return b.finish()

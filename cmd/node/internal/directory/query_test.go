@@ -37,6 +37,7 @@ func TestQuery(t *testing.T) {
 	}
 	for _, tt := range []struct{ query, want string }{
 		{"SELECT 'a', 'b1' UNION ALL SELECT 'A', 'b2'", `row 2: "A" is mapped to bucket "b2", but row 1`},
+		{"SELECT 'Acme Ltd' AS Name, 'acme' AS InitialCatalog, 'b1' AS Bucket", "are ambiguous"},
 		{"SELECT 'a', 'b9'", "row 1: unknown bucket"},
 		{"SELECT 'a', 'b1' WHERE 1 = 0", "no entries"},
 		{"SELECT 'a'", "must return one result set"},

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"slices"
 	"time"
 
 	"sluice.internal/sluice.git/configs"
@@ -83,7 +84,7 @@ func (s *State) accept(m, previous *Mapping, c *configs.Config) error {
 			return err
 		}
 	}
-	if s.Read, s.changes = time.Now(), changes; changes != (Changes{}) || m.Missing() != s.Mapping.Missing() {
+	if s.Read, s.changes = time.Now(), changes; changes != (Changes{}) || m.Missing() != s.Mapping.Missing() || !slices.Equal(m.Warnings, s.Mapping.Warnings) {
 		s.Mapping, s.unsaved = m, true
 	}
 	return nil

@@ -1,0 +1,67 @@
+package directory
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"sluice.internal/sluice.git/configs"
+)
+
+// rivalEndings end the titles of columns that may hold what a login names.
+var rivalEndings = map[configs.DirectoryKey][]string{
+	configs.DirectoryByDatabase:   {"database", "databasename", "db", "dbname", "catalog", "catalogname"},
+	configs.DirectoryByUser:       {"user", "username", "login", "loginname"},
+	configs.DirectoryByServerName: {"servername", "host", "hostname"},
+}
+
+// A rival is a column such as CatalogName, beside a name column with a generic title such as
+// TenantName. Its values decide whether the source is ambiguous: it is not if they equal the names,
+// or if they repeat and so do not identify a tenant.
+type rival struct {
+	column        int
+	title, chosen string
+	names         map[string]string // folded, by the rival's folded value; nil once a value has repeated
+	difference    string            // the first one; "": there is none
+}
+
+type rivals []rival
+
+func rivalsOf(header []string, at columns, key configs.DirectoryKey) (found rivals) {
+	if len(header) <= 2 || !slices.Contains(genericTitles, plainTitle(header[at.name])) {
+		return nil
+	}
+	for i, title := range header {
+		if slices.ContainsFunc(rivalEndings[key], func(end string) bool { return strings.HasSuffix(plainTitle(title), end) }) {
+			found = append(found, rival{column: i, title: title, chosen: header[at.name], names: map[string]string{}})
+		}
+	}
+	return found
+}
+
+// see notes the rival's value in the row of a name.
+func (r *rival) see(name, value string) {
+	if r.names == nil || value == "" || value == null {
+		return
+	}
+	nameKey, valueKey := keyOf(name), keyOf(value)
+	if other, seen := r.names[valueKey]; seen && other != nameKey {
+		r.names = nil
+		return
+	}
+	r.names[strings.Clone(valueKey)] = strings.Clone(nameKey) // they may be part of a long record
+	if valueKey != nameKey && r.difference == "" {
+		r.difference = fmt.Sprintf("%.130q or %.130q", name, value)
+	}
+}
+
+// judge returns an error if the source is ambiguous, and otherwise adds a warning about each rival.
+func (all rivals) judge(m *Mapping, key configs.DirectoryKey) error {
+	for _, r := range all {
+		if r.names != nil && r.difference != "" {
+			return fmt.Errorf("the columns %.70q and %.70q are ambiguous: the %s could be %s; rename the right column to %[3]s", r.chosen, r.title, key, r.difference)
+		}
+		m.Warnings = append(m.Warnings, fmt.Sprintf("names are taken from the column %.70q, not %.70q: rename the right column to %s", r.chosen, r.title, key))
+	}
+	return nil
+}

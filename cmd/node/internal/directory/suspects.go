@@ -1,0 +1,48 @@
+package directory
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var (
+	excelNumber = regexp.MustCompile(`^\d[.,]\d+e\+\d+$`)
+	// misdecoded matches an accented letter in UTF-8 that was read as Windows-1252, and then folded.
+	misdecoded = regexp.MustCompile(`Ã[\x{a0}-\x{bf}]`)
+)
+
+// suspects are kinds of folded names that are valid, but that no login is likely to have.
+var suspects = []struct {
+	matches func(name string) bool
+	problem string
+}{
+	{func(n string) bool { return strings.Contains(n, "?") }, "contain ?, which is not a wildcard here and may be a letter that the export lost; export as UTF-8"},
+	{func(n string) bool { return strings.ContainsAny(n, "*%") }, "contain * or %, which are not wildcards here; put patterns in routes"},
+	{isQuoted, "are in brackets or quotes, which count as part of the name; remove them"},
+	{func(n string) bool { return strings.Contains(n, "+") && excelNumber.MatchString(n) }, "look like numbers that Excel has rounded; format the column as text"},
+	{func(n string) bool { return strings.Contains(n, "Ã") && misdecoded.MatchString(n) }, "look like UTF-8 that was read in another encoding; export again"},
+}
+
+func isQuoted(name string) bool {
+	return len(name) > 2 && slices.Contains([]string{"[]", "''", `""`}, string([]byte{name[0], name[len(name)-1]}))
+}
+
+// suspectWarnings returns a warning for each kind of suspect name in m.
+func (m *Mapping) suspectWarnings() (warnings []string) {
+	found := make([][]string, len(suspects))
+	for name := range m.entries {
+		for i, s := range suspects {
+			if s.matches(name) {
+				found[i] = append(found[i], name)
+			}
+		}
+	}
+	for i, names := range found {
+		if len(names) > 0 {
+			warnings = append(warnings, fmt.Sprintf("names such as %s (%d in all) %s", examples(slices.Values(names)), len(names), suspects[i].problem))
+		}
+	}
+	return warnings
+}
