@@ -101,7 +101,7 @@ func (p *csvParser) readSpaced(r io.Reader) error {
 			}
 		}
 		if cells == nil {
-			return p.errorf(number, "cannot tell the columns apart in %.130q: export with commas, as sqlcmd -s, -W does", text)
+			return p.errorf(number, "cannot tell the columns apart in %.130q: export with commas, as sqlcmd -s, -W does", strings.Join(strings.Fields(text), " "))
 		}
 		if err := p.addRow(number, cells); err != nil {
 			return err

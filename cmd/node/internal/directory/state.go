@@ -30,6 +30,7 @@ type State struct {
 	key       configs.DirectoryKey
 	id, saved string      // fingerprint of the source, and path of the copy
 	file      os.FileInfo // before the latest read; nil if there is none
+	noCopy    error       // why the saved copy was of no use at startup; nil also if there is none
 	unsaved   bool
 }
 
@@ -42,12 +43,14 @@ func (s *State) Next(ctx context.Context, c *configs.Config) (*State, error) {
 		return nil, nil
 	}
 	next := State{Source: Describe(d), key: d.Key, id: fingerprint(d)}
-	var noCopy error
 	if s != nil && s.id == next.id {
 		next = *s
 		next.changes, next.unsaved = Changes{}, s.SaveErr != nil
 	} else if next.saved = savedPath(c, next.id); s == nil {
-		next.Mapping, next.Read, noCopy = loadSaved(next.saved, next.id, isThisUser)
+		next.Mapping, next.Read, next.noCopy = loadSaved(next.saved, next.id, isThisUser)
+		if errors.Is(next.noCopy, fs.ErrNotExist) {
+			next.noCopy = nil
+		}
 	}
 	next.file, _ = os.Stat(d.File) // Read reports the error
 	m, err := Read(ctx, c)
@@ -63,8 +66,8 @@ func (s *State) Next(ctx context.Context, c *configs.Config) (*State, error) {
 	switch next.Err = err; {
 	case next.Mapping != nil:
 		return &next, nil
-	case noCopy != nil && !errors.Is(noCopy, fs.ErrNotExist):
-		return nil, fmt.Errorf("%w; the saved copy %s cannot be used: %w", err, next.saved, noCopy)
+	case next.noCopy != nil:
+		return nil, fmt.Errorf("%w; the saved copy %s cannot be used: %w", err, next.saved, next.noCopy)
 	}
 	return nil, err
 }
@@ -101,6 +104,9 @@ func (s *State) Commit(previous *State, log *slog.Logger) {
 	}
 	if previous == nil {
 		previous = &State{}
+		if s.noCopy != nil {
+			log.Warn("saved directory cannot be used; names that were removed since the last run are not detected", "file", s.saved, "err", s.noCopy)
+		}
 	}
 	if s.unsaved {
 		if s.SaveErr = save(s.saved, s.id, s.Mapping, s.Read); s.SaveErr != nil {

@@ -9,7 +9,7 @@ import (
 const (
 	// generationSize bounds Unlisted, which has two generations of names.
 	generationSize = 1 << 18
-	// Unlisted names are common at a site where commonNames new ones log in within commonWithin.
+	// commonNames new names within commonWithin mean that unlisted names are common at this site.
 	commonNames  = 5
 	commonWithin = time.Minute
 )

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -55,7 +56,7 @@ func (n *Node) refreshDirectoryPeriodically() {
 		}
 		select {
 		case <-due:
-			n.refreshDirectory()
+			n.refreshDirectory(n.operators)
 		case <-n.reloaded: // the interval may have changed
 		case <-n.operators.Done():
 			return
@@ -67,7 +68,10 @@ func (n *Node) refreshDirectoryPeriodically() {
 func (n *Node) rereadDirectoryForLogins() {
 	outdated := func() bool { return n.routes().Directory.Outdated(n.operators, n.config().Directory) }
 	n.rereader.Run(n.operators, outdated, func() error {
-		n.refreshDirectory()
+		ctx, cancel := context.WithCancel(n.operators)
+		defer cancel()
+		n.cancelReread.Store(&cancel)
+		n.refreshDirectory(ctx)
 		if s := n.routes().Directory; s != nil {
 			return s.Err
 		}
@@ -75,18 +79,27 @@ func (n *Node) rereadDirectoryForLogins() {
 	})
 }
 
-func (n *Node) refreshDirectory() {
+// lockForOperator locks n.reloading for a command that reads the directory itself. A read for
+// logins gives way, so that clients cannot make an operator wait for a hung query.
+func (n *Node) lockForOperator() {
+	if cancel := n.cancelReread.Load(); cancel != nil {
+		(*cancel)()
+	}
+	n.reloading.Lock()
+}
+
+func (n *Node) refreshDirectory(ctx context.Context) {
 	n.reloading.Lock()
 	defer n.reloading.Unlock()
-	n.readDirectory()
+	n.readDirectory(ctx)
 }
 
 // ConfirmRemovals lets names that the directory lacks go to another server, and returns how many
 // there were. It reads the source first, because this node may not have seen the removal yet.
 func (n *Node) ConfirmRemovals(c directory.Confirmation) (int, error) {
-	n.reloading.Lock()
+	n.lockForOperator()
 	defer n.reloading.Unlock()
-	n.readDirectory()
+	n.readDirectory(n.operators)
 	old := n.directory
 	state, err := old.Confirm(c)
 	if err != nil || state == old {
@@ -96,14 +109,14 @@ func (n *Node) ConfirmRemovals(c directory.Confirmation) (int, error) {
 	return old.Mapping.Missing() - state.Mapping.Missing(), nil
 }
 
-func (n *Node) readDirectory() {
+func (n *Node) readDirectory(ctx context.Context) {
 	old := n.directory
-	state, err := old.Next(n.operators, n.cfg)
+	state, err := old.Next(ctx, n.cfg)
 	if err != nil { // a relative path, or a file in the connection string, no longer resolves
 		failed := *old
 		failed.Err, state = err, &failed
 	}
-	if state != nil && n.operators.Err() == nil {
+	if state != nil && ctx.Err() == nil {
 		n.publishDirectory(state)
 	}
 }

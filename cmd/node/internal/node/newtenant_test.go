@@ -39,6 +39,34 @@ func TestNewTenantIsFoundByItsLogin(t *testing.T) {
 	}
 }
 
+func TestHungCatalogDelaysNeitherKnownNamesNorAReload(t *testing.T) {
+	t.Parallel()
+	catalog := nodetest.Server(t, sandbox.Options{})
+	db, c := nodetest.Open(t, nodetest.DSN(catalog.Addr(), "app1")), newTenantConfig(t, "")
+	exec := func(text string) {
+		t.Helper()
+		if _, err := db.ExecContext(t.Context(), text); err != nil {
+			t.Fatal(err)
+		}
+	}
+	exec("CREATE TABLE hang (x int)")
+	c.Directory.File, c.Directory.ConnectionString = "", configs.Secret(nodetest.DSN(catalog.Addr(), "app1"))
+	c.Directory.Query = "IF EXISTS (SELECT 1 FROM hang) BEGIN DELETE hang; WAITFOR DELAY '00:10:00' END; SELECT 'app1', 'b2'"
+	n := nodetest.Start(t, c)
+	exec("INSERT hang VALUES (1)")
+	unknown, refused := n.Open(t, "app2"), make(chan error, 1)
+	go func() { refused <- unknown.PingContext(t.Context()) }()
+	nodetest.Eventually(t, "the query hangs", func() bool { return nodetest.One[int](t, db, "SELECT COUNT(*) FROM hang") == 0 })
+	nodetest.One[int](t, n.Conn(t, "app1"), "SELECT 1")
+	n.ReloadWith(t, c)
+	if err := <-refused; err == nil {
+		t.Error("the unknown name was accepted")
+	}
+	if log := n.Log.String(); strings.Contains(log, "failed to read directory") {
+		t.Errorf("the reload waited for the hung query: %s", log)
+	}
+}
+
 func TestCreateDatabaseOnAnotherServerWarns(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {

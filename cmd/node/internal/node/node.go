@@ -45,9 +45,7 @@ type Node struct {
 	status   *status.Node
 	pauses   pause.Pauses
 	texts    *statement.Texts
-	code     modules.Cache // of all buckets
-	rereader *directory.Rereader
-	unlisted directory.Unlisted
+	code     modules.Cache  // of all buckets
 	workers  sync.WaitGroup // of the governors and the keeper
 
 	reloading    sync.Mutex // one reload at a time: the last to read the files is the last to be applied
@@ -61,6 +59,10 @@ type Node struct {
 	savedMapping atomic.Bool   // the directory's source has not been read since the start
 	announcing   atomic.Int32  // revocations that are being sent to other nodes
 	reloaded     chan struct{} // wakes the directory's refresh loop
+
+	rereader     *directory.Rereader
+	cancelReread atomic.Pointer[context.CancelFunc]
+	unlisted     directory.Unlisted
 
 	port        *clientPort
 	certificate atomic.Pointer[tls.Certificate]     // that clients are shown; nil without encryption

@@ -22,7 +22,7 @@ func (n *Node) Reload() error {
 		return ErrNoFiles
 	}
 	n.upgrade.reloads.Add(1)
-	n.reloading.Lock()
+	n.lockForOperator()
 	defer n.reloading.Unlock()
 	cfg, err := n.read()
 	if err == nil {
