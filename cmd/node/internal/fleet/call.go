@@ -62,6 +62,8 @@ type Result struct {
 	Self    bool
 	Reply   []byte
 	Err     error // one of the errors above, or the handler's (from another node, only its text)
+
+	via limits.Process // its sibling, if the call must go through that; see topicSibling
 }
 
 // Handle sets the handler of a topic. Call it before Start: until then other nodes
@@ -93,6 +95,8 @@ func (f *Fleet) CallAll(ctx context.Context, topic string, payload []byte) []Res
 			r.Err = ErrNoAnswer
 		case r.Self:
 			calls.Go(func() { r.Reply, r.Err = f.handle(ctx, f.self, topic, payload) })
+		case r.via != "":
+			calls.Go(func() { r.Reply, r.Err = f.callThrough(ctx, r.via, r.Process, topic, payload) })
 		default:
 			calls.Go(func() { r.Reply, r.Err = f.call(ctx, r.Process, topic, payload) })
 		}
@@ -146,7 +150,39 @@ func (f *Fleet) call(ctx context.Context, to limits.Process, topic string, paylo
 		return nil, ErrNoAnswer
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
-	case len(reply) == 0:
+	}
+	return decodeReply(reply)
+}
+
+// topicSibling carries a call for the process of an upgrade that has no ports for other nodes. Its
+// payload is that process's name, a zero byte and the request. Its reply is that process's.
+const topicSibling = "sibling.v1"
+
+// callThrough calls a process through its sibling.
+func (f *Fleet) callThrough(ctx context.Context, via, to limits.Process, topic string, payload []byte) ([]byte, error) {
+	reply, err := f.call(ctx, via, topicSibling, append([]byte(string(to)+"\x00"+topic+"\x00"), payload...))
+	switch {
+	case err == nil:
+		return decodeReply(reply)
+	case errors.Is(err, ErrUntrusted):
+		return nil, err
+	}
+	// The error is the sibling's, so it must not be taken for ErrOlderVersion of the callee.
+	return nil, fmt.Errorf("%w: a second process of this node may still hold slots (%s)", ErrUnreachable, err.Error())
+}
+
+func (f *Fleet) forwardToSibling(ctx context.Context, _ string, payload []byte) (reply []byte, err error) {
+	to, request, _ := bytes.Cut(payload, []byte{0})
+	s := f.overlap.sibling.Load()
+	if s == nil || s.process != limits.Process(to) {
+		return nil, errors.New("it is not part of an upgrade in progress")
+	}
+	err = s.link.Call(ctx, kindCall, request, &reply)
+	return reply, err
+}
+
+func decodeReply(reply []byte) ([]byte, error) {
+	if len(reply) == 0 {
 		return nil, fmt.Errorf("%w: empty reply", ErrUnreachable)
 	}
 	switch reply[0] {

@@ -3,6 +3,7 @@ package fleet
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -49,8 +50,9 @@ func (f *Fleet) callees(ctx context.Context) []Result {
 
 func (r roster) callees() []Result {
 	all := map[limits.Process]error{}
+	unseen := fmt.Errorf("%w: it may still hold slots, but gossip does not see it", ErrUnreachable)
 	for _, s := range r.sessions {
-		all[s.Process()] = fmt.Errorf("%w: it may still hold slots, but gossip does not see it", ErrUnreachable)
+		all[s.Process()] = unseen
 	}
 	for _, m := range r.members {
 		p := limits.Process(m.ID)
@@ -70,13 +72,31 @@ func (r roster) callees() []Result {
 	}
 	var results []Result
 	for p, err := range all {
-		results = append(results, Result{Node: p.Name(), Process: p, Self: p == r.self, Err: err})
+		result := Result{Node: p.Name(), Process: p, Self: p == r.self, Err: err}
+		if via := r.gossipsFor(p); via != "" && result.Node != r.self.Name() && (err == nil || errors.Is(err, unseen)) {
+			result.via, result.Err = via, nil
+		}
+		results = append(results, result)
 	}
 	slices.SortFunc(results, func(a, b Result) int { return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Process, b.Process)) })
 	if !r.current && !r.joined {
 		results = append(results, Result{Node: UnknownNodes, Err: ErrNodesUnknown})
 	}
 	return results
+}
+
+// gossipsFor returns the process that has the ports of p's node, unless that is p. During an upgrade
+// only one of a node's two processes has them.
+func (r roster) gossipsFor(p limits.Process) limits.Process {
+	for _, m := range r.members {
+		if m.Name == p.Name() && m.State == gossip.Alive && !r.replaced(m) {
+			if m.ID == string(p) || !slices.Contains(strings.Fields(m.Info.Settings), callFeature) {
+				break
+			}
+			return limits.Process(m.ID)
+		}
+	}
+	return ""
 }
 
 // replaced reports whether a process that joined later has m's name and address.

@@ -60,3 +60,24 @@ func TestCallsNeedAKeyOrLoopback(t *testing.T) {
 		}
 	}
 }
+
+func TestProcessWithoutPortsIsCalledThroughItsSibling(t *testing.T) {
+	member := func(id string, s gossip.State, joined int64) gossip.Member {
+		name := limits.Process(id).Name()
+		return gossip.Member{ID: id, Name: name, Addr: name, State: s, Info: gossip.Info{Settings: callFeature}, Joined: time.Unix(joined, 0)}
+	}
+	r := roster{
+		self: "a#2", sibling: "a#1", current: true,
+		sessions: []limits.Session{"a#1/1", "a#2/1", "drains#1/1", "drains#2/1", "no-goodbye#1/1", "no-goodbye#2/1", "prepares#1/1", "prepares#2/1"},
+		members: []gossip.Member{
+			member("a#2", gossip.Alive, 0), member("drains#1", gossip.Left, 0), member("drains#2", gossip.Alive, 1),
+			member("no-goodbye#1", gossip.Alive, 0), member("no-goodbye#2", gossip.Alive, 1), member("prepares#1", gossip.Alive, 0),
+		},
+	}
+	via := map[limits.Process]limits.Process{"drains#1": "drains#2", "no-goodbye#1": "no-goodbye#2", "prepares#2": "prepares#1"}
+	for _, got := range r.callees() {
+		if got.Err != nil || got.via != via[got.Process] {
+			t.Errorf("%s is called through %q: %v", got.Process, got.via, got.Err)
+		}
+	}
+}

@@ -122,6 +122,7 @@ func New(cfg *configs.Config, o Options) (*Fleet, error) {
 		calling: make(chan struct{}, maxCalling), trusted: trustsPeers(cfg.Gossip),
 	}
 	f.ctx, f.stop = context.WithCancel(context.Background())
+	f.Handle(topicSibling, f.forwardToSibling)
 	if o.Predecessor != nil {
 		// Whatever limits.bootstrap says, the predecessor may hold slots.
 		f.self, f.params.Bootstrap = o.Predecessor.Successor, false
