@@ -157,7 +157,7 @@ var meanings = map[string]string{
 	"limits.witnesses":    "With witnesses, the fleet survives a Redis outage as long as a majority of them is running. Without witnesses, an outage longer than `limits.hold_time` closes all backends.",
 	"limits.hold_time":    "The slots of a lost host are released after this time plus `pool.server_keep_alive`, by when SQL Server has dropped its connections.",
 	"limits.failover_lag": "Sluice does not read these values from Redis. Use 0 for Redis without replicas.",
-	"limits.state_dir":    "A restarted node uses the state file to prove that its previous process has exited. Never use a network file system, or a volume that can move to another host. If it is set, a standalone node also keeps its client pauses there.",
+	"limits.state_dir":    "A restarted node uses the state file to prove that its previous process has exited. Never use a network file system, or a volume that can move to another host. If it is set, the node also keeps the record of moved tenants there, and a standalone node its client pauses.",
 	"limits.bootstrap":    "Otherwise a new fleet first waits for `limits.hold_time`, or for `pool.server_keep_alive` if that is longer.",
 
 	"recovery.enabled":   "Requires `recovery.key` or `gossip.secret_key`, in both pooling modes.",

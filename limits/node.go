@@ -163,6 +163,9 @@ func (n *Node) valid() time.Duration {
 	return max(n.renewed, n.heartbeats.until)
 }
 
+// ValidUntil returns when the session's right to its slots ends, unless it is renewed.
+func (n *Node) ValidUntil() time.Duration { return n.valid() }
+
 // fenceAt is when closing must begin.
 func (n *Node) fenceAt() time.Duration { return n.valid() - n.p.Guard() }
 

@@ -23,6 +23,7 @@ type Registry struct {
 	clock func() time.Duration
 	poke  func() error
 	view  atomic.Pointer[limits.View]
+	right atomic.Int64 // end of the longest right that the node has had, own or borrowed
 
 	ledgerError atomic.Pointer[string]
 
@@ -173,10 +174,17 @@ func (s *Registry) entitle(e limits.Entitle, until time.Duration) {
 func (s *Registry) setUntil(n *limits.Node) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	right := max(time.Duration(s.right.Load()), n.ValidUntil())
 	for name, st := range s.buckets {
-		st.until.Store(int64(n.Until(name)))
+		until := n.Until(name)
+		st.until.Store(int64(until))
+		right = max(right, until)
 	}
+	s.right.Store(int64(right))
 }
+
+// Lapsed reports whether every right that the node has had to slots, own or borrowed, has run out.
+func (s *Registry) Lapsed() bool { return int64(s.clock()) >= s.right.Load() }
 
 // closeAll takes every slot away, for good.
 func (s *Registry) closeAll() {

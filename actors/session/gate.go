@@ -22,6 +22,8 @@ type gateState struct {
 	epoch   uint32
 	routing *Routing
 	pauses  gate.Set
+	homes   Homes       // nil: no move is recorded
+	lapsed  func() bool // see Server.WatchMembership; nil: the node has no fleet
 	// serving is set while the node may not know all pauses; see Server.DoubtPauses.
 	serving func() bool
 	changed chan struct{} // closed when pauses or serving are replaced
@@ -63,8 +65,19 @@ func (g *serverGate) advance(change func(*gateState)) *gateState {
 	return &next
 }
 
+// checked returns the state after a look at the node's membership, which may change it.
+func (g *serverGate) checked() (st *gateState, lapsed bool) {
+	if st = g.state(); st.lapsed != nil && st.lapsed() {
+		return g.state(), true
+	}
+	return st, false
+}
+
 // Epoch implements client.Gate.
-func (g *serverGate) Epoch() uint32 { return g.state().epoch }
+func (g *serverGate) Epoch() uint32 {
+	st, _ := g.checked()
+	return st.epoch
+}
 
 // routedLogin returns the fields of a client's login that routes are matched with.
 func routedLogin(who Client) *tds.Login7 {
@@ -98,14 +111,13 @@ const defaultPauseWait = 30 * time.Second
 
 // Check implements client.Gate. A client whose login has no route any more stays where it is.
 func (g *serverGate) Check(c *client.Conn) client.Verdict {
-	st, subject, who := g.state(), c.Subject(), c.Client()
-	r, v := st.routing, client.Verdict{Epoch: st.epoch}
-	switch p, paused := st.pauses.Match(&subject); {
-	case paused:
-		v.Pause = p.String()
-	case st.serving == nil:
+	st, lapsed := g.checked()
+	subject, who := c.Subject(), c.Client()
+	r, v := st.routing, client.Verdict{Epoch: st.epoch, Pause: st.hold(&subject), Lapsed: lapsed}
+	switch {
+	case v.Pause != "", st.serving == nil:
 	case st.serving() || c.Activity().Holds:
-		v.Pause = "this node cannot read the fleet's list of pauses"
+		v.Pause = inDoubt
 	default: // the bucket's queue deals with a node without slots, and the client is checked again
 		v.Epoch = 0
 	}
@@ -118,14 +130,14 @@ func (g *serverGate) Check(c *client.Conn) client.Verdict {
 	if who.Bucket == "" { // the login has not been routed yet
 		return v
 	}
-	mapping, at, server := r.mapping(who), who.Bucket, c.Bucket().Server.Value()
-	if to := mapping(who.Database); to != "" && to != at {
+	at, server := who.Bucket, c.Bucket().Server.Value()
+	if to := r.mapping(who)(who.Database); to != "" && to != at {
 		v.Moved, v.To = fmt.Sprintf("the login for database %q is now routed to bucket %s", who.Database, to), to
 		v.SameServer = server != "" && server == r.Buckets[to].Server
 		at, server = to, r.Buckets[to].Server
 	}
 	for _, place := range subject.Others {
-		if moved := r.elsewhere(place, mapping, at, server); moved != "" {
+		if moved := st.elsewhere(place, who, at, server); moved != "" {
 			v.Moved, v.To, v.SameServer = moved, "", false
 		}
 	}
@@ -135,16 +147,18 @@ func (g *serverGate) Check(c *client.Conn) client.Verdict {
 // CheckPlace implements client.Gate.
 func (g *serverGate) CheckPlace(c *client.Conn, place gate.Place) (v client.Verdict) {
 	st, who := g.state(), c.Client()
-	if p, paused := st.pauses.Match(&gate.Client{Database: place.Name}); paused {
-		v.Pause = p.String()
-	}
-	v.Moved = st.routing.elsewhere(place, st.routing.mapping(who), who.Bucket, c.Bucket().Server.Value())
+	v.Pause = st.hold(&gate.Client{Database: place.Name})
+	v.Moved = st.elsewhere(place, who, who.Bucket, c.Bucket().Server.Value())
 	return v
 }
 
 // elsewhere says where a database is, if it is on another server than that of some bucket.
-func (r *Routing) elsewhere(place gate.Place, m gate.Mapping, bucket, server string) string {
-	if to, moved := place.Elsewhere(m, bucket); moved && (server == "" || server != r.Buckets[to].Server) {
+func (st *gateState) elsewhere(place gate.Place, who Client, bucket, server string) string {
+	r, l := st.routing, routedLogin(who)
+	l.Database = place.Name
+	_, recorded := st.home(Pause{Kind: PauseDatabase, Name: place.Name})
+	e := gate.Evidence{Recorded: recorded, Placed: r.Placed != nil && r.Placed(l)}
+	if to, moved := place.Elsewhere(r.mapping(who), bucket, e); moved && (server == "" || server != r.Buckets[to].Server) {
 		return fmt.Sprintf("database %q is on bucket %s", place.Name, to)
 	}
 	return ""
@@ -195,7 +209,7 @@ func (g *serverGate) Moved(c *client.Conn) { (*Server)(g).setTimeouts(c) }
 func (s *Session) holdLogin(m *loggedIn) bool {
 	g := (*serverGate)(s.srv)
 	st := g.state()
-	if st.pauses.Empty() && st.serving == nil {
+	if st.pauses.Empty() && st.homes == nil && st.serving == nil {
 		return false
 	}
 	v := g.Check(s.conn)

@@ -16,6 +16,10 @@ type Routing struct {
 	// Route returns the id of the bucket that serves a login, "" if none does.
 	Route   func(*tds.Login7) string
 	Mapping Mapping
+	// Placed reports whether a login's database is known to be only where Route sends it: the
+	// directory assigns it, or its bucket has changed. Other names may exist on several servers.
+	// nil: none is.
+	Placed func(*tds.Login7) bool
 	// Timeouts returns those of a client; nil: none has any. Clients that share
 	// the same may share the value.
 	Timeouts        func(Client) *Timeouts
@@ -53,6 +57,8 @@ type Bucket struct {
 	Observing *Observing
 	// Server is the address of the bucket's server; "": it is not known.
 	Server string
+	// FormerID is the id that the bucket had before it was renamed; "": none.
+	FormerID string
 	// PauseWait bounds how long a request waits for the end of a Pause, and LoginPauseWait a login.
 	PauseWait, LoginPauseWait time.Duration
 }

@@ -249,6 +249,15 @@ groups:
           description: '{{ $labels.instance }} still runs its previous configuration, and may fail to restart. Run sluice check to see the errors.'
           runbook_url: docs/runbook.md#sluicereloadrefused
 
+      - alert: SluiceMovedTenantHeld
+        expr: proxy_moves_held > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} holds a moved tenant'
+          description: 'The mapping of {{ $labels.instance }} differs from the recorded bucket of a moved tenant, so its requests fail there. SHOW MOVES lists the tenants.'
+          runbook_url: docs/runbook.md#sluicemovedtenantheld
+
       - alert: SluiceDirectoryStale
         expr: proxy_directory_last_read_successful == 0
         for: 2m

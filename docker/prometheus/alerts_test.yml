@@ -763,6 +763,31 @@ tests:
         eval_time: 15m
         exp_alerts: []
 
+  - name: SluiceMovedTenantHeld fires
+    interval: 15s
+    input_series:
+      - series: 'proxy_moves_held{instance="n1:9090"}'
+        values: '2x60'
+    alert_rule_test:
+      - alertname: SluiceMovedTenantHeld
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {instance: 'n1:9090', severity: critical}
+            exp_annotations:
+              summary: 'n1:9090 holds a moved tenant'
+              description: 'The mapping of n1:9090 differs from the recorded bucket of a moved tenant, so its requests fail there. SHOW MOVES lists the tenants.'
+              runbook_url: docs/runbook.md#sluicemovedtenantheld
+
+  - name: SluiceMovedTenantHeld does not fire
+    interval: 15s
+    input_series:
+      - series: 'proxy_moves_held{instance="n1:9090"}'
+        values: '0x58 1x2'
+    alert_rule_test:
+      - alertname: SluiceMovedTenantHeld
+        eval_time: 15m
+        exp_alerts: []
+
   - name: SluiceDirectoryStale fires
     interval: 15s
     input_series:

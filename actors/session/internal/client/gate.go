@@ -35,6 +35,9 @@ type Verdict struct {
 	Pause   string          // that applies to the client; "": none
 	Wait    time.Duration   // how long a request may wait for its end
 	Changed <-chan struct{} // closed when pauses change
+	// Lapsed means that the node may have been excluded from its fleet. No pause has waited for its
+	// transactions, so they must not continue either.
+	Lapsed bool
 
 	Moved string // how the mapping differs from the client's bucket; "": it does not
 	To    string // the bucket to which the client's login goes now; "": it has not changed
@@ -80,6 +83,9 @@ func (c *Conn) CannotFollow(v *Verdict, why string) *refusal.Error {
 // by a reset.
 func (c *Conn) CheckTransaction(descriptor uint64, resets bool) *refusal.Error {
 	v := c.CheckGate()
+	if v != nil && v.Lapsed {
+		return c.Error(refusal.SlotLost, nil, "")
+	}
 	if v == nil || v.Moved == "" {
 		return nil
 	}
@@ -119,7 +125,7 @@ func (c *Conn) AwaitResume(v *Verdict, since time.Time, wake <-chan struct{}) (*
 	return v, nil
 }
 
-// hold waits until pauses change.
+// hold waits until pauses or the mapping change.
 func (c *Conn) hold(v *Verdict, poll, timeout <-chan time.Time, wake <-chan struct{}) error {
 	c.setHeld(true)
 	defer c.setHeld(false)
@@ -134,6 +140,9 @@ func (c *Conn) hold(v *Verdict, poll, timeout <-chan time.Time, wake <-chan stru
 		case <-poll:
 			if c.Closed() || c.Left() {
 				return ErrWoken
+			}
+			if c.host.Gate.Epoch() != v.Epoch {
+				return nil
 			}
 		}
 	}

@@ -24,12 +24,35 @@ func TestElsewhere(t *testing.T) {
 	m := func(database string) string {
 		return cmp.Or(map[string]string{"mine": "a", "theirs": "b", "Master": "b"}[database], "default")
 	}
-	for p, want := range map[Place]bool{
-		{Name: "mine"}: false, {Name: "theirs"}: true, {Name: "Master", Local: true}: false,
-		{Name: "logs"}: false, {Name: "delisted", Local: true}: true,
+	for p, want := range map[Place][3]bool{
+		{Name: "mine"}: {}, {Name: "theirs"}: {false, true, true}, {Name: "Master", Local: true}: {},
+		{Name: "logs"}: {false, false, true}, {Name: "delisted", Local: true}: {true, true, true},
 	} {
-		if _, moved := p.Elsewhere(m, "a"); moved != want {
-			t.Errorf("%v: moved is %v", p, moved)
+		for i, e := range []Evidence{{}, {Placed: true}, {Recorded: true}} {
+			if _, moved := p.Elsewhere(m, "a", e); moved != want[i] {
+				t.Errorf("%v with %+v: moved is %v", p, e, moved)
+			}
+		}
+	}
+}
+
+func TestHome(t *testing.T) {
+	home := Home{"new", "sql2"}
+	for name, c := range map[string]struct {
+		routed, current Home
+		want            bool
+	}{
+		"same":                     {home, home, true},
+		"stale":                    {Home{"old", "sql1"}, home, false},
+		"stale without the bucket": {Home{"old", "sql1"}, Home{}, false},
+		"no route":                 {Home{}, home, false},
+		"failed over":              {Home{"NEW", "sql3"}, Home{"NEW", "sql3"}, true},
+		"renamed":                  {Home{"newer", "sql2"}, Home{}, true},
+		"second bucket":            {Home{"twin", "sql3"}, Home{"new", "sql3"}, true},
+		"address reused":           {Home{"other", "sql2"}, Home{"new", "sql3"}, false},
+	} {
+		if got := home.Holds(c.routed, c.current); got != c.want {
+			t.Errorf("%s: %v", name, got)
 		}
 	}
 }

@@ -1,6 +1,9 @@
 package gate
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // Place is a database that a client uses although its login does not name it.
 type Place struct {
@@ -20,13 +23,38 @@ const unlisted = "\x00"
 // systemDatabases exist on every server, so they never move.
 var systemDatabases = []string{"master", "tempdb", "msdb", "model"}
 
-// Elsewhere returns the bucket that the mapping names for the database, if that is not the given
-// one. A catch-all rule counts only for a database that was local: others may be databases that
-// every server has, such as one for logs.
-func (p Place) Elsewhere(m Mapping, bucket string) (to string, moved bool) {
+// Evidence is what shows that a database is on one server only.
+type Evidence struct {
+	Recorded bool // the fleet has recorded its move
+	Placed   bool // the directory assigns it, or a reload has changed its bucket
+}
+
+// Elsewhere returns the bucket that the mapping names for the database, if the database is not on
+// the given one. The mapping alone does not show that, because every server may have a database of
+// that name, such as one for logs.
+func (p Place) Elsewhere(m Mapping, bucket string, e Evidence) (to string, moved bool) {
 	if slices.Contains(systemDatabases, fold(p.Name)) {
 		return "", false
 	}
 	to = m(p.Name)
-	return to, to != "" && to != bucket && (p.Local || to != m(unlisted))
+	return to, to != "" && to != bucket && (p.Local || e.Recorded || e.Placed && to != m(unlisted))
+}
+
+// Home is the bucket to which a tenant has moved.
+type Home struct {
+	Bucket string `json:"bucket,omitempty"`
+	// Server is the address that the bucket had then. It identifies a bucket that has another id.
+	Server string `json:"server,omitempty"`
+}
+
+// Homes returns the recorded home of the database or user that a pause would select.
+type Homes func(Pause) (Home, bool)
+
+// Holds reports whether a bucket leads to the tenant's data. current is the home's bucket as the
+// node has it now, which may have another id or address, or the zero Home if there is none.
+func (h Home) Holds(bucket, current Home) bool {
+	if current.Bucket != "" {
+		h = current
+	}
+	return bucket.Bucket != "" && (strings.EqualFold(bucket.Bucket, h.Bucket) || h.Server != "" && bucket.Server == h.Server)
 }

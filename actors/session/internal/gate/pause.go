@@ -64,6 +64,15 @@ type Client struct {
 	Others    []Place // its login's default database, and those that it has entered by USE
 }
 
+// Tenants returns the databases and the user of a client, as pauses would name them.
+func (c *Client) Tenants() []Pause {
+	all := []Pause{{Database, c.Database}, {User, c.User}}
+	for _, other := range c.Others {
+		all = append(all, Pause{Database, other.Name})
+	}
+	return all
+}
+
 // Set is an immutable set of pauses. The zero value is empty.
 type Set struct {
 	byKey    map[Pause]Pause

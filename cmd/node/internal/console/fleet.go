@@ -63,7 +63,7 @@ func checkFleet(st piece) *refusal.Error {
 	_, oneNode := st.where.Value("node")
 	_, byID := st.where.Value("client")
 	switch {
-	case st.verb == "RECONNECT", st.verb == "SHOW" && len(st.args) > 0 && wordIn(st.args[0], []string{"NODES", "HELP"}):
+	case st.verb == "RECONNECT", st.verb == "FORGET", st.verb == "SHOW" && len(st.args) > 0 && wordIn(st.args[0], []string{"NODES", "HELP"}):
 		return badCommand("this command already applies to all nodes; omit FLEET")
 	case !slices.Contains(fleetVerbs, st.verb):
 		return badCommand("FLEET works with %s", strings.Join(fleetVerbs, ", "))

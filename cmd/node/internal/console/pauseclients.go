@@ -7,6 +7,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/pause"
 	"sluice.internal/sluice.git/cmd/node/internal/status"
 )
 
@@ -38,33 +39,53 @@ func (o *operator) pausesClients(st piece) bool {
 	return named || noBucket != nil
 }
 
-// parsePause reads "kind name [option]" or "[option] WHERE kind = name".
-func parsePause(st piece) (p session.Pause, rest []token, ok bool) {
-	switch {
-	case len(st.where) == 1:
-		p, rest = session.Pause{Kind: pauseKinds[st.where[0].Key], Name: st.where[0].Value}, st.args
-	case len(st.where) == 0 && len(st.args) > 1:
-		p, rest = session.Pause{Kind: pauseKinds[strings.ToLower(st.args[0].text)], Name: st.args[1].text}, st.args[2:]
-	}
-	return p, rest, p.Kind != "" && (len(rest) == 0 || len(rest) == 1 && (st.verb == "PAUSE" || rest[0].is("FORCE")))
+// pauseCommand is a PAUSE or RESUME of clients.
+type pauseCommand struct {
+	session.Pause
+	seconds []token // of PAUSE; at most one
+	to      []token // the bucket of RESUME; at most one
+	force   bool
 }
 
+// parsePause reads "kind name [options]" or "[options] WHERE kind = name".
+func parsePause(st piece) (c pauseCommand, ok bool) {
+	var rest []token
+	switch {
+	case len(st.where) == 1:
+		c.Pause, rest = session.Pause{Kind: pauseKinds[st.where[0].Key], Name: st.where[0].Value}, st.args
+	case len(st.where) == 0 && len(st.args) > 1:
+		c.Pause, rest = session.Pause{Kind: pauseKinds[strings.ToLower(st.args[0].text)], Name: st.args[1].text}, st.args[2:]
+	}
+	if c.force = len(rest) > 0 && rest[len(rest)-1].is("FORCE"); c.force {
+		rest = rest[:len(rest)-1]
+	}
+	switch {
+	case st.verb == "PAUSE" && len(rest) == 1:
+		c.seconds, rest = rest, nil
+	case st.verb == "RESUME" && len(rest) == 2 && rest[0].is("TO") && (c.Kind == session.PauseDatabase || c.Kind == session.PauseUser):
+		c.to, rest = rest[1:], nil
+	}
+	return c, c.Kind != "" && len(rest) == 0
+}
+
+// signature names the operator in pauses and moves.
+func (o *operator) signature() string { return o.user + " on " + o.status.Name() }
+
 func (o *operator) pauseClients(st piece) (status.Table, *refusal.Error) {
-	p, rest, ok := parsePause(st)
+	c, ok := parsePause(st)
 	if !ok {
-		return status.Table{}, badCommand("expected PAUSE DATABASE name [seconds] or RESUME DATABASE name [FORCE], or the same with one USER, APPLICATION or ADDRESS; quote a name that contains spaces or punctuation")
+		return status.Table{}, badCommand("expected PAUSE DATABASE name [seconds] [FORCE] or RESUME DATABASE name [TO bucket] [FORCE], or the same with one USER, APPLICATION or ADDRESS; quote a name that contains spaces or punctuation")
 	}
-	by := o.user + " on " + o.status.Name()
 	if st.verb == "RESUME" {
-		return o.resumeClients(p, by, len(rest) > 0)
+		return o.resumeClients(c)
 	}
-	wait, bad := patience("PAUSE", rest)
+	wait, bad := patience("PAUSE", c.seconds)
 	if bad != nil {
 		return status.Table{}, bad
 	}
-	nodes, err := o.status.Pauses.Pause(o.ctx, p, by, wait)
+	nodes, err := o.status.Pauses.Pause(o.ctx, pause.Order{Pause: c.Pause, By: o.signature(), Wait: wait, Force: c.force})
 	if err != nil {
-		return status.Table{}, badCommand("PAUSE %v: %v", p, err)
+		return status.Table{}, badCommand("PAUSE %v: %v", c.Pause, err)
 	}
 	t := status.NewTable("node", "bucket", "waiting:i", "holding:i", "result")
 	for _, n := range nodes {
@@ -77,21 +98,51 @@ func (o *operator) pauseClients(st piece) (status.Table, *refusal.Error) {
 	return t, nil
 }
 
-func (o *operator) resumeClients(p session.Pause, by string, force bool) (status.Table, *refusal.Error) {
-	nodes, err := o.status.Pauses.Resume(o.ctx, p, by, force)
-	if err != nil {
-		return status.Table{}, badCommand("RESUME %v: %v", p, err)
+func (o *operator) resumeClients(c pauseCommand) (status.Table, *refusal.Error) {
+	order := pause.Resume{Pause: c.Pause, By: o.signature(), Force: c.force}
+	for _, to := range c.to {
+		b, bad := o.bucket(to)
+		if bad != nil {
+			return status.Table{}, bad
+		}
+		order.To = b.ID
 	}
-	t := status.NewTable("node", "bucket", "result")
+	nodes, err := o.status.Pauses.Resume(o.ctx, order)
+	if err != nil {
+		return status.Table{}, badCommand("RESUME %v: %v", c.Pause, err)
+	}
+	t := status.NewTable("node", "bucket", "result", "recorded:b")
 	if len(nodes) == 0 {
-		t.Add(o.status.Name(), "", p.String()+" is not paused")
+		t.Add(o.status.Name(), "", c.String()+" is not paused", false)
 	}
 	for _, n := range nodes {
 		result := "resumed"
 		if n.Err != nil {
 			result = "not confirmed (" + n.Err.Error() + "): the node resumes when it next reads the pauses"
+		} else if n.Held != "" {
+			result = "held until its mapping is corrected: " + n.Held
 		}
-		t.Add(n.Name, n.Bucket, result)
+		t.Add(n.Name, n.Bucket, result, n.Recorded)
 	}
 	return t, nil
+}
+
+// forgetMoves carries out FORGET MOVE and FORGET ALL MOVES.
+func (o *operator) forgetMoves(args []token) (status.Table, *refusal.Error) {
+	var tenant *session.Pause
+	switch {
+	case len(args) == 2 && args[0].is("ALL") && args[1].is("MOVES"):
+	case len(args) == 3 && args[0].is("MOVE") && wordIn(args[1], []string{"DATABASE", "USER"}):
+		tenant = &session.Pause{Kind: pauseKinds[strings.ToLower(args[1].text)], Name: args[2].text}
+	default:
+		return status.Table{}, badCommand("expected FORGET MOVE DATABASE name, FORGET MOVE USER name or FORGET ALL MOVES")
+	}
+	n, err := o.status.Pauses.Forget(o.ctx, tenant, o.signature())
+	if err != nil {
+		return status.Table{}, badCommand("FORGET: %v", err)
+	}
+	if n == 0 && tenant != nil {
+		return status.Table{}, badCommand("no move of %v is recorded; SHOW MOVES lists them", *tenant)
+	}
+	return said("records cleared on all nodes: " + strconv.Itoa(n)), nil
 }

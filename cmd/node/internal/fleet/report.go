@@ -92,6 +92,11 @@ func (f *Fleet) Serving() bool {
 	return false
 }
 
+// Lapsed reports whether the node's right to its slots has run out, so that other nodes may have
+// stopped counting it as a member. Unlike Serving it reads the clock, so it is also true in the
+// first instant after the process was frozen.
+func (f *Fleet) Lapsed() bool { return !f.alone && f.slots.Lapsed() }
+
 // Report is the fleet as this node sees it: by itself, by gossip, and by
 // the ledger, asked now.
 type Report struct {

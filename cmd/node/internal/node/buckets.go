@@ -29,6 +29,7 @@ type runningBucket struct {
 // locate sets what pauses and moves need to know of the bucket.
 func (rb *runningBucket) locate(b configs.EffectiveBucket) {
 	rb.Server, rb.PauseWait, rb.LoginPauseWait = strings.ToLower(b.Addr()), b.QueueTimeout, b.QueueTimeout
+	rb.FormerID = b.SlotsID
 	if rb.warmDatabase = ""; b.MinIdle > 0 && len(b.Databases) > 0 {
 		rb.warmDatabase = b.Databases[0]
 	}

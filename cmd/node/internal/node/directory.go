@@ -24,7 +24,6 @@ func (n *Node) openDirectory() error {
 	}
 	state.Commit(nil, n.log.Logger)
 	n.directory = state
-	n.savedMapping.Store(state != nil && state.Err != nil)
 	return nil
 }
 
@@ -130,16 +129,9 @@ func (n *Node) publishDirectory(state *directory.State) {
 		r := *n.sessions.Routing.Load()
 		r.Route = routeLogin(n.router, state.Lookup())
 		r.Directory = n.sessionDirectory()
+		r.Placed = n.placed(state.Lookup())
 		r.Generation++
 		n.sessions.Routing.Store(&r)
-	}
-	n.noteDirectoryRead()
-}
-
-// noteDirectoryRead is called once the routing has the mapping of n.directory.
-func (n *Node) noteDirectoryRead() {
-	if n.directory == nil || n.directory.Err == nil {
-		n.savedMapping.Store(false)
 	}
 }
 

@@ -48,17 +48,17 @@ type Node struct {
 	code     modules.Cache  // of all buckets
 	workers  sync.WaitGroup // of the governors and the keeper
 
-	reloading    sync.Mutex // one reload at a time: the last to read the files is the last to be applied
-	read         func() (*configs.Config, error)
-	mu           sync.Mutex // guards what a reload changes
-	cfg          *configs.Config
-	router       *configs.Router  // of cfg
-	directory    *directory.State // nil if there is none; writers also hold reloading
-	buckets      map[string]*runningBucket
-	firstStart   time.Duration // how long the ledger of a new fleet may take to recover
-	savedMapping atomic.Bool   // the directory's source has not been read since the start
-	announcing   atomic.Int32  // revocations that are being sent to other nodes
-	reloaded     chan struct{} // wakes the directory's refresh loop
+	reloading   sync.Mutex // one reload at a time: the last to read the files is the last to be applied
+	read        func() (*configs.Config, error)
+	mu          sync.Mutex // guards what a reload changes
+	cfg         *configs.Config
+	router      *configs.Router  // of cfg
+	firstRouter *configs.Router  // of the configuration at the start
+	directory   *directory.State // nil if there is none; writers also hold reloading
+	buckets     map[string]*runningBucket
+	firstStart  time.Duration // how long the ledger of a new fleet may take to recover
+	announcing  atomic.Int32  // revocations that are being sent to other nodes
+	reloaded    chan struct{} // wakes the directory's refresh loop
 
 	rereader     *directory.Rereader
 	cancelReread atomic.Pointer[context.CancelFunc]

@@ -83,7 +83,6 @@ func (n *Node) apply(cfg *configs.Config, dir *directory.State) {
 	n.fleet.Reload(cfg, changes)
 	n.cfg, n.directory = cfg, dir
 	n.publishRouting()
-	n.noteDirectoryRead()
 	n.log.Info("reloaded", "added", len(changes.Added), "changed", len(changes.Changed), "removed", len(changes.Removed), "buckets", len(n.buckets))
 }
 
@@ -103,6 +102,6 @@ func (n *Node) publishRouting() {
 	if before := n.sessions.Routing.Load(); before != nil {
 		r.Generation = before.Generation + 1
 	}
-	r.Terms = terms(n.router)
+	r.Terms, r.Placed = terms(n.router), n.placed(n.directory.Lookup())
 	n.sessions.Routing.Store(r)
 }

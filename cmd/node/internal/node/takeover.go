@@ -126,10 +126,12 @@ type runtimeState struct {
 	Paused   []string        `json:"paused,omitempty"` // bucket ids in lower case
 	Disabled []string        `json:"disabled,omitempty"`
 	Pauses   json.RawMessage `json:"pauses"` // of clients
+	Moves    []byte          `json:"moves,omitempty"`
 }
 
 func (n *Node) runtimeState() runtimeState {
-	s := runtimeState{Pauses: n.pauses.Export()}
+	var s runtimeState
+	s.Pauses, s.Moves = n.pauses.Export()
 	for _, b := range n.bucketList() {
 		if b.metrics.Governor.Gauges.Paused.Load() == 1 {
 			s.Paused = append(s.Paused, strings.ToLower(b.ID))
@@ -153,5 +155,5 @@ func (n *Node) restore(s runtimeState) error {
 		}
 		b.Disabled.Store(slices.Contains(s.Disabled, id))
 	}
-	return n.pauses.Import(s.Pauses)
+	return n.pauses.Import(s.Pauses, s.Moves)
 }

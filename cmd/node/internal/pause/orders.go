@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -15,22 +13,10 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/fleet"
 )
 
-// The topics of calls between nodes.
 const (
-	topicState  = "pause.state.v1"
-	topicPause  = "pause.quiesce.v1"
-	topicRoutes = "pause.routes.v1"
-)
-
-const (
-	// answerWithin is how long a node may take to answer, besides any wait for transactions.
-	answerWithin = 5 * time.Second
-	quiescePoll  = 25 * time.Millisecond
+	quiescePoll = 25 * time.Millisecond
 	// maxName is the length of a name in a login, in characters.
 	maxName = 128
-	// maxLogins is how many different logins of paused clients each node contributes to the
-	// comparison of mappings.
-	maxLogins = 16
 )
 
 // Node is one node's part in an order.
@@ -38,7 +24,11 @@ type Node struct {
 	Name string
 	session.PausedClients
 	Bucket string // where it routes the database; "": nowhere, or it is no database
-	Err    error  // why it has not confirmed a Resume; it reads the store by itself
+
+	// The results of a Resume.
+	Recorded bool   // Bucket is in the record of moves
+	Held     string // why the node still holds the tenant
+	Err      error  // why it has not confirmed; it reads the store by itself
 }
 
 type pauseRequest struct {
@@ -62,38 +52,32 @@ func check(p session.Pause) error {
 	return nil
 }
 
+// Order is an operator's order to begin a pause.
+type Order struct {
+	session.Pause
+	By    string
+	Wait  time.Duration // for running requests and open transactions
+	Force bool          // even if nothing shows that the database exists
+}
+
 // Pause puts a pause in force on all nodes, and waits for some time until none of its clients runs
 // a request or has an open transaction. It may be repeated. An error says whether the pause is in
 // force.
-func (p *Pauses) Pause(ctx context.Context, pause session.Pause, by string, wait time.Duration) ([]Node, error) {
-	if err := check(pause); err != nil {
+func (p *Pauses) Pause(ctx context.Context, o Order) ([]Node, error) {
+	if err := check(o.Pause); err != nil {
 		return nil, err
 	}
-	// A move cannot begin without all nodes, so its tenant is spared the pause. Other pauses are
-	// of use on some nodes too.
-	if pause.Kind == session.PauseDatabase {
-		if failed := fleet.Failures(p.call(ctx, 0, topicState, nil)); failed != "" {
-			return nil, fmt.Errorf("nothing was changed, because not all nodes can confirm the pause: %s", failed)
-		}
+	from, err := p.origin(ctx, o)
+	if err != nil {
+		return nil, fmt.Errorf("nothing was changed, because %w", err)
 	}
-	full := fmt.Errorf("nothing was changed: the limit of %d active pauses is reached", Max)
-	err := p.update(ctx, func(s state) (state, error) {
-		if e, ok := s.find(pause); ok && !e.Resumed {
-			return s, nil
-		} else if s.paused() >= Max {
-			return nil, full
-		}
-		return s.with(entry{Pause: pause, By: by, At: time.Now().UTC()}), nil
-	})
-	if errors.Is(err, full) {
+	if err := p.begin(ctx, o, from); err != nil {
 		return nil, err
-	} else if err != nil {
-		return nil, fmt.Errorf("the pause could not be stored: %w", err)
 	}
-	request, _ := json.Marshal(pauseRequest{p.snapshot(), pause, wait})
+	request, _ := json.Marshal(pauseRequest{p.snapshot().pauses, o.Pause, o.Wait})
 	var nodes []Node
 	var problems []string
-	for _, r := range p.call(ctx, wait, topicPause, request) {
+	for _, r := range p.call(ctx, o.Wait+answerWithin, topicPause, request) {
 		var reply pauseReply
 		if err := decodeReply(r, &reply); err != nil {
 			problems = append(problems, r.Node+": "+err.Error())
@@ -108,17 +92,65 @@ func (p *Pauses) Pause(ctx context.Context, pause session.Pause, by string, wait
 	return nodes, nil
 }
 
-func (p *Pauses) call(ctx context.Context, wait time.Duration, topic string, payload []byte) []fleet.Result {
-	ctx, cancel := context.WithTimeout(ctx, wait+answerWithin)
-	defer cancel()
-	return p.o.Fleet.CallAll(ctx, topic, payload)
+// origin returns the bucket from which a tenant may be about to move, "" if that is not certain.
+// A database's move cannot begin without all nodes, so it is spared the pause if one is missing.
+// Other pauses are of use on some nodes too.
+func (p *Pauses) origin(ctx context.Context, o Order) (string, error) {
+	switch o.Kind {
+	case session.PauseDatabase:
+	case session.PauseUser:
+		return p.o.Sessions.BucketOf(session.LoginOf(o.Pause)), nil
+	default:
+		return "", nil
+	}
+	s := survey{silent: fleet.Failures(p.exchange(ctx, answerWithin, o.Pause).results)}
+	if s.silent == "" {
+		s = p.survey(ctx, o.Pause, true)
+	}
+	if s.silent != "" {
+		return "", fmt.Errorf("not all nodes can confirm the pause: %s", s.silent)
+	}
+	if s.disagreement() != nil {
+		return "", nil //nolint:nilerr // some node knows the name, and RESUME records its bucket
+	}
+	r := p.snapshot()
+	_, pausedBefore := r.moves.byTenant[o.Key()]
+	if hasClients := len(s.logins) > 1; !o.Force && !hasClients && !pausedBefore && !r.pauses.holds(o.Pause) {
+		if found, nearest := p.o.FindDatabase(o.Name); !found {
+			if nearest != "" {
+				nearest = fmt.Sprintf(" (did you mean %q?)", nearest)
+			}
+			return "", fmt.Errorf("no mapping names this database and no client uses it%s. To pause it anyway, add FORCE", nearest)
+		}
+	}
+	return s.replies[0].Buckets[0], nil
 }
 
-func decodeReply(r fleet.Result, into any) error {
-	if r.Err != nil {
-		return r.Err
+// begin stores a pause. A repetition gets a new serial: a node that is now excluded may have resumed
+// the earlier one.
+func (p *Pauses) begin(ctx context.Context, o Order, from string) error {
+	err := p.update(ctx, record{})
+	r, now := p.snapshot(), time.Now().UTC()
+	_, recorded := r.moves.home(o.Pause)
+	e, known := r.pauses.find(o.Pause)
+	repeated := known && !e.Resumed
+	if !repeated {
+		e = entry{Pause: o.Pause, By: o.By, At: now, From: from}
 	}
-	return json.Unmarshal(r.Reply, into)
+	switch e.Serial = r.serial(o.Pause, now.UnixMilli()); {
+	case err != nil, repeated:
+	case r.pauses.paused() >= Max:
+		return fmt.Errorf("nothing was changed: the limit of %d active pauses is reached", Max)
+	case o.Kind == session.PauseDatabase && !recorded && r.moves.recorded >= MaxMoves:
+		return fmt.Errorf("nothing was changed: the limit of %d recorded moves is reached; clear some with FORGET MOVE", MaxMoves)
+	}
+	if err == nil {
+		err = p.update(ctx, record{pauses: state{e}})
+	}
+	if err != nil {
+		return fmt.Errorf("the pause could not be stored: %w", err)
+	}
+	return nil
 }
 
 func (p *Pauses) answerPause(ctx context.Context, _ string, payload []byte) ([]byte, error) {
@@ -126,8 +158,7 @@ func (p *Pauses) answerPause(ctx context.Context, _ string, payload []byte) ([]b
 	if err := json.Unmarshal(payload, &r); err != nil {
 		return nil, err
 	}
-	p.adopt(r.State)
-	order, _ := p.snapshot().find(r.Pause)
+	order, _ := p.adopt(ctx, record{pauses: r.State}).pauses.find(r.Pause)
 	poll := time.NewTicker(quiescePoll)
 	defer poll.Stop()
 	deadline, reply := time.Now().Add(r.Wait), pauseReply{}
@@ -142,129 +173,12 @@ func (p *Pauses) answerPause(ctx context.Context, _ string, payload []byte) ([]b
 		}
 	}
 	if r.Pause.Kind == session.PauseDatabase {
-		if reply.Bucket = p.bucketOf(r.Pause); reply.Active == 0 {
+		if reply.Bucket = p.o.Sessions.BucketOf(session.LoginOf(r.Pause)); reply.Active == 0 {
 			p.o.Vacate(r.Pause.Name)
 		}
 	}
-	if order.Resumed || !p.snapshot().has(order) {
+	if last, _ := p.snapshot().pauses.find(r.Pause); last.Resumed || last.Serial != order.Serial {
 		return nil, errors.New("another operator resumed or repeated the pause in the meantime")
 	}
 	return json.Marshal(reply)
-}
-
-type routesRequest struct {
-	Pause  session.Pause    `json:"pause"`
-	Logins []session.Client `json:"logins"`
-}
-
-type routesReply struct {
-	Buckets []string         `json:"buckets"` // of the request's logins
-	Logins  []session.Client `json:"logins"`  // of the node's own paused clients
-}
-
-func (p *Pauses) answerRoutes(_ context.Context, _ string, payload []byte) ([]byte, error) {
-	var r routesRequest
-	if err := json.Unmarshal(payload, &r); err != nil {
-		return nil, err
-	}
-	var reply routesReply
-	if len(r.Logins) == 0 {
-		reply.Logins = p.o.Sessions.PausedLogins(r.Pause, maxLogins)
-	}
-	for _, who := range r.Logins {
-		reply.Buckets = append(reply.Buckets, p.o.Sessions.BucketOf(who))
-	}
-	return json.Marshal(reply)
-}
-
-// routes asks all nodes for their paused clients' logins or, with logins, for their buckets.
-func (p *Pauses) routes(ctx context.Context, pause session.Pause, logins []session.Client) (names []string, replies []routesReply, err error) {
-	request, _ := json.Marshal(routesRequest{pause, logins})
-	results := p.call(ctx, 0, topicRoutes, request)
-	replies = make([]routesReply, len(results))
-	for i, r := range results {
-		if results[i].Err = decodeReply(r, &replies[i]); results[i].Err == nil && len(replies[i].Buckets) != len(logins) {
-			results[i].Err = errors.New("incomplete reply")
-		}
-		names = append(names, r.Node)
-	}
-	if failed := fleet.Failures(results); failed != "" {
-		return nil, nil, fmt.Errorf("the mapping of some nodes is unknown: %s", failed)
-	}
-	return names, replies, nil
-}
-
-// agree checks that all nodes route a pause's clients alike. Routes may depend on more than the
-// pause names, so the logins of connected clients are compared too. It returns the bucket of a
-// login that has nothing but that name.
-func (p *Pauses) agree(ctx context.Context, pause session.Pause) (bucket string, err error) {
-	logins := []session.Client{loginOf(pause)}
-	_, replies, err := p.routes(ctx, pause, nil)
-	if err != nil {
-		return "", err
-	}
-	for _, r := range replies {
-		logins = append(logins, r.Logins...)
-	}
-	names, replies, err := p.routes(ctx, pause, logins)
-	if err != nil {
-		return "", err
-	}
-	for i, who := range logins {
-		nodes := map[string][]string{}
-		for n, r := range replies {
-			nodes[r.Buckets[i]] = append(nodes[r.Buckets[i]], names[n])
-		}
-		if len(nodes) > 1 {
-			return "", disagreement(who, nodes)
-		}
-	}
-	return replies[0].Buckets[0], nil
-}
-
-func disagreement(who session.Client, nodesByBucket map[string][]string) error {
-	var parts []string
-	for _, bucket := range slices.Sorted(maps.Keys(nodesByBucket)) {
-		to := "bucket " + bucket
-		if bucket == "" {
-			to = "no bucket"
-		}
-		parts = append(parts, to+" on "+strings.Join(nodesByBucket[bucket], ", "))
-	}
-	login := fmt.Sprintf("database %q", who.Database)
-	if who.User != "" {
-		login += fmt.Sprintf(" of user %q", who.User)
-	}
-	return fmt.Errorf("nodes disagree on where %s is routed: %s", login, strings.Join(parts, "; "))
-}
-
-// Resume ends a pause on all nodes, if they agree on where its clients go. force skips that check.
-// It returns no nodes if there is no such pause.
-func (p *Pauses) Resume(ctx context.Context, pause session.Pause, by string, force bool) ([]Node, error) {
-	if err := p.update(ctx, nil); err != nil {
-		return nil, fmt.Errorf("the stored pauses could not be read: %w", err)
-	}
-	// An ended pause can be ended again, for a node that still waits for its mapping to agree.
-	last, known := p.snapshot().find(pause)
-	if !known {
-		return nil, nil
-	}
-	order := entry{Pause: last.Pause, By: by, At: time.Now().UTC(), Resumed: true}
-	if !force {
-		bucket, err := p.agree(ctx, pause)
-		if err != nil {
-			return nil, fmt.Errorf("nothing was changed, because writes could be split: %w. Reload these nodes, or add FORCE", err)
-		}
-		if pause.Kind == session.PauseDatabase {
-			order.Bucket = bucket
-		}
-	}
-	if err := p.update(ctx, func(s state) (state, error) { return s.with(order), nil }); err != nil {
-		return nil, fmt.Errorf("the end of the pause could not be stored: %w", err)
-	}
-	var nodes []Node
-	for _, r := range p.call(ctx, 0, topicState, p.snapshot().encode()) {
-		nodes = append(nodes, Node{Name: r.Node, Bucket: order.Bucket, Err: r.Err})
-	}
-	return nodes, nil
 }

@@ -2,11 +2,9 @@ package pause
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,6 +17,7 @@ import (
 type Fleet interface {
 	Alone() bool
 	Serving() bool
+	Lapsed() bool
 	Handle(topic string, h fleet.Handler)
 	CallAll(ctx context.Context, topic string, payload []byte) []fleet.Result
 }
@@ -27,55 +26,71 @@ type Fleet interface {
 type Options struct {
 	Sessions *session.Server
 	Fleet    Fleet
-	Store    Store
-	Log      *slog.Logger
+	// Store has the pauses, and MovesStore the moves of a fleet; that is nil for a node without one.
+	Store, MovesStore Store
+	// Copy is the node's own copy of the moves. Its Swap ignores the old value.
+	Copy Store
+	Log  *slog.Logger
 	// Vacate closes the node's idle connections in a database, and returns when they are closed.
 	Vacate func(database string)
 	// KeepVacant keeps buckets from opening min_idle connections in a database for some seconds.
 	KeepVacant func(database string)
-	// OldMapping reports whether the node still routes by a mapping that it saved before it started.
-	OldMapping func() bool
+	// FindDatabase reports whether the mapping names a database, and otherwise the nearest name.
+	FindDatabase func(name string) (found bool, nearest string)
 }
 
-// Pauses is a node's copy of the fleet's pauses. It is safe for concurrent use.
+// Pauses is a node's copy of the fleet's pauses and moves. It is safe for concurrent use.
 type Pauses struct {
-	o       Options
-	storing sync.Mutex // held while the store is read and written
-	current atomic.Bool
+	o         Options
+	store     sharedStore
+	copy      localCopy
+	misrouted misrouted
+	record    atomic.Pointer[record]
+	adopting  sync.Mutex // for writers of record
 
-	mu       sync.Mutex
-	state    state
-	inForce  []entry
-	lagging  map[session.Pause]bool // resumed, but this node's mapping has yet to agree
-	informed bool                   // state has been current at some time
-	doubts   uint64                 // calls of Doubt
-	failure  error                  // of the last attempt to become current
+	current atomic.Bool // the record is complete
+	mu      sync.Mutex
+	doubts  uint64    // calls of Doubt
+	failure error     // of the last attempt to become current
+	waiting time.Time // since when only silent nodes have kept this one from becoming current
 }
 
 const (
-	storeTimeout = 2 * time.Second
-	// pollEvery is how often the store is read, and eagerPoll how often a node that is not current
-	// checks whether it has joined the fleet.
-	pollEvery, eagerPoll = time.Second, 10 * time.Millisecond
-	// swapAttempts bounds the retries when other nodes write the store at the same time.
-	swapAttempts = 20
+	// pollEvery is how often the store is read. A node that is not current checks every eagerPoll
+	// whether it has joined the fleet, and asks silent nodes again after retryAfter.
+	pollEvery, retryAfter, eagerPoll = time.Second, 100 * time.Millisecond, 10 * time.Millisecond
+	// repairWithin is how long nodes that this one cannot call get to repair the store.
+	repairWithin = 5 * pollEvery
 )
+
+var errSilentPeers = errors.New("waiting for other nodes, because Redis may have lost data")
 
 // Attach gives Pauses its node. Doubt may be called before. A node without a fleet reads its pauses
 // now; others do in Run.
 func (p *Pauses) Attach(o Options) error {
 	p.mu.Lock()
-	p.o, p.lagging = o, map[session.Pause]bool{}
+	p.o = o
 	p.mu.Unlock()
+	p.store.pauses, p.store.moves, p.copy.store = o.Store, o.MovesStore, o.Copy
+	ctx := context.Background()
+	saved, err := p.copy.load(ctx)
+	if err != nil && o.Fleet.Alone() {
+		return fmt.Errorf("limits.state_dir: %w", err)
+	} else if err != nil {
+		o.Log.Warn("failed to read the saved record of moves; using the fleet's", "err", err)
+	}
+	p.adopt(ctx, saved)
 	o.Fleet.Handle(topicState, p.answerState)
+	o.Fleet.Handle(topicExchange, p.answerExchange)
 	o.Fleet.Handle(topicPause, p.answerPause)
 	o.Fleet.Handle(topicRoutes, p.answerRoutes)
 	if !o.Fleet.Alone() {
 		p.Doubt()
+		o.Sessions.WatchMembership(p.lapsed)
 		return nil
 	}
 	p.current.Store(true)
-	return p.update(context.Background(), nil)
+	return p.update(ctx, record{})
 }
 
 // Doubt is called before the node joins the fleet, also after it was excluded. It may have missed a
@@ -83,11 +98,33 @@ func (p *Pauses) Attach(o Options) error {
 func (p *Pauses) Doubt() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.doubt()
+}
+
+// doubt needs mu.
+func (p *Pauses) doubt() {
 	p.doubts++
+	p.waiting = time.Time{}
 	if p.current.Store(false); p.o.Sessions != nil {
 		p.o.Sessions.DoubtPauses(p.o.Fleet.Serving)
 	}
 }
+
+// lapsed reports whether other nodes may have stopped counting this one, and then begins the doubt.
+// A process that was frozen runs requests before it learns of its exclusion in any other way.
+func (p *Pauses) lapsed() bool {
+	if !p.o.Fleet.Lapsed() {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.current.Load() {
+		p.doubt()
+	}
+	return true
+}
+
+func (p *Pauses) isCurrent() bool { return !p.lapsed() && p.current.Load() }
 
 // Unready returns why the node must not serve clients, "" if it may.
 func (p *Pauses) Unready() string {
@@ -106,18 +143,14 @@ func (p *Pauses) Unready() string {
 func (p *Pauses) Run(ctx context.Context) {
 	var due time.Time
 	for tried := uint64(0); ; {
-		p.mu.Lock()
-		doubts := p.doubts
-		p.mu.Unlock()
-		// A node that serves is among those that PAUSE calls, so it reads what PAUSE has stored or
-		// gets the call.
-		joined := p.o.Fleet.Serving()
-		if joined && doubts != tried || !time.Now().Before(due) {
-			if err := p.refresh(ctx); joined {
+		if doubts, member := p.standing(); member && doubts != tried || !time.Now().Before(due) {
+			if member {
 				tried = doubts
-				p.refreshed(doubts, err)
 			}
 			due = time.Now().Add(pollEvery)
+			if err := p.poll(ctx); errors.Is(err, errSilentPeers) {
+				due = time.Now().Add(retryAfter)
+			}
 		}
 		wait := time.Until(due)
 		if !p.current.Load() {
@@ -131,212 +164,142 @@ func (p *Pauses) Run(ctx context.Context) {
 	}
 }
 
-// refresh reads the pauses from the store, or else from other nodes.
-func (p *Pauses) refresh(ctx context.Context) (err error) {
-	if !p.o.Fleet.Alone() {
-		err = p.update(ctx, nil)
+// standing returns the number of doubts, and whether the node is among those that PAUSE calls. Such
+// a node reads what PAUSE has stored or gets the call.
+func (p *Pauses) standing() (doubts uint64, member bool) {
+	p.mu.Lock()
+	doubts = p.doubts
+	p.mu.Unlock()
+	return doubts, !p.lapsed() && p.o.Fleet.Serving()
+}
+
+// poll reads the store, and other nodes if that is not enough. It returns why the node is a member,
+// but not current.
+func (p *Pauses) poll(ctx context.Context) error {
+	doubts, member := p.standing()
+	var storeErr error
+	if p.o.Fleet.Alone() {
+		p.adopt(ctx, record{}) // which repeats a save that has failed
+	} else {
+		storeErr = p.update(ctx, record{})
 	}
-	inForce := p.adopt(nil)
-	if err != nil && (!p.current.Load() || len(inForce) > 0) && p.askPeers(ctx) {
-		err = nil
+	var peers peerCounts
+	catchingUp := member && !p.current.Load()
+	if catchingUp || storeErr != nil && (p.snapshot().pauses.paused() > 0 || len(p.held()) > 0) {
+		peers = p.exchange(ctx, storeTimeout, session.Pause{}).peers()
 	}
-	for _, e := range inForce {
-		if e.Kind == session.PauseDatabase {
+	if member {
+		p.dropOutdated(ctx)
+	}
+	p.misrouted.logChanges(p.o.Log, p.held())
+	for _, e := range p.snapshot().pauses {
+		if !e.Resumed && e.Kind == session.PauseDatabase {
 			p.o.KeepVacant(e.Name)
 		}
 	}
-	return err
+	if !catchingUp {
+		return nil
+	}
+	return p.caughtUp(doubts, storeErr, peers)
 }
 
-// refreshed records the outcome of a refresh that began after some number of doubts.
-func (p *Pauses) refreshed(doubts uint64, err error) {
+// caughtUp ends the doubt if a poll that began after some number of doubts has made the record
+// complete. The store alone does not show that: it may have lost data.
+func (p *Pauses) caughtUp(doubts uint64, storeErr error, peers peerCounts) (err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.current.Load() || doubts != p.doubts {
-		return
+	if doubts != p.doubts {
+		return nil
 	}
-	if err != nil && p.failure == nil {
-		p.o.Log.Warn("failed to read the fleet's pauses; not serving clients", "err", err)
+	switch {
+	case peers.current > 0, peers.unable > 0 && peers.behind+peers.silent == 0:
+	case storeErr != nil:
+		if err, p.waiting = storeErr, (time.Time{}); p.failure == nil || errors.Is(p.failure, errSilentPeers) {
+			p.o.Log.Warn("failed to read the fleet's pauses; not serving clients", "err", err)
+		}
+	case peers.silent == 0:
+	case p.waiting.IsZero():
+		p.waiting = time.Now()
+		fallthrough
+	case time.Since(p.waiting) < repairWithin:
+		err = errSilentPeers
+	default:
+		p.o.Log.Warn("other nodes did not answer; relying on the pauses and moves in Redis", "nodes", peers.silent)
 	}
 	if p.failure = err; err == nil {
-		p.informed = true
 		p.o.Sessions.DoubtPauses(nil)
 		p.current.Store(true)
 	}
-}
-
-// update merges the store and this node's copy, applies an order if there is one, and puts the
-// result into both.
-func (p *Pauses) update(ctx context.Context, order func(state) (state, error)) error {
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-	p.storing.Lock()
-	defer p.storing.Unlock()
-	for range swapAttempts {
-		old, err := p.o.Store.Load(ctx)
-		if err != nil {
-			return err
-		}
-		stored, err := decode(old)
-		if err != nil {
-			return err
-		}
-		next := stored.merge(p.snapshot())
-		if order != nil {
-			if next, err = order(next); err != nil {
-				return err
-			}
-		}
-		swapped := next.equal(stored)
-		if !swapped {
-			if swapped, err = p.o.Store.Swap(ctx, old, next.encode()); err != nil {
-				return err
-			}
-		}
-		if swapped {
-			p.adopt(next)
-			return nil
-		}
-	}
-	return errors.New("other nodes keep changing the pauses")
-}
-
-// Export returns the pauses for the new process of an upgrade.
-func (p *Pauses) Export() []byte { return p.snapshot().encode() }
-
-// Import merges what Export returned.
-func (p *Pauses) Import(exported []byte) error {
-	s, err := decode(exported)
-	p.adopt(s)
 	return err
 }
 
-func (p *Pauses) snapshot() state {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.state
+// update merges the store, this node's copy and an order, and puts the result into both.
+func (p *Pauses) update(ctx context.Context, order record) error {
+	merged, err := p.store.sync(ctx, p.snapshot().merge(order))
+	if err == nil {
+		p.adopt(ctx, merged)
+	}
+	return err
 }
 
-// adopt merges a state into the copy, gives sessions the pauses that are in force, and returns
-// those.
-func (p *Pauses) adopt(news state) []entry {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	before, lagging := p.state, map[session.Pause]bool{}
-	p.state = before.merge(news)
-	var inForce []entry
-	for _, e := range p.state {
-		differs := e.Resumed && e.Bucket != "" && p.bucketOf(e.Pause) != e.Bucket
-		// A node that has just started has read the mapping after all earlier orders, if it could.
-		if differs && (p.lagging[e.Key()] || p.informed && !before.has(e)) {
-			lagging[e.Key()] = true
-		}
-		if !e.Resumed || lagging[e.Key()] || differs && p.o.OldMapping() {
-			inForce = append(inForce, e)
-		}
-	}
-	if p.lagging = lagging; !state(inForce).equal(p.inForce) {
-		p.enforce(inForce)
-	}
-	return inForce
+// Export returns the pauses and the moves for the new process of an upgrade. Release 0.3 reads only
+// the first.
+func (p *Pauses) Export() (pauses, moves []byte) {
+	r := p.snapshot()
+	return r.pauses.encode(), r.moves.encode()
 }
 
-// enforce replaces the pauses in force. It needs mu.
-func (p *Pauses) enforce(now state) {
+// Import merges what Export returned.
+func (p *Pauses) Import(pauses, moves []byte) error {
+	s, pausesErr := decode(pauses)
+	m, movesErr := decodeMoves(moves)
+	p.adopt(context.Background(), record{s, m})
+	return errors.Join(pausesErr, movesErr)
+}
+
+func (p *Pauses) snapshot() record {
+	if r := p.record.Load(); r != nil {
+		return *r
+	}
+	return record{}
+}
+
+// adopt merges news into the copy, puts the result in force, saves it and returns it.
+func (p *Pauses) adopt(ctx context.Context, news record) record {
+	p.adopting.Lock()
+	before := p.snapshot()
+	now := before.merge(news)
+	if !now.equal(before) {
+		p.enforce(before, now)
+		p.record.Store(&now)
+	}
+	p.adopting.Unlock()
+	if err := p.copy.save(ctx, p.snapshot); err != nil {
+		p.o.Log.Error("failed to save the record of moves in limits.state_dir", "err", err)
+	}
+	return now
+}
+
+// enforce gives sessions a new record, and logs the pauses that have started and ended.
+func (p *Pauses) enforce(before, now record) {
 	var pauses []session.Pause
-	for _, e := range now {
-		switch pauses = append(pauses, e.Pause); {
-		case state(p.inForce).has(e):
-		case e.Resumed:
-			p.o.Log.Warn("database stays paused on this node because its mapping differs from the fleet's", "database", e.Name, "bucket", p.bucketOf(e.Pause), "fleet_bucket", e.Bucket)
-		default:
+	for _, e := range now.pauses {
+		if e.Resumed {
+			continue
+		}
+		if pauses = append(pauses, e.Pause); !before.pauses.holds(e.Pause) {
 			p.o.Log.Info("pause started", "kind", e.Kind, "name", e.Name, "by", e.By)
 		}
 	}
-	for _, e := range p.inForce {
-		if _, stays := now.find(e.Pause); !stays {
-			end, _ := p.state.find(e.Pause)
+	for _, e := range before.pauses {
+		if !e.Resumed && !now.pauses.holds(e.Pause) {
+			end, _ := now.pauses.find(e.Pause)
 			p.o.Log.Info("pause ended", "kind", e.Kind, "name", e.Name, "by", end.By)
 		}
 	}
-	p.inForce = now
-	p.o.Sessions.SetPauses(pauses)
-}
-
-// bucketOf returns where this node routes a login that has nothing but what a pause names.
-func (p *Pauses) bucketOf(pause session.Pause) string { return p.o.Sessions.BucketOf(loginOf(pause)) }
-
-func loginOf(p session.Pause) (who session.Client) {
-	switch p.Kind {
-	case session.PauseDatabase:
-		who.Database = p.Name
-	case session.PauseUser:
-		who.User = p.Name
-	case session.PauseApplication:
-		who.App = p.Name
+	var homes session.Homes
+	if now.moves.recorded > 0 {
+		homes = now.moves.home
 	}
-	return who
-}
-
-// stateReply is the reply to topicState, whose request is a state to adopt or empty.
-type stateReply struct {
-	State   state `json:"state"`
-	Current bool  `json:"current"`
-}
-
-func (p *Pauses) answerState(_ context.Context, _ string, payload []byte) ([]byte, error) {
-	news, err := decode(payload)
-	if err != nil {
-		return nil, err
-	}
-	current := p.current.Load()
-	p.adopt(news)
-	return json.Marshal(stateReply{p.snapshot(), current})
-}
-
-// askPeers adopts the pauses of other nodes. It reports whether that has made the copy complete:
-// one of them is current, or none of them can have confirmed a pause.
-func (p *Pauses) askPeers(ctx context.Context) (complete bool) {
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-	peers, unable := 0, 0
-	for _, r := range p.o.Fleet.CallAll(ctx, topicState, nil) {
-		var reply stateReply
-		switch {
-		case r.Self, errors.Is(r.Err, fleet.ErrNodesUnknown):
-			continue
-		case errors.Is(r.Err, fleet.ErrOlderVersion), errors.Is(r.Err, fleet.ErrUntrusted):
-			unable++
-		case r.Err == nil && json.Unmarshal(r.Reply, &reply) == nil:
-			p.adopt(reply.State)
-			complete = complete || reply.Current
-		}
-		peers++
-	}
-	return complete || peers > 0 && unable == peers
-}
-
-// Status describes a pause that is in force on this node.
-type Status struct {
-	Kind  session.PauseKind `json:"kind"`
-	Name  string            `json:"name"`
-	By    string            `json:"by"`
-	Since time.Time         `json:"since"`
-	// Problem is set if the fleet has resumed, and this node cannot.
-	Problem string `json:"problem,omitempty"`
-}
-
-// List returns the pauses that are in force on this node, oldest first.
-func (p *Pauses) List() []Status {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	var all []Status
-	for _, e := range p.inForce {
-		s := Status{Kind: e.Kind, Name: e.Name, By: e.By, Since: e.At}
-		if e.Resumed {
-			s.Problem = fmt.Sprintf("the fleet has resumed on bucket %s, but this node routes to %q: reload it", e.Bucket, p.bucketOf(e.Pause))
-		}
-		all = append(all, s)
-	}
-	return slices.Clip(all)
+	p.o.Sessions.SetHolds(pauses, homes)
 }

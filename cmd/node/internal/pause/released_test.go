@@ -13,11 +13,10 @@ func TestReleasedPausesApply(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &world{t: t, stored: stored}
-	n := w.start("a")
-	n.bucket = "new"
+	w := &world{t: t, pauses: stored}
+	n := w.start("a").routeTo("new")
 	var got []string
-	for _, p := range n.poll().List() {
+	for _, p := range n.polled().List() {
 		got = append(got, fmt.Sprintf("%s %s by %s", p.Kind, p.Name, p.By))
 	}
 	slices.Sort(got)
@@ -28,5 +27,31 @@ func TestReleasedPausesApply(t *testing.T) {
 	s, err := decode(stored)
 	if e, _ := s.find(app1); err != nil || !e.Resumed || e.Bucket != "new" {
 		t.Errorf("the record of the move is %+v, %v", e, err)
+	}
+}
+
+func TestReleasedMovesAreInherited(t *testing.T) {
+	stored, err := File("testdata/0.3.1/node-1.pauses").Load(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := &world{t: t, pauses: stored}
+	wantWrites(t, "new", w.start("a").routeTo("new").polled())
+	wantWrites(t, "", w.start("stale").polled())
+
+	w = &world{t: t, pauses: stored} // the mapping has changed since, without a pause
+	a, b := w.start("a"), w.start("b")
+	wantWrites(t, "old", a.polled(), b.polled(), a.polled())
+}
+
+// Version 0.4.0 wrote the file. Never regenerate it. Redis has the value of its field "moves".
+func TestReleasedRecordOpens(t *testing.T) {
+	saved, err := File("testdata/0.4.0/node-1.moves").Load(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := (&world{t: t}).startOn("a", &saved, everythingOn("old")).polled()
+	if got := n.Moves(); len(got) != 1 || got[0].Pause != app1 || got[0].Bucket != "new" || n.writesTo("app1")+n.writesTo("app2") != "" || n.writesTo("app3") != "old" {
+		t.Errorf("moves %+v, pauses %+v", got, n.List())
 	}
 }

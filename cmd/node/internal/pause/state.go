@@ -1,5 +1,5 @@
-// Package pause keeps the pauses that bind all nodes of a fleet, and carries out PAUSE and RESUME
-// by database, user, application and address. See DESIGN.md.
+// Package pause keeps the pauses that bind all nodes of a fleet and the record of moved tenants. It
+// carries out PAUSE and RESUME by database, user, application and address. See DESIGN.md.
 package pause
 
 import (
@@ -31,16 +31,23 @@ type entry struct {
 	By      string    `json:"by"`
 	At      time.Time `json:"at"`
 	Resumed bool      `json:"resumed,omitempty"`
-	// Bucket is where all nodes routed the database when it was resumed; "": not checked.
-	Bucket string `json:"bucket,omitempty"`
+	// From is where the tenant was routed when it was paused; "": not known.
+	From string `json:"from,omitempty"`
+	// Home is where it has moved, if the pause has ended. Release 0.3 stores no server.
+	session.Home
+}
+
+// move returns the record that the end of a tenant's pause leaves.
+func (e entry) move() move {
+	return move{Pause: e.Pause, Home: e.Home, Version: e.Serial, By: e.By, At: e.At, Inherited: e.Bucket != "" && e.Server == ""}
 }
 
 // compareEntries is a total order in which the later order comes last. Of two concurrent ones, the
 // pause wins.
 func compareEntries(a, b entry) int {
-	rank := map[bool]int{true: 0, false: 1}
-	return cmp.Or(cmp.Compare(a.Serial, b.Serial), cmp.Compare(rank[a.Resumed], rank[b.Resumed]), strings.Compare(string(a.Kind), string(b.Kind)),
-		strings.Compare(a.Name, b.Name), strings.Compare(a.Bucket, b.Bucket), strings.Compare(a.By, b.By), a.At.Compare(b.At))
+	return cmp.Or(cmp.Compare(a.Serial, b.Serial), compareBools(!a.Resumed, !b.Resumed), strings.Compare(string(a.Kind), string(b.Kind)),
+		strings.Compare(a.Name, b.Name), strings.Compare(a.Bucket, b.Bucket), strings.Compare(a.By, b.By), a.At.Compare(b.At),
+		strings.Compare(a.From, b.From), strings.Compare(a.Server, b.Server))
 }
 
 // state has the last order about each pause, oldest first. It is never changed in place. States can
@@ -53,6 +60,12 @@ func (s state) find(p session.Pause) (entry, bool) {
 		return s[i], true
 	}
 	return entry{}, false
+}
+
+// holds reports whether a pause is in force.
+func (s state) holds(p session.Pause) bool {
+	e, ok := s.find(p)
+	return ok && !e.Resumed
 }
 
 // paused is the number of pauses that have not ended.
@@ -83,15 +96,6 @@ func (s state) merge(other state) state {
 	})
 }
 
-// with returns the state after an order, which replaces all earlier ones about its pause.
-func (s state) with(e entry) state {
-	e.Serial = e.At.UnixMilli()
-	if len(s) > 0 {
-		e.Serial = max(e.Serial, s[len(s)-1].Serial+1)
-	}
-	return s.merge(state{e})
-}
-
 func (s state) equal(other state) bool {
 	return slices.EqualFunc(s, other, func(a, b entry) bool { return compareEntries(a, b) == 0 })
 }
@@ -110,10 +114,4 @@ func decode(b []byte) (state, error) {
 		return nil, fmt.Errorf("the stored pauses are damaged: %w", err)
 	}
 	return state(nil).merge(s), nil
-}
-
-// has reports whether the state has exactly this order.
-func (s state) has(e entry) bool {
-	_, found := slices.BinarySearchFunc(s, e, compareEntries)
-	return found
 }

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 )
 
-// Store keeps the pauses where a node that starts finds them.
+// Store keeps the pauses or the moves where a node that starts finds them.
 type Store interface {
 	// Load returns the stored value, which is empty at first.
 	Load(ctx context.Context) ([]byte, error)
@@ -15,8 +15,8 @@ type Store interface {
 	Swap(ctx context.Context, old, next []byte) (bool, error)
 }
 
-// File is the Store of a node without a fleet. No other process writes it. The empty File stores
-// nothing, so that pauses end with the process.
+// File is a Store that no other node writes. The empty File stores nothing, so that its content
+// ends with the process.
 type File string
 
 // Load implements Store.

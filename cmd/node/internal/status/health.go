@@ -24,8 +24,9 @@ type Health struct {
 	PID       int  `json:"pid"`                 // of the serving process
 	Upgrading bool `json:"upgrading,omitempty"` // two versions are running
 
-	Directory *DirectoryHealth `json:"directory,omitempty"`
-	Pauses    []pause.Status   `json:"pauses,omitempty"`
+	Directory *DirectoryHealth  `json:"directory,omitempty"`
+	Pauses    []pause.Status    `json:"pauses,omitempty"`
+	Moves     pause.MovesHealth `json:"moves,omitzero"`
 }
 
 // BucketHealth is how one bucket of the node is.
@@ -80,11 +81,8 @@ func (n *Node) Health() Health {
 		}
 		h.Buckets = append(h.Buckets, one)
 	}
-	h.Pauses = n.Pauses.List()
-	for _, p := range h.Pauses {
-		if p.Problem != "" {
-			h.Status = "degraded"
-		}
+	if h.Pauses, h.Moves = n.Pauses.List(), n.Pauses.Health(); h.Moves.Held > 0 || h.Moves.SaveError != "" {
+		h.Status = "degraded"
 	}
 	if c := n.Condition(); c != OK {
 		h.Status, h.Why = string(c), n.Unready()

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cmd/node/internal/directory"
 	"sluice.internal/sluice.git/configs"
 )
@@ -67,7 +68,11 @@ func showRoute(_ context.Context, n *Node, q Query) Table {
 	if d.Bucket != "" {
 		bucket = d.Bucket
 	}
-	t.Add(string(key), q.Name, bucket, string(d.By), r.explain(d, q.Name))
+	detail := r.explain(d, q.Name)
+	if why := n.Sessions.HoldOf(session.Client{Database: login.Database, User: login.User}); why != "" {
+		detail += "; requests wait: " + why
+	}
+	t.Add(string(key), q.Name, bucket, string(d.By), detail)
 	return t
 }
 

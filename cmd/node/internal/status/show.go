@@ -25,7 +25,7 @@ func Views() map[string]View {
 		"databases": showDatabases, "users": showUsers, "servers": showBackends, "sockets": showSockets,
 		"stats": showStats, "statements": showStatements, "tenants": showTenants, "pooling": showPooling, "client": showClient,
 		"route": showRoute, "removals": showRemovals,
-		"pauses": showPauses,
+		"pauses": showPauses, "moves": showMoves,
 	}
 }
 

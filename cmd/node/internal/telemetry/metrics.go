@@ -92,6 +92,8 @@ func (m *Metrics) Watch(n *status.Node) {
 	gauge(fmt.Sprintf("proxy_build_info{version=%q,instance_id=%q}", n.Version, n.Name()), func() float64 { return 1 })
 	gauge("proxy_node_draining", func() float64 { return bit(n.Condition() == status.Draining) })
 	gauge("proxy_pauses", func() float64 { return float64(len(n.Pauses.List())) })
+	gauge("proxy_moves_recorded", func() float64 { return float64(n.Pauses.Health().Recorded) })
+	gauge("proxy_moves_held", func() float64 { return float64(n.Pauses.Health().Held) })
 	gauge("proxy_node_ready", func() float64 { return bit(n.Unready() == "") })
 	gauge("proxy_config_last_reload_successful", func() float64 { return bit(!m.reloads.failed.Load()) })
 	gauge("proxy_config_last_reload_success_timestamp_seconds", func() float64 { return float64(m.reloads.at.Load()) })

@@ -129,6 +129,8 @@ var unmoved = map[string]string{
 	"proxy_audit_findings_total":   "only a defect does; TestAuditFindsWhatLasts has some",
 	"proxy_bucket_paused":          "TestConsolePause does",
 	"proxy_pauses":                 "TestPauseCommandsOnASingleNode does",
+	"proxy_moves_recorded":         "TestOutdatedMappingHoldsAMovedTenant does",
+	"proxy_moves_held":             "TestOutdatedMappingHoldsAMovedTenant does",
 	"proxy_build_info":             "is always 1",
 	"proxy_gossip_health":          "moves when the machine starves",
 	"proxy_gossip_malformed_total": "gossip's own tests move what it shows",

@@ -141,6 +141,8 @@ var reference = []section{
 		{"proxy_build_info", "gauge", "version instance_id", "Always 1. The labels identify the version and the node.", ""},
 		{"proxy_node_ready", "gauge", "", "1 if the node is ready for clients, as reported by /health/ready.", ""},
 		{"proxy_pauses", "gauge", "", "Database, user, application and address pauses in effect on this node.", ""},
+		{"proxy_moves_recorded", "gauge", "", "Tenants whose move is recorded.", ""},
+		{"proxy_moves_held", "gauge", "", "Moved tenants that this node holds, because its mapping differs from the record.", ""},
 		{"proxy_node_draining", "gauge", "", "1 while the node is draining.", ""},
 		{"proxy_config_reloads_total", "counter", "result", "Configuration reloads, by result: applied, refused.", ""},
 		{"proxy_config_last_reload_successful", "gauge", "", "1 if the last reload succeeded, or if there has been none.", ""},

@@ -1,0 +1,107 @@
+package session
+
+import (
+	"fmt"
+	"strings"
+
+	"sluice.internal/sluice.git/actors/session/internal/gate"
+)
+
+// A client is held while a pause applies to it, or while the node's mapping disagrees with the
+// recorded home of its database or user. The comparison uses the routing of the same epoch, so no
+// request runs between a reload and the hold. It is made once per client and epoch.
+
+type (
+	// Home is the bucket to which a tenant has moved.
+	Home = gate.Home
+	// Homes returns the recorded home of the database or user that a Pause would select. It must not
+	// block, and its answers must not change.
+	Homes = gate.Homes
+)
+
+const inDoubt = "this node cannot read the fleet's list of pauses"
+
+// SetHolds replaces the pauses in force and the recorded homes in one step. homes may be nil.
+func (s *Server) SetHolds(pauses []Pause, homes Homes) {
+	(*serverGate)(s).advance(func(st *gateState) { st.pauses, st.homes = gate.NewSet(pauses...), homes })
+}
+
+// WatchMembership makes every request call lapsed, which reports whether the node may have been
+// excluded from its fleet. Before it returns true, it must have called DoubtPauses.
+func (s *Server) WatchMembership(lapsed func() bool) {
+	(*serverGate)(s).advance(func(st *gateState) { st.lapsed = lapsed })
+}
+
+// HoldOf returns why the requests of a login must wait now, "" if they need not.
+func (s *Server) HoldOf(who Client) string {
+	st, _ := (*serverGate)(s).checked()
+	if why := st.hold(&gate.Client{User: who.User, App: who.App, Database: who.Database}); why != "" || st.serving == nil {
+		return why
+	}
+	return inDoubt
+}
+
+func (st *gateState) home(tenant Pause) (Home, bool) {
+	if st.homes == nil {
+		return Home{}, false
+	}
+	return st.homes(tenant)
+}
+
+// hold returns why a client must wait, "" if it need not.
+func (st *gateState) hold(c *gate.Client) string {
+	if p, paused := st.pauses.Match(c); paused {
+		return p.String()
+	}
+	for _, tenant := range c.Tenants() {
+		if home, moved := st.home(tenant); moved {
+			if why := st.routing.Misroutes(tenant, home); why != "" {
+				return why
+			}
+		}
+	}
+	return ""
+}
+
+// LoginOf returns the login that has nothing but what a pause names.
+func LoginOf(p Pause) (who Client) {
+	switch p.Kind {
+	case PauseDatabase:
+		who.Database = p.Name
+	case PauseUser:
+		who.User = p.Name
+	case PauseApplication:
+		who.App = p.Name
+	}
+	return who
+}
+
+// HomeOf returns where the routing sends LoginOf(tenant), or the zero Home.
+func (r *Routing) HomeOf(tenant Pause) Home {
+	if b := r.Buckets[r.Route(routedLogin(LoginOf(tenant)))]; b != nil {
+		return Home{Bucket: b.ID, Server: b.Server}
+	}
+	return Home{}
+}
+
+// Misroutes describes how the routing disagrees with a tenant's home, or returns "".
+func (r *Routing) Misroutes(tenant Pause, home Home) string {
+	routed := r.HomeOf(tenant)
+	if routed.Bucket == home.Bucket {
+		return ""
+	}
+	var current Home
+	for _, b := range r.Buckets {
+		if strings.EqualFold(b.ID, home.Bucket) || current.Bucket == "" && strings.EqualFold(b.FormerID, home.Bucket) {
+			current = Home{Bucket: b.ID, Server: b.Server}
+		}
+	}
+	if home.Holds(routed, current) {
+		return ""
+	}
+	to := "bucket " + routed.Bucket
+	if routed.Bucket == "" {
+		to = "no bucket"
+	}
+	return fmt.Sprintf("%v has moved to bucket %s, but this node routes it to %s", tenant, home.Bucket, to)
+}

@@ -1,0 +1,172 @@
+package pause
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"sluice.internal/sluice.git/actors/session"
+)
+
+// The gate holds a tenant that the node's mapping misroutes. This file only reports such tenants.
+
+// heldTenant is a move with which the node's mapping disagrees.
+type heldTenant struct {
+	move
+	routed string // the mapping's bucket
+	why    string
+}
+
+// misrouted caches the comparison of all moves with the mapping.
+type misrouted struct {
+	mu      sync.Mutex
+	routing *session.Routing
+	digest  uint64
+	tenants []heldTenant // oldest move first
+	logged  map[session.Pause]bool
+}
+
+func (c *misrouted) find(routing *session.Routing, all moves) []heldTenant {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.routing != routing || c.digest != all.digest {
+		c.routing, c.digest, c.tenants = routing, all.digest, nil
+		for _, m := range all.byTenant {
+			if m.Bucket == "" {
+				continue
+			}
+			if why := routing.Misroutes(m.Pause, m.Home); why != "" {
+				c.tenants = append(c.tenants, heldTenant{m, routing.HomeOf(m.Pause).Bucket, why})
+			}
+		}
+		slices.SortFunc(c.tenants, func(a, b heldTenant) int { return compareMoves(a.move, b.move) })
+	}
+	return c.tenants
+}
+
+// maxLogged bounds the log lines about tenants that become held at the same time.
+const maxLogged = 10
+
+func (c *misrouted) logChanges(log *slog.Logger, held []heldTenant) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now, lines := make(map[session.Pause]bool, len(held)), 0
+	for _, t := range held {
+		if now[t.Pause] = true; !c.logged[t.Pause] && lines < maxLogged {
+			lines++
+			log.Warn("database stays paused on this node because its mapping differs from the fleet's",
+				string(t.Kind), t.Name, "bucket", t.routed, "fleet_bucket", t.Bucket, "held", len(held))
+		}
+	}
+	if len(now) == 0 && len(c.logged) > 0 {
+		log.Info("mapping agrees with the record of moves again")
+	}
+	c.logged = now
+}
+
+// held returns the tenants that wait only because of the mapping. During a move it differs anyway.
+func (p *Pauses) held() []heldTenant {
+	r, paused := p.snapshot(), map[session.Pause]bool{}
+	for _, e := range r.pauses {
+		paused[e.Key()] = !e.Resumed
+	}
+	all := slices.Clone(p.misrouted.find(p.o.Sessions.Routing.Load(), r.moves))
+	return slices.DeleteFunc(all, func(t heldTenant) bool { return paused[t.Key()] })
+}
+
+// Status describes a pause that is in force on this node, or a tenant that it holds.
+type Status struct {
+	Kind  session.PauseKind `json:"kind"`
+	Name  string            `json:"name"`
+	By    string            `json:"by"`
+	Since time.Time         `json:"since"`
+	// Problem is set if the fleet has resumed, and this node cannot.
+	Problem string `json:"problem,omitempty"`
+}
+
+// List returns the pauses that are in force, oldest first, and then up to Max held tenants.
+func (p *Pauses) List() (all []Status) {
+	held := p.held()
+	for _, e := range p.snapshot().pauses {
+		if !e.Resumed {
+			all = append(all, Status{Kind: e.Kind, Name: e.Name, By: e.By, Since: e.At})
+		}
+	}
+	for _, t := range held[:min(len(held), Max)] {
+		all = append(all, Status{Kind: t.Kind, Name: t.Name, By: t.By, Since: t.At, Problem: t.why + ": correct the mapping and reload, or run FORGET MOVE"})
+	}
+	return all
+}
+
+// MovesHealth is the record of moves in /health.
+type MovesHealth struct {
+	Recorded  int    `json:"recorded"`
+	Held      int    `json:"held"`
+	SaveError string `json:"save_error,omitempty"` // why the node's copy is out of date
+}
+
+// Health counts the recorded moves.
+func (p *Pauses) Health() MovesHealth {
+	h := MovesHealth{Recorded: p.snapshot().moves.recorded, Held: len(p.held())}
+	if failure := p.copy.failure.Load(); failure != nil {
+		h.SaveError = *failure
+	}
+	return h
+}
+
+// Move is the record of a moved tenant.
+type Move struct {
+	session.Pause
+	Bucket  string
+	Version int64
+	By      string
+	At      time.Time
+	Routed  string // the bucket of this node's mapping
+	Problem string // why this node holds the tenant; "": it does not
+}
+
+// Moves returns the recorded moves: first those of held tenants, and then the latest.
+func (p *Pauses) Moves() []Move {
+	routing, problems := p.o.Sessions.Routing.Load(), map[session.Pause]string{}
+	for _, t := range p.held() {
+		problems[t.Pause] = t.why
+	}
+	var held, others []Move
+	for _, m := range slices.Backward(p.snapshot().moves.sorted()) {
+		switch row := (Move{m.Pause, m.Bucket, m.Version, m.By, m.At, routing.HomeOf(m.Pause).Bucket, problems[m.Pause]}); {
+		case row.Problem != "":
+			held = append(held, row)
+		case m.Bucket != "":
+			others = append(others, row)
+		}
+	}
+	return append(held, others...)
+}
+
+// dropOutdated clears the inherited moves that no node's mapping agrees with. Under release 0.3 a
+// mapping could change after RESUME, and an upgrade must not hold that tenant.
+func (p *Pauses) dropOutdated(ctx context.Context) {
+	suspects := slices.DeleteFunc(p.held(), func(t heldTenant) bool { return !t.Inherited })
+	suspects = suspects[:min(len(suspects), Max)]
+	var logins []session.Client
+	for _, t := range suspects {
+		logins = append(logins, session.LoginOf(t.Pause))
+	}
+	if len(logins) == 0 {
+		return
+	}
+	replies, silent := p.routes(ctx, session.Pause{}, logins)
+	if silent != "" {
+		return
+	}
+	var outdated []move
+	for i, t := range suspects {
+		if !slices.ContainsFunc(replies, func(r routesReply) bool { return r.Buckets[i] == t.Bucket }) {
+			t.Home = session.Home{}
+			outdated = append(outdated, t.move)
+		}
+	}
+	p.adopt(ctx, record{moves: moves{}.with(outdated...)})
+}

@@ -1,0 +1,189 @@
+package pause
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"encoding/json"
+	"fmt"
+	"hash/fnv"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"sluice.internal/sluice.git/actors/session"
+)
+
+const (
+	// MaxMoves is the number of tenants whose moves can be recorded.
+	MaxMoves = 100_000
+
+	movesFormat = 1
+	// maxMovesSize bounds the encoded moves after decompression, in bytes.
+	maxMovesSize = 256 << 20
+)
+
+// move is the outcome of the last RESUME of a database or user. Without a bucket it holds no node:
+// the tenant has not moved, or an operator has cleared the record.
+type move struct {
+	session.Pause
+	session.Home
+	Version int64     `json:"version"` // the serial of that RESUME
+	By      string    `json:"by"`
+	At      time.Time `json:"at"`
+	// Inherited marks what a RESUME of release 0.3 has stored. That release stored the bucket even
+	// if nothing had moved, and did not enforce it, so it may be out of date.
+	Inherited bool `json:"inherited,omitempty"`
+}
+
+// compareMoves orders the records of one tenant. Clearing a record keeps its version, so that it
+// cannot outrank a later move or end a later pause.
+func compareMoves(a, b move) int {
+	return cmp.Or(cmp.Compare(a.Version, b.Version), compareBools(!a.Inherited, !b.Inherited), compareBools(a.Bucket == "", b.Bucket == ""),
+		strings.Compare(a.Bucket, b.Bucket), strings.Compare(a.Server, b.Server), strings.Compare(a.Name, b.Name), strings.Compare(a.By, b.By))
+}
+
+func compareBools(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
+}
+
+func (m move) hash() uint64 {
+	h := fnv.New64a()
+	_, _ = fmt.Fprintln(h, m.Version, m.Inherited, m.Kind, m.Name, m.Bucket, m.Server, m.By) // a hash does not fail
+	return h.Sum64()
+}
+
+// moves has the last record of each tenant. It is never changed in place, and the zero value is
+// empty. Like states, moves can be merged in any order and any number of times.
+type moves struct {
+	byTenant map[session.Pause]move
+	recorded int    // those with a bucket
+	digest   uint64 // equal for equal moves
+	encoded  func() []byte
+}
+
+// home implements session.Homes.
+func (s moves) home(tenant session.Pause) (session.Home, bool) {
+	m := s.byTenant[tenant.Key()]
+	return m.Home, m.Bucket != ""
+}
+
+func (s moves) merge(other moves) moves {
+	switch {
+	case s.digest == other.digest:
+		return s
+	case len(s.byTenant) == 0:
+		return other
+	}
+	return s.with(slices.Collect(maps.Values(other.byTenant))...)
+}
+
+// with returns the moves after those of news that are later.
+func (s moves) with(news ...move) moves {
+	changed := false
+	for _, m := range news {
+		key := m.Key()
+		if old, ok := s.byTenant[key]; ok && compareMoves(old, m) >= 0 {
+			continue
+		}
+		if !changed {
+			all := make(map[session.Pause]move, len(s.byTenant)+len(news))
+			maps.Copy(all, s.byTenant)
+			s.byTenant, changed = all, true
+		}
+		s.remove(key)
+		s.byTenant[key], s.digest = m, s.digest+m.hash()
+		if m.Bucket != "" {
+			s.recorded++
+		}
+	}
+	if changed {
+		s.trim()
+		s.encoded = sync.OnceValue(s.compress)
+	}
+	return s
+}
+
+func (s *moves) remove(key session.Pause) {
+	if old, ok := s.byTenant[key]; ok {
+		delete(s.byTenant, key)
+		if s.digest -= old.hash(); old.Bucket != "" {
+			s.recorded--
+		}
+	}
+}
+
+// trim drops the oldest records without a bucket while there are too many. It never drops a move.
+func (s *moves) trim() {
+	if len(s.byTenant) <= MaxMoves {
+		return
+	}
+	for _, m := range s.sorted() {
+		if m.Bucket == "" && len(s.byTenant) > MaxMoves {
+			s.remove(m.Key())
+		}
+	}
+}
+
+// sorted returns the records, oldest first.
+func (s moves) sorted() []move {
+	return slices.SortedFunc(maps.Values(s.byTenant), func(a, b move) int {
+		if a.Version != b.Version {
+			return cmp.Compare(a.Version, b.Version)
+		}
+		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(string(a.Kind), string(b.Kind)))
+	})
+}
+
+// storedMoves is the encoding of moves: JSON, compressed with gzip.
+type storedMoves struct {
+	Format int    `json:"format"`
+	Moves  []move `json:"moves"`
+}
+
+func (s moves) encode() []byte {
+	if s.encoded == nil {
+		return nil
+	}
+	return s.encoded()
+}
+
+func (s moves) compress() []byte {
+	var b bytes.Buffer
+	// None of these can fail: the level is valid, and the output is memory.
+	w, _ := gzip.NewWriterLevel(&b, gzip.BestSpeed)
+	_ = json.NewEncoder(w).Encode(storedMoves{movesFormat, s.sorted()})
+	_ = w.Close()
+	return b.Bytes()
+}
+
+func decodeMoves(b []byte) (moves, error) {
+	if len(b) == 0 {
+		return moves{}, nil
+	}
+	var text []byte
+	var stored storedMoves
+	r, err := gzip.NewReader(bytes.NewReader(b))
+	if err == nil {
+		text, err = io.ReadAll(io.LimitReader(r, maxMovesSize)) // to its end, where the checksum is
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &stored)
+	}
+	if err != nil {
+		return moves{}, fmt.Errorf("the stored moves are damaged: %w", err)
+	}
+	if stored.Format != movesFormat {
+		return moves{}, fmt.Errorf("the stored moves have format %d, but this version reads only format %d", stored.Format, movesFormat)
+	}
+	return moves{}.with(stored.Moves...), nil
+}

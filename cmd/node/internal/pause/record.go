@@ -1,0 +1,94 @@
+package pause
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"sluice.internal/sluice.git/actors/session"
+)
+
+// record is all that a node knows of the fleet's pauses and moves. It is never changed in place.
+type record struct {
+	pauses state
+	moves  moves
+}
+
+// isTenant reports whether moves are recorded for what a pause selects.
+func isTenant(p session.Pause) bool {
+	return p.Kind == session.PauseDatabase || p.Kind == session.PauseUser
+}
+
+// merge combines two records. The end of a pause and its move each imply the other, so a node that
+// gets only one of them never resumes a tenant without knowing its bucket.
+func (r record) merge(other record) record {
+	r.moves = r.moves.merge(other.moves)
+	var implied []move
+	for _, e := range slices.Concat(r.pauses, other.pauses) {
+		if e.Resumed && e.Bucket != "" {
+			implied = append(implied, e.move())
+		}
+	}
+	r.pauses, r.moves = r.pauses.merge(other.pauses), r.moves.with(implied...)
+	var ended state
+	for _, e := range r.pauses {
+		if m := r.moves.byTenant[e.Key()]; !e.Resumed && m.Version > e.Serial {
+			ended = append(ended, entry{Pause: m.Pause, Serial: m.Version, By: m.By, At: m.At, Resumed: true, Home: m.Home})
+		}
+	}
+	if len(ended) > 0 {
+		r.pauses = r.pauses.merge(ended)
+	}
+	return r
+}
+
+// serial returns the serial of a new order about a pause, which follows all known ones. It leaves
+// a gap, so that it also follows a RESUME of a known pause that this node has missed.
+func (r record) serial(p session.Pause, nowMilli int64) int64 {
+	serial := max(nowMilli, r.moves.byTenant[p.Key()].Version+2)
+	if n := len(r.pauses); n > 0 {
+		serial = max(serial, r.pauses[n-1].Serial+2)
+	}
+	return serial
+}
+
+func (r record) equal(other record) bool {
+	return r.moves.digest == other.moves.digest && r.pauses.equal(other.pauses)
+}
+
+const recordFormat = 1
+
+// encodedRecord is a record in a node's file, in a call between nodes, and in an upgrade.
+type encodedRecord struct {
+	Format int    `json:"format"`
+	Pauses state  `json:"pauses"`
+	Moves  []byte `json:"moves,omitempty"`
+}
+
+func (r record) encoded() encodedRecord {
+	return encodedRecord{recordFormat, r.pauses, r.moves.encode()}
+}
+
+func (r record) encode() []byte {
+	b, _ := json.Marshal(r.encoded()) // it has no value that could fail
+	return b
+}
+
+func (e encodedRecord) decode() (record, error) {
+	if e.Format != recordFormat {
+		return record{}, fmt.Errorf("the record of moves has format %d, but this version reads only format %d", e.Format, recordFormat)
+	}
+	m, err := decodeMoves(e.Moves)
+	return record{state(nil).merge(e.Pauses), m}, err
+}
+
+func decodeRecord(b []byte) (record, error) {
+	if len(b) == 0 {
+		return record{}, nil
+	}
+	var e encodedRecord
+	if err := json.Unmarshal(b, &e); err != nil {
+		return record{}, fmt.Errorf("the record of moves is damaged: %w", err)
+	}
+	return e.decode()
+}

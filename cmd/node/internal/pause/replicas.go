@@ -1,0 +1,124 @@
+package pause
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	storeTimeout = 2 * time.Second
+	// swapAttempts bounds the retries when other nodes write the store at the same time.
+	swapAttempts = 20
+)
+
+var errContended = errors.New("other nodes keep changing the pauses")
+
+// sharedStore keeps a record in two stores, because release 0.3 reads the pauses and would drop
+// anything else that was stored with them.
+type sharedStore struct {
+	pauses Store
+	moves  Store // nil: only the node's file has them
+
+	mu sync.Mutex
+	// The last value of the moves' store, so that an unchanged one is not decoded again.
+	last    []byte
+	decoded moves
+}
+
+// sync merges a record with the stored one, and stores and returns the result.
+func (s *sharedStore) sync(ctx context.Context, r record) (record, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	for range swapAttempts {
+		old, stored, err := s.load(ctx)
+		if err != nil {
+			return r, err
+		}
+		r = r.merge(stored)
+		swapped := true
+		// The moves go first: a pause that has ended may be dropped from the store.
+		if s.moves != nil && r.moves.digest != stored.moves.digest {
+			if swapped, err = s.moves.Swap(ctx, s.last, r.moves.encode()); swapped {
+				s.last, s.decoded = r.moves.encode(), r.moves
+			}
+		}
+		if swapped && !r.pauses.equal(stored.pauses) {
+			swapped, err = s.pauses.Swap(ctx, old, r.pauses.encode())
+		}
+		if swapped || err != nil {
+			return r, err
+		}
+	}
+	return r, errContended
+}
+
+// load returns the stored record, and its pauses as they are encoded. It needs mu.
+func (s *sharedStore) load(ctx context.Context) (pauses []byte, r record, err error) {
+	if pauses, err = s.pauses.Load(ctx); err != nil {
+		return nil, r, err
+	}
+	if r.pauses, err = decode(pauses); err != nil || s.moves == nil {
+		return pauses, r, err
+	}
+	b, err := s.moves.Load(ctx)
+	if err != nil {
+		return nil, r, err
+	}
+	if !bytes.Equal(b, s.last) {
+		m, err := decodeMoves(b)
+		if err != nil {
+			return nil, r, err
+		}
+		s.last, s.decoded = b, m
+	}
+	r.moves = s.decoded
+	return pauses, r, nil
+}
+
+// localCopy keeps a node's moves and its pauses of tenants on its own disk, so that they outlast the
+// loss of Redis together with a restart of all nodes.
+type localCopy struct {
+	store   Store
+	failure atomic.Pointer[string] // of the last save
+
+	mu    sync.Mutex
+	saved record
+}
+
+func (c *localCopy) load(ctx context.Context) (record, error) {
+	b, err := c.store.Load(ctx)
+	if err != nil {
+		return record{}, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.saved, err = decodeRecord(b)
+	return c.saved, err
+}
+
+// save writes the latest record if it has changed. It returns only the first of a series of errors.
+func (c *localCopy) save(ctx context.Context, latest func() record) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r := latest()
+	// No move would end the other kinds, so a node that was down for long could bring them back.
+	r.pauses = slices.DeleteFunc(slices.Clone(r.pauses), func(e entry) bool { return e.Resumed || !isTenant(e.Pause) })
+	if !r.equal(c.saved) {
+		if _, err := c.store.Swap(ctx, nil, r.encode()); err != nil {
+			if text := err.Error(); c.failure.Swap(&text) != nil {
+				return nil
+			}
+			return err
+		}
+	}
+	c.saved = r
+	c.failure.Store(nil)
+	return nil
+}
