@@ -46,6 +46,7 @@ const (
 	ServerVanish Fault = "server-vanish" // the same, but the primary's host sends no packet until it returns
 	ServerHang   Fault = "server-hang"   // the same, but the primary's process stops while its host answers, and then wakes
 	DNSChange    Fault = "dns-change"    // the host name moves to the other server; the old one stays writable
+	Move         Fault = "move"          // a tenant is paused for the length, and moves to its other server
 	LoadUniform  Fault = "load-uniform"  // no fault: clients choose any node
 	LoadOn       Fault = "load-on"       // no fault: clients choose this node
 )
@@ -61,6 +62,7 @@ const (
 	targetServer    // of a bucket
 	targetServerLink
 	targetWayToServers // of a node
+	targetTenant
 )
 
 // traits are how a fault is used.
@@ -105,12 +107,13 @@ var faults = map[Fault]traits{
 	ServerVanish: {target: targetServer, lasts: true, weight: 4},
 	ServerHang:   {target: targetServer, lasts: true, weight: 4},
 	DNSChange:    {target: targetServer, weight: 8},
+	Move:         {target: targetTenant, lasts: true, weight: 10},
 	LoadUniform:  {target: targetLoad},
 	LoadOn:       {target: targetLoad},
 }
 
-// quiet reports whether a step is not a disturbance.
-func (f Fault) quiet() bool { return f == RedisSave || f == LoadUniform || f == LoadOn }
+// quiet reports whether a step is not a disturbance. A move must not disturb other tenants.
+func (f Fault) quiet() bool { return f == RedisSave || f == LoadUniform || f == LoadOn || f == Move }
 
 // namesNode reports whether a step of this kind names a node.
 func (f Fault) namesNode() bool { return f.ofNode() || f == LoadOn }

@@ -218,6 +218,8 @@ func (g *generator) length(f Fault) time.Duration {
 		return g.between(time.Second, 5*time.Second)
 	case SlowRedis, SlowServer:
 		return g.between(time.Second, g.Hold*3/2)
+	case Move:
+		return g.between(200*time.Millisecond, 3*time.Second)
 	case Upgrade:
 		// Often shorter than the old version's drain, so that the next fault hits both versions.
 		return g.between(100*time.Millisecond, 3*time.Second)

@@ -16,6 +16,7 @@ type nemesis struct {
 	cluster  *rig.Cluster
 	net      network
 	load     *demand
+	tenant   *tenant
 	marks    *marks
 	schedule Schedule
 	zero     time.Time // when the part with faults began
@@ -87,6 +88,8 @@ func (n *nemesis) do(ctx context.Context, s Step) (undo func() error, err error)
 	case targetLoad:
 		n.load.hot.Store(int64(s.Node))
 		return nothing, nil
+	case targetTenant:
+		return n.tenant.move(ctx)
 	case targetRedis:
 		return n.doRedis(ctx, s)
 	case targetServer, targetServerLink:

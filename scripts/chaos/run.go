@@ -24,6 +24,7 @@ type trial struct {
 
 	cluster *rig.Cluster
 	load    *demand
+	tenant  *tenant // nil unless the schedule moves it
 	watcher *watcher
 	series  series
 	marks   marks
@@ -39,7 +40,14 @@ const calm = 2 * time.Second
 func runSchedule(ctx context.Context, o *Options, s Schedule, dir string, n network, log func(string, ...any)) (res *result, err error) {
 	o = o.of(s)
 	r := &trial{opts: o, schedule: s, dir: dir, net: n, log: log, res: &result{schedule: s}}
-	if r.cluster, err = rig.NewCluster(ctx, o.fleet(s, dir, n)); err != nil {
+	fleet := o.fleet(s, dir, n)
+	if s.movesTenant() {
+		if r.tenant, err = startTenant(ctx, &fleet); err != nil {
+			return nil, err
+		}
+		defer func() { err = errors.Join(err, r.tenant.close()) }()
+	}
+	if r.cluster, err = rig.NewCluster(ctx, fleet); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -91,6 +99,9 @@ func (r *trial) underLoad(ctx context.Context) (err error) {
 	defer func() {
 		r.res.loadEnd = time.Now()
 		quiet()
+		if r.tenant != nil {
+			r.tenant.writers.Wait()
+		}
 		err = errors.Join(err, r.load.close())
 		if err == nil {
 			r.checkQuiet(ctx)
@@ -108,15 +119,23 @@ func (r *trial) underLoad(ctx context.Context) (err error) {
 		}
 		r.load.start(loading, int(demand*float64(r.schedule.Limit)+0.5), nil)
 	}
+	if r.tenant != nil {
+		if err := r.tenant.write(loading, r.cluster); err != nil {
+			return err
+		}
+	}
 	r.warmUp(ctx)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	r.res.zero = time.Now()
-	n := nemesis{cluster: r.cluster, net: r.net, load: r.load, marks: &r.marks, schedule: r.schedule, zero: r.res.zero, log: r.log}
+	n := nemesis{cluster: r.cluster, net: r.net, load: r.load, tenant: r.tenant, marks: &r.marks, schedule: r.schedule, zero: r.res.zero, log: r.log}
 	n.run(ctx)
 	r.res.healed = time.Now()
 	r.recover(ctx)
+	if r.tenant != nil {
+		r.tenant.settle(ctx, r.res)
+	}
 	return context.Cause(ctx)
 }
 

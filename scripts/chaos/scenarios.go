@@ -74,6 +74,12 @@ func scenarios() map[string]scenario {
 			}
 			return all
 		}},
+		"move": {about: "a tenant moves while a node is down and Redis is emptied, moves back while a node is stopped, and moves during an upgrade", length: 34 * s, steps: func(o *Options) []Step {
+			return []Step{
+				at(0.5, Leave, 2, 7*s), at(4.5, Move, 0, s), at(7.4, RedisFlush, 0, 0),
+				at(13, Move, 0, 2*s), at(14.5, LongPause, 3, o.Hold*2), at(29, Upgrade, 1, s), at(30, Move, 0, s),
+			}
+		}},
 		"server-over": {about: "a planned failover of the SQL servers, then one that leaves sessions on the read-only replica", servers: rig.ServersHosts, length: 16 * s, steps: one(
 			atServer(1, ServerOver, s), atServer(8, ServerDemote, 0))},
 		"server-crash": {about: "the principal of a mirrored database crashes, and later the new one", servers: rig.ServersMirror, length: 18 * s, steps: one(

@@ -300,3 +300,8 @@ func (s Step) end(duration time.Duration) time.Duration {
 func (s Schedule) slowsRedis() bool {
 	return slices.ContainsFunc(s.Steps, func(st Step) bool { return st.Fault == SlowRedis })
 }
+
+// movesTenant reports whether the fleet needs a tenant that can move.
+func (s Schedule) movesTenant() bool {
+	return slices.ContainsFunc(s.Steps, func(st Step) bool { return st.Fault == Move })
+}

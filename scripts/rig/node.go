@@ -23,6 +23,7 @@ type Node struct {
 	cluster *Cluster
 	relay   *Relay // to Redis; nil: none
 	clock   machineClock
+	home    int // to which of Options.Homes its files map the tenant
 
 	mu       sync.Mutex
 	proc     *Process

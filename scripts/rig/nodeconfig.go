@@ -2,6 +2,7 @@ package rig
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -134,12 +135,20 @@ func (c *Cluster) writeConfig(n *Node) error {
 		}
 		list = append(list, bucket)
 	}
+	for i, h := range c.opts.Homes {
+		bucket := map[string]any{"id": HomeName(i), "host": h.Host, "port": h.Port, "max_connections": c.opts.Limit}
+		if i == n.home {
+			bucket["database"] = h.Database
+		}
+		list = append(list, bucket)
+	}
 	for path, v := range map[string]any{n.proxyFile(): proxy, n.bucketsFile(): map[string]any{"buckets": list}} {
 		text, err := yaml.Marshal(v)
 		if err != nil {
 			return err
 		}
-		if err := os.WriteFile(path, text, 0o600); err != nil {
+		// The node may be reading its files.
+		if err := errors.Join(os.WriteFile(path+".new", text, 0o600), os.Rename(path+".new", path)); err != nil {
 			return err
 		}
 	}

@@ -19,8 +19,10 @@ type Options struct {
 	Limit int // max_connections of each bucket
 	// Buckets is how many there are, each with a SQL server within this
 	// process; with External they are those servers instead.
-	Buckets    int
-	External   []Address
+	Buckets  int
+	External []Address
+	// Homes are the servers of one more tenant, each a bucket. It is on the first until Node.MapTenant.
+	Homes      []Address
 	LoginDelay time.Duration // of the buckets' servers
 	// ServerForm is one of ServerForms; empty: single. Any other gives each bucket
 	// a second server at ReplicaHost, another address of this process.

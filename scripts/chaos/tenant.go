@@ -1,0 +1,165 @@
+package main
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"sluice.internal/sluice.git/scripts/rig"
+)
+
+const (
+	tenantDatabase = "mover"
+	// PAUSE is repeated for pauseWithin, and RESUME for resumeWithin.
+	pauseWithin, resumeWithin = 3 * time.Second, 20 * time.Second
+	writeEvery                = 25 * time.Millisecond
+)
+
+// tenant is a database that moves back and forth between two servers of its own. Both copies stay
+// writable, so only the nodes keep writes away from the wrong one.
+type tenant struct {
+	servers []*rig.Server
+	direct  []*sql.DB
+	cluster *rig.Cluster
+	writers sync.WaitGroup
+
+	moving sync.Mutex // held from a move's PAUSE to its RESUME; guards the fields below
+	home   int        // the server that has the data
+	sealed [2]int     // rows of each server when it last had to stop changing
+	moves  int
+	wrong  []string
+}
+
+// startTenant starts the servers, and adds them to the fleet's options.
+func startTenant(ctx context.Context, o *rig.Options) (*tenant, error) {
+	t := &tenant{}
+	for range t.sealed {
+		s, err := o.AddHome(tenantDatabase)
+		if err != nil {
+			return nil, errors.Join(err, t.close())
+		}
+		t.servers = append(t.servers, s)
+		db, err := open(s.Addr().String(), tenantDatabase)
+		if err == nil {
+			t.direct = append(t.direct, db)
+			_, err = db.ExecContext(ctx, "CREATE TABLE orders (n INT)")
+		}
+		if err != nil {
+			return nil, errors.Join(err, t.close())
+		}
+	}
+	return t, nil
+}
+
+func (t *tenant) close() (err error) {
+	for _, db := range t.direct {
+		err = errors.Join(err, db.Close())
+	}
+	for _, s := range t.servers {
+		err = errors.Join(err, s.Close())
+	}
+	return err
+}
+
+// write inserts rows through every node until ctx ends. Faults make writes fail, which is no violation.
+func (t *tenant) write(ctx context.Context, c *rig.Cluster) error {
+	t.cluster = c
+	for _, n := range t.cluster.Nodes {
+		db, err := open(n.Addr(n.Ports.TDS), tenantDatabase)
+		if err != nil {
+			return err
+		}
+		db.SetMaxIdleConns(1) // a client that stays connected through freezes and moves
+		t.writers.Go(func() {
+			defer db.Close() //nolint:errcheck // nothing is pending
+			for rig.Sleep(ctx, writeEvery) {
+				attempt, cancel := context.WithTimeout(ctx, sessionWithin)
+				_, _ = db.ExecContext(attempt, "INSERT INTO orders VALUES (1)")
+				cancel()
+			}
+		})
+	}
+	return nil
+}
+
+func (t *tenant) rows(ctx context.Context, server int) (n int) {
+	if err := t.direct[server].QueryRowContext(context.WithoutCancel(ctx), "SELECT COUNT(*) FROM orders").Scan(&n); err != nil {
+		t.wrong = append(t.wrong, fmt.Sprintf("%s cannot be read: %v", rig.HomeName(server), err))
+	}
+	return n
+}
+
+// checkSealed reports writes that a server has taken since it was sealed.
+func (t *tenant) checkSealed(ctx context.Context, server int, when string) {
+	if n := t.rows(ctx, server); n != t.sealed[server] {
+		t.wrong = append(t.wrong, fmt.Sprintf("%d writes of the tenant reached %s %s", n-t.sealed[server], rig.HomeName(server), when))
+		t.sealed[server] = n
+	}
+}
+
+// command repeats the first of some commands that works, on nodes that are up.
+func (t *tenant) command(ctx context.Context, within time.Duration, texts ...string) (err error) {
+	err = errors.New("no node is up")
+	for deadline := time.Now().Add(within); time.Now().Before(deadline) && rig.Sleep(ctx, 4*writeEvery); {
+		for _, n := range t.cluster.Nodes {
+			if t.cluster.Probe.IsUp(n.Index) && slices.ContainsFunc(texts, func(text string) bool { err = n.Console(ctx, text); return err == nil }) {
+				return nil
+			}
+		}
+	}
+	return err
+}
+
+// remap gives the nodes that are up the current mapping. The others keep their outdated files.
+func (t *tenant) remap(ctx context.Context) (err error) {
+	for _, n := range t.cluster.Nodes {
+		if t.cluster.Probe.IsUp(n.Index) {
+			err = errors.Join(err, n.MapTenant(t.home))
+			_ = n.Console(ctx, "RELOAD") // a node that misses it must hold the tenant
+		}
+	}
+	return err
+}
+
+// move pauses the tenant, and returns the rest of the procedure.
+func (t *tenant) move(ctx context.Context) (finish func() error, err error) {
+	const pause, resume = "PAUSE DATABASE " + tenantDatabase + " 2", "RESUME DATABASE " + tenantDatabase
+	t.moving.Lock()
+	if err := t.command(ctx, pauseWithin, pause); err != nil {
+		defer t.moving.Unlock()
+		_ = t.command(ctx, pauseWithin, resume) // the pause may be in force; settle tries again
+		return nil, err
+	}
+	from := t.home
+	t.checkSealed(ctx, 1-from, "after it had moved away")
+	t.sealed[from] = t.rows(ctx, from)
+	return func() error {
+		defer t.moving.Unlock()
+		t.home, t.moves = 1-from, t.moves+1
+		err := t.remap(ctx)
+		t.checkSealed(ctx, t.home, "during its pause")
+		to := resume + " TO " + rig.HomeName(t.home)
+		return errors.Join(err, t.command(ctx, resumeWithin, to, to+" FORCE"))
+	}, nil
+}
+
+// settle corrects all mappings once the faults have ended. The tenant must then be served again.
+func (t *tenant) settle(ctx context.Context, res *result) {
+	t.moving.Lock()
+	defer t.moving.Unlock()
+	before := t.rows(ctx, t.home)
+	var err error
+	if !rig.Eventually(ctx, resumeWithin, func() bool {
+		err = errors.Join(t.remap(ctx), t.command(ctx, pauseWithin, "RESUME DATABASE "+tenantDatabase))
+		return err == nil && t.rows(ctx, t.home) > before
+	}) && ctx.Err() == nil {
+		res.violate("the tenant is not served on %s after the last fault: %v", rig.HomeName(t.home), err)
+	}
+	t.checkSealed(ctx, 1-t.home, "after it had moved away")
+	res.violations = append(res.violations, t.wrong...)
+	res.measures = append(res.measures, fmt.Sprintf("the tenant moved %d times, and wrote %d rows", t.moves, t.rows(ctx, 0)+t.rows(ctx, 1)))
+}

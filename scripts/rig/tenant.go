@@ -1,0 +1,60 @@
+package rig
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"sluice.internal/sluice.git/sandbox"
+)
+
+// HomeName is the bucket of one of Options.Homes, from 0.
+func HomeName(i int) string { return fmt.Sprintf("home-%d", i+1) }
+
+// AddHome starts a server with a tenant's database, and adds it to Homes. The caller closes it.
+func (o *Options) AddHome(database string) (*Server, error) {
+	srv, err := sandbox.Start(sandbox.Options{
+		Addr: net.JoinHostPort(o.Network.Server(), "0"), Databases: []string{database},
+		Logins: map[string]sandbox.Login{User: {Password: Password}}, Encryption: sandbox.EncryptionOff,
+	})
+	if err != nil {
+		return nil, err
+	}
+	addr := srv.Addr().(*net.TCPAddr)
+	s := &Server{Server: srv, Name: HomeName(len(o.Homes)), host: addr.IP.String(), port: addr.Port}
+	o.Homes = append(o.Homes, Address{s.host, s.port, database})
+	return s, nil
+}
+
+// MapTenant maps the tenant of Options.Homes to one of them in the node's files.
+func (n *Node) MapTenant(home int) error {
+	n.home = home
+	return n.cluster.writeConfig(n)
+}
+
+// consoleWithin is longer than a command waits for nodes that do not answer.
+const consoleWithin = 20 * time.Second
+
+// Console runs a console command on the node, with Options.AdminToken.
+func (n *Node) Console(ctx context.Context, command string) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+n.Addr(n.Ports.Health)+"/debug/console", strings.NewReader(command))
+	if err != nil {
+		return err
+	}
+	req.Header.Set("Authorization", "Bearer "+n.cluster.opts.AdminToken)
+	resp, err := (&http.Client{Timeout: consoleWithin, Transport: n.cluster.Probe.http.Transport}).Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	const enough = 1 << 12
+	body, err := io.ReadAll(io.LimitReader(resp.Body, enough))
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s: %s", n.Name, strings.TrimSpace(string(body)))
+	}
+	return err
+}
