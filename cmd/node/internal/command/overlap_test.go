@@ -323,6 +323,7 @@ func TestProgramIsUpgradedInAFleet(t *testing.T) {
 		t.Fatal(err)
 	}
 	other.Proxy.InstanceID, other.Proxy.ListenPort, other.Proxy.HealthCheckPort, other.Limits.Guard = "node-2", 0, 0, false
+	other.Admin.Users = nodetest.ConsoleConfig().Admin.Users
 	other.Gossip.Join = []string{fmt.Sprint("127.0.0.1:", first.Gossip.BindPort)}
 	n := nodetest.Start(t, other)
 	nodetest.Eventually(t, "node-2 is ready", func() bool { return n.Status().Unready() == "" })
@@ -333,6 +334,13 @@ func TestProgramIsUpgradedInAFleet(t *testing.T) {
 		p.upgrade()
 		finish(t, hold(t, port, limit-1)...)
 		finish(t, hold(t, n.TDS(), limit-1)...)
+		console := n.Console(t, configs.RoleAdmin)
+		for _, step := range [][2]string{{"PAUSE DATABASE app1 0", "node-1: clients with a running request or an open transaction: 1"}, {"RESUME DATABASE app1", "resumed"}} {
+			nodetest.Eventually(t, step[0]+" on node-2 reaches the old version", func() bool {
+				rows, err := nodetest.QueryRows(t.Context(), console, step[0])
+				return strings.Contains(fmt.Sprint(rows, err), step[1]) && !strings.Contains(fmt.Sprint(rows), "not confirmed")
+			})
+		}
 		finish(t, old...)
 		p.awaitEndOfOverlap()
 		nodetest.Eventually(t, "node-2 relies on the new witness", func() bool {

@@ -152,6 +152,7 @@ func TestUnheardNodeFences(t *testing.T) {
 	if !strings.Contains(n.Log.String(), "msg=fenced") {
 		t.Error("the log does not tell of the fence")
 	}
+	nodetest.Eventually(t, "the node's right has run out", n.Fleet().Lapsed)
 	if err := r.Redis.Restart(true); err != nil {
 		t.Fatal(err)
 	}
