@@ -14,7 +14,7 @@ func (r *reader) call(name string, args []argument, ok bool) {
 		}
 	case procHarmless, procCursorUse:
 	case procCatalog:
-		r.changesCatalog()
+		r.calleeChangesCatalog()
 	case procText:
 		r.callText(args, ok)
 	case procCursorWrite:
@@ -56,7 +56,8 @@ func (r *reader) call(name string, args []argument, ok bool) {
 	case procBind:
 		r.event(event{kind: pinMade, reason: DTC, name: name})
 	case procRename:
-		r.changesCatalog()
+		r.calleeChangesCatalog()
+		r.v.defines = r.v.defines || r.j.Code != nil
 		// A #table under another name is not found again.
 		if a := find(args, "@objname", 0); a != nil && (a.value.begins("#") || a.value.kind == tokVar) || !ok {
 			r.event(event{kind: pinMade, reason: TempTable})

@@ -41,6 +41,9 @@ type Reference struct {
 // without duplicates. Each pins the client until State.Learn.
 func (v *Verdict) Unread() []Reference { return v.unread }
 
+// HidesErrors reports whether unread code ran inside TRY, so that it may have failed without an error.
+func (v *Verdict) HidesErrors() bool { return v.catches }
+
 // Defines reports whether the request may change stored code. It is noted where
 // there is a Code.
 func (v *Verdict) Defines() bool { return v.defines }
@@ -56,7 +59,9 @@ func (j Judge) Module(definition string) *Module {
 	r.text = text[r.lex.pos:]
 	r.run()
 	r.end()
-	return r.module()
+	m := r.module()
+	m.defines = r.v.defines
+	return m
 }
 
 // Call judges the call of a procedure by a name for it, such as a synonym.

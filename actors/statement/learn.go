@@ -28,6 +28,9 @@ func (st *State) pinUnread(ref Reference, v *Verdict, o Outcome) {
 
 func (p *Pin) awaits(ref Reference) bool { return p.unread != nil && *p.unread == ref }
 
+// AwaitsCode reports whether the pin stands for code that has not been read yet.
+func (p *Pin) AwaitsCode() bool { return p.unread != nil }
+
 // Learn applies stored code that ran before its definition could be read, and
 // drops the pin that stood for it. How often and in which order such code ran is
 // not known, so the result does not depend on the order of calls: what the code

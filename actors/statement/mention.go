@@ -124,7 +124,10 @@ func (r *reader) notice(t *token) {
 		s.uses = true
 		s.lost = s.lost || s.writes && (r.again || r.blockLoops()) // earlier writes run again in that database
 	case t.kw == kwProcedure, t.kw == kwFunction, t.kw == kwTrigger, t.kw == kwView:
-		s.defines = s.defines || defining(r.prev)
+		if defining(r.prev) {
+			s.defines = true
+			r.noteChange(r.database())
+		}
 	case t.kind == tokWord && t.kw == noKeyword:
 		s.defines = s.defines || defining(r.prev) && is(t.text, "SYNONYM") || is(t.text, "CASCADE")
 	}
@@ -231,6 +234,7 @@ func (r *reader) fires(t *token) {
 func (r *reader) changesCatalog() {
 	if r.j.Code != nil {
 		r.v.Effects |= Private
+		r.noteChange(r.database())
 	}
 }
 
@@ -251,7 +255,10 @@ func (r *reader) settle() {
 	r.endName()
 	s := &r.seen
 	r.v.defines = r.v.defines || s.defines
-	if names := r.j.Code.Names(); s.ddl || s.writes && names != nil && names.partial {
+	if s.ddl {
+		r.changesCatalog()
+	}
+	if names := r.j.Code.Names(); s.writes && names != nil && names.partial {
 		r.v.Effects |= Private
 	}
 	s.ddl, s.drops = false, false

@@ -18,6 +18,7 @@ type Module struct {
 	context Settings // CONTEXT_INFO alone; see sets
 	sets    bool     // it sets CONTEXT_INFO
 	unread  []Reference
+	defines bool // see Defines
 
 	login LoginValues
 }
@@ -29,9 +30,17 @@ func (m *Module) Unread() []Reference { return m.unread }
 // Harmless reports whether the module changes no session state, even if it fails.
 func (m *Module) Harmless() bool { return len(m.changes) == 0 && len(m.unread) == 0 && !m.sets }
 
+// LeavesState reports whether a session may differ after the module has run, apart from state with
+// a silenced reason. failed means that an error may have interrupted it.
+func (m *Module) LeavesState(failed bool, silenced ReasonSet) bool {
+	return m.sets || len(m.unread) > 0 && !silenced.Has(UnseenCode) || slices.ContainsFunc(m.changes, func(c change) bool {
+		return (c.holds > 0 || c.transient && failed) && !silenced.Has(c.reason)
+	})
+}
+
 // Same reports whether two modules have the same effect.
 func (m *Module) Same(o *Module) bool {
-	return m.effects == o.effects && m.sets == o.sets && m.context == o.context && m.login == o.login &&
+	return m.effects == o.effects && m.sets == o.sets && m.defines == o.defines && m.context == o.context && m.login == o.login &&
 		slices.Equal(m.changes, o.changes) && slices.Equal(m.unread, o.unread)
 }
 
@@ -67,7 +76,7 @@ func Trusted() *Module { return &Module{effects: Identity | Writes | Remembered 
 // repeat m = Join(m, judge.Module(definition)) until m stays the Same: without
 // Join, state that one member of a cycle makes and another ends can alternate.
 func Join(a, b *Module) *Module {
-	m := &Module{effects: a.effects | b.effects, sets: a.sets || b.sets, unread: slices.Concat(a.unread, b.unread)}
+	m := &Module{effects: a.effects | b.effects, sets: a.sets || b.sets, defines: a.defines || b.defines, unread: slices.Concat(a.unread, b.unread)}
 	m.login = a.login | b.login
 	if m.sets {
 		m.context = m.context.Forget(1 << ContextInfo)
@@ -158,6 +167,10 @@ func (r *reader) runs(m *Module, n ObjectName, triggers bool) {
 	if m == nil {
 		r.notRead(n, triggers)
 		return
+	}
+	if m.defines {
+		r.v.defines = true
+		r.noteChange(n.Database, true)
 	}
 	r.moduleReads(m.effects, triggers)
 	r.v.login |= m.login

@@ -12,8 +12,9 @@ const anyName = AnyName + "\x00"
 // triggers, and what may lead to them (views, synonyms, tables whose changes
 // cascade). It may have false positives, but no false negatives. It is immutable.
 type Names struct {
-	objects map[uint32]struct{}
-	partial bool
+	objects  map[uint32]struct{}
+	partial  bool
+	anyTable bool // every name may be among the objects
 
 	uses  map[uint32]BackendUse
 	login LoginValues
@@ -31,11 +32,22 @@ func NewNames(objects, _ []string) *Names {
 
 // Partial returns n as names that are not all there are: a login does not see the
 // objects on which it has no permission, though its writes may reach them.
-func (n *Names) Partial() *Names { return &Names{n.objects, true, n.uses, n.login} }
+func (n *Names) Partial() *Names {
+	with := *n
+	with.partial = true
+	return &with
+}
+
+// WithAnyTable returns n for a database that has changed, so that any table may have triggers.
+func (n *Names) WithAnyTable() *Names {
+	with := *n
+	with.anyTable = true
+	return &with
+}
 
 // Has reports whether a name in UTF-16LE may be among them.
 func (n *Names) Has(name []byte) bool {
-	return len(n.objects) > 0 && (string(name) == anyName || n.has(name))
+	return n.anyTable || len(n.objects) > 0 && (string(name) == anyName || n.has(name))
 }
 
 func (n *Names) has(name []byte) bool {

@@ -116,7 +116,7 @@ func (c *rpc) runs() {
 	switch q.proc {
 	case procUser, procHarmless:
 	case procCatalog:
-		r.changesCatalog()
+		r.calleeChangesCatalog()
 	case procText:
 		if !q.read {
 			r.unseen(q.name)

@@ -239,6 +239,9 @@ func (r *reader) absorb(n *reader, lasts bool) {
 	for _, ref := range n.v.unread {
 		r.addUnread(ref)
 	}
+	for _, database := range n.v.changed {
+		r.v.addChanged(database)
+	}
 	r.v.defines, r.v.catches, r.v.compacted = r.v.defines || n.v.defines, r.v.catches || n.v.catches || len(n.v.unread) > 0 && r.inTry(), r.v.compacted || n.v.compacted
 	r.v.namesObjects, r.v.login = r.v.namesObjects || n.v.namesObjects, r.v.login|n.v.login
 	r.v.cursor.writes = r.v.cursor.writes || n.v.cursor.writes

@@ -106,6 +106,7 @@ type Verdict struct {
 	scoped       Options // of those two: set in a scope of its own
 	events       []event
 	unread       []Reference
+	changed      []string // see ChangedDatabases
 	defines      bool
 	toName       bool // see RollsBackToName
 	namesObjects bool
