@@ -60,6 +60,9 @@ type Discarder interface {
 // like a stopped actor.
 type Ref[M any] struct{ cell *cell[M] }
 
+// System returns the system that the actor belongs to. r must not be the zero Ref.
+func (r Ref[M]) System() *System { return r.cell.sys }
+
 // ID returns the actor's ID, 0 for the zero Ref.
 func (r Ref[M]) ID() ID {
 	if r.cell == nil {

@@ -63,6 +63,9 @@ func (c *chooser) canServe(r *Request) bool {
 }
 
 func (c *chooser) chooseFrom(q *queue.State[*Request]) *Request {
+	if r := c.nextBackground(); r != nil {
+		return r
+	}
 	first, ok := q.Peek(c.servable, c.now)
 	if !ok || c.conns.open < c.limit() || c.canReuse(first) || c.storedAnswer(first, c.now) != nil {
 		return first

@@ -122,7 +122,10 @@ func (i *idleSet) takeFor(r *Request) *backend.Conn {
 
 func (i *idleSet) takeFrom(s *idleStack, r *Request) *backend.Conn {
 	top := len(s.conns) - 1
-	if !r.Trusted {
+	switch {
+	case r.Background:
+		return i.takeAt(s, s.forBackground())
+	case !r.Trusted:
 		return i.takeAt(s, top)
 	}
 	last := max(0, top-searched+1)

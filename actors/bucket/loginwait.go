@@ -15,7 +15,10 @@ var errSlowServer = errors.New("bucket: timed out waiting for the server's login
 // one with a request: most drivers do after 15 s.
 func (q *QueueSettings) patience(r *Request) {
 	r.deadline = r.arrived.Add(q.Timeout)
-	if q.LoginWait <= 0 || r.Trusted {
+	if r.Background {
+		r.deadline = r.arrived.Add(max(q.Timeout, backgroundWait))
+	}
+	if q.LoginWait <= 0 || r.Trusted || r.Background {
 		return
 	}
 	r.answerBy = r.arrived.Add(q.LoginWait)

@@ -39,7 +39,7 @@ var errWouldTimeOut = errors.New("bucket: the estimated wait exceeds the queue t
 // last seconds. Where tenants are served in turn, only its own count, for each of
 // the tenants that wait.
 func (s *state) wouldTimeOut(r *Request) bool {
-	if !s.set.RefuseEarly || s.queue.flow.rate < 1 || s.reach.trouble() {
+	if !s.set.RefuseEarly || r.Background || s.queue.flow.rate < 1 || s.reach.trouble() {
 		return false
 	}
 	ahead := min(s.queue.waiting, (r.tenant.waits+1)*(s.accounts.waiting+1))

@@ -55,7 +55,7 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 
 func (s *state) warmFits(r *Request, now time.Time) bool {
 	in := s.conns.idle.stack(&r.Key)
-	return !r.Dedicated && in != nil && len(in.conns) > 0 && !s.keptFrom(in, r) && s.proven(r, now)
+	return !r.Dedicated && in != nil && len(in.conns) > 0 && !s.keptFrom(in, r) && s.proven(r, now) && !s.prefersLogin(r, in)
 }
 
 // keptFrom reports whether r has to wait though connections of its key are idle.
@@ -94,7 +94,7 @@ func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok 
 		s.loginStarts(r, now)
 		s.accounts.serve(r, now)
 		return s.useSlot(r), true
-	case s.conns.open == s.limit() && s.conns.idle.spare() > 0 && (chosen || s.mayReplace(r, nil)):
+	case s.conns.open == s.limit() && s.conns.idle.spare() > 0 && (chosen || r.Background || s.mayReplace(r, nil)):
 		s.loginStarts(r, now)
 		s.accounts.serve(r, now)
 		if !r.Dedicated {

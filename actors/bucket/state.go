@@ -45,6 +45,8 @@ type Request struct {
 	// AtOnce means that the session has something else to do than to wait: where it
 	// would have to queue, it is answered with ErrNotNow.
 	AtOnce bool
+	// Background marks the node's own work, which is served before clients. See background.go.
+	Background bool
 	// From is the address of a client that logs in.
 	From string
 	// Process identifies the client's process, 0 if it is unknown. See reserve.go.

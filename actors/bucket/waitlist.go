@@ -12,13 +12,14 @@ import (
 // the queue in the middle of a turn: nobody comes or leaves between question and answer.
 type waitList struct {
 	// inQueue calls f in a turn of the queue.
-	inQueue func(f func(*queue.State[*Request]))
-	turn    func(*queue.State[*Request]) // what ask has called: made once
-	asks    func(*queue.State[*Request]) // by it
-	waiting int                          // requests in the queue
-	head    *Request                     // the one that has waited longest; nil if none waits
-	groups  keyGroups
-	flow    flow
+	inQueue    func(f func(*queue.State[*Request]))
+	turn       func(*queue.State[*Request]) // what ask has called: made once
+	asks       func(*queue.State[*Request]) // by it
+	waiting    int                          // requests in the queue
+	head       *Request                     // the one that has waited longest; nil if none waits
+	background []*Request                   // those of the waiting requests, in order of arrival
+	groups     keyGroups
+	flow       flow
 
 	entry   entry
 	pick    pick
@@ -66,7 +67,7 @@ func (s *state) enqueue(r *Request, again bool) []effect {
 	e.waiter = queue.Waiter[*Request]{
 		ID: r.Session, Tenant: r.tenant.Name, Paid: r.tenant.paid, Order: r.order, Arrived: r.arrived, Deadline: r.deadline, Request: r,
 	}
-	e.again, e.err = again, nil // it stays nil if the queue has failed: the next one gets r
+	e.again, e.err = again || r.Background, nil // it stays nil if the queue has failed: the next one gets r
 	s.queue.ask(e.ask)
 	e.waiter.Request = nil
 	if e.err != nil {
@@ -75,6 +76,9 @@ func (s *state) enqueue(r *Request, again bool) []effect {
 	}
 	s.queue.waiting++
 	s.queue.groups.join(r)
+	if r.Background {
+		s.queue.background = append(s.queue.background, r)
+	}
 	return nil
 }
 
@@ -92,6 +96,9 @@ func (l *waitList) dequeued(r *Request, a *accounts) {
 		l.head = nil
 	}
 	l.groups.leave(r)
+	if r.Background {
+		l.background = slices.DeleteFunc(l.background, func(o *Request) bool { return o == r })
+	}
 	a.leaves(r)
 }
 
