@@ -1,320 +1,158 @@
 package modules
 
 import (
+	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/tds"
+	"sluice.internal/sluice.git/internal/storedcode"
 )
 
-// Shelf is the stored code of one database as one login sees it. It implements
-// statement.Code for the requests of clients. It holds no definitions itself: it
-// knows the login's default schema, and which catalog serves the login. A shelf
-// stays usable after it was evicted.
+// Shelf is the stored code of one database as one login sees it. It implements statement.Code.
+// Without a Reader, queries run only during calls of Look, Read and Refresh.
 type Shelf struct {
-	lib   *Library
-	place Place
-	slot  slot // guarded by the cache's mu
-
-	login   atomic.Pointer[login]   // nil until the server was asked
-	renewed atomic.Pointer[login]   // the last one that Refresh has attempted to replace
-	current atomic.Pointer[catalog] // nil until then
-	version atomic.Uint64           // changes with schema and current
-	private atomic.Bool             // its code calls a database that the login cannot read fully
-	told    atomic.Bool             // Hidden was called
+	lib    *storedcode.Library
+	place  Place
+	looked atomic.Int64 // when Look last returned, in Unix nanoseconds
+	lent   loan
 }
 
-// login is what the server says about a login in a database. It is immutable.
-type login struct {
-	schema   string // default schema; "": not known
-	full     bool   // it sees every object and definition
-	limited  bool   // it does not; neither is set if the server has not answered
-	expires  time.Time
-	failures int
+// loan is the storedcode.Login of a Shelf: the Ask of the call that is in progress.
+type loan struct {
+	call sync.Mutex // held by that call
+	mu   sync.Mutex // held during a query
+	user string
+	ask  Ask
+	err  error
 }
 
-// readLogin returns nil if the server does not answer.
-func readLogin(ask Ask, database string) (*login, error) {
-	rows, told, err := ask(loginQuery(database))
-	full, ran := tagged(rows, rowLogin)
-	if err != nil || !told || !ran {
-		return nil, err
-	}
-	schema, _ := tagged(rows, rowSchema)
-	return &login{schema: schema, full: full == "1", limited: full != "1"}, nil
+var errNoAsk = errors.New("modules: no call is in progress that could run a query")
+
+func (l *loan) User() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.user
 }
 
-func (s *Shelf) evict() {
-	s.lib.cache().remove(&s.slot)
-	delete(s.lib.shelves, s.place)
+func (l *loan) Connect(context.Context, string) (storedcode.Conn, error) {
+	return &askConn{login: l, release: func() {}, ask: func(sql string) (rows []string, told bool, err error) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if l.ask == nil || l.err != nil {
+			return nil, false, errNoAsk
+		}
+		rows, told, l.err = l.ask(sql)
+		return rows, told, l.err
+	}}, nil
+}
+
+// lend replaces the Ask, and returns the error of the previous one.
+func (l *loan) lend(user string, ask Ask) (err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.user, l.ask, l.err, err = user, ask, nil, l.err
+	return err
+}
+
+// client returns a new look at the shelf's code.
+func (s *Shelf) client() *storedcode.Client {
+	k := new(storedcode.Client)
+	k.Begin(s.lib, storedcode.Place(s.place), nil)
+	return k
 }
 
 // Place is where the code is.
 func (s *Shelf) Place() Place { return s.place }
 
 // Version changes whenever a request must be analyzed again.
-func (s *Shelf) Version() uint64 {
-	if c := s.current.Load(); c != nil {
-		return max(s.version.Load(), c.version.Load())
-	}
-	return 0
-}
+func (s *Shelf) Version() uint64 { return s.client().Version() }
 
 // Names implements statement.Code.
-func (s *Shelf) Names() *statement.Names {
-	if c := s.current.Load(); c != nil {
-		return c.names.Load()
-	}
-	return nil
-}
+func (s *Shelf) Names() *statement.Names { return s.client().Names() }
 
 // Procedure implements statement.Code.
-func (s *Shelf) Procedure(n statement.ObjectName) *statement.Module { return s.get(false, n) }
+func (s *Shelf) Procedure(n statement.ObjectName) *statement.Module { return s.client().Procedure(n) }
 
 // Triggers implements statement.Code.
-func (s *Shelf) Triggers(n statement.ObjectName) *statement.Module { return s.get(true, n) }
+func (s *Shelf) Triggers(n statement.ObjectName) *statement.Module { return s.client().Triggers(n) }
 
 // Known returns the summary of code that was read, else nil.
-func (s *Shelf) Known(ref statement.Reference) *statement.Module {
-	return s.get(ref.Triggers, statement.ObjectName{Database: utf16Of(ref.Database), Schema: utf16Of(ref.Schema), Name: utf16Of(ref.Name)})
-}
+func (s *Shelf) Known(ref statement.Reference) *statement.Module { return s.client().Known(ref) }
 
-func (s *Shelf) get(triggers bool, n statement.ObjectName) *statement.Module {
-	if len(n.Database) > 0 {
-		// Due does not cover other databases: their code counts as unread once a poll is due.
-		if o := s.other(tds.DecodeUTF16(n.Database)); o != s {
-			now := time.Now()
-			if c, _ := o.route(now); c == nil || c.stale(now) {
-				return nil
-			}
-			s = o
-		}
-	}
-	c := s.current.Load()
-	if c == nil {
-		return nil
-	}
-	if names := c.names.Load(); triggers && names != nil && !names.Has(n.Name) {
-		return nothing
-	}
-	var room [160]byte
-	m, _ := c.get(appendKeyOf(room[:0], triggers, n, s.login.Load().schema))
-	return m
-}
+// How long the result of Look lasts for requests that run code, and for those that only read.
+const (
+	lookEvery    = time.Second
+	queriesTrust = 10 * time.Minute
+)
 
-// other returns the login's shelf for a database; "" is this one.
-func (s *Shelf) other(database string) *Shelf {
-	p := s.place
-	if database == "" || database == p.Database {
-		return s
-	}
-	p.Database = database
-	return s.lib.Shelf(p)
-}
-
-// route returns the catalog that serves the login now, and the reader that fills it,
-// which is nil if the login's own connections do.
-func (s *Shelf) route(now time.Time) (*catalog, *Reader) {
-	l := s.login.Load()
-	if l == nil {
-		return nil, nil
-	}
-	key, r := catalogKey{oneLogin, s.place}, s.lib.reader.Load()
-	switch shared := (Place{Database: s.place.Database}); {
-	case l.full && !s.private.Load():
-		key, r = catalogKey{fullAccess, shared}, nil
-	case (l.full || l.limited) && r.serves(s.place, now):
-		key = catalogKey{bucketLogin, shared}
-	default:
-		r = nil
-	}
-	c := s.current.Load()
-	if c == nil || c.key != key || c.evicted.Load() {
-		c = s.lib.catalog(key)
-		s.current.Store(c)
-		s.version.Store(s.lib.cache().versions.Add(1))
-	}
-	return c, r
-}
-
-func (s *Shelf) loginDue(now time.Time) bool {
-	l := s.login.Load()
-	return l == nil || !now.Before(l.expires)
-}
-
-// refreshLogin asks about the login if that is due.
-func (s *Shelf) refreshLogin(ask Ask) error {
-	if !s.loginDue(time.Now()) {
-		return nil
-	}
-	return s.askLogin(ask)
-}
-
-// askLogin asks about the login. After a failure the last answer stays.
-func (s *Shelf) askLogin(ask Ask) error {
-	l, err := readLogin(ask, s.place.Database)
-	if err != nil {
-		return err
-	}
-	var old login
-	if p := s.login.Load(); p != nil {
-		old = *p
-	}
-	if l == nil {
-		l = &login{old.schema, old.full, old.limited, time.Now().Add(backoff(lookEvery, old.failures, askAgain)), old.failures + 1}
-	} else {
-		l.expires = time.Now().Add(askAgain)
-	}
-	if l.schema == "" { // the connection was in another database
-		l.schema = old.schema
-	}
-	if s.login.Store(l); l.schema != old.schema {
-		s.version.Store(s.lib.cache().versions.Add(1))
-	}
-	return nil
-}
-
-// Due reports whether the caller must call Look before it relies on what is known. One
-// caller is told so each time, and everybody until the first answer has come.
+// Due reports whether the caller must call Look before it relies on what is known.
 func (s *Shelf) Due(now time.Time) bool {
-	c, r := s.route(now)
-	return s.loginDue(now) || r == nil && c.claimPoll(now)
+	return now.UnixNano()-s.looked.Load() >= int64(lookEvery) || !s.client().Valid()
 }
 
-// Expired reports whether Due would be true, without making the caller the one who must poll.
-func (s *Shelf) Expired(now time.Time) bool {
-	c, r := s.route(now)
-	return s.loginDue(now) || r == nil && c.stale(now)
-}
+// Expired is the same as Due.
+func (s *Shelf) Expired(now time.Time) bool { return s.Due(now) }
 
-// Outdated reports whether even a request that only reads must call Due: the database was not
-// polled yet, or not for long, or a client of the node may have changed its code.
-func (s *Shelf) Outdated(now time.Time) bool {
-	c := s.current.Load()
-	return c == nil || c.names.Load() == nil || c.stale(now.Add(-queriesTrust))
-}
+// Outdated is Due for a request that only reads.
+func (s *Shelf) Outdated(now time.Time) bool { return s.Due(now.Add(-queriesTrust)) }
 
-// Look asks whether any of the code has changed, here and in the databases that it
-// depends on, and forgets all of it if so. Code that a Reader reads is left to Request.
+// Look asks whether any of the code has changed, and forgets all of it if so.
 func (s *Shelf) Look(ask Ask) error {
-	forLogin := s.loginDue(time.Now())
-	return s.withCatalog(ask, func(c *catalog) error {
-		if now := s.lib.Now(); !forLogin || c.claimPoll(now.at) { // else another login has just polled it
-			return c.poll(ask, now)
-		}
-		return nil
-	})
+	defer func() { s.looked.Store(time.Now().UnixNano()) }()
+	return s.with(ask, func(k *storedcode.Client) { k.Check() })
 }
 
-// Read fetches code that was not known, and all that it calls. What fails to be read
-// stays unknown and is asked for again after a pause. Code that a Reader reads is left
-// to Request.
+// Read fetches code that was not known, and all that it calls. What fails to be read stays unknown.
 func (s *Shelf) Read(refs []statement.Reference, ask Ask) error {
-	return s.ReadAt(s.lib.Now(), refs, ask)
+	return s.with(ask, func(k *storedcode.Client) { k.Read(refs) })
 }
 
-// ReadAt is Read for a request that began to look at stored code earlier.
-func (s *Shelf) ReadAt(m Moment, refs []statement.Reference, ask Ask) error {
-	for o, refs := range s.byShelf(refs) {
-		err := o.withCatalog(ask, func(c *catalog) error {
-			now := s.lib.Now()
-			if o == s { // the code of other databases counts only while it is current, see get
-				now.changes = m.changes
-			}
-			if c.staleFor(now.changes, now.at) {
-				if err := c.poll(ask, now); err != nil {
-					return err
-				}
-			}
-			hidden, err := c.readShared(ask, o.lookups(refs), m)
-			o.report(hidden)
-			return err
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+// ReadAt is the same as Read.
+func (s *Shelf) ReadAt(_ Moment, refs []statement.Reference, ask Ask) error { return s.Read(refs, ask) }
+
+func (s *Shelf) with(ask Ask, f func(*storedcode.Client)) error {
+	s.lent.call.Lock()
+	defer s.lent.call.Unlock()
+	_ = s.lent.lend(s.place.User, ask)
+	k := s.client()
+	defer k.Close()
+	k.Lend(&s.lent)
+	f(k)
+	return s.lent.lend(s.place.User, nil)
 }
 
-// withCatalog calls f with the catalog that the login's own connections fill, if any.
-func (s *Shelf) withCatalog(ask Ask, f func(*catalog) error) error {
-	for attempt := 0; ; attempt++ {
-		if err := s.refreshLogin(ask); err != nil {
-			return err
-		}
-		c, r := s.route(time.Now())
-		if r != nil {
-			return nil
-		}
-		if err := f(c); !errors.Is(err, errLimited) {
-			return err
-		}
-		// A permission was revoked, or the login lacks it in a database that the code calls.
-		if attempt == 0 {
-			l := *s.login.Load()
-			l.expires = time.Time{}
-			s.login.Store(&l)
-		} else {
-			s.private.Store(true) // after which errLimited cannot occur
-		}
-	}
-}
-
-// Request has the library's Reader poll and fetch whatever is its to read of refs and of
-// this database. With connect it also has the Reader hold a connection, as the caller is
-// about to run a transaction, in which unread code may come. The channels are closed when
-// that work has ended, successfully or not; there are none if there is nothing to do.
-func (s *Shelf) Request(refs []statement.Reference, connect bool) (done []<-chan struct{}) {
-	if s.lib.reader.Load() == nil {
+// Request has the library's Reader fetch refs. The channels are closed when that work has ended,
+// successfully or not. There are none without a Reader.
+func (s *Shelf) Request(refs []statement.Reference, _ bool) (done []<-chan struct{}) {
+	if !s.lib.HasLogin() {
 		return nil
 	}
-	now := time.Now()
-	request := func(o *Shelf, refs []statement.Reference, connect bool) {
-		c, r := o.route(now)
-		if r == nil {
-			return
-		}
-		if d := r.request(o, c, c.missing(o.lookups(refs), now), c.claimPoll(now), connect); d != nil {
-			done = append(done, d)
-		}
-	}
-	groups := s.byShelf(refs)
-	request(s, groups[s], connect)
-	for o, refs := range groups {
-		if o != s {
-			request(o, refs, false)
-		}
-	}
-	return done
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		s.client().Read(refs)
+	}()
+	return []<-chan struct{}{ended}
 }
 
-// byShelf groups references by the shelf of their database.
-func (s *Shelf) byShelf(refs []statement.Reference) map[*Shelf][]statement.Reference {
-	if len(refs) == 0 {
-		return nil
-	}
-	groups := map[*Shelf][]statement.Reference{}
-	for _, ref := range refs {
-		o := s.other(ref.Database)
-		ref.Database = ""
-		groups[o] = append(groups[o], ref)
-	}
-	return groups
-}
+// Reliance is how much a request depends on stored code.
+type Reliance uint8
 
-func (s *Shelf) lookups(refs []statement.Reference) (lookups []lookup) {
-	for _, ref := range refs {
-		lookups = append(lookups, newLookup(ref, s.login.Load().schema))
-	}
-	return lookups
-}
+// The values of Reliance.
+const (
+	NoReliance Reliance = iota
+	ReadsOnly           // it names objects but only reads them
+	RunsCode            // it may run procedures or triggers
+)
 
-// report calls Hidden for the shelf's first unreadable procedure.
-func (s *Shelf) report(hidden string) {
-	if hidden != "" && s.lib.Hidden != nil && s.place.User != anyUser && !s.told.Swap(true) {
-		s.lib.Hidden(s.place, hidden)
-	}
-}
+// Used notes that a request has ended, so that a Reader keeps checking the database.
+func (s *Shelf) Used(time.Time, Reliance) { s.client() }
+
+// Expiring returns 0, because no caller needs to refresh a shelf in advance.
+func (s *Shelf) Expiring(time.Time, Reliance) time.Duration { return 0 }
+
+// Refresh is the same as Look.
+func (s *Shelf) Refresh(_ Reliance, ask Ask) error { return s.Look(ask) }

@@ -62,6 +62,7 @@ const (
 
 	WrongHostName   Cause = 50038 // a request calls HOST_NAME(), APP_NAME() or HOST_ID() on a shared backend that it cannot leave
 	NodeUnavailable Cause = 50039 // the node cannot serve, and proxy.keep_port_open is set
+	CodeUnread      Cause = 50040 // it is still unknown whether stored code has left state on a released backend
 )
 
 // Numbers that SQL Server itself uses and drivers know.
@@ -172,6 +173,8 @@ func (c Cause) Describe() Info {
 		return Info{"wrong_host_name", 16, 0, "the request was not run, because HOST_NAME(), APP_NAME() or HOST_ID() would return the value of a shared connection", false}
 	case NodeUnavailable:
 		return Info{"node_unavailable", 20, unavailable, "this node cannot serve clients; connect to another node or retry later", true}
+	case CodeUnread:
+		return Info{"code_unread", 16, serviceBusy, "the request was not run, because a procedure or trigger that this client ran earlier has not been read yet, and may have left session state", false}
 	case UnreadResults:
 		return Info{"unread_results", 16, 0, "the command was not run, because unread results on this MARS connection exceed the buffer limit", false}
 	}

@@ -40,6 +40,8 @@ func (c Cause) remedy() string {
 		return "Open a new connection and repeat the whole transaction."
 	case QueryTimeout:
 		return "Tune the query, or raise the timeout."
+	case CodeUnread:
+		return "Retry later. SHOW POOLING names the lock or permission that is responsible."
 	case UnreadResults:
 		return "Read or close the other results first, or raise proxy.mars_memory."
 	case BucketForbidden:

@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"sluice.internal/sluice.git/actors/modules"
 	"sluice.internal/sluice.git/actors/session/internal/response"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/roundtrip"
@@ -53,23 +52,6 @@ func (p Prober) valueIn(why roundtrip.Purpose, transaction uint64, text string) 
 // message or an unexpected result is an answer too.
 func Answered(err error) bool {
 	return err == nil || IsServerError(err) || errors.Is(err, tds.ErrNotScalar) || errors.Is(err, statement.ErrReadBack) || errors.Is(err, ErrCancelled)
-}
-
-// Catalog runs a catalog query of package modules. ok is false if it gave no complete result.
-func (p Prober) Catalog(sql string) (rows []string, ok bool, err error) {
-	r, err := p.run(roundtrip.Catalog, modules.Batch(sql), modules.MaxResponse)
-	switch {
-	case err != nil:
-		return nil, false, err
-	case r.Transaction.RolledBack:
-		return nil, false, r.Err()
-	case r.Err() != nil || r.Truncated:
-		return nil, false, nil
-	}
-	if rows, err = tds.Texts(r.Payload, p.Format.Version, p.Format.ColumnEncryption); errors.Is(err, tds.ErrNotScalar) {
-		return nil, false, nil
-	}
-	return rows, err == nil, err
 }
 
 const tranCount = "SELECT @@TRANCOUNT"

@@ -5,11 +5,12 @@ import (
 	"sync"
 	"time"
 
-	"sluice.internal/sluice.git/actors/modules"
+	"sluice.internal/sluice.git/actors/modules" //nolint:staticcheck // for the deprecated field
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/response"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/readiness"
+	"sluice.internal/sluice.git/internal/storedcode"
 )
 
 // Observing records, in session pooling, what transaction pooling would do. Its functions may be
@@ -24,10 +25,21 @@ type Observing struct {
 
 	Recorder *readiness.Recorder // nil: only the counters are kept
 	Linger   time.Duration       // how long a client would keep its connection after an INSERT
-	// Code replaces Judge.Code while it has a Reader; it may be nil.
+	// StoredCode replaces Judge.Code while it has the bucket's login; it may be nil.
+	StoredCode *storedcode.Library
+	// Code is used if StoredCode is nil.
+	//
+	// Deprecated: set StoredCode.
 	Code *modules.Library
-	// MayRead reports whether the bucket can spare a connection for that Reader.
+	// MayRead reports whether the bucket can spare a connection for reading stored code.
 	MayRead func() bool
+}
+
+func (o *Observing) library() *storedcode.Library {
+	if o.StoredCode != nil {
+		return o.StoredCode
+	}
+	return o.Code.Core()
 }
 
 // observer follows one session as transaction pooling would, without changing or delaying
@@ -81,6 +93,7 @@ func (w *observer) close() {
 	if w.closed = true; w.hold != nil {
 		w.hold.Stop()
 	}
+	w.code.Close()
 	w.record.Close()
 }
 
@@ -107,11 +120,16 @@ func (w *observer) conclude(o statement.Outcome) {
 	case r.analyzed:
 		w.apply(&r.verdict, o)
 		w.concludeHandles()
-		w.noteCode(&r.verdict)
+		w.noteCode(&r.verdict, o)
 		inserted = inserted || r.verdict.LeavesValue()
 	case r.manager != nil:
 		w.state.ApplyManager(r.manager, o)
 	}
+	if o.WasOpen && (!o.IsOpen || r.commits) {
+		w.code.TransactionEnded(o.IsOpen)
+	}
+	w.code.Concluded(o.IsOpen)
+	w.readCode()
 	w.inserted, w.heldUntil = inserted && !o.Errors, time.Time{}
 	if (w.inserted || w.readsLast && r.analyzed) && !o.IsOpen {
 		w.startHold(o.Now)

@@ -2,90 +2,67 @@ package sessionpool
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 	"time"
 
-	"sluice.internal/sluice.git/actors/modules"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/readiness"
+	"sluice.internal/sluice.git/internal/storedcode"
 	"sluice.internal/sluice.git/tds"
 )
 
-// An observer sends nothing on its client's connection, so only the bucket's own login can read
-// procedures and triggers. It reads them in the background, after their first call. A procedure
-// that stays unread may or may not pin, depending on the permissions of the client's login.
+// An observer sends nothing on its client's connection and delays no request, so only the bucket's
+// own login can read procedures and triggers, after their first call. A procedure that stays unread
+// may or may not pin, depending on the permissions of the client's login.
 
 // observedCode is the statement.Code of an observer.
 type observedCode struct {
-	*modules.Shelf // of the current database; nil: nothing can be read
+	storedcode.Client
 
 	home    string
-	pending []pendingCode // in the order of their calls
-	waiting bool          // a goroutine waits for the reader
-	called  bool          // the client has called a procedure
-	counted bool          // Observing.Calls has counted that
-	unsure  bool          // one stayed unread since the last reset
+	reads   bool // the code of the current database can be read
+	called  bool // the client has called a procedure
+	counted bool // Observing.Calls has counted that
+	unsure  bool // one stayed unread since the last reset
 }
-
-// pendingCode is stored code that ran before its definition was read.
-type pendingCode struct {
-	shelf *modules.Shelf
-	ref   statement.Reference
-}
-
-const maxPendingCode = 64
 
 // Procedure implements statement.Code.
 func (k *observedCode) Procedure(n statement.ObjectName) *statement.Module {
 	k.called = true
-	return k.Shelf.Procedure(n)
+	return k.Client.Procedure(n)
 }
 
 // judge returns the analyzer for the client's next request.
 func (w *observer) judge(v tds.Version) statement.Judge {
 	j := w.by.Judge
-	if j.Version = v; w.findShelf() {
+	if j.Version = v; w.selectDatabase() {
 		j.Code = &w.code
 	}
 	return j
 }
 
-// findShelf reports whether the code of the current database can be read.
-func (w *observer) findShelf() bool {
-	k, library := &w.code, w.by.Code
+// selectDatabase reports whether the code of the current database can be read.
+func (w *observer) selectDatabase() bool {
+	k, library := &w.code, w.by.library()
 	database := cmp.Or(w.state.Settings.Database(), k.home)
-	switch {
-	case library == nil || !library.HasReader() || database == "":
-		k.Shelf = nil
-	case k.Shelf == nil || k.Place().Database != database:
-		k.Shelf = library.ReaderShelf(database)
+	if k.reads = library != nil && library.HasLogin() && database != ""; k.reads {
+		k.Begin(library, storedcode.Place{Database: database}, nil)
 	}
-	return k.Shelf != nil
+	return k.reads
 }
 
-// prefetch lets the reader list the triggers, views and functions of the current database.
+// prefetch has the triggers, views and functions of the current database listed.
 func (w *observer) prefetch() {
-	if w.findShelf() && w.code.Outdated(time.Now()) && w.by.MayRead() {
-		w.code.Request(nil, false)
+	if w.selectDatabase() && w.by.MayRead() {
+		w.code.Request(new(statement.Verdict), true)
 	}
 }
 
 // noteCode takes the stored code that a finished request has run or changed.
-func (w *observer) noteCode(v *statement.Verdict) {
+func (w *observer) noteCode(v *statement.Verdict, o statement.Outcome) {
 	k := &w.code
-	if v.Defines() && w.by.Code != nil {
-		w.by.Code.Changed()
-	}
 	for _, ref := range v.Unread() {
-		k.called = k.called || !ref.Triggers
-		next := pendingCode{k.Shelf, ref}
-		if i := slices.Index(k.pending, next); i >= 0 { // the last call decides what remains
-			k.pending = slices.Delete(k.pending, i, i+1)
-		}
-		if k.Shelf != nil && len(k.pending) < maxPendingCode {
-			k.pending = append(k.pending, next)
-		} else {
+		if k.called = k.called || !ref.Triggers; !k.reads {
 			w.stayedUnread(ref)
 		}
 	}
@@ -93,63 +70,43 @@ func (w *observer) noteCode(v *statement.Verdict) {
 		k.counted = true
 		w.by.Calls(w.app).Inc()
 	}
-	if len(k.pending) > 0 {
-		w.read()
-	} else if v.NamesObjects() || v.Effects&statement.Writes != 0 {
-		w.prefetch()
+	if !k.reads {
+		return
+	}
+	k.Ran(v, o.Errors)
+	if w.by.MayRead() {
+		k.Request(v, false)
 	}
 }
 
-// read asks the reader for the pending code, and applies it when the reader is done.
-func (w *observer) read() {
+// readCode applies the code that has been read, and has the rest read if the bucket can spare a
+// connection. What is not known after one attempt stays unread.
+func (w *observer) readCode() {
 	k := &w.code
-	if k.waiting {
+	if w.learn(); !k.Unread.Pending() {
 		return
 	}
-	var done []<-chan struct{}
-	if w.by.MayRead() {
-		for _, p := range k.pending {
-			done = append(done, p.shelf.Request([]statement.Reference{p.ref}, false)...)
-		}
-	}
-	if len(done) == 0 {
-		w.learn(true)
+	if !w.by.MayRead() {
+		k.Unread.Drop(w.stayedUnread)
 		return
 	}
-	k.waiting = true
-	asked := slices.Clone(k.pending)
-	w.conn.Go(func() {
-		for _, d := range done {
-			<-d // also closed if the reader fails or is closed
-		}
+	k.Attempt(w.conn.Go, func(dropAttempted func(func(statement.Reference))) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		k.waiting = false
-		k.pending = slices.DeleteFunc(k.pending, func(p pendingCode) bool {
-			failed := slices.Contains(asked, p) && p.shelf.Known(p.ref) == nil
-			if failed {
-				w.stayedUnread(p.ref)
-			}
-			return failed
-		})
-		if w.learn(false); len(k.pending) > 0 {
-			w.read()
+		if !w.closed {
+			w.learn()
+			dropAttempted(w.stayedUnread)
+			w.readCode()
+			w.publish()
 		}
-		w.publish()
 	})
 }
 
-// learn applies the pending code that has been read. With giveUp the rest stays unread.
-func (w *observer) learn(giveUp bool) {
-	w.code.pending = slices.DeleteFunc(w.code.pending, func(p pendingCode) bool {
-		m := p.shelf.Known(p.ref)
-		if m != nil {
-			v, open := statement.Judge{}.Run(p.ref, m, w.state.Settings), w.inTransaction()
-			w.apply(&v, statement.Outcome{Now: time.Now(), WasOpen: open, IsOpen: open})
-		} else if giveUp {
-			w.stayedUnread(p.ref)
-		}
-		return m != nil || giveUp
+// learn applies the unread code that has been read meanwhile.
+func (w *observer) learn() {
+	w.code.Resolve(w.by.Silenced, func(ref statement.Reference, m *statement.Module) {
+		v, open := statement.Judge{}.Run(ref, m, w.state.Settings), w.inTransaction()
+		w.apply(&v, statement.Outcome{Now: time.Now(), WasOpen: open, IsOpen: open})
 	})
 }
 

@@ -47,10 +47,11 @@ func (w *observer) request(h tds.Header, packet []byte, v tds.Version) {
 		return
 	}
 	w.conclude(statement.Outcome{}) // this request is pipelined behind another
-	w.learn(false)
+	w.learn()
 	if h.Status&resetBits != 0 {
 		w.state.Reset()
-		w.code.pending, w.code.unsure, w.prepared, w.counted = nil, false, observedStatements{}, 0
+		w.code.Unread.Discard()
+		w.code.unsure, w.prepared, w.counted = false, observedStatements{}, 0
 	}
 	r := &w.current
 	payload := packet[tds.HeaderSize:]

@@ -20,13 +20,12 @@ func (p *Pool) acquire(r *request) txstate.Decision {
 	if r.err = p.passGate(r); r.err != nil {
 		return p.refused(r)
 	}
-	waited, givenUp := p.awaitCode(r)
-	if givenUp {
+	if r.run.lookedUp, r.err = p.awaitCode(r); r.err != nil {
 		return p.refused(r)
 	}
 	p.detectHostName(r, false)
 	now := r.msg.start
-	if r.msg.packets != 1 || waited { // the client may have been slow to send it
+	if r.msg.packets != 1 || r.run.lookedUp { // the client may have been slow to send it
 		now = p.conn.Now()
 	}
 	g := bucket.Grant{Lease: p.conn.Lane().AtHand()}

@@ -65,8 +65,6 @@ func (p *Pool) guessSetup(l *bucket.Lease, s *backendSession) (resets, begins bo
 		return false, false // the client's request has not run
 	case p.values.IsReader():
 		return false, false // the server's own values are better than restored ones
-	case p.shouldRefresh():
-		return false, false // the backend rests for that
 	case s.checkouts.repeated && s.checkouts.arrival == settings.Fingerprint() && !s.needsUse():
 		resets = !settings.Context() && p.values.SurvivesReset(&s.values) // context values differ from client to client
 		return resets, resets && p.takesSpare(settings)

@@ -72,6 +72,7 @@ func (p *Pool) Branch(conn *client.Conn, message []byte) mars.Branch {
 	defer r.free()
 	if !r.take(message) || b.judge(r) != nil || !r.fitsBranch(conn.Lane().Writes()) {
 		b.handles.Close()
+		b.code.Close()
 		return nil
 	}
 	conn.Serve(client.ModeTransaction, b)

@@ -30,9 +30,7 @@ func (p *Pool) conclude(r *request) txstate.Event {
 	before := p.state.Settings
 	p.concludeState(r, s, o)
 	p.concludeTurn(r, s)
-	if r.judged.known && r.judged.verdict.Defines() {
-		p.settings.Code.Changed()
-	}
+	p.concludeChanges(r, o.IsOpen)
 	if p.state.Settings != before {
 		p.inferred.Changed(&before, &p.state.Settings)
 		p.state.Settle(p.state.Settings.Relative(p.login.base), now)
@@ -131,7 +129,7 @@ func (p *Pool) concludeState(r *request, s *backendSession, o statement.Outcome)
 			s.needsCleaning = s.needsCleaning || p.leavesResidue()
 		}
 		p.state.Apply(&r.judged.verdict, o)
-		p.noteUnread(&r.judged.verdict, o.Now)
+		p.concludeCode(&r.judged.verdict, o)
 		p.concludeCursors(r, s)
 	case r.msg.typ == tds.PacketTransMgr:
 		p.state.ApplyManager(&r.manager, o)

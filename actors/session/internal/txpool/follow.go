@@ -108,9 +108,9 @@ func (p *Pool) move(r *request, id string) error {
 	}
 	p.login.leave(from)
 	p.login, p.settings, p.handles.Server = login, to.Settings, server
-	p.code.shelf, p.reclaiming.habit = nil, nil
+	p.reclaiming.habit = nil
 	p.recovery.Rekey(to.Recovery)
-	p.judgeAgain(r)
+	p.analyzeAgain(r, false)
 	router.Moved(p.conn)
 	return nil
 }
@@ -132,6 +132,7 @@ func (p *Pool) exportLogin() (*tds.Login7, error) {
 // logIn has the new bucket verify the login. It returns the server's name too.
 func (p *Pool) logIn(r *request, to *Destination, stored *tds.Login7) (*backendLogin, string, error) {
 	login, hello := *p.login, *stored
+	login.governor = to.Bucket.Governor
 	login.key.User, login.digest, hello.Password = stored.UserName, to.Digest, ""
 	p.conn.BeginWait(nil)
 	g := p.send(&bucket.Request{Session: p.conn.Owner().ID(), Key: login.key, Digest: login.digest, Login: stored, AnswerOnly: true, From: p.conn.IP()}, r)

@@ -6,6 +6,7 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/query"
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
+	"sluice.internal/sluice.git/actors/statement"
 )
 
 // hold times how long a backend waits for the client's next request. Package lastvalues decides
@@ -65,7 +66,9 @@ func (h *hold) admit(p *Pool, r *request) {
 		return
 	}
 	reads := r.reads(r.known())
-	if !p.values.Serves(&p.session().values, &reads, p.lease.Claim(r.msg.start)) {
+	// A request waits for stored code only without a backend. One that reads a value keeps its own.
+	awaitsCode := reads.Effects&statement.NeedsEarlier == 0 && (p.code.Unread.Owed() || p.lookUp(r) != nil)
+	if awaitsCode || !p.values.Serves(&p.session().values, &reads, p.lease.Claim(r.msg.start)) {
 		h.end(p)
 	}
 }
@@ -83,9 +86,6 @@ func (h *hold) end(p *Pool) {
 			p.conn.Host().Log.Warn("failed to save identity values; closing the backend", "bucket", p.conn.Bucket().ID, "err", err)
 			d.How = bucket.Broken
 		}
-	}
-	if d.How == bucket.Known && p.shouldRefresh() {
-		d.How = p.refreshIdle()
 	}
 	p.releaseIdle(d.How)
 }

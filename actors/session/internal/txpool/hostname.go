@@ -106,8 +106,8 @@ func (p *Pool) detectHostName(r *request, pins bool) {
 	}
 	v := r.known()
 	used := v.LoginValues() | p.settings.valueUsers.of(&p.login.key)
-	if (pins || p.transacts(r, v.Effects)) && p.code.shelf != nil {
-		used |= p.code.shelf.Names().LoginValues()
+	if pins || p.transacts(r, v.Effects) {
+		used |= p.code.Names().LoginValues()
 	}
 	p.needs |= used & detect
 }
@@ -156,6 +156,3 @@ func (p *Pool) usedLoginValues(used statement.LoginValues) {
 		}
 	}
 }
-
-// calledHostName is usedLoginValues where only the effect UsesHostName is known.
-func (p *Pool) calledHostName() { p.usedLoginValues(statement.LoginNames) }

@@ -36,7 +36,7 @@ func (p *Pool) judge(r *request) (answer []byte) {
 			}
 		}
 	case tds.PacketRPC:
-		r.readCalls(p.code.judge(p, &r.judged.want), &r.rpc)
+		r.readCalls(p.analyzer(&r.judged.want), &r.rpc)
 		if r.rpc.Err() != nil {
 			r.judged.pin = prepared.PinNotUnderstood
 		} else {
@@ -61,7 +61,7 @@ func (p *Pool) judge(r *request) (answer []byte) {
 	default:
 		return nil
 	}
-	if j := p.code.judge(p, &r.judged.want); r.msg.complete {
+	if j := p.analyzer(&r.judged.want); r.msg.complete {
 		r.judgeWhole(j)
 	} else {
 		r.judgeBeginning(j)

@@ -24,6 +24,7 @@ type Login struct {
 // backendLogin is what backends are requested by, and what their new sessions are like. After
 // Start it is only replaced, when the client follows its database to another bucket.
 type backendLogin struct {
+	governor  bucket.Ref
 	key       backend.Key
 	digest    bucket.Digest
 	kept      uint64

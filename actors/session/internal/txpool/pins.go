@@ -27,6 +27,7 @@ func (p *Pool) decidePins(r *request, e *txstate.Event) {
 // means that a transaction is open that the server has not announced.
 func (p *Pool) mustKeep(digest string, unannounced bool, now time.Time) bool {
 	s := p.session()
+	p.holdForCode(unannounced || p.core.Transaction() != 0)
 	// Babelfish keeps CONTEXT_INFO and the session context at a reset: a client that
 	// sets them stays with the backend, which is closed when the client leaves.
 	if p.login.traits.Keeps && (p.state.Settings.Context() || pinnedBy(&p.state, statement.SessionContext)) {

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/actors/modules"
+	"sluice.internal/sluice.git/actors/modules" //nolint:staticcheck // for the deprecated field
 	"sluice.internal/sluice.git/actors/prepared"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
@@ -28,6 +28,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/actors/session/reclaim"
 	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/storedcode"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -35,7 +36,14 @@ import (
 type Settings struct {
 	Judge      statement.Judge
 	Statements *prepared.Store
-	Code       *modules.Library // definitions of stored code; nil: it is taken as Judge says
+	// StoredCode has the definitions of procedures and triggers; nil: they are taken as Judge says.
+	StoredCode *storedcode.Library
+	// Code is used if StoredCode is nil.
+	//
+	// Deprecated: set StoredCode.
+	Code *modules.Library
+	// QueueTimeout is how long a request waits for the definitions of code that its client has run.
+	QueueTimeout time.Duration
 	// Linger is how long a backend waits for the client's next request after an INSERT, in case
 	// that reads the identity value (pool.identity_hold, see hold). With 0 it does not wait, and
 	// identity values are not saved.
@@ -53,6 +61,13 @@ type Settings struct {
 
 	narrowReadBack atomic.Bool // see query.Prober.ReadBack
 	valueUsers     valueUsers
+}
+
+func (s *Settings) library() *storedcode.Library {
+	if s.StoredCode != nil {
+		return s.StoredCode
+	}
+	return s.Code.Core()
 }
 
 // Pool is the client.Service of transaction pooling. It is small, because most clients are idle.
@@ -84,14 +99,14 @@ type Pool struct {
 	inferred   serverstate.Inferred
 	sharesFrom uint32 // seconds after it connected, see stopSharing
 	values     lastvalues.Client
-	code       storedCode
+	code       storedcode.Client
 
 	reclaiming reclaiming
 }
 
 // New returns the service of a client whose login the bucket has verified.
 func New(conn *client.Conn, settings *Settings, login *Login) *Pool {
-	p := newPool(conn, settings, &backendLogin{key: login.Key, digest: login.Digest, kept: login.Kept, own: ownValuesOf(login)})
+	p := newPool(conn, settings, &backendLogin{governor: conn.Bucket().Governor, key: login.Key, digest: login.Digest, kept: login.Kept, own: ownValuesOf(login)})
 	p.pending = login
 	p.handles.BeginAt(rand.Int32N(prepared.Elsewhere))
 	return p
@@ -175,6 +190,7 @@ func (p *Pool) Close(how bucket.GiveBack) bucket.GiveBack {
 		p.reclaiming.withdraw(p)
 		p.hold.stop()
 		p.handles.Close()
+		p.code.Close()
 		if how == bucket.Unused { // which a backend that is still held cannot be
 			p.release(bucket.Broken, p.conn.Now())
 		} else {

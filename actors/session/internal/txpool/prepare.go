@@ -19,6 +19,7 @@ import (
 func (p *Pool) prepare(r *request) txstate.Decision {
 	r.run.fresh = !p.core.Kept()
 	r.run.unchecked = r.run.fresh
+	p.updateAnalysis(r)
 	w := preparation{p, r, p.session()}
 	answer, rolledBack, err := w.makeReady()
 	if err == nil && answer == nil && w.s.neutral && !w.inDatabase() {
@@ -54,6 +55,9 @@ func (p *Pool) prepare(r *request) txstate.Decision {
 	}
 	return p.on(txstate.EvReady)
 }
+
+// errPostponed makes a request give its backend back and acquire another.
+var errPostponed = errors.New("session: the request needs another connection")
 
 // preparation is the sequence of steps before a backend gets a request.
 type preparation struct {
@@ -176,12 +180,9 @@ func (w preparation) needsResetAlone() bool {
 	return !r.msg.complete || w.s.neutral || !r.msg.reset && (w.p.login.traits.Leaves() || r.msg.headers.Transaction != 0)
 }
 
-// beginTransaction reads the stored code that the request runs, and then begins the client's
-// deferred transaction.
+// beginTransaction checks that the backend has the login values that the request uses, and then
+// begins the client's deferred transaction.
 func (w preparation) beginTransaction() (answer []byte, err error) {
-	if err := w.readCode(); err != nil {
-		return nil, err
-	}
 	if err := w.requireLoginDatabase(); err != nil {
 		return nil, err
 	}

@@ -156,6 +156,8 @@ func (p *Pool) askBackend(r *request, questions question, e *txstate.Event) {
 func (p *Pool) concludeTranCount(r *request, was, ended bool, now time.Time) (open bool) {
 	switch {
 	case ended:
+		p.code.TransactionEnded(false)
+		p.learnCode()
 		p.state.Release(statement.Transaction, "")
 		p.state.TransactionDone(r.response.found.Failed || r.response.found.Transaction.Aborted, false)
 	case !was:

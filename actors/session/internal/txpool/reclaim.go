@@ -57,7 +57,7 @@ func (l *reclaiming) note(p *Pool, r *request, first bool) {
 // lock that such code took, so the server must be one that would report it.
 func (p *Pool) mayGiveWay() bool {
 	c := &p.core
-	if !c.Held() || !c.Pinned() || c.Open() || c.Deferred() || len(p.code.unread) > 0 || p.settings.Judge.Unseen == statement.PinUnseen ||
+	if !c.Held() || !c.Pinned() || c.Open() || c.Deferred() || p.code.Unread.Pending() || p.settings.Judge.Unseen == statement.PinUnseen ||
 		!p.login.recovers || !p.session().recovery.Recoverable() {
 		return false
 	}
@@ -80,19 +80,25 @@ func (p *Pool) GiveWay(since time.Time) {
 	})
 }
 
-// stateLost ends the session, and returns true, if a client that has given way comes back
-// without a reset.
+// stateLost ends the session, and returns true, if a client comes back without a reset although
+// its state was given up.
 func (p *Pool) stateLost(r *request) bool {
 	lapsed := p.reclaiming.lapsed
-	if p.reclaiming.lapsed = false; !lapsed || r.msg.reset {
+	p.reclaiming.lapsed = false
+	var e *refusal.Error
+	switch {
+	case p.code.Unread.Lost() != "":
+		e = p.codeStateLost()
+	case !lapsed || r.msg.reset:
 		return false
+	default:
+		if who := p.conn.Client(); p.reclaiming.habit.Miss() {
+			p.conn.Host().Log.Warn("client reused a reclaimed session without a reset; this application's clients now stay pinned",
+				"bucket", who.Bucket, "user", who.User, "app", who.App, "idle", r.msg.pause, "remedy", "GRANT VIEW DEFINITION")
+		}
+		e = p.conn.Error(refusal.StateLost, nil, "")
 	}
-	if who := p.conn.Client(); p.reclaiming.habit.Miss() {
-		p.conn.Host().Log.Warn("client reused a reclaimed session without a reset; this application's clients now stay pinned",
-			"bucket", who.Bucket, "user", who.User, "app", who.App, "idle", r.msg.pause, "remedy", "GRANT VIEW DEFINITION")
-	}
-	e := p.conn.Error(refusal.StateLost, nil, "")
 	p.answerError(r, e)
-	p.conn.Close(bucket.Unused, e)
+	p.conn.Close(bucket.Used, e)
 	return true
 }

@@ -78,6 +78,7 @@ type judgement struct {
 // backendRun is how the request runs on a backend.
 type backendRun struct {
 	fresh           bool               // the backend was acquired for it
+	lookedUp        bool               // it has waited for stored code
 	unchecked       bool               // it was not checked yet whether the backend is alive
 	resetsFirst     bool               // the backend needs a reset before it, and the request carries that
 	resetAhead      bool               // the client's reset was sent before it, see finishReset
@@ -91,7 +92,6 @@ type backendRun struct {
 	diverged        statement.Options  // in which the backend may differ from the client afterwards
 	lesson          serverstate.Lesson // what to remember of the options that are read back
 	prober          query.Prober       // see valueServer
-	code            codeWait           // for the bucket's catalog reader
 }
 
 var (

@@ -29,6 +29,7 @@ func (p *Pool) resetWithoutServer(r *request) bool {
 	p.noteUndone(keeps)
 	p.handles.Reset()
 	p.resetState()
+	p.code.Reset(!keeps)
 	p.conn.SetPins(p.state.Pins(), p.settings.Pins)
 	r.msg.reset = false
 	late := p.core.Deferred() && keeps
@@ -59,7 +60,7 @@ func (p *Pool) resetState() {
 	}
 	p.state.Settings = p.afterOwnReset(p.state.Settings)
 	p.state.Reset()
-	p.code.unread = nil
+	p.code.Unread.Discard()
 }
 
 // outlivesReset reports whether there is state that a reset does not end.

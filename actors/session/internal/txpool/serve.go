@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/actors/modules"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/query"
@@ -135,8 +134,7 @@ func (p *Pool) endRequest(r *request) bool {
 	if found.Database != "" {
 		p.conn.Locate(found.Database, nil, true)
 	}
-	p.watchUnread()
-	p.scheduleRefresh(at)
+	p.watchCode()
 	p.reclaiming.offer(p, at)
 	result := client.Result{At: at, Rows: found.Rows, Failed: found.Failed || r.err != nil, Hold: p.hold.start(p), Stateful: p.withholdsContext()}
 	result.AwaitsRows = pinnedBy(&p.state, statement.BulkLoad)
@@ -147,7 +145,6 @@ func (p *Pool) endRequest(r *request) bool {
 func (p *Pool) readRequest(r *request, m client.Message) error {
 	h, lane := m.Header, p.conn.Lane()
 	p.reclaiming.withdraw(p)
-	p.code.reliance = modules.NoReliance
 	if ran, wrote := lane.RanBeside(); ran {
 		rows := query.RowCount(lane.LastBeside())
 		p.values.RanElsewhere(wrote)
@@ -157,6 +154,7 @@ func (p *Pool) readRequest(r *request, m client.Message) error {
 	r.msg.typ, r.msg.status, r.msg.spid, r.msg.pause = h.Type, h.Status, h.SPID, m.Pause
 	if p.resets.take(r); r.msg.reset {
 		p.values.Reset()
+		p.code.Unread.ForgetGivenUp()
 		lane.Lost().Reset()
 	}
 	p.reclaiming.note(p, r, p.conn.CountRequest(h.Type) == 1)

@@ -19,11 +19,7 @@ func (p *Pool) unsettled(r *request) bool {
 	if p.values.IsReader() && (found.Failed || found.Raised || found.Rows > query.MaxRows) {
 		return false // a probe would destroy an @@ERROR or @@ROWCOUNT that cannot be restored
 	}
-	return p.codeUnsettled() || p.stateUnsettled()
-}
-
-func (p *Pool) codeUnsettled() bool {
-	return len(p.code.unread) > 0 && p.catalogReadable()
+	return p.stateUnsettled()
 }
 
 func (p *Pool) stateUnsettled() bool {
@@ -40,21 +36,22 @@ func (p *Pool) settle(r *request) (err error) {
 	if !p.unsettled(r) {
 		return nil
 	}
-	// The probes overwrite @@ROWCOUNT, which this client may read next.
-	if p.values.IsReader() {
-		err = p.values.SaveRowCount(&p.session().values, r.valueServer())
-	}
-	if err == nil && p.codeUnsettled() {
-		err = p.settleCode(r.prober())
-	}
-	if err == nil && p.stateUnsettled() {
-		err = r.prober().ReadBack(&p.state, &p.settings.narrowReadBack)
-		// Under FMTONLY and its like a probe returns nothing. Other failures would repeat.
-		if err != nil && !errors.Is(err, query.ErrCancelled) && p.state.Settings.Executes() {
-			p.learned.unanswered = questionOf(&p.state)
-		}
-	}
+	err = p.readBack(r.prober())
 	r.run.lesson.Learn(p.state.Settings, p.settings.readBacks.get())
 	p.adoptSettings(r, p.session(), p.state.Settings, time.Now())
+	return err
+}
+
+func (p *Pool) readBack(server query.Prober) error {
+	if p.values.IsReader() { // the probes overwrite @@ROWCOUNT, which this client may read next
+		if err := p.values.SaveRowCount(&p.session().values, server); err != nil {
+			return err
+		}
+	}
+	err := server.ReadBack(&p.state, &p.settings.narrowReadBack)
+	// Under FMTONLY and its like a probe returns nothing. Other failures would repeat.
+	if err != nil && !errors.Is(err, query.ErrCancelled) && p.state.Settings.Executes() {
+		p.learned.unanswered = questionOf(&p.state)
+	}
 	return err
 }

@@ -72,7 +72,7 @@ func (p *Pool) takesSpare(settings *statement.Settings) bool {
 // beginsInSetup reports whether the request's setup batch can begin its transaction. Catalog
 // queries must come before that.
 func (w preparation) beginsInSetup() bool {
-	return w.beginsDeferred() && !w.r.msg.reset && w.p.takesSpare(&w.r.judged.want) && !w.readsCode()
+	return w.beginsDeferred() && !w.r.msg.reset && w.p.takesSpare(&w.r.judged.want)
 }
 
 // canAdopt reports whether the backend's spare transaction can be the client's.

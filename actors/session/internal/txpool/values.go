@@ -29,7 +29,7 @@ func (r *request) reads(v *statement.Verdict) lastvalues.Request {
 		Settings: &r.judged.want, Transaction: p.core.Transaction(), Effects: v.Effects,
 		Blind:   r.msg.reset || r.msg.typ == tds.PacketBulkLoad,
 		Unknown: !r.msg.complete || !silenced && v.RunsUnknownCode(),
-		Trusted: v.Effects&statement.Unseen != 0 && (silenced || p.settings.Code == nil),
+		Trusted: v.Effects&statement.Unseen != 0 && (silenced || p.settings.library() == nil),
 		Open:    p.core.Open(), Fragile: p.login.traits.Leaves(),
 	}
 }

@@ -64,7 +64,7 @@ func (n *Node) addBucket(cfg *configs.Config, b configs.EffectiveBucket) error {
 		return now != nil && now.Governor == rb.Governor
 	})
 	n.buckets[b.ID] = rb
-	n.setReader(rb, n.newReader(rb, b))
+	n.setCatalogLogin(rb, b)
 	return nil
 }
 
@@ -83,7 +83,7 @@ func (n *Node) changeBucket(now *configs.Config, ch configs.BucketChange) {
 	n.buckets[ch.New.ID] = &changed
 	_ = rb.Governor.Tell(bucket.Configure{Settings: settings(now, ch.New), Target: t, Queue: queueSettings(ch.New), Warm: n.warm(now, ch.New), Recycle: ch.Reconnect()})
 	if ch.Reconnect() {
-		n.setReader(rb, n.newReader(rb, ch.New))
+		n.setCatalogLogin(rb, ch.New)
 	}
 }
 
@@ -94,8 +94,7 @@ func (n *Node) removeBucket(id string) {
 		return
 	}
 	_ = rb.Governor.Tell(bucket.Shut{Cause: &refusal.Error{Cause: refusal.BucketRemoved, Bucket: id, Node: n.sessions.Node}})
-	n.setReader(rb, nil)
-	rb.pool.code.Clear()
+	n.workers.Go(rb.pool.code.Close)
 	delete(n.buckets, id)
 	n.metrics.Forget(id)
 }
@@ -138,7 +137,7 @@ func (n *Node) shownBuckets() []status.Bucket {
 func (n *Node) closeBuckets(ctx context.Context) bool {
 	for id, b := range n.buckets {
 		_ = b.Governor.Tell(bucket.Shut{Cause: &refusal.Error{Cause: refusal.Draining, Bucket: id, Node: n.sessions.Node}})
-		n.setReader(b, nil)
+		n.workers.Go(b.pool.code.Close)
 	}
 	for _, b := range n.buckets {
 		select {

@@ -1,37 +1,40 @@
 package node
 
 import (
-	"sluice.internal/sluice.git/actors/modules"
-	"sluice.internal/sluice.git/cmd/node/internal/bucketlogin"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/catalogconn"
+	"sluice.internal/sluice.git/internal/roundtrip"
+	"sluice.internal/sluice.git/internal/storedcode"
 )
 
-// newReader returns the reader of definitions for a bucket's clients that lack VIEW
-// DEFINITION, nil if the bucket has no login. It does nothing until such a client comes.
-func (n *Node) newReader(rb *runningBucket, b configs.EffectiveBucket) *modules.Reader {
-	if b.Username == "" {
-		return nil
+// connectLibrary sets up how a bucket's stored code is read and reported.
+func (n *Node) connectLibrary(bucketID string, p *pool) {
+	code, gauges := &p.code, &p.metrics.Governor.Gauges
+	code.Cache = &n.code
+	code.Pool = func() (size, inUse int) {
+		return int(min(gauges.Slots.Load(), gauges.Limit.Load())), int(gauges.InUse())
 	}
-	login := bucketLogin(b)
-	c := &bucketlogin.Connector{
-		System: n.sessions.System, Governor: rb.Governor, Gauges: &rb.metrics.Governor.Gauges, Login: *login, Node: n.sessions.Node,
-		// Not the digest of min_idle, whose connections would take the shape of this login.
-		Digest: n.sessions.Credentials.Digest(b.ID+"/"+bucketlogin.AppName, login.UserName, login.Password),
+	code.Queried = func(awaited bool) { p.metrics.Session.RoundTrips.Count(roundtrip.Catalog, awaited) }
+	code.Failed = func(f storedcode.Problem) {
+		n.log.Warn("catalog query failed", "bucket", bucketID, "user", f.User, "database", f.Database, "cause", f.Cause(), "err", f.Err)
 	}
-	return modules.NewReader(c, b.Username, func(database string, err error) {
-		if database == "" {
-			n.log.Warn("the bucket's login was rejected; clients without VIEW DEFINITION stay pinned after procedure calls",
-				"bucket", b.ID, "user", b.Username, "err", err, "remedy", "correct the bucket's username and password, then reload")
-			return
-		}
-		n.log.Warn("the bucket's login cannot read definitions; clients without VIEW DEFINITION stay pinned after procedure calls",
-			"bucket", b.ID, "user", b.Username, "database", database, "err", err, "remedy", "create a user for the login in this database and GRANT VIEW DEFINITION to it")
-	})
+	code.Hidden = func(at storedcode.Place, procedure string) {
+		n.log.Warn("login cannot read procedure definitions; its clients stay pinned after procedure calls",
+			"bucket", bucketID, "user", at.User, "database", at.Database, "first", procedure,
+			"remedy", "give the bucket a username with VIEW DEFINITION, or list the procedures in pool.stateless_procedures")
+	}
 }
 
-// setReader replaces a bucket's reader, and closes the previous one in the background.
-func (n *Node) setReader(rb *runningBucket, r *modules.Reader) {
-	if previous := rb.pool.code.SetReader(r); previous != nil {
-		n.workers.Go(previous.Close)
+// setCatalogLogin makes a bucket read stored code with its own login, if it has one.
+func (n *Node) setCatalogLogin(rb *runningBucket, b configs.EffectiveBucket) {
+	if b.Username == "" {
+		rb.pool.code.SetLogin(nil)
+		return
 	}
+	login := bucketLogin(b)
+	rb.pool.code.SetLogin(&catalogconn.BucketLogin{
+		Governor: rb.Governor, Login: *login, Node: n.sessions.Node,
+		// Not the digest of min_idle, whose connections would take the shape of this login.
+		Digest: n.sessions.Credentials.Digest(b.ID+"/"+catalogconn.AppName, login.UserName, login.Password),
+	})
 }

@@ -17,7 +17,6 @@ import (
 
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/idle"
-	"sluice.internal/sluice.git/actors/modules"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/actors/session/mars"
@@ -32,6 +31,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/status"
 	"sluice.internal/sluice.git/cmd/node/internal/telemetry"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/storedcode"
 	"sluice.internal/sluice.git/limits"
 )
 
@@ -45,8 +45,8 @@ type Node struct {
 	status   *status.Node
 	pauses   pause.Pauses
 	texts    *statement.Texts
-	code     modules.Cache  // of all buckets
-	workers  sync.WaitGroup // of the governors and the keeper
+	code     storedcode.Cache // of all buckets
+	workers  sync.WaitGroup   // of the governors and the keeper
 
 	reloading   sync.Mutex // one reload at a time: the last to read the files is the last to be applied
 	read        func() (*configs.Config, error)

@@ -3,7 +3,6 @@ package node
 import (
 	"strings"
 
-	"sluice.internal/sluice.git/actors/modules"
 	"sluice.internal/sluice.git/actors/prepared"
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/actors/session/reclaim"
@@ -11,7 +10,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/telemetry"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/readiness"
-	"sluice.internal/sluice.git/internal/roundtrip"
+	"sluice.internal/sluice.git/internal/storedcode"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -19,7 +18,7 @@ import (
 type pool struct {
 	metrics    *telemetry.BucketMetrics
 	statements *prepared.Store // one for all sessions, as they share their backends
-	code       modules.Library
+	code       storedcode.Library
 	idle       reclaim.Clients
 	texts      *statement.Texts // the node's
 	observed   readiness.Recorder
@@ -27,13 +26,7 @@ type pool struct {
 
 func (n *Node) newPool(bucketID string, m *telemetry.BucketMetrics) *pool {
 	p := &pool{metrics: m, statements: prepared.NewStore(prepared.Limits{}), texts: n.texts}
-	p.code.Cache = &n.code
-	p.code.ReaderQuery = func(awaited bool) { m.Session.RoundTrips.Count(roundtrip.Catalog, awaited) }
-	p.code.Hidden = func(at modules.Place, procedure string) {
-		n.log.Warn("login cannot read procedure definitions; its clients stay pinned after procedure calls",
-			"bucket", bucketID, "user", at.User, "database", at.Database, "first", procedure,
-			"remedy", "give the bucket a username with VIEW DEFINITION, or list the procedures in pool.stateless_procedures")
-	}
+	n.connectLibrary(bucketID, p)
 	return p
 }
 
@@ -45,21 +38,21 @@ func (p *pool) use(c *configs.Config, mode configs.PoolingMode, pins configs.Pin
 	case configs.PoolingTransaction:
 		p.metrics.ShowPrepared(p.statements)
 		j.Texts = p.texts
-		var code *modules.Library
+		var code *storedcode.Library
 		if c.Pool.Procedures == configs.ProceduresRead {
 			code = &p.code
 		}
 		return &session.TransactionSettings{
-			Judge: j, Code: code, Statements: p.statements, Linger: c.Pool.IdentityHold, Pins: p.metrics.Pins, Transactions: announcing(c),
+			Judge: j, StoredCode: code, Statements: p.statements, Linger: c.Pool.IdentityHold, Pins: p.metrics.Pins, Transactions: announcing(c),
 			Silenced: silenced, Raised: raised, Idle: &p.idle,
 		}, nil
 	case configs.PoolingObserve:
-		var code *modules.Library
+		var code *storedcode.Library
 		if c.Pool.Procedures == configs.ProceduresRead && j.Unseen != statement.PinUnseen && !silenced.Has(statement.UnseenCode) {
 			j.Code, code = statement.Unread{}, &p.code
 		}
 		return nil, &session.Observing{
-			Judge: j, Silenced: silenced, Recorder: &p.observed, Linger: c.Pool.IdentityHold, Code: code, MayRead: p.hasSpareConnection,
+			Judge: j, Silenced: silenced, Recorder: &p.observed, Linger: c.Pool.IdentityHold, StoredCode: code, MayRead: p.hasSpareConnection,
 			Requests: func(app string) session.Counter { return p.metrics.ObservedRequests(app) },
 			Pins:     func(app string, r statement.Reason) session.Counter { return p.metrics.ObservedPins(app, r.String()) },
 			Calls:    func(app string) session.Counter { return p.metrics.ObservedPins(app, "stored_code") },
@@ -100,7 +93,7 @@ func (n *Node) poolLogins(c *configs.Config) func(*tds.Login7, *session.Bucket) 
 			mode, pins := c.RoutePooling(i, b)
 			s, o := rb.pool.use(c, mode, pins)
 			if s != nil {
-				s.Judge.Blind = n.blind
+				s.Judge.Blind, s.QueueTimeout = n.blind, b.QueueTimeout
 			}
 			ways[place{id, i}] = way{s, o}
 		}

@@ -1,4 +1,4 @@
-package modules
+package storedcode
 
 import (
 	"cmp"
@@ -32,6 +32,8 @@ type node struct {
 	fetched     bool
 	failed      bool // a query for it has failed
 	alone       bool // it must not share a query
+	optional    bool // nobody needs it yet, so it is dropped unless its first query finds it
+	exists      bool // its query has found a definition
 
 	fixed   *statement.Module // of its definitions that call nothing; nil: there are none
 	callers []definition      // its definitions that must be analyzed again once their callees are
@@ -42,8 +44,7 @@ type node struct {
 
 // reading fetches the call graph below some lookups, and summarizes it.
 type reading struct {
-	catalog   *catalog
-	ask       Ask
+	source    source
 	nodes     map[lookup]*node
 	pending   []*node
 	databases map[string]*database
@@ -53,77 +54,30 @@ type reading struct {
 	modules, bytes, queries int
 }
 
-// readShared is read, but waits for the lookups that other clients are fetching. After a change
-// all clients miss the same code at once.
-func (c *catalog) readShared(ask Ask, lookups []lookup, m Moment) (hidden string, err error) {
-	own, others, release := c.claim(c.missing(lookups, time.Now()))
-	hidden, err = c.read(ask, own)
-	release()
-	if err != nil || len(others) == 0 {
-		return hidden, err
-	}
-	for _, done := range others {
-		m.await(done)
-	}
-	more, err := c.read(ask, lookups)
-	return cmp.Or(hidden, more), err
-}
-
-// claim splits lookups into those that the caller must fetch before it calls release, and the
-// fetches of other clients.
-func (c *catalog) claim(lookups []lookup) (own []lookup, others []chan struct{}, release func()) {
-	cache, done := c.lib.cache(), make(chan struct{})
-	cache.mu.Lock()
-	defer cache.mu.Unlock()
-	for _, l := range lookups {
-		if other := c.reading[l]; other != nil {
-			others = append(others, other)
-			continue
-		}
-		if c.reading == nil {
-			c.reading = map[lookup]chan struct{}{}
-		}
-		c.reading[l], own = done, append(own, l)
-	}
-	return own, others, func() {
-		cache.mu.Lock()
-		defer cache.mu.Unlock()
-		for _, l := range own {
-			delete(c.reading, l)
-		}
-		if len(c.reading) == 0 {
-			c.reading = nil
-		}
-		close(done)
-	}
-}
-
-// read makes the results of lookups known. hidden says why a procedure could not
-// be read, if there was one.
-func (c *catalog) read(ask Ask, lookups []lookup) (hidden string, err error) {
-	if c.names.Load() == nil { // without a stamp, a later change would go unnoticed
-		return "", nil
-	}
+// read makes the results of lookups known, and those of optional ones that share their first query.
+// hidden says why a procedure could not be read, if there was one.
+func (s source) read(needed, optional []lookup) (hidden string, err error) {
 	size := maxBatch
 	for range maxReadings {
-		lookups = c.missing(lookups, time.Now())
-		if len(lookups) == 0 {
+		if len(needed)+len(optional) == 0 {
 			break
 		}
-		roots := lookups[:min(size, len(lookups))]
-		g := &reading{catalog: c, nodes: map[lookup]*node{}, databases: map[string]*database{}, complete: map[string]bool{}}
-		g.ask = func(sql string) ([]string, bool, error) {
+		roots := needed[:min(size, len(needed))]
+		g := &reading{source: s, nodes: map[lookup]*node{}, databases: map[string]*database{}, complete: map[string]bool{}}
+		g.source.ask = func(sql string) ([]string, error) {
 			g.queries++
-			return ask(sql)
+			return s.ask(sql)
 		}
-		if err := g.run(roots); err != nil {
+		optional = optional[max(len(roots)+len(optional)-maxBatch, 0):]
+		if err := g.run(roots, optional); err != nil {
 			return hidden, err
 		}
-		if hidden = cmp.Or(hidden, g.hidden); g.overBudget() && len(roots) > 1 {
+		if hidden = cmp.Or(hidden, g.hidden); !g.overBudget() || len(roots)+len(optional) == 1 {
+			needed = needed[len(roots):]
+		} else if len(optional) == 0 {
 			size = 1
-		} else {
-			lookups = lookups[len(roots):]
 		}
+		optional = nil
 	}
 	return hidden, nil
 }
@@ -132,28 +86,36 @@ func (g *reading) overBudget() bool {
 	return g.modules > maxModules || g.bytes > maxBytes || g.queries > maxQueries
 }
 
-func (g *reading) run(lookups []lookup) error {
-	version := g.catalog.version.Load()
+func (g *reading) run(needed, optional []lookup) error {
+	c := g.source.catalog
+	version := c.version.Load()
 	var roots []*node
-	for _, l := range lookups {
-		roots = append(roots, g.node(l))
+	for i, l := range slices.Concat(needed, optional) {
+		n := g.node(l)
+		n.optional, roots = i >= len(needed), append(roots, n)
 	}
 	for len(g.pending) > 0 && !g.overBudget() {
 		if err := g.fetch(g.nextBatch()); err != nil {
 			return err
 		}
 	}
-	results := g.solve(roots)
-	for _, n := range roots {
+	results, together := g.solve(roots), len(roots) > 1
+	for _, n := range roots[:len(needed)] {
 		switch {
-		case n.module != nil, g.overBudget() && len(roots) > 1:
+		case n.module != nil, g.overBudget() && together:
 			continue
 		case g.overBudget():
 			n.module = statement.Unreadable(n.name + " references more code than Sluice analyzes")
 		}
 		results = append(results, n)
 	}
-	g.catalog.store(version, results, time.Now())
+	c.store(version, results, time.Now())
+	defer c.lib.lock()()
+	for _, n := range roots[:len(needed)] {
+		if n.exists && !n.provisional && !g.overBudget() && !n.anyTable() {
+			c.lib.popular.add(n.lookup)
+		}
+	}
 	return nil
 }
 
@@ -161,11 +123,15 @@ func (g *reading) run(lookups []lookup) error {
 func (g *reading) node(l lookup) *node {
 	n := g.nodes[l]
 	if n != nil {
+		if n.optional && n.failed { // it was dropped, and is needed after all
+			n.failed, g.pending = false, append(g.pending, n)
+		}
+		n.optional = false
 		return n
 	}
 	n = &node{lookup: l}
 	g.nodes[l] = n
-	if n.module, n.provisional = g.catalog.get([]byte(l.key())); n.module != nil {
+	if n.module, n.provisional = g.source.catalog.get([]byte(l.key())); n.module != nil {
 		n.cached = true
 		return n
 	}
@@ -183,7 +149,7 @@ func (g *reading) nextBatch() (batch []*node) {
 	first := g.pending[0]
 	g.pending = slices.DeleteFunc(g.pending, func(n *node) bool {
 		fits := n == first || len(batch) < maxBatch && !n.alone && !first.alone &&
-			n.database == first.database && n.triggers == first.triggers && (n.scope == inSystemCode) == (first.scope == inSystemCode)
+			n.database == first.database && n.systemScope() == first.systemScope()
 		if fits {
 			batch = append(batch, n)
 		}
@@ -192,30 +158,29 @@ func (g *reading) nextBatch() (batch []*node) {
 	return batch
 }
 
-// tooManyDatabases stands for a database that polls have no room for.
+// tooManyDatabases stands for a database that checks have no room for.
 var tooManyDatabases = &database{status: inaccessible}
 
-// database returns the state of a database, polling it first if the catalog does not
-// depend on it yet. It returns nil if that fails.
+// database returns the state of a database, or nil if the server does not tell it now.
 func (g *reading) database(name string) (*database, error) {
 	d, ok := g.databases[name]
 	if ok {
 		return d, nil
 	}
-	if d = g.catalog.database(name); d == nil && name != "" {
-		var err error
-		if d, err = g.catalog.check(g.ask, name, nil); err != nil {
-			return nil, err
-		}
-		if d != nil {
-			d = cmp.Or(g.catalog.depend(name, d), tooManyDatabases)
-		}
+	d, err := g.source.database(name)
+	if err != nil && !refused(err) {
+		return nil, err
 	}
 	g.databases[name] = d
 	return d, nil
 }
 
-func (g *reading) databaseName(n *node) string { return cmp.Or(n.database, g.catalog.key.Database) }
+func (g *reading) databaseName(n *node) string {
+	if n.scope == inMaster {
+		return "master"
+	}
+	return cmp.Or(n.database, g.source.catalog.key.Database)
+}
 
 // fetch asks for the definitions of a batch, and finds what they call.
 func (g *reading) fetch(batch []*node) error {
@@ -227,24 +192,27 @@ func (g *reading) fetch(batch []*node) error {
 	if len(batch) == 0 {
 		return nil
 	}
-	rows, told, err := g.ask(definitionsQuery(g.databaseName(batch[0]), batch))
-	if err != nil {
+	rows, err := g.source.ask(definitionsQuery(g.databaseName(batch[0]), batch))
+	if err != nil && (!refused(err) || g.source.reader.bucket != nil && batch[0].scope != inMaster && batch[0].database == "" && closed(err)) {
 		return err
 	}
 	found, ok := parseDefinitions(rows, len(batch))
-	if !told || !ok { // one of them may be locked, or they are too long together
-		for _, n := range batch {
-			if n.alone, n.failed = true, len(batch) == 1; !n.failed {
-				g.pending = append(g.pending, n)
-			}
-		}
+	if !ok {
+		g.retry(batch, err)
 		return nil
 	}
-	if end, _ := tagged(rows, rowEnd); end != string(rowPermission) && g.catalog.needsPermission(batch[0].database) {
-		return errLimited
+	if end, _ := tagged(rows, rowEnd); end != string(rowPermission) && batch[0].scope != inMaster && g.source.needsPermission(batch[0].database) {
+		return ErrPermission
 	}
 	for i, n := range batch {
-		if len(found[i]) == 0 && !n.triggers {
+		n.exists = len(found[i]) > 0
+		n.failed = n.optional && !n.exists
+	}
+	for i, n := range batch {
+		if !n.exists && (n.failed || slices.Contains(g.pending, n)) {
+			continue
+		}
+		if !n.exists && !n.triggers {
 			if err := g.absent(n); err != nil {
 				return err
 			}
@@ -258,6 +226,28 @@ func (g *reading) fetch(batch []*node) error {
 		n.fetched = true
 	}
 	return nil
+}
+
+// retry handles a batch whose query was refused with err, or has returned malformed rows. One of the
+// objects may be locked, or they may be too long together, so each is asked for alone.
+func (g *reading) retry(batch []*node, err error) {
+	for _, n := range batch {
+		switch {
+		case n.scope == inMaster && hasNumber(err, errorOtherDatabase): // so it cannot be called either
+			n.fetched, n.fixed = true, missing
+		case n.scope == inMaster && closed(err):
+			n.fetched, n.fixed = true, g.unreadable(n, "", "is not visible"+remedies)
+		case len(batch) > 1 && !n.optional:
+			n.alone, g.pending = true, append(g.pending, n)
+		case err != nil && !transient(err) && !closed(err) && !n.optional:
+			n.fetched, n.provisional = true, true
+			if n.fixed = statement.Trusted(); !n.triggers {
+				n.fixed = g.unreadable(n, n.schema, "cannot be read: "+err.Error())
+			}
+		default:
+			n.failed = true
+		}
+	}
 }
 
 // settle handles a node that needs no query, given the state of its database.
@@ -282,15 +272,24 @@ func (g *reading) settle(n *node, d *database) (settled bool) {
 	return true
 }
 
-// absent handles a procedure that the query did not find.
+// absent handles a procedure that the query did not find. The server looks for some names among
+// its own procedures too, and then in master.
 func (g *reading) absent(n *node) error {
 	next := n.lookup
-	switch {
-	case n.scope != inSystemCode && n.mayBeSystemCode():
-		next.scope, next.schema = inSystemCode, ""
-		n.alias(g.node(next))
+	switch inSys := strings.EqualFold(n.schema, "sys"); {
+	case n.scope == inMaster:
+		n.provisional = true // master is not checked
+	case n.scope == inSystemCode && inSys:
+		n.fixed = missing // every login sees the system's procedures
+		return nil
 	case n.scope == inSystemCode:
-		n.provisional = true // master is not polled
+		next.scope = inMaster
+		n.alias(g.node(next))
+	case n.mayBeSystemCode():
+		if next.scope = inSystemCode; !inSys {
+			next.schema = ""
+		}
+		n.alias(g.node(next))
 	}
 	if n.scope == inDefault { // in dynamic SQL the default schema is the caller's, not the module's
 		next.scope, next.schema = inAnySchema, ""
@@ -300,16 +299,16 @@ func (g *reading) absent(n *node) error {
 		return nil
 	}
 	database := g.databaseName(n)
-	if n.scope == inSystemCode {
-		database = "master"
-	}
 	complete, known := g.complete[database]
-	if !known && g.catalog.key.viewer != oneLogin {
-		l, err := readLogin(g.ask, database)
-		if n.failed = l == nil; n.failed {
+	if !known && (n.scope == inMaster || g.databases[n.database].permitted) {
+		rows, err := g.source.ask(completeQuery(database))
+		answer, ran := tagged(rows, rowLogin)
+		if n.failed = !ran; n.failed && err != nil && !refused(err) {
 			return err
 		}
-		complete, g.complete[database] = l.full, l.full
+		if complete = answer == "1"; ran {
+			g.complete[database] = complete
+		}
 	}
 	if n.fixed = missing; !complete {
 		n.fixed = g.unreadable(n, n.schema, "is not visible"+remedies)
@@ -325,7 +324,7 @@ const remedies = "; set the bucket's username, GRANT VIEW DEFINITION, or list it
 // unreadable is the summary of a procedure whose text the server does not show.
 func (g *reading) unreadable(n *node, schema, why string) *statement.Module {
 	n.provisional = true
-	if g.catalog.lib.isStateless(g.databaseName(n), schema, n.name) {
+	if g.source.catalog.lib.isStateless(g.databaseName(n), schema, n.name) {
 		return statement.Trusted()
 	}
 	return statement.Unreadable(strings.TrimPrefix(schema+"."+n.name, ".") + ": " + why)
@@ -349,7 +348,7 @@ func (g *reading) add(n *node, d definition) {
 		if d.kind != "PC" && d.kind != "X" {
 			why = "is encrypted or hidden" + remedies
 		}
-		if m = g.unreadable(n, d.schema, why); !m.Harmless() {
+		if m = g.unreadable(n, d.schema, why); !m.Harmless() && !n.optional {
 			g.hidden = cmp.Or(g.hidden, d.schema+"."+n.name+": "+why)
 		}
 	default:

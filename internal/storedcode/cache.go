@@ -1,4 +1,4 @@
-package modules
+package storedcode
 
 import (
 	"container/list"
@@ -9,16 +9,16 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// defaultCacheBytes holds about 600,000 procedures that leave no state.
-const defaultCacheBytes = 128 << 20
+// DefaultCacheBytes is the limit of a Cache without MaxBytes.
+const DefaultCacheBytes = 256 << 20
 
 // Cache is the memory of one or more libraries: an LRU list bounded by bytes. The
 // zero value is ready to use, by many goroutines.
 type Cache struct {
-	// MaxBytes is the limit; 0 means 128 MiB. It must not change after first use.
+	// MaxBytes is the limit; 0 means DefaultCacheBytes. It must not change after first use.
 	MaxBytes int
 
-	mu       sync.Mutex // also guards the maps of every library and catalog in the cache
+	mu       sync.Mutex // also guards every library in the cache, where it is called "the lock"
 	lru      list.List  // of cached; the front was used last
 	bytes    int
 	harmless []*statement.Module // shared by all entries with an equal summary
@@ -26,7 +26,7 @@ type Cache struct {
 	versions atomic.Uint64 // source of version numbers that never repeat
 }
 
-// cached is a shelf, a catalog or an entry.
+// cached is a view, a catalog or an entry.
 type cached interface {
 	// evict removes the value from its owner and from the cache. Cache.mu is held.
 	evict()
@@ -78,7 +78,7 @@ func (c *Cache) remove(s *slot) {
 func (c *Cache) trim() {
 	limit := c.MaxBytes
 	if limit == 0 {
-		limit = defaultCacheBytes
+		limit = DefaultCacheBytes
 	}
 	for c.bytes > limit {
 		c.lru.Back().Value.(cached).evict()

@@ -1,4 +1,4 @@
-package modules
+package storedcode
 
 import (
 	"cmp"
@@ -129,7 +129,7 @@ func either(a, b *statement.Module) *statement.Module {
 
 // analyze summarizes one definition, and takes the summaries of its callees from callee.
 func (g *reading) analyze(n *node, d definition, callee func(lookup) *statement.Module) *statement.Module {
-	code := &moduleCode{g.catalog.key.Database, n.database, d.schema, g.databases[n.database].names, callee}
+	code := &moduleCode{g.source.catalog.key.Database, n.database, d.schema, g.databases[n.database].names, callee}
 	if d.kind == "SN" { // its base object is resolved with the caller's default schema
 		code.schema = ""
 	}

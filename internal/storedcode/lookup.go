@@ -1,4 +1,4 @@
-package modules
+package storedcode
 
 import (
 	"strings"
@@ -16,7 +16,8 @@ const (
 	inSchema     scope = 's' // the one that the name gives
 	inDefault    scope = 'd' // the default schema of the caller, and dbo
 	inAnySchema  scope = 'a'
-	inSystemCode scope = 'm' // master and the system's own procedures, which every database can call
+	inSystemCode scope = 'y' // the system's own procedures, which every database lists
+	inMaster     scope = 'm' // users' procedures in master, which every database can call
 )
 
 // lookup is a name to be resolved: a procedure, or whatever a write to a table runs.
@@ -95,4 +96,12 @@ func (l *lookup) inCatalog() bool {
 func (l *lookup) mayBeSystemCode() bool {
 	prefix := strings.ToLower(l.name[:min(len(l.name), 3)])
 	return prefix == "sp_" || prefix == "xp_" || strings.EqualFold(l.schema, "sys")
+}
+
+// systemScope returns the scope of a lookup that is not in the database's own objects, and else 0.
+func (l *lookup) systemScope() scope {
+	if l.scope == inSystemCode || l.scope == inMaster {
+		return l.scope
+	}
+	return 0
 }

@@ -1,4 +1,4 @@
-package bucketlogin
+package catalogconn
 
 import (
 	"fmt"

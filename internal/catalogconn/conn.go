@@ -1,0 +1,93 @@
+package catalogconn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"sluice.internal/sluice.git/actors/actor"
+	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/internal/storedcode"
+	"sluice.internal/sluice.git/tds"
+)
+
+// conn is a leased connection.
+type conn struct {
+	governor bucket.Ref
+	self     actor.Ref[struct{}]
+	key      backend.Key // that it was requested with
+	lease    *bucket.Lease
+	backend  *backend.Conn
+	broken   bool
+}
+
+// Serves implements storedcode.Conn. With failover hosts, each database may have its own server.
+func (c *conn) Serves(l storedcode.Login, database string) bool {
+	login, ok := l.(Login)
+	return ok && !c.broken && c.backend.Key.Server == "" && !c.backend.Retired() && login.Key(database) == c.key
+}
+
+// Query implements storedcode.Conn.
+func (c *conn) Query(ctx context.Context, query string) (rows []string, err error) {
+	b := c.backend
+	c.broken = true
+	payload, err := c.exchange(ctx, tds.SQLBatch{Text: storedcode.Batch(query)}.Append(nil, b.Version))
+	switch {
+	case err != nil:
+		return nil, err
+	case payload == nil:
+		c.broken = false
+		return nil, storedcode.ErrTooLong
+	}
+	encryption := slices.ContainsFunc(b.Answer.Features, func(f tds.Feature) bool {
+		return f.ID == tds.FeatureColumnEncryption && len(f.Data) > 0 && f.Data[0] > 0
+	})
+	rows, err = tds.Texts(payload, b.Version, encryption)
+	const fatal = 20 // from this severity on, the server closes the connection
+	if refused, ok := errors.AsType[*tds.ServerError](err); ok {
+		c.broken = refused.Class >= fatal
+		return nil, err
+	}
+	if errors.Is(err, tds.ErrNotScalar) {
+		c.broken = false
+		return nil, storedcode.ErrNoResult
+	}
+	c.broken = err != nil
+	return rows, err
+}
+
+// exchange runs a batch and returns its response, nil if that is too long to keep.
+func (c *conn) exchange(ctx context.Context, batch []byte) (payload []byte, err error) {
+	socket := c.backend.Net
+	stop := context.AfterFunc(ctx, func() { _ = socket.SetDeadline(time.Unix(1, 0)) })
+	if _, err = socket.Write(tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, c.backend.Answer.PacketSize, batch)); err == nil {
+		payload, err = readResponse(socket, storedcode.MaxResponse)
+	}
+	if !stop() {
+		cancel(socket)
+		return nil, fmt.Errorf("the server did not answer: %w", ctx.Err())
+	}
+	return payload, err
+}
+
+// cancel sends an attention on a connection that is about to be closed. A server that is busy with
+// a query may not notice the close, and the connection would go on counting towards the limit.
+func cancel(socket net.Conn) {
+	if socket.SetWriteDeadline(time.Now().Add(time.Second)) == nil {
+		_, _ = socket.Write(tds.AppendAttention(nil))
+	}
+}
+
+// Release implements storedcode.Conn.
+func (c *conn) Release() {
+	how := bucket.Used
+	if c.broken {
+		how = bucket.Broken
+	}
+	_ = c.governor.Tell(bucket.Release{Session: c.self.ID(), Lease: c.lease, How: how}) // else the death watch does it
+	c.self.Stop(nil)
+}

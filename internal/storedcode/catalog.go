@@ -1,0 +1,240 @@
+package storedcode
+
+import (
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+	"unsafe"
+
+	"sluice.internal/sluice.git/actors/statement"
+)
+
+// catalogKey is a Place for the private catalog of a login that cannot read all definitions. For
+// the shared catalog it has only the Database.
+type catalogKey Place
+
+func (k catalogKey) private() bool { return k.User != "" }
+
+// catalog is the cached code of one database, together with the code in other databases that it
+// calls. No catalog depends on another, so each can be invalidated and evicted alone.
+type catalog struct {
+	lib *Library
+	key catalogKey
+
+	// These are written under the lock, and read by requests without it.
+	names     atomic.Pointer[names] // nil until the first check has succeeded
+	version   atomic.Uint64         // changes when entries are dropped or names change
+	changedAt atomic.Uint64         // the last event that concerns the catalog
+	covered   atomic.Uint64         // the last event before the latest successful check began
+	expired   atomic.Bool           // routine checks had stopped, and none has been attempted since
+	searching atomic.Bool           // requests wait for the search
+	used      atomic.Bool           // since the last routine check; never set on an evicted catalog
+
+	// The rest is guarded by the lock.
+	slot        slot
+	evicted     bool
+	entries     map[string]*entry    // by lookup.key
+	databases   map[string]*database // that the entries come from; "" is its own
+	subscribed  []string             // its keys in Library.affected
+	recheck     time.Time            // when provisional entries expire; zero: there are none
+	found       findings             // of the last successful search
+	searchDue   bool                 // the code has changed since that search began
+	prefetchDue bool                 // popular names have not been fetched since the code changed
+	slowSearch  bool                 // the last search took too long for requests to wait for the next
+
+	wanted       map[want]struct{} // by the next run of read
+	checkDue     bool              // that run is a routine check too
+	read, search task
+	readers      readerChoice
+	turn         turn
+	problem      *Problem // why some of the code cannot be read
+}
+
+// names are what a check and a search have found, in the forms that the analyzer takes.
+type names struct {
+	current *statement.Names
+	// doubtful replaces current after a change: any table may have triggers then.
+	doubtful       *statement.Names
+	severalSchemas bool // contain code, so a login's default schema matters
+}
+
+// want is a reference that a client has made through a view.
+type want struct {
+	view *View
+	ref  statement.Reference
+}
+
+func newCatalog(l *Library, k catalogKey) *catalog {
+	c := &catalog{lib: l, key: k}
+	c.read.job, c.search.job, c.search.slow = (*readJob)(c), (*searchJob)(c), true
+	c.version.Store(l.cache().versions.Add(1))
+	return c
+}
+
+// validAt reports whether a request that began after an event may rely on the catalog. Later events
+// are concurrent with the request: if it had to see those too, frequent DDL would keep it waiting.
+func (c *catalog) validAt(event uint64) bool {
+	return c.names.Load() != nil && !c.expired.Load() && c.covered.Load() >= min(c.changedAt.Load(), event)
+}
+
+// subscribe makes changes of a database invalidate the catalog.
+func (c *catalog) subscribe(database string) {
+	if name := strings.ToLower(database); !slices.Contains(c.subscribed, name) {
+		c.subscribed = append(c.subscribed, name)
+		c.lib.affected[name] = append(c.lib.affected[name], c)
+	}
+}
+
+// changed records an event. It may have ended a lock or granted a permission, so whatever has
+// failed is tried again without a pause.
+func (c *catalog) changed(event uint64) {
+	c.changedAt.Store(event)
+	c.read.retryNow()
+	if !c.slowSearch {
+		c.search.retryNow()
+	}
+}
+
+// forget is changed for an event after which nothing is kept.
+func (c *catalog) forget(event uint64) {
+	c.slowSearch, c.readers.bucketRefusals = false, refusals{}
+	c.changed(event)
+	c.clear(everything)
+	if own := c.databases[""]; own != nil {
+		c.databases = map[string]*database{"": own.outdated()}
+	}
+	if c.turn.listed() {
+		c.lib.submit(&c.read, routine)
+	}
+}
+
+// evict empties the catalog, so that views which still point to it hold no memory.
+func (c *catalog) evict() {
+	l := c.lib
+	c.clear(everything)
+	c.databases, c.wanted, c.found, c.evicted = nil, nil, findings{}, true
+	c.names.Store(nil)
+	c.used.Store(false)
+	l.rotation.remove(&c.turn)
+	l.cache().remove(&c.slot)
+	delete(l.catalogs, c.key)
+	for _, name := range c.subscribed {
+		if l.affected[name] = slices.DeleteFunc(l.affected[name], func(o *catalog) bool { return o == c }); len(l.affected[name]) == 0 {
+			delete(l.affected, name)
+		}
+	}
+}
+
+// The arguments of clear.
+const (
+	everything      = true
+	provisionalOnly = false
+)
+
+// clear drops all entries, or the provisional ones and the records of failures.
+func (c *catalog) clear(all bool) {
+	for _, e := range c.entries {
+		if all || e.provisional || e.module == nil {
+			e.evict()
+		}
+	}
+	c.recheck = time.Time{}
+	c.version.Store(c.lib.cache().versions.Add(1))
+}
+
+// account records the catalog's size, which makes it more recently used than its entries, and
+// evicts what no longer fits.
+func (c *catalog) account() {
+	const mapsBytes = 600 // two maps of one group each
+	size := int(unsafe.Sizeof(*c)+unsafe.Sizeof(c.key)) + mapsBytes + 2*len(c.key.Database) + c.found.size()
+	for name, d := range c.databases {
+		size += slotBytes + len(name) + len(d.stamp) + d.names.Size()
+	}
+	cache := c.lib.cache()
+	cache.put(&c.slot, c, size)
+	cache.trim()
+}
+
+// publish makes the results of the last check and search visible to requests.
+func (c *catalog) publish() {
+	own := c.databases[""]
+	current := c.found.addTo(own.names)
+	c.names.Store(&names{current, current.WithAnyTable(), own.severalSchemas})
+}
+
+// entry is the result of a lookup, or the record of its failure.
+type entry struct {
+	slot    slot
+	catalog *catalog
+	key     string
+	module  *statement.Module // nil: the lookup failed
+	retryAt int64             // after a failure, in Unix nanoseconds
+	// provisional means that the result depends on something that no stamp reflects, such as
+	// a missing permission.
+	provisional bool
+	failures    uint8
+}
+
+func (e *entry) evict() {
+	e.catalog.lib.cache().remove(&e.slot)
+	if delete(e.catalog.entries, e.key); len(e.catalog.entries) == 0 {
+		e.catalog.entries = nil
+	}
+}
+
+// get returns the summary for a key, nil if it is not known. It takes the lock.
+func (c *catalog) get(key []byte) (m *statement.Module, provisional bool) {
+	cache := c.lib.cache()
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	e := c.entries[string(key)]
+	if e == nil {
+		return nil, false
+	}
+	cache.touch(&e.slot)
+	cache.touch(&c.slot)
+	return e.module, e.provisional
+}
+
+// lacks reports whether a lookup is neither known nor backing off after a failure.
+func (c *catalog) lacks(l lookup, now time.Time) bool {
+	e := c.entries[l.key()]
+	return e == nil || e.module == nil && now.UnixNano() >= e.retryAt
+}
+
+// store keeps the results of a reading that began at a version of the catalog. A node without a
+// summary has failed, and backs off. It takes the lock.
+func (c *catalog) store(version uint64, nodes []*node, now time.Time) {
+	defer c.lib.lock()()
+	if c.version.Load() != version || c.evicted {
+		return // the definitions may be out of date
+	}
+	cache := c.lib.cache()
+	for _, n := range nodes {
+		key := n.key()
+		e := c.entries[key]
+		switch {
+		case e == nil:
+			if c.entries == nil {
+				c.entries = map[string]*entry{}
+			}
+			e = &entry{catalog: c, key: key}
+			c.entries[key] = e
+		case e.module != nil:
+			continue
+		}
+		size := 0
+		if n.module == nil {
+			e.retryAt = now.Add(backoff(firstRetry, int(e.failures), lastRetry)).UnixNano()
+			e.failures = min(e.failures+1, maxDoublings)
+		} else {
+			e.module, size = cache.intern(n.module)
+		}
+		if e.provisional = n.provisional; e.provisional && c.recheck.IsZero() {
+			c.recheck = now.Add(permissionsLast)
+		}
+		cache.put(&e.slot, e, int(unsafe.Sizeof(*e))+len(key)+size)
+	}
+	c.account()
+}

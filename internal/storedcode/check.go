@@ -1,0 +1,123 @@
+package storedcode
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"sluice.internal/sluice.git/actors/statement"
+)
+
+// status says whether the catalog of a database can be read.
+type status uint8
+
+const (
+	readable     status = iota
+	nonexistent         // there is no such database
+	inaccessible        // the login cannot open it
+	noCatalog           // the server does not support the catalog queries
+)
+
+// database is the result of checking one database. It is immutable.
+type database struct {
+	status         status
+	stamp          string
+	permitted      bool // the login has VIEW DEFINITION on it
+	allTables      bool // the login sees every table
+	severalSchemas bool // contain code
+	names          *statement.Names
+}
+
+// comparable reports whether an equal stamp proves that no code has changed. It does not if the
+// server keeps no dates, or if an object could change again within the resolution of its date.
+func (d *database) comparable() bool {
+	undated := strings.HasSuffix(d.stamp, " ") && !strings.HasPrefix(d.stamp, "0 ")
+	return !undated && !strings.HasSuffix(d.stamp, recentMark)
+}
+
+// same reports whether no code has changed between two checks. o may be nil.
+func (d *database) same(o *database) bool {
+	return o != nil && o.comparable() && d.status == o.status && d.stamp == o.stamp && d.permitted == o.permitted && d.allTables == o.allTables
+}
+
+// outdated returns a copy of d that no check confirms.
+func (d *database) outdated() *database {
+	o := *d
+	o.stamp += recentMark
+	return &o
+}
+
+// errUnavailable means that a database cannot be opened. That may be temporary.
+var errUnavailable = fmt.Errorf("%w: the database is unavailable to the login", ErrNoResult)
+
+// check returns the state of a database. That is old itself, which may be nil, if nothing has changed.
+// likelyChanged saves the attempt to confirm that without reading the names.
+func check(ask asker, name string, old *database, likelyChanged bool) (*database, error) {
+	withNames := old == nil || likelyChanged || old.status != readable || !old.comparable()
+	d, err := readStamp(ask, name, withNames)
+	if err == nil && !withNames && !d.same(old) {
+		d, err = readStamp(ask, name, true)
+	}
+	if err != nil && !transient(err) {
+		d, err = diagnose(ask, name, old, err)
+	}
+	if err == nil && d.same(old) {
+		return old, nil
+	}
+	return d, err
+}
+
+func readStamp(ask asker, name string, withNames bool) (*database, error) {
+	rows, err := ask(stampQuery(name, withNames))
+	if err != nil {
+		return nil, err
+	}
+	stamp, ran := tagged(rows, rowStamp)
+	if !ran {
+		return nil, errIncomplete
+	}
+	cascades, _ := tagged(rows, rowCascadeStamp)
+	d := &database{stamp: stamp}
+	if cascades != "" {
+		d.stamp = cascades + "/" + stamp
+	}
+	_, d.permitted = tagged(rows, rowPermission)
+	_, d.allTables = tagged(rows, rowAllTables)
+	_, d.severalSchemas = tagged(rows, rowSchemas)
+	_, triggers := tagged(rows, rowTable)
+	var tables []string
+	for _, r := range rows {
+		if r != "" && (r[0] == rowTable || r[0] == rowCascade && triggers) {
+			tables = append(tables, r[1:])
+		}
+	}
+	if d.names = statement.NewNames(tables, nil); !d.allTables {
+		d.names = d.names.Partial()
+	}
+	return d, nil
+}
+
+// errIncomplete is the error for a result that lacks the row which proves that its query has run.
+var errIncomplete = fmt.Errorf("%w: it lacks a row", ErrNoResult)
+
+// diagnose returns the state of a database whose stamp query was refused with cause, if that has
+// a lasting reason. Otherwise it returns an error.
+func diagnose(ask asker, name string, old *database, cause error) (*database, error) {
+	d := &database{names: statement.NewNames(nil, nil).Partial(), status: inaccessible}
+	if hasNumber(cause, errorOtherDatabase) {
+		return d, nil
+	}
+	rows, err := ask(diagnosisQuery(name))
+	switch access, ran := tagged(rows, rowAccess); {
+	case err != nil && transient(err):
+		return nil, err
+	case ran && access == "":
+		d.status = nonexistent
+	case ran && access == "0":
+	case ran, errors.Is(cause, errIncomplete) && err == nil && len(rows) == 0, old != nil && old.status != noCatalog:
+		return nil, cause
+	default:
+		d.status = noCatalog
+	}
+	return d, nil
+}

@@ -1,0 +1,70 @@
+package storedcode
+
+import (
+	"errors"
+	"slices"
+
+	"sluice.internal/sluice.git/tds"
+)
+
+// Errors of a Login and its connections.
+var (
+	ErrCredentials = errors.New("the login was rejected")
+	ErrDatabase    = errors.New("the login cannot open the database")
+	ErrNoResult    = errors.New("the response is not a result set")
+	ErrTooLong     = errors.New("the response is too long")
+)
+
+// ErrPermission means that a login can open a database, but cannot read all of its definitions.
+var ErrPermission = errors.New("the login lacks the VIEW DEFINITION permission on the database")
+
+var errNoLogin = errors.New("no login is available for catalog queries")
+
+// connectError is the failure to get a connection.
+type connectError struct{ error }
+
+func (e connectError) Unwrap() error { return e.error }
+
+func failedToConnect(err error) bool {
+	_, ok := errors.AsType[connectError](err)
+	return ok
+}
+
+// refused reports whether the server has answered a query, although not with a result.
+func refused(err error) bool {
+	_, byServer := errors.AsType[*tds.ServerError](err)
+	return !failedToConnect(err) && (byServer || errors.Is(err, ErrNoResult) || errors.Is(err, ErrTooLong))
+}
+
+// Numbers of server errors.
+const (
+	errorLockTimeout   = 1222
+	errorOtherDatabase = 40515 // Azure SQL Database refuses names of other databases
+)
+
+// transientErrors have a severity below 17: locks, scans that met a change, databases that are
+// being recovered or are changing roles, and Azure's throttling and reconfiguration.
+var transientErrors = []int32{
+	errorLockTimeout, 1205, 601, 3961, 596, 922, 927, 952, 976, 978, 983, 988,
+	10928, 10929, 40197, 40501, 40613, 49918, 49919, 49920,
+}
+
+// transient reports whether an error says nothing about what can be read later.
+func transient(err error) bool {
+	const resources = 17 // from this severity on, the cause is not in the query
+	e, byServer := errors.AsType[*tds.ServerError](err)
+	return !refused(err) || byServer && (e.Class >= resources || slices.Contains(transientErrors, e.Number))
+}
+
+// closedErrors mean that a database does not exist, is offline, or is closed to the login. With
+// three-part names, 208 says the first too.
+var closedErrors = []int32{208, 911, 913, 916, 924, 942, 945, errorOtherDatabase}
+
+func closed(err error) bool {
+	return slices.ContainsFunc(closedErrors, func(number int32) bool { return hasNumber(err, number) })
+}
+
+func hasNumber(err error, number int32) bool {
+	e, ok := errors.AsType[*tds.ServerError](err)
+	return ok && e.Number == number
+}

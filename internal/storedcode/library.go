@@ -1,0 +1,237 @@
+// Package storedcode knows which session state the procedures and triggers of a bucket leave
+// behind. A Library reads definitions in the background, on connections of its own, and caches
+// their summaries. Each client looks at them through a Client, which also tracks the code that
+// has run before it was read. See DESIGN.md.
+package storedcode
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+)
+
+// Library is the stored code of one bucket. The zero value is ready for concurrent use. The
+// exported fields may be nil, and must not change after first use.
+type Library struct {
+	// Cache is shared with other libraries; nil gives the library its own.
+	Cache *Cache
+	// Pool returns how many connections this node may have to the bucket, and how many are in use.
+	Pool func() (size, inUse int)
+	// Budget returns how many routine checks per second this node may make.
+	Budget func() float64
+	// Paused reports whether routine checks must stay out of a database.
+	Paused func(database string) bool
+	// Announce tells other nodes that a client has changed a database. It must not block.
+	Announce func(database string)
+	// Queried is called for each query. awaited means that a request has asked for it.
+	Queried func(awaited bool)
+	// Failed is called for each query or login that fails.
+	Failed func(Problem)
+	// Hidden is called once for each place with a procedure that cannot be read.
+	Hidden func(p Place, procedure string)
+
+	own       Cache
+	events    atomic.Uint64 // number of the latest change in any database
+	login     atomic.Pointer[bucketLogin]
+	stateless atomic.Pointer[[]string]
+	holds     holds
+
+	// Guarded by the cache's mu.
+	views     map[Place]*View
+	catalogs  map[catalogKey]*catalog
+	affected  map[string][]*catalog // by a change of the database with this lower-case name
+	popular   popular
+	scheduler scheduler
+	rotation  rotation
+	work      background
+}
+
+// Place is a database as one login sees it. Names may mean other objects to another login, and not
+// every login may read definitions.
+type Place struct {
+	User, Home string // the login's name and its own database
+	Database   string
+}
+
+// AnyDatabase stands for all databases of the bucket.
+const AnyDatabase = "*"
+
+func (l *Library) cache() *Cache {
+	if l.Cache != nil {
+		return l.Cache
+	}
+	return &l.own
+}
+
+// lock locks the cache's mu, and returns the function that unlocks it.
+func (l *Library) lock() (unlock func()) {
+	mu := &l.cache().mu
+	mu.Lock()
+	return mu.Unlock
+}
+
+// defaultPoolSize is assumed without Library.Pool.
+const defaultPoolSize = 8
+
+func (l *Library) pool() (size, inUse int) {
+	if l.Pool == nil {
+		return defaultPoolSize, 0
+	}
+	return l.Pool()
+}
+
+// view returns the view of a place. The lock is held.
+func (l *Library) view(p Place) *View {
+	v := l.views[p]
+	if v == nil {
+		if l.views == nil {
+			l.views = map[Place]*View{}
+		}
+		v = newView(l, p)
+		l.views[p] = v
+	}
+	v.account()
+	return v
+}
+
+// catalog returns the catalog with a key, which is empty if it was not cached. The lock is held.
+func (l *Library) catalog(k catalogKey) *catalog {
+	c := l.catalogs[k]
+	if c == nil {
+		if l.catalogs == nil {
+			l.catalogs, l.affected = map[catalogKey]*catalog{}, map[string][]*catalog{}
+		}
+		c = newCatalog(l, k)
+		l.catalogs[k] = c
+		c.subscribe(k.Database)
+		c.account()
+	}
+	return c
+}
+
+// Changed records that a database's code may have changed. Later requests do not rely on what was
+// read before, until a check has confirmed it.
+func (l *Library) Changed(database string) {
+	defer l.lock()()
+	event := l.events.Add(1)
+	l.each(database, func(c *catalog) { c.changed(event) })
+}
+
+// Reread discards everything that is known of a database, including which logins can read it, and
+// reads it again if it is in use. It returns how many catalogs that affects.
+func (l *Library) Reread(database string) (n int) {
+	defer l.lock()()
+	event := l.events.Add(1)
+	for p, v := range l.views {
+		if database == AnyDatabase || strings.EqualFold(p.Database, database) {
+			v.forget()
+		}
+	}
+	l.each(database, func(c *catalog) {
+		c.forget(event)
+		n++
+	})
+	return n
+}
+
+// each calls f for the catalogs that contain code of a database. The lock is held.
+func (l *Library) each(database string, f func(*catalog)) {
+	if database != AnyDatabase {
+		for _, c := range l.affected[strings.ToLower(database)] {
+			f(c)
+		}
+		return
+	}
+	for _, c := range l.catalogs {
+		f(c)
+	}
+}
+
+// ChangedByClient is Changed for a change that has passed through this node.
+func (l *Library) ChangedByClient(database string) {
+	if l.Changed(database); l.Announce != nil {
+		l.Announce(database)
+	}
+}
+
+// SetStateless declares which unreadable procedures leave no session state. A pattern
+// is name, schema.name or database.schema.name, in which * stands for any text.
+func (l *Library) SetStateless(patterns []string) {
+	patterns = slices.Clone(patterns)
+	if old := l.stateless.Swap(&patterns); old != nil && slices.Equal(*old, patterns) {
+		return
+	}
+	defer l.lock()()
+	for _, c := range l.catalogs {
+		c.clear(provisionalOnly)
+	}
+}
+
+// SetLogin sets the bucket's own login, or with nil removes it.
+func (l *Library) SetLogin(login Login) {
+	var next *bucketLogin
+	if login != nil {
+		next = newBucketLogin(login)
+	}
+	if l.login.Swap(next) != next {
+		l.Reread(AnyDatabase)
+	}
+}
+
+// HasLogin reports whether the bucket has a login.
+func (l *Library) HasLogin() bool { return l.login.Load() != nil }
+
+// Len returns the number of cached summaries.
+func (l *Library) Len() (n int) {
+	defer l.lock()()
+	for _, c := range l.catalogs {
+		n += len(c.entries)
+	}
+	return n
+}
+
+// Clear drops everything that the library has cached.
+func (l *Library) Clear() {
+	defer l.lock()()
+	for _, c := range l.catalogs {
+		c.evict()
+	}
+	for _, v := range l.views {
+		v.evict()
+	}
+}
+
+// Close ends all reading, and returns when every connection has been released.
+func (l *Library) Close() {
+	unlock := l.lock()
+	l.work.stop()
+	l.scheduler.abandon()
+	l.rotation.stop()
+	unlock()
+	l.work.running.Wait()
+	l.Clear()
+}
+
+// background tracks the library's goroutines. The lock guards all but running.
+type background struct {
+	ctx     context.Context
+	cancel  context.CancelFunc
+	stopped bool
+	running sync.WaitGroup
+}
+
+func (b *background) start(f func(context.Context)) {
+	if b.ctx == nil {
+		b.ctx, b.cancel = context.WithCancel(context.Background())
+	}
+	ctx := b.ctx
+	b.running.Go(func() { f(ctx) })
+}
+
+func (b *background) stop() {
+	if b.stopped = true; b.cancel != nil {
+		b.cancel()
+	}
+}

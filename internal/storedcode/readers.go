@@ -1,0 +1,210 @@
+package storedcode
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+)
+
+// A catalog is read with the bucket's login if that can read all definitions, and else with a
+// client's login that can. A client whose login cannot gets a private catalog of what it sees.
+
+const (
+	// Pauses after rejected credentials are long, because each attempt counts towards the lockout
+	// of the account.
+	firstLockout, lastLockout = 5 * time.Minute, time.Hour
+	// permissionsLast is how long a missing permission is believed. For the bucket's login that
+	// doubles up to lastLockout.
+	permissionsLast = time.Minute
+	// directFor is how long the bucket's login logs in to a database once that has proven necessary.
+	directFor = 15 * time.Minute
+)
+
+// reader is one way to read a database.
+type reader struct {
+	login    Login
+	bucket   *bucketLogin // nil for a client's login
+	database string       // that the bucket's login logs in to; "": its default database
+	view     *View        // of the client; nil for the bucket's login
+	partial  bool         // the result counts even if the login cannot read all definitions
+}
+
+// refusals count the times in a row that the bucket's login could not read an available database.
+type refusals struct {
+	count int
+	until time.Time // it is not tried before
+}
+
+// readerChoice is what a catalog remembers about who can read it. The lock guards it.
+type readerChoice struct {
+	user           *View // that has used the catalog last; it has a login if any user had one
+	proven         *View // whose login has read all definitions last time
+	bucketRefusals refusals
+	directUntil    time.Time // three-part names do not work, as on Azure SQL Database
+}
+
+// candidates returns the bucket's and the clients' readers of a catalog, best first.
+func (c *catalog) candidates(now time.Time) (bucket, clients []reader) {
+	defer c.lib.lock()()
+	choice := &c.readers
+	if b := c.lib.login.Load(); b != nil && !now.Before(choice.bucketRefusals.until) {
+		if !now.Before(choice.directUntil) && b.allows("", now) {
+			bucket = append(bucket, reader{login: b.Login, bucket: b})
+		}
+		if b.allows(c.key.Database, now) {
+			bucket = append(bucket, reader{login: b.Login, bucket: b, database: c.key.Database})
+		}
+	}
+	for _, v := range []*View{choice.proven, choice.user} {
+		if v != nil && v.login != nil && (len(clients) == 0 || clients[0].view != v) {
+			clients = append(clients, reader{login: v.login, view: v, partial: c.key.private() && len(bucket) == 0})
+		}
+	}
+	return bucket, clients
+}
+
+// withReader calls f with one reader after another, until one succeeds or a failure is transient.
+//
+// A database that is away refuses the bucket's login just as a missing user does. So that refusal
+// counts only if it is repeated after a client's login has shown that the database is available.
+func (c *catalog) withReader(ctx context.Context, w *worker, f func(reader, asker) error) error {
+	bucket, clients := c.candidates(time.Now())
+	var limited []reader // clients' logins that have answered, but lack the permission
+	err := errNoLogin
+	try := func(readers []reader) (concluded bool) {
+		for _, r := range readers {
+			err = w.with(ctx, r, c.key.Database, func(ask asker) error { return f(r, ask) })
+			switch {
+			case err == nil:
+				c.readBy(r, len(bucket))
+				return true
+			case errors.Is(err, ErrPermission) && r.bucket == nil:
+				limited = append(limited, r)
+			case errors.Is(err, ErrPermission):
+				w.fail(r, c.key.Database, err)
+			case rejected(err), failedToConnect(err) && r.bucket == nil && !errors.Is(err, context.DeadlineExceeded):
+			case transient(err):
+				return true
+			}
+		}
+		return false
+	}
+	if try(bucket) {
+		return err
+	}
+	bucketAnswered := errors.Is(err, ErrPermission)
+	if try(clients) || len(limited) == 0 {
+		return err
+	}
+	if again, _ := c.candidates(time.Now()); !bucketAnswered && try(again) {
+		return err
+	}
+	if !c.key.private() {
+		c.handOver(limited, len(bucket) > 0)
+		return nil
+	}
+	limited[0].partial = true
+	try(limited[:1])
+	return err
+}
+
+func rejected(err error) bool { return errors.Is(err, ErrCredentials) || errors.Is(err, ErrDatabase) }
+
+// readBy remembers the reader that has succeeded, when the bucket's login had so many ways to try.
+func (c *catalog) readBy(r reader, bucketWays int) {
+	defer c.lib.lock()()
+	choice, now := &c.readers, time.Now()
+	switch {
+	case r.bucket == nil:
+		if choice.proven = r.view; bucketWays > 0 {
+			choice.bucketRefusals.add(now)
+		}
+	case r.database != "" && bucketWays > 1:
+		choice.directUntil = now.Add(directFor)
+		fallthrough
+	default:
+		choice.bucketRefusals = refusals{}
+	}
+}
+
+func (r *refusals) add(now time.Time) {
+	r.until = now.Add(backoff(permissionsLast, r.count, lastLockout))
+	r.count++
+}
+
+// handOver gives private catalogs to logins that cannot read the shared one.
+func (c *catalog) handOver(limited []reader, bucketRefused bool) {
+	defer c.lib.lock()()
+	choice := &c.readers
+	if bucketRefused {
+		choice.bucketRefusals.add(time.Now())
+	}
+	for _, r := range limited {
+		v := r.view
+		if choice.proven == v {
+			choice.proven = nil
+		}
+		if choice.user == v {
+			choice.user = nil
+			c.used.Store(false)
+		}
+		v.private = true
+		v.use(nil).readers.bucketRefusals = choice.bucketRefusals
+	}
+}
+
+// bucketLogin is the bucket's own login, with protection against the lockout of its account.
+type bucketLogin struct {
+	Login
+	unproven chan struct{} // allows one login at a time while accepted is false
+
+	mu          sync.Mutex
+	accepted    bool      // by the server, at the last attempt
+	lockedUntil time.Time // the credentials were rejected
+	lockouts    int
+	directUntil time.Time // it needs a database to log in, as a contained user does
+}
+
+func newBucketLogin(l Login) *bucketLogin {
+	return &bucketLogin{Login: l, unproven: make(chan struct{}, 1)}
+}
+
+// allows reports whether a login to a database may be attempted.
+func (b *bucketLogin) allows(database string, now time.Time) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return !now.Before(b.lockedUntil) && (database != "" || !now.Before(b.directUntil))
+}
+
+func (b *bucketLogin) connect(ctx context.Context, database string) (Conn, error) {
+	b.mu.Lock()
+	accepted := b.accepted
+	b.mu.Unlock()
+	if !accepted {
+		select {
+		case b.unproven <- struct{}{}:
+			defer func() { <-b.unproven }()
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	if !b.allows(database, time.Now()) {
+		return nil, ErrCredentials
+	}
+	conn, err := b.Connect(ctx, database)
+	now := time.Now()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch {
+	case err == nil:
+		b.accepted, b.lockouts = true, 0
+	case !rejected(err):
+	case database == "":
+		b.accepted, b.directUntil = false, now.Add(directFor)
+	case errors.Is(err, ErrCredentials) && !now.Before(b.lockedUntil):
+		b.accepted, b.lockedUntil = false, now.Add(backoff(firstLockout, b.lockouts, lastLockout))
+		b.lockouts++
+	}
+	return conn, err
+}

@@ -1,0 +1,230 @@
+package storedcode
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+)
+
+// readJob brings a catalog up to date: it checks the databases if that is due, and then fetches
+// the definitions that clients want.
+type readJob catalog
+
+func (j *readJob) run(ctx context.Context, w *worker) error {
+	c := (*catalog)(j)
+	unlock := c.lib.lock()
+	wanted, checkDue := c.wanted, c.checkDue
+	c.wanted, c.checkDue = nil, false
+	idle := c.evicted || len(wanted) == 0 && !checkDue && c.validAt(c.lib.events.Load())
+	unlock()
+	if idle {
+		return nil
+	}
+	var hidden string
+	var partial bool
+	err := c.withReader(ctx, w, func(r reader, ask asker) (err error) {
+		w.problem, partial = nil, r.partial
+		s := source{c, r, ask, w}
+		if checkDue || !c.validAt(c.lib.events.Load()) {
+			if err = s.refresh(); err != nil {
+				return err
+			}
+		}
+		hidden, err = s.read(c.lookupsFor(wanted))
+		return err
+	})
+	c.conclude(w.problem, err, partial, checkDue)
+	for want := range wanted {
+		if hidden != "" {
+			want.view.report(hidden)
+		}
+	}
+	return err
+}
+
+// lookupsFor returns the lookups that are wanted and still missing, and popular ones that may share
+// their query.
+func (c *catalog) lookupsFor(wanted map[want]struct{}) (needed, optional []lookup) {
+	defer c.lib.lock()()
+	now := time.Now()
+	for w := range wanted {
+		l, lacks, first := w.view.resolve(c, w.ref, now)
+		if first != nil {
+			c.lib.submit(first, c.read.priority)
+		}
+		if lacks && !slices.Contains(needed, l) {
+			needed = append(needed, l)
+		}
+	}
+	if n := c.names.Load(); n != nil && (len(needed) > 0 || c.prefetchDue) {
+		c.prefetchDue = false
+		optional = slices.DeleteFunc(slices.Clone(c.lib.popular.lookups), func(l lookup) bool {
+			return !c.lacks(l, now) || slices.Contains(needed, l) || l.triggers && !n.current.Has(utf16Of(l.name))
+		})
+	}
+	return needed, optional
+}
+
+// conclude records the outcome of a readJob, and starts a search if one is due.
+func (c *catalog) conclude(problem *Problem, err error, partial, checked bool) {
+	defer c.lib.lock()()
+	c.expired.Store(false) // after a failure, the last good analysis applies again
+	own := c.databases[""]
+	switch {
+	case problem != nil:
+		c.problem = problem
+	case err != nil:
+		c.problem = &Problem{Database: c.key.Database, Err: err, At: time.Now()}
+	case partial && own != nil && own.status == readable && !own.permitted:
+		c.problem = &Problem{Database: c.key.Database, User: c.key.User, Err: ErrPermission, At: time.Now()}
+	case !c.searchDue || c.search.failures == 0:
+		c.problem = nil
+	}
+	if checked {
+		c.turn.fruitless = err != nil || own == nil || own.status != readable
+	}
+	if !c.evicted && err == nil {
+		c.startSearch()
+	}
+}
+
+// source is a catalog with the reader that fills it during one attempt.
+type source struct {
+	catalog *catalog
+	reader  reader
+	ask     asker
+	worker  *worker
+}
+
+// needsPermission reports whether the reader must have VIEW DEFINITION on a database; "" is the
+// catalog's own. Clients' logins share a catalog only if all of them would fill it alike.
+func (s source) needsPermission(database string) bool {
+	return !s.reader.partial && (database == "" || s.reader.bucket == nil)
+}
+
+// check is the function of that name, for a database that the catalog needs.
+func (s source) check(name string, old *database, likelyChanged bool) (*database, error) {
+	d, err := check(s.ask, cmp.Or(name, s.catalog.key.Database), old, likelyChanged)
+	if err != nil {
+		return nil, err
+	}
+	// A database that was readable, or that has clients, is away rather than closed to the login.
+	wasOpen := old != nil && old.status == readable
+	if name == "" && (d.status == inaccessible || d.status == nonexistent) && (wasOpen || s.reader.view == nil || s.reader.view.clients.Load() > 0) ||
+		d.status == inaccessible && wasOpen {
+		return nil, errUnavailable
+	}
+	if !d.permitted && s.needsPermission(name) && (name == "" || d.status != nonexistent) {
+		return nil, ErrPermission
+	}
+	return d, nil
+}
+
+// refresh checks whether any of the catalog's code has changed, and drops all entries if so. After a
+// failure the catalog keeps what it had.
+func (s source) refresh() error {
+	c := s.catalog
+	unlock := c.lib.lock()
+	begun, event, before := time.Now(), c.lib.events.Load(), maps.Clone(c.databases)
+	spent := s.worker.spent
+	announced := c.covered.Load() < c.changedAt.Load()
+	unlock()
+
+	own, err := s.check("", before[""], announced)
+	if err != nil {
+		return err
+	}
+	changed := own != before[""]
+	for _, name := range slices.Sorted(maps.Keys(before)) {
+		if name == "" || changed {
+			continue
+		}
+		d, err := s.check(name, before[name], false)
+		if errors.Is(err, ErrPermission) {
+			return err
+		}
+		changed = err == nil && d != before[name] || err != nil && announced
+	}
+
+	defer c.lib.lock()()
+	if c.evicted {
+		return nil
+	}
+	switch {
+	case changed:
+		c.databases = map[string]*database{"": own}
+		c.searchDue, c.prefetchDue = own.status == readable, own.status == readable
+		c.searching.Store(c.searchDue && !c.slowSearch)
+		c.publish()
+		c.clear(everything)
+	case announced, !c.recheck.IsZero() && begun.After(c.recheck):
+		c.clear(provisionalOnly)
+	}
+	c.covered.Store(event)
+	c.expired.Store(false)
+	c.turn.checked(begun, s.worker.spent-spent)
+	c.lib.keepChecking(c)
+	c.account()
+	return nil
+}
+
+// maxDatabases is how many databases the code of one database may depend on, with its own. Every
+// check covers all of them.
+const maxDatabases = 32
+
+// database returns the state of a database that the catalog's code uses, and makes checks cover it
+// from now on. It returns tooManyDatabases if they have no room for it.
+func (s source) database(name string) (*database, error) {
+	c := s.catalog
+	unlock := c.lib.lock()
+	d, full := c.databases[name], len(c.databases) >= maxDatabases
+	if d != nil && name == "" {
+		with := *d
+		with.names = c.names.Load().current
+		d = &with
+	} else if d == nil && !full && !c.evicted {
+		c.subscribe(name) // before the check, so that no change is missed
+	}
+	unlock()
+	switch {
+	case d != nil:
+		return d, nil
+	case name == "":
+		return nil, errUnavailable // it was evicted
+	case full:
+		return tooManyDatabases, nil
+	}
+	d, err := s.check(name, nil, true)
+	if err != nil {
+		return nil, err
+	}
+	if d.status == readable {
+		found, err := search(s.ask, name, usersQuery(name, backendWords()))
+		if err != nil && transient(err) {
+			return nil, err
+		}
+		d.names = found.addTo(d.names)
+	}
+	defer c.lib.lock()()
+	if !c.evicted {
+		c.databases[name] = d
+		c.account()
+	}
+	return d, nil
+}
+
+// popular lists the names that have most recently been read in any database of the bucket. Tenants
+// tend to run the same application, so these are fetched for a database before its clients use them.
+type popular struct{ lookups []lookup }
+
+const maxPopular = maxBatch - 4 // leaves room in the query for the names that are needed
+
+func (p *popular) add(l lookup) {
+	p.lookups = slices.DeleteFunc(p.lookups, func(o lookup) bool { return o == l })
+	if p.lookups = append(p.lookups, l); len(p.lookups) > maxPopular {
+		p.lookups = slices.Delete(p.lookups, 0, 1)
+	}
+}

@@ -1,0 +1,177 @@
+package storedcode
+
+import (
+	"container/list"
+	"time"
+)
+
+// Changes that bypass Sluice are found by routine checks. The databases in use take turns, at a rate
+// that covers all of them in targetDelay, but at least once a second and at most within the budget.
+
+const (
+	// DefaultBudget is the number of routine checks per second without Library.Budget.
+	DefaultBudget = 10
+	minInterval   = time.Second // between two checks of one database
+	targetDelay   = 30 * time.Second
+	// checkShare is how many times its duration a slow check pauses, up to targetDelay.
+	checkShare = 20
+	// schemaInterval is how many times more rarely a login's default schema is checked.
+	schemaInterval = 60
+)
+
+// turn is the place of a catalog or a view in the rotation. The lock guards it.
+type turn struct {
+	list      *list.List // nil: it gets no checks
+	element   *list.Element
+	last      time.Time // when its last turn was, or a later check began
+	confirmed time.Time // when the last successful check began
+	notBefore time.Time
+	fruitless bool // its last turn has read nothing
+}
+
+func (t *turn) listed() bool { return t.list != nil }
+
+// checked records a successful check, routine or not.
+func (t *turn) checked(begun time.Time, took time.Duration) {
+	t.last, t.confirmed = begun, begun
+	t.notBefore = begun.Add(min(checkShare*took, targetDelay))
+	if t.listed() {
+		t.list.MoveToBack(t.element)
+	}
+}
+
+// rotation has those that get routine checks, the longest ago first. The lock guards it.
+type rotation struct {
+	catalogs, views list.List
+	timer           *time.Timer // nil while both lists are empty
+}
+
+func (r *rotation) remove(t *turn) {
+	if t.listed() {
+		t.list.Remove(t.element)
+		t.list, t.element = nil, nil
+	}
+}
+
+func (r *rotation) stop() {
+	if r.timer != nil {
+		r.timer.Stop()
+	}
+}
+
+// checkRate returns the number of turns per second.
+func (l *Library) checkRate() float64 {
+	budget := float64(DefaultBudget)
+	if l.Budget != nil {
+		budget = l.Budget()
+	}
+	members := l.rotation.catalogs.Len() + l.rotation.views.Len()/schemaInterval
+	return min(max(float64(members)/targetDelay.Seconds(), 1/minInterval.Seconds()), budget)
+}
+
+// checkDelay returns how long a round takes at the current rate, or longer if checks lag behind.
+func (l *Library) checkDelay() time.Duration {
+	first, rate := l.rotation.catalogs.Front(), l.checkRate()
+	if first == nil || rate <= 0 {
+		return 0
+	}
+	round := time.Duration(float64(l.rotation.catalogs.Len()) / rate * float64(time.Second))
+	return max(round, time.Since(first.Value.(*catalog).turn.confirmed))
+}
+
+// keepChecking gives a catalog that is in use routine checks. If those had stopped for longer than
+// a round, requests wait for one first. The lock is held.
+func (l *Library) keepChecking(c *catalog) {
+	t := &c.turn
+	if t.listed() || c.names.Load() == nil {
+		return
+	}
+	if time.Since(t.confirmed) > max(targetDelay, l.checkDelay()) && !time.Now().Before(c.read.retryAt) {
+		c.expired.Store(true)
+	}
+	t.list = &l.rotation.catalogs
+	if first := t.list.Front(); first != nil && t.last.Before(first.Value.(*catalog).turn.last) {
+		t.element = t.list.PushFront(c)
+	} else {
+		t.element = t.list.PushBack(c)
+	}
+	l.startRotation()
+}
+
+// keepAsking gives a view routine checks of its default schema. The lock is held.
+func (l *Library) keepAsking(v *View) {
+	l.rotation.remove(&v.turn)
+	v.turn.last, v.turn.list = time.Now(), &l.rotation.views
+	v.turn.element = v.turn.list.PushBack(v)
+	l.startRotation()
+}
+
+func (l *Library) startRotation() {
+	if l.rotation.timer == nil && !l.work.stopped {
+		l.rotation.timer = time.AfterFunc(minInterval, l.rotate)
+	}
+}
+
+// rotate gives the next member its turn.
+func (l *Library) rotate() {
+	defer l.lock()()
+	r, rate := &l.rotation, l.checkRate()
+	if rate > 0 {
+		for skips := r.catalogs.Len() + r.views.Len(); skips > 0 && !l.takeTurn(time.Now()); skips-- {
+		}
+	}
+	switch {
+	case l.work.stopped || r.catalogs.Len()+r.views.Len() == 0:
+		r.timer = nil
+	case rate > 0:
+		r.timer.Reset(time.Duration(float64(time.Second) / rate))
+	default:
+		r.timer.Reset(minInterval)
+	}
+}
+
+// takeTurn offers a turn to the member that has waited longest, and reports whether it was used.
+func (l *Library) takeTurn(now time.Time) bool {
+	var c *catalog
+	var waited time.Duration
+	if first := l.rotation.catalogs.Front(); first != nil {
+		c = first.Value.(*catalog)
+		waited = now.Sub(c.turn.last)
+	}
+	if first := l.rotation.views.Front(); first != nil {
+		if v := first.Value.(*View); now.Sub(v.turn.last) > schemaInterval*max(waited, minInterval) {
+			return l.viewsTurn(v, now)
+		}
+	}
+	return c == nil || l.catalogsTurn(c, now)
+}
+
+// catalogsTurn checks a catalog that was used since its last turn, or whose user is still connected.
+func (l *Library) catalogsTurn(c *catalog, now time.Time) bool {
+	t, user := &c.turn, c.readers.user
+	t.list.MoveToBack(t.element)
+	if now.Before(t.notBefore) || c.read.done != nil || l.paused(c.key.Database) {
+		return false
+	}
+	connected := user != nil && user.clients.Load() > 0 && user.current.Load() == c
+	if !c.used.Swap(false) && (!connected || t.fruitless) {
+		l.rotation.remove(t)
+		return false
+	}
+	t.last, c.checkDue = now, true
+	return l.submit(&c.read, routine).done != nil
+}
+
+// viewsTurn asks for a default schema again. Without clients, the next one that needs it asks.
+func (l *Library) viewsTurn(v *View, now time.Time) bool {
+	if v.clients.Load() == 0 {
+		l.rotation.remove(&v.turn)
+		v.schema.Store(nil)
+		return false
+	}
+	v.turn.last = now
+	v.turn.list.MoveToBack(v.turn.element)
+	return !l.paused(v.place.Database) && l.submit(&v.askSchema, routine).done != nil
+}
+
+func (l *Library) paused(database string) bool { return l.Paused != nil && l.Paused(database) }

@@ -1,0 +1,153 @@
+package storedcode
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"sluice.internal/sluice.git/actors/statement"
+)
+
+// Functions and views change no session state, so they are not read by name. But a few depend on
+// the backend, through @@SPID or a value that is fixed at login. Only a search of all definitions
+// finds those. It runs once after each change, beside the lookups.
+
+const (
+	// maxUseQueries bounds the search for objects that depend on the backend through others.
+	maxUseQueries = 16
+	// quickSearch is the longest search that requests wait for when it is repeated.
+	quickSearch = 250 * time.Millisecond
+	// searchShare is how many times its duration a slower search pauses before it is repeated.
+	searchShare = 10
+)
+
+// backendWords are what the server searches definitions for. The analyzer decides what they mean.
+func backendWords() []string { return append([]string{"@@spid"}, statement.LoginValueCalls...) }
+
+// findings are the result of a search.
+type findings struct {
+	uses  map[string]statement.BackendUse // by the name of a function, view, synonym or table
+	login statement.LoginValues           // that any definition mentions
+	// denied means that a DENY may hide objects from the login, although it has VIEW DEFINITION.
+	denied bool
+}
+
+func (f findings) addTo(names *statement.Names) *statement.Names {
+	if len(f.uses) > 0 {
+		names = names.WithBackendUses(f.uses)
+	}
+	return names.WithLoginValues(f.login)
+}
+
+func (f findings) size() int { return 80 * len(f.uses) }
+
+// search finds the objects whose results depend on the backend, directly or through each other.
+// first is its first query. After an error it returns what it has found until then.
+func search(ask asker, database, first string) (f findings, err error) {
+	var pending []string
+	names := statement.NewNames(nil, nil)
+	for n, query := 0, first; n < maxUseQueries; n++ {
+		rows, err := ask(query)
+		if err != nil {
+			return f, err
+		}
+		found := f.take(rows, names)
+		names = names.WithBackendUses(found)
+		if pending = append(pending, slices.Sorted(maps.Keys(found))...); len(pending) == 0 {
+			break
+		}
+		words := pending[:min(len(pending), maxBatch)]
+		query, pending = usersQuery(database, words), pending[len(words):]
+	}
+	return f, nil
+}
+
+// take adds the rows of a search query, and returns the uses that are new.
+func (f *findings) take(rows []string, names *statement.Names) map[string]statement.BackendUse {
+	found := map[string]statement.BackendUse{}
+	for _, row := range rows {
+		if row == "" {
+			continue
+		}
+		switch row[0] {
+		case rowLogin:
+			f.denied = row[1:] != "1"
+		case rowLoginValues:
+			for _, call := range strings.Fields(row[1:]) {
+				f.login |= statement.LoginValueOf(call)
+			}
+		case rowBackendUse:
+			name, text, _ := strings.Cut(row[1:], "\x01")
+			if use := names.BackendUseOf(text); use&^f.uses[name] != 0 {
+				if name = strings.Clone(name); f.uses == nil {
+					f.uses = map[string]statement.BackendUse{}
+				}
+				f.uses[name] |= use
+				found[name] = f.uses[name]
+			}
+		}
+	}
+	return found
+}
+
+// startSearch submits the search if it is due. The lock is held.
+func (c *catalog) startSearch() {
+	if !c.searchDue || c.lib.submit(&c.search, routine).done == nil {
+		c.searching.Store(false)
+	}
+}
+
+// searchJob searches a catalog's own database. Until it succeeds, the previous findings apply.
+type searchJob catalog
+
+func (j *searchJob) run(ctx context.Context, w *worker) error {
+	c := (*catalog)(j)
+	unlock := c.lib.lock()
+	own, due := c.databases[""], c.searchDue
+	unlock()
+	if own == nil || !due {
+		return nil
+	}
+	var found findings
+	var took time.Duration
+	read := false
+	w.timeout = searchTimeout
+	err := c.withReader(ctx, w, func(r reader, ask asker) (err error) {
+		shared := r.bucket == nil && !r.partial
+		before := w.spent
+		found, err = search(ask, c.key.Database, searchQuery(c.key.Database, shared))
+		if took = w.spent - before; err == nil && shared && found.denied {
+			return ErrPermission
+		}
+		read = err == nil
+		return err
+	})
+
+	defer c.lib.lock()()
+	if c.slowSearch = took > quickSearch; c.slowSearch {
+		c.search.retryAt = time.Now().Add(searchShare * took)
+	}
+	current := c.databases[""] == own
+	if current || err != nil || c.slowSearch {
+		c.searching.Store(false)
+	}
+	if err != nil && w.problem != nil {
+		c.problem = w.problem
+	}
+	if !read || c.evicted {
+		return err
+	}
+	c.searchDue = c.searchDue && !current
+	if differs := !maps.Equal(found.uses, c.found.uses); differs || found.login != c.found.login {
+		c.found = found
+		if c.publish(); differs { // summaries depend on them
+			c.clear(everything)
+		} else {
+			c.version.Store(c.lib.cache().versions.Add(1))
+		}
+		c.account()
+	}
+	return nil
+}

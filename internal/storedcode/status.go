@@ -1,0 +1,63 @@
+package storedcode
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Problem is why a login could not read stored code.
+type Problem struct {
+	Database, User string
+	Err            error
+	At             time.Time
+}
+
+// Cause names the kind of a problem: lock, permission, login, connection or error.
+func (p Problem) Cause() string {
+	const permissionDenied = 229
+	switch err := p.Err; {
+	case hasNumber(err, errorLockTimeout):
+		return "lock"
+	case errors.Is(err, ErrPermission), hasNumber(err, permissionDenied):
+		return "permission"
+	case errors.Is(err, ErrCredentials), errors.Is(err, ErrDatabase):
+		return "login"
+	case !refused(err):
+		return "connection"
+	}
+	return "error"
+}
+
+// Status describes a library.
+type Status struct {
+	Cached  int           // catalogs
+	Checked int           // of them, those that get routine checks
+	Delay   time.Duration // how long a change that bypasses Sluice may currently go unnoticed
+	Queued  int           // tasks that wait for a worker
+	Holds   int           // connections that are held for unread code
+}
+
+// Status returns the library's state.
+func (l *Library) Status() Status {
+	defer l.lock()()
+	s := &l.scheduler
+	return Status{
+		Cached: len(l.catalogs), Checked: l.rotation.catalogs.Len(), Delay: l.checkDelay(),
+		Queued: s.urgent.Len() + s.normal.Len() + s.slow.Len(), Holds: int(l.holds.taken.Load()),
+	}
+}
+
+// Problems returns the current problem of each catalog that has one, ordered by database.
+func (l *Library) Problems() (all []Problem) {
+	unlock := l.lock()
+	for _, c := range l.catalogs {
+		if c.problem != nil {
+			all = append(all, *c.problem)
+		}
+	}
+	unlock()
+	slices.SortFunc(all, func(a, b Problem) int { return strings.Compare(a.Database+"\x00"+a.User, b.Database+"\x00"+b.User) })
+	return all
+}

@@ -1,0 +1,284 @@
+package storedcode
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+	"unsafe"
+
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/tds"
+)
+
+// View is the stored code of one Place. It holds no definitions: it knows which catalog serves the
+// login, and the login's default schema. A view stays usable after it was evicted.
+type View struct {
+	lib   *Library
+	place Place
+
+	current atomic.Pointer[catalog] // never nil
+	schema  atomic.Pointer[string]  // nil until the server was asked; "": it did not tell
+	clients atomic.Int32            // whose last request ran in this place
+	told    atomic.Bool             // Library.Hidden was called
+
+	// The rest is guarded by the lock.
+	slot      slot
+	login     Login // of a recent client; nil if it has had only observers
+	private   bool  // no login that is available to it can read all definitions
+	askSchema task
+	turn      turn
+}
+
+func newView(l *Library, p Place) *View {
+	v := &View{lib: l, place: p}
+	v.askSchema.job = (*schemaJob)(v)
+	v.attach()
+	return v
+}
+
+func (v *View) account() {
+	p := &v.place
+	cache := v.lib.cache()
+	cache.put(&v.slot, v, int(unsafe.Sizeof(*v)+unsafe.Sizeof(*p))+len(p.User)+len(p.Home)+len(p.Database))
+	cache.trim()
+}
+
+func (v *View) evict() {
+	v.lib.cache().remove(&v.slot)
+	v.lib.rotation.remove(&v.turn)
+	delete(v.lib.views, v.place)
+}
+
+// forget drops what is known of the login's permissions and default schema. The lock is held.
+func (v *View) forget() {
+	v.private = false
+	v.schema.Store(nil)
+	v.told.Store(false)
+	v.askSchema.retryNow()
+	if c := v.current.Load(); c.key.private() {
+		c.used.Store(false) // the next request attaches the shared catalog
+	}
+}
+
+// attach returns the catalog that serves the login now. The lock is held.
+func (v *View) attach() *catalog {
+	key := catalogKey{Database: v.place.Database}
+	if v.private {
+		key = catalogKey(v.place)
+	}
+	c := v.current.Load()
+	if c == nil || c.key != key || c.evicted {
+		c = v.lib.catalog(key)
+		v.current.Store(c)
+	}
+	return c
+}
+
+// use records that a request depends on the view, and returns its catalog. login may be nil. The
+// lock is held.
+func (v *View) use(login Login) *catalog {
+	if login != nil {
+		v.login = login
+	}
+	c := v.attach()
+	if c.evicted { // the cache is too small for it
+		return c
+	}
+	if v.login != nil || c.readers.user == nil {
+		c.readers.user = v
+	}
+	c.used.Store(true)
+	v.lib.cache().touch(&v.slot)
+	v.lib.cache().touch(&c.slot)
+	v.lib.keepChecking(c)
+	return c
+}
+
+// other returns the login's view of a database, and records its use; "" is this one. It takes the
+// lock for another one.
+func (v *View) other(database string) *View {
+	if database == "" || database == v.place.Database {
+		return v
+	}
+	defer v.lib.lock()()
+	p := v.place
+	p.Database = database
+	o := v.lib.view(p)
+	o.use(v.login)
+	return o
+}
+
+// defaultSchema returns the schema in which unqualified names resolve, "" for any. ok is false if
+// the server must be asked first.
+func (v *View) defaultSchema(n *names) (schema string, ok bool) {
+	if !n.severalSchemas || v.place.User == "" {
+		return "", true
+	}
+	if s := v.schema.Load(); s != nil {
+		return *s, true
+	}
+	return "", false
+}
+
+// names returns the names for a request that began after an event.
+func (v *View) names(event uint64) *statement.Names {
+	c := v.current.Load()
+	switch n := c.names.Load(); {
+	case n == nil:
+		return nil
+	case c.validAt(event):
+		return n.current
+	default:
+		return n.doubtful
+	}
+}
+
+// get returns a summary for a request that began after an event, nil if there is none.
+func (v *View) get(triggers bool, name statement.ObjectName, event uint64) *statement.Module {
+	if len(name.Database) > 0 {
+		v = v.other(tds.DecodeUTF16(name.Database))
+	}
+	c := v.current.Load()
+	if !c.validAt(event) {
+		return nil
+	}
+	n := c.names.Load()
+	if n == nil { // it was evicted just now
+		return nil
+	}
+	if triggers && !n.current.Has(name.Name) {
+		return nothing
+	}
+	schema, ok := v.defaultSchema(n)
+	if !ok && len(name.Schema) == 0 {
+		return nil
+	}
+	var room [160]byte
+	m, _ := c.get(appendKeyOf(room[:0], triggers, name, schema))
+	return m
+}
+
+func (v *View) known(ref statement.Reference, event uint64) *statement.Module {
+	return v.get(ref.Triggers, statement.ObjectName{Database: utf16Of(ref.Database), Schema: utf16Of(ref.Schema), Name: utf16Of(ref.Name)}, event)
+}
+
+// resolve returns the lookup that a reference needs, if any. Where that depends on the default
+// schema, it returns the task that asks for it instead. The lock is held.
+func (v *View) resolve(c *catalog, ref statement.Reference, now time.Time) (l lookup, needed bool, first *task) {
+	n := c.names.Load()
+	if n == nil || ref.Triggers && !n.current.Has(utf16Of(ref.Name)) {
+		return l, false, nil
+	}
+	schema, ok := v.defaultSchema(n)
+	if !ok && ref.Schema == "" {
+		return l, false, &v.askSchema
+	}
+	ref.Database = ""
+	l = newLookup(ref, schema)
+	return l, c.lacks(l, now), nil
+}
+
+// progress is work that a caller can wait for. The zero value means that there is none.
+type progress struct {
+	done  <-chan struct{} // closed when an attempt has ended
+	since time.Time       // when it was first asked for
+}
+
+func (p progress) or(other progress) progress {
+	if p.done != nil {
+		return p
+	}
+	return other
+}
+
+// maxWanted bounds the references that wait for a catalog's next reading. Callers ask again for
+// what is left out.
+const maxWanted = 1024
+
+// request starts the work that a request needs which began after an event: a check of the database,
+// and the lookups of some references. It returns one part that is in progress. If there is none,
+// the rest is known or backing off after a failure.
+func (v *View) request(refs []statement.Reference, event uint64, how priority) (p progress) {
+	byView := map[*View][]statement.Reference{v: nil}
+	for _, ref := range refs {
+		o := v.other(ref.Database)
+		byView[o] = append(byView[o], ref)
+	}
+	defer v.lib.lock()()
+	for o, refs := range byView {
+		p = p.or(o.requestOwn(refs, event, how))
+	}
+	return p
+}
+
+func (v *View) requestOwn(refs []statement.Reference, event uint64, how priority) (p progress) {
+	c, now := v.use(nil), time.Now()
+	if c.evicted {
+		return p
+	}
+	valid := c.validAt(event)
+	reads := !valid
+	for _, ref := range refs {
+		if valid {
+			_, needed, first := v.resolve(c, ref, now)
+			if first != nil {
+				p = p.or(v.lib.submit(first, how))
+			}
+			if !needed {
+				continue
+			}
+		}
+		if c.wanted == nil {
+			c.wanted = map[want]struct{}{}
+		}
+		if reads = true; len(c.wanted) < maxWanted {
+			c.wanted[want{v, ref}] = struct{}{}
+		}
+	}
+	if reads {
+		p = v.lib.submit(&c.read, how).or(p)
+	}
+	return p
+}
+
+// searchProgress returns the search that a request should wait for, if there is one.
+func (v *View) searchProgress() progress {
+	c := v.current.Load()
+	if !c.searching.Load() {
+		return progress{}
+	}
+	defer v.lib.lock()()
+	return c.search.progress()
+}
+
+// schemaJob asks for a login's default schema.
+type schemaJob View
+
+func (j *schemaJob) run(ctx context.Context, w *worker) error {
+	v := (*View)(j)
+	unlock := v.lib.lock()
+	login := v.login
+	unlock()
+	var rows []string
+	err := w.with(ctx, reader{login: login}, v.place.Database, func(ask asker) (err error) {
+		rows, err = ask(schemaQuery(v.place.Database))
+		return err
+	})
+	if err != nil && (transient(err) || v.schema.Load() != nil) {
+		return err
+	}
+	schema, _ := tagged(rows, rowSchema) // without it, a name stands for that object in every schema
+	defer v.lib.lock()()
+	if old := v.schema.Swap(&schema); old != nil && *old != schema {
+		v.current.Load().version.Store(v.lib.cache().versions.Add(1))
+	}
+	v.lib.keepAsking(v)
+	return nil
+}
+
+// report calls Library.Hidden for the view's first unreadable procedure.
+func (v *View) report(hidden string) {
+	if v.lib.Hidden != nil && v.place.User != "" && !v.told.Swap(true) {
+		v.lib.Hidden(v.place, hidden)
+	}
+}

@@ -1,0 +1,129 @@
+package storedcode
+
+import (
+	"context"
+	"time"
+)
+
+// Login opens connections for catalog queries. Each counts towards the bucket's limit, and is in
+// the state of a new session.
+type Login interface {
+	// User returns the login's name.
+	User() string
+	// Connect returns a connection. A client's login ignores database. The bucket's logs in to
+	// it, or with "" to its default database; if the server rejects that, the error wraps
+	// ErrCredentials or ErrDatabase.
+	Connect(ctx context.Context, database string) (Conn, error)
+}
+
+// Conn is a connection of a Login.
+type Conn interface {
+	// Query runs the Batch of a query that selects one column of text. If the server refuses it,
+	// the error wraps a *tds.ServerError, ErrNoResult or ErrTooLong.
+	Query(ctx context.Context, query string) (rows []string, err error)
+	// Serves reports whether the connection is still usable, and equivalent to the one that
+	// Connect would return.
+	Serves(l Login, database string) bool
+	Release()
+}
+
+const (
+	// queryTimeout ends a lookup, a check or the wait for a connection. No query waits long for a
+	// lock, so this is for servers that hang.
+	queryTimeout = 5 * time.Second
+	// searchTimeout ends a search of all definitions.
+	searchTimeout = 5 * time.Minute
+	// maxLease is how long a busy worker keeps a connection, so that the bucket can retire it.
+	maxLease = time.Second
+)
+
+// asker runs a query of this package.
+type asker func(query string) (rows []string, err error)
+
+// worker runs tasks until none is left. It keeps its connection from one to the next where it can.
+type worker struct {
+	lib     *Library
+	conn    Conn
+	leased  time.Time
+	awaited bool          // a request has asked for the current task
+	timeout time.Duration // of its queries
+	problem *Problem      // its latest failure
+	spent   time.Duration // in queries, by all tasks
+}
+
+func (w *worker) run(ctx context.Context) {
+	defer w.release()
+	l := w.lib
+	unlock := l.lock()
+	for {
+		size, _ := l.pool()
+		t, slow := l.scheduler.next(maxWorkers(size))
+		if t == nil {
+			unlock()
+			return
+		}
+		w.awaited, w.timeout, w.problem = t.priority != routine, queryTimeout, nil
+		unlock()
+		err := t.job.run(ctx, w)
+		unlock = l.lock()
+		l.finish(t, slow, err)
+	}
+}
+
+// with calls f with a connection of a reader. database is the one that f reads.
+func (w *worker) with(ctx context.Context, r reader, database string, f func(asker) error) error {
+	return f(func(query string) ([]string, error) {
+		rows, err := w.ask(ctx, r, query)
+		if err != nil && ctx.Err() == nil {
+			w.fail(r, database, err)
+		}
+		return rows, err
+	})
+}
+
+func (w *worker) ask(ctx context.Context, r reader, query string) ([]string, error) {
+	if w.conn != nil && (!w.conn.Serves(r.login, r.database) || time.Since(w.leased) > maxLease) {
+		w.release()
+	}
+	if w.conn == nil {
+		if err := w.connect(ctx, r); err != nil {
+			return nil, connectError{err}
+		}
+	}
+	if w.lib.Queried != nil {
+		w.lib.Queried(w.awaited)
+	}
+	ctx, cancel := context.WithTimeout(ctx, w.timeout)
+	defer cancel()
+	begun := time.Now()
+	defer func() { w.spent += time.Since(begun) }()
+	return w.conn.Query(ctx, query)
+}
+
+func (w *worker) connect(ctx context.Context, r reader) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	defer w.lib.holds.connecting()()
+	if r.bucket != nil {
+		w.conn, err = r.bucket.connect(ctx, r.database)
+	} else {
+		w.conn, err = r.login.Connect(ctx, "")
+	}
+	w.leased = time.Now()
+	return err
+}
+
+// fail reports a failure of the current task.
+func (w *worker) fail(r reader, database string, err error) {
+	w.problem = &Problem{Database: database, User: r.login.User(), Err: err, At: time.Now()}
+	if w.lib.Failed != nil {
+		w.lib.Failed(*w.problem)
+	}
+}
+
+func (w *worker) release() {
+	if w.conn != nil {
+		w.conn.Release()
+		w.conn = nil
+	}
+}
