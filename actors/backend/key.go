@@ -33,6 +33,15 @@ type Key struct {
 	Server string
 }
 
+// Login returns k without what differs between drivers and applications. Connections that agree in
+// the rest have the same permissions on the same server.
+func (k Key) Login() Key {
+	if !k.Transaction { // the bucket's login keeps to its own connections
+		return k
+	}
+	return Key{User: k.User, Database: k.Database, TypeFlags: k.TypeFlags & tds.LoginReadOnlyIntent, Transaction: true, Server: k.Server}
+}
+
 // Match is what clients must have in common to share backend connections, of
 // the names that a server shows but does not act on.
 type Match struct {

@@ -14,19 +14,39 @@ const backgroundWait = 10 * time.Second
 // nextBackground returns the first background request that can be served, or nil.
 func (c *chooser) nextBackground() *Request {
 	for _, r := range c.queue.background {
-		if c.canServe(r) {
+		if c.idleForBackground(r) != nil || c.mayLogIn && c.mayOpen(r) {
 			return r
 		}
 	}
 	return nil
 }
 
-// prefersLogin reports whether r should use a free slot, because it is a background request and
-// could otherwise only take the connection that a client has used last. idle may be nil.
-func (s *state) prefersLogin(r *Request, idle *idleStack) bool {
-	if !r.Background || idle != nil && (len(idle.conns) > 1 || len(idle.conns) == 1 && idle.conns[0].Session.Owner == 0) {
-		return false
+// idleForBackground returns idle connections that r can use if it is a background request, or nil.
+// Those of any driver will do. It prefers one that no client has used since its reset, and prefers
+// a free slot to the only idle connection.
+func (s *state) idleForBackground(r *Request) (best *idleStack) {
+	if !r.Background || !s.proven(r, s.now) {
+		return nil
 	}
+	login, idle := r.Key.Login(), 0
+	for _, stack := range s.conns.idle.byKey {
+		if len(stack.conns) == 0 || stack.conns[0].Key.Login() != login {
+			continue
+		}
+		if stack.conns[stack.forBackground()].Session.Owner == 0 {
+			return stack
+		}
+		if idle += len(stack.conns); best == nil || len(stack.conns) > len(best.conns) {
+			best = stack
+		}
+	}
+	if idle == 1 && s.hasFreeSlotFor(r) {
+		return nil
+	}
+	return best
+}
+
+func (s *state) hasFreeSlotFor(r *Request) bool {
 	return s.conns.open < s.limit() && s.mayOpen(r) && !s.rateLimited()
 }
 

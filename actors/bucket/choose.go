@@ -48,7 +48,7 @@ func (c *chooser) survey() bool {
 	c.mayLogIn = (open < limit || open == limit && c.conns.idle.spare() > 0) &&
 		!c.reach.loginsTaken(c.set.MaxParallelLogins) && !c.rateLimited()
 	c.reusable = c.queue.groups.match(&c.conns.idle)
-	return c.mayLogIn || c.reusable
+	return c.mayLogIn || c.reusable || len(c.queue.background) > 0
 }
 
 // canReuse reports whether r can have an idle connection now.

@@ -55,7 +55,7 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 
 func (s *state) warmFits(r *Request, now time.Time) bool {
 	in := s.conns.idle.stack(&r.Key)
-	return !r.Dedicated && in != nil && len(in.conns) > 0 && !s.keptFrom(in, r) && s.proven(r, now) && !s.prefersLogin(r, in)
+	return !r.Dedicated && !r.Background && in != nil && len(in.conns) > 0 && !s.keptFrom(in, r) && s.proven(r, now)
 }
 
 // keptFrom reports whether r has to wait though connections of its key are idle.
@@ -75,6 +75,9 @@ func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok 
 	}
 	if s.warmFits(r, now) {
 		return s.grant(r, s.conns.idle.takeFor(r), true), true
+	}
+	if in := s.idleForBackground(r); in != nil {
+		return s.grant(r, s.conns.idle.takeFrom(in, r), true), true
 	}
 	if s.throttled(r, now) {
 		return s.refuse(r, errThrottled), true

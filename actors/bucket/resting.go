@@ -201,7 +201,7 @@ func (s *state) recall(l *Lease, now time.Time) []effect {
 // recallFor takes back a connection that r could use, that which has rested
 // longest; or all if there is none, for another one may have to make room.
 func (s *state) recallFor(r *Request, now time.Time) []effect {
-	if s.conns.rests.n.Load() == 0 || s.warmFits(r, now) || s.prefersLogin(r, s.conns.idle.stack(&r.Key)) {
+	if s.conns.rests.n.Load() == 0 || s.warmFits(r, now) || r.Background && (s.hasFreeSlotFor(r) || s.idleForBackground(r) != nil) {
 		return nil
 	}
 	var longest *Lease

@@ -200,6 +200,13 @@ func startNode(t testing.TB, address string, change func(*setup)) *node {
 		n.srv.Encryption = cmp.Or(o.encryption, tds.OfferFull)
 		n.srv.SetTLS(&tls.Config{Certificates: []tls.Certificate{n.cert}})
 	}
+	if t := o.transaction; t != nil && t.StoredCode != nil {
+		t.StoredCode.Pool = func() (size, inUse int) { return o.limit, int(n.governor.Gauges.InUse()) }
+		t.QueueTimeout = o.queue.Timeout
+		if t.StoredCode.Budget == nil { // routine checks would upset the counts of resets and logins
+			t.StoredCode.Budget = func() float64 { return 0 }
+		}
+	}
 	bm := &BucketMetrics{Cancels: new(count), QuerySeconds: &n.queries, ServerPackets: &count{}, Errors: n.errors.of, Failing: &n.failing, RoundTrips: o.roundTrips}
 	if bm.RoundTrips == nil {
 		bm.RoundTrips = roundtrip.NewCounters(func(p roundtrip.Purpose, _ bool) roundtrip.Counter { return n.trips.of(p.String()) })
@@ -237,6 +244,9 @@ func startNode(t testing.TB, address string, change func(*setup)) *node {
 		n.listener.Close()
 		<-accepting
 		n.srv.KillAll(refusal.Draining)
+		if o.transaction != nil && o.transaction.StoredCode != nil {
+			o.transaction.StoredCode.Close()
+		}
 		ctx, cancel := context.WithTimeout(context.Background(), testwait.Timeout)
 		defer cancel()
 		if err := sys.Shutdown(ctx, nil); err != nil {

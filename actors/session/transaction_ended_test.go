@@ -6,7 +6,8 @@ import (
 	"sync"
 	"testing"
 
-	"sluice.internal/sluice.git/actors/modules"
+	"sluice.internal/sluice.git/internal/storedcode"
+	"sluice.internal/sluice.git/internal/testwait"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -72,18 +73,12 @@ func TestEndedWhilePreparing(t *testing.T) {
 		name, kill, request string
 		want                []string
 	}{
-		{"a question about triggers", "sys.objects", "INSERT t VALUES (1)", []string{"sys.objects", "sys.objects", "sys.objects", "INSERT"}}, // the third asks why the second failed
 		{"settings", "LOCK_TIMEOUT 7", "SELECT 1", []string{"LOCK_TIMEOUT 7", "LOCK_TIMEOUT 7"}},
 		{"a begin", "begin", "SELECT 1", []string{"begin", "begin"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			k := &killer{}
-			n := startNode(t, newServer(t, k.script()).Addr(), func(o *setup) {
-				transactionPooled(1)(o)
-				if c.kill == "sys.objects" {
-					o.transaction.Code = new(modules.Library)
-				}
-			})
+			n := startNode(t, newServer(t, k.script()).Addr(), transactionPooled(1))
 			a, b := n.connect(credentials()), n.connect(credentials())
 			switch c.kill {
 			case "LOCK_TIMEOUT 7":
@@ -101,11 +96,30 @@ func TestEndedWhilePreparing(t *testing.T) {
 			if r, err := a.Query(c.request); err != nil || r.Err() != nil || r.Rows != 1 {
 				t.Errorf("%v, %v, %d rows", err, r.Err(), r.Rows)
 			}
-			got := k.all()
-			if got = slices.DeleteFunc(got, func(w string) bool { return w == "sys.objects" && !slices.Contains(c.want, w) }); !slices.Equal(got, c.want) {
+			if got := k.all(); !slices.Equal(got, c.want) {
 				t.Errorf("the server heard %v, want %v", got, c.want)
 			}
 		})
+	}
+}
+
+// The end of a session in a catalog query does not concern any client, with or without state.
+func TestEndedInACatalogQuery(t *testing.T) {
+	t.Parallel()
+	for _, first := range []string{"SELECT 1", "CREATE TABLE #t (a int)"} {
+		k := &killer{}
+		n := startNode(t, newServer(t, k.script()).Addr(), func(o *setup) {
+			transactionPooled(2)(o)
+			o.transaction.StoredCode = new(storedcode.Library)
+		})
+		a := n.connect(credentials())
+		query(t, a, first)
+		k.kill("sys.objects")
+		query(t, a, "INSERT t VALUES (1)")
+		testwait.Until(t, "the catalog is read again", func() bool {
+			return len(slices.DeleteFunc(k.all(), func(w string) bool { return w != "sys.objects" })) > 1
+		})
+		query(t, a, "SELECT 1")
 	}
 }
 
@@ -114,13 +128,11 @@ func TestEndedWithStateWhilePreparing(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"INSERT t VALUES (1)", longText("INSERT t VALUES (1)")} {
 		k := &killer{}
-		n := startNode(t, newServer(t, k.script()).Addr(), func(o *setup) {
-			transactionPooled(1)(o)
-			o.transaction.Code = new(modules.Library)
-		})
+		n := startNode(t, newServer(t, k.script()).Addr(), transactionPooled(1))
 		a := n.connect(credentials())
 		query(t, a, "CREATE TABLE #t (a int)")
-		k.kill("sys.objects")
+		begins(t, a)
+		k.kill("begin")
 		r, err := a.Query(text)
 		if err != nil || r.Err() == nil || !strings.Contains(r.Err().Error(), "lost") {
 			t.Errorf("%d characters: %v, %v", len(text), err, r.Err())
@@ -199,12 +211,14 @@ func TestProcedureLateInALongBatch(t *testing.T) {
 // tables have some.
 func TestTriggerLateInALongBatch(t *testing.T) {
 	t.Parallel()
-	n, srv, _ := startPrepared(t, 1)
+	n, srv, _ := startPrepared(t, 2)
 	direct := connectDirectly(t, srv)
 	query(t, direct, "CREATE TABLE t (a int)")
 	query(t, direct, "CREATE TRIGGER sets ON t AFTER INSERT AS EXEC sp_set_session_context N'k', N'v'")
 	c, other := n.connect(credentials()), n.connect(credentials())
 	query(t, c, longText("SELECT 1 AS a")+"INSERT t VALUES (1)")
+	unpinned(t, n)
+	query(t, n.connect(credentials()), "CREATE TABLE #takes_one (a int)")
 	for i, client := range []*tdstest.Client{c, other, c} {
 		if r := query(t, client, "SELECT 1 AS a WHERE SESSION_CONTEXT(N'k') IS NOT NULL"); (r.Rows == 1) != (client == c) {
 			t.Errorf("request %d finds %d rows", i, r.Rows)

@@ -121,7 +121,7 @@ func TestTransactionHandlesOfOthersInText(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n, srv, _ := startPrepared(t, 1)
+			n, srv, _ := startPrepared(t, 1, func(o *setup) { o.transaction.StoredCode = nil }) // whose reading resets too
 			a, b := n.connect(credentials()), n.connect(credentials())
 			before := srv.Stats().Resets // of the reset check
 			rpc(t, a, tds.ProcPrepare, append(prepareParams("", "SELECT 41"), intParam(nil, 1)...))

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/actors/modules"
+	"sluice.internal/sluice.git/internal/storedcode"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
@@ -45,7 +45,7 @@ func startPrepared(t testing.TB, limit int, change ...func(*setup)) (*node, *san
 	pins := &pinsSeen{}
 	n := startNode(t, srv.Addr().String(), func(o *setup) {
 		transactionPooled(limit)(o)
-		o.transaction.Pins, o.transaction.Code = pins, new(modules.Library)
+		o.transaction.Pins, o.transaction.StoredCode = pins, new(storedcode.Library)
 		for _, f := range change {
 			f(o)
 		}

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/actors/modules"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/reclaim"
+	"sluice.internal/sluice.git/internal/storedcode"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
@@ -25,7 +25,7 @@ func startUnreadable(t *testing.T, limit int, o sandbox.Options) *node {
 	t.Cleanup(func() { _ = srv.Close() })
 	n := startNode(t, srv.Addr().String(), func(o *setup) {
 		transactionPooled(limit)(o)
-		o.transaction.Code, o.transaction.Idle = new(modules.Library), &reclaim.Clients{Least: 20 * time.Millisecond}
+		o.transaction.StoredCode, o.transaction.Idle = new(storedcode.Library), &reclaim.Clients{Least: 20 * time.Millisecond}
 	})
 	c := n.connect(credentials())
 	query(t, c, "CREATE PROCEDURE sealed WITH ENCRYPTION AS EXEC sp_set_session_context N'tenant', N'first'")

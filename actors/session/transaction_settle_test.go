@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/internal/testwait"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
@@ -33,8 +34,14 @@ func holds(t *testing.T, c *tdstest.Client, condition string) {
 	}
 }
 
-// A client is free as soon as its transaction ends, on a node that has read no code yet, and
-// finds its state again after another client has used the only connection.
+// unpinned waits until no client is pinned.
+func unpinned(t *testing.T, n *node) {
+	t.Helper()
+	testwait.Until(t, "no client is pinned", func() bool { return pinned(n) == "" })
+}
+
+// A client becomes free after its transaction without another request, on a node that has read no
+// code yet, and finds its state again after another client has used the only free connection.
 func TestSettledAtTheCommit(t *testing.T) {
 	t.Parallel()
 	const (
@@ -61,7 +68,7 @@ func TestSettledAtTheCommit(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n, srv, _ := startPrepared(t, 1, func(o *setup) { o.transaction.Linger = time.Millisecond })
+			n, srv, _ := startPrepared(t, 2, func(o *setup) { o.transaction.Linger = time.Millisecond })
 			direct := connectDirectly(t, srv)
 			for _, text := range []string{
 				"CREATE TABLE t (a int) CREATE TABLE audited (a int) INSERT t VALUES (1), (2), (3)",
@@ -73,9 +80,8 @@ func TestSettledAtTheCommit(t *testing.T) {
 			}
 			c, other := n.connect(credentials()), n.connect(credentials())
 			play(t, c, tt.steps...)
-			if got := pinned(n); got != "" {
-				t.Fatalf("pinned by %q", got)
-			}
+			unpinned(t, n)
+			query(t, n.connect(credentials()), "CREATE TABLE #takes_one (a int)")
 			holds(t, other, "SESSION_CONTEXT(N'tenant') IS NULL")
 			holds(t, c, tt.holds)
 		})

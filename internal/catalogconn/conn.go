@@ -28,7 +28,7 @@ type conn struct {
 // Serves implements storedcode.Conn. With failover hosts, each database may have its own server.
 func (c *conn) Serves(l storedcode.Login, database string) bool {
 	login, ok := l.(Login)
-	return ok && !c.broken && c.backend.Key.Server == "" && !c.backend.Retired() && login.Key(database) == c.key
+	return ok && !c.broken && c.backend.Key.Server == "" && !c.backend.Retired() && login.Key(database).Login() == c.key.Login()
 }
 
 // Query implements storedcode.Conn.
@@ -82,10 +82,16 @@ func cancel(socket net.Conn) {
 	}
 }
 
-// Release implements storedcode.Conn.
+// Release implements storedcode.Conn. It resets the connection first, so that the next request finds
+// it idle instead of opening another.
 func (c *conn) Release() {
-	how := bucket.Used
-	if c.broken {
+	how := bucket.Unused
+	switch {
+	case c.broken:
+		how = bucket.Broken
+	case c.backend.SingleClient():
+		how = bucket.Used // which closes it
+	case c.backend.Clean(context.Background()) != nil:
 		how = bucket.Broken
 	}
 	_ = c.governor.Tell(bucket.Release{Session: c.self.ID(), Lease: c.lease, How: how}) // else the death watch does it

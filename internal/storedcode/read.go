@@ -155,6 +155,8 @@ func (g *reading) nextBatch() (batch []*node) {
 		}
 		return fits
 	})
+	// In a fixed order, the same names make the same query, whichever of them were needed.
+	slices.SortFunc(batch, func(a, b *node) int { return strings.Compare(a.key(), b.key()) })
 	return batch
 }
 

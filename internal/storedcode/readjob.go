@@ -36,7 +36,9 @@ func (j *readJob) run(ctx context.Context, w *worker) error {
 		hidden, err = s.read(c.lookupsFor(wanted))
 		return err
 	})
-	c.conclude(w.problem, err, partial, checkDue)
+	if c.conclude(w.problem, err, partial, checkDue) {
+		w.then = c.startSearch
+	}
 	for want := range wanted {
 		if hidden != "" {
 			want.view.report(hidden)
@@ -68,8 +70,8 @@ func (c *catalog) lookupsFor(wanted map[want]struct{}) (needed, optional []looku
 	return needed, optional
 }
 
-// conclude records the outcome of a readJob, and starts a search if one is due.
-func (c *catalog) conclude(problem *Problem, err error, partial, checked bool) {
+// conclude records the outcome of a readJob, and reports whether a search is due.
+func (c *catalog) conclude(problem *Problem, err error, partial, checked bool) (search bool) {
 	defer c.lib.lock()()
 	c.expired.Store(false) // after a failure, the last good analysis applies again
 	own := c.databases[""]
@@ -86,9 +88,7 @@ func (c *catalog) conclude(problem *Problem, err error, partial, checked bool) {
 	if checked {
 		c.turn.fruitless = err != nil || own == nil || own.status != readable
 	}
-	if !c.evicted && err == nil {
-		c.startSearch()
-	}
+	return !c.evicted && c.searchDue && (err == nil || c.searching.Load())
 }
 
 // source is a catalog with the reader that fills it during one attempt.

@@ -47,6 +47,7 @@ type worker struct {
 	leased  time.Time
 	awaited bool          // a request has asked for the current task
 	timeout time.Duration // of its queries
+	then    func()        // submits a task that follows the current one, under the lock; may be nil
 	problem *Problem      // its latest failure
 	spent   time.Duration // in queries, by all tasks
 }
@@ -66,7 +67,16 @@ func (w *worker) run(ctx context.Context) {
 		unlock()
 		err := t.job.run(ctx, w)
 		unlock = l.lock()
-		l.finish(t, slow, err)
+		// The last task's clients can have its connection, if it is released before they wake.
+		if w.then == nil && !t.again && l.scheduler.runnable(maxWorkers(size)) == 0 {
+			unlock()
+			w.release()
+			unlock = l.lock()
+		}
+		if l.finish(t, slow, err); w.then != nil {
+			w.then()
+			w.then = nil
+		}
 	}
 }
 

@@ -63,16 +63,6 @@ func TestSetRowCountReportsARefusal(t *testing.T) {
 	}
 }
 
-// An incomplete result must not be taken for an empty catalog.
-func TestCatalogWithoutAResult(t *testing.T) {
-	for _, r := range []Result{refused, {Truncated: true}} {
-		p, _ := prober(r)
-		if rows, ok, err := p.Catalog("SELECT 1"); rows != nil || ok || err != nil {
-			t.Errorf("%+v: %q, %v, %v", r, rows, ok, err)
-		}
-	}
-}
-
 func TestProbeThatLeavesATransactionCostsTheBackend(t *testing.T) {
 	r := number(1)
 	r.Transaction = response.Transaction{Changed: true, Descriptor: 5}

@@ -81,6 +81,9 @@ func (p *Pool) awaitCode(r *request) (waited bool, err error) {
 		}
 		p.analyzeAgain(r, false)
 	}
+	if r.effects()&(statement.NeedsError|statement.NeedsRowCount) != 0 {
+		return waited, nil // the lookup could reset the backend that has these values
+	}
 	deadline := time.Now().Add(storedcode.MaxWait)
 	for range 2 { // the first definitions may reveal more references
 		lookup := p.lookUp(r)

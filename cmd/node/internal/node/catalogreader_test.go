@@ -94,21 +94,22 @@ func TestBucketLoginUnderABurst(t *testing.T) {
 	}
 }
 
-// Clients that commit before the reader has a connection stay pinned, and are released
+// Clients that commit before their code has been read keep their connections, and are released
 // while they are idle, unless their code did leave something.
 func TestIdleClientsAreReleasedAfterTheLookup(t *testing.T) {
 	t.Parallel()
-	n := nodetest.Start(t, readerConfig(executeOnlyServer(t), 3, nodetest.Password))
-	quiet, opener, other := n.Conn(t, "app1"), n.Conn(t, "app1"), n.Conn(t, "app1")
+	s := executeOnlyServer(t)
+	n := nodetest.Start(t, readerConfig(s, 4, nodetest.Password))
+	quiet, opener := n.Conn(t, "app1"), n.Conn(t, "app1")
 	executeAll(t, quiet, "BEGIN TRAN")
 	executeAll(t, opener, "BEGIN TRAN")
-	executeAll(t, other, "BEGIN TRAN") // gets the reader's connection, once that is no longer held
+	locked := s.SetCatalogFault(sandbox.CatalogFault{LockTimeout: true})
 	executeAll(t, quiet, "EXEC usp_3", "COMMIT")
 	executeAll(t, opener, "EXEC opens", "COMMIT")
 	if got := pinsOf(t, n); got != "unseen_code" {
 		t.Errorf("pins before the lookup: %q", got)
 	}
-	executeAll(t, other, "COMMIT")
+	locked.Release()
 	nodetest.Eventually(t, "only the open key pins", func() bool { return pinsOf(t, n) == "open_key" && n.InUse() == 1 })
 }
 

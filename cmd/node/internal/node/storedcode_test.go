@@ -235,7 +235,7 @@ func TestChangedDefinitions(t *testing.T) {
 	}
 }
 
-// In a transaction nothing is asked. What ran there is read when it is over, and
+// In a transaction no request waits for a lookup. What ran there is read meanwhile, and
 // what a client changes through the node counts at once.
 func TestStoredCodeInTransactions(t *testing.T) {
 	t.Parallel()
@@ -247,9 +247,7 @@ func TestStoredCodeInTransactions(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got := pinsOf(t, n); got != c[1] {
-			t.Errorf("%s: pins %q", c[0], got)
-		}
+		nodetest.Eventually(t, c[0]+" is read", func() bool { return pinsOf(t, n) == c[1] })
 	}
 	b := n.Conn(t, "app1")
 	for _, text := range []string{"ALTER PROCEDURE quiet AS SELECT 1 AS a INTO ##left_over", "EXEC quiet"} {
