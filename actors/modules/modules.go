@@ -94,7 +94,7 @@ func (l *Library) failed(p storedcode.Problem) {
 }
 
 // Shelf returns the stored code of a place.
-func (l *Library) Shelf(p Place) *Shelf { return &Shelf{lib: l.Core(), place: p} }
+func (l *Library) Shelf(p Place) *Shelf { return &Shelf{lib: l.Core(), place: p, lent: new(loan)} }
 
 // ReaderShelf returns a shelf that only the Reader fills. An unqualified name stands for that
 // object in every schema.

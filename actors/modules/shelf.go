@@ -3,6 +3,7 @@ package modules
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,8 +18,11 @@ type Shelf struct {
 	lib    *storedcode.Library
 	place  Place
 	looked atomic.Int64 // when Look last returned, in Unix nanoseconds
-	lent   loan
+	lent   *loan
 }
+
+// maxOthers bounds the other databases that Look checks.
+const maxOthers = 32
 
 // loan is the storedcode.Login of a Shelf: the Ask of the call that is in progress.
 type loan struct {
@@ -27,6 +31,8 @@ type loan struct {
 	user string
 	ask  Ask
 	err  error
+
+	others []string // databases that Read was asked for, the latest last; guarded by call
 }
 
 var errNoAsk = errors.New("modules: no call is in progress that could run a query")
@@ -38,6 +44,11 @@ func (l *loan) User() string {
 }
 
 func (l *loan) Connect(context.Context, string) (storedcode.Conn, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.ask == nil { // so that the login of another shelf is tried
+		return nil, errNoAsk
+	}
 	return &askConn{login: l, release: func() {}, ask: func(sql string) (rows []string, told bool, err error) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -102,12 +113,27 @@ func (s *Shelf) Outdated(now time.Time) bool { return s.Due(now.Add(-queriesTrus
 // Look asks whether any of the code has changed, and forgets all of it if so.
 func (s *Shelf) Look(ask Ask) error {
 	defer func() { s.looked.Store(time.Now().UnixNano()) }()
-	return s.with(ask, func(k *storedcode.Client) { k.Check() })
+	return s.with(ask, func(k *storedcode.Client) {
+		k.Check()
+		for _, database := range s.lent.others {
+			s.borrower(database).Check()
+		}
+	})
 }
 
 // Read fetches code that was not known, and all that it calls. What fails to be read stays unknown.
 func (s *Shelf) Read(refs []statement.Reference, ask Ask) error {
-	return s.with(ask, func(k *storedcode.Client) { k.Read(refs) })
+	return s.with(ask, func(k *storedcode.Client) {
+		for _, ref := range refs {
+			if ref.Database == "" || ref.Database == s.place.Database {
+				continue
+			}
+			s.borrower(ref.Database)
+			s.lent.others = append(slices.DeleteFunc(s.lent.others, func(o string) bool { return o == ref.Database }), ref.Database)
+			s.lent.others = s.lent.others[max(len(s.lent.others)-maxOthers, 0):]
+		}
+		k.Read(refs)
+	})
 }
 
 // ReadAt is the same as Read.
@@ -117,11 +143,16 @@ func (s *Shelf) with(ask Ask, f func(*storedcode.Client)) error {
 	s.lent.call.Lock()
 	defer s.lent.call.Unlock()
 	_ = s.lent.lend(s.place.User, ask)
-	k := s.client()
-	defer k.Close()
-	k.Lend(&s.lent)
-	f(k)
+	f(s.borrower(s.place.Database))
 	return s.lent.lend(s.place.User, nil)
+}
+
+// borrower returns a look at a database, whose queries use the Ask of the call in progress.
+func (s *Shelf) borrower(database string) *storedcode.Client {
+	k := new(storedcode.Client)
+	k.Begin(s.lib, storedcode.Place{User: s.place.User, Home: s.place.Home, Database: database}, nil)
+	k.Lend(s.lent)
+	return k
 }
 
 // Request has the library's Reader fetch refs. The channels are closed when that work has ended,

@@ -74,13 +74,16 @@ func (c *Cache) remove(s *slot) {
 	}
 }
 
+// minValues stay cached whatever their size. Otherwise code that does not fit could never be known.
+const minValues = 16
+
 // trim evicts the least recently used values until the rest fits.
 func (c *Cache) trim() {
 	limit := c.MaxBytes
 	if limit == 0 {
 		limit = DefaultCacheBytes
 	}
-	for c.bytes > limit {
+	for c.bytes > limit && c.lru.Len() > minValues {
 		c.lru.Back().Value.(cached).evict()
 	}
 }

@@ -86,7 +86,7 @@ func (k *Client) Triggers(n statement.ObjectName) *statement.Module { return k.g
 
 func (k *Client) get(triggers bool, n statement.ObjectName) *statement.Module {
 	m := k.view.get(triggers, n, k.event)
-	if k.uncommittedCode() && m != nothing {
+	if k.uncommittedCode() && (!triggers || m != nothing) {
 		return nil
 	}
 	return m
@@ -159,7 +159,7 @@ func (l *Lookup) advance() bool {
 // Wait returns when the lookup has succeeded or failed, at the deadline, or once one of its stages
 // is older than MaxWait. It returns false as soon as stop has a value. The lookup goes on regardless.
 func (l *Lookup) Wait(deadline time.Time, stop <-chan struct{}) bool {
-	for more := true; more; more = l.advance() {
+	for stage := 0; stage == 0 || stage < maxStages && l.advance(); stage++ {
 		timeout := time.NewTimer(min(time.Until(deadline), time.Until(l.pending.since.Add(MaxWait))))
 		select {
 		case <-l.pending.done:

@@ -4,13 +4,32 @@ import "sluice.internal/sluice.git/actors/statement"
 
 // These methods serve callers that wait for the catalog however long it takes.
 
-// Lend makes a login the one that reads the client's place.
+// Lend makes a login the one that reads the client's place. Attempts that began without it end
+// first, and their failures cause no pause.
 func (k *Client) Lend(login Login) {
-	defer k.view.lib.lock()()
-	k.view.use(login)
+	v := k.view
+	unlock := v.lib.lock()
+	c := v.use(login)
+	unlock()
+	for _, t := range []*task{&c.read, &c.search, &v.askSchema} {
+		unlock = v.lib.lock()
+		p := t.progress()
+		unlock()
+		p.wait()
+		unlock = v.lib.lock()
+		t.retryNow()
+		unlock()
+	}
 }
 
-// Check checks the database for changes, and returns when that has succeeded or failed.
+func (p progress) wait() {
+	if p.done != nil {
+		<-p.done
+	}
+}
+
+// Check checks the database for changes, and asks for the default schema if that is needed. It
+// returns when both have succeeded or failed.
 func (k *Client) Check() {
 	l := k.view.lib
 	unlock := l.lock()
@@ -18,10 +37,16 @@ func (k *Client) Check() {
 	c.checkDue = true
 	p := l.submit(&c.read, requested)
 	unlock()
-	if p.done != nil {
-		<-p.done
-	}
+	p.wait()
 	k.Read(nil)
+	if n := k.view.current.Load().names.Load(); n != nil {
+		if _, known := k.view.defaultSchema(n); !known {
+			unlock = l.lock()
+			p = l.submit(&k.view.askSchema, requested)
+			unlock()
+			p.wait()
+		}
+	}
 }
 
 // Read returns when one attempt has been made to read some code.

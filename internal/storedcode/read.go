@@ -2,6 +2,7 @@ package storedcode
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -207,6 +208,9 @@ func (g *reading) fetch(batch []*node) error {
 		return ErrPermission
 	}
 	for i, n := range batch {
+		if n.optional && slices.ContainsFunc(found[i], func(d definition) bool { return !d.shown }) {
+			found[i] = nil // it is reported when a client calls it
+		}
 		n.exists = len(found[i]) > 0
 		n.failed = n.optional && !n.exists
 	}
@@ -218,6 +222,10 @@ func (g *reading) fetch(batch []*node) error {
 			if err := g.absent(n); err != nil {
 				return err
 			}
+		}
+		if n.exists && n.scope == inMaster { // read it as master's code, which checks then cover
+			n.alias(g.node(lookup{scope: inSchema, database: "master", schema: "dbo", name: n.name}))
+			found[i] = nil
 		}
 		for _, def := range found[i] {
 			if g.overBudget() {
@@ -241,7 +249,7 @@ func (g *reading) retry(batch []*node, err error) {
 			n.fetched, n.fixed = true, g.unreadable(n, "", "is not visible"+remedies)
 		case len(batch) > 1 && !n.optional:
 			n.alone, g.pending = true, append(g.pending, n)
-		case err != nil && !transient(err) && !closed(err) && !n.optional:
+		case err != nil && !transient(err) && !closed(err) && !errors.Is(err, ErrNoResult) && !n.optional:
 			n.fetched, n.provisional = true, true
 			if n.fixed = statement.Trusted(); !n.triggers {
 				n.fixed = g.unreadable(n, n.schema, "cannot be read: "+err.Error())
@@ -350,7 +358,7 @@ func (g *reading) add(n *node, d definition) {
 		if d.kind != "PC" && d.kind != "X" {
 			why = "is encrypted or hidden" + remedies
 		}
-		if m = g.unreadable(n, d.schema, why); !m.Harmless() && !n.optional {
+		if m = g.unreadable(n, d.schema, why); !m.Harmless() {
 			g.hidden = cmp.Or(g.hidden, d.schema+"."+n.name+": "+why)
 		}
 	default:

@@ -93,11 +93,15 @@ func (c *catalog) withReader(ctx context.Context, w *worker, f func(reader, aske
 	if try(bucket) {
 		return err
 	}
-	bucketAnswered := errors.Is(err, ErrPermission)
+	if errors.Is(err, ErrPermission) { // it has opened the database, so this refusal counts at once
+		unlock := c.lib.lock()
+		c.readers.bucketRefusals.add(time.Now())
+		unlock()
+	}
 	if try(clients) || len(limited) == 0 {
 		return err
 	}
-	if again, _ := c.candidates(time.Now()); !bucketAnswered && try(again) {
+	if again, _ := c.candidates(time.Now()); try(again) {
 		return err
 	}
 	if !c.key.private() {
@@ -129,8 +133,10 @@ func (c *catalog) readBy(r reader, bucketWays int) {
 }
 
 func (r *refusals) add(now time.Time) {
-	r.until = now.Add(backoff(permissionsLast, r.count, lastLockout))
-	r.count++
+	if !now.Before(r.until) {
+		r.until = now.Add(backoff(permissionsLast, r.count, lastLockout))
+		r.count++
+	}
 }
 
 // handOver gives private catalogs to logins that cannot read the shared one.
@@ -142,8 +148,9 @@ func (c *catalog) handOver(limited []reader, bucketRefused bool) {
 	}
 	for _, r := range limited {
 		v := r.view
-		if choice.proven == v {
+		if choice.proven == v { // others must not rely on what it has read
 			choice.proven = nil
+			c.changed(c.lib.events.Add(1))
 		}
 		if choice.user == v {
 			choice.user = nil

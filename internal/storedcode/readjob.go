@@ -18,7 +18,7 @@ func (j *readJob) run(ctx context.Context, w *worker) error {
 	unlock := c.lib.lock()
 	wanted, checkDue := c.wanted, c.checkDue
 	c.wanted, c.checkDue = nil, false
-	idle := c.evicted || len(wanted) == 0 && !checkDue && c.validAt(c.lib.events.Load())
+	idle := c.evicted || c.readers.user == nil || len(wanted) == 0 && !checkDue && c.validAt(c.lib.events.Load())
 	unlock()
 	if idle {
 		return nil
@@ -78,6 +78,7 @@ func (c *catalog) conclude(problem *Problem, err error, partial, checked bool) (
 	switch {
 	case problem != nil:
 		c.problem = problem
+	case errors.Is(err, errNoLogin) && c.problem != nil: // which says why the bucket's login is pausing
 	case err != nil:
 		c.problem = &Problem{Database: c.key.Database, Err: err, At: time.Now()}
 	case partial && own != nil && own.status == readable && !own.permitted:
@@ -113,7 +114,7 @@ func (s source) check(name string, old *database, likelyChanged bool) (*database
 	}
 	// A database that was readable, or that has clients, is away rather than closed to the login.
 	wasOpen := old != nil && old.status == readable
-	if name == "" && (d.status == inaccessible || d.status == nonexistent) && (wasOpen || s.reader.view == nil || s.reader.view.clients.Load() > 0) ||
+	if name == "" && (d.status == inaccessible || d.status == nonexistent) && (wasOpen || s.reader.view == nil || s.reader.view.opensDatabase()) ||
 		d.status == inaccessible && wasOpen {
 		return nil, errUnavailable
 	}

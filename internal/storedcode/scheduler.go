@@ -3,6 +3,8 @@ package storedcode
 import (
 	"container/list"
 	"context"
+	"errors"
+	"slices"
 	"time"
 )
 
@@ -36,6 +38,7 @@ type job interface {
 type task struct {
 	job  job
 	slow bool // it is expected to take long
+	hung bool // its last attempt has timed out
 
 	lane     *list.List // in which it is queued; nil: it is not
 	element  *list.Element
@@ -50,7 +53,7 @@ type task struct {
 
 func (t *task) progress() progress { return progress{t.done, t.since} }
 
-func (t *task) retryNow() { t.failures, t.retryAt = 0, time.Time{} }
+func (t *task) retryNow() { t.retryAt = time.Time{} }
 
 // end wakes those who wait for the task's attempt.
 func (t *task) end() {
@@ -58,10 +61,11 @@ func (t *task) end() {
 	t.done, t.running, t.again, t.priority = nil, false, false, routine
 }
 
-// scheduler orders the tasks of a library. Slow tasks, and those that failed last time, get at most
-// half of the workers, so that locked or hanging databases cannot occupy all of them.
+// scheduler orders the tasks of a library by priority. One that failed last time ranks as routine.
+// Slow and hanging tasks get at most half of the workers, so that they cannot occupy all of them.
 type scheduler struct {
-	urgent, normal, slow list.List // of *task
+	quick                [blocking + 1]list.List // of *task, by priority
+	slow                 list.List
 	workers, slowWorkers int
 	busy                 int // workers that run a task
 }
@@ -93,12 +97,12 @@ func (l *Library) submit(t *task, p priority) progress {
 }
 
 func (s *scheduler) enqueue(t *task) {
-	lane := &s.normal
+	lane := &s.quick[t.priority]
 	switch {
-	case t.slow || t.failures > 0:
+	case t.slow || t.hung:
 		lane = &s.slow
-	case t.priority == blocking:
-		lane = &s.urgent
+	case t.failures > 0:
+		lane = &s.quick[routine]
 	}
 	if t.lane != lane {
 		s.dequeue(t)
@@ -117,27 +121,31 @@ func (s *scheduler) slowRoom(workers int) int { return max(max(workers/2, 1)-s.s
 
 // runnable returns how many queued tasks could start now.
 func (s *scheduler) runnable(workers int) int {
-	return s.urgent.Len() + s.normal.Len() + min(s.slow.Len(), s.slowRoom(workers))
+	return s.queued() - max(s.slow.Len()-s.slowRoom(workers), 0)
+}
+
+// lanes returns the queues, the most urgent first.
+func (s *scheduler) lanes() [4]*list.List {
+	return [...]*list.List{&s.quick[blocking], &s.quick[requested], &s.quick[routine], &s.slow}
+}
+
+func (s *scheduler) queued() (n int) {
+	for _, lane := range s.lanes() {
+		n += lane.Len()
+	}
+	return n
 }
 
 // next starts the next task for a worker, given the allowed number of workers. It returns nil if the
 // worker must exit. With several workers, one serves the slow lane first, so that it always advances.
 func (s *scheduler) next(workers int) (t *task, slow bool) {
-	var lane *list.List
-	switch slowReady := s.slow.Len() > 0 && s.slowRoom(workers) > 0; {
-	case s.workers > workers:
-	case slowReady && s.slowWorkers == 0 && s.workers > 1:
-		lane = &s.slow
-	case s.urgent.Len() > 0:
-		lane = &s.urgent
-	case s.normal.Len() > 0:
-		lane = &s.normal
-	case slowReady:
-		lane = &s.slow
-	}
-	if lane == nil {
+	if s.workers > workers || s.runnable(workers) == 0 {
 		s.workers--
 		return nil, false
+	}
+	lanes, lane := s.lanes(), &s.slow
+	if s.slow.Len() == 0 || s.slowWorkers > 0 || s.workers == 1 {
+		lane = lanes[slices.IndexFunc(lanes[:], func(l *list.List) bool { return l.Len() > 0 })]
 	}
 	t, slow = lane.Front().Value.(*task), lane == &s.slow
 	s.dequeue(t)
@@ -155,6 +163,7 @@ func (l *Library) finish(t *task, slow bool, err error) {
 		s.slowWorkers--
 	}
 	again, p := t.again, t.priority
+	t.hung = errors.Is(err, context.DeadlineExceeded)
 	if t.end(); err != nil {
 		if at := time.Now().Add(backoff(firstRetry, t.failures, lastRetry)); at.After(t.retryAt) {
 			t.retryAt = at
@@ -167,7 +176,7 @@ func (l *Library) finish(t *task, slow bool, err error) {
 
 // abandon ends the queued tasks without running them.
 func (s *scheduler) abandon() {
-	for _, lane := range []*list.List{&s.urgent, &s.normal, &s.slow} {
+	for _, lane := range s.lanes() {
 		for lane.Len() > 0 {
 			t := lane.Front().Value.(*task)
 			s.dequeue(t)

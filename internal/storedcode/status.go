@@ -45,7 +45,7 @@ func (l *Library) Status() Status {
 	s := &l.scheduler
 	return Status{
 		Cached: len(l.catalogs), Checked: l.rotation.catalogs.Len(), Delay: l.checkDelay(),
-		Queued: s.urgent.Len() + s.normal.Len() + s.slow.Len(), Holds: int(l.holds.taken.Load()),
+		Queued: s.queued(), Holds: int(l.holds.taken.Load()),
 	}
 }
 

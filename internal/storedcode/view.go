@@ -46,6 +46,7 @@ func (v *View) account() {
 func (v *View) evict() {
 	v.lib.cache().remove(&v.slot)
 	v.lib.rotation.remove(&v.turn)
+	v.schema.Store(nil) // it is no longer checked
 	delete(v.lib.views, v.place)
 }
 
@@ -81,9 +82,6 @@ func (v *View) use(login Login) *catalog {
 		v.login = login
 	}
 	c := v.attach()
-	if c.evicted { // the cache is too small for it
-		return c
-	}
 	if v.login != nil || c.readers.user == nil {
 		c.readers.user = v
 	}
@@ -108,6 +106,9 @@ func (v *View) other(database string) *View {
 	return o
 }
 
+// opensDatabase reports whether the login is known to have access to the database.
+func (v *View) opensDatabase() bool { return v.place.Database == v.place.Home || v.clients.Load() > 0 }
+
 // defaultSchema returns the schema in which unqualified names resolve, "" for any. ok is false if
 // the server must be asked first.
 func (v *View) defaultSchema(n *names) (schema string, ok bool) {
@@ -123,10 +124,11 @@ func (v *View) defaultSchema(n *names) (schema string, ok bool) {
 // names returns the names for a request that began after an event.
 func (v *View) names(event uint64) *statement.Names {
 	c := v.current.Load()
+	valid := c.validAt(event) // first, because a check publishes its names before it counts
 	switch n := c.names.Load(); {
 	case n == nil:
 		return nil
-	case c.validAt(event):
+	case valid:
 		return n.current
 	default:
 		return n.doubtful
@@ -213,9 +215,6 @@ func (v *View) request(refs []statement.Reference, event uint64, how priority) (
 
 func (v *View) requestOwn(refs []statement.Reference, event uint64, how priority) (p progress) {
 	c, now := v.use(nil), time.Now()
-	if c.evicted {
-		return p
-	}
 	valid := c.validAt(event)
 	reads := !valid
 	for _, ref := range refs {
@@ -256,16 +255,21 @@ type schemaJob View
 
 func (j *schemaJob) run(ctx context.Context, w *worker) error {
 	v := (*View)(j)
+	if w.awaited && v.schema.Load() != nil { // an earlier attempt has answered the request
+		return nil
+	}
 	unlock := v.lib.lock()
 	login := v.login
 	unlock()
 	var rows []string
-	err := w.with(ctx, reader{login: login}, v.place.Database, func(ask asker) (err error) {
-		rows, err = ask(schemaQuery(v.place.Database))
-		return err
-	})
-	if err != nil && (transient(err) || v.schema.Load() != nil) {
-		return err
+	if login != nil {
+		err := w.with(ctx, reader{login: login}, v.place.Database, func(ask asker) (err error) {
+			rows, err = ask(schemaQuery(v.place.Database))
+			return err
+		})
+		if err != nil && (transient(err) || closed(err) && v.opensDatabase() || v.schema.Load() != nil) {
+			return err
+		}
 	}
 	schema, _ := tagged(rows, rowSchema) // without it, a name stands for that object in every schema
 	defer v.lib.lock()()
