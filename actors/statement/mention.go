@@ -86,7 +86,7 @@ func (r *reader) mention(t *token) {
 	n.dot = false
 	names := r.j.Code.Names()
 	r.mentionBackendUse(t, names)
-	if !n.table && (names == nil || len(names.objects) == 0) {
+	if !n.table && !s.ddl && (names == nil || len(names.objects) == 0) {
 		n.add(nil)
 		return
 	}
@@ -95,7 +95,7 @@ func (r *reader) mention(t *token) {
 		text = tds.AppendUTF16(nil, t.value())
 	}
 	// Outside the positions of tables a known name still counts, in case they are misjudged.
-	if !n.table && names.has(text) {
+	if !n.table && names != nil && names.has(text) {
 		r.touchHere(n.part(n.parts-1), text)
 	}
 	n.add(text)
@@ -226,6 +226,8 @@ func (r *reader) fires(t *token) {
 		s.ddl = true
 	case s.ddl && t.isName() && t.begins("#"):
 		s.ddl = false
+	case s.ddl && t.isName() && s.name.dot && s.name.parts == 2: // the last of three parts
+		r.noteChange(s.name.part(0), !r.holeIn(s.name.part(0)))
 	}
 }
 

@@ -1,0 +1,98 @@
+package statement
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+)
+
+func changedBy(v Verdict) string {
+	return fmt.Sprintf("%q", slices.Sorted(slices.Values(v.ChangedDatabases())))
+}
+
+func TestChangedDatabases(t *testing.T) {
+	j := Judge{Code: stock(
+		[2]string{"migrate", "CREATE PROC migrate AS EXEC ('ALTER PROCEDURE p AS RETURN')"},
+		[2]string{"deploy", "CREATE PROC deploy AS EXEC migrate"},
+		[2]string{"scratch", "CREATE PROC scratch AS CREATE TABLE #t (a int) DROP TABLE #t"},
+	)}
+	many := ""
+	for i := range maxChanged + 1 {
+		many += fmt.Sprintf("EXEC d%d..sp_rename 'a', 'b' ", i)
+	}
+	const none, own, other = `[]`, `[""]`, `["other"]`
+	for text, want := range map[string]string{
+		"SELECT 1 UPDATE t SET a = 1":                                  none,
+		"CREATE TABLE #t (a int) CREATE INDEX i ON #t (a)":             none,
+		"DROP TABLE IF EXISTS #t":                                      none,
+		"EXEC scratch":                                                 none,
+		"SELECT 'DROP PROCEDURE p' -- ALTER VIEW v":                    none,
+		"ALTER PROCEDURE p AS RETURN":                                  own,
+		"CREATE OR ALTER TRIGGER g ON t AFTER INSERT AS RETURN":        own,
+		"DROP PROCEDURE p DROP VIEW v":                                 own,
+		"CREATE SYNONYM s FOR dbo.p":                                   own,
+		"ALTER SCHEMA s TRANSFER dbo.p":                                own,
+		"ALTER TABLE t ADD b int DEFAULT @@SPID":                       own,
+		"GRANT VIEW DEFINITION TO u":                                   own,
+		"EXEC sp_rename 'p', 'q'":                                      own,
+		"EXEC ('DROP PROCEDURE p')":                                    own,
+		"EXEC migrate":                                                 own,
+		"EXEC deploy":                                                  own,
+		"EXEC other.dbo.migrate":                                       other,
+		"USE other EXEC migrate":                                       other,
+		"USE other DROP PROCEDURE p":                                   other,
+		"EXEC ('USE other DROP PROCEDURE p')":                          other,
+		"EXEC other.sys.sp_executesql N'DROP PROCEDURE p'":             other,
+		"EXEC other..sp_executesql N'ALTER TABLE t ADD b int'":         other,
+		"EXEC other.sys.sp_rename 'p', 'q'":                            other,
+		"USE other EXEC sp_rename 'p', 'q'":                            other,
+		"DROP PROCEDURE p USE other DROP PROCEDURE p":                  `["" "other"]`,
+		"ALTER TABLE t ADD b int USE other SELECT 1":                   own,
+		"ALTER TABLE other.dbo.t ADD b int":                            `["" "other"]`,
+		"DROP TABLE [other]..t":                                        `["" "other"]`,
+		"USE other DROP SYNONYM s USE third ALTER SCHEMA s TRANSFER p": `["other" "third"]`,
+		many: `["*"]`,
+	} {
+		if got := changedBy(j.Batch(u16(text), true, Settings{})); got != want {
+			t.Errorf("%.80s: changes %s, want %s", text, got, want)
+		}
+	}
+	for _, c := range []struct {
+		body []byte
+		want string
+	}{
+		{executeSQL("SELECT 1", ""), none},
+		{executeSQL("DROP PROCEDURE p", ""), own},
+		{nvarchar(byName("other.sys.sp_executesql"), "", "DROP PROCEDURE p"), other},
+		{nvarchar(nvarchar(byName("sp_rename"), "", "p"), "", "q"), own},
+		{nvarchar(nvarchar(byName("other..sp_rename"), "", "p"), "", "q"), other},
+		{byName("migrate"), own},
+		{byName("other.dbo.migrate"), other},
+	} {
+		if got := changedBy(j.RPC(c.body, true, Settings{})); got != c.want {
+			t.Errorf("%q: changes %s, want %s", c.body, got, c.want)
+		}
+	}
+}
+
+func TestLeavesState(t *testing.T) {
+	const open = "OPEN SYMMETRIC KEY k DECRYPTION BY CERTIFICATE c "
+	for _, c := range []struct {
+		body          string
+		silenced      ReasonSet
+		after, failed bool
+	}{
+		{"SET NOCOUNT ON CREATE TABLE #t (a int)", 0, false, false},
+		{open, 0, true, true},
+		{open, 1 << OpenKey, false, false},
+		{open + "SELECT 1 / a FROM t CLOSE SYMMETRIC KEY k", 0, false, true},
+		{"SET CONTEXT_INFO 0x01", 0, true, true},
+		{"EXEC unknown", 0, true, true},
+		{"EXEC unknown", 1 << UnseenCode, false, false},
+	} {
+		m := Judge{Code: stock()}.Module("CREATE PROC p AS " + c.body)
+		if after, failed := m.LeavesState(false, c.silenced), m.LeavesState(true, c.silenced); after != c.after || failed != c.failed {
+			t.Errorf("%s, silenced %b: leaves state %v, and after an error %v", c.body, c.silenced, after, failed)
+		}
+	}
+}
