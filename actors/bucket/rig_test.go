@@ -178,6 +178,8 @@ type sess struct {
 	trusted bool
 	// transaction makes it a client of transaction pooling.
 	transaction bool
+	// background makes it the node's own work.
+	background bool
 	// unwatched makes it one whose end nobody tells.
 	unwatched bool
 	died      chan *Lease
@@ -194,7 +196,7 @@ func (s *sess) ask(user, password string) { s.askIn("db", user, password) }
 func (s *sess) askIn(database, user, password string) {
 	s.rig.t.Helper()
 	req := request(s.ref.ID(), user, database, password)
-	req.cancel, req.Dedicated, req.Trusted = nil, s.dedicated, s.trusted
+	req.cancel, req.Dedicated, req.Trusted, req.Background = nil, s.dedicated, s.trusted, s.background
 	req.Tenant, req.User, req.Key.Transaction = s.tenant, s.user, s.transaction
 	req.Login.Version = tds.V74 // so that a stored login can be loaded
 	err := s.rig.gov.Tell(Acquire{

@@ -1,0 +1,156 @@
+package storedcode
+
+import (
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+const ms = time.Millisecond
+
+func TestClientsShareQueries(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.set(faults{takes: always(100 * ms)})
+		for round, want := range []string{"open_key", "global_temp"} {
+			var clients sync.WaitGroup
+			for range 50 {
+				clients.Go(func() { r.app("db").expect("EXEC p", want) })
+			}
+			clients.Wait()
+			r.equal("queries", []int{r.count("stamp"), r.count("definitions"), r.count("search")}, []int{round + 1, round + 1, round + 1})
+			r.create("db", proc("p", "SELECT 1 INTO ##t"))
+			r.lib.Changed("db")
+		}
+	}, proc("p", opensKey))
+}
+
+func TestKnownCodeCostsNothing(t *testing.T) {
+	simulate(t, func(r *rig) {
+		awaited := 0
+		r.lib.Queried = func(a bool) { r.locked(func() { awaited += map[bool]int{true: 1}[a] }) }
+		r.set(faults{takes: always(100 * ms)})
+		k := r.app("db")
+		k.expect("EXEC p DELETE t", "")
+		for range 300 {
+			pass(300 * ms)
+			r.equal("wait", k.expect("EXEC p", "", "DELETE t", "", "DELETE u", "", "SELECT * FROM t", "")+r.app("db").expect("EXEC p", ""), "0s")
+		}
+		r.equal("awaited queries, lookups and searches", []int{awaited, r.count("definitions"), r.count("search")}, "[2 1 1]")
+	}, proc("p", "RETURN"), trigger("t", "RETURN"))
+}
+
+func TestDatabasesAreReadInParallel(t *testing.T) {
+	for size, workers := range map[int]int{1: 1, 2: 1, 3: 2, 8: 2, 40: 10} {
+		simulate(t, func(r *rig) {
+			r.lib.Pool = func() (int, int) { return size, 0 }
+			r.set(faults{takes: always(10 * ms)})
+			var clients sync.WaitGroup
+			for _, name := range r.tenants("t", 30, proc("p", opensKey)) {
+				clients.Go(func() { r.app(name).expect("EXEC p", "open_key") })
+			}
+			clients.Wait()
+			pass(0)
+			r.equal("connections at most and now", []int{r.peak, r.open}, []int{workers, 0})
+		})
+	}
+}
+
+// A request waits no longer than MaxWait after the lookup began, and does not end it.
+func TestMaxWait(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.set(faults{takes: func(q query) time.Duration { return map[string]time.Duration{"definitions": 4 * time.Second}[q.kind] }})
+		k := r.app("db")
+		k.Begin(r.lib, k.place, k.login)
+		stop := make(chan struct{})
+		close(stop)
+		r.equal("a cancelled wait", k.Request(k.judge("EXEC p"), false).Wait(time.Now().Add(MaxWait), stop), false)
+		pass(MaxWait / 4)
+		r.equal("wait", k.expect("EXEC p", "unread"), MaxWait*3/4)
+		r.equal("later wait", r.app("db").expect("EXEC p", "unread"), "0s")
+		pass(3 * time.Second)
+		k.expect("EXEC p", "open_key")
+		r.equal("queries", r.count("definitions"), 1)
+	}, proc("p", opensKey))
+}
+
+// Databases in trouble have clients and DDL all the time. Once each has shown its trouble, a
+// healthy database is read at once.
+func TestTroubleDelaysOnlyItself(t *testing.T) {
+	t.Parallel()
+	bad := func(q query) bool { return strings.HasPrefix(q.database, "bad") }
+	takes := func(kind string, d time.Duration) func(query) time.Duration {
+		return func(q query) time.Duration { return map[bool]time.Duration{true: d}[bad(q) && q.kind == kind] }
+	}
+	for name, f := range map[string]faults{
+		"hanging":       {takes: takes("stamp", time.Hour)},
+		"slow searches": {takes: takes("search", 20*time.Second)},
+		"locked": {takes: takes("stamp", 100*ms), fails: func(q query) error {
+			return map[bool]error{true: serverError(errorLockTimeout)}[bad(q)]
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(r *rig) {
+				r.set(f)
+				troubled := r.tenants("bad", 10, proc("p", "RETURN"))
+				for i, name := range r.tenants("good", 70, proc("p", opensKey)) {
+					for _, name := range troubled {
+						r.lib.Changed(name)
+						k := r.app(name)
+						k.Begin(r.lib, k.place, k.login)
+						k.Request(k.judge("EXEC p"), false)
+					}
+					if i >= 60 {
+						k := r.app(name)
+						k.Begin(r.lib, k.place, k.login)
+						k.Request(k.judge("EXEC p"), false)
+						pass(250 * ms)
+						r.equal("pins of "+name, k.judge("EXEC p").Reasons(), "[open_key]")
+					}
+					pass(time.Second)
+				}
+			})
+		})
+	}
+}
+
+// A database that has failed once is not kept waiting by the search of another.
+func TestRetryDuringASlowSearch(t *testing.T) {
+	simulate(t, func(r *rig) {
+		slow := func(q query) time.Duration {
+			return map[bool]time.Duration{true: time.Minute}[q.kind == "search" && q.database == "big"]
+		}
+		r.create("big", proc("p", "RETURN"))
+		r.set(faults{takes: slow, fails: func(q query) error { return map[string]error{"db": serverError(errorLockTimeout)}[q.database] }})
+		big, k := r.app("big"), r.app("db")
+		big.expect("EXEC p", "")
+		k.expect("EXEC p", "unread")
+		r.set(faults{takes: slow})
+		pass(lastRetry)
+		k.expect("EXEC p", "open_key")
+		r.equal("wait in the database that is searched", big.expect("EXEC p", ""), "0s")
+		pass(5 * time.Minute)
+		r.equal("searches", r.count("search", "big"), 1)
+		r.equal("problems", r.causes(), "")
+	}, proc("p", opensKey))
+}
+
+func TestCloseEndsAllWork(t *testing.T) {
+	simulate(t, func(r *rig) {
+		failures := 0
+		r.lib.Failed = func(Problem) { r.locked(func() { failures++ }) }
+		r.set(faults{takes: always(time.Hour)})
+		var clients sync.WaitGroup
+		for _, name := range r.tenants("t", 10) {
+			clients.Go(func() { r.app(name).expect("EXEC p", "unread") })
+		}
+		pass(ms)
+		begun := time.Now()
+		r.close()
+		clients.Wait()
+		r.app("db").expect("EXEC p", "unread")
+		r.equal("time to close", time.Since(begun), "0s")
+		pass(time.Minute)
+		r.equal("queries and failures", []int{r.count(""), failures}, "[2 0]")
+	})
+}
