@@ -135,6 +135,23 @@ func TestRetryDuringASlowSearch(t *testing.T) {
 	}, proc("p", opensKey))
 }
 
+// A search that was quick last time does not queue behind slow ones, because requests wait for it.
+func TestQuickSearchDuringASlowOne(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.create("big")
+		r.set(faults{takes: func(q query) time.Duration {
+			return map[bool]time.Duration{true: time.Minute}[q.kind == "search" && q.database == "big"]
+		}})
+		k := r.app("db")
+		k.expect("EXEC p", "")
+		r.app("big").expect("DELETE t", "")
+		r.create("db", proc("p", opensKey))
+		r.lib.Changed("db")
+		r.between("wait in ms", int(k.expect("EXEC p", "open_key")/ms), 0, 1)
+		r.equal("searches", r.count("search", "db"), 2)
+	}, proc("p", "RETURN"))
+}
+
 func TestCloseEndsAllWork(t *testing.T) {
 	simulate(t, func(r *rig) {
 		failures := 0

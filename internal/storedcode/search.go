@@ -106,6 +106,9 @@ func (j *searchJob) run(ctx context.Context, w *worker) error {
 	c := (*catalog)(j)
 	unlock := c.lib.lock()
 	own, due := c.databases[""], c.searchDue
+	if c.search.slow {
+		w.timeout = searchTimeout
+	}
 	unlock()
 	if own == nil || !due {
 		return nil
@@ -113,7 +116,6 @@ func (j *searchJob) run(ctx context.Context, w *worker) error {
 	var found findings
 	var took time.Duration
 	read := false
-	w.timeout = searchTimeout
 	err := c.withReader(ctx, w, func(r reader, ask asker) (err error) {
 		shared := r.bucket == nil && !r.partial
 		before := w.spent
@@ -129,6 +131,7 @@ func (j *searchJob) run(ctx context.Context, w *worker) error {
 	if c.slowSearch = took > quickSearch; c.slowSearch {
 		c.search.retryAt = time.Now().Add(searchShare * took)
 	}
+	c.search.slow = c.slowSearch || c.search.slow && !read // until one has proven quick
 	current := c.databases[""] == own
 	if current || err != nil || c.slowSearch {
 		c.searching.Store(false)
