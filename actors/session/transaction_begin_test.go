@@ -232,7 +232,7 @@ func TestDescriptorsInPieces(t *testing.T) {
 func TestIsolationComesWithTheBegin(t *testing.T) {
 	t.Parallel()
 	const level = "SELECT 1 WHERE @@TRANCOUNT = %d AND 4 = (SELECT transaction_isolation_level FROM sys.dm_exec_sessions WHERE session_id = @@SPID)"
-	n, srv, _ := startPrepared(t, 1, func(o *setup) { o.transaction.Code = nil }) // catalog queries would be counted
+	n, srv, _ := startPrepared(t, 1, func(o *setup) { o.transaction.StoredCode = nil }) // catalog queries would be counted
 	c, o := n.connect(credentials()), n.connect(credentials())
 	query(t, o, "SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
 	before := srv.Stats().Requests

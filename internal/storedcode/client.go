@@ -160,12 +160,15 @@ func (l *Lookup) advance() bool {
 // is older than MaxWait. It returns false as soon as stop has a value. The lookup goes on regardless.
 func (l *Lookup) Wait(deadline time.Time, stop <-chan struct{}) bool {
 	for stage := 0; stage == 0 || stage < maxStages && l.advance(); stage++ {
-		timeout := time.NewTimer(min(time.Until(deadline), time.Until(l.pending.since.Add(MaxWait))))
+		left := min(time.Until(deadline), time.Until(l.pending.since.Add(MaxWait)))
+		if left <= 0 {
+			break
+		}
+		timeout := time.NewTimer(left)
 		select {
 		case <-l.pending.done:
 			timeout.Stop()
 		case <-timeout.C:
-			return true
 		case <-stop:
 			timeout.Stop()
 			return false

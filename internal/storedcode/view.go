@@ -247,7 +247,11 @@ func (v *View) searchProgress() progress {
 		return progress{}
 	}
 	defer v.lib.lock()()
-	return c.search.progress()
+	p := c.search.progress()
+	if !c.search.running { // behind a backlog of searches, every first use would take MaxWait
+		p.since = p.since.Add(quickSearch - MaxWait)
+	}
+	return p
 }
 
 // schemaJob asks for a login's default schema.
