@@ -24,6 +24,23 @@ func (m measurement) messagesPerCall() float64 {
 	return m.perCall(float64(m.last.messages - m.first.messages))
 }
 
+// cpuPerCall returns the nodes' CPU time in milliseconds.
+func (m measurement) cpuPerCall() float64 {
+	const cpu = "process_cpu_seconds_total"
+	return 1000 * m.perCall(m.last.nodes.Sum(cpu)-m.first.nodes.Sum(cpu))
+}
+
+// cpuComparison returns a line with the result of --compare, or nothing without that option.
+func cpuComparison(all []measurement) string {
+	i := slices.IndexFunc(all, func(m measurement) bool { return m.name == comparedVariant })
+	if i < 1 {
+		return ""
+	}
+	own, other := all[i-1], all[i]
+	return fmt.Sprintf("Node CPU per call in `%s` was %.2f times that in `%s` (%.2f ms against %.2f ms).\n",
+		own.name, own.cpuPerCall()/other.cpuPerCall(), other.name, own.cpuPerCall(), other.cpuPerCall())
+}
+
 func (m measurement) figures(direct measurement) []figure {
 	number := func(applies bool, decimals int, v float64) string {
 		if !applies {
@@ -31,7 +48,6 @@ func (m measurement) figures(direct measurement) []figure {
 		}
 		return fmt.Sprintf("%.*f", decimals, v)
 	}
-	const cpu = "process_cpu_seconds_total"
 	latencies, pooled := m.latencies(m.measured()), !m.direct
 	waitedBefore, _ := m.first.waitedRoundTrips()
 	waited, reported := m.last.waitedRoundTrips()
@@ -46,12 +62,16 @@ func (m measurement) figures(direct measurement) []figure {
 		{"Extra round trips waited for per call", number(reported, 2, m.perCall(waited-waitedBefore))},
 		{"Catalog queries per 1,000 calls", number(pooled, 0, 1000*m.perCall(float64(m.last.catalogQueries-m.first.catalogQueries)))},
 		{"Server logins per 1,000 calls", number(pooled, 1, 1000*m.perCall(float64(m.last.logins-m.first.logins)))},
-		{"Node CPU per call (ms)", number(pooled, 2, 1000*m.perCall(m.last.nodes.Sum(cpu)-m.first.nodes.Sum(cpu)))},
+		{"Node CPU per call (ms)", number(pooled, 2, m.cpuPerCall())},
 	}
 }
 
-// notes describe the recovery from a stall and the standing queue, if the variant has them.
+// notes describe the hanging database, the recovery from a stall and the standing queue, if the variant has them.
 func (m measurement) notes() (all []string) {
+	if m.hangingCatalog {
+		all = append(all, fmt.Sprintf("Catalog queries that hung: %d. Calls of that database's tenant that were not served: %d of %d.",
+			m.hungQueries, m.out.excused.notServed(), len(m.out.excused.samples)))
+	}
 	if m.stall > 0 {
 		before, after := m.median(m.beforeStall()), m.median(m.afterStall())
 		all = append(all, fmt.Sprintf("%v after the end of a %v stall, median latency was %.2f times its earlier value (%.1f ms against %.1f ms).",
@@ -94,7 +114,7 @@ func realisticSection(o options, all []measurement) string {
 	w, direct := new(strings.Builder), all[0]
 	fmt.Fprintf(w, `%d tenants with a database each share `+"`max_connections: %d`"+`, in transaction pooling with `+"`pool.share_databases`"+`. They imitate five drivers and offer %g calls per second: 30%% inserts into a table with a trigger, 20%% procedures that write and use a temporary table, 0.5%% queries of %v, and otherwise short reads. Migrations alter procedures at a rate of %g per second.
 
-Each variant starts new nodes, warms up for %v and is measured for %v. The scripted server takes %v to %v per message and %v per login; it is not Microsoft SQL Server. It counts messages, catalog queries and logins. A variant passes only if every call is served correctly, the limit holds, and no write is lost, repeated or misrouted. [scripts/mission](../../scripts/mission/README.md) explains the method and the columns.
+Each variant starts new nodes. Unless its options say otherwise, it warms up for %v and is measured for %v. The scripted server takes %v to %v per message and %v per login; it is not Microsoft SQL Server. It counts messages, catalog queries and logins. A variant passes only if every call is served correctly, the limit holds, and no write is lost, repeated or misrouted. [scripts/mission](../../scripts/mission/README.md) explains the method and the columns.
 
 %s
 
@@ -110,6 +130,9 @@ Each variant starts new nodes, warms up for %v and is measured for %v. The scrip
 			fmt.Fprintf(w, " %s |", f.value)
 		}
 		fmt.Fprintf(w, " %s |\n", m.faults().verdict())
+	}
+	if line := cpuComparison(all); line != "" {
+		fmt.Fprint(w, "\n", line)
 	}
 	fmt.Fprint(w, "\n| Variant | Options | Description |\n|---|---|---|\n")
 	for _, m := range all {

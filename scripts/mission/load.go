@@ -30,6 +30,7 @@ type call struct {
 
 // schedule returns each tenant's calls in order. Arrivals are a Poisson process
 // with exactly rate × duration calls; they do not depend on the responses.
+// A warm-up with enough calls has at least one of every tenant.
 func schedule(o options) [][]call {
 	r := rand.New(rand.NewPCG(o.seed, scheduleStream))
 	due := make([]time.Duration, o.calls())
@@ -38,8 +39,13 @@ func schedule(o options) [][]call {
 	}
 	slices.Sort(due)
 	calls := make([][]call, o.tenants)
-	for _, d := range due {
+	warmUpCalls, _ := slices.BinarySearch(due, o.warmUp)
+	stride := warmUpCalls / o.tenants
+	for i, d := range due {
 		id := r.IntN(o.tenants)
+		if i < stride*o.tenants && i%stride == 0 {
+			id = i / stride
+		}
 		calls[id] = append(calls[id], call{d, r.IntN(procedures)})
 	}
 	return calls
@@ -50,6 +56,21 @@ type outcomes struct {
 	mu      sync.Mutex
 	samples []sample
 	errors  map[string]int // by kind
+
+	hang    *hang
+	excused *outcomes // has those of the hang's tenant, whose calls may fail
+}
+
+// of returns where a tenant's outcomes are recorded.
+func (out *outcomes) of(t *tenant) *outcomes {
+	if out.hang.affects(t.database) {
+		return out.excused
+	}
+	return out
+}
+
+func (out *outcomes) notServed() int {
+	return len(out.latencies(func(s sample) bool { return !s.served }))
 }
 
 // A sample is a call's times, after the start of the load. A call that was not
@@ -116,7 +137,7 @@ func connectAll(ctx context.Context, o options, w workload, addresses []string, 
 			defer func() { <-connecting }()
 			t := &tenant{id: id, account: w.layout.account(id)}
 			if err := t.connect(address, w.manualCommit, deadline); err != nil {
-				out.failed("login: ", err)
+				out.of(t).failed("login: ", err)
 				t.close()
 				return
 			}
@@ -200,9 +221,9 @@ func (l load) call(ctx context.Context, t *tenant, c call) bool {
 		case err == nil:
 			s.end, s.served = time.Since(l.start), true
 		case !errors.Is(err, os.ErrDeadlineExceeded):
-			l.out.failed("", err)
+			l.out.of(t).failed("", err)
 		}
 	}
-	l.out.add(s)
+	l.out.of(t).add(s)
 	return s.served
 }

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -58,7 +59,7 @@ func measure(ctx context.Context, args []string) error {
 
 	var measurements []measurement
 	for _, v := range realistic {
-		v.sluice = o.sluice
+		v.sluice = cmp.Or(v.sluice, o.sluice)
 		m, err := runVariant(ctx, v, dir)
 		if err != nil {
 			return fmt.Errorf("%s: %w", v.name, err)
@@ -68,6 +69,7 @@ func measure(ctx context.Context, args []string) error {
 		check(v.name, m.faults())
 	}
 	if len(realistic) > 0 {
+		fmt.Print(cpuComparison(measurements))
 		finish(realisticHeading, realisticSection(o, measurements))
 	}
 

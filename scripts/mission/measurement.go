@@ -44,6 +44,7 @@ type measurement struct {
 	queueLengths []float64 // during it, with --queue
 
 	peak, held, notReset int
+	hungQueries          int
 	writes               writeCheck
 }
 
@@ -83,7 +84,13 @@ func (m measurement) served() (n int) {
 
 func (m measurement) faults() (f faults) {
 	f.addErrors(m.out.errors)
-	f.add(len(m.out.latencies(func(s sample) bool { return !s.served })), notServed)
+	f.add(m.out.notServed(), notServed)
+	if m.hangingCatalog {
+		f.add(m.out.excused.errors[errWrongAnswer.Error()], "wrong answers in the hanging database")
+		if m.hungQueries == 0 {
+			f = append(f, "no catalog query hung")
+		}
+	}
 	if !m.direct {
 		f.add(m.peak-m.connections, aboveLimit)
 	}
@@ -123,7 +130,7 @@ func runVariant(ctx context.Context, v variant, dir string) (m measurement, err 
 		addresses = b.fleet.addresses()
 	}
 
-	m = measurement{variant: v, out: new(outcomes)}
+	m = measurement{variant: v, out: &outcomes{hang: b.engine.hang, excused: new(outcomes)}}
 	tenants := connectAll(ctx, v.options, w, addresses, connectAtOnce, m.out)
 	defer closeAll(tenants)
 	l := load{v.options, w, tenants, m.out, time.Now()}
@@ -146,6 +153,12 @@ func runVariant(ctx context.Context, v variant, dir string) (m measurement, err 
 	if wg.Wait(); err != nil {
 		return m, err
 	}
+	for _, t := range tenants {
+		if b.engine.hang.affects(t.database) {
+			t.close() // an abandoned call may have left its transaction open
+		}
+	}
+	m.hungQueries = b.engine.hang.release()
 	m.held, err = b.fleet.heldConnections(ctx)
 	m.peak, m.notReset, m.writes = b.server.Stats().PeakConnections, int(b.engine.notReset.Load()), b.engine.journal.verify(tenants)
 	return m, err

@@ -23,6 +23,8 @@ type options struct {
 	document, keep       string
 
 	// Of the realistic workload:
+	compare                    string
+	hangingCatalog             bool
 	warmUp                     time.Duration
 	catalogTime, workTime      time.Duration
 	stall, recovery            time.Duration
@@ -53,6 +55,8 @@ func parseOptions(args []string) (o options, err error) {
 	f.DurationVar(&o.warmUp, "warm-up", 10*time.Second, "realistic: how long calls are made before they are measured")
 	f.BoolVar(&o.bucketLogin, "bucket-login", false, "realistic: tenants cannot read definitions; the bucket's login can")
 	f.DurationVar(&o.catalogTime, "catalog-time", 0, "realistic: additional time of a catalog query")
+	f.BoolVar(&o.hangingCatalog, "hanging-catalog", false, "realistic: catalog queries about one database never end; only its tenant may get errors")
+	f.StringVar(&o.compare, "compare", "", "realistic: second binary with which to repeat that variant, to compare node CPU per call")
 	f.DurationVar(&o.workTime, "work-time", 0, "realistic: additional time of each call's statement")
 	f.DurationVar(&o.stall, "stall", 0, "realistic: how long the server stops answering requests, after a third of --duration")
 	f.DurationVar(&o.recovery, "recovery", 5*time.Second, "realistic: time after the end of the stall at which latency is compared")
@@ -77,6 +81,8 @@ func (o options) validate() error {
 		return errors.New("times, --migrations and --queue must not be negative")
 	case o.queue > 0 && o.connections+o.queue > o.tenants:
 		return errors.New("--tenants must be at least --connections plus --queue")
+	case o.queue > 0 && o.hangingCatalog:
+		return errors.New("--queue and --hanging-catalog cannot be combined")
 	case o.stall > 0 && o.afterStall().length() <= 0:
 		return errors.New("--stall plus --recovery must be less than two thirds of --duration")
 	}
@@ -111,6 +117,13 @@ func selectWorkloads(o options) (realistic []variant, simple []workload, err err
 		if len(realistic)+len(simple) == before {
 			return nil, nil, fmt.Errorf("unknown workload %q", name)
 		}
+	}
+	if o.compare != "" {
+		i := slices.IndexFunc(realistic, func(v variant) bool { return v.name == mainVariant })
+		if i < 0 {
+			return nil, nil, fmt.Errorf("--compare needs the variant %s in --only", mainVariant)
+		}
+		realistic = slices.Insert(realistic, i+1, realistic[i].withBinary(o.compare))
 	}
 	if len(realistic) > 0 {
 		realistic = slices.Insert(realistic, 0, baseline(o))

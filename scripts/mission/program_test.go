@@ -36,6 +36,7 @@ func TestProgramServesRealisticWorkload(t *testing.T) {
 	for name, flags := range map[string]string{
 		"stall": "--stall 200ms --recovery 200ms --catalog-time 1ms",
 		"fleet": "--nodes 3 --bucket-login --failover-hosts",
+		"hang":  "--hanging-catalog",
 		"queue": "--queue 20 --work-time 20ms",
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -43,8 +44,8 @@ func TestProgramServesRealisticWorkload(t *testing.T) {
 			v := variant{name: name, options: testOptions(t, smallRealistic+flags)}
 			v.sluice = sluice
 			m := runSmall(t, v)
-			if v.queue == 0 && len(m.out.samples) != 200 {
-				t.Errorf("%d calls, want 200", len(m.out.samples))
+			if calls := len(m.out.samples) + len(m.out.excused.samples); v.queue == 0 && calls != 200 {
+				t.Errorf("%d calls, want 200", calls)
 			}
 			if v.queue > 0 && len(m.queueLengths) == 0 {
 				t.Error("the queue was not sampled")

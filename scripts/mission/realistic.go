@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"path/filepath"
 	"time"
 
 	"sluice.internal/sluice.git/scripts/rig"
@@ -16,24 +17,44 @@ type variant struct {
 	options                   // the flags, and then the command line
 }
 
+// Names of the variant that --compare repeats, and of the repetition.
+const (
+	mainVariant     = "realistic"
+	comparedVariant = "compared"
+)
+
 func variants() []variant {
+	// Variants that are compared with targets are measured in steady state.
+	const steady = "--warm-up 30s"
 	// 100 ms per statement lets 50 connections serve about as many calls as the other variants offer.
 	const queue = "--queue 100 --work-time 100ms"
 	return []variant{
-		{name: "realistic", summary: "One node; the tenants' login can read definitions"},
-		{name: "bucket-login", flags: "--bucket-login", summary: "Only the bucket's login can read definitions"},
+		{name: mainVariant, flags: steady, summary: "One node; the tenants' login can read definitions"},
+		{name: "bucket-login", flags: steady + " --bucket-login", summary: "Only the bucket's login can read definitions"},
 		{name: "slow-catalog", flags: "--catalog-time 20ms", summary: "Catalog queries are slow"},
 		{name: "failover", flags: "--failover-hosts", summary: "The bucket has a failover host, which is never needed"},
-		{name: "three-nodes", flags: "--nodes 3", summary: "Three nodes share the limit"},
+		{name: "three-nodes", flags: steady + " --nodes 3", summary: "Three nodes share the limit"},
+		{name: "bucket-login-three-nodes", flags: steady + " --bucket-login --nodes 3", summary: "As `bucket-login`, on three nodes"},
+		{
+			name: "cold-slow-catalog", flags: "--warm-up 0s --duration 30s --grace 60s --catalog-time 100ms --hanging-catalog",
+			summary: "Nothing is cached, catalog queries are very slow, and those of one database hang",
+		},
 		{name: "stall", flags: "--login-time 200ms --stall 3s", summary: "Logins are slow, and the server stops answering once"},
 		{name: "queue", flags: queue, summary: "More calls are in progress than there are connections"},
 		{name: "queue-failover", flags: queue + " --failover-hosts", summary: "As `queue`, with a failover host"},
 	}
 }
 
+// withBinary returns the repetition of a variant with another binary.
+func (v variant) withBinary(path string) variant {
+	v.name, v.summary, v.sluice = comparedVariant, "As `"+v.name+"`, with the binary `"+filepath.Base(path)+"`", path
+	return v
+}
+
 // baseline returns the run with which the variants are compared. It has no caches to fill, so it is short.
 func baseline(o options) variant {
 	o.warmUp, o.duration, o.stall, o.queue = min(o.warmUp, time.Second), min(o.duration, 10*time.Second), 0, 0
+	o.hangingCatalog = false
 	o.loginTime = 0 // all logins precede the load
 	return variant{name: "direct", summary: "No Sluice: each tenant has a server connection", direct: true, options: o}
 }
@@ -139,7 +160,7 @@ func migrate(ctx context.Context, l load, addresses []string) {
 		}
 		t.close()
 		if err != nil {
-			l.out.failed("migration: ", err)
+			l.out.of(t).failed("migration: ", err)
 		}
 	}
 }

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -141,7 +143,7 @@ func TestCommandLineOverridesVariant(t *testing.T) {
 	if direct, v := realistic[0], realistic[1]; !direct.direct || direct.stall != 0 || v.stall != time.Second || v.loginTime != 200*time.Millisecond {
 		t.Errorf("%+v", realistic)
 	}
-	for _, args := range []string{"--only nothing", "--only stall --duration 10s", "--only queue --tenants 100"} {
+	for _, args := range []string{"--only nothing", "--only stall --duration 10s", "--only queue --tenants 100", "--only stall --compare old"} {
 		if _, _, err := selectWorkloads(testOptions(t, args)); err == nil {
 			t.Errorf("%s was accepted", args)
 		}
@@ -158,5 +160,67 @@ func TestWritingOneSectionKeepsTheOther(t *testing.T) {
 	page, err := os.ReadFile(path)
 	if want := pageHeading + realisticHeading + "new\n" + simpleHeading + "simple\n"; err != nil || string(page) != want {
 		t.Errorf("%q, %v; want %q", page, err, want)
+	}
+}
+
+func TestWarmUpUsesEveryDatabase(t *testing.T) {
+	o := testOptions(t, "--warm-up 30s --duration 45s")
+	for id, calls := range schedule(o) {
+		if len(calls) == 0 || calls[0].due >= o.warmUp {
+			t.Errorf("tenant %d has no call in the warm-up", id)
+		}
+	}
+}
+
+func TestOnlyOneCatalogHangs(t *testing.T) {
+	h := &hang{database: tenantName(1), released: make(chan struct{})}
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	for _, c := range []struct {
+		current int
+		from    string
+		hangs   bool
+	}{{1, "", true}, {0, tenantName(1) + ".", true}, {0, "", false}, {1, tenantName(0) + ".", false}} {
+		if err := h.wait(canceled, tenantName(c.current), "SELECT 1 FROM "+c.from+"sys.objects"); errors.Is(err, context.Canceled) != c.hangs {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+	if n := h.release(); n != 2 || h.wait(t.Context(), tenantName(1), "") != nil {
+		t.Errorf("%d queries hung, want 2, and none after the release", n)
+	}
+}
+
+func TestOnlyTheHangingTenantMayFail(t *testing.T) {
+	m := measurement{
+		variant: variant{options: testOptions(t, "--hanging-catalog")},
+		out:     &outcomes{hang: &hang{database: tenantName(1)}, excused: new(outcomes)},
+	}
+	fail := func(id int, err error, want ...string) {
+		t.Helper()
+		out := m.out.of(&tenant{account: account{database: tenantName(id)}})
+		out.failed("", err)
+		out.add(sample{})
+		if !slices.Equal(m.faults(), want) {
+			t.Errorf("%q, want %q", m.faults(), want)
+		}
+	}
+	fail(1, os.ErrClosed, "no catalog query hung")
+	m.hungQueries = 1
+	fail(1, os.ErrClosed)
+	fail(0, os.ErrClosed, "connection error: 1", notServed+": 1")
+	fail(1, errWrongAnswer, "connection error: 1", notServed+": 1", "wrong answers in the hanging database: 1")
+}
+
+func TestCompareRepeatsTheMainVariant(t *testing.T) {
+	realistic, _, err := selectWorkloads(testOptions(t, "--only realistic,stall --compare old"))
+	if err != nil || len(realistic) != 4 || realistic[1].sluice != "" || realistic[2].sluice != "old" || realistic[2].warmUp != 30*time.Second {
+		t.Fatalf("%+v, %v", realistic, err)
+	}
+	var all []measurement
+	for i, v := range realistic {
+		all = append(all, measurement{variant: v, out: new(outcomes), last: counters{nodes: rig.Metrics{"process_cpu_seconds_total": float64(i)}}})
+	}
+	if got := cpuComparison(all); !strings.Contains(got, "0.50 times") {
+		t.Errorf("%q, want a ratio of 0.50", got)
 	}
 }

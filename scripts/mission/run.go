@@ -26,6 +26,7 @@ func runDir(o options, parent, name string) (dir string, cleanUp func(), err err
 
 // run measures one workload on a new server and new nodes, whose files are below dir.
 func run(ctx context.Context, o options, w workload, dir string) (r result, err error) {
+	o.warmUp = 0
 	dir, cleanUp, err := runDir(o, dir, w.name)
 	if err != nil {
 		return r, err

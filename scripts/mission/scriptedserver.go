@@ -25,6 +25,7 @@ type scriptedEngine struct {
 	workTime, catalogTime time.Duration
 	catalog               tenantCatalog
 	journal               journal
+	hang                  *hang
 
 	stalledUntil             atomic.Int64 // Unix nanoseconds
 	catalogQueries, notReset atomic.Int64
@@ -36,7 +37,7 @@ func startScriptedServer(ctx context.Context, o options, l layout) (*sandbox.Ser
 	if err != nil {
 		return nil, nil, err
 	}
-	e := &scriptedEngine{Engine: inner, workTime: o.workTime, catalogTime: o.catalogTime}
+	e := &scriptedEngine{Engine: inner, workTime: o.workTime, catalogTime: o.catalogTime, hang: newHang(o)}
 	e.catalog.engine, e.catalog.settled = inner, time.Now().Add(settleTime)
 	config.Engine = e
 	s, err := sandbox.Start(config)

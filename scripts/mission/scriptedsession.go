@@ -108,6 +108,9 @@ func (s *scriptedSession) Run(ctx context.Context, sql string, sink tsql.Sink) e
 		return nil
 	case catalogView.MatchString(sql):
 		s.engine.catalogQueries.Add(1)
+		if err := s.engine.hang.wait(ctx, s.database, sql); err != nil {
+			return err
+		}
 		rig.Sleep(ctx, s.engine.catalogTime)
 		return s.engine.catalog.run(ctx, s.login, s.database, sql, sink)
 	}
