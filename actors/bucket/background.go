@@ -14,7 +14,7 @@ const backgroundWait = 10 * time.Second
 // nextBackground returns the first background request that can be served, or nil.
 func (c *chooser) nextBackground() *Request {
 	for _, r := range c.queue.background {
-		if c.idleForBackground(r) != nil || c.mayLogIn && c.mayOpen(r) {
+		if !c.full(r) && (c.idleForBackground(r) != nil || c.mayLogIn && c.mayOpen(r)) {
 			return r
 		}
 	}

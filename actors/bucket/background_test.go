@@ -15,6 +15,35 @@ func (r *rig) asking(user string, background bool) *sess {
 	return s
 }
 
+func TestRandomSchedulesWithBackgroundRequests(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(200) {
+		m := newModel(seed)
+		m.background = true
+		if err := m.run(300); err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
+		}
+	}
+}
+
+// A background request that may not be served does not hold up the clients behind it.
+func TestBackgroundRequestAtItsTenantsLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, Settings{Limit: 3}, QueueSettings{Timeout: time.Minute})
+		defer r.end()
+		for range 2 {
+			s := r.session(8)
+			s.background, s.tenant = true, Tenant{Name: "reader", Most: 1}
+			s.ask("reader", "p")
+			<-time.After(time.Second)
+		}
+		begun := time.Now()
+		if g := r.asking("ann", false).wait(); g.Lease == nil || time.Since(begun) > time.Second {
+			t.Errorf("after %v: %v", time.Since(begun), g.Err)
+		}
+	})
+}
+
 func TestBackgroundRequestOvertakesAFullQueue(t *testing.T) {
 	for _, user := range []string{"ann", "reader"} { // with the clients' pool key, and with its own
 		synctest.Test(t, func(t *testing.T) {

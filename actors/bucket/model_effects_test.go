@@ -147,10 +147,15 @@ func (m *model) warm(c *client, l *Lease) {
 		return
 	}
 	for _, o := range m.clients {
-		if m.waits(o) && o.arrival < c.arrival && o.req.Key == c.req.Key && o.req.Digest == c.req.Digest && !o.req.Dedicated && (o.req.Trusted || m.proven(o.req)) {
+		if m.waits(o) && o.precedes(c) && o.req.Key == c.req.Key && o.req.Digest == c.req.Digest && !o.req.Dedicated && (o.req.Trusted || m.proven(o.req)) {
 			m.fail("session %d got the warm connection that session %d waits for", c.req.Session, o.req.Session)
 		}
 	}
+}
+
+// precedes reports whether c must be served before o: background requests go first, in any order.
+func (c *client) precedes(o *client) bool {
+	return !o.req.Background && (c.req.Background || c.arrival < o.arrival)
 }
 
 func (m *model) proven(r *Request) bool {
@@ -188,7 +193,7 @@ func (m *model) start(c *client) {
 	}
 	c.started = true
 	for _, o := range m.clients {
-		if m.waits(o) && !o.started && o.arrival < c.arrival && !m.heldUp(o) && o.req.Tenant == c.req.Tenant {
+		if m.waits(o) && !o.started && o.precedes(c) && !m.heldUp(o) && o.req.Tenant == c.req.Tenant {
 			m.fail("session %d gets a slot before session %d", c.req.Session, o.req.Session)
 		}
 	}

@@ -15,7 +15,7 @@ func (m *model) checkOvertaking(c *client) {
 	}
 	var first *client
 	for _, o := range m.clients {
-		if m.waits(o) && !o.started && o.arrival < c.arrival && !m.heldUp(o) && (first == nil || o.arrival < first.arrival) {
+		if m.waits(o) && !o.started && o.precedes(c) && !m.heldUp(o) && (first == nil || o.arrival < first.arrival) {
 			first = o
 		}
 	}
@@ -39,7 +39,7 @@ func (m *model) checkReplacement(r *Request, closed *backend.Conn) {
 		wanted = wanted || m.waits(o) && o.req.Trusted && o.req.Key == closed.Key && !m.st.full(o.req)
 	}
 	atBound := !r.overtaken.IsZero() && m.now.Sub(r.overtaken) >= min(maxOvertaken, m.timeout/2)
-	if !r.Trusted || !usable || !wanted || atBound {
+	if r.Background || !r.Trusted || !usable || !wanted || atBound {
 		return
 	}
 	if since := m.now.Sub(m.replaced); since < min(turnover/time.Duration(m.limit), maxInterval)/urgency {

@@ -44,6 +44,8 @@ type client struct {
 // random, and checks after every step what must always hold. What the state does not
 // do itself happens in any order.
 type model struct {
+	background bool // some requests are the node's own
+
 	rng   *rand.Rand
 	st    *state
 	q     *queue.State[*Request]
@@ -211,6 +213,7 @@ func (m *model) arrive() {
 	r := request(id, user, database, password)
 	r.Dedicated = m.rng.IntN(12) == 0
 	r.Trusted = !r.Dedicated && m.proven(r) && (m.rng.IntN(2) == 0 || m.crowded)
+	r.Background = m.background && !r.Dedicated && id%16 == 0
 	r.arrived, r.deadline = m.now, m.now.Add(m.timeout)
 	m.tenantOf(r)
 	c := &client{req: r, arrival: len(m.clients), password: password}

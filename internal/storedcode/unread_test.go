@@ -34,7 +34,8 @@ func TestHoldsTakeHalfOfThePoolAndEndByThemselves(t *testing.T) {
 			woken := map[*client]<-chan bool{}
 			for range size {
 				k := r.app("db")
-				if k.run("EXEC p"); k.Unread.Hold() && k.Unread.Hold() {
+				if k.run("EXEC p"); k.Unread.Hold() {
+					r.equal("holds again", k.Unread.Hold(), true)
 					woken[k] = k.watch()
 				}
 			}
