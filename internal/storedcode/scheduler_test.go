@@ -45,12 +45,14 @@ func TestDatabasesAreReadInParallel(t *testing.T) {
 		simulate(t, func(r *rig) {
 			r.lib.Pool = func() (int, int) { return size, 0 }
 			r.set(faults{takes: always(10 * ms)})
+			searched := time.Now().Add(950 * ms) // after 90 queries, and before the first routine check
 			var clients sync.WaitGroup
 			for _, name := range r.tenants("t", 30, proc("p", opensKey)) {
 				clients.Go(func() { r.app(name).expect("EXEC p", "open_key") })
 			}
 			clients.Wait()
-			pass(0)
+			pass(time.Until(searched))
+			r.equal("queries", r.count(""), 90)
 			r.equal("connections at most and now", []int{r.peak, r.open}, []int{workers, 0})
 		})
 	}
