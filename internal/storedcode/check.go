@@ -81,6 +81,11 @@ func readStamp(ask asker, name string, withNames bool) (*database, error) {
 	if cascades != "" {
 		d.stamp = cascades + "/" + stamp
 	}
+	if _, stale := tagged(rows, rowStaleDates); stale {
+		if d.stamp, err = addTextStamp(ask, name, d.stamp); err != nil {
+			return nil, err
+		}
+	}
 	_, d.permitted = tagged(rows, rowPermission)
 	_, d.allTables = tagged(rows, rowAllTables)
 	_, d.severalSchemas = tagged(rows, rowSchemas)
@@ -95,6 +100,21 @@ func readStamp(ask asker, name string, withNames bool) (*database, error) {
 		d.names = d.names.Partial()
 	}
 	return d, nil
+}
+
+// addTextStamp makes a stamp change with any definition of a database.
+func addTextStamp(ask asker, name, stamp string) (string, error) {
+	rows, err := ask(textStampQuery(name))
+	switch texts, ran := tagged(rows, rowTextStamp); {
+	case err != nil:
+		return "", err
+	case !ran:
+		return "", errIncomplete
+	case texts == "":
+		return stamp, nil
+	default:
+		return texts + "/" + stamp, nil
+	}
 }
 
 // errIncomplete is the error for a result that lacks the row which proves that its query has run.

@@ -26,6 +26,8 @@ func Batch(query string) string {
 const (
 	rowStamp        = 's' // changes with any stored code
 	rowCascadeStamp = 'c' // changes with the name of any table whose changes cascade
+	rowStaleDates   = 'x' // ALTER does not change an object's date
+	rowTextStamp    = 'y' // changes with any definition
 	rowSchemas      = 'm' // several schemas contain code
 	rowTable        = 't' // has triggers or a sessionDefault, or is a view or synonym
 	rowLoginValues  = 'w' // the statement.LoginValueCalls that a module or a column default contains
@@ -74,8 +76,17 @@ func hasPermission(database, permission string) string {
 	return "HAS_PERMS_BY_NAME(" + literal(bracket(database)) + ", N'DATABASE', N'" + permission + "') = 1"
 }
 
+// onBabelfish is false on SQL Server, which returns NULL for a property that it does not know.
+const onBabelfish = "SERVERPROPERTY(N'Babelfish') IS NOT NULL"
+
+// viewsDefinitions is true if the login may read a database's definitions. Babelfish reports VIEW
+// DEFINITION for no login, but it has no DENY that could limit CONTROL.
+func viewsDefinitions(database string) string {
+	return "(" + hasPermission(database, "VIEW DEFINITION") + " OR " + onBabelfish + " AND " + hasPermission(database, "CONTROL") + ")"
+}
+
 func seesDefinitions(database string) string {
-	return "CASE WHEN " + hasPermission(database, "VIEW DEFINITION") + " THEN N'v' ELSE N'' END"
+	return "CASE WHEN " + viewsDefinitions(database) + " THEN N'v' ELSE N'' END"
 }
 
 // tagged returns the rest of the first row of a kind.
@@ -91,13 +102,15 @@ func tagged(rows []string, tag byte) (rest string, ok bool) {
 // completeQuery asks whether the login sees every object of a database. A DENY hides single objects
 // in spite of the permission on the database.
 func completeQuery(database string) string {
-	return "SELECT CASE WHEN " + hasPermission(database, "VIEW DEFINITION") + " AND NOT EXISTS (SELECT 1 FROM " + bracket(database) +
+	return "SELECT CASE WHEN " + viewsDefinitions(database) + " AND NOT EXISTS (SELECT 1 FROM " + bracket(database) +
 		".sys.database_permissions WHERE state = 'D' AND type IN ('VW', 'CL')) THEN N'l1' ELSE N'l0' END" + binary
 }
 
 // schemaQuery asks for the login's default schema in a database, which need not be the current one.
+// Babelfish cannot call sp_executesql by a three-part name.
 func schemaQuery(database string) string {
-	return "EXEC " + bracket(database) + ".sys.sp_executesql " + literal("SELECT CONCAT(N'h', SCHEMA_NAME())")
+	const query = "SELECT CONCAT(N'h', SCHEMA_NAME())"
+	return "IF DB_ID() = DB_ID(" + literal(database) + ") " + query + " ELSE EXEC " + bracket(database) + ".sys.sp_executesql " + literal(query)
 }
 
 // sumOfHashes is an aggregate that changes with any of some values in any row. CHECKSUM would miss
@@ -118,6 +131,7 @@ func stampSelects(database, sys, filter string, names bool) string {
 		" FROM " + sys + ".objects o LEFT JOIN " + sys + ".objects p ON p.object_id = o.parent_object_id WHERE o.type IN " + codeTypes + filter +
 		unionAll + "SELECT CONCAT(N'c', " + sumOfHashes("p.schema_id", "p.name"+binary) + ")" + cascades +
 		unionAll + "SELECT " + seesDefinitions(database) +
+		unionAll + "SELECT CASE WHEN " + onBabelfish + " THEN N'x' ELSE N'' END" +
 		unionAll + "SELECT CASE WHEN " + hasPermission(database, "SELECT") + " OR " + hasPermission(database, "VIEW DEFINITION") + " THEN N'a' ELSE N'' END"
 	if !names {
 		return q
@@ -133,6 +147,11 @@ func stampSelects(database, sys, filter string, names bool) string {
 
 func stampQuery(database string, names bool) string {
 	return stampSelects(database, bracket(database)+".sys", "", names)
+}
+
+// textStampQuery completes a stamp that has a rowStaleDates. It reads all definitions.
+func textStampQuery(database string) string {
+	return "SELECT CONCAT(N'y', " + sumOfHashes("m.object_id", "m.definition"+binary) + ") FROM " + bracket(database) + ".sys.sql_modules m"
 }
 
 // diagnosisQuery finds out why a stamp query failed. It compiles wherever that does,

@@ -1,0 +1,73 @@
+package storedcode
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+var viewDefinition = regexp.MustCompile(`HAS_PERMS_BY_NAME\([^()]*'VIEW DEFINITION'\)`)
+
+// asBabelfish makes the emulator answer as Babelfish 4.3 does: ALTER keeps an object's date, and no
+// login has VIEW DEFINITION on a database.
+func asBabelfish(ask asker) asker {
+	r := strings.NewReplacer("SERVERPROPERTY(N'Babelfish')", "1", "o.modify_date", "CAST('2000-01-01' AS datetime)")
+	return func(query string) ([]string, error) {
+		return ask(r.Replace(viewDefinition.ReplaceAllString(query, "0")))
+	}
+}
+
+func TestStampNoticesAnAlterThatKeepsTheDate(t *testing.T) {
+	t.Parallel()
+	e := newEmulator(t)
+	ask := asBabelfish(e.asker(false))
+	var old *database
+	for _, c := range []struct {
+		sql     string
+		changes bool
+	}{
+		{"CREATE TABLE t (a int)", true}, // the first check
+		{"DROP TABLE t", false},
+		{"CREATE PROC p AS SELECT 1", true},
+		{"CREATE TABLE t (a int)", false},
+		{"ALTER PROC p AS SELECT 2", true},
+	} {
+		e.exec(c.sql)
+		d, err := check(ask, "db", old, false)
+		if err != nil || (d != old) != c.changes {
+			t.Fatalf("after %s: %+v, then %+v: %v", c.sql, old, d, err)
+		}
+		old = d
+	}
+}
+
+func TestControlStandsForViewDefinitionOnlyOnBabelfish(t *testing.T) {
+	t.Parallel()
+	e := newEmulator(t)
+	owner := e.asker(false)
+	denied := func(query string) ([]string, error) { return owner(viewDefinition.ReplaceAllString(query, "0")) }
+	for name, c := range map[string]struct {
+		ask  asker
+		want bool
+	}{
+		"owner":                  {asBabelfish(owner), true},
+		"limited login":          {asBabelfish(e.asker(true)), false},
+		"DENY on another server": {denied, false},
+	} {
+		if d, err := check(c.ask, "db", nil, true); err != nil || d.permitted != c.want {
+			t.Errorf("%s: %+v, %v", name, d, err)
+		}
+		if rows, err := c.ask(completeQuery("db")); err != nil || (fmt.Sprint(rows) == "[l1]") != c.want {
+			t.Errorf("%s: complete: %q, %v", name, rows, err)
+		}
+	}
+}
+
+func TestDefaultSchemaOfTheCurrentDatabaseNeedsNoThreePartName(t *testing.T) {
+	t.Parallel()
+	query := strings.ReplaceAll(schemaQuery("db"), ".sys.sp_executesql", ".dbo.absent")
+	if rows, err := newEmulator(t).asker(false)(query); err != nil || fmt.Sprint(rows) != "[hdbo]" {
+		t.Errorf("%q, %v", rows, err)
+	}
+}
