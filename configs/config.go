@@ -155,6 +155,9 @@ type Pool struct {
 
 	StatelessProcedures NameList `mapstructure:"stateless_procedures" live:"true" usage:"name patterns of unreadable procedures that leave no session state, separated by commas"`
 
+	CodeChecksPerSecond int `mapstructure:"code_checks_per_second" live:"true" usage:"maximum number of routine checks for changed procedures and triggers per second and bucket, for the whole fleet (0: no routine checks)"`
+	CodeCacheMemory     int `mapstructure:"code_cache_memory" usage:"maximum memory, in MiB, for the analyzed procedures and triggers of all buckets (0: the default)"`
+
 	AskTransactions AskTransactions `mapstructure:"ask_transactions" live:"true" usage:"which servers are queried for @@TRANCOUNT in transaction pooling: auto, always or never"`
 }
 

@@ -54,6 +54,9 @@ func base() *Config {
 			Procedures:        ProceduresRead,
 			AskTransactions:   AskAuto,
 			IdentityHold:      10 * time.Millisecond,
+
+			CodeChecksPerSecond: 10,
+			CodeCacheMemory:     256,
 		},
 		Errors: Errors{Style: ErrorStyleSluice},
 		Log:    Log{Level: "info", Format: "text", ClientSlow: 5 * time.Second},

@@ -46,6 +46,9 @@ type (
 	// Observing counts, in session pooling, what transaction pooling would pin.
 	Observing = sessionpool.Observing
 
+	// CodeChanges learns of the DDL of session-pooled clients.
+	CodeChanges = client.CodeChanges
+
 	// Credentials digests passwords.
 	Credentials = login.Credentials
 	// Mapping replaces clients' credentials by others.

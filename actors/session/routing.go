@@ -55,6 +55,8 @@ type Bucket struct {
 	Pins PinMetrics
 	// Observing counts what transaction pooling would pin; nil: not counted.
 	Observing *Observing
+	// CodeChanges learns of the DDL of session-pooled clients; it may be nil.
+	CodeChanges *CodeChanges
 	// Server is the address of the bucket's server; "": it is not known.
 	Server string
 	// FormerID is the id that the bucket had before it was renamed; "": none.
@@ -65,5 +67,5 @@ type Bucket struct {
 
 // forClients returns the bucket as its clients' connections see it.
 func (b *Bucket) forClients() *client.Bucket {
-	return &client.Bucket{ID: b.ID, Server: unique.Make(b.Server), Governor: b.Governor, Metrics: b.Metrics, Traffic: b.Traffic, Pins: b.Pins}
+	return &client.Bucket{ID: b.ID, Server: unique.Make(b.Server), Governor: b.Governor, Metrics: b.Metrics, Traffic: b.Traffic, Pins: b.Pins, CodeChanges: b.CodeChanges}
 }

@@ -88,6 +88,8 @@ pool:
 
   # These apply to transaction pooling.
   # procedures: read            # read (analyze definitions), trust or pin
+  # code_checks_per_second: 10  # per bucket and fleet, for changes that bypass Sluice; 0: none
+  # code_cache_memory: 256      # MiB for analyzed procedures and triggers
   # identity_hold: 10ms         # keep the backend after an INSERT, for SCOPE_IDENTITY()
   # share_databases: false      # let one backend serve all databases of a login
   # ask_transactions: auto      # which servers to query for @@TRANCOUNT: auto, always or never

@@ -231,6 +231,15 @@ groups:
           description: 'A client of {{ $labels.instance }} has been pinned to a connection to {{ $labels.bucket_id }} for more than 30 minutes. Run SHOW PINS to see why.'
           runbook_url: docs/runbook.md#sluicelongpin
 
+      - alert: SluiceStoredCodeUnreadable
+        expr: proxy_code_problems > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Stored code cannot be read in bucket {{ $labels.bucket_id }}'
+          description: '{{ $labels.instance }} cannot read procedures and triggers in {{ $labels.bucket_id }}. Run SHOW POOLING to see the lock or permission.'
+          runbook_url: docs/runbook.md#sluicestoredcodeunreadable
+
       - alert: SluiceLongTransaction
         expr: proxy_transaction_oldest_seconds > 600
         for: 1m

@@ -813,6 +813,31 @@ tests:
         eval_time: 15m
         exp_alerts: []
 
+  - name: SluiceStoredCodeUnreadable fires
+    interval: 15s
+    input_series:
+      - series: 'proxy_code_problems{instance="n1:9090", bucket_id="b1"}'
+        values: '2x80'
+    alert_rule_test:
+      - alertname: SluiceStoredCodeUnreadable
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {instance: 'n1:9090', bucket_id: b1, severity: warning}
+            exp_annotations:
+              summary: 'Stored code cannot be read in bucket b1'
+              description: 'n1:9090 cannot read procedures and triggers in b1. Run SHOW POOLING to see the lock or permission.'
+              runbook_url: docs/runbook.md#sluicestoredcodeunreadable
+
+  - name: SluiceStoredCodeUnreadable does not fire
+    interval: 15s
+    input_series:
+      - series: 'proxy_code_problems{instance="n1:9090", bucket_id="b1"}'
+        values: '0x40 2x40'
+    alert_rule_test:
+      - alertname: SluiceStoredCodeUnreadable
+        eval_time: 20m
+        exp_alerts: []
+
   - name: SluiceDirectoryNamesMissing fires
     interval: 15s
     input_series:

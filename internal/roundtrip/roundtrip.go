@@ -1,4 +1,5 @@
-// Package roundtrip counts the requests that a node sends to servers on its own account.
+// Package roundtrip counts the requests that a node sends to servers on its own account,
+// and logs those that fail.
 package roundtrip
 
 import "sync/atomic"

@@ -76,7 +76,10 @@ func (l *Library) checkDelay() time.Duration {
 		return 0
 	}
 	round := time.Duration(float64(l.rotation.catalogs.Len()) / rate * float64(time.Second))
-	return max(round, time.Since(first.Value.(*catalog).turn.confirmed))
+	if c := first.Value.(*catalog); !l.paused(c.key.Database) {
+		return max(round, time.Since(c.turn.confirmed))
+	}
+	return round
 }
 
 // keepChecking gives a catalog that is in use routine checks. If those had stopped for longer than

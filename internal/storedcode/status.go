@@ -12,6 +12,9 @@ type Problem struct {
 	Database, User string
 	Err            error
 	At             time.Time
+	ByBucket       bool // User is the bucket's own login
+	// Expected marks a refusal that is normal for some servers and logins, and that another query makes up for.
+	Expected bool
 }
 
 // Cause names the kind of a problem: lock, permission, login, connection or error.

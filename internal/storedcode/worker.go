@@ -125,9 +125,13 @@ func (w *worker) connect(ctx context.Context, r reader) (err error) {
 
 // fail reports a failure of the current task.
 func (w *worker) fail(r reader, database string, err error) {
-	w.problem = &Problem{Database: database, User: r.login.User(), Err: err, At: time.Now()}
+	p := Problem{Database: database, User: r.login.User(), Err: err, At: time.Now(), ByBucket: r.bucket != nil}
+	logsInNext := p.ByBucket && r.database == "" && (rejected(err) || closed(err))
+	if p.Expected = logsInNext || hasNumber(err, errorOtherDatabase); !p.Expected {
+		w.problem = &p
+	}
 	if w.lib.Failed != nil {
-		w.lib.Failed(*w.problem)
+		w.lib.Failed(p)
 	}
 }
 

@@ -50,6 +50,8 @@ type Bucket struct {
 	Metrics  *BucketMetrics
 	Traffic  *workload.Traffic // nil: not counted
 	Pins     PinMetrics        // nil: not counted
+
+	CodeChanges *CodeChanges // may be nil
 }
 
 // Owner is the actor that a connection belongs to. No method blocks.
@@ -111,6 +113,8 @@ type BucketMetrics struct {
 	Replays, Resets Counter
 	// RoundTrips counts the node's own requests.
 	RoundTrips *roundtrip.Counters
+	// Failures counts and logs those that fail.
+	Failures *roundtrip.Failures
 	// Failing counts backends that were closed because successive clients got nothing but the
 	// same error from them.
 	Failing       Counter

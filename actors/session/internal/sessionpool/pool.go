@@ -49,6 +49,8 @@ type Pool struct {
 	owedReset tds.Status // of a request that the gate has dropped
 	passing   uint16     // bytes of the client's buffer that are being sent to the server
 
+	changes changeWatch
+
 	held atomic.Pointer[heldRequest] // that waits at the gate, or is being sent afterwards
 
 	mu         sync.Mutex
@@ -226,6 +228,7 @@ func (p *Pool) Close(how bucket.GiveBack) bucket.GiveBack {
 	p.closed = true
 	c, used, succeeded, failed := p.backend, p.used, p.succeeded, p.failed
 	p.mu.Unlock()
+	p.changes.close(p.conn)
 	if p.observer != nil {
 		p.observer.close()
 	}

@@ -194,6 +194,7 @@ func (p *Pool) forward(h tds.Header, awaits, overlaps bool) bool {
 		}
 		if typ == tds.PacketSQLBatch || typ == tds.PacketRPC {
 			p.words.passed(b)
+			p.changes.passed(p.conn, b)
 		}
 		var err error
 		if eom && awaits {

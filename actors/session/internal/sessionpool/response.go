@@ -61,7 +61,11 @@ func (f *follower) Token(t tds.Token, body []byte, _ int) error {
 			return err
 		}
 	}
-	return f.summary.Add(t, body, format.Version)
+	err := f.summary.Add(t, body, format.Version)
+	if t == tds.TokenEnvChange && f.summary.Database != "" {
+		f.pool.changes.entered(f.summary.Database)
+	}
+	return err
 }
 
 // Follow implements relay.Follower.
@@ -116,6 +120,7 @@ func (f *follower) Received(c relay.Chunk, m *relay.Message) (relay.Chunk, error
 	} else if unchanged && prior.known {
 		p.conn.SetTransaction(prior.state)
 	}
+	p.changes.answered(p.conn, last, f.changed, f.summary.Transaction.Ended)
 	if p.observer != nil && last {
 		p.observer.answered(&f.summary, f.rolledBack)
 	}

@@ -27,6 +27,13 @@ type setupAhead struct {
 	trips          *roundtrip.Counters
 }
 
+func (a setupAhead) purpose() roundtrip.Purpose {
+	if a.resets {
+		return roundtrip.Setup
+	}
+	return roundtrip.Begin
+}
+
 // checkouts is what a backend's recent checkouts suggest about the next one.
 type checkouts struct {
 	arrival  uint64 // fingerprint of the settings of the last client that took it over from another
@@ -100,6 +107,7 @@ func (p *Pool) sendAhead(l *bucket.Lease, s *backendSession) error {
 	s.ahead = setupAhead{resets: resets, begins: begins, sent: deferred.Now(), trips: metrics.RoundTrips}
 	q := setupBatch(sql, s.spare, begins, p.conn.Version())
 	_, err := l.Conn.Net.Write(tds.AppendMessage(nil, q.Type, status, 0, p.conn.PacketSize(), q.Body))
+	p.reportFailure(s.ahead.purpose(), new(query.Result), err)
 	return err
 }
 
@@ -124,6 +132,7 @@ func (w preparation) readAhead() error {
 	err := r.readQuery(in)
 	p.control.endQuery()
 	result := in.Result
+	p.reportFailure(ahead.purpose(), &result, err)
 	s.noteSpare(&result, ahead.sent)
 	if ahead.resets {
 		p.reportRefusedReset(&result.Summary)
@@ -146,11 +155,8 @@ func (w preparation) readAhead() error {
 
 // takeAhead returns the setup whose response is about to be read, and counts its round trip.
 func (s *backendSession) takeAhead(waited bool) setupAhead {
-	ahead, purpose := s.ahead, roundtrip.Setup
-	if !ahead.resets {
-		purpose = roundtrip.Begin
-	}
-	ahead.trips.Count(purpose, waited)
+	ahead := s.ahead
+	ahead.trips.Count(ahead.purpose(), waited)
 	s.ahead = setupAhead{}
 	return ahead
 }

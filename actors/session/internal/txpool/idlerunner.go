@@ -21,7 +21,7 @@ func (i idleRunner) Run(q query.Request) (query.Result, error) {
 	if c := p.lease.Conn; c.Session.Unread { // a BEGIN: a backend that was reset ahead has no client
 		ahead := s.takeAhead(false)
 		c.Session.Unread = false
-		result, err := i.read(query.Request{})
+		result, err := i.read(query.Request{Purpose: ahead.purpose()})
 		if s.noteSpare(&result, ahead.sent); err != nil {
 			return query.Result{}, err
 		}
@@ -32,18 +32,20 @@ func (i idleRunner) Run(q query.Request) (query.Result, error) {
 	s.values.Queried(true)
 	p.conn.Bucket().Metrics.RoundTrips.Count(q.Purpose, false)
 	if err := p.server.Send(tds.AppendMessage(nil, q.Type, 0, 0, p.conn.PacketSize(), q.Body)); err != nil {
+		p.reportFailure(q.Purpose, new(query.Result), err)
 		return query.Result{}, err
 	}
 	return i.read(q)
 }
 
 // read reads the response to a query.
-func (i idleRunner) read(q query.Request) (query.Result, error) {
+func (i idleRunner) read(q query.Request) (_ query.Result, err error) {
 	p := i.p
 	socket := p.lease.Conn.Net
 	_ = socket.SetReadDeadline(time.Now().Add(idleQueryTimeout))
 	defer func() { _ = socket.SetReadDeadline(time.Time{}) }()
 	in := &queryResponse{request: q, session: p.session(), version: p.conn.Version()}
+	defer func() { p.reportFailure(q.Purpose, &in.Result, err) }()
 	var walker tds.Walker
 	p.login.format.Begin(&walker, in)
 	for eom := false; !eom; {

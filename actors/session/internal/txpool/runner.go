@@ -57,6 +57,7 @@ func (r *request) Run(q query.Request) (query.Result, error) {
 	case err == nil:
 		err = errNotReset
 	}
+	p.reportFailure(q.Purpose, &in.Result, err)
 	return in.Result, err
 }
 

@@ -47,6 +47,8 @@ var commands = []struct {
 	{"ENABLE", "ENABLE bucket", configs.RoleOperator, "undo DISABLE on this node"},
 	{"RECONNECT", "RECONNECT [bucket] [database]", configs.RoleOperator, "on all nodes, close idle backends now and busy ones on release; name a database to free it for DROP, rename or RESTORE"},
 	{"WAIT_CLOSE", "WAIT_CLOSE [bucket] [seconds]", configs.RoleOperator, "wait until this node has closed all backends opened before the last RECONNECT (10 seconds by default)"},
+	{"REREAD", "REREAD [bucket] [database]", configs.RoleOperator, "on this node, discard the cached procedures and triggers of all buckets, one bucket or one of its databases, and read them again"},
+	{"REREAD", "REREAD DATABASE name", configs.RoleOperator, "the same for a database, in whichever bucket it is"},
 	{"KILL", "KILL client ...", configs.RoleOperator, "disconnect clients of this node, by their ids in SHOW CLIENTS (not SPIDs)"},
 	{"KILL", "KILL WHERE filter", configs.RoleOperator, "disconnect the clients of this node that match the filter"},
 	{"RELOAD", "RELOAD", configs.RoleAdmin, "reload this node's configuration, like SIGHUP"},

@@ -16,7 +16,7 @@ import (
 )
 
 // fleetVerbs are the commands that take the prefix FLEET.
-var fleetVerbs = []string{"SHOW", "KILL", "PAUSE", "RESUME", "DISABLE", "ENABLE", "WAIT_CLOSE", "RELOAD", "CONFIRM"}
+var fleetVerbs = []string{"SHOW", "KILL", "PAUSE", "RESUME", "DISABLE", "ENABLE", "WAIT_CLOSE", "RELOAD", "CONFIRM", "REREAD"}
 
 const (
 	answerWithin = 5 * time.Second // for a node's answer, after the time that the command waits

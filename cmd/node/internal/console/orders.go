@@ -25,7 +25,7 @@ const (
 )
 
 // mostArgs is how many words may follow a command.
-var mostArgs = map[string]int{"PAUSE": 2, "RESUME": 1, "DISABLE": 1, "ENABLE": 1, "RECONNECT": 2, "WAIT_CLOSE": 2, "KILL": 1000, "SHUTDOWN": 1, "CONFIRM": 2, "FORGET": 3}
+var mostArgs = map[string]int{"PAUSE": 2, "RESUME": 1, "DISABLE": 1, "ENABLE": 1, "RECONNECT": 2, "WAIT_CLOSE": 2, "KILL": 1000, "SHUTDOWN": 1, "CONFIRM": 2, "REREAD": 2, "FORGET": 3}
 
 // order carries out a command that changes something.
 func (o *operator) order(st piece, a *session.ConsoleAnswer) (status.Table, *refusal.Error) {
@@ -51,6 +51,8 @@ func (o *operator) order(st piece, a *session.ConsoleAnswer) (status.Table, *ref
 		return o.local(o.waitClose(st.args))
 	case "FORGET":
 		return o.forgetMoves(st.args)
+	case "REREAD":
+		return o.local(o.reread(st.args))
 	case "KILL":
 		return o.local(o.kill(st))
 	case "CONFIRM":

@@ -138,7 +138,7 @@ func (f *Fleet) call(ctx context.Context, to limits.Process, topic string, paylo
 	switch s, l := f.overlap.sibling.Load(), f.links.Load(); {
 	case s != nil && to == s.process:
 		err = s.link.Call(ctx, kindCall, request, &reply)
-	case !f.trusted:
+	case !f.trusted && !f.isNotice(request):
 		return nil, ErrUntrusted
 	case l == nil:
 		return nil, ErrUnreachable
@@ -198,7 +198,7 @@ func decodeReply(reply []byte) ([]byte, error) {
 
 // answer serves the call of another node.
 func (f *Fleet) answer(ctx context.Context, from string, request []byte) []byte {
-	if !f.trusted {
+	if !f.trusted && !f.isNotice(request) {
 		return []byte{replyUntrusted}
 	}
 	return f.answerTrusted(ctx, from, request)

@@ -60,6 +60,7 @@ type Fleet struct {
 	peers      peerTotals
 
 	handlers sync.Map      // topic to Handler
+	notices  sync.Map      // the topics of notices
 	calling  chan struct{} // one for each CallAll in progress
 	trusted  bool          // only nodes of this fleet can reach the links
 

@@ -54,6 +54,7 @@ func (n *Node) addBucket(cfg *configs.Config, b configs.EffectiveBucket) error {
 	rb := &runningBucket{metrics: m, target: t, pool: n.newPool(b.ID, m), Bucket: session.Bucket{
 		ID: b.ID, Username: b.Username, Password: b.Password.Reveal(), Metrics: m.Session, Pins: m.Pins, Disabled: new(atomic.Bool), Traffic: new(workload.Traffic),
 	}}
+	rb.CodeChanges = &rb.pool.changes
 	rb.locate(b)
 	n.fleet.Govern(&gc, b)
 	rb.Governor = bucket.Spawn(n.sessions.System, gc, &n.workers, n.poller)
@@ -124,7 +125,7 @@ func (n *Node) shownBuckets() []status.Bucket {
 	all := n.bucketList()
 	shown := make([]status.Bucket, len(all))
 	for i, b := range all {
-		shown[i] = status.Bucket{ID: b.ID, Address: b.target.Address, Governor: b.Governor, Gauges: &b.metrics.Governor.Gauges, Disabled: b.Disabled, Traffic: b.Traffic}
+		shown[i] = status.Bucket{ID: b.ID, Address: b.target.Address, Governor: b.Governor, Gauges: &b.metrics.Governor.Gauges, Disabled: b.Disabled, Traffic: b.Traffic, Code: &b.pool.code}
 		if primary := shown[i].Gauges.Primary.Load(); primary != nil {
 			shown[i].Address = *primary
 		}

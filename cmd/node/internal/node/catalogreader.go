@@ -15,9 +15,13 @@ func (n *Node) connectLibrary(bucketID string, p *pool) {
 		return int(min(gauges.Slots.Load(), gauges.Limit.Load())), int(gauges.InUse())
 	}
 	code.Queried = func(awaited bool) { p.metrics.Session.RoundTrips.Count(roundtrip.Catalog, awaited) }
-	code.Failed = func(f storedcode.Problem) {
-		n.log.Warn("catalog query failed", "bucket", bucketID, "user", f.User, "database", f.Database, "cause", f.Cause(), "err", f.Err)
-	}
+	p.checks.node, p.checks.bucket, p.checks.gauges = n, bucketID, gauges
+	code.Budget, code.Paused = p.checks.budget, p.checks.paused
+	code.Announce = func(database string) { n.changes.Announce(bucketID, database) }
+	p.changes.Changed = code.ChangedByClient
+	p.failures.log = n.log.With("bucket", bucketID)
+	p.failures.failures = p.metrics.Failures(p.failures.log)
+	p.metrics.Session.Failures, code.Failed = p.failures.failures, p.failures.report
 	code.Hidden = func(at storedcode.Place, procedure string) {
 		n.log.Warn("login cannot read procedure definitions; its clients stay pinned after procedure calls",
 			"bucket", bucketID, "user", at.User, "database", at.Database, "first", procedure,
@@ -25,9 +29,17 @@ func (n *Node) connectLibrary(bucketID string, p *pool) {
 	}
 }
 
+// library returns the bucket's library for clients that need it. From then on the DDL of all other
+// clients is noticed, even after a reload, because connected clients keep their settings.
+func (p *pool) library() *storedcode.Library {
+	p.changes.Wanted.Store(true)
+	p.metrics.ShowStoredCode(&p.code)
+	return &p.code
+}
+
 // setCatalogLogin makes a bucket read stored code with its own login, if it has one.
 func (n *Node) setCatalogLogin(rb *runningBucket, b configs.EffectiveBucket) {
-	if b.Username == "" {
+	if rb.pool.failures.reset(); b.Username == "" {
 		rb.pool.code.SetLogin(nil)
 		return
 	}

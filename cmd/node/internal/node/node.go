@@ -23,6 +23,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/recovery"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/actors/workload"
+	"sluice.internal/sluice.git/cmd/node/internal/codeevents"
 	"sluice.internal/sluice.git/cmd/node/internal/console"
 	"sluice.internal/sluice.git/cmd/node/internal/directory"
 	"sluice.internal/sluice.git/cmd/node/internal/fleet"
@@ -46,7 +47,8 @@ type Node struct {
 	pauses   pause.Pauses
 	texts    *statement.Texts
 	code     storedcode.Cache // of all buckets
-	workers  sync.WaitGroup   // of the governors and the keeper
+	changes  *codeevents.Relay
+	workers  sync.WaitGroup // of the governors and the keeper
 
 	reloading   sync.Mutex // one reload at a time: the last to read the files is the last to be applied
 	read        func() (*configs.Config, error)
@@ -117,6 +119,7 @@ func New(cfg *configs.Config, o Options) (*Node, error) {
 		upgrade: upgradeState{next: o.Next, done: make(chan struct{})}, texts: statement.NewTexts(), blind: o.BlindAnalyzer,
 		rereader: directory.NewRereader(), reloaded: make(chan struct{}, 1), firstStart: max(cfg.Limits.HoldTime, cfg.Pool.ServerKeepAlive),
 	}
+	n.code.MaxBytes = cfg.Pool.CodeCacheMemory << 20
 	if n.sockets == nil {
 		n.sockets = &sockets.Sockets{}
 	}
@@ -169,6 +172,7 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 	if err != nil {
 		return err
 	}
+	n.changes = codeevents.New(n.fleet, n.codeChanged, n.log.Logger)
 	if err := n.openDirectory(); err != nil {
 		return err
 	}
@@ -188,6 +192,7 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 		}
 	}
 	n.publishRouting()
+	n.fleet.HandleNotices(codeevents.Topic, n.changes.Receive)
 	return n.attachPauses()
 }
 
@@ -228,6 +233,7 @@ func (n *Node) activate() {
 	}
 	n.background.Go(n.refreshDirectoryPeriodically)
 	n.background.Go(n.rereadDirectoryForLogins)
+	n.background.Go(func() { n.changes.Run(n.operators) })
 	n.background.Go(func() { n.status.Record(n.operators) })
 	n.background.Go(func() { n.status.Audit(n.operators, n.log.Logger) })
 	n.log.Info("serving", "tds", n.addrs["tds"].String(), "buckets", len(n.buckets), "node", n.sessions.Node, "version", n.status.Version,

@@ -19,6 +19,9 @@ type pool struct {
 	metrics    *telemetry.BucketMetrics
 	statements *prepared.Store // one for all sessions, as they share their backends
 	code       storedcode.Library
+	checks     codeChecks
+	failures   catalogFailures
+	changes    session.CodeChanges
 	idle       reclaim.Clients
 	texts      *statement.Texts // the node's
 	observed   readiness.Recorder
@@ -40,7 +43,7 @@ func (p *pool) use(c *configs.Config, mode configs.PoolingMode, pins configs.Pin
 		j.Texts = p.texts
 		var code *storedcode.Library
 		if c.Pool.Procedures == configs.ProceduresRead {
-			code = &p.code
+			code = p.library()
 		}
 		return &session.TransactionSettings{
 			Judge: j, StoredCode: code, Statements: p.statements, Linger: c.Pool.IdentityHold, Pins: p.metrics.Pins, Transactions: announcing(c),
@@ -49,7 +52,7 @@ func (p *pool) use(c *configs.Config, mode configs.PoolingMode, pins configs.Pin
 	case configs.PoolingObserve:
 		var code *storedcode.Library
 		if c.Pool.Procedures == configs.ProceduresRead && j.Unseen != statement.PinUnseen && !silenced.Has(statement.UnseenCode) {
-			j.Code, code = statement.Unread{}, &p.code
+			j.Code, code = statement.Unread{}, p.library()
 		}
 		return nil, &session.Observing{
 			Judge: j, Silenced: silenced, Recorder: &p.observed, Linger: c.Pool.IdentityHold, StoredCode: code, MayRead: p.hasSpareConnection,
@@ -85,6 +88,7 @@ func (n *Node) poolLogins(c *configs.Config) func(*tds.Login7, *session.Bucket) 
 		if !ok {
 			continue
 		}
+		rb.pool.checks.configure(c)
 		rb.pool.code.SetStateless(c.Pool.StatelessProcedures.Names())
 		for i := -1; i < len(c.Routes); i++ {
 			if i >= 0 && (c.Routes[i].Pooling == "" && c.Routes[i].Pins == nil || !strings.EqualFold(c.Routes[i].Bucket, id)) {

@@ -17,6 +17,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/fleet"
 	"sluice.internal/sluice.git/cmd/node/internal/pause"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/storedcode"
 )
 
 // Node is a running node, to be looked at.
@@ -65,6 +66,7 @@ type Bucket struct {
 	Gauges   *bucket.Gauges
 	Disabled *atomic.Bool // for new clients
 	Traffic  *workload.Traffic
+	Code     *storedcode.Library
 }
 
 // Name is the node's own, proxy.instance_id.

@@ -181,6 +181,9 @@ func showPooling(_ context.Context, n *Node, q Query) Table {
 		if text := b.Gauges.Reset().Text; text != "" {
 			all[key{b.ID, "reset check: " + text}] = &group{help: "run sluice verify; see pooling.md"}
 		}
+		for _, r := range n.codeRows(b) {
+			all[key{b.ID, r.why}] = &group{longest: r.delay, help: r.help}
+		}
 		if s := stalls[b.ID]; s != nil && b.Health().Waiting > 0 {
 			if why, help := s.explain(); why != "" {
 				all[key{b.ID, why}] = &group{help: help}

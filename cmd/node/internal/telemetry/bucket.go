@@ -28,6 +28,7 @@ type BucketMetrics struct {
 	counters *counterCache // made when they first count
 	apps     *appNames
 	prepared sync.Once
+	code     sync.Once
 }
 
 // bucketSet creates a bucket's instruments and remembers their names. For a

@@ -1,0 +1,17 @@
+package session
+
+import "sluice.internal/sluice.git/actors/session/internal/gate"
+
+// Held reports whether the clients of a database must wait, as during a pause. The node's own
+// background work then stays out of it too.
+func (s *Server) Held(database string) bool {
+	st := (*serverGate)(s).state()
+	return st.serving != nil || st.hold(&gate.Client{Database: database}) != ""
+}
+
+// Left reports whether logins that name only a database are known to go to another server than a bucket's.
+func (r *Routing) Left(database string, b *Bucket) bool {
+	l := routedLogin(Client{Database: database})
+	to := r.Buckets[r.Route(l)]
+	return to != nil && to.ID != b.ID && (b.Server == "" || to.Server != b.Server) && r.Placed != nil && r.Placed(l)
+}

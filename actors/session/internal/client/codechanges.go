@@ -1,0 +1,22 @@
+package client
+
+import "sync/atomic"
+
+// CodeChanges learns where the session-pooled clients of a bucket may have changed stored code.
+type CodeChanges struct {
+	// Wanted is set once the bucket caches stored code. Until then no request is scanned.
+	Wanted atomic.Bool
+	// Changed takes the name of a database. It must not block.
+	Changed func(database string)
+}
+
+// CurrentDatabase returns the name of the client's current database as last recorded, "" if it is not known.
+func (c *Conn) CurrentDatabase() string {
+	switch w := c.loadPlaces(); {
+	case w.current != "":
+		return w.current
+	case w.hasHome:
+		return w.all[0].Name
+	}
+	return c.who.database
+}

@@ -1,0 +1,124 @@
+package sessionpool
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"sluice.internal/sluice.git/actors/session/internal/client"
+	"sluice.internal/sluice.git/internal/storedcode"
+	"sluice.internal/sluice.git/tds"
+)
+
+const (
+	// maxChanged is how many databases of one transaction are remembered. More count as all.
+	maxChanged = 32
+	// rollbackTime is how long the server is given to end the work of a client that has left.
+	rollbackTime = time.Second
+)
+
+// changeWatch reports a client's DDL to the bucket's cache of stored code, on which other clients
+// rely: when the response ends, and again when the transaction does.
+type changeWatch struct {
+	words   ddlWords // owned by the goroutine that reads the client
+	pending atomic.Pointer[changes]
+}
+
+// changes are those that a client has not completed. They are allocated at its first DDL.
+type changes struct {
+	mu        sync.Mutex
+	databases []string
+	running   bool // a request with DDL has not been answered
+}
+
+// passed takes whole packets of a request, before they are sent.
+func (w *changeWatch) passed(c *client.Conn, packets []byte) {
+	if to := c.Bucket().CodeChanges; to == nil || !to.Wanted.Load() {
+		return
+	}
+	found := false
+	for len(packets) >= tds.HeaderSize {
+		n, last := int(binary.BigEndian.Uint16(packets[2:])), tds.Status(packets[1])&tds.StatusEOM != 0
+		found = found || w.words.scan(packets[tds.HeaderSize:n]) || last && w.words.end()
+		if found || last {
+			w.words = ddlWords{}
+		}
+		packets = packets[n:]
+	}
+	if !found {
+		return
+	}
+	w.pending.CompareAndSwap(nil, new(changes))
+	p := w.pending.Load()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.running = true
+	p.add(cmp.Or(c.CurrentDatabase(), storedcode.AnyDatabase))
+}
+
+func (p *changes) add(database string) {
+	switch {
+	case slices.Contains(p.databases, database):
+	case len(p.databases) == maxChanged:
+		p.databases = []string{storedcode.AnyDatabase}
+	default:
+		p.databases = append(p.databases, database)
+	}
+}
+
+// entered takes a change of database that the server reports.
+func (w *changeWatch) entered(database string) {
+	if p := w.pending.Load(); p != nil {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.running {
+			p.add(database)
+		}
+	}
+}
+
+// answered is called before the client gets the end of a response. last means that no other request
+// is outstanding, changed that the server has announced the beginning or end of a transaction, and
+// ended that a COMMIT or ROLLBACK has run, perhaps a nested one.
+func (w *changeWatch) answered(c *client.Conn, last, changed, ended bool) {
+	p := w.pending.Load()
+	if p == nil {
+		return
+	}
+	open := c.Transaction() != client.NoTransaction
+	p.mu.Lock()
+	databases, ran := p.databases, p.running
+	p.running = ran && !last
+	if !p.running && (!open || changed && !ran) {
+		p.databases = nil
+	}
+	p.mu.Unlock()
+	if ran || changed || ended || !open {
+		announce(c.Bucket().CodeChanges, databases)
+	}
+}
+
+// close is called when the client has gone, perhaps during a request or a transaction.
+func (w *changeWatch) close(c *client.Conn) {
+	p := w.pending.Load()
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	databases := p.databases
+	p.databases = nil
+	p.mu.Unlock()
+	if to := c.Bucket().CodeChanges; len(databases) > 0 {
+		announce(to, databases)
+		time.AfterFunc(rollbackTime, func() { announce(to, databases) })
+	}
+}
+
+func announce(to *client.CodeChanges, databases []string) {
+	for _, database := range databases {
+		to.Changed(database)
+	}
+}

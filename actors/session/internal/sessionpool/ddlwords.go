@@ -1,0 +1,125 @@
+package sessionpool
+
+// ddlWords finds statements that may change stored code or the permission to read it, in a stream
+// of bytes. It skips zero bytes, so it reads ASCII and UTF-16 at any offset, including dynamic SQL
+// and parameters. It needs two words, such as ALTER PROCEDURE, because single ones are common in data.
+type ddlWords struct {
+	word  uint64 // the last eight letters of the current word, in lower case
+	after ddlVerb
+	sign  byte // the previous byte, if it may begin a comment
+}
+
+// ddlVerb is what the previous words have begun.
+type ddlVerb uint8
+
+const (
+	noVerb     ddlVerb = iota
+	definition         // CREATE, ALTER or DROP
+	switching          // ENABLE or DISABLE
+	permission         // GRANT, DENY or REVOKE
+	table              // a definition of a table, whose name follows
+)
+
+// pack returns the last eight letters of a word as ddlWords keeps them.
+func pack(word string) (packed uint64) {
+	for i := range len(word) {
+		packed = packed<<8 | uint64(word[i])
+	}
+	return packed
+}
+
+func packAll(words ...string) map[uint64]bool {
+	set := map[uint64]bool{}
+	for _, w := range words {
+		set[pack(w)] = true
+	}
+	return set
+}
+
+// seconds are the words that complete a match after each verb.
+var seconds = [...]map[uint64]bool{
+	definition: packAll("proc", "procedure", "trigger", "function", "view", "synonym", "schema", "assembly", "user", "role", "authorization"),
+	switching:  packAll("trigger"),
+	permission: packAll("all", "alter", "connect", "control", "delete", "exec", "execute", "insert", "references", "select", "update", "view"),
+}
+
+var (
+	wordCreate, wordAlter, wordDrop = pack("create"), pack("alter"), pack("drop")
+	wordEnable, wordDisable         = pack("enable"), pack("disable")
+	wordGrant, wordDeny, wordRevoke = pack("grant"), pack("deny"), pack("revoke")
+	wordTable, wordIf, wordExists   = pack("table"), pack("if"), pack("exists")
+	wordRename, wordRoleMember      = pack("sp_rename"), pack("rolemember")
+)
+
+// scan takes the next bytes of a request, and reports whether they complete a match.
+func (d *ddlWords) scan(b []byte) bool {
+	word := d.word
+	for _, c := range b {
+		switch {
+		case c == 0:
+		case (c|0x20)-'a' < 26:
+			word = word<<8 | uint64(c|0x20)
+		case c == '_':
+			word = word<<8 | '_'
+		case word == 0 && d.after == noVerb:
+		default:
+			if word != 0 && d.endWord(word) || d.after != noVerb && d.separator(c) {
+				return true
+			}
+			word = 0
+		}
+	}
+	d.word = word
+	return false
+}
+
+// end reports whether the end of a request completes a match.
+func (d *ddlWords) end() bool { return d.word != 0 && d.endWord(d.word) }
+
+func (d *ddlWords) endWord(word uint64) bool {
+	after := d.after
+	switch d.sign = 0; {
+	case word == wordRename, word == wordRoleMember:
+		return true
+	case after == table:
+		return word != wordIf && word != wordExists
+	case after == definition && word == wordTable:
+		d.after = table
+	case after != noVerb && seconds[after][word]:
+		return true
+	default:
+		d.after = verbOf(word)
+	}
+	return false
+}
+
+// verbOf compares the end of a word, because the length in front of a parameter may look like letters.
+func verbOf(word uint64) ddlVerb {
+	const four, five, six, seven = 1<<32 - 1, 1<<40 - 1, 1<<48 - 1, 1<<56 - 1
+	switch {
+	case word&six == wordCreate, word&five == wordAlter, word&four == wordDrop:
+		return definition
+	case word&six == wordEnable, word&seven == wordDisable:
+		return switching
+	case word&five == wordGrant, word&four == wordDeny, word&six == wordRevoke:
+		return permission
+	}
+	return noVerb
+}
+
+// separator takes a byte other than a letter that follows a verb. A comment counts as a match.
+func (d *ddlWords) separator(c byte) bool {
+	sign := d.sign
+	switch d.sign = 0; {
+	case sign == '/' && c == '*', sign == '-' && c == '-':
+		return true
+	case c == '/', c == '-':
+		d.sign = c
+	case c <= ' ', d.after == table && (c == '[' || c == '"'):
+	case d.after == table && c != '#':
+		return true
+	default:
+		d.after = noVerb
+	}
+	return false
+}

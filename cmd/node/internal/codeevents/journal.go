@@ -1,0 +1,77 @@
+package codeevents
+
+import (
+	"container/list"
+	"time"
+)
+
+const (
+	// maxEntries bounds a journal. A node that has missed dropped entries is told that everything has changed.
+	maxEntries = 16384
+	// maxBatchBytes bounds the names in one message, so that it fits a call even if JSON escapes all of them.
+	maxBatchBytes = 64 << 10
+)
+
+type place struct{ bucket, database string }
+
+type entry struct {
+	place
+	number uint64
+	at     time.Time
+}
+
+// journal has the latest change of each database, in order. A reader needs only the number of the
+// last change that it has got, so repeated changes and slow readers take no memory.
+type journal struct {
+	entries   list.List // of entry, oldest first
+	index     map[place]*list.Element
+	last      uint64 // number of the latest change
+	dropped   uint64 // number of the latest change that no longer fits
+	droppedAt time.Time
+}
+
+func (j *journal) add(p place, now time.Time) {
+	if old := j.index[p]; old != nil {
+		j.entries.Remove(old)
+	} else if j.index == nil {
+		j.index = map[place]*list.Element{}
+	}
+	j.last++
+	j.index[p] = j.entries.PushBack(entry{p, j.last, now})
+	if j.entries.Len() > maxEntries {
+		oldest := j.entries.Remove(j.entries.Front()).(entry)
+		delete(j.index, oldest.place)
+		j.dropped, j.droppedAt = oldest.number, oldest.at
+	}
+}
+
+// positionAt returns the position of a reader that needs the changes from t on.
+func (j *journal) positionAt(t time.Time) uint64 {
+	for e := j.entries.Back(); e != nil; e = e.Prev() {
+		if change := e.Value.(entry); change.at.Before(t) {
+			return change.number
+		}
+	}
+	if j.droppedAt.Before(t) {
+		return j.dropped
+	}
+	return 0
+}
+
+// after returns the next message for a reader, and its position once it has got that.
+func (j *journal) after(position uint64) (m message, next uint64) {
+	if position < j.dropped {
+		return message{All: true}, j.last
+	}
+	var first *list.Element
+	for e := j.entries.Back(); e != nil && e.Value.(entry).number > position; e = e.Prev() {
+		first = e
+	}
+	m.Databases, next = map[string][]string{}, position
+	for e, size := first, 0; e != nil && size < maxBatchBytes; e = e.Next() {
+		change := e.Value.(entry)
+		m.Databases[change.bucket] = append(m.Databases[change.bucket], change.database)
+		next, size = change.number, size+len(change.bucket)+len(change.database)+1
+	}
+	return m, next
+}

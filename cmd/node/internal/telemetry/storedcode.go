@@ -1,0 +1,27 @@
+package telemetry
+
+import (
+	"fmt"
+	"log/slog"
+
+	"sluice.internal/sluice.git/internal/roundtrip"
+	"sluice.internal/sluice.git/internal/storedcode"
+)
+
+// ShowStoredCode adds the state of a bucket's library. Calls after the first have no effect.
+func (b *BucketMetrics) ShowStoredCode(l *storedcode.Library) {
+	b.code.Do(func() {
+		b.set.gaugeOf("proxy_code_check_delay_seconds", "", func() float64 { return l.Status().Delay.Seconds() })
+		b.set.gaugeOf("proxy_code_holds", "", func() float64 { return float64(l.Status().Holds) })
+		b.set.gaugeOf("proxy_code_problems", "", func() float64 { return float64(len(l.Problems())) })
+	})
+}
+
+// Failures returns what counts the bucket's failed internal queries, and writes them to log.
+func (b *BucketMetrics) Failures(log *slog.Logger) *roundtrip.Failures {
+	series := func(p roundtrip.Purpose) roundtrip.Counter {
+		return b.counters.get("proxy_node_query_failures_total", fmt.Sprintf(",purpose=%q", p))
+	}
+	series(roundtrip.Catalog) // starts at 0, so that a query of the metric has a result
+	return roundtrip.NewFailures(log, func(p roundtrip.Purpose) { series(p).Inc() })
+}
