@@ -7,31 +7,33 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// A client that sends one request after the other has no request in the queue at the
-// moment between two. If its connection were closed then for another tenant, each of its
-// requests would cost a login, and so would the other tenant's. If another tenant got the
-// connection, the client would have to wait until one comes back, which takes long where
-// there are few. So a connection stays idle for a moment if its own tenant would be next.
+// A client that sends requests back to back has none in the queue between two
+// of them. If its connection were replaced for another tenant in that gap,
+// each request of both tenants would cost a login. If another tenant got the
+// connection, the client would wait for the next release, which takes long in
+// a small pool. So a released connection stays idle briefly if its own tenant
+// would be served next.
 
-// anticipated is that moment. It covers a round trip in a network of one site, and
-// where requests take longer more than that, as their clients may, up to mostAnticipated.
+// baseAnticipation is how long such a connection is kept. It covers a round
+// trip within one site. With slower requests, whose clients may be slower too,
+// the time grows up to maxAnticipation.
 const (
-	anticipated     = 5 * time.Millisecond
-	mostAnticipated = 50 * time.Millisecond
-	// leastAnticipated is too short for any client to be back.
-	leastAnticipated = time.Millisecond
+	baseAnticipation = 5 * time.Millisecond
+	maxAnticipation  = 50 * time.Millisecond
+	// minAnticipation is the shortest useful time: no client returns sooner.
+	minAnticipation = time.Millisecond
 )
 
-// keepFor is how long a connection is kept although the next waiting request could use it,
-// or needs it to be closed; 0: it is not kept. To let the request use it costs no login, so
-// it is not kept from that for longer than it takes until another one comes back.
+// keepFor returns how long to keep c from the next waiting request, or 0 to
+// not keep it. If that request can use c without a login, the time is at most
+// the expected interval between releases.
 func (a *accounts) keepFor(c *backend.Conn, next *Request, limit int) time.Duration {
-	usual := time.Duration(a.usual * float64(time.Second))
-	pause := min(max(usual/8, anticipated), mostAnticipated)
+	usual := time.Duration(a.meanHold * float64(time.Second))
+	pause := min(max(usual/8, baseAnticipation), maxAnticipation)
 	if serves(&c.Key, next) {
 		pause = min(pause, usual/time.Duration(max(limit, 1)))
 	}
-	if pause < leastAnticipated {
+	if pause < minAnticipation {
 		return 0
 	}
 	return pause
@@ -48,14 +50,14 @@ func serves(c *backend.Key, r *Request) bool {
 	return other == *k
 }
 
-// kept is the tenant that an idle connection is kept for, and until when.
+// kept is an idle connection's reservation for one tenant.
 type kept struct {
 	tenant *tenant
 	until  time.Time
 }
 
-// keptFrom reports whether all idle connections of a key, of which there must be some, are
-// kept for other tenants than n, and none is spare.
+// keptFrom reports whether all connections of a non-empty stack are kept for
+// tenants other than n, and no idle connection is spare.
 func (i *idleSet) keptFrom(in *idleStack, n *tenant) bool {
 	if len(i.kept) == 0 || n == nil || i.spare() > 0 {
 		return false
@@ -63,7 +65,8 @@ func (i *idleSet) keptFrom(in *idleStack, n *tenant) bool {
 	return !slices.ContainsFunc(in.conns, func(c *backend.Conn) bool { return i.kept[c].tenant == n })
 }
 
-// spare is how many idle connections may be closed for the slot.
+// spare returns the number of idle connections that are not kept for a tenant,
+// and so may be replaced.
 func (i *idleSet) spare() int {
 	n := i.len()
 	for c := range i.kept {
@@ -85,15 +88,15 @@ func (i *idleSet) oldestSpare() (oldest *backend.Conn) {
 	return oldest
 }
 
-// takeSpare takes that connection.
+// takeSpare removes and returns oldestSpare.
 func (i *idleSet) takeSpare() *backend.Conn {
 	c := i.oldestSpare()
 	i.remove(c)
 	return c
 }
 
-// forgetKept releases the connections that were kept until now. It returns for how long
-// the next of the others is kept; 0: there is none.
+// forgetKept drops expired reservations. It returns the time until the next
+// one expires, or 0 if none is left.
 func (i *idleSet) forgetKept(now time.Time) (next time.Duration) {
 	for c, k := range i.kept {
 		left := k.until.Sub(now)
@@ -106,22 +109,22 @@ func (i *idleSet) forgetKept(now time.Time) (next time.Duration) {
 	return next
 }
 
-// doAwait has anticipatedOver called after a pause.
+// doAwait starts a timer that sends awaited.
 type doAwait struct{ after time.Duration }
 
 func (doAwait) effect() {}
 
-// awaited is the message for it.
+// awaited triggers anticipatedOver.
 type awaited struct{}
 
 func (awaited) bucketMsg() {}
 
-// anticipate keeps a connection that has come back for the next request of its tenant,
-// where it would be closed for others.
+// anticipate keeps a released connection for its tenant's next request, if
+// that tenant would be served before the tenants that are waiting.
 func (s *state) anticipate(l *Lease, now time.Time) []effect {
 	n := l.tenant
 	if n == nil || s.accounts.waiting == 0 || s.accounts.waiting == 1 && n.waits > 0 {
-		return nil // nobody else waits
+		return nil // no other tenant is waiting
 	}
 	s.now = now
 	next := s.upcoming()
@@ -140,7 +143,8 @@ func (s *state) anticipate(l *Lease, now time.Time) []effect {
 	return []effect{doAwait{pause}}
 }
 
-// anticipatedOver releases the connections whose clients have not come back in time.
+// anticipatedOver offers the kept connections whose clients did not return in
+// time to the queue.
 func (s *state) anticipatedOver(now time.Time) []effect {
 	s.now = now
 	next := s.conns.idle.forgetKept(now)

@@ -12,7 +12,7 @@ func (s *state) otherApp(r *Request, now time.Time) *idleStack {
 		return nil
 	}
 	var best *idleStack
-	for k, stack := range s.conns.idle.byKey { // of the name that has had one idle for longest
+	for k, stack := range s.conns.idle.byKey { // prefer the longest idle
 		if len(stack.conns) == 0 || s.keptFrom(stack, r) {
 			continue
 		}

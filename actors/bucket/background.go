@@ -5,16 +5,18 @@ import (
 	"time"
 )
 
-// Background requests are the node's own. Clients depend on them, so they go first. But a reset
-// destroys values that a connection's last client may still read, so they avoid that connection.
+// Background requests are the node's own. Clients depend on them, so they are
+// served first. But a reset destroys values that a connection's last client
+// may still read, so they avoid such connections.
 
-// backgroundWait is the least time that a background request may wait, even if clients may not.
+// backgroundWait is the minimum queue timeout of a background request, even if
+// clients may not wait at all.
 const backgroundWait = 10 * time.Second
 
 // nextBackground returns the first background request that can be served, or nil.
 func (c *chooser) nextBackground() *Request {
 	for _, r := range c.queue.background {
-		if !c.full(r) && (c.idleForBackground(r) != nil || c.mayLogIn && c.mayOpen(r)) {
+		if !c.atTenantLimit(r) && (c.idleForBackground(r) != nil || c.mayLogIn && c.mayOpen(r)) {
 			return r
 		}
 	}

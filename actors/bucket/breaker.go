@@ -7,31 +7,33 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// breaker is a circuit breaker for backend logins. After a failure none begins
-// for a while; then a single one finds out whether logins work again, while the
-// requests behind it wait.
+// breaker is a circuit breaker for backend logins. After a failure it blocks
+// logins for a while. Then one login probes whether they work again, while
+// other requests wait.
 type breaker struct {
-	failures int       // since the last success; 0: logins are free
-	open     bool      // no login may begin yet
-	retryAt  time.Time // when that ends
-	since    time.Time // of the first failure
-	// stalled is a login that has lasted into a tick although the one before was refused. Its host
-	// may have left in the failover, so one more login may run beside it.
+	failures int       // since the last success; 0 means that logins are unrestricted
+	open     bool      // no login may start yet
+	retryAt  time.Time // when the next probe may start
+	since    time.Time // time of the first failure
+	// stalled is a login that was still in progress at a tick, although the
+	// previous one was refused. Its host may have disappeared in the failover,
+	// so one more login may run concurrently.
 	stalled *dial
-	last    error // of the last failure
+	last    error // error of the latest failure
 }
 
-// The pause between the logins that try an unavailable server or database is a fraction of the
-// outage so far, so it adds that fraction at most. A server that is full gets longer pauses.
+// The pause between probes of an unavailable server or database is a fraction
+// of the outage so far, so it prolongs the outage by at most that fraction. A
+// server at its connection limit gets longer pauses.
 const (
-	retryFraction = 50
-	firstRetry    = 20 * time.Millisecond
-	lastRetry     = time.Second
-	noRoomRetry   = 100 * time.Millisecond // doubles
+	retryFraction   = 50
+	firstRetry      = 20 * time.Millisecond
+	lastRetry       = time.Second
+	serverFullRetry = 100 * time.Millisecond // doubles with each failure
 )
 
-// doRetry has retry called after a pause, which the shell lengthens or shortens
-// a little, so that nodes do not try in step.
+// doRetry starts a timer that sends retry. The governor adds jitter, so that
+// nodes do not probe in lockstep.
 type doRetry struct {
 	breaker *breaker
 	after   time.Duration
@@ -39,8 +41,8 @@ type doRetry struct {
 
 func (doRetry) effect() {}
 
-// fail opens the breaker, which is one of n. Together they allow no more logins than one would.
-// The failures of logins that began together count once.
+// fail opens the breaker. n is the number of breakers, which together allow no
+// more logins than one would. Failures of concurrent logins count once.
 func (b *breaker) fail(err error, n int, now time.Time) []effect {
 	b.last = err
 	if b.open {
@@ -51,15 +53,15 @@ func (b *breaker) fail(err error, n int, now time.Time) []effect {
 	}
 	b.open = true
 	after := max(now.Sub(b.since)/retryFraction, time.Duration(n)*firstRetry)
-	if hasNoRoom(err) {
-		after = noRoomRetry << min(b.failures-1, 10)
+	if isServerFull(err) {
+		after = serverFullRetry << min(b.failures-1, 10)
 	}
 	after = min(after, lastRetry)
 	b.retryAt = now.Add(after)
 	return []effect{doRetry{b, after}}
 }
 
-// probes is how many logins may try a database at a time.
+// probes returns how many logins may probe a database concurrently.
 func (b *breaker) probes() int {
 	if b.stalled != nil {
 		return 2
@@ -73,8 +75,8 @@ func (s *state) retry(b *breaker) []effect {
 	return s.offer()
 }
 
-// destination is what can be away by itself behind one server's address: a
-// database, or its replica for reading.
+// destination is a unit that can be unavailable on its own at one server
+// address: a database, or its read-only replica.
 type destination struct {
 	database string
 	readOnly bool
@@ -87,26 +89,28 @@ func destinationOf(k *backend.Key) destination {
 	return destination{k.Database, k.TypeFlags&readOnlyIntent != 0}
 }
 
-// reach is what is known of whether the server and its databases can be reached, and of
-// the logins that are finding out.
+// reach tracks the reachability of the server and its databases, and the
+// logins in progress.
 type reach struct {
-	address       string // of the server
-	reached       bool   // it has answered a login since it is the server
+	address       string // the server's address
+	reached       bool   // the current server has responded to a login at least once
 	server        breaker
-	unreachableAt time.Time // when a login last failed to reach it
-	away          map[destination]*breaker
+	unreachableAt time.Time // when a login last failed to reach the server
+	unavailable   map[destination]*breaker
 	dialing       int                 // backend logins in progress or about to start
-	dialingTo     map[destination]int // the same by where to
-	slow          int                 // of them, those that are taking long
-	// neutralServer is backend.Target.NeutralServer; nil: there is one server.
+	dialingTo     map[destination]int // dialing, by destination
+	slow          int                 // the part of dialing that is slow; see slowLogins
+	// neutralServer is backend.Target.NeutralServer, or nil if there is only
+	// one server.
 	neutralServer func(database string) (string, bool)
 }
 
 func newReach() reach {
-	return reach{away: map[destination]*breaker{}, dialingTo: map[destination]int{}}
+	return reach{unavailable: map[destination]*breaker{}, dialingTo: map[destination]int{}}
 }
 
-// loginBegins and loginEnds count backend logins from when their slot is looked for.
+// loginBegins counts a backend login, from the time that a slot is sought for
+// it until loginEnds.
 func (s *reach) loginBegins(to destination) {
 	s.dialing++
 	s.dialingTo[to]++
@@ -119,15 +123,15 @@ func (s *reach) loginEnds(to destination) {
 	}
 }
 
-// slowLogins notes, at each tick, the logins that take longer than a whole
-// second. They do not count for MaxParallelLogins any more: logins to a database
-// that does not answer would use it up for all others.
+// slowLogins runs at each tick and marks the logins that have lasted a whole
+// second. They no longer count toward MaxParallelLogins, because logins to one
+// unresponsive database would otherwise block all others.
 func (s *reach) slowLogins(dials []*dial) {
 	for _, d := range dials {
 		if d.ticks++; d.ticks == 2 {
 			s.slow++
 		}
-		if b := s.away[d.to]; b != nil && b.stalled == nil && isRefusal(b.last) && !hasNoRoom(b.last) {
+		if b := s.unavailable[d.to]; b != nil && b.stalled == nil && isRefusal(b.last) && !isServerFull(b.last) {
 			b.stalled = d
 		}
 	}
@@ -135,17 +139,17 @@ func (s *reach) slowLogins(dials []*dial) {
 
 func (d *dial) slow() bool { return d.ticks >= 2 }
 
-// doYield ends a slow login for the sake of others.
+// doYield cancels a slow login to free its slot.
 type doYield struct{ dial *dial }
 
 func (doYield) effect() {}
 
-// errNoAnswer is the error of a slow login that was given up for others.
+// errNoAnswer is the error of a login that doYield canceled.
 var errNoAnswer = errors.New("bucket: no response to a login")
 
-// yield gives up one slow login if all slots are taken and a request for another
-// destination waits. The request that the login was for goes on waiting. Its next login is
-// not given up: the server may be slow, and not away.
+// yield cancels one slow login if all slots are taken and a request for
+// another destination is waiting. The login's own request keeps waiting. Its
+// next login is not canceled, because the server may only be slow.
 func (s *state) yield() []effect {
 	if s.reach.slow == 0 || s.queue.waiting == 0 || s.conns.open < s.limit() || s.conns.idle.len() > 0 || s.conns.closing+len(s.conns.passing)+len(s.conns.busy) > 0 {
 		return nil
@@ -162,28 +166,29 @@ func (s *state) yield() []effect {
 	return nil
 }
 
-// loginsTaken reports whether as many logins are under way as may be at a time.
-func (s *reach) loginsTaken(most int) bool { return s.dialing-s.slow >= most }
+// atLoginLimit reports whether the limit on parallel logins is reached.
+func (s *reach) atLoginLimit(most int) bool { return s.dialing-s.slow >= most }
 
-// trouble reports whether some requests may have to wait for another reason
-// than that all slots or logins are taken.
-func (s *reach) trouble() bool {
-	return s.server.failures > 0 || len(s.away) > 0 || s.slow > 0
+// degraded reports whether requests may have to wait because of an outage or
+// slow logins, and not only for capacity.
+func (s *reach) degraded() bool {
+	return s.server.failures > 0 || len(s.unavailable) > 0 || s.slow > 0
 }
 
-// mayDial reports whether a login for key k may begin, with most of them at a time.
+// mayDial reports whether a login for key k may start. most is the limit on
+// parallel logins.
 func (s *reach) mayDial(k *backend.Key, most int) bool {
-	if s.loginsTaken(most) {
+	if s.atLoginLimit(most) {
 		return false
 	}
-	if !s.trouble() {
+	if !s.degraded() {
 		return true
 	}
 	if s.server.failures > 0 && (s.server.open || s.dialing > s.slow) {
 		return false
 	}
 	to := destinationOf(k)
-	if b := s.away[to]; b != nil && (b.open || s.dialingTo[to] >= b.probes()) {
+	if b := s.unavailable[to]; b != nil && (b.open || s.dialingTo[to] >= b.probes()) {
 		return false
 	}
 	return s.dialingTo[to] < most
@@ -194,40 +199,41 @@ func (s *state) mayOpen(r *Request) bool {
 	return r.Dedicated || s.reach.mayDial(&r.Key, s.set.MaxParallelLogins) && s.mayTry(r)
 }
 
-// maxAway bounds the destinations that are remembered to be away.
-const maxAway = 1024
+// maxUnavailable limits the destinations that have their own breaker.
+const maxUnavailable = 1024
 
-// loginEnded notes what the end of a login says about the server and the database.
+// loginEnded updates the breakers of the server and the database with the
+// result of a login.
 func (s *reach) loginEnded(d *dial, err error, now time.Time) []effect {
 	s.loginEnds(d.to)
-	if b := s.away[d.to]; b != nil && b.stalled == d {
+	if b := s.unavailable[d.to]; b != nil && b.stalled == d {
 		b.stalled = nil
 	}
 	if d.slow() {
 		s.slow--
 	}
 	switch s.outcome(d.req, err, now) {
-	case loginJudged:
+	case loginDecided:
 		s.reached, s.server = true, breaker{}
-		delete(s.away, d.to)
-	case destinationAway:
-		s.reached = s.reached || hasNoRoom(err) // it has answered
+		delete(s.unavailable, d.to)
+	case destinationUnavailable:
+		s.reached = s.reached || isServerFull(err) // the server responded
 		if isRefusal(err) || errors.Is(err, backend.ErrNoPrimary) {
 			s.server = breaker{} // other databases need not wait for this one
 		}
 		if !s.reached && !errors.Is(err, errNoAnswer) {
 			return nil
 		}
-		b := s.away[d.to]
+		b := s.unavailable[d.to]
 		if b == nil {
-			if len(s.away) >= maxAway {
+			if len(s.unavailable) >= maxUnavailable {
 				return s.server.fail(err, 1, now)
 			}
 			b = &breaker{}
-			s.away[d.to] = b
+			s.unavailable[d.to] = b
 		}
-		return b.fail(err, len(s.away), now)
-	case serverAway:
+		return b.fail(err, len(s.unavailable), now)
+	case serverUnreachable:
 		if s.reached {
 			s.unreachableAt = now
 			return s.server.fail(err, 1, now)
@@ -239,17 +245,17 @@ func (s *reach) loginEnded(d *dial, err error, now time.Time) []effect {
 // outcome classifies the result of a login for r, which may be nil.
 func (s *reach) outcome(r *Request, err error, now time.Time) outcome {
 	if r != nil && r.Trusted && s.mayBeRecovering(err, now) {
-		return destinationAway
+		return destinationUnavailable
 	}
 	return outcomeOf(err, s.address)
 }
 
-// waitsOut reports whether r, whose login has failed, is to wait for another one.
-// Nothing was sent for it yet. A client that logs in is told what the server
-// says, if that is about its login: many ask by that whether a database is there.
-// With a server that has not answered once the settings are more likely to be wrong
-// than the server away.
-func (s *reach) waitsOut(r *Request, err error, now time.Time) bool {
+// shouldRetry reports whether r, whose login has failed, waits for another
+// attempt. That is safe because nothing was sent for r yet. A client that is
+// logging in gets the server's error if it concerns the login, since many
+// clients test for a database that way. A server that has never responded is
+// more likely misconfigured than down, so nothing waits for it.
+func (s *reach) shouldRetry(r *Request, err error, now time.Time) bool {
 	if r.gone || !r.deadline.After(now) {
 		return false
 	}
@@ -260,38 +266,39 @@ func (s *reach) waitsOut(r *Request, err error, now time.Time) bool {
 		return false
 	}
 	switch s.outcome(r, err, now) {
-	case serverAway:
+	case serverUnreachable:
 		return true
-	case destinationAway:
-		return r.Trusted || !isRefusal(err) || hasNoRoom(err) || isFailingOver(err)
+	case destinationUnavailable:
+		return r.Trusted || !isRefusal(err) || isServerFull(err) || isFailingOver(err)
 	}
 	return false
 }
 
-// heldUp is why r waits for a server or a database that is away, nil if it does not.
-func (s *reach) heldUp(r *Request) error {
+// outageFor returns the error of the unavailable server or database that r is
+// waiting for, or nil.
+func (s *reach) outageFor(r *Request) error {
 	if r.Dedicated {
 		return nil
 	}
 	if s.server.failures > 0 {
 		return s.server.last
 	}
-	if b := s.away[destinationOf(&r.Key)]; b != nil {
+	if b := s.unavailable[destinationOf(&r.Key)]; b != nil {
 		return b.last
 	}
 	return nil
 }
 
-// forgetAway drops what was known of databases that nobody has asked for since,
-// and goes on where a timer was lost.
-func (s *reach) forgetAway(now time.Time) {
+// expireBreakers drops the breakers of databases that are no longer requested,
+// and allows a probe where a retry timer was lost.
+func (s *reach) expireBreakers(now time.Time) {
 	if s.server.open && now.Sub(s.server.retryAt) > lastRetry {
 		s.server.open = false
 	}
-	for to, b := range s.away {
+	for to, b := range s.unavailable {
 		switch late := now.Sub(b.retryAt); {
 		case late > 10*lastRetry && s.dialingTo[to] == 0:
-			delete(s.away, to)
+			delete(s.unavailable, to)
 		case late > lastRetry:
 			b.open = false
 		}

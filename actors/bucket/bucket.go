@@ -1,7 +1,7 @@
-// Package bucket holds the governor of one bucket: the actor that decides who
-// may have a backend connection open. It counts every connection from before
-// it is dialled until its close is complete, keeps idle ones for reuse, and
-// hands requests that must wait to the bucket's queue.
+// Package bucket implements the governor of one bucket: the actor that decides
+// who may have a backend connection open. It counts every connection from
+// before its dial until its close is complete, keeps idle connections for
+// reuse, and puts requests that must wait in the bucket's queue.
 package bucket
 
 import (
@@ -18,43 +18,45 @@ import (
 // Msg is a message to a governor.
 type Msg interface{ bucketMsg() }
 
-// Acquire asks for a backend connection. It is answered once, by Reply. The
-// session is watched from then on: should it stop, what it asked for or held
-// is taken back. A session has at most one request or lease at a time.
+// Acquire requests a backend connection. Reply is called once. The governor
+// watches the session from then on, and reclaims its request or lease if it
+// stops. A session has at most one request or lease at a time.
 type Acquire struct {
 	Request *Request
 	// Watch starts the death watch on the asking session.
 	Watch func(c *actor.Context[Msg], wrap func(actor.Down) Msg) (cancel func())
 	Reply actor.Reply[Grant]
-	// Died is called, and must not block, when the server of the connection
-	// that was granted hangs up.
+	// Died is called when the server closes the granted connection. It must not
+	// block.
 	Died func(*Lease)
 }
 
-// Grant answers Acquire: with a lease, or with why there is none, which is a
-// *refusal.Error, a *backend.LoginError, or another error that names a fault
-// of the node.
+// Grant is the reply to Acquire: a lease or an error. The error is a
+// *refusal.Error, a *backend.LoginError, or another error that describes a
+// fault of the node.
 type Grant struct {
 	Lease *Lease
-	// Answer is set instead of Lease where AnswerOnly could be met so.
+	// Answer is the cached login response. It is set instead of Lease if it
+	// satisfies an AnswerOnly request.
 	Answer *backend.Answer
 	Err    error
-	// Kept, if not 0, is for the Left of a session whose login is kept until then.
+	// Kept, if not 0, is a reference to the session's stored login. The session
+	// passes it to Left when it ends.
 	Kept uint64
 }
 
-// Withdraw takes an Acquire back that is not answered yet: its answer will be
-// ErrWithdrawn. One that has been answered stays so, and a lease that was
-// granted has to be given back.
+// Withdraw cancels a pending Acquire, which then fails with ErrWithdrawn. It
+// has no effect after the reply, and a granted lease must still be released.
 type Withdraw struct{ Request *Request }
 
 // ErrWithdrawn answers a request that was withdrawn.
 var ErrWithdrawn = errors.New("bucket: the request was withdrawn")
 
-// ErrNotNow answers a request that was to be served at once and could not be.
+// ErrNotNow is the error of an AtOnce request that could not be served
+// immediately.
 var ErrNotNow = errors.New("bucket: no connection is available immediately")
 
-// Release gives a lease back.
+// Release returns a lease to the bucket.
 type Release struct {
 	Session actor.ID
 	Lease   *Lease
@@ -79,36 +81,36 @@ type Warm struct {
 	Key    backend.Key
 	Digest Digest
 	// Guess means that the login's shape (application name, options, features)
-	// is made up: the first client with these credentials gives its own.
+	// is a default. The first client with these credentials replaces it.
 	Guess bool
 }
 
-// QueueSettings bound waiting.
+// QueueSettings limit how many requests wait, and for how long.
 type QueueSettings struct {
-	Timeout time.Duration // 0: no request waits
-	// LoginWait bounds how long a client that logs in waits for its answer, in the
-	// queue and for the server together; 0: only Timeout does.
+	Timeout time.Duration // 0 means that no request waits
+	// LoginWait limits a client's total wait for its login response, in the
+	// queue and for the server. With 0, only Timeout applies.
 	LoginWait time.Duration
-	MaxSize   int // 0: no limit
+	MaxSize   int // 0 means unlimited
 }
 
-// Shut refuses all further requests, closes idle connections, and stops the
-// governor when the last lease is back and every connection closed.
+// Shut refuses all further requests and closes idle connections. The governor
+// stops when all leases are released and all connections are closed.
 type Shut struct{ Cause error }
 
-// Left means that a session has ended for which Grant.Kept was set. Its login is
-// not kept for its sake any more.
+// Left releases the stored login that Grant.Kept references, when its session
+// has ended.
 type Left struct {
 	Key    backend.Key
 	Digest Digest
 	Kept   uint64
 }
 
-// Ended means that a session has stopped, which its death watch should have told:
-// what it had is closed.
+// Ended reports a stopped session whose death watch should have fired. The
+// governor reclaims what the session held.
 func Ended(session actor.ID) Msg { return down{session} }
 
-// Forget drops what is known of a user's credentials: they were changed.
+// Forget drops the cached credentials of a user after they have changed.
 type Forget struct{ User string }
 
 type (
@@ -120,18 +122,18 @@ type (
 	}
 	closed struct {
 		then *Request
-		conn *backend.Conn // nil of a dedicated lease
+		conn *backend.Conn // nil for a dedicated lease
 	}
 	cleaned struct {
 		conn  *backend.Conn
 		check bool
 		err   error
 	}
-	// waitedOut comes from the queue when a request has waited for as long as it may.
-	waitedOut struct{}
-	queueDown struct{}
-	queueLost struct{}
-	// answer repeats an answer that a session's mailbox had no room for.
+	// waitExpired comes from the queue when a request has reached its deadline.
+	waitExpired struct{}
+	queueDown   struct{}
+	queueLost   struct{}
+	// answer retries a reply that did not fit in a session's mailbox.
 	answer struct{ effect effect }
 	down   struct{ session actor.ID }
 	gone   struct{ session actor.ID }
@@ -141,25 +143,25 @@ type (
 	retry struct{ breaker *breaker }
 )
 
-func (Acquire) bucketMsg()   {}
-func (Withdraw) bucketMsg()  {}
-func (Release) bucketMsg()   {}
-func (Configure) bucketMsg() {}
-func (Shut) bucketMsg()      {}
-func (Forget) bucketMsg()    {}
-func (Left) bucketMsg()      {}
-func (dialed) bucketMsg()    {}
-func (closed) bucketMsg()    {}
-func (cleaned) bucketMsg()   {}
-func (waitedOut) bucketMsg() {}
-func (queueDown) bucketMsg() {}
-func (queueLost) bucketMsg() {}
-func (answer) bucketMsg()    {}
-func (down) bucketMsg()      {}
-func (gone) bucketMsg()      {}
-func (died) bucketMsg()      {}
-func (tick) bucketMsg()      {}
-func (retry) bucketMsg()     {}
+func (Acquire) bucketMsg()     {}
+func (Withdraw) bucketMsg()    {}
+func (Release) bucketMsg()     {}
+func (Configure) bucketMsg()   {}
+func (Shut) bucketMsg()        {}
+func (Forget) bucketMsg()      {}
+func (Left) bucketMsg()        {}
+func (dialed) bucketMsg()      {}
+func (closed) bucketMsg()      {}
+func (cleaned) bucketMsg()     {}
+func (waitExpired) bucketMsg() {}
+func (queueDown) bucketMsg()   {}
+func (queueLost) bucketMsg()   {}
+func (answer) bucketMsg()      {}
+func (down) bucketMsg()        {}
+func (gone) bucketMsg()        {}
+func (died) bucketMsg()        {}
+func (tick) bucketMsg()        {}
+func (retry) bucketMsg()       {}
 
 // Discarded answers a request that a stopped governor did not read.
 func (a Acquire) Discarded() {

@@ -6,7 +6,7 @@ import (
 	"sluice.internal/sluice.git/actors/queue"
 )
 
-// next takes a request out of the queue that can be served now, nil if there is none.
+// next dequeues a request that can be served now, or returns nil.
 func (s *state) next() *Request {
 	s.pace.next = time.Time{}
 	if s.queue.waiting == 0 || s.closed || s.paused || s.conns.recovering() {
@@ -42,24 +42,26 @@ func (c *chooser) init(s *state) {
 	*c = chooser{state: s, choose: c.chooseFrom, servable: c.canServe, reuses: c.canReuse}
 }
 
-// survey notes what the bucket has to offer, and reports whether any waiter could take it.
+// survey records what the bucket can offer, and reports whether any waiter
+// could take it.
 func (c *chooser) survey() bool {
 	open, limit := c.conns.open, c.limit()
 	c.mayLogIn = (open < limit || open == limit && c.conns.idle.spare() > 0) &&
-		!c.reach.loginsTaken(c.set.MaxParallelLogins) && !c.rateLimited()
+		!c.reach.atLoginLimit(c.set.MaxParallelLogins) && !c.rateLimited()
 	c.reusable = c.queue.groups.match(&c.conns.idle)
 	return c.mayLogIn || c.reusable || len(c.queue.background) > 0
 }
 
 // canReuse reports whether r can have an idle connection now.
 func (c *chooser) canReuse(r *Request) bool {
-	return c.queue.groups.matched(r.group) && !c.full(r) && (c.warmFits(r, c.now) || c.otherApp(r, c.now) != nil)
+	return c.queue.groups.matched(r.group) && !c.atTenantLimit(r) && (c.warmFits(r, c.now) || c.otherApp(r, c.now) != nil)
 }
 
-// canServe reports whether r could be served now, if need be by a replacement. Requests whose
-// server or database is unavailable, or whose tenant is at its limit, hold up nobody.
+// canServe reports whether r could be served now, by a replacement if
+// necessary. A request whose server or database is unavailable, or whose
+// tenant is at its limit, does not block others.
 func (c *chooser) canServe(r *Request) bool {
-	return c.canReuse(r) || c.mayLogIn && !c.full(r) && c.mayOpen(r)
+	return c.canReuse(r) || c.mayLogIn && !c.atTenantLimit(r) && c.mayOpen(r)
 }
 
 func (c *chooser) chooseFrom(q *queue.State[*Request]) *Request {
@@ -80,7 +82,8 @@ func (c *chooser) chooseFrom(q *queue.State[*Request]) *Request {
 	if rival == nil {
 		return nil
 	}
-	// The rival takes exactly one waiter's turn: that of the first one that still has its own.
+	// The rival overtakes exactly one waiter: the first that has not been
+	// overtaken yet.
 	loser, _ := q.Peek(func(r *Request) bool { return r == rival || r.overtaken.IsZero() && c.canServe(r) }, c.now)
 	if loser != rival {
 		loser.overtaken = c.now

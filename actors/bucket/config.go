@@ -8,41 +8,46 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Config is what a governor is made from.
+// Config configures a governor.
 type Config struct {
 	ID       string
 	Node     string
 	Settings Settings
 	Queue    QueueSettings
 	Target   *backend.Target
-	// Warm opens connections for MinIdle; nil leaves them to clients' logins.
+	// Warm is the login that opens connections for MinIdle. If it is nil, only
+	// clients open connections.
 	Warm    *Warm
 	Metrics *Metrics
 	Log     *slog.Logger
 
-	// Governed buckets begin with no slots and get them by Entitle; others
-	// have those of Settings.Limit until the first Entitle.
+	// Governed means that the bucket starts with no slots and gets them by
+	// Entitle. Otherwise it has Settings.Limit slots until the first Entitle.
 	Governed bool
-	// Report is told how the bucket stands. It is called in the governor's
-	// turns and must not block; nil: nobody wants to know. It is called
-	// when an Entitle was seen; when Open has changed while it is above Slots
-	// or was until now, while requests wait, or after Shut; when requests begin
-	// or cease to wait; and otherwise at most once a second if anything has
-	// changed. A grant that finds a free slot is none of these.
+	// Report receives the bucket's usage. It may be nil. It runs in the
+	// governor's turn and must not block. It is called:
+	//
+	//   - after an Entitle;
+	//   - when Open changes while it is or was above Slots, while requests wait,
+	//     or after Shut;
+	//   - when requests start or stop waiting;
+	//   - otherwise at most once per second, if anything has changed.
+	//
+	// A grant that finds a free slot causes no immediate report.
 	Report func(Usage)
 	// Revoked is called in the governor's turns, and must not block. It may be nil.
 	Revoked func(Revoked)
-	// Admit reports whether the node's right to its slots still holds. It is
-	// asked immediately before each dial, by whichever goroutine dials, and
-	// must not block. Without the right nothing is opened and the request fails
-	// with refusal.SlotLost. nil: always.
+	// Admit reports whether the node still owns its slots. The dialing
+	// goroutine calls it immediately before each dial, and it must not block.
+	// If it returns false, the request fails with refusal.SlotLost. A nil Admit
+	// allows all dials.
 	Admit func() bool
-	// Why is a short text on what keeps this node from having more slots, "" if nothing
-	// is wrong, for clients whose wait ran out. It is called in the governor's turns and
-	// must not block; nil: none.
+	// Why briefly explains why this node cannot get more slots, or returns "".
+	// The text goes to clients whose wait timed out. Why may be nil. It runs in
+	// the governor's turn and must not block.
 	Why func() string
 
-	// What is done to connections; tests put their own here.
+	// Connection operations, which tests replace.
 	dial  func(context.Context, *backend.Target, *tds.Login7, backend.Key) (*backend.Conn, error)
 	clean func(context.Context, *backend.Conn) error
 	close func(*backend.Conn)

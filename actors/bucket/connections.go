@@ -13,48 +13,48 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// connections are the connections to the server, and their count: open has each of them
-// from before it is dialled until its close is complete.
+// connections tracks the bucket's connections. open counts each from before
+// its dial until its close is complete.
 type connections struct {
-	open    int                 // dialling, idle, leased, being cleaned, being closed
-	dials   []*dial             // under way, oldest first
-	idle    idleSet             // for the next request of their key
-	leases  map[actor.ID]*Lease // by session, also those of sessions that dial by themselves
+	open    int                 // dialing, idle, leased, being cleaned or being closed
+	dials   []*dial             // in progress, oldest first
+	idle    idleSet             // available to the next request with their key
+	leases  map[actor.ID]*Lease // by session, including dedicated leases
 	busy    []*cleaning         // being cleaned or checked, oldest first
-	passing []*Request          // each waits for a close, to take over the slot
+	passing []*Request          // each takes over a slot when its connection has closed
 
 	closing    int // being closed to free their slots
-	unanswered int // of closing: closed here, and perhaps not by the server
-	inherited  int // of closing: those of earlier governors, which failed
-	unsettled  int // earlier governors of whose connections some may be open
-	doomed     int // of dials and busy: those cut, whose end is still to be told
-	warmUps    int // of dials: those for nobody
+	unanswered int // part of closing: closed locally, but perhaps not by the server
+	inherited  int // part of closing: left by failed governors
+	unsettled  int // failed governors whose connections may still be open
+	aborting   int // dials and cleanings that were aborted and have not returned yet
+	warmUps    int // unclaimed dials
 
-	excused excused // of open: those that count only against a server that does not respond
+	excused excused // part of open: counted only against an unresponsive server
 
 	rests   *rests // shared with the leases
-	nextID  uint64 // of leases
+	nextID  uint64 // ID of the latest lease
 	granted uint64 // leases so far
 }
 
-// dial is a backend login under way.
+// dial is a backend login in progress.
 type dial struct {
-	req    *Request // nil to keep a connection warm
-	passed bool     // req has got another connection
-	cut    bool     // called off
+	req    *Request // nil for a MinIdle login
+	passed bool     // req no longer waits for this dial
+	cut    bool     // canceled
 	to     destination
-	ticks  int // since it began
+	ticks  int // ticks since the start
 	cancel context.CancelCauseFunc
 }
 
-// forNobody reports whether the connection will be idle: it is for MinIdle, or its request
-// is served.
-func (d *dial) forNobody() bool { return d.req == nil || d.passed }
+// unclaimed reports whether no request waits for the dial, so that its
+// connection will become idle.
+func (d *dial) unclaimed() bool { return d.req == nil || d.passed }
 
 // cleaning is a connection that is being cleaned or checked.
 type cleaning struct {
 	conn *backend.Conn
-	cut  bool // closed meanwhile
+	cut  bool // aborted in the meantime
 }
 
 func newConnections() connections {
@@ -64,21 +64,23 @@ func newConnections() connections {
 // takeSlot counts a connection that is about to be opened.
 func (cs *connections) takeSlot() { cs.open++ }
 
-// freeSlot is called when a connection is gone, or is not opened after all.
+// freeSlot is called when a connection has closed, or will not be opened.
 func (cs *connections) freeSlot() { cs.open-- }
 
-// surplus is how many more connections than the limit allows will be open once
-// those being closed are gone.
+// surplus returns by how many the connections will exceed limit once the
+// pending closes are complete.
 func (cs *connections) surplus(limit int) int {
-	return cs.open - cs.closing - cs.doomed - (limit - cs.excused.closed)
+	return cs.open - cs.closing - cs.aborting - (limit - cs.excused.closed)
 }
 
-// unaccounted is what open and the connections that are known differ by.
+// unaccounted returns the difference between open and the tracked connections.
+// It is 0 unless there is a bug.
 func (cs *connections) unaccounted() int {
 	return cs.open - cs.idle.len() - len(cs.leases) - len(cs.dials) - len(cs.busy) - cs.closing - len(cs.passing)
 }
 
-// dial opens a connection in a slot that was taken: for r, or for nobody if r is nil.
+// dial opens a connection in a slot that is already taken. r is nil for
+// MinIdle.
 func (cs *connections) dial(r *Request, to destination) effect {
 	d := &dial{req: r, to: to}
 	cs.dials = append(cs.dials, d)
@@ -88,15 +90,15 @@ func (cs *connections) dial(r *Request, to destination) effect {
 	return doDial{d}
 }
 
-// dialed is the end of a dial. One that has failed frees its slot.
+// dialed records the end of a dial. A failed dial frees its slot.
 func (cs *connections) dialed(d *dial, failed bool) {
 	if i := slices.Index(cs.dials, d); i >= 0 {
 		cs.dials = slices.Delete(cs.dials, i, i+1)
 	}
 	if d.cut {
-		cs.doomed--
+		cs.aborting--
 	}
-	if d.forNobody() {
+	if d.unclaimed() {
 		cs.warmUps--
 	}
 	if failed {
@@ -104,13 +106,14 @@ func (cs *connections) dialed(d *dial, failed bool) {
 	}
 }
 
-// takeDialling takes the oldest request that a login with key k is under way for, and that
-// could use any connection of this key; nil if there is none. The login goes on, for nobody.
+// takeDialling returns the oldest request that has a login with key k in
+// progress and could use any connection with that key, or nil. The login
+// continues unclaimed.
 func (cs *connections) takeDialling(k *backend.Key) *Request {
 	var from *dial
 	for _, d := range cs.dials {
 		r := d.req
-		if d.forNobody() || d.cut || r.gone || !r.Trusted || r.Key != *k {
+		if d.unclaimed() || d.cut || r.gone || !r.Trusted || r.Key != *k {
 			continue
 		}
 		if from == nil || r.order < from.req.order {
@@ -124,13 +127,14 @@ func (cs *connections) takeDialling(k *backend.Key) *Request {
 	return from.req
 }
 
-// disown lets a login go on for nobody.
+// disown detaches a dial from its request.
 func (cs *connections) disown(d *dial) {
 	d.passed = true
 	cs.warmUps++
 }
 
-// lease gives a connection to the session of r; with c nil the right to open one.
+// lease gives c to the session of r. If c is nil, the lease is the right to
+// open a connection.
 func (cs *connections) lease(r *Request, c *backend.Conn, warm bool) *Lease {
 	cs.nextID++
 	cs.granted++
@@ -147,7 +151,7 @@ func (cs *connections) lease(r *Request, c *backend.Conn, warm bool) *Lease {
 	return l
 }
 
-// returned is the end of a lease. That of a session which dialled by itself frees its slot.
+// returned records the end of a lease. A dedicated lease frees its slot.
 func (cs *connections) returned(l *Lease) {
 	delete(cs.leases, l.session)
 	if l.Conn == nil {
@@ -167,13 +171,14 @@ func (cs *connections) clean(c *backend.Conn, check bool) effect {
 	return doClean{c, check}
 }
 
-// cleaned is the end of that. It reports whether the connection was cut meanwhile.
+// cleaned records the end of clean, and reports whether the connection was
+// aborted in the meantime.
 func (cs *connections) cleaned(c *backend.Conn) (cut bool) {
 	at := slices.IndexFunc(cs.busy, func(b *cleaning) bool { return b.conn == c })
 	cut = cs.busy[at].cut
 	cs.busy = slices.Delete(cs.busy, at, at+1)
 	if cut {
-		cs.doomed--
+		cs.aborting--
 	}
 	return cut
 }
@@ -184,26 +189,26 @@ func (cs *connections) close(c *backend.Conn, why string) effect {
 	return doClose{conn: c, why: why}
 }
 
-// cut closes a connection at once.
+// cut aborts a connection to free its slot.
 func (cs *connections) cut(c *backend.Conn) effect {
 	cs.closing++
 	return doClose{conn: c, why: "slot lost", cut: true}
 }
 
-// closed is the end of a close that frees a slot.
+// closed records the end of a close and frees the slot.
 func (cs *connections) closed() {
 	cs.closing--
 	cs.freeSlot()
 }
 
-// pass closes a connection to pass its slot on to r. The slot changes hands only
-// when the connection is gone.
+// pass closes a connection to transfer its slot to r. The transfer happens
+// only when the close is complete.
 func (cs *connections) pass(c *backend.Conn, r *Request) effect {
 	cs.passing = append(cs.passing, r)
 	return doClose{conn: c, then: r, why: "evicted"}
 }
 
-// passed is the end of that. The slot is still taken.
+// passed records the end of pass. The slot is still taken.
 func (cs *connections) passed(r *Request) {
 	at := slices.Index(cs.passing, r)
 	cs.passing = slices.Delete(cs.passing, at, at+1)
@@ -219,23 +224,24 @@ func (cs *connections) shrink(limit int, cut bool) []effect {
 	return out
 }
 
-// cutDown ends what is in use above the limit. A slot that is passed on does
-// not count: with more open than the limit allows, slotClosed gives it up.
-func (cs *connections) cutDown(limit int, a *accounts, now time.Time) []effect {
+// abortExcess aborts cleanings, dials and leases above the limit. Slots that
+// are being transferred do not count: slotClosed frees them if the bucket is
+// over its limit.
+func (cs *connections) abortExcess(limit int, a *accounts, now time.Time) []effect {
 	var out []effect
 	over := func() bool { return cs.surplus(limit) > len(cs.passing) }
 	for i := 0; i < len(cs.busy) && over(); i++ {
 		if b := cs.busy[i]; !b.cut {
 			b.cut = true
-			cs.doomed++
+			cs.aborting++
 			out = append(out, doAbort{b})
 		}
 	}
 	for i := len(cs.dials) - 1; i >= 0 && over(); i-- {
 		if d := cs.dials[i]; !d.cut {
 			d.cut = true
-			cs.doomed++
-			out = append(out, doCallOff{d})
+			cs.aborting++
+			out = append(out, doCancelDial{d})
 		}
 	}
 	if !over() {
@@ -258,7 +264,8 @@ func (cs *connections) newestLeases() []*Lease {
 	return slices.SortedFunc(maps.Values(cs.leases), func(a, b *Lease) int { return cmp.Compare(b.ID, a.ID) })
 }
 
-// inUse are the connections that are leased, being cleaned or checked.
+// inUse yields the connections that are leased, being cleaned or being
+// checked.
 func (cs *connections) inUse() iter.Seq[*backend.Conn] {
 	return func(yield func(*backend.Conn) bool) {
 		for _, l := range cs.leases {
@@ -274,7 +281,7 @@ func (cs *connections) inUse() iter.Seq[*backend.Conn] {
 	}
 }
 
-// inherit counts what an earlier governor, which failed, had open as being closed.
+// inherit counts the open connections of a failed governor as closing.
 func (cs *connections) inherit(old *connections, told int) {
 	cs.nextID, cs.granted = old.nextID, old.granted
 	cs.unsettled = old.unsettled + 1
@@ -282,8 +289,8 @@ func (cs *connections) inherit(old *connections, told int) {
 	cs.open, cs.closing = cs.inherited, cs.inherited
 }
 
-// recovering reports whether connections of earlier governors may be open. Nothing is
-// given out until they are closed.
+// recovering reports whether connections of failed governors may be open.
+// Nothing is granted until they are closed.
 func (cs *connections) recovering() bool { return cs.unsettled > 0 }
 
 // settled is called for each earlier governor when its connections are closed.

@@ -26,7 +26,7 @@ type Revoked struct {
 // ResetRefused tells a governor that the server refused to reset a connection of a user.
 type ResetRefused struct {
 	User   string
-	Number int32 // of the server's error
+	Number int32 // the server's error number
 }
 
 func (Revoked) bucketMsg()      {}
@@ -66,8 +66,9 @@ func (s *state) mayTry(r *Request) bool {
 	return !s.awaitsChecks(r, digest) && !slices.ContainsFunc(s.conns.dials, func(d *dial) bool { return d.req != nil && d.req.Digest == digest && !d.slow() })
 }
 
-// stranded reports whether r can neither log in nor wait for a connection of its pool key.
-func (s *state) stranded(r *Request, connected func(backend.Key) bool) bool {
+// lockedOut reports whether r can neither log in nor wait for a connection
+// with its pool key.
+func (s *state) lockedOut(r *Request, connected func(backend.Key) bool) bool {
 	if !r.Trusted || !s.lockout.Restricts() {
 		return false
 	}
@@ -75,15 +76,15 @@ func (s *state) stranded(r *Request, connected func(backend.Key) bool) bool {
 	return p == logins.Never && !connected(r.Key)
 }
 
-// refuseStranded refuses the waiting requests that are stranded.
-func (s *state) refuseStranded() (out []effect) {
+// refuseLockedOut refuses the waiting requests that are locked out.
+func (s *state) refuseLockedOut() (out []effect) {
 	if !s.lockout.Restricts() || s.queue.waiting == 0 {
 		return nil
 	}
 	connected := s.conns.hasKey()
-	for _, r := range s.inLine() {
-		if s.stranded(r, connected) {
-			out = append(out, s.leaves(r)...)
+	for _, r := range s.queuedRequests() {
+		if s.lockedOut(r, connected) {
+			out = append(out, s.cancelRequest(r)...)
 			out = append(out, s.refuse(r, errLoginUnknown)...)
 		}
 	}
@@ -93,7 +94,7 @@ func (s *state) refuseStranded() (out []effect) {
 // outlivesPassword reports whether r, whose login has failed with err, can wait for one of the
 // connections that are open. A server also keeps its sessions when their password changes.
 func (s *state) outlivesPassword(r *Request, err error) bool {
-	return r.Trusted && !r.gone && r.deadline.After(s.now) && logins.BadCredentials(err) && !s.stranded(r, s.conns.hasKey())
+	return r.Trusted && !r.gone && r.deadline.After(s.now) && logins.BadCredentials(err) && !s.lockedOut(r, s.conns.hasKey())
 }
 
 // loginRefused records that the login for r failed.
@@ -114,8 +115,8 @@ func (s *state) loginRefused(r *Request, err error) (out []effect) {
 	return out
 }
 
-// revoked applies another node's finding. That node gets time for its test, so that the nodes of a
-// fleet do not each make one.
+// revoked applies another node's report. That node gets time to test the
+// password, so that the nodes of a fleet do not all test it.
 func (s *state) revoked(m Revoked) (out []effect) {
 	s.logins.Reverify(m.User)
 	for _, digest := range s.logins.Matching(m.User, m.Hint) {
@@ -124,7 +125,7 @@ func (s *state) revoked(m Revoked) (out []effect) {
 			out = append(out, s.checkForTest(m.User, digest)...)
 		}
 	}
-	return append(out, s.refuseStranded()...)
+	return append(out, s.refuseLockedOut()...)
 }
 
 // resetRefused stops trusting a user's cached credentials if the server has rejected the login

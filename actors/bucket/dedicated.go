@@ -8,17 +8,17 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// dedicatedSocket is what a governor knows of the socket that a session opens by
-// itself within a dedicated lease.
+// dedicatedSocket is the governor's handle on the socket that a session opens
+// itself under a dedicated lease.
 type dedicatedSocket struct {
-	admit func() bool  // nil: always
-	loss  func() error // the error of Begin once nothing may be opened; nil in tests of the state
+	admit func() bool  // Config.Admit; nil allows all dials
+	loss  func() error // makes the error of Begin after the slot is lost; nil in tests of the state
 
 	answerBy time.Time // see Lease.AnswerBy
 
 	mu    sync.Mutex
 	begun bool // the session may have a socket open
-	over  bool // the slot is gone: nothing may be opened any more
+	over  bool // the slot is gone, so no socket may be opened
 	stop  context.CancelCauseFunc
 	abort func()
 
@@ -63,9 +63,9 @@ func (o *dedicatedSocket) free() {
 	})
 }
 
-// vacate is called when the session is gone. It returns false if a socket may
-// be open still; else none will be from now on.
-func (o *dedicatedSocket) vacate() bool {
+// abandon is called when the session has stopped. It returns false if a socket
+// may still be open. Otherwise none can be opened from now on.
+func (o *dedicatedSocket) abandon() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.begun {
@@ -79,8 +79,8 @@ func (o *dedicatedSocket) vacate() bool {
 	return true
 }
 
-// cut closes the socket at once, calls off its dial, or keeps one from being
-// opened. It returns when there is none, or when done is closed.
+// cut aborts the socket, cancels its dial, or prevents it from being opened.
+// It returns when no socket is open, or when done is closed.
 func (o *dedicatedSocket) cut(done <-chan struct{}) {
 	o.mu.Lock()
 	o.over = true

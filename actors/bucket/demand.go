@@ -7,17 +7,19 @@ import "time"
 // login on another; in a short burst one of the node's own is free sooner.
 const localWait = 100 * time.Millisecond
 
-// wanting is how many requests wait for a slot from other nodes, plus the reserve. With more slots a paused
-// bucket could not serve one more, and other nodes have use for them.
-func (s *state) wanting() int {
+// demand returns the number of requests that wait for a slot from other nodes,
+// plus the reserve. It is 0 for a paused bucket, which could not use the
+// slots.
+func (s *state) demand() int {
 	switch {
 	case s.paused || s.queue.waiting == 0 || s.waitsLocally() > 0:
 		return 0
 	case !s.sharesConnections():
 		return s.reserved() + s.queue.waiting
 	}
-	// Those that have waited for localWait, if they have arrived evenly. Asking for the whole
-	// queue would leave other nodes short, which would then ask in turn.
+	// Count the requests that have waited for localWait, assuming even
+	// arrivals. Asking for the whole queue would leave other nodes short, and
+	// they would ask in turn.
 	waited := s.now.Sub(s.queue.head.arrived)
 	return s.reserved() + 1 + int(time.Duration(s.queue.waiting-1)*(waited-localWait)/waited)
 }
@@ -27,7 +29,8 @@ func (s *state) sharesConnections() bool {
 	return s.queue.head != nil && s.queue.head.Trusted && len(s.conns.leases) > 0
 }
 
-// waitsLocally returns how much longer the queue waits for the node's own connections alone.
+// waitsLocally returns the time until the queue starts asking other nodes for
+// slots.
 func (s *state) waitsLocally() time.Duration {
 	if !s.sharesConnections() {
 		return 0

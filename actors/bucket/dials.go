@@ -23,14 +23,14 @@ func (g *Governor) dialDone(c *actor.Context[Msg], m dialed, now time.Time) {
 	switch {
 	case m.err == nil:
 		inc(g.cfg.Metrics.Dials.Opened)
-		g.answers()
+		g.markReachable()
 		g.noteResetCheck(m.conn)
 		g.publishPrimary()
 		if r != nil {
-			g.learn(c, r)
+			g.adoptLoginShape(c, r)
 		}
 	case errors.Is(m.err, errLost), errors.Is(m.err, errLoginUnknown), errors.Is(m.err, errNoAnswer), errors.Is(m.err, backend.ErrEnclaves):
-		// Nothing was tried, or it was called off.
+		// The dial was canceled or never started.
 		inc(g.cfg.Metrics.Dials.CalledOff)
 	default:
 		g.dialFailed(m, now)
@@ -58,12 +58,12 @@ func (g *Governor) noteResetCheck(c *backend.Conn) {
 	}
 }
 
-// learn gives the login for MinIdle the shape of the first client that has the
-// same credentials: what its driver fixes at login, such as application name
-// and feature extensions, decides which clients a connection fits. Connections
-// of the guessed shape make room for such ones. A client of another database than
-// the configured one shows nothing: the same credentials may be another user's.
-func (g *Governor) learn(c *actor.Context[Msg], r *Request) {
+// adoptLoginShape copies the MinIdle login from the first client with the same
+// credentials. What a driver fixes at login, such as the application name and
+// feature extensions, decides which clients can use a connection. Idle
+// connections with the guessed shape are closed. A client of another database
+// is ignored, because the same credentials may belong to another user there.
+func (g *Governor) adoptLoginShape(c *actor.Context[Msg], r *Request) {
 	w := g.cfg.Warm
 	if w == nil || r.Digest != w.Digest || w.Key.Database != "" && !strings.EqualFold(r.Key.Database, w.Key.Database) {
 		return
@@ -82,27 +82,27 @@ func (g *Governor) learn(c *actor.Context[Msg], r *Request) {
 func (g *Governor) dialFailed(m dialed, now time.Time) {
 	level, what := slog.LevelWarn, "cannot connect to server"
 	if refused := (*backend.LoginError)(nil); errors.As(m.err, &refused) {
-		// A wrong password is the client's business; the session logs it.
+		// The session logs a client's wrong password.
 		level, what = slog.LevelDebug, "server rejected a login"
 		if m.dial.req == nil {
 			level = slog.LevelWarn
 		}
-		g.answers()
+		g.markReachable()
 		inc(g.cfg.Metrics.Dials.Refused)
-		if hasNoRoom(refused) {
+		if isServerFull(refused) {
 			level, what = slog.LevelWarn, "server is not accepting logins"
-			if now.Sub(g.noRoomLogged) < repeatAfter {
+			if now.Sub(g.serverFullLogged) < repeatAfter {
 				level = slog.LevelDebug
 			} else {
-				g.noRoomLogged = now
+				g.serverFullLogged = now
 			}
-			g.noRoomAt = now
+			g.serverFullAt = now
 			text := refused.Error()
 			g.cfg.Metrics.Gauges.NoRoom.Store(&text)
 		}
 	} else {
 		inc(g.cfg.Metrics.Dials.Unreachable)
-		text := behind(m.err).Error()
+		text := underlyingError(m.err).Error()
 		g.cfg.Metrics.Gauges.Failure.Store(&text)
 		if text == g.failure && now.Sub(g.failedAt) < repeatAfter {
 			level = slog.LevelDebug
@@ -110,18 +110,18 @@ func (g *Governor) dialFailed(m dialed, now time.Time) {
 			g.failure, g.failedAt = text, now
 		}
 	}
-	g.cfg.Log.Log(context.Background(), level, what, "bucket", g.cfg.ID, "user", m.login.Key.User, "database", m.login.Key.Database, "err", behind(m.err))
+	g.cfg.Log.Log(context.Background(), level, what, "bucket", g.cfg.ID, "user", m.login.Key.User, "database", m.login.Key.Database, "err", underlyingError(m.err))
 }
 
-// noRoomFor is for how long a server is shown to take no logins: one that is full may
-// take one now and then.
-const noRoomFor = 10 * time.Second
+// serverFullFor is how long a server is reported as full after its last such
+// refusal, because a full server may accept an occasional login.
+const serverFullFor = 10 * time.Second
 
-// repeatAfter is the time after which a failure that goes on is logged again.
+// repeatAfter is the interval at which a continuing failure is logged.
 const repeatAfter = time.Minute
 
-// answers notes that the server answers.
-func (g *Governor) answers() {
+// markReachable records that the server responded.
+func (g *Governor) markReachable() {
 	if g.failure != "" {
 		g.cfg.Log.Info("server is reachable again", "bucket", g.cfg.ID)
 	}
@@ -149,7 +149,8 @@ func (g *Governor) dial(d *dial) {
 	} else {
 		login, id = cfg.Warm.Login, logins.ID{Key: cfg.Warm.Key, Digest: cfg.Warm.Digest}
 	}
-	// Not a child of g.ctx, whose lock all dials would share: Stopped ends them.
+	// This is not a child of g.ctx, whose lock all dials would share. Stopped
+	// cancels the dials.
 	ctx, cancel := context.WithCancelCause(context.Background())
 	d.cancel = cancel
 	g.work(func() Msg {
@@ -163,10 +164,10 @@ func (g *Governor) dial(d *dial) {
 		start := time.Now()
 		conn, err := cfg.dial(ctx, target, login, id.Key)
 		if err == nil {
-			conn.Born = start // so that a target changed meanwhile is noticed
+			conn.Born = start // so that a target change during the dial is noticed
 			cfg.Metrics.LoginSeconds.Update(time.Since(start).Seconds())
 			conn.Watch(g.poller, func() {
-				if errors.Is(g.self.Tell(died{conn}), actor.ErrFull) { // the poller must not wait for room
+				if errors.Is(g.self.Tell(died{conn}), actor.ErrFull) { // the poller must not block
 					g.work(func() Msg { return died{conn} })
 				}
 			})
@@ -177,7 +178,7 @@ func (g *Governor) dial(d *dial) {
 	})
 }
 
-// dialError makes what went wrong into what a client is told.
+// dialError converts a dial's error to the error that the client gets.
 func (g *Governor) dialError(ctx context.Context, err error) error {
 	if refused := (*backend.LoginError)(nil); errors.As(err, &refused) || errors.Is(err, backend.ErrEnclaves) {
 		return err

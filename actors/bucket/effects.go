@@ -56,8 +56,8 @@ func (g *Governor) do(c *actor.Context[Msg], e effect) []effect {
 	case doCut:
 		g.cut(e.lease)
 	case doAbort:
-		g.goes(e.cleaning.conn.Abort)
-	case doCallOff:
+		g.goTask(e.cleaning.conn.Abort)
+	case doCancelDial:
 		e.dial.cancel(backend.ErrCut)
 	case doYield:
 		e.dial.cancel(errNoAnswer)
@@ -75,7 +75,7 @@ func (g *Governor) do(c *actor.Context[Msg], e effect) []effect {
 		c.After(e.after, loginDue{})
 	case doAwait:
 		c.After(e.after, awaited{})
-	case doTellDied:
+	case doNotifyDied:
 		e.lease.died(e.lease)
 	case doCancelled:
 		g.cfg.Metrics.Cancelled.Inc()
@@ -83,11 +83,11 @@ func (g *Governor) do(c *actor.Context[Msg], e effect) []effect {
 	return nil
 }
 
-// work runs f on a goroutine and sends the governor what it returns. The
-// message is never lost while the governor lives: its goroutine waits for room.
+// work runs f on a goroutine and sends its result to the governor. It blocks
+// on a full mailbox, so the message is never lost while the governor runs.
 func (g *Governor) work(f func() Msg) {
-	g.goes(func() {
-		m := Msg(by{g, f()})
+	g.goTask(func() {
+		m := Msg(addressed{g, f()})
 		err := g.self.TellHere(m)
 		if errors.Is(err, actor.ErrFull) {
 			err = g.self.Send(g.ctx, m)
@@ -100,8 +100,7 @@ func (g *Governor) work(f func() Msg) {
 	})
 }
 
-// answerAgain is the pause before a session whose mailbox was full is answered
-// again.
+// answerAgain is the pause before a reply to a full mailbox is retried.
 const answerAgain = 5 * time.Millisecond
 
 func (g *Governor) grant(c *actor.Context[Msg], e doGrant) []effect {
@@ -111,9 +110,9 @@ func (g *Governor) grant(c *actor.Context[Msg], e doGrant) []effect {
 	if l.socket != nil {
 		l.socket.admit, l.socket.loss = g.cfg.Admit, g.slotLost
 	}
-	// The poller tells of connections that die, a little later than a request may
-	// come. A connection that has been idle for a moment only need not be
-	// checked, unless others have died just now.
+	// The poller may report a dead connection only after a request has arrived.
+	// The check is skipped for a connection that was just used, unless others
+	// have died recently.
 	if l.Warm && g.mayBeDead(l.Conn, now) && !l.Conn.Alive() {
 		g.lastDeath = now
 		return g.state.deadOnGrant(e.req, l, now)
@@ -130,7 +129,7 @@ func (g *Governor) grant(c *actor.Context[Msg], e doGrant) []effect {
 		c.After(answerAgain, answer{e})
 		return nil
 	} else if err != nil {
-		// The session is gone: nobody has touched the connection.
+		// The session has stopped without using the connection.
 		how := Unused
 		if l.dedicated {
 			how = Gone
@@ -138,7 +137,7 @@ func (g *Governor) grant(c *actor.Context[Msg], e doGrant) []effect {
 		e.req.cancel()
 		return g.state.release(l.session, l.ID, how, now)
 	}
-	e.req.Login = nil // with the password, which nobody needs any more
+	e.req.Login = nil // it holds the password, which is no longer needed
 	waited := now.Sub(e.req.arrived)
 	if l.Waited > 0 {
 		m.AcquiredAfterWait.Inc()
@@ -151,15 +150,15 @@ func (g *Governor) grant(c *actor.Context[Msg], e doGrant) []effect {
 	return nil
 }
 
-// A shared connection counts as alive for aliveFor after its last use, but not
-// for deathsLast after the death of another.
+// A shared connection is assumed to be alive for aliveFor after its last use,
+// except within deathsLast after another connection has died.
 const (
 	aliveFor   = 2 * time.Millisecond
 	deathsLast = 5 * time.Second
 )
 
-// mayBeDead reports whether a connection that was idle has to be looked at before
-// it is given to a client.
+// mayBeDead reports whether an idle connection must be checked before it is
+// granted.
 func (g *Governor) mayBeDead(c *backend.Conn, now time.Time) bool {
 	return !c.Key.Transaction || now.Sub(c.IdleSince) > aliveFor || now.Sub(g.lastDeath) < deathsLast
 }
@@ -183,7 +182,7 @@ func (g *Governor) answerLogin(c *actor.Context[Msg], e doAnswer) {
 
 func (g *Governor) refuse(c *actor.Context[Msg], e doRefuse) {
 	if why := queue.Reason(0); errors.As(e.err, &why) {
-		e.err = g.unserved(e.req, why)
+		e.err = g.queueError(e.req, why)
 	}
 	switch {
 	case errors.Is(e.err, errClosed):
@@ -221,8 +220,8 @@ func (g *Governor) slotLost() error {
 	return &refusal.Error{Cause: refusal.SlotLost, Bucket: g.cfg.ID, Node: g.cfg.Node}
 }
 
-// cut takes a lease's slot away. The session is told in this turn, so that it
-// knows why its connection breaks.
+// cut revokes a lease and aborts its connection. It notifies the session in
+// this turn, so that the session knows why its connection breaks.
 func (g *Governor) cut(l *Lease) {
 	l.died(l)
 	if l.socket == nil {
@@ -240,5 +239,5 @@ func (g *Governor) cut(l *Lease) {
 	})
 }
 
-// jitter varies a pause by a quarter.
+// jitter varies d randomly by up to 25%.
 func jitter(d time.Duration) time.Duration { return d*3/4 + rand.N(d/2) }

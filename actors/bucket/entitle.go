@@ -2,14 +2,15 @@ package bucket
 
 import "errors"
 
-// Entitle tells a governor how many slots it may use from now on. The first one
-// makes the bucket governed, for good: Settings.Limit is for display then.
-// Versions rise; a message older than the last one seen is ignored.
+// Entitle sets how many slots a governor may use. The first Entitle makes the
+// bucket governed permanently, after which Settings.Limit no longer sets its
+// slots. A message with a lower version than the last is ignored.
 //
-// Fewer slots than are open close idle connections, least recently used first;
-// those in use are closed as they come back, and no client is cut. With Force
-// they are cut at once until no more than Slots are left: idle connections
-// first, then those being cleaned, logins under way, and leases, newest first.
+// If more connections are open than Slots, idle ones are closed, least
+// recently used first. Those in use are closed on release, so no client is
+// disconnected. With Force, connections are aborted until at most Slots
+// remain: first idle ones, then those being cleaned, then logins in progress,
+// then leases, newest first.
 type Entitle struct {
 	Version uint64
 	Slots   int
@@ -22,30 +23,31 @@ func (Entitle) bucketMsg() {}
 var errLost = errors.New("bucket: slot lost")
 
 type (
-	// doCut takes a lease's slot away: it tells the session and closes the
-	// connection at once; then is told back with closed.
+	// doCut revokes a lease: it notifies the session and aborts the connection.
+	// A closed message follows.
 	doCut struct{ lease *Lease }
-	// doAbort closes, at once, a connection that is being cleaned. That its
-	// cleaning ended is still to be told.
+	// doAbort aborts a connection that is being cleaned. A cleaned message
+	// still follows.
 	doAbort struct{ cleaning *cleaning }
-	// doCallOff ends a dial that is under way, which is still to be told.
-	doCallOff struct{ dial *dial }
+	// doCancelDial cancels a dial in progress. A dialed message still follows.
+	doCancelDial struct{ dial *dial }
 )
 
-func (doCut) effect()     {}
-func (doAbort) effect()   {}
-func (doCallOff) effect() {}
+func (doCut) effect()        {}
+func (doAbort) effect()      {}
+func (doCancelDial) effect() {}
 
-// entitlement is the last Entitle, and what was reported of it.
+// entitlement holds the latest Entitle and the latest usage report.
 type entitlement struct {
-	governed bool // Entitle sets how many may be open, not the settings
+	governed bool // Entitle sets the limit, not Settings
 	slots    int
-	version  uint64 // of the last one seen
-	acked    bool   // and that it was seen has been reported
-	told     Usage  // what was last reported
+	version  uint64 // version of the latest Entitle
+	acked    bool   // a report has acknowledged that version
+	reported Usage  // the latest report
 }
 
-// limit is how many connections may be open, with configured as Settings.Limit.
+// limit returns how many connections may be open. configured is
+// Settings.Limit.
 func (e *entitlement) limit(configured int) int {
 	if e.governed {
 		return e.slots
@@ -53,10 +55,10 @@ func (e *entitlement) limit(configured int) int {
 	return configured
 }
 
-// part is how many of a number of connections this node may have: as many as it has
-// of the bucket's, and one at least. So all nodes together keep to the number, but
-// for what is rounded up.
-func (e *entitlement) part(most, configured int) int {
+// share returns this node's share of a fleet-wide connection limit:
+// proportional to its slots, and at least 1. Together the nodes exceed the
+// limit only by rounding.
+func (e *entitlement) share(most, configured int) int {
 	if !e.governed || e.slots >= configured || configured == 0 {
 		return most
 	}
@@ -69,18 +71,18 @@ func (s *state) slots() int { return s.entitled.limit(s.set.Limit) }
 // limit is how many connections may be open in all.
 func (s *state) limit() int { return s.slots() + s.conns.excused.all }
 
-// entitle takes a new number of slots.
+// entitle applies a new number of slots.
 func (s *state) entitle(e Entitle) []effect {
 	if e.Version < s.entitled.version {
 		return nil
 	}
-	s.entitled = entitlement{governed: true, version: e.Version, slots: max(e.Slots, 0), told: s.entitled.told}
-	if e.Force { // what is left must fit at every server; the next turn counts again
+	s.entitled = entitlement{governed: true, version: e.Version, slots: max(e.Slots, 0), reported: s.entitled.reported}
+	if e.Force { // the remainder must fit at every server; the next turn recounts
 		s.conns.excused.all, s.conns.excused.closed = 0, 0
 	}
 	out := append(s.recallAll(s.now), s.conns.shrink(s.limit(), e.Force)...)
 	if e.Force {
-		out = append(out, s.conns.cutDown(s.limit(), s.accounts, s.now)...)
+		out = append(out, s.conns.abortExcess(s.limit(), s.accounts, s.now)...)
 	}
 	return append(out, s.offer()...)
 }

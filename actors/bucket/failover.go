@@ -21,11 +21,11 @@ type (
 func (failoverEvent) bucketMsg() {}
 func (namesChecked) bucketMsg()  {}
 
-// failovers is the governor's part in following failovers.
+// failovers is the governor's failover state.
 type failovers struct {
 	servers  *backend.Servers
 	checking bool                        // host names are being looked up
-	reported map[backend.Event]time.Time // without their databases
+	reported map[backend.Event]time.Time // keyed without the database
 }
 
 // maxReported bounds the events that are reported within repeatAfter.
@@ -104,8 +104,8 @@ func (s *reach) route(r *Request) {
 	}
 }
 
-// leaveServer is for a request whose login has failed. If it was routed to a server, its next login
-// searches for the primary.
+// leaveServer is called after r's login has failed. If r was routed to a
+// server, its next login searches for the primary.
 func (r *Request) leaveServer() {
 	if r.Key.Server != "" {
 		r.useOwnDatabase()

@@ -27,7 +27,7 @@ func TestSessionsWaitForADatabaseAfterAnOutage(t *testing.T) {
 	s := newReach()
 	s.reached = true
 	waits := func(trusted bool, after time.Duration) bool {
-		return s.waitsOut(&Request{Trusted: trusted, deadline: now.Add(time.Hour)}, cannotOpen, now.Add(after))
+		return s.shouldRetry(&Request{Trusted: trusted, deadline: now.Add(time.Hour)}, cannotOpen, now.Add(after))
 	}
 	if waits(true, 0) {
 		t.Error("a request waits although the server was never unreachable")
@@ -50,10 +50,10 @@ func TestStalledProbeDoesNotBlockTheNewPrimary(t *testing.T) {
 		return &dial{to: destinationOf(key)}
 	}
 	s.loginEnded(begin(), resolving, now)
-	if !s.waitsOut(&Request{deadline: now.Add(time.Hour)}, resolving, now) {
+	if !s.shouldRetry(&Request{deadline: now.Add(time.Hour)}, resolving, now) {
 		t.Error("a login does not wait for the failover to end")
 	}
-	s.away[destinationOf(key)].open = false
+	s.unavailable[destinationOf(key)].open = false
 	dials := []*dial{begin()}
 	if s.mayDial(key, 8) {
 		t.Error("a second login may begin at once")

@@ -16,39 +16,39 @@ import (
 // errClosed stands for the cause of a Shut inside the state.
 var errClosed = errors.New("bucket: closed")
 
-// Governor is the actor around a state.
+// Governor is the actor that wraps a state and performs its effects.
 type Governor struct {
 	cfg   Config
 	state *state
 	queue actor.Ref[queue.Msg[*Request]]
-	// newQueue starts one.
+	// newQueue starts a queue actor.
 	newQueue func() actor.Ref[queue.Msg[*Request]]
 	self     actor.Ref[Msg]
-	ctx      context.Context // ends with the governor
+	ctx      context.Context // canceled when the governor stops
 	cancel   context.CancelFunc
 	workers  *sync.WaitGroup
-	tasks    sync.WaitGroup             // goroutines of this governor, of the workers
+	tasks    sync.WaitGroup             // this governor's goroutines; workers counts them too
 	conns    map[*backend.Conn]struct{} // open, and not being closed
 	cause    error                      // why the bucket was shut
 
-	failure  string // of the last login, as it was logged; "" once the server answers
+	failure  string // the last logged login failure; "" once the server responds
 	failedAt time.Time
 
-	noRoomAt     time.Time // when the server last took nobody's login
-	noRoomLogged time.Time
+	serverFullAt     time.Time // when the server last refused a login because it was full
+	serverFullLogged time.Time
 
 	resetLogged string // the finding of the reset check that was logged last
 
-	queueFailures int // each within a minute of the one before
+	queueFailures int // consecutive failures, each within a minute of the previous one
 	queueFailedAt time.Time
 
-	lastDeath time.Time // of a connection that the server closed
+	lastDeath time.Time // when the server last closed a connection
 	poller    *idle.Poller
 	failovers failovers
-	tally     tally
+	counts    serverCounts
 }
 
-// tickEvery is how often expiry, health checks and MinIdle are looked at.
+// tickEvery is the interval of expiry, health checks and MinIdle maintenance.
 const tickEvery = time.Second
 
 // Ref addresses a governor.
@@ -56,7 +56,7 @@ type Ref = actor.Ref[Msg]
 
 const governorMailbox = 64 << 10
 
-// queuePause is how long a bucket does without its queue if that has failed.
+// queuePause is the delay before a failed queue is restarted.
 const queuePause = 10 * time.Millisecond
 
 // Spawn starts the governor of a bucket and its queue. Workers counts the
@@ -90,7 +90,7 @@ func spawn(s *actor.System, cfg Config, workers *sync.WaitGroup, poller *idle.Po
 
 // Started implements actor.Starter.
 func (g *Governor) Started(c *actor.Context[Msg]) {
-	g.self = c.Self() // before anything here can make a worker that uses it
+	g.self = c.Self() // must be set before any worker starts
 	g.openQueue(c)
 	g.run(c, g.state.tick(time.Now(), g.warmKey()))
 	c.After(tickEvery, tick{})
@@ -98,8 +98,8 @@ func (g *Governor) Started(c *actor.Context[Msg]) {
 	g.endTurn(false)
 }
 
-// Stopped implements actor.Stopper. Connections still open are cut: nobody
-// counts them any more. Whoever still waits for an answer gets one.
+// Stopped implements actor.Stopper. It aborts the open connections, which
+// nothing counts any longer, and fails all pending requests.
 func (g *Governor) Stopped(reason error) {
 	g.cancel()
 	g.state.conns.endRests()
@@ -118,7 +118,7 @@ func (g *Governor) Stopped(reason error) {
 		_ = r.reply(Grant{Err: cause})
 	}
 	if p != nil {
-		g.failed()
+		g.abortAll()
 		return
 	}
 	for _, c := range g.state.conns.idle.oldestFirst() {
@@ -136,13 +136,13 @@ func (g *Governor) Stopped(reason error) {
 	}
 }
 
-// Receive implements actor.Actor. What comes most often has a way of its own:
-// the frame of receive is too large for the stack that a turn begins with.
+// Receive implements actor.Actor. The most frequent messages bypass receive,
+// whose frame is too large for the initial stack of a turn.
 func (g *Governor) Receive(c *actor.Context[Msg], m Msg) {
 	ticked, now := false, time.Now()
-	if own, ok := m.(by); ok {
+	if own, ok := m.(addressed); ok {
 		if own.governor != g {
-			g.stale(own.msg)
+			g.discardStale(own.msg)
 			return
 		}
 		m = own.msg
@@ -157,7 +157,7 @@ func (g *Governor) Receive(c *actor.Context[Msg], m Msg) {
 	default:
 		ticked = g.receive(c, m, now)
 	}
-	if out := g.state.letRest(now); out != nil {
+	if out := g.state.updateResting(now); out != nil {
 		g.run(c, out)
 	}
 	if after := g.state.demandTimer(); after > 0 {
@@ -176,7 +176,7 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 	case dialed:
 		g.dialDone(c, m, now)
 	case closed:
-		delete(g.state.vacancies.leaving, m.conn)
+		delete(g.state.vacancies.closing, m.conn)
 		g.run(c, g.state.slotClosed(m.then))
 	case unanswered:
 		g.endingUnanswered(m)
@@ -185,24 +185,24 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 	case cleaned:
 		g.noteCleaned(m)
 		g.run(c, g.state.cleaned(m.conn, m.check, m.err, now))
-	case waitedOut:
+	case waitExpired:
 		g.run(c, g.state.timedOut(now))
 	case queueDown:
-		c.After(queuePause, queueLost{}) // if it fails again and again, the rest goes on
+		c.After(queuePause, queueLost{}) // other work continues even if the queue keeps failing
 	case queueLost:
 		if g.state.closed {
-			break // nobody is in it
+			break // no request is waiting
 		}
 		g.queueFailed(now)
 		g.openQueue(c)
-		g.run(c, g.state.queueAgain())
+		g.run(c, g.state.refillQueue())
 	case settled:
 		g.settled(c)
 	case answer:
 		g.answer(c, m.effect)
 	case down:
-		// A session that ended in order has sent its Release before it stopped;
-		// that message is in the mailbox, this one overtook it.
+		// A session that ended gracefully sent its Release before it stopped.
+		// This message overtook that one, which is still in the mailbox.
 		c.After(0, gone(m))
 	case gone:
 		g.sessionGone(c, m, now)
@@ -255,7 +255,7 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 		g.run(c, g.state.tick(now, g.warmKey()))
 		c.After(tickEvery, tick{})
 		g.publishRefusal()
-		if now.Sub(g.noRoomAt) > noRoomFor {
+		if now.Sub(g.serverFullAt) > serverFullFor {
 			g.cfg.Metrics.Gauges.NoRoom.Store(nil)
 		}
 		return true
@@ -263,9 +263,10 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 	return false
 }
 
-// sessionGone takes back what a session had, when its own connection is closed.
+// sessionGone reclaims what a stopped session held, once its dedicated socket,
+// if any, is closed.
 func (g *Governor) sessionGone(c *actor.Context[Msg], m gone, now time.Time) {
-	if l := g.state.conns.leases[m.session]; l != nil && l.socket != nil && !l.socket.vacate() {
+	if l := g.state.conns.leases[m.session]; l != nil && l.socket != nil && !l.socket.abandon() {
 		g.work(func() Msg {
 			select {
 			case <-l.socket.freed:
@@ -278,7 +279,8 @@ func (g *Governor) sessionGone(c *actor.Context[Msg], m gone, now time.Time) {
 	g.run(c, g.state.down(m.session, now))
 }
 
-// warmKey is the key of what MinIdle opens, nil if there is no login for it.
+// warmKey returns the pool key of MinIdle connections, or nil if there is no
+// login for them.
 func (g *Governor) warmKey() *backend.Key {
 	if g.cfg.Warm == nil {
 		return nil
@@ -286,8 +288,9 @@ func (g *Governor) warmKey() *backend.Key {
 	return &g.cfg.Warm.Key
 }
 
-// answer repeats an answer, unless the session has stopped and its lease with
-// it. A lease that was lost before it could be handed over is refused instead.
+// answer retries a reply, unless the session has stopped and its lease has
+// ended. If the lease was revoked before delivery, the request is refused
+// instead.
 func (g *Governor) answer(c *actor.Context[Msg], e effect) {
 	if d, ok := e.(doGrant); ok && g.state.conns.leases[d.lease.session] != d.lease {
 		if !d.lease.Lost() {
@@ -301,7 +304,7 @@ func (g *Governor) answer(c *actor.Context[Msg], e effect) {
 func (g *Governor) acquire(c *actor.Context[Msg], m *Acquire, now time.Time) {
 	r := m.Request
 	r.arrived, r.reply, r.died = now, m.Reply, m.Died
-	g.cfg.Queue.patience(r)
+	g.cfg.Queue.setDeadlines(r)
 	id := r.Session
 	r.cancel = m.Watch(c, func(actor.Down) Msg { return down{id} })
 	g.run(c, g.state.acquire(r, now))
@@ -315,8 +318,9 @@ func (g *Governor) release(c *actor.Context[Msg], m *Release, now time.Time) {
 	g.run(c, g.state.release(m.Session, m.Lease.ID, m.How, now))
 }
 
-// unserved is the error for a request that does not wait, or not any more.
-func (g *Governor) unserved(r *Request, why queue.Reason) error {
+// queueError returns the error for a request that the queue rejected or timed
+// out.
+func (g *Governor) queueError(r *Request, why queue.Reason) error {
 	now := g.state.now
 	err := &refusal.Error{Bucket: g.cfg.ID, Node: g.cfg.Node, Waited: now.Sub(r.arrived)}
 	m := g.cfg.Metrics
@@ -325,7 +329,7 @@ func (g *Governor) unserved(r *Request, why queue.Reason) error {
 		err.Cause, err.Waited = refusal.QueueFull, 0
 		m.QueueFull.Inc()
 	case queue.TimedOut:
-		if away := g.state.reach.heldUp(r); away != nil && !g.state.paused {
+		if away := g.state.reach.outageFor(r); away != nil && !g.state.paused {
 			m.QueueWait.Update(now.Sub(r.arrived).Seconds())
 			r.waited = now.Sub(r.arrived)
 			return away
@@ -334,8 +338,8 @@ func (g *Governor) unserved(r *Request, why queue.Reason) error {
 		if !r.deadline.After(r.arrived) {
 			err.Cause, err.Waited = refusal.PoolExhausted, 0
 		}
-		if err.Detail = g.state.overItsShare(r); err.Detail == "" && g.state.entitled.governed && g.state.slots() < g.state.set.Limit {
-			err.Detail = g.shortOfSlots()
+		if err.Detail = g.state.tenantLimitReason(r); err.Detail == "" && g.state.entitled.governed && g.state.slots() < g.state.set.Limit {
+			err.Detail = g.slotShortage()
 		}
 		m.QueueTimeout.Inc()
 		m.QueueWait.Update(now.Sub(r.arrived).Seconds())
@@ -348,7 +352,7 @@ func (g *Governor) unserved(r *Request, why queue.Reason) error {
 
 func (g *Governor) configure(c *actor.Context[Msg], m Configure) {
 	if m.Target != nil {
-		g.cfg.Target, g.state.reach.address = g.watched(m.Target), m.Target.Address
+		g.cfg.Target, g.state.reach.address = g.bindTarget(m.Target), m.Target.Address
 		if m.Recycle {
 			g.run(c, g.state.recycle(time.Now()))
 		}
@@ -356,7 +360,7 @@ func (g *Governor) configure(c *actor.Context[Msg], m Configure) {
 	g.cfg.Settings, g.cfg.Queue = m.Settings, m.Queue
 	g.publishSettings()
 	if w := g.cfg.Warm; w == nil || m.Warm == nil || w.Digest != m.Warm.Digest {
-		g.cfg.Warm = m.Warm // else what was learnt of clients stays
+		g.cfg.Warm = m.Warm // otherwise the adopted login shape stays
 		g.state.minIdle.renew(false)
 	}
 	g.state.queue.ask(func(q *queue.State[*Request]) { q.SetLimit(m.Queue.MaxSize) })

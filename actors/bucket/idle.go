@@ -7,15 +7,15 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// idleSet holds idle connections: last in, first out for each key, and in the
-// order of their idle time over all. Keys are large: they are passed by
-// reference and looked up as seldom as possible.
+// idleSet holds idle connections in a LIFO stack per pool key, ordered by idle
+// time. Keys are large, so they are passed by reference and looked up as
+// rarely as possible.
 type idleSet struct {
 	byKey map[backend.Key]*idleStack
 	n     int
-	last  *idleStack // that was looked up, with its key: most often it is the next one too
+	last  *idleStack // the latest lookup, cached with its key
 	key   backend.Key
-	kept  map[*backend.Conn]kept // for the next request of a tenant; some are not idle any more
+	kept  map[*backend.Conn]kept // reserved for a tenant's next request; some may no longer be idle
 }
 
 // idleStack holds the connections of one key. An empty one stays until purge:
@@ -73,7 +73,7 @@ func (i *idleSet) takeAt(s *idleStack, at int) *backend.Conn {
 	return c
 }
 
-// searched bounds how many idle connections are looked at for the best one.
+// searched limits how many idle connections are compared to find the best fit.
 const searched = 32
 
 // fit ranks an idle connection for a request, by the round trips that the request would wait for.
@@ -114,8 +114,8 @@ func fitOf(c *backend.Conn, r *Request) fit {
 	return fitOther
 }
 
-// takeFor is take with a choice for requests that have one. Of the connections that fit best it
-// takes the latest, or the oldest where a setup may still be running.
+// takeFor takes the idle connection that fits r best. Among equals it takes
+// the newest, or the oldest if a setup may still be running.
 func (i *idleSet) takeFor(r *Request) *backend.Conn {
 	return i.takeFrom(i.stack(&r.Key), r)
 }
@@ -166,7 +166,7 @@ func (i *idleSet) remove(c *backend.Conn) bool {
 	return true
 }
 
-// holds reports whether c is one of them.
+// holds reports whether c is in the set.
 func (i *idleSet) holds(c *backend.Conn) bool {
 	s := i.stack(&c.Key)
 	return s != nil && slices.Contains(s.conns, c)

@@ -6,14 +6,14 @@ import "sluice.internal/sluice.git/actors/backend"
 // searched only if the search can succeed, and without comparing keys.
 type keyGroups struct {
 	byKey map[backend.Key]*keyGroup
-	round uint64 // of the latest match
+	round uint64 // incremented by each match
 }
 
 // keyGroup is the waiters of one pool key, or of keys that differ only in an application name
 // that does not matter when the pool is full.
 type keyGroup struct {
 	waiting int
-	round   uint64 // of the latest match that found an idle connection for the group
+	round   uint64 // the latest round that found an idle connection for the group
 }
 
 func groupKey(k backend.Key) backend.Key {

@@ -9,30 +9,31 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// Lease is the right to use one backend connection, or with Dedicated to open
-// one, until it is given back or lost.
+// Lease is the right to use one backend connection until it is released or
+// revoked. A dedicated lease is the right to open one.
 type Lease struct {
 	ID   uint64
-	Conn *backend.Conn // nil with Dedicated
+	Conn *backend.Conn // nil for a dedicated lease
 	// Warm means that no backend login was needed.
 	Warm   bool
 	Waited time.Duration
 	// Granted is when the lease was handed over.
 	Granted time.Time
-	Target  *backend.Target // where to dial, with Dedicated
+	Target  *backend.Target // where a dedicated lease dials
 
 	session actor.ID
 	use
 	cancel    func()       // ends the death watch on the session
 	died      func(*Lease) // tells the session that its backend is gone
 	dedicated bool
-	process   uint32 // of its request
+	process   uint32 // Request.Process
 	lost      atomic.Bool
 	phase     atomic.Uint32 // see resting.go
-	rests     *rests        // of the governor; nil: it may not rest
-	// When it last began to rest, and was resumed, from restEpoch.
+	rests     *rests        // shared with the governor; nil if the lease may not rest
+	// When the lease last started resting and last resumed, relative to
+	// restEpoch.
 	restsSince, resumedAt atomic.Int64
-	socket                *dedicatedSocket // with dedicated
+	socket                *dedicatedSocket // nil unless the lease is dedicated
 	user                  atomic.Value     // a User
 }
 
@@ -46,15 +47,17 @@ type User interface {
 // All users must have the same type.
 func (l *Lease) SetUser(u User) { l.user.Store(u) }
 
-// Lost reports whether the bucket has taken the slot back by force. The lease's
-// connection is closed then, or about to be, and need not be given back.
+// Lost reports whether the bucket has revoked the lease. Its connection is
+// then closed or closing, and need not be released.
 func (l *Lease) Lost() bool { return l.lost.Load() }
 
-// Begin is to be called by the session of a dedicated lease immediately before
-// it dials, with the context that it returns: that ends with backend.ErrCut
-// when the slot is lost. From then on not even the session's death frees the
-// slot before Freed is called. An error, a *refusal.Error, means that the right
-// to dial has ended; then nothing is to be opened, and Freed need not be called.
+// Begin must be called immediately before the session of a dedicated lease
+// dials. The dial must use the returned context, which is canceled with
+// backend.ErrCut if the slot is lost. After Begin, the slot stays taken until
+// Freed, even if the session stops.
+//
+// An error is a *refusal.Error and means that the slot is gone. The session
+// must not dial, and need not call Freed.
 func (l *Lease) Begin(ctx context.Context) (context.Context, error) {
 	if l.socket == nil {
 		return ctx, nil
@@ -62,10 +65,10 @@ func (l *Lease) Begin(ctx context.Context) (context.Context, error) {
 	return l.socket.begin(ctx)
 }
 
-// Opened hands over the way to close the socket that was opened within a
-// dedicated lease, at once and from any goroutine: it is called if the slot is
-// lost, and when it has returned the socket counts as closed. Opened returns
-// false if the slot is lost already: the session has to close the socket.
+// Opened registers the function that aborts a dedicated lease's socket. It is
+// called from any goroutine if the slot is lost, and the socket counts as
+// closed when it returns. Opened returns false if the slot is already lost.
+// The session must then close the socket.
 func (l *Lease) Opened(abort func()) (ok bool) { return l.socket == nil || l.socket.opened(abort) }
 
 // Freed reports that the socket opened within a dedicated lease is closed.

@@ -9,9 +9,9 @@ import (
 	"sluice.internal/sluice.git/actors/bucket/internal/logins"
 )
 
-// dialed is the end of a doDial. The connection is r's, unless r's session has
-// gone meanwhile: then it stays as an idle one, because a login is too dear to
-// throw away.
+// dialed handles the result of a doDial. The connection goes to the request.
+// If that has ended, the connection becomes idle, because logins are
+// expensive.
 func (s *state) dialed(d *dial, c *backend.Conn, err error, now time.Time) []effect {
 	r := d.req
 	if d.passed {
@@ -20,33 +20,32 @@ func (s *state) dialed(d *dial, c *backend.Conn, err error, now time.Time) []eff
 	out := s.dialEnded(d, err, now)
 	if err != nil {
 		out = append(out, s.loginFailed(r, err, now)...)
-		if !d.cut && !s.closed && (s.reach.waitsOut(r, err, now) || s.outlivesPassword(r, err)) {
+		if !d.cut && !s.closed && (s.reach.shouldRetry(r, err, now) || s.outlivesPassword(r, err)) {
 			r.leaveServer()
 			out = append(out, s.requeue(r)...)
-			if hasNoRoom(err) && s.conns.closing == 0 && s.conns.idle.spare() > 0 {
+			if isServerFull(err) && s.conns.closing == 0 && s.conns.idle.spare() > 0 {
 				out = append(out, s.close(s.conns.idle.takeSpare(), "evicted")) // r cannot use it
 			}
 		} else {
 			out = append(out, s.refuse(r, err)...)
 		}
 		if logins.BadCredentials(err) {
-			out = append(out, s.refuseStranded()...)
+			out = append(out, s.refuseLockedOut()...)
 		}
 		return append(out, s.offer()...)
 	}
 	s.opened(c, r.loginID(), now)
 	s.loginSucceeded(r, now)
 	switch {
-	case d.cut: // too late
+	case d.cut: // the cancellation came too late
 		return append(s.refuse(r, errLost), s.conns.cut(c))
 	case r.gone || s.closed:
-		return append(s.refuse(r, errClosed), s.rest(c, now)...)
+		return append(s.refuse(r, errClosed), s.makeIdle(c, now)...)
 	}
 	return append(s.grant(r, c, false), s.offer()...)
 }
 
-// warmed is the end of a doDial without a request, or whose request has got
-// another connection.
+// warmed handles the result of an unclaimed dial.
 func (s *state) warmed(d *dial, id logins.ID, c *backend.Conn, err error, now time.Time) []effect {
 	out := s.dialEnded(d, err, now)
 	if err != nil {
@@ -66,7 +65,7 @@ func (s *state) warmed(d *dial, id logins.ID, c *backend.Conn, err error, now ti
 	if d.cut {
 		return []effect{s.conns.cut(c)}
 	}
-	out = s.rest(c, now)
+	out = s.makeIdle(c, now)
 	if first {
 		out = append(out, s.keepIdle(now)...)
 	}
@@ -86,15 +85,15 @@ func (s *state) dialEnded(d *dial, err error, now time.Time) []effect {
 	return s.reach.loginEnded(d, err, now)
 }
 
-// opened notes that the server accepted a login, unless it was the server of a
-// target that has changed meanwhile.
+// opened records that the server accepted a login, unless the target changed
+// during the dial.
 func (s *state) opened(c *backend.Conn, id logins.ID, now time.Time) {
 	c.CheckedAt = now
 	if !c.Born.Before(s.oldest) {
 		id.Key.Database = c.Key.Database // a neutral login proves nothing about another database
 		s.logins.Accepted(id, now)
 		s.lockout.Accepted(id, now)
-		if c.Key.Transaction && !s.vacancies.letGo(c, now) {
+		if c.Key.Transaction && !s.vacancies.mustClose(c, now) {
 			s.logins.StoreAnswer(c.Key, c.Answer)
 		}
 	}
@@ -102,7 +101,7 @@ func (s *state) opened(c *backend.Conn, id logins.ID, now time.Time) {
 
 // close closes a connection to free its slot.
 func (s *state) close(c *backend.Conn, why string) effect {
-	s.vacancies.closes(c)
+	s.vacancies.markClosing(c)
 	return s.conns.close(c, why)
 }
 
@@ -110,11 +109,15 @@ func (set *Settings) tooOld(c *backend.Conn, now time.Time) bool {
 	return set.MaxLifetime > 0 && now.Sub(c.Born) >= set.MaxLifetime
 }
 
-// rest makes a clean connection idle, or closes it if it is not to be used again.
-func (s *state) rest(c *backend.Conn, now time.Time) []effect { return s.restSince(c, now, now) }
+// makeIdle makes a reusable connection idle, or closes it if it must not be
+// reused.
+func (s *state) makeIdle(c *backend.Conn, now time.Time) []effect {
+	return s.makeIdleSince(c, now, now)
+}
 
-// restSince is rest for one that has been idle before now.
-func (s *state) restSince(c *backend.Conn, since, now time.Time) []effect {
+// makeIdleSince is makeIdle for a connection that has been unused for some
+// time.
+func (s *state) makeIdleSince(c *backend.Conn, since, now time.Time) []effect {
 	switch {
 	case s.closed:
 		return []effect{s.close(c, "shutting down")}
@@ -128,7 +131,7 @@ func (s *state) restSince(c *backend.Conn, since, now time.Time) []effect {
 		return []effect{s.close(c, "retired")}
 	case s.set.tooOld(c, now):
 		return []effect{s.close(c, "max_lifetime")}
-	case len(s.vacancies.vacant) > 0 && s.vacancies.letGo(c, now):
+	case len(s.vacancies.vacant) > 0 && s.vacancies.mustClose(c, now):
 		return []effect{s.close(c, "database released")}
 	case c.SingleClient() && c.Session.Owner != 0:
 		return []effect{s.close(c, "reset unsafe")}
@@ -141,10 +144,10 @@ func (s *state) restSince(c *backend.Conn, since, now time.Time) []effect {
 	return s.offer()
 }
 
-// pass gives a connection that would become idle to the oldest request with a login under
-// way: it came before those in the queue, and must not be served after them. It returns nil
-// if there is no such request. It is for sessions that share connections: for others the
-// login proves the password.
+// pass gives a connection that would become idle to the oldest request with a
+// login in progress, or returns nil. That request arrived before those in the
+// queue and must not be served after them. Only Trusted requests qualify:
+// others need the login to verify their password.
 func (s *state) pass(c *backend.Conn) []effect {
 	r := s.conns.takeDialling(&c.Key)
 	if r == nil {
@@ -153,7 +156,7 @@ func (s *state) pass(c *backend.Conn) []effect {
 	return s.grant(r, c, true)
 }
 
-// slotClosed is the end of a doClose.
+// slotClosed handles the completion of a doClose.
 func (s *state) slotClosed(then *Request) []effect {
 	if then == nil {
 		s.conns.closed()
@@ -163,7 +166,7 @@ func (s *state) slotClosed(then *Request) []effect {
 	if !then.Dedicated {
 		s.reach.loginEnds(destinationOf(&then.Key)) // useSlot counts it again
 	}
-	warm := then.Trusted && s.conns.idle.has(&then.Key) // since the slot was looked for
+	warm := then.Trusted && s.conns.idle.has(&then.Key) // a connection may have become idle during the close
 	may := s.mayOpen(then)                              // a login may have failed meanwhile
 	if !then.gone && !s.closed && !s.paused && s.conns.open <= s.limit() && !warm && may {
 		return s.useSlot(then)
@@ -175,14 +178,14 @@ func (s *state) slotClosed(then *Request) []effect {
 		out = s.grant(then, s.conns.idle.takeFor(then), true)
 	case s.closed:
 		out = s.refuse(then, errClosed)
-	case !then.gone: // the limit was lowered in between, the bucket paused, or the server is away
+	case !then.gone: // the limit was lowered, the bucket was paused, or the server is unavailable
 		out = s.requeue(then)
 	}
 	return append(out, doOffer{})
 }
 
-// cleaned is the end of a doClean. A health check does not make a connection
-// younger: it goes on being idle since it was.
+// cleaned handles the result of a doClean. A health check does not restart a
+// connection's idle time.
 func (s *state) cleaned(c *backend.Conn, check bool, err error, now time.Time) []effect {
 	switch cut := s.conns.cleaned(c); {
 	case cut:
@@ -193,7 +196,7 @@ func (s *state) cleaned(c *backend.Conn, check bool, err error, now time.Time) [
 	}
 	c.CheckedAt = now
 	since := c.IdleSince
-	out := s.rest(c, now)
+	out := s.makeIdle(c, now)
 	if check && s.conns.idle.remove(c) {
 		c.IdleSince = since
 		s.conns.idle.put(c)
@@ -201,8 +204,7 @@ func (s *state) cleaned(c *backend.Conn, check bool, err error, now time.Time) [
 	return out
 }
 
-// release takes a lease back. A lease that is not out any more is ignored: it
-// has come back another way before.
+// release ends a lease. It ignores a lease that has already ended.
 func (s *state) release(session actor.ID, id uint64, how GiveBack, now time.Time) []effect {
 	l := s.conns.leases[session]
 	if l == nil || l.ID != id {
@@ -215,10 +217,10 @@ func (s *state) release(session actor.ID, id uint64, how GiveBack, now time.Time
 	case l.Conn == nil:
 		return s.offer()
 	case how == Unused:
-		return s.rest(l.Conn, now)
+		return s.makeIdle(l.Conn, now)
 	case how == Known:
-		l.Conn.CheckedAt = now // its server has just answered
-		return join(s.anticipate(l, now), s.rest(l.Conn, now))
+		l.Conn.CheckedAt = now // the server has just responded
+		return join(s.anticipate(l, now), s.makeIdle(l.Conn, now))
 	case how == Used && l.Conn.SingleClient():
 		return []effect{s.close(l.Conn, "reset unsafe")}
 	case how == Used && l.Conn.Born.Before(s.oldest):
@@ -227,24 +229,24 @@ func (s *state) release(session actor.ID, id uint64, how GiveBack, now time.Time
 		return []effect{s.close(l.Conn, "retired")}
 	case how == Used && s.paused:
 		return []effect{s.close(l.Conn, "paused")}
-	case how == Used && len(s.vacancies.vacant) > 0 && s.vacancies.letGo(l.Conn, now):
+	case how == Used && len(s.vacancies.vacant) > 0 && s.vacancies.mustClose(l.Conn, now):
 		return []effect{s.close(l.Conn, "database released")}
 	case how == Used && s.conns.surplus(s.limit()) > 0:
 		return []effect{s.close(l.Conn, "over the limit")}
 	case how == Used:
 		return []effect{s.conns.clean(l.Conn, false)}
 	}
-	// Also for Gone: that a pooled connection is closed is known when it was
-	// closed here.
+	// This includes Gone: a pooled connection counts as closed only when the
+	// governor has closed it.
 	return []effect{s.close(l.Conn, "broken")}
 }
 
-// down handles the end of a session. What it had asked for is dropped; what
-// it still held is in an unknown state.
+// down handles a stopped session. Its request is dropped, and a connection
+// that it was using is in an unknown state.
 func (s *state) down(session actor.ID, now time.Time) []effect {
 	var out []effect
 	if r := s.pending[session]; r != nil {
-		out = s.leaves(r)
+		out = s.cancelRequest(r)
 		s.accounts.done(&r.use, now)
 		r.gone = true
 	}
@@ -261,12 +263,12 @@ func (s *state) down(session actor.ID, now time.Time) []effect {
 	return out
 }
 
-// died handles the end of a connection by its server. An idle connection is
-// closed; the session that has it leased is told, since its client may be idle as
-// well.
+// died handles a connection that the server closed. An idle connection is
+// closed. If it is leased, the session is notified, since its client may be
+// idle too.
 //
-// Servers hang up on sessions in a database that is taken from them, so the next
-// login is asked if it is still there.
+// Servers disconnect the sessions of a database that becomes unavailable, so
+// the cached login response is dropped and the next login goes to the server.
 func (s *state) died(c *backend.Conn) (out []effect, idle bool) {
 	s.logins.ForgetAnswer(c.Key)
 	if s.conns.idle.remove(c) {
@@ -277,7 +279,7 @@ func (s *state) died(c *backend.Conn) (out []effect, idle bool) {
 			if s.conns.takeResting(l, s.accounts) != nil {
 				return []effect{doRecalled{l, c}, s.close(c, "died while idle")}, true
 			}
-			return []effect{doTellDied{l}}, false
+			return []effect{doNotifyDied{l}}, false
 		}
 	}
 	return nil, false

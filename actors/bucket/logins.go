@@ -79,7 +79,7 @@ func (s *state) loginFailed(r *Request, err error, now time.Time) (out []effect)
 		}
 	})
 	for _, o := range same {
-		out = append(out, s.leaves(o)...)
+		out = append(out, s.cancelRequest(o)...)
 		out = append(out, s.refuse(o, err)...)
 	}
 	return out

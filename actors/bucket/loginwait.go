@@ -7,13 +7,13 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// errSlowServer refuses a login before its client gives up by itself, without
-// learning why.
+// errSlowServer fails a login before the client times out on its own without
+// learning the cause.
 var errSlowServer = errors.New("bucket: timed out waiting for the server's login response")
 
-// patience sets how long r may wait. A client that logs in gives up sooner than
-// one with a request: most drivers do after 15 s.
-func (q *QueueSettings) patience(r *Request) {
+// setDeadlines sets how long r may wait. Clients time out sooner at login than
+// for a request: most drivers do after 15 seconds.
+func (q *QueueSettings) setDeadlines(r *Request) {
 	r.deadline = r.arrived.Add(q.Timeout)
 	if r.Background {
 		r.deadline = r.arrived.Add(max(q.Timeout, backgroundWait))
@@ -27,8 +27,8 @@ func (q *QueueSettings) patience(r *Request) {
 	}
 }
 
-// overdue refuses the logins that a server keeps waiting for too long. The
-// connections that are being opened for them are for whoever comes next.
+// overdue refuses the logins that have waited too long for the server. Their
+// dials continue, and the connections go to later requests.
 func (s *state) overdue(now time.Time) (out []effect) {
 	for _, d := range s.conns.dials {
 		if r := d.req; r != nil && !r.gone && !d.passed && !r.answerBy.IsZero() && !r.answerBy.After(now) {
@@ -45,8 +45,8 @@ func (g *Governor) slowServer(r *Request) error {
 	}
 }
 
-// Opening is for how long a connection is being opened for the request; the rest
-// of its wait was in the queue. It may be called by any goroutine.
+// Opening returns how long a connection has been opening for the request. The
+// rest of its wait was in the queue. It is safe for concurrent use.
 func (r *Request) Opening() time.Duration {
 	since := r.dialing.Load()
 	if since == 0 {
@@ -55,8 +55,8 @@ func (r *Request) Opening() time.Duration {
 	return time.Since(time.Unix(0, since))
 }
 
-// AnswerBy is when the client of a dedicated lease should have the answer to its
-// login; the zero time if there is no such time.
+// AnswerBy returns the deadline for the login response of a dedicated lease,
+// or the zero time if there is none.
 func (l *Lease) AnswerBy() time.Time {
 	if l.socket == nil {
 		return time.Time{}

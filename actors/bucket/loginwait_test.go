@@ -59,7 +59,7 @@ func TestRequestsArePatient(t *testing.T) {
 		{false, QueueSettings{Timeout: 30 * time.Second}, 30 * time.Second, false},
 	} {
 		r := &Request{arrived: now, Trusted: tc.trusted}
-		tc.queue.patience(r)
+		tc.queue.setDeadlines(r)
 		if got := r.deadline.Sub(now); got != tc.deadline || r.answerBy.IsZero() == tc.answer {
 			t.Errorf("%+v: %v, answer by %v", tc, got, r.answerBy)
 		}

@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/actors/queue"
 )
 
-// Bounds of what one inspection lists; it runs in the governor's time.
+// Limits on the lists of one inspection, which runs in the governor's turn.
 const (
 	maxPoolInfos   = 50
 	maxWaiterInfos = 100
@@ -31,25 +31,27 @@ type Info struct {
 	Dialing  int    `json:"dialing"`
 	Cleaning int    `json:"cleaning"`
 	Closing  int    `json:"closing"`
-	// Unanswered are those of Closing whose server has not closed them yet.
+	// Unanswered is the part of Closing that the server has not closed yet.
 	Unanswered int `json:"unanswered,omitempty"`
-	// Unaccounted is how many more are counted as open than there are; not 0 is a fault.
+	// Unaccounted is Open minus the tracked connections. Any value but 0 is a
+	// bug.
 	Unaccounted int  `json:"unaccounted,omitempty"`
 	Waiting     int  `json:"waiting"`
 	Closed      bool `json:"closed,omitempty"`
 	Paused      bool `json:"paused,omitempty"`
-	// Leaving are those in use that are to be closed when they are given back.
+	// Leaving is the number of leased connections that will be closed on
+	// release.
 	Leaving int `json:"leaving,omitempty"`
-	// Away is why the server, or which databases, cannot be reached; MinIdle why
-	// the login for min_idle is refused.
+	// Away lists the errors of an unreachable server and of unavailable
+	// databases. MinIdle is the reason why the min_idle login is refused.
 	Away    []string `json:"away,omitempty"`
 	MinIdle string   `json:"min_idle_refused,omitempty"`
 	// ResetCheck is what the server's reset fails to clear, and the consequence.
 	ResetCheck string `json:"reset_check,omitempty"`
-	// Why is why requests wait, "" if none does.
+	// Why is the reason why requests wait, or "" if none does.
 	Why     string       `json:"why,omitempty"`
 	Pools   []PoolInfo   `json:"pools,omitempty"`
-	Waiters []WaiterInfo `json:"waiters,omitempty"` // first in line first; at most 100
+	Waiters []WaiterInfo `json:"waiters,omitempty"` // in queue order; at most 100
 	Leases  []LeaseInfo  `json:"leases,omitempty"`  // oldest first; at most 200
 }
 
@@ -68,15 +70,16 @@ type WaiterInfo struct {
 	Session actor.ID      `json:"session"`
 	User    string        `json:"user"`
 	Waited  time.Duration `json:"waited_ns"`
-	Left    time.Duration `json:"left_ns"` // until it times out
-	// Why is why it waits even if a connection is free, "" if it would get that.
+	Left    time.Duration `json:"left_ns"` // time until the request times out
+	// Why is the reason why the request would wait even if a connection were
+	// free, or "".
 	Why string `json:"why,omitempty"`
 }
 
 // LeaseInfo describes a connection that is leased.
 type LeaseInfo struct {
 	Session actor.ID      `json:"session"`
-	SPID    uint16        `json:"spid,omitempty"` // 0 of one that the session opened itself
+	SPID    uint16        `json:"spid,omitempty"` // 0 for a dedicated lease
 	Held    time.Duration `json:"held_ns"`
 }
 
@@ -89,7 +92,7 @@ func (g *Governor) Inspect() any {
 		Open: s.conns.open, Leased: len(s.conns.leases) - len(resting), Idle: s.conns.idle.len() + len(resting),
 		Dialing: s.reach.dialing, Cleaning: len(s.conns.busy), Closing: s.conns.closing, Unanswered: s.conns.unanswered,
 		Unaccounted: s.conns.unaccounted(), Waiting: s.queue.waiting, Closed: s.closed, Paused: s.paused,
-		Leaving: s.vacancies.toLeave(&s.conns), Away: s.reach.whatIsAway(), MinIdle: s.minIdle.told(g.warmKey()), Why: g.why(),
+		Leaving: s.vacancies.countToClose(&s.conns), Away: s.reach.outages(), MinIdle: s.minIdle.status(g.warmKey()), Why: g.waitReason(),
 		ResetCheck: g.cfg.Metrics.Gauges.Reset().Text,
 		Leases:     s.conns.oldestLeases(), Waiters: s.firstWaiters(time.Now()), Pools: s.conns.pools(resting, time.Now()),
 	}
@@ -99,7 +102,7 @@ func (g *Governor) Inspect() any {
 	return info
 }
 
-// pools lists idle connections by key, those that sessions keep too.
+// pools lists idle and resting connections by pool key.
 func (cs *connections) pools(resting []*Lease, now time.Time) []PoolInfo {
 	at := map[backend.Key]int{}
 	var out []PoolInfo
@@ -127,8 +130,8 @@ func (cs *connections) pools(resting []*Lease, now time.Time) []PoolInfo {
 	return out
 }
 
-// why is the reason why requests wait.
-func (g *Governor) why() string {
+// waitReason explains why requests wait.
+func (g *Governor) waitReason() string {
 	s := g.state
 	switch {
 	case s.queue.waiting == 0:
@@ -140,31 +143,32 @@ func (g *Governor) why() string {
 	case s.closed:
 		return "the bucket is being removed"
 	case s.limit() == 0:
-		return g.shortOfSlots()
+		return g.slotShortage()
 	case s.reach.server.failures > 0:
-		return fmt.Sprintf("the server is unreachable: %v", behind(s.reach.server.last))
-	case s.reach.loginsTaken(s.set.MaxParallelLogins):
+		return fmt.Sprintf("the server is unreachable: %v", underlyingError(s.reach.server.last))
+	case s.reach.atLoginLimit(s.set.MaxParallelLogins):
 		return fmt.Sprintf("%d logins to the server are in progress, which is the limit (pool.max_parallel_logins)", s.reach.dialing)
 	case s.onlyReserveLeft() && s.unused() > 0:
 		return fmt.Sprintf("all connections are in use except %d of the reserve, which is for stalls (reserve_connections)", s.unused())
 	case s.queue.head != nil && s.lockout.Restricts() && !s.mayTry(s.queue.head):
 		return "the server refused the client's password, so the request waits for an open connection"
 	case s.conns.open >= s.limit() && s.limit() < s.set.Limit:
-		return g.shortOfSlots()
+		return g.slotShortage()
 	case s.conns.open >= s.limit():
 		return fmt.Sprintf("all %d connections are in use", s.limit())
 	}
-	if r := s.queue.head; r != nil && s.reach.heldUp(r) != nil {
-		if err := s.reach.heldUp(r); hasNoRoom(err) {
+	if r := s.queue.head; r != nil && s.reach.outageFor(r) != nil {
+		if err := s.reach.outageFor(r); isServerFull(err) {
 			return fmt.Sprintf("the server has reached its connection limit: %v", err)
 		}
-		return fmt.Sprintf("database %q is unavailable: %v", r.Key.Database, behind(s.reach.heldUp(r)))
+		return fmt.Sprintf("database %q is unavailable: %v", r.Key.Database, underlyingError(s.reach.outageFor(r)))
 	}
 	return "the request is about to be served"
 }
 
-// shortOfSlots is why a node that has not all slots of the bucket has no connection free.
-func (g *Governor) shortOfSlots() string {
+// slotShortage explains why a node with only part of the bucket's slots has no
+// free connection.
+func (g *Governor) slotShortage() string {
 	s := g.state
 	text := fmt.Sprintf("all %d connections of this node are in use, out of max_connections %d for the fleet", s.conns.open, s.set.Limit)
 	if s.limit() == 0 {
@@ -178,30 +182,30 @@ func (g *Governor) shortOfSlots() string {
 	return text
 }
 
-// overItsShare is why r has to wait for another request of its tenant or user to end, ""
-// if it has not.
-func (s *state) overItsShare(r *Request) string {
-	if s.paused || !s.full(r) {
+// tenantLimitReason describes the tenant or user limit that blocks r, or
+// returns "".
+func (s *state) tenantLimitReason(r *Request) string {
+	if s.paused || !s.atTenantLimit(r) {
 		return ""
 	}
 	what, who := "", r.tenant
-	if who.Most == 0 || who.busy < s.part(who) {
+	if who.Most == 0 || who.busy < s.share(who) {
 		what, who = "user ", r.user
 	}
 	return fmt.Sprintf("%s%q has reached its limit of %d connections on this node", what, who.Name, who.busy)
 }
 
-// whatIsAway lists what logins do not get through to.
-func (s *reach) whatIsAway() []string {
+// outages describes the unreachable server and the unavailable databases.
+func (s *reach) outages() []string {
 	var out []string
 	if s.server.failures > 0 {
-		out = append(out, fmt.Sprintf("server: %v", behind(s.server.last)))
+		out = append(out, fmt.Sprintf("server: %v", underlyingError(s.server.last)))
 	}
-	for to, b := range s.away {
+	for to, b := range s.unavailable {
 		if len(out) == maxPoolInfos {
 			break
 		}
-		out = append(out, fmt.Sprintf("database %q: %v", to.database, behind(b.last)))
+		out = append(out, fmt.Sprintf("database %q: %v", to.database, underlyingError(b.last)))
 	}
 	return out
 }
@@ -213,13 +217,14 @@ func (s *state) firstWaiters(now time.Time) []WaiterInfo {
 			if len(out) == maxWaiterInfos {
 				break
 			}
-			out = append(out, WaiterInfo{r.Session, r.Key.User, now.Sub(r.arrived), r.deadline.Sub(now), s.overItsShare(r)})
+			out = append(out, WaiterInfo{r.Session, r.Key.User, now.Sub(r.arrived), r.deadline.Sub(now), s.tenantLimitReason(r)})
 		}
 	})
 	return out
 }
 
-// oldestLeases keeps no more than it returns, however many there are.
+// oldestLeases lists the oldest leases in use. Its memory is bounded by
+// maxLeaseInfos.
 func (cs *connections) oldestLeases() []LeaseInfo {
 	h := make(leaseHeap, 0, min(len(cs.leases), maxLeaseInfos))
 	for _, l := range cs.leases {

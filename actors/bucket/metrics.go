@@ -15,28 +15,27 @@ type (
 	Summary interface{ Update(v float64) }
 )
 
-// Metrics are a governor's instruments. Those of the first three lines, the
-// summaries and Gauges must be set, the others may be nil.
+// Metrics are a governor's instruments. The counters from Acquired to
+// CleanFailed and the summaries must be set. The others may be nil.
 type Metrics struct {
 	Acquired, AcquiredAfterWait, Released Counter
 	QueueTimeout, QueueFull, Cancelled    Counter
 	DialFailed, CleanFailed               Counter
 	Dials                                 Dials
-	Cleaned, Unclean                      Counter // cleans that succeeded, that failed
-	Checked, CheckFailed                  Counter // the same of checks; CleanFailed counts failures of both
+	Cleaned, Unclean                      Counter // successful and failed cleanings
+	Checked, CheckFailed                  Counter // successful and failed health checks; CleanFailed counts both kinds of failure
 	// Closed counts connections that the governor closed, by reason.
 	Closed func(reason string) Counter
 	// Failovers counts signs of a failover, by backend.EventKind.
 	Failovers      func(reason string) Counter
-	QueueWait      Summary // seconds, 0 for those who did not wait
+	QueueWait      Summary // seconds; 0 for requests that did not wait
 	AcquireSeconds Summary // from the request to its grant
-	LoginSeconds   Summary // of backend logins
+	LoginSeconds   Summary // duration of backend logins
 	Gauges         Gauges
 }
 
-// Dials count backend logins by how they ended: the server took it, it
-// answered with an error, it could not be reached, or the login was called off
-// or never tried.
+// Dials count backend logins by result: accepted, refused by the server,
+// server unreachable, and canceled or never started (CalledOff).
 type Dials struct{ Opened, Refused, Unreachable, CalledOff Counter }
 
 func inc(c Counter) {
@@ -51,36 +50,35 @@ func (m *Metrics) closed(why string) {
 	}
 }
 
-// Gauges are what a governor holds at the end of its last turn. They may be
-// read at any time. Limit is the configured one; Slots is how many connections
-// may be open, which is the same unless an Entitle says otherwise. Open is the
-// sum of Idle, Leased, Dialing, Cleaning and Closing.
+// Gauges hold a governor's state at the end of its last turn, and may be read
+// at any time. Limit is the configured limit. Slots is how many connections
+// may be open, which equals Limit unless an Entitle has changed it. Open is
+// the sum of Idle, Leased, Dialing, Cleaning and Closing.
 type Gauges struct {
 	// Primary is the address of the server in use, if that is not the configured one.
 	Primary atomic.Pointer[string]
 
 	Limit, Slots, MinIdle, QueueMax                         atomic.Int64
 	Open, Idle, Leased, Dialing, Cleaning, Closing, Waiting atomic.Int64
-	// Resting are those of Leased that their sessions keep though they do not use
-	// them, until somebody else does.
+	// Resting is the part of Leased that sessions keep unused until another
+	// request needs it.
 	Resting atomic.Int64
-	// Unanswered are those of Closing that are closed here, and perhaps not by the
-	// server.
+	// Unanswered is the part of Closing that is closed locally, but perhaps not
+	// by the server.
 	Unanswered atomic.Int64
 	// Oldest is when the request that has waited longest arrived, in Unix
 	// nanoseconds; 0 if none waits.
 	Oldest atomic.Int64
 	Paused atomic.Int64 // 0 or 1
-	// Failure is why the server could not be reached when it was last tried;
-	// nil if it could, or was not tried yet.
+	// Failure is the error of the last attempt to reach the server, or nil if
+	// it succeeded or there was none.
 	Failure atomic.Pointer[string]
-	// NoRoom is what the server has lately said to a login that it would say to any, as it
-	// has no room for another connection; nil if nothing.
+	// NoRoom is the server's recent "server full" login error, or nil.
 	NoRoom atomic.Pointer[string]
-	// Fault is the panic of the bucket's governor, while its successor waits for
-	// the last connections to be closed; nil: nothing is wrong.
+	// Fault is the panic of the bucket's governor while its replacement waits
+	// for the old connections to close, or nil.
 	Fault atomic.Pointer[string]
-	// Refused is why the login for MinIdle is put off, nil if it is not.
+	// Refused is the reason why the MinIdle login is backing off, or nil.
 	Refused atomic.Pointer[string]
 	// DatabaseEvictions counts connections of transaction pooling that were closed to open one for
 	// the same login in another database, and DatabaseEvictedAt is when the last one was, in Unix
@@ -93,7 +91,7 @@ type Gauges struct {
 // ResetStatus describes the reset check of a bucket's newest connection.
 type ResetStatus struct {
 	Text   string // the finding and its consequence, "" for a pass
-	Failed bool   // no cleanup makes up for it
+	Failed bool   // no cleanup compensates for the finding
 }
 
 // Reset returns the result of the reset check, which is zero until there is one.
@@ -104,10 +102,10 @@ func (g *Gauges) Reset() ResetStatus {
 	return ResetStatus{}
 }
 
-// InUse is how many connections sessions use, of Leased.
+// InUse returns the number of leased connections that are not resting.
 func (g *Gauges) InUse() int64 { return max(g.Leased.Load()-g.Resting.Load(), 0) }
 
-// Unused is how many connections a new request could have at once.
+// Unused returns the number of idle and resting connections.
 func (g *Gauges) Unused() int64 { return g.Idle.Load() + g.Resting.Load() }
 
 // countDatabaseEviction counts a close that sharing databases would have avoided.
@@ -147,10 +145,10 @@ func (g *Governor) publish() {
 	}
 }
 
-// publishRefusal shows, at each tick, if the login for MinIdle is refused.
+// publishRefusal updates Gauges.Refused. It runs at each tick.
 func (g *Governor) publishRefusal() {
 	m := &g.cfg.Metrics.Gauges
-	text := g.state.minIdle.told(g.warmKey())
+	text := g.state.minIdle.status(g.warmKey())
 	switch was := m.Refused.Load(); {
 	case text == "" && was != nil:
 		m.Refused.Store(nil)
@@ -159,19 +157,19 @@ func (g *Governor) publishRefusal() {
 	}
 }
 
-// publishSettings shows what only a Configure changes.
+// publishSettings updates the gauges that only Configure changes.
 func (g *Governor) publishSettings() {
 	m := &g.cfg.Metrics.Gauges
 	m.MinIdle.Store(int64(g.cfg.Settings.MinIdle))
 	m.QueueMax.Store(int64(g.cfg.Queue.MaxSize))
 }
 
-// noteCleaned counts and logs how the cleaning of a backend went.
+// noteCleaned counts and logs the result of a cleaning or health check.
 func (g *Governor) noteCleaned(m cleaned) {
 	g.countCleaned(m)
 	switch {
-	case m.err == nil, errors.Is(m.err, net.ErrClosed): // cut off meanwhile
-	case errors.Is(m.err, backend.ErrKept): // as it happens all day with some applications
+	case m.err == nil, errors.Is(m.err, net.ErrClosed): // aborted in the meantime
+	case errors.Is(m.err, backend.ErrKept): // routine with some applications
 		g.cfg.Log.Debug("closing backend: it has state that a reset does not clear", "bucket", g.cfg.ID)
 	default:
 		g.cfg.Metrics.CleanFailed.Inc()
@@ -185,7 +183,7 @@ func (g *Governor) countCleaned(m cleaned) {
 		inc(g.cfg.Metrics.Checked)
 	case m.err == nil:
 		inc(g.cfg.Metrics.Cleaned)
-	case errors.Is(m.err, net.ErrClosed): // cut off meanwhile
+	case errors.Is(m.err, net.ErrClosed): // aborted in the meantime
 	case m.check:
 		inc(g.cfg.Metrics.CheckFailed)
 	default:

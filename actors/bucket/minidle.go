@@ -8,28 +8,28 @@ import (
 	"sluice.internal/sluice.git/actors/bucket/internal/logins"
 )
 
-// minIdle follows the logins that a bucket makes by itself, to keep MinIdle connections
-// open.
+// minIdle tracks the logins that a bucket makes itself to keep MinIdle
+// connections open.
 type minIdle struct {
-	key      *backend.Key // of the login, as the last tick named it; nil: there is none
-	accepted bool         // the server has accepted the login; until then one is made at a time
-	refusals int          // in a row
+	key      *backend.Key // the login's key as of the last tick; nil if there is no login
+	accepted bool         // the server has accepted the login; until then only one runs at a time
+	refusals int          // consecutive
 	until    time.Time
 	why      error
 }
 
-// Pauses after a login for MinIdle that the server refused. Each refusal of the
-// credentials counts towards the lock-out of the account, which is then locked
-// for clients too; the others cost the server next to nothing.
+// Back-off after the server refuses a MinIdle login. Bad credentials count
+// toward an account lockout, which would affect clients too, so they back off
+// longer. Other refusals cost the server very little.
 const (
 	firstLocking, lastLocking = 5 * time.Minute, time.Hour
 	firstRefusal, lastRefusal = time.Second, time.Minute
 )
 
-// renew forgets the refusals: the login is another one, or was accepted.
+// renew clears the back-off, because the login has changed or was accepted.
 func (m *minIdle) renew(accepted bool) { *m = minIdle{key: m.key, accepted: accepted} }
 
-// refused puts the next login off.
+// refused delays the next login.
 func (m *minIdle) refused(err error, now time.Time) {
 	first, last := firstRefusal, lastRefusal
 	if logins.BadCredentials(err) {
@@ -43,7 +43,7 @@ func (m *minIdle) refused(err error, now time.Time) {
 // keepIdle opens connections up to MinIdle.
 func (s *state) keepIdle(now time.Time) []effect {
 	m := &s.minIdle
-	if m.key == nil || now.Before(m.until) || s.closed || s.paused || s.conns.recovering() || s.queue.waiting > 0 || s.vacancies.keepsOut(m.key, now) {
+	if m.key == nil || now.Before(m.until) || s.closed || s.paused || s.conns.recovering() || s.queue.waiting > 0 || s.vacancies.blocksMinIdle(m.key, now) {
 		return nil
 	}
 	var out []effect
@@ -56,9 +56,9 @@ func (s *state) keepIdle(now time.Time) []effect {
 	return out
 }
 
-// told is what operators are told about the login for MinIdle, which has key k; "" if
-// there is nothing to tell.
-func (m *minIdle) told(k *backend.Key) string {
+// status describes the refusals of the MinIdle login with key k for operators,
+// or returns "".
+func (m *minIdle) status(k *backend.Key) string {
 	if m.refusals == 0 || k == nil {
 		return ""
 	}

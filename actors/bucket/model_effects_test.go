@@ -16,7 +16,7 @@ var errBroken = errors.New("broken")
 func (m *model) step(effects []effect) {
 	m.lookAtQueue()
 	m.carryOut(effects)
-	m.carryOut(m.st.letRest(m.now))
+	m.carryOut(m.st.updateResting(m.now))
 	m.check()
 	m.reports()
 }
@@ -65,7 +65,7 @@ func (m *model) do(e effect) []effect {
 			}
 			m.step(m.st.cleaned(e.conn, e.check, err, m.now))
 		})
-	case doCut, doAbort, doCallOff:
+	case doCut, doAbort, doCancelDial:
 		m.cut(e)
 	case doOffer:
 		return m.st.offer()
@@ -183,7 +183,7 @@ func (m *model) heldUp(c *client) bool {
 	if p, _ := m.st.permission(c.req); p != logins.Parallel {
 		return true
 	}
-	return m.st.reach.heldUp(c.req) != nil || m.st.reach.dialingTo[destinationOf(&c.req.Key)] >= m.st.set.MaxParallelLogins
+	return m.st.reach.outageFor(c.req) != nil || m.st.reach.dialingTo[destinationOf(&c.req.Key)] >= m.st.set.MaxParallelLogins
 }
 
 // start checks that the first in line gets the slot.
@@ -214,7 +214,7 @@ func (m *model) dial(e doDial) {
 	if m.broken && m.dials-m.st.reach.slow > 1 {
 		m.fail("%d logins at once to a server that is away, %d of them slow", m.dials, m.st.reach.slow)
 	}
-	if b := m.st.reach.away[e.dial.to]; b != nil && m.dialsTo[e.dial.to] > b.probes() {
+	if b := m.st.reach.unavailable[e.dial.to]; b != nil && m.dialsTo[e.dial.to] > b.probes() {
 		m.fail("%d logins at once to a database that is away", m.dialsTo[e.dial.to])
 	}
 	d, began := e.dial, m.now

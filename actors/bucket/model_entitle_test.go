@@ -78,7 +78,7 @@ func (m *model) cut(e effect) {
 			m.fail("the cleaning of a connection that is %s is aborted", m.places[c])
 		}
 		f.aborted[e.cleaning.conn] = true
-	case doCallOff:
+	case doCancelDial:
 		f.offDials[e.dial] = true
 	case doCut:
 		l := e.lease

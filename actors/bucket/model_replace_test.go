@@ -10,7 +10,7 @@ import (
 // the same tenant may be passed over for longer than maxOvertaken, if a login could start for it.
 func (m *model) checkOvertaking(c *client) {
 	st := m.st
-	if !c.waited || c.started || st.conns.open != m.limit || st.rateLimited() || st.reach.loginsTaken(st.set.MaxParallelLogins) || m.tenants {
+	if !c.waited || c.started || st.conns.open != m.limit || st.rateLimited() || st.reach.atLoginLimit(st.set.MaxParallelLogins) || m.tenants {
 		return
 	}
 	var first *client
@@ -36,7 +36,7 @@ func (m *model) checkReplacement(r *Request, closed *backend.Conn) {
 		usable = usable || c.Key == r.Key && p == placeLeased
 	}
 	for _, o := range m.clients {
-		wanted = wanted || m.waits(o) && o.req.Trusted && o.req.Key == closed.Key && !m.st.full(o.req)
+		wanted = wanted || m.waits(o) && o.req.Trusted && o.req.Key == closed.Key && !m.st.atTenantLimit(o.req)
 	}
 	atBound := !r.overtaken.IsZero() && m.now.Sub(r.overtaken) >= min(maxOvertaken, m.timeout/2)
 	if r.Background || !r.Trusted || !usable || !wanted || atBound {

@@ -61,7 +61,7 @@ func (m *model) anyLeaseBack() bool {
 func (m *model) servable() bool {
 	st := m.st
 	slot := !st.rateLimited() && (st.conns.open < m.limit || st.conns.idle.spare() > 0)
-	return st.queue.waitsFor(func(r *Request) bool { return !st.full(r) && (st.warmFits(r, m.now) || slot && st.mayOpen(r)) })
+	return st.queue.waitsFor(func(r *Request) bool { return !st.atTenantLimit(r) && (st.warmFits(r, m.now) || slot && st.mayOpen(r)) })
 }
 
 // rested checks that with nothing under way nobody waits for what is there.

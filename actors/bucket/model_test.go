@@ -355,5 +355,5 @@ func (m *model) renewQueue() {
 		m.progress()
 	}
 	m.noQueue, m.q = false, queue.NewState[*Request](0)
-	m.step(m.st.queueAgain())
+	m.step(m.st.refillQueue())
 }

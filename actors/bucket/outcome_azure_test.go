@@ -5,7 +5,7 @@ import "testing"
 // A resource limit of an Azure database or elastic pool passes, and says nothing about the login.
 func TestAzureLimitsAreTransient(t *testing.T) {
 	for _, number := range []int32{10928, 10929, 10936} {
-		if err := refusedWith(number); outcomeOf(err, "") != destinationAway || !hasNoRoom(err) {
+		if err := refusedWith(number); outcomeOf(err, "") != destinationUnavailable || !isServerFull(err) {
 			t.Errorf("error %d counts as a refusal of the login", number)
 		}
 	}

@@ -2,11 +2,10 @@ package bucket
 
 import "sluice.internal/sluice.git/actors/refusal"
 
-// Pause stops the handing out of backends: requests and transactions under way
-// go on to their end, each backend is closed as soon as it is free, and
-// requests wait in the queue for as long as they may. Logins that are under way
-// for a request count as under way too. Answers to logins that take no backend
-// are still given.
+// Pause stops granting backends. Requests, transactions and backend logins in
+// progress complete, and each backend is closed as soon as it is free. New
+// requests wait in the queue until they time out. Logins that need no backend
+// are still answered.
 type Pause struct{}
 
 // Resume undoes Pause.
@@ -15,7 +14,7 @@ type Resume struct{}
 func (Pause) bucketMsg()  {}
 func (Resume) bucketMsg() {}
 
-// pause closes what is idle. What is in use is closed by release and rest.
+// pause closes the idle connections. release and makeIdle close the others.
 func (s *state) pause() []effect {
 	s.paused = true
 	return append(s.recallAll(s.now), s.closeIdle("paused")...)
@@ -26,8 +25,7 @@ func (s *state) resume() []effect {
 	return s.offer()
 }
 
-// whilePaused makes the refusal of a request whose wait ran out say that the
-// bucket is paused, if it is.
+// whilePaused makes a queue error report the pause, if the bucket is paused.
 func (g *Governor) whilePaused(e *refusal.Error) {
 	if !g.state.paused {
 		return

@@ -93,8 +93,8 @@ func TestModelNotices(t *testing.T) {
 			return []effect{e}
 		})},
 		{"a storm on a database that is away", "to a database that is away", once(func(m *model, e effect) []effect {
-			for to := range m.st.reach.away {
-				m.st.reach.away[to] = &breaker{failures: 1}
+			for to := range m.st.reach.unavailable {
+				m.st.reach.unavailable[to] = &breaker{failures: 1}
 				m.st.reach.dialingTo[to] = 0
 			}
 			return []effect{e}
@@ -170,7 +170,7 @@ func TestModelNotices(t *testing.T) {
 				return []effect{e}
 			}
 			m.st.entitled.slots--
-			out := m.st.conns.cutDown(m.st.limit(), m.st.accounts, m.st.now)
+			out := m.st.conns.abortExcess(m.st.limit(), m.st.accounts, m.st.now)
 			m.st.entitled.slots++
 			return append(out, e)
 		})},
@@ -188,7 +188,7 @@ func TestModelNotices(t *testing.T) {
 		{"cut connection used again", "", once(func(m *model, e effect) []effect {
 			if a, ok := e.(doAbort); ok {
 				a.cleaning.cut = false
-				m.st.conns.doomed--
+				m.st.conns.aborting--
 			}
 			return []effect{e}
 		})},
@@ -197,7 +197,7 @@ func TestModelNotices(t *testing.T) {
 			return []effect{e}
 		})},
 		{"fall not reported", "not reported", once(func(m *model, e effect) []effect {
-			m.st.entitled.told.Open = m.st.conns.open
+			m.st.entitled.reported.Open = m.st.conns.open
 			return []effect{e}
 		})},
 		{"every grant reported", "needless", once(func(m *model, e effect) []effect {

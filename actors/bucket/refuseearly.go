@@ -8,19 +8,20 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// flow is how many requests leave the queue with a connection while it is never
-// empty. At other times their number does not show what the bucket could do.
-type flow struct {
-	now   int     // since the last tick
-	empty bool    // the queue was empty at some time since then
-	rate  float64 // a second, over the last few seconds; 0 is not known
+// throughput measures how many requests per second leave the queue with a
+// connection. It counts only while the queue is never empty, because the
+// number does not show the bucket's capacity otherwise.
+type throughput struct {
+	now   int     // requests served since the last tick
+	empty bool    // the queue has been empty since the last tick
+	rate  float64 // moving average per second; 0 means unknown
 }
 
-// refuseEarlyBy is by what factor the wait must seem too long for a request to be
-// refused at once: nobody knows how long those ahead will take.
+// refuseEarlyBy is the factor by which the estimated wait must exceed the
+// timeout for an immediate refusal. The estimate is rough.
 const refuseEarlyBy = 2
 
-func (f *flow) tick() {
+func (f *throughput) tick() {
 	switch now := float64(f.now); {
 	case f.empty:
 		f.rate = 0
@@ -35,15 +36,15 @@ func (f *flow) tick() {
 // errWouldTimeOut refuses a request that would not be served in time.
 var errWouldTimeOut = errors.New("bucket: the estimated wait exceeds the queue timeout")
 
-// wouldTimeOut reports whether r would hardly be served in its time by the pace of the
-// last seconds. Where tenants are served in turn, only its own count, for each of
-// the tenants that wait.
+// wouldTimeOut reports whether r is unlikely to be served in time at the
+// recent throughput. With fair queuing, the number of requests ahead of r is
+// at most its own tenant's waiters times the number of waiting tenants.
 func (s *state) wouldTimeOut(r *Request) bool {
-	if !s.set.RefuseEarly || r.Background || s.queue.flow.rate < 1 || s.reach.trouble() {
+	if !s.set.RefuseEarly || r.Background || s.queue.throughput.rate < 1 || s.reach.degraded() {
 		return false
 	}
 	ahead := min(s.queue.waiting, (r.tenant.waits+1)*(s.accounts.waiting+1))
-	wait := time.Duration(float64(ahead) / s.queue.flow.rate * float64(time.Second))
+	wait := time.Duration(float64(ahead) / s.queue.throughput.rate * float64(time.Second))
 	return wait > refuseEarlyBy*r.deadline.Sub(r.arrived)
 }
 
@@ -51,6 +52,6 @@ func (g *Governor) refusedEarly() error {
 	g.cfg.Metrics.QueueFull.Inc()
 	return &refusal.Error{
 		Cause: refusal.QueueFull, Bucket: g.cfg.ID, Node: g.cfg.Node, Err: errWouldTimeOut,
-		Detail: fmt.Sprintf("%d requests are waiting and %.0f are served per second, so proxy.refuse_early rejected this one", g.state.queue.waiting, g.state.queue.flow.rate),
+		Detail: fmt.Sprintf("%d requests are waiting and %.0f are served per second, so proxy.refuse_early rejected this one", g.state.queue.waiting, g.state.queue.throughput.rate),
 	}
 }

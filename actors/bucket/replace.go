@@ -32,7 +32,7 @@ type claim struct {
 	stranded  bool      // no connection that is open or being opened can serve it
 	contested bool      // another waiter can use an idle connection
 	needed    bool      // that waiter lags too, or would be stranded for the sake of a request that is not
-	idleSince time.Time // of the connection that would be closed
+	idleSince time.Time // when the connection that would be closed became idle
 }
 
 // overtakenFor returns how long the request has been overtaken, and how long it may be. A short
@@ -46,7 +46,7 @@ func (c claim) overtakenFor(now time.Time) (elapsed, bound time.Duration) {
 
 // pace limits how often connections are replaced.
 type pace struct {
-	last  time.Time     // of the latest replacement that counted
+	last  time.Time     // time of the latest paced replacement
 	calls uint64        // the bucket's count of calls at that time
 	lag   time.Duration // the longest overtaking at a replacement, while the first waiter stays overdue
 	next  time.Time     // when the claim that was last denied may succeed; zero if none is waiting for that

@@ -8,13 +8,14 @@ import (
 	"sluice.internal/sluice.git/actors/queue"
 )
 
-// errTwice refuses a session that asks while it waits or holds a lease: a
-// second request would hide the first one, and a slot with it.
+// errTwice refuses a session that already has a request or a lease. A second
+// request would hide the first and leak its slot.
 var errTwice = errors.New("bucket: the session already has a request or a connection")
 
-// acquire serves a new request at once or hands it to the queue. Requests that
-// wait come first, with one exception: a warm connection that none of them can
-// have, and that need not be closed for them, as a slot is free.
+// acquire serves a new request immediately or queues it. Waiting requests come
+// first, with one exception: r may take a matching idle connection while a
+// slot is free, because the waiters can neither use that connection nor need
+// it closed.
 func (s *state) acquire(r *Request, now time.Time) []effect {
 	s.now = now
 	switch {
@@ -34,7 +35,7 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 	if s.throttled(r, now) && !s.proven(r, now) {
 		return s.refuse(r, errThrottled)
 	}
-	if s.lockout.Restricts() && s.stranded(r, s.conns.hasKey()) {
+	if s.lockout.Restricts() && s.lockedOut(r, s.conns.hasKey()) {
 		return s.refuse(r, errLoginUnknown)
 	}
 	back := s.recallFor(r, now)
@@ -58,7 +59,8 @@ func (s *state) warmFits(r *Request, now time.Time) bool {
 	return !r.Dedicated && !r.Background && in != nil && len(in.conns) > 0 && !s.keptFrom(in, r) && s.proven(r, now)
 }
 
-// keptFrom reports whether r has to wait though connections of its key are idle.
+// keptFrom reports whether r must wait because the idle connections with its
+// key are kept for other tenants.
 func (s *state) keptFrom(in *idleStack, r *Request) bool {
 	return s.conns.open >= s.limit() && s.conns.idle.keptFrom(in, r.tenant)
 }
@@ -67,7 +69,7 @@ func (s *state) keptFrom(in *idleStack, r *Request) bool {
 // replaces the connection that has been idle longest, provided that the pace allows it or the
 // chooser has chosen r. ok is false if r has to wait.
 func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok bool) {
-	if s.paused || s.conns.recovering() || s.full(r) || s.keptFromReserve(r) {
+	if s.paused || s.conns.recovering() || s.atTenantLimit(r) || s.keptFromReserve(r) {
 		return nil, false
 	}
 	if out := s.answer(r, now); out != nil { // the same login may have succeeded while r waited
@@ -121,9 +123,9 @@ func (s *state) useSlot(r *Request) []effect {
 func (s *state) grant(r *Request, c *backend.Conn, warm bool) []effect {
 	s.accounts.serve(r, s.now)
 	l := s.conns.lease(r, c, warm)
-	r.charged = 0 // the lease is
+	r.charged = 0 // the charge has moved to the lease
 	s.forget(r)
-	out := make([]effect, 0, 2) // most often another one follows
+	out := make([]effect, 0, 2) // another effect usually follows
 	return append(out, doGrant{r, l})
 }
 
@@ -134,7 +136,7 @@ func (s *state) deadOnGrant(r *Request, l *Lease, now time.Time) []effect {
 	s.accounts.done(&l.use, now)
 	out := []effect{s.close(l.Conn, "died while idle")}
 	s.pending[r.Session] = r
-	if s.queue.waiting == 0 || s.warmFits(r, now) { // a slot is for the request that waits first
+	if s.queue.waiting == 0 || s.warmFits(r, now) { // a free slot belongs to the first waiter
 		if more, ok := s.serve(r, now, false); ok {
 			return append(out, more...)
 		}
@@ -151,7 +153,8 @@ func (s *state) storedAnswer(r *Request, now time.Time) *backend.Answer {
 	return s.logins.Answer(r.Key)
 }
 
-// answer answers a login that has no need of a connection; nil if it has.
+// answer serves a login from the cache, or returns nil if it needs a
+// connection.
 func (s *state) answer(r *Request, now time.Time) []effect {
 	a := s.storedAnswer(r, now)
 	if a == nil || !s.logins.Store(r.loginID(), r.Login) {
@@ -162,15 +165,15 @@ func (s *state) answer(r *Request, now time.Time) []effect {
 	return []effect{doAnswer{r, a}}
 }
 
-// withdraw takes back a request that has no answer yet.
+// withdraw cancels a pending request.
 func (s *state) withdraw(r *Request) []effect {
 	if s.pending[r.Session] != r || r.gone {
 		return nil
 	}
-	return append(s.leaves(r), s.refuse(r, ErrWithdrawn)...)
+	return append(s.cancelRequest(r), s.refuse(r, ErrWithdrawn)...)
 }
 
-// forget drops a request that has its answer, or whose session has stopped.
+// forget drops a request that was answered, or whose session has stopped.
 func (s *state) forget(r *Request) {
 	if r.queued {
 		s.queue.ask(func(q *queue.State[*Request]) { q.Remove(r.Session) })
@@ -181,8 +184,8 @@ func (s *state) forget(r *Request) {
 	}
 }
 
-// leaves is forget for a request that may still have been in the queue, which is counted.
-func (s *state) leaves(r *Request) (out []effect) {
+// cancelRequest is forget, and counts a cancellation if r was still queued.
+func (s *state) cancelRequest(r *Request) (out []effect) {
 	if r.queued {
 		out = []effect{doCancelled{r}}
 	}

@@ -13,7 +13,7 @@ const stallAfter = 2 * time.Second
 type stall struct {
 	active      bool
 	lastLease   uint64    // the newest lease when the stall began
-	completedAt time.Time // of the last request outside the reserve
+	completedAt time.Time // when a request outside the reserve last completed
 }
 
 // completed records the end of a lease. Requests that the reserve serves do not end a stall.
@@ -28,10 +28,10 @@ func (s *state) reserved() int {
 	if s.set.Reserve == 0 {
 		return 0
 	}
-	return max(min(s.entitled.part(s.set.Reserve, s.set.Limit), s.limit()-1), 0)
+	return max(min(s.entitled.share(s.set.Reserve, s.set.Limit), s.limit()-1), 0)
 }
 
-// unused is how many more requests the limit allows to have a connection.
+// unused returns how many more requests the limit allows to have a connection.
 func (s *state) unused() int {
 	return s.limit() - len(s.conns.leases) - (len(s.conns.dials) - s.conns.warmUps) - len(s.conns.passing)
 }
@@ -70,7 +70,7 @@ func (s *state) nextForReserve(servable func(*Request) bool) *Request {
 	}
 	var first *Request
 	oldest := s.oldestLeases()
-	for _, r := range s.inLine() {
+	for _, r := range s.queuedRequests() {
 		if id := oldest[r.Process]; id != 0 && (first == nil || id < oldest[first.Process]) && servable(r) {
 			first = r
 		}

@@ -13,53 +13,54 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// A governor that panicked is replaced by a new one, which keeps its mailbox. Its
-// state may be wrong, so all connections are cut, and nothing is granted until
-// the last of them is closed; requests that come meanwhile wait.
+// A governor that panics is replaced by a new one, which keeps its mailbox.
+// The old state may be wrong, so all connections are aborted. New requests
+// wait until the last of them is closed.
 
-// restartPause keeps a governor that panics again and again from taking the whole
-// processor. There is no limit to restarts: without a governor a bucket is dead.
+// restartPause keeps a governor that panics repeatedly from using a whole CPU.
+// It is always restarted, because a bucket cannot work without one.
 const restartPause = time.Second
 
 var restarts = actor.With(actor.Mailbox(governorMailbox), actor.Restart(1000, time.Minute, restartPause))
 
 type (
-	// by is a message of a governor's worker or queue. One that its successor gets
-	// is about connections that are cut.
-	by struct {
+	// addressed is a message from a governor's worker or queue to that
+	// governor. If a replacement receives it, it concerns aborted connections.
+	addressed struct {
 		governor *Governor
 		msg      Msg
 	}
-	// settled means that all connections of a governor that failed are closed. Each
-	// of those says it once: one may fail while others' connections are closing.
+	// settled means that all connections of one failed governor are closed.
+	// Each failed governor sends it once. A governor may fail while its
+	// predecessors' connections are still closing.
 	settled struct{}
 )
 
-func (by) bucketMsg()      {}
-func (settled) bucketMsg() {}
+func (addressed) bucketMsg() {}
+func (settled) bucketMsg()   {}
 
 // Discarded implements actor.Discarder.
-func (m by) Discarded() {
+func (m addressed) Discarded() {
 	if d, ok := m.msg.(actor.Discarder); ok {
 		d.Discarded()
 	}
 }
 
-// newGovernor makes a bucket's first governor, or the successor of one that
-// panicked. Its queue tells it by tell.
+// newGovernor makes a bucket's first governor, or the replacement for before,
+// which panicked. The queue sends its messages through tell.
 func newGovernor(s *actor.System, cfg Config, workers *sync.WaitGroup, poller *idle.Poller, before *Governor, tell func(Msg) error) *Governor {
 	ctx, cancel := context.WithCancel(context.Background())
 	g := &Governor{cfg: cfg, state: newState(cfg.Settings), ctx: ctx, cancel: cancel, workers: workers, poller: poller, conns: map[*backend.Conn]struct{}{}}
 	g.state.conns.rests = &rests{n: &cfg.Metrics.Gauges.Resting, metrics: cfg.Metrics}
 	if before == nil {
-		g.cfg.Target = g.watched(cfg.Target)
+		g.cfg.Target = g.bindTarget(cfg.Target)
 		g.state.entitled.governed, g.state.reach.address = cfg.Governed, cfg.Target.Address
 	} else {
-		g.succeed(before)
+		g.inheritFrom(before)
 	}
 	g.newQueue = func() actor.Ref[queue.Msg[*Request]] {
 		return actor.Spawn(s, "queue", func() actor.Actor[queue.Msg[*Request]] {
-			return queue.New[*Request](g.cfg.Queue.MaxSize, func() error { return tell(by{g, waitedOut{}}) })
+			return queue.New[*Request](g.cfg.Queue.MaxSize, func() error { return tell(addressed{g, waitExpired{}}) })
 		}, nil)
 	}
 	g.state.queue.inQueue = func(f func(*queue.State[*Request])) { _ = g.queue.Ask(queue.Turn[*Request]{Do: f}) }
@@ -69,22 +70,22 @@ func newGovernor(s *actor.System, cfg Config, workers *sync.WaitGroup, poller *i
 // openQueue starts the bucket's queue.
 func (g *Governor) openQueue(c *actor.Context[Msg]) {
 	g.queue = g.newQueue()
-	actor.Watch(c, g.queue, func(actor.Down) Msg { return by{g, queueDown{}} })
+	actor.Watch(c, g.queue, func(actor.Down) Msg { return addressed{g, queueDown{}} })
 }
 
-// succeed takes over what was told to a governor, and the logins of its sessions.
-// What it had open counts as being closed.
-func (g *Governor) succeed(before *Governor) {
+// inheritFrom takes over the configuration, commands and stored logins of a
+// failed governor. Its open connections count as closing.
+func (g *Governor) inheritFrom(before *Governor) {
 	old, s := before.state, g.state
 	g.cfg, g.cause, g.failovers.servers = before.cfg, before.cause, before.failovers.servers
-	g.cfg.Target = g.watched(before.cfg.Target)
+	g.cfg.Target = g.bindTarget(before.cfg.Target)
 	s.apply(old.set)
 	s.reach.address = old.reach.address
 	s.entitled = entitlement{governed: old.entitled.governed, slots: old.entitled.slots, version: old.entitled.version}
 	s.closed, s.paused, s.oldest = old.closed, old.paused, old.oldest
 	s.logins, s.throttle, s.lockout, s.minIdle = old.logins, old.throttle, old.lockout, old.minIdle
 	s.arrived = old.arrived
-	s.conns.inherit(&old.conns, old.entitled.told.Open)
+	s.conns.inherit(&old.conns, old.entitled.reported.Open)
 }
 
 // settle notes that the connections of one earlier governor are closed. After
@@ -96,12 +97,13 @@ func (s *state) settle() []effect {
 	return s.offer()
 }
 
-// maxQueueFailures is after how many failures of its queue in a row a governor gives up.
+// maxQueueFailures is the number of consecutive queue failures at which the
+// governor restarts.
 const maxQueueFailures = 5
 
-// queueFailed counts the failures of queues. One costs nobody anything: the next queue gets
-// those who wait. But if one fails after the other nobody is answered, and what the governor
-// tells them may be why.
+// queueFailed counts queue failures. A single one is harmless, because the
+// next queue gets the waiters. Repeated failures leave all requests
+// unanswered, and the governor's own state may be the cause.
 func (g *Governor) queueFailed(now time.Time) {
 	if now.Sub(g.queueFailedAt) > time.Minute {
 		g.queueFailures = 0
@@ -113,8 +115,8 @@ func (g *Governor) queueFailed(now time.Time) {
 	g.cfg.Log.Error("bucket queue failed; restarting it", "bucket", g.cfg.ID)
 }
 
-// goes runs f on a goroutine of this governor.
-func (g *Governor) goes(f func()) {
+// goTask runs f on a goroutine of this governor.
+func (g *Governor) goTask(f func()) {
 	g.tasks.Add(1)
 	g.workers.Go(func() {
 		defer g.tasks.Done()
@@ -122,19 +124,19 @@ func (g *Governor) goes(f func()) {
 	})
 }
 
-// showFault has /health show why the bucket serves nobody. It comes first: should
-// cutting the connections fail too, the bucket stays as it is, and that is shown.
+// showFault publishes the panic for /health. It runs before the connections
+// are aborted, so that the fault is visible even if that fails too.
 func (g *Governor) showFault(p *actor.PanicError) {
 	text := "the governor failed and is restarting: " + p.Error()
 	g.cfg.Metrics.Gauges.Fault.Store(&text)
 }
 
-// failed cuts all connections of a governor that panicked, and has its successor
-// told when they are closed.
-func (g *Governor) failed() {
+// abortAll aborts all connections of a governor that panicked, and sends
+// settled when they are closed.
+func (g *Governor) abortAll() {
 	s := g.state
 	cut := func(c *backend.Conn) {
-		g.goes(func() {
+		g.goTask(func() {
 			c.Abort()
 			g.cfg.close(c)
 		})
@@ -144,18 +146,18 @@ func (g *Governor) failed() {
 	}
 	for _, l := range s.conns.leases {
 		if l.socket != nil {
-			g.goes(func() { l.socket.cut(nil) })
+			g.goTask(func() { l.socket.cut(nil) })
 		}
 		l.died(l)
 	}
 	g.workers.Go(func() {
 		g.tasks.Wait()
-		_ = g.self.Send(context.Background(), settled{}) // fails if the actor has stopped for good
+		_ = g.self.Send(context.Background(), settled{}) // fails only if the actor has stopped permanently
 	})
 }
 
-// stale takes a message that was for an earlier governor.
-func (g *Governor) stale(m Msg) {
+// discardStale handles a message that was addressed to an earlier governor.
+func (g *Governor) discardStale(m Msg) {
 	switch m := m.(type) {
 	case dialed:
 		if m.conn != nil {

@@ -9,37 +9,36 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// restEpoch is what times of rests are kept from, as numbers that two goroutines may
-// touch.
+// restEpoch is the origin of a lease's rest times, which are stored as atomic
+// integers.
 var restEpoch = time.Now()
 
-// A session that shares connections keeps the one it had last for as long as
-// nobody else wants it. Its lease rests: the session may resume it for its next
-// request, and the governor may recall it. One atomic word decides who was first,
-// so that neither needs a message.
+// A session that shares connections keeps its last one while no other request
+// needs it. The lease then rests: the session may resume it for its next
+// request, and the governor may recall it. One atomic word decides who is
+// first, so neither needs a message.
 
 // The phases of a lease.
 const (
 	inUse uint32 = iota
 	resting
-	recalled // the connection is not the lease's any more
+	recalled // the governor has taken the connection back
 )
 
 // rests is what a governor shares with its leases.
 type rests struct {
-	wanted   atomic.Bool               // connections are to be released, not to rest
+	wanted   atomic.Bool               // leases must be released instead of resting
 	inDemand atomic.Bool               // wanted, as of the end of the governor's last turn
 	stopped  atomic.Bool               // the bucket is paused or closed
-	oldest   atomic.Pointer[time.Time] // connections born before it have an outdated target; nil: none has
+	oldest   atomic.Pointer[time.Time] // connections opened before this have an outdated target; may be nil
 	lifetime atomic.Int64              // Settings.MaxLifetime
-	n        *atomic.Int64             // that rest
-	metrics  *Metrics                  // nil: nobody counts
+	n        *atomic.Int64             // number of resting leases
+	metrics  *Metrics                  // may be nil
 }
 
 // Claim is how urgently the bucket needs a leased connection back.
 type Claim uint8
 
-// The claims.
 const (
 	Unclaimed Claim = iota // the session may use the connection again without asking
 	Wanted                 // others wait, or the connection has reached its maximum lifetime
@@ -78,8 +77,9 @@ func (r *rests) publish(wanted, stopped bool, oldest time.Time, lifetime time.Du
 	}
 }
 
-// Rest is for a connection that is in the state Known. The session keeps it until
-// it resumes or the governor recalls it. False means that it has to be released.
+// Rest marks the lease as unused. Its connection must be in the state Known.
+// The session keeps it until Resume or until the governor recalls it. If Rest
+// returns false, the lease must be released.
 func (l *Lease) Rest(now time.Time) bool {
 	r := l.rests
 	if r == nil || r.wanted.Load() || l.Claim(now) != Unclaimed {
@@ -88,8 +88,8 @@ func (l *Lease) Rest(now time.Time) bool {
 	l.restsSince.Store(int64(now.Sub(restEpoch)))
 	r.n.Add(1)
 	l.phase.Store(resting)
-	// The governor sets wanted before it looks for connections that rest. So it
-	// has seen this one, or is seen here.
+	// The governor sets wanted before it looks for resting leases, so either it
+	// sees this lease or this check sees the flag.
 	if r.wanted.Load() && l.phase.CompareAndSwap(resting, inUse) {
 		r.n.Add(-1)
 		return false
@@ -104,7 +104,7 @@ func (l *Lease) Rest(now time.Time) bool {
 // as it is released.
 func (l *Lease) InDemand() bool { return l.rests == nil || l.rests.inDemand.Load() || l.Conn.Retired() }
 
-// Resume takes the connection up again. False means that the governor has
+// Resume marks a resting lease as in use. It returns false if the governor has
 // recalled it.
 func (l *Lease) Resume(now time.Time) bool {
 	if !l.phase.CompareAndSwap(resting, inUse) {
@@ -121,11 +121,11 @@ func (l *Lease) Resume(now time.Time) bool {
 	return true
 }
 
-// restedSince is since when it rests.
+// restedSince returns when the lease last started resting.
 func (l *Lease) restedSince() time.Time { return restEpoch.Add(time.Duration(l.restsSince.Load())) }
 
-// Held is since when the session has had the connection without a rest, and how
-// long it waited for it.
+// Held returns when the session was granted the connection or last resumed it,
+// and how long it waited for it.
 func (l *Lease) Held() (since time.Time, waited time.Duration) {
 	if at := l.resumedAt.Load(); at != 0 {
 		return restEpoch.Add(time.Duration(at)), 0
@@ -133,8 +133,7 @@ func (l *Lease) Held() (since time.Time, waited time.Duration) {
 	return l.Granted, l.Waited
 }
 
-// doRecalled ends the death watch on the session that a connection was taken back
-// from.
+// doRecalled ends the death watch on the session of a recalled lease.
 type doRecalled struct {
 	lease *Lease
 	conn  *backend.Conn
@@ -142,7 +141,8 @@ type doRecalled struct {
 
 func (doRecalled) effect() {}
 
-// takeResting takes the connection of a lease back if it rests; nil if it does not.
+// takeResting recalls a resting lease and returns its connection. It returns
+// nil if the lease is not resting.
 func (cs *connections) takeResting(l *Lease, a *accounts) *backend.Conn {
 	if !l.phase.CompareAndSwap(resting, recalled) {
 		return nil
@@ -151,12 +151,12 @@ func (cs *connections) takeResting(l *Lease, a *accounts) *backend.Conn {
 	delete(cs.leases, l.session)
 	a.usedUntil(l, l.restedSince())
 	c := l.Conn
-	l.Conn = nil // the session may keep the lease for long
+	l.Conn = nil // the session may keep a reference to the lease for a long time
 	return c
 }
 
-// usedUntil charges the tenant of a lease for its last use. While it rested nobody
-// wanted the connection.
+// usedUntil charges a lease's tenant for its last use. Resting time is free,
+// because no other request wanted the connection.
 func (a *accounts) usedUntil(l *Lease, now time.Time) {
 	if l.resumedAt.Load() != 0 {
 		l.served, _ = l.Held()
@@ -164,7 +164,7 @@ func (a *accounts) usedUntil(l *Lease, now time.Time) {
 	a.done(&l.use, now)
 }
 
-// resting are the leases that rest, oldest first.
+// resting returns the resting leases, oldest first.
 func (cs *connections) resting() []*Lease {
 	var out []*Lease
 	for _, l := range cs.leases {
@@ -176,7 +176,8 @@ func (cs *connections) resting() []*Lease {
 	return out
 }
 
-// endRests keeps sessions from resuming what a governor that stops has cut.
+// endRests keeps sessions from resuming connections that a stopping governor
+// aborts.
 func (cs *connections) endRests() {
 	cs.rests.wanted.Store(true)
 	cs.rests.stopped.Store(true)
@@ -194,12 +195,12 @@ func (s *state) recall(l *Lease, now time.Time) []effect {
 		return nil
 	}
 	since := l.restedSince()
-	c.CheckedAt = since // its server has answered then
-	return append([]effect{doRecalled{l, c}}, s.restSince(c, since, now)...)
+	c.CheckedAt = since // the server last responded then
+	return append([]effect{doRecalled{l, c}}, s.makeIdleSince(c, since, now)...)
 }
 
-// recallFor takes back a connection that r could use, that which has rested
-// longest; or all if there is none, for another one may have to make room.
+// recallFor recalls the longest-resting connection that r can use. If there is
+// none it recalls all, because one may have to be replaced.
 func (s *state) recallFor(r *Request, now time.Time) []effect {
 	if s.conns.rests.n.Load() == 0 || s.warmFits(r, now) || r.Background && (s.hasFreeSlotFor(r) || s.idleForBackground(r) != nil) {
 		return nil
@@ -218,8 +219,8 @@ func (s *state) recallFor(r *Request, now time.Time) []effect {
 	return s.recallAll(now)
 }
 
-// recallAll takes back all that rest. Until letRest they are to be
-// released.
+// recallAll recalls all resting leases, and forbids resting until
+// updateResting allows it.
 func (s *state) recallAll(now time.Time) []effect {
 	s.conns.rests.wanted.Store(true)
 	if s.conns.rests.n.Load() == 0 {
@@ -232,9 +233,9 @@ func (s *state) recallAll(now time.Time) []effect {
 	return out
 }
 
-// letRest is called at the end of a turn: connections may rest again unless
-// somebody wants them.
-func (s *state) letRest(now time.Time) []effect {
+// updateResting runs at the end of a turn. It allows leases to rest unless
+// connections are in demand.
+func (s *state) updateResting(now time.Time) []effect {
 	wanted := s.queue.waiting > 0 || s.paused || s.closed || s.conns.recovering() || len(s.vacancies.vacant) > 0 || len(s.conns.passing) > 0 ||
 		len(s.conns.dials) > 0 || s.conns.surplus(s.limit()) > 0
 	s.conns.rests.publish(wanted, s.paused || s.closed, s.oldest, s.set.MaxLifetime)

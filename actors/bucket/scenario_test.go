@@ -119,7 +119,7 @@ type script struct {
 // enqueued tells who waits now and did not before the last message.
 func (s *script) enqueued() (out []string) {
 	before := s.waiting
-	s.waiting = s.state.inLine()
+	s.waiting = s.state.queuedRequests()
 	for _, r := range s.waiting {
 		if !slices.Contains(before, r) {
 			out = append(out, "enqueue "+s.names[r])
@@ -212,7 +212,7 @@ func (s *script) message(args []string) ([]effect, error) {
 	case "retry":
 		b := &st.reach.server
 		if about != "server" {
-			b = st.reach.away[destination{database: about}]
+			b = st.reach.unavailable[destination{database: about}]
 		}
 		return st.retry(b), nil
 	case "recycle":
@@ -228,7 +228,7 @@ func (s *script) message(args []string) ([]effect, error) {
 	case "queueFailed":
 		next := queue.NewState[*Request](0)
 		st.queue.inQueue = func(f func(*queue.State[*Request])) { f(next) }
-		return st.queueAgain(), nil
+		return st.refillQueue(), nil
 	case "warmed":
 		k := backend.Key{User: "warm", Database: "db"}
 		d := s.dialOf(nil)

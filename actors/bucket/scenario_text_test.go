@@ -47,7 +47,7 @@ func (s *script) effect(e effect) string {
 		return fmt.Sprintf("cut %s off its own socket", s.holder(e.lease))
 	case doAbort:
 		return "abort the cleaning of " + s.names[e.cleaning.conn]
-	case doCallOff:
+	case doCancelDial:
 		return "call off the " + s.dialName(e.dial)
 	case doYield:
 		return "give up the " + s.dialName(e.dial)
@@ -55,13 +55,13 @@ func (s *script) effect(e effect) string {
 		return fmt.Sprintf("cancel %s", s.names[e.req])
 	case doRetry:
 		what := "the server"
-		for to, b := range s.state.reach.away {
+		for to, b := range s.state.reach.unavailable {
 			if b == e.breaker {
 				what = "database " + to.database
 			}
 		}
 		return fmt.Sprintf("try %s again after %v", what, e.after)
-	case doTellDied:
+	case doNotifyDied:
 		return "tell " + s.holder(e.lease) + " that its backend died"
 	}
 	return fmt.Sprintf("%T", e)

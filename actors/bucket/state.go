@@ -19,14 +19,14 @@ type Request struct {
 	Session   actor.ID
 	Key       backend.Key
 	Digest    Digest
-	Login     *tds.Login7 // what to send should a new connection be needed
-	Dedicated bool        // only a slot is wanted; the session dials by itself
-	// AnswerOnly means that a connection is wanted only if there is no other way to
-	// answer the login: with proven credentials Grant.Answer will do.
+	Login     *tds.Login7 // sent if a new connection is needed
+	Dedicated bool        // the session needs only a slot, and dials itself
+	// AnswerOnly means that the session needs only a login response. With
+	// proven credentials it gets Grant.Answer instead of a connection.
 	AnswerOnly bool
-	// Trusted means that the session has logged in here. Any idle connection of its
-	// key fits, and Login may be nil: what it was is kept for as long as the
-	// server does not refute it.
+	// Trusted means that the session has already logged in to this bucket. Any
+	// idle connection with its key fits. Login may be nil, because the bucket
+	// stores it until the server refuses it.
 	Trusted bool
 	// HostName, if set, replaces the host name of the stored login. That login is then
 	// the one that was stored under Key without a host name.
@@ -37,13 +37,14 @@ type Request struct {
 	// in to, see backend.Key.Neutral.
 	LoginDatabase string
 	// Print is the fingerprint of the settings that the connection should have.
-	// Of idle ones the session's own is preferred, then one that has them.
+	// The session's previous connection is preferred, then one with these
+	// settings.
 	Print uint64
-	// SameConn means that the session asks for what it left in its own connection, which
-	// is looked for however long that has been idle.
+	// SameConn means that the session needs values that it left in its previous
+	// connection, so the whole idle stack is searched for it.
 	SameConn bool
-	// AtOnce means that the session has something else to do than to wait: where it
-	// would have to queue, it is answered with ErrNotNow.
+	// AtOnce means that the request fails with ErrNotNow instead of waiting in
+	// the queue.
 	AtOnce bool
 	// Background marks the node's own work, which is served before clients. See background.go.
 	Background bool
@@ -51,70 +52,71 @@ type Request struct {
 	From string
 	// Process identifies the client's process, 0 if it is unknown. See reserve.go.
 	Process uint32
-	// Tenant is whose requests this one takes turns with, and User another account
-	// whose connections are limited.
+	// Tenant is the request's group for fair queuing. User is a second account
+	// with a connection limit.
 	Tenant, User Tenant
 
 	arrived  time.Time
-	deadline time.Time     // of waiting in the queue
-	answerBy time.Time     // of a login, whatever it waits for; zero: there is no such time
-	order    uint64        // place in the order of arrival
-	waited   time.Duration // in the queue
-	queued   bool          // in the queue
+	deadline time.Time     // end of the queue timeout
+	answerBy time.Time     // deadline for a login response, queued or not; zero if there is none
+	order    uint64        // position in arrival order
+	waited   time.Duration // time spent in the queue
+	queued   bool          // the request is in the queue
 	reply    actor.Reply[Grant]
 	cancel   func()       // ends the death watch
 	died     func(*Lease) // tells the session that its backend is gone
 	gone     bool         // the session has stopped or was answered
-	yielded  bool         // a login for it was given up for others
+	yielded  bool         // yield has canceled one of its logins
 	use
-	group     *keyGroup    // while it is in the queue
+	group     *keyGroup    // set while the request is queued
 	overtaken time.Time    // when another request first took its turn; zero if none has
-	dialing   atomic.Int64 // since when a connection is being opened for it, in Unix nanoseconds; 0: none is
+	dialing   atomic.Int64 // start of its dial in Unix nanoseconds, or 0
 }
 
-// GiveBack is the state in which a lease's connection comes back.
+// GiveBack is the state of a released connection.
 type GiveBack int
 
 // States of a returned connection.
 const (
-	Unused GiveBack = iota // nothing was sent on it: as good as new
-	Used                   // in step with the server; must be cleaned
-	Known                  // in step, and Conn.Session says in what state: for shared connections
+	Unused GiveBack = iota // nothing was sent on it
+	Used                   // in sync with the server; must be cleaned
+	Known                  // a shared connection that is in sync, and whose state is in Conn.Session
 	Broken                 // unknown state, or dead: must be closed
 	Gone                   // already closed by the session (dedicated leases)
 )
 
-// Settings are those of a bucket. All but Limit can change without touching a
+// Settings configure a bucket. All but Limit can change without affecting a
 // connection.
 type Settings struct {
-	Limit             int // open connections at most, unless an Entitle says otherwise
-	Reserve           int // of Limit, those that are used only while no request completes
-	MinIdle           int // idle ones kept from expiring
+	Limit             int // maximum open connections, unless an Entitle overrides it
+	Reserve           int // part of Limit that is used only while no request completes
+	MinIdle           int // idle connections that are exempt from MaxIdleTime
 	MaxIdleTime       time.Duration
 	MaxLifetime       time.Duration
-	CheckEvery        time.Duration // health check of idle connections
+	CheckEvery        time.Duration // interval of health checks on idle connections
 	MaxParallelLogins int
 	LoginRate         int           // logins started per second; 0: unlimited
-	RefuseEarly       bool          // requests that would hardly be served in time
+	RefuseEarly       bool          // reject requests that are unlikely to be served in time
 	FailedLogins      int           // per user and address before throttling; 0: unlimited
 	ReverifyAfter     time.Duration // age at which credentials count as unproven
 }
 
-// state is the governor without goroutines, sockets or a clock: every method
-// takes what happened and returns what is to be done. Its invariant: conns.open
-// counts every connection from before it is dialled until its close is
-// complete, and never exceeds the limit in force when it was raised.
+// state is the governor without goroutines, sockets or a clock: its methods
+// take an event and return effects. Its invariant is that conns.open counts
+// every connection from before its dial until its close is complete, and is
+// never raised above the current limit.
 type state struct {
 	set    Settings
-	now    time.Time // of the last message that had one
-	oldest time.Time // connections born before are closed when given back
-	closed bool      // gives nothing out any more
-	paused bool      // gives nothing out for now
+	now    time.Time // time of the current turn
+	oldest time.Time // connections opened before this are closed on release
+	closed bool      // grants have stopped permanently
+	paused bool      // grants have stopped until Resume
 
-	pending map[actor.ID]*Request // without an answer, by session: each has one at most
+	pending map[actor.ID]*Request // unanswered requests, at most one per session
 	arrived uint64                // requests so far
 
-	// Each of the others has one job. What its methods need besides it is an argument.
+	// Each of these parts has one job, and gets anything else that it needs as
+	// an argument.
 	conns     connections
 	queue     waitList
 	accounts  *accounts
@@ -132,7 +134,7 @@ type state struct {
 	vacancies vacancies
 }
 
-// effect is something the shell has to do.
+// effect is an action that the Governor performs for the state.
 type effect interface{ effect() }
 
 type (
@@ -153,35 +155,36 @@ type (
 	}
 	// doDial opens a connection.
 	doDial struct{ dial *dial }
-	// doClose closes a connection; then is told back with closed.
+	// doClose closes a connection. A closed message follows.
 	doClose struct {
 		conn *backend.Conn
-		then *Request // waits for the slot
+		then *Request // takes over the slot; may be nil
 		why  string
-		cut  bool // at once, instead of in order
+		cut  bool // abort instead of closing gracefully
 	}
 	// doClean cleans or checks a connection.
 	doClean struct {
 		conn  *backend.Conn
 		check bool
 	}
-	// doCancelled counts a request that has left the queue before its time.
+	// doCancelled counts a request that left the queue before it was served or
+	// timed out.
 	doCancelled struct{ req *Request }
-	// doTellDied tells a session that its backend is gone.
-	doTellDied struct{ lease *Lease }
+	// doNotifyDied tells a session that its backend is gone.
+	doNotifyDied struct{ lease *Lease }
 )
 
-func (doGrant) effect()     {}
-func (doAnswer) effect()    {}
-func (doRefuse) effect()    {}
-func (doDial) effect()      {}
-func (doClose) effect()     {}
-func (doClean) effect()     {}
-func (doCancelled) effect() {}
-func (doTellDied) effect()  {}
+func (doGrant) effect()      {}
+func (doAnswer) effect()     {}
+func (doRefuse) effect()     {}
+func (doDial) effect()       {}
+func (doClose) effect()      {}
+func (doClean) effect()      {}
+func (doCancelled) effect()  {}
+func (doNotifyDied) effect() {}
 
-// newState returns the state of a bucket with an empty queue, which the shell replaces by
-// one that is an actor.
+// newState returns the state of a bucket with an empty in-memory queue, which
+// the Governor replaces with an actor.
 func newState(set Settings) *state {
 	waiting := queue.NewState[*Request](0)
 	s := &state{

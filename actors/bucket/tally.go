@@ -10,12 +10,12 @@ import (
 // servers. backend.Census enforces that at every dial. The bucket normally keeps its total within
 // its slots too, and exceeds them only by the connections at servers that do not respond.
 
-// tally is the governor's part in counting connections by server.
-type tally struct {
+// serverCounts is the governor's state for counting connections by server.
+type serverCounts struct {
 	census    backend.Census
-	limit     int       // that the census has
-	addresses []string  // of the target, if it has failover hosts
-	granted   uint64    // leases up to the last review
+	limit     int       // the limit last given to census
+	addresses []string  // the target's addresses; nil without failover hosts
+	granted   uint64    // number of leases granted as of the last review
 	movedAt   time.Time // the last review that found the bucket idle or making progress
 }
 
@@ -30,7 +30,7 @@ type excused struct {
 // limitServers tells the census how many connections each server may have. When slots are taken
 // away, a dial in progress keeps its own, provided that slotsInUse still reports it.
 func (g *Governor) limitServers() {
-	t, s := &g.tally, g.state
+	t, s := &g.counts, g.state
 	limit := s.slots()
 	if s.conns.excused.heaviest == nil {
 		limit = max(limit, min(t.limit, s.conns.open))
@@ -43,20 +43,20 @@ func (g *Governor) limitServers() {
 
 // countFor returns the census for a new target. It lives as long as the governor's connections.
 func (g *Governor) countFor(t *backend.Target) *backend.Census {
-	if g.tally.addresses = nil; len(t.FailoverAddresses) > 0 {
-		g.tally.addresses = t.Addresses()
+	if g.counts.addresses = nil; len(t.FailoverAddresses) > 0 {
+		g.counts.addresses = t.Addresses()
 	}
 	g.recount()
-	return &g.tally.census
+	return &g.counts.census
 }
 
-// recount updates the connections that are excused. It begins each turn, because a connection
-// leaves the census before the governor is told.
+// recount updates the excused connections. It runs at the start of each turn,
+// because a connection leaves the census before the governor is notified.
 func (g *Governor) recount() {
 	s, e := g.state, &g.state.conns.excused
-	switch e.all, e.closed = g.tally.census.Excused(g.tally.addresses); {
+	switch e.all, e.closed = g.counts.census.Excused(g.counts.addresses); {
 	case e.all > 0 && e.heaviest == nil:
-		e.heaviest = g.tally.census.Heaviest
+		e.heaviest = g.counts.census.Heaviest
 	case e.all == 0 && s.conns.open <= s.slots():
 		e.heaviest = nil
 	}
@@ -64,7 +64,7 @@ func (g *Governor) recount() {
 
 // reviewServers looks for servers that have stopped responding, if others could take their place.
 func (g *Governor) reviewServers(now time.Time) {
-	t, target := &g.tally, g.cfg.Target
+	t, target := &g.counts, g.cfg.Target
 	if t.addresses == nil || target.DeadServerTimeout <= 0 {
 		t.census.ForgetStates()
 		return
@@ -72,7 +72,7 @@ func (g *Governor) reviewServers(now time.Time) {
 	if cs := &g.state.conns; t.granted != cs.granted || !cs.awaitServer() {
 		t.granted, t.movedAt = cs.granted, now
 	}
-	// A session that dials by itself cannot wait for a server to have room.
+	// A dedicated request cannot wait for a server to have capacity.
 	first := g.state.queue.head
 	stalled := first != nil && !first.Dedicated && now.Sub(t.movedAt) >= target.DeadServerTimeout
 	for _, address := range t.census.Review(stalled, target.DeadServerTimeout, now) {

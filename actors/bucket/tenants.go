@@ -6,67 +6,70 @@ import (
 	"sluice.internal/sluice.git/actors/queue"
 )
 
-// Tenant is a group of clients whose requests take turns with those of other
-// tenants. The zero Tenant is for clients without one, which are served in order.
+// Tenant is a group of clients for fair queuing. Clients without a tenant use
+// the zero Tenant and are served in FIFO order.
 type Tenant struct {
 	Name   string
-	Weight int // of its turns; 0 is 1
-	Most   int // of the bucket's connections that it may use at a time; 0: any number
+	Weight int // relative share; 0 means 1
+	Most   int // maximum connections in use at a time; 0 means unlimited
 }
 
-// accounts are what tenants use and have paid for it: the queue serves the tenant that has
-// paid least. A tenant pays for the time for which it uses connections, less with more weight.
-// Nobody saves up by staying away: a newcomer begins with what the last one served had paid.
+// accounts implements weighted fair queuing: the queue serves the tenant that
+// has paid least. A tenant pays its connection time divided by its weight. An
+// idle tenant builds up no credit, because it starts at the total of the
+// tenant that was served last.
 //
-// How long a request will take is not known when it is served, so it pays for
-// what is usual then, and for the difference when it gives its connection back.
+// A request's duration is unknown when it is served, so it prepays the mean
+// and settles the difference on release.
 type accounts struct {
-	tenants map[string]*tenant
-	users   map[string]*tenant // whose connections are bounded
-	waiting int                // tenants with requests in the queue
-	changed []*tenant          // tenants with requests in the queue that does not know yet what they have paid
-	paid    float64            // by the last tenant served, before that
-	usual   float64            // seconds for which a request uses a connection
-	active  int                // weights of the tenants that had requests lately
+	tenants  map[string]*tenant
+	users    map[string]*tenant // users with a connection limit
+	waiting  int                // tenants with requests in the queue
+	changed  []*tenant          // waiting tenants whose paid total the queue has not seen yet
+	paid     float64            // virtual time: the total of the last tenant served, before that request
+	meanHold float64            // moving average of the seconds that a request holds a connection
+	active   int                // total weight of recently active tenants
 }
 
-// tenant is a Tenant of which requests wait or are served, or that has paid ahead.
+// tenant is the account of a Tenant that has active requests or has paid
+// ahead.
 type tenant struct {
 	Tenant
 	paid    float64 // seconds, divided by the weight
-	busy    int     // connections in use, or on their way to a request
+	busy    int     // connections in use, or being prepared for a request
 	waits   int     // requests in the queue
 	changed bool    // it is in accounts.changed
 
-	counted int  // of accounts.active
-	seen    bool // since the last forget
+	counted int  // its contribution to accounts.active
+	seen    bool // active since the last forget
 }
 
 func newAccounts() *accounts {
-	return &accounts{tenants: map[string]*tenant{}, users: map[string]*tenant{}, usual: 0.01}
+	return &accounts{tenants: map[string]*tenant{}, users: map[string]*tenant{}, meanHold: 0.01}
 }
 
 // use is what a request or a lease is charged for.
 type use struct {
 	tenant  *tenant
-	user    *tenant   // nil without a limit
-	charged float64   // what its tenant has paid ahead; 0: nothing is used
-	served  time.Time // since when
+	user    *tenant   // nil if the user has no limit
+	charged float64   // seconds prepaid; 0 while no connection is in use
+	served  time.Time // start of the use
 }
 
-// enter finds the tenant of a request, which may have been forgotten while it neither
-// waited nor was served. The tenant's weight and limit are those of its latest request.
+// enter looks up the accounts of a request, which may have been dropped while
+// it was neither queued nor served. A tenant's weight and limit come from its
+// latest request.
 func (a *accounts) enter(r *Request) {
 	if r.queued || r.charged > 0 {
 		return
 	}
-	r.tenant = known(a.tenants, r.Tenant)
+	r.tenant = findOrAddTenant(a.tenants, r.Tenant)
 	if r.User.Most > 0 {
-		r.user = known(a.users, r.User)
+		r.user = findOrAddTenant(a.users, r.User)
 	}
 }
 
-func known(in map[string]*tenant, as Tenant) *tenant {
+func findOrAddTenant(in map[string]*tenant, as Tenant) *tenant {
 	n := in[as.Name]
 	if n == nil {
 		n = &tenant{}
@@ -76,8 +79,8 @@ func known(in map[string]*tenant, as Tenant) *tenant {
 	return n
 }
 
-// count notes that a tenant has requests. It counts until it had none for a second:
-// a client that sends one request after the other is not gone between two.
+// count marks a tenant as active. It stays active until it has had no request
+// for a second, which bridges the gaps between back-to-back requests.
 func (a *accounts) count(n *tenant) {
 	n.seen = true
 	a.active += n.Weight - n.counted
@@ -86,7 +89,7 @@ func (a *accounts) count(n *tenant) {
 
 func (r *Request) bounded() bool { return r.tenant.Most > 0 || r.user != nil }
 
-// waits notes that r goes into the queue, and uses nothing.
+// waits records that r enters the queue, and refunds its prepayment.
 func (a *accounts) waits(r *Request) {
 	if r.charged > 0 {
 		a.returned(&r.use, -r.charged)
@@ -104,7 +107,7 @@ func (a *accounts) waits(r *Request) {
 	}
 }
 
-// leaves notes that r is not in the queue any more.
+// leaves records that r has left the queue.
 func (a *accounts) leaves(r *Request) {
 	r.queued = false
 	if r.user != nil {
@@ -115,7 +118,7 @@ func (a *accounts) leaves(r *Request) {
 	}
 }
 
-// serve notes that r gets a connection, or has a login under way.
+// serve charges r's tenant when r gets a connection or starts a login.
 func (a *accounts) serve(r *Request, now time.Time) {
 	if r.charged > 0 {
 		return
@@ -124,7 +127,7 @@ func (a *accounts) serve(r *Request, now time.Time) {
 	n := r.tenant
 	n.paid = max(n.paid, a.paid)
 	a.paid = n.paid
-	r.charged, r.served = a.usual, now
+	r.charged, r.served = a.meanHold, now
 	n.busy++
 	a.count(n)
 	if r.user != nil {
@@ -133,14 +136,14 @@ func (a *accounts) serve(r *Request, now time.Time) {
 	a.pay(n, r.charged)
 }
 
-// done notes that nothing is used any more.
+// done ends a use and settles its charge.
 func (a *accounts) done(u *use, now time.Time) {
 	if u.charged == 0 {
 		return
 	}
 	took := max(now.Sub(u.served).Seconds(), 0)
 	a.returned(u, took-u.charged)
-	a.usual = max(a.usual+(took-a.usual)/64, 1e-6)
+	a.meanHold = max(a.meanHold+(took-a.meanHold)/64, 1e-6)
 }
 
 func (a *accounts) returned(u *use, difference float64) {
@@ -161,8 +164,8 @@ func (a *accounts) pay(n *tenant, seconds float64) {
 	}
 }
 
-// tell tells the queue what the tenants have paid.
-func (a *accounts) tell(q *queue.State[*Request]) {
+// syncQueue passes the tenants' changed totals to the queue.
+func (a *accounts) syncQueue(q *queue.State[*Request]) {
 	for i, n := range a.changed {
 		q.Pay(n.Name, n.paid)
 		n.changed, a.changed[i] = false, nil
@@ -170,7 +173,8 @@ func (a *accounts) tell(q *queue.State[*Request]) {
 	a.changed = a.changed[:0]
 }
 
-// forget drops tenants of which nothing needs to be remembered. It is called each second.
+// forget drops inactive tenants that have not paid ahead, and inactive users.
+// It is called every second.
 func (a *accounts) forget() {
 	for name, n := range a.tenants {
 		if n.seen || n.busy > 0 || n.waits > 0 {
@@ -190,10 +194,11 @@ func (a *accounts) forget() {
 	}
 }
 
-// full reports whether r has to wait for another request of its tenant or user to end.
-func (s *state) full(r *Request) bool {
-	return r.tenant != nil && (r.tenant.Most > 0 && r.tenant.busy >= s.part(r.tenant) || r.user != nil && r.user.busy >= s.part(r.user))
+// atTenantLimit reports whether r's tenant or user has reached its connection
+// limit.
+func (s *state) atTenantLimit(r *Request) bool {
+	return r.tenant != nil && (r.tenant.Most > 0 && r.tenant.busy >= s.share(r.tenant) || r.user != nil && r.user.busy >= s.share(r.user))
 }
 
-// part is how many connections a tenant or user may use at this node.
-func (s *state) part(n *tenant) int { return s.entitled.part(n.Most, s.set.Limit) }
+// share returns how many connections a tenant or user may use on this node.
+func (s *state) share(n *tenant) int { return s.entitled.share(n.Most, s.set.Limit) }

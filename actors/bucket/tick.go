@@ -8,14 +8,14 @@ import (
 	"sluice.internal/sluice.git/actors/bucket/internal/logins"
 )
 
-// tick does what is due by the clock: expiry of idle connections beyond
-// MinIdle, of old ones, health checks, and opening connections up to MinIdle
-// with a login of key warm, if there is one.
+// tick does the periodic work: it expires idle connections beyond MinIdle and
+// old connections, starts health checks, and opens connections up to MinIdle
+// with the key warm, unless that is nil.
 func (s *state) tick(now time.Time, warm *backend.Key) []effect {
 	s.now, s.minIdle.key = now, warm
 	s.reach.slowLogins(s.conns.dials)
-	s.queue.flow.tick()
-	s.reach.forgetAway(now)
+	s.queue.throughput.tick()
+	s.reach.expireBreakers(now)
 	out := append(s.recallAll(now), s.overdue(now)...)
 	out = append(out, s.yield()...)
 	for _, c := range s.conns.idle.oldestFirst() {
@@ -41,45 +41,45 @@ func (s *state) tick(now time.Time, warm *backend.Key) []effect {
 		}
 	}
 	out = append(out, s.keepIdle(now)...)
-	s.vacancies.forgetVacant(&s.conns, now)
+	s.vacancies.expire(&s.conns, now)
 	if !s.paused {
 		s.logins.PruneAnswers(s.conns.hasKey())
 	}
 	s.accounts.forget()
 	s.throttle.Expire(now)
 	s.lockout.Expire(now)
-	out = append(out, s.refuseStranded()...)
+	out = append(out, s.refuseLockedOut()...)
 	s.checkStall(now)
 	s.conns.idle.purge()
 	s.queue.groups.purge()
 	s.logins.Expire(now)
-	return append(out, s.offer()...) // one may have been lost on a full mailbox
+	return append(out, s.offer()...) // a message may have been lost to a full mailbox
 }
 
-// configure takes new settings. Above a lowered limit idle connections are
-// closed at once; those in use are when they come back.
+// configure applies new settings. Above a lowered limit, idle connections are
+// closed immediately and the others on release.
 func (s *state) configure(set Settings) []effect {
 	s.apply(set)
 	return slices.Concat(s.recallAll(s.now), s.conns.shrink(s.limit(), false), s.offer())
 }
 
-// recycle makes every connection born before now end with its present use, and
-// forgets the credentials they proved: the server may be another one.
+// recycle retires all existing connections after their current use, and drops
+// the credentials that they proved, because the server may have changed.
 func (s *state) recycle(now time.Time) []effect {
 	s.oldest = now
 	s.logins.ForgetServer()
 	s.lockout = logins.NewLockout()
-	clear(s.reach.away)
+	clear(s.reach.unavailable)
 	s.reach.reached, s.reach.server, s.reach.unreachableAt = false, breaker{}, time.Time{}
 	return append(s.recallAll(now), s.closeIdle("target changed")...)
 }
 
-// shut refuses everything from now on and closes what is idle. Leases go on
-// until they are given back.
+// shut refuses all further requests and closes idle connections. Leases
+// continue until they are released.
 func (s *state) shut() []effect {
 	s.closed = true
 	out := append(s.recallAll(s.now), s.closeIdle("shutting down")...)
-	for _, r := range s.inLine() {
+	for _, r := range s.queuedRequests() {
 		out = append(out, s.refuse(r, errClosed)...)
 	}
 	return out

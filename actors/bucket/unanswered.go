@@ -6,13 +6,13 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// A connection that was closed here and not yet by its server keeps its slot.
-// It counts like one that is being closed, until the server has answered or
-// must have given it up. Another server can use the slot meanwhile: see tally.go.
+// A connection that is closed locally, but not yet by its server, keeps its
+// slot. It counts as closing until the server responds or must have dropped
+// it. Another server can use the slot in the meantime; see tally.go.
 
 type (
-	// unanswered comes before the message that tells of the close itself, so the
-	// slot is never free in between.
+	// unanswered arrives before the closed message of the same connection, so
+	// the slot is never free in between.
 	unanswered struct{ ending *backend.Ending }
 	// unansweredOver frees the slot.
 	unansweredOver struct{}
@@ -21,13 +21,13 @@ type (
 func (unanswered) bucketMsg()     {}
 func (unansweredOver) bucketMsg() {}
 
-// Discarded implements actor.Discarder: of a governor that has stopped nobody
-// counts connections any more.
+// Discarded implements actor.Discarder. A stopped governor counts no
+// connections, so the wait ends.
 func (m unanswered) Discarded() { m.ending.GiveUp() }
 
-// watched returns t with its unanswered ends told to this governor, and with
-// nothing known of its servers' behavior.
-func (g *Governor) watched(t *backend.Target) *backend.Target {
+// bindTarget returns a copy of t that reports unacknowledged closes to this
+// governor, and has learned nothing about its servers' behavior.
+func (g *Governor) bindTarget(t *backend.Target) *backend.Target {
 	own := *t
 	own.Learnt, own.Servers = &backend.Learnt{}, g.trackServers(t)
 	own.Census = g.countFor(t)
@@ -52,14 +52,16 @@ func (g *Governor) endingUnanswered(m unanswered) {
 	})
 }
 
-// endUnanswered counts a connection that was closed here and not by its server yet.
+// endUnanswered counts a connection whose close the server has not
+// acknowledged.
 func (cs *connections) endUnanswered() {
 	cs.unanswered++
 	cs.closing++
 	cs.takeSlot()
 }
 
-// endAnswered is called when its server has answered, or must have given it up.
+// endAnswered is called when the server has acknowledged the close, or must
+// have dropped the connection.
 func (cs *connections) endAnswered() {
 	cs.unanswered--
 	cs.closed()

@@ -8,13 +8,13 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// Vacate lets go of a database, for somebody who needs it alone: to drop, rename
-// or restore it. Idle connections in it are closed, and for a while those that
-// come back. What is in use stays.
+// Vacate closes the idle connections to a database, for a client that needs
+// exclusive access to drop, rename or restore it. For a while, released
+// connections to it are closed too. Connections in use are not interrupted.
 type Vacate struct {
-	Database string // in any case; "" for all
-	// Done is called once, when the connections that were idle are closed. It must
-	// not block. nil: nobody waits.
+	Database string // case-insensitive; "" means all databases
+	// Done, if not nil, is called once, when the idle connections are closed.
+	// It must not block.
 	Done func()
 }
 
@@ -27,26 +27,26 @@ func (v Vacate) Discarded() {
 	}
 }
 
-// vacantFor is how long connections that come back to a database are closed after
-// it was asked for, and none is opened in it for MinIdle.
+// vacantFor is how long after a Vacate released connections to the database
+// are closed, and none is opened for MinIdle.
 const vacantFor = 5 * time.Second
 
-// vacancy is a database that was let go of.
+// vacancy is the period of one Vacate.
 type vacancy struct{ since, until time.Time }
 
-// vacancies are the databases that were let go of, and the connections that are being
-// closed, for that or another reason.
+// vacancies tracks the vacated databases, and all connections that are being
+// closed.
 type vacancies struct {
-	vacant  map[string]vacancy         // by name in lower case
-	leaving map[*backend.Conn]struct{} // being closed
+	vacant  map[string]vacancy         // by lowercase name
+	closing map[*backend.Conn]struct{} // being closed, for any reason
 }
 
 func newVacancies() vacancies {
-	return vacancies{vacant: map[string]vacancy{}, leaving: map[*backend.Conn]struct{}{}}
+	return vacancies{vacant: map[string]vacancy{}, closing: map[*backend.Conn]struct{}{}}
 }
 
-// vacate closes the idle connections in a database. Answers to logins that lead
-// there are forgotten: the next one asks the server if it is still there.
+// vacate closes the idle connections to a database. It drops the cached login
+// responses for it, so that the next login checks that it still exists.
 func (s *state) vacate(database string, now time.Time) []effect {
 	s.vacancies.vacant[strings.ToLower(database)] = vacancy{now, now.Add(vacantFor)}
 	s.logins.ForgetDatabase(database)
@@ -60,9 +60,9 @@ func (s *state) vacate(database string, now time.Time) []effect {
 	return out
 }
 
-// letGo reports whether a connection that would be idle is to be closed, for
-// being in a database that somebody else has asked for.
-func (s *vacancies) letGo(c *backend.Conn, now time.Time) bool {
+// mustClose reports whether a released connection must be closed because its
+// database was vacated.
+func (s *vacancies) mustClose(c *backend.Conn, now time.Time) bool {
 	for database, v := range s.vacant {
 		if (c.Born.Before(v.since) || database != "" && now.Before(v.until)) && (database == "" || c.MayBeIn(database)) {
 			return true
@@ -71,12 +71,13 @@ func (s *vacancies) letGo(c *backend.Conn, now time.Time) bool {
 	return false
 }
 
-// closes notes a connection that is being closed. Somebody may ask for its database before
-// the server has ended the session.
-func (s *vacancies) closes(c *backend.Conn) { s.leaving[c] = struct{}{} }
+// markClosing records a connection that is being closed. A Vacate may arrive
+// before the server has ended its session.
+func (s *vacancies) markClosing(c *backend.Conn) { s.closing[c] = struct{}{} }
 
-// toLeave counts the connections in use that letGo will close whenever they come back.
-func (s *vacancies) toLeave(cs *connections) (n int) {
+// countToClose counts the leased connections that will be closed on release,
+// however late that is.
+func (s *vacancies) countToClose(cs *connections) (n int) {
 	for _, l := range cs.leases {
 		for database, v := range s.vacant {
 			if c := l.Conn; c != nil && c.Born.Before(v.since) && (database == "" || c.MayBeIn(database)) || c == nil && database == "" && l.Granted.Before(v.since) {
@@ -88,8 +89,9 @@ func (s *vacancies) toLeave(cs *connections) (n int) {
 	return n
 }
 
-// keepsOut reports whether no connection for MinIdle is to be opened now.
-func (s *vacancies) keepsOut(k *backend.Key, now time.Time) bool {
+// blocksMinIdle reports whether a vacancy forbids opening a MinIdle connection
+// with key k.
+func (s *vacancies) blocksMinIdle(k *backend.Key, now time.Time) bool {
 	for database, v := range s.vacant {
 		if now.Before(v.until) && database != "" && (k.Database == "" || strings.EqualFold(k.Database, database)) {
 			return true
@@ -98,9 +100,9 @@ func (s *vacancies) keepsOut(k *backend.Key, now time.Time) bool {
 	return false
 }
 
-// forgetVacant drops the vacancies that are over: all connections that were open
-// then have come back.
-func (s *vacancies) forgetVacant(cs *connections, now time.Time) {
+// expire drops the vacancies whose period is over and whose older connections
+// have all been released.
+func (s *vacancies) expire(cs *connections, now time.Time) {
 	if len(s.vacant) == 0 {
 		return
 	}
@@ -117,11 +119,12 @@ func (s *vacancies) forgetVacant(cs *connections, now time.Time) {
 	}
 }
 
-// inTheWay reports whether a connection that is on its way out may still be in
-// a database, or will be for a moment; with leases, also one that is in use.
-func (s *vacancies) inTheWay(cs *connections, database string, leases bool) bool {
+// mayBeConnected reports whether a connection that is closing, being cleaned
+// or unclaimed may still be in a database. With leases, leased connections
+// count too.
+func (s *vacancies) mayBeConnected(cs *connections, database string, leases bool) bool {
 	in := func(c *backend.Conn) bool { return c != nil && (database == "" || c.MayBeIn(database)) }
-	for c := range s.leaving {
+	for c := range s.closing {
 		if in(c) {
 			return true
 		}
@@ -131,8 +134,8 @@ func (s *vacancies) inTheWay(cs *connections, database string, leases bool) bool
 			return true
 		}
 	}
-	for _, d := range cs.dials { // whoever it was for got another, so it is closed when it is open
-		if d.forNobody() && (database == "" || d.to.database == "" || strings.EqualFold(d.to.database, database)) {
+	for _, d := range cs.dials { // an unclaimed dial is closed as soon as it completes
+		if d.unclaimed() && (database == "" || d.to.database == "" || strings.EqualFold(d.to.database, database)) {
 			return true
 		}
 	}
@@ -146,14 +149,14 @@ func (s *vacancies) inTheWay(cs *connections, database string, leases bool) bool
 	return false
 }
 
-// vacating looks again if connections are still in the way of a Vacate.
+// vacating polls until no connection blocks a Vacate.
 type vacating struct {
 	Vacate
 	grace time.Time
 }
 
-// A client that has just left may not have given its connection back yet: for
-// leaveGrace those in use are waited for as well.
+// A client that has just disconnected may not have released its connection
+// yet, so Vacate also waits for leased connections, for up to leaveGrace.
 const (
 	leaveGrace = 250 * time.Millisecond
 	leavePoll  = 5 * time.Millisecond
@@ -167,7 +170,7 @@ func (g *Governor) vacate(c *actor.Context[Msg], m Vacate, now time.Time) {
 func (g *Governor) vacating(c *actor.Context[Msg], m vacating, now time.Time) {
 	switch {
 	case m.Done == nil:
-	case g.state.vacancies.inTheWay(&g.state.conns, m.Database, now.Before(m.grace)):
+	case g.state.vacancies.mayBeConnected(&g.state.conns, m.Database, now.Before(m.grace)):
 		c.After(leavePoll, m)
 	default:
 		m.Done()

@@ -8,26 +8,27 @@ import (
 	"sluice.internal/sluice.git/actors/queue"
 )
 
-// waitList is what a state knows of its queue, which has the requests that wait. It asks
-// the queue in the middle of a turn: nobody comes or leaves between question and answer.
+// waitList is the state's view of the queue actor, which holds the waiting
+// requests. The state calls the queue synchronously within its own turn, so
+// the waiters cannot change during a call.
 type waitList struct {
 	// inQueue calls f in a turn of the queue.
 	inQueue    func(f func(*queue.State[*Request]))
-	turn       func(*queue.State[*Request]) // what ask has called: made once
-	asks       func(*queue.State[*Request]) // by it
+	turn       func(*queue.State[*Request]) // wraps asks; allocated once
+	asks       func(*queue.State[*Request]) // the function of the current ask
 	waiting    int                          // requests in the queue
-	head       *Request                     // the one that has waited longest; nil if none waits
-	background []*Request                   // those of the waiting requests, in order of arrival
+	head       *Request                     // the longest-waiting request; nil if none waits
+	background []*Request                   // the waiting background requests, in arrival order
 	groups     keyGroups
-	flow       flow
+	throughput throughput
 
 	entry   entry
 	pick    pick
 	chooser chooser
 }
 
-// entry and pick are the two questions that every queued request needs. They are reused, because
-// a closure and its variables would be allocated for each request.
+// entry and pick are the two queue calls that every queued request needs. They
+// are reused to avoid allocating a closure for each request.
 type (
 	entry struct {
 		ask    func(*queue.State[*Request])
@@ -54,10 +55,10 @@ func (l *waitList) ask(f func(*queue.State[*Request])) {
 	l.inQueue(l.turn)
 }
 
-// enqueue has r wait at its place in the order. It is refused if the queue does not let
-// it in; again means that it was in before.
+// enqueue queues r in arrival order, or refuses it if the queue rejects it.
+// again means that r was queued before.
 func (s *state) enqueue(r *Request, again bool) []effect {
-	s.queue.flow.empty = s.queue.flow.empty || s.queue.waiting == 0
+	s.queue.throughput.empty = s.queue.throughput.empty || s.queue.waiting == 0
 	r.dialing.Store(0)
 	s.accounts.waits(r)
 	e := &s.queue.entry
@@ -67,7 +68,7 @@ func (s *state) enqueue(r *Request, again bool) []effect {
 	e.waiter = queue.Waiter[*Request]{
 		ID: r.Session, Tenant: r.tenant.Name, Paid: r.tenant.paid, Order: r.order, Arrived: r.arrived, Deadline: r.deadline, Request: r,
 	}
-	e.again, e.err = again || r.Background, nil // it stays nil if the queue has failed: the next one gets r
+	e.again, e.err = again || r.Background, nil // err stays nil if the queue has failed; the next queue gets r
 	s.queue.ask(e.ask)
 	e.waiter.Request = nil
 	if e.err != nil {
@@ -82,7 +83,7 @@ func (s *state) enqueue(r *Request, again bool) []effect {
 	return nil
 }
 
-// requeue is enqueue for a request that was served and could not be after all.
+// requeue is enqueue for a request that was dequeued but could not be served.
 func (s *state) requeue(r *Request) []effect {
 	if r.AtOnce {
 		return s.refuse(r, ErrNotNow)
@@ -90,7 +91,7 @@ func (s *state) requeue(r *Request) []effect {
 	return s.enqueue(r, true)
 }
 
-// dequeued notes that r is not in the queue any more.
+// dequeued records that r has left the queue.
 func (l *waitList) dequeued(r *Request, a *accounts) {
 	if l.waiting--; l.waiting == 0 {
 		l.head = nil
@@ -116,17 +117,18 @@ func (s *state) offer() []effect {
 		r.waited = waited
 		return append(s.enqueue(r, true), s.awaitLogin()...)
 	}
-	s.queue.flow.now++
+	s.queue.throughput.now++
 	return append(out, doOffer{})
 }
 
-// doOffer calls offer again, when what comes before it is done: a connection that turns
-// out to be dead brings its request back, ahead of the others.
+// doOffer calls offer again after the preceding effects. A connection that
+// turns out to be dead thus requeues its request before the next one is
+// served.
 type doOffer struct{}
 
 func (doOffer) effect() {}
 
-// dequeue takes the next request of those that fit out of the queue; nil: none does.
+// dequeue removes and returns the next request that fits, or nil.
 func (s *state) dequeue(fits func(*Request) bool) *Request {
 	return s.dequeueBy(func(q *queue.State[*Request]) *Request {
 		r, _ := q.Peek(fits, s.now)
@@ -139,7 +141,7 @@ func (s *state) dequeueBy(choose func(*queue.State[*Request]) *Request) (r *Requ
 	p := &s.queue.pick
 	if p.ask == nil {
 		p.ask = func(q *queue.State[*Request]) {
-			s.accounts.tell(q)
+			s.accounts.syncQueue(q)
 			if p.found = p.choose(q); p.found != nil {
 				q.Remove(p.found.Session)
 			}
@@ -153,7 +155,7 @@ func (s *state) dequeueBy(choose func(*queue.State[*Request]) *Request) (r *Requ
 	return r
 }
 
-// waitsFor reports whether a request waits for which f is true.
+// waitsFor reports whether f is true for any waiting request.
 func (l *waitList) waitsFor(f func(*Request) bool) (found bool) {
 	l.ask(func(q *queue.State[*Request]) {
 		for r := range q.All() {
@@ -168,13 +170,13 @@ func (l *waitList) waitsFor(f func(*Request) bool) (found bool) {
 // upcoming is the request whose turn it is, whether it can be served or not.
 func (s *state) upcoming() (r *Request) {
 	s.queue.ask(func(q *queue.State[*Request]) {
-		s.accounts.tell(q)
+		s.accounts.syncQueue(q)
 		r = q.Upcoming()
 	})
 	return r
 }
 
-// timedOut refuses those who have waited for as long as they may.
+// timedOut refuses the requests that have reached their deadline.
 func (s *state) timedOut(now time.Time) (out []effect) {
 	s.now = now
 	var late []*Request
@@ -186,9 +188,9 @@ func (s *state) timedOut(now time.Time) (out []effect) {
 	return append(out, s.offer()...)
 }
 
-// queueAgain hands those who waited in a queue that has failed to the next one.
-func (s *state) queueAgain() (out []effect) {
-	all := s.inLine()
+// refillQueue moves the waiters of a failed queue to its replacement.
+func (s *state) refillQueue() (out []effect) {
+	all := s.queuedRequests()
 	for _, r := range all {
 		s.queue.dequeued(r, s.accounts)
 	}
@@ -199,8 +201,9 @@ func (s *state) queueAgain() (out []effect) {
 	return append(out, s.offer()...)
 }
 
-// inLine are the requests that wait, in order of arrival, without a question to the queue.
-func (s *state) inLine() (all []*Request) {
+// queuedRequests returns the waiting requests in arrival order, without
+// calling the queue.
+func (s *state) queuedRequests() (all []*Request) {
 	for _, r := range s.pending {
 		if r.queued {
 			all = append(all, r)

@@ -73,7 +73,7 @@ func (c *Cache) Refused(id ID, err error) {
 	switch {
 	case refused.Errors[0].Number != wrongPassword:
 		c.Reverify(id.Key.User)
-	case stored || ok && p.matches(&id.Digest): // it has changed, probably for all pool keys
+	case stored || ok && p.matches(&id.Digest): // the password has changed, probably for all pool keys
 		maps.DeleteFunc(c.proofs, func(_ backend.Key, p proof) bool { return p.matches(&id.Digest) })
 	}
 }

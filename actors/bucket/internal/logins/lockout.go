@@ -12,9 +12,9 @@ import (
 // server has not just accepted is tried by one login at a time, and one that it has stopped
 // accepting is not tried again until a client's own login succeeds with it.
 type Lockout struct {
-	acceptedAt map[Digest]time.Time // within the last freshFor
+	acceptedAt map[Digest]time.Time // only entries within the last freshFor
 	revoked    map[Digest]*revocation
-	suspected  map[string]bool // users, until the next Expire
+	suspected  map[string]bool // by user; cleared at the next Expire
 }
 
 // revocation records where a password that used to be accepted was refused. Each contained
@@ -25,7 +25,7 @@ type Lockout struct {
 type revocation struct {
 	databases []string
 	standing  standing
-	tests     []string // the databases that were chosen for a test of the current doubt
+	tests     []string // databases chosen to test the password since it came into doubt
 	at        time.Time
 }
 
@@ -52,12 +52,11 @@ const (
 // Permission is whether a login may be sent to the server.
 type Permission uint8
 
-// The permissions.
 const (
-	Parallel Permission = iota // at any time
-	Alone                      // while no other login with this password is in progress
-	Later                      // not before the next Expire
-	Never                      // it would only count towards a lockout
+	Parallel Permission = iota // the login may start at any time
+	Alone                      // it may start while no other login with this password is in progress
+	Later                      // it must wait for the next Expire
+	Never                      // it must not start, because it would only count toward a lockout
 )
 
 // NewLockout returns a Lockout that knows no password.
@@ -108,8 +107,9 @@ func (l *Lockout) Accepted(id ID, now time.Time) {
 	}
 }
 
-// Revoke records that a password which used to be accepted was refused in a database. everywhere
-// means that this was a test. Revoke reports whether that is news.
+// Revoke records that a previously accepted password was refused in a
+// database. everywhere means that the login was a test. Revoke reports whether
+// it changed the password's state.
 func (l *Lockout) Revoke(d Digest, database string, everywhere bool, now time.Time) bool {
 	r := l.revoked[d]
 	if r == nil {

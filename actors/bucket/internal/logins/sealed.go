@@ -18,7 +18,7 @@ import (
 type sealedLogins struct {
 	aead       cipher.AEAD
 	byID       *simplelru.LRU[ID, *sealedLogin]
-	newest     map[backend.Key]Digest // of the stored login that was accepted last
+	newest     map[backend.Key]Digest // credentials of the most recently accepted stored login
 	lastRef    uint64
 	needsSweep bool // some login may have no session
 }
@@ -100,7 +100,8 @@ func (c *Cache) Newest(id ID) Digest {
 	return id.Digest
 }
 
-// Using returns the stored logins with some credentials, the most recently used last.
+// Using returns the stored logins with credentials d, the most recently used
+// last.
 func (c *Cache) Using(d Digest) []ID {
 	return slices.DeleteFunc(c.sealed.byID.Keys(), func(id ID) bool { return id.Digest != d })
 }
