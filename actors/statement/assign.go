@@ -12,12 +12,12 @@ func (s *Settings) setFlag(o Option, on bool) {
 		s.on |= bit
 	}
 	if bit&offAtLogin != 0 && !on {
-		s.known &^= bit // OFF is what every login begins with
+		s.known &^= bit // every login starts with these OFF
 	}
 	if !on {
 		return
 	}
-	switch o { // of these two at most one is ON
+	switch o { // at most one of these two is ON
 	case AnsiNullDfltOn:
 		s.setFlag(AnsiNullDfltOff, false)
 	case AnsiNullDfltOff:
@@ -51,14 +51,14 @@ func (s *Settings) setNumber(o Option, n int64) bool {
 			return false
 		}
 		s.dateFirst = uint8(n)
-		s.dates()
+		s.normalizeDates()
 	case LockTimeout:
 		if n < -1 {
 			return false
 		}
 		s.known |= 1 << LockTimeout
 		s.lockTimeout = int32(n)
-		if n == -1 { // for ever, as every login begins
+		if n == -1 { // no timeout, as at login
 			s.known &^= 1 << LockTimeout
 			s.lockTimeout = 0
 		}
@@ -99,7 +99,7 @@ func (s *Settings) setDateFormat(name string) bool {
 	for i, f := range dateFormats {
 		if strings.EqualFold(f, name) {
 			s.dateFormat = uint8(i + 1)
-			s.dates()
+			s.normalizeDates()
 			s.unknown &^= 1 << DateFormat
 			return true
 		}
@@ -130,8 +130,9 @@ func (s *Settings) setDatabase(name string) {
 	s.unknown &^= 1 << Database
 }
 
-// datesOf returns the date settings that a language brings along, 0 where this
-// package does not know. Only what is certain is here: it saves replays.
+// datesOf returns the default date settings of a language, or 0 if they are
+// unknown. It lists only values that are certain; its purpose is to avoid
+// replays.
 func datesOf(language string) (first, format uint8) {
 	switch language {
 	case "us_english":
@@ -142,8 +143,8 @@ func datesOf(language string) (first, format uint8) {
 	return 0, 0
 }
 
-// dates states the date settings as the language's where they are its own.
-func (s *Settings) dates() {
+// normalizeDates clears the date settings that equal the language's defaults.
+func (s *Settings) normalizeDates() {
 	first, format := datesOf(s.language)
 	if s.dateFirst == first {
 		s.dateFirst = 0
@@ -153,7 +154,7 @@ func (s *Settings) dates() {
 	}
 }
 
-// dateValues are the date settings by value, 0 where that is not known.
+// dateValues returns the effective date settings, or 0 where they are unknown.
 func (s *Settings) dateValues() (first, format uint8) {
 	first, format = datesOf(s.language)
 	if s.dateFirst != 0 {

@@ -24,7 +24,7 @@ func (st *State) Assume(v *Verdict, o Outcome) {
 	st.Apply(&certain, o)
 	// A pin is uncertain now only if something has probably ended it, or one of several.
 	st.drop(func(p *Pin) bool {
-		ended := p.uncertain && (p.endless || !p.Reason.counted())
+		ended := p.uncertain && (p.uncounted || !p.Reason.counted())
 		p.uncertain = false
 		return ended
 	})
@@ -41,11 +41,12 @@ func (st *State) AssumedPins() (pins []Pin) {
 	return pins
 }
 
-// Run returns the verdict on one run of the stored code that ref names, whose summary is m.
+// Run analyzes one execution of the stored code that ref names, whose summary
+// is m.
 func (j Judge) Run(ref Reference, m *Module, s Settings) Verdict {
 	var r reader
 	r.begin(j, s, false, 0)
-	r.runs(m, ObjectName{Database: tds.AppendUTF16(nil, ref.Database), Name: tds.AppendUTF16(nil, ref.Name)}, ref.Triggers)
+	r.applyModule(m, ObjectName{Database: tds.AppendUTF16(nil, ref.Database), Name: tds.AppendUTF16(nil, ref.Name)}, ref.Triggers)
 	r.ran, r.sure = true, true
 	r.end()
 	if r.v.Digest = clip("EXEC " + ref.Name); ref.Triggers {

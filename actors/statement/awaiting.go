@@ -2,43 +2,46 @@ package statement
 
 import "strings"
 
-// maxAwaiting is how many statements of a text may take values from parameters.
+// maxAwaiting limits the statements of a text that take values from
+// parameters.
 const maxAwaiting = 4
 
-// pending is a statement that takes values from parameters of its sp_executesql,
-// which come after the text: a key of the session context, or CONTEXT_INFO.
+// pending is a statement that sets a session context key or CONTEXT_INFO from
+// parameters of its sp_executesql call. The parameters arrive after the text.
 type pending struct {
 	option     Option
 	key, value argument
 	mode       keyMode
 }
 
-// awaited is what a text takes from the parameters that come after it.
-type awaited struct {
-	params   bool // there may be some
+// paramBindings holds the statements of a text that wait for its parameters.
+type paramBindings struct {
+	params   bool // the text may have parameters
 	awaiting []pending
 }
 
-// waitFor notes that a key or value comes with a parameter. That is certain only
-// while nothing ran that can assign to variables: all statements so far were of
-// this kind. It returns false if the value cannot be known.
+// waitFor records that a key or value comes from a parameter. That is certain
+// only if no statement can have assigned to variables, so all earlier
+// statements must be of this kind. It returns false if the value cannot be
+// known.
 func (r *reader) waitFor(p pending) bool {
-	if !r.params || p.key.value.kind != tokVar && p.value.value.kind != tokVar || r.cond || r.dry() != 0 || r.statements != len(r.awaiting) || len(r.awaiting) == maxAwaiting {
+	if !r.params || p.key.value.kind != tokVar && p.value.value.kind != tokVar || r.cond || r.noExecOptions() != 0 || r.statements != len(r.awaiting) || len(r.awaiting) == maxAwaiting {
 		return false
 	}
 	for _, a := range [...]*argument{&p.key, &p.value} {
 		if a.name = ""; a.value.kind == tokVar {
 			a.name = a.value.value()
 		}
-		a.value.text = append([]byte(nil), a.value.text...) // the input may go
+		a.value.text = append([]byte(nil), a.value.text...) // the input buffer may be reused
 	}
 	r.awaiting = append(r.awaiting, p)
 	return true
 }
 
-// wanted returns a place for the value of a parameter that is waited for, and
-// the name it is waited for by; -1 for others.
-func (r *reader) wanted(name []byte) (int, string) {
+// awaitedParam returns the argument index for a parameter that a statement
+// waits for, and its name as the text spells it. The index is -1 for other
+// parameters.
+func (r *reader) awaitedParam(name []byte) (int, string) {
 	if len(name) == 0 {
 		return -1, ""
 	}
@@ -52,8 +55,9 @@ func (r *reader) wanted(name []byte) (int, string) {
 	return -1, ""
 }
 
-// arrived returns an argument with the value that it waited for, in its declared type.
-func (a argument) arrived(args []argument, declaration []byte) argument {
+// bound returns a with the value of its parameter, converted to the declared
+// type.
+func (a argument) bound(args []argument, declaration []byte) argument {
 	for _, arg := range args {
 		if a.name != "" && equalFold(arg.name, a.name) {
 			return argument{value: arg.value.as(declaredType(declaration, a.name))}
@@ -62,14 +66,15 @@ func (a argument) arrived(args []argument, declaration []byte) argument {
 	return a
 }
 
-// arrive takes over the values that a text waited for; args are the parameters
-// in the places that wanted gave, and declaration declares them.
-func (r *reader) arrive(n *reader, args []argument, declaration []byte) {
+// bindParams applies the pending statements of the inner text n. args holds
+// the parameters at the indexes from awaitedParam, and declaration declares
+// their types.
+func (r *reader) bindParams(n *reader, args []argument, declaration []byte) {
 	const both = 1<<SessionKeys | 1<<ContextInfo
 	setAgain := n.v.varied&both != 0 // by a later statement of the text
 	for i := range n.awaiting {
 		p := &n.awaiting[i]
-		key, value := p.key.arrived(args, declaration), p.value.arrived(args, declaration)
+		key, value := p.key.bound(args, declaration), p.value.bound(args, declaration)
 		switch {
 		case p.option == ContextInfo:
 			next := r.v.Settings

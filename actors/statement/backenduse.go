@@ -53,7 +53,7 @@ func (n *Names) WithBackendUses(uses map[string]BackendUse) *Names {
 	with.uses = map[uint32]BackendUse{}
 	maps.Copy(with.uses, n.uses)
 	for name, use := range uses {
-		with.uses[folded(tds.AppendUTF16(nil, name))] |= use
+		with.uses[foldedHash(tds.AppendUTF16(nil, name))] |= use
 	}
 	return &with
 }
@@ -65,22 +65,22 @@ func (n *Names) backendUse(t *token) BackendUse {
 	case !n.hasBackendUses() || !t.isName():
 		return 0
 	case t.doubled:
-		return n.uses[folded(tds.AppendUTF16(nil, t.value()))]
+		return n.uses[foldedHash(tds.AppendUTF16(nil, t.value()))]
 	}
-	return n.uses[folded(t.text)]
+	return n.uses[foldedHash(t.text)]
 }
 
-// NamesObjects reports whether the request may name a view or a function. It is noted where there
-// is a Code.
+// NamesObjects reports whether the request may name a view or a function. It
+// requires Judge.Code.
 func (v *Verdict) NamesObjects() bool { return v.namesObjects }
 
-// mentionBackendUse notes a token that names one of the listed objects.
+// mentionBackendUse records a token that names one of the listed objects.
 func (r *reader) mentionBackendUse(t *token, names *Names) {
 	use := names.backendUse(t)
 	if use == 0 {
 		return
 	}
-	if r.seen.fired = true; r.body || r.stmt == kwDrop || r.stmt == kwGrant {
+	if r.mentions.fired = true; r.body || r.stmt == kwDrop || r.stmt == kwGrant {
 		return
 	}
 	r.spid.found = r.spid.found || use&BySPID != 0

@@ -2,15 +2,15 @@ package statement
 
 import "strings"
 
-// call judges the call of a procedure. Without ok the arguments are not all
-// known, and nothing is concluded from what is missing.
+// call analyzes a procedure call. If ok is false, some arguments are unknown,
+// so nothing is inferred from a missing one.
 func (r *reader) call(name string, args []argument, ok bool) {
 	p := r.procedureCalled(name)
 	ok = nameByPlace(args, p.parameters()) && ok
 	switch p {
 	case procUser:
 		if !r.callStored(r.callee) {
-			r.unseen(known(name))
+			r.unseen(truncateName(name))
 		}
 	case procHarmless, procCursorUse:
 	case procCatalog:
@@ -58,15 +58,16 @@ func (r *reader) call(name string, args []argument, ok bool) {
 	case procRename:
 		r.calleeChangesCatalog()
 		r.v.defines = r.v.defines || r.j.Code != nil
-		// A #table under another name is not found again.
+		// A renamed #table can no longer be tracked by name.
 		if a := find(args, "@objname", 0); a != nil && (a.value.begins("#") || a.value.kind == tokVar) || !ok {
 			r.event(event{kind: pinMade, reason: TempTable})
 		}
 	}
 }
 
-// callText judges sp_executesql. Its first argument is the text whatever its name;
-// in case a server goes by names, so is a second one that is named like the text.
+// callText analyzes sp_executesql. Its first argument is the SQL text,
+// whatever its name. A second argument named @stmt or @statement is analyzed
+// too, in case a server binds by name.
 func (r *reader) callText(args []argument, ok bool) {
 	if len(args) == 0 && !ok {
 		r.unseen("sp_executesql")
@@ -82,11 +83,11 @@ func (r *reader) callText(args []argument, ok bool) {
 	}
 }
 
-// reset judges a call of sp_reset_connection. SQL Server resets the session only for
-// an RPC, and refuses the text with error 208. What it does for any other form, or
-// after other calls of the message, is not known.
+// reset analyzes a call of sp_reset_connection. SQL Server resets the session
+// only for an RPC, and fails the call in a batch with error 208. Its behavior
+// in any other form, or after other calls in the message, is unknown.
 func (r *reader) reset(firstRPC bool) {
-	if !firstRPC || r.dry() != 0 {
+	if !firstRPC || r.noExecOptions() != 0 {
 		r.event(event{kind: pinMade, reason: NotUnderstood, name: "sp_reset_connection"})
 		return
 	}
@@ -95,7 +96,7 @@ func (r *reader) reset(firstRPC bool) {
 	r.assign(&next, false)
 }
 
-// inMsdb resolves the name of a procedure of msdb: elsewhere it is a user's.
+// inMsdb classifies a procedure that is a system procedure only in msdb.
 func (r *reader) inMsdb() procedure {
 	n, ok := r.resolved(r.callee)
 	if ok && is(n.Database, "MSDB") {
@@ -104,7 +105,7 @@ func (r *reader) inMsdb() procedure {
 	return procUser
 }
 
-// closeCursor judges sp_cursorclose; handle -1 closes all API cursors.
+// closeCursor analyzes sp_cursorclose; handle -1 closes all API cursors.
 func (r *reader) closeCursor(a *argument, ok bool) {
 	if !ok || a == nil {
 		return
@@ -114,32 +115,33 @@ func (r *reader) closeCursor(a *argument, ok bool) {
 	}
 }
 
-// getAppLock judges sp_getapplock: a lock of a transaction goes with it.
+// getAppLock analyzes sp_getapplock. A transaction-owned lock ends with its
+// transaction and needs no pin.
 func (r *reader) getAppLock(args []argument, ok bool) {
 	owner := find(args, "@LockOwner", 2)
 	if ok && owner == nil {
-		return // the transaction is the default
+		return // the default owner is the transaction
 	}
 	if s, isText := owner.text(); ok && isText && equalFold(strings.TrimRight(s, " "), "Transaction") {
 		return
 	}
 	name, _ := find(args, "@Resource", 0).text()
 	kind := pinWithStatus
-	if r.stored { // the status that is seen is another one's
+	if r.stored { // the response has another procedure's return status
 		kind = pinMade
 	}
-	r.event(event{kind: kind, reason: AppLock, name: known(name), here: ok && r.lockHere(name, args)})
+	r.event(event{kind: kind, reason: AppLock, name: truncateName(name), here: ok && r.lockHere(name, args)})
 	r.keepsStatus()
 }
 
-// lockHere reports whether APPLOCK_MODE can be asked for a lock: it knows those of
-// the database that the session is in, and of one principal at a time.
+// lockHere reports whether APPLOCK_MODE can check a lock. That function sees
+// only the locks of the current database, for one principal.
 func (r *reader) lockHere(name string, args []argument) bool {
-	plain := name == known(name) && strings.IndexFunc(name, func(c rune) bool { return c < ' ' || c > '~' }) < 0
+	plain := name == truncateName(name) && strings.IndexFunc(name, func(c rune) bool { return c < ' ' || c > '~' }) < 0
 	return plain && r.runsHere(r.callee) && findAny(args, "@DbPrincipal", 4) == nil
 }
 
-// releaseAppLock judges sp_releaseapplock, which must run as often as
+// releaseAppLock analyzes sp_releaseapplock, which must run as often as
 // sp_getapplock did.
 func (r *reader) releaseAppLock(args []argument, ok bool) {
 	owner, isText := find(args, "@LockOwner", 1).text()
@@ -147,7 +149,7 @@ func (r *reader) releaseAppLock(args []argument, ok bool) {
 		return
 	}
 	if resource := find(args, "@Resource", 0); resource != nil {
-		name, _ := resource.text() // "": some lock of the session, see State.ending
-		r.ended(event{reason: AppLock, name: known(name), exact: true})
+		name, _ := resource.text() // "" means some lock of the session; see State.ending
+		r.ended(event{reason: AppLock, name: truncateName(name), exact: true})
 	}
 }

@@ -7,9 +7,10 @@ import (
 	"strings"
 )
 
-// carriedVersion is that of the form below. Settings travel with their client
-// from node to node, and nodes of several releases serve one fleet: what is new
-// gets a new version, and a node that does not know one refuses it.
+// carriedVersion is the version of the serialized settings. Settings move
+// between nodes with their client, and a fleet may mix releases, so any
+// addition needs a new version. A node rejects a version that it does not
+// know.
 const carriedVersion = 1
 
 // carriedFlags are the ON/OFF options in the order of their bits.
@@ -18,18 +19,19 @@ var carriedFlags = [...]Option{
 	CursorCloseOnCommit, AnsiNullDfltOn, AnsiNullDfltOff, NoCount, XactAbort, ImplicitTransactions, RemoteProcTransactions, ResultSetCaching,
 }
 
-// Bits of what has a value only if it is known.
+// Presence bits of the optional values.
 const (
 	carriesLockTimeout = 1 << iota
 	carriesCostLimit
 )
 
-// ErrNotCarried means that settings cannot be told to another node.
+// ErrNotCarried means that settings cannot be serialized for another node, or
+// parsed from one.
 var ErrNotCarried = errors.New("statement: settings cannot be restored")
 
-// AppendCarried appends settings in the form in which they are carried. It fails
-// for what that form has no place for: an option that is unknown, one that is ON
-// and not among carriedFlags, a read-only key of the session context.
+// AppendCarried serializes settings for another node. It fails for what the
+// format cannot represent: an unknown option, an option that is ON and not in
+// carriedFlags, or a read-only session context key.
 func (s *Settings) AppendCarried(dst []byte) ([]byte, error) {
 	if s.unknown != 0 || s.on&offAtLogin != 0 || hasReadOnly(s.keys) {
 		return dst, ErrNotCarried
@@ -65,10 +67,11 @@ func (s *Settings) AppendCarried(dst []byte) ([]byte, error) {
 	return dst, nil
 }
 
-// maxCarriedText bounds each text, in bytes. The longest is the session context.
+// maxCarriedText limits each string, in bytes. The longest is the session
+// context.
 const maxCarriedText = 2 * maxKeys
 
-// ParseCarried reads what AppendCarried has written, to the end of b.
+// ParseCarried parses the output of AppendCarried, which must fill b exactly.
 func ParseCarried(b []byte) (s Settings, err error) {
 	const fixed = 1 + 2 + 2 + 5 + 4*4
 	if len(b) < fixed || b[0] != carriedVersion {
@@ -94,15 +97,15 @@ func ParseCarried(b []byte) (s Settings, err error) {
 		n := int(binary.LittleEndian.Uint16(b))
 		*text, b = string(b[2:2+n]), b[2+n:]
 	}
-	if len(b) > 0 || values >= 2*carriesCostLimit || !s.sound() {
+	if len(b) > 0 || values >= 2*carriesCostLimit || !s.valid() {
 		return Settings{}, fmt.Errorf("%w: no such settings", ErrNotCarried)
 	}
 	return s, nil
 }
 
-// sound reports whether a client can have come to such settings. What is replayed
-// as text must be what it is taken for.
-func (s *Settings) sound() bool {
+// valid reports whether a client could have produced these settings. Values
+// that are replayed as SQL text must have the expected form.
+func (s *Settings) valid() bool {
 	switch {
 	case s.on&^s.known != 0, s.isolation == ReadCommitted || int(s.isolation) >= len(isolationNames),
 		s.dateFirst > 7, int(s.dateFormat) > len(dateFormats), s.deadlock < -10 || s.deadlock > 10,

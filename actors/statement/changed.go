@@ -9,8 +9,9 @@ import (
 // maxChanged is how many databases a verdict lists as changed. More count as all.
 const maxChanged = 16
 
-// ChangedDatabases lists the databases whose objects or permissions the request may change. "" is
-// the one that it began in, and AnyName one that is not known. It is noted where there is a Code.
+// ChangedDatabases lists the databases whose objects or permissions the
+// request may change. "" is the database that it started in, and AnyName is an
+// unknown one. It requires Judge.Code.
 func (v *Verdict) ChangedDatabases() []string { return v.changed }
 
 // Defines reports whether the module may change the stored code of its database.
@@ -26,7 +27,8 @@ func (v *Verdict) addChanged(database string) {
 	}
 }
 
-// noteChange records a change of a database as reader.database returns it.
+// noteChange records a change to a database, given as reader.database returns
+// it.
 func (r *reader) noteChange(database []byte, known bool) {
 	if !known {
 		r.v.addChanged(AnyName)

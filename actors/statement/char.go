@@ -7,12 +7,12 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// class of a character below 0x80.
+// class is the lexical class of an ASCII character.
 type class uint8
 
 const (
-	classSpace  class = iota // and control characters
-	classLetter              // begins and continues a name; _ and # too
+	classSpace  class = iota // white space and control characters
+	classLetter              // starts or continues a name; includes _ and #
 	classDigit
 	classSign // @ and $, which continue a name
 	classPunct

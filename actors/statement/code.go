@@ -2,20 +2,22 @@ package statement
 
 import "sluice.internal/sluice.git/tds"
 
-// Code is what is known of the code that is stored in a database: procedures
-// that a text calls, triggers of the tables that it writes. With it a Judge
-// need not trust what a text does not show. Many goroutines may use it at once.
+// Code provides summaries of a database's modules: the procedures that a text
+// calls, and the triggers of the tables that it writes. With it, a Judge need
+// not trust code that the text does not show. It must be safe for concurrent
+// use.
 type Code interface {
-	// Procedure returns what a procedure does, nil if it was not read yet.
+	// Procedure returns the summary of a procedure, or nil if it has not been
+	// read yet.
 	Procedure(n ObjectName) *Module
-	// Triggers returns what a write to a table or view, or through a synonym,
-	// does besides; nil if that was not read yet.
+	// Triggers returns the side effects of a write to a table, view or synonym,
+	// or nil if they have not been read yet.
 	Triggers(n ObjectName) *Module
-	// Names are those that make a text worth asking Triggers for.
+	// Names returns the objects for which Triggers is worth calling.
 	Names() *Names
 }
 
-// Unread is a Code of which nothing was read, nor will be.
+// Unread is a Code that never knows any module.
 type Unread struct{}
 
 // Procedure implements Code.
@@ -27,13 +29,13 @@ func (Unread) Triggers(ObjectName) *Module { return nil }
 // Names implements Code.
 func (Unread) Names() *Names { return nil }
 
-// ObjectName is a name as a text has it, in UTF-16LE and without delimiters.
-// Parts that were left out are empty.
+// ObjectName is a multi-part name in UTF-16LE, without delimiters. Omitted
+// parts are empty.
 type ObjectName struct{ Database, Schema, Name []byte }
 
 // Reference is stored code that was not read yet.
 type Reference struct {
-	Triggers               bool // of the object, not the procedure itself
+	Triggers               bool // it refers to the object's triggers, not to a procedure
 	Database, Schema, Name string
 }
 
@@ -44,12 +46,12 @@ func (v *Verdict) Unread() []Reference { return v.unread }
 // HidesErrors reports whether unread code ran inside TRY, so that it may have failed without an error.
 func (v *Verdict) HidesErrors() bool { return v.catches }
 
-// Defines reports whether the request may change stored code. It is noted where
-// there is a Code.
+// Defines reports whether the request may change stored code. It requires
+// Judge.Code.
 func (v *Verdict) Defines() bool { return v.defines }
 
-// Module judges the definition of a procedure, trigger, function or view, as
-// CREATE has it. The judge's Code is that of the module's database.
+// Module analyzes the CREATE statement of a procedure, trigger, function or
+// view. j.Code must be that of the module's database.
 func (j Judge) Module(definition string) *Module {
 	text := tds.AppendUTF16(nil, definition)
 	var r reader
@@ -64,7 +66,8 @@ func (j Judge) Module(definition string) *Module {
 	return m
 }
 
-// Call judges the call of a procedure by a name for it, such as a synonym.
+// Call analyzes a call of the named procedure, such as the target of a
+// synonym.
 func (j Judge) Call(name string) *Module {
 	var r reader
 	r.beginStored(j)
@@ -74,12 +77,13 @@ func (j Judge) Call(name string) *Module {
 	return r.module()
 }
 
-// MayWrite judges a text that only names what a write to a view or through a
-// synonym reaches: its definition, or the name of a table. It also judges a column default.
+// MayWrite analyzes a text that names the objects which a write to a view or
+// synonym reaches: the view's definition, or a table's name. It also analyzes
+// a column default.
 func (j Judge) MayWrite(text string) *Module {
 	var r reader
 	r.beginStored(j)
-	r.seen.writes = true
+	r.mentions.writes = true
 	r.lex.b, r.lex.final = tds.AppendUTF16(nil, text), true
 	var t token
 	for r.lex.next(&t); t.kind > tokCut; r.lex.next(&t) {
@@ -88,20 +92,20 @@ func (j Judge) MayWrite(text string) *Module {
 		r.followLoginValues(&t)
 	}
 	r.pinForSPID()
-	r.settle()
+	r.analyzeIndirect()
 	return r.module()
 }
 
-// beginStored makes r ready for stored code. The caller's CONTEXT_INFO is not known
-// here: it starts as a value that no literal has, so that every SET changes it.
+// beginStored prepares r for a module. The caller's CONTEXT_INFO is unknown,
+// so it starts as a value that no literal equals, and every SET changes it.
 func (r *reader) beginStored(j Judge) {
 	r.begin(j, Settings{contextInfo: "the caller's"}, true, 0)
 	r.stored = true
 }
 
-// header steps over what comes before the body of a module: up to an AS that
-// is neither a parameter's nor that of EXECUTE AS, or the BEGIN of a function
-// that has none.
+// header skips to the body of a module. The body follows the first AS that
+// does not belong to a parameter or EXECUTE AS, or starts at the BEGIN of a
+// function without AS.
 func (r *reader) header() {
 	var t, before token
 	depth := 0
@@ -126,8 +130,8 @@ func (r *reader) header() {
 	}
 }
 
-// callStored judges the call of a procedure that is not the system's. It returns
-// false if nobody knows such code.
+// callStored analyzes a call of a user procedure. It returns false if there is
+// no Code.
 func (r *reader) callStored(n ObjectName) bool {
 	if r.j.Code == nil {
 		return false
@@ -137,15 +141,15 @@ func (r *reader) callStored(n ObjectName) bool {
 	r.tran, r.transacted = tranUnclear, true
 	r.mayBegin(kwExec)
 	if n, ok := r.resolved(n); ok {
-		r.runs(r.j.Code.Procedure(n), n, false)
+		r.applyModule(r.j.Code.Procedure(n), n, false)
 	} else {
 		r.v.Effects |= Identity | Writes | Remembered
-		r.unknownCode(known(tds.DecodeUTF16(n.Name)))
+		r.unknownCode(truncateName(tds.DecodeUTF16(n.Name)))
 	}
 	return true
 }
 
-// objectName is a parsed name of at most three parts.
+// objectName converts a parsed name of at most three parts.
 func (n *name) objectName() (o ObjectName) {
 	if n.n > len(n.parts) { // the server will refuse it
 		return o

@@ -7,12 +7,12 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Keys of the session context, and CONTEXT_INFO, may get values that no text
-// shows: computed ones, or those that stored code sets. Where their names are
-// known the server is asked for the values.
+// Session context keys and CONTEXT_INFO may get values that the text does not
+// show, because they are computed or set by stored code. If the name is known,
+// a probe query reads the value from the server.
 
-// ContextQuestion is a batch that asks for the context that pins the client, for
-// LearnContext; "" if there is none that could be learned.
+// ContextQuestion returns a probe query for the context values that pin the
+// client, or "" if none can be read. LearnContext reads its result.
 func (st *State) ContextQuestion() string {
 	var ask []string
 	for i := range st.pins {
@@ -33,16 +33,16 @@ func (st *State) ContextQuestion() string {
 	return strings.Join(ask, " ") + " PRINT ''"
 }
 
-// OfContext reports whether the pin may end by an answer to ContextQuestion. What
-// was asked for once and still pins the client is not asked for again.
+// OfContext reports whether the result of ContextQuestion may end the pin. A
+// value that was read once and still pins the client is not read again.
 func (p *Pin) OfContext() bool {
 	key := p.Reason == SessionContext || p.Reason == SessionContextReadOnly
 	return !p.asked && (key && p.Name != "" || p.Reason == SetOption && p.Name == ContextInfo.String())
 }
 
-// LearnContext reads the answer to ContextQuestion: a value for each thing
-// that was asked for, or none if the server did not tell. What cannot be replayed
-// pins the client as before.
+// LearnContext reads the result of ContextQuestion: all requested values, or
+// none if the server did not return them. A value that cannot be replayed
+// keeps its pin.
 func (st *State) LearnContext(values []tds.Value, now time.Time) {
 	var asked []*Pin
 	want := 0
@@ -64,7 +64,8 @@ func (st *State) LearnContext(values []tds.Value, now time.Time) {
 	st.Settle(next, now)
 }
 
-// learn stores a value of the context. It returns false if that cannot be replayed.
+// learn stores a context value. It returns false if the value cannot be
+// replayed.
 func (s *Settings) learn(p *Pin, values []tds.Value) bool {
 	v := values[0]
 	a := argument{value: token{kind: tokWord, kw: kwNull}}
@@ -79,7 +80,7 @@ func (s *Settings) learn(p *Pin, values []tds.Value) bool {
 		return s.setKey(p.Name, literal, false)
 	case p.Reason == SessionContextReadOnly:
 		return s.learnProbed(p.Name, literal, values[1])
-	case literal == "NULL": // it was not set: nothing makes it NULL again
+	case literal == "NULL": // it was never set, because no statement makes it NULL again
 		s.unknown &^= 1 << ContextInfo
 		return true
 	}

@@ -12,7 +12,7 @@ import (
 
 // cursorUse is what a request does with API cursors.
 type cursorUse struct {
-	triggers *Module // of the cursors that it opens; nil without a Code
+	triggers *Module // triggers of the cursors that it opens; nil without a Code
 	writes   bool
 }
 
@@ -38,14 +38,15 @@ func (r *reader) opensCursor(query *reader) {
 	r.v.cursor.triggers = m
 }
 
-// readsCursor notes the query of a cursor, which r has read as a whole.
+// readsCursor looks up the triggers for a cursor's query, which r has read
+// completely.
 func (r *reader) readsCursor(query []byte) {
 	if r.j.Code != nil {
 		r.cursorTriggers = r.j.MayWrite(tds.DecodeUTF16(query))
 	}
 }
 
-// writesCursor judges sp_cursor, whose second argument says what it does.
+// writesCursor analyzes sp_cursor, whose second argument says what it does.
 func (r *reader) writesCursor(optype *argument) {
 	const update, remove, insert = 1, 2, 4
 	if optype != nil && !optype.minus {
@@ -75,8 +76,8 @@ func (st *State) useCursors(v *Verdict, o Outcome) {
 	}
 	st.mayHaveRun(m, Pin{Digest: "sp_cursor", uncertain: o.Errors}, o.Now)
 	for _, ref := range m.unread {
-		if !slices.ContainsFunc(st.pins, func(p Pin) bool { return p.awaits(ref) }) { // or else Learn applies it
-			st.pin(UnseenCode, known(ref.Name), "sp_cursor", o.Now)
+		if !slices.ContainsFunc(st.pins, func(p Pin) bool { return p.awaits(ref) }) { // otherwise Learn applies it
+			st.pin(UnseenCode, truncateName(ref.Name), "sp_cursor", o.Now)
 		}
 	}
 }

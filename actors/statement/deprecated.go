@@ -4,14 +4,14 @@ package statement
 // Nothing in this module calls them.
 
 const (
-	// lasting are the effects that are remembered beyond the next statement.
+	// lasting are the effects that persist beyond the next statement.
 	lasting = BatchIdentity | Remembered
-	// others are lasting, left by a client before the last.
+	// others are lasting effects that an earlier client left.
 	others = OthersBatchIdentity | OthersRemembered
 )
 
-// Left returns what a request with effects e leaves in its server session, for
-// whoever gets that next.
+// Left returns what a request with effects e leaves in its server session for
+// the next user.
 //
 // Deprecated: a connection is reset at every change of clients.
 func (e Effects) Left() Effects {
@@ -22,8 +22,7 @@ func (e Effects) Left() Effects {
 	return left
 }
 
-// HandOver returns what was left in a session as it is for a client other than
-// the one that left it.
+// HandOver returns the effects left in a session as the next client sees them.
 //
 // Deprecated: a connection is reset at every change of clients.
 func (left Effects) HandOver() Effects {
@@ -36,11 +35,11 @@ func (left Effects) HandOver() Effects {
 	return left &^ lasting
 }
 
-// ShowsOthers reports whether a request with effects e may show its client a
-// lasting value of another one, left being what is left in the session as the
-// client gets it. With keeps the client may keep the session, and read such
-// values by a later request. Of @@IDENTITY and its like that is only feared where
-// clients are known to read them (asked): parameterized INSERTs leave it behind.
+// ShowsOthers reports whether a request with effects e may expose a lasting
+// value of another client. left is the result of HandOver. keeps means that
+// the client may keep the session and read such values in a later request. For
+// @@IDENTITY and similar values that counts only if clients are known to read
+// them (asked), because parameterized INSERTs always leave them.
 //
 // Deprecated: a connection is reset at every change of clients.
 func (e Effects) ShowsOthers(left Effects, keeps, asked bool) bool {
@@ -55,8 +54,8 @@ func (e Effects) ShowsOthers(left Effects, keeps, asked bool) bool {
 	return left&OthersRemembered != 0 && (keeps && asked || e&ReadsRemembered != 0)
 }
 
-// Keeps reports whether a client may keep the session after a request that does
-// this, be it for a transaction, or for a setting that an error leaves unclear.
+// Keeps reports whether a client may keep the session after the request, for
+// example for a transaction or for a setting that an error leaves unknown.
 //
 // Deprecated: a connection is reset at every change of clients.
 func (v *Verdict) Keeps() bool {

@@ -2,7 +2,7 @@ package statement
 
 import "sluice.internal/sluice.git/tds"
 
-// digestLength is that of a digest, in characters.
+// digestLength is the maximum length of a digest, in characters.
 const digestLength = 60
 
 // Digest returns the beginning of a statement with literals replaced by ?, and
@@ -29,7 +29,7 @@ func Digest(text []byte) string {
 	return clip(tds.DecodeUTF16(out))
 }
 
-// append appends the token as it is shown: ? for a value.
+// append appends the token for display, or ? if it is a value.
 func (t *token) append(dst []byte, value bool) []byte {
 	switch {
 	case value:

@@ -1,12 +1,14 @@
-// Package statement finds out what a client's request does to the state of the
-// server session it runs in: which SET options, database and context it leaves
-// behind, what ties the client to that session (a pin) and what ends the tie.
+// Package statement analyzes how a client's request changes the state of its
+// server session: which SET options, database and context it leaves, what pins
+// the client to that session, and what ends a pin. A [Judge] is the analyzer,
+// a [Verdict] is the analysis of one request, and a [State] accumulates the
+// results for one client.
 //
-// It reads T-SQL with a lexer over UTF-16LE bytes and recognises statements by
-// their reserved words; it is not a parser. Where the text does not say for certain
-// what the session is like afterwards, the answer is "unknown", which pins.
-// DESIGN.md says what is promised.
+// The package reads T-SQL with a lexer over UTF-16LE bytes and recognizes
+// statements by their reserved words. It is not a parser. If the text does not
+// determine the resulting state, that state is unknown, which pins. DESIGN.md
+// lists the guarantees.
 //
-// The package does no I/O, starts no goroutine and keeps no state of its own:
-// a State belongs to the session that made it.
+// The package does no I/O, starts no goroutines and has no global state. A
+// State belongs to the session that created it.
 package statement

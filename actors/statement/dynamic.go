@@ -7,25 +7,26 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Dynamic SQL is judged at the end of the text that runs it. The assignments of the
-// text (dynamiclog.go) give each variable its possible values (dynamicvalue.go,
-// dynamicexpr.go). Those that reach an EXEC are written out, with holes for what is
-// not known (dynamichole.go), and read like any other text that may or may not run.
+// Dynamic SQL is analyzed at the end of the text that runs it. The text's
+// assignments (dynamiclog.go) give each variable its possible values
+// (dynamicvalue.go, dynamicexpr.go). Values that reach an EXEC are expanded,
+// with holes for unknown parts (dynamichole.go), and analyzed as conditional
+// text.
 
 // dynamicSQL names the pin for dynamic SQL that is not known.
 const dynamicSQL = "dynamic SQL"
 
-// executing is what a reader knows of the statements that run dynamic SQL.
-type executing struct {
-	log     *variableLog // of a text that is analyzed while it passes
+// dynamicSites describes the statements of a text that run dynamic SQL.
+type dynamicSites struct {
+	log     *variableLog // set only if the text is streamed
 	sites   int
 	siteIn  place // their database; unknown unless it is the same for all
-	siteTry bool  // one is inside TRY
-	siteAs  bool  // one may run as another user
+	siteTry bool  // at least one is inside TRY
+	siteAs  bool  // at least one may run as another user
 }
 
-// opaque notes that a text runs that is made while it runs, or something that
-// only the server can name.
+// opaque records the execution of dynamic SQL, or of code that only the server
+// can identify.
 func (r *reader) opaque(what string) {
 	if what != "EXEC (...)" && what != "sp_executesql" {
 		r.unknownCode(what)
@@ -36,7 +37,7 @@ func (r *reader) opaque(what string) {
 	r.siteIn = in
 	r.siteTry, r.siteAs = r.siteTry || r.inTry(), r.siteAs || r.impersonations > 0
 	r.sites++
-	r.makes = true
+	r.runsDynamic = true
 }
 
 // position is where in an executed text a variable's value is put.
@@ -81,8 +82,8 @@ func (t *tracer) enqueue(u use) {
 	}
 }
 
-// pieces judges the dynamic SQL of a text that has been read to its end.
-func (r *reader) pieces() {
+// analyzeDynamicSQL analyzes the dynamic SQL of a text that has been read to its end.
+func (r *reader) analyzeDynamicSQL() {
 	log := r.log
 	if log == nil {
 		log = new(variableLog)
@@ -102,7 +103,7 @@ func (r *reader) pieces() {
 		t.enqueue(use{id, atStart, textEnd})
 	}
 	n := new(reader)
-	r.tried = r.siteTry
+	r.inEndedTry = r.siteTry
 	for i := 0; i < len(t.queue); i++ {
 		u := t.queue[i]
 		v := &t.variables[u.variable]
@@ -113,14 +114,14 @@ func (r *reader) pieces() {
 			if len(value) == 1 && !value[0].literal && len(v.replaced) == 0 {
 				t.enqueue(use{value[0].variable, u.at, u.before})
 			} else {
-				r.piece(n, t, u, value)
+				r.analyzeValue(n, t, u, value)
 			}
 		}
 	}
 }
 
-// piece judges one value of a variable with the reader n.
-func (r *reader) piece(n *reader, t *tracer, u use, value []part) {
+// analyzeValue analyzes one value of a variable, using the reader n.
+func (r *reader) analyzeValue(n *reader, t *tracer, u use, value []part) {
 	w := writer{tracer: t}
 	w.variable(u.variable, value)
 	text := w.text()
@@ -136,30 +137,30 @@ func (r *reader) piece(n *reader, t *tracer, u use, value []part) {
 	if u.at == atMiddle {
 		text = "SELECT " + text // which INTO may belong to
 	}
-	r.readPiece(n, t, text, u.at)
+	r.analyzeFragment(n, t, text, u.at)
 	calls := n.calls > 0
-	if n.lex.broken { // a hole may hold a quote, or the piece begin inside a string
-		r.readPiece(n, t, "SELECT '"+text, atMiddle)
+	if n.lex.unterminated { // a hole may hold a quote, or the piece begin inside a string
+		r.analyzeFragment(n, t, "SELECT '"+text, atMiddle)
 	}
 	for _, h := range w.holes {
-		if !h.quoted || calls || n.lex.broken { // or else it is a value
+		if !h.quoted || calls || n.lex.unterminated { // otherwise it is part of a string value
 			t.enqueue(use{h.variable, atMiddle, w.after(h, end, u.before)})
 		}
 	}
 }
 
-func (r *reader) readPiece(n *reader, t *tracer, text string, at position) {
+func (r *reader) analyzeFragment(n *reader, t *tracer, text string, at position) {
 	r.innerOf(n)
 	n.level, n.tracing = r.level+1, tracing{tracer: t, fragment: true}
-	n.left, n.looped, n.first = true, true, at == atStart // it may run any number of times
+	n.mayHaveExited, n.looped, n.first = true, true, at == atStart // it may run any number of times
 	n.in = r.siteIn
 	if r.siteAs {
 		n.impersonations = 1
 	}
-	n.whole(tds.AppendUTF16(nil, text))
+	n.analyzeWhole(tds.AppendUTF16(nil, text))
 	changes := summarize(n.v.events, n.v.Effects)
 	for i := range changes {
-		if c := &changes[i]; hasHole(c.name) { // nothing can end it, nor ask for it
+		if c := &changes[i]; hasHole(c.name) { // the pin can be neither ended nor probed by name
 			c.name, c.ends, c.mayEnd = "", 0, false
 		}
 	}

@@ -67,7 +67,7 @@ func (t *tracer) term(value []part, toks []token) []part {
 		return t.function(value, strings.ToUpper(first.value()), split(inside(toks[1:])))
 	case first.kind == tokDouble: // a string, if QUOTED_IDENTIFIER is OFF
 		return append(value, t.unknownOf([]part{{text: withoutHoles(first.value()), literal: true}}))
-	case toks[len(toks)-1].is(')'): // a function of a user's
+	case toks[len(toks)-1].is(')'): // a user-defined function
 		for i := range toks {
 			if toks[i].is('(') {
 				return t.function(value, "", split(inside(toks[i:])))
@@ -139,7 +139,7 @@ func (t *tracer) replace(args [][]token) []part {
 		return append(append(text, part{variable: gap}), with...)
 	}
 	if strings.Trim(old[0].text, "'\"[] \t\r\n") == "" {
-		return text // it escapes or tidies
+		return text // it only escapes quotes or cleans up white space
 	}
 	if len(text) != 1 || text[0].literal {
 		text = []part{{variable: t.anonymous(text)}}
@@ -165,7 +165,7 @@ func (t *tracer) addReplacement(id int, placeholder string, with int) {
 	t.variables[id].replaced = append(t.variables[id].replaced, replacement{placeholder, with})
 }
 
-// either is a part that has the value of one of the expressions.
+// either returns a part that has the value of any one of the expressions.
 func (t *tracer) either(expressions [][]token) part {
 	values := make([][]part, len(expressions))
 	for i, e := range expressions {
@@ -174,7 +174,8 @@ func (t *tracer) either(expressions [][]token) part {
 	return part{variable: t.anonymous(values...)}
 }
 
-// unknownOf is a part whose value is not known, but may contain these.
+// unknownOf returns a part whose value is unknown but may contain the given
+// values.
 func (t *tracer) unknownOf(values ...[]part) part {
 	id := t.anonymous(values...)
 	t.variables[id].outside = true
@@ -190,7 +191,7 @@ func inside(toks []token) []token {
 	return toks[1:n]
 }
 
-// selected steps over the beginning of a subquery, up to its column.
+// selected skips the start of a subquery, up to its column.
 func selected(toks []token) []token {
 	if len(toks) == 0 || toks[0].kw != kwSelect {
 		return toks
@@ -204,7 +205,8 @@ func selected(toks []token) []token {
 	return toks
 }
 
-// branches returns the tokens from each result of a CASE on, given those after the word.
+// branches returns the tokens starting at each result of a CASE expression.
+// toks starts after the word CASE.
 func branches(toks []token) (results [][]token) {
 	for i := 0; i < len(toks); i += skipGroup(toks[i:]) {
 		if t := &toks[i]; t.kw == kwElse || t.kind == tokWord && is(t.text, "THEN") {

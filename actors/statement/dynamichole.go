@@ -6,9 +6,10 @@ import (
 	"unicode/utf16"
 )
 
-// A hole stands in a traced text for a value that is not written out. It is one
-// character of the two private use planes, which the lexer takes for a name: the
-// number of a variable, in the second plane if it continues the word before it.
+// A hole represents an unexpanded value in a traced text. It is one character
+// from the two private use planes, which the lexer reads as a name. It encodes
+// the number of a variable, in the second plane if it continues the preceding
+// word.
 const (
 	firstHole   = 0xF0000
 	firstJoined = 0x100000
@@ -18,7 +19,8 @@ func isHole(c rune) bool { return c >= firstHole }
 
 func hasHole(s string) bool { return strings.ContainsFunc(s, isHole) }
 
-// withoutHoles makes sure that a literal contains nothing that names a variable.
+// withoutHoles replaces the characters of a literal that would be read as a
+// variable's hole.
 func withoutHoles(s string) string {
 	return strings.Map(func(c rune) rune { return min(c, firstHole+outside) }, s)
 }
@@ -32,9 +34,9 @@ func holeAt(text []byte) (variable int, joined, ok bool) {
 	return int(c & 0xFFFF), c >= firstJoined, isHole(c)
 }
 
-// tracing is how a reader reads a traced text.
+// tracing is a reader's state for text that was expanded from variables.
 type tracing struct {
-	tracer   *tracer // nil: the text is not traced
+	tracer   *tracer // nil unless the text is traced
 	midway   bool    // the next token does not begin a statement
 	gapped   bool    // the statements after this one may be left out
 	fragment bool    // the text may not be valid on its own
@@ -52,8 +54,9 @@ func (r *reader) holeIn(names ...[]byte) bool {
 	})
 }
 
-// traced looks at a token of a traced text. It returns true if that is all there is
-// to do. A hole is taken for names and values, except where a statement begins.
+// traced examines a token of a traced text, and returns true if it needs no
+// further handling. A hole is assumed to be names and values, except at the
+// start of a statement.
 func (r *reader) traced(t *token) bool {
 	id, joined, ok := holeAt(t.text)
 	if r.body {
@@ -72,7 +75,7 @@ func (r *reader) traced(t *token) bool {
 	case joined && r.into == 2:
 		r.target.text = slices.Concat(r.target.text, t.text)
 		return true
-	case joined && r.collect && r.n > 0 && !r.over && r.toks[r.n-1].kind == tokWord && r.toks[r.n-1].kw == noKeyword:
+	case joined && r.collect && r.n > 0 && !r.truncated && r.toks[r.n-1].kind == tokWord && r.toks[r.n-1].kw == noKeyword:
 		last := &r.toks[r.n-1]
 		last.text = slices.Concat(last.text, t.text)
 		return true
@@ -86,10 +89,11 @@ func (r *reader) traced(t *token) bool {
 	case r.stmt == kwCreate && r.n == 0, r.stmt == kwExec && r.bare && id == gap,
 		r.stmt == kwOpen && r.n == 0 && id != outside && !r.tracer.variables[id].isName(),
 		r.stmt == kwOpen && r.n == 1 && (is(r.toks[0].text, "SYMMETRIC") || is(r.toks[0].text, "MASTER")):
-		r.unknownCode(dynamicSQL) // the words that say what the statement does
+		r.unknownCode(dynamicSQL) // the hole hides the words that determine what the statement does
 	}
 	return false
 }
 
-// isName reports whether the text has nothing to say about a variable's value.
+// isName reports whether the text assigns no value to the variable, which is
+// then assumed to hold a name.
 func (v *variable) isName() bool { return len(v.values) == 0 }

@@ -7,38 +7,38 @@ import (
 
 // Limits on the tokens that are kept to trace dynamic SQL, in bytes.
 const (
-	maxLogCopied = 512 << 10 // of a text that is analyzed while it passes
-	maxLogWhole  = 8 << 20   // of a text that is in memory, whose tokens are not copied
+	maxLogCopied = 512 << 10 // for a streamed text
+	maxLogWhole  = 8 << 20   // for a text in memory, whose tokens are not copied
 )
 
 // variableLog keeps the statements of a text that assign variables or execute them.
 type variableLog struct {
 	statements []logged
 	toks       []token
-	copies     bool   // the input does not last
+	copies     bool   // the input buffer is reused, so tokens are copied
 	texts      []byte // copies of the tokens' texts
-	full       bool   // something is missing
+	full       bool   // the limit was exceeded and the log is incomplete
 
 	next     logged // the statement that is being read
 	keeping  bool
-	copied   int  // of texts, where it begins
-	depth    int  // of parentheses and CASE
-	guard    bool // the next statement is that of an IF, ELSE or WHILE
+	copied   int  // offset in texts where that statement begins
+	depth    int  // nesting of parentheses and CASE
+	guard    bool // the next statement is the body of an IF, ELSE or WHILE
 	first    bool // the next token is the statement's second
-	compares bool // the last token was one that a condition follows
+	compares bool // the last token may precede a comparison
 }
 
 // logged is a statement in a variableLog.
 type logged struct {
 	kind     keyword
-	guarded  bool // it is that of an IF, ELSE or WHILE
-	branches bool // control may branch or join between the statement before and this one
-	blocks   int  // that are open around it
-	stayed   int  // of those, how many were open all the way from the statement before; none after a label
-	from, to int  // in toks
+	guarded  bool // it is the body of an IF, ELSE or WHILE
+	branches bool // control may branch or join between the previous statement and this one
+	blocks   int  // number of enclosing blocks
+	stayed   int  // how many of them stayed open since the previous statement; none after a label
+	from, to int  // its range in toks
 }
 
-// size is about the memory that the log holds, in bytes.
+// size returns the approximate memory of the log, in bytes.
 func (l *variableLog) size() int {
 	return len(l.toks)*int(unsafe.Sizeof(token{})) + len(l.statements)*int(unsafe.Sizeof(logged{})) + len(l.texts)
 }
@@ -50,7 +50,7 @@ func (l *variableLog) add(t *token) {
 	}
 	s := &l.next
 	if l.first && s.kind == kwBegin && (t.kw == kwTransaction || t.kw == kwDistributed || t.kw == kwDialog || t.kw == kwConversation) {
-		s.blocks-- // it was no block
+		s.blocks-- // that BEGIN did not open a block
 	}
 	l.first = false
 	switch {
@@ -144,8 +144,9 @@ func assigns(toks []token) int {
 	return 0
 }
 
-// executedText returns the tokens from the text on that an EXEC runs, given those after
-// the word; none if it runs no text, or a single literal that the reader has judged.
+// executedText returns the tokens of the SQL text that an EXEC runs. toks
+// starts after the word EXEC. The result is empty if it runs no text, or a
+// single literal that the reader has already analyzed.
 func executedText(toks []token) []token {
 	toks = toks[assigns(toks):]
 	if len(toks) > 0 && toks[0].is('(') {

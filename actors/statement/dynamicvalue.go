@@ -7,16 +7,16 @@ import (
 
 // Limits on the values that are traced in one text.
 const (
-	maxVariables    = 1<<16 - 2 // a hole has room for their number
-	maxNesting      = 24        // of parentheses and CASE in an expression
+	maxVariables    = 1<<16 - 2 // a hole can encode this many
+	maxNesting      = 24        // parentheses and CASE in an expression
 	maxAppended     = 1 << 17   // parts, counted for each value that they are appended to
-	maxReplacements = 16        // by REPLACE in one variable
+	maxReplacements = 16        // REPLACE calls on one variable
 )
 
-// Numbers of variables that are none.
+// Reserved variable numbers.
 const (
 	outside = 0 // a value from outside the text: a parameter, a column, a function's result
-	gap     = 1 // no value, but a place where the parts after it may be left out
+	gap     = 1 // marks a point after which the parts may be omitted
 )
 
 // part is a literal text, or the value of a variable.
@@ -26,8 +26,8 @@ type part struct {
 	literal  bool
 }
 
-// variable is all that a variable, or an expression with alternatives, may hold
-// anywhere in a text.
+// variable is the set of values that a variable, or an expression with
+// alternatives, may hold anywhere in a text.
 type variable struct {
 	values   [][]part // each an assignment, followed by what was appended to it
 	outside  bool     // it may also hold a value from outside the text
@@ -35,20 +35,20 @@ type variable struct {
 	replaced []replacement
 
 	// While the assignments are read:
-	declared    bool   // or else it is a parameter
-	initial     []part // of its DECLARE, until it turns out that this value is read
-	overwritten int    // the number of its values after the last overwrite that is on every path here
-	region      int    // of its last assignment; see tracer.region
+	declared    bool   // otherwise it is a parameter
+	initial     []part // its DECLARE value; moved to values once it may be read
+	overwritten int    // len(values) after the last overwrite that is on every path to this point
+	region      int    // the tracer.region of its last assignment
 
-	// While the values are judged:
+	// While the values are analyzed:
 	traced   uint16 // the uses for which it was queued, one bit each
 	inlining bool
 }
 
-// overwrite is an assignment that all statements up to the end of its block come after.
+// overwrite is an assignment that dominates the rest of its block.
 type overwrite struct {
 	variable, blocks int
-	before           int // its variable's overwritten
+	before           int // the previous value of variable.overwritten
 }
 
 // replacement is what REPLACE puts in place of a placeholder.
@@ -61,13 +61,13 @@ type replacement struct {
 type tracer struct {
 	variables  []variable
 	named      map[string]int
-	executed   []int // one for each EXEC of a text that is not a literal
+	executed   []int // the variable of each EXEC whose text is not a literal
 	region     int   // changes wherever control may branch or join
 	overwrites []overwrite
 	appended   int
 	current    logged
 	nesting    int
-	lost       bool // a limit was passed
+	lost       bool // a limit was exceeded
 
 	queue  []use
 	budget int // bytes that may still be written out in place of a variable
@@ -174,7 +174,8 @@ func (t *tracer) assign(id int, value []part, appends bool) {
 	}
 }
 
-// read notes that a variable's value is used, which may be the one it began with.
+// read records that a variable's value is used, which may be its initial
+// value.
 func (t *tracer) read(id int) int {
 	switch v := &t.variables[id]; {
 	case v.overwritten > 0:
@@ -208,7 +209,8 @@ func (t *tracer) variable(name *token) int {
 	return id
 }
 
-// anonymous makes a variable of an expression that has one of these values.
+// anonymous makes a variable for an expression that has one of the given
+// values.
 func (t *tracer) anonymous(values ...[]part) int {
 	return t.newVariable(variable{values: values, declared: true})
 }

@@ -6,20 +6,20 @@ import (
 	"unicode/utf8"
 )
 
-// writer writes out the value of a variable.
+// writer expands the value of a variable into text.
 type writer struct {
 	tracer *tracer
 	out    []byte
 	holes  []writtenHole
 	quoted bool
 	depth  int
-	gap    bool // one comes before what is written next
+	gap    bool // a gap precedes the next output
 }
 
 type writtenHole struct {
 	variable int
 	quoted   bool
-	end      int // in out
+	end      int // offset in out
 }
 
 func (w *writer) text() string { return string(w.out) }
@@ -37,7 +37,7 @@ func (w *writer) variable(id int, value []part) {
 		case p.variable == gap:
 			w.gap = len(w.out) > 0
 		case len(t.variables[id].replaced) > 0 && len(t.variables[p.variable].replaced) == 0:
-			t.variables[p.variable].replaced = t.variables[id].replaced // they apply to what it is made of
+			t.variables[p.variable].replaced = t.variables[id].replaced // the replacements also apply to its parts
 			fallthrough
 		default:
 			w.value(p.variable)
@@ -47,7 +47,8 @@ func (w *writer) variable(id int, value []part) {
 	t.variables[id].inlining = false
 }
 
-// value writes a variable out if it can have one value only, and else as a hole.
+// value expands a variable that has exactly one value, and writes a hole
+// otherwise.
 func (w *writer) value(id int) {
 	if v := &w.tracer.variables[id]; len(v.values) == 1 && !v.outside && !v.inlining && w.depth < maxNesting && w.tracer.budget > 0 {
 		w.variable(id, v.values[0])
@@ -78,7 +79,8 @@ func (w *writer) literal(s string, replaced []replacement) {
 	w.quoted = w.quoted != (strings.Count(s, "'")%2 == 1)
 }
 
-// flushGap writes a pending gap. joins: what follows may continue a word.
+// flushGap writes a pending gap. joins means that what follows may continue a
+// word.
 func (w *writer) flushGap(joins bool) {
 	if !w.gap {
 		return

@@ -128,7 +128,7 @@ func TestServerIsAskedWhatEnded(t *testing.T) {
 		if !strings.Contains(q, tt.asks) {
 			t.Errorf("%s: asks %s", tt.text, q)
 		}
-		if asked := batch(strings.TrimPrefix(q, st.findOut())); !asked.Harmless() {
+		if asked := batch(strings.TrimPrefix(q, st.probePrelude())); !asked.Harmless() {
 			t.Errorf("%s is not harmless", q)
 		}
 		still := State{pins: append([]Pin(nil), st.pins...)}

@@ -4,8 +4,8 @@ import "sluice.internal/sluice.git/tds"
 
 // Limits on what is kept of one request, however long it is.
 const (
-	maxEvents    = 1024 // then all but the recent ones are replaced by their net effect
-	recentEvents = 256  // these stay as they are, for undo
+	maxEvents    = 1024 // beyond this, older events are replaced by their net effect
+	recentEvents = 256  // events that compact keeps unchanged, for undo
 	maxUnread    = 256  // distinct references to code that was not read yet
 	maxSysname   = 128  // UTF-16 units of an identifier
 )
@@ -13,8 +13,8 @@ const (
 // event records an event of the statement that is being analyzed.
 func (r *reader) event(e event) {
 	e.tran = r.tran
-	e.cond = e.cond || r.cond || r.dry() != 0
-	e.endless = e.endless || r.loops
+	e.cond = e.cond || r.cond || r.noExecOptions() != 0
+	e.uncounted = e.uncounted || r.loops
 	if e.reason.counted() && r.loops && r.guarded {
 		e.loose = true // the body of a WHILE without a block: one release does not undo it
 	}

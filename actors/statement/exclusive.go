@@ -9,19 +9,22 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// CurrentDatabase is what ExclusiveDatabases calls the database that the session is in.
+// CurrentDatabase stands for the session's current database in the result of
+// ExclusiveDatabases.
 const CurrentDatabase = "CURRENT"
 
-// ExclusiveDatabases returns the databases to which a batch or RPC request needs exclusive
-// access, or that it changes as a whole: by ALTER, DROP and RESTORE DATABASE, RESTORE LOG,
-// and procedures that rename or detach one. Only what the request executes counts, not its
-// values and comments. A name given by a variable is not seen. payload is the message with
-// its ALL_HEADERS or, without whole, its beginning.
+// ExclusiveDatabases returns the databases to which a batch or RPC request
+// needs exclusive access, or that it changes as a whole. It recognizes ALTER,
+// DROP and RESTORE DATABASE, RESTORE LOG, and procedures that rename or detach
+// a database. Only executed text counts, not values or comments. A name in a
+// variable is not seen. payload is the message including ALL_HEADERS, or only
+// its beginning if whole is false.
 func ExclusiveDatabases(typ tds.PacketType, payload []byte, whole bool, v tds.Version) []string {
 	return sorted(databasesIn(typ, payload, whole, v).exclusive)
 }
 
-// AffectedDatabases returns ExclusiveDatabases, and likewise the names in CREATE DATABASE.
+// AffectedDatabases returns ExclusiveDatabases, and the databases that the
+// request creates.
 func AffectedDatabases(typ tds.PacketType, payload []byte, whole bool, v tds.Version) (exclusive, created []string) {
 	found := databasesIn(typ, payload, whole, v)
 	return sorted(found.exclusive), sorted(found.created)
@@ -60,8 +63,8 @@ func Wanted(payload []byte) []string {
 	return sorted(found.exclusive)
 }
 
-// mayNeedDatabase reports whether any of the words that matter is among the bytes. Each has
-// a letter that is rare in other texts.
+// mayNeedDatabase is a quick filter for the words that ExclusiveDatabases
+// looks for. It searches for B and G, which are rare in other text.
 func mayNeedDatabase(payload []byte) bool {
 	for _, letter := range []byte("bBgG") {
 		for at := 0; ; at++ {
@@ -77,7 +80,8 @@ func mayNeedDatabase(payload []byte) bool {
 	return false
 }
 
-// isDatabaseWord reports whether the B or G at an offset is part of a word that matters.
+// isDatabaseWord reports whether the B or G at an offset is part of one of
+// those words.
 func isDatabaseWord(payload []byte, at int) bool {
 	has := func(word string, letter int) bool {
 		return at >= 2*letter && startsWord(payload[at-2*letter:], word)
@@ -139,7 +143,8 @@ func (d *databases) inText(text []byte, whole bool) {
 	})
 }
 
-// isPermission reports whether CREATE DATABASE between some tokens is the name of a permission.
+// isPermission reports whether CREATE DATABASE, between the given tokens, is
+// the name of a permission.
 func isPermission(before, after []token) bool {
 	if len(before) > 0 {
 		if t := &before[len(before)-1]; t.is(',') || t.kind == tokWord && (is(t.text, "GRANT") || is(t.text, "DENY") || is(t.text, "REVOKE")) {
@@ -149,7 +154,7 @@ func isPermission(before, after []token) bool {
 	return len(after) > 0 && after[0].kind == tokWord && (is(after[0].text, "TO") || is(after[0].text, "FROM"))
 }
 
-// inList reads a list of names, after IF EXISTS perhaps.
+// inList reads a list of names after an optional IF EXISTS.
 func (d *databaseNames) inList(toks []token) {
 	if len(toks) > 1 && toks[0].kw == kwIf && toks[1].kw == kwExists {
 		toks = toks[2:]
@@ -162,9 +167,9 @@ func (d *databaseNames) inList(toks []token) {
 	}
 }
 
-// isPartOfDatabase reports whether a word behind ALTER or DROP DATABASE begins the
-// name of something else: ALTER DATABASE SCOPED CONFIGURATION, DROP DATABASE AUDIT
-// SPECIFICATION, ALTER DATABASE ENCRYPTION KEY.
+// isPartOfDatabase reports whether the word after ALTER or DROP DATABASE
+// starts another kind of object, as in ALTER DATABASE SCOPED CONFIGURATION,
+// DROP DATABASE AUDIT SPECIFICATION and ALTER DATABASE ENCRYPTION KEY.
 func isPartOfDatabase(t *token) bool {
 	return is(t.text, "SCOPED") || is(t.text, "AUDIT") || is(t.text, "ENCRYPTION")
 }
@@ -213,8 +218,9 @@ func (d *databases) inRPC(b []byte, v tds.Version) {
 	}
 }
 
-// stringParam makes a token of a parameter's value with its length. Of a value that is not
-// whole the token is lost, and has the beginning of a Unicode text.
+// stringParam makes a token from a length-prefixed parameter value. For a
+// truncated value the token is marked lost, and holds the beginning of the
+// text if that is Unicode.
 func stringParam(t tds.TypeInfo, b []byte, whole bool) token {
 	if text, _, ok := tds.TextParam(t, b); ok {
 		return token{kind: tokString, text: text}

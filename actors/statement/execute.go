@@ -2,15 +2,16 @@ package statement
 
 import "sluice.internal/sluice.git/tds"
 
-// Statements is what is known of the prepared statements of a client.
+// Statements looks up a client's prepared statements.
 type Statements interface {
-	// Runs returns the statement that call i of a request runs by sp_execute or
-	// sp_cursorexecute, nil if it is not known. It is asked when the first parameter was read.
+	// Runs returns the statement that call i of a request executes by
+	// sp_execute or sp_cursorexecute, or nil if it is unknown. It is called
+	// after the first parameter has been read.
 	Runs(i int) *PreparedText
 }
 
-// systemCalled returns the name of the procedure that an ODBC call names, if what
-// that does to a session depends on its arguments.
+// systemCalled returns the procedure name in an ODBC call escape, if the
+// procedure's effect on the session depends on its arguments.
 func systemCalled(text []byte) string {
 	if name, ok := tds.ODBCCall(text); ok {
 		if last := lastPart(tds.DecodeUTF16(name)); procedureNamed(last) > procHandle {
@@ -20,27 +21,27 @@ func systemCalled(text []byte) string {
 	return ""
 }
 
-// callsNamed makes the request one of the procedure that an ODBC call names, whose
-// arguments are the parameters that follow.
+// callsNamed treats the request as a call of the procedure in an ODBC call
+// escape, with the remaining parameters as its arguments.
 func (c *rpc) callsNamed(text []byte) bool {
 	name := systemCalled(text)
 	if name == "" {
 		return false
 	}
 	r := &c.call
-	r.name, r.proc, r.place, r.from = name, procedureNamed(name), -1, r.n+1
+	r.name, r.proc, r.textIndex, r.from = name, procedureNamed(name), -1, r.n+1
 	return true
 }
 
-// callsSystem is callsNamed for the text that sp_prepexecrpc has brought.
+// callsSystem is callsNamed for the text of sp_prepexecrpc.
 func (c *rpc) callsSystem() bool {
 	return c.call.name == "sp_prepexecrpc" && c.heads < rpcDigest && c.callsNamed(c.head[c.begun:c.heads])
 }
 
-// execute judges the text that the request runs by a handle, as if it had come along.
+// execute analyzes a prepared statement as if the request contained its text.
 func (c *rpc) execute(p *PreparedText) {
 	q := &c.call
-	opens := q.proc == procCursorOpen // its values are not followed
+	opens := q.proc == procCursorOpen // a cursor's parameter values are not tracked
 	if !opens {
 		if c.callsNamed(p.Text) {
 			return

@@ -7,20 +7,22 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// What a batch executes is its own text and, in it, the statement argument of EXEC (...)
-// and of sp_executesql and its like, also by way of a variable. All other strings are
-// values, and the body of a CREATE PROCEDURE is stored, not executed.
+// A batch executes its own text and the statement argument of EXEC (...),
+// sp_executesql and similar procedures, including one passed in a variable.
+// All other strings are values. The body of a CREATE PROCEDURE is stored, not
+// executed.
 
-// unknownPart stands in an executed text for what is computed or was cut off. It is a
-// letter, so that a name which it touches is not taken for a complete one.
+// unknownPart represents a computed or truncated part of an executed text. It
+// is a letter, so that an adjacent name is not mistaken for a complete one.
 const unknownPart = "\uA7FF"
 
 // runText is one text that a batch executes.
 type runText struct {
 	text []byte
 	toks []token
-	// places has the offset in the batch of each character, or -1 where the character is
-	// not there or is used as a value too. It is nil for the batch itself.
+	// places maps each character to its offset in the batch, or to -1 if it is
+	// not in the batch or is also used as a value. It is nil for the batch
+	// itself.
 	places []int32
 }
 
@@ -29,7 +31,7 @@ type runText struct {
 func eachRunText(batch []byte, whole bool, visit func(*runText) bool) {
 	batch = batch[: len(batch)&^1 : len(batch)&^1]
 	if !whole {
-		batch = tds.AppendUTF16(batch, unknownPart+"'") // which ends a string that was cut
+		batch = tds.AppendUTF16(batch, unknownPart+"'") // the quote ends a truncated string
 	}
 	(&runText{text: batch}).walk(0, visit)
 }
@@ -113,7 +115,7 @@ func (e *runText) calls() iter.Seq2[*token, []token] {
 
 // statementOf returns the argument that a system procedure executes or prepares, nil if it has none.
 func statementOf(proc string, args []argument) *argument {
-	place := systemNamed(proc).place
+	place := systemNamed(proc).textIndex
 	if place < 0 {
 		return nil
 	}
@@ -137,8 +139,8 @@ type ExecutedCall struct {
 	From, To int
 }
 
-// ExecutedCalls yields the calls of system procedures in a batch in UTF-16LE and in the
-// dynamic SQL that it executes, as far as that is made of literals.
+// ExecutedCalls yields the system procedure calls in a UTF-16LE batch and in
+// the literal parts of its dynamic SQL.
 func ExecutedCalls(batch []byte) iter.Seq[ExecutedCall] {
 	return func(yield func(ExecutedCall) bool) {
 		eachRunText(batch, true, func(e *runText) bool {

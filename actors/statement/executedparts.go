@@ -8,13 +8,13 @@ import (
 
 // textPart is an operand of the concatenation that makes a dynamic text.
 type textPart struct {
-	literal *token        // nil: it is computed
-	holder  *textVariable // through which it came, or nil
+	literal *token        // nil for a computed operand
+	holder  *textVariable // the variable that it passed through, or nil
 }
 
 // textVariable is a variable that may hold a dynamic text.
 type textVariable struct {
-	parts []textPart // of its last assignment, until they are executed
+	parts []textPart // its last assigned value, until that is executed
 	read  bool       // it is used as a value somewhere
 }
 
@@ -44,7 +44,7 @@ func (e *runText) dynamicTexts() [][]textPart {
 		switch t := &e.toks[i]; {
 		case t.kw == kwExec && i+2 < len(e.toks) && e.toks[i+1].is('('):
 			parts, rest := f.concatenation(e.toks[i+2:], nil)
-			if len(rest) < 2 || !is(rest[1].text, "AT") { // else another server executes it
+			if len(rest) < 2 || !is(rest[1].text, "AT") { // otherwise a linked server executes it
 				f.texts = append(f.texts, parts)
 			}
 		case t.text != nil && statements[e.offset(t)]:
@@ -65,8 +65,9 @@ func (f *textFlow) variable(t *token) *textVariable {
 	return f.variables[name]
 }
 
-// assignment follows the declaration of, or assignment to, the variable that toks begin
-// with; before is the token before it. It returns false if the variable is read instead.
+// assignment tracks a declaration of, or an assignment to, the variable at the
+// start of toks. before is the preceding token. It returns false if the
+// variable is read instead.
 func (f *textFlow) assignment(before *token, toks []token) bool {
 	v, rest := f.variable(&toks[0]), toks[1:]
 	declared := len(rest) > 0 && (before.kw == kwDeclare || before.is(',') && rest[0].isName() && rest[0].kw == noKeyword && !is(rest[0].text, "OUTPUT"))
@@ -91,7 +92,7 @@ func (f *textFlow) assignment(before *token, toks []token) bool {
 	return true
 }
 
-// take returns the parts that a variable holds, once.
+// take returns a variable's parts and clears them.
 func (v *textVariable) take() []textPart {
 	parts := v.parts
 	if v.parts = nil; parts == nil {
@@ -100,8 +101,8 @@ func (v *textVariable) take() []textPart {
 	return parts
 }
 
-// concatenation reads a + b + ..., which is assigned to a variable or, without one,
-// executed. It returns the tokens after it too.
+// concatenation reads a + b + ..., which is assigned to the variable to, or
+// executed if that is nil. It also returns the remaining tokens.
 func (f *textFlow) concatenation(toks []token, to *textVariable) (parts []textPart, rest []token) {
 	for len(toks) > 0 {
 		switch t := &toks[0]; {
@@ -140,7 +141,8 @@ func afterOperand(toks []token) []token {
 	return nil
 }
 
-// join returns the text that parts of e make: without doubled quotes and line continuations.
+// join concatenates parts into a text, undoubling quotes and removing line
+// continuations.
 func (e *runText) join(parts []textPart) *runText {
 	inner := &runText{places: []int32{}}
 	for _, p := range parts {

@@ -5,7 +5,7 @@ package statement
 func (r *reader) keyword(t *token) bool {
 	k := t.kw
 	if k >= kwLastRowCount {
-		r.last(k)
+		r.noteLastValueRead(k)
 		return false
 	}
 	if r.body {
@@ -25,7 +25,7 @@ func (r *reader) keyword(t *token) bool {
 		r.wait = k
 	case kwElse:
 		r.endStatement()
-		r.guard, r.again = true, r.loops
+		r.guard, r.loopNext = true, r.loops
 		r.nextTest = statusTest{r.lastTest.lock, !r.lastTest.held}
 	case kwThrow: // after anything but a semicolon it may be an alias
 		if r.stmt == noKeyword && !r.guard {
@@ -38,7 +38,8 @@ func (r *reader) keyword(t *token) bool {
 	return true
 }
 
-// context notes words inside a statement that tell how to read it on.
+// context handles keywords inside a statement that affect how the rest is
+// read.
 func (r *reader) context(k keyword) {
 	switch k {
 	case kwCase:
@@ -69,7 +70,7 @@ func (r *reader) context(k keyword) {
 	case kwFunction, kwProcedure, kwTrigger, kwView:
 		if (r.stmt == kwCreate || r.stmt == kwAlter) && (r.n == 0 || r.n == 2 && r.prev == kwAlter) {
 			if r.statements > 0 || r.nf > 0 || r.deep > 0 {
-				r.misfit = true // it must be the only statement of its batch
+				r.malformed = true // it must be the only statement of its batch
 				return
 			}
 			r.body = true
@@ -77,8 +78,8 @@ func (r *reader) context(k keyword) {
 	}
 }
 
-// begins reports whether a reserved word outside parentheses begins a statement
-// here. In doubt it does.
+// begins reports whether a reserved word outside parentheses starts a
+// statement here. It returns true if that is unclear.
 func (r *reader) begins(k keyword) bool {
 	inCase := r.nf > 0 && r.deep == 0 && r.frames[r.nf-1].isCase
 	switch k {
@@ -144,23 +145,23 @@ func (r *reader) begins(k keyword) bool {
 func (r *reader) start(k keyword) {
 	inherit := k == kwExec && r.stmt == kwInsert && r.cond
 	r.endStatement()
-	r.stmt, r.untold, r.idle = k, false, false
-	r.cond = r.blockCond() || r.guard || r.left || inherit
-	r.loops = r.again || r.blockLoops()
+	r.stmt, r.hiddenCount, r.idle = k, false, false
+	r.cond = r.blockCond() || r.guard || r.mayHaveExited || inherit
+	r.loops = r.loopNext || r.blockLoops()
 	r.guarded = r.guard || inherit
 	r.test, r.nextTest = r.nextTest, statusTest{}
 	r.mayLeave(k)
-	r.guard, r.again = false, false
+	r.guard, r.loopNext = false, false
 	r.mayBegin(k)
 	switch k {
 	case kwSet, kwUse, kwExec, kwCreate, kwAlter, kwDrop, kwDBCC, kwDeallocate, kwDeclare, kwOpen, kwClose, kwSetuser:
 		r.collect = true
 	case kwIf:
-		r.collect, r.guard, r.again = true, true, r.loops
+		r.collect, r.guard, r.loopNext = true, true, r.loops
 	case kwWhile:
-		r.guard, r.again = true, true
+		r.guard, r.loopNext = true, true
 	case kwReturn, kwGoto:
-		r.left = true
+		r.mayHaveExited = true
 		r.jumps = r.jumps || k == kwGoto
 	case kwUpdate:
 		r.update = true
@@ -173,7 +174,7 @@ func (r *reader) start(k keyword) {
 		r.inserts()
 	case kwBegin:
 		r.v.Effects |= Begins
-		if r.tran = tranUnclear; !r.cond && r.dry() == 0 && !r.transacted {
+		if r.tran = tranUnclear; !r.cond && r.noExecOptions() == 0 && !r.transacted {
 			r.tran = tranInside
 		}
 	case kwCommit:
@@ -189,7 +190,7 @@ func (r *reader) start(k keyword) {
 	}
 }
 
-// mayBegin notes that a statement begins a transaction where
+// mayBegin records that a statement begins a transaction where
 // IMPLICIT_TRANSACTIONS is ON.
 func (r *reader) mayBegin(k keyword) {
 	if !r.v.Settings.MayBe(ImplicitTransactions, false) {
@@ -201,9 +202,9 @@ func (r *reader) mayBegin(k keyword) {
 	}
 }
 
-// resolve reads the token after BEGIN or END. It returns true if that token
-// belongs to them.
-func (r *reader) resolve(t *token) bool {
+// afterBeginOrEnd reads the token after BEGIN or END. It returns true if the
+// token is part of that construct.
+func (r *reader) afterBeginOrEnd(t *token) bool {
 	w := r.wait
 	r.wait = noKeyword
 	if w == kwEnd {
@@ -237,15 +238,15 @@ func (r *reader) resolve(t *token) bool {
 		r.push(frame{cond: true, catch: true, catches: r.lastTry})
 		return true
 	}
-	r.push(frame{cond: r.blockCond() || r.guard || r.left})
+	r.push(frame{cond: r.blockCond() || r.guard || r.mayHaveExited})
 	return false
 }
 
 func (r *reader) push(f frame) {
-	f.loop = r.again || r.blockLoops()
+	f.loop = r.loopNext || r.blockLoops()
 	if !f.isCase {
 		f.guarded, f.test, r.nextTest = r.guard, r.nextTest, statusTest{}
-		r.guard, r.again = false, false
+		r.guard, r.loopNext = false, false
 	}
 	if r.deep > 0 || r.nf == maxFrames {
 		r.deep++
@@ -268,7 +269,7 @@ func (r *reader) pop() {
 			r.generatedIn = 0
 		}
 	default:
-		r.misfit, r.left = true, true
+		r.malformed, r.mayHaveExited = true, true
 	}
 }
 
@@ -280,7 +281,7 @@ func (r *reader) blockLoops() bool {
 	return r.looped || r.deep > 0 || r.nf > 0 && r.frames[r.nf-1].loop
 }
 
-// endStatement judges the statement that was read.
+// endStatement analyzes the statement that was read.
 func (r *reader) endStatement() {
 	r.spid.endStatement()
 	switch r.stmt {
@@ -316,7 +317,7 @@ func (r *reader) endStatement() {
 		r.doIf()
 		r.testsStatus()
 	}
-	r.remembered()
+	r.noteLastValuesSet()
 	if r.stmt != kwIf {
 		r.exists = ""
 	}
@@ -324,18 +325,18 @@ func (r *reader) endStatement() {
 		r.lastTest = statusTest{}
 	}
 	r.statements++
-	r.stmt, r.n, r.saved, r.over, r.collect, r.bare = noKeyword, 0, 0, false, false, false
+	r.stmt, r.n, r.saved, r.truncated, r.collect, r.bare = noKeyword, 0, 0, false, false, false
 	r.access = ""
 	r.update, r.rows, r.values, r.granted = false, false, false, false
 }
 
-// ended notes that a pin ended, or may have.
+// ended records that a pin has ended, or may have.
 func (r *reader) ended(e event) {
-	if r.cond && r.dry() == 0 && r.undo(e) {
+	if r.cond && r.noExecOptions() == 0 && r.undo(e) {
 		return
 	}
 	switch {
-	case r.dry() != 0:
+	case r.noExecOptions() != 0:
 		return
 	case r.cond && e.kind == pinsAllEnded:
 		return
@@ -347,7 +348,8 @@ func (r *reader) ended(e event) {
 	r.event(e)
 }
 
-// dry returns the options under which statements are read but not run.
-func (r *reader) dry() Options { return r.v.Settings.dry() }
+// noExecOptions returns the options that are or may be ON and keep statements
+// from executing.
+func (r *reader) noExecOptions() Options { return r.v.Settings.noExecOptions() }
 
-func (s *Settings) dry() Options { return (s.on | s.unknown) & withoutRun }
+func (s *Settings) noExecOptions() Options { return (s.on | s.unknown) & noExecMask }

@@ -2,36 +2,36 @@ package statement
 
 import "sluice.internal/sluice.git/tds"
 
-// Judge judges requests. The zero value trusts unseen code.
+// Judge is the T-SQL analyzer. The zero value trusts unseen code.
 type Judge struct {
 	Unseen Policy
-	Code   Code // nil: what is stored in databases is not known
-	// Prepared is asked what sp_execute runs; nil: that is not known.
+	Code   Code // nil if modules are unknown
+	// Prepared resolves the handles of sp_execute. It may be nil.
 	Prepared Statements
-	Texts    *Texts // nil: each text is read whenever it comes
-	// Lasting means that what a prepared statement or the text of sp_executesql sets
-	// holds after its end, as on Babelfish; LastingInside, that it does so too where
-	// another text runs it.
+	Texts    *Texts // cache of harmless texts; may be nil
+	// Lasting means that a SET in a prepared statement or in sp_executesql
+	// outlives that scope, as on Babelfish. LastingInside means the same for
+	// dynamic SQL that another text runs.
 	Lasting, LastingInside bool
 	// Impersonating: the client may be running as another user (State.Impersonating),
 	// in whose default schema unqualified names resolve.
 	Impersonating bool
-	// Version is that of the client's protocol, which says what separates RPC requests.
+	// Version is the client's TDS version, which determines the separator of
+	// RPC calls.
 	Version tds.Version
 	// Blind analyzes every request as an empty batch. Tests set it to show that
 	// isolation between clients does not depend on analysis.
 	Blind bool
 }
 
-// Batch judges the text of a SQL batch (UTF-16LE, after ALL_HEADERS) of a client
+// Batch analyzes the text of a SQL batch (UTF-16LE, after ALL_HEADERS) of a client
 // with settings s. If the text is not complete, what is missing pins.
 func (j Judge) Batch(text []byte, complete bool, s Settings) Verdict {
 	return j.text(text, complete, s, false)
 }
 
-// Text judges text that runs in a scope of its own, such as the first parameter
-// of sp_executesql: what it sets is undone at its end, and its temporary tables
-// are dropped.
+// Text analyzes text that runs in its own scope, such as the first parameter
+// of sp_executesql. Its SET options and temporary tables end with it.
 func (j Judge) Text(text []byte, complete bool, s Settings) Verdict {
 	return j.text(text, complete, s, true)
 }
@@ -41,13 +41,13 @@ func (j Judge) text(text []byte, complete bool, s Settings, nested bool) Verdict
 		text, complete = nil, true
 	}
 	if complete {
-		if v, ok := j.again(text, &s, nested); ok {
+		if v, ok := j.cachedVerdict(text, &s, nested); ok {
 			return v
 		}
 	}
 	var r reader
 	if r.begin(j, s, nested, 0); complete {
-		r.read(text, nil)
+		r.analyzeCached(text, nil)
 	} else {
 		r.lex.b = text[:len(text)&^1]
 		r.text = r.lex.b
@@ -60,7 +60,7 @@ func (j Judge) text(text []byte, complete bool, s Settings, nested bool) Verdict
 	return r.v
 }
 
-// Procedure judges a procedure called by name whose parameters are not seen.
+// Procedure analyzes a procedure called by name whose parameters are not seen.
 func (j Judge) Procedure(name string, s Settings) Verdict {
 	if j.Blind {
 		return j.Batch(nil, true, s)
@@ -80,7 +80,7 @@ func (j Judge) Procedure(name string, s Settings) Verdict {
 	return r.v
 }
 
-// digest notes the text if the request changes anything.
+// digest sets v.Digest if the request changes pins or settings.
 func (v *Verdict) digest(text []byte) {
 	if v.Pins() || v.varied != 0 {
 		v.Digest = Digest(text)

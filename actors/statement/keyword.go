@@ -3,8 +3,8 @@ package statement
 // keyword is a word of T-SQL that this package looks at.
 type keyword uint8
 
-// Words that begin a statement, or look as if they did. They are reserved: a
-// name that is spelled like one must be delimited.
+// Words that start a statement, or appear to. They are reserved, so a name
+// with the same spelling must be delimited.
 const (
 	noKeyword keyword = iota
 	kwAlter
@@ -58,7 +58,7 @@ const (
 	kwWritetext
 	lastStarter
 
-	// Words whose place matters.
+	// Words that matter only in certain positions.
 	kwAs
 	kwCall
 	kwCase
@@ -104,7 +104,7 @@ const (
 	kwObjectID
 	kwRand
 
-	// What the statement before left behind.
+	// Functions that read a value left by an earlier statement.
 	kwLastRowCount // @@ROWCOUNT, ROWCOUNT_BIG
 	kwLastError    // @@ERROR
 	kwLastIdentity
@@ -147,7 +147,7 @@ type keywordEntry struct {
 	word string
 }
 
-// keywordTable is an open hash table of keywordWords.
+// keywordTable is an open-addressing hash table of keywordWords.
 var keywordTable = func() (t [hashSize]keywordEntry) {
 	for w, k := range keywordWords {
 		h := uint32(hashSeed)
@@ -163,7 +163,7 @@ var keywordTable = func() (t [hashSize]keywordEntry) {
 	return t
 }()
 
-// lookup finds the keyword that an ASCII word is; h is its hash.
+// lookup returns the keyword of an ASCII word with hash h, or noKeyword.
 func lookup(h uint32, text []byte) keyword {
 	for at := h % hashSize; keywordTable[at].kw != noKeyword; at = (at + 1) % hashSize {
 		e := &keywordTable[at]
@@ -174,7 +174,7 @@ func lookup(h uint32, text []byte) keyword {
 	return noKeyword
 }
 
-// is reports whether UTF-16LE text is an upper-case ASCII word, in any case.
+// is reports whether UTF-16LE text equals an ASCII word, ignoring case.
 func is(text []byte, word string) bool {
 	if len(text) != 2*len(word) {
 		return false

@@ -21,7 +21,7 @@ func (st *State) pinUnread(ref Reference, v *Verdict, o Outcome) {
 	}
 	here := ref.Database == "" && !strings.EqualFold(ref.Name[:min(len(ref.Name), 3)], "sp_")
 	st.pins = append(st.pins, Pin{
-		Reason: UnseenCode, Name: known(ref.Name), Digest: v.Digest, Since: o.Now,
+		Reason: UnseenCode, Name: truncateName(ref.Name), Digest: v.Digest, Since: o.Now,
 		count: 1, unread: &ref, uncertain: failed, here: here,
 	})
 }
@@ -31,11 +31,11 @@ func (p *Pin) awaits(ref Reference) bool { return p.unread != nil && *p.unread =
 // AwaitsCode reports whether the pin stands for code that has not been read yet.
 func (p *Pin) AwaitsCode() bool { return p.unread != nil }
 
-// Learn applies stored code that ran before its definition could be read, and
-// drops the pin that stood for it. How often and in which order such code ran is
-// not known, so the result does not depend on the order of calls: what the code
-// may make pins, what it may end stays pinned, and the server is asked about both
-// where it can answer.
+// Learn applies stored code that ran before its definition was read, and drops
+// its placeholder pin. The number and order of its executions are unknown, so
+// the result is independent of both. State that the code may create pins,
+// state that it may end stays pinned, and a probe query checks both where
+// possible.
 func (st *State) Learn(ref Reference, m *Module, now time.Time) {
 	var was Pin
 	st.drop(func(p *Pin) bool {
@@ -48,23 +48,24 @@ func (st *State) Learn(ref Reference, m *Module, now time.Time) {
 	st.learnCursor(ref, m)
 	st.mayHaveRun(m, was, now)
 	for i := range m.unread {
-		st.pin(UnseenCode, known(m.unread[i].Name), was.Digest, now)
+		st.pin(UnseenCode, truncateName(m.unread[i].Name), was.Digest, now)
 	}
-	st.settle(was.Digest, now)
+	st.syncOptionPins(was.Digest, now)
 }
 
-// mayHaveRun applies code that ran any number of times. call says what is known of
-// that: its digest, whether it may have failed (uncertain), and here.
+// mayHaveRun applies code that ran any number of times. call supplies the
+// digest, whether it may have failed (uncertain), and whether it ran in the
+// current database (here).
 func (st *State) mayHaveRun(m *Module, call Pin, now time.Time) {
 	for i := range m.changes {
 		c := &m.changes[i]
 		if c.ends > 0 || c.mayEnd {
-			st.doubt(c.reason)
+			st.markUncertain(c.reason)
 		}
 		if c.holds > 0 || c.transient && call.uncertain {
 			p := st.pin(c.reason, c.name, call.Digest, now)
 			p.here = call.here && !c.elsewhere && (p.count == 1 || p.here)
-			p.uncertain, p.endless, p.inTran, p.asked = true, true, false, false
+			p.uncertain, p.uncounted, p.inTran, p.asked = true, true, false, false
 		}
 	}
 	if m.sets {
@@ -72,8 +73,8 @@ func (st *State) mayHaveRun(m *Module, call Pin, now time.Time) {
 	}
 }
 
-// doubt marks the pins of a reason as worth a question to the server.
-func (st *State) doubt(r Reason) {
+// markUncertain marks the pins with reason r for a probe query.
+func (st *State) markUncertain(r Reason) {
 	for i := range st.pins {
 		if p := &st.pins[i]; p.Reason == r && p.unread == nil {
 			p.uncertain = true

@@ -6,7 +6,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// kind of a token.
+// kind is the type of a token.
 type kind uint8
 
 const (
@@ -19,7 +19,7 @@ const (
 	tokVar          // @name, @@name
 	tokNumber
 	tokBinary // 0x...
-	tokTyped  // a value with its type before it; not of the lexer, see literal
+	tokTyped  // a value prefixed with its type; made by typed, not by the lexer
 	tokPunct  // one character
 )
 
@@ -27,7 +27,7 @@ const (
 // the inside of a string with its quotes still doubled.
 type token struct {
 	kind    kind
-	kw      keyword // of words and of @@ROWCOUNT and its like
+	kw      keyword // set for keywords and for functions such as @@ROWCOUNT
 	punct   byte
 	doubled bool // the delimiter occurs doubled inside text
 	unicode bool // N'...'
@@ -36,7 +36,7 @@ type token struct {
 	text    []byte
 }
 
-// mode is what the text is inside of where a part of it ends.
+// mode is the construct that is open at the end of a part of the text.
 type mode uint8
 
 const (
@@ -49,22 +49,23 @@ const (
 	modeWord
 )
 
-// lexer splits UTF-16LE text into tokens. Comments and what is too long to keep
-// are stepped over in parts (mode), everything else is read again from its
-// beginning when more text has come.
+// lexer splits UTF-16LE text into tokens, and accepts it in parts. Comments
+// and tokens that are too long to keep are skipped incrementally (mode). Any
+// other unfinished token is read again from its start when more text arrives.
 type lexer struct {
 	b     []byte // even length
 	pos   int
-	final bool // no more text comes
+	final bool // b is the last part of the text
 	mode  mode
-	depth int  // of comments
-	cr    bool // a line comment had a carriage return
-	// keep is how many bytes of an unfinished token wait for more text.
+	depth int  // nesting of block comments
+	cr    bool // the current line comment has a carriage return
+	// keep is the longest unfinished token, in bytes, that is retried with more
+	// text.
 	keep int
-	// broken: a string, name or comment has no end.
-	broken bool
-	// odd: something that servers may read in more than one way.
-	odd bool
+	// unterminated means that a string, name or comment has no end.
+	unterminated bool
+	// ambiguous means that servers may read some of the text in different ways.
+	ambiguous bool
 }
 
 // next reads a token. On tokCut, pos is where it must be read again.
@@ -180,11 +181,11 @@ func (l *lexer) quoted(t *token, i int) {
 			t.kind = tokCut
 			return
 		}
-		// The token is told at once, without its text; the rest of it is
-		// stepped over when it comes.
+		// Return the token now, without its text. The rest is skipped when it
+		// arrives.
 		l.pos = stop
 		if l.final {
-			l.broken = true
+			l.unterminated = true
 		} else {
 			l.mode = m
 		}
@@ -195,9 +196,9 @@ func (l *lexer) quoted(t *token, i int) {
 	l.pos = after
 }
 
-// closing finds the mark that ends a string or name from i on: stop is where it
-// is, after the byte behind it. Without one, after is -1 and stop is where
-// to go on looking once more text has come.
+// closing finds the delimiter that ends a string or name, starting at i. stop
+// is its offset and after is the offset that follows it. If there is none,
+// after is -1 and stop is where to resume when more text arrives.
 func closing(b []byte, i int, end byte, final bool) (stop, after int, doubled bool) {
 	for i < len(b) {
 		n := bytes.IndexByte(b[i:], end)
@@ -205,7 +206,7 @@ func closing(b []byte, i int, end byte, final bool) (stop, after int, doubled bo
 			return len(b), -1, doubled
 		}
 		i += n
-		if i&1 != 0 || b[i+1] != 0 { // b begins at an even place
+		if i&1 != 0 || b[i+1] != 0 { // not an aligned ASCII character
 			i++
 			continue
 		}
@@ -224,8 +225,8 @@ func closing(b []byte, i int, end byte, final bool) (stop, after int, doubled bo
 	return len(b), -1, doubled
 }
 
-// resume steps over the rest of what a mode says. It returns false if the text
-// ends before that, and then t is the end or a cut.
+// resume skips the rest of the construct that l.mode names. It returns false
+// if the text ends first, and t is then tokEnd or tokCut.
 func (l *lexer) resume(t *token) bool {
 	switch l.mode {
 	case modeLine:
@@ -252,7 +253,7 @@ func (l *lexer) resume(t *token) bool {
 			l.pos = stop
 			t.kind = tokCut
 			if l.final {
-				l.broken, l.mode, t.kind = true, modeNone, tokEnd
+				l.unterminated, l.mode, t.kind = true, modeNone, tokEnd
 			}
 			return false
 		}
@@ -269,8 +270,8 @@ func partOfName(b []byte, i int) bool {
 	return upper[b[i]] != 0
 }
 
-// line steps over a comment up to the end of its line. What follows a lone
-// carriage return may or may not be part of it for a server.
+// line skips a line comment. Text after a lone carriage return is ambiguous,
+// because a server may or may not end the comment there.
 func (l *lexer) line() bool {
 	b := l.b
 	for i := l.pos; i+1 < len(b); i += 2 {
@@ -282,7 +283,7 @@ func (l *lexer) line() bool {
 		case b[i+1] == 0 && c == '\r':
 			l.cr = true
 		case l.cr && !tds.IsSpace(unit(b, i)):
-			l.odd = true
+			l.ambiguous = true
 		}
 	}
 	l.pos = len(b)
@@ -292,7 +293,7 @@ func (l *lexer) line() bool {
 	return false
 }
 
-// comment steps over the rest of a comment; comments nest.
+// comment skips the rest of a block comment. Such comments nest.
 func (l *lexer) comment(t *token) bool {
 	b := l.b
 	i := l.pos
@@ -324,7 +325,7 @@ func (l *lexer) comment(t *token) bool {
 	}
 	l.pos = i
 	if l.final {
-		l.pos, l.broken, l.mode = len(b), true, modeNone
+		l.pos, l.unterminated, l.mode = len(b), true, modeNone
 		return false
 	}
 	t.kind = tokCut

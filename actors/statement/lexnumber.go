@@ -1,6 +1,6 @@
 package statement
 
-// number reads a number, as long as it may be, or a binary constant.
+// number reads the longest possible number, or a binary constant.
 func (l *lexer) number(t *token) {
 	b := l.b
 	start := l.pos
@@ -25,7 +25,7 @@ func (l *lexer) number(t *token) {
 				i = k
 			case j+1 < len(b) && partOfName(b, j) || j > i+2:
 				// 1EXEC: a server may take "1E" for the number.
-				l.odd = true
+				l.ambiguous = true
 			}
 		}
 	}

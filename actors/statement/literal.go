@@ -7,11 +7,12 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// A value of the session context keeps its type, which SESSION_CONTEXT shows. One
-// that no literal has is spelled with the type before it: bigint 5. Types are in
-// lower case, which tells them from N'...'.
+// A session context value keeps its type, which SESSION_CONTEXT exposes. A
+// value whose type has no literal is written with a type prefix, as in "bigint
+// 5". Types are lowercase, which distinguishes them from N'...'.
 
-// literal spells an argument so that it means the same in another batch.
+// literal formats an argument so that it has the same value and type in
+// another batch.
 func (a *argument) literal() (string, bool) {
 	t := &a.value
 	if t.lost || len(t.text) > 2*maxKeys || t.origin == fromUnpadded {
@@ -40,21 +41,21 @@ func (a *argument) literal() (string, bool) {
 	return "", false
 }
 
-// isZero tells that a value is 0, or a bit that is off.
+// isZero reports whether a value is the number or bit 0.
 func (t *token) isZero() bool {
 	return t.kind == tokNumber && is(t.text, "0") || t.kind == tokTyped && t.value() == "bit 0"
 }
 
-// isOne tells that a value is 1, or a bit that is on.
+// isOne reports whether a value is the number or bit 1.
 func (t *token) isOne() bool {
 	return t.kind == tokNumber && is(t.text, "1") || t.kind == tokTyped && t.value() == "bit 1"
 }
 
 func typed(typ, value string) token {
-	return token{kind: tokTyped, text: ascii(typ + " " + value)}
+	return token{kind: tokTyped, text: toUTF16(typ + " " + value)}
 }
 
-// number makes a token of an integer by its size in bytes.
+// number makes a token from an integer, whose size determines its type.
 func number(b []byte) token {
 	switch len(b) {
 	case 1:
@@ -63,7 +64,7 @@ func number(b []byte) token {
 		return typed("smallint", itoa(int64(int16(binary.LittleEndian.Uint16(b)))))
 	case 4:
 		if n := int64(int32(binary.LittleEndian.Uint32(b))); n >= 0 {
-			return token{kind: tokNumber, text: ascii(itoa(n))}
+			return token{kind: tokNumber, text: toUTF16(itoa(n))}
 		} else {
 			return typed("int", itoa(n))
 		}
@@ -83,8 +84,8 @@ func guid(b []byte) token {
 	return typed("uniqueidentifier", fmt.Sprintf("'%08X-%04X-%04X-%X-%X'", le.Uint32(b), le.Uint16(b[4:]), le.Uint16(b[6:]), b[8:10], b[10:]))
 }
 
-// variant makes a token of a sql_variant, after its length: the type, the size
-// of what describes it, that, the value.
+// variant makes a token from a sql_variant without its length prefix: the base
+// type, the size of the properties, the properties and the value.
 func variant(b []byte) token {
 	if len(b) < 2 || len(b) < 2+int(b[1]) {
 		return token{}

@@ -7,15 +7,16 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// origin is what a token's kind and text do not show of its value.
+// origin records where a token's value came from, which its kind and text do
+// not show.
 type origin uint8
 
 const (
 	fromText     origin = iota // a literal of SQL text
-	fromMoney                  // a literal with a currency sign, which its text lacks
-	fromValue                  // a parameter or a column: no character of it is an escape
-	fromFixed                  // the same of type char, nchar or binary, at its full length
-	fromUnpadded               // the same, shorter than its type: the server pads it
+	fromMoney                  // a money literal; the token's text omits the currency sign
+	fromValue                  // a parameter or column value, which has no escapes
+	fromFixed                  // such a value of type char, nchar or binary, at its full length
+	fromUnpadded               // such a value that is shorter than its type, so the server pads it
 )
 
 // originOf is the origin of a string or binary value of size bytes.
@@ -36,8 +37,8 @@ func hasContinuation(s string) bool {
 	return strings.Contains(s, "\\\n") || strings.Contains(s, "\\\r")
 }
 
-// verbatim reports whether s means itself between quotes or brackets on every
-// server. U+FFFD may stand for an unpaired surrogate, see tds.DecodeUTF16.
+// verbatim reports whether every server reads s unchanged between quotes or
+// brackets. U+FFFD may stand for an unpaired surrogate; see tds.DecodeUTF16.
 func verbatim(s string) bool {
 	for i := range len(s) {
 		if c := s[i]; c == 0 || c == '\\' || c >= utf8.RuneSelf {
@@ -47,8 +48,8 @@ func verbatim(s string) bool {
 	return true
 }
 
-// stringLiteral spells a string so that it has the same type and bytes in another
-// batch. It returns false if the bytes are not known.
+// stringLiteral formats a string so that it has the same type and bytes in
+// another batch. It returns false if the bytes are unknown.
 func (t *token) stringLiteral() (string, bool) {
 	s := t.value()
 	open, typ := "'", "varchar"
@@ -67,7 +68,7 @@ func (t *token) stringLiteral() (string, bool) {
 	case !hasContinuation(s):
 		return quote(open, s), true
 	}
-	// A backslash that ends a literal continues no line.
+	// A backslash at the end of a literal is not a line continuation.
 	split := strings.NewReplacer("\\\n", "\\' + "+open+"\n", "\\\r", "\\' + "+open+"\r")
 	return typ + "(" + itoa(int64(units)) + ") " + split.Replace(quote(open, s)), true
 }

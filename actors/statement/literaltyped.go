@@ -11,8 +11,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// typedToken makes a token of a value of the types that no plain literal has,
-// after its length: MS-TDS 2.2.5.5.1. What it does not know is of no kind.
+// typedToken makes a token from a value whose type has no plain literal
+// (MS-TDS 2.2.5.5.1). b has no length prefix. An unsupported value gives the
+// zero token.
 func typedToken(t tds.TypeInfo, b []byte) token {
 	le := binary.LittleEndian
 	switch t.ID {
@@ -40,17 +41,17 @@ func typedToken(t tds.TypeInfo, b []byte) token {
 		case 4:
 			at := begin.AddDate(0, 0, int(le.Uint16(b))).Add(time.Duration(le.Uint16(b[2:])) * time.Minute)
 			return typed("smalldatetime", at.Format("'2006-01-02T15:04:05'"))
-		case 8: // in units of 1/300 s, which three digits tell apart
+		case 8: // the time is in units of 1/300 s, which three digits represent uniquely
 			at := begin.AddDate(0, 0, int(int32(le.Uint32(b)))).Add(time.Duration((int64(le.Uint32(b[4:]))*10+1)/3) * time.Millisecond)
 			return typed("datetime", at.Format("'2006-01-02T15:04:05.000'"))
 		}
 	case tds.TypeDateN, tds.TypeTimeN, tds.TypeDateTime2N, tds.TypeDateTimeOffset:
-		return dated(t, b)
+		return dateTimeToken(t, b)
 	}
 	return token{}
 }
 
-// float spells all digits that tell one value from the next.
+// float makes a token with enough digits to round-trip the value.
 func float(typ string, f float64) token {
 	if math.IsNaN(f) || math.IsInf(f, 0) {
 		return token{}
@@ -58,7 +59,7 @@ func float(typ string, f float64) token {
 	return typed(typ, strconv.FormatFloat(f, 'e', 16, 64))
 }
 
-// decimal makes a token of a sign and a number of 4 to 16 bytes.
+// decimal makes a token from a sign byte and a magnitude of 4 to 16 bytes.
 func decimal(typ string, t tds.TypeInfo, b []byte) token {
 	if len(b) < 5 || len(b) > 17 || t.Precision == 0 || t.Precision > 38 || t.Scale > t.Precision {
 		return token{}
@@ -75,7 +76,7 @@ func decimal(typ string, t tds.TypeInfo, b []byte) token {
 	return typed(fmt.Sprintf("%s(%d,%d)", typ, t.Precision, t.Scale), scaled(n, int(t.Scale)))
 }
 
-// scaled spells n / 10^scale.
+// scaled formats n / 10^scale.
 func scaled(n *big.Int, scale int) string {
 	sign, digits := "", new(big.Int).Abs(n).String()
 	if n.Sign() < 0 {
@@ -91,12 +92,12 @@ func scaled(n *big.Int, scale int) string {
 	return sign + digits[:at] + "." + digits[at:]
 }
 
-// clockSize is how many bytes the time of a day takes, by its scale.
+// clockSize is the size of a time of day in bytes, by scale.
 var clockSize = [...]int{3, 3, 3, 4, 4, 5, 5, 5}
 
-// dated makes a token of the types that count days from the year 1 and parts of
-// a second from midnight.
-func dated(t tds.TypeInfo, b []byte) token {
+// dateTimeToken makes a token from a date, time, datetime2 or datetimeoffset
+// value.
+func dateTimeToken(t tds.TypeInfo, b []byte) token {
 	if t.Scale > 7 {
 		return token{}
 	}
@@ -125,7 +126,7 @@ func dated(t tds.TypeInfo, b []byte) token {
 	for range t.Scale {
 		part /= 10
 	}
-	at = at.AddDate(0, 0, int(little(b[clock:clock+day]))).Add(time.Duration(little(b[:clock])) * part)
+	at = at.AddDate(0, 0, int(littleEndian(b[clock:clock+day]))).Add(time.Duration(littleEndian(b[:clock])) * part)
 	if zone > 0 {
 		offset := int(int16(binary.LittleEndian.Uint16(b[clock+day:])))
 		at, format = at.In(time.FixedZone("", offset*60)), format+"-07:00"
@@ -133,8 +134,8 @@ func dated(t tds.TypeInfo, b []byte) token {
 	return typed(typ, "'"+at.Format(format)+"'")
 }
 
-// little is a number of a few bytes in little-endian order.
-func little(b []byte) (n uint64) {
+// littleEndian decodes an unsigned integer of up to 8 bytes.
+func littleEndian(b []byte) (n uint64) {
 	for i, c := range b {
 		n |= uint64(c) << (8 * i)
 	}

@@ -2,10 +2,10 @@ package statement
 
 import "strings"
 
-// statusTest is what a condition on the return status of sp_getapplock says: a
-// negative status means that the lock was not granted.
+// statusTest is what a condition implies about the return status of
+// sp_getapplock. A negative status means that the lock was not granted.
 type statusTest struct {
-	lock int // as in its event; 0: the condition is about something else
+	lock int // event.lock of the call; 0 if the condition tests something else
 	held bool
 }
 
@@ -16,12 +16,13 @@ func (t statusTest) refused(e *event) bool { return t.lock != 0 && t.lock == e.l
 type lockStatus struct {
 	statusVariable string
 	statusLock     int
-	nextTest       statusTest // of the next statement or block
-	test           statusTest // of the statement that is being read
-	lastTest       statusTest // of the statement or block before, for ELSE
+	nextTest       statusTest // guards the next statement or block
+	test           statusTest // guards the current statement
+	lastTest       statusTest // guarded the previous statement or block; used by ELSE
 }
 
-// keepsStatus notes EXEC @status = sp_getapplock, whose event is the last.
+// keepsStatus records EXEC @status = sp_getapplock, whose event must be the
+// latest.
 func (r *reader) keepsStatus() {
 	if r.stmt == kwExec && assigns(r.toks[:r.n]) == 2 && !r.guarded {
 		r.statusVariable, r.statusLock = r.toks[0].value(), r.statements+1
@@ -38,7 +39,7 @@ func (r *reader) testsStatus() {
 	if len(toks) > 2 && toks[0].is('(') && skipGroup(toks) == len(toks) {
 		toks = inside(toks)
 	}
-	if !r.followsLock() || r.over || len(toks) < 3 || !equalFold(toks[0].value(), r.statusVariable) {
+	if !r.followsLock() || r.truncated || len(toks) < 3 || !equalFold(toks[0].value(), r.statusVariable) {
 		return
 	}
 	var condition strings.Builder

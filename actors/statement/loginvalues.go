@@ -59,7 +59,8 @@ func (m *Module) LoginValues() LoginValues { return m.login }
 // UsesHostName reports whether the module has the effect of that name.
 func (m *Module) UsesHostName() bool { return m.effects&UsesHostName != 0 }
 
-// WithLoginValues returns n for a database in which modules or column defaults use these values too.
+// WithLoginValues returns a copy of n that also records these values as used
+// by modules or column defaults.
 func (n *Names) WithLoginValues(used LoginValues) *Names {
 	with := *n
 	with.login |= used
@@ -80,7 +81,8 @@ func (n *Names) LoginValues() LoginValues {
 // CallsHostName reports whether LoginValues has LoginHostName.
 func (n *Names) CallsHostName() bool { return n.LoginValues()&LoginHostName != 0 }
 
-// followLoginValues looks for calls of loginFunctions. Without parentheses, such a name is a column's.
+// followLoginValues looks for calls of loginFunctions. Without parentheses,
+// such a name is a column.
 func (r *reader) followLoginValues(t *token) {
 	if r.loginFunction != 0 && t.is('(') && !r.body {
 		r.useLoginValues(r.loginFunction)

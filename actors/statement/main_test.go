@@ -28,7 +28,7 @@ func told(v *Verdict, effects Effects) string {
 	} else if sql != "" {
 		out = append(out, strings.ReplaceAll(sql, "\n", "; "))
 	}
-	st := State{Settings: v.firstly}
+	st := State{Settings: v.initial}
 	st.Apply(v, Outcome{})
 	for _, p := range st.Pins() {
 		if p.Reason == SetOption && unknown != 0 && hasNamed(unknown, p.Name) {

@@ -2,12 +2,12 @@ package statement
 
 import "sluice.internal/sluice.git/tds"
 
-// ApplyManager applies what a request to the transaction manager did.
+// ApplyManager applies the effects of a transaction manager request.
 func (st *State) ApplyManager(m *tds.TransMgr, o Outcome) {
 	switch m.Type {
 	case tds.TMBegin, tds.TMCommit, tds.TMRollback, tds.TMSave:
 	case tds.TMGetDTCAddress:
-		return // it tells where the coordinator is
+		return // it only returns the coordinator's address
 	default:
 		if none := len(m.Payload) == 2 && m.Payload[0]|m.Payload[1] == 0; m.Type == tds.TMPropagate && none && !o.Errors {
 			st.Release(DTC, "") // enlisted in no transaction

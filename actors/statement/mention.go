@@ -7,15 +7,15 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// seen is what a text names, as far as that matters to triggers.
-type seen struct {
+// mentions tracks the names and statements of a text that matter for triggers.
+type mentions struct {
 	writes  bool // it has INSERT, UPDATE, DELETE or MERGE
-	defines bool // stored code, or a name for it, is made, changed or dropped
-	ddl     bool // CREATE, ALTER or DROP of something whose name comes
-	drops   bool // DROP, of a list of names
+	defines bool // it creates, alters or drops a module or synonym
+	ddl     bool // a CREATE, ALTER or DROP is open, and no #name has followed yet
+	drops   bool // the statement is a DROP, which may list several names
 	begun   bool // a token was read
-	fired   bool // some of touched may have triggers, or a name depends on the backend
-	lost    bool // a table is named whose database is not known, or that touched has no room for
+	fired   bool // a touched table may have triggers, or a name depends on the backend
+	lost    bool // a table's database is unknown, or touched is full
 	uses    bool // it has USE
 	touched []ObjectName
 
@@ -23,12 +23,12 @@ type seen struct {
 	name     dottedName
 }
 
-// dottedName is the name that is being read. It keeps copies, because the next token
-// may come with another part of the text.
+// dottedName is the multi-part name that is being read. It copies its parts,
+// because the next token may come from another buffer.
 type dottedName struct {
-	parts int  // so far, with those that are left out; 0: no name is being read
-	dot   bool // the last token was one
-	table bool // it stands where a table can
+	parts int  // parts so far, including omitted ones; 0 between names
+	dot   bool // the last token was a dot
+	table bool // the name is in a table position
 	size  [3]uint16
 	text  [3][2 * maxSysname]byte
 }
@@ -47,15 +47,16 @@ func (n *dottedName) add(text []byte) {
 	n.parts++
 }
 
-// maxTouched is how many tables a text may name that matter. Past it, the text is
-// taken to write every table of their databases, of which there may be as many again.
+// maxTouched limits the tables that are tracked for one text. Beyond it, the
+// text is assumed to write every table of their databases, for up to as many
+// databases.
 const maxTouched = 64
 
-// mention looks at a token for the name of something with triggers. Any word can be
-// such a name: few keywords are reserved.
+// mention checks whether a token names an object with triggers. Any word can
+// be such a name, because few keywords are reserved.
 func (r *reader) mention(t *token) {
-	s, n := &r.seen, &r.seen.name
-	r.fires(t)
+	s, n := &r.mentions, &r.mentions.name
+	r.noteDDL(t)
 	if !s.begun { // MayWrite's text may be a name alone
 		s.begun, s.position.next = true, s.writes
 	}
@@ -78,7 +79,7 @@ func (r *reader) mention(t *token) {
 		s.position.next = false
 	default:
 		r.endName()
-		r.notice(t)
+		r.noteWriteOrDefinition(t)
 		if n.table = s.position.step(t); !t.isName() {
 			return
 		}
@@ -94,14 +95,16 @@ func (r *reader) mention(t *token) {
 	if t.doubled {
 		text = tds.AppendUTF16(nil, t.value())
 	}
-	// Outside the positions of tables a known name still counts, in case they are misjudged.
+	// A known name also counts outside a table position, in case the position
+	// was misidentified.
 	if !n.table && names != nil && names.has(text) {
 		r.touchHere(n.part(n.parts-1), text)
 	}
 	n.add(text)
 }
 
-// continuesName reports whether a token of dynamic SQL is an unknown rest of the word before it.
+// continuesName reports whether a token of dynamic SQL is a hole that
+// continues the preceding word.
 func (r *reader) continuesName(t *token) bool {
 	_, joined, ok := holeAt(t.text)
 	return ok && joined && r.tracer != nil && t.kind == tokWord
@@ -111,9 +114,9 @@ func startsWrite(k keyword) bool {
 	return k == kwInsert || k == kwUpdate || k == kwDelete || k == kwMerge
 }
 
-// notice looks for words that write, or that change stored code.
-func (r *reader) notice(t *token) {
-	s := &r.seen
+// noteWriteOrDefinition looks for words that write, or that change stored code.
+func (r *reader) noteWriteOrDefinition(t *token) {
+	s := &r.mentions
 	if (r.prev == kwCreate || r.prev == kwAlter) && (t.kw == kwProcedure || is(t.text, "SYNONYM")) {
 		r.v.Effects |= createsCode
 	}
@@ -122,7 +125,7 @@ func (r *reader) notice(t *token) {
 		s.writes = true
 	case t.kw == kwUse && s.position.depth == 0:
 		s.uses = true
-		s.lost = s.lost || s.writes && (r.again || r.blockLoops()) // earlier writes run again in that database
+		s.lost = s.lost || s.writes && (r.loopNext || r.blockLoops()) // earlier writes run again in that database
 	case t.kw == kwProcedure, t.kw == kwFunction, t.kw == kwTrigger, t.kw == kwView:
 		if defining(r.prev) {
 			s.defines = true
@@ -136,7 +139,7 @@ func (r *reader) notice(t *token) {
 // endName handles a complete name in the position of a table. Four parts name a table
 // on another server, whose triggers run in a session there.
 func (r *reader) endName() {
-	n := &r.seen.name
+	n := &r.mentions.name
 	parts, table := n.parts, n.table
 	n.parts, n.dot, n.table = 0, false, false
 	r.v.namesObjects = r.v.namesObjects || !table && parts > 1 // perhaps a function
@@ -153,7 +156,7 @@ func (r *reader) endName() {
 		o.Database, known = r.database()
 	}
 	if !known {
-		r.seen.lost = true
+		r.mentions.lost = true
 		return
 	}
 	if r.holeIn(o.Schema) || len(o.Schema) == 0 && r.holeIn(o.Name) {
@@ -167,7 +170,8 @@ func (r *reader) endName() {
 	}
 }
 
-// touchHere notes a name of the database that the text began in, if it is still there.
+// touchHere records a name in the text's initial database, unless a USE has
+// left that database.
 func (r *reader) touchHere(schema, name []byte) {
 	if r.holeIn(schema) {
 		schema = []byte(anyName)
@@ -177,9 +181,9 @@ func (r *reader) touchHere(schema, name []byte) {
 	}
 }
 
-// touch notes a table that the text may write.
+// touch records a table that the text may write.
 func (r *reader) touch(n ObjectName) {
-	s := &r.seen
+	s := &r.mentions
 	if _, never := r.j.Code.(Unread); never {
 		return
 	}
@@ -207,10 +211,10 @@ func (r *reader) touch(n ObjectName) {
 	s.touched = append(s.touched, ObjectName{bytes.Clone(n.Database), bytes.Clone(n.Schema), bytes.Clone(n.Name)})
 }
 
-// fires looks for statements that may set off triggers of DDL, which are not
-// read. Temporary tables have none.
-func (r *reader) fires(t *token) {
-	s := &r.seen
+// noteDDL looks for statements that may fire DDL triggers, which are not
+// analyzed. Temporary tables fire none.
+func (r *reader) noteDDL(t *token) {
+	s := &r.mentions
 	switch {
 	case t.kw == kwIf && s.ddl: // DROP TABLE IF EXISTS
 	case t.kw > noKeyword && t.kw < lastStarter:
@@ -226,13 +230,13 @@ func (r *reader) fires(t *token) {
 		s.ddl = true
 	case s.ddl && t.isName() && t.begins("#"):
 		s.ddl = false
-	case s.ddl && t.isName() && s.name.dot && s.name.parts == 2: // the last of three parts
+	case s.ddl && t.isName() && s.name.dot && s.name.parts == 2: // the last part of a three-part name
 		r.noteChange(s.name.part(0), !r.holeIn(s.name.part(0)))
 	}
 }
 
-// changesCatalog notes what may set off a trigger of DDL. Without a Code all that
-// is not seen is trusted, or pins.
+// changesCatalog records a statement that may fire a DDL trigger. It does
+// nothing without a Code, since unseen code is then either trusted or pins.
 func (r *reader) changesCatalog() {
 	if r.j.Code != nil {
 		r.v.Effects |= Private
@@ -248,14 +252,14 @@ func defining(k keyword) bool {
 	return false
 }
 
-// settle judges, at the end of a text, what it may have run besides: triggers
-// of what it names if it writes, and dynamic SQL.
-func (r *reader) settle() {
+// analyzeIndirect runs at the end of a text. It analyzes the text's dynamic
+// SQL and, if the text writes, the triggers of the tables that it names.
+func (r *reader) analyzeIndirect() {
 	if r.j.Code == nil {
 		return
 	}
 	r.endName()
-	s := &r.seen
+	s := &r.mentions
 	r.v.defines = r.v.defines || s.defines
 	if s.ddl {
 		r.changesCatalog()
@@ -268,16 +272,16 @@ func (r *reader) settle() {
 		r.unknownCode("triggers of tables that are not known")
 	}
 	if s.writes && len(s.touched) > 0 {
-		r.cond = true // it may be named only
+		r.cond = true // the table may be named without being written
 		s.fired = true
 		for _, n := range s.touched {
-			r.runs(r.j.Code.Triggers(n), n, true)
+			r.applyModule(r.j.Code.Triggers(n), n, true)
 		}
 	}
 	s.touched = nil
-	if r.makes {
-		r.makes, r.generatedIn = false, 0 // it may have run before any INSERT
-		r.pieces()
+	if r.runsDynamic {
+		r.runsDynamic, r.generatedIn = false, 0 // it may have run before any INSERT
+		r.analyzeDynamicSQL()
 	}
 	if both := createsCode | callsMissing; r.v.Effects&both == both && !r.body {
 		r.unknownCode("a procedure that is created and called at once")

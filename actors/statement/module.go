@@ -6,8 +6,8 @@ import (
 	"unsafe"
 )
 
-// maxChanges is how many pieces of session state one module may leave. Past it,
-// the module pins its callers as UnseenCode.
+// maxChanges limits the pieces of session state that one module may leave.
+// Beyond it, the module pins its callers as UnseenCode.
 const maxChanges = 64
 
 // Module is the net effect of stored code on the session that runs it. It is
@@ -15,7 +15,7 @@ const maxChanges = 64
 type Module struct {
 	effects Effects
 	changes []change
-	context Settings // CONTEXT_INFO alone; see sets
+	context Settings // holds only CONTEXT_INFO; valid if sets is true
 	sets    bool     // it sets CONTEXT_INFO
 	unread  []Reference
 	defines bool // see Defines
@@ -59,10 +59,10 @@ func (m *Module) Size() int {
 // Nothing is a module that changes nothing.
 func Nothing() *Module { return new(Module) }
 
-// Unreadable is a module whose text the server does not show. It pins any
-// client that runs it; name says what it is, and how to avoid the pin.
+// Unreadable is a module whose definition the server does not show. It pins
+// any client that runs it. name describes the module and how to avoid the pin.
 func Unreadable(name string) *Module {
-	unseen := change{stateKey: stateKey{UnseenCode, known(name)}, holds: 1, elsewhere: true}
+	unseen := change{stateKey: stateKey{UnseenCode, truncateName(name)}, holds: 1, elsewhere: true}
 	return &Module{effects: Identity | Writes | Remembered, changes: []change{unseen}}
 }
 
@@ -83,11 +83,11 @@ func Join(a, b *Module) *Module {
 	}
 	var s summary
 	for _, c := range slices.Concat(a.changes, b.changes) {
-		j := s.of(c.stateKey)
+		j := s.changeFor(c.stateKey)
 		j.mayEnd, j.all, j.anyCase = j.mayEnd || c.mayEnd || c.ends > 0, j.all || c.all, j.anyCase || c.anyCase
 		j.transient, j.elsewhere = j.transient || c.transient, j.elsewhere || c.elsewhere
 		if c.holds > 0 {
-			j.holds, j.cond, j.endless = 1, true, true
+			j.holds, j.cond, j.uncounted = 1, true, true
 		}
 	}
 	m.changes = s.changes
@@ -101,7 +101,7 @@ func (m *Module) normalized() *Module {
 		m.unread = m.unread[:maxUnread]
 		m.changes = append(m.changes, Unreadable("more calls than are tracked").changes...)
 	}
-	// One piece of unknown code pins as well as many.
+	// One pin for unknown code is enough.
 	unseen := func(c *change) bool { return c.reason == UnseenCode && c.name != overBudget }
 	first := -1
 	for i := range m.changes {
@@ -119,14 +119,14 @@ func (m *Module) normalized() *Module {
 	return m
 }
 
-// saturated limits the counts of a change, and clears what does not matter to it.
+// saturated limits the counts of a change and clears its irrelevant fields.
 func (c change) saturated() change {
 	switch {
 	case !c.reason.counted():
-		c.holds, c.endless = min(c.holds, 1), false
+		c.holds, c.uncounted = min(c.holds, 1), false
 		c.mayEnd = c.mayEnd && c.ends == 0
-	case c.holds > maxCount || c.endless:
-		c.holds, c.endless = 1, true
+	case c.holds > maxCount || c.uncounted:
+		c.holds, c.uncounted = 1, true
 	}
 	if c.ends > maxCount {
 		c.ends, c.mayEnd = maxCount, true
@@ -161,9 +161,9 @@ func (r *reader) module() *Module {
 	return m.normalized()
 }
 
-// runs applies what stored code does at the place of its call. m is nil if the code
-// was not read yet.
-func (r *reader) runs(m *Module, n ObjectName, triggers bool) {
+// applyModule applies the effects of stored code at its call site. m is nil if
+// the code has not been read yet.
+func (r *reader) applyModule(m *Module, n ObjectName, triggers bool) {
 	if m == nil {
 		r.notRead(n, triggers)
 		return
@@ -176,7 +176,7 @@ func (r *reader) runs(m *Module, n ObjectName, triggers bool) {
 	r.v.login |= m.login
 	r.v.Effects |= m.effects &^ (NeedsEarlier | MayNeedIdentity)
 	for i := range m.unread {
-		r.unknownCode(known(m.unread[i].Name))
+		r.unknownCode(truncateName(m.unread[i].Name))
 	}
 	expand(m.changes, func(e event) {
 		if e.kind == pinEnded || e.kind == pinsAllEnded {
@@ -187,13 +187,13 @@ func (r *reader) runs(m *Module, n ObjectName, triggers bool) {
 			e.kind = pinMayHaveEnded
 		}
 		e.here = e.here && r.runsHere(n) && !systemPrefix(n.Name)
-		e.endless = e.endless || triggers // once per statement that writes
+		e.uncounted = e.uncounted || triggers // once per statement that writes
 		r.event(e)
 	})
 	if m.sets {
 		next := r.v.Settings
 		next.contextInfo = m.context.contextInfo
 		next.unknown = next.unknown&^(1<<ContextInfo) | m.context.unknown
-		r.assign(&next, r.cond || r.dry() != 0)
+		r.assign(&next, r.cond || r.noExecOptions() != 0)
 	}
 }

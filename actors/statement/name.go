@@ -6,8 +6,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// maxName is the longest name or resource that is told apart, in UTF-16 units:
-// that of an application lock. Servers cut longer ones too.
+// maxName is the significant length of a name or resource, in UTF-16 units. It
+// is the limit for an application lock, and servers truncate longer names too.
 const maxName = 255
 
 // isName reports whether a token can be a name, or a part of one.
@@ -20,7 +20,7 @@ func (t *token) isText() bool { return t.kind == tokString || t.kind == tokDoubl
 
 func (t *token) is(punct byte) bool { return t.kind == tokPunct && t.punct == punct }
 
-// value is what a name or string stands for; "" if the text was not kept.
+// value returns the unescaped name or string, or "" if the text was not kept.
 func (t *token) value() string {
 	s := tds.DecodeUTF16(t.text)
 	if !t.doubled {
@@ -35,7 +35,7 @@ func (t *token) value() string {
 	return strings.ReplaceAll(s, "''", "'")
 }
 
-// valueOr is value, or known without taking memory if they are the same.
+// valueOr is value, but returns known without allocating if the two are equal.
 func (t *token) valueOr(known string) string {
 	if len(t.text) != 2*len(known) || t.doubled {
 		return t.value()
@@ -61,8 +61,8 @@ func (t *token) begins(s string) bool {
 	return true
 }
 
-// known cuts a name to the length that counts.
-func known(s string) string {
+// truncateName truncates a name to maxName.
+func truncateName(s string) string {
 	if len(s) <= maxName {
 		return s
 	}
@@ -78,11 +78,11 @@ func known(s string) string {
 	return s
 }
 
-// name is a name of several parts at the start of some tokens.
+// name is a parsed multi-part name.
 type name struct {
 	parts [4]*token // nil where a part is left out, as in tempdb..t
 	n     int
-	size  int // tokens read
+	size  int // number of tokens consumed
 }
 
 // last is the last part, nil if there is no name.
@@ -118,8 +118,8 @@ func parseName(toks []token) (n name) {
 	return n
 }
 
-// lastPart is the last part of a procedure's name as RPC requests carry it:
-// [db].dbo.[name];1.
+// lastPart returns the last part of a procedure name in an RPC request, such
+// as [db].dbo.[name];1.
 func lastPart(s string) string {
 	b := tds.AppendUTF16(make([]byte, 0, 2*len(s)), s)
 	l := lexer{b: b, final: true}

@@ -8,9 +8,10 @@ const AnyName = "*"
 // anyName is AnyName in UTF-16LE.
 const anyName = AnyName + "\x00"
 
-// Names are the objects of one database at which a write may run code: tables with
-// triggers, and what may lead to them (views, synonyms, tables whose changes
-// cascade). It may have false positives, but no false negatives. It is immutable.
+// Names is the set of a database's objects for which a write may run code:
+// tables with triggers, and the views, synonyms and cascading tables that may
+// lead to them. It may have false positives, but no false negatives. It is
+// immutable.
 type Names struct {
 	objects  map[uint32]struct{}
 	partial  bool
@@ -20,18 +21,18 @@ type Names struct {
 	login LoginValues
 }
 
-// NewNames makes Names of the names of objects. The second list, once that of other
-// databases, is ignored.
+// NewNames returns the set of the given objects. The second argument is
+// ignored.
 func NewNames(objects, _ []string) *Names {
 	n := &Names{objects: map[uint32]struct{}{}}
 	for _, s := range objects {
-		n.objects[folded(tds.AppendUTF16(nil, s))] = struct{}{}
+		n.objects[foldedHash(tds.AppendUTF16(nil, s))] = struct{}{}
 	}
 	return n
 }
 
-// Partial returns n as names that are not all there are: a login does not see the
-// objects on which it has no permission, though its writes may reach them.
+// Partial returns a copy of n that is marked incomplete. A login does not see
+// objects on which it has no permission, although its writes may reach them.
 func (n *Names) Partial() *Names {
 	with := *n
 	with.partial = true
@@ -51,16 +52,16 @@ func (n *Names) Has(name []byte) bool {
 }
 
 func (n *Names) has(name []byte) bool {
-	_, ok := n.objects[folded(name)]
+	_, ok := n.objects[foldedHash(name)]
 	return ok
 }
 
 // Size is the approximate memory that the names hold, in bytes.
 func (n *Names) Size() int { return 128 + 16*(len(n.objects)+len(n.uses)) }
 
-// folded is a hash of a name that ignores case and trailing spaces, and takes all
-// letters outside ASCII for the same.
-func folded(name []byte) uint32 {
+// foldedHash hashes a name. It ignores case and trailing spaces, and treats
+// all non-ASCII characters as equal.
+func foldedHash(name []byte) uint32 {
 	for n := len(name); n >= 2 && name[n-2] == ' ' && name[n-1] == 0; n -= 2 {
 		name = name[:n-2]
 	}

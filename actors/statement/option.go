@@ -1,11 +1,11 @@
 package statement
 
-// Option is something of a session that SET, USE and their like change.
+// Option is a session setting that SET, USE or a similar statement changes.
 type Option uint8
 
-// Options. Those up to ResultSetCaching are ON or OFF and followed; those
-// up to OtherOption are OFF at login and, but for restoredExtras, pin while they
-// are anything else; the rest have values and are followed.
+// The options up to ResultSetCaching are ON/OFF flags that are tracked. Those
+// up to OtherOption are OFF at login and, except for restoredExtras, pin
+// unless they are OFF. The rest have values and are tracked.
 const (
 	AnsiNulls Option = iota
 	AnsiPadding
@@ -21,7 +21,7 @@ const (
 	NoCount
 	XactAbort
 	ImplicitTransactions
-	RemoteProcTransactions // no function tells this one, nor the next
+	RemoteProcTransactions // no function reports this option or the next
 	ResultSetCaching
 
 	ForcePlan
@@ -87,15 +87,15 @@ const (
 	unfollowedOptions         = offAtLogin &^ restoredExtras
 	allOptions        Options = 1<<optionCount - 1
 
-	// restoredExtras are OFF at login and restored like other flags: statements still
-	// run under them and return no result sets besides their own.
+	// restoredExtras are OFF at login and are restored like other flags,
+	// because statements still run under them and return no extra result sets.
 	restoredExtras Options = 1<<ForcePlan | 1<<NoBrowsetable | 1<<StatisticsIO | 1<<StatisticsTime
 
 	// ansiDefaults are what SET ANSI_DEFAULTS stands for.
 	ansiDefaults = 1<<AnsiNulls | 1<<AnsiPadding | 1<<AnsiWarnings | 1<<QuotedIdentifier | 1<<CursorCloseOnCommit |
 		1<<AnsiNullDfltOn | 1<<ImplicitTransactions
-	// withoutRun are the options under which statements are not executed.
-	withoutRun = 1<<FmtOnly | 1<<NoExec | 1<<ParseOnly | 1<<ShowplanAll | 1<<ShowplanText | 1<<ShowplanXML
+	// noExecMask are the options under which statements are not executed.
+	noExecMask = 1<<FmtOnly | 1<<NoExec | 1<<ParseOnly | 1<<ShowplanAll | 1<<ShowplanText | 1<<ShowplanXML
 )
 
 // Has reports whether o is in the set.

@@ -36,7 +36,7 @@ func declaredType(declaration []byte, name string) string {
 		}
 		typ += ")"
 	case t.is('.'):
-		return "" // a type of the user's
+		return "" // a user-defined type
 	}
 	switch typ = strings.ToLower(typ); typ {
 	case "sysname":
@@ -47,8 +47,8 @@ func declaredType(declaration []byte, name string) string {
 	return typ
 }
 
-// as returns the value of a parameter as a variable of a type has it. Where the
-// conversion may change the value, it returns a token of no kind.
+// as converts a parameter's value to a declared type. It returns the zero
+// token if the conversion may change the value.
 func (t token) as(typ string) token {
 	base, length, _ := strings.Cut(strings.TrimSuffix(typ, ")"), "(")
 	holds := func(n int, varying, fixed string) bool {

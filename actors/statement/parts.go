@@ -2,12 +2,12 @@ package statement
 
 import "bytes"
 
-// partReader gives a reader its text in parts.
+// partReader feeds a streamed text to a reader.
 type partReader struct {
-	carry []byte // what the parts before left unread
+	carry []byte // the unread end of the previous parts
 }
 
-// read judges the next part, which is not kept.
+// read analyzes the next part and does not retain it.
 func (f *partReader) read(r *reader, part []byte) {
 	if r.log == nil && r.j.Code != nil {
 		r.log = &variableLog{copies: true}
@@ -24,7 +24,8 @@ func (f *partReader) read(r *reader, part []byte) {
 	r.lex.b = nil
 }
 
-// finish judges what is left, with which the text ends, or goes on unseen.
+// finish analyzes the remaining bytes. If complete is false, the text
+// continues unseen.
 func (f *partReader) finish(r *reader, complete bool) {
 	r.lex.b, r.lex.pos, r.lex.final = f.carry[:len(f.carry)&^1], 0, complete
 	r.run()

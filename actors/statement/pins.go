@@ -5,30 +5,30 @@ import "time"
 // Pin is one reason why a client must keep its backend.
 type Pin struct {
 	Reason Reason
-	Name   string // of the table, cursor, lock, option; may be ""
-	Digest string // of the statement that made it
+	Name   string // the table, cursor, lock or option; may be ""
+	Digest string // digest of the statement that created the pin
 	Since  time.Time
 
-	unread  *Reference // the code that this pin stands for until Learn
-	count   int
-	endless bool // made an unknown number of times, so that ends cannot be counted
-	inTran  bool // made in the transaction that is open, with which it is rolled back
-	dropped bool // in a transaction that is still open
-	// mayBeInTran: it was not certainly made outside of transactions.
+	unread    *Reference // the code that this pin stands for until Learn
+	count     int
+	uncounted bool // created an unknown number of times, so releases cannot be counted
+	inTran    bool // created in the open transaction, so a rollback ends it
+	dropped   bool // dropped in a transaction that is still open
+	// mayBeInTran means that the state may have been created in a transaction.
 	mayBeInTran bool
-	uncertain   bool // it may have ended, or never been: worth a question, see Question
-	ended       bool // so the server says
-	asked       bool // for its value, which pins the client still
-	here        bool // a lock that the session's database tells of
+	uncertain   bool // the state may not exist, so Question probes it
+	ended       bool // a probe query showed that the state has ended
+	asked       bool // its value was probed, and the pin remains
+	here        bool // a lock that APPLOCK_MODE can check in the current database
 }
 
-// maxPins bounds what one client can make this node remember.
+// maxPins limits the pins that one client can make the node store.
 const maxPins = 128
 
 // tooManyPins names the pin that stands for those beyond maxPins.
 const tooManyPins = "too many pins"
 
-// Pin adds a pin, or counts one more of it.
+// Pin adds a pin, or increments its count.
 func (st *State) Pin(r Reason, name, digest string, now time.Time) { st.pin(r, name, digest, now) }
 
 func (st *State) pin(r Reason, name, digest string, now time.Time) *Pin {
@@ -38,7 +38,7 @@ func (st *State) pin(r Reason, name, digest string, now time.Time) *Pin {
 		return &st.pins[i]
 	}
 	if len(st.pins) >= maxPins {
-		if name = tooManyPins; !r.survivesReset() { // or else the connection must still be closed
+		if name = tooManyPins; !r.survivesReset() { // keep a reason that requires closing the connection
 			r = NotUnderstood
 		}
 		if i := st.find(r, name, true); i >= 0 {
@@ -49,7 +49,7 @@ func (st *State) pin(r Reason, name, digest string, now time.Time) *Pin {
 	return &st.pins[len(st.pins)-1]
 }
 
-// Release ends a pin by its exact name, such as that of a bulk load that is over.
+// Release ends a pin by its exact name, for example after a bulk load.
 func (st *State) Release(r Reason, name string) {
 	st.release(&event{kind: pinEnded, reason: r, name: name, exact: true})
 }
@@ -66,19 +66,19 @@ func (st *State) release(e *event) {
 	p := &st.pins[i]
 	if p.Reason == AppLock && (p.Name != e.name || e.name == "") {
 		for k := range st.pins {
-			st.pins[k].here = false // only the total is right from now on, not the names
+			st.pins[k].here = false // from now on only the total count is reliable, not the names
 		}
 	}
-	if p.Reason.counted() && (p.endless || p.count > 1) {
+	if p.Reason.counted() && (p.uncounted || p.count > 1) {
 		p.count, p.uncertain = max(p.count-1, 1), true // the count is an upper bound at best
 		return
 	}
 	st.drop(func(q *Pin) bool { return q == p })
 }
 
-// ending returns the index of the pin that an event ends, or -1. Locks are
-// counted together: the server released one that was held, so where the name of
-// either is not known, any of them will do.
+// ending returns the index of the pin that an event ends, or -1. Application
+// locks are counted together. The server released a lock that was held, so if
+// either name is unknown, any such pin will do.
 func (st *State) ending(e *event) int {
 	if i := st.find(e.reason, e.name, e.exact); i >= 0 || e.reason != AppLock {
 		return i
@@ -109,8 +109,9 @@ func (st *State) find(r Reason, name string, exact bool) int {
 	return folded
 }
 
-// TransactionDone settles what was dropped inside a transaction: it comes back
-// on a rollback and is gone once no transaction is open.
+// TransactionDone resolves the pins whose state was dropped inside a
+// transaction. A rollback restores them. Otherwise they end once no
+// transaction is open.
 func (st *State) TransactionDone(rolledBack, stillOpen bool) {
 	for i := range st.pins {
 		p := &st.pins[i]
@@ -125,8 +126,8 @@ func (st *State) TransactionDone(rolledBack, stillOpen bool) {
 	}
 }
 
-// rolledBack notes that the open transaction was rolled back, with all of its levels: what
-// was made in it is gone.
+// rolledBack ends the pins that were created in a transaction that was fully
+// rolled back.
 func (st *State) rolledBack() {
 	st.drop(func(p *Pin) bool { return p.inTran })
 	for i := range st.pins {
@@ -134,13 +135,14 @@ func (st *State) rolledBack() {
 	}
 }
 
-// Silence drops the pins of the reasons, and reports whether there were any.
+// Silence drops the pins with the given reasons, and reports whether there
+// were any.
 func (st *State) Silence(s ReasonSet) bool {
 	return s != 0 && st.drop(func(p *Pin) bool { return s.Has(p.Reason) })
 }
 
-// Lasting reports whether something pins the client that no reset of the
-// connection ends: it must be closed when the client leaves.
+// Lasting reports whether a pin survives a connection reset. The connection
+// must then be closed when the client disconnects.
 func (st *State) Lasting() bool {
 	for i := range st.pins {
 		if st.pins[i].Reason.survivesReset() {
@@ -150,8 +152,8 @@ func (st *State) Lasting() bool {
 	return false
 }
 
-// drop takes out the pins that gone picks, and reports whether there were any. A
-// client without pins holds no memory for them.
+// drop removes the pins for which gone is true, and reports whether there were
+// any. A client without pins keeps no slice.
 func (st *State) drop(gone func(*Pin) bool) bool {
 	kept := 0
 	for i := range st.pins {

@@ -5,16 +5,16 @@ import (
 	"strings"
 )
 
-// procedure is what a system procedure does to a session.
+// procedure classifies a system procedure by its effect on the session.
 type procedure uint8
 
 const (
-	procUser     procedure = iota // not a built-in one: unseen code
-	procHarmless                  // reads, or changes what is not the session's
-	procCatalog                   // changes the catalog, which may set off triggers of DDL
-	procText                      // runs its first text parameter in a scope of its own
-	procPrepare                   // makes a handle; runs the text or not
-	procHandle                    // names a handle
+	procUser     procedure = iota // not a system procedure, so it is unseen code
+	procHarmless                  // changes no session state
+	procCatalog                   // changes the catalog, which may fire DDL triggers
+	procText                      // runs its first text parameter in its own scope
+	procPrepare                   // creates a handle, and may run the text
+	procHandle                    // takes a handle
 	procSetAppRole
 	procUnsetAppRole
 	procSessionContext
@@ -33,8 +33,8 @@ const (
 	procMsdb // harmless if it is the one in msdb
 )
 
-// systemProcedures are known by name, whatever the schema. All sp_ procedures
-// resolve to the system's own before a user's.
+// systemProcedures are matched by name in any schema, because the server
+// resolves an sp_ name to the system procedure first.
 var systemProcedures = map[string]procedure{
 	"sp_executesql": procText,
 	"sp_prepare":    procPrepare, "sp_prepexec": procPrepare, "sp_prepexecrpc": procPrepare, "sp_cursorprepare": procPrepare,
@@ -50,7 +50,7 @@ var systemProcedures = map[string]procedure{
 	"sp_rename": procRename,
 }
 
-// procedureNamed finds what a procedure does by its last name.
+// procedureNamed classifies a procedure by the last part of its name.
 func procedureNamed(name string) procedure {
 	if len(name) < 4 || len(name) > maxProcedureName || !strings.EqualFold(name[:3], "sp_") && !strings.EqualFold(name[:3], "xp_") {
 		return procUser
@@ -62,21 +62,22 @@ func procedureNamed(name string) procedure {
 	return harmlessProcedures[name]
 }
 
-// maxProcedureName is longer than any of a system procedure that is known.
+// maxProcedureName exceeds the length of every known system procedure name.
 const maxProcedureName = 40
 
-// isSystem reports whether a name may be that of a system procedure which is known.
+// isSystem reports whether a name may be that of a known system procedure.
 func (t *token) isSystem() bool {
 	b := t.text
 	return len(b) >= 8 && len(b) <= 2*maxProcedureName && (is(b[:6], "SP_") || is(b[:6], "XP_"))
 }
 
-// argument is one of a procedure call.
+// argument is an argument of a procedure call.
 type argument struct {
-	name  string // with its @; "" if positional
+	name  string // includes the @; "" if positional
 	value token  // a literal, a variable, or tokEnd
 	minus bool
-	// omitted: it is there for its place, and takes its default.
+	// omitted means that the argument only fills its position and takes its
+	// default.
 	omitted bool
 }
 
@@ -94,9 +95,9 @@ var parameterNames = [procMsdb + 1][]string{
 	procCursorWrite:     {"@cursor", "@optype"},
 }
 
-// nameByPlace gives arguments with undocumented names those of their places, as
-// extended procedures ignore names: @readonly is @read_only. It returns false if
-// another argument has that name already.
+// nameByPlace renames arguments with undocumented names by position, because
+// extended procedures ignore names: @readonly works as @read_only. It returns
+// false if another argument already has the resulting name.
 func nameByPlace(args []argument, names []string) bool {
 	for i := range args[:min(len(args), len(names))] {
 		a := &args[i]
@@ -111,7 +112,8 @@ func nameByPlace(args []argument, names []string) bool {
 	return true
 }
 
-// find returns an argument by name, or else by its place; nil if it was left out.
+// find returns an argument by name or else by position, or nil if it was
+// omitted.
 func find(args []argument, name string, place int) *argument {
 	if a := findAny(args, name, place); a != nil && !a.omitted {
 		return a
@@ -144,13 +146,13 @@ func anyNamed(args []argument) bool {
 	return false
 }
 
-// text returns the string an argument is.
+// text returns an argument's value as a string.
 func (a *argument) text() (string, bool) {
 	if a == nil || a.value.lost {
 		return "", false
 	}
 	switch a.value.kind {
-	case tokString, tokDouble, tokWord, tokBracket: // EXEC takes bare words for strings
+	case tokString, tokDouble, tokWord, tokBracket: // EXEC treats bare words as strings
 		if a.value.kw != noKeyword {
 			return "", false
 		}

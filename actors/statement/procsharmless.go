@@ -2,11 +2,11 @@ package statement
 
 import "strings"
 
-// harmlessProcedures are system procedures that read, or change what is not the
-// session's: of the catalog, of cursors and objects, help, the engine's, of
-// security, of linked servers, of the agent. What sp_OACreate makes goes at the
-// end of its batch. Those that may run code of users are not among them, but for
-// triggers of DDL.
+// harmlessProcedures are system procedures that change no session state. They
+// cover the catalog, cursor metadata, OLE objects, help, the engine, security,
+// linked servers and SQL Server Agent. An object from sp_OACreate is destroyed
+// at the end of its batch. None of them runs user code, except for DDL
+// triggers.
 var harmlessProcedures = func() map[string]procedure {
 	all := map[string]procedure{}
 	for _, name := range strings.Fields(harmlessNames) {
@@ -50,8 +50,8 @@ xp_cmdshell xp_create_subdir xp_delete_file xp_dirtree xp_enumerrorlogs xp_enumg
 xp_logevent xp_loginconfig xp_logininfo xp_msver xp_readerrorlog xp_regread xp_sprintf xp_sqlagent_enum_jobs xp_sscanf xp_subdirs
 `
 
-// msdbNames are procedures of Database Mail and the agent. What they are given to
-// run, such as the query of a mail, runs in another session.
+// msdbNames are procedures of Database Mail and SQL Server Agent. Any SQL that
+// they are given, such as a mail's query, runs in another session.
 const msdbNames = `
 sp_send_dbmail sp_notify_operator sp_help_job sp_help_jobactivity sp_help_jobhistory sp_help_jobschedule sp_help_jobstep sp_help_operator
 sp_help_schedule sp_add_job sp_add_jobschedule sp_add_jobserver sp_add_jobstep sp_add_schedule sp_attach_schedule sp_update_job

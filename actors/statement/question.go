@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// Readable reports whether an answer to Question could free the client: all that
-// pins it are options of which ReadBack tells the value, pins that may have
-// ended, and context for ContextQuestion.
+// Readable reports whether probe queries could unpin the client. That requires
+// every pin to be an option that ReadBack reports, state that may have ended,
+// or a value for ContextQuestion.
 func (st *State) Readable() bool {
 	lack := st.Settings.Unfollowed()
-	if lack&^(st.Settings.unknown&(readable|silencing|1<<ContextInfo)) != 0 {
+	if lack&^(st.Settings.unknown&(readable|rowSuppressing|1<<ContextInfo)) != 0 {
 		return false
 	}
 	for i := range st.pins {
@@ -20,25 +20,27 @@ func (st *State) Readable() bool {
 		if p.OfContext() {
 			continue
 		}
-		if p.Reason != SetOption && p.gone() == "" || p.asked {
+		if p.Reason != SetOption && p.endedCondition() == "" || p.asked {
 			return false
 		}
 	}
 	return len(st.pins) > 0
 }
 
-// Question is a batch that asks the server for what Readable says is not known,
-// for Recall; "" if that is nothing, or context only.
+// Question returns a probe query for the unknown options and the uncertain
+// pins. It returns "" if there are none, or if only context values are
+// unknown. Recall reads its result.
 func (st *State) Question() string { return st.question(readable) }
 
-// NarrowQuestion is Question for a server that lacks a part of ReadBack: it names only the
-// options that are not known. RecallNarrow reads its answer.
-func (st *State) NarrowQuestion() string { return st.question(st.lacking()) }
+// NarrowQuestion is Question for a server that does not support all of
+// ReadBack: it selects only the unknown options. RecallNarrow reads its
+// result.
+func (st *State) NarrowQuestion() string { return st.question(st.unknownReadable()) }
 
 func (st *State) question(options Options) string {
 	var ends []string
 	for i := range st.pins {
-		if c := st.pins[i].gone(); c != "" {
+		if c := st.pins[i].endedCondition(); c != "" {
 			ends = append(ends, "CASE WHEN "+c+" THEN 1 ELSE 0 END")
 		}
 	}
@@ -48,7 +50,7 @@ func (st *State) question(options Options) string {
 		}
 		return readBackOf(options)
 	}
-	told := st.findOut() + "SELECT CONCAT(" + strings.Join(ends, ", '|', ") + ", '/'"
+	told := st.probePrelude() + "SELECT CONCAT(" + strings.Join(ends, ", '|', ") + ", '/'"
 	if st.Settings.Unfollowed() == 0 {
 		return told + ")"
 	}
@@ -56,8 +58,9 @@ func (st *State) question(options Options) string {
 }
 
 const (
-	// findIdentityInsert sets @identity to 0 if IDENTITY_INSERT is ON for no table. No
-	// function tells, but the server refuses ON for a second one.
+	// findIdentityInsert sets @identity to 0 if IDENTITY_INSERT is OFF for all
+	// tables. No function reports it, but the server refuses ON for a second
+	// table.
 	findIdentityInsert = `DECLARE @identity int
 CREATE TABLE #sluice_identity (id int IDENTITY)
 BEGIN TRY
@@ -70,8 +73,8 @@ SET @identity = 1
 END CATCH
 DROP TABLE #sluice_identity
 `
-	// findDocuments sets @documents to the number of XML documents, if the login may
-	// know (VIEW SERVER STATE).
+	// findDocuments sets @documents to the number of open XML documents, if the
+	// login has VIEW SERVER STATE.
 	findDocuments = `DECLARE @documents int
 BEGIN TRY
 EXEC sp_executesql N'SELECT @n = COUNT(*) FROM sys.dm_exec_xml_handles(@@SPID)', N'@n int OUTPUT', @documents OUTPUT
@@ -82,24 +85,25 @@ END CATCH
 `
 )
 
-// findOut is what must run before the server can say what ended.
-func (st *State) findOut() (text string) {
+// probePrelude returns the statements that set the variables for
+// endedCondition.
+func (st *State) probePrelude() (text string) {
 	for _, find := range [...]struct {
 		reason Reason
 		text   string
 	}{{IdentityInsert, findIdentityInsert}, {XMLDocument, findDocuments}} {
-		if slices.ContainsFunc(st.pins, func(p Pin) bool { return p.Reason == find.reason && p.gone() != "" }) {
+		if slices.ContainsFunc(st.pins, func(p Pin) bool { return p.Reason == find.reason && p.endedCondition() != "" }) {
 			text += find.text
 		}
 	}
 	return text
 }
 
-// gone is a condition that holds once a pin has ended; "" if there is no reason
-// to ask, or no way.
-func (p *Pin) gone() string {
+// endedCondition returns a T-SQL condition that is true if the pin's state has
+// ended, or "" if a probe is unnecessary or impossible.
+func (p *Pin) endedCondition() string {
 	if p.Reason == DTC && p.Name == DistributedTransaction {
-		return "@@TRANCOUNT = 0" // asked only where no transaction is known to be open
+		return "@@TRANCOUNT = 0" // probed only when no transaction is known to be open
 	}
 	if !p.uncertain {
 		return ""
@@ -117,7 +121,7 @@ func (p *Pin) gone() string {
 	case TempTable, GlobalTemp:
 		return "OBJECT_ID(" + quote("N'", "tempdb.."+bracket(p.Name)) + ") IS NULL"
 	case Cursor:
-		if !strings.HasPrefix(p.Name, CursorName(0)) { // else a handle, which no function tells of
+		if !strings.HasPrefix(p.Name, CursorName(0)) { // no function reports on an API cursor
 			return "CURSOR_STATUS('global', " + quote("N'", p.Name) + ") = -3"
 		}
 	case AppLock:
@@ -133,20 +137,20 @@ func (p *Pin) gone() string {
 	return ""
 }
 
-// Recall reads the answer to Question: pins that have ended, and options
-// whose value was not known. The others keep theirs: what a login made stays
-// unsaid.
+// Recall reads the result of Question. It drops the pins that have ended and
+// sets the unknown options. Other options are unchanged, so login defaults
+// stay implicit.
 func (st *State) Recall(answer string, now time.Time) error { return st.recall(readable, answer, now) }
 
 // RecallNarrow is Recall for the answer to NarrowQuestion.
 func (st *State) RecallNarrow(answer string, now time.Time) error {
-	return st.recall(st.lacking(), answer, now)
+	return st.recall(st.unknownReadable(), answer, now)
 }
 
 func (st *State) recall(fields Options, answer string, now time.Time) error {
 	var asked []*Pin
 	for i := range st.pins {
-		if p := &st.pins[i]; p.gone() != "" {
+		if p := &st.pins[i]; p.endedCondition() != "" {
 			asked = append(asked, p)
 		}
 	}

@@ -1,8 +1,8 @@
 package statement
 
-// seeding follows the argument of RAND. A seed fixes what later calls of RAND() in
-// the session return, unless the seed is random itself.
-type seeding struct {
+// randSeed tracks the argument of RAND. A seed determines what later calls of
+// RAND() in the session return, unless the seed itself is random.
+type randSeed struct {
 	seedParen int  // depth of the argument's parentheses; 0 outside
 	seeded    bool // there is an argument
 	random    bool // it calls NEWID or CRYPT_GEN_RANDOM
@@ -22,5 +22,5 @@ func (r *reader) seedDone() {
 	if r.seeded && !r.random {
 		r.event(event{kind: pinMade, reason: RandSeed})
 	}
-	r.seeding = seeding{}
+	r.randSeed = randSeed{}
 }

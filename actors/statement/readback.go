@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// ErrReadBack means that the answer to ReadBack is not what was asked for.
+// ErrReadBack means that the result of ReadBack has an unexpected form.
 var ErrReadBack = errors.New("statement: cannot parse the settings read from the server")
 
 // ReadBack is a batch that reads the settings of its session: one row with one
@@ -24,7 +24,7 @@ var optionBits = [...]Option{
 	NoCount, AnsiNullDfltOn, AnsiNullDfltOff, ConcatNullYieldsNull, NumericRoundAbort, XactAbort,
 }
 
-// readField is one field of the answer to ReadBack.
+// readField is one field of the result of ReadBack.
 type readField struct {
 	options    Options
 	expression string
@@ -100,10 +100,10 @@ func readBackOf(o Options) string {
 	return "SELECT CONCAT(" + cmp.Or(strings.Join(expressions, ", '|', "), "''") + ", '')" + from
 }
 
-// ParseReadBack returns s with the values of options that a server answered to
-// ReadBack. What it does not tell stays as it was, unknown options too:
-// ROWCOUNT, DEADLOCK_PRIORITY, QUERY_GOVERNOR_COST_LIMIT, CONTEXT_INFO,
-// SESSION_CONTEXT, REMOTE_PROC_TRANSACTIONS and options that are not followed.
+// ParseReadBack returns s updated with the result of ReadBack. Options that
+// the query does not report are unchanged, even if unknown: ROWCOUNT,
+// DEADLOCK_PRIORITY, QUERY_GOVERNOR_COST_LIMIT, CONTEXT_INFO, SESSION_CONTEXT,
+// REMOTE_PROC_TRANSACTIONS and untracked options.
 func ParseReadBack(answer string, s Settings) (Settings, error) {
 	return parseReadBackOf(readable, answer, s)
 }
@@ -123,18 +123,18 @@ func parseReadBackOf(o Options, answer string, s Settings) (Settings, error) {
 	return next, nil
 }
 
-// readable are the options whose values ReadBack tells.
+// readable are the options that ReadBack reports.
 const readable = followedFlags&^(1<<RemoteProcTransactions|1<<ResultSetCaching) | 1<<Isolation | 1<<DateFirst | 1<<DateFormat | 1<<Language | 1<<LockTimeout | 1<<TextSize | 1<<Database
 
-// silencing are the options under which ReadBack returns no row. A row proves them OFF.
-const silencing Options = 1<<FmtOnly | 1<<NoExec | 1<<ParseOnly
+// rowSuppressing are the options under which ReadBack returns no row. A row proves them OFF.
+const rowSuppressing Options = 1<<FmtOnly | 1<<NoExec | 1<<ParseOnly
 
 // Executes reports whether the session certainly executes statements: FMTONLY, NOEXEC,
 // PARSEONLY and the SHOWPLAN options are OFF.
-func (s *Settings) Executes() bool { return s.dry() == 0 }
+func (s *Settings) Executes() bool { return s.noExecOptions() == 0 }
 
-// lacking are the readable options whose values are not known.
-func (st *State) lacking() Options {
+// unknownReadable are the readable options whose values are not known.
+func (st *State) unknownReadable() Options {
 	lack := st.Settings.unknown & readable
 	if lack.Has(Language) {
 		lack |= 1<<DateFirst | 1<<DateFormat
@@ -148,14 +148,15 @@ func (st *State) recallOptions(asked Options, answer string, now time.Time) erro
 	if err != nil {
 		return err
 	}
-	s := st.Settings.Adopt(read, st.lacking())
-	s.unknown &^= silencing
-	s.dates()
+	s := st.Settings.Adopt(read, st.unknownReadable())
+	s.unknown &^= rowSuppressing
+	s.normalizeDates()
 	st.Settle(s, now)
 	return nil
 }
 
-// Adopt returns s with the values that some options have in from, known or not.
+// Adopt returns s with the options o copied from another Settings, including
+// unknown ones.
 func (s Settings) Adopt(from Settings, o Options) Settings {
 	s.known = s.known&^o | from.known&o
 	s.on = s.on&^o | from.on&o

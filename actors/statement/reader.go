@@ -1,144 +1,146 @@
 package statement
 
-// Bounds of the work on one text.
+// Limits on the work for one text.
 const (
-	maxTokens = 32       // of a statement that is looked into
-	maxFrames = 32       // blocks inside each other
+	maxTokens = 32       // tokens kept of a statement
+	maxFrames = 32       // nested blocks
 	maxLevels = 4        // EXEC('EXEC(''...'')')
-	maxKept   = 16 << 10 // bytes of a token that is waited for
+	maxKept   = 16 << 10 // bytes of an unfinished token that are kept
 )
 
 // frame is a BEGIN ... END or CASE ... END that is open.
 type frame struct {
 	isCase   bool
-	cond     bool       // what is inside may not run, or not to its end
+	cond     bool       // its statements may not run, or not all of them
 	loop     bool       // it may run many times
-	head     bool       // it is the block of a WHILE itself
-	guarded  bool       // it is the block of an IF, ELSE or WHILE
-	test     statusTest // of that condition
+	head     bool       // it is the body of a WHILE
+	guarded  bool       // it is the body of an IF, ELSE or WHILE
+	test     statusTest // what that condition implies about a lock
 	try      int        // its number, if it is a TRY block
 	catch    bool
-	catches  int // the number of its TRY block
-	events   int // that there were when it began
-	loosened int // its events before this one are loose
+	catches  int // for a CATCH block, the number of its TRY block
+	events   int // number of events when it opened
+	loosened int // its events before this index are loose
 }
 
-// reader judges one text as its tokens come.
+// reader analyzes one text, token by token.
 type reader struct {
-	reading
-	toks   [maxTokens]token // the first n are those of the statement, without its first word
+	readerState
+	toks   [maxTokens]token // the first n are the statement's tokens, without its first word
 	frames [maxFrames]frame // the first nf are open
 }
 
-// reading is how far a text was read, and all that was found.
-type reading struct {
-	j      Judge
-	lex    lexer
-	v      Verdict
-	nested bool // the text has a scope of its own
-	level  int
-	first  bool // no statement has begun yet
-	misfit bool // the text cannot be right as it was read
+// readerState is the part of a reader that is cleared for each text.
+type readerState struct {
+	j         Judge
+	lex       lexer
+	v         Verdict
+	nested    bool // the text has its own scope
+	level     int
+	first     bool // no statement has begun yet
+	malformed bool // the text is invalid as this package reads it
 
-	sentence
-	flow
-	awaited
-	effected
-	generating
-	seeding
-	resolving
-	executing
+	currentStatement
+	controlFlow
+	paramBindings
+	statementEffects
+	identityInserts
+	randSeed
+	nameResolution
+	dynamicSites
 	lockStatus
 	tracing
 	spid          spidUse
-	loginFunction LoginValues // of the function that the last token named
+	loginFunction LoginValues // set if the last token named such a function
 
-	moreUnread map[Reference]bool // v.unread after its first
+	moreUnread map[Reference]bool // the elements of v.unread after the first
 
-	// With a Code, see settle.
-	callee         ObjectName // of the EXEC that is being judged
-	stored         bool       // the text is that of a module
-	makes          bool       // it runs text that it makes
-	text           []byte     // the text, nil if it was not in memory as a whole
-	seen           seen
-	cursorTriggers *Module // the text is the query of an API cursor: see readsCursor
+	// The remaining fields serve the analysis with a Code; see analyzeIndirect.
+	callee         ObjectName // the procedure of the current EXEC
+	stored         bool       // the text is a module's definition
+	runsDynamic    bool       // the text runs dynamic SQL that is not a literal
+	text           []byte     // the whole text; nil if it is streamed
+	mentions       mentions
+	cursorTriggers *Module // set if the text is an API cursor's query; see readsCursor
 }
 
-// sentence is the statement that is being read.
-type sentence struct {
-	stmt    keyword // that it began with; noKeyword between statements
-	n       int     // tokens in toks
-	saved   int     // of them, those whose text no longer aliases the input
-	over    bool    // there were more
-	collect bool
-	cond    bool // it may not run
+// currentStatement is the state of the statement that is being read.
+type currentStatement struct {
+	stmt      keyword // its first keyword; noKeyword between statements
+	n         int     // tokens in toks
+	saved     int     // leading tokens whose text no longer aliases the input
+	truncated bool    // it has more than maxTokens tokens
+	collect   bool
+	cond      bool // it may not run
 
-	prev      keyword // of the token before
-	bare      bool    // EXEC was left out
+	prev      keyword // keyword of the previous token
+	bare      bool    // it is a call without the word EXEC
 	paren     int
-	semicolon bool   // it ends an EXEC, unless the number of a procedure follows: p;1
+	semicolon bool   // a semicolon ends the EXEC, unless a procedure number follows: p;1
 	brace     bool   // ODBC's {call ...} is open
 	update    bool   // the next SET belongs to an UPDATE
-	rows      bool   // INSERT has seen where its rows come from
-	granted   bool   // GRANT and its like: permissions are still being named
-	body      bool   // CREATE PROCEDURE and its like: the rest is stored, not run
-	access    string // the database that ALTER DATABASE ... SET is for
+	rows      bool   // the INSERT's row source has been seen
+	granted   bool   // a GRANT, DENY or REVOKE is still listing permissions
+	body      bool   // the rest is a module's body, which is stored and not run
+	access    string // the database of ALTER DATABASE ... SET
 	wait      keyword
-	into      uint8 // 1: SELECT INTO and a part of the name comes; 2: a dot may come
+	into      uint8 // in SELECT INTO: 1 expects a name part, 2 an optional dot
 	target    token // last part of that name
 }
 
-// flow is what of a text runs, and how often.
-type flow struct {
-	nf       int
-	deep     int  // frames beyond maxFrames
-	guard    bool // the next statement is that of an IF, ELSE or WHILE
-	guarded  bool // the statement is that of an IF, ELSE or WHILE itself
-	again    bool // of a WHILE
-	heads    bool // the next block is that of a WHILE
-	loops    bool // the statement that is being read may run many times
-	looped   bool // so may the whole text
-	tried    bool // what is judged now ran inside a TRY block that has ended
-	tries    int  // TRY blocks so far
-	lastTry  int  // the number of the block that has just ended
-	loosened int  // the events before this one are loose
-	jumps    bool // there is a GOTO, perhaps backwards
-	tran     tranState
-	// transacted: a transaction may have ended, and tran stays unclear.
-	transacted bool
-	calls      int    // of procedures and texts
-	left       bool   // RETURN or GOTO: nothing after is certain
-	exists     string // IF OBJECT_ID('x') IS NOT NULL, unconditional: x
+// controlFlow tracks which statements of a text run, and how often.
+type controlFlow struct {
+	nf         int
+	deep       int  // frames beyond maxFrames
+	guard      bool // the next statement is the body of an IF, ELSE or WHILE
+	guarded    bool // the current statement is such a body
+	loopNext   bool // the next statement may run many times
+	heads      bool // the next block is the body of a WHILE
+	loops      bool // the current statement may run many times
+	looped     bool // the whole text may run many times
+	inEndedTry bool // the code being analyzed ran inside a TRY block that has ended
+	tries      int  // TRY blocks so far
+	lastTry    int  // the number of the TRY block that has just ended, or 0
+	loosened   int  // the events before this index are loose
+	jumps      bool // there is a GOTO, perhaps backwards
+	tran       tranState
+	// transacted means that a transaction may have ended, so tran stays
+	// unclear.
+	transacted    bool
+	calls         int    // calls of procedures and dynamic SQL so far
+	mayHaveExited bool   // after RETURN or GOTO, no statement is certain to run
+	exists        string // x in an unconditional IF OBJECT_ID('x') IS NOT NULL
 }
 
-// effected is what the statements that have ended did to others of the session.
-type effected struct {
-	statements int     // that have ended
-	ran        bool    // one that sets @@ROWCOUNT
-	sure       bool    // it was not conditional
-	idle       bool    // the one being judged is an EXEC of a text that may have none
-	counted    bool    // the last one has rows, and certainly ran
-	untold     bool    // it calls a procedure of the server, which may count without telling
-	inserted   bool    // one that sets @@IDENTITY
-	fetched    bool    // one that sets @@FETCH_STATUS
-	opened     bool    // one that sets @@CURSOR_ROWS
-	localCurs  bool    // a LOCAL cursor was declared
-	madeTemp   bool    // this scope, or one around it that ends too, made a #table
-	assigned   bool    // a setting was given a value, perhaps the one it had
-	dated      Options // of DateFirst and DateFormat: a SET of this text has named it
-	undone     Options // of Database and Language: set in a scope of its own
+// statementEffects summarizes what the completed statements did to the
+// session.
+type statementEffects struct {
+	statements  int     // number of completed statements
+	ran         bool    // a statement may have set @@ROWCOUNT
+	sure        bool    // a statement has certainly set @@ROWCOUNT
+	idle        bool    // the current EXEC runs a text that may not set it
+	counted     bool    // the last statement counts rows and certainly ran
+	hiddenCount bool    // the last statement calls a system procedure, whose row count may go unreported
+	inserted    bool    // a statement may have set @@IDENTITY
+	fetched     bool    // a statement has set @@FETCH_STATUS
+	opened      bool    // a statement has set @@CURSOR_ROWS
+	localCurs   bool    // a LOCAL cursor was declared
+	madeTemp    bool    // this scope, or an enclosing one that also ends, created a #table
+	assigned    bool    // a setting was assigned, perhaps to its existing value
+	datesSet    Options // DateFirst and DateFormat, if this text has set them
+	undone      Options // Database and Language, if an inner scope has set them
 }
 
-// begin makes r ready for a text, whatever it was used for before.
+// begin resets r for a new text.
 func (r *reader) begin(j Judge, s Settings, nested bool, level int) {
-	r.reading = reading{}
+	r.readerState = readerState{}
 	r.j, r.nested, r.level = j, nested, level
-	r.v.Settings, r.v.firstly = s, s
+	r.v.Settings, r.v.initial = s, s
 	r.first = true
 	r.lex.keep = maxKept
 }
 
-// run judges the tokens that are there.
+// run analyzes the available tokens.
 func (r *reader) run() {
 	var t token
 	for !r.body || r.n < maxTokens {
@@ -163,36 +165,36 @@ func (r *reader) end() {
 	r.intoDone()
 	r.endStatement()
 	r.pinForSPID()
-	if r.nested && !r.counted || r.untold {
+	if r.nested && !r.counted || r.hiddenCount {
 		r.v.Effects |= Uncounted
 	}
 	if !r.sure {
 		r.v.Effects |= LeavesLast
 	}
-	r.settle()
+	r.analyzeIndirect()
 	open := r.nf > 0 || r.deep > 0 || r.paren != 0
-	if !r.fragment && (r.misfit || r.lex.broken || r.lex.odd || open && !r.body && r.v.Effects&Cut == 0) {
+	if !r.fragment && (r.malformed || r.lex.unterminated || r.lex.ambiguous || open && !r.body && r.v.Effects&Cut == 0) {
 		r.event(event{kind: pinMade, reason: NotUnderstood})
 	}
 	if r.v.varied.Has(ParseOnly) && r.statements > 1 {
-		// It counts while the text is parsed, so that what comes before it does
-		// not run either, or perhaps does.
+		// PARSEONLY takes effect at parse time, so earlier statements may not
+		// run either.
 		r.event(event{kind: pinMade, reason: NotUnderstood, name: "SET PARSEONLY"})
 	}
 	if r.jumps && r.calls > 0 && r.j.Code != nil && r.v.varied.Has(Database) {
 		r.unknownCode("USE and GOTO") // earlier calls may have run again in that database
 	}
-	r.v.wire, r.v.scoped = r.v.wire&^r.undone, r.undone
+	r.v.reported, r.v.scoped = r.v.reported&^r.undone, r.undone
 	for i := range r.v.events {
 		e := &r.v.events[i]
-		e.endless = e.endless || r.jumps
-		if e.kind == pinWithStatus && (r.nested || r.calls > 1 || e.endless) {
-			e.kind = pinMade // the status that the response has is another's
+		e.uncounted = e.uncounted || r.jumps
+		if e.kind == pinWithStatus && (r.nested || r.calls > 1 || e.uncounted) {
+			e.kind = pinMade // the response's return status belongs to another call
 		}
 	}
 }
 
-// cut notes that the text goes on unseen.
+// cut records that the rest of the text will not be seen.
 func (r *reader) cut() {
 	if r.body {
 		return
@@ -218,7 +220,7 @@ func (r *reader) token(t *token) {
 		}
 		r.mention(t)
 	}
-	if r.wait != noKeyword && r.resolve(t) {
+	if r.wait != noKeyword && r.afterBeginOrEnd(t) {
 		return
 	}
 	if r.into != 0 && r.intoPart(t) {
@@ -240,13 +242,13 @@ func (r *reader) token(t *token) {
 		}
 	case tokVar:
 		if t.kw != noKeyword {
-			r.last(t.kw)
+			r.noteLastValueRead(t.kw)
 		}
 	}
 	if r.first {
 		r.first = false
-		if t.kind == tokWord && !verb(t.kw) || t.kind == tokBracket || t.kind == tokDouble {
-			r.start(kwExec) // the procedure a batch begins with needs no EXEC
+		if t.kind == tokWord && !canStartStatement(t.kw) || t.kind == tokBracket || t.kind == tokDouble {
+			r.start(kwExec) // a call at the start of a batch needs no EXEC
 			r.bare = true
 		}
 	}
@@ -255,8 +257,9 @@ func (r *reader) token(t *token) {
 	}
 }
 
-// verb reports whether a word that is not a starter can begin a statement.
-func verb(k keyword) bool {
+// canStartStatement reports whether a keyword after lastStarter can start a
+// statement.
+func canStartStatement(k keyword) bool {
 	switch k {
 	case kwWith, kwAdd, kwDisable, kwEnable, kwGet, kwMove, kwReceive, kwSend:
 		return true
@@ -280,7 +283,7 @@ func (r *reader) punct(t *token) {
 	case ')':
 		r.paren--
 		if r.paren < 0 {
-			r.paren, r.misfit = 0, true
+			r.paren, r.malformed = 0, true
 		}
 	case ';':
 		if r.paren == 0 && !r.body {
@@ -315,7 +318,7 @@ func (r *reader) punct(t *token) {
 // add keeps a token of the statement.
 func (r *reader) add(t *token) {
 	if r.n == maxTokens {
-		r.over = true
+		r.truncated = true
 		return
 	}
 	r.toks[r.n] = *t
@@ -323,7 +326,7 @@ func (r *reader) add(t *token) {
 	if r.n > 1 {
 		return
 	}
-	switch r.stmt { // most statements of these kinds are not worth more
+	switch r.stmt { // the first token shows whether the rest matters
 	case kwDeclare, kwSet:
 		r.collect = t.kind != tokVar
 	case kwIf:
@@ -331,7 +334,8 @@ func (r *reader) add(t *token) {
 	}
 }
 
-// assign adopts the settings that a statement makes.
+// assign applies the settings that a statement produces. If cond is true, the
+// changed options become unknown.
 func (r *reader) assign(next *Settings, cond bool) {
 	r.assigned = true
 	d := diff(&r.v.Settings, next)
@@ -342,5 +346,5 @@ func (r *reader) assign(next *Settings, cond bool) {
 		*next = next.Forget(d)
 	}
 	r.v.Settings = *next
-	r.v.varied |= diff(&r.v.firstly, next)
+	r.v.varied |= diff(&r.v.initial, next)
 }

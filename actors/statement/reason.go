@@ -3,34 +3,35 @@ package statement
 // Reason is why a client must keep its backend.
 type Reason uint8
 
-// Reasons. The comment says what ends the pin; a reset of the connection ends
-// all but ExecuteAs, AppRole, DTC and SingleUser, which need it closed.
+// Pin reasons. Each comment gives the cause and, after the colon, what ends
+// the pin. A connection reset ends all but ExecuteAs, AppRole, DTC and
+// SingleUser, for which the connection must be closed.
 const (
 	NoReason               Reason = iota
 	TempTable                     // #t, #procedure: DROP
-	GlobalTemp                    // ##t, which goes with the session that made it: DROP
+	GlobalTemp                    // ##t, which ends with the session that created it: DROP
 	Cursor                        // a global or API cursor: DEALLOCATE, sp_cursorclose
-	AppLock                       // sp_getapplock for the session: sp_releaseapplock
+	AppLock                       // a session-owned application lock: sp_releaseapplock
 	ExecuteAs                     // EXECUTE AS, SETUSER: REVERT
 	AppRole                       // sp_setapprole: sp_unsetapprole
-	BulkLoad                      // INSERT BULK: the end of the bulk load, which the session knows
+	BulkLoad                      // INSERT BULK: the end of the bulk load
 	DTC                           // a distributed or bound transaction: its end, if T-SQL began it
 	XMLDocument                   // sp_xml_preparedocument: sp_xml_removedocument
 	TraceFlag                     // DBCC TRACEON for the session: DBCC TRACEOFF
 	IdentityInsert                // SET IDENTITY_INSERT t ON: OFF for the same name
-	SessionContext                // a value that is not a literal, or too much of them: never
+	SessionContext                // a value that is not a literal, or too many values: never
 	SessionContextReadOnly        // a key that may be read-only and cannot be restored: never
-	SetOption                     // an option that is not followed or not known: the option set again
+	SetOption                     // an untracked or unknown option: setting it again
 	OpenKey                       // OPEN SYMMETRIC KEY, OPEN MASTER KEY: CLOSE
-	OLEObject                     // none: sp_OACreate makes objects that go with their batch; configurations may name it
+	OLEObject                     // unused, since sp_OACreate objects end with their batch; kept for configurations that name it
 	Prepared                      // a statement prepared inside a batch: never
-	UnseenCode                    // a procedure or dynamic text, where Policy asks for it: never
+	UnseenCode                    // a procedure or dynamic SQL that was not analyzed: never
 	TooLong                       // text that was not read to its end: never
-	NotUnderstood                 // text that this package read in another way than the server: never
+	NotUnderstood                 // text that the server may read differently from this package: never
 	OutOfStep                     // the session lost track of a response: never
-	Transaction                   // one that the server does not announce: its end, which the server is asked for
-	ServerState                   // the server says so (session recovery): until it says otherwise
-	SingleUser                    // a database is this connection's alone: SET MULTI_USER
+	Transaction                   // a transaction that the server does not announce: its end, found by a probe query
+	ServerState                   // the server reports unrecoverable state: a report that it is recoverable
+	SingleUser                    // the connection has exclusive access to a database: SET MULTI_USER
 	RandSeed                      // RAND(seed), which fixes what later calls of RAND() return: never
 	SPID                          // rows are stored or looked up by @@SPID: never
 	reasonCount
@@ -43,8 +44,9 @@ var reasonNames = [reasonCount]string{
 	"transaction", "server_state", "single_user", "rand_seed", "spid",
 }
 
-// DistributedTransaction names the pin of BEGIN DISTRIBUTED TRANSACTION, which ends
-// with it. A session that a driver has enlisted stays bound after the transaction.
+// DistributedTransaction names the pin of BEGIN DISTRIBUTED TRANSACTION, which
+// ends with the transaction. A session that a driver has enlisted stays pinned
+// after it.
 const DistributedTransaction = "BEGIN DISTRIBUTED TRANSACTION"
 
 // String is the value of the label pin_reason.
@@ -79,10 +81,10 @@ func SetOf(rs ...Reason) (s ReasonSet) {
 // Has reports whether r is in the set.
 func (s ReasonSet) Has(r Reason) bool { return s>>r&1 != 0 }
 
-// CanBeSilenced reports whether a client may be taken off its backend in spite of
-// r. What it loses then must be its own alone, gone with a reset, and nothing
-// that changes what its next statements do unseen: not a transaction, the rows
-// of a bulk load, who the client is, options, or what nobody knows.
+// CanBeSilenced reports whether pins with reason r may be ignored. The state
+// that the client then loses must be its own, must end with a reset, and must
+// not silently change what its next statements do. That excludes transactions,
+// bulk loads, impersonation, options and unknown state.
 func (r Reason) CanBeSilenced() bool {
 	switch r {
 	case TempTable, GlobalTemp, Cursor, AppLock, XMLDocument, TraceFlag, IdentityInsert, OpenKey, OLEObject, Prepared, UnseenCode, ServerState, RandSeed, SPID:
@@ -91,17 +93,18 @@ func (r Reason) CanBeSilenced() bool {
 	return false
 }
 
-// CanBeRaised reports whether r can be made to pin where it would not: options
-// that are replayed, statements prepared by calls, code that is not seen.
+// CanBeRaised reports whether r can be configured to pin where it normally
+// does not: for replayed options, statements prepared by RPC, and unseen code.
 func (r Reason) CanBeRaised() bool { return r == SetOption || r == Prepared || r == UnseenCode }
 
-// counted tells that ending it takes as many calls as making it did.
+// counted reports whether the state must be released as often as it was
+// acquired.
 func (r Reason) counted() bool { return r == AppLock || r == ExecuteAs || r == XMLDocument }
 
-// transactional tells that a rollback brings back what a DROP ended.
+// transactional reports whether a rollback restores the state after a DROP.
 func (r Reason) transactional() bool { return r == TempTable || r == GlobalTemp }
 
-// survivesReset tells that sp_reset_connection does not end it.
+// survivesReset reports whether the state outlives sp_reset_connection.
 func (r Reason) survivesReset() bool {
 	return r == ExecuteAs || r == AppRole || r == DTC || r == SingleUser
 }

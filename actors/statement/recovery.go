@@ -2,22 +2,22 @@ package statement
 
 import "sluice.internal/sluice.git/tds"
 
-// Recovery follows what a server that was asked for session recovery says of
-// one of its sessions: whether a new login could be given the same state. What
-// could not is state that this package may have missed, such as what a stored
-// procedure left behind. The zero value is a session that just logged in.
+// Recovery tracks a server's session recovery reports, which say whether a new
+// login could restore the session's state. Unrecoverable state is state that
+// the analyzer may have missed, such as what a stored procedure left. The zero
+// value is a session that has just logged in.
 //
-// It is evidence against a session, never for it: servers need not tell, and
-// are not known to tell of everything.
+// A report can show that state exists, but never that none does. Servers need
+// not report, and are not known to report everything.
 type Recovery struct {
 	bad  [4]uint64 // states that cannot be recovered, by id
 	last uint32    // SeqNo of the latest token
-	off  bool      // the server tells no more, or told of no state in particular
+	off  bool      // the server has stopped reporting, or reported unrecoverable state without an id
 }
 
-// Apply reads a SESSIONSTATE token. One with a lower number than its predecessor can only take
-// away trust. Numbering goes on from there, because a reset that was not announced may have
-// restarted it.
+// Apply reads a SESSIONSTATE token. A token with a lower sequence number than
+// the previous one cannot mark state as recoverable. Numbering continues from
+// it, because an unannounced reset may have restarted the sequence.
 func (r *Recovery) Apply(s tds.SessionState) {
 	if s.SeqNo == tds.RecoveryOff || len(s.States) == 0 && !s.Recoverable {
 		r.off = true
@@ -36,15 +36,16 @@ func (r *Recovery) Apply(s tds.SessionState) {
 	}
 }
 
-// Reset notes an acknowledged RESETCONNECTION, from which on only what
-// changes is told. A server that has given up does not begin again. The next token may
-// have any number: it is not known whether SQL Server restarts them.
+// Reset records an acknowledged RESETCONNECTION, after which the server
+// reports only changes. A server that has stopped reporting does not resume.
+// The next token may have any sequence number, because it is unknown whether
+// SQL Server restarts them.
 func (r *Recovery) Reset() { *r = Recovery{off: r.off} }
 
-// Off reports whether the server has given up, after which the connection should
-// serve nobody else: what is left behind in it would go unnoticed, and no reset
-// changes that.
+// Off reports whether the server has stopped reporting. The connection should
+// then serve no other client, because leftover state would go unnoticed even
+// after a reset.
 func (r *Recovery) Off() bool { return r.off }
 
-// Recoverable reports whether the server has said nothing to the contrary.
+// Recoverable reports whether the server has reported no unrecoverable state.
 func (r *Recovery) Recoverable() bool { return !r.off && r.bad == [4]uint64{} }

@@ -2,11 +2,11 @@ package statement
 
 import "slices"
 
-// A server session remembers some values until another statement sets them:
-// @@ROWCOUNT and @@ERROR until the next one, whatever it is; @@IDENTITY,
-// SCOPE_IDENTITY(), @@FETCH_STATUS and @@CURSOR_ROWS for much longer. A request that
-// reads them needs the client's last connection. An INSERT before the read does not
-// change that, as it may make no identity value.
+// A server session keeps some values until another statement sets them.
+// @@ROWCOUNT and @@ERROR last until the next statement. @@IDENTITY,
+// SCOPE_IDENTITY(), @@FETCH_STATUS and @@CURSOR_ROWS last much longer. A
+// request that reads them needs the client's previous connection, even after
+// an INSERT of its own, which may generate no identity value.
 
 // MayNeedIdentity is the effect of reading @@IDENTITY or SCOPE_IDENTITY() after a statement that
 // need not have set the value: a conditional INSERT, an INSERT ... SELECT, or a call.
@@ -26,15 +26,16 @@ func (v *Verdict) LeavesValue() bool {
 	return v.Effects&Identity != 0 || v.Effects&writingCall == writingCall
 }
 
-// generating follows the INSERT ... VALUES statements that every path to the current token runs.
-type generating struct {
+// identityInserts tracks the INSERT ... VALUES statements that run on every
+// path to the current token.
+type identityInserts struct {
 	values      bool // the current statement has a VALUES clause
 	merging     bool // it may be a clause of a MERGE
 	generatedIn int  // 1 + the depth of the block that has such a statement; 0: there is none
 }
 
-// last notes a read of what an earlier statement left.
-func (r *reader) last(k keyword) {
+// noteLastValueRead records a read of a value that an earlier statement left.
+func (r *reader) noteLastValueRead(k keyword) {
 	certain := r.ran
 	switch k {
 	case kwLastRowCount:
@@ -56,21 +57,21 @@ func (r *reader) last(k keyword) {
 		if k == kwLastFetch && !r.fetched || k == kwLastCursor && !r.opened {
 			r.v.Effects |= ReadsRemembered
 		}
-		return // nobody need wait for a client that reads them
+		return // no connection is held for a client that reads them
 	}
 	if !certain {
 		r.v.Effects |= ReadsLast
 	}
 }
 
-// needs notes a read of an earlier request's value, unless this request may have set it.
+// needs records a read of an earlier request's value, unless this request may have set it.
 func (r *reader) needs(value Effects, set bool) {
 	if !set {
 		r.v.Effects |= value
 	}
 }
 
-// needsIdentity notes a read of an identity value, which this request may have set.
+// needsIdentity records a read of an identity value, which this request may have set.
 func (r *reader) needsIdentity(value Effects, maybeSet bool) {
 	switch {
 	case r.generatedIn > 0:
@@ -84,14 +85,14 @@ func (r *reader) needsIdentity(value Effects, maybeSet bool) {
 // readsIdentity are the effects of an inner scope that depend on what ran before it.
 const readsIdentity = NeedsIdentity | MayNeedIdentity
 
-// innerReads notes the reads of @@IDENTITY among the effects of an inner scope.
+// innerReads records the reads of @@IDENTITY among the effects of an inner scope.
 func (r *reader) innerReads(e Effects) {
 	if e&readsIdentity != 0 {
 		r.needsIdentity(NeedsIdentity, e&NeedsIdentity == 0 || r.hasInserted(Identity))
 	}
 }
 
-// moduleReads notes which values of earlier requests a module with effects e reads. A trigger
+// moduleReads records which values of earlier requests a module with effects e reads. A trigger
 // sees those of the statement that fired it, except for @@IDENTITY if that inserted nothing.
 func (r *reader) moduleReads(e Effects, trigger bool) {
 	switch {
@@ -107,8 +108,9 @@ func (r *reader) moduleReads(e Effects, trigger bool) {
 // any scope, or BatchIdentity.
 func (r *reader) hasInserted(scope Effects) bool { return r.inserted && r.v.Effects&scope != 0 }
 
-// remembered notes what a statement that ended sets of these values.
-func (r *reader) remembered() {
+// noteLastValuesSet records which of these values the completed statement
+// sets.
+func (r *reader) noteLastValuesSet() {
 	r.counted = false
 	switch r.stmt {
 	case kwIf, kwWhile, kwDeclare, kwGoto, kwBreak, kwContinue, kwReturn:
@@ -134,7 +136,7 @@ func (r *reader) remembered() {
 	r.ran, r.sure = true, r.sure || !r.cond
 }
 
-// inserts notes that rows may be inserted.
+// inserts records that rows may be inserted.
 func (r *reader) inserts() {
 	r.v.Effects |= Identity | Inserts | Remembered
 	if !r.nested {

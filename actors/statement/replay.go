@@ -5,9 +5,9 @@ import (
 	"unicode/utf8"
 )
 
-// LoginDefaults are the settings of a fresh login as far as its options tell:
-// with fODBC of LOGIN7 a server sets the ANSI options. What a server reads back
-// (ReadBack) says more.
+// LoginDefaults returns the settings of a new login as far as LOGIN7
+// determines them: with fODBC, a server sets the ANSI options. ReadBack gives
+// more complete settings.
 func LoginDefaults(odbc bool) Settings {
 	var s Settings
 	if odbc {
@@ -18,8 +18,8 @@ func LoginDefaults(odbc bool) Settings {
 	return s
 }
 
-// Relative returns s without what it states to be as the login has it, base
-// being the settings of a fresh login. More settings are equal that way.
+// Relative returns s without the explicit values that equal base, the settings
+// of a new login. This makes more Settings compare equal.
 func (s Settings) Relative(base Settings) Settings {
 	same := s.known & base.known & flagOptions &^ (s.on ^ base.on)
 	s.known &^= same
@@ -52,12 +52,12 @@ func (s Settings) Relative(base Settings) Settings {
 	return s
 }
 
-// Replay returns one batch that gives a backend with settings from the settings
-// to; "" if it has them. base are the settings of a fresh login, for what to
-// leaves as the login made it. It is not ok if that is not known, or if no
-// statement leads there, as from a read-only key of the session context that to
-// lacks: then the connection must be reset first and the
-// replay computed from from.AfterReset().
+// Replay returns one batch that changes a backend's settings from from to to,
+// or "" if they are equal. base holds the settings of a new login, for the
+// options that to leaves at their login values. ok is false if such a value is
+// unknown, or if no statement can make the change, as when from has a
+// read-only session context key that to lacks. The caller must then reset the
+// connection and replay from from.AfterReset().
 func Replay(from, to, base Settings) (sql string, ok bool) {
 	if from == to {
 		return "", to.unknown == 0
@@ -77,7 +77,7 @@ func replayChanges(from, to, base Settings) (sql string, ok bool) {
 	r.flags(false)
 	r.values()
 	r.context()
-	r.flags(true) // IMPLICIT_TRANSACTIONS among them, after all that may begin one
+	r.flags(true) // last, so that IMPLICIT_TRANSACTIONS follows all statements that could begin a transaction
 	if !r.ok {
 		return "", false
 	}
@@ -101,7 +101,7 @@ type replay struct {
 
 func (r *replay) add(parts ...string) { r.out = append(r.out, strings.Join(parts, "")) }
 
-// language replays LANGUAGE and the date settings that it brings along.
+// language replays LANGUAGE and the date settings that depend on it.
 func (r *replay) language() {
 	f, t, b := r.from, r.to, r.base
 	want := t.language
@@ -116,8 +116,8 @@ func (r *replay) language() {
 		have = want
 	}
 	again := have != want || f.unknown.Has(Language)
-	// A date setting goes back to the language's by its value, if that is known,
-	// or by setting the language again.
+	// A date setting returns to the language's default by its value, if that is
+	// known, or else by setting the language again.
 	first, format := t.dateFirst, t.dateFormat
 	if t.language == "" && !again {
 		baseFirst, baseFormat := b.dateValues()
@@ -145,8 +145,9 @@ func (r *replay) language() {
 	}
 }
 
-// languageLiteral spells the name of a language. Babelfish takes no N'...' after
-// SET LANGUAGE; names beyond ASCII need it, whatever the server's code page.
+// languageLiteral quotes a language name. Babelfish rejects N'...' after SET
+// LANGUAGE, but non-ASCII names need it to be independent of the server's code
+// page.
 func languageLiteral(name string) string {
 	if isASCII(name) {
 		return quote("'", name)
@@ -180,7 +181,7 @@ func (r *replay) database() {
 	r.add("USE ", bracket(name))
 }
 
-// flags replays the options that go on, or those that go off.
+// flags replays the options that change to ON, or those that change to OFF.
 func (r *replay) flags(on bool) {
 	var set Options
 	for o := Option(0); o < firstValued; o++ {
@@ -197,7 +198,7 @@ func (r *replay) flags(on bool) {
 		return
 	}
 	if set&unfollowedOptions != 0 {
-		r.ok = false // those never leave the backend they were set on
+		r.ok = false // these options pin, so they are never replayed
 		return
 	}
 	word := " OFF"
@@ -209,11 +210,11 @@ func (r *replay) flags(on bool) {
 	if len(names) > 0 {
 		r.add("SET ", strings.Join(names, ", "), word)
 	}
-	// Not all of these may stand in one list with others.
+	// Some of these cannot be combined with others in one SET.
 	(set & restoredExtras).Each(func(o Option) { r.add("SET ", o.String(), word) })
 }
 
-// flagValue is the value of a flag, or that only the login knows it.
+// flagValue is ON, OFF, or the unknown value that the login set.
 type flagValue uint8
 
 const (
@@ -271,7 +272,7 @@ func (r *replay) values() {
 		r.add("SET DEADLOCK_PRIORITY ", itoa(int64(t.deadlock)))
 	}
 	if t.costLimit != f.costLimit || t.known.Has(CostLimit) != f.known.Has(CostLimit) || f.unknown.Has(CostLimit) {
-		r.ok = r.ok && t.known.Has(CostLimit) // else it is what the server is configured to have
+		r.ok = r.ok && t.known.Has(CostLimit) // otherwise the value is the server's configured default
 		r.add("SET QUERY_GOVERNOR_COST_LIMIT ", itoa(int64(t.costLimit)))
 	}
 	if t.isolation != f.isolation || f.unknown.Has(Isolation) {
@@ -283,7 +284,7 @@ func (r *replay) values() {
 	}
 }
 
-// context replays CONTEXT_INFO, which cannot be taken back, and the session
+// context replays CONTEXT_INFO, which cannot be unset, and the session
 // context.
 func (r *replay) context() {
 	if r.to.contextInfo != r.from.contextInfo || r.from.unknown.Has(ContextInfo) {

@@ -6,11 +6,12 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// resolving is what decides, besides its spelling, which object a name means.
-type resolving struct {
+// nameResolution is the context in which object names resolve.
+type nameResolution struct {
 	// in overrides the database of the settings, as for the text of db..sp_executesql.
 	in place
-	// impersonations that the text has begun and not certainly reverted.
+	// impersonations counts those that the text has begun and not certainly
+	// reverted.
 	impersonations int
 }
 
@@ -24,7 +25,7 @@ type place struct {
 // of the text, in UTF-16LE: nil if it is the one that the request or module began
 // in. ok is false if it is not known, as after a conditional USE.
 func (r *reader) database() (name []byte, ok bool) {
-	now, first := &r.v.Settings, &r.v.firstly
+	now, first := &r.v.Settings, &r.v.initial
 	switch {
 	case r.in.set:
 		return r.in.name, !r.in.unknown
@@ -45,8 +46,8 @@ func (r *reader) calleePlace() place {
 	return place{set: true, unknown: !ok, name: bytes.Clone(name)}
 }
 
-// used notes a USE statement.
-func (r *reader) used() {
+// noteUse records a USE statement.
+func (r *reader) noteUse() {
 	r.in.unknown = r.in.set
 	if r.loops && r.calls > 0 && r.j.Code != nil {
 		r.unknownCode("USE in a loop") // earlier calls may run again in that database
@@ -57,10 +58,10 @@ func (r *reader) used() {
 // that. ok is false if it is not known which procedure the name means.
 func (r *reader) resolved(n ObjectName) (_ ObjectName, ok bool) {
 	if len(n.Schema) == 0 && (r.j.Impersonating || r.impersonations > 0) && !r.stored {
-		return n, false // the default schema is another user's
+		return n, false // the default schema belongs to another user
 	}
 	if r.holeIn(n.Database, n.Schema, n.Name) {
-		return ObjectName{Name: ascii(dynamicSQL)}, false
+		return ObjectName{Name: toUTF16(dynamicSQL)}, false
 	}
 	if len(n.Database) > 0 {
 		return n, true
@@ -72,7 +73,7 @@ func (r *reader) resolved(n ObjectName) (_ ObjectName, ok bool) {
 // runsHere reports whether code of this name runs in the database that the session
 // is in afterwards. A USE that outlasts the text is left to State.Apply.
 func (r *reader) runsHere(n ObjectName) bool {
-	return len(n.Database) == 0 && !r.in.unknown && r.in.name == nil && (!r.nested || diff(&r.v.firstly, &r.v.Settings)&(1<<Database) == 0)
+	return len(n.Database) == 0 && !r.in.unknown && r.in.name == nil && (!r.nested || diff(&r.v.initial, &r.v.Settings)&(1<<Database) == 0)
 }
 
 // systemPrefix reports whether a name begins with sp_, which may resolve in master.

@@ -6,43 +6,43 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Bounds of what is looked at in RPC requests.
+// Limits on what is examined in RPC requests.
 const (
-	maxArgs   = 8       // parameters of a system procedure, or that a text waits for
+	maxArgs   = 8       // parameters of a system procedure, or awaited by a text
 	maxValue  = 1 << 10 // bytes of a long value of a system procedure
 	rpcDigest = 256     // bytes of text for the digest
 	// maxDeclared is how much of a declaration of parameters is kept, in bytes.
 	maxDeclared = 4 << 10
 )
 
-// rpc judges the requests of an RPC message as a walker comes across them.
+// rpc analyzes the calls of an RPC message from the steps of a tds.RPCWalker.
 type rpc struct {
 	outer reader     // collects the verdict
-	inner reader     // of the text that is being read
-	f     partReader // of inner
+	inner reader     // reads the current SQL text
+	f     partReader // feeds inner
 	call  request
 	param parameter
-	calls int // that have begun
+	calls int // calls started so far
 
-	separated bool // nothing came after a separator, which may end a message
+	separated bool // the last step was a separator, which may end a message
 	over      bool // the message has ended
-	unclear   bool // within something
+	truncated bool // the message ended in the middle of an element
 	lost      bool // the rest was not understood
 
-	head  [rpcDigest]byte // of the texts, for the digest
+	head  [rpcDigest]byte // the beginning of the SQL texts, for the digest
 	heads int
-	begun int // of heads, where the text that is being read began
+	begun int // offset in head where the current text begins
 }
 
 func (c *rpc) begin(j Judge, s Settings) {
 	c.outer.begin(j, s, false, 0)
 	c.call.name, c.call.proc = "", procUser
 	c.param.parts, c.f.carry = false, c.f.carry[:0]
-	c.separated, c.over, c.unclear, c.lost = false, false, false, false
+	c.separated, c.over, c.truncated, c.lost = false, false, false, false
 	c.heads, c.begun, c.calls = 0, 0, 0
 }
 
-// RPC judges the requests of an RPC message (after ALL_HEADERS). If the body is
+// RPC analyzes the requests of an RPC message (after ALL_HEADERS). If the body is
 // not complete, what is missing pins.
 func (j Judge) RPC(body []byte, complete bool, s Settings) Verdict {
 	if j.Blind {
@@ -61,12 +61,12 @@ func (j Judge) RPC(body []byte, complete bool, s Settings) Verdict {
 	return c.outer.v
 }
 
-// take judges what a walker has come across.
+// take analyzes the walker's current step.
 func (c *rpc) take(w *tds.RPCWalker) {
 	switch w.Step {
 	case tds.RPCCall:
 		c.separated = false
-		c.begins(&w.Call)
+		c.beginCall(&w.Call)
 	case tds.RPCParam:
 		c.parameter(&w.Param)
 		switch {
@@ -83,12 +83,12 @@ func (c *rpc) take(w *tds.RPCWalker) {
 			c.lastPart(w.Null)
 		}
 	case tds.RPCSeparator:
-		c.runs()
+		c.endCall()
 		c.separated = true
 	case tds.RPCEnd:
 		c.over = true
 	case tds.RPCCut:
-		c.over, c.unclear = true, true
+		c.over, c.truncated = true, true
 	case tds.RPCLost:
 		c.over, c.lost = true, true
 		c.outer.event(event{kind: pinMade, reason: NotUnderstood, name: "RPC"})
@@ -97,7 +97,7 @@ func (c *rpc) take(w *tds.RPCWalker) {
 
 func (c *rpc) keepHead(b []byte) { c.heads += copy(c.head[c.heads:], b) }
 
-// end completes the verdict, which is outer's.
+// end completes the verdict in outer.v.
 func (c *rpc) end(complete bool) {
 	r := &c.outer
 	if c.param.parts && c.param.text {
@@ -105,13 +105,13 @@ func (c *rpc) end(complete bool) {
 		r.absorb(&c.inner, r.j.Lasting)
 	}
 	if !c.lost && !c.separated {
-		c.runs()
+		c.endCall()
 	}
 	switch {
 	case c.lost:
 	case !complete:
 		r.cut()
-	case c.unclear:
+	case c.truncated:
 		r.event(event{kind: pinMade, reason: NotUnderstood})
 	}
 	r.end()

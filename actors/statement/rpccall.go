@@ -11,22 +11,22 @@ type request struct {
 	system
 	args [maxArgs]argument
 	n    int  // parameters seen
-	from int  // of them, those before the procedure's own
+	from int  // leading parameters that are not the procedure's arguments
 	read bool // the text was read
 	// declare is the declaration of the text's parameters, for drivers that send
 	// them without names.
 	declare []byte
 }
 
-// system is a system procedure that calls may name.
+// system describes a system procedure.
 type system struct {
-	name   string
-	proc   procedure
-	place  int // of the parameter that is a T-SQL text; -1 for none
-	values int // place of the first parameter of the text
+	name      string
+	proc      procedure
+	textIndex int // position of the SQL text parameter, or -1
+	values    int // position of the text's first parameter
 }
 
-// systemNamed finds a system procedure by its name in any case, as servers do.
+// systemNamed finds a system procedure by name, ignoring case as servers do.
 func systemNamed(name string) system {
 	s := system{name, procedureNamed(name), -1, 2}
 	if s.proc != procUser {
@@ -34,20 +34,20 @@ func systemNamed(name string) system {
 	}
 	switch s.name {
 	case "sp_executesql":
-		s.place = 0
+		s.textIndex = 0
 	case "sp_cursoropen", "sp_prepexecrpc":
-		s.place = 1
+		s.textIndex = 1
 	case "sp_prepare", "sp_cursorprepare":
-		s.place = 2
+		s.textIndex = 2
 	case "sp_prepexec":
-		s.place, s.values = 2, 3
+		s.textIndex, s.values = 2, 3
 	case "sp_cursorprepexec":
-		s.place = 3
+		s.textIndex = 3
 	}
 	return s
 }
 
-// numbered are the procedures that have a number.
+// numbered are the system procedures by ProcID.
 var numbered = func() (all [tds.ProcUnprepare + 1]system) {
 	for id := range all {
 		all[id] = systemNamed(tds.ProcID(id).String())
@@ -55,20 +55,20 @@ var numbered = func() (all [tds.ProcUnprepare + 1]system) {
 	return all
 }()
 
-// begins begins with a call.
-func (c *rpc) begins(h *tds.RPCScan) {
+// beginCall starts a call.
+func (c *rpc) beginCall(h *tds.RPCScan) {
 	declare := c.call.declare[:0]
 	c.call = request{}
-	c.call.place, c.call.declare = -1, declare
+	c.call.textIndex, c.call.declare = -1, declare
 	c.calls++
 	c.outer.callee = ObjectName{}
 	switch {
 	case h.ProcID == 0:
 		c.named(h.Name)
 	case int(h.ProcID) < len(numbered):
-		c.known(numbered[h.ProcID])
+		c.setProcedure(numbered[h.ProcID])
 	default:
-		c.known(systemNamed(h.ProcID.String()))
+		c.setProcedure(systemNamed(h.ProcID.String()))
 	}
 }
 
@@ -95,22 +95,22 @@ func (c *rpc) named(text []byte) {
 	case !t.isSystem():
 		c.outer.userProcedure(t)
 	default:
-		c.known(systemNamed(t.value()))
+		c.setProcedure(systemNamed(t.value()))
 	}
 }
 
-func (c *rpc) known(s system) {
+func (c *rpc) setProcedure(s system) {
 	if s.proc == procMsdb || s.proc == procUser {
 		s.proc = c.outer.procedureCalled(s.name)
 	}
 	c.call.system = s
 	if s.proc == procUser && !c.outer.callStored(c.outer.callee) {
-		c.outer.unseen(known(s.name))
+		c.outer.unseen(truncateName(s.name))
 	}
 }
 
-// runs judges the request whose parameters have been read.
-func (c *rpc) runs() {
+// endCall analyzes a call after its parameters have been read.
+func (c *rpc) endCall() {
 	r, q := &c.outer, &c.call
 	r.sure = r.sure || !q.idle(&c.inner)
 	switch q.proc {
@@ -121,18 +121,18 @@ func (c *rpc) runs() {
 		if !q.read {
 			r.unseen(q.name)
 		} else if len(c.inner.awaiting) > 0 {
-			r.arrive(&c.inner, q.args[:], q.declare)
+			r.bindParams(&c.inner, q.args[:], q.declare)
 		}
 	case procPrepare:
 		r.v.Effects |= Handles
 		if q.name == "sp_prepexec" && len(c.inner.awaiting) > 0 {
-			r.arrive(&c.inner, q.args[:], q.declare)
+			r.bindParams(&c.inner, q.args[:], q.declare)
 		}
 		if q.name == "sp_cursorprepare" {
 			r.event(event{kind: pinMade, reason: Prepared, name: preparedCursor(0)})
 		}
 	case procHandle:
-		r.v.Effects |= Handles // what it runs is judged where the text is known
+		r.v.Effects |= Handles // the statement is analyzed where its text is known
 	case procCursorOpen:
 		r.v.Effects |= OpensCursor
 		if q.read {
@@ -148,7 +148,7 @@ func (c *rpc) runs() {
 		r.reset(c.calls == 1 && q.from == 0)
 	default:
 		n := max(q.n-q.from, 0)
-		r.call(q.name, q.args[:min(n, maxArgs)], !c.param.parts && !c.unclear && n <= maxArgs)
+		r.call(q.name, q.args[:min(n, maxArgs)], !c.param.parts && !c.truncated && n <= maxArgs)
 	}
 	r.calls++
 	q.proc = procUser
@@ -158,8 +158,8 @@ func (c *rpc) runs() {
 // opens reports whether the request opens an API cursor.
 func (q *request) opens() bool { return q.proc == procCursorOpen }
 
-// idle reports whether the request runs no statement that sets @@ROWCOUNT; text is the one that
-// came with it.
+// idle reports whether the call may run no statement that sets @@ROWCOUNT.
+// text is the reader of its SQL text.
 func (q *request) idle(text *reader) bool {
 	switch q.name {
 	case "sp_prepare", "sp_unprepare", "sp_cursorprepare", "sp_cursorunprepare":
@@ -170,7 +170,8 @@ func (q *request) idle(text *reader) bool {
 	return q.proc == procText && q.read && !text.sure
 }
 
-// shortToken makes a token of a value with a length of one or two bytes.
+// shortToken makes a token from a value that is not PLP-encoded, including any
+// length prefix.
 func shortToken(t tds.TypeInfo, b []byte) token {
 	null := token{kind: tokWord, kw: kwNull}
 	switch t.ID {
@@ -206,8 +207,8 @@ func shortToken(t tds.TypeInfo, b []byte) token {
 	return token{}
 }
 
-// valueToken makes a token of a value that a literal can stand for, else one of
-// no kind.
+// valueToken makes a token from a value that can be written as a literal. It
+// returns the zero token for others.
 func valueToken(t tds.TypeInfo, b []byte) token {
 	switch t.ID {
 	case tds.TypeIntN, tds.TypeInt1, tds.TypeInt2, tds.TypeInt4, tds.TypeInt8:
@@ -222,21 +223,21 @@ func valueToken(t tds.TypeInfo, b []byte) token {
 		return token{kind: tokString, unicode: true, origin: originOf(t, len(b)), text: append([]byte(nil), b[:len(b)&^1]...)}
 	case tds.TypeBigVarChar, tds.TypeBigChar:
 		for _, c := range b {
-			if c >= 0x80 { // in a code page that is not looked up
+			if c >= 0x80 { // its code page is not looked up
 				return token{}
 			}
 		}
-		return token{kind: tokString, origin: originOf(t, len(b)), text: ascii(string(b))}
+		return token{kind: tokString, origin: originOf(t, len(b)), text: toUTF16(string(b))}
 	case tds.TypeBigVarBinary, tds.TypeBigBinary:
 		const hex = "0123456789ABCDEF"
 		lit := []byte("0x")
 		for _, c := range b[:min(len(b), maxKeys)] {
 			lit = append(lit, hex[c>>4], hex[c&15])
 		}
-		return token{kind: tokBinary, origin: originOf(t, len(b)), text: ascii(string(lit)), lost: len(b) > maxKeys}
+		return token{kind: tokBinary, origin: originOf(t, len(b)), text: toUTF16(string(lit)), lost: len(b) > maxKeys}
 	}
 	return typedToken(t, b)
 }
 
-// ascii is a text in UTF-16LE.
-func ascii(s string) []byte { return tds.AppendUTF16(nil, s) }
+// toUTF16 encodes s as UTF-16LE.
+func toUTF16(s string) []byte { return tds.AppendUTF16(nil, s) }

@@ -2,22 +2,23 @@ package statement
 
 import "sluice.internal/sluice.git/tds"
 
-// parameter is the one that is being read.
+// parameter is the RPC parameter that is being read.
 type parameter struct {
 	typ      tds.TypeInfo
-	arg      int  // its place in the request's args; -1 if it does not matter
-	text     bool // it is the text
+	arg      int  // its index in the request's args; -1 if it is ignored
+	text     bool // it is the SQL text
 	declared bool // it is the declaration of the text's parameters
 	parts    bool // its value comes in parts, and has not ended
 	long     []byte
 }
 
-// parameter begins with a parameter.
+// parameter starts a parameter.
 func (c *rpc) parameter(h *tds.ParamScan) {
 	p, r := &c.param, &c.call
 	p.typ, p.arg, p.long = h.Type, -1, p.long[:0]
-	// The text is found by its place, whatever its name. Later ones are the text's own parameters.
-	p.text = r.n == r.place || r.place >= 0 && r.n < r.values && (is(h.Name, "@STMT") || is(h.Name, "@STATEMENT"))
+	// The SQL text is found by position, whatever its name. Later parameters
+	// belong to the text.
+	p.text = r.n == r.textIndex || r.textIndex >= 0 && r.n < r.values && (is(h.Name, "@STMT") || is(h.Name, "@STATEMENT"))
 	if i := r.n - r.from; i >= 0 && i < maxArgs && r.proc > procHandle && !p.text {
 		p.arg = i
 		r.args[i].omitted = h.Status&tds.ParamDefault != 0
@@ -34,7 +35,7 @@ func (c *rpc) parameter(h *tds.ParamScan) {
 			name = declared(r.declare, r.n-r.values)
 		}
 		var by string
-		if p.arg, by = c.inner.wanted(name); p.arg >= 0 {
+		if p.arg, by = c.inner.awaitedParam(name); p.arg >= 0 {
 			r.args[p.arg].name = by
 		}
 	}
@@ -43,20 +44,20 @@ func (c *rpc) parameter(h *tds.ParamScan) {
 	}
 }
 
-// beginText begins with a text that runs with the parameters that come along, or
-// without any.
+// beginText starts a SQL text. params means that it runs with the call's
+// parameters.
 func (c *rpc) beginText(params bool) {
 	c.outer.innerOf(&c.inner)
 	c.inner.params = params
 	c.call.read, c.begun = true, c.heads
 }
 
-// runText judges a text that is there as a whole. p is what is known of it, or nil.
+// runText analyzes a complete text. p is its cache entry, or nil.
 func (c *rpc) runText(b []byte, p *PreparedText) {
 	if c.keepHead(b); c.calls == 1 {
-		c.inner.read(b, p)
+		c.inner.analyzeCached(b, p)
 	} else {
-		c.inner.whole(b)
+		c.inner.analyzeWhole(b)
 	}
 	if c.call.opens() {
 		c.inner.readsCursor(b)
@@ -72,8 +73,8 @@ func (p *parameter) unicode() bool {
 	return p.typ.ID == tds.TypeNVarChar || p.typ.ID == tds.TypeNChar || p.typ.ID == tds.TypeNText
 }
 
-// keepDeclaration keeps a part of the declaration of parameters. One that is too
-// long is of no use.
+// keepDeclaration stores a part of the parameter declaration. A declaration
+// that is too long is discarded.
 func (c *rpc) keepDeclaration(b []byte) {
 	r := &c.call
 	if len(r.declare)+len(b) > maxDeclared {
@@ -83,7 +84,7 @@ func (c *rpc) keepDeclaration(b []byte) {
 	r.declare = append(r.declare, b...)
 }
 
-// value takes a whole value with its length.
+// value handles a complete value with its length prefix.
 func (c *rpc) value(b []byte) {
 	switch p := &c.param; {
 	case p.text && !p.unicode():
@@ -100,7 +101,7 @@ func (c *rpc) value(b []byte) {
 	c.endParam()
 }
 
-// whole takes a whole value of a type whose values may be long.
+// whole handles a complete value of a long type.
 func (c *rpc) whole(b []byte, null bool) {
 	if p := &c.param; p.text && p.unicode() && !null {
 		c.runText(b, nil)
@@ -111,7 +112,7 @@ func (c *rpc) whole(b []byte, null bool) {
 	c.lastPart(null)
 }
 
-// part takes a part of a long value.
+// part handles a part of a long value.
 func (c *rpc) part(b []byte) {
 	switch p := &c.param; {
 	case len(b) == 0:
@@ -147,7 +148,7 @@ func (c *rpc) endParam() {
 	r := &c.call
 	switch {
 	case c.param.text:
-		if c.param.unicode() && r.name != "sp_prepare" && !c.callsSystem() { // which runs nothing
+		if c.param.unicode() && r.name != "sp_prepare" && !c.callsSystem() { // sp_prepare runs nothing
 			c.outer.absorb(&c.inner, c.outer.j.Lasting)
 		}
 	case r.n == 0 && (r.name == "sp_execute" || r.name == "sp_cursorexecute") && c.outer.j.Prepared != nil:

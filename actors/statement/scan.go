@@ -5,7 +5,7 @@ import "sluice.internal/sluice.git/tds"
 // Kind is what a Scan reads.
 type Kind uint8
 
-// Kinds: all of them without ALL_HEADERS.
+// Kinds of input. None includes ALL_HEADERS.
 const (
 	BatchText  Kind = iota // the text of a SQL batch
 	ScopedText             // a text that runs in a scope of its own, see Judge.Text
@@ -15,16 +15,16 @@ const (
 // headSize is how much of a long text is kept for its digest, in bytes.
 const headSize = 1 << 10
 
-// Scan judges a request while it passes, however long it is. It holds about
-// 10 KB, and up to twice maxKept more where tokens are cut; keep it no longer than
-// the request. It is not safe for concurrent use.
+// Scan analyzes a streamed request of any length. It holds about 10 KB, and up
+// to twice maxKept more if tokens span parts, so keep it no longer than the
+// request. It is not safe for concurrent use.
 type Scan struct {
 	j    Judge
 	kind Kind
 	r    reader
 	f    partReader
 	rpc  rpc
-	walk tds.RPCWalker // of Add; others bring their own, see Take
+	walk tds.RPCWalker // used by Add; callers of Take have their own
 	head []byte
 	done bool
 }
@@ -36,7 +36,7 @@ func (j Judge) NewScan(k Kind, s Settings) *Scan {
 	return c
 }
 
-// Begin makes the Scan ready for a request, whatever it was used for before.
+// Begin resets the Scan for a request with another Judge.
 func (c *Scan) Begin(j Judge, k Kind, s Settings) {
 	c.j = j
 	c.Restart(k, s)
@@ -57,7 +57,8 @@ func (c *Scan) Restart(k Kind, s Settings) {
 	c.r.begin(c.j, s, k == ScopedText, 0)
 }
 
-// Add takes the next part of the request, split anywhere; it is not kept.
+// Add analyzes the next part of the request, which may be split anywhere. It
+// does not retain part.
 func (c *Scan) Add(part []byte) {
 	if c.done || c.j.Blind {
 		return
@@ -72,23 +73,22 @@ func (c *Scan) Add(part []byte) {
 	c.f.read(&c.r, part)
 }
 
-// feed judges the next part of RPC requests.
+// feed analyzes the next part of RPC requests.
 func (c *Scan) feed(part []byte, last bool) {
 	for c.walk.Feed(part, last); c.walk.Next(); {
 		c.rpc.take(&c.walk)
 	}
 }
 
-// Take judges, in place of Add, what somebody who reads RPC requests as well has come
-// across.
+// Take replaces Add for a caller that walks the RPC request itself. It
+// analyzes w's current step.
 func (c *Scan) Take(w *tds.RPCWalker) {
 	if !c.j.Blind {
 		c.rpc.take(w)
 	}
 }
 
-// Peek returns what is known of the request so far. The settings in it, and
-// what pins, are not final.
+// Peek returns the analysis so far. Its settings and pins are not final.
 func (c *Scan) Peek() Verdict {
 	if c.kind == RPCBody {
 		return c.rpc.outer.v
@@ -96,10 +96,10 @@ func (c *Scan) Peek() Verdict {
 	return c.r.v
 }
 
-// End returns the verdict on a request that was fed whole.
+// End returns the analysis of a complete request.
 func (c *Scan) End() Verdict { return *c.end(true) }
 
-// Abandon returns the verdict on a request of which the rest will not be seen.
+// Abandon returns the analysis of a request whose remainder will not be seen.
 func (c *Scan) Abandon() Verdict { return *c.end(false) }
 
 func (c *Scan) end(complete bool) *Verdict {

@@ -1,8 +1,8 @@
 package statement
 
-// Scanner goes over the tokens of a whole T-SQL text for those who look for a
-// few statements only. Comments are stepped over, and strings and quoted names
-// are one token each.
+// Scanner iterates over the tokens of a complete T-SQL text, for callers that
+// look for only a few statements. It skips comments. A string or quoted name
+// is one token.
 type Scanner struct {
 	lex lexer
 	tok token
@@ -27,11 +27,11 @@ func (s *Scanner) Word() []byte {
 	return nil
 }
 
-// IsWord reports whether the token is this bare word, which is given in upper case.
+// IsWord reports whether the token is the given bare word, ignoring case.
 func (s *Scanner) IsWord(upper string) bool { return s.tok.kind == tokWord && is(s.tok.text, upper) }
 
-// Quoted returns the inside of a string, with its quotes still doubled, and where in the
-// text that begins; nil if the token is something else.
+// Quoted returns the content of a string token, with its quotes still doubled,
+// and its offset in the text. It returns nil for other tokens.
 func (s *Scanner) Quoted() (inside []byte, at int) {
 	if s.tok.kind != tokString || s.tok.lost {
 		return nil, 0
@@ -50,9 +50,9 @@ func (s *Scanner) Name() []byte {
 // Is reports whether the token is this punctuation mark.
 func (s *Scanner) Is(mark byte) bool { return s.tok.kind == tokPunct && s.tok.punct == mark }
 
-// At is the offset behind the token in the text.
+// At returns the offset just after the token.
 func (s *Scanner) At() int { return s.lex.pos }
 
-// Clear reports whether all that was read so far can be read in one way only,
-// and every string, name and comment has an end.
-func (s *Scanner) Clear() bool { return !s.lex.broken && !s.lex.odd }
+// Clear reports whether the text so far is unambiguous, and every string, name
+// and comment is terminated.
+func (s *Scanner) Clear() bool { return !s.lex.unterminated && !s.lex.ambiguous }

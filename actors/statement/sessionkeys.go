@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// maxKeys bounds the session context that is followed, in bytes of text.
+// maxKeys limits the tracked session context, in bytes of text.
 const maxKeys = 1024
 
-// key separators cannot occur in what is kept: such keys pin.
+// Separators of stored entries. A key or value that contains one pins instead.
 const (
 	keyEnd   = "\x00"
 	valueEnd = "\x01"
@@ -17,12 +17,13 @@ const (
 // readOnlyMark begins the literal of a key that was set with @read_only = 1.
 const readOnlyMark = "\x02"
 
-// Session context is kept as key, keyEnd, literal, valueEnd, ..., ordered by
-// key, so that equal contexts are equal strings. Keys that differ in case or in
-// trailing spaces may be the same one for a server: a second spelling is not followed.
+// Session context is stored as key, keyEnd, literal, valueEnd and so on,
+// sorted by key, so that equal contexts are equal strings. A server may treat
+// keys that differ in case or trailing spaces as the same, so a second
+// spelling is not tracked.
 
-// setKey sets a key to a literal. It returns false if it cannot be followed. A key
-// that is read-only keeps its value, as it does on the server.
+// setKey sets a key to a literal. It returns false if the key cannot be
+// tracked. A read-only key keeps its value, as it does on the server.
 func (s *Settings) setKey(key, literal string, readOnly bool) bool {
 	if s.unknown.Has(SessionKeys) {
 		return false
@@ -62,11 +63,12 @@ func (s *Settings) storeKey(key, literal string) bool {
 // hasReadOnly reports whether keys, or one entry of them, has a key that is read-only.
 func hasReadOnly(keys string) bool { return strings.Contains(keys, keyEnd+readOnlyMark) }
 
-// maxKeyName is the longest name of a key, in bytes: a server cuts longer ones.
+// maxKeyName is the longest key, in bytes. A server truncates longer ones.
 const maxKeyName = 128
 
-// contextKey returns the name of a key of the session context. One that a server
-// may read in another way, by its code page or as a line continuation, is not known.
+// contextKey returns the name of a session context key. It returns false if a
+// server may read the name differently, because of its code page or a line
+// continuation.
 func (a *argument) contextKey() (string, bool) {
 	name, ok := a.text()
 	if !ok || len(name) > maxKeyName || !a.value.unicode && !isASCII(name) || !verbatim(name) || a.value.origin == fromUnpadded {
@@ -108,7 +110,7 @@ func setContextCall(key, literal string, n int) string {
 	literal, readOnly := strings.CutPrefix(literal, readOnlyMark)
 	declare := ""
 	if typ, value, ok := strings.Cut(literal, " "); ok && typ[0] >= 'a' && typ[0] <= 'z' {
-		literal = "@v" + itoa(int64(n)) // each of a batch needs its own
+		literal = "@v" + itoa(int64(n)) // unique within the batch
 		declare = "DECLARE " + literal + " " + typ + " = " + value + " "
 	}
 	if readOnly {
@@ -117,10 +119,10 @@ func setContextCall(key, literal string, n int) string {
 	return declare + "EXEC sys.sp_set_session_context " + quote("N'", key) + ", " + literal
 }
 
-// quote spells a string literal; open is ' or N'.
+// quote makes a string literal. open is ' or N'.
 func quote(open, s string) string { return open + strings.ReplaceAll(s, "'", "''") + "'" }
 
-// bracket spells a delimited name.
+// bracket makes a delimited name.
 func bracket(s string) string { return "[" + strings.ReplaceAll(s, "]", "]]") + "]" }
 
 // keyMode is the argument @read_only of sp_set_session_context.
@@ -142,7 +144,8 @@ func modeOf(readOnly *argument) keyMode {
 	return keyModeUnknown
 }
 
-// reason is the pin of a key that was set in this mode and is not followed.
+// reason returns the pin reason for an untracked key that was set in this
+// mode.
 func (m keyMode) reason() Reason {
 	if m == keyWritable {
 		return SessionContext
@@ -150,8 +153,9 @@ func (m keyMode) reason() Reason {
 	return SessionContextReadOnly
 }
 
-// setSessionContext judges sp_set_session_context: keys with literal values are
-// followed. Others pin by their names, by which the server can be asked for the value.
+// setSessionContext analyzes sp_set_session_context. Keys with literal values
+// are tracked. Other keys pin by name, so that a probe query can read their
+// values.
 func (r *reader) setSessionContext(args []argument, ok bool) {
 	key, value := find(args, "@key", 0), find(args, "@value", 1)
 	if !ok || key == nil || value == nil {
@@ -161,15 +165,15 @@ func (r *reader) setSessionContext(args []argument, ok bool) {
 	mode := modeOf(find(args, "@read_only", 2))
 	switch {
 	case !r.stored && r.waitFor(pending{option: SessionKeys, key: *key, value: *value, mode: mode}):
-	case r.stored || len(r.awaiting) > 0: // what the key was before is not known here
+	case r.stored || len(r.awaiting) > 0: // the key's previous value is unknown here
 		r.pinKey(key, mode)
 	default:
-		r.assignKey(key, value, mode, r.cond || r.dry() != 0)
+		r.assignKey(key, value, mode, r.cond || r.noExecOptions() != 0)
 	}
 }
 
-// assignKey gives a key of the session context a value, or pins if that cannot be
-// followed. cond means that the statement may not run.
+// assignKey sets a session context key, or pins if it cannot be tracked. cond
+// means that the statement may not run.
 func (r *reader) assignKey(key, value *argument, mode keyMode, cond bool) {
 	name, named := key.contextKey()
 	literal, isLiteral := value.literal()

@@ -5,24 +5,24 @@ import (
 	"hash/fnv"
 )
 
-// Settings are what a client has set in its session, or a backend has. Each
-// option has the value the login gave it, a known value, or is unknown. The
-// zero value is a session as its login left it. Settings are comparable: equal
-// means equal, but a value may also be stated that is the login's own (see
-// Relative).
+// Settings are the session options of a client or a backend. Each option has
+// its login value, a known value, or is unknown. The zero value is a session
+// just after login. Settings are comparable. Equal values describe the same
+// state, but unequal ones may too, because an explicit value can equal the
+// login's (see Relative).
 type Settings struct {
-	known, on Options // flags stated, and their values
+	known, on Options // flags with an explicit value, and those that are ON
 	unknown   Options
 
-	lockTimeout, textSize, rowCount int32 // milliseconds, bytes, rows; valid if known
-	costLimit                       int32 // valid if known, as the server may have one of its own
-	isolation                       uint8 // 0: READ COMMITTED, as every login begins; else an IsolationLevel
-	dateFirst                       uint8 // 0: as the language has it
-	dateFormat                      uint8 // 0: as the language has it; else an index into dateFormats, plus 1
-	deadlock                        int8  // 0: NORMAL
+	lockTimeout, textSize, rowCount int32 // milliseconds, valid if known; bytes; rows
+	costLimit                       int32 // valid if known, because the server may have its own default
+	isolation                       uint8 // 0 means READ COMMITTED, as at login; otherwise one of the levels below
+	dateFirst                       uint8 // 0 means the language's default
+	dateFormat                      uint8 // 0 means the language's default; otherwise 1 + an index into dateFormats
+	deadlock                        int8  // 0 means NORMAL
 
-	database, language string // "": the login's
-	contextInfo        string // a literal 0x...; "": none
+	database, language string // "" means the login's
+	contextInfo        string // a 0x... literal; "" if unset
 	keys               string // session context, see sessionkeys.go
 }
 
@@ -47,8 +47,8 @@ const defaultTextSize = 4096
 func (s *Settings) Unknown() Options { return s.unknown }
 
 // Unfollowed returns the options that pin a client to its backend: unknown
-// ones, those that are not followed and differ from every login's value, and
-// names that no statement spells exactly.
+// options, untracked options that are ON, and a database or language name that
+// no statement can spell exactly.
 func (s *Settings) Unfollowed() Options {
 	loose := s.unknown | s.on&unfollowedOptions
 	if !verbatim(s.database) {
@@ -60,8 +60,8 @@ func (s *Settings) Unfollowed() Options {
 	return loose
 }
 
-// Flag returns the value of an ON/OFF option; stated is false if it is the
-// login's or unknown.
+// Flag returns the value of an ON/OFF option. stated is false if it has its
+// login value or is unknown.
 func (s *Settings) Flag(o Option) (on, stated bool) { return s.on.Has(o), s.known.Has(o) }
 
 // MayBe reports whether a flag is ON or may be; login is its value at login.
@@ -92,12 +92,12 @@ func (s Settings) WithDatabase(name string) Settings {
 func (s Settings) WithLanguage(name string) Settings {
 	s.language = name
 	s.unknown &^= 1 << Language
-	s.dates()
+	s.normalizeDates()
 	return s
 }
 
-// WithIsolation returns s at an isolation level, which requests to the
-// transaction manager can set. Level 0 changes nothing.
+// WithIsolation returns s with the isolation level of a transaction manager
+// request. Level 0 changes nothing.
 func (s Settings) WithIsolation(level uint8) Settings {
 	if level == 0 {
 		return s
@@ -110,14 +110,14 @@ func (s Settings) WithIsolation(level uint8) Settings {
 	return s
 }
 
-// AfterReset returns what RESETCONNECTION makes of s: the login's settings, but
-// for the isolation level, which it leaves alone on servers other than Azure.
+// AfterReset returns s after RESETCONNECTION: the login's settings, except for
+// the isolation level, which servers other than Azure keep.
 func (s Settings) AfterReset() Settings {
 	return Settings{isolation: s.isolation, unknown: s.unknown & (1 << Isolation)}
 }
 
-// LeftByReset is AfterReset for what a backend certainly has: Azure and the
-// first releases of SQL Server 2014 take the isolation level back too.
+// LeftByReset is AfterReset for a backend, whose isolation level may become
+// unknown: Azure and the first releases of SQL Server 2014 reset it too.
 func (s Settings) LeftByReset() Settings {
 	s = s.AfterReset()
 	if s.isolation != 0 {
@@ -129,7 +129,7 @@ func (s Settings) LeftByReset() Settings {
 // Level is the isolation level, 0 for READ COMMITTED or an unknown one.
 func (s *Settings) Level() uint8 { return s.isolation }
 
-// Forget returns s with options unknown.
+// Forget returns s with the options o marked unknown.
 func (s Settings) Forget(o Options) Settings {
 	s.known &^= o
 	s.on &^= o
@@ -223,8 +223,8 @@ func diff(a, b *Settings) Options {
 	return d
 }
 
-// Fingerprint is a hash for choosing a backend; that of a session as its login
-// left it is 0. Equal fingerprints do not prove equal settings.
+// Fingerprint returns a hash for choosing a backend. It is 0 for the login
+// settings. Equal fingerprints do not prove equal settings.
 func (s *Settings) Fingerprint() uint64 {
 	if *s == (Settings{}) {
 		return 0

@@ -7,22 +7,23 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Bounds of what Shape reads of a text, in bytes, and of what it returns, in characters.
+// Limits on the bytes that Shape reads and on the characters that it returns.
 const (
 	ShapeReads  = 4 << 10
 	shapeLength = 400
 )
 
-// Shape returns what statements have in common that differ by their values alone: the
-// text without comments, with ? for literals, one for a list of them. The id is of
-// more than the text shows, and the same everywhere.
+// Shape returns a statement's normalized text: without comments, with ? for
+// each literal, and with lists of literals collapsed. id is a hash of the
+// normalized text before it is truncated for display, and is the same on every
+// node.
 func Shape(text []byte) (shown string, id uint64) {
 	l := lexer{b: text[:min(len(text), ShapeReads)&^1], final: true}
 	var (
 		t    token
 		call callPart
 		out  []byte
-		list [2]int // where the last two tokens were written, if they are ? and a comma
+		list [2]int // offsets in out of the last two tokens, if they are ? and a comma
 	)
 	for {
 		before := l.pos
@@ -52,7 +53,7 @@ func Shape(text []byte) (shown string, id uint64) {
 	s := tds.DecodeUTF16(out)
 	for _, rows := range []string{"(?, ...), (?, ...)", "(?, ...),(?, ...)", "(?), (?)", "(?),(?)"} {
 		for one := rows[:strings.Index(rows, ")")+1]; strings.Contains(s, rows); {
-			s = strings.ReplaceAll(s, rows, one) // as many as an INSERT has
+			s = strings.ReplaceAll(s, rows, one) // collapse the rows of an INSERT
 		}
 	}
 	h := fnv.New64a()
@@ -60,14 +61,14 @@ func Shape(text []byte) (shown string, id uint64) {
 	return cut(s, shapeLength), h.Sum64()
 }
 
-// callPart finds the values of a text, those too that a call may have without quotes:
-// EXEC p secret.
+// callPart tracks the position in a procedure call, to find values that have
+// no quotes, as in EXEC p secret.
 type callPart uint8
 
 const (
 	noCall callPart = iota
-	callee          // the name is still to come, or a part of it
-	called          // it was the last token
+	callee          // the name, or a part of it, comes next
+	called          // the last token was a part of the name
 	inArguments
 )
 
@@ -89,7 +90,7 @@ func (a *callPart) argument(t *token, first bool) bool {
 		*a = called
 	case *a == callee && word:
 		*a = called
-	case *a == callee && t.kind == tokPunct && t.punct == '(': // a text
+	case *a == callee && t.kind == tokPunct && t.punct == '(': // EXEC (...) runs dynamic SQL
 		*a = noCall
 	case *a == called && t.kind == tokPunct && t.punct == '.':
 		*a = callee

@@ -1,6 +1,7 @@
 package statement
 
-// maxQueryDepth is how many nested SELECTs are followed. Deeper, any @@SPID pins.
+// maxQueryDepth limits the nested SELECTs that are tracked. Beyond it, any
+// @@SPID pins.
 const maxQueryDepth = 8
 
 // spidUse decides whether a text depends on @@SPID staying the same between requests.
@@ -9,7 +10,7 @@ const maxQueryDepth = 8
 type spidUse struct {
 	found bool // the text depends on it
 
-	depth   int // of parentheses
+	depth   int // nesting of parentheses
 	n       int // open queries
 	queries [maxQueryDepth]spidQuery
 	tooDeep bool
@@ -41,9 +42,9 @@ type spidQuery struct {
 	system   bool // it reads a system view
 	user     bool // it reads another table, or calls a user-defined function
 
-	// Where it has @@SPID.
+	// Where the query uses @@SPID.
 	listed   bool // in the select list
-	computed bool // there, as part of an expression
+	computed bool // in the select list, as part of an expression
 	filtered bool // after the select list
 }
 
@@ -89,7 +90,8 @@ func (r *reader) pinForSPID() {
 
 func isSPID(t *token) bool { return t.kind == tokVar && is(t.text, "@@SPID") }
 
-// step takes the next token. stored says that the statement does not return its rows.
+// step takes the next token. stored means that the statement does not return
+// its rows.
 func (u *spidUse) step(t *token, stored bool) {
 	if u.n > 0 {
 		u.inQuery(&u.queries[u.n-1], t)
@@ -168,7 +170,7 @@ func (u *spidUse) word(q *spidQuery, t *token, top bool) {
 	}
 }
 
-// readName notes the tables and the schema-qualified functions of a query.
+// readName records the tables and the schema-qualified functions of a query.
 func (u *spidUse) readName(q *spidQuery, t *token, wantTable bool) {
 	n := &u.name
 	if t.is('.') {

@@ -13,36 +13,38 @@ type State struct {
 
 // Outcome is what the response showed.
 type Outcome struct {
-	// Errors: an error message, an attention, or a response that was not read
-	// to its end. It is then not known how far the request came.
+	// Errors means that the response had an error or an attention, or was not
+	// read to its end. It is then unknown how much of the request ran.
 	Errors bool
-	// NotCompiled: the request had a syntax error, and none of it ran. Any other
-	// error is no evidence that a statement did not run.
+	// NotCompiled means that the request had a syntax error, so none of it ran.
+	// No other error proves that a statement did not run.
 	NotCompiled bool
-	// Wire: Database and Language are those of the last ENVCHANGE 1 and 2, ""
-	// if there was none. Without it the text is believed.
+	// Wire means that Database and Language come from the last ENVCHANGE 1 and
+	// 2, and are "" if there was none. Otherwise the request's text is trusted.
 	Wire               bool
 	Database, Language string
-	// WasOpen, IsOpen: a transaction was open before, and after.
+	// WasOpen and IsOpen report whether a transaction was open before and after
+	// the request.
 	WasOpen, IsOpen bool
-	// RolledBack: ENVCHANGE 10, or a request to the transaction manager to roll
-	// back, also to a savepoint.
+	// RolledBack means that there was an ENVCHANGE 10, or a transaction manager
+	// request to roll back, even to a savepoint.
 	RolledBack bool
-	// ReturnStatus of a procedure called by name; 0 if there was none.
+	// ReturnStatus is the status of a procedure called by name, or 0 if there
+	// was none.
 	ReturnStatus int32
-	// NoDocument: a call of sp_xml_preparedocument failed.
+	// NoDocument means that a call of sp_xml_preparedocument failed.
 	NoDocument bool
 	Now        time.Time
 }
 
-// Pinned reports whether the client must keep its backend. Transactions are not
-// looked at.
+// Pinned reports whether the client must keep its backend. It ignores
+// transactions.
 func (st *State) Pinned() bool { return len(st.pins) > 0 }
 
 // Pins returns the pins; the slice is valid until the next call that changes st.
 func (st *State) Pins() []Pin { return st.pins }
 
-// Apply applies the effects of a request. v must have been judged with st.Settings.
+// Apply applies the effects of a request. v must have been analyzed with st.Settings.
 func (st *State) Apply(v *Verdict, o Outcome) {
 	if v.Harmless() && len(st.pins) == 0 {
 		return
@@ -67,7 +69,7 @@ func (st *State) Apply(v *Verdict, o Outcome) {
 	for _, ref := range v.unread {
 		st.pinUnread(ref, v, o)
 	}
-	if (v.varied | v.wire).Has(Database) {
+	if (v.varied | v.reported).Has(Database) {
 		for i := range st.pins {
 			st.pins[i].here = false
 		}
@@ -83,10 +85,10 @@ func (st *State) Apply(v *Verdict, o Outcome) {
 	}
 	tran := o.WasOpen || o.IsOpen || v.Effects&Transactions != 0
 	st.TransactionDone(o.RolledBack || v.Effects&RollsBack != 0 || v.Effects&Unseen != 0 && tran, o.IsOpen)
-	st.settle(v.Digest, o.Now)
+	st.syncOptionPins(v.Digest, o.Now)
 }
 
-// after is the settings after a request.
+// after returns the settings after a request.
 func (st *State) after(v *Verdict, o Outcome) Settings {
 	s := v.Settings
 	if o.Errors {
@@ -99,14 +101,14 @@ func (st *State) after(v *Verdict, o Outcome) Settings {
 	if !o.Wire {
 		return s
 	}
-	if v.wire.Has(Database) {
+	if v.reported.Has(Database) {
 		name := o.Database
 		if name == "" {
 			name = st.Settings.database
 		}
 		s = s.WithDatabase(name)
 	}
-	if v.wire.Has(Language) {
+	if v.reported.Has(Language) {
 		name := o.Language
 		if name == "" {
 			name = st.Settings.language
@@ -153,7 +155,7 @@ func (st *State) event(e *event, v *Verdict, o Outcome) {
 			st.pins[i].dropped = true
 		}
 		if e.reason == IdentityInsert { // one table has many names
-			st.doubt(IdentityInsert)
+			st.markUncertain(IdentityInsert)
 		}
 	case transactionRolledBack:
 		if !o.Errors && e.tran != tranUnclear {
@@ -165,7 +167,7 @@ func (st *State) event(e *event, v *Verdict, o Outcome) {
 // made adds the pin of an event.
 func (st *State) made(e *event, v *Verdict, o Outcome) {
 	p := st.pin(e.reason, e.name, v.Digest, o.Now)
-	p.endless = p.endless || e.endless
+	p.uncounted = p.uncounted || e.uncounted
 	p.here = e.here && (p.count == 1 || p.here)
 	p.count += e.more
 	p.uncertain = p.uncertain || e.cond || o.Errors
@@ -181,17 +183,18 @@ func (st *State) made(e *event, v *Verdict, o Outcome) {
 func (st *State) Reset() {
 	st.Settings, st.cursorTriggers = st.Settings.AfterReset(), nil
 	st.drop(func(p *Pin) bool { return !p.Reason.survivesReset() })
-	st.settle("", time.Time{})
+	st.syncOptionPins("", time.Time{})
 }
 
-// Settle adopts settings that were read back from the server.
+// Settle adopts settings that were read back from the server, and updates the
+// option pins.
 func (st *State) Settle(s Settings, now time.Time) {
 	st.Settings = s
-	st.settle("", now)
+	st.syncOptionPins("", now)
 }
 
-// NameCursor names the cursor that an RPC opened by its handle. Handle 0 says
-// that there is none, or that the server closed it by itself.
+// NameCursor names the pin of the cursor that an RPC opened after its handle.
+// Handle 0 means that there is no cursor, or that the server has closed it.
 func (st *State) NameCursor(handle int32) {
 	st.rename(Cursor, CursorName(0), CursorName(handle))
 }
@@ -213,8 +216,8 @@ func (st *State) rename(r Reason, from, to string) {
 	st.pins[i].Name = to
 }
 
-// settle makes the pins of options agree with the settings.
-func (st *State) settle(digest string, now time.Time) {
+// syncOptionPins makes the pins of options agree with the settings.
+func (st *State) syncOptionPins(digest string, now time.Time) {
 	loose := st.Settings.Unfollowed()
 	st.drop(func(p *Pin) bool { return p.Reason == SetOption && !hasNamed(loose, p.Name) })
 	if loose == 0 {

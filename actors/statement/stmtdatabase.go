@@ -4,12 +4,13 @@ package statement
 // is not known.
 const currentDatabase = "CURRENT"
 
-// databaseAccess judges a word of ALTER DATABASE ... SET. Exclusive use of a
-// database is that of one connection: another client on that would be let in.
+// databaseAccess analyzes a word of ALTER DATABASE ... SET. Exclusive access
+// belongs to the connection, so another client on that connection would get it
+// too.
 func (r *reader) databaseAccess(t *token) {
-	e := event{reason: SingleUser, name: known(r.access)}
+	e := event{reason: SingleUser, name: truncateName(r.access)}
 	if now := r.v.Settings.database; e.name == currentDatabase && now != "" && !r.v.Settings.unknown.Has(Database) {
-		e.name = known(now)
+		e.name = truncateName(now)
 	}
 	switch {
 	case is(t.text, "SINGLE_USER"), is(t.text, "RESTRICTED_USER"):

@@ -2,7 +2,7 @@ package statement
 
 import "sluice.internal/sluice.git/tds"
 
-// doExec judges EXECUTE: of a procedure, of a text, or AS somebody.
+// doExec analyzes EXECUTE of a procedure or dynamic SQL, and EXECUTE AS.
 func (r *reader) doExec() {
 	r.calls++
 	r.callee = ObjectName{}
@@ -44,8 +44,8 @@ func (r *reader) doExec() {
 	}
 }
 
-// numberedProcedure reports whether a name goes on with a number other than ;1.
-// Such a procedure has a definition of its own, which is not read.
+// numberedProcedure reports whether a name is followed by a number other than
+// ;1. Such a procedure has its own definition, which is not read.
 func numberedProcedure(after []token) bool {
 	if len(after) < 2 || !after[0].is(';') {
 		return false
@@ -54,18 +54,18 @@ func numberedProcedure(after []token) bool {
 	return n != 1
 }
 
-// callToken judges the call of a procedure in text. Procedures of users are
-// told apart without taking memory.
+// callToken analyzes a procedure call in SQL text. It recognizes user
+// procedures without allocating.
 func (r *reader) callToken(proc *token, toks []token) {
 	if !proc.isSystem() {
 		r.userProcedure(proc)
 		return
 	}
 	name := proc.value()
-	r.untold = procedureNamed(name) != procText
+	r.hiddenCount = procedureNamed(name) != procText
 	var buf [maxTokens]argument
 	args, ok := arguments(buf[:0], toks)
-	if r.over {
+	if r.truncated {
 		ok = false
 	}
 	r.call(name, args, ok)
@@ -77,12 +77,13 @@ func (r *reader) userProcedure(proc *token) {
 	}
 	name := ""
 	if r.j.Unseen == PinUnseen {
-		name = known(proc.value())
+		name = truncateName(proc.value())
 	}
 	r.unseen(name)
 }
 
-// arguments parses those of a call; ok is false if the call was not understood.
+// arguments parses the arguments of a call. ok is false if the call was not
+// understood.
 func arguments(args []argument, toks []token) (_ []argument, ok bool) {
 	closes := len(toks) > 0 && toks[0].is('(') // {call p(...)}
 	if closes {
@@ -125,10 +126,10 @@ func arguments(args []argument, toks []token) (_ []argument, ok bool) {
 	return args, !closes
 }
 
-// executeAs judges EXECUTE AS, which REVERT ends unless it says NO REVERT.
+// executeAs analyzes EXECUTE AS, which REVERT ends unless it says NO REVERT.
 func (r *reader) executeAs(toks []token) {
 	if is(toks[0].text, "CALLER") {
-		return // without effect outside of modules, as in the scope of a text
+		return // it has no effect outside modules, including in dynamic SQL
 	}
 	name := r.scopeName()
 	for i := range toks {
@@ -137,10 +138,10 @@ func (r *reader) executeAs(toks []token) {
 		}
 	}
 	r.impersonations++
-	r.event(event{kind: pinMade, reason: ExecuteAs, name: name, endless: r.over})
+	r.event(event{kind: pinMade, reason: ExecuteAs, name: name, uncounted: r.truncated})
 }
 
-// revert judges a statement that ends an impersonation.
+// revert analyzes a statement that ends an impersonation.
 func (r *reader) revert(e event) {
 	if r.impersonations > 0 && !r.cond {
 		r.impersonations--
@@ -148,8 +149,8 @@ func (r *reader) revert(e event) {
 	r.ended(e)
 }
 
-// scopeName tells impersonation apart by where it began: REVERT ends what began
-// in the same scope.
+// scopeName names an impersonation after its scope, because REVERT ends only
+// one that began in the same scope.
 func (r *reader) scopeName() string {
 	if r.nested {
 		return "in a scope of its own"
@@ -157,7 +158,7 @@ func (r *reader) scopeName() string {
 	return ""
 }
 
-// dynamic judges EXEC (...).
+// dynamic analyzes EXEC (...).
 func (r *reader) dynamic(toks []token) {
 	if len(toks) < 3 || !toks[1].isText() || !toks[2].is(')') {
 		r.unseen("EXEC (...)")
@@ -170,7 +171,7 @@ func (r *reader) dynamic(toks []token) {
 	r.scope(&toks[1])
 }
 
-// scope judges a literal text that runs in a scope of its own.
+// scope analyzes a literal text that runs in a scope of its own.
 func (r *reader) scope(text *token) {
 	if text.lost {
 		r.v.Effects |= Unseen
@@ -212,23 +213,23 @@ func (r *reader) inner() *reader {
 // innerOf makes n ready for a text inside r's.
 func (r *reader) innerOf(n *reader) {
 	n.begin(r.j, r.v.Settings, true, r.level)
-	n.v.firstly = r.v.firstly
-	n.left = r.cond || r.dry() != 0
+	n.v.initial = r.v.initial
+	n.mayHaveExited = r.cond || r.noExecOptions() != 0
 	n.ran, n.sure, n.inserted, n.madeTemp, n.stored = r.ran, r.sure, r.inserted, r.madeTemp, r.stored
 	n.tran, n.transacted, n.looped = r.tran, r.transacted, r.loops
 	n.tracer, n.fragment = r.tracer, r.fragment
-	if n.resolving = r.resolving; len(r.callee.Database) > 0 {
+	if n.nameResolution = r.nameResolution; len(r.callee.Database) > 0 {
 		n.in = r.calleePlace()
 	}
 }
 
-// absorb applies what a text in a scope of its own leaves behind: with lasts
-// all that it has set.
+// absorb applies the effects of an inner scope. If lasts is true, its SET
+// options survive too.
 func (r *reader) absorb(n *reader, lasts bool) {
 	r.innerReads(n.v.Effects)
 	r.v.Effects |= n.v.Effects &^ (LeavesLast | readsIdentity)
 	for _, e := range n.v.events {
-		e.lock, e.endedIn = 0, 0 // these are numbers of the inner text
+		e.lock, e.endedIn = 0, 0 // these numbers are local to the inner text
 		if e.kind != pinTransient {
 			r.record(e)
 		}
@@ -258,13 +259,13 @@ func (r *reader) absorb(n *reader, lasts bool) {
 	r.assign(&next, false)
 }
 
-// leave ends the scope of a text: only what survives it is left.
+// leave ends the scope of a text, and keeps only the settings that survive it.
 func (r *reader) leave() {
 	if !r.nested || r.j.Lasting {
 		return
 	}
 	inner := r.v.Settings
-	r.v.Settings = r.v.firstly
+	r.v.Settings = r.v.initial
 	r.v.Settings.keep(&inner)
 	r.v.varied &= survivesScope
 }
@@ -279,7 +280,7 @@ func (s *Settings) keep(inner *Settings) {
 	s.contextInfo, s.keys = inner.contextInfo, inner.keys
 }
 
-// unseen notes that code ran which this package does not see.
+// unseen records the execution of code that this package cannot see.
 func (r *reader) unseen(name string) {
 	r.v.Effects |= Unseen | Identity | Writes | Remembered
 	r.tran, r.transacted = tranUnclear, true

@@ -2,8 +2,8 @@ package statement
 
 import "strings"
 
-// masterKey is the name of the pin of OPEN MASTER KEY; symmetric keys have
-// theirs with a prefix, so that CLOSE ALL tells them apart.
+// Names of the pins for open keys. Symmetric keys have a prefix, by which
+// CLOSE ALL finds them.
 const (
 	masterKey    = "master key"
 	symmetricKey = "symmetric key "
@@ -13,23 +13,23 @@ const (
 // closedByAll reports whether CLOSE ALL SYMMETRIC KEYS ends the pin of this name.
 func closedByAll(name string) bool { return strings.HasPrefix(name, symmetricKey) }
 
-// temporary reports whether a name is that of an object which goes with the
-// session: #x or ##x.
+// temporary reports whether a name is that of a temporary object, #x or ##x.
 func (r *reader) temporary(t *token) (reason Reason, name string, ok bool) {
 	switch {
 	case t == nil || t.kind == tokPunct:
 		return 0, "", false
 	case r.holeIn(t.text[:min(len(t.text), 4)]): // it may be any name
-		return GlobalTemp, known(t.value()), true
+		return GlobalTemp, truncateName(t.value()), true
 	case !t.begins("#"):
 		return 0, "", false
 	case t.begins("##"):
-		return GlobalTemp, known(t.value()), true
+		return GlobalTemp, truncateName(t.value()), true
 	}
-	return TempTable, known(t.value()), true
+	return TempTable, truncateName(t.value()), true
 }
 
-// makeTemporary judges the making of an object. #x goes at the end of its scope.
+// makeTemporary analyzes the creation of an object. A #x object ends with its
+// scope.
 func (r *reader) makeTemporary(t *token) {
 	reason, name, ok := r.temporary(t)
 	switch {
@@ -41,7 +41,7 @@ func (r *reader) makeTemporary(t *token) {
 	}
 }
 
-// doCreate judges CREATE: tables and procedures may be temporary.
+// doCreate analyzes CREATE: tables and procedures may be temporary.
 func (r *reader) doCreate() {
 	toks := r.toks[:r.n]
 	if len(toks) > 2 && toks[0].kw == kwOr {
@@ -58,16 +58,16 @@ func (r *reader) doCreate() {
 	}
 	n := parseName(toks[1:])
 	reason, name, ok := r.temporary(n.last())
-	if ok && toks[0].kw == kwProcedure { // which outlives EXEC('CREATE PROCEDURE #p ...')
+	if ok && toks[0].kw == kwProcedure { // a #procedure outlives EXEC('CREATE PROCEDURE #p ...')
 		r.event(event{kind: pinMade, reason: reason, name: name})
 		return
 	}
 	r.makeTemporary(n.last())
 }
 
-// otherTemporary returns the pin of an object named #x that is no table or procedure,
-// from the words after CREATE or DROP. It outlasts the scope that made it. Only of a
-// key is it known what ends it.
+// otherTemporary returns the pin for a #x object that is neither a table nor a
+// procedure, given the words after CREATE or DROP. Such an object outlives its
+// scope. Only for a key is it known what ends it.
 func otherTemporary(toks []token) (e event, ok bool) {
 	for i := range toks {
 		t := &toks[i]
@@ -75,10 +75,10 @@ func otherTemporary(toks []token) (e event, ok bool) {
 		case !t.isName() && !t.is('.'), t.kw == kwOn, t.kw == kwAs, t.kw == kwFor, t.kw == kwFrom, t.kw == kwWith, t.kw == kwStatistics:
 			return e, false
 		case t.kind == tokWord && is(t.text, "INDEX"):
-			return e, false // it goes with its table
+			return e, false // an index ends with its table
 		case !t.begins("#") || i == 0:
 		case toks[i-1].kw == kwKey:
-			return event{reason: OpenKey, name: known(temporaryKey + t.value()), exact: true}, true
+			return event{reason: OpenKey, name: truncateName(temporaryKey + t.value()), exact: true}, true
 		default:
 			return event{reason: TempTable}, true
 		}
@@ -86,7 +86,7 @@ func otherTemporary(toks []token) (e event, ok bool) {
 	return e, false
 }
 
-// doDrop judges DROP TABLE and DROP PROCEDURE, which take lists.
+// doDrop analyzes DROP TABLE and DROP PROCEDURE, which take lists.
 func (r *reader) doDrop() {
 	toks := r.toks[:r.n]
 	if len(toks) < 2 || toks[0].kw != kwTable && toks[0].kw != kwProcedure && toks[0].kw != kwDatabase {
@@ -105,17 +105,17 @@ func (r *reader) doDrop() {
 	for len(toks) > 0 {
 		n := parseName(toks)
 		rest := toks[n.size:]
-		if r.over && len(rest) == 0 {
-			return // the name may go on
+		if r.truncated && len(rest) == 0 {
+			return // the name may be truncated
 		}
 		if database && n.n == 1 {
-			r.ended(event{reason: SingleUser, name: known(n.last().value()), exact: ifExists})
+			r.ended(event{reason: SingleUser, name: truncateName(n.last().value()), exact: ifExists})
 		} else if reason, name, ok := r.temporary(n.last()); ok && (reason == GlobalTemp || !table || !r.madeTemp) {
 			cond := r.cond
 			if r.exists != "" && name == r.exists {
-				r.cond = false // dropped if it was there
+				r.cond = false // the table is gone whether or not it existed
 			}
-			// IF EXISTS does not complain about a name that differs in case.
+			// IF EXISTS raises no error for a name that differs in case.
 			r.ended(event{reason: reason, name: name, exact: ifExists})
 			r.cond = cond
 		}
@@ -126,10 +126,10 @@ func (r *reader) doDrop() {
 	}
 }
 
-// doIf recognises IF OBJECT_ID('tempdb..#t' [, 'U']) IS NOT NULL.
+// doIf recognizes IF OBJECT_ID('tempdb..#t' [, 'U']) IS NOT NULL.
 func (r *reader) doIf() {
 	toks := r.toks[:r.n]
-	if r.cond || r.over || len(toks) < 7 || !toks[1].is('(') || !toks[2].isText() || toks[2].lost {
+	if r.cond || r.truncated || len(toks) < 7 || !toks[1].is('(') || !toks[2].isText() || toks[2].lost {
 		return
 	}
 	what := &toks[2]
@@ -177,8 +177,8 @@ func (r *reader) intoDone() {
 	r.inserted = true
 }
 
-// doDeclare judges DECLARE c CURSOR. Unless it says LOCAL, a database option
-// decides, which says GLOBAL by default.
+// doDeclare analyzes DECLARE c CURSOR. Without LOCAL, a database option
+// decides the scope, and its default is GLOBAL.
 func (r *reader) doDeclare() {
 	toks := r.toks[:r.n]
 	if len(toks) < 2 || !toks[0].isName() {
@@ -200,11 +200,11 @@ func (r *reader) doDeclare() {
 			return
 		}
 	}
-	r.event(event{kind: pinMade, reason: Cursor, name: known(toks[0].value())})
+	r.event(event{kind: pinMade, reason: Cursor, name: truncateName(toks[0].value())})
 }
 
-// doDeallocate judges DEALLOCATE [GLOBAL] c. A local cursor of the same name
-// goes before a global one.
+// doDeallocate analyzes DEALLOCATE [GLOBAL] c. A local cursor takes precedence
+// over a global one with the same name.
 func (r *reader) doDeallocate() {
 	toks := r.toks[:r.n]
 	global := len(toks) == 2 && toks[0].kw == kwGlobal
@@ -214,11 +214,11 @@ func (r *reader) doDeallocate() {
 	if len(toks) != 1 || !toks[0].isName() || r.localCurs && !global {
 		return
 	}
-	r.ended(event{reason: Cursor, name: known(toks[0].value())})
+	r.ended(event{reason: Cursor, name: truncateName(toks[0].value())})
 }
 
-// doOpen judges OPEN SYMMETRIC KEY and OPEN MASTER KEY; a cursor that is opened
-// was declared.
+// doOpen analyzes OPEN SYMMETRIC KEY and OPEN MASTER KEY. A cursor pins at its
+// DECLARE instead.
 func (r *reader) doOpen() {
 	if name, ok := r.keyName(); ok {
 		r.event(event{kind: pinMade, reason: OpenKey, name: name})
@@ -244,12 +244,12 @@ func (r *reader) keyName() (string, bool) {
 	case is(toks[0].text, "MASTER"):
 		return masterKey, true
 	case is(toks[0].text, "SYMMETRIC") && len(toks) > 2 && toks[2].isName():
-		return symmetricKey + known(toks[2].value()), true
+		return symmetricKey + truncateName(toks[2].value()), true
 	}
 	return "", false
 }
 
-// doSetuser judges SETUSER 'x', which SETUSER alone ends.
+// doSetuser analyzes SETUSER 'x', which a SETUSER without a name ends.
 func (r *reader) doSetuser() {
 	if r.n == 0 {
 		r.revert(event{reason: ExecuteAs})
@@ -259,7 +259,8 @@ func (r *reader) doSetuser() {
 	r.event(event{kind: pinMade, reason: ExecuteAs})
 }
 
-// harmlessDBCC leave nothing in the session. Some that are not documented do.
+// harmlessDBCC are the commands that leave no session state. Some undocumented
+// commands do.
 var harmlessDBCC = [...]string{
 	"CHECKALLOC", "CHECKCATALOG", "CHECKCONSTRAINTS", "CHECKDB", "CHECKFILEGROUP", "CHECKIDENT", "CHECKTABLE", "CLEANTABLE",
 	"CLONEDATABASE", "DBREINDEX", "DROPCLEANBUFFERS", "FLUSHAUTHCACHE", "FREEPROCCACHE", "FREESESSIONCACHE", "FREESYSTEMCACHE",
@@ -268,10 +269,10 @@ var harmlessDBCC = [...]string{
 	"SHOW_STATISTICS", "SHRINKDATABASE", "SHRINKFILE", "SHRINKLOG", "SQLPERF", "TRACESTATUS", "UPDATEUSAGE", "USEROPTIONS",
 }
 
-// doDBCC judges DBCC: trace flags, unless they are the whole server's.
+// doDBCC analyzes DBCC. Trace flags pin unless they are global.
 func (r *reader) doDBCC() {
 	toks := r.toks[:r.n]
-	if len(toks) == 0 || r.over {
+	if len(toks) == 0 || r.truncated {
 		r.event(event{kind: pinMade, reason: TraceFlag})
 		return
 	}
@@ -285,7 +286,7 @@ func (r *reader) doDBCC() {
 		if len(toks) == 4 && toks[1].is('(') && is(toks[2].text, "FREE") {
 			return // DBCC dllname (FREE) unloads a library of the server
 		}
-		r.event(event{kind: pinMade, reason: TraceFlag, name: "DBCC " + known(toks[0].value())})
+		r.event(event{kind: pinMade, reason: TraceFlag, name: "DBCC " + truncateName(toks[0].value())})
 		return
 	}
 	global := false
@@ -298,9 +299,9 @@ func (r *reader) doDBCC() {
 	for i := 1; i < len(toks) && !toks[i].is(')'); i++ {
 		switch t := &toks[i]; {
 		case t.kind == tokNumber && on:
-			r.event(event{kind: pinMade, reason: TraceFlag, name: known(t.value())})
+			r.event(event{kind: pinMade, reason: TraceFlag, name: truncateName(t.value())})
 		case t.kind == tokNumber:
-			r.ended(event{reason: TraceFlag, name: known(t.value()), exact: true})
+			r.ended(event{reason: TraceFlag, name: truncateName(t.value()), exact: true})
 		case t.kind == tokVar && on:
 			r.event(event{kind: pinMade, reason: TraceFlag})
 		}

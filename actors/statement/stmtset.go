@@ -14,14 +14,14 @@ func optionNamed(text []byte) (Option, bool) {
 	return 0, false
 }
 
-// valueNames are the options with a value that SET knows by one word.
+// valueNames are the options that take a value and have a one-word name.
 var valueNames = [...]Option{DateFirst, DateFormat, Language, LockTimeout, TextSize, RowCount, DeadlockPriority, CostLimit, ContextInfo}
 
-// doSet judges SET.
+// doSet analyzes SET.
 func (r *reader) doSet() {
 	toks := r.toks[:r.n]
-	if r.n == 0 || r.over {
-		r.unclear(OtherOption)
+	if r.n == 0 || r.truncated {
+		r.markUnknown(OtherOption)
 		return
 	}
 	t := &toks[0]
@@ -31,7 +31,7 @@ func (r *reader) doSet() {
 	case t.kw == kwNull || t.kw == kwDefault || t.is('('): // ON DELETE SET NULL, ALTER TABLE ... SET (...)
 		return
 	case t.kind != tokWord:
-		r.unclear(OtherOption)
+		r.markUnknown(OtherOption)
 		return
 	case t.kw == kwTransaction:
 		r.setIsolation(toks[1:])
@@ -42,7 +42,7 @@ func (r *reader) doSet() {
 	case is(t.text, "FIPS_FLAGGER") && len(toks) == 2 && (toks[1].isText() || toks[1].kw == kwOff):
 		next := r.v.Settings
 		next.setFlag(FipsFlagger, toks[1].isText())
-		r.assign(&next, r.cond || r.dry() != 0)
+		r.assign(&next, r.cond || r.noExecOptions() != 0)
 		return
 	case is(t.text, "IDENTITY_INSERT"):
 		r.setIdentityInsert(toks[1:])
@@ -57,7 +57,7 @@ func (r *reader) doSet() {
 	r.setFlags(toks)
 }
 
-// setFlags judges SET a, b ON.
+// setFlags analyzes SET a, b ON.
 func (r *reader) setFlags(toks []token) {
 	var set Options
 	bad := false
@@ -80,17 +80,18 @@ func (r *reader) setFlags(toks []token) {
 		toks = toks[1:]
 	}
 	if bad || len(toks) != 1 || toks[0].kw != kwOn && toks[0].kw != kwOff {
-		r.unclear(OtherOption)
-		set.Each(r.unclear)
+		r.markUnknown(OtherOption)
+		set.Each(r.markUnknown)
 		return
 	}
-	if r.nested && set.Has(NoCount) { // the response may tell of some statements only
+	if r.nested && set.Has(NoCount) { // the response may report counts for only some statements
 		r.v.Effects |= Uncounted
 	}
 	next := r.v.Settings
 	next.setFlags(set, toks[0].kw == kwOn)
-	// Under SET NOEXEC ON and its like nothing runs but their own end.
-	r.assign(&next, r.cond || r.dry()&^set != 0)
+	// Under SET NOEXEC ON and similar options, only the SET that turns them off
+	// runs.
+	r.assign(&next, r.cond || r.noExecOptions()&^set != 0)
 }
 
 func (r *reader) setStatistics(toks []token) {
@@ -114,15 +115,15 @@ func (r *reader) setStatistics(toks []token) {
 		}
 	}
 	if len(toks) != 1 || toks[0].kw != kwOn && toks[0].kw != kwOff || set.Has(OtherOption) {
-		r.unclear(OtherOption)
+		r.markUnknown(OtherOption)
 		return
 	}
 	next := r.v.Settings
 	next.setFlags(set, toks[0].kw == kwOn)
-	r.assign(&next, r.cond || r.dry() != 0)
+	r.assign(&next, r.cond || r.noExecOptions() != 0)
 }
 
-// setIsolation judges SET TRANSACTION ISOLATION LEVEL.
+// setIsolation analyzes SET TRANSACTION ISOLATION LEVEL.
 func (r *reader) setIsolation(toks []token) {
 	words := func(want ...string) bool {
 		if len(toks) != len(want)+2 {
@@ -152,10 +153,10 @@ func (r *reader) setIsolation(toks []token) {
 	default:
 		next = next.Forget(1 << Isolation)
 	}
-	r.assign(&next, r.cond || r.dry() != 0)
+	r.assign(&next, r.cond || r.noExecOptions() != 0)
 }
 
-// setValue judges SET of an option with a value.
+// setValue analyzes SET of an option with a value.
 func (r *reader) setValue(o Option, toks []token) {
 	next := r.v.Settings
 	ok := false
@@ -167,7 +168,7 @@ func (r *reader) setValue(o Option, toks []token) {
 	case len(toks) != 1 || toks[0].lost:
 	case o == ContextInfo && r.waitFor(pending{option: o, value: argument{value: toks[0]}}):
 		return
-	case o == ContextInfo && len(r.awaiting) > 0: // what it was before is not known yet
+	case o == ContextInfo && len(r.awaiting) > 0: // the previous value is not known yet
 	case toks[0].kind == tokNumber:
 		if n, isInt := toks[0].integer(); isInt {
 			ok = next.setNumber(o, n)
@@ -185,12 +186,12 @@ func (r *reader) setValue(o Option, toks []token) {
 	}
 	switch o {
 	case DateFirst, DateFormat:
-		r.dated |= 1 << o
+		r.datesSet |= 1 << o
 	case Language:
-		r.byWire(Language)
-		next = next.Forget(r.dated & datesDiffer(&r.v.Settings, &next))
+		r.expectEnvChange(Language)
+		next = next.Forget(r.datesSet & datesDiffer(&r.v.Settings, &next))
 	}
-	r.assign(&next, r.cond || r.dry() != 0)
+	r.assign(&next, r.cond || r.noExecOptions() != 0)
 }
 
 // datesDiffer returns the date options that are not known to be equal in two settings.
@@ -231,8 +232,8 @@ func (s *Settings) setWord(o Option, t *token) bool {
 	return false
 }
 
-// setIdentityInsert judges SET IDENTITY_INSERT, of which one table at most is
-// ON in a session. In a scope of its own it ends with it.
+// setIdentityInsert analyzes SET IDENTITY_INSERT, which is ON for at most one
+// table in a session. In an inner scope it ends with that scope.
 func (r *reader) setIdentityInsert(toks []token) {
 	n := parseName(toks)
 	rest := toks[n.size:]
@@ -249,13 +250,13 @@ func (r *reader) setIdentityInsert(toks []token) {
 		r.event(event{kind: pinMade, reason: IdentityInsert, name: full})
 	} else if certain {
 		r.ended(event{reason: IdentityInsert, name: full, exact: true})
-	} else if r.dry() == 0 {
+	} else if r.noExecOptions() == 0 {
 		r.event(event{kind: pinMayHaveEnded, reason: IdentityInsert, name: full, exact: true})
 	}
 }
 
-// fullName spells a table's name with its database. It is not certain which
-// table that is if the database is not known.
+// fullName returns a table's name qualified with its database. certain is
+// false if the database is unknown.
 func (r *reader) fullName(n *name) (full string, certain bool) {
 	if n.n < 3 {
 		full = r.v.Settings.database + "."
@@ -265,26 +266,26 @@ func (r *reader) fullName(n *name) (full string, certain bool) {
 			full += "."
 		}
 		if p != nil {
-			full += known(p.value())
+			full += truncateName(p.value())
 		}
 	}
 	return full, n.n >= 3 || !r.v.Settings.unknown.Has(Database)
 }
 
-// unclear makes an option unknown.
-func (r *reader) unclear(o Option) {
+// markUnknown makes an option unknown.
+func (r *reader) markUnknown(o Option) {
 	next := r.v.Settings.Forget(1 << o)
 	r.assign(&next, true)
 }
 
-// byWire notes that the response tells the value of an option: not when it is
-// set in a scope of its own, at whose end servers may or may not report the
-// way back.
-func (r *reader) byWire(o Option) {
+// expectEnvChange records that the response will report an option's value.
+// That does not apply in an inner scope, at whose end a server may or may not
+// report the restored value.
+func (r *reader) expectEnvChange(o Option) {
 	if r.nested {
 		r.undone |= 1 << o
 	} else {
-		r.v.wire |= 1 << o
+		r.v.reported |= 1 << o
 	}
 }
 
@@ -303,7 +304,7 @@ func (t *token) integer() (n int64, ok bool) {
 	return n, len(t.text) > 0
 }
 
-// doUse judges USE.
+// doUse analyzes USE.
 func (r *reader) doUse() {
 	next := r.v.Settings
 	if r.n == 1 && r.toks[0].isName() && !r.toks[0].lost && len(r.toks[0].text) <= 2*maxName {
@@ -311,7 +312,7 @@ func (r *reader) doUse() {
 	} else {
 		next = next.Forget(1 << Database)
 	}
-	r.byWire(Database)
-	r.used()
-	r.assign(&next, r.cond || r.dry() != 0)
+	r.expectEnvChange(Database)
+	r.noteUse()
+	r.assign(&next, r.cond || r.noExecOptions() != 0)
 }

@@ -1,13 +1,13 @@
 package statement
 
-// doRollback judges ROLLBACK. Without a name it ends the transaction with all
-// its levels; with one it may go back to a savepoint.
+// doRollback analyzes ROLLBACK. Without a name it ends the transaction at all
+// levels. With a name it may only return to a savepoint.
 func (r *reader) doRollback() {
 	toks := r.toks[:r.n]
 	if len(toks) > 0 && (toks[0].kw == kwTransaction || is(toks[0].text, "WORK")) {
 		toks = toks[1:]
 	}
-	if len(toks) == 0 && !r.cond && r.dry() == 0 && r.tran != tranUnclear {
+	if len(toks) == 0 && !r.cond && r.noExecOptions() == 0 && r.tran != tranUnclear {
 		r.event(event{kind: transactionRolledBack})
 	}
 	r.v.toName = r.v.toName || len(toks) > 0

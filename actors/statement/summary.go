@@ -22,14 +22,14 @@ type stateKey struct {
 // ends what was there before, then it makes something that stays.
 type change struct {
 	stateKey
-	ends      int  // times it certainly ends what was there
-	mayEnd    bool // it may end what was there
+	ends      int  // times it certainly ends existing state
+	mayEnd    bool // it may end existing state
 	all       bool // it ends every name of the reason
 	anyCase   bool // it ends a name that differs in case too
 	transient bool // it makes and ends the state itself, so only an error leaves it
 	holds     int  // upper bound on the times it is made and not ended
 	cond      bool // the holds may not exist
-	endless   bool // there may be more holds than counted
+	uncounted bool // there may be more holds than counted
 	elsewhere bool // a lock that APPLOCK_MODE cannot report, see lockHere
 }
 
@@ -37,7 +37,8 @@ type change struct {
 type summary struct {
 	changes []change
 	index   map[stateKey]int
-	// transacted: a rollback may bring back a table that the code made and dropped.
+	// transacted means that a rollback may restore a table that the code
+	// created and dropped.
 	transacted bool
 }
 
@@ -50,7 +51,7 @@ func summarize(events []event, effects Effects) []change {
 	return s.changes
 }
 
-func (s *summary) of(k stateKey) *change {
+func (s *summary) changeFor(k stateKey) *change {
 	i, ok := s.index[k]
 	if !ok {
 		if s.index == nil {
@@ -74,21 +75,21 @@ func (s *summary) ending(e *event) *change {
 			return c
 		}
 	}
-	return s.of(k)
+	return s.changeFor(k)
 }
 
 func (s *summary) add(e *event) {
 	switch e.kind {
 	case pinMade, pinWithStatus:
-		c := s.of(stateKey{e.reason, e.name})
+		c := s.changeFor(stateKey{e.reason, e.name})
 		c.holds += 1 + e.more
-		c.cond, c.endless = c.cond || e.cond || e.kind == pinWithStatus, c.endless || e.endless
+		c.cond, c.uncounted = c.cond || e.cond || e.kind == pinWithStatus, c.uncounted || e.uncounted
 		c.elsewhere = c.elsewhere || !e.here
 	case pinTransient, keySet:
-		c := s.of(stateKey{e.reason, e.name})
+		c := s.changeFor(stateKey{e.reason, e.name})
 		c.transient, c.elsewhere = true, c.elsewhere || !e.here
 	case pinUndone:
-		s.release(s.of(stateKey{e.reason, e.name}), 1)
+		s.release(s.changeFor(stateKey{e.reason, e.name}), 1)
 	case pinEnded:
 		s.end(s.ending(e), e)
 	case pinMayHaveEnded:
@@ -100,9 +101,9 @@ func (s *summary) add(e *event) {
 				s.release(c, c.holds)
 			}
 		}
-		c := s.of(stateKey{reason: e.reason})
+		c := s.changeFor(stateKey{reason: e.reason})
 		c.all, c.ends = true, 1
-	case transactionRolledBack: // what it takes back is left to State.TransactionDone
+	case transactionRolledBack: // State.TransactionDone handles what it undoes
 	}
 }
 
@@ -115,7 +116,7 @@ func (s *summary) end(c *change, e *event) {
 		s.release(c, c.holds)
 	case c.holds == 0:
 		c.ends++
-	case c.endless:
+	case c.uncounted:
 		c.cond = true
 	default:
 		c.mayEnd = c.mayEnd || c.cond // if the hold was not taken, an earlier one is released
@@ -133,14 +134,14 @@ func (s *summary) release(c *change, n int) {
 		return
 	}
 	if c.holds -= n; c.holds == 0 {
-		c.cond, c.endless = false, false
+		c.cond, c.uncounted = false, false
 	}
 }
 
-// bounded returns changes in canonical order, and at most about limit of them.
-// Past the limit, what stays is replaced by one pin of the reason overflow. What
-// only an error leaves is replaced by one that only an error makes, and ends are
-// dropped, which keeps pins longer. Both replacements absorb whatever is added later.
+// bounded returns at most about limit changes, in canonical order. Beyond the
+// limit, lasting state is replaced by one pin with the reason overflow, and
+// transient state by one transient pin. Ends are dropped, which only keeps
+// pins longer. Both replacements absorb later additions.
 func bounded(changes []change, limit int, overflow Reason) []change {
 	over := change{stateKey: stateKey{overflow, overBudget}, elsewhere: true}
 	held := 0
@@ -163,20 +164,21 @@ func bounded(changes []change, limit int, overflow Reason) []change {
 	return changes
 }
 
-// replace returns changes with over in place of those it stands for. State that a
-// reset does not clear keeps its reason, by which the connection is closed.
+// replace returns changes with over substituted for those that it covers.
+// State that survives a reset keeps its reason, so that the connection is
+// still closed.
 func replace(changes []change, over change) []change {
 	var kept summary
 	for _, c := range changes {
 		switch {
 		case c.stateKey == over.stateKey:
 		case c.reason.survivesReset() && c.name != overBudget && c.holds > 0 && over.holds == 0:
-			*kept.of(c.stateKey) = c
+			*kept.changeFor(c.stateKey) = c
 		case c.reason.survivesReset() && (c.holds > 0 || c.transient):
-			k := kept.of(stateKey{c.reason, overBudget})
+			k := kept.changeFor(stateKey{c.reason, overBudget})
 			k.holds, k.transient, k.elsewhere = max(k.holds, min(c.holds, 1)), true, true
 		case c.holds > 0 && over.holds == 0:
-			*kept.of(c.stateKey) = c
+			*kept.changeFor(c.stateKey) = c
 		}
 	}
 	return append(kept.changes, over)
@@ -201,8 +203,8 @@ func expand(changes []change, emit func(event)) {
 		c := &changes[i]
 		e := event{kind: pinTransient, reason: c.reason, name: c.name, here: !c.elsewhere, tran: tranUnclear}
 		if c.holds > 0 {
-			e.kind, e.more, e.cond, e.endless = pinMade, c.holds-1, c.cond, c.endless
-			e.loose = c.endless && c.reason.counted()
+			e.kind, e.more, e.cond, e.uncounted = pinMade, c.holds-1, c.cond, c.uncounted
+			e.loose = c.uncounted && c.reason.counted()
 		}
 		if c.holds > 0 || c.transient {
 			emit(e)

@@ -1,13 +1,13 @@
 package statement
 
-// tablePosition follows where the grammar allows the name of a table that a statement
-// may write: its target, and the sources in FROM, of which an alias can be the target.
-// In doubt it says that a table can stand there.
+// tablePosition tracks where the grammar allows the name of a table that a
+// statement may write: its target, and the FROM sources, since the target can
+// be an alias. Unclear positions count as table positions.
 type tablePosition struct {
 	next  bool   // the next name may be a table
-	depth int    // of parentheses
+	depth int    // nesting of parentheses
 	from  uint64 // bit n: a FROM clause is open at depth n
-	top   int    // depth + 1 while the count of DELETE TOP (n) and its like is read
+	top   int    // depth + 1 inside the count of a TOP (n) clause
 }
 
 // step takes the next token, other than the later parts of a name, and reports whether

@@ -6,34 +6,34 @@ import (
 	"sync/atomic"
 )
 
-// Bounds of Texts.
+// Limits of Texts.
 const (
-	textPlaces = 1 << 12
-	maxText    = 8000 // bytes: as long as a text is that is not nvarchar(max)
+	textSlots = 1 << 12
+	maxText   = 8000 // bytes; the longest text that is not nvarchar(max)
 )
 
-// Texts remembers texts that come again and again and do nothing to the session that
-// runs them, so that they need not be read each time. Many goroutines may use it at once.
+// Texts caches the analysis of recurring SQL texts that change no session
+// state. It is safe for concurrent use.
 type Texts struct {
-	seed   maphash.Seed
-	places [textPlaces]textPlace
+	seed  maphash.Seed
+	slots [textSlots]textSlot
 }
 
-type textPlace struct {
+type textSlot struct {
 	text atomic.Pointer[PreparedText]
-	last atomic.Uint64 // hash of the last text that found no place here
+	last atomic.Uint64 // hash of the last text that missed in this slot
 }
 
-// NewTexts returns Texts that remember none.
+// NewTexts returns an empty cache.
 func NewTexts() *Texts { return &Texts{seed: maphash.MakeSeed()} }
 
-// find returns a text if it is remembered. Without t there is none.
+// find returns the cache entry of a text, or nil. t may be nil.
 func (t *Texts) find(text []byte) (p *PreparedText, hash uint64) {
 	if t == nil || len(text) > maxText {
 		return nil, 0
 	}
 	hash = maphash.Bytes(t.seed, text)
-	for _, at := range t.of(hash) {
+	for _, at := range t.slotsFor(hash) {
 		if p := at.text.Load(); p != nil && bytes.Equal(p.Text, text) {
 			return p, hash
 		}
@@ -41,18 +41,18 @@ func (t *Texts) find(text []byte) (p *PreparedText, hash uint64) {
 	return nil, hash
 }
 
-// of returns the places where a text may be.
-func (t *Texts) of(hash uint64) [2]*textPlace {
-	return [2]*textPlace{&t.places[hash%textPlaces], &t.places[hash>>32%textPlaces]}
+// slotsFor returns the two slots that may hold a text with this hash.
+func (t *Texts) slotsFor(hash uint64) [2]*textSlot {
+	return [2]*textSlot{&t.slots[hash%textSlots], &t.slots[hash>>32%textSlots]}
 }
 
-// add remembers a text that was not found, if it comes for the second time: most of
-// those with values in them never do.
+// add caches a text at its second miss. Most texts with inline values occur
+// only once.
 func (t *Texts) add(text []byte, hash uint64) *PreparedText {
 	if t == nil || len(text) > maxText {
 		return nil
 	}
-	two := t.of(hash)
+	two := t.slotsFor(hash)
 	at := two[0]
 	if at.last.Swap(hash) != hash {
 		return nil
@@ -65,25 +65,27 @@ func (t *Texts) add(text []byte, hash uint64) *PreparedText {
 	return p
 }
 
-// PreparedText is a text that is run again and again, by sp_execute or as it is, with
-// what it does if that is nothing to the session. Many goroutines may use it at once.
+// PreparedText is a recurring SQL text, run directly or by sp_execute. It
+// caches the text's effects if they leave the session unchanged. It is safe
+// for concurrent use.
 type PreparedText struct {
-	Params, Text []byte // in UTF-16LE, and not changed: the declaration of parameters, the text
+	Params, Text []byte // the parameter declaration and the text, in UTF-16LE; immutable
 
-	harmless [8]atomic.Uint64      // effects; see place
-	names    atomic.Pointer[Names] // none of which the text was found to have; see dependsOnNames
+	harmless [8]atomic.Uint64      // cached effects; see effectsSlot
+	names    atomic.Pointer[Names] // the Names that the cached effects are valid for; see dependsOnNames
 }
 
 // Bits that are stored above the effects.
 const (
-	found = 1 << (32 + iota) // the effects are there
+	effectsCached = 1 << (32 + iota) // the slot holds effects
 	namesObjects
 
-	loginShift = 40 // of the LoginValues
+	loginShift = 40 // position of the LoginValues
 )
 
-// place returns where the effects are for a judge and a client with settings s.
-func (p *PreparedText) place(j *Judge, s *Settings, nested bool) *atomic.Uint64 {
+// effectsSlot returns the slot that caches the effects for an analyzer,
+// settings and scope.
+func (p *PreparedText) effectsSlot(j *Judge, s *Settings, nested bool) *atomic.Uint64 {
 	i := 0
 	if s.MayBe(ImplicitTransactions, false) {
 		i = 1
@@ -97,9 +99,9 @@ func (p *PreparedText) place(j *Judge, s *Settings, nested bool) *atomic.Uint64 
 	return &p.harmless[i]
 }
 
-// recall adds to v what the text does, if that is known and nothing to the session.
-func (p *PreparedText) recall(j *Judge, v *Verdict, nested bool) (e Effects, ok bool) {
-	stored := p.place(j, &v.Settings, nested).Load()
+// addCached adds the text's cached effects to v, if there are valid ones.
+func (p *PreparedText) addCached(j *Judge, v *Verdict, nested bool) (e Effects, ok bool) {
+	stored := p.effectsSlot(j, &v.Settings, nested).Load()
 	if e = Effects(stored); stored == 0 {
 		return 0, false
 	}
@@ -113,30 +115,32 @@ func (p *PreparedText) recall(j *Judge, v *Verdict, nested bool) (e Effects, ok 
 	return e, true
 }
 
-// dependsOnNames reports whether a text with effects e might do more, had it one of the names.
+// dependsOnNames reports whether a text with effects e could have more effects
+// if it contained one of the names.
 func dependsOnNames(e Effects, names *Names) bool { return e&Writes != 0 || names.hasBackendUses() }
 
-// again is the verdict on a text that does nothing to the session, if that is remembered.
-// It needs no reader, which takes as long to set up as to find the text.
-func (j *Judge) again(text []byte, s *Settings, nested bool) (v Verdict, ok bool) {
-	if j.Texts == nil || s.dry() != 0 {
+// cachedVerdict returns the analysis of a cached text. It avoids a reader,
+// whose setup costs as much as the lookup.
+func (j *Judge) cachedVerdict(text []byte, s *Settings, nested bool) (v Verdict, ok bool) {
+	if j.Texts == nil || s.noExecOptions() != 0 {
 		return v, false
 	}
 	p, _ := j.Texts.find(text)
 	if p == nil {
 		return v, false
 	}
-	v.Settings, v.firstly = *s, *s
-	_, ok = p.recall(j, &v, nested)
+	v.Settings, v.initial = *s, *s
+	_, ok = p.addCached(j, &v, nested)
 	return v, ok
 }
 
-// read judges a text that is there as a whole, before which nothing has run. It is not
-// read again if p, or what the judge remembers, shows that it does nothing. Where
-// nothing runs (SET NOEXEC ON) that says nothing about what it does elsewhere.
-func (r *reader) read(text []byte, p *PreparedText) {
-	if r.dry() != 0 || r.in.set {
-		r.whole(text)
+// analyzeCached analyzes a complete text that nothing precedes in its request.
+// It uses the effects cached in p or in Judge.Texts, if any. The cache is
+// bypassed under SET NOEXEC ON and similar options, where the result would not
+// apply elsewhere.
+func (r *reader) analyzeCached(text []byte, p *PreparedText) {
+	if r.noExecOptions() != 0 || r.in.set {
+		r.analyzeWhole(text)
 		return
 	}
 	hash := uint64(0)
@@ -144,7 +148,7 @@ func (r *reader) read(text []byte, p *PreparedText) {
 		p, hash = r.j.Texts.find(text)
 	}
 	if p != nil {
-		if e, ok := p.recall(&r.j, &r.v, r.nested); ok {
+		if e, ok := p.addCached(&r.j, &r.v, r.nested); ok {
 			r.sure = r.sure || e&LeavesLast == 0
 			return
 		}
@@ -153,8 +157,8 @@ func (r *reader) read(text []byte, p *PreparedText) {
 	if r.j.Code != nil {
 		names = r.j.Code.Names()
 	}
-	r.whole(text)
-	if !r.forgettable() || r.j.Code != nil && r.j.Code.Names() != names {
+	r.analyzeWhole(text)
+	if !r.cacheable() || r.j.Code != nil && r.j.Code.Names() != names {
 		return
 	}
 	if p == nil {
@@ -166,15 +170,15 @@ func (r *reader) read(text []byte, p *PreparedText) {
 	if dependsOnNames(r.v.Effects, names) {
 		p.names.Store(names)
 	}
-	stored := uint64(r.v.Effects) | found | uint64(r.v.login)<<loginShift
+	stored := uint64(r.v.Effects) | effectsCached | uint64(r.v.login)<<loginShift
 	if r.v.namesObjects {
 		stored |= namesObjects
 	}
-	p.place(&r.j, &r.v.Settings, r.nested).Store(stored)
+	p.effectsSlot(&r.j, &r.v.Settings, r.nested).Store(stored)
 }
 
-// whole judges a text that is there as a whole.
-func (r *reader) whole(text []byte) {
+// analyzeWhole analyzes a complete text.
+func (r *reader) analyzeWhole(text []byte) {
 	r.lex.b, r.lex.final = text[:len(text)&^1], true
 	r.text = r.lex.b
 	r.run()
@@ -182,12 +186,12 @@ func (r *reader) whole(text []byte) {
 	r.lex.b = nil
 }
 
-// forgettable reports whether the text leaves the session as it was, whatever its
-// settings are, and runs nothing that it does not show.
-func (r *reader) forgettable() bool {
+// cacheable reports whether the text leaves the session unchanged under any
+// settings, and runs no other code.
+func (r *reader) cacheable() bool {
 	const shown = Identity | BatchIdentity | Writes | ReadsLast | Implicit | Remembered | ReadsRemembered | ReadsScopeIdentity | Uncounted | LeavesLast |
 		NeedsEarlier | MayNeedIdentity | UsesHostName | Inserts
 	v := &r.v
 	return v.Effects&^shown == 0 && len(v.events) == 0 && len(v.unread) == 0 && !v.cursor.writes && !v.defines &&
-		!r.assigned && !r.jumps && len(r.awaiting) == 0 && !r.seen.fired && (!r.seen.writes || v.Effects&Writes != 0)
+		!r.assigned && !r.jumps && len(r.awaiting) == 0 && !r.mentions.fired && (!r.mentions.writes || v.Effects&Writes != 0)
 }

@@ -74,26 +74,26 @@ func TestTextsAgain(t *testing.T) {
 func TestTextsBound(t *testing.T) {
 	all := NewTexts()
 	held := func() (n int) {
-		for i := range all.places {
-			if all.places[i].text.Load() != nil {
+		for i := range all.slots {
+			if all.slots[i].text.Load() != nil {
 				n++
 			}
 		}
 		return n
 	}
 	j := Judge{Texts: all}
-	for i := range 2 * textPlaces {
+	for i := range 2 * textSlots {
 		j.Batch(u16(fmt.Sprint("SELECT ", i)), true, Settings{})
 	}
 	if n := held(); n > 0 {
 		t.Errorf("%d texts are remembered that came once", n)
 	}
-	for i := range 2 * textPlaces {
+	for i := range 2 * textSlots {
 		for range 3 {
 			j.Batch(u16(fmt.Sprint("SELECT ", i, " AS a")), true, Settings{})
 		}
 	}
-	if n := held(); n < textPlaces/2 {
+	if n := held(); n < textSlots/2 {
 		t.Errorf("only %d texts are remembered", n)
 	}
 	long := u16(fmt.Sprintf("SELECT %0*d", maxText, 1))
@@ -138,11 +138,11 @@ func TestSoupAgain(t *testing.T) {
 			var want, got reader
 			want.begin(j, s, nested, 0)
 			got.begin(j, s, nested, 0)
-			if _, ok := p.recall(&got.j, &Verdict{Settings: s}, got.nested); ok {
+			if _, ok := p.addCached(&got.j, &Verdict{Settings: s}, got.nested); ok {
 				known++
 			}
-			want.whole(text)
-			got.read(text, p)
+			want.analyzeWhole(text)
+			got.analyzeCached(text, p)
 			if !sameVerdict(&got.v, &want.v) {
 				t.Fatalf("%s: %s, want %s", words, told(&got.v, ^Effects(0)), told(&want.v, ^Effects(0)))
 			}

@@ -10,17 +10,17 @@ import (
 // maxTransactionText is the longest text that is read as a TransactionText, in bytes.
 const maxTransactionText = 200
 
-// TransactionText is a batch that only begins or ends a transaction, as the request to the
-// transaction manager that would do the same.
+// TransactionText is a batch that only begins or ends a transaction,
+// represented as the equivalent transaction manager request.
 type TransactionText struct {
 	tds.TransMgr
 	Guarded bool // it ends a transaction only if there is one
-	First   int  // with BeginNext: how many bytes of the text end the first transaction
+	First   int  // with BeginNext, the length in bytes of the part that ends the first transaction
 }
 
-// ReadTransactionText reads such a batch. Drivers that have no requests to the transaction
-// manager send these texts with autocommit off. Texts with names or comments, which no driver
-// sends, are not understood.
+// ReadTransactionText parses such a batch. Drivers that do not use transaction
+// manager requests send these texts when autocommit is off. It rejects texts
+// with names or comments, which no driver sends.
 func ReadTransactionText(utf16 []byte) (m TransactionText, ok bool) {
 	if len(utf16) > maxTransactionText || len(utf16)%2 != 0 {
 		return m, false

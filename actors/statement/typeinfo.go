@@ -24,7 +24,7 @@ func OnlyDescribesServer(utf16 []byte) bool {
 		toks = toks[1:]
 	}
 	name := parseName(toks)
-	if name.last() == nil || !name.last().isSystem() || name.n > 3 || l.broken || l.odd {
+	if name.last() == nil || !name.last().isSystem() || name.n > 3 || l.unterminated || l.ambiguous {
 		return false
 	}
 	for _, t := range toks[name.size:] {

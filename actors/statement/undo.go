@@ -1,11 +1,12 @@
 package statement
 
-// A statement that ends what the same text has made ends it on every path that made
-// it, even where neither is certain to run, unless some path leads out between the
-// two. Such a path begins at RETURN, GOTO, BREAK or CONTINUE, at a condition, or at an
-// error inside TRY. An error outside TRY shows in the response.
+// A statement that ends state created by the same text cancels it out, even if
+// neither statement is certain to run, unless some path exits between the two.
+// Such a path starts at RETURN, GOTO, BREAK or CONTINUE, at a condition, or at
+// an error inside TRY. An error outside TRY shows in the response. An event
+// that can no longer be canceled out is loose.
 
-// mayLeave notes statements that may leave out what follows them.
+// mayLeave handles statements that may skip what follows them.
 func (r *reader) mayLeave(k keyword) {
 	r.heads = k == kwWhile
 	switch {
@@ -23,8 +24,8 @@ func (r *reader) mayLeave(k keyword) {
 	}
 }
 
-// loosen marks the events from an index on as loose, and advances that. State that
-// does not exist on this path is left out.
+// loosen marks the events from index *from as loose, and advances the index.
+// It skips state that does not exist on this path.
 func (r *reader) loosen(from *int) {
 	next := len(r.v.events)
 	for i := next - 1; i >= *from; i-- {
@@ -50,7 +51,7 @@ func (r *reader) absent(e *event) bool {
 	return r.test.refused(e)
 }
 
-// leftBlock notes the END of a block.
+// leftBlock records the END of a block.
 func (r *reader) leftBlock(f *frame) {
 	r.lastTry, r.lastTest = f.try, f.test
 	for i := f.loosened; f.head && i < len(r.v.events); i++ {
@@ -71,10 +72,10 @@ func (r *reader) innerTry() int {
 }
 
 // inTry reports whether an error here may be caught, so that the response does not show it.
-func (r *reader) inTry() bool { return r.tried || r.deep > 0 || r.innerTry() != 0 }
+func (r *reader) inTry() bool { return r.inEndedTry || r.deep > 0 || r.innerTry() != 0 }
 
-// undo ends what the text itself has made, if every path from there comes here. It
-// returns false if the pin does not end yet.
+// undo cancels state that the text itself created, if every path from its
+// creation leads here. It returns false if the pin does not end yet.
 func (r *reader) undo(e event) (undone bool) {
 	for i := len(r.v.events) - 1; i >= r.oldestOpen() && r.deep == 0; i-- {
 		m := &r.v.events[i]
@@ -118,12 +119,12 @@ func (r *reader) undoAt(at int) bool {
 	}
 	m.loose = true
 	e := event{kind: pinUndone, reason: m.reason, name: m.name, exact: true, here: m.here}
-	r.v.events = append(r.v.events, e) // not by record, which may move the events
+	r.v.events = append(r.v.events, e) // not through record, which may move the events
 	return true
 }
 
-// rethrows notes an unconditional THROW. In a CATCH block it makes the error visible
-// that kept the TRY block from ending its state.
+// rethrows handles an unconditional THROW. In a CATCH block it exposes the
+// error that kept the TRY block from ending its state.
 func (r *reader) rethrows() {
 	if r.nf == 0 || r.deep > 0 || r.frames[r.nf-1].catches == 0 {
 		return

@@ -1,10 +1,10 @@
 package statement
 
-// Policy is how code that is not seen (procedures, dynamic text from variables)
-// is taken.
+// Policy is how to treat unseen code: procedures, and dynamic SQL from
+// variables.
 type Policy uint8
 
-// Policies: what the key pool.procedures may say.
+// The policies, which pool.procedures selects.
 const (
 	// TrustUnseen assumes that unseen code leaves no state but what the response
 	// shows (transactions). The server restores SET options when a procedure ends.
@@ -15,20 +15,20 @@ const (
 	PinUnseen
 )
 
-// Effects are what else a request does, beside settings and pins.
+// Effects are what a request does besides changing settings and pins.
 type Effects uint32
 
-// Effects.
+// Each effect's comment describes the request that has it.
 const (
 	// Identity: rows may have been inserted, so the next request may ask for
 	// SCOPE_IDENTITY() or @@IDENTITY.
 	Identity Effects = 1 << iota
 	// Writes: rows were changed, so the next request may ask for @@ROWCOUNT.
 	Writes
-	// ReadsLast: reads @@ROWCOUNT, @@ERROR, @@IDENTITY or SCOPE_IDENTITY() of
-	// the request before.
+	// ReadsLast: it reads @@ROWCOUNT, @@ERROR, @@IDENTITY or SCOPE_IDENTITY()
+	// as the previous request left them.
 	ReadsLast
-	// Unseen: ran code that was not seen. Triggers are not counted.
+	// Unseen: it runs code that is not in its text. Triggers do not count.
 	Unseen
 	// Begins, Commits, RollsBack, Saves: transaction statements, for servers
 	// that send no ENVCHANGE. They may be conditional.
@@ -36,31 +36,32 @@ const (
 	Commits
 	RollsBack
 	Saves
-	// Implicit: IMPLICIT_TRANSACTIONS may be ON and a statement may begin one.
+	// Implicit: IMPLICIT_TRANSACTIONS may be ON, and a statement may begin a
+	// transaction.
 	Implicit
-	// Handles: the text names prepared statements by number (sp_execute,
-	// sp_unprepare and their like inside a batch).
+	// Handles: it uses prepared statement handles, as with sp_execute or
+	// sp_unprepare inside a batch.
 	Handles
 	// Resets: an RPC of sp_reset_connection, which resets if it has no error.
 	Resets
-	// Bulk: INSERT BULK; rows follow in a message of their own.
+	// Bulk: it has INSERT BULK, whose rows follow in a separate message.
 	Bulk
-	// OpensCursor: an RPC whose output parameter is the handle of a cursor. Its
-	// pin is named CursorName(0) until State.NameCursor says better.
+	// OpensCursor: it is an RPC that returns a cursor handle. The pin is named
+	// CursorName(0) until State.NameCursor renames it.
 	OpensCursor
 	// Cut: the text was not read to its end.
 	Cut
-	// Private: triggers may fire that are not read: those of DDL, or ones that the login
-	// cannot see. Such a request counts as a write when MARS runs it on another connection.
+	// Private: it may fire triggers that are not analyzed: DDL triggers, or
+	// those that the login cannot see. Such a request counts as a write when
+	// MARS runs it on another connection.
 	Private
-	// BatchIdentity: like Identity, in the scope of a batch, which SCOPE_IDENTITY()
-	// of later batches is in too.
+	// BatchIdentity: like Identity, but at batch scope, which SCOPE_IDENTITY()
+	// in later batches shares.
 	BatchIdentity
-	// Remembered: @@IDENTITY, @@FETCH_STATUS or @@CURSOR_ROWS may be other than
-	// before.
+	// Remembered: it may change @@IDENTITY, @@FETCH_STATUS or @@CURSOR_ROWS.
 	Remembered
-	// ReadsScopeIdentity, ReadsRemembered: shows those values, which may be of an
-	// earlier request even if this one inserts rows.
+	// ReadsScopeIdentity, ReadsRemembered: it reads those values, which may
+	// come from an earlier request even if this one inserts rows.
 	ReadsScopeIdentity
 	ReadsRemembered
 	// OthersBatchIdentity, OthersRemembered: left by an earlier client; see HandOver.
@@ -68,12 +69,12 @@ const (
 	// Deprecated: no request has these effects.
 	OthersBatchIdentity
 	OthersRemembered
-	// Uncounted: a text of which the response does not tell for certain what it leaves in
-	// @@ROWCOUNT. It has a scope of its own and may not end with a statement that has rows,
-	// or sets NOCOUNT; or it ends with a procedure of the server.
+	// Uncounted: the response does not determine the final @@ROWCOUNT. Either
+	// the text has its own scope and sets NOCOUNT or may not end with a counted
+	// statement, or it ends with a system procedure.
 	Uncounted
-	// LeavesLast: it is not certain that a statement ran which sets @@ROWCOUNT and @@ERROR.
-	// They may still be those of the request before.
+	// LeavesLast: it may run no statement that sets @@ROWCOUNT and @@ERROR, so
+	// they may keep the previous request's values.
 	LeavesLast
 
 	// NeedsRowCount, NeedsError, NeedsIdentity, NeedsScopeIdentity: reads @@ROWCOUNT, @@ERROR,
@@ -92,18 +93,19 @@ const (
 	Transactions = Begins | Commits | RollsBack | Saves | Implicit
 )
 
-// Verdict is what a request does. It holds good for the settings it was judged
-// with.
+// Verdict is the analysis of a request. It is valid for the settings that the
+// request was analyzed with.
 type Verdict struct {
-	// Settings are the client's after the request, if it had no error.
+	// Settings are the client's settings after the request, if it had no error.
 	Settings Settings
 	Effects  Effects
-	// Digest of the text; set if the request pins.
+	// Digest is the digest of the text. It is set if the request changes pins
+	// or settings.
 	Digest string
 
-	varied       Options // took a value at some time that differs from before
-	wire         Options // of Database and Language: the response says what they are
-	scoped       Options // of those two: set in a scope of its own
+	varied       Options // options that differed from their initial value at some point
+	reported     Options // Database and Language, if the response reports their values
+	scoped       Options // Database and Language, if an inner scope set them
 	events       []event
 	unread       []Reference
 	changed      []string // see ChangedDatabases
@@ -114,15 +116,15 @@ type Verdict struct {
 	catches      bool // unread code ran inside TRY, which hides its errors
 	compacted    bool // events were replaced by their net effect
 	cursor       cursorUse
-	firstly      Settings // what it was judged with
+	initial      Settings // the settings before the request
 }
 
-// Harmless tells that the request leaves settings and pins as they were.
+// Harmless reports whether the request leaves settings and pins unchanged.
 func (v *Verdict) Harmless() bool {
 	return v.varied == 0 && len(v.events) == 0 && len(v.unread) == 0 && !v.cursor.writes && v.Effects&Resets == 0
 }
 
-// Changes returns the options the request sets, to other values than before.
+// Changes returns the options that the request sets to new values.
 func (v *Verdict) Changes() Options { return v.varied }
 
 // Pins reports whether the request makes a pin or ends one.
@@ -135,13 +137,13 @@ func (v *Verdict) Pins() bool {
 	return len(v.unread) > 0
 }
 
-// Reasons returns the reasons for which the request pins, without those that it
-// ends itself; for counting only.
+// Reasons returns the reasons of the pins that the request creates and does
+// not end. It is only for statistics.
 func (v *Verdict) Reasons() []Reason {
 	if v.Harmless() {
 		return nil
 	}
-	st := State{Settings: v.firstly}
+	st := State{Settings: v.initial}
 	st.Apply(v, Outcome{})
 	var all []Reason
 	for i := range st.pins {
@@ -150,13 +152,14 @@ func (v *Verdict) Reasons() []Reason {
 	return all
 }
 
-// onlyDocument returns the event of the request's only call of sp_xml_preparedocument,
-// -1 if there are more or none: an error of that procedure is then its own.
+// onlyDocument returns the event index of the request's only call of
+// sp_xml_preparedocument, or -1 if there is not exactly one. An error of that
+// procedure must then come from this call.
 func (v *Verdict) onlyDocument() int {
 	only := -1
 	for i := range v.events {
 		if e := &v.events[i]; e.reason == XMLDocument && e.kind == pinMade {
-			if only >= 0 || e.endless || v.compacted || v.Effects&Unseen != 0 {
+			if only >= 0 || e.uncounted || v.compacted || v.Effects&Unseen != 0 {
 				return -1
 			}
 			only = i
@@ -171,34 +174,34 @@ const (
 	pinMade               eventKind = iota
 	pinTransient                    // made and ended again, so left only if the response has an error
 	pinEnded                        // ended by name
-	pinsAllEnded                    // all of the reason ended
+	pinsAllEnded                    // all pins with the reason ended
 	pinMayHaveEnded                 // ended by name, if that statement ran
 	pinWithStatus                   // made unless the return status is negative
-	transactionRolledBack           // with all its levels
-	pinUndone                       // what the same request has made ended
-	keySet                          // a key of the session context got a value: a pin if the response has an error
+	transactionRolledBack           // rolled back at all levels
+	pinUndone                       // the request ended state that it had created
+	keySet                          // a session context key was set; pins if the response has an error
 )
 
-// tranState is what a text says of the transaction that is open at one place.
+// tranState is what a text shows about the open transaction at one point.
 type tranState uint8
 
 const (
 	tranAsBefore tranState = iota // the one that was open before the request, if any
-	tranInside                    // one is open for certain
+	tranInside                    // a transaction is certainly open
 	tranUnclear
 )
 
 type event struct {
-	kind    eventKind
-	reason  Reason
-	exact   bool // the name must agree in case too
-	cond    bool // it may not have run
-	loose   bool // the request may have been left after it, see undo
-	endless bool // it may have run many times
-	here    bool // a lock that the session's database tells of, see lockHere
-	tran    tranState
-	lock    int // identifies a lock whose status is kept, see lockStatus
-	endedIn int // the TRY block in which it ended, unless that had an error
-	more    int // times it was made beyond the first
-	name    string
+	kind      eventKind
+	reason    Reason
+	exact     bool // the name must match case-sensitively
+	cond      bool // it may not have run
+	loose     bool // the request may exit after it, so undo cannot cancel it
+	uncounted bool // it may have run many times
+	here      bool // a lock that APPLOCK_MODE can check; see lockHere
+	tran      tranState
+	lock      int // identifies a lock whose status is kept, see lockStatus
+	endedIn   int // the TRY block in which it ended, unless that had an error
+	more      int // times it was made beyond the first
+	name      string
 }
