@@ -6,14 +6,14 @@ import (
 	"syscall"
 )
 
-// Alive reports, without waiting, whether an idle connection can still be used:
-// its socket is open, and the server answers keep-alive probes and has said nothing unasked. What a server
-// says unasked is that it is about to hang up.
+// Alive reports, without blocking, whether an idle connection is still usable:
+// its socket is open, and the server answers keep-alive probes and has sent no
+// unsolicited data. Such data means that the server is about to disconnect.
 func (c *Conn) Alive() bool {
 	if c.tcp == nil {
 		return true
 	}
-	if c.closer != nil && c.closer.watchdog.doubts() {
+	if c.closer != nil && c.closer.watchdog.missedProbes() {
 		return false
 	}
 	return c.Session.Unread || !c.Readable() // an unread response hides what follows it
@@ -36,8 +36,8 @@ func (c *Conn) Readable() bool {
 	return c.raw.Control(p.look) != nil || !p.silent
 }
 
-// peek looks at a socket without taking anything from it. It is kept for reuse,
-// as every request that gets a shared connection needs one.
+// peek examines a socket without consuming data. It is pooled, because every
+// request that gets a shared connection needs one.
 type peek struct {
 	look   func(fd uintptr)
 	one    [1]byte

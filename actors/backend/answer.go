@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Answer is what a server said to a login, kept to tell it again to every
-// client that gets the connection. It is not changed after the login.
+// Answer is a server's login response, kept to replay it to every client that
+// gets the connection. It does not change after the login.
 type Answer struct {
 	Ack        tds.LoginAck
 	Database   string
@@ -19,8 +19,8 @@ type Answer struct {
 	Infos      []*tds.ServerError
 	Features   []tds.Feature
 	Routing    *tds.Routing
-	Envs       []tds.EnvChange // of other kinds, in order
-	Traits     Traits          // of the server, as far as they are known
+	Envs       []tds.EnvChange // all other ENVCHANGE tokens, in order
+	Traits     Traits          // the server's traits, as far as they are known
 	// Shareable means that a connection in NeutralDatabase can serve this login after a USE.
 	// It is set only with Target.ShareDatabases.
 	Shareable bool
@@ -30,8 +30,8 @@ type Answer struct {
 	server string // Key.Server of the neutral connections that can serve this login
 }
 
-// LoginError is a login that the server refused: its own words, to be passed
-// to the client as they are.
+// LoginError holds the messages of a server that refused a login. They are
+// passed to the client unchanged.
 type LoginError struct {
 	Errors []*tds.ServerError // never empty
 	Infos  []*tds.ServerError
@@ -50,8 +50,8 @@ func (e *LoginError) Tokens(dst []byte, v tds.Version) []byte {
 	return dst
 }
 
-// ErrNoLoginAck means that a server ended its answer to a login without
-// accepting or refusing it.
+// ErrNoLoginAck means that a login response neither accepted nor refused the
+// login.
 var ErrNoLoginAck = errors.New("backend: login response has no LOGINACK")
 
 // parseAnswer reads the payload of a login response. A refusal is a *LoginError.
@@ -137,7 +137,7 @@ func (a *Answer) Append(dst []byte, l *tds.Login7, own ...tds.Feature) []byte {
 	}
 	ack := a.Ack
 	if v == tds.V80 {
-		ack.Version = tds.V80 // a server reached over TDS 7.4 has acknowledged that
+		ack.Version = tds.V80 // a server reached over TDS 7.4 has acknowledged 7.4
 	}
 	info := func(number int32) {
 		for _, m := range a.Infos {
@@ -174,8 +174,8 @@ func (a *Answer) Append(dst []byte, l *tds.Login7, own ...tds.Feature) []byte {
 	return tds.Done{CurCmd: 0}.Append(dst, v)
 }
 
-// acked are the server's feature acknowledgements that this client asked for:
-// drivers disconnect on one they did not.
+// acked returns the server's feature acknowledgments that this client
+// requested. Drivers disconnect on any other.
 func (a *Answer) acked(l *tds.Login7) []tds.Feature {
 	var fs []tds.Feature
 	for _, f := range a.Features {

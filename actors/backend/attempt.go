@@ -6,14 +6,15 @@ import (
 	"syscall"
 )
 
-// dialer opens TCP connections as net.Dialer does, and loses none: a connection
-// may be made in the moment in which its context ends. net.Dialer closes it then,
-// and says only that the context has ended, while the server has one more.
+// dialer opens TCP connections like net.Dialer, but never loses track of one.
+// If a connection is established just as its context ends, net.Dialer closes
+// it and reports only the context's error, while the server may still count
+// it.
 type dialer struct {
 	net.Dialer
 	target Target
-	// end ends a connection that nobody will use, and returns when it counts no
-	// longer, or is counted by somebody else.
+	// end closes an unwanted connection. It returns when the server has closed
+	// it too, or Target.Unanswered has taken it over.
 	end func(*net.TCPConn)
 }
 

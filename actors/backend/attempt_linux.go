@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// attempt is a second handle of a socket that is being connected.
-type attempt struct{ fd int } // 0: none
+// attempt holds a duplicate descriptor of a socket that is connecting.
+type attempt struct{ fd int } // 0 if there is none
 
 // begin is called for each socket that is tried, before it connects.
 func (a *attempt) begin(c syscall.RawConn) (err error) {
@@ -23,22 +23,23 @@ func (a *attempt) begin(c syscall.RawConn) (err error) {
 	return err
 }
 
-// giveUp ends the attempt. If the server may have the connection already, it is
-// returned, with its FIN sent. Which of both it is the system decides at one moment.
+// giveUp aborts the attempt. If the server may already have the connection, it
+// is returned with its FIN sent. The shutdown call decides between the two
+// cases atomically.
 func (a *attempt) giveUp() (made *net.TCPConn) {
 	if a.fd == 0 {
 		return nil
 	}
 	_ = unix.Shutdown(a.fd, unix.SHUT_WR)
 	if _, err := unix.Getpeername(a.fd); err != nil {
-		return nil // it was still connecting, and the system has ended it
+		return nil // it was still connecting, and the shutdown has aborted it
 	}
 	made, _ = connOf(a.fd)
 	a.fd = 0
 	return made
 }
 
-// forget closes the handle.
+// forget closes the duplicate descriptor.
 func (a *attempt) forget() {
 	if a.fd != 0 {
 		_ = unix.Close(a.fd)

@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// attempt does nothing here: a connection that is made as its context ends is
-// closed, and its server is not waited for.
+// attempt does nothing on this system. A connection that is established as its
+// context ends is closed without waiting for the server.
 type attempt struct{}
 
 func (*attempt) begin(syscall.RawConn) error { return nil }

@@ -26,7 +26,8 @@ func (t *Target) admit(address string) (*census.Entry, error) {
 	return t.Census.Admit(address, time.Now())
 }
 
-// loggedIn tells the census that the login was answered by a server with a name, if it gave one.
+// loggedIn tells the census that the server answered the login, and the
+// server's name if it gave one.
 func (w *Wire) loggedIn(name string) {
 	tcp := w.tcp
 	w.closer.entry.LoggedIn(name, func() time.Duration { return lastData(tcp) }, time.Now())
@@ -35,7 +36,8 @@ func (w *Wire) loggedIn(name string) {
 // maxVisits bounds the time that one dial spends on asking other servers for their names.
 const maxVisits = 10 * time.Second
 
-// dueVisits returns the listed servers whose names the dial that has opened c is to learn.
+// dueVisits returns the listed servers whose names the dial that opened c must
+// look up.
 func (s *Search) dueVisits(c *Conn) []string {
 	t := s.target
 	if t.Census == nil || len(t.FailoverAddresses) == 0 || c.Answer == nil || c.Answer.serverName() == "" {
@@ -44,8 +46,9 @@ func (s *Search) dueVisits(c *Conn) []string {
 	return t.Census.DueVisits(t.Addresses(), time.Now())
 }
 
-// visit sends a login that the primary has accepted to other servers, one at a time. Any response
-// has the server's name, also a refusal.
+// visit learns the names of other servers by sending them, one at a time, a
+// login that the primary has accepted. Even a refusal includes the server's
+// name.
 func visit(ctx context.Context, t *Target, l *tds.Login7, addresses []string) {
 	limit := maxVisits
 	if by, ok := ctx.Deadline(); ok {
@@ -58,7 +61,7 @@ func visit(ctx context.Context, t *Target, l *tds.Login7, addresses []string) {
 		login.ServerName = at.LoginName()
 		ctx, cancel := context.WithTimeout(ctx, limit/time.Duration(len(addresses)))
 		if c, err := dialOnce(ctx, at, address, &login); err == nil {
-			_ = c.giveWay(ctx, address) // if it stays, the census still counts it
+			_ = c.closeForRetry(ctx, address) // if the server keeps it open, the census still counts it
 		}
 		cancel()
 	}

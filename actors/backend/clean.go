@@ -11,39 +11,39 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Statements that take back what RESETCONNECTION leaves. Some servers end the transaction of a
-// session at its reset and go on counting it, so that a ROLLBACK alone fails, or leaves a wrong
-// count. With the BEGIN of EndTransaction before it there is something to roll back, and all
-// levels end.
+// Statements that clear what RESETCONNECTION leaves. Some servers end a
+// transaction at a reset but keep counting it, so a plain ROLLBACK fails or
+// leaves a wrong count. The BEGIN in EndTransaction ensures that there is
+// something to roll back, and all levels end.
 const (
 	EndTransaction = "IF @@TRANCOUNT > 0 BEGIN BEGIN TRAN ROLLBACK END"
 	setLevel       = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED" // MS-TDS 2.2.3.1.2
-	closeKeys      = "CLOSE ALL SYMMETRIC KEYS"                       // and the master key; needs no permission
+	closeKeys      = "CLOSE ALL SYMMETRIC KEYS"                       // also closes the master key; needs no permission
 	reseed         = "DECLARE @seeded float SET @seeded = RAND(CHECKSUM(NEWID()))"
-	nothing        = "IF 1 = 0 SELECT 1"
+	noOpBatch      = "IF 1 = 0 SELECT 1"
 )
 
-// zeroContext removes a CONTEXT_INFO that may be an earlier client's, and reports that it did.
-// What was never set must stay NULL.
+// zeroContext clears a CONTEXT_INFO that may be an earlier client's, and
+// prints a message if it did. A value that was never set must stay NULL.
 const (
 	contextZeroed = "sluice: CONTEXT_INFO was cleared"
 	zeroContext   = "IF CONTEXT_INFO() IS NOT NULL BEGIN SET CONTEXT_INFO 0x PRINT '" + contextZeroed + "' END"
 )
 
-// ErrKept means that something is left in a session that no reset takes back.
+// ErrKept means that a session has state that no reset clears.
 var ErrKept = errors.New("backend: the connection has state that a reset does not clear")
 
 // ErrNotReset means that a server answered a request with RESETCONNECTION
 // without acknowledging the reset.
 var ErrNotReset = errors.New("backend: reset was not acknowledged")
 
-// cleaning is the batch that comes with a reset. It clears what a reset keeps or may keep: the
-// isolation level, open keys and the seed of RAND. Where it is not known that
-// RESETCONNECTION takes a session back to the login's database and empties
-// CONTEXT_INFO, the batch does: Babelfish leaves both as they are.
-func (a *Answer) cleaning() string { return a.cleaningWith(!a.Traits.Contextless) }
+// cleanupBatch returns the batch that is sent with a reset. It clears what a
+// reset keeps or may keep: the isolation level, open keys and the seed of
+// RAND. Unless RESETCONNECTION is known to restore the login's database and
+// clear CONTEXT_INFO, the batch does that too. Babelfish does neither.
+func (a *Answer) cleanupBatch() string { return a.cleanupBatchWith(!a.Traits.Contextless) }
 
-func (a *Answer) cleaningWith(zero bool) string {
+func (a *Answer) cleanupBatchWith(zero bool) string {
 	var parts []string
 	if !a.Traits.OneLevel {
 		parts = append(parts, setLevel) // first: Babelfish refuses it after an expression
@@ -65,14 +65,14 @@ func (a *Answer) cleaningWith(zero bool) string {
 		parts = append(parts, "USE ["+strings.ReplaceAll(a.Database, "]", "]]")+"]")
 	}
 	if len(parts) == 0 {
-		return nothing
+		return noOpBatch
 	}
 	return strings.Join(parts, " ")
 }
 
-// AfterReset adds to a text that sets a session up after a reset what must come with the
-// reset. The transaction ends last: after an expression Babelfish refuses another isolation
-// level.
+// AfterReset appends the cleanup that must accompany a reset to a setup batch.
+// The transaction is ended last, because Babelfish refuses to change the
+// isolation level after an expression.
 func (t Traits) AfterReset(text string) string {
 	if !t.Leaves() || t.Uncounted {
 		return text
@@ -80,14 +80,16 @@ func (t Traits) AfterReset(text string) string {
 	return text + " " + EndTransaction
 }
 
-// maxCleanResponse bounds the answer to a batch of the node, in bytes.
+// maxCleanResponse limits the response to one of the node's own batches, in
+// bytes.
 const maxCleanResponse = 16 << 10
 
-// Clean returns the connection to the state it had after login, which must
-// have no request outstanding but that of Session.Unread. Success means that the server acknowledged the
-// reset and reported no error; after any error the connection's state is
-// unknown and it must be closed. It also serves as the health check of idle
-// connections: it is one round trip through the server's session.
+// Clean returns the connection to its login state. No request may be
+// outstanding except that of Session.Unread. Success means that the server
+// acknowledged the reset and reported no error. After an error the state is
+// unknown, and the connection must be closed. Clean also serves as the health
+// check of idle connections, since it makes a round trip through the server
+// session.
 func (c *Conn) Clean(ctx context.Context) error {
 	if c.Kept {
 		return fmt.Errorf("clean: %w", ErrKept)
@@ -103,7 +105,7 @@ func (c *Conn) Clean(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, func() { _ = c.Net.SetDeadline(time.Unix(1, 0)) })
 	err := c.clean()
 	if err == nil && c.Keys {
-		err = c.dropsKeys()
+		err = c.verifyKeysCleared()
 	}
 	if !stop() && err == nil {
 		err = context.Cause(ctx)
@@ -119,16 +121,16 @@ func (c *Conn) clean() error {
 	if err := c.skipUnread(); err != nil {
 		return err
 	}
-	response, err := c.resetWith(c.Session.Transaction, c.Answer.cleaning())
+	response, err := c.resetWith(c.Session.Transaction, c.Answer.cleanupBatch())
 	if err == nil && !c.Answer.Traits.Keeps && bytes.Contains(response, tds.AppendUTF16(nil, contextZeroed)) {
 		// The value may have come from the reset itself, as a logon trigger's does. No client's
 		// value is left now, so whatever another reset sets can stay.
-		_, err = c.resetWith(0, c.Answer.cleaningWith(false))
+		_, err = c.resetWith(0, c.Answer.cleanupBatchWith(false))
 	}
 	if err != nil {
 		return err
 	}
-	// More than was asked for would be read as the answer to the next user's request.
+	// Extra data would be read as the response to the next client's request.
 	if !c.Alive() {
 		return fmt.Errorf("%w: the server closed the connection or sent unexpected data", ErrUnsynced)
 	}
@@ -187,7 +189,7 @@ func (c *Conn) exchange(typ tds.PacketType, status tds.Status, body []byte) ([]b
 	return m.Payload, nil
 }
 
-// checkReset reads the response to a cleaning.
+// checkReset checks that a response acknowledges the reset and has no error.
 func checkReset(payload []byte, v tds.Version) error {
 	reset := false
 	for len(payload) > 0 {

@@ -160,9 +160,9 @@ func TestCleaning(t *testing.T) {
 		{Answer{Database: "app1", Traits: Traits{Contextless: true}}, all + " USE [app1]"},
 		{Answer{Traits: Traits{Uncounted: true}}, setLevel + " " + secrets},
 		{Answer{Traits: Traits{OneLevel: true, Keyless: true}}, reseed + " " + EndTransaction},
-		{Answer{Traits: Traits{Uncounted: true, OneLevel: true, Keyless: true, Seedless: true}}, nothing},
+		{Answer{Traits: Traits{Uncounted: true, OneLevel: true, Keyless: true, Seedless: true}}, noOpBatch},
 	} {
-		if got := tc.a.cleaning(); got != tc.want {
+		if got := tc.a.cleanupBatch(); got != tc.want {
 			t.Errorf("%+v: %q, want %q", tc.a, got, tc.want)
 		}
 	}

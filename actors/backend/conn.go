@@ -10,30 +10,31 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Conn is a connection to a server, logged in. It has one user at a time: the
+// Conn is a logged-in connection to a server. It has one user at a time: the
 // session that leases it, or the goroutine that cleans it.
 type Conn struct {
-	Net     net.Conn     // what to read and write: TCP, or TLS over it
+	Net     net.Conn     // the TCP connection, or TLS over it
 	tcp     *net.TCPConn // nil in tests over pipes
 	raw     syscall.RawConn
 	closer  *closer
 	Answer  *Answer
 	Key     Key
-	Version tds.Version // layout of tokens
+	Version tds.Version // determines the layout of tokens
 	SPID    uint16      // the server's session id
 	Born    time.Time
-	// IdleSince and CheckedAt belong to the governor: since when nobody has
-	// leased the connection, and when its server last answered.
+	// IdleSince is when the last lease ended, and CheckedAt is when the server
+	// last responded. The governor owns both.
 	IdleSince, CheckedAt time.Time
-	// Session belongs to whoever has the connection: the session that leases it,
-	// else the governor.
+	// Session is owned by the session that leases the connection, and otherwise
+	// by the governor.
 	Session Session
-	// Kept means that something was set in the server's session that no reset takes
-	// back: nobody else may have the connection (Clean). It is never unset, and
-	// belongs to the same as Session.
+	// Kept means that the server session has state that no reset clears, so
+	// Clean fails and no other client may use the connection. It is never
+	// unset, and has the same owner as Session.
 	Kept bool
-	// Keys means that a client may have set keys of the session context or IDENTITY_INSERT,
-	// which few servers keep at a reset: Clean finds out. It belongs to the same as Session.
+	// Keys means that a client may have set session context keys or
+	// IDENTITY_INSERT, which a few servers keep at a reset. Clean checks for
+	// that. It has the same owner as Session.
 	Keys bool
 	// Failures belong to the session that leases the connection.
 	Failures Failures
@@ -44,8 +45,8 @@ type Conn struct {
 	bucket       string
 	began        uint64 // the transaction that the last probe query began
 	cleanTimeout time.Duration
-	learnt       *Learnt      // of its target
-	poller       *idle.Poller // that waits for the server to hang up; nil: none does
+	learnt       *Learnt      // shared with its target
+	poller       *idle.Poller // watches for a disconnect by the server; may be nil
 	ticket       idle.Ticket
 }
 
@@ -55,9 +56,9 @@ func (c *Conn) Bucket() string { return c.bucket }
 // SingleClient reports whether the connection must be closed instead of passing to another client.
 func (c *Conn) SingleClient() bool { return c.ResetCheck.Failure != "" }
 
-// Close ends the connection in order: it says goodbye, waits up to a second
-// for the server to hang up, and returns. Where the server has not, the target's
-// Unanswered has been told.
+// Close closes the connection gracefully: it sends a FIN and waits up to a
+// second for the server to close its side. If the server does not,
+// Target.Unanswered is called before Close returns.
 func (c *Conn) Close() {
 	c.forget()
 	if c.tcp == nil {
@@ -67,9 +68,9 @@ func (c *Conn) Close() {
 	c.closing().close()
 }
 
-// Abort takes the socket at once from whoever uses it, and waits for nobody:
-// TLS says no goodbye. It may be called by any goroutine. Close then waits for
-// the server.
+// Abort interrupts any use of the socket immediately, without a TLS
+// close_notify and without waiting. It is safe to call from any goroutine. A
+// later Close waits for the server.
 func (c *Conn) Abort() {
 	c.forget()
 	if c.tcp == nil {
@@ -86,9 +87,10 @@ func (c *Conn) closing() *closer {
 	return c.closer
 }
 
-// Watch has died called once, on another goroutine, if the server hangs up or stops responding
-// before the connection is closed here. It must be called before the
-// connection is shared, and died must not block.
+// Watch arranges for died to be called once, on another goroutine, if the
+// server disconnects or stops responding before the connection is closed
+// locally. It must be called before the connection is shared. died must not
+// block.
 func (c *Conn) Watch(p *idle.Poller, died func()) {
 	if c.tcp == nil {
 		return

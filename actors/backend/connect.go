@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	// besideAfter is how long an address may take before the next one is tried
-	// beside it: longer than a server in the same place takes, and short enough
-	// to wait for with each login.
-	besideAfter = 50 * time.Millisecond
+	// fallbackDelay is how long an address may take before the next one is
+	// tried in parallel. It is longer than a nearby server needs, and short
+	// enough to add to every login.
+	fallbackDelay = 50 * time.Millisecond
 	// maxAddresses bounds how many addresses of a name are tried, as drivers do
 	// with MultiSubnetFailover.
 	maxAddresses = 64
@@ -28,9 +28,10 @@ const (
 // dialFunc is net.Dialer's DialContext.
 type dialFunc func(ctx context.Context, network, address string) (net.Conn, error)
 
-// connect opens a TCP connection to host:port or host\instance. A name may have many addresses
-// of which one answers, as that of an availability group's listener has: the
-// others are silent, and waiting for each in turn would use up the time there is.
+// connect opens a TCP connection to host:port or host\instance. A name may
+// have many addresses of which only one responds, as with an availability
+// group listener. They are tried in parallel, because waiting for each in turn
+// would use up the timeout.
 func connect(ctx context.Context, d *dialer, address string) (net.Conn, error) {
 	host, instance, named := strings.Cut(address, `\`)
 	var port string
@@ -59,27 +60,27 @@ func connect(ctx context.Context, d *dialer, address string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return dialBeside(ctx, ips, dial, func(c net.Conn) { d.end(c.(*net.TCPConn)) })
+	return dialParallel(ctx, ips, dial, func(c net.Conn) { d.end(c.(*net.TCPConn)) })
 }
 
-// connect opens a TCP connection for t. An address that is silent may belong to a host that has
-// vanished, so it gets connectAttempt at a time: then the name is looked up again, or the search
-// goes on to the next server.
+// connect opens a TCP connection for t. A silent address may belong to a host
+// that has vanished, so each attempt is limited to connectAttempt. Then the
+// name is resolved again, or the search moves to the next server.
 func (t *Target) connect(ctx context.Context, address string, entry *census.Entry) (net.Conn, error) {
-	var stays atomic.Bool // the slot is still taken by an attempt that was given up
+	var mayBeOpen atomic.Bool // an abandoned attempt still holds the slot
 	d := dialer{target: *t, end: func(c *net.TCPConn) {
 		closer := t.closer(c, entry)
-		if closer.close(); closer.stays {
-			stays.Store(true)
+		if closer.close(); closer.mayBeOpen {
+			mayBeOpen.Store(true)
 		}
 	}}
 	d.Timeout, d.KeepAliveConfig = connectAttempt, t.keepAliveConfig()
 	for {
 		c, err := connect(ctx, &d, address)
-		if by, bounded := ctx.Deadline(); !timedOut(err) || t.searching || stays.Load() || !bounded || ctx.Err() != nil {
+		if by, bounded := ctx.Deadline(); !timedOut(err) || t.searching || mayBeOpen.Load() || !bounded || ctx.Err() != nil {
 			return c, err
 		} else if !time.Now().Before(by) {
-			<-ctx.Done() // which has the cause
+			<-ctx.Done() // wait until the context has its cause
 			return nil, err
 		}
 	}
@@ -89,9 +90,10 @@ func timedOut(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
 }
 
-// dialBeside returns the first connection to one of addresses. It returns when
-// no dial is under way any more, and end has ended all other connections.
-func dialBeside(ctx context.Context, addresses []string, dial dialFunc, end func(net.Conn)) (net.Conn, error) {
+// dialParallel returns the first connection to any of the addresses. It
+// returns only after all dials have finished and end has closed all other
+// connections.
+func dialParallel(ctx context.Context, addresses []string, dial dialFunc, end func(net.Conn)) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type result struct {
@@ -119,13 +121,13 @@ func dialBeside(ctx context.Context, addresses []string, dial dialFunc, end func
 				c, err := dial(ctx, "tcp", address)
 				results <- result{c, err}
 			}()
-			next.Reset(besideAfter)
+			next.Reset(fallbackDelay)
 		case r := <-results:
 			running--
 			switch {
 			case r.err != nil:
 				errs = append(errs, r.err)
-				next.Reset(0) // no need to wait for this one
+				next.Reset(0) // try the next address immediately
 			case won != nil:
 				end(r.conn)
 			default:

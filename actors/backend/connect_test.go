@@ -26,11 +26,11 @@ func TestDialBeside(t *testing.T) {
 		took  time.Duration
 	}{
 		{"one", []host{{time.Millisecond, nil}}, "0", time.Millisecond},
-		{"the first is silent", []host{{}, {time.Millisecond, nil}}, "1", besideAfter + time.Millisecond},
-		{"all but the last are silent", []host{{}, {}, {}, {time.Millisecond, nil}}, "3", 3*besideAfter + time.Millisecond},
+		{"the first is silent", []host{{}, {time.Millisecond, nil}}, "1", fallbackDelay + time.Millisecond},
+		{"all but the last are silent", []host{{}, {}, {}, {time.Millisecond, nil}}, "3", 3*fallbackDelay + time.Millisecond},
 		{"the first refuses", []host{{time.Millisecond, refused}, {time.Millisecond, nil}}, "1", 2 * time.Millisecond},
 		{"the first is slow, and quicker", []host{{60 * time.Millisecond, nil}, {time.Second, nil}}, "0", 60 * time.Millisecond},
-		{"both answer at once", []host{{besideAfter + time.Millisecond, nil}, {time.Millisecond, nil}}, "", besideAfter + time.Millisecond},
+		{"both answer at once", []host{{fallbackDelay + time.Millisecond, nil}, {time.Millisecond, nil}}, "", fallbackDelay + time.Millisecond},
 		{"all refuse", []host{{time.Millisecond, refused}, {time.Millisecond, refused}}, "", 2 * time.Millisecond},
 		{"all are silent", []host{{}, {}}, "", 15 * time.Second},
 		{"none", nil, "", 0},
@@ -59,7 +59,7 @@ func TestDialBeside(t *testing.T) {
 				}
 				addresses := strings.Split("0123", "")[:len(tc.hosts)]
 				start := time.Now()
-				c, err := dialBeside(ctx, addresses, dial, func(c net.Conn) { c.Close() })
+				c, err := dialParallel(ctx, addresses, dial, func(c net.Conn) { c.Close() })
 				if took := time.Since(start); took != tc.took {
 					t.Errorf("took %v, want %v", took, tc.took)
 				}

@@ -44,7 +44,7 @@ func TestDialWaitsForTheConnectionBefore(t *testing.T) {
 	to, told := target(first), 0
 	to.ServerKeepAlive, to.Unanswered = time.Minute, func(e *Ending) { told++; e.GiveUp() }
 	c, err := Dial(t.Context(), to, login(), Key{})
-	if !errors.Is(err, errStays) {
+	if !errors.Is(err, errNotClosed) {
 		t.Errorf("got %v, %v", c, err)
 	}
 	if n := len(received(next, tds.PacketLogin7)); told != 1 || n != 0 {

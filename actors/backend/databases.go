@@ -8,8 +8,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// NeutralDatabase is where connections log in that serve all databases of a login. A reset
-// returns them there, and ORIGINAL_DB_NAME() names no tenant.
+// NeutralDatabase is the login database of connections that serve all
+// databases of a login. A reset returns them there, and ORIGINAL_DB_NAME()
+// names no tenant.
 const NeutralDatabase = "master"
 
 // Neutral returns the key of the connections that serve k's login in any database.
@@ -52,7 +53,7 @@ func dialNeutral(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn,
 		t.Servers.tried(at.Address, true, time.Now())
 		c.origin = t.Servers.foundNeutral(instance{at.Address, c.Answer.serverName()}, ip)
 		return c, nil
-	case refusalOf(err) != nil || calledOff(ctx):
+	case refusalOf(err) != nil || wasCanceled(ctx):
 		return nil, err
 	}
 	s.Failed(at, err)
@@ -113,7 +114,7 @@ func (c *Conn) probeSharing(ctx context.Context) error {
 		return nil
 	}
 	stop := context.AfterFunc(ctx, func() { _ = c.Net.SetDeadline(time.Unix(1, 0)) })
-	r, err := c.ask(tds.PacketSQLBatch, 0, tds.SQLBatch{Text: ShareableQuery}.Append(nil, c.Version))
+	r, err := c.query(tds.PacketSQLBatch, 0, tds.SQLBatch{Text: ShareableQuery}.Append(nil, c.Version))
 	if !stop() {
 		return context.Cause(ctx)
 	}

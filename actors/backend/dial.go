@@ -13,7 +13,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Stage is how far an attempt to open a connection came.
+// Stage is the step at which an attempt to open a connection failed.
 type Stage string
 
 // Stages of opening a connection.
@@ -24,8 +24,8 @@ const (
 	StageLogin    Stage = "login"
 )
 
-// DialError is a failure to reach a server or to make it listen. A server that
-// listened and said no is a *LoginError.
+// DialError is a failure to connect to a server or to complete the handshake.
+// A server's refusal of a login is a *LoginError.
 type DialError struct {
 	Stage   Stage
 	Address string
@@ -38,7 +38,7 @@ func (e *DialError) Unwrap() error { return e.Err }
 // Wire is a connection on which a login can be sent.
 type Wire struct {
 	Address  string
-	PreLogin tds.PreLogin // the server's answer
+	PreLogin tds.PreLogin // the server's PRELOGIN response
 	server   tds.Greeted
 	target   *Target
 	tcp      *net.TCPConn
@@ -51,10 +51,10 @@ const maxLoginResponse = 64 << 10
 // maxRedirects bounds how many routing redirects one login follows.
 const maxRedirects = 5
 
-// Open connects to address as t says, up to where a LOGIN7 can be sent. With
-// fedAuth the server is told that the client can do federated authentication.
+// Open connects to address and completes the handshake up to LOGIN7. fedAuth
+// tells the server that the client supports federated authentication.
 func Open(ctx context.Context, t *Target, address string, fedAuth bool) (*Wire, error) {
-	if by, ok := ctx.Deadline(); ok && t.othersLeft > 0 { // a server that hangs must leave time for them
+	if by, ok := ctx.Deadline(); ok && t.othersLeft > 0 { // a hung server must leave time for the others
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, time.Until(by)/2, errSlowHandshake)
 		defer cancel()
@@ -82,7 +82,7 @@ func open(ctx context.Context, t *Target, address string, fedAuth bool) (*Wire, 
 		if t.Learnt != nil && !errors.Is(ctx.Err(), context.Canceled) {
 			t.Learnt.resets.forget()
 		}
-		return nil, &DialError{StageConnect, address, becauseOf(ctx, err)}
+		return nil, &DialError{StageConnect, address, contextCauseOr(ctx, err)}
 	}
 	w := &Wire{Address: address, target: t, tcp: c.(*net.TCPConn)}
 	w.closer = t.closer(w.tcp, entry)
@@ -94,13 +94,13 @@ func open(ctx context.Context, t *Target, address string, fedAuth bool) (*Wire, 
 	}
 	if err != nil {
 		w.end(ctx)
-		return nil, &DialError{stage, address, becauseOf(ctx, err)}
+		return nil, &DialError{stage, address, contextCauseOr(ctx, err)}
 	}
 	entry.Greeted(time.Now())
 	return w, nil
 }
 
-// negotiate does what comes before the login.
+// negotiate runs PRELOGIN and the TLS handshake.
 func (w *Wire) negotiate(fedAuth bool) (Stage, error) {
 	t := w.target
 	h := tds.ClientHandshake{
@@ -143,21 +143,21 @@ func (w *Wire) SendLogin(l *tds.Login7) error {
 	return w.server.SendLogin(l)
 }
 
-// Conn returns the connection of a login that a session relays. Nothing is known here of
-// what the server said, so it must not be pooled.
+// Conn returns the connection for a login that a session relays. The server's
+// response is unknown here, so the connection must not be pooled.
 func (w *Wire) Conn(v tds.Version) *Conn {
 	w.loggedIn("")
 	return &Conn{Net: rawio.Unwrap(w.server.Conn), tcp: w.tcp, closer: w.closer, Version: v, Born: time.Now()}
 }
 
-// Close ends the connection in order, as Conn.Close does.
+// Close closes the connection gracefully, like Conn.Close.
 func (w *Wire) Close() { w.closer.close() }
 
-// Abort takes the socket from whoever uses it, as Conn.Abort does. It may be
-// called by any goroutine.
+// Abort interrupts any use of the socket, like Conn.Abort. It is safe to call
+// from any goroutine.
 func (w *Wire) Abort() { w.closer.abort() }
 
-// end closes a connection that came to nothing.
+// end closes the connection of a failed attempt.
 func (w *Wire) end(ctx context.Context) {
 	if wasCut(ctx) {
 		w.Abort()
@@ -165,16 +165,17 @@ func (w *Wire) end(ctx context.Context) {
 	w.Close()
 }
 
-// ErrCut, as the cause of a context's end, makes Open and Dial close what they
-// have opened at once instead of in order.
+// ErrCut, as a context's cancellation cause, makes Open and Dial abort their
+// connection instead of closing it gracefully.
 var ErrCut = errors.New("backend: connection aborted")
 
 func wasCut(ctx context.Context) bool { return errors.Is(context.Cause(ctx), ErrCut) }
 
-// Dial opens a connection to the one of t's servers that is primary for l's database, and logs
-// in, following routing redirects. Errors are or wrap *LoginError for the server's own refusal, ErrEnclaves, and
-// *DialError for everything else. It gives up by t.ConnectTimeout; closing a
-// connection that has sent its login may take a second more, as Close says.
+// Dial logs in at the server of t that is primary for l's database, following
+// routing redirects. An error is or wraps a *LoginError for the server's
+// refusal, ErrEnclaves, or a *DialError for anything else. Dial gives up after
+// t.ConnectTimeout. Closing a connection that has sent its login may take one
+// more second; see Close.
 func Dial(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error) {
 	if t.ConnectTimeout > 0 {
 		var cancel context.CancelFunc
@@ -187,7 +188,8 @@ func Dial(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error)
 	return dial(ctx, t, l, key)
 }
 
-// dialServer logs in at t.Address. ip is the address that its host name led to, "" if it has none.
+// dialServer logs in at t.Address. ip is the address that its host name
+// resolved to, or "" if it has no host name.
 func dialServer(ctx context.Context, t *Target, l *tds.Login7, key Key) (c *Conn, ip string, err error) {
 	address, login, probe := t.Address, *l, t.ShareDatabases
 	login.ServerName = t.LoginName()
@@ -204,18 +206,18 @@ func dialServer(ctx context.Context, t *Target, l *tds.Login7, key Key) (c *Conn
 			if c.needsEnclaveField() {
 				return c, ip, nil
 			}
-			if c.acquaint(ctx, t) && c.verifyReset(ctx, t) {
+			if c.detectTraits(ctx, t) && c.verifyReset(ctx, t) {
 				if !probe || c.probeSharing(ctx) == nil {
 					return c, ip, nil
 				}
 				probe = false
 			}
-			if err := c.giveWay(ctx, address); err != nil {
+			if err := c.closeForRetry(ctx, address); err != nil {
 				return nil, "", err
 			}
 			continue
 		}
-		if err := c.giveWay(ctx, address); err != nil {
+		if err := c.closeForRetry(ctx, address); err != nil {
 			return nil, "", err
 		}
 		address, probe = Redirect(&login, r), false // another database may be redirected elsewhere
@@ -229,35 +231,36 @@ func Redirect(l *tds.Login7, to *tds.Routing) (address string) {
 	if to.Database != "" {
 		l.Database = to.Database
 	}
-	host, _, _ := strings.Cut(to.Server, `\`) // an instance may follow
+	host, _, _ := strings.Cut(to.Server, `\`) // an instance name may follow
 	return net.JoinHostPort(host, strconv.Itoa(int(to.Port)))
 }
 
 // GiveWay closes a redirected connection, so that the next one can have its slot. It fails if the
 // server may still count this one.
 func (w *Wire) GiveWay() error {
-	if w.Close(); w.closer.stays {
-		return &DialError{StageLogin, w.Address, errStays}
+	if w.Close(); w.closer.mayBeOpen {
+		return &DialError{StageLogin, w.Address, errNotClosed}
 	}
 	return nil
 }
 
-var errStays = errors.New("the server has not closed the previous connection")
+var errNotClosed = errors.New("the server has not closed the previous connection")
 
-// giveWay closes a connection whose slot the next one of the same dial is to have.
-// It fails if the server may have this one still.
-func (c *Conn) giveWay(ctx context.Context, address string) error {
+// closeForRetry closes a connection so that the same dial can reuse its slot.
+// It fails if the server may still have the connection.
+func (c *Conn) closeForRetry(ctx context.Context, address string) error {
 	if wasCut(ctx) {
 		c.Abort()
 	}
-	if c.Close(); c.closing().stays {
-		return &DialError{StageLogin, address, errStays}
+	if c.Close(); c.closing().mayBeOpen {
+		return &DialError{StageLogin, address, errNotClosed}
 	}
 	return nil
 }
 
-// becauseOf returns why ctx ended if it has, which is what made err happen.
-func becauseOf(ctx context.Context, err error) error {
+// contextCauseOr returns the cause of ctx if it has ended, since that explains
+// err. Otherwise it returns err.
+func contextCauseOr(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -290,7 +293,7 @@ func dialOnce(ctx context.Context, t *Target, address string, l *tds.Login7) (*C
 		if refused != nil {
 			return nil, refused
 		}
-		return nil, &DialError{StageLogin, address, becauseOf(ctx, err)}
+		return nil, &DialError{StageLogin, address, contextCauseOr(ctx, err)}
 	}
 	return &Conn{Net: rawio.Unwrap(w.server.Conn), tcp: w.tcp, closer: w.closer, Answer: a, Version: l.Version.Tokens(), SPID: spid, Born: time.Now()}, nil
 }
@@ -306,7 +309,7 @@ func (w *Wire) login(l *tds.Login7) (*Answer, uint16, error) {
 	if m.Type != tds.PacketReply {
 		return nil, 0, fmt.Errorf("unexpected %v packet in response to the login", m.Type)
 	}
-	// A refusal may end by the server hanging up instead of a last packet.
+	// After a refusal the server may disconnect without sending a final packet.
 	a, perr := parseAnswer(m.Payload, l.Version, l.PacketSize)
 	if refused := (*LoginError)(nil); err != nil && !errors.As(perr, &refused) {
 		return nil, 0, err

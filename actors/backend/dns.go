@@ -32,7 +32,7 @@ const (
 
 // hostName is the recent history of a name's addresses.
 type hostName struct {
-	answer    []string // the last one, sorted
+	answer    []string // the latest answer, sorted
 	repeats   int      // how many answers in a row were equal to it
 	lookedUp  time.Time
 	addresses map[string]*hostAddress
@@ -141,7 +141,7 @@ func (s *Servers) resolved(host string, ips []string, now time.Time) {
 	if h.lookedUp = now; len(ips) > 0 {
 		gone = h.observe(ips, now)
 	}
-	if len(gone) > 0 { // this accounts for the role errors so far
+	if len(gone) > 0 { // the address change explains the role errors so far
 		for _, p := range s.placements.Values() {
 			if strings.EqualFold(hostOf(p.demotion.instance.address), host) {
 				p.demotion.confirm()
@@ -186,7 +186,7 @@ func (t *Target) CheckNames(ctx context.Context) {
 			one, cancel := context.WithTimeout(ctx, lookupTimeout)
 			_, err := t.lookup(one, host)
 			if cancel(); err != nil {
-				return // the names that are left stay due
+				return // the remaining names stay due
 			}
 		}
 		if _, confirming := t.Servers.dueNames(time.Now()); !confirming {

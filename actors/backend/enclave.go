@@ -9,31 +9,30 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Since version 2 of column encryption, clients may use a secure enclave in
-// the server, and every request has a field for it (MS-TDS 2.2.6.4, 2.2.6.7).
-// Microsoft's .NET driver names the highest version that it speaks in every
-// login, whether its application encrypts columns or not. Pooled connections
-// have version 1, which is all that a client can use where the server has no
-// enclave. Where it has one, such a client gets a connection of its own.
+// With version 2 or later of column encryption, clients may use a secure
+// enclave in the server, and every request has a field for it (MS-TDS 2.2.6.4,
+// 2.2.6.7). Microsoft.Data.SqlClient offers its highest version in every
+// login, whether or not the application encrypts columns. Pooled connections
+// use version 1, which is all that a client can use if the server has no
+// enclave. If it has one, such a client gets a dedicated connection.
 const plainEncryption = 1
 
-// MayUseEnclaves reports whether a client with login l could use secure enclaves,
-// were there any.
+// MayUseEnclaves reports whether login l supports secure enclaves.
 func MayUseEnclaves(l *tds.Login7) bool {
 	d, _ := l.Feature(tds.FeatureColumnEncryption)
 	return len(d) > 0 && d[0] > plainEncryption
 }
 
-// ErrEnclaves is why a login is not pooled after all: the server has secure
-// enclaves, and the client may use them.
+// ErrEnclaves means that a login cannot be pooled, because the server has
+// secure enclaves and the client may use them.
 var ErrEnclaves = errors.New("backend: the server has secure enclaves")
 
 // Enclaves is what is known of a server's secure enclaves.
 type Enclaves struct{ known atomic.Int32 }
 
 const (
-	enclavesNone int32 = iota + 1 // 0: not asked yet
-	enclavesThere
+	enclavesNone int32 = iota + 1 // 0 means unknown
+	enclavesPresent
 )
 
 // withoutEnclaves returns fs with version 1 of column encryption at most.
@@ -59,7 +58,7 @@ func dialPooled(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, 
 	switch known {
 	case enclavesNone:
 		return dial(ctx, t, &plain, key)
-	case enclavesThere:
+	case enclavesPresent:
 		return nil, ErrEnclaves
 	}
 	c, err := dial(ctx, t, l, key)
@@ -70,14 +69,14 @@ func dialPooled(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, 
 		t.Enclaves.known.Store(enclavesNone)
 		return c, nil
 	}
-	stays := c.giveWay(ctx, t.Address)
+	closeErr := c.closeForRetry(ctx, t.Address)
 	if _, there := c.Answer.encryption(); there {
-		t.Enclaves.known.Store(enclavesThere)
+		t.Enclaves.known.Store(enclavesPresent)
 		return nil, ErrEnclaves
 	}
 	t.Enclaves.known.Store(enclavesNone)
-	if stays != nil {
-		return nil, stays
+	if closeErr != nil {
+		return nil, closeErr
 	}
 	return dial(ctx, t, &plain, key)
 }

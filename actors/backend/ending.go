@@ -14,35 +14,34 @@ import (
 	"sluice.internal/sluice.git/actors/backend/internal/census"
 )
 
-// A server has a connection until it has seen the end of it, not until this
-// side has closed its socket. Packets may vanish on the way, and a server that
-// hangs closes nothing. So a connection is ended by a FIN, and its slot is free
-// when the server's own FIN or RST has come, or when the server must have given
-// the connection up by itself.
+// A server counts a connection until it has seen the close, not until the
+// local socket is closed. Packets may be lost, and a hung server closes
+// nothing. So a connection is closed with a FIN, and its slot is free when the
+// server's FIN or RST arrives, or when the server must have dropped the
+// connection itself.
 
 const (
-	// closeLinger is how long the end of a connection is waited for before it
-	// counts as unanswered. Most ends are answered within a round trip.
+	// closeLinger is how long a close waits for the server before it counts as
+	// unanswered. Most closes are answered within a round trip.
 	closeLinger = time.Second
-	// maxDiscarded bounds what is read of a response that nobody wants, in
-	// bytes. A server that goes on sending is there to get an RST.
+	// maxDiscarded limits the bytes read from an unwanted response. A server
+	// that keeps sending is reachable, so an RST will reach it.
 	maxDiscarded = 1 << 20
-	// MaxUnanswered is how long a server that is reachable may take to close a
-	// connection: it may be rolling back, or hang.
+	// MaxUnanswered is how long a reachable server may take to close a
+	// connection. It may be rolling back, or hung.
 	MaxUnanswered = 5 * time.Minute
 )
 
-// Ending is a connection that is closed here and may still be open at the
+// Ending is a connection that is closed locally and may still be open at the
 // server.
 type Ending struct {
 	tcp       *net.TCPConn
 	since     time.Time
 	discarded int64
-	given     chan struct{} // closed by GiveUp
+	gaveUp    chan struct{} // closed by GiveUp
 	// unreachable means that the network reported an error.
 	unreachable bool
-	// keepAlive is how long a server keeps a connection whose peer it cannot reach
-	// any more.
+	// keepAlive is the server's TCP keep-alive timeout.
 	keepAlive time.Duration
 	entry     *census.Entry // set once the close counts as unanswered
 	released  sync.Once
@@ -50,25 +49,25 @@ type Ending struct {
 
 // end sends the FIN, without waiting for anything.
 func end(tcp *net.TCPConn, keepAlive time.Duration) *Ending {
-	e := &Ending{tcp: tcp, since: time.Now(), keepAlive: keepAlive, given: make(chan struct{})}
+	e := &Ending{tcp: tcp, since: time.Now(), keepAlive: keepAlive, gaveUp: make(chan struct{})}
 	_ = tcp.CloseWrite() // an error shows at the first read too
 	return e
 }
 
-// closer ends a connection, once, whoever asks for it first.
+// closer closes a connection exactly once, for any number of callers.
 type closer struct {
 	tcp        *net.TCPConn
 	keepAlive  time.Duration
-	unanswered func(*Ending) // nil: nobody waits for ends that take long
-	watchdog   *watchdog     // nil: there is none
+	unanswered func(*Ending) // Target.Unanswered; if nil, slow closes are not awaited
+	watchdog   *watchdog     // may be nil
 	entry      *census.Entry // held until the server cannot have the connection
 
 	once   sync.Once
 	ending *Ending   // nil if the socket was reset
-	waited sync.Once // for the server
-	// stays is for whoever has closed the connection: the server may have it still,
-	// which unanswered knows.
-	stays bool
+	waited sync.Once // guards the wait for the server
+	// mayBeOpen is valid after close. It means that the server may still have
+	// the connection, and that unanswered was called.
+	mayBeOpen bool
 }
 
 func (t *Target) closer(tcp *net.TCPConn, entry *census.Entry) *closer {
@@ -76,8 +75,8 @@ func (t *Target) closer(tcp *net.TCPConn, entry *census.Entry) *closer {
 	return &closer{tcp: tcp, entry: entry, keepAlive: t.ServerKeepAlive, unanswered: t.Unanswered}
 }
 
-// close ends the connection and waits for the server, for closeLinger at most.
-// Whoever calls it while another does waits as long.
+// close closes the connection and waits up to closeLinger for the server.
+// Concurrent callers wait too.
 func (c *closer) close() {
 	c.watchdog.stop()
 	c.once.Do(func() { c.ending = end(c.tcp, c.keepAlive) })
@@ -91,7 +90,7 @@ func (c *closer) wait() {
 	case e.wait(closeLinger):
 		c.entry.Answered(time.Now())
 	case c.unanswered != nil && c.keepAlive > 0:
-		c.stays, e.entry = true, c.entry
+		c.mayBeOpen, e.entry = true, c.entry
 		c.entry.Unanswered(time.Now())
 		c.unanswered(e)
 		return
@@ -101,7 +100,7 @@ func (c *closer) wait() {
 	c.entry.Release()
 }
 
-// abort gives whoever uses the socket an error, at once.
+// abort makes all reads and writes on the socket fail immediately.
 func (c *closer) abort() {
 	c.watchdog.stop()
 	c.once.Do(func() {
@@ -118,31 +117,31 @@ func reset(tcp *net.TCPConn) {
 	_ = tcp.Close()
 }
 
-// GiveUp makes Wait return. The system goes on telling the server of the end,
-// and a node's guard sees whether it has answered.
+// GiveUp makes Wait return. The operating system keeps retransmitting the
+// close, and the node's watchdog process sees whether the server has answered.
 func (e *Ending) GiveUp() {
-	close(e.given)
+	close(e.gaveUp)
 	_ = e.tcp.Close()
 	e.released.Do(e.entry.Release)
 }
 
-// interrupt takes a socket from those who read or write it, who get an error at
-// once, and ends it. It returns nil where the system gives no second handle of
-// the socket, which is reset then.
+// interrupt makes pending reads and writes fail immediately, and starts
+// closing the connection. If the socket cannot be duplicated, it is reset and
+// interrupt returns nil.
 func interrupt(tcp *net.TCPConn, keepAlive time.Duration) *Ending {
-	own, err := handle(tcp)
+	own, err := dupConn(tcp)
 	if err != nil {
 		reset(tcp)
 		return nil
 	}
-	_ = tcp.Close() // own keeps the connection
+	_ = tcp.Close() // own keeps the connection open
 	return end(own, keepAlive)
 }
 
-// handle returns a second handle of a socket. TCPConn.File would make one too, but
-// the socket blocks for a moment when that is used, and a reader who comes just then
-// sleeps until the server speaks.
-func handle(tcp *net.TCPConn) (*net.TCPConn, error) {
+// dupConn duplicates a socket. TCPConn.File would too, but using its result
+// briefly puts the socket in blocking mode, and a concurrent reader would then
+// block until the server sends data.
+func dupConn(tcp *net.TCPConn) (*net.TCPConn, error) {
 	raw, err := tcp.SyscallConn()
 	if err != nil {
 		return nil, err
@@ -155,7 +154,7 @@ func handle(tcp *net.TCPConn) (*net.TCPConn, error) {
 	return connOf(second)
 }
 
-// connOf returns the connection of a socket that does not block, and closes fd.
+// connOf wraps a non-blocking socket in a TCPConn, and closes fd.
 func connOf(fd int) (*net.TCPConn, error) {
 	f := os.NewFile(uintptr(fd), "")
 	defer f.Close()
@@ -166,46 +165,47 @@ func connOf(fd int) (*net.TCPConn, error) {
 	return c.(*net.TCPConn), nil
 }
 
-// wait reads until the server has closed the connection, for at most d. It
-// returns false if that was not seen; the socket is still open here then.
+// wait reads for at most d, until the server closes the connection. It returns
+// false if that did not happen, and the local socket is then still open.
 func (e *Ending) wait(d time.Duration) bool {
 	if e.unreachable {
 		t := time.NewTimer(d)
 		defer t.Stop()
 		select {
 		case <-t.C:
-		case <-e.given:
+		case <-e.gaveUp:
 		}
 		return false
 	}
 	_ = e.tcp.SetReadDeadline(time.Now().Add(d))
 	n, err := io.CopyN(io.Discard, e.tcp, maxDiscarded-e.discarded)
 	for e.discarded += n; err == nil && !ended(e.tcp); {
-		n, err = io.CopyN(io.Discard, e.tcp, maxDiscarded) // the FIN is on its way, or lost
+		n, err = io.CopyN(io.Discard, e.tcp, maxDiscarded) // our FIN is in transit or lost
 	}
 	switch silent := errors.Is(err, os.ErrDeadlineExceeded); {
 	case err == nil, silent && n > 0 && ended(e.tcp):
-		// It is sending, and can be reached: each further packet gets an RST.
+		// The server is reachable and still sending, so each further packet gets
+		// an RST.
 		reset(e.tcp)
 	case silent:
 		return false
 	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, net.ErrClosed):
 		_ = e.tcp.Close()
-	default: // the network's word, not the server's
+	default: // the error comes from the network, not from the server
 		e.unreachable = true
 		return e.wait(d)
 	}
 	return true
 }
 
-// Wait returns when the server cannot have the connection any more: it has
-// closed it, or its keep-alive has, or it has taken MaxUnanswered to do so. It
-// is called once, by one goroutine.
+// Wait returns when the server can no longer have the connection: it has
+// closed it, its keep-alive has expired, or MaxUnanswered has passed. It must
+// be called only once.
 func (e *Ending) Wait() {
 	defer e.released.Do(e.entry.Release)
 	answered := e.wait(max(time.Until(e.since.Add(e.keepAlive)), 0))
-	// Where the server's system has acknowledged the FIN, its keep-alive finds a
-	// peer, and the server itself has yet to close.
+	// If the server's kernel has acknowledged the FIN, its keep-alive will not
+	// expire, so the server process must close the connection.
 	for !answered && !e.unreachable && acknowledged(e.tcp) && !e.vanished() && time.Since(e.since) < MaxUnanswered {
 		answered = e.wait(closeLinger)
 	}

@@ -7,15 +7,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// acknowledged reports whether the peer's system has received all that was
-// sent, the FIN included.
+// acknowledged reports whether the peer has acknowledged all sent data,
+// including the FIN.
 func acknowledged(tcp *net.TCPConn) bool {
 	info := infoOf(tcp)
 	return info != nil && info.Unacked == 0
 }
 
-// ended reports whether the peer's system has received the FIN, and has sent
-// none. Other than acknowledged it is false while the peer takes no more data.
+// ended reports whether the peer has received the FIN and not sent its own.
+// Unlike acknowledged, it is false while the peer's receive window is closed.
 func ended(tcp *net.TCPConn) bool {
 	const finWait2 = 5
 	info := infoOf(tcp)

@@ -46,7 +46,7 @@ func TestSecondHandleNeverMakesTheSocketBlock(t *testing.T) {
 	handles.Go(func() {
 		defer done.Store(true)
 		for range 2000 {
-			c, err := handle(ours)
+			c, err := dupConn(ours)
 			if err != nil {
 				t.Error(err)
 				return

@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// acknowledged is not known here: what the server's keep-alive needs is all
-// that is waited for.
+// acknowledged is unavailable on this system, so Wait waits only for the
+// server's keep-alive timeout.
 func acknowledged(*net.TCPConn) bool { return false }
 
-// ended is not known either.
+// ended is unavailable on this system.
 func ended(*net.TCPConn) bool { return false }
 
-// lastData is not known either.
+// lastData is unavailable on this system.
 func lastData(*net.TCPConn) time.Duration { return -1 }

@@ -1,13 +1,13 @@
 package backend
 
-// Failures follow how a connection serves its clients. A session can be left in
-// a state in which every request fails and which no reset takes back, while the
-// server answers each health check.
+// Failures tracks consecutive errors on a connection. A server session can be
+// left in a state that fails every request and survives a reset, while health
+// checks still pass.
 type Failures struct {
-	served  bool   // somebody, ever: else a new connection would be no better
-	client  uint64 // that failed last
-	number  int32  // of the error that all had
-	clients int    // in a row
+	served  bool   // it has served a request; otherwise a new connection would be no better
+	client  uint64 // the client that failed last
+	number  int32  // the error number that they all got
+	clients int    // consecutive clients that failed
 }
 
 // Soundness is whether a connection can be used again.
@@ -15,22 +15,22 @@ type Soundness uint8
 
 const (
 	Sound   Soundness = iota
-	Suspect           // to be cleaned before the next client
-	Failing           // to be closed
+	Suspect           // must be cleaned before the next client
+	Failing           // must be closed
 )
 
-// With as many clients in a row that got the same error and nothing else, a
-// connection is suspect, or failing. Fewer happen wherever an application makes
-// the same mistake again and again.
+// A connection is suspect, or failing, after this many consecutive clients got
+// the same error and nothing else. Shorter runs are normal for an application
+// that repeats a mistake.
 const (
 	suspectAfter = 3
 	failingAfter = 5
 )
 
-// Served notes that a client got an answer without an error.
+// Served records a response without an error.
 func (f *Failures) Served() { *f = Failures{served: true} }
 
-// Failed notes that a client got an error; several of one client count once.
+// Failed records an error. Repeats of it for the same client count once.
 func (f *Failures) Failed(client uint64, number int32) Soundness {
 	switch {
 	case !f.served || client == f.client && number == f.number:

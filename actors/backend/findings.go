@@ -18,14 +18,14 @@ const (
 type finding struct {
 	ResetCheck
 	keeps     bool          // a reset kept something
-	allLogins bool          // else it applies only to the login that ran the check
-	validFor  time.Duration // 0: until the server is unreachable
+	allLogins bool          // otherwise it applies only to the login that ran the check
+	validFor  time.Duration // 0 means until the server is unreachable
 	at        time.Time
 }
 
 // subject is what a finding is about: a kind of server, and one user or all.
 type subject struct {
-	kind
+	serverKind
 	user     string
 	everyone bool
 }
@@ -40,8 +40,8 @@ type findings struct {
 
 // claim returns a valid finding, or else a function by which the caller must report the end
 // of its own check, with nil if it was abandoned. It waits for a check in progress.
-func (fs *findings) claim(ctx context.Context, k kind, user string) (finding, func(*finding), error) {
-	server, login := subject{kind: k, everyone: true}, subject{kind: k, user: user}
+func (fs *findings) claim(ctx context.Context, k serverKind, user string) (finding, func(*finding), error) {
+	server, login := subject{serverKind: k, everyone: true}, subject{serverKind: k, user: user}
 	for {
 		fs.mu.Lock()
 		turn := server
@@ -122,8 +122,8 @@ func (c *Conn) verifyReset(ctx context.Context, t *Target) bool {
 			return false
 		}
 	}
-	if f.keeps { // the check has also learnt the server's traits
-		c.Answer.Traits, _ = c.learnt.of(c.Answer, false)
+	if f.keeps { // the check has also detected the server's traits
+		c.Answer.Traits, _ = c.learnt.traitsFor(c.Answer, false)
 		c.Answer.Traits.Keeps = true
 	}
 	c.ResetCheck = f.ResetCheck

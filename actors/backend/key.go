@@ -1,5 +1,5 @@
-// Package backend opens, cleans and closes connections to SQL Server. It
-// decides nothing: a bucket's governor says when, on goroutines of its own.
+// Package backend opens, cleans and closes connections to SQL Server. A
+// bucket's governor decides when, and provides the goroutines.
 package backend
 
 import (
@@ -9,52 +9,55 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Key is all that two logins must agree in to be served by the same backend
-// connection one after the other: what the server fixes at login and no reset
-// changes. Credentials are not part of it; they are checked apart.
+// Key is the pool key: everything that two logins must share to use the same
+// backend connection. It holds what the server fixes at login and no reset
+// changes. Credentials are verified separately.
 type Key struct {
 	User, Database, Language string
-	Version                  tds.Version // of the backend, V74 for clients of TDS 8.0
+	Version                  tds.Version // the backend's version; V74 for TDS 8.0 clients
 	Flags2, TypeFlags        byte
 	Flags3                   byte
 	PacketSize               int
 	Features                 string // ids and data, sorted
-	AppName, HostName        string // empty if the pool does not tell them apart
-	ProcessID                uint32 // of a client that calls HOST_ID(); otherwise 0
-	// OtherApps means that a connection with another AppName will do where there is
-	// no room for one with this.
+	AppName, HostName        string // empty if the pool does not match on them
+	ProcessID                uint32 // set only for a client that calls HOST_ID()
+	// OtherApps means that a connection with another AppName is acceptable if
+	// none with this name can be opened.
 	OtherApps bool
-	// Transaction is for connections of transaction pooling, which change hands between
-	// requests. They are kept apart from those that one client has until it leaves:
-	// what is left behind in them is known, but need not be what a login leaves.
+	// Transaction marks connections for transaction pooling, which pass between
+	// clients after each request. They are pooled separately from
+	// session-pooling connections, because their idle state is known but need
+	// not be the login state.
 	Transaction bool
 	// Server is the address of a neutral connection in a bucket with failover hosts, whose
 	// databases can have different primaries. Other connections follow their own database.
 	Server string
 }
 
-// Login returns k without what differs between drivers and applications. Connections that agree in
-// the rest have the same permissions on the same server.
+// Login returns k without the fields that differ between drivers and
+// applications. Connections with the same result have the same permissions on
+// the same server.
 func (k Key) Login() Key {
-	if !k.Transaction { // the bucket's login keeps to its own connections
+	if !k.Transaction { // the bucket's own login uses only its own connections
 		return k
 	}
 	return Key{User: k.User, Database: k.Database, TypeFlags: k.TypeFlags & tds.LoginReadOnlyIntent, Transaction: true, Server: k.Server}
 }
 
-// Match is what clients must have in common to share backend connections, of
-// the names that a server shows but does not act on.
+// Match selects the login names that clients must have in common to share
+// backend connections. A server displays these names but does not act on them.
 type Match struct {
 	AppName, HostName bool
-	OtherApps         bool   // with AppName, where there is no room for a connection of the client's own name
-	NodeName          string // HostName of backends that hosts share
-	// FirstHost: a backend that hosts share logs in with the HostName of the client that
-	// it is opened for, instead of NodeName.
+	OtherApps         bool   // with AppName, accept another name if no connection with the client's own can be opened
+	NodeName          string // HostName of backends that several hosts share
+	// FirstHost makes a shared backend log in with the HostName of the client
+	// that it is opened for, instead of NodeName.
 	FirstHost bool
-	// DetectHost: in transaction pooling, a client that calls HOST_NAME() gets backends
-	// with its own HostName. In session pooling every client does.
+	// DetectHost gives a client that calls HOST_NAME() in transaction pooling
+	// backends with its own HostName. In session pooling every client gets
+	// them.
 	DetectHost bool
-	MaxPacket  int // largest packet size asked for, in bytes; 0 is 8000
+	MaxPacket  int // largest packet size to request, in bytes; 0 means 8000
 }
 
 // ForSessionPooling returns m for a client that keeps its first backend. Such a client cannot
@@ -69,10 +72,9 @@ const (
 	largePacket = 8000
 )
 
-// PacketSize is the size asked of a server for a client that asked for n
-// bytes. Drivers ask for 4096 or 8000 unless told otherwise; other wishes are
-// rounded down to one of the two so that clients can share, and never more is
-// granted than was asked for.
+// PacketSize returns the packet size to request from a server for a client
+// that requested n bytes. Drivers default to 4096 or 8000. Sizes between them
+// are rounded down, so that clients can share connections.
 func PacketSize(n, limit int) int {
 	if limit <= 0 {
 		limit = largePacket
@@ -94,16 +96,16 @@ func PacketSize(n, limit int) int {
 	return n &^ 3 // servers round down to a multiple of four
 }
 
-// relayedFeatures are the feature extensions that are passed to the server;
-// their data is part of the key because some change the bytes of results.
-// Session recovery is left out, but for Share and Recover. So is enhanced routing:
-// redirects are followed here, not by clients.
+// relayedFeatures are the feature extensions that are passed to the server.
+// Their data is part of the key, because some change the encoding of results.
+// Session recovery is added only by ForTransactionPooling and Recover.
+// Enhanced routing is omitted, because the node follows redirects itself.
 var relayedFeatures = []tds.FeatureID{
 	tds.FeatureColumnEncryption, tds.FeatureGlobalTransactions, tds.FeatureAzureSQLSupport, tds.FeatureDataClassification,
 	tds.FeatureUTF8Support, tds.FeatureJSONSupport, tds.FeatureVectorSupport,
 }
 
-// Why a client gets a connection of its own.
+// Reasons why a client gets a dedicated connection.
 const (
 	UnpooledIntegrated  = "integrated_security"
 	UnpooledFedAuth     = "federated_authentication"
@@ -112,11 +114,12 @@ const (
 	UnpooledFile        = "attached_database_file"
 	UnpooledReplication = "replication_login"
 	UnpooledEnclaves    = "secure_enclaves"  // see ErrEnclaves
-	UnpooledRecovery    = "session_recovery" // of a session that the server itself knows how to go on with
+	UnpooledRecovery    = "session_recovery" // the client resumes a session from the server's own recovery data
 )
 
-// Unpooled returns why backends opened for login l may not be reused, "" if they
-// may. The client then gets a connection of its own, closed with the session.
+// Unpooled returns why backends for login l cannot be reused, or "" if they
+// can. Such a client gets a dedicated connection, which is closed with its
+// session.
 func Unpooled(l *tds.Login7) (reason string) {
 	_, fedAuth := l.Feature(tds.FeatureFedAuth)
 	switch {
@@ -136,9 +139,9 @@ func Unpooled(l *tds.Login7) (reason string) {
 	return ""
 }
 
-// Request returns the login to send to a server for a client's login l, and
-// the key of the backend connection that it opens. What identifies one client
-// process and no server acts on is left out or made uniform.
+// Request returns the backend login for a client's login l, and the pool key
+// of the resulting connection. Fields that only identify the client process
+// are omitted or normalized.
 func Request(l *tds.Login7, m Match) (tds.Login7, Key) {
 	version, err := l.Version.Normalize()
 	if err != nil {
@@ -185,10 +188,10 @@ func Request(l *tds.Login7, m Match) (tds.Login7, Key) {
 	return r, k
 }
 
-// ForTransactionPooling makes r and k, made by Request, those of a connection that changes
-// hands between requests. Its server is asked for session recovery (MS-TDS 2.2.6.4), by
-// which it tells of state that a request has left behind. No client learns of that: one that
-// asks for it gets no acknowledgement, as from a server without it.
+// ForTransactionPooling adapts the results of Request for transaction pooling.
+// It requests session recovery (MS-TDS 2.2.6.4), so that the server reports
+// state that a request leaves. The server's acknowledgment is not passed to
+// clients.
 func ForTransactionPooling(r *tds.Login7, k *Key) {
 	k.Transaction = true
 	if _, there := r.Feature(tds.FeatureSessionRecovery); !there && r.Version.AtLeast(tds.V74) {
@@ -196,9 +199,9 @@ func ForTransactionPooling(r *tds.Login7, k *Key) {
 	}
 }
 
-// Recover makes r and k, made by Request, those of a connection whose server tells the client
-// itself of its session, by which the client can go on with it elsewhere. A client that has
-// not asked for that may not get the connection: drivers end at what they do not know.
+// Recover adapts the results of Request for a connection whose server sends
+// session recovery data directly to the client. The key differs, because
+// drivers that did not request the feature disconnect on its tokens.
 func Recover(r *tds.Login7, k *Key) {
 	r.Features = append(slices.Clone(r.Features), tds.Feature{ID: tds.FeatureSessionRecovery})
 	k.Features += featureKey(r.Features[len(r.Features)-1:])

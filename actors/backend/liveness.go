@@ -25,9 +25,9 @@ func (t *Target) probeAfter() time.Duration {
 	return max((t.DeadServerTimeout / 3).Truncate(time.Second), time.Second)
 }
 
-// systemTimeout is the silence after which the operating system may drop a connection. Its slot is
-// free at once then, so the server's own keep-alive must have expired. Where a watchdog runs, that
-// comes first.
+// systemTimeout is the silence after which the operating system may drop a
+// connection. That frees the slot immediately, so the server's own keep-alive
+// must have expired by then. A watchdog, if there is one, fires first.
 func (t *Target) systemTimeout() time.Duration {
 	return max(t.ServerKeepAlive, t.DeadServerTimeout+minKeepAliveProbes*time.Second)
 }
@@ -43,7 +43,7 @@ func (t *Target) keepAliveConfig() net.KeepAliveConfig {
 
 // silence is what the operating system knows about a peer's responsiveness.
 type silence struct {
-	length time.Duration // since the peer's last packet
+	length time.Duration // time since the peer's last packet
 	// unanswered means that several packets in a row got no acknowledgement. Silence alone proves
 	// nothing: probes of a zero window can be minutes apart.
 	unanswered bool
@@ -89,7 +89,8 @@ func (w *watchdog) check() {
 	}
 }
 
-// wrap replaces what is done for a dead peer by a function that is given the previous one.
+// wrap replaces the dead-peer handler with f, which receives the previous
+// handler.
 func (w *watchdog) wrap(f func(previous func())) {
 	if w == nil {
 		return
@@ -107,9 +108,9 @@ func (w *watchdog) stop() {
 	}
 }
 
-// doubts reports whether the peer has missed keep-alive probes. A request that is kept off such a
+// missedProbes reports whether the peer has missed keep-alive probes. A request that is kept off such a
 // connection can wait for another, whereas one that was sent can only fail.
-func (w *watchdog) doubts() bool {
+func (w *watchdog) missedProbes() bool {
 	if w == nil || !w.suspect.Load() {
 		return false
 	}

@@ -6,7 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// tuneTimeouts bounds retransmissions as keep-alive bounds silence. No watchdog runs here.
+// tuneTimeouts limits retransmission time to match the keep-alive timeout. No
+// watchdog runs on this system.
 func tuneTimeouts(tcp *net.TCPConn, t *Target) bool {
 	if raw, err := tcp.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) {

@@ -1,7 +1,7 @@
 package backend
 
-// Mismatch is the error of a server that cannot be used with the settings there
-// are: trying again changes nothing.
+// Mismatch is the error of a server that is incompatible with the current
+// settings. Retrying does not help.
 type Mismatch string
 
 func (m Mismatch) Error() string { return string(m) }

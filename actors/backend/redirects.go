@@ -31,7 +31,7 @@ type keptRedirect struct {
 	at time.Time
 }
 
-// Redirects returns those of the target's server.
+// Redirects returns the target's redirect cache, or nil.
 func (t *Target) Redirects() *Redirects {
 	if t.Learnt == nil {
 		return nil

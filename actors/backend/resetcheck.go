@@ -23,7 +23,7 @@ type ResetCheck struct {
 type sessionState struct {
 	name      string
 	create    string
-	exists    string // a condition
+	exists    string // a T-SQL condition
 	cleanable bool   // Answer.cleaning has a statement for it
 }
 
@@ -63,9 +63,9 @@ func (s sessionState) ifAbsent() string {
 type resetProbe struct {
 	ctx  context.Context
 	conn *Conn
-	err  error // of the connection; nothing is sent after it
+	err  error // a connection error; nothing is sent after it
 
-	kept     []sessionState // by a reset
+	kept     []sessionState // state that survived a reset
 	untested []string       // state that a client can create, but that could not be observed
 	denied   bool           // this login cannot create some state, but another might
 }
@@ -83,7 +83,7 @@ func (p *resetProbe) run(status tds.Status, text string) (r reply) {
 	if p.err = p.ctx.Err(); p.err == nil { // after SetDeadline, which would undo a cancellation
 		// Drivers name their transaction in a reset too.
 		batch := tds.SQLBatch{Headers: tds.AllHeaders{Transaction: p.conn.began}, Text: text}
-		r, p.err = p.conn.ask(tds.PacketSQLBatch, status, batch.Append(nil, p.conn.Version))
+		r, p.err = p.conn.query(tds.PacketSQLBatch, status, batch.Append(nil, p.conn.Version))
 	}
 	return r
 }
@@ -118,7 +118,7 @@ func (p *resetProbe) test(state sessionState) {
 		case e == nil && state.create == beginTran: // Azure Synapse has no @@TRANCOUNT to test with
 			return
 		case e == nil: // only the condition was refused
-		case p.run(tds.StatusReset, nothing).refused: // the error is not about this statement
+		case p.run(tds.StatusReset, noOpBatch).refused: // the error is not about this statement
 		case e.Class == classSyntax || e.Number == errNoProcedure: // the server lacks the feature
 			return
 		case e.Class == classPermission || e.Class == classGeneral:
@@ -152,7 +152,7 @@ func (p *resetProbe) cleans(s sessionState) bool {
 }
 
 func (p *resetProbe) clean() bool {
-	r := p.run(tds.StatusReset, p.conn.Answer.cleaning())
+	r := p.run(tds.StatusReset, p.conn.Answer.cleanupBatch())
 	p.conn.began = 0
 	return !r.refused
 }
@@ -168,7 +168,7 @@ func (c *Conn) checkIsolation(ctx context.Context) finding {
 	}
 	if p.err == nil && len(p.kept) > 0 { // the cleaning batch depends on the server's traits
 		var traits Traits
-		if p.err = c.explore(&traits); p.err == nil {
+		if p.err = c.probeTraits(&traits); p.err == nil {
 			c.learnt.learn(c.Answer, traits)
 		}
 		c.Answer.Traits = traits
@@ -188,11 +188,11 @@ func (c *Conn) checkIsolation(ctx context.Context) finding {
 	case p.err != nil:
 		f.Failure, f.validFor = "the connection failed or timed out during the reset check", retryCheck
 	case len(kept) > 0:
-		f.Failure, f.validFor, f.allLogins = "a reset does not clear "+strings.Join(kept, ", "), learnAgain, true
+		f.Failure, f.validFor, f.allLogins = "a reset does not clear "+strings.Join(kept, ", "), recheckAfter, true
 	case len(p.untested) > 0:
 		f.Failure, f.validFor = "cannot test whether a reset clears "+strings.Join(p.untested, ", "), retryCheck
 	case p.denied:
-		f.validFor = learnAgain
+		f.validFor = recheckAfter
 	default:
 		f.allLogins = true
 	}

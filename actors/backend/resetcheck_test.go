@@ -133,7 +133,7 @@ func TestResetCheck(t *testing.T) {
 		{name: "lock", keeps: `EXEC sp_getapplock .*?Timeout = 0`, want: kept("application locks")},
 		{name: "transaction", keeps: keepsTransaction, want: ResetCheck{Cleaned: "open transactions"}},
 		{name: "CONTEXT_INFO", keeps: setContext, want: ResetCheck{Cleaned: "CONTEXT_INFO"}},
-		{name: "cleanup has no effect", keeps: setContext, rewrite: replacing(zeroContext, nothing), want: kept("CONTEXT_INFO")},
+		{name: "cleanup has no effect", keeps: setContext, rewrite: replacing(zeroContext, noOpBatch), want: kept("CONTEXT_INFO")},
 		{name: "no such procedure", rewrite: replacing("sp_set_session_context", "EXEC sp_missing")},
 		{name: "no such syntax", rewrite: replacing("CURSOR GLOBAL", "SELECT FROM")},
 		{name: "everything is refused", rewrite: replacing("", "RAISERROR('no', 16, 1)"), want: untested(
@@ -152,7 +152,7 @@ func TestResetCheck(t *testing.T) {
 				t.Errorf("got %+v, single client %v, %+v; want %+v", c.ResetCheck, c.SingleClient(), c.Answer.Traits, tc.want)
 			}
 			left := tds.SQLBatch{Text: "IF @@TRANCOUNT > 0 OR @@TEXTSIZE = 54321 OR CONTEXT_INFO() IS NOT NULL SELECT 1"}
-			if r, err := c.ask(tds.PacketSQLBatch, 0, left.Append(nil, c.Version)); err != nil || r.results {
+			if r, err := c.query(tds.PacketSQLBatch, 0, left.Append(nil, c.Version)); err != nil || r.results {
 				t.Errorf("the check left state behind: %+v, %v", r, err)
 			}
 			if n := s.PeakSessions(); n != 1 {
@@ -254,14 +254,14 @@ func TestIncompleteResetCheckFailsAndIsRepeated(t *testing.T) {
 func TestAbandonedResetCheckPassesToTheNextLogin(t *testing.T) {
 	t.Parallel()
 	var fs findings
-	_, finish, _ := fs.claim(t.Context(), kind{}, "u")
+	_, finish, _ := fs.claim(t.Context(), serverKind{}, "u")
 	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, _, err := fs.claim(cancelled, kind{}, "other"); err == nil {
+	if _, _, err := fs.claim(cancelled, serverKind{}, "other"); err == nil {
 		t.Error("a login did not wait for the check in progress")
 	}
 	finish(nil)
-	if _, next, err := fs.claim(t.Context(), kind{}, "other"); next == nil || err != nil {
+	if _, next, err := fs.claim(t.Context(), serverKind{}, "other"); next == nil || err != nil {
 		t.Errorf("the next login does not check: %v", err)
 	}
 }

@@ -61,7 +61,7 @@ func (s *Servers) demoted(key placementKey, by instance, now time.Time) {
 }
 
 // updateabilityQuery needs no permission. Its last statement leaves @@ROWCOUNT as a login does.
-var updateabilityQuery = "SELECT CASE WHEN " + readOnlyCondition("DB_NAME()") + " THEN 1 ELSE 0 END " + nothing
+var updateabilityQuery = "SELECT CASE WHEN " + readOnlyCondition("DB_NAME()") + " THEN 1 ELSE 0 END " + noOpBatch
 
 // readOnlyCondition is true if the database that an expression names is read-only.
 func readOnlyCondition(database string) string {
@@ -72,7 +72,7 @@ func readOnlyCondition(database string) string {
 // secondary. A server that does not know the question counts as writable.
 func (c *Conn) isReadOnly(ctx context.Context) (bool, error) {
 	stop := context.AfterFunc(ctx, func() { _ = c.Net.SetDeadline(time.Unix(1, 0)) })
-	r, err := c.ask(tds.PacketSQLBatch, 0, tds.SQLBatch{Text: updateabilityQuery}.Append(nil, c.Version))
+	r, err := c.query(tds.PacketSQLBatch, 0, tds.SQLBatch{Text: updateabilityQuery}.Append(nil, c.Version))
 	if !stop() {
 		return false, context.Cause(ctx)
 	}

@@ -16,8 +16,9 @@ import (
 // may be available, and the login is worth repeating.
 var ErrNoPrimary = errors.New("no server is primary for the database")
 
-// During a failover a database may look absent or read-only on every server. These are the times
-// after which that is believed of one that was in use.
+// During a failover a database may appear absent or read-only on every server.
+// For a database that was in use, that is accepted as real only after these
+// times.
 const (
 	refusedGrace  = 30 * time.Second
 	readOnlyGrace = 10 * time.Second
@@ -26,11 +27,11 @@ const (
 // Search tries one login at the servers that may be primary for its database. They are tried one at
 // a time, because all attempts share one slot.
 type Search struct {
-	target *Target
-	login  *tds.Login7
-	plan   plan
-	tried  int
-	stays  *atomic.Bool // a server may still count an earlier attempt
+	target    *Target
+	login     *tds.Login7
+	plan      plan
+	tried     int
+	mayBeOpen *atomic.Bool // a server may still count an earlier attempt
 	// verifies means that a login succeeds only where its database is writable.
 	verifies bool
 
@@ -44,7 +45,7 @@ type failure struct {
 
 // Search begins the search for the server of a login.
 func (t *Target) Search(l *tds.Login7) *Search {
-	return &Search{target: t, login: l, plan: t.Servers.plan(t, l, time.Now()), stays: new(atomic.Bool)}
+	return &Search{target: t, login: l, plan: t.Servers.plan(t, l, time.Now()), mayBeOpen: new(atomic.Bool)}
 }
 
 // Next returns the target of the next attempt, or nil if the search has failed.
@@ -60,7 +61,7 @@ func (s *Search) Next() *Target {
 // rejected are not: a secondary could still have an old password. A primary that is merely full is
 // passed over only by a login that would prove another server to be primary.
 func (s *Search) mayContinue() bool {
-	return !s.stays.Load() && !slices.ContainsFunc(s.failures, func(f failure) bool {
+	return !s.mayBeOpen.Load() && !slices.ContainsFunc(s.failures, func(f failure) bool {
 		return f.address == s.plan.home && (rejectsCredentials(f.err) || !s.verifies && isFull(f))
 	})
 }
@@ -80,9 +81,9 @@ func (s *Search) at(address string) *Target {
 	}
 	t.othersLeft = len(s.plan.addresses) - s.tried
 	t.searching = len(s.plan.addresses) > 1
-	if stays, unanswered := s.stays, t.Unanswered; unanswered != nil { // the connection must not keep s.login
+	if mayBeOpen, unanswered := s.mayBeOpen, t.Unanswered; unanswered != nil { // the connection must not keep s.login
 		t.Unanswered = func(e *Ending) {
-			stays.Store(true)
+			mayBeOpen.Store(true)
 			unanswered(e)
 		}
 	}
@@ -135,7 +136,7 @@ func dial(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error)
 	if len(others) == 0 {
 		return c, nil
 	}
-	if err := c.giveWay(ctx, c.origin.instance.address); err != nil {
+	if err := c.closeForRetry(ctx, c.origin.instance.address); err != nil {
 		return nil, err
 	}
 	visit(ctx, t, l, others)
@@ -156,7 +157,7 @@ func (s *Search) run(ctx context.Context, key Key) (*Conn, error) {
 		if err == nil {
 			return c, nil
 		}
-		if calledOff(ctx) {
+		if wasCanceled(ctx) {
 			return nil, err
 		}
 		if s.Failed(at, err); ctx.Err() != nil {
@@ -169,8 +170,9 @@ func (s *Search) run(ctx context.Context, key Key) (*Conn, error) {
 	return nil, s.Err()
 }
 
-// calledOff reports whether a dial was canceled, which says nothing about the server.
-func calledOff(ctx context.Context) bool {
+// wasCanceled reports whether a dial was canceled, which shows nothing about
+// the server.
+func wasCanceled(ctx context.Context) bool {
 	return ctx.Err() != nil && !errors.Is(context.Cause(ctx), errConnectTimeout)
 }
 
@@ -189,7 +191,7 @@ func (s *Search) attempt(ctx context.Context, at *Target, key Key, can access) (
 			err = errReadOnly
 		}
 		if err != nil {
-			_ = c.giveWay(ctx, at.Address) // s.stays has the result
+			_ = c.closeForRetry(ctx, at.Address) // s.mayBeOpen records the result
 			return nil, &DialError{StageLogin, at.Address, err}
 		}
 	}
@@ -247,7 +249,7 @@ func (s *Search) Err() error {
 	return refused.err
 }
 
-// searchError stands for one cause, and lists what each server did.
+// searchError wraps one cause, and lists the error of each server.
 type searchError struct {
 	cause     error
 	failures  []failure

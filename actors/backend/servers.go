@@ -50,8 +50,8 @@ type Servers struct {
 
 	mu         sync.Mutex
 	placements *simplelru.LRU[placementKey, *placement]
-	latest     string                            // address to which a database has last moved
-	current    string                            // the same, including mirroring partners
+	latest     string                            // the address to which a database last moved
+	current    string                            // like latest, but may be a mirroring partner
 	failedAt   *simplelru.LRU[string, time.Time] // by address; zero if the server has not failed
 	instances  *simplelru.LRU[instance, *cohort]
 	names      *simplelru.LRU[string, *hostName]
@@ -114,12 +114,13 @@ func (c *cohort) retire() {
 
 func (c *cohort) isRetired() bool { return c != nil && c.retired.Load() }
 
-// origin is how a connection came to its server.
+// origin records how a connection's server was chosen.
 type origin struct {
 	servers  *Servers
 	instance instance
 	key      placementKey
-	// Its cohorts: the same database, the same instance, and the same IP address of a host name.
+	// The connection's cohorts: by database, by instance, and by IP address of
+	// a host name.
 	database, server, ip *cohort
 }
 
@@ -133,7 +134,7 @@ func (c *Conn) Retired() bool {
 // instance is a server, by the address at which it was reached and the name that it gave.
 type instance struct{ address, name string }
 
-// placementKey identifies what can fail over by itself.
+// placementKey identifies a unit that can fail over independently.
 type placementKey struct {
 	database string
 	user     string // only for logins that name no database, since each has its own default
@@ -167,10 +168,10 @@ func (s *Servers) userBit(l *tds.Login7) uint64 {
 
 // plan is where to try a login.
 type plan struct {
-	addresses   []string // in order
-	home        string   // where it is expected to succeed
-	served      bool     // it has succeeded before
-	wasWritable bool     // the database was, at its last login
+	addresses   []string // in the order to try them
+	home        string   // where the login is expected to succeed
+	served      bool     // the login has succeeded before
+	wasWritable bool     // the database was writable at its last login
 	everywhere  bool     // every server has the database
 	readOnly    bool     // a recent search has found no server that can write to it
 }
@@ -264,13 +265,13 @@ func (s *Servers) skip(l *tds.Login7, address string) {
 	getOrAdd(s.placements, placementOf(l.Database, l.UserName, l.ReadOnly())).skipped = address
 }
 
-// access is what a login has learnt about writing to its database.
+// access is what a login has shown about writing to its database.
 type access int
 
 const (
 	accessUnknown access = iota
 	accessWritable
-	accessReadOnly // on every server
+	accessReadOnly // read-only on every server
 )
 
 // found records the server that accepted a login, and retires the connections that this shows to
@@ -313,7 +314,8 @@ func (s *Servers) found(t *Target, l *tds.Login7, address, ip string, a *Answer,
 	return origin{s, at, key, p.cohort, getOrAdd(s.instances, at), s.ipCohort(hostOf(address), ip)}
 }
 
-// move retires what a database leaves behind when it is found at an instance.
+// move retires the connections that become outdated when a database is found
+// at an instance.
 func (s *Servers) move(p *placement, to instance, database string) (events []Event) {
 	switch {
 	case p.address == "":

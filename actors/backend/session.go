@@ -6,18 +6,17 @@ import (
 	"time"
 )
 
-// Session is what is known of the server's session behind a shared connection.
-// The zero value is a session as its login left it.
+// Session is the known state of the server session behind a shared connection.
+// The zero value is the login state.
 type Session struct {
-	// State is what those who share the connection keep of it, nil at first.
+	// State is the sharing clients' record of the session. It is nil at first.
 	State SessionState
-	// Print tells states apart, for the choice of a connection: of those that
-	// could be had the one is best whose Print is what the client's own would be.
-	// 0 is a session as its login left it.
+	// Print is the fingerprint of the session's settings. The bucket prefers a
+	// connection whose Print matches the client's. It is 0 for the login state.
 	Print uint64
-	// database is the one that the session is in, nil or "" for its login's, and
-	// AnyDatabase if that is not known. A bucket looks at it while others have the
-	// connection.
+	// database is the current database: nil or "" for the login's, or
+	// AnyDatabase if it is unknown. It is atomic because the bucket reads it
+	// while the connection is leased.
 	database atomic.Pointer[string]
 	// Owner is the client session that used the connection last, 0 if none did
 	// since it was cleaned.
@@ -38,15 +37,15 @@ func (s *Session) Measured(d time.Duration) {
 	}
 }
 
-// AnyDatabase is the database of a session that may be in any.
+// AnyDatabase means that a session's current database is unknown.
 const AnyDatabase = "*"
 
-// SetDatabase notes which database the session is in, "" for its login's.
+// SetDatabase records the session's current database, or "" for its login's.
 func (s *Session) SetDatabase(name string) {
 	if was := s.database.Load(); was == nil && name == "" || was != nil && *was == name {
 		return
 	}
-	now := name // apart, so that the usual way takes no memory
+	now := name // a copy, so that the early return does not allocate
 	s.database.Store(&now)
 }
 
@@ -57,8 +56,8 @@ func (s *Session) inDatabase() string {
 	return ""
 }
 
-// MayBeIn reports whether the connection's session may be in a database, whose
-// name is in any case.
+// MayBeIn reports whether the connection's session may be in a database. Case
+// is ignored.
 func (c *Conn) MayBeIn(database string) bool {
 	switch in := c.Session.inDatabase(); {
 	case in == AnyDatabase:
@@ -71,12 +70,13 @@ func (c *Conn) MayBeIn(database string) bool {
 	return c.Key.Database == "" || strings.EqualFold(c.Key.Database, database)
 }
 
-// SessionState is told of what is done to the connection while nobody leases it.
+// SessionState is notified of resets that happen while the connection is not
+// leased.
 type SessionState interface {
 	// Resetting is called before a reset is sent: from then on the server's
 	// prepared statements are gone, whether it acknowledges the reset or not.
 	Resetting()
-	// Cleaned is called when the session is as its login left it.
+	// Cleaned is called when the session is back in its login state.
 	Cleaned()
 }
 

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Encryption is what is asked of a server.
+// Encryption is the encryption mode that is requested from a server.
 type Encryption int
 
 // Encryption modes, in rising strictness.
@@ -25,32 +25,36 @@ type Target struct {
 	// FailoverAddresses are other servers that can become primary, in the form of Address.
 	FailoverAddresses []string
 	BrowserPort       int // UDP port of SQL Server Browser; 0: 1434
-	// ServerName is what the login calls the server, by which Azure SQL finds it;
-	// empty: the host of Address.
+	// ServerName is the server name in LOGIN7, by which Azure SQL routes the
+	// login. The default is the host of Address.
 	ServerName string
 	Encryption Encryption
 	// TLS is used when anything is encrypted. For EncryptFull and EncryptLogin
 	// a copy limited to TLS 1.2 is made: session tickets of 1.3 do not fit the
 	// wrapped handshake.
 	TLS *tls.Config
-	// RSAKeyExchange offers it to servers that have nothing else.
+	// RSAKeyExchange offers RSA key exchange, for servers that support nothing
+	// else.
 	RSAKeyExchange bool
-	SHA1           bool // signatures with it are accepted, by a switch of the process
-	// Enclaves learns whether the server has secure enclaves; nil: none that a
-	// client of pooled connections would use.
+	SHA1           bool // SHA-1 signatures are accepted, through a process-wide setting
+	// Enclaves caches whether the server has secure enclaves. If it is nil, the
+	// server is assumed to have none.
 	Enclaves       *Enclaves
 	KeepAlive      time.Duration // interval of TCP keep-alive probes; 0 leaves it to the system
-	ConnectTimeout time.Duration // for all of dial, TLS and login
-	// ServerKeepAlive is how long the server keeps a connection whose peer it
-	// cannot reach. Unanswered is told of connections that are closed here and
-	// may be open there, before what closed them returns; it must see to it that
-	// their Wait is called. Without both, a second's silence counts as the end.
+	ConnectTimeout time.Duration // covers the dial, TLS and login together
+	// ServerKeepAlive is how long the server keeps a connection whose peer is
+	// unreachable. Unanswered receives each connection that is closed locally
+	// but may be open at the server, before the close returns. It must arrange
+	// for Wait to be called. Unless both are set, a close waits only one
+	// second.
 	ServerKeepAlive time.Duration
 	Unanswered      func(*Ending)
 	CleanTimeout    time.Duration
-	// Learnt is what is known of the servers; nil: each login finds out for itself.
+	// Learnt caches what is known about the servers. If it is nil, each login
+	// detects that itself.
 	Learnt *Learnt
-	// ShareDatabases makes logins of transaction pooling find out Answer.Shareable.
+	// ShareDatabases makes logins of transaction pooling determine
+	// Answer.Shareable.
 	ShareDatabases bool
 	// SkipResetCheck trusts the server's reset without testing it.
 	SkipResetCheck bool
@@ -58,11 +62,13 @@ type Target struct {
 	// DeadServerTimeout is how long a server may leave packets unacknowledged before its
 	// connections are aborted; 0 leaves that to KeepAlive and the system.
 	DeadServerTimeout time.Duration
-	// Servers remembers where the databases are; nil: each login starts at Address.
+	// Servers tracks where the databases are. If it is nil, each login starts
+	// at Address.
 	Servers *Servers
-	// Census admits each connection to its server; nil: connections are not counted by server.
+	// Census admits each connection to its server. If it is nil, connections
+	// are not counted by server.
 	Census *Census
-	// LookupHost resolves host names; nil: the system's resolver does.
+	// LookupHost resolves host names. The default is the system's resolver.
 	LookupHost func(ctx context.Context, host string) ([]string, error)
 	// Connecting, if set, is called before a connection is made to a TCP port.
 	Connecting func(port int)
@@ -70,7 +76,7 @@ type Target struct {
 	// These are set by Search for one attempt.
 	alternate  bool // Address is not the configured one
 	searching  bool // there are other servers
-	othersLeft int  // that have not been tried yet
+	othersLeft int  // servers that have not been tried yet
 }
 
 // LoginName is the server's name in a LOGIN7.

@@ -15,16 +15,15 @@ import (
 // to a multiple of four as servers do.
 const maxEncryptedPacket = 16380
 
-// rsaKeyExchange are the suites of servers that have no other: crypto/tls does
-// not offer them by itself.
+// rsaKeyExchange are the cipher suites for servers that support no others.
+// crypto/tls does not offer them by default.
 var rsaKeyExchange = []uint16{
 	tls.TLS_RSA_WITH_AES_128_GCM_SHA256, tls.TLS_RSA_WITH_AES_256_GCM_SHA384,
 	tls.TLS_RSA_WITH_AES_128_CBC_SHA256, tls.TLS_RSA_WITH_AES_128_CBC_SHA, tls.TLS_RSA_WITH_AES_256_CBC_SHA,
 }
 
-// tlsConfig is what to use with the server at host. A server that was reached
-// by a redirect may have a certificate of its own name or of the one that was
-// configured.
+// tlsConfig returns the TLS configuration for the server at host. After a
+// redirect, the certificate may have either that name or the configured one.
 func (t *Target) tlsConfig(host string, redirected bool) *tls.Config {
 	cfg := &tls.Config{}
 	if t.TLS != nil {
@@ -42,7 +41,7 @@ func (t *Target) tlsConfig(host string, redirected bool) *tls.Config {
 		cfg.ServerName = host
 	}
 	if redirected && configured != "" && !cfg.InsecureSkipVerify {
-		cfg.InsecureSkipVerify = true // but for this:
+		cfg.InsecureSkipVerify = true // VerifyConnection verifies instead
 		cfg.VerifyConnection = func(s tls.ConnectionState) error {
 			return verifyAny(s, cfg.RootCAs, host, configured)
 		}
@@ -50,8 +49,8 @@ func (t *Target) tlsConfig(host string, redirected bool) *tls.Config {
 	return cfg
 }
 
-// verifyAny does what crypto/tls does with the server's certificate, for any of
-// several names.
+// verifyAny verifies the server's certificate as crypto/tls does, but accepts
+// any of several names.
 func verifyAny(s tls.ConnectionState, roots *x509.CertPool, names ...string) (err error) {
 	o := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
 	for _, c := range s.PeerCertificates[1:] {
@@ -65,7 +64,7 @@ func verifyAny(s tls.ConnectionState, roots *x509.CertPool, names ...string) (er
 	return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: err}
 }
 
-// explainTLS adds to the error of a handshake what can be done about it.
+// explainTLS adds advice to a handshake error.
 func (t *Target) explainTLS(err error) error {
 	var (
 		name    x509.HostnameError
@@ -91,7 +90,7 @@ func (t *Target) explainTLS(err error) error {
 	return fmt.Errorf("%w (%s)", err, advice)
 }
 
-// oldTLS names the settings for old servers that are not in use yet.
+// oldTLS suggests the settings for old servers that are not enabled yet.
 func (t *Target) oldTLS() string {
 	text := " "
 	if !t.SHA1 {

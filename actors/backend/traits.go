@@ -10,68 +10,75 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Traits are what a server does differently from SQL Server since 2014. Which
-// server it calls itself says little: Babelfish says SQL Server, and so does
-// Azure Synapse. The zero value has no such trait.
+// Traits are the ways in which a server differs from SQL Server 2014 and
+// later. The product name is no guide, because Babelfish and Azure Synapse
+// also report SQL Server. The zero value has no differences.
 type Traits struct {
-	// Silent servers do not announce transactions that T-SQL begins
-	// (ENVCHANGE 8). To clients of TDS 7.1 no server does.
+	// Silent means that the server does not announce transactions that T-SQL
+	// begins (ENVCHANGE 8). No server announces them to TDS 7.1 clients.
 	Silent bool
-	// Uncounted ones have no @@TRANCOUNT.
+	// Uncounted means that the server has no @@TRANCOUNT.
 	Uncounted bool
-	// OneLevel ones have one isolation level, and no statement for it.
+	// OneLevel means that the server has one isolation level and no statement
+	// to set it.
 	OneLevel bool
-	// Contextless ones have no CONTEXT_INFO.
+	// Contextless means that the server has no CONTEXT_INFO.
 	Contextless bool
-	// Keyless ones have no symmetric keys, and Seedless ones no way to reseed RAND.
+	// Keyless means that the server has no symmetric keys, and Seedless that it
+	// cannot reseed RAND.
 	Keyless, Seedless bool
-	// Keeps means that a reset leaves CONTEXT_INFO, and perhaps the database.
+	// Keeps means that CONTEXT_INFO, and perhaps the current database, survive
+	// a reset.
 	Keeps bool
-	// Lasting means that a SET in a prepared statement, or in the text of a driver's
-	// call of sp_executesql, holds after its end. LastingInside means so of texts
-	// that a batch runs: Babelfish takes only those back.
+	// Lasting means that a SET in a prepared statement, or in an RPC of
+	// sp_executesql, outlives that scope. LastingInside means the same for
+	// dynamic SQL that a batch runs. Babelfish restores options only in the
+	// latter case.
 	Lasting, LastingInside bool
 }
 
-// Leaves reports whether a reset may leave what an error, or a client, has left:
-// a session is cleaned before somebody else has it.
+// Leaves reports whether a reset alone may leave state from a client or an
+// error. The session must then be cleaned before another client gets it.
 func (t Traits) Leaves() bool { return t.Keeps || t.Lasting || t.LastingInside }
 
-// Learnt is what is known of a target's servers. There may be several kinds:
-// a listener leads to one or the other, and an upgrade changes them.
+// Learnt caches the traits, reset checks and redirects of a target's servers.
+// There may be several kinds of server, because a listener leads to different
+// ones and an upgrade changes them.
 type Learnt struct {
 	mu          sync.Mutex
-	traits      map[kind]lesson
-	uncleanable bool // a server refused what cleans a session
+	traits      map[serverKind]detectedTraits
+	uncleanable bool // a server refused the cleanup batch
 	resets      findings
 	redirects   Redirects
 }
 
-// kind tells servers apart by how they answer a login.
-type kind struct {
+// serverKind identifies a kind of server by its LOGINACK.
+type serverKind struct {
 	name    string
 	product [4]byte
 	version tds.Version
 }
 
-type lesson struct {
+type detectedTraits struct {
 	traits Traits
 	at     time.Time
 }
 
-// learnAgain is how old a lesson must be to be doubted.
-const learnAgain = 10 * time.Minute
+// recheckAfter is the age after which a cached result may be checked again.
+const recheckAfter = 10 * time.Minute
 
-func (a *Answer) kind() kind { return kind{a.Ack.ProgName, a.Ack.ProgVersion, a.Ack.Version} }
+func (a *Answer) kind() serverKind {
+	return serverKind{a.Ack.ProgName, a.Ack.ProgVersion, a.Ack.Version}
+}
 
-// Recovers reports whether a server has acknowledged session recovery, as SQL
-// Server does from 2014 on where it is asked for.
+// Recovers reports whether the server acknowledged session recovery, as SQL
+// Server 2014 and later do on request.
 func (a *Answer) Recovers() bool {
 	return slices.ContainsFunc(a.Features, func(f tds.Feature) bool { return f.ID == tds.FeatureSessionRecovery })
 }
 
-// of returns what is known of a server, and whether it must be found out.
-func (l *Learnt) of(a *Answer, shared bool) (t Traits, ask bool) {
+// traitsFor returns a server's cached traits, and whether they must be probed.
+func (l *Learnt) traitsFor(a *Answer, shared bool) (t Traits, ask bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if known, ok := l.traits[a.kind()]; ok {
@@ -84,37 +91,37 @@ func (l *Learnt) learn(a *Answer, t Traits) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.traits == nil {
-		l.traits = map[kind]lesson{}
+		l.traits = map[serverKind]detectedTraits{}
 	}
-	l.traits[a.kind()] = lesson{t, time.Now()}
+	l.traits[a.kind()] = detectedTraits{t, time.Now()}
 }
 
-// refused notes that a server did not take what is to clean its session. The
-// next login finds out whether it ever does.
+// refused records that a server rejected the cleanup batch, so that the next
+// login probes its traits.
 func (l *Learnt) refused(a *Answer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.uncleanable = true
-	if known, ok := l.traits[a.kind()]; ok && time.Since(known.at) > learnAgain {
+	if known, ok := l.traits[a.kind()]; ok && time.Since(known.at) > recheckAfter {
 		delete(l.traits, a.kind())
 	}
 }
 
-// acquaint finds out what the server of a connection that has just logged in
-// does, unless that is known. It returns false if the connection cannot be used
-// after that: the next one will.
-func (c *Conn) acquaint(ctx context.Context, t *Target) bool {
+// detectTraits sets the traits of a new connection, and probes the server if
+// necessary. It returns false if the connection is unusable afterwards. The
+// next connection then uses the cached result.
+func (c *Conn) detectTraits(ctx context.Context, t *Target) bool {
 	if c.learnt = t.Learnt; c.learnt == nil {
 		c.learnt = &Learnt{}
 	}
-	traits, ask := c.learnt.of(c.Answer, c.Key.Transaction)
+	traits, ask := c.learnt.traitsFor(c.Answer, c.Key.Transaction)
 	c.Answer.Traits = traits
 	if !ask {
 		return true
 	}
 	stop := context.AfterFunc(ctx, func() { _ = c.Net.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
-	err := c.explore(&traits)
+	err := c.probeTraits(&traits)
 	if ctx.Err() != nil {
 		return false
 	}
@@ -123,13 +130,13 @@ func (c *Conn) acquaint(ctx context.Context, t *Target) bool {
 	return err == nil && c.Clean(ctx) == nil
 }
 
-// dropsKeys returns nil if the reset that the connection has just had took back keys
-// of the session context. No server lists them. One that keeps CONTEXT_INFO keeps
-// them too, which is found out here where no login had to.
-func (c *Conn) dropsKeys() error {
-	traits, ask := c.learnt.of(c.Answer, true)
+// verifyKeysCleared returns nil if the reset that just ran cleared the session
+// context keys. No server can list them, but a server that keeps CONTEXT_INFO
+// keeps them too. It probes for that if no login has yet.
+func (c *Conn) verifyKeysCleared() error {
+	traits, ask := c.learnt.traitsFor(c.Answer, true)
 	if ask {
-		if err := c.explore(&traits); err != nil {
+		if err := c.probeTraits(&traits); err != nil {
 			return err
 		}
 		c.Answer.Traits = traits
@@ -149,8 +156,7 @@ func (c *Conn) dropsKeys() error {
 // Azure SQL Database returns a GUID where none was set.
 const contextMark = "0x536C75696365"
 
-// The questions to a server about itself. What they leave behind is taken back
-// by a reset and by Clean.
+// Probe queries for a server's traits. A reset and Clean undo their effects.
 const (
 	askCount   = "SELECT @@TRANCOUNT"
 	askContext = "SELECT CASE WHEN SUBSTRING(CONTEXT_INFO(), 1, 6) = " + contextMark + " THEN 1 ELSE 0 END"
@@ -162,16 +168,17 @@ const (
 	beginTran  = "BEGIN TRAN"
 )
 
-// explore tries what T-SQL, a reset and dynamic text do. An error of the server
-// is an answer too; what it leaves open is taken for the worst.
-func (c *Conn) explore(t *Traits) error {
+// probeTraits tests how the server handles T-SQL, a reset and dynamic SQL. A
+// server error is a result too. Where a result is inconclusive, the worst case
+// is assumed.
+func (c *Conn) probeTraits(t *Traits) error {
 	*t = Traits{Silent: true, Keeps: true}
 	var failed error
 	send := func(typ tds.PacketType, status tds.Status, body []byte) reply {
 		if failed != nil {
 			return reply{}
 		}
-		r, err := c.ask(typ, status, body)
+		r, err := c.query(typ, status, body)
 		failed = err
 		return r
 	}
@@ -185,7 +192,7 @@ func (c *Conn) explore(t *Traits) error {
 		t.LastingInside = len(ask(askRows, 0).rows) == 1
 	}
 	ask(allRows, 0)
-	if !send(tds.PacketRPC, 0, call(setByCall, c.Version)).refused {
+	if !send(tds.PacketRPC, 0, executeSQL(setByCall, c.Version)).refused {
 		t.Lasting = len(ask(askRows, 0).rows) == 1
 	}
 	if ask(setContext, tds.StatusReset).refused {
@@ -199,29 +206,30 @@ func (c *Conn) explore(t *Traits) error {
 	return failed // Clean ends the transaction
 }
 
-// reply is what a server says to a question.
+// reply is the response to a probe query.
 type reply struct {
-	refused     bool             // by an error
-	began       bool             // a transaction, as it announces
-	transaction uint64           // the descriptor of that
-	rows        []string         // of one column
+	refused     bool             // it has an error
+	began       bool             // it announces a new transaction
+	transaction uint64           // that transaction's descriptor
+	rows        []string         // the values of its single column
 	results     bool             // it has a result set
-	first       *tds.ServerError // of its errors
+	first       *tds.ServerError // its first error
 }
 
 // empty reports whether the request succeeded without a result set.
 func (r reply) empty() bool { return !r.refused && !r.results }
 
-// call is a request to run a text as drivers do, by sp_executesql.
-func call(text string, v tds.Version) []byte {
+// executeSQL returns an RPC request that runs text through sp_executesql, as
+// drivers do.
+func executeSQL(text string, v tds.Version) []byte {
 	b := tds.RPCHeader{ProcID: tds.ProcExecuteSQL}.Append(tds.AppendAllHeaders(nil, 0, v))
 	h := tds.ParamHeader{Type: tds.TypeInfo{ID: tds.TypeNVarChar, Size: 8000, Collation: [5]byte{9, 4, 0xD0, 0, 0x34}}}
 	u := tds.AppendUTF16(nil, text)
 	return append(append(h.Append(b), byte(len(u)), byte(len(u)>>8)), u...)
 }
 
-// ask runs a request on the connection.
-func (c *Conn) ask(typ tds.PacketType, status tds.Status, body []byte) (r reply, err error) {
+// query runs a request on the connection.
+func (c *Conn) query(typ tds.PacketType, status tds.Status, body []byte) (r reply, err error) {
 	payload, err := c.exchange(typ, status, body)
 	if err != nil {
 		return r, err

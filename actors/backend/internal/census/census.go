@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// Reasons why a connection is not admitted.
+// Errors of Admit.
 var (
 	ErrFull   = errors.New("the server may already have all of this node's connections")
 	ErrSilent = errors.New("the server is not responding")
@@ -26,8 +26,9 @@ const (
 	maxServers = 256
 )
 
-// Census has one entry for each connection of a bucket, from before its dial until its server
-// cannot have it any more. The zero value is ready to use, on any goroutine.
+// Census has one entry for each connection of a bucket, from before its dial
+// until its server can no longer have it. The zero value is ready to use, and
+// is safe for concurrent use.
 type Census struct {
 	troubled atomic.Bool // some server is not responsive
 
@@ -40,7 +41,7 @@ type Census struct {
 
 // server is what is known about one address.
 type server struct {
-	name      string // that its logins report; "" if there was none, or more than one
+	name      string // the name that its logins report; "" if there was none, or more than one
 	ambiguous bool
 	state     atomic.Int32 // a State
 	heardAt   time.Time    // its latest response of any kind
@@ -54,13 +55,13 @@ type Entry struct {
 	census *Census
 	server *server
 
-	// All of these are guarded by the census.
+	// The remaining fields are guarded by Census.mu.
 	holders      int
-	name         string // that its login reported
+	name         string // the server name that its login reported
 	admittedAt   time.Time
 	greeted      bool                 // PRELOGIN was answered, so a login may have been sent
 	loggedIn     bool                 // its login was answered
-	unansweredAt time.Time            // since when its close is unanswered
+	unansweredAt time.Time            // when its close was found unanswered; zero until then
 	lastData     func() time.Duration // the time since it received data; negative if unknown
 }
 
@@ -71,8 +72,9 @@ func (e *Entry) abandoned() bool { return e.closed() && !e.greeted }
 
 func (e *Entry) serverName() string { return cmp.Or(e.name, e.server.name) }
 
-// countsAt reports whether the connection may be at the server with an address and a name. Two
-// addresses are taken for one server unless their logins have reported different names.
+// countsAt reports whether the connection may be at server s, which has the
+// given name. Two addresses count as one server unless their logins have
+// reported different names.
 func (e *Entry) countsAt(s *server, name string) bool {
 	switch own := e.serverName(); {
 	case e.server == s:
@@ -146,8 +148,9 @@ func (c *Census) Admit(address string, now time.Time) (*Entry, error) {
 	return nil, ErrFull
 }
 
-// awaitsProbe reports whether a server gets one connection at a time, and has that one. This
-// applies to a silent server, and to one that is to take its place until a login confirms its name.
+// awaitsProbe reports whether a server is limited to one connection attempt at
+// a time, and one is in progress. This applies to a silent server, and to its
+// replacement until a login confirms the name.
 func (c *Census) awaitsProbe(s *server, now time.Time) bool {
 	silent := s.is(Silent)
 	if !silent && (len(c.entries) < c.limit || !s.provenAt.Before(c.troubleAt)) {
@@ -177,7 +180,8 @@ func (c *Census) Heaviest() (most int) {
 		}
 		seen[p] = true
 		for e := range c.entries {
-			// A connection with a name is counted, with all that have none, under that name.
+			// A named connection is counted under its name, together with all
+			// unnamed ones.
 			if e.countsAt(p.server, p.name) && (p.name != "" || e.server == p.server || e.serverName() == "") {
 				n++
 			}
@@ -234,7 +238,8 @@ func (e *Entry) LoggedIn(name string, lastData func() time.Duration, now time.Ti
 	})
 }
 
-// Unanswered records that the connection was closed here, and not by its server.
+// Unanswered records that the connection was closed locally, but not by its
+// server.
 func (e *Entry) Unanswered(now time.Time) { e.update(func() { e.unansweredAt = now }) }
 
 // Answered records that the server has closed the connection.

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// heardWithin is how recent a server's last response must be for several handshakes at once.
+// heardWithin is how recently a server must have responded to allow concurrent
+// handshakes.
 const heardWithin = 5 * time.Second
 
 // probe is the one handshake with a server that may hang.

@@ -60,7 +60,7 @@ func (c *Census) Review(stalled bool, timeout time.Duration, now time.Time) (sto
 	troubled := false
 	for address, s := range c.servers {
 		was := State(s.state.Load())
-		is := max(was, c.judge(s, stalled, timeout, now))
+		is := max(was, c.observedState(s, stalled, timeout, now))
 		if s.state.Store(int32(is)); was == Responsive && is != Responsive {
 			c.troubleAt, stopped = now, append(stopped, address)
 		}
@@ -70,9 +70,10 @@ func (c *Census) Review(stalled bool, timeout time.Duration, now time.Time) (sto
 	return stopped
 }
 
-// judge returns the state that a server's connections show. A server with room is tested by the
-// next connection to it. A full one can be judged only by those that it has.
-func (c *Census) judge(s *server, stalled bool, timeout time.Duration, now time.Time) (state State) {
+// observedState returns the state that a server's connections indicate. A
+// server below its limit is tested by the next connection to it. A full one
+// can be assessed only by its existing connections.
+func (c *Census) observedState(s *server, stalled bool, timeout time.Duration, now time.Time) (state State) {
 	quiet := now.Sub(s.heardAt) >= 2*timeout && c.load(s) >= c.limit
 	for e := range c.entries {
 		switch {
@@ -86,8 +87,9 @@ func (c *Census) judge(s *server, stalled bool, timeout time.Duration, now time.
 	return state
 }
 
-// Excused returns how many connections are at servers that do not respond, and take no room at
-// one of the given addresses that does. Of these, closed were closed here.
+// Excused returns how many connections are at unresponsive servers and do not
+// count against a responsive server among addresses. closed is how many of
+// them were closed locally.
 func (c *Census) Excused(addresses []string) (all, closed int) {
 	if !c.troubled.Load() {
 		return 0, 0
