@@ -3,6 +3,7 @@ package prepared
 import (
 	"encoding/binary"
 
+	"sluice.internal/sluice.git/internal/utf16word"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -61,17 +62,17 @@ func (r role) named(name []byte) bool {
 	}
 	switch r {
 	case roleHandle:
-		return equalFold(name, "@handle") || equalFold(name, "@cursor")
+		return utf16word.Equal(name, "@handle") || utf16word.Equal(name, "@cursor")
 	case roleParams:
-		return equalFold(name, "@params") || equalFold(name, "@paramdef")
+		return utf16word.Equal(name, "@params") || utf16word.Equal(name, "@paramdef")
 	case roleStmt:
-		return equalFold(name, "@stmt") || equalFold(name, "@statement")
+		return utf16word.Equal(name, "@stmt") || utf16word.Equal(name, "@statement")
 	case roleOptions:
-		return equalFold(name, "@options")
+		return utf16word.Equal(name, "@options")
 	case roleScroll:
-		return equalFold(name, "@scrollopt")
+		return utf16word.Equal(name, "@scrollopt")
 	case roleConcur:
-		return equalFold(name, "@ccopt")
+		return utf16word.Equal(name, "@ccopt")
 	}
 	return true
 }
@@ -82,11 +83,11 @@ func (r role) named(name []byte) bool {
 func procOf(name []byte) tds.ProcID {
 	last := lastPart(name)
 	// Numbered names are sp_execute at the shortest.
-	if len(last) < 2*len("sp_cursor") || lower(last, 0) != 's' || lower(last, 1) != 'p' || lower(last, 2) != '_' {
+	if len(last) < 2*len("sp_cursor") || !utf16word.HasPrefix(last, "sp_") {
 		return 0
 	}
 	for p := tds.ProcCursor; p <= tds.ProcUnprepare; p++ {
-		if equalFold(last, p.String()) {
+		if utf16word.Equal(last, p.String()) {
 			return p
 		}
 	}
@@ -142,18 +143,4 @@ func lower(utf16 []byte, i int) byte {
 		ch += 'a' - 'A'
 	}
 	return ch
-}
-
-// equalFold reports whether UTF-16LE text equals the ASCII text s, which is in lower case, in
-// letters of any case.
-func equalFold(utf16 []byte, s string) bool {
-	if len(utf16) != 2*len(s) {
-		return false
-	}
-	for i := range len(s) {
-		if lower(utf16, i) != s[i] {
-			return false
-		}
-	}
-	return true
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"sluice.internal/sluice.git/internal/utf16word"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -84,25 +85,12 @@ func mayNeedDatabase(payload []byte) bool {
 // those words.
 func isDatabaseWord(payload []byte, at int) bool {
 	has := func(word string, letter int) bool {
-		return at >= 2*letter && startsWord(payload[at-2*letter:], word)
+		return at >= 2*letter && utf16word.HasPrefix(payload[at-2*letter:], word)
 	}
 	if payload[at]|0x20 == 'g' {
 		return at >= 6 && (payload[at-6] <= ' ' || payload[at-6] == '/') && has("log", 2)
 	}
 	return has("database", 4) || has("sp_renamedb", 10) || has("sp_detach_db", 11) || has("sp_dboption", 4)
-}
-
-// startsWord reports whether b begins with word, which is in lower case, in any case.
-func startsWord(b []byte, word string) bool {
-	if len(b) < 2*len(word) {
-		return false
-	}
-	for i := range len(word) {
-		if c := b[2*i]; b[2*i+1] != 0 || c != word[i] && (c|0x20 != word[i] || word[i] == '_') {
-			return false
-		}
-	}
-	return true
 }
 
 // databases collects the names for AffectedDatabases.

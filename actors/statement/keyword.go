@@ -1,5 +1,7 @@
 package statement
 
+import "sluice.internal/sluice.git/internal/utf16word"
+
 // keyword is a word of T-SQL that this package looks at.
 type keyword uint8
 
@@ -175,15 +177,4 @@ func lookup(h uint32, text []byte) keyword {
 }
 
 // is reports whether UTF-16LE text equals an ASCII word, ignoring case.
-func is(text []byte, word string) bool {
-	if len(text) != 2*len(word) {
-		return false
-	}
-	for i := range len(word) {
-		c := text[2*i]
-		if text[2*i+1] != 0 || c >= 0x80 || c != word[i] && upper[c] != word[i] {
-			return false
-		}
-	}
-	return true
-}
+func is(text []byte, word string) bool { return utf16word.Equal(text, word) }

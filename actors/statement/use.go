@@ -3,6 +3,7 @@ package statement
 import (
 	"strings"
 
+	"sluice.internal/sluice.git/internal/utf16word"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -49,7 +50,7 @@ func UsedDatabases(utf16 []byte, whole bool) (names []string) {
 func mentionsUse(utf16 []byte) bool {
 	const lower = 'a' - 'A'
 	for i := 0; i+8 <= len(utf16); i += 2 {
-		if utf16[i]|lower == 'u' && utf16[i+2]|lower == 's' && utf16[i+4]|lower == 'e' {
+		if utf16[i]|lower == 'u' && utf16word.HasPrefix(utf16[i:], "use") {
 			if next := utf16[i+6] | lower; next < 'a' || next > 'z' || utf16[i+7] != 0 {
 				return true
 			}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"sluice.internal/sluice.git/actors/session/packets"
+	"sluice.internal/sluice.git/internal/utf16word"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -87,18 +88,9 @@ func index(b []byte, c byte, from int) int {
 // hasName reports whether b[at] is name[mark] in an occurrence of name, in any case, with one
 // or two bytes per letter.
 func hasName(b []byte, at int, name string, mark int) bool {
-	return hasLetters(b, at-mark, name, 1) || hasLetters(b, at-2*mark, name, 2)
-}
-
-func hasLetters(b []byte, from int, name string, width int) bool {
-	if from < 0 || from+len(name)*width > len(b) {
-		return false
+	if from := at - 2*mark; from >= 0 && utf16word.HasPrefix(b[from:], name) {
+		return true
 	}
-	for i := range len(name) {
-		at := from + i*width
-		if b[at]|0x20 != name[i]|0x20 || width == 2 && b[at+1] != 0 {
-			return false
-		}
-	}
-	return true
+	from := at - mark
+	return from >= 0 && from+len(name) <= len(b) && bytes.EqualFold(b[from:from+len(name)], []byte(name))
 }
