@@ -72,8 +72,12 @@ func TestClientDataIsNotLogged(t *testing.T) {
 		class   byte
 		shown   bool
 	}{
-		{Prepare, 207, 16, false}, {Setup, 102, 15, false}, {Setup, 15664, 16, false}, {RestoreValues, 245, 16, false},
-		{Setup, 911, 16, true}, {Catalog, 102, 15, true},
+		{Prepare, 207, 16, false},
+		{Setup, 102, 15, false},
+		{Setup, 15664, 16, false},
+		{RestoreValues, 245, 16, false},
+		{Setup, 911, 16, true},
+		{Catalog, 102, 15, true},
 	} {
 		got := Failure{Purpose: c.purpose, Err: &tds.ServerError{Number: c.number, Class: c.class, Text: "near 'secret'"}}.describe()
 		if strings.Contains(got, "secret") != c.shown || !strings.Contains(got, fmt.Sprint(c.number)) {
