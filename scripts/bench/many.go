@@ -114,12 +114,12 @@ func (l *lab) many(ctx context.Context, s manySizes) (*report, error) {
 // each.
 func (l *lab) startManyNodes(ctx context.Context, s manySizes, n int) (*manyNodes, error) {
 	c := &manyNodes{lab: l, sizes: s, per: s.clients / n}
-	settings, err := l.fleetOf(ctx, n)
+	f, err := l.startFleet(ctx, n)
 	if err != nil {
 		return nil, err
 	}
 	for i := range n {
-		set := nodeSettings{limit: s.backends, pooling: poolingTransaction, more: settings[i]}
+		set := nodeSettings{limit: s.backends, pooling: poolingTransaction, fleet: f}
 		node, err := l.startSluice(ctx, fmt.Sprintf("node-%d", i+1), l.opts.sluice, set)
 		if err != nil {
 			return nil, err

@@ -1,10 +1,12 @@
 package main
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"fmt"
-	"os/exec"
+	"net/netip"
+
+	"sluice.internal/sluice.git/scripts/rig"
 )
 
 // node is a running node.
@@ -19,7 +21,7 @@ type node struct {
 type nodeSettings struct {
 	limit   int    // of connections to each backend
 	pooling string // as proxy.pooling; empty: session
-	more    string // of the node's configuration
+	fleet   *fleet // nil: the node is alone
 }
 
 func (l *lab) addSluice(ctx context.Context, name, path string, s nodeSettings, direct target) error {
@@ -34,38 +36,57 @@ func (l *lab) addSluice(ctx context.Context, name, path string, s nodeSettings, 
 	return nil
 }
 
-// startSluice starts a node before both backends.
+// launcher returns a node's launcher with the settings that all benchmarks share.
+func (l *lab) launcher(name, path, pooling string) (*rig.Launcher, error) {
+	n, err := l.ports.Launcher(path, l.dir, name)
+	if err != nil {
+		return nil, err
+	}
+	n.Settings.Add(rig.Settings{
+		"proxy.pooling": pooling, "proxy.idle_timeout": "10m", "pool.max_parallel_logins": 64, "log.level": "warn", "shutdown_timeout": "2s",
+	})
+	return n, nil
+}
+
+// bucket returns the settings of a bucket for a server that the lab has started.
+func bucket(id, address string, limit int, databases ...string) rig.Settings {
+	server := netip.MustParseAddrPort(address)
+	return rig.Settings{
+		"id": id, "host": server.Addr().String(), "port": server.Port(), "databases": databases, "max_connections": limit, "backend_tls.mode": "off",
+	}
+}
+
+// launch starts a node that ends with the lab.
+func (l *lab) launch(ctx context.Context, n *rig.Launcher) (*node, error) {
+	started, err := n.Launch(ctx)
+	p, err := l.started(endingWith(ctx, &process{Process: started, name: n.Name}, err))
+	if err != nil {
+		return nil, err
+	}
+	return &node{
+		process: p, address: n.Addr(n.Ports.TDS),
+		debug: "http://" + n.Addr(n.Ports.Health) + "/debug/pprof", metrics: "http://" + n.Addr(n.Ports.Metrics) + "/metrics",
+	}, nil
+}
+
+// startSluice starts a node in front of both backends.
 func (l *lab) startSluice(ctx context.Context, name, path string, s nodeSettings) (*node, error) {
-	ports, err := l.freePorts(3)
+	launcher, err := l.launcher(name, path, cmp.Or(s.pooling, poolingSession))
 	if err != nil {
 		return nil, err
 	}
-	if s.pooling == "" {
-		s.pooling = poolingSession
-	}
-	fast, slow := l.fast, l.slow
-	pool := "" // the defaults of each release
+	launcher.Buckets = []rig.Settings{bucket("fast", l.fast, s.limit, fastDatabase), bucket("slow", l.slow, s.limit, slowDatabase)}
 	if l.opts.backend == backendEcho {
-		pool = echoPoolKeys(ctx, path)
+		adaptToEcho(launcher)
 	}
-	proxy, err := l.write(name+"-proxy.yaml", fmt.Sprintf(proxyConfig, name, ports[0], ports[1], ports[2], s.pooling, pool, s.more))
+	if s.fleet != nil {
+		s.fleet.add(launcher)
+	}
+	n, err := l.launch(ctx, launcher)
 	if err != nil {
 		return nil, err
 	}
-	buckets, err := l.write(name+"-buckets.yaml", fmt.Sprintf(bucketsConfig,
-		port(fast), fastDatabase, s.limit, port(slow), slowDatabase, s.limit))
-	if err != nil {
-		return nil, err
-	}
-	p, err := l.start(ctx, name, path, "serve", "--config", proxy, "--buckets", buckets)
-	if err != nil {
-		return nil, err
-	}
-	n := &node{
-		process: p, address: local(ports[0]),
-		debug: "http://" + local(ports[1]) + "/debug/pprof", metrics: "http://" + local(ports[2]) + "/metrics",
-	}
-	if err := p.waitReady(ctx, n.address, login{l.opts.user, l.opts.password, fastDatabase}); err != nil {
+	if err := n.process.waitReady(ctx, n.address, login{l.opts.user, l.opts.password, fastDatabase}); err != nil {
 		return n, err
 	}
 	failed, err := n.metricSum(ctx, "proxy_backend_reset_check_failed", "")
@@ -75,15 +96,13 @@ func (l *lab) startSluice(ctx context.Context, name, path string, s nodeSettings
 	return n, err
 }
 
-// echoPoolKeys returns the keys of "pool" that a binary needs for the echo server, whose canned
-// responses have no stored code and no session state.
-func echoPoolKeys(ctx context.Context, path string) string {
-	keys := ", procedures: trust"
+// adaptToEcho configures a node for the echo server, whose canned responses have no stored code and no session state.
+func adaptToEcho(n *rig.Launcher) {
+	n.Settings["pool.procedures"] = "trust"
 	// Older releases reject the key. A binary that cannot run fails when it is started.
-	if help, _ := exec.CommandContext(ctx, path, "serve", "--help").CombinedOutput(); bytes.Contains(help, []byte("pool.reset_check")) {
-		keys += ", reset_check: false"
+	if knows, _ := rig.AskCapabilities(n.Binary); knows["pool.reset_check"] {
+		n.Settings["pool.reset_check"] = false
 	}
-	return keys
 }
 
 // stop ends the node ahead of the lab.
@@ -102,32 +121,3 @@ const (
 	poolingSession     = "session"
 	poolingTransaction = "transaction"
 )
-
-const proxyConfig = `proxy:
-  instance_id: %s
-  listen_addr: 127.0.0.1
-  listen_port: %d
-  admin_addr: 127.0.0.1
-  health_check_port: %d
-  metrics_port: %d
-  pooling: %s
-  idle_timeout: 10m
-pool: {max_parallel_logins: 64%s}
-log: {level: warn}
-shutdown_timeout: 2s
-%s`
-
-const bucketsConfig = `buckets:
-  - id: fast
-    host: 127.0.0.1
-    port: %s
-    databases: [%s]
-    max_connections: %d
-    backend_tls: {mode: "off"}
-  - id: slow
-    host: 127.0.0.1
-    port: %s
-    databases: [%s]
-    max_connections: %d
-    backend_tls: {mode: "off"}
-`

@@ -27,6 +27,9 @@ type process struct {
 	spare func() bool   // keeps the end of the run from ending it
 }
 
+// readyWithin is how long a child has to start.
+const readyWithin = 15 * time.Second
+
 // stopWithin is how long a child has to end by itself.
 const stopWithin = 5 * time.Second
 
@@ -79,9 +82,17 @@ func (p *process) stop() {
 	_ = p.End(syscall.SIGTERM, stopWithin)
 }
 
+// waitListening connects to address until something listens there.
+func (p *process) waitListening(ctx context.Context, address string) error {
+	return p.AwaitReady(ctx, readyWithin, func() bool {
+		c, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+		return err == nil && c.Close() == nil
+	})
+}
+
 // waitReady connects to address until a client can log in.
 func (p *process) waitReady(ctx context.Context, address string, l login) error {
-	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, readyWithin)
 	defer cancel()
 	again := time.NewTicker(20 * time.Millisecond)
 	defer again.Stop()

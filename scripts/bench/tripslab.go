@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"time"
 
 	"sluice.internal/sluice.git/scripts/rig"
 	"sluice.internal/sluice.git/tds"
@@ -139,48 +138,18 @@ func (t *tripsLab) startNode(ctx context.Context, name, path string, backends in
 	if path == "" {
 		return nil
 	}
-	ports, err := t.freePorts(3)
+	launcher, err := t.launcher(name, path, poolingTransaction)
 	if err != nil {
 		return err
 	}
-	share := ""
-	if len(t.databases) > 1 {
-		share = ", share_databases: true"
+	if launcher.Settings["tls.mode"] = "off"; len(t.databases) > 1 {
+		launcher.Settings["pool.share_databases"] = true
 	}
-	proxy, err := t.write(name+"-proxy.yaml", fmt.Sprintf(proxyConfig, name, ports[0], ports[1], ports[2], poolingTransaction, share, `tls: {mode: "off"}`))
-	if err != nil {
-		return err
-	}
-	buckets, err := t.write(name+"-buckets.yaml", fmt.Sprintf(tripsBuckets, port(t.fast), strings.Join(t.databases, ", "), backends))
-	if err != nil {
-		return err
-	}
-	p, err := t.start(ctx, name, path, "serve", "--config", proxy, "--buckets", buckets)
-	if err != nil {
-		return err
-	}
-	n := &node{process: p, address: local(ports[0]), metrics: "http://" + local(ports[2]) + "/metrics"}
-	t.targets = append(t.targets, target{name: name, address: n.address, login: direct.login, pid: p.PID(), node: n})
-	// A login would leave a backend in a pool that no driver uses.
-	if !rig.Eventually(ctx, 15*time.Second, func() bool { return nodeReady(ctx, ports[1]) }) {
-		return p.explain(fmt.Errorf("not ready at %s", n.address))
-	}
-	return nil
-}
-
-func nodeReady(ctx context.Context, healthPort int) bool {
-	resp, err := fetch(ctx, "http://"+local(healthPort)+"/health/ready")
+	launcher.Buckets = []rig.Settings{bucket("trips", t.fast, backends, t.databases...)}
+	// No test login follows: it would leave a backend in a pool that no driver uses.
+	n, err := t.launch(ctx, launcher)
 	if err == nil {
-		resp.Body.Close()
+		t.targets = append(t.targets, target{name: name, address: n.address, login: direct.login, pid: n.process.PID(), node: n})
 	}
-	return err == nil
+	return err
 }
-
-const tripsBuckets = `buckets:
-  - id: trips
-    host: 127.0.0.1
-    port: %s
-    databases: [%s]
-    max_connections: %d
-    backend_tls: {mode: "off"}
-`

@@ -3,12 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
-	"net"
-	"net/http"
-	"os"
-	"path/filepath"
-	"strconv"
 	"syscall"
 	"time"
 
@@ -90,54 +84,25 @@ func (s *site) resume(ctx context.Context, gap time.Duration, addr string) error
 	return s.second().Restart(addr)
 }
 
-// nodeConfig leaves everything that affects a failover at its default.
-const nodeConfig = `proxy:
-  pooling: transaction
-  listen_addr: 127.0.0.1
-  admin_addr: 127.0.0.1
-  listen_port: %d
-  health_check_port: %d
-  metrics_port: %d
-tls: {mode: "off"}
-backend_tls: {mode: "off"}
-log: {format: text}
-`
-
 // startNode starts Sluice in front of the servers and returns its endpoint.
+// Everything that affects a failover has its default.
 func (s *site) startNode(ctx context.Context, sluice string) (e endpoint, err error) {
-	var ports [3]int
-	for i := range ports {
-		if ports[i], err = s.ports.Take(); err != nil {
-			return e, err
-		}
-	}
-	server := fmt.Sprintf("host: %s, port: %d", s.endpoint.host, s.endpoint.port)
-	if s.endpoint.instance != "" {
-		server = fmt.Sprintf("host: '%s'", s.endpoint.server(""))
-	}
-	proxy, buckets := filepath.Join(s.dir, "proxy.yaml"), filepath.Join(s.dir, "buckets.yaml")
-	if err := errors.Join(
-		os.WriteFile(proxy, fmt.Appendf(nil, nodeConfig, ports[0], ports[1], ports[2]), 0o600),
-		os.WriteFile(buckets, fmt.Appendf(nil, "buckets:\n  - {id: app, %s, database: %s, max_connections: 20}\n", server, database), 0o600),
-	); err != nil {
+	l, err := s.ports.Launcher(sluice, s.dir, "node")
+	if err != nil {
 		return e, err
 	}
-	node, err := rig.StartProcess("node", filepath.Join(s.dir, "node.log"), append(s.dns.Command(), sluice, "serve", "--config", proxy, "--buckets", buckets))
+	l.Settings.Add(rig.Settings{"proxy.pooling": "transaction", "tls.mode": "off", "backend_tls.mode": "off", "log.format": "text"})
+	bucket := rig.Settings{"id": "app", "host": s.endpoint.server(""), "database": database, "max_connections": 20}
+	if s.endpoint.instance == "" {
+		bucket.Add(rig.Settings{"host": s.endpoint.host, "port": s.endpoint.port})
+	}
+	l.Buckets, l.Prefix = []rig.Settings{bucket}, s.dns.Command()
+	node, err := l.Launch(ctx)
 	if err != nil {
 		return e, err
 	}
 	s.closers = append(s.closers, func() error { return node.End(syscall.SIGKILL, time.Minute) })
-	health := "http://" + net.JoinHostPort("127.0.0.1", strconv.Itoa(ports[1])) + "/health/ready"
-	if !rig.Eventually(ctx, startWithin, func() bool { return !node.Running() || isReady(health) }) || !node.Running() {
-		return e, fmt.Errorf("the node did not become ready:\n%s", node.Tail())
-	}
-	return endpoint{host: "127.0.0.1", port: ports[0]}, nil
-}
-
-func isReady(url string) bool {
-	client := http.Client{Timeout: time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-	resp, err := client.Get(url)
-	return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
+	return endpoint{host: l.Host, port: l.Ports.TDS}, nil
 }
 
 func (s *site) close() (err error) {

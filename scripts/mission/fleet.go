@@ -3,9 +3,9 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"sync"
+	"syscall"
 
 	"sluice.internal/sluice.git/sandbox/redisd"
 	"sluice.internal/sluice.git/scripts/rig"
@@ -14,14 +14,14 @@ import (
 // fleet is the nodes of one run.
 type fleet struct {
 	dir     string
-	network rig.Loopback
+	ports   *rig.PortPicker
 	redis   *redisd.Server // nil for a single node
 	standby *standby       // nil without failover_hosts
 	nodes   []*node
 }
 
 func startFleet(ctx context.Context, o options, l layout, dir string, serverPort int) (f *fleet, err error) {
-	f = &fleet{dir: dir, network: rig.NewLoopback()}
+	f = &fleet{dir: dir, ports: rig.NewPortPicker()}
 	if l.nodes > 1 {
 		if f.redis, err = redisd.Start("127.0.0.1:0"); err != nil {
 			return nil, err
@@ -33,31 +33,16 @@ func startFleet(ctx context.Context, o options, l layout, dir string, serverPort
 		}
 	}
 	for range min(max(l.nodes, 1), o.connections) {
-		n, err := f.startNode(ctx, o, l, serverPort)
-		if err != nil {
+		if err := f.startNode(ctx, o, l, serverPort); err != nil {
 			return nil, errors.Join(err, f.stop())
 		}
-		f.nodes = append(f.nodes, n)
 	}
 	return f, nil
 }
 
-// membership returns the configuration by which a new node joins the others.
-func (f *fleet) membership(n *node) string {
-	if f.redis == nil {
-		return ""
-	}
-	seed := n
-	if len(f.nodes) > 0 {
-		seed = f.nodes[0]
-	}
-	return fmt.Sprintf("redis: {addr: %q}\ngossip: {bind_addr: 127.0.0.1, advertise_addr: 127.0.0.1, bind_port: %d, peer_port: %d, join: [%q]}\n",
-		f.redis.Addr(), n.ports.Gossip, n.ports.Peer, seed.address(seed.ports.Gossip))
-}
-
 func (f *fleet) addresses() (all []string) {
 	for _, n := range f.nodes {
-		all = append(all, n.address(n.ports.TDS))
+		all = append(all, n.Addr(n.Ports.TDS))
 	}
 	return all
 }
@@ -77,7 +62,7 @@ func (f *fleet) heldConnections(ctx context.Context) (held int, err error) {
 func (f *fleet) metrics(ctx context.Context) (rig.Metrics, error) {
 	sum := rig.Metrics{}
 	for _, n := range f.nodes {
-		page, err := n.get(ctx, n.ports.Metrics, "/metrics")
+		page, err := n.Get(ctx, n.Ports.Metrics, "/metrics")
 		if err != nil {
 			return nil, err
 		}
@@ -92,7 +77,7 @@ func (f *fleet) stop() error {
 	errs := make([]error, len(f.nodes))
 	var wg sync.WaitGroup
 	for i, n := range f.nodes {
-		wg.Go(func() { errs[i] = n.stop() })
+		wg.Go(func() { errs[i] = n.process.End(syscall.SIGTERM, nodeStopWithin) })
 	}
 	if wg.Wait(); f.redis != nil {
 		f.redis.Stop(false)

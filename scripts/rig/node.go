@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"sync"
@@ -67,9 +66,10 @@ func (n *Node) Start(extra ...string) error {
 	if err := n.clock.write(); err != nil {
 		return err
 	}
-	argv := slices.Concat(n.cluster.opts.Network.Command(n.Index), n.cluster.dns.Command())
-	argv = append(argv, "env", hiddenTime+"="+n.clock.path, n.cluster.opts.Sluice, "serve", "--config", n.proxyFile(), "--buckets", n.bucketsFile())
-	p, err := StartProcess(n.Name, filepath.Join(n.cluster.opts.Dir, n.Name+".log"), append(argv, extra...))
+	l := n.launcher()
+	l.Prefix = slices.Concat(n.cluster.opts.Network.Command(n.Index), n.cluster.dns.Command(), []string{"env", hiddenTime + "=" + n.clock.path})
+	l.Flags = extra
+	p, err := l.start()
 	if err != nil {
 		return err
 	}
@@ -170,13 +170,11 @@ func (n *Node) signalAll(s syscall.Signal) error {
 
 // Ready waits until the node serves.
 func (n *Node) Ready(ctx context.Context) error {
-	if Eventually(ctx, nodeStartWithin, func() bool { return !n.Running() || n.cluster.Probe.Ready(ctx, n) }) && n.Running() {
-		return nil
+	p := n.Current()
+	if p == nil {
+		return fmt.Errorf("%s was not started", n.Name)
 	}
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	return fmt.Errorf("%s does not become ready; it said:\n%s", n.Name, n.Current().Tail())
+	return p.AwaitReady(ctx, nodeStartWithin, func() bool { return n.cluster.Probe.Ready(ctx, n) })
 }
 
 // Stop ends the node in whatever state it is, and waits until nobody of it is

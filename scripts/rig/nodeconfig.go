@@ -2,16 +2,12 @@ package rig
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"os"
+	"maps"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"time"
-
-	"go.yaml.in/yaml/v3"
 )
 
 // Login of the clients and of the servers.
@@ -42,17 +38,6 @@ func AskCapabilities(sluice string) (Capabilities, error) {
 	return found, nil
 }
 
-// settings are groups of keys, as in proxy.yaml.
-type settings map[string]map[string]any
-
-func (s settings) set(key string, value any) {
-	group, name, _ := strings.Cut(key, ".")
-	if s[group] == nil {
-		s[group] = map[string]any{}
-	}
-	s[group][name] = value
-}
-
 // drainTime is shutdown_timeout of the nodes, if nobody says otherwise.
 const drainTime = 3 * time.Second
 
@@ -60,103 +45,81 @@ const drainTime = 3 * time.Second
 // to a server that it cannot reach while that is still so.
 const cleanTimeout = time.Second
 
-// nodeSettings is the configuration of a node of a fleet.
-func (c *Cluster) nodeSettings(n *Node) settings {
-	o := c.opts
-	s := settings{}
-	host := o.Network.Node(n.Index)
-	for key, v := range map[string]any{
-		"proxy.listen_addr": host, "proxy.listen_port": n.Ports.TDS, "proxy.instance_id": n.Name,
-		"proxy.admin_addr": host, "proxy.health_check_port": n.Ports.Health, "proxy.metrics_port": n.Ports.Metrics,
+// launcher returns a launcher with a node's name and addresses.
+func (n *Node) launcher() *Launcher {
+	o := n.cluster.opts
+	return NewLauncher(o.Sluice, o.Dir, n.Name, o.Network.Node(n.Index), n.Ports)
+}
+
+// configure adds the settings of a node of the fleet.
+func (c *Cluster) configure(l *Launcher, n *Node) {
+	o, s := c.opts, l.Settings
+	s.Add(Settings{
 		"proxy.queue_timeout": o.QueueTimeout.String(), "proxy.idle_timeout": "20s", "proxy.health_check_interval": "1s",
 		"tls.mode": "off", "backend_tls.mode": "off", "log.level": o.LogLevel, "log.format": "text",
 
 		"redis.heartbeat_interval": o.Heartbeat.String(),
 		"redis.dial_timeout":       "500ms", "redis.read_timeout": "500ms", "redis.write_timeout": "500ms",
 
-		"gossip.bind_addr": host, "gossip.bind_port": n.Ports.Gossip, "gossip.advertise_addr": host,
-		"gossip.peer_port": n.Ports.Peer, "gossip.cluster_name": o.Name, "gossip.preset": "local",
+		"gossip.cluster_name": o.Name, "gossip.preset": "local",
 
 		"limits.hold_time": o.Hold.String(), "limits.loan_time": o.Loan.String(), "limits.state_dir": n.dir,
 
 		"pool.server_keep_alive": o.serverKeepAlive().String(), "pool.clean_timeout": cleanTimeout.String(),
-	} {
-		s.set(key, v)
-	}
-	for key, v := range c.Store.settings(n) {
-		s.set(key, v)
-	}
+	})
+	s.Add(c.Store.settings(n))
 	var join []string
 	for _, other := range c.Nodes {
 		if other != n {
 			join = append(join, other.Addr(other.Ports.Gossip))
 		}
 	}
-	s.set("gossip.join", join)
+	l.Gossip(join...)
 	var witnesses []string
 	for i := 1; i <= o.Witnesses; i++ {
 		witnesses = append(witnesses, NodeName(i))
 	}
-	s.set("limits.witnesses", witnesses)
+	s["limits.witnesses"] = witnesses
 	for _, kv := range o.Set {
 		key, value, _ := strings.Cut(kv, "=")
-		s.set(key, value)
+		s[key] = value
 	}
-	for group, keys := range s {
-		for name := range keys {
-			if !o.Knows[group+"."+name] {
-				delete(keys, name)
-			}
-		}
-	}
-	s.set("gossip.secret_key", gossipKey) // a secret, which has no flag
+	maps.DeleteFunc(s, func(key string, _ any) bool { return !o.Knows[key] })
+	s["gossip.secret_key"] = gossipKey // a secret, which has no flag
 	if o.AdminToken != "" {
-		s.set("admin.token", o.AdminToken)
+		s["admin.token"] = o.AdminToken
 	}
-	return s
+	s["shutdown_timeout"] = cmp.Or(o.DrainTime, drainTime).String()
+	if o.ShutdownDelay > 0 {
+		s["shutdown_delay"] = o.ShutdownDelay.String()
+	}
 }
 
 // writeConfig writes the two files of a node.
 func (c *Cluster) writeConfig(n *Node) error {
-	proxy := map[string]any{"shutdown_timeout": cmp.Or(c.opts.DrainTime, drainTime).String()}
-	if c.opts.ShutdownDelay > 0 {
-		proxy["shutdown_delay"] = c.opts.ShutdownDelay.String()
-	}
-	for group, keys := range c.nodeSettings(n) {
-		proxy[group] = keys
-	}
-	var list []map[string]any
+	l := n.launcher()
+	c.configure(l, n)
 	for i, b := range c.buckets {
-		bucket := map[string]any{
+		bucket := Settings{
 			"id": BucketName(i), "host": b.Host, "port": b.Port, "database": b.Database, "max_connections": c.opts.Limit,
 		}
 		if len(c.Pairs) > 0 && c.dns == nil {
 			bucket["failover_hosts"] = []string{c.Pairs[i].Servers[1].Addr().String()}
 		}
-		list = append(list, bucket)
+		l.Buckets = append(l.Buckets, bucket)
 	}
 	for i, h := range c.opts.Homes {
-		bucket := map[string]any{"id": HomeName(i), "host": h.Host, "port": h.Port, "max_connections": c.opts.Limit}
+		bucket := Settings{"id": HomeName(i), "host": h.Host, "port": h.Port, "max_connections": c.opts.Limit}
 		if i == n.home {
 			bucket["database"] = h.Database
 		}
-		list = append(list, bucket)
+		l.Buckets = append(l.Buckets, bucket)
 	}
-	for path, v := range map[string]any{n.proxyFile(): proxy, n.bucketsFile(): map[string]any{"buckets": list}} {
-		text, err := yaml.Marshal(v)
-		if err != nil {
-			return err
-		}
-		// The node may be reading its files.
-		if err := errors.Join(os.WriteFile(path+".new", text, 0o600), os.Rename(path+".new", path)); err != nil {
-			return err
-		}
-	}
-	return nil
+	return l.write()
 }
 
-func (n *Node) proxyFile() string   { return filepath.Join(n.dir, "proxy.yaml") }
-func (n *Node) bucketsFile() string { return filepath.Join(n.dir, "buckets.yaml") }
+func (n *Node) proxyFile() string   { return n.launcher().proxyFile() }
+func (n *Node) bucketsFile() string { return n.launcher().bucketsFile() }
 
 // CheckConfig lets the program read a node's files and returns its warnings.
 func (c *Cluster) CheckConfig(n *Node) ([]string, error) {

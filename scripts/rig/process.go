@@ -2,6 +2,7 @@ package rig
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -92,6 +93,17 @@ func (p *Process) Running() bool {
 	default:
 		return true
 	}
+}
+
+// AwaitReady polls until the process is ready, exits, or runs out of time.
+func (p *Process) AwaitReady(ctx context.Context, within time.Duration, ready func() bool) error {
+	if Eventually(ctx, within, func() bool { return !p.Running() || ready() }) && p.Running() {
+		return nil
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return fmt.Errorf("%s did not become ready; its log ends with:\n%s", p.name, p.Tail())
 }
 
 // Signal sends a signal; one that ends the process is asked for with end.

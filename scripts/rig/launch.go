@@ -1,0 +1,162 @@
+package rig
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// Settings are configuration values by key. A key with a dot, such as "proxy.pooling", is in a group.
+type Settings map[string]any
+
+// Add sets several keys.
+func (s Settings) Add(more Settings) { maps.Copy(s, more) }
+
+// grouped returns the settings in the structure of the configuration file.
+func (s Settings) grouped() map[string]any {
+	file := map[string]any{}
+	for key, value := range s {
+		name, member, inGroup := strings.Cut(key, ".")
+		if !inGroup {
+			file[key] = value
+			continue
+		}
+		group, ok := file[name].(map[string]any)
+		if !ok {
+			group = map[string]any{}
+			file[name] = group
+		}
+		group[member] = value
+	}
+	return file
+}
+
+// A Launcher configures and starts one node. Its log is Dir/Name.log, and its
+// configuration is in the directory Dir/Name.
+type Launcher struct {
+	Binary, Dir, Name string
+	Host              string
+	Ports             NodePorts
+	Settings          Settings
+	Buckets           []Settings
+	Prefix            []string // the command that runs the binary, if any
+	Flags             []string
+}
+
+// NewLauncher returns a launcher whose settings are only the node's name and addresses.
+func NewLauncher(binary, dir, name, host string, ports NodePorts) *Launcher {
+	return &Launcher{Binary: binary, Dir: dir, Name: name, Host: host, Ports: ports, Settings: Settings{
+		"proxy.instance_id": name, "proxy.listen_addr": host, "proxy.listen_port": ports.TDS,
+		"proxy.admin_addr": host, "proxy.health_check_port": ports.Health, "proxy.metrics_port": ports.Metrics,
+	}}
+}
+
+// Launcher returns a launcher for a node on free ports of 127.0.0.1.
+func (p *PortPicker) Launcher(binary, dir, name string) (*Launcher, error) {
+	ports, err := p.node()
+	if err != nil {
+		return nil, err
+	}
+	return NewLauncher(binary, dir, name, "127.0.0.1", ports), nil
+}
+
+// Addr returns the address of one of the node's ports.
+func (l *Launcher) Addr(port int) string { return net.JoinHostPort(l.Host, strconv.Itoa(port)) }
+
+// Gossip makes the node join others at their gossip addresses.
+func (l *Launcher) Gossip(join ...string) {
+	l.Settings.Add(Settings{
+		"gossip.bind_addr": l.Host, "gossip.advertise_addr": l.Host, "gossip.bind_port": l.Ports.Gossip,
+		"gossip.peer_port": l.Ports.Peer, "gossip.join": join,
+	})
+}
+
+// JoinFleet makes the node a member of the fleet of first, which may be the node itself
+// and must be started first, because it creates the ledger.
+func (l *Launcher) JoinFleet(redis string, first *Launcher) {
+	l.Gossip(first.Addr(first.Ports.Gossip))
+	l.Settings.Add(Settings{"redis.addr": redis, "limits.state_dir": l.Dir, "limits.bootstrap": l == first})
+}
+
+func (l *Launcher) proxyFile() string   { return filepath.Join(l.Dir, l.Name, "proxy.yaml") }
+func (l *Launcher) bucketsFile() string { return filepath.Join(l.Dir, l.Name, "buckets.yaml") }
+
+// write replaces each configuration file atomically, because the node may be reading it.
+func (l *Launcher) write() error {
+	if err := os.MkdirAll(filepath.Dir(l.proxyFile()), 0o700); err != nil {
+		return err
+	}
+	var buckets []map[string]any
+	for _, b := range l.Buckets {
+		buckets = append(buckets, b.grouped())
+	}
+	for path, v := range map[string]any{l.proxyFile(): l.Settings.grouped(), l.bucketsFile(): map[string]any{"buckets": buckets}} {
+		text, err := yaml.Marshal(v)
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(os.WriteFile(path+".new", text, 0o600), os.Rename(path+".new", path)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// start runs the node with the files as they are.
+func (l *Launcher) start() (*Process, error) {
+	serve := []string{l.Binary, "serve", "--config", l.proxyFile(), "--buckets", l.bucketsFile()}
+	return StartProcess(l.Name, filepath.Join(l.Dir, l.Name+".log"), slices.Concat(l.Prefix, serve, l.Flags))
+}
+
+// launchWithin is generous, because a node that exits is noticed immediately.
+const launchWithin = 2 * time.Minute
+
+// Launch writes the configuration, starts the node and waits until it is ready.
+// After an error, the node is not running.
+func (l *Launcher) Launch(ctx context.Context) (*Process, error) {
+	if err := l.write(); err != nil {
+		return nil, err
+	}
+	p, err := l.start()
+	if err != nil {
+		return nil, err
+	}
+	if err := p.AwaitReady(ctx, launchWithin, func() bool {
+		_, err := l.Get(ctx, l.Ports.Health, "/health/ready")
+		return err == nil
+	}); err != nil {
+		return nil, errors.Join(err, p.End(syscall.SIGTERM, nodeStopWithin))
+	}
+	return p, nil
+}
+
+// Get returns a page of the node's health or metrics port. Any status but 200 is an error.
+func (l *Launcher) Get(ctx context.Context, port int, path string) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+l.Addr(port)+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	resp, err := client.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("%s: %s: %s", l.Name, path, resp.Status)
+	}
+	return io.ReadAll(resp.Body)
+}
