@@ -165,8 +165,9 @@ external: ## run the leak oracle and the driver suites against the server in SLU
 mission: ## serve 2,500 tenants on 50 connections and write docs/results/mission.md; ONLY=all-realistic rewrites that part
 	$(GO) run ./scripts/mission --document docs/results/mission.md$(if $(ONLY), --only $(ONLY))
 
-bench: ## compare with a direct connection and with HAProxy, a local grant with a call to Redis, and count those calls
+bench: ## compare with a direct connection, HAProxy and PgBouncer, a local grant with a call to Redis, and count those calls
 	scripts/bench/run.sh
+	scripts/bench/run.sh peer
 	scripts/bench/run.sh trips
 	scripts/bench/run.sh roundtrip
 	scripts/bench/run.sh storm

@@ -81,7 +81,7 @@ func run(ctx context.Context, args []string) error {
 func commands() map[string]func(ctx context.Context, args []string) error {
 	return map[string]func(ctx context.Context, args []string) error{
 		"echo": runEcho, "relay": runRelay, "clients": runClients,
-		"many": runMany, "storm": runStorm, "roundtrip": runRoundTrip, "walk": runWalk, "trips": runTrips,
+		"many": runMany, "storm": runStorm, "roundtrip": runRoundTrip, "walk": runWalk, "trips": runTrips, "peer": runPeer,
 	}
 }
 

@@ -27,9 +27,9 @@ const (
 	classIdle   = "idle clients that ask once"
 )
 
-func measureMany(takes time.Duration) string {
-	return fmt.Sprintf("requests that take %v", takes)
-}
+const measureManyPrefix = "requests that take "
+
+func measureMany(takes time.Duration) string { return measureManyPrefix + takes.String() }
 
 const (
 	measureManyMemory = "memory of the nodes, each idle plain client"
@@ -284,6 +284,11 @@ func (c *manyNodes) measure(ctx context.Context, r *report, takes time.Duration)
 	}
 	m := measureMany(takes)
 	for i, name := range sets {
+		backends := s.backends
+		if name == targetHAProxy {
+			backends = s.active
+		}
+		r.add(m, name, "backends", "", float64(backends))
 		r.add(m, name, "rate", "1/s", rates[i]...)
 		if i > 0 {
 			r.add(m, name, "of direct", "", pairwise(rates[i], rates[0], ratio)...)

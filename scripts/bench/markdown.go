@@ -4,29 +4,39 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 )
 
-// markdown writes the report as a part of a document: what was run, and a table
-// for each measure.
-func (r *report) markdown(w io.Writer, command string) {
-	fmt.Fprintf(w, "\n`%s`, %s. %s, %d cores, %s, %s; backend: %s; %s. Medians of the blocks, quartiles in brackets.\n",
-		command, r.Time.Format("2006-01-02"), r.Machine.CPU, r.Machine.Cores, r.Machine.OS, r.Machine.Go, r.Backend, r.Took)
-	for name, why := range r.Skipped {
-		fmt.Fprintf(w, "\nWithout %s: %s.\n", name, why)
+// markdown writes the report as a part of a document: its tables, and what was run.
+// A part that is not one of docs/results/pooling.md gets every figure.
+func (r *report) markdown(w io.Writer, part, command string) {
+	tables := r.pageTables(part)
+	for _, p := range tables {
+		if t := r.fill(p); len(t.rows) > 0 {
+			fmt.Fprintf(w, "\n**%s**\n", p.question)
+			t.markdown(w, p.corner)
+		}
 	}
-	for _, measure := range distinct(r.Figures, func(f figure) string { return f.Measure }) {
-		r.markdownTable(w, measure)
+	if tables == nil {
+		for _, measure := range r.measures() {
+			r.tableOf(measure).markdown(w, measure)
+		}
+	}
+	fmt.Fprintf(w, "\n`%s`, %s. %s, %d cores, %s, %s; server: %s; %s.\n",
+		command, r.Time.Format("2006-01-02"), r.Machine.CPU, r.Machine.Cores, r.Machine.OS, r.Machine.Go, r.Backend, r.Took)
+	for _, name := range slices.Sorted(maps.Keys(r.Skipped)) {
+		fmt.Fprintf(w, "\nWithout %s: %s.\n", name, r.Skipped[name])
 	}
 	for _, warning := range r.Warnings {
 		fmt.Fprintf(w, "\nWarning: %s.\n", warning)
 	}
 }
 
-func (r *report) markdownTable(w io.Writer, measure string) {
-	t := r.tableOf(measure)
-	fmt.Fprintf(w, "\n| %s |", measure)
+func (t table) markdown(w io.Writer, corner string) {
+	fmt.Fprintf(w, "\n| %s |", corner)
 	for _, n := range t.columns {
 		fmt.Fprintf(w, " %s |", n)
 	}
@@ -50,7 +60,7 @@ func (r *report) saveMarkdown(path, name, command string) error {
 		return err
 	}
 	var part bytes.Buffer
-	r.markdown(&part, command)
+	r.markdown(&part, name, command)
 	doc, err = replacePart(doc, name, part.Bytes())
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # Measures transaction pooling, all of it, and writes docs/results/pooling.md;
-# see README.md. Takes twelve minutes, and wants a machine that does nothing else.
+# see README.md. Takes fifteen minutes, and wants a machine that does nothing else.
 #
 #   pooling.sh [--short]
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 doc=docs/results/pooling.md
-for part in roundtrip trips walk storm many; do
+for part in peer roundtrip trips walk storm many; do
   scripts/bench/run.sh "$part" --document "$doc" "$@"
 done
 scripts/bench/run.sh storm --document "$doc" --part storm-echo --backend echo "$@"

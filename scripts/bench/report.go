@@ -115,7 +115,7 @@ func (r *report) print(w io.Writer) {
 	for name, why := range r.Skipped {
 		fmt.Fprintf(w, "without %s: %s\n", name, why)
 	}
-	for _, measure := range distinct(r.Figures, func(f figure) string { return f.Measure }) {
+	for _, measure := range r.measures() {
 		r.table(w, measure)
 	}
 	for _, warning := range r.Warnings {

@@ -13,6 +13,7 @@ const (
 	measureStormPins = "in all of these"
 
 	stormTexts = 20 // different statements
+	stormUses  = 10 // executions of a statement in a row
 )
 
 // Ways to run statements.
@@ -44,7 +45,7 @@ func runStorm(ctx context.Context, args []string) error {
 	o.baselineFlag(fs)
 	fs.IntVar(&s.clients, "clients", 200, "clients of the node")
 	fs.IntVar(&s.backends, "backends", 10, "max_connections of the bucket, and direct connections")
-	fs.IntVar(&s.uses, "uses", 10, "how often a statement is run before its handle is dropped")
+	fs.IntVar(&s.uses, "uses", stormUses, "how often a statement is run before its handle is dropped")
 	cpu := fs.String("profile", "", "file for a processor profile of the node")
 	way := fs.String("profile-way", wayPrepExec, "what is run meanwhile")
 	return o.run(ctx, fs, args, func(ctx context.Context) (*report, error) {

@@ -24,14 +24,15 @@ type target struct {
 
 // lab is everything a run needs, processes included.
 type lab struct {
-	opts    options
-	dir     string // of configurations and logs
-	running []*process
-	ports   *rig.PortPicker
-	fast    string // address of the backend without a login delay
-	slow    string
-	targets []target
-	skipped map[string]string // targets that are missing, and why
+	opts      options
+	dir       string   // of configurations and logs
+	otherDirs []string // that are removed with dir
+	running   []*process
+	ports     *rig.PortPicker
+	fast      string // address of the backend without a login delay
+	slow      string
+	targets   []target
+	skipped   map[string]string // targets that are missing, and why
 }
 
 // Databases that the node routes by: the first to the backend without a login
@@ -98,7 +99,9 @@ func (l *lab) close() {
 		l.running[i].stop()
 	}
 	l.running = nil
-	_ = os.RemoveAll(l.dir)
+	for _, dir := range append(l.otherDirs, l.dir) {
+		_ = os.RemoveAll(dir)
+	}
 }
 
 // start runs a child that ends with the lab.
@@ -146,31 +149,43 @@ func (l *lab) startBackend(ctx context.Context, name, delay string) (string, err
 // startHAProxy adds HAProxy in TCP mode, or notes why it is left out. threads is a line of
 // its configuration; without it HAProxy takes as many as it likes.
 func (l *lab) startHAProxy(ctx context.Context, name, threads string, direct target) error {
-	path, err := exec.LookPath("haproxy")
-	if err != nil {
+	if _, err := exec.LookPath("haproxy"); err != nil {
 		l.skipped["haproxy"] = err.Error()
 		return nil
 	}
-	ports, err := l.freePorts(2)
+	p, addresses, err := l.runHAProxy(ctx, name, threads, l.fast, l.slow)
 	if err != nil {
 		return err
 	}
 	t := direct
-	t.name, t.address, t.slow = name, local(ports[0]), local(ports[1])
-	file, err := l.write(name+".cfg", fmt.Sprintf(haproxyConfig, threads, t.address, l.fast, t.slow, l.slow))
-	if err != nil {
-		return err
-	}
-	p, err := l.start(ctx, name, path, "-db", "-f", file)
-	if err != nil {
-		return err
-	}
+	t.name, t.address, t.slow = name, addresses[0], addresses[1]
 	if err := p.waitReady(ctx, t.address, t.login); err != nil {
 		return err
 	}
 	t.pid = p.PID()
 	l.targets = append(l.targets, t)
 	return nil
+}
+
+// runHAProxy starts HAProxy, and returns its address for each server.
+func (l *lab) runHAProxy(ctx context.Context, name, threads string, servers ...string) (p *process, addresses []string, err error) {
+	ports, err := l.freePorts(len(servers))
+	if err != nil {
+		return nil, nil, err
+	}
+	config := fmt.Sprintf(haproxyConfig, threads)
+	for i, server := range servers {
+		addresses = append(addresses, local(ports[i]))
+		config += fmt.Sprintf("listen server%d\n  bind %s\n  server backend %s\n", i, addresses[i], server)
+	}
+	file, err := l.write(name+".cfg", config)
+	if err != nil {
+		return nil, nil, err
+	}
+	if p, err = l.start(ctx, name, "haproxy", "-db", "-f", file); err != nil {
+		return nil, nil, err
+	}
+	return p, addresses, nil
 }
 
 // startRelay adds the bare relay.
@@ -201,10 +216,4 @@ defaults
   timeout connect 5s
   timeout client 10m
   timeout server 10m
-listen fast
-  bind %s
-  server backend %s
-listen slow
-  bind %s
-  server backend %s
 `

@@ -72,6 +72,9 @@ const (
 	columnWaited  = "waited for"
 	columnExtra   = "extra per checkout"
 	columnLatency = "p50, of haproxy"
+
+	columnSaved       = "saved: answered locally"
+	columnUnexplained = "not in its metrics"
 )
 
 // A block that exceeds these bounds measures the machine instead of the link.
@@ -149,8 +152,8 @@ func (res tripsResult) addOwnTrips(r *report, t targetResult) {
 	add := func(name string, count float64) {
 		r.add(measureOwnTrips, res.row(t), name, "", 100*ratio(count, res.requests()))
 	}
-	add("saved: answered locally", res.requests()-c.forwarded)
-	add("not in its metrics", c.unexplained())
+	add(columnSaved, res.requests()-c.forwarded)
+	add(columnUnexplained, c.unexplained())
 	for _, k := range slices.SortedFunc(maps.Keys(c.own), func(a, b ownTrip) int { return cmp.Compare(a.label(), b.label()) }) {
 		if c.own[k] > 0 {
 			add(k.label(), c.own[k])

@@ -26,7 +26,7 @@ type Process struct {
 
 // StartProcess runs a command whose output is appended to a file.
 func StartProcess(name, log string, argv []string) (*Process, error) {
-	return start(name, log, argv, nil, nil)
+	return start(name, log, argv, func(*exec.Cmd) {})
 }
 
 // StartTalking is StartProcess for a command that reads in and prints out. Only what it
@@ -42,14 +42,14 @@ func StartTalking(name, log string, argv []string) (p *Process, in io.WriteClose
 		return nil, nil, nil, errors.Join(err, in.Close())
 	}
 	defer stdout.Close()
-	if p, err = start(name, log, argv, stdin, stdout); err != nil {
+	if p, err = start(name, log, argv, func(cmd *exec.Cmd) { cmd.Stdin, cmd.Stdout = stdin, stdout }); err != nil {
 		return nil, nil, nil, errors.Join(err, in.Close(), out.Close())
 	}
 	return p, in, out, nil
 }
 
-// start runs a command; without stdout its output goes to the log as well.
-func start(name, log string, argv []string, stdin, stdout *os.File) (*Process, error) {
+// start runs a command whose output goes to the log, unless adjust redirects it.
+func start(name, log string, argv []string, adjust func(*exec.Cmd)) (*Process, error) {
 	out, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil, err
@@ -58,12 +58,10 @@ func start(name, log string, argv []string, stdin, stdout *os.File) (*Process, e
 	fmt.Fprintf(out, "---- %s started at %s\n", name, time.Now().Format("15:04:05.000"))
 	p := &Process{name: name, cmd: exec.Command(argv[0], argv[1:]...), log: log, done: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = out, out
-	if stdout != nil {
-		p.cmd.Stdin, p.cmd.Stdout = stdin, stdout
-	}
 	p.cmd.Env = environment()
 	// A group of its own keeps Ctrl-C for us, who end children in order.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	adjust(p.cmd)
 	if err := p.cmd.Start(); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
@@ -93,6 +91,12 @@ func (p *Process) Running() bool {
 	default:
 		return true
 	}
+}
+
+// Wait waits for the process to exit, and returns an error unless it succeeded.
+func (p *Process) Wait() error {
+	<-p.done
+	return p.err
 }
 
 // AwaitReady polls until the process is ready, exits, or runs out of time.
