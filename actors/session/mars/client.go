@@ -5,7 +5,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Client is the session of the client, as far as its connection needs it.
+// Client is what a [Conn] needs from the client's session.
 type Client interface {
 	// Go runs f in a goroutine that the session waits for.
 	Go(f func())
@@ -13,31 +13,31 @@ type Client interface {
 	Ended() bool
 	// Disconnect closes the client's socket. The goroutine that reads it ends the session.
 	Disconnect()
-	// Flushed is called when all has been sent that the client is ready for.
+	// Flushed is called after everything that the client's windows allow has been sent.
 	Flushed()
 
-	// Version is that of the client's tokens.
+	// Version returns the TDS version of the client.
 	Version() tds.Version
-	// Message returns body in the packets of a response.
+	// Message splits body into response packets.
 	Message(body []byte) []byte
-	// Refusal is the answer to a request for which there is no room beside results that
-	// the client does not read.
+	// Refusal returns the error response for a request that is refused because the
+	// client's unread results or queued requests exceed their memory limit.
 	Refusal(tds.PacketType) []byte
-	// StopWaiting refuses the request under way for the same reason, if it waits for a
-	// connection.
+	// StopWaiting refuses the main lane's request with the same error, if that request is
+	// waiting for a server connection.
 	StopWaiting()
 
-	// Branch returns what can serve a request beside the one under way, on a lane of its
-	// own; nil if the request has to wait for its turn.
+	// Branch returns a service that can run request concurrently on lane l, or nil if the
+	// request must wait for its turn.
 	Branch(l *Lane, request []byte) Branch
 }
 
-// Branch can serve a request beside the client's others.
+// Branch serves one request concurrently with the client's other requests.
 type Branch interface {
-	// Acquire asks for a connection to the server; nil: there is none at once.
+	// Acquire returns a server connection, or nil if none is available immediately.
 	Acquire() *bucket.Lease
-	// Serve serves the lane until the response is over.
+	// Serve serves the lane until the response is complete.
 	Serve()
-	// Drop ends the branch, which has served nothing. The lease may be nil.
+	// Drop ends a branch that has served nothing. The lease may be nil.
 	Drop(*bucket.Lease)
 }

@@ -1,12 +1,16 @@
-// Package mars makes one connection of the many streams that a client with MARS has.
-// Behind the login its requests come in several streams, each in frames of package smp.
-// To the service they are one: its lane gives it one request after the other, and each
-// stream its own responses. So such a client is pooled like any other, all its streams
-// have one transaction and one set of settings, and its server needs no MARS.
+// Package mars presents the streams of a MARS client as one plain connection. After
+// login, the client sends requests on several streams, in frames of package smp. The
+// main lane (the client's "own" lane) passes them to the service one at a time, and
+// routes each response to its stream. A MARS client is therefore pooled like any other:
+// its streams share one transaction and one set of settings, and the server connection
+// does not use MARS.
 //
-// A request that would have to wait for another, and can leave nothing behind, is
-// served beside it, on a lane and by a connection of its own. For others the rest of a
-// response that the client is still reading is kept in memory, as far as there is room.
+// A request that would have to wait, and that leaves no session state, runs
+// concurrently on a branch: a separate lane with a separate server connection. To let
+// other requests proceed, the unread rest of a response is buffered, up to a memory
+// limit.
+//
+// In exported names, "beside" means "on a branch".
 package mars
 
 import (
@@ -22,65 +26,67 @@ import (
 
 // Conn is the connection of a client with MARS.
 type Conn struct {
-	own    Lane // of the client's service
+	own    Lane // the main lane
 	client Client
 	memory *Memory
-	frames packets.Conn // reads the client
-	head   smp.Header   // of the frame that has begun; without a flag none has
+	frames packets.Conn // reads from the client
+	head   smp.Header   // header of a partly read frame; Flag is 0 between frames
 
-	sending sync.Mutex // held while a frame is made and written
+	sending sync.Mutex // held while a frame is built and written
 
-	mu        sync.Mutex
-	changed   sync.Cond
-	framed    bool   // frames have begun, behind the login
-	receiving bool   // somebody reads frames
-	awake     bool   // the one that does is to go on though it was asked to stop
-	paused    bool   // it has stopped, for the client to be parked
-	contended bool   // streams have waited for each other since the client was parked
-	ran       bool   // a request has run beside the client's own lane
-	wrote     bool   // and changed rows
-	last      uint16 // of the last one that did
-	lost      Lost   // of the goroutine that serves the client's own lane
-	flushing  bool   // a goroutine sends what can be sent
-	admits    bool   // requests may run beside the one under way
-	asked     int8   // connections for those, with those that were granted
-	state     smp.State
-	streams   []*stream // those that are open, or have packets left
-	waiting   []*stream // for their turn, the first is next
-	besides   []*Lane   // that serve a stream beside the client's own lane
-	control   []smp.Header
-	held      int   // bytes of responses that are kept
-	err       error // the client cannot be read any more
+	mu           sync.Mutex
+	changed      sync.Cond
+	framed       bool   // login is over, and the client sends SMP frames
+	receiving    bool   // a goroutine is reading frames; there is at most one
+	awake        bool   // parking was canceled, so the reader ignores one expired deadline
+	paused       bool   // the reader has stopped so that the client can be parked
+	contended    bool   // a stream has waited for another since the client was last parked
+	ran          bool   // a branch has completed a response since the last RanBeside
+	wrote        bool   // one of those branches was allowed to change rows
+	rowCount     uint16 // the row count that a branch recorded last
+	lost         Lost   // used only by the goroutine that serves the main lane
+	flushing     bool   // a goroutine is running sendAll
+	admits       bool   // queued requests may run on branches
+	branchLeases int8   // leases requested or held for branches; at most maxBranches
+	state        smp.State
+	streams      []*stream // streams that are open or have packets left
+	waiting      []*stream // streams that wait for their turn, in FIFO order
+	branches     []*Lane   // branches that have started and not yet called Leave
+	control      []smp.Header
+	held         int   // bytes of buffered responses; also counted in memory
+	err          error // once set, the client can no longer be read
 }
 
-// stream is a session of the protocol.
+// stream is an SMP session.
 type stream struct {
 	id   uint16
-	in   [][]byte // packets that wait to be read; their number is bounded by the window
-	out  [][]byte // packets that wait for the client
-	lane *Lane    // that serves it now
-	gone bool     // the client has ended it
-	// refused: the request that the client is sending will get an error.
-	refused bool
-	typ     tds.PacketType // of the request that was refused
-	trial   trial          // of a request that waits
-	reads   bool           // the waiting request is known to change nothing
-	pressed bool           // it is tried though it changes rows, or was
-	since   time.Time      // when it came, with trial
+	in   [][]byte // request packets not yet read; the window limits their number
+	out  [][]byte // response packets not yet sent
+	lane *Lane    // the lane that serves the stream, or nil
+	gone bool     // the client has closed the stream
+	// refused means that the request being received is discarded, and gets an error when
+	// it is complete.
+	refused       bool
+	typ           tds.PacketType // packet type of the refused request
+	trial         trial          // state of the attempt to run the queued request on a branch
+	reads         bool           // the queued request is known to be read-only
+	triedAsWriter bool           // tryAsWriter has been called for the queued request
+	since         time.Time      // when the request was queued
 }
 
 const (
 	// maxStreams is how many streams a client may have open.
 	maxStreams = 512
-	// maxControl is how many frames without data may wait for a client to read on.
+	// maxControl limits the control frames (ACK and FIN) queued for a client that does
+	// not read.
 	maxControl = 16 * maxStreams
-	// maxRequested is how many bytes of requests may wait for their turn. Others than
-	// those that come by the hundred and are large at that never get there.
+	// maxRequested limits the total bytes of a client's queued requests. Only hundreds of
+	// large requests at once reach it.
 	maxRequested = 4 << 20
 )
 
-// New prepares the connection of a client that was promised MARS for what follows its
-// login, and returns the client's own lane.
+// New wraps the connection of a client that has negotiated MARS, and returns its main
+// lane.
 func New(conn net.Conn, c Client, memory *Memory) *Lane {
 	m := &Conn{client: c, memory: memory, state: smp.State{MaxSessions: maxStreams}}
 	m.changed.L = &m.mu
@@ -89,8 +95,9 @@ func New(conn net.Conn, c Client, memory *Memory) *Lane {
 	return &m.own
 }
 
-// of returns a stream that is open. The following are called with mu held.
-func (m *Conn) of(id uint16) *stream {
+// streamByID returns the stream with that ID, creating it if necessary. It and the next
+// three methods require mu.
+func (m *Conn) streamByID(id uint16) *stream {
 	for _, s := range m.streams {
 		if s.id == id {
 			return s
@@ -105,13 +112,12 @@ func (m *Conn) forget(s *stream) {
 	m.streams = slices.DeleteFunc(m.streams, func(o *stream) bool { return o == s })
 }
 
-// quiet reports whether the client has all that it is to get, and nothing of it waits.
-func (m *Conn) quiet() bool {
-	return len(m.waiting) == 0 && m.held == 0 && len(m.besides) == 0
+// idle reports whether there is no queued request, buffered response or branch.
+func (m *Conn) idle() bool {
+	return len(m.waiting) == 0 && m.held == 0 && len(m.branches) == 0
 }
 
-// listen has the client's frames read by a goroutine of their own from now on, until the
-// client is to be parked.
+// listen starts a dedicated goroutine that reads frames until the client is parked.
 func (m *Conn) listen() {
 	if m.framed && m.err == nil && !m.receiving {
 		m.receiving, m.awake, m.paused = true, false, false
@@ -119,28 +125,28 @@ func (m *Conn) listen() {
 	}
 }
 
-// Busy reports whether the client waits for a response, or has one to read, beside
-// the one that it is being sent. nil is for a client without MARS.
+// Busy reports whether the client has a queued request, a buffered response or a
+// running branch. A nil Lane stands for a client without MARS.
 func (l *Lane) Busy() bool {
 	if l == nil {
 		return false
 	}
 	l.mars.mu.Lock()
 	defer l.mars.mu.Unlock()
-	return !l.mars.quiet()
+	return !l.mars.idle()
 }
 
-// Besides is how many requests run beside the client's own lane.
+// Besides returns the number of running branches.
 func (l *Lane) Besides() int {
 	if l == nil {
 		return 0
 	}
 	l.mars.mu.Lock()
 	defer l.mars.mu.Unlock()
-	return len(l.mars.besides)
+	return len(l.mars.branches)
 }
 
-// StayAwake is called when a client goes on that was to be parked.
+// StayAwake cancels an attempt to park the client.
 func (l *Lane) StayAwake() {
 	if l == nil {
 		return
@@ -150,8 +156,8 @@ func (l *Lane) StayAwake() {
 	l.mars.paused, l.mars.awake = false, l.mars.receiving
 }
 
-// Rest reports whether the client can be parked, and lets go of what it needs only
-// while it is not. Nobody reads it then.
+// Rest reports whether the client can be parked, and if so frees the state that only an
+// active client needs. After true, no goroutine is reading the client.
 func (l *Lane) Rest() bool {
 	if l == nil {
 		return true
@@ -159,10 +165,10 @@ func (l *Lane) Rest() bool {
 	m := l.mars
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !m.quiet() || m.receiving || m.flushing || len(m.control) > 0 || l.stream != nil || m.head.Flag != 0 || len(m.frames.Buffered()) > 0 ||
+	if !m.idle() || m.receiving || m.flushing || len(m.control) > 0 || l.stream != nil || m.head.Flag != 0 || len(m.frames.Buffered()) > 0 ||
 		slices.ContainsFunc(m.streams, func(s *stream) bool { return s.refused }) {
 		return false
 	}
-	m.streams, m.waiting, m.besides, m.control, m.contended = nil, nil, nil, nil, false
+	m.streams, m.waiting, m.branches, m.control, m.contended = nil, nil, nil, nil, false
 	return true
 }

@@ -13,7 +13,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// client is the session of a client whose requests nobody serves.
+// client is a session that serves no requests.
 type client struct {
 	conn    net.Conn
 	refused int
@@ -36,7 +36,7 @@ func (c *client) Refusal(tds.PacketType) []byte {
 	return tds.Done{Status: tds.DoneError}.Append(nil, tds.V74)
 }
 
-// framing returns the connection of a client behind its login.
+// framing returns a client's connection after login.
 func framing(conn net.Conn) (*Conn, *client) {
 	c := &client{conn: conn}
 	m := New(conn, c, &Memory{Limit: 1 << 20}).mars
@@ -44,18 +44,18 @@ func framing(conn net.Conn) (*Conn, *client) {
 	return m, c
 }
 
-// What is kept for a client is freed with it, and goroutines that wait for it go on, though
-// none reads its connection when it is closed.
+// Closing a client frees its buffers and wakes the goroutines that wait for it, even if
+// none is reading its connection.
 func TestClosingAClientWithMARSFreesWhatItHolds(t *testing.T) {
 	conn, _ := tdstest.Pair(t)
 	m, _ := framing(conn)
 	m.mu.Lock()
-	m.hold(1000)
+	m.reserve(1000)
 	m.receiving = true // as after a panic
 	m.mu.Unlock()
-	beside, done := &Lane{Conn: conn, mars: m, beside: true, stream: &stream{}}, make(chan error)
+	branch, done := &Lane{Conn: conn, mars: m, branch: true, stream: &stream{}}, make(chan error)
 	go func() {
-		_, err := beside.Read(make([]byte, 1))
+		_, err := branch.Read(make([]byte, 1))
 		done <- err
 	}()
 	_ = m.own.Close()
@@ -72,7 +72,7 @@ func TestClosingAClientWithMARSFreesWhatItHolds(t *testing.T) {
 	}
 }
 
-// A client that reads nothing cannot have the node keep frames for it without end.
+// A client that does not read cannot make the node queue unlimited control frames.
 func TestFramesWithoutDataAreBounded(t *testing.T) {
 	conn, other := tdstest.Pair(t)
 	m, _ := framing(conn)
@@ -105,16 +105,16 @@ func TestRequestsThatWaitAreBounded(t *testing.T) {
 	m.own.stream = new(stream) // which has its turn, and keeps it
 	packet := make([]byte, tds.MaxPacketSize)
 	packet[0] = byte(tds.PacketSQLBatch)
-	last := bytes.Clone(packet)
-	last[1] = byte(tds.StatusEOM)
+	rowCount := bytes.Clone(packet)
+	rowCount[1] = byte(tds.StatusEOM)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for id := range uint16(maxStreams) {
-		for _, b := range [][]byte{packet, packet, packet, last} {
-			m.arrived(m.of(id+1), b)
+		for _, b := range [][]byte{packet, packet, packet, rowCount} {
+			m.arrived(m.streamByID(id+1), b)
 		}
 	}
-	if got := m.requested(); got > maxRequested || got < maxRequested/2 {
+	if got := m.queuedBytes(); got > maxRequested || got < maxRequested/2 {
 		t.Errorf("%d bytes wait", got)
 	}
 	if c.refused+len(m.waiting) != maxStreams {
@@ -122,13 +122,13 @@ func TestRequestsThatWaitAreBounded(t *testing.T) {
 	}
 }
 
-// panicking is a connection that fails as code does.
+// panicking is a connection that panics.
 type panicking struct{ net.Conn }
 
 func (panicking) Read([]byte) (int, error)  { panic("read") }
 func (panicking) Write([]byte) (int, error) { panic("write") }
 
-// A panic ends the session it happens in: it leaves locks as their holders expect them.
+// A panic ends only its own session, and leaves locks as their holders expect them.
 func TestPanicsInFramesAreContained(t *testing.T) {
 	conn, _ := tdstest.Pair(t)
 	m, _ := framing(panicking{conn})

@@ -13,11 +13,11 @@ import (
 	"sluice.internal/sluice.git/tds/smp"
 )
 
-// hear waits for something to come for a lane. While the client does one thing after the
-// other, the goroutine that waits for its next request reads its frames; a goroutine of
-// their own does once streams wait for each other. It is called with mu held.
-func (m *Conn) hear(l *Lane) {
-	if l.beside || !m.quiet() {
+// awaitInput waits for a frame or another change of state. While the client sends one
+// request at a time, the caller reads the frame itself. Once streams wait for each
+// other, a dedicated goroutine reads. mu must be held.
+func (m *Conn) awaitInput(l *Lane) {
+	if l.branch || !m.idle() {
 		m.listen()
 	}
 	if m.receiving || m.err != nil {
@@ -25,21 +25,21 @@ func (m *Conn) hear(l *Lane) {
 		return
 	}
 	m.receiving, m.awake = true, false
-	err := m.readApart()
+	err := m.readUnlocked()
 	if m.receiving = false; err != nil {
-		m.silent(err)
+		m.readFailed(err)
 	}
 	m.changed.Broadcast()
 }
 
-// readApart is readFrame for callers that hold mu, which is free meanwhile.
-func (m *Conn) readApart() error {
+// readUnlocked calls readFrame with mu released. mu must be held.
+func (m *Conn) readUnlocked() error {
 	m.mu.Unlock()
-	defer m.mu.Lock() // also after a panic: the caller releases it then
+	defer m.mu.Lock() // also after a panic, because the caller's deferred call unlocks it
 	return m.readFrame()
 }
 
-// receive reads frames until there are no more, or the client is to be parked.
+// receive reads frames until a read fails or the client is about to be parked.
 func (m *Conn) receive() {
 	for {
 		err := m.readFrame()
@@ -49,7 +49,7 @@ func (m *Conn) receive() {
 		m.mu.Lock()
 		again := m.awake && errors.Is(err, os.ErrDeadlineExceeded)
 		if m.receiving, m.awake = again, false; !again {
-			m.silent(err)
+			m.readFailed(err)
 		}
 		m.changed.Broadcast()
 		m.mu.Unlock()
@@ -59,9 +59,9 @@ func (m *Conn) receive() {
 	}
 }
 
-// silent notes that nothing more comes, or not until the client was parked. It is called
-// with mu held.
-func (m *Conn) silent(err error) {
+// readFailed records a read error. An expired deadline only pauses reading, for
+// parking; any other error is final. mu must be held.
+func (m *Conn) readFailed(err error) {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		m.paused = true
 		return
@@ -71,9 +71,9 @@ func (m *Conn) silent(err error) {
 	m.held = 0
 }
 
-// readFrame reads a frame and takes it. What has come of one when the client is to be
-// parked stays for the next call. It never writes: client and node would wait for each
-// other.
+// readFrame reads and dispatches one frame. If parking interrupts it, the partial frame
+// is kept for the next call. It never writes, because that could deadlock with a client
+// that is also writing.
 func (m *Conn) readFrame() error {
 	if m.head.Flag == 0 {
 		if err := m.buffer(smp.HeaderSize); err != nil {
@@ -87,7 +87,7 @@ func (m *Conn) readFrame() error {
 			}
 			m.mu.Unlock()
 		}
-		if err != nil { // first: a client that breaks the rules is not to have memory here
+		if err != nil { // checked first, so that an invalid frame allocates no memory
 			return err
 		}
 		m.head = h
@@ -132,59 +132,60 @@ func (m *Conn) take(h smp.Header, packet []byte) {
 	defer m.mu.Unlock()
 	switch h.Flag {
 	case smp.Data:
-		m.arrived(m.of(h.Session), packet)
+		m.arrived(m.streamByID(h.Session), packet)
 	case smp.Fin:
-		m.finished(m.of(h.Session))
+		m.finished(m.streamByID(h.Session))
 	}
 	m.flush() // the window may have opened
 	m.changed.Broadcast()
 }
 
-// The following are called with mu held.
+// The methods below require mu.
 
-// arrived takes a packet of the client.
+// arrived handles a packet from the client.
 func (m *Conn) arrived(s *stream, packet []byte) {
 	eom := tds.Status(packet[1])&tds.StatusEOM != 0
 	switch {
 	case s.lane != nil:
 		s.in = append(s.in, packet)
 	case tds.PacketType(packet[0]) == tds.PacketAttention:
-		m.took(s, packet)
-		m.withdraw(s)
+		m.consumed(s, packet)
+		m.cancelQueued(s)
 	case s.refused:
-		if m.took(s, packet); eom {
-			m.tellRefused(s)
+		if m.consumed(s, packet); eom {
+			m.sendRefusal(s)
 		}
 	default:
 		if s.in = append(s.in, packet); !slices.Contains(m.waiting, s) {
 			m.wait(s)
-			m.hurry()
+			m.limitBulkWait()
 		}
-		if m.requested() > maxRequested {
-			m.turnAway(s)
+		if m.queuedBytes() > maxRequested {
+			m.reject(s)
 		} else if eom {
 			m.try(s)
 		}
 	}
 }
 
-// wait has a stream wait for its turn.
+// wait appends a stream to the queue.
 func (m *Conn) wait(s *stream) {
 	m.waiting = append(m.waiting, s)
 	m.contended = m.contended || m.own.stream != nil
-	s.trial, s.reads, s.pressed, s.since = trialNone, false, false, time.Now()
+	s.trial, s.reads, s.triedAsWriter, s.since = trialNone, false, false, time.Now()
 }
 
-func (m *Conn) unlist(s *stream) {
+func (m *Conn) dequeue(s *stream) {
 	m.waiting = slices.DeleteFunc(m.waiting, func(w *stream) bool { return w == s })
 }
 
-// rowsWithin is how long a stream that has announced rows keeps others waiting
-// without sending any. Drivers send none if their source fails at once.
+// rowsWithin is how long a stream may block others between INSERT BULK and its first
+// rows. Drivers send no rows if their data source fails immediately.
 const rowsWithin = 5 * time.Second
 
-// hurry sees to it that a waiting request gets its turn though the rows never come.
-func (m *Conn) hurry() {
+// limitBulkWait ends the main lane's turn after rowsWithin if it still waits for the
+// rows of an INSERT BULK.
+func (m *Conn) limitBulkWait() {
 	l := &m.own
 	s := l.stream
 	if s == nil || !l.turn.rows {
@@ -200,9 +201,9 @@ func (m *Conn) hurry() {
 	})
 }
 
-// took notes that a packet of a stream needs no room any more. The answer to a whole
-// message tells the client as well.
-func (m *Conn) took(s *stream, packet []byte) {
+// consumed advances the stream's receive window by one packet. The last packet of a
+// message needs no ACK, because the response carries the new window.
+func (m *Conn) consumed(s *stream, packet []byte) {
 	if tds.Status(packet[1])&tds.StatusEOM != 0 {
 		m.state.Took(s.id, smp.Server)
 		return
@@ -213,49 +214,48 @@ func (m *Conn) took(s *stream, packet []byte) {
 	}
 }
 
-// withdraw answers an attention to a stream that does not have its turn: what it
-// waits with is not run. A message that was not complete needs no answer of its own.
-func (m *Conn) withdraw(s *stream) {
+// cancelQueued acknowledges an attention on a stream that has no lane, and discards its
+// queued request. Only a complete request gets a response of its own.
+func (m *Conn) cancelQueued(s *stream) {
 	if whole := m.drop(s); whole {
-		m.say(s, tds.Done{Status: tds.DoneError, CurCmd: tds.CurCmdNone}.Append(nil, m.client.Version()))
+		m.reply(s, tds.Done{Status: tds.DoneError, CurCmd: tds.CurCmdNone}.Append(nil, m.client.Version()))
 	}
 	s.refused = false
-	m.say(s, tds.Done{Status: tds.DoneAttention, CurCmd: tds.CurCmdNone}.Append(nil, m.client.Version()))
+	m.reply(s, tds.Done{Status: tds.DoneAttention, CurCmd: tds.CurCmdNone}.Append(nil, m.client.Version()))
 }
 
-// drop forgets the request that a stream waits with. whole means that all of it
-// was there.
+// drop discards a stream's queued request, and reports whether it was complete.
 func (m *Conn) drop(s *stream) (whole bool) {
-	m.unlist(s)
+	m.dequeue(s)
 	for _, packet := range s.in {
-		m.took(s, packet)
+		m.consumed(s, packet)
 		whole = tds.Status(packet[1])&tds.StatusEOM != 0
 	}
 	s.in = nil
 	return whole
 }
 
-// refuse gives an error to those who would have to wait until the client reads on in a
-// response, for the rest of which there is no room. It returns false if there are none.
+// refuse rejects the requests that are blocked by l's unread response, which cannot be
+// buffered. It reports whether it rejected a queued request.
 func (m *Conn) refuse(l *Lane) (refused bool) {
-	if l.beside {
+	if l.branch {
 		m.refuseOwn()
 	}
 	if !l.blocksQueue() {
 		return false
 	}
 	for _, s := range slices.Clone(m.waiting) {
-		if s.trial == trialRuns || s.trial == trialAgain || s.trial == trialNone && m.press(s) { // it may yet run beside
+		if s.trial == trialRuns || s.trial == trialAgain || s.trial == trialNone && m.tryAsWriter(s) { // it may still get a branch
 			continue
 		}
 		refused = true
-		m.turnAway(s)
+		m.reject(s)
 	}
 	return refused
 }
 
-// requested is how many bytes of requests wait for their turn.
-func (m *Conn) requested() (n int) {
+// queuedBytes returns the total size of the queued requests.
+func (m *Conn) queuedBytes() (n int) {
 	for _, s := range m.waiting {
 		for _, packet := range s.in {
 			n += len(packet)
@@ -264,39 +264,40 @@ func (m *Conn) requested() (n int) {
 	return n
 }
 
-// turnAway gives an error to a stream that waits, now or when its request is whole.
-func (m *Conn) turnAway(s *stream) {
+// reject discards a queued request. The error is sent once the client has sent the
+// whole request.
+func (m *Conn) reject(s *stream) {
 	s.typ = tds.PacketType(s.in[0][0])
 	if s.refused = true; m.drop(s) {
-		m.tellRefused(s)
+		m.sendRefusal(s)
 	}
 }
 
-func (m *Conn) tellRefused(s *stream) {
+func (m *Conn) sendRefusal(s *stream) {
 	s.refused = false
-	m.say(s, m.client.Refusal(s.typ))
+	m.reply(s, m.client.Refusal(s.typ))
 }
 
-// say sends a stream a message of the node.
-func (m *Conn) say(s *stream, body []byte) {
+// reply queues a response that Sluice generates itself.
+func (m *Conn) reply(s *stream, body []byte) {
 	msg := m.client.Message(body)
 	for len(msg) > 0 {
 		h, err := tds.ParseHeader(msg)
 		if err != nil {
-			return // it was made here
+			return // unreachable: Message returns valid packets
 		}
-		m.keep(h.Length)
+		m.account(h.Length)
 		s.out = append(s.out, msg[:h.Length])
 		msg = msg[h.Length:]
 	}
 	m.flush()
 }
 
-// finished is called when the client has ended a stream. What it still runs is cancelled.
+// finished handles the client's FIN, and cancels the stream's running request.
 func (m *Conn) finished(s *stream) {
 	s.gone = true
 	for _, packet := range s.out {
-		m.keep(-len(packet))
+		m.account(-len(packet))
 	}
 	s.out = nil
 	l := s.lane
@@ -313,7 +314,7 @@ func (m *Conn) finished(s *stream) {
 	s.in = append(s.in, tds.AppendAttention(nil))
 }
 
-// endStream ends a stream that the client has ended.
+// endStream answers the client's FIN and removes the stream.
 func (m *Conn) endStream(s *stream) {
 	if fin, due := m.state.Finish(s.id, smp.Server); due {
 		m.control = append(m.control, fin)
@@ -322,23 +323,23 @@ func (m *Conn) endStream(s *stream) {
 	m.forget(s)
 }
 
-// hold makes room for n bytes of a response, if there is any.
-func (m *Conn) hold(n int) bool {
+// reserve accounts for n more buffered bytes, if the memory limit allows them.
+func (m *Conn) reserve(n int) bool {
 	ok := m.memory.has(m.held, n)
 	if ok {
-		m.keep(n)
+		m.account(n)
 	}
 	return ok
 }
 
-func (m *Conn) keep(n int) {
+func (m *Conn) account(n int) {
 	if m.err == nil {
 		m.held += n
 		m.memory.held.Add(int64(n))
 	}
 }
 
-// flush has all sent that can be sent.
+// flush starts sendAll if a frame can be sent and sendAll is not running.
 func (m *Conn) flush() {
 	if _, ready := m.sendable(); ready && !m.flushing && m.err == nil {
 		m.flushing = true

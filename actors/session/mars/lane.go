@@ -14,37 +14,37 @@ import (
 	"sluice.internal/sluice.git/tds/smp"
 )
 
-// Lane is the connection that a service of the client has instead of its socket: it
-// reads the requests of the one whose turn it is, and writes responses to it. The
-// client's own lane gives each stream its turn that waits for it, and carries the
-// login before; others serve one stream, and end when it is answered.
+// Lane is the net.Conn that a service uses in place of the client's socket. It reads
+// the requests of the stream whose turn it is, and writes responses to that stream. The
+// main lane carries the login, and then serves queued streams in order. A branch serves
+// one stream, and ends after the response.
 type Lane struct {
-	net.Conn // the client's, as the handshake has left it
+	net.Conn // the client's connection after the handshake
 	mars     *Conn
-	beside   bool          // it is not the client's own
-	writes   bool          // beside: the request may change rows
-	lease    *bucket.Lease // beside: what the first request is to be served with
+	branch   bool          // false for the main lane
+	writes   bool          // branch only: the request may change rows
+	lease    *bucket.Lease // branch only: its server connection, until AtHand takes it
 
-	writing sync.Mutex // held while a part of a response is passed on
+	writing sync.Mutex // held for the duration of a Write
 
 	// Guarded by the Conn's mu.
-	stream   *stream // whose turn it is
+	stream   *stream // the stream whose turn it is, or nil
 	turn     turn
-	answered bool      // something was written in this turn
-	closed   bool      // with beside
+	answered bool      // part of a response has been written in this turn
+	closed   bool      // branch only: Close has been called
 	since    time.Time // when the turn began
-	part     []byte    // of a packet that is being read
-	until    time.Time // writers wait no longer
+	part     []byte    // unread rest of the current packet
+	until    time.Time // write deadline; zero means none
 }
 
-// Client is whose lane it is.
+// Client returns the client that the lane belongs to.
 func (l *Lane) Client() Client { return l.mars.client }
 
-// Writes reports whether the request beside the client's own lane may change rows.
+// Writes reports whether l is a branch whose request may change rows.
 func (l *Lane) Writes() bool { return l.writes }
 
-// AnswerBy bounds how long writes wait for a client that does not read; the zero
-// time takes it back.
+// AnswerBy sets a deadline for writes that wait for the client to read. The zero time
+// removes it.
 func (l *Lane) AnswerBy(t time.Time) {
 	if l == nil {
 		return
@@ -55,7 +55,7 @@ func (l *Lane) AnswerBy(t time.Time) {
 	l.mars.changed.Broadcast()
 }
 
-// Read returns what there is of the login, and then of the request whose turn it is.
+// Read returns bytes of the login, and after that of the current turn's request.
 func (l *Lane) Read(b []byte) (int, error) {
 	m := l.mars
 	m.mu.Lock()
@@ -67,14 +67,14 @@ func (l *Lane) Read(b []byte) (int, error) {
 			}
 			continue
 		}
-		if l.stream == nil && !l.beside && len(m.waiting) > 0 && !m.writesBeside() {
+		if l.stream == nil && !l.branch && len(m.waiting) > 0 && !m.branchWriting() {
 			m.begin(l, m.waiting[0])
 		}
 		switch s := l.stream; {
 		case s != nil && len(s.in) > 0 && !l.served(s.in[0]):
 			l.part = s.in[0]
 			s.in = slices.Delete(s.in, 0, 1)
-			m.took(s, l.part)
+			m.consumed(s, l.part)
 			l.turn.read(l.part)
 			if m.contended || !m.receiving && len(m.frames.Buffered()) > 0 {
 				m.listen()
@@ -84,13 +84,13 @@ func (l *Lane) Read(b []byte) (int, error) {
 			return 0, m.err
 		case l.closed:
 			return 0, net.ErrClosed
-		case l.beside && s == nil:
+		case l.branch && s == nil:
 			return 0, io.EOF
-		case m.paused && !l.beside:
+		case m.paused && !l.branch:
 			m.paused = false
 			return 0, os.ErrDeadlineExceeded
 		default:
-			m.hear(l)
+			m.awaitInput(l)
 		}
 	}
 	n := copy(b, l.part)
@@ -98,15 +98,15 @@ func (l *Lane) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// served reports whether a lane beside the client's own is about to end, so that the
-// packet, of the next request, has to wait for its turn like others.
+// served reports whether l is a branch that has finished its request, so that packet
+// starts a new request, which must be queued like any other.
 func (l *Lane) served(packet []byte) bool {
-	return l.beside && l.answered && l.turn.over() && tds.PacketType(packet[0]) != tds.PacketAttention
+	return l.branch && l.answered && l.turn.over() && tds.PacketType(packet[0]) != tds.PacketAttention
 }
 
-// readLogin makes the next packet of the login a part to be read, or notes that
-// frames begin, which no packet looks like. It is called with mu held, and lets go of
-// it while it waits.
+// readLogin stores the next login packet in the main lane's part, or detects the first
+// SMP frame, whose first byte is not a TDS packet type. mu must be held, and is
+// released while reading.
 func (m *Conn) readLogin() (err error) {
 	m.mu.Unlock()
 	defer m.mu.Lock()
@@ -124,7 +124,7 @@ func (m *Conn) readLogin() (err error) {
 		m.frames.Take(h.Length)
 		return nil
 	}
-	if m.client.Ended() { // which also makes what the login has ended in known here
+	if m.client.Ended() { // this call also makes the login's outcome visible to this goroutine
 		return net.ErrClosed
 	}
 	m.mu.Lock()
@@ -133,19 +133,18 @@ func (m *Conn) readLogin() (err error) {
 	return nil
 }
 
-// begin gives a stream that waits its turn on a lane. It is called with mu held.
+// begin starts a queued stream's turn on l. mu must be held.
 func (m *Conn) begin(l *Lane, s *stream) {
-	m.unlist(s)
+	m.dequeue(s)
 	l.stream, l.turn, l.answered, l.since = s, turn{}, false, time.Now()
 	s.lane, s.trial = l, trialNone
-	m.admits = m.admits && l.beside // until the service has analyzed the new request
-	if len(m.besides) > 0 {
-		m.changed.Broadcast() // a response that is held back may have to make way
+	m.admits = m.admits && l.branch // off until the service has analyzed the new request
+	if len(m.branches) > 0 {
+		m.changed.Broadcast() // a branch's unread response may now block this request
 	}
 }
 
-// passTurn lets the next stream have its turn if this one's is over. It is called with
-// mu held.
+// passTurn frees the lane if its turn is over. mu must be held.
 func (m *Conn) passTurn(l *Lane) {
 	s := l.stream
 	if s == nil || !l.turn.over() {
@@ -164,8 +163,7 @@ func (m *Conn) passTurn(l *Lane) {
 	m.changed.Broadcast()
 }
 
-// Write passes on whole packets, of the login or of the response to the request
-// whose turn it is.
+// Write sends whole packets of the login response or of the current turn's response.
 func (l *Lane) Write(b []byte) (n int, err error) {
 	l.mars.mu.Lock()
 	framed := l.mars.framed
@@ -191,8 +189,8 @@ func (l *Lane) Write(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// pass sends a packet of a response as soon as the client lets it. If others would
-// have to wait for that, it is kept instead.
+// pass sends a response packet as soon as the stream's window allows. If waiting for
+// the window would block other requests, it buffers the packet instead.
 func (l *Lane) pass(packet []byte) error {
 	m := l.mars
 	m.mu.Lock()
@@ -200,16 +198,16 @@ func (l *Lane) pass(packet []byte) error {
 	s := l.stream
 	if s != nil {
 		l.answered = true
-		l.turn.wrote(packet, m.client.Version()) // now: with its last packet the client may send more
+		l.turn.wrote(packet, m.client.Version()) // before sending: the last packet lets the client send more
 		if tds.Status(packet[1])&tds.StatusEOM != 0 {
-			m.ran, m.wrote = m.ran || l.beside, m.wrote || l.writes
+			m.ran, m.wrote = m.ran || l.branch, m.wrote || l.writes
 		}
 	}
 	for sent := false; !sent; {
 		if m.err != nil {
 			return m.err
 		}
-		if s == nil || s.gone { // nobody waits for it
+		if s == nil || s.gone { // the client no longer wants the response
 			break
 		}
 		if len(s.out) == 0 && m.state.Sendable(s.id, smp.Server) {
@@ -219,16 +217,16 @@ func (l *Lane) pass(packet []byte) error {
 			}
 			continue
 		}
-		m.listen() // the client has to open the window
-		wanted, again := m.wanted(l, time.Now())
+		m.listen() // to receive the window update
+		blocking, again := m.blocksOthers(l, time.Now())
 		switch {
-		case wanted && m.hold(len(packet)):
+		case blocking && m.reserve(len(packet)):
 			s.out = append(s.out, bytes.Clone(packet))
 			m.flush()
 			sent = true
-		case wanted && m.refuse(l):
+		case blocking && m.refuse(l):
 		default:
-			if wanted { // and there is no room: others may give up
+			if blocking { // the buffer is full; poll, because other clients may free memory
 				again = keepAfter
 			}
 			if err := l.await(again); err != nil {
@@ -242,9 +240,8 @@ func (l *Lane) pass(packet []byte) error {
 	return nil
 }
 
-// await waits for a change, or for so long; 0: there is no such time. It is called
-// with mu held.
-func (l *Lane) await(most time.Duration) error {
+// await waits for a change of state, or for timeout if that is not 0. mu must be held.
+func (l *Lane) await(timeout time.Duration) error {
 	m := l.mars
 	if l.closed {
 		return net.ErrClosed
@@ -254,15 +251,15 @@ func (l *Lane) await(most time.Duration) error {
 		if left <= 0 {
 			return os.ErrDeadlineExceeded
 		}
-		if most == 0 || left < most {
-			most = left
+		if timeout == 0 || left < timeout {
+			timeout = left
 		}
 	}
-	if most == 0 {
+	if timeout == 0 {
 		m.changed.Wait()
 		return nil
 	}
-	wake := time.AfterFunc(most, func() {
+	wake := time.AfterFunc(timeout, func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.changed.Broadcast()
@@ -272,18 +269,18 @@ func (l *Lane) await(most time.Duration) error {
 	return nil
 }
 
-// keepAfter is how long a request of the client waits for its answer before the rest
-// of another one's, which the client does not read, is kept in memory: that has a
-// connection which it may need, or locks.
+// keepAfter is how long a request waits for its response before the unread response of
+// another lane is buffered. That lane may hold a connection or locks that the request
+// needs.
 const keepAfter = 100 * time.Millisecond
 
-// wanted reports whether others of the client's requests have to wait because of a
-// response that it does not read. If they do not yet, again is when to ask again; 0:
-// when something has changed.
-func (m *Conn) wanted(l *Lane, now time.Time) (wanted bool, again time.Duration) {
+// blocksOthers reports whether l's unread response blocks other requests of the client.
+// If it does not yet, again is the time until the next check, or 0 to wait for a change
+// of state.
+func (m *Conn) blocksOthers(l *Lane, now time.Time) (blocking bool, again time.Duration) {
 	since := func(t time.Time) {
 		left := max(keepAfter-now.Sub(t), 0)
-		if wanted = wanted || left == 0; again == 0 || left < again {
+		if blocking = blocking || left == 0; again == 0 || left < again {
 			again = left
 		}
 	}
@@ -298,10 +295,10 @@ func (m *Conn) wanted(l *Lane, now time.Time) (wanted bool, again time.Duration)
 	if o := &m.own; o != l && o.stream != nil && !o.answered {
 		since(o.since)
 	}
-	for _, o := range m.besides {
+	for _, o := range m.branches {
 		if o != l && o.stream != nil && !o.answered {
 			since(o.since)
 		}
 	}
-	return wanted, again
+	return blocking, again
 }

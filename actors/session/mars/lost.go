@@ -1,28 +1,28 @@
 package mars
 
-// Lost is what requests beside others have left on connections that the client will
-// not have again. A later request that asks for it would get a wrong answer that looks
-// right. It is nil for clients without MARS.
+// Lost records session state that branches left on server connections that the client
+// will not get again. A later request that reads such state would get a plausible but
+// wrong answer. A nil *Lost stands for a client without MARS.
 type Lost struct {
-	Identity bool // rows were changed, and none by the client's own requests since
-	Count    bool // the last request was such a one, and nobody knows how many rows
+	Identity bool // a branch changed rows, and no request on the main lane has since
+	Count    bool // the last request changed rows on a branch, and its row count is unknown
 }
 
-// Add notes that requests have run beside others.
+// Add records which values were lost on branches.
 func (l *Lost) Add(identity, count bool) {
 	if l != nil {
 		l.Identity, l.Count = l.Identity || identity, count
 	}
 }
 
-// Ended notes the end of another request, with wrote of one that may have changed rows.
+// Ended records the end of a request. wrote means that it may have changed rows.
 func (l *Lost) Ended(wrote bool) {
 	if l != nil {
 		l.Identity, l.Count = l.Identity && !wrote, false
 	}
 }
 
-// Reset is for a client that goes to its next user.
+// Reset clears the record when the client's session is reset for its next user.
 func (l *Lost) Reset() {
 	if l != nil {
 		*l = Lost{}

@@ -2,9 +2,9 @@ package mars
 
 import "sync/atomic"
 
-// Memory is what all clients of a node together may leave unread of their results.
+// Memory is the node-wide budget for buffering results that clients have not read.
 type Memory struct {
-	Limit int // in bytes; 0: no client is promised MARS
+	Limit int // in bytes; 0 disables MARS
 	held  atomic.Int64
 }
 

@@ -7,8 +7,8 @@ import (
 	"sluice.internal/sluice.git/tds/smp"
 )
 
-// sendNow sends a packet unless the window has closed. It is called with mu held, and lets
-// go of it meanwhile.
+// sendNow sends a packet unless the window has closed or other packets are queued
+// before it. mu must be held, and is released while writing.
 func (m *Conn) sendNow(s *stream, packet []byte) (sent bool, err error) {
 	m.mu.Unlock()
 	defer m.mu.Lock()
@@ -27,10 +27,10 @@ func (m *Conn) sendNow(s *stream, packet []byte) (sent bool, err error) {
 	return true, m.write(h, packet)
 }
 
-// frameBuffers are where they are made: a client that waits owns no room for one.
+// frameBuffers is shared, so that an idle client holds no frame buffer.
 var frameBuffers = sync.Pool{New: func() any { return new([smp.MaxFrame]byte) }}
 
-// write sends a frame. It is called with sending held.
+// write sends a frame. m.sending must be held.
 func (m *Conn) write(h smp.Header, packet []byte) error {
 	b := frameBuffers.Get().(*[smp.MaxFrame]byte)
 	defer frameBuffers.Put(b)
@@ -38,8 +38,8 @@ func (m *Conn) write(h smp.Header, packet []byte) error {
 	return err
 }
 
-// sendable returns a stream with a packet that the client is ready for; nil
-// if a frame without data is to be sent first. It is called with mu held.
+// sendable returns a stream with a queued packet and an open window, or nil and true if
+// a control frame must be sent first. mu must be held.
 func (m *Conn) sendable() (s *stream, ready bool) {
 	if len(m.control) > 0 {
 		return nil, true
@@ -61,7 +61,8 @@ func (m *Conn) sendAll() {
 	m.client.Flushed()
 }
 
-// sendNext is called without mu.
+// sendNext sends one queued frame, and returns false if there is none to send. mu must
+// not be held.
 func (m *Conn) sendNext() bool {
 	m.sending.Lock()
 	defer m.sending.Unlock()
@@ -81,7 +82,7 @@ func (m *Conn) sendNext() bool {
 	} else {
 		packet = s.out[0]
 		s.out = slices.Delete(s.out, 0, 1)
-		m.keep(-len(packet))
+		m.account(-len(packet))
 		h, err = m.state.Send(s.id, smp.Server, len(packet))
 		m.changed.Broadcast()
 	}

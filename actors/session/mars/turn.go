@@ -8,19 +8,19 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// turn follows the requests of one stream and their responses, to know when the
-// next stream may have its turn.
+// turn tracks the requests and responses of one stream, to detect when its lane can
+// serve the next stream.
 type turn struct {
 	owed    packets.Unanswered
-	tail    [tds.MaxDone]byte // of the answer so far
+	tail    [tds.MaxDone]byte // the last ntail bytes of the response so far
 	ntail   uint8
-	reading bool // in the middle of a message of the client
-	// rows: the request was an INSERT BULK. Its rows come in the next message, and
-	// the server must see nothing in between.
+	reading bool // a client message has been read only in part
+	// rows means that the request was an INSERT BULK. Its rows follow in the next
+	// message, and the server must receive nothing in between.
 	rows bool
 }
 
-// read takes note of a packet of the client that is about to be passed on.
+// read records a client packet that is about to be forwarded.
 func (t *turn) read(packet []byte) {
 	typ, eom := tds.PacketType(packet[0]), tds.Status(packet[1])&tds.StatusEOM != 0
 	switch {
@@ -37,7 +37,7 @@ func (t *turn) read(packet []byte) {
 	t.reading = !eom
 }
 
-// wrote takes note of a packet of a response.
+// wrote records a response packet.
 func (t *turn) wrote(packet []byte, v tds.Version) {
 	t.ntail = uint8(packets.KeepLast(t.tail[:], int(t.ntail), packet[tds.HeaderSize:]))
 	if tds.Status(packet[1])&tds.StatusEOM == 0 {
@@ -49,11 +49,11 @@ func (t *turn) wrote(packet []byte, v tds.Version) {
 	t.ntail = 0
 }
 
-// over means that the stream can do without the server.
+// over reports whether the stream no longer needs the server connection.
 func (t *turn) over() bool { return t.owed.None() && !t.reading && !t.rows }
 
-// oneRequest makes the headers of a request say that it is the only one of its
-// connection (MS-TDS 2.2.5.3.2), as it is to the server.
+// oneRequest sets OutstandingRequestCount to 1 in a request's transaction descriptor
+// header (MS-TDS 2.2.5.3.2), because the server sees one request at a time.
 func oneRequest(typ tds.PacketType, payload []byte) {
 	const transaction = 2
 	if typ == tds.PacketBulkLoad || len(payload) < 4 {

@@ -1,0 +1,308 @@
+package mars
+
+import (
+	"net"
+	"slices"
+	"time"
+
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/tds"
+)
+
+// A branch is an extra lane that runs a queued request concurrently with the main
+// lane's request. A request gets a branch only if it leaves no session state and a
+// server connection is available immediately. It must not queue for a connection: many
+// clients could each hold one, with a response that they read only after this request
+// is answered, and so deadlock.
+//
+// In exported names, "beside" means "on a branch".
+
+// trial is the state of the attempt to run a queued request on a branch.
+type trial uint8
+
+const (
+	trialNone  trial = iota // no attempt is in progress; the request waits for its turn
+	trialRuns               // the first attempt is in progress
+	trialAgain              // no connection was available; a retry follows
+	trialLong               // like trialAgain, but for longer than tryLong
+)
+
+// The pause between attempts doubles from tryFirst to tryLast. After tryLong, a request
+// that is blocked by an unread response may be refused.
+const (
+	tryFirst = 5 * time.Millisecond
+	tryLast  = 500 * time.Millisecond
+	tryLong  = time.Second
+)
+
+// Admit sets whether queued requests may run on branches during the current request.
+func (l *Lane) Admit(may bool) {
+	if l == nil || l.branch {
+		return
+	}
+	m := l.mars
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.admits = may; may {
+		for _, s := range m.waiting {
+			m.try(s)
+		}
+	}
+}
+
+// Admits reports whether queued requests may run on branches.
+func (l *Lane) Admits() bool {
+	l.mars.mu.Lock()
+	defer l.mars.mu.Unlock()
+	return l.mars.admits
+}
+
+// try starts an attempt to run a complete queued request on a branch. mu must be held.
+func (m *Conn) try(s *stream) {
+	if !m.admits || s.trial != trialNone || m.own.stream == nil || m.own.turn.over() || !m.complete(s) {
+		return
+	}
+	s.trial = trialRuns
+	request, first, writes := slices.Concat(s.in...), &s.in[0][0], s.triedAsWriter
+	m.client.Go(func() { m.tryBranch(s, first, request, writes) })
+}
+
+// tryAsWriter makes a last attempt for a request that would otherwise be refused, this
+// time allowing it to change rows. Session state that it leaves, such as an identity
+// value, is lost to the client's next request. It returns false if no attempt was
+// started. mu must be held.
+func (m *Conn) tryAsWriter(s *stream) bool {
+	if s.triedAsWriter {
+		return false
+	}
+	s.triedAsWriter = true
+	m.try(s)
+	return s.trial == trialRuns
+}
+
+// RanBeside reports whether a branch has completed a response since the last call, and
+// whether any such branch was allowed to change rows.
+func (l *Lane) RanBeside() (ran, wrote bool) {
+	if l == nil || l.branch {
+		return false, false
+	}
+	m := l.mars
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	ran, wrote = m.ran, m.wrote
+	m.ran, m.wrote = false, false
+	return ran, wrote
+}
+
+// Counted records the row count of a branch's request. It ignores the main lane.
+func (l *Lane) Counted(n uint16) {
+	if !l.IsBeside() {
+		return
+	}
+	l.mars.mu.Lock()
+	defer l.mars.mu.Unlock()
+	l.mars.rowCount = n
+}
+
+// LastBeside returns the row count that a branch recorded last.
+func (l *Lane) LastBeside() uint16 {
+	l.mars.mu.Lock()
+	defer l.mars.mu.Unlock()
+	return l.mars.rowCount
+}
+
+// Lost returns the record of session state lost on branches, or nil if l is not the
+// main lane.
+func (l *Lane) Lost() *Lost {
+	if l == nil || l.branch {
+		return nil
+	}
+	return &l.mars.lost
+}
+
+// complete reports whether s has a complete request and no lane.
+func (m *Conn) complete(s *stream) bool {
+	n := len(s.in)
+	return n > 0 && s.lane == nil && tds.PacketType(s.in[0][0]).IsRequest() && tds.Status(s.in[n-1][1])&tds.StatusEOM != 0
+}
+
+// waits reports whether s is still queued with the same request, which is identified by
+// the address of its first byte. mu must be held.
+func (m *Conn) waits(s *stream, first *byte) bool {
+	return m.err == nil && slices.Contains(m.waiting, s) && len(s.in) > 0 && &s.in[0][0] == first
+}
+
+// tryBranch serves a request on a branch if it is eligible. It retries until it gets a
+// connection, the request leaves the queue or branches are no longer admitted.
+func (m *Conn) tryBranch(s *stream, first *byte, request []byte, writes bool) {
+	l := &Lane{Conn: m.own.Conn, mars: m, branch: true, writes: writes}
+	b := m.client.Branch(l, request)
+	if b == nil {
+		m.tried(s, first, trialNone)
+		return
+	}
+	m.mu.Lock()
+	if m.waits(s, first) {
+		s.reads = !writes
+	}
+	m.mu.Unlock()
+	is := trialAgain
+	begun, pause := time.Now(), tryFirst
+	for {
+		if lease := m.acquire(s, b); lease != nil {
+			m.serveBranch(l, s, first, b, lease)
+			return
+		}
+		if time.Since(begun) > tryLong {
+			is = trialLong
+		}
+		if !m.tried(s, first, is) {
+			break
+		}
+		<-time.After(pause)
+		pause = min(2*pause, tryLast)
+	}
+	m.tried(s, first, trialNone)
+	b.Drop(nil)
+}
+
+// maxBranches limits the concurrent branches of one client. Each takes a server
+// connection, whereas SQL Server's own MARS would need only one in total.
+const maxBranches = 8
+
+// acquire returns a server connection for a branch, or nil if the branch may not start
+// yet or no connection is available immediately.
+func (m *Conn) acquire(s *stream, b Branch) *bucket.Lease {
+	m.mu.Lock()
+	may := m.branchLeases < maxBranches && !m.followsWrite(s)
+	if may {
+		m.branchLeases++
+	}
+	m.mu.Unlock()
+	if !may {
+		return nil
+	}
+	lease := b.Acquire()
+	if lease == nil {
+		m.mu.Lock()
+		m.branchLeases--
+		m.mu.Unlock()
+	}
+	return lease
+}
+
+// tried records the outcome of an attempt, and reports whether to retry.
+func (m *Conn) tried(s *stream, first *byte, is trial) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	waits := m.waits(s, first)
+	if waits {
+		s.trial = is
+	}
+	m.changed.Broadcast()
+	return waits && m.admits
+}
+
+// serveBranch serves a request on the leased connection. It drops the lease if the
+// request has left the queue or may no longer run concurrently.
+func (m *Conn) serveBranch(l *Lane, s *stream, first *byte, b Branch, lease *bucket.Lease) {
+	m.mu.Lock()
+	may := m.admits && m.waits(s, first) && !m.followsWrite(s)
+	if may {
+		m.begin(l, s)
+		l.lease = lease
+		m.branches = append(m.branches, l)
+	} else {
+		m.branchLeases--
+	}
+	m.mu.Unlock()
+	if !may {
+		m.tried(s, first, trialNone)
+		b.Drop(lease)
+		return
+	}
+	b.Serve()
+}
+
+// IsBeside reports whether l is a branch.
+func (l *Lane) IsBeside() bool { return l != nil && l.branch }
+
+// AtHand takes the lease with which a branch was started. It returns nil on later calls
+// and on the main lane.
+func (l *Lane) AtHand() *bucket.Lease {
+	if l == nil || !l.branch {
+		return nil
+	}
+	l.mars.mu.Lock()
+	defer l.mars.mu.Unlock()
+	lease := l.lease
+	l.lease = nil
+	return lease
+}
+
+// Leave removes a branch whose service has ended. It returns true if the client still
+// waits for a response on it, which will never arrive.
+func (l *Lane) Leave() (unanswered bool) {
+	m := l.mars
+	m.mu.Lock()
+	if at := slices.Index(m.branches, l); at >= 0 {
+		m.branches = slices.Delete(m.branches, at, at+1)
+		m.branchLeases--
+	}
+	s := l.stream
+	if s != nil {
+		l.stream, s.lane = nil, nil
+		if s.gone {
+			m.endStream(s)
+		}
+	}
+	unanswered = s != nil && !s.gone && m.err == nil
+	m.changed.Broadcast()
+	m.mu.Unlock()
+	return unanswered
+}
+
+// refuseOwn aborts the main lane's wait for a connection after tryLong. It is called
+// when a branch holds a connection with an unread response that cannot be buffered. mu
+// must be held.
+func (m *Conn) refuseOwn() {
+	o := &m.own
+	if o.stream == nil || o.answered || time.Since(o.since) < tryLong {
+		return
+	}
+	o.since = time.Now() // at most once per tryLong
+	m.client.Go(m.client.StopWaiting)
+}
+
+// Close closes the client's connection or, on a branch, only that lane.
+func (l *Lane) Close() (err error) {
+	m := l.mars
+	if !l.branch {
+		err = l.Conn.Close()
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if l.closed = l.branch; !l.closed && m.err == nil { // there may be no reader to notice the close
+		m.readFailed(net.ErrClosed)
+	}
+	m.changed.Broadcast()
+	return err
+}
+
+// SetWriteDeadline limits how long writes wait for a client that does not read.
+func (l *Lane) SetWriteDeadline(t time.Time) error {
+	if !l.branch {
+		return l.Conn.SetWriteDeadline(t)
+	}
+	l.AnswerBy(t)
+	return nil
+}
+
+// SetReadDeadline has no effect on a branch, whose request has already been received in
+// full.
+func (l *Lane) SetReadDeadline(t time.Time) error {
+	if l.branch {
+		return nil
+	}
+	return l.Conn.SetReadDeadline(t)
+}
