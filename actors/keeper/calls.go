@@ -10,25 +10,26 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// What a message between keepers holds, by its first byte.
+// The first byte of a message between keepers identifies its content.
 const (
 	tagMsg   = 'm' // a limits.Msg
-	tagCall  = 'c' // a call to the ledger, to be made for the sender
-	tagReply = 'r' // its reply
+	tagCall  = 'c' // a ledger call to relay for the sender
+	tagReply = 'r' // the reply to a relayed call
 )
 
-// maxRelays bounds the calls under way for one other process.
+// maxRelays limits the calls relayed concurrently for one peer.
 const maxRelays = 2
 
 var errFrame = errors.New("keeper: invalid peer message")
 
-// relayed is a call made by way of another process.
+// relayed is a ledger call that a peer makes on the sender's behalf.
 type relayed struct {
 	Call uint64          `json:"call"`
 	Op   json.RawMessage `json:"op"`
 }
 
-// relayedReply is its reply; Failed if there was none.
+// relayedReply is the result of a relayed call. Failed means that the ledger did not
+// reply.
 type relayedReply struct {
 	Call   uint64       `json:"call"`
 	Failed bool         `json:"failed,omitempty"`
@@ -47,14 +48,15 @@ func (k *Keeper) send(x limits.Send) {
 	k.cfg.Send(x.To, append([]byte{tagMsg}, b...))
 }
 
-// Nudge returns the message that makes a keeper synchronize buckets with the ledger now.
+// Nudge returns a sync hint: a message that makes a keeper synchronize buckets with the
+// ledger now.
 func Nudge(buckets ...string) []byte {
 	b, _ := limits.EncodeMsg(limits.Nudge{Buckets: buckets}) // strings always encode
 	return append([]byte{tagMsg}, b...)
 }
 
-// IsNudge reports whether a message is a nudge. A nudge is only a hint, so unlike other messages
-// it may be forwarded, or delivered to another process than the one it was meant for.
+// IsNudge reports whether msg is a sync hint (see [Nudge]). Unlike other messages, a
+// hint may be forwarded, or delivered to a process other than its addressee.
 func IsNudge(msg []byte) bool {
 	if len(msg) == 0 || msg[0] != tagMsg {
 		return false
@@ -111,7 +113,7 @@ func (k *Keeper) read(c *actor.Context[Msg], m Received) error {
 	return fmt.Errorf("%w: first byte is %#x", errFrame, m.Bytes[0])
 }
 
-// call makes a call to the ledger, directly or by way of another process.
+// call starts a ledger call, directly or through a peer.
 func (k *Keeper) call(x limits.CallLedger) {
 	if x.Via != "" {
 		k.callVia(x)
@@ -133,7 +135,7 @@ func (k *Keeper) ask(op limits.Op) (limits.Reply, error) {
 	return reply, err
 }
 
-// work runs f on a goroutine and sends the keeper what it returns.
+// work runs f on a goroutine and sends its result to the keeper.
 func (k *Keeper) work(f func() Msg) {
 	k.workers.Go(func() { _ = k.self.Send(k.ctx, f()) })
 }
@@ -149,7 +151,7 @@ func (k *Keeper) callVia(x limits.CallLedger) {
 		k.relays[x.Call] = true
 		k.cfg.Send(x.Via, append([]byte{tagCall}, op...))
 	}
-	k.work(func() Msg { // what comes first decides
+	k.work(func() Msg { // the timeout; the node ignores it if the reply arrives first
 		ctx, cancel := context.WithTimeout(k.ctx, k.cfg.CallTimeout)
 		defer cancel()
 		<-ctx.Done()
@@ -157,8 +159,8 @@ func (k *Keeper) callVia(x limits.CallLedger) {
 	})
 }
 
-// relay makes a call for another process. It is as safe as a repeated call of
-// its own: every call is numbered and counts from when its maker sent it.
+// relay makes a ledger call for a peer. This is as safe as a retry by the peer: every
+// call is numbered, and its renewal counts from when the peer sent it.
 func (k *Keeper) relay(from limits.Process, call uint64, op limits.Op) {
 	if k.asked[from] >= maxRelays {
 		return

@@ -14,7 +14,7 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// A node that is cut off from the ledger alone reaches it by way of another.
+// A node that cannot reach the ledger relays its calls through a peer.
 func TestLedgerIsReachedByWayOfAnother(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := testParams
@@ -111,7 +111,7 @@ func TestGarbageChangesNothing(t *testing.T) {
 	})
 }
 
-// still returns a keeper with slots that no goroutine runs, and its clock.
+// still returns a keeper that owns slots but has no running goroutine, and its clock.
 func still(t testing.TB) *Keeper {
 	t.Helper()
 	now := time.Hour
@@ -138,9 +138,8 @@ func still(t testing.TB) *Keeper {
 	return nil
 }
 
-// FuzzFrame feeds a keeper bytes from another node. Whatever comes, it must not
-// panic, and what is not understood changes nothing; nothing at all may give the
-// node more slots that are its own.
+// FuzzFrame feeds a keeper arbitrary bytes from a peer. It must not panic, an invalid
+// message must change nothing, and no message may increase the node's owned slots.
 func FuzzFrame(f *testing.F) {
 	for _, s := range garbage {
 		f.Add([]byte(s))

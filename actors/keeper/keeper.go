@@ -1,7 +1,7 @@
-// Package keeper holds the actor that keeps a node's slots: the shell around
-// [limits.Node]. It tells the governors of all buckets how many connections
-// they may have open, and talks to the ledger and to other nodes so that the
-// fleet together stays within each bucket's max_connections.
+// Package keeper implements the actor that manages a node's slots: the I/O shell around
+// [limits.Node]. It tells each bucket's governor how many connections it may have open.
+// It communicates with the ledger and with other nodes, so that the fleet stays within
+// each bucket's max_connections.
 package keeper
 
 import (
@@ -16,32 +16,33 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// Ledger is where calls to the ledger go. An error means that no answer came:
-// what was asked may still be done.
+// Ledger executes ledger operations. An error means that no reply arrived; the
+// operation may still take effect.
 type Ledger interface {
 	Do(ctx context.Context, op limits.Op) (limits.Reply, error)
 }
 
-// Config is what a keeper is made from.
+// Config holds a keeper's settings and dependencies.
 type Config struct {
 	Self   limits.Process
 	Params limits.Params
 	Ledger Ledger
-	// Send hands a message to another process. It must not block; a message
-	// that cannot be sent is lost.
+	// Send sends a message to another process. It must not block, and drops a message
+	// that it cannot send.
 	Send func(to limits.Process, msg []byte)
-	// Publish spreads how a bucket stands, at most once a second for each. It
-	// must not block. nil: nobody listens.
+	// Publish announces a bucket's status to the fleet, at most once per second per
+	// bucket. It must not block, and may be nil.
 	Publish func(bucket string, s Status)
-	// Remember is told which sessions of this process the ledger may know, and
-	// until when slots of them may be in others' hands, before anybody else
-	// can act on it. An error is logged. nil: not remembered.
+	// Remember persists the sessions of this process that the ledger may know, and the
+	// time until which their slots may be on loan. It is called before either is
+	// disclosed to another process. An error is logged and suspends lending. Remember may
+	// be nil.
 	Remember func(sessions []limits.Session, lentUntil time.Duration) error
-	// Clock goes on while the machine sleeps, and is never set.
+	// Clock is monotonic, and keeps running while the machine is suspended.
 	Clock func() time.Duration
-	// Tag returns random text, new with every call.
+	// Tag returns a new random string on each call.
 	Tag func() string
-	// CallTimeout bounds a call to the ledger.
+	// CallTimeout is the timeout of a ledger call.
 	CallTimeout time.Duration
 	Log         *slog.Logger
 }
@@ -51,26 +52,26 @@ type Keeper struct {
 	cfg      Config
 	node     *limits.Node
 	self     actor.Ref[Msg]
-	ctx      context.Context // ends with the keeper
+	ctx      context.Context // canceled when the keeper stops
 	cancel   context.CancelFunc
 	workers  *sync.WaitGroup
 	registry *Registry
 
-	timer      *actor.Timer
-	wakeAt     time.Duration
-	remembered memory
-	forgetful  bool                   // what should be remembered could not be
-	relays     map[uint64]bool        // calls under way by way of another process
-	asked      map[limits.Process]int // calls under way for others
-	quit       []actor.Reply[struct{}]
-	left       bool
-	published  map[string]Status
-	publishAt  time.Duration
-	viewAt     time.Duration
-	outage     outage
+	timer         *actor.Timer
+	wakeAt        time.Duration
+	persisted     persistedState
+	persistFailed bool                   // the last Config.Remember failed, so nothing may be lent
+	relays        map[uint64]bool        // this node's pending calls through peers, by call number
+	asked         map[limits.Process]int // number of calls being relayed for each peer
+	quit          []actor.Reply[struct{}]
+	left          bool
+	published     map[string]Status
+	publishAt     time.Duration
+	viewAt        time.Duration
+	outage        outage
 }
 
-type memory struct {
+type persistedState struct {
 	sessions  int
 	newest    limits.Session
 	lentUntil time.Duration
@@ -87,22 +88,22 @@ type (
 	}
 	// Peers are the other processes that are believed to be alive.
 	Peers struct{ Processes []limits.Process }
-	// Hint is how another process said its buckets stand.
+	// Hint is the status of each bucket as another process has published it.
 	Hint struct {
 		From   limits.Process
 		Status map[string]Status
 	}
-	// Configure tells what this node's configuration says of each bucket's
-	// max_connections, and of which buckets an operator has just changed it.
+	// Configure carries this node's configured max_connections for each bucket, and the
+	// buckets for which an operator has just changed it.
 	Configure struct {
 		Declared limits.Counts
 		Changed  []string
 	}
-	// Quit means that all governors have stopped and all connections are
-	// closed. Done is answered when the ledger knows.
+	// Quit reports that all governors have stopped and all connections are closed. Done
+	// is answered once the ledger has recorded the departure.
 	Quit struct{ Done actor.Reply[struct{}] }
-	// Connected tells whether this process has the node's ports for other nodes, as it does by
-	// default. Without them it has no peers and is no witness. Done may be nil.
+	// Connected sets whether this process owns the node's fleet ports, which is the
+	// default. Without them it has no peers and is not a witness. Done may be nil.
 	Connected struct {
 		To   bool
 		Done actor.Reply[struct{}]
@@ -111,9 +112,9 @@ type (
 	usageReady struct{}
 	answered   struct {
 		answer limits.Answer
-		relay  limits.Process // that the answer is for, if not empty
-		asked  bool           // by this process, not by way of another
-		err    error          // why there was no answer
+		relay  limits.Process // the peer for which the call was relayed; empty for our own call
+		asked  bool           // this process called the ledger itself
+		err    error          // why the ledger did not reply
 	}
 	wake struct{}
 )
@@ -131,15 +132,15 @@ func (wake) keeperMsg()       {}
 // Ref addresses a keeper.
 type Ref = actor.Ref[Msg]
 
-// mailbox is large enough that a fleet's messages of several seconds fit.
+// mailbox is large enough for several seconds of a fleet's messages.
 const mailbox = 16 << 10
 
-// Spawn starts a keeper. Workers counts the goroutines that call the ledger for it.
+// Spawn starts a keeper. workers counts the goroutines that make its ledger calls.
 func Spawn(s *actor.System, cfg Config, workers *sync.WaitGroup) (Ref, *Registry) {
 	k := newKeeper(cfg, workers)
 	sh := k.registry
 	ref := actor.Spawn(s, "keeper", func() actor.Actor[Msg] { return k }, actor.With(actor.Mailbox(mailbox)))
-	sh.setPoke(func() error { return ref.Tell(usageReady{}) })
+	sh.setNotify(func() error { return ref.Tell(usageReady{}) })
 	return ref, sh
 }
 
@@ -158,8 +159,9 @@ func (k *Keeper) Started(c *actor.Context[Msg]) {
 	k.step(c, limits.Tick{})
 }
 
-// Stopped implements actor.Stopper. A keeper that ends without having left can
-// vouch for nothing: every governor closes at once what it has.
+// Stopped implements actor.Stopper. If the keeper stops without leaving the ledger, its
+// slots are no longer renewed, so every governor must close its connections
+// immediately.
 func (k *Keeper) Stopped(reason error) {
 	k.cancel()
 	if k.left {
@@ -207,7 +209,7 @@ func (k *Keeper) Receive(c *actor.Context[Msg], m Msg) {
 func (k *Keeper) connected(c *actor.Context[Msg], m Connected) {
 	k.step(c, limits.Witnessing{On: m.To})
 	if m.To {
-		clear(k.published) // no other node has received it
+		clear(k.published) // no peer has received these statuses, so publish them again
 	} else {
 		k.step(c, limits.Peers{})
 	}
@@ -216,29 +218,29 @@ func (k *Keeper) connected(c *actor.Context[Msg], m Connected) {
 	}
 }
 
-// step gives the node an event and does what it wants.
+// step passes an event to the node and executes the resulting effects.
 func (k *Keeper) step(c *actor.Context[Msg], e limits.Event) {
 	if k.left {
 		return
 	}
 	effects := k.node.Step(k.cfg.Clock(), e)
 	k.registry.setUntil(k.node)
-	k.remember()
+	k.persist()
 	noted := false
 	for _, x := range effects {
 		noted = k.do(c, x) || noted
 	}
-	k.show(noted)
+	k.publish(noted)
 }
 
-// do carries out an effect, and reports whether an operator should see it soon.
+// do executes an effect, and reports whether the view should be refreshed immediately.
 func (k *Keeper) do(c *actor.Context[Msg], x limits.Effect) (noted bool) {
 	switch x := x.(type) {
 	case limits.Entitle:
 		k.registry.entitle(x, k.node.Until(x.Bucket))
 	case limits.Send:
-		if l, ok := x.Msg.(limits.Lend); ok && l.N > 0 && k.forgetful {
-			return false // like a message that is lost: nobody may use what a successor would not wait for
+		if l, ok := x.Msg.(limits.Lend); ok && l.N > 0 && k.persistFailed {
+			return false // drop it: a restarted process would not wait for this loan to end
 		}
 		k.send(x)
 	case limits.CallLedger:
@@ -258,23 +260,23 @@ func (k *Keeper) do(c *actor.Context[Msg], x limits.Effect) (noted bool) {
 	return false
 }
 
-// remember writes down what a guard of this process must know, before a slot
-// can be used on the strength of it.
-func (k *Keeper) remember() {
+// persist saves what this process's guard must know. It runs before the effects of a
+// step, so before any slot is used on the basis of the new state.
+func (k *Keeper) persist() {
 	if k.cfg.Remember == nil {
 		return
 	}
 	all := k.node.Sessions()
-	m := memory{len(all), all[0], k.node.LentUntil()}
-	if m == k.remembered {
+	m := persistedState{len(all), all[0], k.node.LentUntil()}
+	if m == k.persisted {
 		return
 	}
 	err := k.cfg.Remember(all, m.lentUntil)
-	if err != nil && !k.forgetful {
+	if err != nil && !k.persistFailed {
 		k.cfg.Log.Error("failed to write state file; lending of slots is suspended", "err", err)
 	}
-	if k.forgetful = err != nil; !k.forgetful {
-		k.remembered = m
+	if k.persistFailed = err != nil; !k.persistFailed {
+		k.persisted = m
 	}
 }
 
@@ -290,7 +292,7 @@ func (k *Keeper) log(x limits.Note) {
 	k.cfg.Log.Log(k.ctx, level, string(x.Kind), "what", x.Text)
 }
 
-// usage is a governor's report as the node takes it.
+// usage converts a governor's report to a node event.
 func (k *Keeper) usage(u bucket.Usage) limits.Usage {
 	var age time.Duration
 	if !u.Oldest.IsZero() {
@@ -299,7 +301,7 @@ func (k *Keeper) usage(u bucket.Usage) limits.Usage {
 	return limits.Usage{Bucket: u.Bucket, Version: u.Version, Open: u.Open, InUse: u.InUse, Waiting: u.Waiting, Age: age, Tenants: u.Tenants}
 }
 
-// arm sets the timer for when the node wants to look again.
+// arm sets the timer for the node's next Tick.
 func (k *Keeper) arm(c *actor.Context[Msg]) {
 	at := k.node.Wake()
 	if k.timer != nil {
@@ -317,8 +319,9 @@ const (
 	viewEvery    = 200 * time.Millisecond
 )
 
-// show makes the present state visible to others, not too often.
-func (k *Keeper) show(now bool) {
+// publish refreshes the registry's view and publishes changed bucket statuses. Both are
+// rate limited; now bypasses the limit for the view.
+func (k *Keeper) publish(now bool) {
 	t := k.cfg.Clock()
 	if now || t-k.viewAt >= viewEvery {
 		k.viewAt = t
@@ -340,7 +343,7 @@ func (k *Keeper) show(now bool) {
 // Inspect implements actor.Inspector.
 func (k *Keeper) Inspect() any { return k.node.View(k.cfg.Clock()) }
 
-// counters are what a keeper has done so far.
+// counters are totals since the keeper started.
 type counters struct {
 	fences, borrowed, lent, relayed atomic.Uint64
 }

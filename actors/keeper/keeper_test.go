@@ -60,7 +60,7 @@ func TestFirstSlotsCanBeUsedAtOnce(t *testing.T) {
 		n := r.spawn("a", testParams, nil)
 		synctest.Wait()
 		n.shared.mu.Lock()
-		n.shared.poked = true // the keeper takes no further step
+		n.shared.notified = true // the keeper takes no further step
 		n.shared.mu.Unlock()
 		n.shared.entitle(limits.Entitle{Bucket: "new", Version: 1, Slots: 5}, time.Duration(math.MaxInt64))
 		if !n.shared.Admit("new")() {
@@ -101,7 +101,7 @@ func TestFullMailboxGetsTheLastWordWithItsNextReport(t *testing.T) {
 func TestReportsAreCoalesced(t *testing.T) {
 	s := newRegistry(func() time.Duration { return 0 })
 	pokes, full := 0, true
-	s.setPoke(func() error {
+	s.setNotify(func() error {
 		pokes++
 		if full {
 			return actor.ErrFull

@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// Memory is the ledger of a node that is alone.
+// Memory is the in-process ledger of a standalone node.
 type Memory struct {
 	mu     sync.Mutex
 	ledger *limits.Ledger

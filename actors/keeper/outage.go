@@ -8,13 +8,14 @@ import (
 	"time"
 )
 
-// outage is why this node's calls to the ledger fail, while they do.
+// outage tracks a run of failed ledger calls.
 type outage struct {
-	cause  string          // of the last failure, "" after a call that was answered
-	logged map[string]bool // causes that the log has, of this outage
+	cause  string          // cause of the last failure; empty after a successful call
+	logged map[string]bool // causes already logged during this outage
 }
 
-// failed notes a failed call, and returns the cause if it is to be logged.
+// failed records a failed call. isNew means that this outage has not had the cause
+// before.
 func (o *outage) failed(err error, within time.Duration) (cause string, isNew bool) {
 	o.cause = causeOf(err, within)
 	if o.logged[o.cause] {
@@ -29,8 +30,8 @@ func (o *outage) failed(err error, within time.Duration) (cause string, isNew bo
 
 func (o *outage) over() { *o = outage{} }
 
-// causeOf returns why a call failed, in the same words each time: the port that
-// this side of a connection had is left out.
+// causeOf describes a failure with a text that is stable across retries: it omits the
+// connection's local address.
 func causeOf(err error, within time.Duration) string {
 	var op *net.OpError
 	switch {
@@ -42,8 +43,8 @@ func causeOf(err error, within time.Duration) string {
 	return err.Error()
 }
 
-// ledgerFailed makes the cause of a failed call visible: in the log once for
-// each outage, and in Registry.LedgerError until a call is answered.
+// ledgerFailed logs the cause of a failed call once per outage, and exposes it through
+// Registry.LedgerError until a call succeeds.
 func (k *Keeper) ledgerFailed(err error) {
 	cause, isNew := k.outage.failed(err, k.cfg.CallTimeout)
 	k.registry.ledgerError.Store(&cause)
@@ -59,8 +60,8 @@ func (k *Keeper) ledgerAnswered() {
 	}
 }
 
-// LedgerError is why this node's own calls to the ledger fail at present, ""
-// if they do not.
+// LedgerError returns why this node's direct ledger calls are failing, or "" if they
+// are not.
 func (s *Registry) LedgerError() string {
 	if cause := s.ledgerError.Load(); cause != nil {
 		return *cause

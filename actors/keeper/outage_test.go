@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// Why the ledger cannot be used stands in the log once for each outage, and can
-// be asked for as long as it lasts.
+// The cause of a ledger outage is logged once, and can be queried while the outage
+// lasts.
 func TestCauseOfAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)

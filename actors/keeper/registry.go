@@ -14,60 +14,60 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// Registry is what a keeper and others look at together: the right to dial,
-// which a governor must be able to read without asking, the governors' last
-// reports, and what is shown of the keeper. Its methods may be called by any
-// goroutine.
+// Registry is the state that a keeper shares with other goroutines: the dial deadlines,
+// which governors must read without messaging the keeper, the governors' latest
+// reports, and the keeper's view. It is safe for concurrent use.
 type Registry struct {
 	counters
-	clock func() time.Duration
-	poke  func() error
-	view  atomic.Pointer[limits.View]
-	right atomic.Int64 // end of the longest right that the node has had, own or borrowed
+	clock      func() time.Duration
+	notify     func() error
+	view       atomic.Pointer[limits.View]
+	validUntil atomic.Int64 // latest expiry so far of the right to any slot, owned or borrowed
 
 	ledgerError atomic.Pointer[string]
 
-	mu      sync.Mutex
-	buckets map[string]*entry
-	ready   map[string]bucket.Usage // reports that the keeper has not read
-	poked   bool
-	closed  bool
+	mu       sync.Mutex
+	buckets  map[string]*entry
+	ready    map[string]bucket.Usage // reports that the keeper has not read yet
+	notified bool
+	closed   bool
 }
 
-// entry is what is known of one bucket.
+// entry is the state of one bucket.
 type entry struct {
-	until      atomic.Int64 // end of the right to its slots, by the keeper's clock
+	until      atomic.Int64 // when the right to the bucket's slots expires, by the keeper's clock
 	governor   bucket.Ref
 	registered bool
-	next       []bucket.Ref   // governors that take over when it is gone, in turn
-	last       bucket.Entitle // what the governor is to be told, or was
-	unsent     bool           // its mailbox was full
+	next       []bucket.Ref   // governors that wait to take over, in FIFO order
+	last       bucket.Entitle // the latest entitlement, whether or not it was delivered
+	unsent     bool           // last was not delivered, because the governor's mailbox was full
 }
 
-// tell gives a registered governor the last word. A mailbox that is full gets it
-// with the governor's next report: it is behind with its messages, not idle.
+// tell sends the latest entitlement to the registered governor. If its mailbox is full,
+// the governor's next report triggers a retry. That report will come, because a
+// governor with a backlog is not idle.
 func (st *entry) tell() {
 	if st.registered && st.last.Version > 0 {
 		st.unsent = st.governor.Tell(st.last) != nil
 	}
 }
 
-// nothing is the last Entitle of a governor.
-var nothing = bucket.Entitle{Version: math.MaxUint64, Force: true}
+// revokeAll is a governor's final entitlement.
+var revokeAll = bucket.Entitle{Version: math.MaxUint64, Force: true}
 
 func newRegistry(clock func() time.Duration) *Registry {
 	s := &Registry{clock: clock, buckets: map[string]*entry{}, ready: map[string]bucket.Usage{}}
-	s.poke = func() error { return actor.ErrStopped }
+	s.notify = func() error { return actor.ErrStopped }
 	s.view.Store(&limits.View{})
 	return s
 }
 
-// setPoke sets how the keeper is told that there are reports.
-func (s *Registry) setPoke(poke func() error) {
+// setNotify sets the function that tells the keeper that reports are ready.
+func (s *Registry) setNotify(notify func() error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.poke = poke
-	s.poked = len(s.ready) > 0 && poke() == nil
+	s.notify = notify
+	s.notified = len(s.ready) > 0 && notify() == nil
 }
 
 func (s *Registry) entry(name string) *entry {
@@ -77,7 +77,7 @@ func (s *Registry) entry(name string) *entry {
 	return s.buckets[name]
 }
 
-// Admit returns what a governor of the bucket asks before each dial.
+// Admit returns the check that the bucket's governor makes before each dial.
 func (s *Registry) Admit(name string) func() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -85,14 +85,14 @@ func (s *Registry) Admit(name string) func() bool {
 	return func() bool { return int64(s.clock()) < st.until.Load() }
 }
 
-// Report takes a governor's report. Only the newest of each bucket is kept: it
-// says all that the ones before it said.
+// Report stores a governor's report. Only the latest one of each bucket is kept,
+// because it supersedes earlier ones.
 func (s *Registry) Report(u bucket.Usage) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := s.entry(u.Bucket)
 	if len(st.next) > 0 && u.Version == 0 {
-		return // of one that has not taken over yet, and so has nothing open
+		return // from a governor that has not taken over yet, and so has nothing open
 	}
 	if st.unsent {
 		st.tell()
@@ -102,24 +102,24 @@ func (s *Registry) Report(u bucket.Usage) {
 
 func (s *Registry) report(u bucket.Usage) {
 	s.ready[u.Bucket] = u
-	if !s.poked {
-		s.poked = s.poke() == nil // else the next report tries again
+	if !s.notified {
+		s.notified = s.notify() == nil // on failure, the next report retries
 	}
 }
 
-// take returns the reports that were not read yet.
+// take removes and returns the unread reports.
 func (s *Registry) take() []bucket.Usage {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.poked = false
+	s.notified = false
 	out := slices.SortedFunc(maps.Values(s.ready), func(a, b bucket.Usage) int { return strings.Compare(a.Bucket, b.Bucket) })
 	clear(s.ready)
 	return out
 }
 
-// Register makes g the governor of a bucket. It is told at once how many slots it
-// has; a bucket that still has a governor has to wait until that one is gone,
-// since the connections of both would count for the same slots.
+// Register makes g the governor of a bucket and sends it the current entitlement. If
+// the bucket still has a governor, g waits until that one is unregistered, because the
+// two would use the same slots.
 func (s *Registry) Register(name string, g bucket.Ref) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -134,12 +134,12 @@ func (s *Registry) Register(name string, g bucket.Ref) {
 func (s *Registry) install(st *entry, g bucket.Ref) {
 	st.governor, st.registered = g, true
 	if s.closed {
-		st.last = nothing
+		st.last = revokeAll
 	}
 	st.tell()
 }
 
-// Unregister forgets a governor of a bucket, which must have closed all its connections.
+// Unregister removes a governor, which must have closed all its connections.
 func (s *Registry) Unregister(name string, g bucket.Ref) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -157,15 +157,15 @@ func (s *Registry) Unregister(name string, g bucket.Ref) {
 	}
 }
 
-// entitle tells a governor what it may have.
+// entitle records a bucket's entitlement and sends it to the governor.
 func (s *Registry) entitle(e limits.Entitle, until time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := s.entry(e.Bucket)
-	st.until.Store(int64(until)) // first: the entry may be new, and its governor may dial at once
+	st.until.Store(int64(until)) // before tell: the entry may be new, and the governor may dial at once
 	st.last = bucket.Entitle{Version: e.Version, Slots: e.Slots, Force: e.Force}
 	st.tell()
-	if !st.registered { // nobody is there to use them
+	if !st.registered { // without a governor, nothing is open
 		s.report(bucket.Usage{Bucket: e.Bucket, Version: e.Version})
 	}
 }
@@ -174,19 +174,20 @@ func (s *Registry) entitle(e limits.Entitle, until time.Duration) {
 func (s *Registry) setUntil(n *limits.Node) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	right := max(time.Duration(s.right.Load()), n.ValidUntil())
+	validUntil := max(time.Duration(s.validUntil.Load()), n.ValidUntil())
 	for name, st := range s.buckets {
 		until := n.Until(name)
 		st.until.Store(int64(until))
-		right = max(right, until)
+		validUntil = max(validUntil, until)
 	}
-	s.right.Store(int64(right))
+	s.validUntil.Store(int64(validUntil))
 }
 
-// Lapsed reports whether every right that the node has had to slots, own or borrowed, has run out.
-func (s *Registry) Lapsed() bool { return int64(s.clock()) >= s.right.Load() }
+// Lapsed reports whether the node's right to all its slots, owned or borrowed, has
+// expired.
+func (s *Registry) Lapsed() bool { return int64(s.clock()) >= s.validUntil.Load() }
 
-// closeAll takes every slot away, for good.
+// closeAll revokes all slots permanently.
 func (s *Registry) closeAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -199,22 +200,22 @@ func (s *Registry) closeAll() {
 	s.view.Store(&v)
 	for _, st := range s.buckets {
 		st.until.Store(0)
-		st.last = nothing
+		st.last = revokeAll
 		st.tell()
 	}
 }
 
-// View is how the keeper stood a moment ago.
+// View returns a recent snapshot of the keeper's state.
 func (s *Registry) View() limits.View { return *s.view.Load() }
 
-// Counts are totals since the start: times the session was lost, slots
-// borrowed and lent, calls made for others.
+// Counts returns totals since the start: fences, slots borrowed, slots lent, and calls
+// relayed for peers.
 func (s *Registry) Counts() (fences, borrowed, lent, relayed uint64) {
 	return s.fences.Load(), s.borrowed.Load(), s.lent.Load(), s.relayed.Load()
 }
 
-// Why tells in a few words what is wrong with this node's part in the fleet, for a
-// client whose wait ran out; "" if nothing is.
+// Why briefly describes this node's problems with the fleet, for the error message of a
+// client whose wait timed out. It returns "" if there are none.
 func (s *Registry) Why() string {
 	v := s.View()
 	var wrong []string

@@ -17,8 +17,8 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// rig is a fleet of keepers in a synctest bubble, before one ledger, with a
-// network that delivers at once.
+// rig is a fleet of keepers in a synctest bubble, with one ledger and a network without
+// delay.
 type rig struct {
 	t      *testing.T
 	system *actor.System
@@ -42,7 +42,7 @@ type testNode struct {
 
 var errDown = errors.New("down")
 
-// scripted is the way of one node to the ledger.
+// scripted is one node's controllable connection to the ledger.
 type scripted struct {
 	Ledger
 	down atomic.Bool
@@ -92,7 +92,7 @@ func (r *rig) close() {
 	r.work.Wait()
 }
 
-// clock begins at an hour: 0 stands for never in some places.
+// clock starts at one hour, because 0 means "never" in some fields.
 func (r *rig) clock() time.Duration { return time.Hour + time.Since(r.start) }
 
 var testParams = limits.Params{Hold: 6 * time.Second, Heartbeat: time.Second, Loan: 2 * time.Second, Bootstrap: true}
@@ -175,7 +175,7 @@ func (n *testNode) noted() []string {
 	return append([]string(nil), n.told...)
 }
 
-// governor is a fake one. It obeys at once, unless it is stubborn.
+// governor is a fake that applies entitlements immediately, unless it is stubborn.
 type governor struct {
 	ref    bucket.Ref
 	report func(bucket.Usage)

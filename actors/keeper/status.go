@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// Status is how a bucket stands on one node, as nodes tell each other. Nothing
-// that must be right depends on it.
+// Status is the state of a bucket on one node, as nodes exchange it. It is only a hint:
+// safety does not depend on it.
 type Status struct {
 	Owned    int `json:"owned"`
 	Open     int `json:"open"`
@@ -19,14 +19,14 @@ type Status struct {
 	Spare    int `json:"spare"`
 	Borrowed int `json:"borrowed"`
 	Lent     int `json:"lent"`
-	// Tenants is as in limits.Need. Older releases do not say it.
+	// Tenants is defined by [limits.Need]. Older releases do not send it.
 	Tenants int `json:"tenants,omitempty"`
 }
 
 // ErrStatus means that bytes from another node are not a Status.
 var ErrStatus = errors.New("keeper: invalid status")
 
-// StatusOf returns how a bucket stands as others are to be told.
+// StatusOf returns the status to publish for a bucket.
 func StatusOf(b limits.BucketView) Status {
 	return Status{
 		Owned: b.Owned, Open: b.Open, InUse: b.InUse, Waiting: b.Waiting, OldestMS: int(b.Oldest.Milliseconds()),
@@ -34,17 +34,17 @@ func StatusOf(b limits.BucketView) Status {
 	}
 }
 
-// Encode returns s as a few bytes.
+// Encode returns s as a compact JSON array.
 func (s Status) Encode() []byte {
 	b, err := json.Marshal([9]int{s.Owned, s.Open, s.InUse, s.Waiting, s.OldestMS, s.Spare, s.Borrowed, s.Lent, s.Tenants})
 	if err != nil {
-		panic(err) // numbers always can
+		panic(err) // integers always encode
 	}
 	return b
 }
 
-// DecodeStatus reads what Encode wrote; more numbers of a later version are
-// passed over. The error wraps [ErrStatus].
+// DecodeStatus parses the output of Encode, ignoring extra numbers from later versions.
+// The error wraps [ErrStatus].
 func DecodeStatus(b []byte) (Status, error) {
 	var n []int
 	if err := json.Unmarshal(b, &n); err != nil {
