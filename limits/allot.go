@@ -5,21 +5,22 @@ import (
 	"slices"
 )
 
-// allotment is the fair division of a bucket's slots: max-min fairness, by water-filling. No
-// session gets more than it wants, and those that want more than there is get equal numbers.
-// Slots that no session wants are distributed equally as well (R17): the next request need
-// not ask the ledger for one, and an outage of the ledger does not matter.
+// allotment is the max-min fair division of a bucket's slots, computed by
+// water-filling. No session's fair share exceeds its demand, and sessions whose demand
+// cannot be met get equal shares. Slots that no session needs are distributed equally
+// as well (R17), so that the next request needs no ledger call and is unaffected by a
+// ledger outage.
 type allotment struct {
 	limit  int
-	free   int // not owned by anybody; below 0 after the limit was lowered
+	free   int // unowned slots; negative after the limit was lowered
 	fair   map[Session]int
 	held   map[Session]int
-	unmet  int // slots that sessions have less than is fair
-	excess int // slots that sessions have more
+	unmet  int // total shortfall of the sessions below their fair share
+	excess int // total excess of the sessions above their fair share
 }
 
-// allot computes the fair shares. What is left by the division goes to the sessions that have
-// waited longest.
+// allot computes the fair shares. The remainder of the division goes to the sessions
+// that have waited longest.
 func (p *pool) allot() *allotment {
 	a := &allotment{limit: p.limit.Max, free: p.limit.Max, fair: map[Session]int{}, held: map[Session]int{}}
 	order := sorted(p.shares)
@@ -30,7 +31,7 @@ func (p *pool) allot() *allotment {
 		a.held[s] = sh.held
 		a.free -= sh.held
 		if level < 0 && sh.demand > rest/(len(order)-i) {
-			level = rest / (len(order) - i) // it and all that follow want more
+			level = rest / (len(order) - i) // this session and all later ones want more than that
 		}
 		a.fair[s] = sh.demand
 		if level >= 0 {
@@ -52,10 +53,10 @@ func (p *pool) allot() *allotment {
 	return a
 }
 
-// grant returns how many of the free slots s gets: up to its fair share. If no other session
-// lacks slots, it also gets a stock, up to an equal part of the limit, and, if it wants some
-// ahead, a part of what is left then. That part shrinks with the number of free slots, so that
-// the last ones are given out one by one.
+// grant returns how many free slots s gets. First it gets up to its fair share. If no
+// other session lacks slots, it also gets a reserve, up to an equal part of the limit,
+// and then up to ahead more. That last batch shrinks with the number of free slots, so
+// that the last slots are granted one at a time.
 func (a *allotment) grant(s Session, ahead int) int {
 	if a.free <= 0 {
 		return 0
@@ -74,8 +75,9 @@ func (a *allotment) grant(s Session, ahead int) int {
 	return n + stock + more
 }
 
-// owe returns how many slots s should give back as they become free: its part of what others
-// lack. After the limit was lowered all sessions lack slots.
+// owe returns how many slots s should return as they become free: its part of the
+// deficit. The deficit is what other sessions lack, plus any excess over a lowered
+// limit.
 func (a *allotment) owe(s Session) int {
 	mine := max(a.held[s]-a.fair[s], 0)
 	deficit := a.unmet - a.free
@@ -87,14 +89,15 @@ func (a *allotment) owe(s Session) int {
 
 func ceil(a, b int) int { return (a + b - 1) / b }
 
-// maxPeers bounds the sessions that a reply names.
+// maxPeers limits the length of Share.Peers.
 const maxPeers = 3
 
-// answer returns the bucket's state for s. With returned, s has given slots back, and Peers
-// are the sessions that wait for them; else they are those that have some to spare.
+// answer returns the bucket's state for s. If s has returned slots, Peers lists the
+// sessions below their fair share. Otherwise, if s lacks slots, it lists those above
+// theirs.
 func (p *pool) answer(s Session, a *allotment, returned bool) Share {
 	out := Share{Held: a.held[s], Owe: a.owe(s), Limit: p.limit, Free: a.free, Unmet: a.unmet, Conflict: p.conflict()}
-	gap := func(x Session) int { return a.held[x] - a.fair[x] } // those with most to spare first
+	gap := func(x Session) int { return a.held[x] - a.fair[x] } // the largest gap sorts first
 	if returned {
 		gap = func(x Session) int { return a.fair[x] - a.held[x] }
 	} else if a.fair[s] <= a.held[s] {

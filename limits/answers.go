@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// answered takes the end of a call.
+// answered handles the result of a ledger call.
 func (n *Node) answered(a Answer) {
 	l := &n.ledger
 	if !l.busy || n.otherCall(a) {
@@ -31,10 +31,10 @@ func (n *Node) answered(a Answer) {
 		n.note(NoteFound, "the ledger is reachable again")
 	}
 	l.failures, l.next, l.lost, l.heard, l.replid = 0, 0, false, n.now, a.Reply.Replid
-	n.watching.hear(a.Reply, n.now)
+	n.watching.trackRecovery(a.Reply, n.now)
 	if a.Reply.Status != Empty {
-		// Bootstrap is for a fleet that has no ledger yet. One that is missing later was lost,
-		// and other nodes may hold slots that it knew of.
+		// Bootstrap is only for a fleet that has no ledger yet. If the ledger is missing
+		// later, it was lost, and other nodes may hold slots that it had granted.
 		n.p.Bootstrap = false
 	}
 	switch a.Reply.Status {
@@ -57,12 +57,12 @@ func (n *Node) answered(a Answer) {
 	}
 }
 
-// otherCall reports whether an answer is not for the call under way (R4).
+// otherCall reports whether a answers a call other than the one in flight (R4).
 func (n *Node) otherCall(a Answer) bool {
 	return a.Call != n.ledger.call && !n.off.has(RuleReplyMatch)
 }
 
-// mustRecover prepares a new epoch on a ledger that has, or may have, forgotten.
+// mustRecover prepares a new epoch for a ledger that may have lost data.
 func (n *Node) mustRecover(r Reply) {
 	l := &n.ledger
 	l.open, l.clear = false, false
@@ -81,7 +81,8 @@ func (n *Node) mustRecover(r Reply) {
 	l.recover.Open = n.p.Bootstrap && n.phase == outside && r.Status == Empty
 }
 
-// recoverFrom prepares an epoch after have on the ledger heard last.
+// recoverFrom prepares a Recover to an epoch after have, for the store that replied
+// last.
 func (n *Node) recoverFrom(have Epoch) {
 	n.ledger.recover = &Recover{
 		Have: have, Memory: n.phase == inside && n.members.complete, Replid: n.ledger.replid, Tag: n.tag(), Config: n.p.Fingerprint(),
@@ -89,11 +90,12 @@ func (n *Node) recoverFrom(have Epoch) {
 	}
 }
 
-// limits are those that a ledger is to be reminded of. A bucket that this node
-// has nothing to do with may have left the ledger, see Sync.Forgets.
+// limits returns the limits to restore in a recovering ledger. It omits buckets that
+// this node neither serves nor owns slots of, because the ledger may have removed them;
+// see Sync.Forgets.
 func (n *Node) limits() map[string]Limit {
 	out := map[string]Limit{}
-	for name, b := range n.books {
+	for name, b := range n.buckets {
 		if b.limit.Ver > 0 && (n.configured.limits[name] >= 0 || b.reassertable() > 0) {
 			out[name] = b.limit
 		}
@@ -101,7 +103,7 @@ func (n *Node) limits() map[string]Limit {
 	return out
 }
 
-// otherEpoch goes over to a ledger of a higher epoch, or recovers one that is
+// otherEpoch adopts the ledger's epoch if it is higher, or recovers a ledger that is
 // behind (R6).
 func (n *Node) otherEpoch(op Op, r Reply) {
 	l := &n.ledger
@@ -118,9 +120,9 @@ func (n *Node) adopt(e Epoch) {
 	l := &n.ledger
 	l.recover, l.without, l.clear = nil, 0, false
 	n.epoch, n.members.version = e, 0
-	n.sync, n.again = nil, nil
+	n.sync, n.reassert = nil, nil
 	own := Counts{}
-	for name, b := range n.books {
+	for name, b := range n.buckets {
 		b.owned += b.loans.ledgerLost()
 		if b.owned > 0 {
 			own[name] = b.owned
@@ -132,14 +134,14 @@ func (n *Node) adopt(e Epoch) {
 	for w, boot := range n.heartbeats.boots {
 		pins[w] = boot
 	}
-	n.again = &Reassert{
+	n.reassert = &Reassert{
 		Epoch: e, Session: n.session, Config: n.p.Fingerprint(), Seq: n.seq, Pins: pins, Owned: own,
 		Declared: n.configured.limits, Limits: n.limits(), Memory: n.members.complete, Members: slices.Clone(n.members.sessions),
 	}
 	n.note(NoteRecover, "the ledger is starting epoch %s", e)
 }
 
-// done takes an answer of the ledger that the node belongs to.
+// done handles a reply from a usable ledger, according to the op that it answers.
 func (n *Node) done(op Op, sent time.Duration, r Reply) {
 	l := &n.ledger
 	if !l.open && r.Open && n.phase == inside {
@@ -186,7 +188,7 @@ func (n *Node) done(op Op, sent time.Duration, r Reply) {
 func (n *Node) reaped(s Session) {
 	n.note(NoteReaped, "session %s was declared dead", s)
 	n.watching.reaped(s)
-	for _, b := range n.books {
+	for _, b := range n.buckets {
 		b.urgent = true
 	}
 }
@@ -197,8 +199,8 @@ func (n *Node) lostSession(r Reply) {
 	}
 }
 
-// renew extends the session's right to its slots. The time counts from when the call was sent:
-// for the ledger it had begun before the answer came (R5).
+// renew extends the session's right to its slots. The hold time counts from when the
+// call was sent, because the ledger renewed the session before the reply arrived (R5).
 func (n *Node) renew(sent time.Duration) {
 	if n.off.has(RuleSendTime) {
 		sent = n.now
@@ -212,8 +214,9 @@ func (n *Node) joined(op Join, sent time.Duration, r Reply) {
 		n.epoch = r.Epoch
 		return
 	case r.Status == Refused && op.Session == n.session:
-		// An earlier Join was carried out though its answer was lost, and the ledger has begun
-		// to recover since. It waits for this session, which never held anything.
+		// An earlier Join succeeded but its reply was lost, and the ledger has since begun
+		// a recovery that waits for this session. The session never held a slot, so it is
+		// simply replaced.
 		n.former = append(n.former, former{session: n.session})
 		n.newSession()
 		return
@@ -231,7 +234,7 @@ func (n *Node) joined(op Join, sent time.Duration, r Reply) {
 }
 
 func (n *Node) reasserted(op Reassert, sent time.Duration, r Reply) {
-	if n.again == nil || n.again.Seq != op.Seq {
+	if n.reassert == nil || n.reassert.Seq != op.Seq {
 		return
 	}
 	switch r.Status {
@@ -239,7 +242,7 @@ func (n *Node) reasserted(op Reassert, sent time.Duration, r Reply) {
 		n.members.learn(r)
 		n.shares(r.Buckets, false)
 		n.renew(sent)
-	case Stale: // it came before, and its answer was lost
+	case Stale: // an earlier attempt succeeded, and its reply was lost
 	case NoSession:
 		n.lostSession(r)
 		return
@@ -247,7 +250,7 @@ func (n *Node) reasserted(op Reassert, sent time.Duration, r Reply) {
 		n.ledger.next = n.now + n.p.Heartbeat/2
 		return
 	}
-	n.again = nil
+	n.reassert = nil
 	n.heartbeats.pinned(op.Pins, n.p)
 	n.ledger.nextSync = n.now
 }
@@ -281,27 +284,28 @@ func (n *Node) synced(op Sync, sent time.Duration, r Reply) {
 		n.ownLoan(id)
 	}
 	for _, name := range n.names {
-		n.books[name].loans.settleMoves(r.Buckets[name].Moved)
+		n.buckets[name].loans.settleMoves(r.Buckets[name].Moved)
 	}
 	n.shares(r.Buckets, true)
 }
 
-// ownLoan takes a loan that has become our own: the same reply counts it in Held.
+// ownLoan converts a borrowed loan that the ledger has moved to this session. The same
+// reply counts its slots in Held.
 func (n *Node) ownLoan(id string) {
-	for _, b := range n.books {
+	for _, b := range n.buckets {
 		if slots := b.loans.becameOwn(id); slots > 0 {
-			b.owned += slots // until the bucket's own share is read
+			b.owned += slots // until shares reads the bucket's Held
 			b.urgent = true
 		}
 	}
 }
 
-// shares takes what the ledger says of buckets. With held the numbers are what
-// this node owns from now on.
+// shares applies the bucket states of a reply, and sends a Nudge to the peers that they
+// list. If held is true, each Held replaces the number of owned slots.
 func (n *Node) shares(all map[string]Share, held bool) {
-	nudge := map[Process][]string{}
+	hints := map[Process][]string{}
 	for _, name := range sorted(all) {
-		b, sh := n.books[name], all[name]
+		b, sh := n.buckets[name], all[name]
 		if b == nil {
 			continue
 		}
@@ -318,18 +322,19 @@ func (n *Node) shares(all map[string]Share, held bool) {
 		n.compareLimits(b, sh)
 		for _, s := range sh.Peers {
 			if p := s.Process(); p != n.self {
-				nudge[p] = append(nudge[p], name)
+				hints[p] = append(hints[p], name)
 			}
 		}
 	}
-	for _, p := range sorted(nudge) {
-		n.emit(Send{p, Nudge{nudge[p]}})
+	for _, p := range sorted(hints) {
+		n.emit(Send{p, Nudge{hints[p]}})
 	}
 }
 
-// compareLimits notes whether nodes are configured with different limits for a
-// bucket. While the ledger has still to take a change from this node it cannot say.
-func (n *Node) compareLimits(b *book, sh Share) {
+// compareLimits records whether nodes are configured with different limits for a
+// bucket. It reports no conflict while this node's own change has yet to reach the
+// ledger.
+func (n *Node) compareLimits(b *bucketState, sh Share) {
 	mine, before := n.configured.limits[b.name], b.conflict
 	switch {
 	case !sh.Conflict || mine <= 0 || n.configured.changed[b.name]:

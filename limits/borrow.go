@@ -7,44 +7,44 @@ import (
 	"time"
 )
 
-// loan is a loan that this node took.
+// loan is the borrower's record of a loan.
 type loan struct {
 	n     int
 	until time.Duration
 	from  Process
-	// session is the one of this node that the lender was told. It may have made the
-	// loan that session's own, so the loan is not used for longer than the session.
+	// session is the session that this node gave the lender. The ledger may have moved
+	// the loan to that session, so the loan must not outlive it.
 	session Session
 	try     int
-	sent    map[int]time.Duration // tries without an answer yet
+	sent    map[int]time.Duration // send time of each unanswered refresh, by try
 	next    time.Duration         // when to refresh
-	idle    time.Duration         // since when it is not needed, 0 if it is
+	idle    time.Duration         // when the loan became unneeded; 0 while it is needed
 }
 
-// borrowing is a request of this node that was not answered yet.
+// borrowing is a pending request for a new loan.
 type borrowing struct {
 	loan string
 	from Process
 	sent time.Duration
-	// session is the one of this node that the lender is told, see loan.
+	// session is the session given to the lender; see loan.session.
 	session Session
 }
 
-// refusal is a pause after a node refused to lend.
+// refusal is the backoff for a peer that refused to lend or did not reply.
 type refusal struct {
 	until time.Duration
 	pause time.Duration
 }
 
 const (
-	refusedMin = 50 * time.Millisecond
-	refusedMax = time.Second
-	answerIn   = 500 * time.Millisecond // a lender's answer is waited for
-	loanIdle   = 1                      // heartbeats for which a loan is kept that is not needed
+	refusedMin  = 50 * time.Millisecond
+	refusedMax  = time.Second
+	lendTimeout = 500 * time.Millisecond // timeout for a lender's reply
+	loanIdle    = 1                      // heartbeats for which an unneeded loan is kept
 )
 
-// borrow asks one of peers for the slots that are lacking.
-func (l *loans) borrow(lack int, peers []Process, at standing) {
+// borrow asks one peer for lack slots, unless a request is already pending.
+func (l *loans) borrow(lack int, peers []Process, at sessionState) {
 	if l.borrowing != nil {
 		return
 	}
@@ -61,8 +61,8 @@ func (l *loans) borrow(lack int, peers []Process, at standing) {
 	l.emit(Send{from, Borrow{Loan: w.loan, Bucket: l.bucket, N: lack, Session: w.session}})
 }
 
-// lender picks the node to ask: the one that is said to have most to spare,
-// else the one that was not asked for longest.
+// lender picks the peer to ask among those not in backoff: the one that reports the
+// most spare slots or, on a tie, whose backoff ended first.
 func (l *loans) lender(peers []Process, now time.Duration) (Process, int) {
 	var may []Process
 	for _, p := range peers {
@@ -84,8 +84,8 @@ func (l *loans) refused(p Process, now time.Duration) {
 	l.refusals[p] = refusal{now + pause, pause}
 }
 
-// refresh asks for more time for loans that are needed.
-func (l *loans) refresh(at standing) {
+// refresh asks lenders to extend the loans whose refresh is due.
+func (l *loans) refresh(at sessionState) {
 	for _, id := range sorted(l.taken) {
 		x := l.taken[id]
 		if at.now < x.next || x.n == 0 {
@@ -104,12 +104,12 @@ func (l *loans) refresh(at standing) {
 	}
 }
 
-// answered takes the answer to a request to borrow, or to a refresh.
-func (l *loans) answered(from Process, m Lend, at standing) {
+// answered handles the reply to a loan request or a refresh.
+func (l *loans) answered(from Process, m Lend, at sessionState) {
 	if x := l.taken[m.Loan]; x != nil {
 		sent, ok := x.sent[m.Try]
 		if !ok || m.N < x.n {
-			return // no more time: it ends when it was to end
+			return // not extended: the loan keeps its expiry time
 		}
 		x.until = max(x.until, l.loanEnd(sent, m.For, at.now))
 		clear(x.sent)
@@ -120,16 +120,17 @@ func (l *loans) answered(from Process, m Lend, at standing) {
 		l.take(w, from, m, at)
 		return
 	}
-	// Only what was never taken may go back here: the connections of a loan that
-	// ran out may still be closing.
+	// Only a loan that was never used may be returned here. The connections of an expired
+	// loan may still be closing.
 	if _, ok := l.givenUp[m.Loan]; ok && m.N > 0 {
 		delete(l.givenUp, m.Loan)
 		l.emit(Send{from, Return{m.Loan, 0}})
 	}
 }
 
-// take begins to use what w asked for, unless the answer comes too late.
-func (l *loans) take(w *borrowing, from Process, m Lend, at standing) {
+// take starts using the loan that w requested. It returns the loan if the reply is too
+// late or the session has changed.
+func (l *loans) take(w *borrowing, from Process, m Lend, at sessionState) {
 	until := l.loanEnd(w.sent, m.For, at.now)
 	switch {
 	case m.N <= 0:
@@ -146,8 +147,8 @@ func (l *loans) take(w *borrowing, from Process, m Lend, at standing) {
 	}
 }
 
-// loanEnd is when a loan ends for the borrower: counted from when it asked, so
-// that it ends earlier than for the lender (R16).
+// loanEnd returns when a loan expires for the borrower. It counts from when the request
+// was sent, so that the loan expires here before it does at the lender (R16).
 func (l *loans) loanEnd(sent, d, now time.Duration) time.Duration {
 	if l.off.has(RuleLoanSend) {
 		sent = now
@@ -155,8 +156,9 @@ func (l *loans) loanEnd(sent, d, now time.Duration) time.Duration {
 	return sent + shorter(d)
 }
 
-// usableUntil is when the first loan ends, or a session on which one rests.
-func (l *loans) usableUntil(at standing) time.Duration {
+// usableUntil returns the earliest time at which a loan, or the session that it depends
+// on, must no longer be used.
+func (l *loans) usableUntil(at sessionState) time.Duration {
 	until := time.Duration(1<<63 - 1)
 	for _, x := range l.taken {
 		until = min(until, x.until-l.p.Guard())
@@ -167,9 +169,10 @@ func (l *loans) usableUntil(at standing) time.Duration {
 	return until
 }
 
-// returnIdle gives back loans that were not needed for a while: room is how many slots are not
-// needed, spare how many of them the governor has let go of. It returns how many more are to go
-// back when it has let go of those too.
+// returnIdle returns loans that have been unneeded for loanIdle heartbeats. room is the
+// number of unneeded slots, and spare how many of those the governor has released. The
+// result is the number of slots that the governor must release before more loans can be
+// returned.
 func (l *loans) returnIdle(room, spare int, now time.Duration) (retire int) {
 	for _, id := range sorted(l.taken) {
 		x := l.taken[id]
@@ -194,13 +197,14 @@ func (l *loans) returnIdle(room, spare int, now time.Duration) (retire int) {
 	return retire
 }
 
-// end stops the use of a loan. Its lender is told by returnEnded.
+// end stops the use of a loan. returnEnded notifies the lender later.
 func (l *loans) end(id string) {
 	l.ended[id] = l.taken[id].from
 	delete(l.taken, id)
 }
 
-// returnEnded tells the lenders of loans that ran out. Nothing that rests on them may be open.
+// returnEnded notifies the lenders of ended loans. All connections that used those
+// loans must be closed.
 func (l *loans) returnEnded() {
 	for _, id := range sorted(l.ended) {
 		l.emit(Send{l.ended[id], Return{id, 0}})
@@ -208,7 +212,7 @@ func (l *loans) returnEnded() {
 	clear(l.ended)
 }
 
-// returnAll gives back everything. Nothing may be open.
+// returnAll returns every loan. All connections must be closed.
 func (l *loans) returnAll() {
 	for _, id := range sorted(l.taken) {
 		l.emit(Send{l.taken[id].from, Return{id, 0}})
@@ -217,8 +221,8 @@ func (l *loans) returnAll() {
 	l.returnEnded()
 }
 
-// becameOwn drops a loan that the ledger has made this node's own, and returns how many slots it
-// had. Should the lender's answer be still on its way, it comes too late.
+// becameOwn removes a loan that the ledger has moved to this node, and returns its
+// number of slots. A reply from the lender that is still in transit will be ignored.
 func (l *loans) becameOwn(id string) int {
 	delete(l.givenUp, id)
 	if l.borrowing != nil && l.borrowing.loan == id {
@@ -233,7 +237,7 @@ func (l *loans) becameOwn(id string) int {
 	return x.n
 }
 
-// tidy forgets requests whose answer cannot come any more.
+// tidy forgets abandoned requests that can no longer be answered.
 func (l *loans) tidy(now time.Duration) {
 	for id, at := range l.givenUp {
 		if now-at > 2*l.p.Loan {

@@ -5,29 +5,30 @@ import (
 	"slices"
 )
 
-// Need is what a node could use of a bucket.
+// Need is a node's demand for a bucket.
 type Need struct {
 	Slots int
-	// Tenants is the sum of the weights of those who had requests there lately; 0 if it
-	// does not tell them apart.
+	// Tenants is the total weight of the tenants with recent requests on the node, or 0
+	// if the node does not distinguish tenants.
 	Tenants int
 }
 
-// mostNeed bounds the numbers that other nodes report, so that they can be multiplied.
-const mostNeed = 1 << 24
+// maxNeed caps the numbers that peers report, so that their products cannot overflow.
+const maxNeed = 1 << 24
 
-// claim returns the demand that the node reports to the ledger. The ledger divides a bucket
-// evenly among nodes: a tenant with clients on three nodes would get three times as much as
-// all the tenants of a single node. So with fairness between tenants a node asks for no more
-// than its tenants' part among those of all nodes. The needs of other nodes come by gossip and
-// may be out of date, which evens out after a while. If one of them does not report tenants,
-// as older releases do not, each node asks for all that it needs.
-func (n *Node) claim(b *book) int {
+// claim returns the demand that the node reports to the ledger. The ledger divides a
+// bucket evenly among nodes, so a tenant with clients on three nodes would get three
+// times as much as all the tenants of a single node. With tenant fairness, a node
+// therefore claims no more than its tenants' weighted share across the fleet.
+//
+// The needs of other nodes arrive by gossip and may be briefly stale. If a node with
+// demand reports no tenants, as older releases do, every node claims its full need.
+func (n *Node) claim(b *bucketState) int {
 	need := b.need()
 	if b.use.Tenants == 0 || need <= 1 {
 		return need
 	}
-	mine := Need{need, min(b.use.Tenants, mostNeed)}
+	mine := Need{need, min(b.use.Tenants, maxNeed)}
 	all, tenants := []Need{mine}, mine.Tenants
 	for _, p := range n.peers {
 		other := n.needs[p][b.name]
@@ -37,13 +38,13 @@ func (n *Node) claim(b *book) int {
 		if other.Tenants == 0 {
 			return need
 		}
-		other = Need{min(other.Slots, mostNeed), min(other.Tenants, mostNeed)}
+		other = Need{min(other.Slots, maxNeed), min(other.Tenants, maxNeed)}
 		all, tenants = append(all, other), tenants+other.Tenants
 	}
 	slices.SortFunc(all, func(x, y Need) int { return cmp.Compare(x.Slots*y.Tenants, y.Slots*x.Tenants) })
 	rest := b.limit.Max
 	for _, x := range all {
-		if x.Slots*tenants > rest*x.Tenants { // it and all that follow want more
+		if x.Slots*tenants > rest*x.Tenants { // x and all later nodes want more than their share
 			break
 		}
 		if x == mine {

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// What nodes ask for goes by their tenants, and adds up to the limit where they want
-// more than that.
+// Claims are proportional to each node's tenants, and add up to the limit when demand
+// exceeds it.
 func TestClaimsGoByTenants(t *testing.T) {
 	for _, c := range []struct {
 		what  string
@@ -30,7 +30,7 @@ func TestClaimsGoByTenants(t *testing.T) {
 					n.needs[p] = map[string]Need{"b": o}
 				}
 			}
-			b := &book{name: "b"}
+			b := &bucketState{name: "b"}
 			b.limit.Max, b.use = 20, Usage{InUse: c.nodes[i].Slots / 2, Waiting: c.nodes[i].Slots - c.nodes[i].Slots/2, Tenants: c.nodes[i].Tenants}
 			got = append(got, n.claim(b))
 		}

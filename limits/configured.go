@@ -1,18 +1,18 @@
 package limits
 
-// configured is what this node's configuration says of max_connections, and what of that the
-// ledger has still to take.
+// configured holds this node's configured max_connections, and tracks what the ledger
+// has yet to receive.
 //
-// An operator's change counts for the buckets that it changed, and for no other bucket of the same
-// file: another node may have got a newer value for those meanwhile.
+// An operator's change applies only to the buckets that were edited, not to others in
+// the same file: another node may have received a newer value for those.
 type configured struct {
-	limits  Counts          // below 0: the bucket is not served here any more
-	all     bool            // the ledger is to be told all limits
-	changed map[string]bool // buckets whose limit an operator has changed, until the ledger has taken it
-	no      uint64          // of the last Declare
+	limits  Counts          // negative for a bucket that this node no longer serves
+	all     bool            // all limits must be declared to the ledger
+	changed map[string]bool // buckets with an operator's change that the ledger has not acknowledged
+	no      uint64          // sequence number of the last Declare
 }
 
-// set takes a new configuration of a node that knows buckets.
+// set applies a new configuration. buckets lists every bucket that the node knows.
 func (c *configured) set(e Configure, buckets []string) {
 	c.limits, c.all = e.Declared.clone(), true
 	for _, b := range buckets {
@@ -25,9 +25,10 @@ func (c *configured) set(e Configure, buckets []string) {
 	}
 }
 
-func (c *configured) untold() bool { return c.all || len(c.changed) > 0 }
+func (c *configured) pending() bool { return c.all || len(c.changed) > 0 }
 
-// declare tells the ledger all limits, or then those that were changed.
+// declare returns the next Declare: first one with all limits, if that is due, and then
+// one with the changed limits.
 func (c *configured) declare(e Epoch, s Session) Declare {
 	c.no++
 	if c.all {
@@ -41,7 +42,8 @@ func (c *configured) declare(e Epoch, s Session) Declare {
 	return Declare{e, s, c.no, changed, true}
 }
 
-// taken forgets the changes that the ledger has taken. A bucket that was changed again since stays.
+// taken clears the changes that the ledger has acknowledged, except for buckets that
+// have changed again since.
 func (c *configured) taken(op Declare) {
 	if !op.Change {
 		return

@@ -2,8 +2,8 @@ package limits
 
 import "testing"
 
-// TestDirected shows of each rule that random schedules need too long for what
-// it prevents: the schedule is harmless with the rule and harmful without it.
+// TestDirected covers the rules whose violations random schedules take too long to
+// find. Each schedule must be safe with its rule and unsafe without it.
 func TestDirected(t *testing.T) {
 	for r, harm := range directed {
 		t.Run(r.String(), func(t *testing.T) {
@@ -17,8 +17,8 @@ func TestDirected(t *testing.T) {
 	}
 }
 
-// directed are schedules by the rule that makes them harmless. Each tells
-// whether harm was done.
+// directed maps each rule to a schedule that needs it. A schedule reports whether
+// safety was violated.
 var directed = map[Rule]func(t *testing.T, off rules) bool{
 	RuleEpoch:          lateReturnAfterRecovery,
 	RuleKnown:          grantToUnknown,
@@ -128,8 +128,8 @@ func grantToUnknown(t *testing.T, off rules) bool {
 	return l.open && l.buckets[bucketB].heldBy(a1)+got > 4
 }
 
-// recoveryWithoutMemory: the one that rebuilds the ledger does not know that
-// somebody else has slots.
+// recoveryWithoutMemory: the node that rebuilds the ledger does not know that another
+// session owns slots.
 func recoveryWithoutMemory(t *testing.T, off rules) bool {
 	l := ledgerOf(t, off, 4, a1)
 	l = forget(t, l, Recover{})
@@ -179,8 +179,8 @@ func consentOfForgetful(t *testing.T, off rules) bool {
 	return l.sessions[a1] == nil
 }
 
-// reapOfBooked: a lives by its witnesses, which booked it; the ledger does not
-// know which they are.
+// reapOfBooked: a is booked and kept alive by its witnesses, but the ledger does not
+// know which those are.
 func reapOfBooked(t *testing.T, off rules) bool {
 	l := ledgerOf(t, off, 4, a1)
 	l = forget(t, l, Recover{Have: l.epoch})

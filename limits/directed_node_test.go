@@ -39,11 +39,11 @@ func answerToAnotherCall(t *testing.T, off rules) bool {
 		r.use(0, 0)
 		r.wait(50 * time.Millisecond)
 	}
-	if r.book().owned != 2 {
+	if r.bucketState().owned != 2 {
 		t.Fatalf("the node does not return slots: %+v", r.waiting())
 	}
 	r.step(Answer{Call: old.Call, Reply: reply})
-	return r.book().owned > 2
+	return r.bucketState().owned > 2
 }
 
 func deadThatSpeak(_ *testing.T, off rules) bool {
@@ -77,8 +77,8 @@ func reportOfForgetful(_ *testing.T, off rules) bool {
 	return testWitness(off).report(AskReport{Missing: []Session{a1}}, 5*time.Second).Old
 }
 
-// unknownAfterReport: b reaches the witness again after this one has reported
-// that it knows of nobody.
+// unknownAfterReport: b reaches the witness again after the witness has reported no
+// sessions.
 func unknownAfterReport(_ *testing.T, off rules) bool {
 	w := testWitness(off)
 	w.report(AskReport{Epoch: Epoch{2, "t"}}, 20*time.Second)
@@ -95,15 +95,14 @@ func missingButPromised(t *testing.T, off rules) bool {
 		"w": {Epoch: e, Witness: "w", Old: true, Missing: []Session{b1}, Promises: map[Session]Promise{b1: {3, countsOf(2)}}},
 	}}
 	r.n.watching.opening, r.n.watching.since = e, r.now-time.Minute
-	op, ok := r.n.watching.nextClose(r.n.standing()).(Close)
+	op, ok := r.n.watching.nextClose(r.n.sessionState()).(Close)
 	if !ok {
 		t.Fatal("the recovery is not closed")
 	}
 	return op.Booked[b1][bucketB] < 2
 }
 
-// loanNearTheEnd: what a node lends must come back before others may believe
-// that it has died.
+// loanNearTheEnd: a loan must end before others may declare the lender dead.
 func loanNearTheEnd(t *testing.T, off rules) bool {
 	r := joined(t, off, rigParams(), 4)
 	r.up = false
@@ -136,7 +135,7 @@ func slowLoan(t *testing.T, off rules) bool {
 	asked := r.now
 	r.now += 300 * time.Millisecond
 	r.step(Received{"b#1", Lend{Loan: asks[0].Loan, N: 1, For: 2 * time.Second}})
-	l := r.book().loans.taken[asks[0].Loan]
+	l := r.bucketState().loans.taken[asks[0].Loan]
 	if l == nil {
 		t.Fatal("no loan")
 	}
@@ -183,9 +182,9 @@ func consentWithinPromise(_ *testing.T, off rules) bool {
 func loanAfterFence(t *testing.T, off rules) bool {
 	r, _ := borrowed(t, off)
 	r.now = r.n.fenceAt()
-	r.book().loans.taken[sorted(r.book().loans.taken)[0]].until = r.now + time.Minute // the lender is well
+	r.bucketState().loans.taken[sorted(r.bucketState().loans.taken)[0]].until = r.now + time.Minute // the lender is well
 	r.step(Tick{})
-	return len(r.book().loans.taken) > 0
+	return len(r.bucketState().loans.taken) > 0
 }
 
 // leaveWithLoans: a node that has lent slots crashes as the ledger is back, and

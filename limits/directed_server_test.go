@@ -27,16 +27,16 @@ func (o outage) tooMany(hosts ...int) bool {
 	return len(o.violations) > 0
 }
 
-// closedUnheard: a node closes connections that others need, and the server does
-// not hear of it.
+// closedUnheard: a node closes connections whose slots others need, and the server
+// misses the closes.
 func closedUnheard(t *testing.T, off rules) bool {
 	o := fullServer(t, off)
 	o.servers["b0"].silence(o.hosts[0], time.Minute)
 	return o.tooMany(1)
 }
 
-// diedUnheard: a process dies, its guard is at once there to tell the ledger, and
-// the server does not hear of it.
+// diedUnheard: a process dies, its guard can tell the ledger immediately, and the
+// server misses the closes.
 func diedUnheard(t *testing.T, off rules) bool {
 	o := fullServer(t, off)
 	o.servers["b0"].silence(o.hosts[0], time.Minute)

@@ -2,14 +2,14 @@ package limits
 
 import "time"
 
-// Event is what a node is told.
+// Event is an input to [Node.Step].
 type Event interface{ event() }
 
-// Tick is the passing of time. A node wants one when [Node.Wake] says.
+// Tick signals that time has passed. The next one is due at [Node.Wake].
 type Tick struct{}
 
-// Answer is the end of a call to the ledger: its reply, or that none came in
-// time. What was asked may then still be done, now or later.
+// Answer is the result of a ledger call. Failed means that no reply arrived in time;
+// the operation may still take effect, now or later.
 type Answer struct {
 	Call   uint64
 	Reply  Reply
@@ -22,44 +22,44 @@ type Received struct {
 	Msg  Msg
 }
 
-// Usage is what a bucket's governor says of itself. Version is that of the last
-// [Entitle] it has seen; from then on it had no more connections open than the
-// larger of that one's Slots and Open.
+// Usage is a governor's report. Version identifies the last [Entitle] that it has
+// processed. From this report on, the governor has at most max(Slots of that Entitle,
+// Open) connections open.
 type Usage struct {
 	Bucket  string
 	Version uint64
-	Open    int // connections, from before their dial until they are closed
-	InUse   int // of those, leased or being opened for a request
+	Open    int // connections, counted from before the dial until they are closed
+	InUse   int // open connections that are leased or being opened for a request
 	Waiting int // requests in the queue
 	Age     time.Duration
 	Tenants int // see Need
 }
 
-// Peers are the other processes that gossip believes to be alive. Nothing that
-// must be right depends on it.
+// Peers lists the other processes that gossip considers alive. Safety does not depend
+// on it.
 type Peers struct{ Processes []Process }
 
-// Hint is what another process is said to have to spare, and to need, by bucket.
-// Needs is not changed any more.
+// Hint carries another process's spare slots and needs, by bucket. The node keeps
+// Needs, so the sender must not modify it afterwards.
 type Hint struct {
 	From  Process
 	Spare Counts
 	Needs map[string]Need
 }
 
-// Configure tells what this node's configuration says of max_connections, and
-// of which buckets an operator has just changed it.
+// Configure carries this node's configured max_connections, and the buckets for which
+// an operator has just changed it.
 type Configure struct {
 	Declared Counts
 	Changed  []string
 }
 
-// Quit means that all governors have closed all connections, for good.
+// Quit reports that all governors have permanently closed all connections.
 type Quit struct{}
 
-// Witnessing turns the node's witness off or on, so that two processes of one node can run during
-// an upgrade while only one of them is the witness. A witness that is turned on starts without
-// memory, as after a restart. A process that has made promises must not turn it on again.
+// Witnessing turns the node's witness off or on, so that only one of a node's two
+// processes is the witness during an upgrade. A witness that is turned on starts empty,
+// as after a restart. A process that has made promises must not turn it on again.
 type Witnessing struct{ On bool }
 
 func (Witnessing) event() {}
@@ -72,11 +72,11 @@ func (Hint) event()       {}
 func (Configure) event()  {}
 func (Quit) event()       {}
 
-// Effect is what a node wants done.
+// Effect is an action that the node's owner must execute.
 type Effect interface{ effect() }
 
-// CallLedger is a call to be made: directly, or by way of another process if
-// Via is not empty. It is answered by one [Answer].
+// CallLedger requests a ledger call, which is relayed through Via if that is not empty.
+// The owner reports the result with one [Answer].
 type CallLedger struct {
 	Call uint64
 	Op   Op
@@ -89,9 +89,9 @@ type Send struct {
 	Msg Msg
 }
 
-// Entitle tells a bucket's governor how many connections it may have open.
-// Without Force those in use above that number may stay until they come back;
-// with it they are to be closed at once.
+// Entitle tells a bucket's governor how many connections it may have open. With Force,
+// excess connections must be closed immediately. Without it, those in use may stay open
+// until they are released.
 type Entitle struct {
 	Bucket  string
 	Version uint64
@@ -102,13 +102,14 @@ type Entitle struct {
 // Began means that the process has a new session.
 type Began struct{ Session Session }
 
-// Note is something an operator should know.
+// Note is an event to log for operators.
 type Note struct {
 	Kind NoteKind
 	Text string
 }
 
-// Left means that the ledger knows that this process is gone. Nothing follows.
+// Left means that the ledger has recorded this process's departure. It is the last
+// effect.
 type Left struct{}
 
 func (CallLedger) effect() {}
@@ -118,7 +119,7 @@ func (Began) effect()      {}
 func (Note) effect()       {}
 func (Left) effect()       {}
 
-// NoteKind is what a Note is about.
+// NoteKind classifies a Note.
 type NoteKind string
 
 // The kinds of notes.

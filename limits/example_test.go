@@ -54,7 +54,7 @@ func (w *world) exampleRow() string {
 	for s, sh := range l.buckets["b0"].shares {
 		held[s.Process().Name()] += sh.held
 	}
-	return fmt.Sprintf("%d | %d | %d | %d | %d | %d", n.books["b0"].entitled(), held["n0"], held["n1"], open[w.hosts[0]], open[w.hosts[1]], open[w.hosts[0]]+open[w.hosts[1]])
+	return fmt.Sprintf("%d | %d | %d | %d | %d | %d", n.buckets["b0"].entitled(), held["n0"], held["n1"], open[w.hosts[0]], open[w.hosts[1]], open[w.hosts[0]]+open[w.hosts[1]])
 }
 
 // isolate cuts a host from the store and from all other hosts.

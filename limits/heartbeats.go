@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// heartbeats is what a session knows of its witnesses.
+// heartbeats tracks a session's heartbeats and the witnesses' promises.
 type heartbeats struct {
 	seq   uint64
 	next  time.Duration
-	until time.Duration            // end of the right that a quorum of pinned witnesses vouches for
-	sent  map[uint64]time.Duration // heartbeats that may still be answered
-	acked map[string]time.Duration // by witness: when the last promise was asked for
-	boots map[string]string        // as heard
-	pins  map[string]string        // as the ledger knows them: only these count
+	until time.Duration            // when the right backed by a quorum of pinned witnesses expires
+	sent  map[uint64]time.Duration // send time of each heartbeat that may still be acknowledged
+	acked map[string]time.Duration // by witness: send time of the latest heartbeat that it acknowledged
+	boots map[string]string        // by witness: the boot ID that it reported last
+	pins  map[string]string        // by witness: the boot ID recorded in the ledger; only its promises count
 	fresh map[Process]time.Duration
 }
 
@@ -25,8 +25,9 @@ func newHeartbeats() heartbeats {
 	}
 }
 
-// vouch works out until again.
-func (b *heartbeats) vouch(p Params) {
+// updateExpiry recomputes until: the hold time, less the clock margin, after the latest
+// send time that a quorum of pinned witnesses has acknowledged.
+func (b *heartbeats) updateExpiry(p Params) {
 	b.until = 0
 	q := p.Quorum()
 	var at []time.Duration
@@ -41,8 +42,8 @@ func (b *heartbeats) vouch(p Params) {
 	}
 }
 
-// heartbeat tells all witnesses that the session lives, in outages of the ledger and
-// out of them (R7).
+// heartbeat sends a heartbeat to all witnesses when one is due, whether or not the
+// ledger is reachable (R7).
 func (n *Node) heartbeat() {
 	if n.phase != inside || n.now < n.heartbeats.next || len(n.p.Witnesses) == 0 {
 		return
@@ -52,7 +53,7 @@ func (n *Node) heartbeat() {
 	n.heartbeats.sent[n.heartbeats.seq] = n.now
 	maps.DeleteFunc(n.heartbeats.sent, func(_ uint64, at time.Duration) bool { return n.now-at > n.p.Hold })
 	m := Heartbeat{Session: n.session, Epoch: n.epoch, Seq: n.heartbeats.seq, Config: n.p.Fingerprint(), Owned: Counts{}}
-	for name, b := range n.books {
+	for name, b := range n.buckets {
 		if own := b.reassertable(); own > 0 {
 			m.Owned[name] = own
 		}
@@ -60,9 +61,9 @@ func (n *Node) heartbeat() {
 	n.toWitnesses(m)
 }
 
-// acked takes a witness's promise. It counts from when the heartbeat was sent,
-// and only if it is from the boot of the witness that the ledger knows: a
-// witness that was restarted has forgotten what it promised.
+// acked records a witness's promise. The promise counts from when the heartbeat was
+// sent, and only if it comes from the pinned boot ID, because a restarted witness has
+// forgotten its earlier promises.
 func (n *Node) acked(from Process, m HeartbeatAck) {
 	if m.Config != "" {
 		n.conflictWith("witness %s is configured with %s, and this node with %s", m.Witness, m.Config, n.p.Fingerprint())
@@ -76,32 +77,32 @@ func (n *Node) acked(from Process, m HeartbeatAck) {
 		return
 	}
 	if m.Dead {
-		return // it will not promise this session anything any more
+		return // this witness makes no more promises to the session
 	}
 	n.heartbeats.boots[m.Witness] = m.Boot
 	if n.heartbeats.promised(m, n.off) {
 		n.heartbeats.acked[m.Witness] = max(n.heartbeats.acked[m.Witness], sent)
-		n.heartbeats.vouch(n.p)
+		n.heartbeats.updateExpiry(n.p)
 	}
 }
 
-// promised reports whether a promise is by the boot of the witness that the
-// ledger knows (R7).
+// promised reports whether an acknowledgment comes from the pinned boot ID (R7).
 func (b *heartbeats) promised(m HeartbeatAck, off rules) bool {
 	pin := b.pins[m.Witness]
 	return pin == m.Boot || pin != "" && off.has(RuleHeartbeatPin)
 }
 
-// unpinned reports whether the ledger does not know of a boot that was heard.
+// unpinned reports whether the boot IDs that witnesses reported differ from those in
+// the ledger.
 func (b *heartbeats) unpinned() bool { return !maps.Equal(b.boots, b.pins) }
 
-// pinned notes which boots of witnesses count, as the ledger says.
+// pinned records the boot IDs that the ledger has accepted.
 func (b *heartbeats) pinned(pins map[string]string, p Params) {
 	for w := range b.acked {
 		if pins[w] != b.pins[w] {
-			delete(b.acked, w) // promised by another boot
+			delete(b.acked, w) // the promise came from a different boot ID
 		}
 	}
 	b.pins = maps.Clone(pins)
-	b.vouch(p)
+	b.updateExpiry(p)
 }

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// A hypervisor can stop a machine with all its clocks. The node cannot know when
-// it goes on, and has connections whose slots others use by then. It learns it
-// from the first answer that it gets.
+// A hypervisor can pause a machine with all its clocks. On resuming, the node cannot
+// know that others now use the slots of its connections. It finds out from the first
+// reply that it receives.
 func TestHiddenPause(t *testing.T) {
 	for _, pause := range []time.Duration{12 * time.Second, 60 * time.Second, 10 * time.Minute} {
 		o := newOutage(t, 0)

@@ -2,41 +2,41 @@ package limits
 
 import "maps"
 
-// Ledger is the authority on who owns which slots, in memory: what a single
-// node uses, and what the ledger on Redis must equal.
+// Ledger is the in-memory authority on slot ownership. A standalone node uses it, and
+// it is the reference that the Redis ledger must match.
 //
-// It has no clock. A session ends when its own process says so, or another one that has found
-// it silent for the hold time and has the consent of a quorum of witnesses.
+// It has no clock. A session ends when its own process leaves, or when another process
+// has observed its silence and has the consent of enough witnesses (R10).
 type Ledger struct {
-	replid   string // of the store when the epoch began; "" while empty
+	replid   string // the store's replication ID when the epoch began; "" while empty
 	epoch    Epoch
 	open     bool
-	complete bool // recovering: known has every holder
+	complete bool // during recovery: known includes every session that owns slots
 	version  uint64
 	config   string
 	sessions map[Session]*account
-	known    map[Session]bool // recovering: sessions that may own something
+	known    map[Session]bool // during recovery: sessions that may own slots
 	buckets  map[string]*pool
 
 	off rules
 }
 
-// account is a session in the ledger.
+// account is the ledger's record of a session.
 type account struct {
 	seq      uint64
-	reply    Reply // to seq
+	reply    Reply // the reply to call seq, repeated on a retry
 	renewals uint64
-	ack      uint64 // version of the member list it has
-	joined   uint64 // version of the first list it is in
-	told     uint64 // number of the last Declare
-	clear    bool   // R13: everybody has a list it is in
+	ack      uint64 // latest version of the member list that the session has acknowledged
+	joined   uint64 // version of the first member list that includes the session
+	told     uint64 // sequence number of the last applied Declare
+	clear    bool   // every session has acknowledged a list that includes this one (R13)
 	booked   bool
-	forgets  bool // as its last Sync said
+	forgets  bool // Forgets of the last Sync
 	pins     map[string]string
-	moved    []string // to be told with the next reply
+	moved    []string // loans moved to the session, to report in its next Sync reply
 }
 
-// pool is what the ledger has of a bucket: its limit, and who holds how many slots.
+// pool is the ledger's record of a bucket: its limit and each session's share.
 type pool struct {
 	limit  Limit
 	shares map[Session]*share
@@ -68,8 +68,8 @@ func NewLedger() *Ledger {
 	return &Ledger{sessions: map[Session]*account{}, known: map[Session]bool{}, buckets: map[string]*pool{}}
 }
 
-// Do carries out op. Replid names the store's present history: it changes
-// whenever the store may have forgotten something (R6).
+// Do executes op. replid is the store's replication ID, which changes whenever the
+// store may have lost data (R6).
 func (l *Ledger) Do(op Op, replid string) Reply {
 	if r, isRecover := op.(Recover); isRecover {
 		return l.recover(r, replid)
@@ -77,7 +77,7 @@ func (l *Ledger) Do(op Op, replid string) Reply {
 	switch {
 	case l.replid == "":
 		return Reply{Status: Empty, Replid: replid}
-	case l.mayHaveForgotten(replid):
+	case l.mayHaveLostData(replid):
 		return l.reply(Discont, replid)
 	}
 	switch op := op.(type) {
@@ -103,9 +103,9 @@ func (l *Ledger) Do(op Op, replid string) Reply {
 	return l.reply(Refused, replid)
 }
 
-// mayHaveForgotten reports whether the store has another history than when the
+// mayHaveLostData reports whether the store's replication ID has changed since the
 // epoch began (R6).
-func (l *Ledger) mayHaveForgotten(replid string) bool {
+func (l *Ledger) mayHaveLostData(replid string) bool {
 	return l.replid != replid && !l.off.has(RuleReplid)
 }
 
@@ -141,13 +141,13 @@ func (l *Ledger) join(op Join, replid string) Reply {
 	return r
 }
 
-// waitsFor reports whether a recovering ledger waits for the session to tell what it owns. A
-// Join, which means that it owns nothing, must not take the place of that (R14).
+// waitsFor reports whether a recovering ledger is waiting for the session's Reassert. A
+// Join, which claims no slots, must not take its place (R14).
 func (l *Ledger) waitsFor(s Session) bool {
 	return !l.open && l.known[s] && l.sessions[s] == nil && !l.off.has(RuleJoin)
 }
 
-// shares answers for buckets without changing anything.
+// shares returns the state of the named buckets for s, without changing anything.
 func (l *Ledger) shares(s Session, names []string) map[string]Share {
 	out := map[string]Share{}
 	for _, b := range names {
@@ -166,8 +166,8 @@ func (l *Ledger) sync(op Sync, replid string) Reply {
 	}
 	a := l.sessions[op.Session]
 	switch {
-	case l.wentBack(a, op):
-		l.replid = goneBack
+	case l.rolledBack(a, op):
+		l.replid = rolledBackID
 		return l.reply(Discont, replid)
 	case a == nil:
 		return l.reply(NoSession, replid)
@@ -199,25 +199,25 @@ func (l *Ledger) sync(op Sync, replid string) Reply {
 	return r
 }
 
-// done reports whether a Sync was carried out before, and its answer perhaps lost (R4).
+// done reports whether op is a retry of the last executed Sync (R4).
 func (l *Ledger) done(a *account, op Sync) bool {
 	return op.Seq == a.seq && !l.off.has(RuleSeq)
 }
 
-// goneBack stands for the history of a store that has forgotten something. No
-// store has it, so all that follows is a recovery.
-const goneBack = "gone back"
+// rolledBackID replaces the recorded replication ID once a rollback is detected. No
+// store has this ID, so every later call leads to a recovery.
+const rolledBackID = "gone back"
 
-// wentBack reports whether the store has forgotten something though its history
-// is the same: its machine was set back to a snapshot, or the key was. The
-// session knows a later list of members, or has had the answer to a later Sync,
-// since its numbers have no gap (R6).
-func (l *Ledger) wentBack(a *account, op Sync) bool {
+// rolledBack reports whether the store has lost data under the same replication ID,
+// because its machine or the key was restored from a snapshot. The evidence is that the
+// session knows a later member list, or that its sequence number, which has no gaps,
+// skips ahead (R6).
+func (l *Ledger) rolledBack(a *account, op Sync) bool {
 	return (op.Ack > l.version || a != nil && !a.booked && op.Seq > a.seq+1) && !l.off.has(RuleWentBack)
 }
 
-// settle notes that all sessions know of a. From then on each of them can name it when the
-// ledger has to be rebuilt, so it may own slots (R13).
+// settle sets a.clear once every session has acknowledged a member list that includes
+// a. Any of them can then name a in a recovery, so a may own slots (R13).
 func (l *Ledger) settle(a *account) {
 	if a.clear {
 		return
@@ -241,7 +241,7 @@ func (l *Ledger) item(p *pool, s Session, a *account, i Item) Share {
 	for _, m := range i.Moves {
 		to := l.sessions[m.To]
 		if to == nil || !l.mayHold(to) || m.To == s || m.N <= 0 || m.N > mine.held {
-			continue // not moved: the loan goes on as it was
+			continue // not moved: it remains a loan
 		}
 		mine.held -= m.N
 		p.of(m.To).held += m.N
@@ -272,7 +272,7 @@ func (l *Ledger) leave(op Leave, replid string) Reply {
 		l.drop(op.Session)
 	}
 	delete(l.known, op.Session)
-	l.openIfAllCame()
+	l.openIfAllReported()
 	return l.reply(OK, replid)
 }
 

@@ -5,34 +5,34 @@ import (
 	"time"
 )
 
-// lent is a loan that this node gave.
+// lent is the lender's record of a loan.
 type lent struct {
 	n       int
 	until   time.Duration
 	to      Process
-	session Session // of the borrower, "" if it has none
+	session Session // the borrower's session; "" if it has none, or after a refused move
 	state   lentState
 }
 
 type lentState int
 
 const (
-	lentOut    lentState = iota // in own, not to be used before until
-	lentMoving                  // the ledger was asked to make it the borrower's
-	lentMoved                   // it did: not in own; until then the borrower may not know
-	lentHeld                    // in own, but the ledger may have made it the borrower's: never to be used
+	lentOut    lentState = iota // counted in owned; not usable here before until
+	lentMoving                  // the ledger has been asked to move it to the borrower
+	lentMoved                   // moved, so not in owned; the borrower may not know before until
+	lentHeld                    // counted in owned, but a lost ledger may have moved it; never used here
 )
 
-// ask is a request for a loan that waits until the governor has let go of slots.
+// ask is a loan request that waits for the governor to release slots.
 type ask struct {
 	msg  Borrow
 	from Process
 	end  time.Duration
 }
 
-const askIn = 300 * time.Millisecond // how long a lender waits for its governor
+const releaseTimeout = 300 * time.Millisecond // how long a lender waits for its governor
 
-// asked is how many slots others wait to borrow.
+// asked returns the number of slots in waiting loan requests.
 func (l *loans) asked() int {
 	n := 0
 	for _, a := range l.asks {
@@ -41,9 +41,9 @@ func (l *loans) asked() int {
 	return n
 }
 
-// askedBy takes another node's request to borrow, or to keep a loan for longer. Spare is how many
-// slots this node could lend.
-func (l *loans) askedBy(from Process, m Borrow, spare int, at standing) {
+// askedBy handles a peer's request for a new loan or an extension. spare is the number
+// of slots that this node could lend.
+func (l *loans) askedBy(from Process, m Borrow, spare int, at sessionState) {
 	if x := l.lent[m.Loan]; x != nil {
 		l.prolong(x, from, m, at)
 		return
@@ -58,15 +58,14 @@ func (l *loans) askedBy(from Process, m Borrow, spare int, at standing) {
 		}
 	}
 	m.N = min(m.N, spare)
-	l.asks = append(l.asks, &ask{m, from, at.now + askIn})
+	l.asks = append(l.asks, &ask{m, from, at.now + releaseTimeout})
 }
 
-// prolong gives a loan more time. One that is, or may be, the borrower's own
-// gets none.
-func (l *loans) prolong(x *lent, from Process, m Borrow, at standing) {
+// prolong extends a loan, unless the ledger has or may have moved it to the borrower.
+func (l *loans) prolong(x *lent, from Process, m Borrow, at sessionState) {
 	d := l.loanTime(at)
 	if x.state == lentHeld && at.inside && m.Epoch != nil && *m.Epoch == at.epoch {
-		x.state = lentOut // the borrower takes no answer of the old ledger any more
+		x.state = lentOut // the borrower no longer accepts replies of the old epoch
 	}
 	if x.state == lentMoved || x.state == lentHeld || d <= 0 || !at.inside {
 		l.emit(Send{from, Lend{Loan: m.Loan, Try: m.Try}})
@@ -80,8 +79,9 @@ func (l *loans) prolong(x *lent, from Process, m Borrow, at standing) {
 	l.emit(Send{from, Lend{m.Loan, m.Try, x.n, d}})
 }
 
-// lend answers those who wait, when spare own slots are not used any more.
-func (l *loans) lend(spare int, at standing) {
+// lend answers waiting loan requests from the spare slots, which are owned and released
+// by the governor.
+func (l *loans) lend(spare int, at sessionState) {
 	for len(l.asks) > 0 {
 		a := l.asks[0]
 		k := min(a.msg.N, spare)
@@ -101,7 +101,8 @@ func (l *loans) lend(spare int, at standing) {
 	}
 }
 
-// subtracted is how many of k slots leave our own count before they are lent: all.
+// subtracted returns how many of k slots are deducted locally before they are lent.
+// That is all of them, unless a test disables the rule.
 func (l *loans) subtracted(k int) int {
 	if l.off.has(RuleLoanFirst) {
 		return 0
@@ -109,19 +110,19 @@ func (l *loans) subtracted(k int) int {
 	return k
 }
 
-// loanTime is how long a loan may be now: it must end before our own right to
-// the slot does.
-func (l *loans) loanTime(at standing) time.Duration {
+// loanTime returns the longest duration for a loan made now. A loan must end before the
+// lender's own right to the slots does.
+func (l *loans) loanTime(at sessionState) time.Duration {
 	if l.off.has(RuleLoanEnd) {
 		return l.p.Loan
 	}
 	return min(l.p.Loan, at.fenceAt-at.now)
 }
 
-// lentFor returns the time until which slots that are lent for d are not used
-// here. A borrower that falls silent may have vanished, and the server has its
-// connections until keep-alive ends them. A session that is alive tells earlier
-// that they are closed.
+// lentFor returns the time until which the lender must not use slots lent for d. A
+// silent borrower may have vanished, in which case the server keeps its connections
+// until the keep-alive timeout. A live borrower returns the loan earlier, once they are
+// closed.
 func (l *loans) lentFor(d, now time.Duration) time.Duration {
 	until := now + longer(d)
 	if !l.off.has(RuleLoanServer) {
@@ -130,7 +131,8 @@ func (l *loans) lentFor(d, now time.Duration) time.Duration {
 	return until
 }
 
-// lentUntil returns the time until which others may use own slots, 0 if none are lent.
+// lentUntil returns the time until which peers may use lent slots, or 0 if none are
+// lent.
 func (l *loans) lentUntil() time.Duration {
 	var until time.Duration
 	for _, x := range l.lent {
@@ -139,7 +141,7 @@ func (l *loans) lentUntil() time.Duration {
 	return until
 }
 
-// returned takes back what a borrower says it does not use any more.
+// returned takes back the slots that a borrower no longer uses.
 func (l *loans) returned(m Return) {
 	x := l.lent[m.Loan]
 	if x == nil {
@@ -151,14 +153,14 @@ func (l *loans) returned(m Return) {
 		if x.n == 0 {
 			delete(l.lent, m.Loan)
 		}
-	case lentMoved: // the borrower knows that it is its own
+	case lentMoved: // the borrower has learned of the move
 		if m.Left == 0 {
 			delete(l.lent, m.Loan)
 		}
 	}
 }
 
-// move returns the loans that the ledger is to make the borrowers' own.
+// move marks and returns the loans that the ledger should move to their borrowers.
 func (l *loans) move(now time.Duration) (moves []Move) {
 	for _, id := range sorted(l.lent) {
 		if x := l.lent[id]; x.state == lentOut && x.session != "" && x.n > 0 && now < x.until {
@@ -169,7 +171,7 @@ func (l *loans) move(now time.Duration) (moves []Move) {
 	return moves
 }
 
-// settleMoves learns which of the loans that were to be moved the ledger has moved.
+// settleMoves applies the ledger's reply to the pending moves.
 func (l *loans) settleMoves(moved []string) {
 	for _, id := range sorted(l.lent) {
 		switch x := l.lent[id]; {
@@ -179,14 +181,15 @@ func (l *loans) settleMoves(moved []string) {
 			l.emit(Send{x.to, Nudge{[]string{l.bucket}}})
 		default:
 			x.state = lentOut
-			x.session = "" // not again
+			x.session = "" // do not retry the move
 		}
 	}
 }
 
-// ledgerLost is called when another ledger follows. The old one may have made loans the
-// borrowers' own, and they may tell the new one so; or it may not, and they go on until the loan
-// ends. It returns how many slots count as own again.
+// ledgerLost is called when the epoch changes. The old ledger may have completed a
+// move, which the borrower may then reassert. Or it may not have, and the borrower uses
+// the loan until it expires. The result is the number of slots that count as owned
+// again.
 func (l *loans) ledgerLost() int {
 	again := l.moved()
 	for _, x := range l.lent {
@@ -197,6 +200,5 @@ func (l *loans) ledgerLost() int {
 	return again
 }
 
-// mayBeMoved reports whether the ledger may have made a loan the borrower's own, though this
-// node was not told.
+// mayBeMoved reports whether a lost ledger may have moved the loan to the borrower.
 func (l *loans) mayBeMoved(x *lent) bool { return x.state == lentHeld && !l.off.has(RuleMoveHold) }

@@ -7,7 +7,7 @@ func (l *Ledger) pool(b string) *pool {
 	return l.buckets[b]
 }
 
-// keepLimit sets a bucket's limit to one that a session remembers, if that is newer.
+// keepLimit restores a bucket's limit from a session's copy, if that is newer.
 func (l *Ledger) keepLimit(b string, lim Limit) {
 	if p := l.pool(b); lim.Ver > p.limit.Ver {
 		p.limit = lim
@@ -21,7 +21,7 @@ func (l *Ledger) declare(op Declare, replid string) Reply {
 	case l.sessions[op.Session] == nil:
 		return l.reply(NoSession, replid)
 	}
-	if a := l.sessions[op.Session]; l.isNews(a, op) {
+	if a := l.sessions[op.Session]; l.isNewer(a, op) {
 		a.told = op.No
 		l.setDeclared(op.Session, op.Declared, op.Change)
 	}
@@ -31,16 +31,17 @@ func (l *Ledger) declare(op Declare, replid string) Reply {
 	return r
 }
 
-// isNews reports whether a session has not declared anything later already.
-func (l *Ledger) isNews(a *account, op Declare) bool {
+// isNewer reports whether op is later than every Declare applied for the session.
+func (l *Ledger) isNewer(a *account, op Declare) bool {
 	return op.No > a.told || l.off.has(RuleDeclareOrder)
 }
 
-// abandon removes those buckets that no session serves or has slots of. While the ledger
-// recovers it cannot know, and removes none.
+// abandon removes those of the buckets that no session serves or owns slots of. A
+// recovering ledger cannot know that, and removes none.
 //
-// When a removed bucket comes back, its limits are numbered from 1 again. So a bucket stays as
-// long as a session could report its old limit to a later epoch, where that would seem newer.
+// When a removed bucket is added again, its limit's version restarts at 1. So a bucket
+// stays while any session could report its old limit to a later epoch, where that limit
+// would appear newer.
 func (l *Ledger) abandon(buckets []string) {
 	for _, b := range buckets {
 		if p := l.buckets[b]; p != nil && l.open && !p.wanted() && l.allForget() {
@@ -67,9 +68,9 @@ func (p *pool) wanted() bool {
 	return false
 }
 
-// setDeclared notes what a session's configuration says, below 0 that it does
-// not serve the bucket any more. A bucket that is new gets its limit from the
-// first session that names it.
+// setDeclared records a session's configured limits. A negative value means that the
+// session no longer serves the bucket. The limit changes if the bucket is new, if an
+// operator changed it, or if all sessions agree on the new value.
 func (l *Ledger) setDeclared(s Session, declared Counts, change bool) {
 	for b, n := range declared {
 		if n < 0 && l.buckets[b] == nil {
@@ -85,7 +86,7 @@ func (l *Ledger) setDeclared(s Session, declared Counts, change bool) {
 	}
 }
 
-// agreed reports whether all who declare something declare n.
+// agreed reports whether every session that declares a limit declares n.
 func (p *pool) agreed(n int) bool {
 	for _, s := range p.shares {
 		if s.declared > 0 && s.declared != n {

@@ -5,31 +5,31 @@ import (
 	"time"
 )
 
-// loans are the slots of one bucket that nodes lend each other while the ledger cannot give
-// any (R16). lend.go has what this node does as a lender, borrow.go what it does as a borrower.
+// loans tracks the slots of one bucket that nodes lend each other while the ledger
+// cannot grant any (R16). lend.go has the lender's side, and borrow.go the borrower's.
 type loans struct {
 	*lending
 	bucket string
 
-	lent map[string]*lent // own slots that other nodes may use
+	lent map[string]*lent // loans to peers, by loan ID
 	asks []*ask
 
-	taken     map[string]*loan // other nodes' slots that this one may use
+	taken     map[string]*loan // loans from peers, by loan ID
 	borrowing *borrowing
 	refusals  map[Process]refusal
-	givenUp   map[string]time.Duration // requests that nobody waits for any more
-	// ended are loans that ran out here, by lender, until nothing that rests on
-	// them can be open any more.
+	givenUp   map[string]time.Duration // loan requests that timed out, and when
+	// ended maps the ID of each ended loan to its lender, until all connections that used
+	// the loan are closed.
 	ended map[string]Process
 }
 
-// lending is what the loans of all buckets have in common.
+// lending is the state shared by the loans of all buckets.
 type lending struct {
 	p     Params
 	off   rules
 	emit  func(Effect)
-	no    uint64             // of the last request to borrow
-	spare map[Process]Counts // what other nodes are said to have to spare
+	no    uint64             // sequence number of the last loan request
+	spare map[Process]Counts // spare slots, as each peer last reported them
 }
 
 func newLending(p Params, emit func(Effect)) *lending {
@@ -43,7 +43,7 @@ func (c *lending) newLoans(bucket string) *loans {
 	}
 }
 
-// out is how many own slots others may use.
+// out returns the number of owned slots that are lent.
 func (l *loans) out() int {
 	n := 0
 	for _, x := range l.lent {
@@ -54,7 +54,8 @@ func (l *loans) out() int {
 	return n
 }
 
-// moved is how many slots the ledger has made the borrowers' own, though these may not know it.
+// moved returns the number of slots that the ledger has moved to borrowers that may not
+// know it yet.
 func (l *loans) moved() int {
 	n := 0
 	for _, x := range l.lent {
@@ -65,7 +66,7 @@ func (l *loans) moved() int {
 	return n
 }
 
-// borrowed is how many slots of others this node may use.
+// borrowed returns the number of slots borrowed from peers.
 func (l *loans) borrowed() int {
 	n := 0
 	for _, x := range l.taken {
@@ -74,8 +75,9 @@ func (l *loans) borrowed() int {
 	return n
 }
 
-// expire drops what ran out. Spare is how many slots the governor has let go of. It returns how
-// many of the slots that were lent may be somebody else's.
+// expire removes expired loans and loan requests. spare is the number of slots that the
+// governor has released. The result is the number of formerly lent slots that a
+// borrower may now own.
 func (l *loans) expire(now time.Duration, spare int) (disputed int) {
 	for _, id := range sorted(l.taken) {
 		x := l.taken[id]
@@ -96,7 +98,7 @@ func (l *loans) expire(now time.Duration, spare int) (disputed int) {
 			disputed += x.n
 		}
 	}
-	if w := l.borrowing; w != nil && now-w.sent > answerIn {
+	if w := l.borrowing; w != nil && now-w.sent > lendTimeout {
 		l.refused(w.from, now)
 		l.borrowing = nil
 		l.givenUp[w.loan] = now
@@ -104,11 +106,11 @@ func (l *loans) expire(now time.Duration, spare int) (disputed int) {
 	return disputed
 }
 
-// wake is when something is to be done next.
+// wake returns the earliest deadline of any loan or loan request.
 func (l *loans) wake() time.Duration {
 	at := time.Duration(1<<63 - 1)
 	if l.borrowing != nil {
-		at = l.borrowing.sent + answerIn
+		at = l.borrowing.sent + lendTimeout
 	}
 	if len(l.asks) > 0 {
 		at = min(at, l.asks[0].end)
@@ -124,7 +126,7 @@ func (l *loans) wake() time.Duration {
 	return at
 }
 
-// sessionEnds drops what rests on this node's session.
+// sessionEnds drops the loans and requests that depend on this node's session.
 func (l *loans) sessionEnds() {
 	clear(l.lent)
 	l.asks = nil

@@ -22,12 +22,12 @@ func TestLendTakesFromOwn(t *testing.T) {
 	r := joined(t, 0, rigParams(), 4)
 	r.up = false
 	lend(t, r, "")
-	if e := r.slots[bucketB]; e.Slots != 3 || r.book().loans.out() != 1 {
-		t.Errorf("the governor may have %d, %d are out", e.Slots, r.book().loans.out())
+	if e := r.slots[bucketB]; e.Slots != 3 || r.bucketState().loans.out() != 1 {
+		t.Errorf("the governor may have %d, %d are out", e.Slots, r.bucketState().loans.out())
 	}
 	r.wait(3 * time.Second)
-	if e := r.slots[bucketB]; e.Slots != 4 || r.book().loans.out() != 0 {
-		t.Errorf("after the loan's time: the governor may have %d, %d are out", e.Slots, r.book().loans.out())
+	if e := r.slots[bucketB]; e.Slots != 4 || r.bucketState().loans.out() != 0 {
+		t.Errorf("after the loan's time: the governor may have %d, %d are out", e.Slots, r.bucketState().loans.out())
 	}
 }
 
@@ -54,8 +54,8 @@ func TestLendTwiceIsOneLoan(t *testing.T) {
 	r.up = false
 	lend(t, r, "")
 	r.step(Received{"b#1", Borrow{Loan: "x", Bucket: bucketB, N: 1}})
-	if got := messages[Lend](r); len(got) != 1 || got[0].N != 1 || r.book().loans.out() != 1 {
-		t.Errorf("answers %+v, %d out", got, r.book().loans.out())
+	if got := messages[Lend](r); len(got) != 1 || got[0].N != 1 || r.bucketState().loans.out() != 1 {
+		t.Errorf("answers %+v, %d out", got, r.bucketState().loans.out())
 	}
 }
 
@@ -69,7 +69,7 @@ func TestRefreshProlongs(t *testing.T) {
 		t.Fatalf("answers %+v", got)
 	}
 	r.wait(1500 * time.Millisecond)
-	if r.book().loans.out() != 1 {
+	if r.bucketState().loans.out() != 1 {
 		t.Error("the loan ended at its first time")
 	}
 	r.step(Received{"b#1", Borrow{Loan: "unknown", Try: 1, Bucket: bucketB, N: 1, Again: true}})
@@ -87,7 +87,7 @@ func TestMoveMakesLoanOwn(t *testing.T) {
 	r.syncOf(b1) // clear
 	lend(t, r, b1)
 	r.wait(2 * time.Second)
-	b := r.book()
+	b := r.bucketState()
 	if b.owned != 3 || r.held(a1) != 3 || r.held(b1) != 1 || b.loans.out() != 0 {
 		t.Fatalf("own %d, ledger %d and %d, out %d", b.owned, r.held(a1), r.held(b1), b.loans.out())
 	}
@@ -96,8 +96,8 @@ func TestMoveMakesLoanOwn(t *testing.T) {
 	}
 }
 
-// doubtful is a node whose ledger was lost after it was asked to move a loan, and
-// the epoch of that ledger. The slot may be the borrower's.
+// doubtful returns a node whose ledger was lost during the move of a loan, and that
+// ledger's epoch. The borrower may own the slot.
 func doubtful(t *testing.T, off rules) (*rig, Epoch) {
 	t.Helper()
 	r := joined(t, off, rigParams(), 4)
@@ -115,8 +115,8 @@ func doubtful(t *testing.T, off rules) (*rig, Epoch) {
 		r.wait(time.Second)
 		r.step(Received{"b#1", Borrow{Loan: "x", Try: 1, Bucket: bucketB, N: 1, Again: true, Session: b1}})
 	}
-	if r.book().loans.lent["x"] == nil || r.book().loans.lent["x"].state != lentMoving {
-		t.Fatalf("the loan is not on its way: %+v", r.book().loans.lent["x"])
+	if r.bucketState().loans.lent["x"] == nil || r.bucketState().loans.lent["x"].state != lentMoving {
+		t.Fatalf("the loan is not on its way: %+v", r.bucketState().loans.lent["x"])
 	}
 	e := r.l.epoch
 	r.lose("r2")
@@ -145,15 +145,14 @@ func moveInDoubt(t *testing.T, off rules) bool {
 		r.answer()
 	}
 	r.wait(4 * time.Second)
-	if b := r.book(); b.disputed != 0 || b.owned != 4 {
+	if b := r.bucketState(); b.disputed != 0 || b.owned != 4 {
 		t.Errorf("after it was returned: disputed %d, own %d of 4", b.disputed, b.owned)
 	}
 	return false
 }
 
-// A borrower that is in the new epoch, and has the loan still, never heard that the
-// old ledger had made it its own, and takes no answer of that any more: its clients
-// keep their connections.
+// A borrower that still refreshes the loan in the new epoch never learned of the old
+// ledger's move, and no longer accepts its replies. Its clients keep their connections.
 func TestLoanOutlivesTheLedger(t *testing.T) {
 	r, before := doubtful(t, 0)
 	ask := func(e *Epoch) int {
@@ -169,11 +168,11 @@ func TestLoanOutlivesTheLedger(t *testing.T) {
 	now := r.n.epoch
 	for range 10 {
 		if ask(&now) != 1 {
-			t.Fatalf("the loan is not prolonged: %+v", r.book().loans.lent["x"])
+			t.Fatalf("the loan is not prolonged: %+v", r.bucketState().loans.lent["x"])
 		}
 		r.wait(500 * time.Millisecond)
 	}
-	if b := r.book(); b.disputed != 0 || b.owned != 4 || b.loans.out() != 1 {
+	if b := r.bucketState(); b.disputed != 0 || b.owned != 4 || b.loans.out() != 1 {
 		t.Errorf("disputed %d, own %d, out %d", b.disputed, b.owned, b.loans.out())
 	}
 }
@@ -239,7 +238,7 @@ func TestBorrowTooLate(t *testing.T) {
 	r.wait(time.Second)
 	r.sent = nil
 	r.step(Received{"b#1", Lend{Loan: id, N: 1, For: 2 * time.Second}})
-	if got := messages[Return](r); len(got) != 1 || got[0].Loan != id || len(r.book().loans.taken) != 0 {
+	if got := messages[Return](r); len(got) != 1 || got[0].Loan != id || len(r.bucketState().loans.taken) != 0 {
 		t.Errorf("returned %+v", got)
 	}
 }

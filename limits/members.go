@@ -2,15 +2,15 @@ package limits
 
 import "slices"
 
-// members is what a session knows of all sessions that may own slots.
+// members is a session's copy of the list of sessions that may own slots.
 type members struct {
-	version  uint64 // of the ledger's list
+	version  uint64 // the ledger's version of the list
 	sessions []Session
-	complete bool // nobody who owns slots is missing
+	complete bool // sessions includes every owner of slots
 }
 
-// learn keeps the list of a reply. One that a recovering ledger gives is not complete, so what was
-// known before is kept beside it.
+// learn stores the member list of a reply. A recovering ledger's list is incomplete, so
+// it is merged with the previous one.
 func (m *members) learn(r Reply) {
 	if r.Members == nil {
 		return

@@ -7,29 +7,29 @@ import (
 	"time"
 )
 
-// Msg is a message between nodes. Each may be lost, late, out of order or come
-// twice.
+// Msg is a message between nodes. Any message may be lost, delayed, reordered or
+// duplicated.
 type Msg interface{ msg() }
 
-// Heartbeat tells a witness that a session lives, and what it owns.
+// Heartbeat tells a witness that a session is alive, and which slots it owns.
 type Heartbeat struct {
 	Session Session `json:"session"`
-	Epoch   Epoch   `json:"epoch"` // of the ledger it belongs to
+	Epoch   Epoch   `json:"epoch"` // the epoch that the session belongs to
 	Seq     uint64  `json:"seq"`
 	Config  string  `json:"config"`
 	Owned   Counts  `json:"own"`
 }
 
-// HeartbeatAck is a witness's promise not to agree to the session's death for the
-// hold time, or with Dead its refusal.
+// HeartbeatAck is a witness's promise not to consent to the session's death while the
+// session's right to its slots lasts. With Dead, it is a refusal.
 type HeartbeatAck struct {
 	Session Session `json:"session"`
 	Witness string  `json:"witness"`
 	Seq     uint64  `json:"seq"`
 	Boot    string  `json:"boot"`
 	Dead    bool    `json:"dead,omitempty"`
-	Config  string  `json:"config,omitempty"` // the witness's own, if it is another
-	Ledger  bool    `json:"ledger,omitempty"` // the witness reaches the ledger
+	Config  string  `json:"config,omitempty"` // the witness's fingerprint, set only if it differs
+	Ledger  bool    `json:"ledger,omitempty"` // the witness can reach the ledger
 }
 
 // AskConsent asks a witness whether a session may be declared dead.
@@ -37,7 +37,8 @@ type AskConsent struct {
 	Session Session `json:"session"`
 }
 
-// GiveConsent answers it. A witness that gave it does not hear the session again.
+// GiveConsent answers AskConsent. A witness that has consented rejects the session's
+// later heartbeats.
 type GiveConsent struct {
 	Session Session `json:"session"`
 	Witness string  `json:"witness"`
@@ -45,46 +46,46 @@ type GiveConsent struct {
 	Consent Consent `json:"consent"`
 }
 
-// AskReport asks a witness for its promises, so that a recovery can end without
-// the sessions that are missing in it; those it promised nothing are dead to it
-// from then on.
+// AskReport asks a witness for its promises, so that a recovery can finish without the
+// Missing sessions. From then on, the witness treats missing sessions without a promise
+// as dead.
 type AskReport struct {
 	Epoch   Epoch     `json:"epoch"`
 	Missing []Session `json:"missing"`
 }
 
-// Report answers it.
+// Report answers AskReport.
 type Report struct {
 	Epoch    Epoch               `json:"epoch"`
 	Witness  string              `json:"witness"`
 	Old      bool                `json:"old"`
-	Latest   uint64              `json:"latest"`  // number of the latest epoch it has heard of
-	Missing  []Session           `json:"missing"` // as asked
+	Latest   uint64              `json:"latest"`  // the highest epoch number that the witness has seen
+	Missing  []Session           `json:"missing"` // copied from the request
 	Promises map[Session]Promise `json:"promises"`
 }
 
-// Promise is what a witness remembers of a session it heard within the hold time.
+// Promise is a witness's record of a session's latest heartbeat.
 type Promise struct {
 	Seq   uint64 `json:"seq"`
 	Owned Counts `json:"own"`
 }
 
-// Borrow asks for slots of a bucket, or asks to keep those of a loan longer
-// (Again); N is then how many of them are still wanted.
+// Borrow requests a loan of N slots. With Again, it requests an extension, and N is the
+// number of slots still wanted.
 type Borrow struct {
 	Loan    string  `json:"loan"`
 	Try     int     `json:"try"`
 	Bucket  string  `json:"bucket"`
 	N       int     `json:"n"`
-	Session Session `json:"session,omitempty"` // of the borrower, if it has one
+	Session Session `json:"session,omitempty"` // the borrower's session, if it has one
 	Again   bool    `json:"again,omitempty"`
-	// Epoch is that of the borrower's ledger, with Again: in that epoch the loan has
-	// not become its own slots. Older versions do not tell.
+	// Epoch, sent with Again, is the borrower's current epoch, in which the loan has not
+	// been moved to the borrower. Older versions do not send it.
 	Epoch *Epoch `json:"epoch,omitempty"`
 }
 
-// Lend answers Borrow: N slots for a time that the borrower counts from when
-// it sent that try. N is 0 if there are none.
+// Lend answers Borrow with N slots for the duration For, which the borrower counts from
+// when it sent that Try. N is 0 for a refusal.
 type Lend struct {
 	Loan string        `json:"loan"`
 	Try  int           `json:"try"`
@@ -92,14 +93,14 @@ type Lend struct {
 	For  time.Duration `json:"for"`
 }
 
-// Return means that only Left slots of a loan are in use any more.
+// Return reports that only Left slots of a loan remain in use.
 type Return struct {
 	Loan string `json:"loan"`
 	Left int    `json:"left"`
 }
 
-// Nudge asks a node to talk to the ledger about buckets soon: somebody lacks
-// slots, or slots became free.
+// Nudge is a sync hint: it asks a node to sync the buckets with the ledger soon,
+// because a peer lacks slots or slots have become free.
 type Nudge struct {
 	Buckets []string `json:"buckets"`
 }
@@ -161,7 +162,7 @@ type envelope struct {
 	Body json.RawMessage `json:"m"`
 }
 
-// EncodeMsg returns m as bytes.
+// EncodeMsg serializes m.
 func EncodeMsg(m Msg) ([]byte, error) {
 	body, err := json.Marshal(m)
 	if err != nil {
@@ -170,8 +171,7 @@ func EncodeMsg(m Msg) ([]byte, error) {
 	return json.Marshal(envelope{kindOf(m), body})
 }
 
-// DecodeMsg reads what EncodeMsg wrote. What it cannot read gives an error that
-// wraps [ErrMessage].
+// DecodeMsg parses the output of EncodeMsg. The error wraps [ErrMessage].
 func DecodeMsg(b []byte) (Msg, error) {
 	var e envelope
 	if err := json.Unmarshal(b, &e); err != nil {

@@ -13,9 +13,8 @@ import (
 
 var simFind = flag.Int("sim.find", 0, "search this many schedules for each rule's mutant, from -sim.first")
 
-// caught is the first schedule in which the fleet without the rule has more
-// connections open than it may. Rules that random schedules do not show to be
-// needed are in [directed].
+// caught is, for each rule, the first schedule in which the fleet exceeds a limit
+// without that rule. Rules that no random schedule catches are in [directed].
 var caught = map[Rule]uint64{
 	RuleReplid: 1, RuleSeq: 2, RuleAllKnown: 1, RuleReturn: 4, RuleFence: 2, RuleReportWait: 5, RuleLoanFirst: 1,
 }
@@ -24,9 +23,7 @@ var caught = map[Rule]uint64{
 // has changed with the code.
 const mutantBudget = 60
 
-// TestMutants switches rules off one by one: each must be missed.
-//
-//	go test ./limits -run TestMutants -sim.find=1000 -timeout 0
+// TestMutants disables each rule in turn, and expects a violation.
 func TestMutants(t *testing.T) {
 	if *simFind > 0 {
 		findMutants(t)
@@ -75,8 +72,8 @@ func findMutants(t *testing.T) {
 	}
 }
 
-// TestOneSwitch: a rule is decided in one place, or a mutant would show a part
-// of it only; and what decides it decides nothing else.
+// TestOneSwitch checks that each rule is decided in one function, or a mutant would
+// disable only part of it, and that this function decides nothing else.
 func TestOneSwitch(t *testing.T) {
 	files, err := filepath.Glob("*.go")
 	if err != nil {

@@ -8,12 +8,11 @@ import (
 	"strings"
 )
 
-// Process names one start of a process: "name#random". The name is the
-// instance id and is used again after a restart, the rest is not.
+// Process identifies one run of a process, as "name#random". The name is the instance
+// ID, which survives a restart. The random part does not.
 type Process string
 
-// NewProcess returns the name of a process that starts now; random must be 64
-// bits that no other start has.
+// NewProcess returns the ID of a new process. random must be unique to this run.
 func NewProcess(name string, random uint64) Process {
 	return Process(fmt.Sprintf("%s#%016x", name, random))
 }
@@ -24,9 +23,9 @@ func (p Process) Name() string {
 	return name
 }
 
-// Session names one session of a process with the ledger: "name#random/n".
-// Slots, promises and loans belong to a session, never to a name (R1), and a
-// process that had to give up its session begins another.
+// Session identifies one incarnation of a process in the ledger, as "name#random/n".
+// Slots, promises and loans belong to a session, never to a name (R1). A process that
+// loses its session starts a new one.
 type Session string
 
 func (p Process) session(n int) Session { return Session(fmt.Sprintf("%s/%d", p, n)) }
@@ -40,9 +39,9 @@ func (s Session) Process() Process {
 // Name is the instance id of the session's process.
 func (s Session) Name() string { return s.Process().Name() }
 
-// Epoch names one memory of the ledger. A ledger that lost its memory, or may
-// have, goes on under a higher number; two ledgers that come to the same number
-// by themselves differ in their tag.
+// Epoch identifies one generation of the ledger's contents. A ledger that may have lost
+// data continues under a higher number. The tag distinguishes two ledgers that reach
+// the same number independently.
 type Epoch struct {
 	N   uint64 `json:"n"`
 	Tag string `json:"tag"`
@@ -53,7 +52,7 @@ func (e Epoch) String() string { return fmt.Sprintf("%d.%s", e.N, e.Tag) }
 // Counts are numbers of slots by bucket.
 type Counts map[string]int
 
-// Clone returns a copy without zeroes.
+// clone returns a copy without zero entries.
 func (c Counts) clone() Counts {
 	out := make(Counts, len(c))
 	for b, n := range c {
@@ -64,8 +63,8 @@ func (c Counts) clone() Counts {
 	return out
 }
 
-// sorted returns the keys of m in order: nothing here may depend on the order
-// of a map, or a simulated schedule could not be replayed.
+// sorted returns the keys of m in order. No result may depend on map order, or a
+// simulated schedule could not be replayed.
 func sorted[K cmp.Ordered, V any](m map[K]V) []K {
 	if len(m) == 0 {
 		return nil

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Node is a node's side of the slot protocol. It is not safe for concurrent
-// use; its owner calls Step with what happened and does what it answers.
+// Node is a node's side of the slot protocol. Its owner passes events to Step and
+// executes the returned effects. It is not safe for concurrent use.
 type Node struct {
 	p       Params
 	self    Process
@@ -22,55 +22,55 @@ type Node struct {
 	sessions int
 	epoch    Epoch
 	members  members
-	renewed  time.Duration // end of the right that the ledger renewed (vR)
-	former   []former      // earlier sessions of this node
+	renewed  time.Duration // when the right that the ledger last renewed expires
+	former   []former      // ended sessions that the ledger may still list
 
 	witness    *Witness
-	nameTaken  bool // another process has our name
+	nameTaken  bool // a peer has the same instance ID
 	heartbeats heartbeats
 
-	ledger ledgerView
-	seq    uint64
-	sync   *Sync     // not answered yet
-	again  *Reassert // the same
+	ledger   ledgerView
+	seq      uint64
+	sync     *Sync     // the unanswered Sync, resent unchanged; or nil
+	reassert *Reassert // the unanswered Reassert, resent unchanged; or nil
 
 	configured configured
 
-	books   map[string]*book
-	names   []string // of all books, in order
-	rotate  int      // where the next heartbeat's rotation through the buckets begins
+	buckets map[string]*bucketState
+	names   []string // the keys of buckets, sorted
+	rotate  int      // index in names at which the next heartbeat's rotation starts
 	lending *lending
 
 	peers    []Process
-	needs    map[Process]map[string]Need // of other nodes, as they say
+	needs    map[Process]map[string]Need // as each peer last reported them
 	watching watching
 	quit     bool
 
-	conflicts map[string]time.Duration // by text: when it was seen last
+	conflicts map[string]time.Duration // when each conflict, keyed by its message, was last seen
 }
 
 type phase int
 
 const (
-	outside phase = iota // no session
+	outside phase = iota // the session has not joined the ledger
 	inside
-	fencing // closing everything before the right to it ends
+	fencing // closing connections before the right to their slots expires
 	gone
 )
 
 func (p phase) String() string { return [...]string{"outside", "inside", "fencing", "gone"}[p] }
 
-// former is a session that has ended here, but of which the ledger was not told.
+// former is a session that has ended locally, but has not yet left the ledger.
 type former struct {
 	session Session
-	lent    time.Duration // until then others may use its slots
+	lent    time.Duration // peers may use its slots until this time
 }
 
-// NewNode returns a node without a session. Tag must return random text, new
-// with every call. Now is a time of the clock that all later calls use.
+// NewNode returns a node that has not joined the ledger. tag must return a new random
+// string on each call. now must come from the same clock as in later calls.
 func NewNode(self Process, p Params, tag func() string, now time.Duration) *Node {
 	n := &Node{
-		p: p, self: self, tag: tag, now: now, configured: configured{changed: map[string]bool{}}, books: map[string]*book{},
+		p: p, self: self, tag: tag, now: now, configured: configured{changed: map[string]bool{}}, buckets: map[string]*bucketState{},
 		needs: map[Process]map[string]Need{}, conflicts: map[string]time.Duration{},
 	}
 	n.lending = newLending(p, n.emit)
@@ -87,18 +87,18 @@ func (n *Node) newSession() {
 	n.session = n.self.session(n.sessions)
 	n.phase, n.renewed = outside, 0
 	n.epoch, n.members = Epoch{}, members{}
-	n.seq, n.sync, n.again = 0, nil, nil
+	n.seq, n.sync, n.reassert = 0, nil, nil
 	n.heartbeats = newHeartbeats()
 	n.ledger.clear, n.ledger.settled, n.ledger.greeted, n.ledger.recover = false, false, false, nil
 	n.effects = append(n.effects, Began{n.session})
 }
 
-// Step tells the node what happened at now. The effects are to be done in order
-// before the next call.
+// Step applies an event that happened at now. The caller must execute the effects in
+// order before the next call.
 func (n *Node) Step(now time.Duration, e Event) []Effect {
 	n.now = max(now, n.now)
-	// What ran out while nobody looked comes first: a process that was stopped
-	// must not act on a right it has no more.
+	// Check expiry first: a process that was paused must not act on a right that has
+	// expired meanwhile.
 	n.fenceIfDue()
 	switch e := e.(type) {
 	case Tick:
@@ -122,13 +122,13 @@ func (n *Node) Step(now time.Duration, e Event) []Effect {
 	}
 	switch e := e.(type) {
 	case Usage:
-		if b := n.books[e.Bucket]; b != nil {
+		if b := n.buckets[e.Bucket]; b != nil {
 			n.review(b)
 		}
 	case Hint, Peers:
 	default:
 		for _, b := range n.names {
-			n.review(n.books[b])
+			n.review(n.buckets[b])
 		}
 	}
 	n.fenced()
@@ -144,11 +144,11 @@ func (n *Node) note(k NoteKind, format string, args ...any) {
 	n.emit(Note{k, fmt.Sprintf(format, args...)})
 }
 
-// conflictFor is how long a conflict that is not seen again is remembered.
+// conflictFor is how long a conflict is remembered after it was last seen.
 const conflictFor = 10 // heartbeats
 
-// conflictWith notes that something is configured differently elsewhere. It is
-// told once, and remembered for as long as it is seen again and again.
+// conflictWith records a configuration conflict. It emits a Note only if the conflict
+// is not already remembered.
 func (n *Node) conflictWith(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	if _, known := n.conflicts[text]; !known {
@@ -157,8 +157,8 @@ func (n *Node) conflictWith(format string, args ...any) {
 	n.conflicts[text] = n.now
 }
 
-// valid is the end of the right to the session's slots: while the ledger, or a
-// quorum of the pinned witnesses, cannot have declared it dead (v).
+// valid returns when the session's right to its slots expires. Until then, the ledger
+// or a quorum of pinned witnesses prevents it from being declared dead.
 func (n *Node) valid() time.Duration {
 	return max(n.renewed, n.heartbeats.until)
 }
@@ -166,17 +166,17 @@ func (n *Node) valid() time.Duration {
 // ValidUntil returns when the session's right to its slots ends, unless it is renewed.
 func (n *Node) ValidUntil() time.Duration { return n.valid() }
 
-// fenceAt is when closing must begin.
+// fenceAt returns when the node must start closing connections, unless it is renewed.
 func (n *Node) fenceAt() time.Duration { return n.valid() - n.p.Guard() }
 
-// Until is how long the slots of a bucket may be used without another Step. A
-// connection must not be opened after it.
+// Until returns the time until which a bucket's slots may be used without another Step.
+// No connection may be opened after it.
 func (n *Node) Until(bucket string) time.Duration {
-	b := n.books[bucket]
+	b := n.buckets[bucket]
 	if b == nil || b.entitled() <= 0 {
 		return 0
 	}
-	at := n.standing()
+	at := n.sessionState()
 	until := b.loans.usableUntil(at)
 	if b.entitled() > b.loans.borrowed() {
 		until = min(until, at.fenceAt)
@@ -184,28 +184,28 @@ func (n *Node) Until(bucket string) time.Duration {
 	return until
 }
 
-// standing is how a node stands with the ledger now.
-type standing struct {
+// sessionState is a snapshot of the node's membership in the ledger.
+type sessionState struct {
 	now     time.Duration
 	session Session
-	inside  bool          // session may own slots
-	epoch   Epoch         // in which it does
-	fenceAt time.Duration // when closing must begin
+	inside  bool          // the session has joined and is not fencing
+	epoch   Epoch         // the epoch that the session belongs to
+	fenceAt time.Duration // when the node must start closing connections
 }
 
-func (n *Node) standing() standing {
-	return standing{n.now, n.session, n.phase == inside, n.epoch, n.fenceAt()}
+func (n *Node) sessionState() sessionState {
+	return sessionState{n.now, n.session, n.phase == inside, n.epoch, n.fenceAt()}
 }
 
-// owner is the session that can be given slots, "" if there is none.
-func (at standing) owner() Session {
+// owner returns the session that can receive slots, or "" if there is none.
+func (at sessionState) owner() Session {
 	if at.inside {
 		return at.session
 	}
 	return ""
 }
 
-// rightEnds reports whether it is time to close what rests on the session (R3).
+// rightEnds reports whether the node must fence now (R3).
 func (n *Node) rightEnds() bool { return n.now >= n.fenceAt() && !n.off.has(RuleFence) }
 
 func (n *Node) fenceIfDue() {
@@ -214,16 +214,16 @@ func (n *Node) fenceIfDue() {
 	}
 }
 
-// fence begins to close everything that rests on the session (R3).
+// fence ends the session and starts closing the connections that depend on it (R3).
 func (n *Node) fence(format string, args ...any) {
 	if n.phase != inside {
 		return
 	}
 	n.note(NoteFence, format, args...)
 	n.phase = fencing
-	n.sync, n.again, n.watching.closing, n.ledger.recover = nil, nil, nil, nil
+	n.sync, n.reassert, n.watching.closing, n.ledger.recover = nil, nil, nil, nil
 	n.former = append(n.former, former{n.session, n.lentUntil()})
-	for _, b := range n.books {
+	for _, b := range n.buckets {
 		b.loans.sessionEnds()
 		b.owned, b.disputed, b.owe, b.surplus = 0, 0, 0, 0
 	}
@@ -234,7 +234,7 @@ func (n *Node) fenced() {
 	if n.phase != fencing {
 		return
 	}
-	for _, b := range n.books {
+	for _, b := range n.buckets {
 		if b.commit > b.entitled() {
 			return
 		}
@@ -248,9 +248,9 @@ func (n *Node) tick() {
 	}
 	n.heartbeat()
 	if n.phase == inside && !n.quit {
-		n.watching.askWitnesses(n.toWitnesses, n.standing())
+		n.watching.askWitnesses(n.toWitnesses, n.sessionState())
 	}
-	for _, b := range n.books {
+	for _, b := range n.buckets {
 		b.loans.tidy(n.now)
 	}
 	maps.DeleteFunc(n.conflicts, func(_ string, at time.Duration) bool { return n.now-at > conflictFor*n.p.Heartbeat })
@@ -258,11 +258,11 @@ func (n *Node) tick() {
 
 func (n *Node) configure(c Configure) {
 	for _, b := range sorted(c.Declared) {
-		if n.books[b] == nil {
-			n.books[b] = &book{name: b, loans: n.lending.newLoans(b), urgent: true}
+		if n.buckets[b] == nil {
+			n.buckets[b] = &bucketState{name: b, loans: n.lending.newLoans(b), urgent: true}
 		}
 	}
-	n.names = sorted(n.books)
+	n.names = sorted(n.buckets)
 	n.configured.set(c, n.names)
 }
 
@@ -291,20 +291,20 @@ func (n *Node) setPeers(ps []Process) {
 	}
 }
 
-// stop is called when the node's owner has closed all connections, for good.
+// stop is called once the node's owner has permanently closed all connections.
 func (n *Node) stop() {
 	n.quit = true
 	for _, name := range n.names {
-		b := n.books[name]
+		b := n.buckets[name]
 		b.commit, b.target = 0, 0
 		b.use = Usage{}
 		b.loans.returnAll()
 	}
 }
 
-// LentUntil returns the time until which another process may use some slot of
-// this one, of its present session or of one that ended. Only then may the ledger
-// free all slots of a process that is known to be dead.
+// LentUntil returns the time until which a peer may use slots lent by this process, in
+// its current session or an earlier one. Even if the process is known to be dead, the
+// ledger must not free its slots before then.
 func (n *Node) LentUntil() time.Duration {
 	until := n.lentUntil()
 	for _, f := range n.former {
@@ -315,7 +315,7 @@ func (n *Node) LentUntil() time.Duration {
 
 func (n *Node) lentUntil() time.Duration {
 	var until time.Duration
-	for _, b := range n.books {
+	for _, b := range n.buckets {
 		until = max(until, b.loans.lentUntil())
 	}
 	return until

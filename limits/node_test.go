@@ -57,8 +57,8 @@ func TestLostReply(t *testing.T) {
 	r.use(2, 0)
 	r.wait(20 * time.Millisecond)
 	first, ok := r.waiting().(Sync)
-	if !ok || r.book().owned != 2 {
-		t.Fatalf("no return is under way: %+v, own %d", r.waiting(), r.book().owned)
+	if !ok || r.bucketState().owned != 2 {
+		t.Fatalf("no return is under way: %+v, own %d", r.waiting(), r.bucketState().owned)
 	}
 	r.l.Do(first, r.replid) // done, but the answer is lost
 	r.fail()
@@ -68,8 +68,8 @@ func TestLostReply(t *testing.T) {
 		t.Fatalf("sent again: %+v", r.waiting())
 	}
 	r.answer()
-	if r.book().owned != 2 || r.held(a1) != 2 {
-		t.Errorf("the node has %d, the ledger counts %d", r.book().owned, r.held(a1))
+	if r.bucketState().owned != 2 || r.held(a1) != 2 {
+		t.Errorf("the node has %d, the ledger counts %d", r.bucketState().owned, r.held(a1))
 	}
 }
 
@@ -86,13 +86,13 @@ func TestReturnWaitsForGovernor(t *testing.T) {
 		t.Fatalf("the governor is told %+v", e)
 	}
 	r.wait(3 * time.Second)
-	if r.book().owned != 4 {
-		t.Fatalf("slots in use were returned: %d left", r.book().owned)
+	if r.bucketState().owned != 4 {
+		t.Fatalf("slots in use were returned: %d left", r.bucketState().owned)
 	}
 	r.use(3, 0)
 	r.wait(100 * time.Millisecond)
-	if r.book().owned != 3 || r.held(a1) != 3 {
-		t.Errorf("own %d, ledger %d, want 3", r.book().owned, r.held(a1))
+	if r.bucketState().owned != 3 || r.held(a1) != 3 {
+		t.Errorf("own %d, ledger %d, want 3", r.bucketState().owned, r.held(a1))
 	}
 	if n := messages[Nudge](r); len(n) == 0 {
 		t.Error("who waits for the slot is not told")
@@ -121,8 +121,8 @@ func TestFence(t *testing.T) {
 	r.up = true
 	r.fail()
 	r.wait(5 * time.Second)
-	if r.n.phase != inside || r.l.sessions[a1] != nil || r.book().owned != 4 {
-		t.Errorf("afterwards: %s, sessions %v, own %d", r.n.phase, r.l.members(), r.book().owned)
+	if r.n.phase != inside || r.l.sessions[a1] != nil || r.bucketState().owned != 4 {
+		t.Errorf("afterwards: %s, sessions %v, own %d", r.n.phase, r.l.members(), r.bucketState().owned)
 	}
 }
 
@@ -166,8 +166,8 @@ func TestWitnessesKeep(t *testing.T) {
 	minute()
 	r.up = false
 	minute()
-	if r.n.phase != inside || r.book().owned != 4 {
-		t.Fatalf("%s, own %d", r.n.phase, r.book().owned)
+	if r.n.phase != inside || r.bucketState().owned != 4 {
+		t.Fatalf("%s, own %d", r.n.phase, r.bucketState().owned)
 	}
 	delete(ws, "w2#1")
 	minute()
@@ -252,8 +252,8 @@ func TestOtherConfiguration(t *testing.T) {
 	}
 }
 
-// An operator changes max_connections at one node after the other. Each is told
-// how things stand now, not how they stood before.
+// An operator changes max_connections on one node at a time. Each node reports the
+// current state, not an earlier one.
 func TestConflictOfLimits(t *testing.T) {
 	r := joined(t, 0, rigParams(), 4)
 	conflicts := func(want ...string) {
@@ -296,24 +296,24 @@ func TestBucketNoLongerServed(t *testing.T) {
 		e := r.slots[bucketB]
 		r.step(Usage{Bucket: bucketB, Version: e.Version})
 	}
-	if own := r.book().owned; own != 0 {
+	if own := r.bucketState().owned; own != 0 {
 		t.Errorf("the node still owns %d slots", own)
 	}
 	if r.l.buckets[bucketB] != nil {
 		t.Error("the ledger still has the bucket")
 	}
-	if own := r.n.books["other"].owned; own != 3 {
+	if own := r.n.buckets["other"].owned; own != 3 {
 		t.Errorf("of the new bucket the node owns %d of 3", own)
 	}
 	r.step(Configure{Declared: Counts{bucketB: 5}})
 	r.wait(2 * p.Heartbeat)
-	if own := r.book().owned; own != 5 {
+	if own := r.bucketState().owned; own != 5 {
 		t.Errorf("served again, the node owns %d of 5", own)
 	}
 }
 
-// A change of one bucket's limit does not bring back what this node's file says
-// of others, which may have been changed elsewhere since.
+// Changing one bucket's limit does not restore this node's configured values for other
+// buckets, which may since have been changed elsewhere.
 func TestChangeCountsForItsBucketAlone(t *testing.T) {
 	p := rigParams()
 	r := joined(t, 0, p, 5)
@@ -334,9 +334,8 @@ func TestChangeCountsForItsBucketAlone(t *testing.T) {
 	}
 }
 
-// The word that there is no ledger yet is for the first look. A node that comes
-// back from a fence and finds the ledger gone waits like any other: its peers
-// may hold what it knew.
+// Bootstrap applies only at startup. A node that finds the ledger missing after a fence
+// waits like any other, because its peers may hold slots.
 func TestBootstrapIsForTheFirstLook(t *testing.T) {
 	p := rigParams()
 	r := joined(t, 0, p, 4)
@@ -350,11 +349,11 @@ func TestBootstrapIsForTheFirstLook(t *testing.T) {
 	r.l, r.replid, r.up = NewLedger(), "r2", true
 	r.fail()
 	r.wait(p.Hold - 2*time.Second)
-	if r.l.open || r.book() != nil && r.book().owned != 0 {
-		t.Fatalf("the ledger is open again after less than the hold time, the node owns %d", r.book().owned)
+	if r.l.open || r.bucketState() != nil && r.bucketState().owned != 0 {
+		t.Fatalf("the ledger is open again after less than the hold time, the node owns %d", r.bucketState().owned)
 	}
 	r.wait(p.Hold)
-	if !r.l.open || r.book().owned != 4 {
-		t.Errorf("later the ledger is open: %t, and the node owns %d", r.l.open, r.book().owned)
+	if !r.l.open || r.bucketState().owned != 4 {
+		t.Errorf("later the ledger is open: %t, and the node owns %d", r.l.open, r.bucketState().owned)
 	}
 }

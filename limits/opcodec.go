@@ -9,7 +9,7 @@ import (
 // ErrOp means that bytes from another node are not a call to the ledger.
 var ErrOp = errors.New("limits: invalid ledger call")
 
-// OpName is an op's name in scripts, metrics and on the wire.
+// OpName returns an op's name in scripts, in metrics and on the wire.
 func OpName(op Op) string {
 	switch op.(type) {
 	case Hello:
@@ -46,7 +46,7 @@ func opAs[O Op](b []byte) (Op, error) {
 	return o, err
 }
 
-// EncodeOp returns op as bytes, for a call by way of another node.
+// EncodeOp serializes op for a relayed call.
 func EncodeOp(op Op) ([]byte, error) {
 	body, err := json.Marshal(op)
 	if err != nil {
@@ -55,8 +55,7 @@ func EncodeOp(op Op) ([]byte, error) {
 	return json.Marshal(envelope{OpName(op), body})
 }
 
-// DecodeOp reads what EncodeOp wrote. What it cannot read gives an error that
-// wraps [ErrOp].
+// DecodeOp parses the output of EncodeOp. The error wraps [ErrOp].
 func DecodeOp(b []byte) (Op, error) {
 	var e envelope
 	if err := json.Unmarshal(b, &e); err != nil {

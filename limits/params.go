@@ -7,42 +7,43 @@ import (
 	"time"
 )
 
-// Params are the times of the protocol and who witnesses. All nodes of a fleet
-// must have the same; the ledger refuses those that have not.
+// Params are the protocol's timings and witnesses. All nodes of a fleet must use the
+// same values. The ledger refuses a node whose Fingerprint differs.
 type Params struct {
-	// Hold is how long a session lives after it was last heard (T). Durations
-	// are taken from a monotonic clock that goes on while the machine sleeps.
+	// Hold is how long a session stays valid after its last renewal (T). All durations
+	// use a monotonic clock that keeps running while the machine is suspended.
 	Hold time.Duration
-	// Heartbeat is the time between two Syncs, and between two messages to the
-	// witnesses. It must not be longer than a third of Hold.
+	// Heartbeat is the interval between periodic Syncs, and between heartbeats to the
+	// witnesses. It must not exceed a third of Hold.
 	Heartbeat time.Duration
 	// Loan is the longest loan of a slot without a refresh (D).
 	Loan time.Duration
-	// Closing is the longest that closing a connection takes, from when a
-	// governor begins; 0 is for a second. Hold and Loan must be well above it.
+	// Closing is the longest time that a governor takes to close a connection; 0 means 1
+	// second. Hold and Loan must be well above it.
 	Closing time.Duration
-	// Lag is how long a replaced master of the ledger's store may go on
-	// answering: min-replicas-max-lag and a little, 0 if it has no replicas.
+	// Lag is how long a replaced Redis master may keep answering: slightly more than
+	// min-replicas-max-lag, or 0 without replicas.
 	Lag time.Duration
-	// KeepAlive is how long a server keeps a connection whose peer it cannot
-	// reach (K). Slots of a process that is silent are not used again before.
+	// KeepAlive is how long a server keeps a connection to an unreachable peer (K). The
+	// slots of a silent process are not reused before it has passed.
 	KeepAlive time.Duration
-	// Witnesses are the instance ids that keep promises: none, 1, 3 or 5.
+	// Witnesses are the instance IDs of the witnesses: 0, 1, 3 or 5 of them.
 	Witnesses []string
-	// Bootstrap makes the node create a ledger at once if it finds none at its start. The
-	// operator vouches that no other node holds slots. Once a ledger was seen it has no effect.
+	// Bootstrap makes the node create an open ledger immediately if it finds none at
+	// startup. By setting it, the operator asserts that no other node holds slots. It has
+	// no effect once the node has seen a ledger.
 	Bootstrap bool
 }
 
-// margin is how much the rates of clocks may differ, with room: one part in 100.
+// margin allows clock rates to differ by one part in 100.
 const margin = 100
 
 func longer(d time.Duration) time.Duration  { return d + d/margin }
 func shorter(d time.Duration) time.Duration { return d - d/margin }
 
-// silence is how long a session must have been silent before other sessions may use its slots.
-// By then its right has ended and its connections are closed; servers that were not told have
-// given them up (R10).
+// silence returns how long a session must be silent before others may use its slots
+// (S). By then its right has expired, it has closed its connections, and servers that
+// missed the closes have timed them out (R10).
 func (p Params) silence(off rules) time.Duration {
 	if off.has(RuleSilentServer) {
 		return longer(p.Hold)
@@ -50,18 +51,18 @@ func (p Params) silence(off rules) time.Duration {
 	return longer(p.Hold) + p.KeepAlive
 }
 
-// unheard is how long a recovery waits for sessions that may own something
-// (R12b). Where none is missing, as in a new fleet, no session is known that
-// could have lost the fleet first and a server later: it waits for either.
-func (p Params) unheard(missing []Session, off rules) time.Duration {
+// recoveryWait returns how long a recovery waits for sessions that may own slots
+// (R12b). If none is missing, as in a new fleet, no known session could have lost the
+// fleet first and a server later, so the longer of T and K suffices.
+func (p Params) recoveryWait(missing []Session, off rules) time.Duration {
 	if len(missing) == 0 {
 		return longer(max(p.Hold, p.KeepAlive))
 	}
 	return p.silence(off)
 }
 
-// Guard is how long before the end of its right a node begins to close (G). A
-// close that has begun already is not hurried, so there must be time for one.
+// Guard returns how long before its right expires a node starts closing connections
+// (G). It must leave time for a full close, because one in progress cannot be sped up.
 func (p Params) Guard() time.Duration {
 	closing := p.Closing
 	if closing == 0 {
@@ -78,7 +79,8 @@ func (p Params) Quorum() int {
 	return len(p.Witnesses)/2 + 1
 }
 
-// Fingerprint is what must be alike in all nodes, as readable text.
+// Fingerprint returns, as readable text, the parameters that the ledger and witnesses
+// compare between nodes.
 func (p Params) Fingerprint() string {
 	w := slices.Sorted(slices.Values(p.Witnesses))
 	return fmt.Sprintf("hold=%s loan=%s witnesses=%s", p.Hold, p.Loan, strings.Join(w, ","))

@@ -1,6 +1,6 @@
 package limits
 
-// received takes a message of another process, or of this one's own witness.
+// received handles a message from a peer or from this node's own witness.
 func (n *Node) received(r Received) {
 	switch m := r.Msg.(type) {
 	case Heartbeat:
@@ -26,23 +26,23 @@ func (n *Node) received(r Received) {
 	case Report:
 		n.watching.reported(m)
 	case Borrow:
-		if b := n.books[m.Bucket]; b != nil {
-			b.loans.askedBy(r.From, m, n.spareOf(b), n.standing())
+		if b := n.buckets[m.Bucket]; b != nil {
+			b.loans.askedBy(r.From, m, n.spareOf(b), n.sessionState())
 		} else {
 			n.emit(Send{r.From, Lend{Loan: m.Loan, Try: m.Try}})
 		}
 	case Lend:
-		at := n.standing()
-		for _, b := range n.books {
+		at := n.sessionState()
+		for _, b := range n.buckets {
 			b.loans.answered(r.From, m, at)
 		}
 	case Return:
-		for _, b := range n.books {
+		for _, b := range n.buckets {
 			b.loans.returned(m)
 		}
 	case Nudge:
 		for _, name := range m.Buckets {
-			if b := n.books[name]; b != nil {
+			if b := n.buckets[name]; b != nil {
 				b.urgent = true
 				b.nextPoll, b.pollAfter = 0, 0
 			}
@@ -50,8 +50,8 @@ func (n *Node) received(r Received) {
 	}
 }
 
-// toWitnesses sends m to every process that has the name of a witness: there
-// may be an old one and a new one.
+// toWitnesses sends m to every process with a witness's name. An old and a new process
+// may share one name.
 func (n *Node) toWitnesses(m Msg) {
 	if n.witness != nil {
 		n.received(Received{n.self, m})
@@ -63,7 +63,7 @@ func (n *Node) toWitnesses(m Msg) {
 	}
 }
 
-// reply sends an answer, or takes it at once if it is our own.
+// reply sends m, or handles it immediately if it is addressed to this process.
 func (n *Node) reply(to Process, m Msg) {
 	if to == n.self {
 		n.received(Received{n.self, m})

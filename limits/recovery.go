@@ -18,7 +18,7 @@ func (l *Ledger) reassert(op Reassert, replid string) Reply {
 	case l.open && !a.booked:
 		return l.reply(Stale, replid)
 	}
-	if l.open { // booked: what the witnesses reported was an upper bound
+	if l.open { // a booked session: the witnesses' report is an upper bound
 		for b, n := range op.Owned {
 			if n > l.buckets[b].heldBy(op.Session) {
 				return l.reply(NoSession, replid)
@@ -49,7 +49,7 @@ func (l *Ledger) reassert(op Reassert, replid string) Reply {
 			l.known[m] = true
 		}
 		l.complete = l.complete || op.Memory
-		l.openIfAllCame()
+		l.openIfAllReported()
 	}
 	r := l.reply(OK, replid)
 	r.Members = l.members()
@@ -58,16 +58,17 @@ func (l *Ledger) reassert(op Reassert, replid string) Reply {
 	return r
 }
 
-// listSent changes nothing: a list of members counts as known when a Sync
-// acknowledges it (R13).
+// listSent does nothing unless a test disables the rule: a member list counts as known
+// only when a Sync acknowledges it (R13).
 func (l *Ledger) listSent(a *account) {
 	if l.off.has(RuleListAck) {
 		a.ack = l.version
 	}
 }
 
-// openIfAllCame ends a recovery when all sessions that may own slots have reported them (R12a).
-func (l *Ledger) openIfAllCame() {
+// openIfAllReported finishes a recovery once all sessions that may own slots have
+// reported them (R12a).
+func (l *Ledger) openIfAllReported() {
 	if l.open || !l.knowsAll() {
 		return
 	}
@@ -96,7 +97,7 @@ func (l *Ledger) recover(op Recover, replid string) Reply {
 	case op.Replid != replid: // meant for another store
 		return l.reply(Discont, replid)
 	case l.replid != "" && l.replid == replid && !older:
-		return l.reply(OtherEpoch, replid) // somebody did it already
+		return l.reply(OtherEpoch, replid) // another node has already started the recovery
 	}
 	for s := range l.sessions {
 		l.known[s] = true
@@ -133,7 +134,7 @@ func (l *Ledger) close(op Close, replid string) Reply {
 	}
 	for s := range l.known {
 		if _, booked := op.Booked[s]; l.sessions[s] == nil && !booked && !slices.Contains(op.Missing, s) {
-			return l.reply(Refused, replid) // it became known after the witnesses were asked
+			return l.reply(Refused, replid) // s became known after the witnesses were asked
 		}
 	}
 	for _, s := range sorted(op.Booked) {

@@ -2,16 +2,16 @@ package limits
 
 import "time"
 
-// review brings one bucket up to date: what ran out, what can be lent or given
-// back, what the governor may have.
-func (n *Node) review(b *book) {
+// review updates one bucket: it expires, returns, grants and requests loans, and
+// recomputes the governor's entitlement.
+func (n *Node) review(b *bucketState) {
 	if disputed := b.loans.expire(n.now, b.spare()); disputed > 0 {
 		b.disputed += disputed
 		b.urgent = true
 	}
 	n.measure(b)
 	retire := b.loans.returnIdle(b.entitled()-b.need(), b.spare(), n.now)
-	at := n.standing()
+	at := n.sessionState()
 	b.loans.lend(min(b.spare(), b.kept()-b.disputed), at)
 	n.retarget(b, retire)
 	if lack := b.need() - b.entitled(); lack > 0 && n.mayBorrow(b) {
@@ -23,36 +23,36 @@ func (n *Node) review(b *book) {
 	}
 }
 
-// mayBorrow reports whether somebody waits and the ledger cannot give slots.
-func (n *Node) mayBorrow(b *book) bool {
-	return b.use.Waiting > 0 && !n.quit && n.phase != fencing && !n.ledger.helps(n)
+// mayBorrow reports whether requests are waiting and the ledger cannot grant slots.
+func (n *Node) mayBorrow(b *bucketState) bool {
+	return b.use.Waiting > 0 && !n.quit && n.phase != fencing && !n.ledger.canGrant(n)
 }
 
 // surplusAfter is the number of heartbeats for which a node keeps slots that it
 // does not need and that are more than an equal share.
 const surplusAfter = 3
 
-// measure looks which own slots are not needed.
-func (n *Node) measure(b *book) {
+// measure recomputes b.surplus.
+func (n *Node) measure(b *bucketState) {
 	need := b.need()
 	b.surplus = 0
-	if n.configured.limits[b.name] < 0 { // not served here any more
+	if n.configured.limits[b.name] < 0 { // this node no longer serves the bucket
 		b.surplus = b.owned
-	} else if share := ceil(b.limit.Max, max(len(n.members.sessions), 1)); n.ledger.helps(n) && b.owned > max(need, share) {
-		if b.roomSince == 0 {
-			b.roomSince = n.now
+	} else if share := ceil(b.limit.Max, max(len(n.members.sessions), 1)); n.ledger.canGrant(n) && b.owned > max(need, share) {
+		if b.surplusSince == 0 {
+			b.surplusSince = n.now
 		}
-		if n.now-b.roomSince > surplusAfter*n.p.Heartbeat {
+		if n.now-b.surplusSince > surplusAfter*n.p.Heartbeat {
 			b.surplus = b.owned - max(need, share)
 		}
 	} else {
-		b.roomSince = 0
+		b.surplusSince = 0
 	}
 }
 
-// retarget tells the governor what it may have from now on. Retire is how many borrowed slots
-// are to go back.
-func (n *Node) retarget(b *book, retire int) {
+// retarget sends the governor a new entitlement if it has changed. retire is the number
+// of borrowed slots to free for return.
+func (n *Node) retarget(b *bucketState, retire int) {
 	entitled := b.entitled()
 	want := max(entitled-max(b.owe, b.surplus)-retire-b.loans.asked(), 0)
 	if n.quit {
@@ -68,9 +68,9 @@ func (n *Node) retarget(b *book, retire int) {
 	n.emit(Entitle{b.name, b.version, want, force})
 }
 
-// used takes what a governor says of itself.
+// used applies a governor's report.
 func (n *Node) used(u Usage) {
-	b := n.books[u.Bucket]
+	b := n.buckets[u.Bucket]
 	if b == nil || n.quit {
 		return
 	}
@@ -86,18 +86,19 @@ func (n *Node) used(u Usage) {
 	}
 }
 
-// Bounds of the pause between two Syncs of a node whose wish was not granted.
+// The backoff between Syncs while requests keep waiting doubles from pollMin to
+// pollMax.
 const (
 	pollMin = 40 * time.Millisecond
 	pollMax = time.Second
 )
 
 // lacksSlots reports whether the ledger should be asked for slots of b now.
-func (n *Node) lacksSlots(b *book) bool {
+func (n *Node) lacksSlots(b *bucketState) bool {
 	return b.use.Waiting > 0 && b.need() > b.kept() && n.now >= b.nextPoll
 }
 
 // returnable is how many slots can be given back to the ledger now.
-func (n *Node) returnable(b *book) int {
+func (n *Node) returnable(b *bucketState) int {
 	return min(b.disputed+max(min(max(b.owe, b.surplus), b.spare()), 0), max(b.kept(), 0))
 }

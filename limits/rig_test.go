@@ -10,17 +10,17 @@ import (
 
 // rig is one node with a ledger of its own, on a clock that is moved by hand.
 type rig struct {
-	t      *testing.T
-	n      *Node
-	l      *Ledger
-	replid string
-	now    time.Duration
-	up     bool // the ledger answers at once; otherwise calls wait in calls
-	calls  []CallLedger
-	sent   []Send
-	said   []Note
-	slots  map[string]Entitle
-	left   bool
+	t              *testing.T
+	n              *Node
+	l              *Ledger
+	replid         string
+	now            time.Duration
+	up             bool // the ledger answers at once; otherwise calls wait in calls
+	calls          []CallLedger
+	sent           []Send
+	reportedDemand []Note
+	slots          map[string]Entitle
+	left           bool
 }
 
 const bucketB = "b"
@@ -46,8 +46,8 @@ func joined(t *testing.T, off rules, p Params, limit int) *rig {
 	t.Helper()
 	r := newRig(t, off, p, limit)
 	r.wait(2 * p.Heartbeat)
-	if r.n.phase != inside || r.book().owned != limit {
-		t.Fatalf("the node is %s and owns %d of %d", r.n.phase, r.book().owned, limit)
+	if r.n.phase != inside || r.bucketState().owned != limit {
+		t.Fatalf("the node is %s and owns %d of %d", r.n.phase, r.bucketState().owned, limit)
 	}
 	return r
 }
@@ -60,7 +60,7 @@ func (n *Node) without(off rules) {
 	}
 }
 
-func (r *rig) book() *book { return r.n.books[bucketB] }
+func (r *rig) bucketState() *bucketState { return r.n.buckets[bucketB] }
 
 func (r *rig) step(e Event) {
 	r.t.Helper()
@@ -78,7 +78,7 @@ func (r *rig) step(e Event) {
 		case Send:
 			r.sent = append(r.sent, x)
 		case Note:
-			r.said = append(r.said, x)
+			r.reportedDemand = append(r.reportedDemand, x)
 		case Entitle:
 			r.slots[x.Bucket] = x
 		case Left:
@@ -163,7 +163,7 @@ func (r *rig) answer() {
 
 func (r *rig) notes() map[NoteKind]int {
 	out := map[NoteKind]int{}
-	for _, n := range r.said {
+	for _, n := range r.reportedDemand {
 		out[n.Kind]++
 	}
 	return out

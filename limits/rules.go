@@ -1,51 +1,51 @@
 package limits
 
-// Rule names a rule of the protocol that tests can switch off, to see that the
-// simulator notices.
+// Rule identifies a protocol rule that tests can disable, to check that the simulator
+// detects the resulting violation.
 type Rule uint
 
-// The rules that have a switch. The comment names the rule in DESIGN.md.
+// The rules that can be disabled. R1 to R20 are defined in DESIGN.md.
 const (
-	RuleReplid         Rule = iota // R6: a store with another history is not believed
+	RuleReplid         Rule = iota // R6: a store with a new replication ID is distrusted
 	RuleEpoch                      // R6: a Sync of another epoch is refused
-	RuleSeq                        // R4: a Sync that comes twice is done once
+	RuleSeq                        // R4: a duplicate Sync is executed once
 	RuleKnown                      // R13: no grants before all survivors know of the session
-	RuleAllKnown                   // R12a: recovery waits for everybody known
-	RuleComplete                   // R12a: and for a session that knows all others
+	RuleAllKnown                   // R12a: recovery waits for every known session
+	RuleComplete                   // R12a: recovery waits for a complete member list
 	RuleJoin                       // R14: a late Join is not a Reassert
 	RuleReapEpoch                  // R10: a reap is for one epoch
-	RuleRenewals                   // R10: a session that was renewed since lives
+	RuleRenewals                   // R10: a session renewed since it was observed is not reaped
 	RuleConsent                    // R10: no reap without consent
-	RulePins                       // R10: consent counts from the boot that promised
+	RulePins                       // R10: consent counts only from the pinned boot ID
 	RuleBooked                     // R10: booked sessions need a quorum
-	RuleReturn                     // R4: returns leave before they are told
+	RuleReturn                     // R4: returned slots are deducted before the Sync is sent
 	RuleSendTime                   // R5: time is counted from sending
 	RuleReplyMatch                 // R4: an answer is for the call in flight
 	RuleFence                      // R3: connections are closed in time
-	RuleDead                       // R9: the dead are not heard again
-	RulePromise                    // R9: no consent within a promise
-	RuleHeartbeatOrder             // R7: a late heartbeat is not heard
-	RuleHeartbeatPin               // R7: an answer counts from the pinned boot
-	RuleReportWait                 // R12b: recovery waits before it closes without all
-	RuleReportOld                  // R12b: a witness that has just started knows nothing
-	RuleReportBook                 // R12b: promises are booked
-	RuleReportAll                  // R12b: a session that was not reported does not come back
+	RuleDead                       // R9: heartbeats of a dead session are rejected
+	RulePromise                    // R9: no consent while a promise holds
+	RuleHeartbeatOrder             // R7: an out-of-order heartbeat is ignored
+	RuleHeartbeatPin               // R7: a promise counts only from the pinned boot ID
+	RuleReportWait                 // R12b: recovery waits before it finishes without missing sessions
+	RuleReportOld                  // R12b: a recently started witness's report does not count
+	RuleReportBook                 // R12b: sessions with a promise keep their reported slots
+	RuleReportAll                  // R12b: a session absent from a report cannot return
 	RuleLoanEnd                    // R16: a loan ends before its lender's right
 	RuleLoanFirst                  // R16: a lent slot is subtracted first
-	RuleLoanSend                   // R16: the borrower counts from its sending
+	RuleLoanSend                   // R16: the borrower counts from when it sent the request
 	RuleLoanSession                // a loan that may have been moved ends with the session
-	RuleMoveHold                   // a slot whose move failed is not used again
+	RuleMoveHold                   // a slot whose move has an unknown outcome is not reused
 	RuleLeaveLoans                 // R19: a session that leaves has no loan out
 	RuleObservedEpoch              // R8: renewals are compared within an epoch
-	RuleObservedSilent             // R10: consent counts for a session that was silent all the time
+	RuleObservedSilent             // R10: consent counts only for a session that stayed silent
 	RuleListAck                    // R13: a list is known when it was acknowledged
-	RuleDeclareOrder               // a late word on a limit is not heard
+	RuleDeclareOrder               // an outdated Declare is ignored
 	RuleServerEnd                  // R2: a slot is free when the server has ended the connection
-	RuleKeepAlive                  // R2: without its answer, after the server's keep-alive
-	RuleLeaveEnds                  // R19: of a process that died, servers have no connection any more
-	RuleLoanServer                 // R16: nor has a server one that rests on a loan
-	RuleSilentServer               // R10: nor has a server one of a session that was declared dead
-	RuleWentBack                   // R6: a store that has gone back in time is not believed
+	RuleKeepAlive                  // R2: or, if the server does not respond, after its keep-alive timeout
+	RuleLeaveEnds                  // R19: a dead process leaves only when no server has its connections
+	RuleLoanServer                 // R16: lent slots are reused only when no server has their connections
+	RuleSilentServer               // R10: a session is reaped only when no server has its connections
+	RuleWentBack                   // R6: a store that was rolled back is distrusted
 	ruleCount
 )
 
@@ -63,10 +63,11 @@ type rules uint64
 
 func (r rules) has(x Rule) bool { return r&(1<<x) != 0 }
 
-// endsWith reports whether a loan ends with session, our own that its lender was
-// told: the ledger may have made it that session's, and frees it with the session.
+// endsWith reports whether a loan must end with session, the one that the borrower gave
+// the lender. The ledger may have moved the loan to that session, and would free the
+// slots with it.
 func (r rules) endsWith(session Session) bool { return session != "" && !r.has(RuleLoanSession) }
 
-// differ reports whether a call and the ledger, or a node and the ledger,
-// belong to two epochs, and so must not take each other's numbers (R6).
+// differ reports whether a and b are different epochs, whose slot counts must not be
+// mixed (R6).
 func (r rules) differ(a, b Epoch) bool { return a != b && !r.has(RuleEpoch) }

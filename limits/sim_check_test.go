@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// check looks at the invariant when a connection was opened: what the server
-// has is what counts.
+// check verifies the limit, by the server's own count, when a connection opens.
 func (w *world) check(s *server, by *proc) {
 	bucket, open := s.bucket, len(s.conns)
 	w.peak[bucket] = max(w.peak[bucket], open)
@@ -22,7 +21,7 @@ func (w *world) check(s *server, by *proc) {
 	text := ""
 	for _, h := range w.hosts {
 		if p := h.proc; p != nil && p.alive {
-			b, g := p.node.books[bucket], p.govs[bucket]
+			b, g := p.node.buckets[bucket], p.govs[bucket]
 			text += fmt.Sprintf("\n    %s %s own %d out %d disputed %d borrowed %d commit %d; open %d (%d closing) slots %d in use %d", p.node.session, p.node.phase, b.owned, b.loans.out(), b.disputed, b.loans.borrowed(), b.commit, g.open, g.closing, g.slots, g.inUse)
 		}
 	}
@@ -30,9 +29,9 @@ func (w *world) check(s *server, by *proc) {
 	w.violations = append(w.violations, fmt.Sprintf("%.3f s: %s has %d connections, may have %d, the last by %s", w.now.Seconds(), bucket, open, w.bound[bucket], by.node.session))
 }
 
-// drained lowers the bound of a bucket whose limit was lowered, once nobody can
-// have more: the ledger knows of the limit and has dealt out no more than it,
-// and sessions that are not in the ledger have nothing.
+// drained lowers the bound of a bucket with a lowered limit once no excess is possible:
+// the ledger knows the limit and has granted no more, and sessions outside the ledger
+// hold nothing.
 func (w *world) drained() {
 	l := w.store.ledger
 	for b, n := range w.limit {
@@ -50,7 +49,7 @@ func (w *world) drained() {
 			if q == nil || !q.alive {
 				continue
 			}
-			bk := q.node.books[b]
+			bk := q.node.buckets[b]
 			a := l.sessions[q.node.session]
 			settled = settled && q.govs[b].open <= max(bk.entitled(), 0) && (bk.owned == 0 && bk.loans.borrowed() == 0 || a != nil && !a.booked && q.node.epoch == l.epoch && q.node.ledger.op == nil)
 		}
@@ -69,19 +68,19 @@ func (h *host) real(t time.Duration) time.Duration {
 	return time.Duration(float64(t-h.base) / h.rate)
 }
 
-// believes looks at what a node believes after a step. One that has closed
-// everything and quits may have left already without knowing, and a late Join
-// can then have made an empty session of the same name: of it only what others
-// have borrowed must be its own.
+// believes checks a node's own slot count after a step. A node that has closed
+// everything and is quitting may already have left without knowing it, and a delayed
+// Join may then have created an empty session with the same name. That session needs to
+// own only the slots that others have borrowed.
 func (p *proc) believes() {
 	w, n := p.h.w, p.node
 	l := w.store.ledger
 	a := l.sessions[n.session]
-	if n.phase != inside || n.epoch != l.epoch || l.replid != w.store.replid || !l.open || a == nil || a.booked || w.off != 0 || w.now < w.paused || l.epoch == w.store.wentBack {
+	if n.phase != inside || n.epoch != l.epoch || l.replid != w.store.replid || !l.open || a == nil || a.booked || w.off != 0 || w.now < w.paused || l.epoch == w.store.rolledBack {
 		return
 	}
 	for _, name := range n.names {
-		b, moving := n.books[name], 0
+		b, moving := n.buckets[name], 0
 		for _, x := range b.loans.lent {
 			if x.state == lentMoving {
 				moving += x.n
@@ -112,7 +111,7 @@ func (w *world) lendingHolds() {
 			continue
 		}
 		for _, name := range h.proc.node.names {
-			for id, l := range h.proc.node.books[name].loans.taken {
+			for id, l := range h.proc.node.buckets[name].loans.taken {
 				w.loanHolds(h, name, id, l)
 			}
 		}
@@ -124,15 +123,15 @@ func (w *world) loanHolds(h *host, name, id string, l *loan) {
 		if o.proc == nil || !o.proc.alive || o.proc.node.self != l.from {
 			continue
 		}
-		b := o.proc.node.books[name]
+		b := o.proc.node.buckets[name]
 		if x := b.loans.lent[id]; x != nil && o.real(x.until) < h.real(l.until) {
 			w.violation("loan %s ends at %s for its lender, at %s for the borrower", id, o.real(x.until), h.real(l.until))
 		}
 	}
 }
 
-// settle ends all faults, lets everybody run and want everything, and looks
-// whether the fleet comes to use its whole limit again, in equal parts.
+// settle ends all faults, gives every node full demand, and checks that the fleet
+// returns to using its whole limit in equal shares.
 func (w *world) settle() {
 	w.calm, w.loss, w.slowTo = true, 0, 0
 	w.run(w.now + 30*time.Second) // what has begun ends by itself
@@ -182,7 +181,7 @@ func (w *world) unsettled() string {
 		n := w.limit[b]
 		open, least, most := 0, n, 0
 		for _, h := range w.hosts {
-			x, g := h.proc.node.books[b], h.proc.govs[b]
+			x, g := h.proc.node.buckets[b], h.proc.govs[b]
 			if h.proc.node.phase != inside || x.owned != g.inUse || x.loans.out() > 0 || len(x.loans.lent) > 0 || x.loans.borrowed() > 0 || x.disputed > 0 {
 				add("%s %s own %d out %d lent %d borrowed %d disputed %d in use %d", h.proc.node.session, h.proc.node.phase, x.owned, x.loans.out(), len(x.loans.lent), x.loans.borrowed(), x.disputed, g.inUse)
 			}

@@ -129,7 +129,8 @@ func (w *world) partition() {
 	w.cutFor(cuts, d)
 }
 
-// leave lets h go in order: it stops wanting anything, closes, and tells.
+// leave shuts h down gracefully: it drops its demand, closes its connections and leaves
+// the ledger.
 func (w *world) leave(h *host) {
 	p := h.proc
 	if p == nil || !p.alive || p.quiting {
@@ -185,9 +186,9 @@ func (w *world) restartStore() {
 	})
 }
 
-// setStoreBack brings the memory of the store back to an earlier time, as a
-// snapshot of its machine does: it does not know. Whoever lives has had an
-// answer since, as after a heartbeat: before that nobody could tell.
+// setStoreBack rolls the store back without changing its replication ID, as a machine
+// snapshot does. Every live node has had a reply since the snapshot, as it would after
+// one heartbeat; before that, no node could detect the rollback.
 func (w *world) setStoreBack() {
 	s := w.store
 	if !s.up {
@@ -199,7 +200,7 @@ func (w *world) setStoreBack() {
 		}
 		if w.allCanTell(old) {
 			w.fault("the store is set back, and does not know")
-			s.ledger, s.wentBack = old.clone(), old.epoch
+			s.ledger, s.rolledBack = old.clone(), old.epoch
 			return
 		}
 	}
@@ -217,7 +218,7 @@ func (w *world) allCanTell(old *Ledger) bool {
 		if n.sync != nil {
 			next = *n.sync
 		}
-		if a := old.sessions[n.session]; a != nil && (n.again != nil || !old.wentBack(a, next)) {
+		if a := old.sessions[n.session]; a != nil && (n.reassert != nil || !old.rolledBack(a, next)) {
 			return false
 		}
 	}

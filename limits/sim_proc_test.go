@@ -62,7 +62,7 @@ func (p *proc) gossip() {
 			peers = append(peers, o.proc.node.self)
 			spare := Counts{}
 			for b, g := range o.proc.govs {
-				if bk := o.proc.node.books[b]; bk != nil {
+				if bk := o.proc.node.buckets[b]; bk != nil {
 					spare[b] = max(bk.owned-bk.loans.out()-g.inUse, 0)
 				}
 			}

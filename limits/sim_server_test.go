@@ -5,10 +5,9 @@ import (
 	"time"
 )
 
-// server is the SQL Server of a bucket. It has its own view of connections: one
-// is there until the server has seen its end, or until its keep-alive gives up
-// a host from which nothing comes any more. Only what it has counts for the
-// limit.
+// server is a bucket's SQL Server, with its own view of connections. A connection
+// exists until the server sees its close, or until its keep-alive times out on a silent
+// host. Only this view counts toward the limit.
 type server struct {
 	w       *world
 	bucket  string

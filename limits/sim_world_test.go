@@ -50,8 +50,7 @@ type world struct {
 	bound   map[string]int // what their connections must not exceed: more, until a lowered limit is drained
 	hosts   []*host
 	servers map[string]*server
-	// keepAlive is after what servers end connections of a host that they do not
-	// hear.
+	// keepAlive is how long servers keep the connections of a silent host.
 	keepAlive time.Duration
 	store     *store
 	old       *store // a replaced master that still answers
@@ -75,11 +74,11 @@ type world struct {
 
 // store is a Redis.
 type store struct {
-	up        bool
-	replid    string
-	ledger    *Ledger
-	snapshots []*Ledger
-	wentBack  Epoch // in which it was set back to an earlier state
+	up         bool
+	replid     string
+	ledger     *Ledger
+	snapshots  []*Ledger
+	rolledBack Epoch // in which it was set back to an earlier state
 }
 
 // host is a place where a node's process runs, one after another.
@@ -102,7 +101,7 @@ type proc struct {
 	node   *Node
 	alive  bool
 	frozen time.Duration // stopped until then
-	// timeless is how long it is stopped if its clock is as well.
+	// timeless is the length of a pause during which the process's clock stops too.
 	timeless time.Duration
 	govs     map[string]*gov
 	quiting  bool

@@ -5,22 +5,22 @@ import (
 	"time"
 )
 
-// View is a node's own view of itself, for people. Durations ahead are from
-// the moment it was taken.
+// View is a snapshot of a node's state for operators. Durations are relative to the
+// time of the snapshot.
 type View struct {
 	Session   Session       `json:"session"`
 	Phase     string        `json:"phase"` // outside, inside, fencing, gone
 	Epoch     string        `json:"epoch"`
-	ValidFor  time.Duration `json:"valid_for_ns"`      // what is left of the right to the slots
+	ValidFor  time.Duration `json:"valid_for_ns"`      // time until the right to the slots expires
 	Ledger    string        `json:"ledger"`            // open, recovering, unreachable, unknown
-	HeardAgo  time.Duration `json:"ledger_heard_ns"`   // since the ledger's last answer, -1 if there was none
-	Settled   bool          `json:"settled"`           // this session was granted slots, or could have been
+	HeardAgo  time.Duration `json:"ledger_heard_ns"`   // time since the ledger's last reply; -1 if there has been none
+	Settled   bool          `json:"settled"`           // this session has been eligible for grants at least once
 	Granting  bool          `json:"granting"`          // the ledger may grant this session slots
-	Members   int           `json:"members"`           // sessions that the ledger has
-	Sessions  []Session     `json:"sessions"`          // the same, by name
-	Witnesses int           `json:"witnesses_heard"`   // that promised within the hold time
-	Quorum    int           `json:"witnesses_quorum"`  // how many make a majority
-	Witness   bool          `json:"witness,omitempty"` // this node is one
+	Members   int           `json:"members"`           // number of sessions in the member list
+	Sessions  []Session     `json:"sessions"`          // the member list
+	Witnesses int           `json:"witnesses_heard"`   // pinned witnesses that promised within the hold time
+	Quorum    int           `json:"witnesses_quorum"`  // number of witnesses in a majority
+	Witness   bool          `json:"witness,omitempty"` // this node is a witness
 	NameTaken bool          `json:"name_taken,omitempty"`
 	Conflicts []string      `json:"conflicts,omitempty"`
 	Buckets   []BucketView  `json:"buckets"`
@@ -29,26 +29,26 @@ type View struct {
 // BucketView is what a node holds of one bucket.
 type BucketView struct {
 	Bucket   string        `json:"bucket"`
-	Limit    int           `json:"limit"` // the fleet's, 0 while unknown
+	Limit    int           `json:"limit"` // the fleet-wide limit; 0 while unknown
 	Owned    int           `json:"owned"`
 	Lent     int           `json:"lent"`
 	Borrowed int           `json:"borrowed"`
-	Entitled int           `json:"entitled"` // what may be open here
-	Owes     int           `json:"owes"`     // what goes back to the ledger as it becomes free
+	Entitled int           `json:"entitled"` // connections that this node may have open
+	Owes     int           `json:"owes"`     // slots to return to the ledger as they become free
 	Open     int           `json:"open"`
 	InUse    int           `json:"in_use"`
 	Waiting  int           `json:"waiting"`
 	Oldest   time.Duration `json:"oldest_wait_ns"`
-	Spare    int           `json:"spare"`             // what could be lent
+	Spare    int           `json:"spare"`             // slots available for lending
 	Tenants  int           `json:"tenants,omitempty"` // see Need
 	Conflict bool          `json:"conflict,omitempty"`
 }
 
-// View returns how the node stands at now.
+// View returns the node's state at now.
 func (n *Node) View(now time.Duration) View {
 	v := View{
 		Session: n.session, Phase: n.phase.String(), Epoch: n.epoch.String(), ValidFor: max(n.valid()-now, 0), HeardAgo: -1,
-		Settled: n.ledger.settled, Granting: n.ledger.helps(n), Members: len(n.members.sessions), Sessions: slices.Clone(n.members.sessions), Quorum: n.p.Quorum(), Witness: n.witness != nil, NameTaken: n.nameTaken,
+		Settled: n.ledger.settled, Granting: n.ledger.canGrant(n), Members: len(n.members.sessions), Sessions: slices.Clone(n.members.sessions), Quorum: n.p.Quorum(), Witness: n.witness != nil, NameTaken: n.nameTaken,
 		Conflicts: sorted(n.conflicts), Ledger: n.ledger.state(),
 	}
 	if n.ledger.heard > 0 {
@@ -60,7 +60,7 @@ func (n *Node) View(now time.Duration) View {
 		}
 	}
 	for _, name := range n.names {
-		b := n.books[name]
+		b := n.buckets[name]
 		v.Buckets = append(v.Buckets, n.bucketView(b))
 		if b.conflict != "" {
 			v.Conflicts = append(v.Conflicts, b.conflict)
@@ -69,7 +69,7 @@ func (n *Node) View(now time.Duration) View {
 	return v
 }
 
-func (n *Node) bucketView(b *book) BucketView {
+func (n *Node) bucketView(b *bucketState) BucketView {
 	return BucketView{
 		Bucket: b.name, Limit: b.limit.Max, Owned: b.owned, Lent: b.loans.out(), Borrowed: b.loans.borrowed(), Entitled: max(b.entitled(), 0),
 		Owes: max(b.owe, b.surplus), Open: b.use.Open, InUse: b.use.InUse, Waiting: b.use.Waiting, Oldest: b.use.Age,
@@ -77,8 +77,8 @@ func (n *Node) bucketView(b *book) BucketView {
 	}
 }
 
-// spareOf is how many slots others may hope to borrow.
-func (n *Node) spareOf(b *book) int {
+// spareOf returns the number of slots that the node could lend.
+func (n *Node) spareOf(b *bucketState) int {
 	if n.phase != inside || n.quit || b.use.Waiting > 0 {
 		return 0
 	}
@@ -87,7 +87,7 @@ func (n *Node) spareOf(b *book) int {
 
 // Bucket returns what the node holds of one bucket.
 func (n *Node) Bucket(name string) (BucketView, bool) {
-	b := n.books[name]
+	b := n.buckets[name]
 	if b == nil {
 		return BucketView{}, false
 	}
@@ -106,9 +106,9 @@ func (l *ledgerView) state() string {
 	return "recovering"
 }
 
-// Sessions are those of this process that the ledger may still know: the
-// present one and those that ended. When nothing of the process is left, and
-// no loan of its slots, they may be ended by [Leave].
+// Sessions returns the sessions of this process that the ledger may still list, the
+// current one first. Once the process's connections are closed and its loans have
+// expired, they may be ended with [Leave].
 func (n *Node) Sessions() []Session {
 	out := []Session{n.session}
 	for _, f := range n.former {

@@ -6,27 +6,29 @@ import (
 	"time"
 )
 
-// watching is how a node finds out which other sessions died, and ends a recovery of the ledger to
-// which some of them do not come. Any node may watch. What it finds counts only with the consent of
-// the witnesses, and only if the session has not been renewed since.
+// watching is a node's failure detector. It finds dead sessions, and finishes a
+// recovery in which some sessions do not report. Any node may watch. A finding takes
+// effect only with the witnesses' consent, and only if the session has not been renewed
+// since.
 type watching struct {
 	p     Params
 	off   rules
-	every time.Duration // between two looks
+	every time.Duration // interval between List calls
 
 	next   time.Duration
-	epoch  Epoch // of seen: renewals are counted from zero in each
+	epoch  Epoch // the epoch of seen; renewal counts restart in each epoch
 	seen   map[Session]observation
-	order  []Session // all in seen
-	reap   []Session // enough consent to try
+	order  []Session // the keys of seen, sorted
+	reap   []Session // sessions for which to attempt a Reap
 	listed Reply
 
-	opening Epoch         // the recovery that is watched
-	since   time.Duration // since when
+	opening Epoch         // epoch of the recovery in progress; zero if there is none
+	since   time.Duration // when this node first saw that recovery
 	closing *closing
 }
 
-// newWatching returns what looks often for a witness, or if there are none.
+// newWatching returns a failure detector. It polls more often on a witness, and in a
+// fleet without witnesses.
 func newWatching(p Params, witness bool) watching {
 	w := watching{p: p, every: 3 * p.Heartbeat, seen: map[Session]observation{}}
 	if witness || len(p.Witnesses) == 0 {
@@ -37,15 +39,15 @@ func newWatching(p Params, witness bool) watching {
 
 type observation struct {
 	renewals uint64
-	since    time.Duration // first seen with these renewals
-	last     time.Duration // and last
+	since    time.Duration // when this renewal count was first seen
+	last     time.Duration // when it was last seen
 	state    State
 	asked    time.Duration
 	consents map[string]Consent
-	given    time.Duration // the first of them
+	given    time.Duration // when the oldest of consents arrived
 }
 
-// closing is a recovery that this node wants to end without all.
+// closing is an attempt to finish a recovery without the missing sessions.
 type closing struct {
 	epoch   Epoch
 	missing []Session
@@ -54,8 +56,8 @@ type closing struct {
 	reports map[string]Report
 }
 
-// hear notes since when the ledger recovers in an epoch.
-func (w *watching) hear(r Reply, now time.Duration) {
+// trackRecovery records when this node first saw the current epoch recovering.
+func (w *watching) trackRecovery(r Reply, now time.Duration) {
 	switch {
 	case r.Open || r.Epoch == (Epoch{}):
 		w.opening, w.since, w.closing = Epoch{}, 0, nil
@@ -64,19 +66,20 @@ func (w *watching) hear(r Reply, now time.Duration) {
 	}
 }
 
-// mayClose reports whether the recovery has lasted long enough: sessions that are alive have
-// reported to the ledger or, if they cannot reach it, to the witnesses since it began (R12b).
-func (w *watching) mayClose(missing []Session, at standing) bool {
-	wait := w.p.unheard(missing, w.off) + w.p.Lag
+// mayClose reports whether the recovery has lasted long enough that every live session
+// has reported to the ledger or, if it cannot reach the ledger, to the witnesses
+// (R12b).
+func (w *watching) mayClose(missing []Session, at sessionState) bool {
+	wait := w.p.recoveryWait(missing, w.off) + w.p.Lag
 	if w.off.has(RuleReportWait) {
 		wait = 0
 	}
 	return w.since > 0 && w.opening == at.epoch && at.now-w.since > wait
 }
 
-// op returns the next call to the ledger that concerns others, nil if none is due. A Recover has
-// only the epoch that it must go beyond.
-func (w *watching) op(at standing) Op {
+// op returns the next ledger call that monitors other sessions, or nil if none is due.
+// A Recover has only Have set: the epoch that the new one must exceed.
+func (w *watching) op(at sessionState) Op {
 	if w.mayClose(nil, at) {
 		if op := w.nextClose(at); op != nil {
 			return op
@@ -121,27 +124,27 @@ func (w *watching) sawList(r Reply, now time.Duration) {
 	w.order = sorted(w.seen)
 }
 
-// countRestarted reports whether renewals are counted from zero again since they were seen
+// countRestarted reports whether renewal counts have restarted since they were observed
 // (R8).
 func (w *watching) countRestarted(e Epoch) bool {
 	return w.epoch != e && !w.off.has(RuleObservedEpoch)
 }
 
-// silent reports whether a session was not renewed for so long that, as far as
-// the ledger knows, its slots may be another's (R8).
+// silent reports whether a session has gone unrenewed in the ledger for long enough
+// that its slots may be reassigned (R8).
 func (w *watching) silent(g observation) bool {
 	return g.last-g.since > w.p.silence(w.off)
 }
 
-// consentCounts reports whether a witness's consent to the death of a session can
-// be used. It may answer an older question, and the session was renewed since.
+// consentCounts reports whether a consent to the session's death is usable. It is not
+// if it answers an earlier request and the session has been renewed since.
 func (w *watching) consentCounts(g observation) bool {
 	return w.silent(g) || w.off.has(RuleObservedSilent)
 }
 
-// askWitnesses asks for consent to the death of silent sessions, and for
-// reports when a recovery waits for sessions that do not come.
-func (w *watching) askWitnesses(ask func(Msg), at standing) {
+// askWitnesses requests consent to the death of silent sessions, and requests reports
+// when a recovery has waited long enough for missing sessions.
+func (w *watching) askWitnesses(ask func(Msg), at sessionState) {
 	for _, s := range w.order {
 		g := w.seen[s]
 		if s == at.session || !w.silent(g) || g.asked > 0 && at.now-g.asked < w.p.Heartbeat {
@@ -160,8 +163,8 @@ func (w *watching) askWitnesses(ask func(Msg), at standing) {
 	}
 }
 
-// consentFor is the number of hold times for which a consent is kept: fewer than the
-// witness remembers having given it.
+// consentFor is how long a consent is kept, in hold times. It must be shorter than the
+// time for which the witness remembers having given it.
 const consentFor = forgetAfter / 4
 
 func (w *watching) consented(m GiveConsent, now time.Duration) {
@@ -188,8 +191,8 @@ func (w *watching) reaped(s Session) {
 	w.order = sorted(w.seen)
 }
 
-// nextClose is the next call on the way to ending a recovery.
-func (w *watching) nextClose(at standing) Op {
+// nextClose returns the next call needed to finish a recovery, or nil to wait.
+func (w *watching) nextClose(at sessionState) Op {
 	c := w.closing
 	if c == nil || c.epoch != at.epoch {
 		w.closing = &closing{epoch: at.epoch, reports: map[string]Report{}}
@@ -210,10 +213,10 @@ func (w *watching) nextClose(at standing) Op {
 			old++
 		}
 		if r.Latest > c.epoch.N {
-			return Recover{Have: Epoch{N: r.Latest}} // there was a later ledger than this store remembers
+			return Recover{Have: Epoch{N: r.Latest}} // a witness has seen a later epoch than this store has
 		}
 		for s, p := range r.Promises {
-			if seq, ok := best[s]; w.mustBook(s) && (!ok || p.Seq > seq) {
+			if seq, ok := best[s]; w.needsReport(s) && (!ok || p.Seq > seq) {
 				best[s], booked[s] = p.Seq, p.Owned
 			}
 		}
@@ -225,9 +228,9 @@ func (w *watching) nextClose(at standing) Op {
 	return Close{c.epoch, c.missing, booked}
 }
 
-// mustBook reports whether the ledger has to go by what witnesses say of a
-// session, since it has not come by itself (R12b).
-func (w *watching) mustBook(s Session) bool {
+// needsReport reports whether the ledger must rely on the witnesses' reports for a
+// session, because the session has not reasserted (R12b).
+func (w *watching) needsReport(s Session) bool {
 	_, came := w.listed.Sessions[s]
 	return !came && !w.off.has(RuleReportBook)
 }

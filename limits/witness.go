@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// Witness remembers which sessions a node has heard from within the hold time, for nodes that
-// name it as their witness. The memory ends with the process. So does the boot id, by which
-// others notice that a restarted witness does not know of earlier promises.
+// Witness records the recent heartbeats of each session. Its state is lost when the
+// process ends. Each start has a new boot ID, from which other nodes can tell that a
+// restarted witness does not know its earlier promises.
 type Witness struct {
 	name     string
 	boot     string
@@ -15,9 +15,9 @@ type Witness struct {
 	p        Params
 	config   string
 	promises map[Session]promise
-	dead     map[Session]time.Duration // since when
-	reported Epoch                     // the last recovery that it reported to
-	latest   uint64                    // number of the latest epoch heard of
+	dead     map[Session]time.Duration // sessions that the witness treats as dead, and since when
+	reported Epoch                     // epoch of the last recovery that it reported to
+	latest   uint64                    // the highest epoch number seen
 
 	off rules
 }
@@ -27,7 +27,7 @@ type promise struct {
 	Promise
 }
 
-// NewWitness returns a witness that starts now. Boot must be new with every start.
+// NewWitness returns a witness that starts at now. boot must be unique to this start.
 func NewWitness(name, boot string, p Params, now time.Duration) *Witness {
 	return &Witness{
 		name: name, boot: boot, since: now, p: p, config: p.Fingerprint(),
@@ -35,8 +35,8 @@ func NewWitness(name, boot string, p Params, now time.Duration) *Witness {
 	}
 }
 
-// heartbeat notes a session's heartbeat and answers it (R7). One that was overtaken by a later
-// one is ignored: it would replace a newer list of slots by an older one.
+// heartbeat records and acknowledges a heartbeat (R7). It ignores an out-of-order one,
+// which would replace newer slot counts with older ones.
 func (w *Witness) heartbeat(b Heartbeat, now time.Duration) (HeartbeatAck, bool) {
 	ack := HeartbeatAck{Session: b.Session, Witness: w.name, Seq: b.Seq, Boot: w.boot}
 	if b.Config != w.config {
@@ -61,8 +61,8 @@ func (w *Witness) heartbeat(b Heartbeat, now time.Duration) (HeartbeatAck, bool)
 	return ack, true
 }
 
-// isDead reports whether the witness has agreed to the death of s. It ignores the session from
-// then on (R9).
+// isDead reports whether the witness has declared s dead. It rejects the session's
+// heartbeats from then on (R9).
 func (w *Witness) isDead(s Session) bool {
 	_, dead := w.dead[s]
 	return dead && !w.off.has(RuleDead)
@@ -73,18 +73,19 @@ func (w *Witness) overtaken(b Heartbeat, by promise) bool {
 }
 
 // missed reports whether a session of epoch e should have been in the last report to a
-// recovery. That recovery may have ended without the session, since no other knew its name.
+// recovery. That recovery may have finished without the session, because no other
+// session knew of it.
 func (w *Witness) missed(e Epoch) bool {
 	return w.reported.N > 0 && e != w.reported && e.N <= w.reported.N && !w.off.has(RuleReportAll)
 }
 
-// old reports whether every promise that an earlier process of this name gave
-// has run out, when one lasts for d.
+// old reports whether the witness has run for longer than d, the duration of a promise,
+// so that all promises of an earlier process with its name have expired.
 func (w *Witness) old(now, d time.Duration) bool {
 	return now-w.since > d || w.off.has(RuleReportOld)
 }
 
-// consent agrees to the death of s, unless it promised s otherwise (R9).
+// consent agrees to the death of s, unless a promise to s still holds (R9).
 func (w *Witness) consent(s Session, now time.Duration) GiveConsent {
 	out := GiveConsent{Session: s, Witness: w.name, Consent: Consent{w.boot, w.old(now, w.p.silence(w.off))}}
 	if w.bound(s, now) {
@@ -106,16 +107,17 @@ func (w *Witness) markDead(s Session, now time.Duration) {
 	w.dead[s] = now
 }
 
-// report returns all promises that hold. Missing sessions without one are dead from then on.
+// report returns all promises that still hold. If the witness is old, it also marks the
+// missing sessions without one as dead.
 func (w *Witness) report(q AskReport, now time.Duration) Report {
-	out := Report{Epoch: q.Epoch, Witness: w.name, Old: w.old(now, w.p.unheard(q.Missing, w.off)), Latest: w.latest, Missing: q.Missing, Promises: map[Session]Promise{}}
+	out := Report{Epoch: q.Epoch, Witness: w.name, Old: w.old(now, w.p.recoveryWait(q.Missing, w.off)), Latest: w.latest, Missing: q.Missing, Promises: map[Session]Promise{}}
 	for s, p := range w.promises {
 		if now <= p.until {
 			out.Promises[s] = p.Promise
 		}
 	}
 	if !out.Old {
-		return out // it will not count
+		return out // the requester will ignore this report
 	}
 	if q.Epoch.N >= w.latest {
 		w.reported, w.latest = q.Epoch, q.Epoch.N
@@ -128,11 +130,11 @@ func (w *Witness) report(q AskReport, now time.Duration) Report {
 	return out
 }
 
-// forgetAfter is the number of hold times for which the dead are remembered: far
-// longer than a message can be late.
+// forgetAfter is how long dead sessions are remembered, in hold times. It far exceeds
+// any message delay.
 const forgetAfter = 100
 
-// tidy drops what can have no effect any more.
+// tidy drops records that can no longer have an effect.
 func (w *Witness) tidy(now time.Duration) {
 	maps.DeleteFunc(w.promises, func(_ Session, p promise) bool { return now > p.until+forgetAfter*w.p.Hold })
 	maps.DeleteFunc(w.dead, func(_ Session, at time.Duration) bool { return now-at > forgetAfter*w.p.Hold })

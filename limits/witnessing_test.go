@@ -2,8 +2,9 @@ package limits
 
 import "testing"
 
-// The new process of an upgrade answers nothing while the old one is the witness, and speaks for
-// the old one's promises only when it has been the witness for longer than they last.
+// The new process of an upgrade answers nothing while the old one is the witness. It
+// replaces the old one's consent only after it has been the witness for longer than a
+// promise lasts.
 func TestWitnessTurnedOn(t *testing.T) {
 	p := rigParams("a")
 	r := joined(t, 0, p, 4)

@@ -2,7 +2,7 @@ package ledgertest
 
 import "sluice.internal/sluice.git/limits"
 
-// every op but Recover, as a session of an epoch would send it.
+// every returns one of each op except Recover, for a session in epoch e.
 func every(e limits.Epoch) []limits.Op {
 	return []limits.Op{
 		limits.Hello{},
@@ -17,7 +17,7 @@ func every(e limits.Epoch) []limits.Op {
 	}
 }
 
-// memory is about stores that have forgotten, or may have.
+// memory has the scenarios in which a store has, or may have, lost data.
 var memory = []scenario{
 	{"an empty store has no ledger", func(s *scene) {
 		for _, op := range every(limits.Epoch{}) {
@@ -118,7 +118,7 @@ var memory = []scenario{
 	{"a ledger behind what a node has seen", func(s *scene) {
 		s.begin()
 		id := s.store.Replid(s)
-		s.twice(limits.Recover{Have: s.epoch, Replid: id, Tag: "x"}, limits.OtherEpoch) // it is what the node has
+		s.twice(limits.Recover{Have: s.epoch, Replid: id, Tag: "x"}, limits.OtherEpoch) // the ledger is already in this epoch
 		r := s.do(limits.Recover{Have: limits.Epoch{N: 1, Tag: "another"}, Replid: id, Tag: "t2", Config: config}, limits.OK)
 		if r.Epoch != (limits.Epoch{N: 2, Tag: "t2"}) {
 			s.Errorf("%+v", r)

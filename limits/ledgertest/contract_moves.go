@@ -60,8 +60,8 @@ var moving = []scenario{
 	}},
 }
 
-// recovered makes an open ledger of a second epoch, where a has re-asserted two
-// slots and those booked are known by the word of witnesses.
+// recovered creates an open ledger in a second epoch, in which a has reasserted two
+// slots and the booked sessions are known only from witness reports.
 func (s *scene) recovered(own limits.Counts, booked ...limits.Session) {
 	s.Helper()
 	s.with(10, append([]limits.Session{a}, booked...)...)

@@ -46,7 +46,7 @@ var recovering = []scenario{
 		s.do(op, limits.OK)
 		s.twice(op, limits.Stale)
 		s.seq[a] = 50
-		s.reassert(a, limits.Counts{db: 4}, limits.OK) // it gave the first up, and is still recovering
+		s.reassert(a, limits.Counts{db: 4}, limits.OK) // a newer Reassert replaces the first during recovery
 		s.wantHeld(map[limits.Session]int{a: 4})
 		op.Config = "other"
 		s.twice(op, limits.OtherConfig)
@@ -139,7 +139,7 @@ var ending = []scenario{
 		s.with(10, a, b)
 		n := s.do(limits.List{}, limits.OK).Sessions[b].Renewals
 		op := limits.Reap{Epoch: s.epoch, Session: b, Renewals: n, Quorum: 2, Consents: map[string]limits.Consent{"w1": {Boot: "new", Old: true}, "w9": {Boot: "x", Old: true}}}
-		s.twice(op, limits.Refused) // b never counted on w9
+		s.twice(op, limits.Refused) // b never pinned w9
 		op.Consents["w2"] = limits.Consent{Boot: "new", Old: true}
 		s.twice(op, limits.OK)
 	}},
@@ -206,7 +206,7 @@ var declaring = []scenario{
 		drops := func(m limits.Session) bool {
 			no++
 			s.do(limits.Declare{Epoch: s.epoch, Session: m, No: no, Declared: limits.Counts{db: -1}}, limits.OK)
-			no++ // the answer shows how it stood before
+			no++ // a reply shows the state before the removal, so ask again
 			_, there := s.do(limits.Declare{Epoch: s.epoch, Session: m, No: no, Declared: limits.Counts{db: -1}}, limits.OK).Buckets[db]
 			return !there
 		}

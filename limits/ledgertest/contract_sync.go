@@ -45,7 +45,7 @@ var syncing = []scenario{
 	}},
 	{"sync grants and takes back", func(s *scene) {
 		s.with(10, a)
-		if r := s.twice(s.newSync(a, wants(4)), limits.OK); !r.Clear || r.Buckets[db].Held != 10 { // a stock of all, for there is nobody else
+		if r := s.twice(s.newSync(a, wants(4)), limits.OK); !r.Clear || r.Buckets[db].Held != 10 { // the only session gets all slots in advance
 			s.Errorf("%+v", r)
 		}
 		r := s.twice(s.newSync(a, limits.Item{Bucket: db, Return: 7, Demand: 10}), limits.OK)
@@ -77,7 +77,7 @@ var syncing = []scenario{
 		if again := s.do(op, limits.OK); text(s, again) != text(s, first) {
 			s.Errorf("\n%s, want\n%s", text(s, again), text(s, first))
 		}
-		if n := s.do(limits.List{}, limits.OK).Sessions[a].Renewals; n != 4 { // two to settle, and these
+		if n := s.do(limits.List{}, limits.OK).Sessions[a].Renewals; n != 4 { // two from settle, and two from op
 			s.Errorf("%d renewals", n)
 		}
 	}},
@@ -112,8 +112,8 @@ var syncing = []scenario{
 	}},
 	{"a store that was set back does not know, but its sessions do", func(s *scene) {
 		for _, later := range []func(*limits.Sync){
-			func(op *limits.Sync) { op.Seq++ },      // it has had an answer in between
-			func(op *limits.Sync) { op.Ack = 1000 }, // it has a later list of members
+			func(op *limits.Sync) { op.Seq++ },      // the session has had a reply that the store has lost
+			func(op *limits.Sync) { op.Ack = 1000 }, // the session has a later member list
 		} {
 			s.with(10, a, b)
 			s.sync(a, wants(9))

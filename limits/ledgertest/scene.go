@@ -7,8 +7,8 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// Run checks the contract. Open returns an empty ledger, which the test it is
-// given ends.
+// Run checks the ledger contract. open must return an empty ledger, and clean it up
+// when the given test ends.
 func Run(t *testing.T, open func(t *testing.T) Store) {
 	for _, group := range [][]scenario{memory, joining, syncing, sharing, moving, recovering, ending, declaring} {
 		for _, sc := range group {
@@ -28,16 +28,16 @@ const (
 	db, other         = "db", "other"
 )
 
-// scene is a ledger in a scenario.
+// scene is the state of a running scenario.
 type scene struct {
 	*testing.T
 	store Store
 	epoch limits.Epoch
-	seq   map[limits.Session]uint64 // of each one's last Sync or Reassert
+	seq   map[limits.Session]uint64 // sequence number of each session's last Sync or Reassert
 }
 
-// do carries out op and wants it to end so. What is not OK must have changed
-// nothing.
+// do executes op and checks its status. Unless that is OK, the ledger must be
+// unchanged.
 func (s *scene) do(op limits.Op, want limits.Status) limits.Reply {
 	s.Helper()
 	before := ""
@@ -60,7 +60,7 @@ func (s *scene) do(op limits.Op, want limits.Status) limits.Reply {
 	return r
 }
 
-// changing carries out op, which ends so and changes something nevertheless.
+// changing executes op and checks its status, but allows the ledger to change.
 func (s *scene) changing(op limits.Op, want limits.Status) {
 	s.Helper()
 	if r := s.store.Do(s, op); r.Status != want {
@@ -68,8 +68,8 @@ func (s *scene) changing(op limits.Op, want limits.Status) {
 	}
 }
 
-// twice carries out op two times, and wants it to end so and do nothing the
-// second time.
+// twice executes op twice, and checks that the repetition has the same reply and no
+// effect.
 func (s *scene) twice(op limits.Op, want limits.Status) limits.Reply {
 	s.Helper()
 	r := s.do(op, want)
@@ -83,7 +83,8 @@ func (s *scene) twice(op limits.Op, want limits.Status) limits.Reply {
 	return r
 }
 
-// state is what List says but for renewals, which count every Sync.
+// state returns the reply to List without the renewal counts, which every Sync
+// increments.
 func (s *scene) state() string {
 	s.Helper()
 	r := s.store.Do(s, limits.List{})
@@ -94,14 +95,14 @@ func (s *scene) state() string {
 	return text(s, r)
 }
 
-// begin makes an open ledger of a first epoch.
+// begin creates an open ledger in its first epoch.
 func (s *scene) begin() {
 	s.Helper()
 	s.epoch = s.do(limits.Recover{Replid: s.store.Replid(s), Tag: "t1", Config: config, Open: true}, limits.OK).Epoch
 }
 
-// with makes an open ledger where everybody has joined, declared max, and is
-// known to all.
+// with creates an open ledger in which all members have joined, have declared the same
+// limit, and are eligible for grants.
 func (s *scene) with(most int, members ...limits.Session) {
 	s.Helper()
 	s.begin()
@@ -116,8 +117,8 @@ func (s *scene) join(m limits.Session, most int) limits.Reply {
 	return s.do(limits.Join{Epoch: s.epoch, Session: m, Config: config, Declared: limits.Counts{db: most}}, limits.OK)
 }
 
-// settle has everybody take note of the list of members, and then see that all
-// have.
+// settle syncs twice: once to acknowledge the member list, and once to become eligible
+// for grants.
 func (s *scene) settle(members ...limits.Session) {
 	s.Helper()
 	for range 2 {
@@ -140,7 +141,7 @@ func (s *scene) newSync(m limits.Session, items ...limits.Item) limits.Sync {
 	}
 }
 
-// wants is a Sync's item that asks for n slots in all.
+// wants returns an Item with a demand of n slots.
 func wants(n int) limits.Item { return limits.Item{Bucket: db, Demand: n} }
 
 func (s *scene) held(m limits.Session) int {

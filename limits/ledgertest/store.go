@@ -1,6 +1,6 @@
-// Package ledgertest holds what every ledger of package limits must pass: the
-// contract of each op as scenarios, and long random walks in step with the
-// ledger in memory.
+// Package ledgertest is the conformance suite for ledgers of package limits. It has
+// scenarios for the contract of each op, and random walks that compare a ledger with
+// the in-memory one.
 package ledgertest
 
 import (
@@ -11,40 +11,38 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// Store is a ledger together with the store it lies in, which can be made to
-// forget.
+// Store is a ledger whose storage can be made to lose data.
 type Store interface {
-	// Do carries out op. A ledger that does not answer fails the test.
+	// Do executes op, and fails the test if there is no reply.
 	Do(t testing.TB, op limits.Op) limits.Reply
-	// Replid names the store's present history.
+	// Replid returns the store's current replication ID.
 	Replid(t testing.TB) string
-	// Save remembers the present content for a later Restart, in place of the
-	// one before.
+	// Save takes a snapshot for a later Restart, replacing the previous one.
 	Save(t testing.TB)
-	// Restart gives the store a new history, with the content that it says.
+	// Restart gives the store a new replication ID and the content that c selects.
 	Restart(t testing.TB, c Content)
-	// Wipe removes all without a new history.
+	// Wipe deletes all data but keeps the replication ID.
 	Wipe(t testing.TB)
 }
 
-// Content is what a store remembers over a restart.
+// Content selects what survives a restart.
 type Content int
 
 // The contents a restarted store may have.
 const (
 	Kept  Content = iota // everything
 	Empty                // nothing
-	Saved                // what was there when it was saved; nothing if it never was
+	Saved                // the last snapshot, or nothing if there is none
 )
 
 func (c Content) String() string { return [...]string{"kept", "empty", "saved"}[c] }
 
-// Memory is the ledger in memory as a Store.
+// Memory is the in-memory ledger as a Store.
 type Memory struct {
 	replid string
 	starts int
 	ledger *limits.Ledger
-	log    []call // all that made the present content
+	log    []call // replaying these calls reproduces the current content
 	saved  []call
 }
 
@@ -96,8 +94,7 @@ func (m *Memory) Wipe(testing.TB) {
 	m.ledger = limits.NewLedger()
 }
 
-// text writes a reply so that two that say the same are equal: no list and an
-// empty list are.
+// text serializes a reply for comparison. Nil and empty lists give the same text.
 func text(t testing.TB, r limits.Reply) string {
 	t.Helper()
 	b, err := json.Marshal(r)

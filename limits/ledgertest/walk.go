@@ -10,11 +10,10 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// Lockstep sends a random walk of ops, drawn from seed, to store and to a
-// ledger in memory, and wants every answer to be equal. The sessions keep their
-// books like nodes do, so that the ops make sense; some are hostile, come
-// twice, late or out of order, and the store is restarted and emptied. It
-// returns how often each status was seen.
+// Lockstep sends a seeded random sequence of ops to store and to an in-memory ledger,
+// and checks that all replies are equal. The sessions track their slots as nodes do, so
+// most ops are plausible. Some are malformed, duplicated, delayed or reordered, and the
+// store is restarted and wiped. Lockstep returns how often each status occurred.
 func Lockstep(t testing.TB, store Store, seed uint64, steps int) map[limits.Status]int {
 	t.Helper()
 	w := &walk{TB: t, seed: seed, rnd: rand.New(rand.NewPCG(seed, 7)), store: store, memory: NewMemory(), seen: map[limits.Status]int{}}
@@ -36,14 +35,14 @@ type walk struct {
 	store    Store
 	memory   *Memory
 	sessions []*walker
-	now      limits.Reply // the newest one of a ledger that is there
+	now      limits.Reply // the latest reply
 	list     limits.Reply
 	past     []limits.Op
 	tags     int
 	seen     map[limits.Status]int
 }
 
-// walker is a session's side.
+// walker is the node-side state of a session.
 type walker struct {
 	name     limits.Session
 	epoch    limits.Epoch
@@ -74,7 +73,7 @@ func (w *walk) one() *walker { return w.sessions[w.rnd.IntN(len(w.sessions))] }
 
 func (w *walk) bucket() string { return walkPlaces[w.rnd.IntN(len(walkPlaces))] }
 
-// amount is mostly small, now and then absurd.
+// amount returns a number that is usually small, and occasionally negative or huge.
 func (w *walk) amount() int {
 	switch k := w.rnd.IntN(40); k {
 	case 0:
@@ -88,17 +87,17 @@ func (w *walk) amount() int {
 
 func (w *walk) step() {
 	if w.chance(0.02) {
-		w.upset()
+		w.injectFault()
 		return
 	}
-	if len(w.past) > 0 && w.chance(0.12) { // late, or twice
+	if len(w.past) > 0 && w.chance(0.12) { // replay an earlier op
 		w.send(w.past[max(len(w.past)-1-w.rnd.IntN(8), 0)])
 		return
 	}
 	s := w.one()
 	op := w.next(s)
 	if w.chance(0.05) {
-		op = w.twist(op)
+		op = w.corrupt(op)
 	}
 	w.past = append(w.past, op)
 	before := w.now.Version
@@ -107,8 +106,8 @@ func (w *walk) step() {
 	s.heard(r)
 }
 
-// upset is a fault of the store.
-func (w *walk) upset() {
+// injectFault snapshots, wipes or restarts the store.
+func (w *walk) injectFault() {
 	switch k := w.rnd.IntN(8); k {
 	case 0, 1, 2:
 		w.store.Save(w)
@@ -138,7 +137,7 @@ func (w *walk) send(op limits.Op) limits.Reply {
 	return got
 }
 
-// heard takes an answer as a node would.
+// heard applies a reply as a node would.
 func (s *walker) heard(r limits.Reply) {
 	if r.Status != limits.OK {
 		return
@@ -152,8 +151,8 @@ func (s *walker) heard(r limits.Reply) {
 	}
 }
 
-// count keeps a session's numbers as a node does: one that was not taken is used
-// again, and a new account begins with the first.
+// count maintains the sequence number as a node does: a rejected number is reused, and
+// a new session starts from the first.
 func (s *walker) count(op limits.Op, r limits.Reply, before uint64) {
 	switch op.(type) {
 	case limits.Join:
@@ -171,7 +170,7 @@ func (s *walker) count(op limits.Op, r limits.Reply, before uint64) {
 	}
 }
 
-// next is what a session would say now.
+// next returns a plausible next op for s.
 func (w *walk) next(s *walker) limits.Op {
 	switch {
 	case w.now.Status == limits.Empty || w.now.Status == limits.Discont || w.now.Epoch.N == 0:
@@ -322,8 +321,8 @@ func (w *walk) closing() limits.Op {
 	return op
 }
 
-// twist changes an op in a way that no node would.
-func (w *walk) twist(op limits.Op) limits.Op {
+// corrupt corrupts an op in a way that no node would.
+func (w *walk) corrupt(op limits.Op) limits.Op {
 	epoch := []limits.Epoch{{}, {N: w.now.Epoch.N, Tag: "twisted"}, {N: w.now.Epoch.N + 1, Tag: w.now.Epoch.Tag}, {N: 1 << 49}}[w.rnd.IntN(4)]
 	switch o := op.(type) {
 	case limits.Sync:

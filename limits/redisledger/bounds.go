@@ -7,16 +7,16 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// ErrRange means that an op has a number that the scripts cannot reckon with:
-// Lua's numbers are exact up to 2^53. Nothing was asked.
+// ErrRange means that an op contains a number too large for the scripts, because Lua's
+// numbers are exact only up to 2^53. The op was not sent.
 var ErrRange = errors.New("number out of range")
 
 const (
-	maxNumber = 1 << 50 // of a counter or time: some can be added
-	maxSlots  = 1 << 24 // of slots: two can be multiplied, and many added
+	maxNumber = 1 << 50 // limit for counters and times; leaves room for a few additions
+	maxSlots  = 1 << 24 // limit for slot counts; leaves room for a product or a long sum
 )
 
-// bounds collects the first number that is too large.
+// bounds records the first number that is out of range.
 type bounds struct{ err error }
 
 func (b *bounds) number(what string, n uint64) {
@@ -56,7 +56,7 @@ func (b *bounds) item(i limits.Item) {
 	}
 }
 
-// inRange checks every number of op. They come from other nodes too.
+// inRange checks every number in op, which may have come from another node.
 func inRange(op limits.Op) error {
 	var b bounds
 	switch op := op.(type) {

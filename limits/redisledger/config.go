@@ -11,43 +11,43 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 )
 
-// Config is where the ledger is.
+// Config describes how to reach the ledger's Redis.
 type Config struct {
 	// Addrs are host:port of the one server, of the sentinels, or of some of
 	// the cluster's nodes.
 	Addrs []string
-	// Username and Password are for Redis itself; without a user name the
-	// password is that of the default user.
+	// Username and Password authenticate to Redis itself, not to Sentinel. An empty
+	// Username means the default user.
 	Username, Password string
-	// DB is the number of the database. A cluster has number 0 alone.
+	// DB is the database number. Redis Cluster supports only 0.
 	DB int
-	// MasterName makes Addrs sentinels, and names the master they watch.
+	// MasterName, if set, means that Addrs are sentinels, and names the master that they
+	// monitor.
 	MasterName                         string
 	SentinelUsername, SentinelPassword string
-	// Cluster makes Addrs nodes of a Redis Cluster.
+	// Cluster means that Addrs are nodes of a Redis Cluster.
 	Cluster bool
-	// TLS is nil for connections in clear.
+	// TLS is nil for unencrypted connections.
 	TLS *tls.Config
-	// PoolSize is how many connections there are at most. A node has one call
-	// under way, and those it passes on for others; 0 means 4.
+	// PoolSize is the maximum number of connections; 0 means 4. A node has one call of
+	// its own in flight, plus those that it relays.
 	PoolSize int
-	// The time-outs are those of go-redis where they are 0. The context of a
-	// call may end it earlier.
+	// A timeout of 0 selects the go-redis default. A call's context may end it earlier.
 	DialTimeout, ReadTimeout, WriteTimeout time.Duration
 	// Key is the fleet's hash, see [Key].
 	Key string
-	// Observe is told the end of each call, from the caller's goroutine: the
-	// op's name, the status or "ERROR", and the time taken. It may be nil.
+	// Observe is called after each call, on the caller's goroutine, with the op's name,
+	// the status or "ERROR", and the duration. It may be nil.
 	Observe func(operation, status string, took time.Duration)
 }
 
-// Key names the hash of a fleet. The braces keep all that Redis Cluster might
-// split in one slot.
+// Key returns the key of a fleet's ledger. The braces are a hash tag, which keeps the
+// fleet's keys in one Redis Cluster slot.
 func Key(cluster string) string { return "sluice:{" + cluster + "}:ledger" }
 
 const defaultPool = 4
 
-// check returns all that is wrong with c.
+// check returns all validation errors of c.
 func (c Config) check() error {
 	var errs []error
 	if len(c.Addrs) == 0 {
@@ -75,13 +75,13 @@ func (c Config) check() error {
 	return errors.Join(errs...)
 }
 
-// topologyEvery is how often a cluster's client looks which server is the master
-// of what. One that died is not asked any more then; the library's own minute
-// would leave the fleet without its ledger for that long.
+// topologyEvery is how often a Redis Cluster client reloads the slot map, and so stops
+// calling a failed master. The library's default of one minute would leave the fleet
+// without its ledger for that long.
 const topologyEvery = 2 * time.Second
 
-// client returns the client of the kind of Redis that c describes. It asks login for
-// the user and the password of each new connection.
+// client returns a client for the Redis deployment that c describes. It calls login for
+// the credentials of each new connection.
 func (c Config) client(login func() (username, password string)) redis.UniversalClient {
 	o := c.options()
 	o.CredentialsProvider = login
@@ -103,11 +103,11 @@ func (c Config) options() *redis.UniversalOptions {
 		MasterName: c.MasterName, SentinelUsername: c.SentinelUsername, SentinelPassword: c.SentinelPassword,
 		IsClusterMode: c.Cluster, TLSConfig: c.TLS, PoolSize: pool,
 		DialTimeout: c.DialTimeout, ReadTimeout: c.ReadTimeout, WriteTimeout: c.WriteTimeout,
-		// The caller decides when to call again, with an op that has its
-		// number. A cluster's redirections are not repetitions, but its client
-		// does repeat a call that failed: no harm, the ops bear it.
+		// The caller decides when to retry, using the op's sequence number. Cluster
+		// redirections are not retries. The cluster client does retry a failed call, which
+		// is harmless because ops tolerate duplicates.
 		MaxRetries: -1, DialerRetries: 1, ContextTimeoutEnabled: true,
-		// Nothing beyond the rights that the package names.
+		// Avoid commands beyond the permissions listed in the package comment.
 		Protocol: 2, DisableIdentity: true,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 	}

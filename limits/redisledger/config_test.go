@@ -63,7 +63,7 @@ func TestKey(t *testing.T) {
 	}
 }
 
-// What comes from the network is an answer or an error.
+// Any bytes from the network decode to a reply or an error.
 func FuzzDecode(f *testing.F) {
 	for _, s := range []string{
 		"", "{}", `{"status":"OK","replid":"x","epoch":{"n":1,"tag":"t"},"open":true,"version":3,"members":{},"buckets":{"db":{"held":1}}}`,

@@ -8,7 +8,8 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// ErrData means that the hash in Redis holds what no version of the ledger wrote.
+// ErrData means that the hash in Redis contains data that no version of the ledger
+// writes.
 var ErrData = errors.New("the ledger data in Redis is corrupt")
 
 // FormatError means that the hash was written by another version, in a format
@@ -19,7 +20,7 @@ func (e *FormatError) Error() string {
 	return fmt.Sprintf("the ledger in Redis has format %s, but this version supports format %s", e.Found, e.Known)
 }
 
-// answer is what a script returns: a reply, or why there is none.
+// answer is a script's result: a reply or a fault.
 type answer struct {
 	limits.Reply
 	Fault  string `json:"fault"`

@@ -1,19 +1,18 @@
-// Package redisledger keeps the ledger of package limits in Redis: one hash for
-// a fleet, and one script for each op, which runs there as a whole or not at
-// all. The results are those of [limits.Ledger], to the last field.
+// Package redisledger stores the ledger of package limits in Redis, as one hash per
+// fleet. Each op is one atomic script, whose result is identical to that of
+// [limits.Ledger].
 //
-// The hash has no time to live, and neither a clock nor the time of the server
-// plays a part. All is in one key, so that what an operator, an eviction or a
-// flush removes is the whole ledger, which is noticed, and never a part of it.
-// The store's history is its replication id as INFO shows it, which changes
-// whenever Redis is started or a replica becomes the master; where a managed
-// server hides it, the id of the process is taken, and such a server must not
-// fail over by itself.
+// The hash has no TTL, and no clock is involved. Everything is in one key, so a
+// deletion, an eviction or a flush removes the whole ledger, which nodes detect, and
+// never part of it. Possible data loss is detected through the replication ID in INFO,
+// which changes when Redis starts or a replica is promoted. If a managed server hides
+// that ID, the ID of the Redis process is used instead; such a server must not fail
+// over automatically.
 //
-// Redis 5 or newer will do. A user of its own needs the rights
+// Redis 5 or later is required. A dedicated user needs the permissions
 //
 //	~sluice:* +eval +evalsha +hget +hmget +hset +hdel +hkeys +info
 //
-// and +select for a database other than 0, +cluster|slots +command for a cluster,
-// and maxmemory-policy should be noeviction.
+// plus +select for a database other than 0, and +cluster|slots +command for Redis
+// Cluster. maxmemory-policy should be noeviction.
 package redisledger

@@ -58,9 +58,9 @@ func soon(t *testing.T, l *Ledger, before limits.Reply) {
 	t.Logf("after %s; before that: %v", time.Since(began).Round(time.Millisecond), last)
 }
 
-// The old master of a planned failover stays as a replica, and connections to
-// it stay open. Its word is not the ledger's, whether it is asked to read or to
-// write, and the client looks for the new one by itself.
+// After a planned failover, the old master becomes a replica and its connections stay
+// open. Its replies are not trusted, for reads or for writes, and the client finds the
+// new master on its own.
 func TestFailoverBehindAnAddress(t *testing.T) {
 	old, next := installed(t), installed(t)
 	v := newVirtualAddress(t, old.addr)
@@ -124,7 +124,7 @@ func portOf(addr string) string {
 	return port
 }
 
-// What the server refuses for the time being is told in its own words.
+// A temporary refusal is reported with the server's own message.
 func TestRefusalsOfTheServer(t *testing.T) {
 	s := installed(t)
 	l := works(t, Config{Addrs: []string{s.addr}, Key: Key("f")})

@@ -13,18 +13,18 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// Ledger is the ledger in Redis. Its methods may be called from any goroutine.
+// Ledger is the ledger in Redis. It is safe for concurrent use.
 type Ledger struct {
 	client  redis.UniversalClient
 	config  Config
-	login   atomic.Pointer[[2]string] // user and password of new connections
+	login   atomic.Pointer[[2]string] // user name and password for new connections
 	scripts map[string]*redis.Script
 	key     string
 	observe func(operation, status string, took time.Duration)
 }
 
-// Open returns the ledger that c describes, or what is wrong with c. It does
-// not connect: that happens with the first call. The caller must Close it.
+// Open validates c and returns its ledger, which connects on the first call. The caller
+// must Close it.
 func Open(c Config) (*Ledger, error) {
 	if err := c.check(); err != nil {
 		return nil, fmt.Errorf("redisledger: %w", err)
@@ -46,8 +46,8 @@ func Open(c Config) (*Ledger, error) {
 	return l, nil
 }
 
-// LogIn has new connections log in with another user or password; those that are open
-// stay. One that Redis refuses is an error, and changes nothing.
+// LogIn changes the credentials for new connections; open connections are kept. If
+// Redis rejects the credentials, LogIn returns an error and changes nothing.
 func (l *Ledger) LogIn(ctx context.Context, username, password string) error {
 	next := [2]string{username, password}
 	if *l.login.Load() == next {
@@ -57,7 +57,8 @@ func (l *Ledger) LogIn(ctx context.Context, username, password string) error {
 	c.PoolSize = 1
 	trial := c.client(func() (string, string) { return next[0], next[1] })
 	defer func() { _ = trial.Close() }()
-	// That it cannot be reached now says nothing of the password.
+	// Only an authentication error counts: an unreachable server says nothing about the
+	// password.
 	if err := trial.Info(ctx, "server").Err(); redis.IsAuthError(err) {
 		return fmt.Errorf("ledger: %w", err)
 	}
@@ -65,14 +66,13 @@ func (l *Ledger) LogIn(ctx context.Context, username, password string) error {
 	return nil
 }
 
-// Close ends all connections. Calls under way fail.
+// Close closes all connections. Calls in progress fail.
 func (l *Ledger) Close() error { return l.client.Close() }
 
-// Do carries out op. An error means that there is no answer: what was asked
-// may have happened, may still happen, or never will, and is to be asked again
-// unchanged. It wraps [ErrRange], [ErrData], a [*FormatError], or what the
-// connection failed with. That the key holds something else is not an error but
-// [limits.WrongType].
+// Do executes op. After an error the outcome is unknown: the op may have taken effect,
+// may do so later, or may never, and must be retried unchanged. The error wraps
+// [ErrRange], [ErrData], a [*FormatError] or a connection error. A key that holds other
+// data yields the status [limits.WrongType], not an error.
 func (l *Ledger) Do(ctx context.Context, op limits.Op) (limits.Reply, error) {
 	name, began := limits.OpName(op), time.Now()
 	r, err := l.do(ctx, name, op)
@@ -94,7 +94,7 @@ func (l *Ledger) do(ctx context.Context, name string, op limits.Op) (limits.Repl
 	}
 	text, err := l.scripts[name].Run(ctx, l.client, []string{l.key}, arg).Text()
 	switch {
-	case errors.Is(err, redis.Nil): // Redis has no such answer for these scripts
+	case errors.Is(err, redis.Nil): // these scripts never return nil
 		return limits.Reply{}, fmt.Errorf("%w: no reply", ErrData)
 	case err != nil:
 		return limits.Reply{}, err

@@ -13,12 +13,12 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// Finding is one thing that was tried at a Redis.
+// Finding is the result of one check of a Redis server.
 type Finding struct {
 	Tried string
-	// Warning is what is unwise about it, though it works.
+	// Warning describes a risk that does not prevent the ledger from working.
 	Warning string
-	// Err is why a ledger cannot live there.
+	// Err is why the server cannot host a ledger.
 	Err error
 }
 
@@ -26,9 +26,10 @@ type Finding struct {
 // from each other.
 const slowCall = 300 * time.Millisecond
 
-// Probe tries everything that the ledger needs of its Redis. It uses a key of its own beside the
-// ledger's: the same rights hold for both, and in a cluster both are on one node. Idle is how
-// long a node may leave its connection unused. Probe ends with the first thing that fails.
+// Probe checks everything that the ledger needs from Redis, and stops at the first
+// failure. It uses a temporary key with the ledger's prefix, so the same permissions
+// apply and, in a cluster, the same node serves it. idle is how long a node may leave
+// its connection unused.
 func Probe(ctx context.Context, c Config, idle time.Duration) []Finding {
 	p := prober{ctx: ctx, idle: idle}
 	c.Key = strings.TrimSuffix(c.Key, "ledger") + fmt.Sprintf("check-%d", time.Now().UnixNano())
@@ -49,7 +50,7 @@ func Probe(ctx context.Context, c Config, idle time.Duration) []Finding {
 		{"eviction policy", p.eviction},
 		{"replicas", p.replicas},
 	}
-	if !c.Cluster { // whose client connects at other times too
+	if !c.Cluster { // a cluster client also opens connections in the background
 		steps = append(steps, step{fmt.Sprintf("an idle connection stays open for %s", idle), p.staysOpen})
 	}
 	for _, step := range steps {
@@ -79,8 +80,8 @@ func (p *prober) connects() (string, error) { return "", p.eval("return 1").Err(
 // needed are the commands that scripts call.
 var needed = []string{"HSET", "HGET", "HMGET", "HKEYS", "HDEL", "INFO"}
 
-// commands tries all of them, so that all that are refused are named at once.
-// The last but one removes the key.
+// commands tries every needed command, so that one error lists all that are refused.
+// The HDEL removes the key.
 func (p *prober) commands() (string, error) {
 	refused, err := p.eval(`local refused = {}
 for _, c in ipairs({{'HSET', KEYS[1], 'f', 'v'}, {'HGET', KEYS[1], 'f'}, {'HMGET', KEYS[1], 'f'}, {'HKEYS', KEYS[1]}, {'HDEL', KEYS[1], 'f'}, {'INFO', 'replication'}}) do
@@ -94,7 +95,7 @@ return refused`).StringSlice()
 	return "", err
 }
 
-// scripts plays through a small fleet, so that each script runs once.
+// scripts simulates a small fleet, so that each script runs once.
 func (p *prober) scripts() (_ string, err error) {
 	defer func() {
 		clearing := p.eval("for _, f in ipairs(redis.call('HKEYS', KEYS[1])) do redis.call('HDEL', KEYS[1], f) end return 1").Err()
@@ -173,7 +174,7 @@ func field(info, name string) string {
 	return m[1]
 }
 
-// staysOpen looks whether the client had to connect again.
+// staysOpen checks whether the client has to reconnect after being idle.
 func (p *prober) staysOpen() (string, error) {
 	before := p.l.client.PoolStats().Misses
 	t := time.NewTimer(p.idle)

@@ -11,8 +11,9 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// Register is a value that the nodes of a fleet share, under a key of its own beside the ledger.
-// It needs no Redis command that the ledger does not need. It is safe for concurrent use.
+// Register is a compare-and-swap value that the nodes of a fleet share, stored under a
+// separate key with the ledger's prefix. It needs only Redis commands that the ledger
+// also needs. It is safe for concurrent use.
 type Register struct {
 	client redis.UniversalClient
 	key    string
@@ -28,7 +29,7 @@ if (redis.call('HGET', KEYS[1], 'digest') or '') ~= ARGV[1] then return 0 end
 redis.call('HSET', KEYS[1], 'digest', ARGV[2], 'value', ARGV[3])
 return 1`
 
-// Register returns the register of some name. It uses the ledger's connections.
+// Register returns the named register. It uses the ledger's connections.
 func (l *Ledger) Register(name string) *Register {
 	return &Register{client: l.client, key: strings.TrimSuffix(l.key, ":ledger") + ":" + name, swap: redis.NewScript(swapScript)}
 }

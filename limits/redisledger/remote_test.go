@@ -42,7 +42,7 @@ func works(t *testing.T, c Config) *Ledger {
 	return l
 }
 
-// The rights of the package's documentation are enough, and none is too much.
+// The permissions in the package comment are sufficient, and all are necessary.
 func TestUserWithFewRights(t *testing.T) {
 	s := installed(t)
 	rights := []string{"~sluice:*", "+eval", "+evalsha", "+hget", "+hmget", "+hset", "+hdel", "+hkeys", "+info"}
@@ -201,7 +201,7 @@ func relay(t *testing.T, l net.Listener, server func() string) {
 	})
 }
 
-// behindTLS puts TLS before a server, and returns the address.
+// behindTLS puts a TLS proxy in front of a server, and returns its address.
 func behindTLS(t *testing.T, server string, cert tls.Certificate) string {
 	t.Helper()
 	l, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{cert}})
@@ -212,7 +212,7 @@ func behindTLS(t *testing.T, server string, cert tls.Certificate) string {
 	return l.Addr().String()
 }
 
-// certificate makes one for redis.test, and who vouches for it.
+// certificate returns a certificate for redis.test, and the roots that verify it.
 func certificate(t *testing.T) (tls.Certificate, *x509.CertPool) {
 	t.Helper()
 	c, err := testcert.New("redis.test")
@@ -233,7 +233,7 @@ func TestCluster(t *testing.T) {
 	works(t, Config{Addrs: []string{s.addr}, Cluster: true, Key: Key("f")})
 }
 
-// After a failover the ledger is found at the new master, and not believed.
+// After a failover the ledger is found on the new master, and is distrusted.
 func TestSentinelFailover(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a failover takes seconds")
@@ -277,7 +277,7 @@ func sentinelOf(t *testing.T, master string) string {
 	return addr
 }
 
-// Redis that was started again with all its data is not believed all the same.
+// A restarted Redis is distrusted even if it kept all its data.
 func TestRedisRestartedWithItsData(t *testing.T) {
 	if _, err := exec.LookPath("redis-server"); err != nil {
 		t.Skip("redis-server is not installed")

@@ -12,8 +12,9 @@ import (
 //go:embed lua/*.lua
 var sources embed.FS
 
-// parts are the files that make up the script of each op, which is its last
-// file. Fewer functions take less time to set up at each call.
+// parts lists the shared files that precede each op's own file in its script. A script
+// includes only those that it needs, because Redis defines the functions again on every
+// call.
 var parts = map[string][]string{
 	"hello":    {"ledger"},
 	"join":     {"ledger", "sessions", "pools", "allot"},

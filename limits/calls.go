@@ -2,48 +2,48 @@ package limits
 
 import "time"
 
-// ledgerView is how the ledger looks from a node, and the call to it that is
-// under way: there is at most one (R4).
+// ledgerView is a node's view of the ledger, and its call in flight. There is at most
+// one such call (R4).
 type ledgerView struct {
-	call     uint64 // of the last one
+	call     uint64 // number of the latest call
 	busy     bool
 	op       Op
 	sent     time.Duration
-	next     time.Duration // no call before
+	next     time.Duration // earliest time for the next call
 	failures int
-	heard    time.Duration // when it last answered
-	lost     bool          // said so
+	heard    time.Duration // time of the last reply; 0 if there has been none
+	lost     bool          // NoteLost was emitted, and no reply has arrived since
 
 	greeted bool
 	open    bool
-	clear   bool // this session may get grants
-	settled bool // it could, at some time
+	clear   bool // the ledger may grant slots to this session (R13)
+	settled bool // an open ledger has reported clear to this session at least once
 	replid  string
 	recover *Recover
-	without time.Duration // since when a node without memory sees it without one
+	without time.Duration // when the node first saw that the ledger needs recovery; 0 if it does not
 
-	nextSync  time.Duration // the next heartbeat
+	nextSync  time.Duration // when the next periodic Sync is due
 	syncEnded time.Duration
 }
 
 const (
-	syncGap  = 5 * time.Millisecond   // between two Syncs
-	slow     = 300 * time.Millisecond // a ledger that takes longer does not help
+	syncGap  = 5 * time.Millisecond   // minimum interval between Syncs
+	slow     = 300 * time.Millisecond // a call that takes longer makes the node borrow instead
 	retryMin = 20 * time.Millisecond
-	busyTick = 50 * time.Millisecond // while somebody waits
+	busyTick = 50 * time.Millisecond // Tick interval while requests wait and the ledger cannot grant
 )
 
-// helps reports whether the ledger can be expected to grant slots now.
-func (l *ledgerView) helps(n *Node) bool {
+// canGrant reports whether the ledger can be expected to grant slots now.
+func (l *ledgerView) canGrant(n *Node) bool {
 	return n.phase == inside && l.open && l.clear && l.failures == 0 && (!l.busy || n.now-l.sent < slow)
 }
 
-// reached reports whether the ledger answered lately.
+// reached reports whether the last call succeeded, within the last two heartbeats.
 func (l *ledgerView) reached(n *Node) bool {
 	return l.heard > 0 && l.failures == 0 && n.now-l.heard < 2*n.p.Heartbeat
 }
 
-// Wake is when the node wants its next Tick at the latest.
+// Wake returns the latest time for the next Tick.
 func (n *Node) Wake() time.Duration {
 	l := &n.ledger
 	at := n.now + n.p.Heartbeat/4
@@ -62,18 +62,18 @@ func (n *Node) Wake() time.Duration {
 			}
 		}
 	}
-	for _, b := range n.books {
+	for _, b := range n.buckets {
 		at = min(at, n.wakeFor(b))
 	}
 	return max(at, n.now+time.Millisecond)
 }
 
-// wakeFor is when something is to be done for a bucket.
-func (n *Node) wakeFor(b *book) time.Duration {
+// wakeFor returns when a bucket next needs attention.
+func (n *Node) wakeFor(b *bucketState) time.Duration {
 	at := b.loans.wake()
 	switch l := &n.ledger; {
 	case b.use.Waiting == 0:
-	case !l.helps(n):
+	case !l.canGrant(n):
 		at = min(at, n.now+busyTick)
 	case l.busy:
 		at = min(at, l.sent+slow)
@@ -84,7 +84,7 @@ func (n *Node) wakeFor(b *book) time.Duration {
 }
 
 func (n *Node) urgent() bool {
-	for _, b := range n.books {
+	for _, b := range n.buckets {
 		if b.urgent || n.lacksSlots(b) || n.returnable(b) > 0 {
 			return true
 		}
@@ -114,8 +114,7 @@ func (n *Node) callLedger(op Op) {
 	n.emit(CallLedger{l.call, op, via})
 }
 
-// relay picks another process by which the ledger can be reached, for a node
-// that is cut off from it alone (R18).
+// relay picks a peer that can reach the ledger, or "" if none is known (R18).
 func (n *Node) relay() Process {
 	var may []Process
 	for _, p := range n.peers {
@@ -134,7 +133,7 @@ func (n *Node) nextOp() Op {
 	switch {
 	case l.recover != nil:
 		if !l.recover.Memory && !l.recover.Open && n.now-l.without < 2*n.p.Heartbeat {
-			return n.paced(Hello{}) // nodes with a memory go first
+			return n.paced(Hello{}) // let nodes with a complete member list recover first
 		}
 		return *l.recover
 	case n.phase == fencing:
@@ -144,11 +143,11 @@ func (n *Node) nextOp() Op {
 	case n.quit && n.phase == outside:
 		return n.lastLeave()
 	case n.phase == outside && len(n.configured.limits) == 0:
-		return nil // nothing to join for yet
+		return nil // no bucket is configured yet
 	case n.phase == outside:
 		return Join{n.epoch, n.session, n.p.Fingerprint(), n.configured.limits}
-	case n.again != nil:
-		return *n.again
+	case n.reassert != nil:
+		return *n.reassert
 	case n.sync != nil:
 		return *n.sync
 	case n.quit && n.lentUntil() == 0 && len(n.former) == 0:
@@ -156,7 +155,7 @@ func (n *Node) nextOp() Op {
 	case n.now >= l.nextSync, n.urgent() && n.now >= l.syncEnded+syncGap, n.heartbeats.unpinned() && n.now >= l.syncEnded+n.p.Heartbeat/4:
 		n.sync = n.newSync()
 		return *n.sync
-	case n.configured.untold() && !n.quit:
+	case n.configured.pending() && !n.quit:
 		return n.configured.declare(n.epoch, n.session)
 	}
 	if op := n.nextLeave(); op != nil {
@@ -165,12 +164,13 @@ func (n *Node) nextOp() Op {
 	return n.watch()
 }
 
-// watch returns the next call to the ledger that concerns others, nil if none is due.
+// watch returns the next ledger call that monitors other sessions, or nil if none is
+// due.
 func (n *Node) watch() Op {
 	if n.quit {
 		return nil
 	}
-	op := n.watching.op(n.standing())
+	op := n.watching.op(n.sessionState())
 	if r, later := op.(Recover); later {
 		n.recoverFrom(r.Have)
 		return *n.ledger.recover
@@ -178,8 +178,7 @@ func (n *Node) watch() Op {
 	return op
 }
 
-// nextLeave tells the ledger of a former session, once nothing that rests on it
-// can be in use.
+// nextLeave returns a Leave for a former session whose loans have all expired, or nil.
 func (n *Node) nextLeave() Op {
 	for _, f := range n.former {
 		if n.now > f.lent {
@@ -189,8 +188,8 @@ func (n *Node) nextLeave() Op {
 	return nil
 }
 
-// lastLeave ends a process without a session, once the ledger knows of the end
-// of all it had.
+// lastLeave shuts down a process that has no current session, once all its former
+// sessions have left the ledger.
 func (n *Node) lastLeave() Op {
 	if len(n.former) > 0 {
 		return n.nextLeave()
@@ -200,7 +199,7 @@ func (n *Node) lastLeave() Op {
 	return nil
 }
 
-// paced returns op if the ledger was not heard for a while, to look again.
+// paced returns op, or nil if the ledger replied within the last quarter heartbeat.
 func (n *Node) paced(op Op) Op {
 	if n.now-n.ledger.heard < n.p.Heartbeat/4 {
 		return nil
@@ -208,12 +207,11 @@ func (n *Node) paced(op Op) Op {
 	return op
 }
 
-// rotation bounds the buckets that a heartbeat names beside those where
-// something changed.
+// rotation limits the unchanged buckets that a periodic Sync includes.
 const rotation = 32
 
-// newSync builds the next Sync. What it returns is given up here and now,
-// before anybody can be told (R4).
+// newSync builds the next Sync. The slots that it returns are deducted now, before it
+// is sent (R4).
 func (n *Node) newSync() *Sync {
 	l := &n.ledger
 	n.seq++
@@ -227,9 +225,9 @@ func (n *Node) newSync() *Sync {
 		l.nextSync = n.now + n.p.Heartbeat
 	}
 	for i, name := range names {
-		b := n.books[name]
+		b := n.buckets[name]
 		turn := heartbeat && (len(names) <= rotation || (i-n.rotate+len(names))%len(names) < rotation)
-		if turn || b.urgent || heartbeat && b.said != n.claim(b) || n.lacksSlots(b) || n.returnable(b) > 0 || b.owe > 0 && heartbeat {
+		if turn || b.urgent || heartbeat && b.reportedDemand != n.claim(b) || n.lacksSlots(b) || n.returnable(b) > 0 || b.owe > 0 && heartbeat {
 			s.Items = append(s.Items, n.item(b))
 		}
 	}
@@ -239,7 +237,7 @@ func (n *Node) newSync() *Sync {
 	return s
 }
 
-func (n *Node) item(b *book) Item {
+func (n *Node) item(b *bucketState) Item {
 	i := Item{Bucket: b.name, Return: n.returnable(b), Demand: n.claim(b), Age: b.use.Age.Milliseconds(), Ahead: int(b.growth / 4)}
 	n.giveUp(b, i.Return)
 	disputed := min(b.disputed, i.Return)
@@ -247,7 +245,7 @@ func (n *Node) item(b *book) Item {
 	b.owe = max(b.owe-(i.Return-disputed), 0)
 	b.surplus = 0
 	b.urgent = false
-	b.said = i.Demand
+	b.reportedDemand = i.Demand
 	if b.use.Waiting > 0 {
 		b.pollAfter = min(max(2*b.pollAfter, pollMin), pollMax)
 		b.nextPoll = n.now + b.pollAfter
@@ -258,8 +256,8 @@ func (n *Node) item(b *book) Item {
 	return i
 }
 
-// giveUp takes slots out of our own count before the ledger is told (R4).
-func (n *Node) giveUp(b *book, slots int) {
+// giveUp deducts returned slots from owned before the ledger is told (R4).
+func (n *Node) giveUp(b *bucketState, slots int) {
 	if !n.off.has(RuleReturn) {
 		b.owned -= slots
 	}

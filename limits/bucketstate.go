@@ -1,0 +1,48 @@
+package limits
+
+import "time"
+
+// bucketState is a node's accounting of one bucket's slots.
+type bucketState struct {
+	name     string
+	limit    Limit
+	conflict string // describes a mismatch with other nodes' max_connections; empty if none
+
+	owned    int // the ledger's count, minus slots returned since
+	disputed int // owned slots that another session may own too; returned, never used
+	loans    *loans
+
+	// version, target and forced describe the last Entitle. commit is an upper bound on
+	// the connections that the governor has open or may open.
+	version uint64
+	target  int
+	forced  bool
+	commit  int
+	use     Usage
+
+	owe     int // slots that the ledger has recalled
+	surplus int // slots unneeded for surplusAfter heartbeats, or of a bucket no longer served
+
+	urgent         bool // sync this bucket without waiting for the next heartbeat
+	reportedDemand int  // the demand in the last Sync that included this bucket
+	pollAfter      time.Duration
+	nextPoll       time.Duration
+	surplusSince   time.Duration // when the node began to own more than it needs; 0 if it does not
+	growth         float64       // decaying sum of recently granted slots
+}
+
+// entitled is how many connections may be open (R2).
+func (b *bucketState) entitled() int { return b.kept() - b.disputed + b.loans.borrowed() }
+
+// kept returns the number of owned slots that are not lent.
+func (b *bucketState) kept() int { return b.owned - b.loans.out() }
+
+// spare returns the number of slots that the governor has released.
+func (b *bucketState) spare() int { return b.entitled() - b.commit }
+
+// need returns the number of slots that would serve all current requests.
+func (b *bucketState) need() int { return b.use.InUse + b.use.Waiting }
+
+// reassertable returns the count to report to a recovering ledger or a witness: the
+// owned slots, plus those moved to a borrower that may not know of the move.
+func (b *bucketState) reassertable() int { return b.owned + b.loans.moved() }
