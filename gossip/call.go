@@ -13,17 +13,17 @@ import (
 const (
 	MaxRequest = 1 << 20  // bytes
 	MaxReply   = 16 << 20 // bytes
-	// MaxCallTime is how long a peer works on a call at most.
+	// MaxCallTime is the longest time that a call may run.
 	MaxCallTime = 15 * time.Minute
 
 	maxAnswering = 32
-	replyTime    = 30 * time.Second // to write a reply
+	replyTime    = 30 * time.Second // timeout for writing a reply
 )
 
-// Call sends a request to a peer and returns what its LinkConfig.Answer replies.
-// It uses a connection of its own, so that it never delays a message. If it
-// fails, the peer may still have carried out the request. The peer must be of a
-// version that answers calls: an older one would take the connection for a link.
+// Call sends a request to a peer and returns the reply of its LinkConfig.Answer. It
+// uses a dedicated connection, so it never delays a message. After an error, the peer
+// may still have executed the request. The peer's version must support calls: an older
+// one would mistake the connection for a link.
 func (l *Links) Call(ctx context.Context, to string, request []byte) ([]byte, error) {
 	if len(request) > MaxRequest {
 		return nil, fmt.Errorf("request of %d bytes, limit %d: %w", len(request), MaxRequest, ErrTooLarge)
@@ -63,7 +63,7 @@ func (l *Links) exchange(ctx context.Context, to string, request []byte) ([]byte
 	return reply, nil
 }
 
-// answer serves the call on a connection that has been greeted.
+// answer serves a call after the hello exchange.
 func (l *Links) answer(from string, conn net.Conn) {
 	if l.cfg.Answer == nil {
 		return
@@ -74,23 +74,23 @@ func (l *Links) answer(from string, conn net.Conn) {
 	default:
 		return
 	}
-	request, err := readBody(conn, MaxRequest) // within the deadline of the greeting
+	request, err := readBody(conn, MaxRequest) // under the deadline of the hello exchange
 	if err != nil || conn.SetDeadline(time.Time{}) != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(l.ctx, MaxCallTime)
 	defer cancel()
 	l.wg.Go(func() {
-		_, _ = conn.Read(make([]byte, 1)) // the caller sends nothing more, so this is the close
+		_, _ = conn.Read(make([]byte, 1)) // the caller sends nothing more, so this returns on close
 		cancel()
 	})
 	reply := l.cfg.Answer(ctx, from, request)
 	if len(reply) <= MaxReply && conn.SetWriteDeadline(time.Now().Add(replyTime)) == nil {
-		_ = writeBody(conn, reply) // the caller reports what it misses
+		_ = writeBody(conn, reply) // the caller reports a missing reply
 	}
 }
 
-// writeBody writes b as message frames, and an empty one after them.
+// writeBody writes b as message frames, terminated by an empty frame.
 func writeBody(w io.Writer, b []byte) error {
 	for part := range slices.Chunk(b, MaxMessage) {
 		if _, err := w.Write(append(appendFrameHeader(nil, frameMessage, len(part)), part...)); err != nil {

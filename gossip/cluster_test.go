@@ -228,8 +228,8 @@ func TestPartition(t *testing.T) {
 	})
 }
 
-// TestHealWithoutSeeds: the sides find each other by the addresses of those
-// who failed, when nobody they were configured with is left.
+// TestHealWithoutSeeds checks that a partition heals through the addresses of failed
+// members when no seed member is left.
 func TestHealWithoutSeeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
@@ -329,7 +329,7 @@ func TestCrash(t *testing.T) {
 	})
 }
 
-// A member that leaves does not wait for others to hear of it that leave at the same time.
+// A departing member does not wait for members that are leaving at the same time.
 func TestAllLeaveAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)

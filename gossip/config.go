@@ -13,79 +13,78 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Limits of what is spread. With the longest ID and cluster name an entry of
-// MaxEntry bytes still fits into one packet of 1400 bytes.
+// Size limits. Even with the longest ID and cluster name, an entry of MaxEntry bytes
+// fits into one 1400-byte packet.
 const (
 	MaxID      = 128  // bytes of Config.ID
 	MaxCluster = 64   // bytes of Config.Cluster
 	MaxEntry   = 1000 // bytes of a key and its value together
 	MaxKey     = 255  // bytes of a key
-	MaxKeys    = 4096 // keys of one member
+	MaxKeys    = 4096 // keys per member
 	MaxMeta    = memberlist.MetaMaxSize
 )
 
-// Preset is a set of intervals that fits a kind of network.
+// Preset selects intervals and timeouts for a type of network.
 type Preset string
 
 const (
-	// LAN finds a crash in 6 s (3 members) to 10 s (100 members).
+	// LAN detects a crash in 6 s (3 members) to 10 s (100 members).
 	LAN Preset = "lan"
-	// WAN bears round trips of seconds; it finds a crash in about 40 s.
+	// WAN tolerates round trips of several seconds, and detects a crash in about 40 s.
 	WAN Preset = "wan"
-	// Local is for one machine: crashes are found in about 5 s.
+	// Local is for a single machine, and detects a crash in about 5 s.
 	Local Preset = "local"
 )
 
-// Info is what a member tells all others about itself. All of it together,
-// with Config.Name, must fit into MaxMeta bytes, less some 10 for its frame.
+// Info is the metadata that a member announces. Together with Config.Name and about 10
+// bytes of framing, it must fit into MaxMeta bytes.
 type Info struct {
-	// PeerAddr is host:port of its Links. Without a host it is the address
-	// the member gossips from.
+	// PeerAddr is the host:port of the member's Links. An empty host means the member's
+	// gossip address.
 	PeerAddr string
-	// Version is that of the product, for people.
+	// Version is the product version, for display.
 	Version string
-	// Witnesses and Config identify what has to be configured alike; a
-	// difference is a problem. They are compared, nothing else.
+	// Witnesses and Config are opaque fingerprints of settings that must match on all
+	// members. A mismatch is reported as a Problem.
 	Witnesses string
 	Config    string
-	// Settings are more of the same, as key=value with blanks between. Versions
-	// may know different keys: only those that both name are compared.
+	// Settings are further values that must match, as space-separated key=value pairs.
+	// Versions may know different keys, so only keys that both members list are compared.
 	Settings string
 }
 
-// Config is what Start needs.
+// Config holds the settings for Start.
 type Config struct {
-	// ID is unique for each start of a process, for example
-	// "node-1#9f3c51d0": a restarted process never conflicts with what it
-	// was before. Name is the instance and stays.
+	// ID is unique to each start of a process, for example "node-1#9f3c51d0", so a
+	// restarted process never conflicts with its predecessor. Name identifies the
+	// instance across restarts.
 	ID, Name string
-	// Cluster keeps clusters apart that can reach each other.
+	// Cluster is the cluster name. It separates clusters that share a network.
 	Cluster string
-	// Protocol is the version of the values and messages. Members with
-	// another one are reported and ignored.
+	// Protocol is the version of values and messages. Members with another version are
+	// reported and ignored.
 	Protocol int
 	Info     Info
 
-	// BindAddr is an IP address, empty for all of IPv4; BindPort 0 is any
-	// port. AdvertiseAddr is what others are told, an IP address; empty is
+	// BindAddr is an IP address; empty means all IPv4 addresses. BindPort 0 picks a free
+	// port. AdvertiseAddr is the IP address announced to other members; empty means
 	// BindAddr, or a private address of this host.
 	BindAddr      string
 	BindPort      int
 	AdvertiseAddr string
 	AdvertisePort int
-	// Join has members to start with: host, host:port, or a name with many
-	// addresses. Without a port it is BindPort, or 7946.
+	// Join lists the seed members as host or host:port. A name may resolve to several
+	// addresses. The default port is BindPort, or 7946 if that is 0.
 	Join []string
 
 	Preset Preset
-	// SecretKey has 16, 24 or 32 bytes. Without one everybody who reaches the
-	// port can take part.
+	// SecretKey has 16, 24 or 32 bytes. Without a key, anyone who can reach the port can
+	// join.
 	SecretKey []byte
 	Log       *slog.Logger
 
-	// OnChange is called after members, values or problems changed, one call
-	// for many changes, on a goroutine of its own. It must not call Close or
-	// Leave.
+	// OnChange is called on a background goroutine after members, values or problems have
+	// changed. One call may cover many changes. It must not call Close or Leave.
 	OnChange func()
 
 	// Transport and Lookup replace the network and the resolver, in tests.
@@ -93,12 +92,12 @@ type Config struct {
 	Lookup    func(ctx context.Context, host string) ([]netip.Addr, error)
 }
 
-// pace are intervals that memberlist's presets do not have.
-type pace struct {
-	// predecessor is how long a restarted process may be listed beside what
-	// it was before, until its name counts as taken.
+// timings holds the intervals that memberlist's presets do not cover.
+type timings struct {
+	// predecessor is how long a restarted process and its predecessor may both be listed
+	// before the name is reported as taken.
 	predecessor time.Duration
-	join        [2]time.Duration // between attempts, least and most
+	join        [2]time.Duration // minimum and maximum interval between join rounds
 }
 
 func (c *Config) check() error {
@@ -123,7 +122,7 @@ func (c *Config) check() error {
 			bad("port %d is out of range", p)
 		}
 	}
-	// The library takes a name for "all addresses" without a word.
+	// memberlist silently treats a host name as "all addresses".
 	bind, err := netip.ParseAddr(c.BindAddr)
 	if c.BindAddr != "" && err != nil {
 		bad("bind address %q is not an IP address", c.BindAddr)
@@ -151,12 +150,13 @@ func checkKey(key []byte) error {
 	return fmt.Errorf("%w: secret key has %d bytes, not 16, 24 or 32", ErrConfig, len(key))
 }
 
-func (p Preset) settings() (*memberlist.Config, pace, error) {
-	near := pace{predecessor: 30 * time.Second, join: [2]time.Duration{30 * time.Second, time.Minute}}
+func (p Preset) settings() (*memberlist.Config, timings, error) {
+	near := timings{predecessor: 30 * time.Second, join: [2]time.Duration{30 * time.Second, time.Minute}}
 	switch p {
 	case LAN, "":
 		c := memberlist.DefaultLANConfig()
-		// Half the library's: twice the room for values, 42 kB/s at most.
+		// Half of memberlist's interval doubles the bandwidth for values, to at most 42
+		// kB/s.
 		c.GossipInterval = 100 * time.Millisecond
 		return c, near, nil
 	case Local:
@@ -166,7 +166,7 @@ func (p Preset) settings() (*memberlist.Config, pace, error) {
 		far.predecessor = 3 * time.Minute
 		return memberlist.DefaultWANConfig(), far, nil
 	}
-	return nil, pace{}, fmt.Errorf("%w: preset %.40q is not lan, wan or local", ErrConfig, string(p))
+	return nil, timings{}, fmt.Errorf("%w: preset %.40q is not lan, wan or local", ErrConfig, string(p))
 }
 
 func printable(s string, most int) bool {

@@ -8,13 +8,13 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// byeKey is the key under which a member that leaves says so: the library's own
-// message looks the same to its callers as the one about a dead member.
+// byeKey is the key that a member publishes when it leaves. memberlist's own callbacks
+// do not distinguish a departure from a failure.
 const byeKey = ""
 
-// delegate is what memberlist calls. NotifyMsg and GetBroadcasts run on
-// goroutines that also answer probes, the Notify methods with its lock held:
-// none of them waits, and none calls memberlist.
+// delegate implements memberlist's callbacks. NotifyMsg and GetBroadcasts run on
+// goroutines that also answer probes, and the other Notify methods run under
+// memberlist's lock. So no method may block or call memberlist.
 type delegate struct{ g *Gossip }
 
 var (
@@ -24,11 +24,11 @@ var (
 	_ memberlist.ConflictDelegate = delegate{}
 )
 
-// NodeMeta returns what was checked to fit when it was set.
+// NodeMeta returns the metadata, whose size was checked when it was set.
 func (d delegate) NodeMeta(int) []byte { return *d.g.meta.Load() }
 
-// NotifyMsg takes in values from a packet.
-func (d delegate) NotifyMsg(b []byte) { d.g.takeIn(b, true) }
+// NotifyMsg merges the values in a packet.
+func (d delegate) NotifyMsg(b []byte) { d.g.mergeValues(b, true) }
 
 // GetBroadcasts fills the rest of a packet.
 func (d delegate) GetBroadcasts(overhead, limit int) [][]byte {
@@ -40,11 +40,11 @@ func (d delegate) GetBroadcasts(overhead, limit int) [][]byte {
 	return [][]byte{b}
 }
 
-// maxState bounds the full state; the library refuses 20 MiB.
+// maxState limits the size of the full state; memberlist refuses 20 MiB.
 const maxState = 16 << 20
 
-// LocalState has our own values and those of the live members. Of others it
-// says nothing, or members long dead would be handed round for ever.
+// LocalState returns the values of this member and of other live members. Including
+// dead members would keep their values circulating forever.
 func (d delegate) LocalState(bool) []byte {
 	g := d.g
 	b := appendHeader(nil, g.cfg.Protocol)
@@ -55,7 +55,7 @@ func (d delegate) LocalState(bool) []byte {
 			return
 		}
 		now := time.Now()
-		if buf = g.store.of(o, buf[:0]); len(buf) == 0 {
+		if buf = g.store.appendEntries(o, buf[:0]); len(buf) == 0 {
 			return
 		}
 		b = appendGroup(b, id, len(buf))
@@ -71,8 +71,8 @@ func (d delegate) LocalState(bool) []byte {
 	return b
 }
 
-// MergeRemoteState takes in a full state.
-func (d delegate) MergeRemoteState(b []byte, _ bool) { d.g.takeIn(b, false) }
+// MergeRemoteState merges another member's full state.
+func (d delegate) MergeRemoteState(b []byte, _ bool) { d.g.mergeValues(b, false) }
 
 // NotifyJoin implements memberlist.EventDelegate.
 func (d delegate) NotifyJoin(n *memberlist.Node) {
@@ -82,7 +82,7 @@ func (d delegate) NotifyJoin(n *memberlist.Node) {
 		return // NotifyAlive has refused it
 	}
 	if g.members.alive(n, m, time.Now()) {
-		g.offerNews()
+		g.offerValues()
 	}
 	g.membersChanged()
 }
@@ -96,17 +96,17 @@ func (d delegate) NotifyLeave(n *memberlist.Node) {
 	d.g.membersChanged()
 }
 
-// NotifyAlive refuses members that speak another version, whoever tells of
+// NotifyAlive rejects members with another protocol version, whichever member announces
 // them.
 func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	g := d.g
 	m, err := decodeMeta(n.Meta, g.cfg.Protocol)
 	switch {
 	case err != nil:
-		g.note(OtherProtocol, shown(n.Name), fmt.Sprintf("%s at %s sent metadata that this version cannot read", shown(n.Name), nodeAddr(n)))
+		g.note(OtherProtocol, sanitize(n.Name), fmt.Sprintf("%s at %s sent metadata that this version cannot read", sanitize(n.Name), nodeAddr(n)))
 		return err
 	case m.protocol != g.cfg.Protocol:
-		g.note(OtherProtocol, shown(n.Name), fmt.Sprintf("ignoring %s at %s: it uses protocol version %d, and this node uses %d", shown(n.Name), nodeAddr(n), m.protocol, g.cfg.Protocol))
+		g.note(OtherProtocol, sanitize(n.Name), fmt.Sprintf("ignoring %s at %s: it uses protocol version %d, and this node uses %d", sanitize(n.Name), nodeAddr(n), m.protocol, g.cfg.Protocol))
 		return fmt.Errorf("protocol version %d: %w", m.protocol, ErrOtherProtocol)
 	}
 	return nil
@@ -114,13 +114,13 @@ func (d delegate) NotifyAlive(n *memberlist.Node) error {
 
 // NotifyConflict implements memberlist.ConflictDelegate.
 func (d delegate) NotifyConflict(existing, other *memberlist.Node) {
-	d.g.note(IDTaken, shown(existing.Name), fmt.Sprintf("ID %s is used at %s and at %s", shown(existing.Name), nodeAddr(existing), nodeAddr(other)))
+	d.g.note(IDTaken, sanitize(existing.Name), fmt.Sprintf("ID %s is used at %s and at %s", sanitize(existing.Name), nodeAddr(existing), nodeAddr(other)))
 }
 
-// takeIn stores values that are news. Those from a packet are sent on: the
-// library does not do it for messages that are not its own. Those from a full
-// state are not: a member that has just joined would send on everything.
-func (g *Gossip) takeIn(b []byte, sendOn bool) {
+// mergeValues stores the values that are newer than the local ones. Values from a
+// packet are rebroadcast, because memberlist does that only for its own messages.
+// Values from a full state are not, or a new member would rebroadcast everything.
+func (g *Gossip) mergeValues(b []byte, rebroadcast bool) {
 	now := time.Now()
 	news := false
 	err := decodeEntries(b, g.cfg.Protocol, func(id, key []byte, version uint64, age time.Duration, value []byte) {
@@ -136,7 +136,7 @@ func (g *Gossip) takeIn(b []byte, sendOn bool) {
 			g.members.bye(o.id, now)
 			g.compareAgain.Store(true)
 		}
-		if sendOn {
+		if rebroadcast {
 			g.queue.add(o.id, k, e, 0)
 		}
 	})
@@ -148,19 +148,20 @@ func (g *Gossip) takeIn(b []byte, sendOn bool) {
 	}
 }
 
-// offerTimes is how often our own values are offered again when a member has come. Members
-// that were here before know them and do not send them on, so that costs little. Those that
-// were on the other side of a partition get them sooner than by the exchange of full state.
+// offerTimes is how often this member's values are sent again when a member joins.
+// Existing members already have them and do not rebroadcast them, so this is cheap.
+// After a partition, the other side gets them sooner than by the exchange of full
+// state.
 const offerTimes = 3
 
-// offerNews is called with the library's lock held.
-func (g *Gossip) offerNews() {
+// offerValues queues this member's values again. It runs under memberlist's lock.
+func (g *Gossip) offerValues() {
 	o := g.store.get(g.cfg.ID)
 	if o == nil {
 		return
 	}
 	tier := max(0, g.transmits()-offerTimes)
-	for _, e := range g.store.of(o, nil) {
+	for _, e := range g.store.appendEntries(o, nil) {
 		g.queue.add(g.cfg.ID, e.key, e.entry, tier)
 	}
 }

@@ -1,12 +1,12 @@
-// Package gossip tells the nodes of a cluster about each other.
+// Package gossip provides cluster membership and messaging between nodes.
 //
-// Gossip finds members, notices their end and spreads small values: each value
-// has one writer and a key, and the newest version wins. All of it is hints:
-// what arrives may be late, missing or doubled, and a member that is called
-// failed may be alive. Nothing that must hold may rest on it.
+// [Gossip] discovers members, detects failures and disseminates small values. Each
+// value has a key and a single writer, and the highest version wins. All of this is
+// only a hint: updates may be late, lost or duplicated, and a member reported as failed
+// may be alive. Safety must never depend on it.
 //
-// Links are connections of the nodes' own for messages to one peer: in order,
-// at most once, kept open.
+// [Links] are persistent connections that deliver messages to one peer, in order and at
+// most once.
 //
-// Both carry bytes that they do not look into. DESIGN.md has sizes and limits.
+// Both carry opaque bytes. DESIGN.md lists sizes and limits.
 package gossip

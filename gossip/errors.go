@@ -3,10 +3,10 @@ package gossip
 import "errors"
 
 var (
-	// ErrConfig is a Config or LinkConfig that cannot work.
+	// ErrConfig means that a Config or LinkConfig is invalid.
 	ErrConfig = errors.New("invalid gossip configuration")
-	// ErrTooLarge is a value that does not fit into a packet, or a message
-	// above MaxMessage.
+	// ErrTooLarge means that a value does not fit into a packet, or that a message
+	// exceeds MaxMessage.
 	ErrTooLarge = errors.New("too large")
 	// ErrTooMany means that MaxKeys keys are published already.
 	ErrTooMany = errors.New("too many keys")
@@ -18,14 +18,13 @@ var (
 	// ErrFull means that the queue to the peer is full.
 	ErrFull = errors.New("queue to peer is full")
 
-	// ErrNotPeer is an answer or a greeting that is not of this protocol.
+	// ErrNotPeer means that the remote endpoint does not use this protocol.
 	ErrNotPeer = errors.New("remote endpoint is not a Sluice node")
-	// ErrOtherCluster is a peer with another cluster name.
+	// ErrOtherCluster means that the peer has a different cluster name.
 	ErrOtherCluster = errors.New("peer belongs to a different cluster")
-	// ErrOtherProtocol is a peer that speaks another version.
+	// ErrOtherProtocol means that the peer uses a different protocol version.
 	ErrOtherProtocol = errors.New("peer uses a different protocol version")
-	// ErrOtherKey is a peer with another secret key, or with none where we
-	// have one.
+	// ErrOtherKey means that the secret keys differ, or that only one side has one.
 	ErrOtherKey = errors.New("peer has a different secret key")
 	// ErrOtherPeer means that another process answers at the peer's address.
 	ErrOtherPeer = errors.New("a different peer responds at this address")

@@ -143,8 +143,8 @@ func TestJoinByName(t *testing.T) {
 	})
 }
 
-// A member that was missing and has come by itself is no problem from then on, and
-// not only when it would be looked for again.
+// The problem for a missing member clears as soon as it joins on its own, not only at
+// the next join attempt.
 func TestMissingMemberComes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)

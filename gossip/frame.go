@@ -11,7 +11,7 @@ import (
 // MaxMessage is the largest message of a link, in bytes.
 const MaxMessage = 1 << 20
 
-// A frame is a byte for its kind, three for its length, and its bytes.
+// A frame consists of a one-byte kind, a three-byte length and the payload.
 const (
 	frameHeader = 4
 
@@ -25,17 +25,17 @@ func appendFrameHeader(b []byte, kind byte, length int) []byte {
 	return binary.BigEndian.AppendUint32(b, uint32(kind)<<24|uint32(length))
 }
 
-// badFrame is a header of another protocol.
+// badFrame is the error for a header that is not valid in this protocol.
 type badFrame [frameHeader]byte
 
 func (h badFrame) Error() string { return fmt.Sprintf("bytes %x are not a frame", h[:]) }
 func (h badFrame) Unwrap() error { return ErrNotPeer }
 
-// isTLS reports whether it is the beginning of a handshake or an alert of TLS.
+// isTLS reports whether h starts a TLS handshake or alert record.
 func (h badFrame) isTLS() bool { return (h[0] == 0x16 || h[0] == 0x15) && h[1] == 3 }
 
-// readFrame reads one frame with at most limit bytes. Memory grows with what
-// has come, not with what a header promises.
+// readFrame reads one frame of at most limit bytes. Above 64 KiB, memory grows with the
+// bytes received, not with the length that the header claims.
 func readFrame(r io.Reader, limit int) (kind byte, data []byte, err error) {
 	var h [frameHeader]byte
 	if _, err := io.ReadFull(r, h[:]); err != nil {
@@ -66,13 +66,13 @@ func readFrame(r io.Reader, limit int) (kind byte, data []byte, err error) {
 	return kind, data, err
 }
 
-// helloMagic begins a hello; its last byte is the version of its form.
+// helloMagic starts a hello. Its last byte is the version of the hello format.
 const helloMagic = "sluice\x01"
 
-// maxHello is more than the longest hello has.
+// maxHello exceeds the size of any valid hello.
 const maxHello = 512
 
-// hello is what both sides say first.
+// hello is the first frame that each side sends.
 type hello struct {
 	protocol    int
 	cluster, id string
@@ -108,8 +108,8 @@ func decodeHello(b []byte) (hello, error) {
 	return h, nil
 }
 
-// readHello reads the other side's hello. What else comes is told apart as far
-// as its first bytes go: most of it is a peer with TLS, or a stranger.
+// readHello reads the other side's hello. Anything else is classified by its first
+// bytes: it usually comes from a peer that uses TLS, or from an unrelated program.
 func readHello(r io.Reader) (hello, error) {
 	kind, data, err := readFrame(r, maxHello)
 	var bad badFrame
@@ -130,9 +130,9 @@ func readHello(r io.Reader) (hello, error) {
 func (h hello) check(other hello) error {
 	switch {
 	case other.cluster != h.cluster:
-		return fmt.Errorf("peer %s is in cluster %s, and this node is in %s: %w", shown(other.id), shown(other.cluster), h.cluster, ErrOtherCluster)
+		return fmt.Errorf("peer %s is in cluster %s, and this node is in %s: %w", sanitize(other.id), sanitize(other.cluster), h.cluster, ErrOtherCluster)
 	case other.protocol != h.protocol:
-		return fmt.Errorf("%s uses version %d, and this node uses %d: %w", shown(other.id), other.protocol, h.protocol, ErrOtherProtocol)
+		return fmt.Errorf("%s uses version %d, and this node uses %d: %w", sanitize(other.id), other.protocol, h.protocol, ErrOtherProtocol)
 	}
 	return nil
 }

@@ -15,42 +15,41 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Gossip is this process's part in a cluster. Its methods may be called by any
-// goroutine.
+// Gossip is this process's membership in a cluster. It is safe for concurrent use.
 type Gossip struct {
-	cfg     Config
-	pace    pace
-	mult    int // memberlist's RetransmitMult
-	log     *slog.Logger
-	list    *memberlist.Memberlist
-	net     *transport
-	members *members
-	store   *store
-	queue   *queue
-	book    *book
+	cfg      Config
+	timings  timings
+	mult     int // memberlist's RetransmitMult
+	log      *slog.Logger
+	list     *memberlist.Memberlist
+	net      *transport
+	members  *members
+	store    *store
+	queue    *queue
+	problems *problemSet
 
-	meta      atomic.Pointer[[]byte]
-	remeta    chan struct{} // holds one: the description of this member changed
-	wake      chan struct{} // holds one: something changed
-	malformed atomic.Uint64
+	meta        atomic.Pointer[[]byte]
+	metaChanged chan struct{} // capacity 1: this member's metadata has changed
+	wake        chan struct{} // capacity 1: members, values or problems have changed
+	malformed   atomic.Uint64
 
 	ctx    context.Context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
-	// life is held while leaving, and makes Close wait for that.
+	// life is held during Leave, so that Close waits for it.
 	life         sync.Mutex
 	left, closed atomic.Bool
-	// compareAgain means that the list of members changed, not only values.
+	// compareAgain means that the member list has changed since the last compare.
 	compareAgain atomic.Bool
 }
 
-// Start opens the port, and then looks for other members until Close. That it
-// finds none is not an error; Problems has what stands in the way.
+// Start opens the port and looks for other members until Close. Finding none is not an
+// error; Problems reports the reasons.
 func Start(cfg Config) (*Gossip, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
 	}
-	ml, pace, err := cfg.Preset.settings()
+	ml, timings, err := cfg.Preset.settings()
 	if err != nil {
 		return nil, err
 	}
@@ -65,10 +64,10 @@ func Start(cfg Config) (*Gossip, error) {
 	cfg.SecretKey, cfg.Join = slices.Clone(cfg.SecretKey), slices.Clone(cfg.Join)
 	now := time.Now()
 	g := &Gossip{
-		cfg: cfg, pace: pace, mult: ml.RetransmitMult, log: cfg.Log,
+		cfg: cfg, timings: timings, mult: ml.RetransmitMult, log: cfg.Log,
 		members: newMembers(Member{ID: cfg.ID, Name: cfg.Name, Self: true, State: Alive, Info: cfg.Info, Joined: now, Since: now}),
-		store:   newStore(), queue: newQueue(), book: newBook(),
-		remeta: make(chan struct{}, 1), wake: make(chan struct{}, 1),
+		store:   newStore(), queue: newQueue(), problems: newProblemSet(),
+		metaChanged: make(chan struct{}, 1), wake: make(chan struct{}, 1),
 	}
 	if err := g.setMeta(cfg.Info); err != nil {
 		return nil, err
@@ -82,7 +81,7 @@ func Start(cfg Config) (*Gossip, error) {
 	return g, nil
 }
 
-// open makes the transport and the library's part.
+// open creates the transport and starts memberlist.
 func (g *Gossip) open(ml *memberlist.Config) error {
 	cfg := &g.cfg
 	logger := libraryLogger(g.log, g.note)
@@ -106,10 +105,10 @@ func (g *Gossip) open(ml *memberlist.Config) error {
 	ml.Delegate, ml.Events, ml.Alive, ml.Conflict = d, d, d, d
 	ml.SecretKey = cfg.SecretKey
 	ml.DeadNodeReclaimTime = 10 * time.Second
-	// Its LZW needs a 64 KiB table for each packet and gains little on values
-	// that are binary already.
+	// memberlist's LZW needs a 64 KiB table per packet, and gains little on binary
+	// values.
 	ml.EnableCompression = false
-	// The node never asks it to look up names.
+	// This package resolves names itself.
 	ml.DNSConfigPath = ""
 	list, err := memberlist.Create(ml)
 	if err != nil {
@@ -133,10 +132,10 @@ func (g *Gossip) setMeta(info Info) error {
 	return err
 }
 
-// SetInfo changes what others are told about this member.
+// SetInfo changes the metadata that this member announces.
 func (g *Gossip) SetInfo(info Info) error {
-	// A member that left is not in the library's list for long, and it must
-	// not be asked to change it then.
+	// memberlist soon drops a member that has left, and must not be asked to update it
+	// after that.
 	if g.closed.Load() || g.left.Load() {
 		return ErrClosed
 	}
@@ -149,22 +148,22 @@ func (g *Gossip) SetInfo(info Info) error {
 		m.Info.PeerAddr = withHost(info.PeerAddr, ip)
 	})
 	select {
-	case g.remeta <- struct{}{}:
+	case g.metaChanged <- struct{}{}:
 	default:
 	}
 	g.membersChanged()
 	return nil
 }
 
-// Addr is the address others are told, host:port.
+// Addr returns the advertised host:port.
 func (g *Gossip) Addr() string { return g.net.addr.Load().String() }
 
-// Members returns this member and then the others by ID, those too that left
-// or failed within the last minute.
+// Members returns this member and then the others, sorted by ID. It includes those that
+// left or failed within the last minute.
 func (g *Gossip) Members() []Member { return g.members.list() }
 
-// Resolve returns the address of a member's Links. It knows those that are
-// thought to have failed, for a minute: that may be wrong.
+// Resolve returns the address of a member's Links. A failed member still resolves for a
+// minute, because it may in fact be alive.
 func (g *Gossip) Resolve(id string) (addr string, ok bool) {
 	m, ok := g.members.get(id)
 	if !ok || m.State == Left || m.Info.PeerAddr == "" {
@@ -173,15 +172,15 @@ func (g *Gossip) Resolve(id string) (addr string, ok bool) {
 	return m.Info.PeerAddr, true
 }
 
-// Alive reports whether a member is here and not thought to have failed.
+// Alive reports whether a member is known and has neither left nor failed.
 func (g *Gossip) Alive(id string) bool {
 	m, ok := g.members.get(id)
 	return ok && m.State == Alive
 }
 
-// Publish makes value the newest of this member under key, for all members. It
-// is absolute: others may never see the one before. Publish takes value over;
-// the caller must not change it. It does not wait.
+// Publish sets this member's value for key, and does not block. The value must be
+// complete in itself, because other members may never see earlier versions. Publish
+// takes ownership of value; the caller must not modify it.
 func (g *Gossip) Publish(key string, value []byte) error {
 	switch {
 	case g.closed.Load():
@@ -199,17 +198,16 @@ func (g *Gossip) Publish(key string, value []byte) error {
 	return nil
 }
 
-// Each calls f for every value that another member published and that is known
-// here. Versions of one key rise by one with each Publish. age is the time
-// since then, a little less where it was under way. f must not change value.
-// Values of members that left or failed are there for a minute more.
+// Each calls f for every known value of another member. A key's version increases by
+// one with each Publish. age is the time since then, excluding time in transit. f must
+// not modify value. Values remain for a minute after their member has left or failed.
 func (g *Gossip) Each(f func(from, key string, version uint64, value []byte, age time.Duration)) {
 	var buf []keyed
 	for _, o := range g.store.list() {
 		if o.id == g.cfg.ID || !g.members.known(o.id) {
 			continue
 		}
-		buf = g.store.of(o, buf[:0])
+		buf = g.store.appendEntries(o, buf[:0])
 		now := time.Now()
 		for _, e := range buf {
 			if e.key != byeKey {
@@ -219,25 +217,26 @@ func (g *Gossip) Each(f func(from, key string, version uint64, value []byte, age
 	}
 }
 
-// Problems returns what an operator should know, oldest first.
+// Problems returns the current problems, oldest first.
 func (g *Gossip) Problems() []Problem {
 	live := g.members.liveAddrs()
-	// A member may have come by itself since it was looked for.
-	return slices.DeleteFunc(g.book.list(), func(p Problem) bool { return p.Kind == JoinFailed && live[p.Subject] })
+	// The member may have joined on its own since the failed attempt.
+	return slices.DeleteFunc(g.problems.list(), func(p Problem) bool { return p.Kind == JoinFailed && live[p.Subject] })
 }
 
-// Stats are figures since Start.
+// Stats holds current gauges and totals since Start.
 type Stats struct {
-	Live        int    // live members with this one
+	Live        int    // live members, including this one
 	Queued      int    // values waiting to be sent or sent again
-	PacketsSent uint64 // of all kinds
-	BytesSent   uint64 // in packets; exchanges of full state are not counted
-	Malformed   uint64 // messages that could not be read
-	// Health is 0 if this process keeps its own times, up to 7 if not.
+	PacketsSent uint64 // packets of all kinds
+	BytesSent   uint64 // packet bytes, excluding exchanges of full state
+	Malformed   uint64 // messages that could not be decoded
+	// Health is memberlist's health score: 0 if this process meets its protocol
+	// deadlines, and up to 7 if it does not.
 	Health int
 }
 
-// Stats returns figures.
+// Stats returns the current statistics.
 func (g *Gossip) Stats() Stats {
 	return Stats{
 		Live: int(g.members.live.Load()), Queued: g.queue.len(),
@@ -246,25 +245,25 @@ func (g *Gossip) Stats() Stats {
 	}
 }
 
-// moreTimes is added to the library's rule for how often something is sent.
-// By that rule alone a value misses a member, until the exchange of full state,
-// once in 130 times with 3 members and once in 5,000 with 16; with this once in
-// 30,000 or less. Under load it costs nothing, since what was sent less often goes
-// first.
-const moreTimes = 4
+// extraTransmits is added to memberlist's retransmit count. With that count alone, a
+// value misses a member (until the next exchange of full state) once in 130 times with
+// 3 members, and once in 5,000 with 16. With the addition, it does so at most once in
+// 30,000 times. This costs nothing under load, because values with fewer transmissions
+// go first.
+const extraTransmits = 4
 
-// transmits is how often each member that has a value sends it.
+// transmits returns how many times each member sends a value.
 func (g *Gossip) transmits() int {
-	return g.mult*int(math.Ceil(math.Log10(float64(g.members.live.Load()+1)))) + moreTimes
+	return g.mult*int(math.Ceil(math.Log10(float64(g.members.live.Load()+1)))) + extraTransmits
 }
 
 func (g *Gossip) note(kind Kind, subject, text string) {
-	if g.book.note(kind, subject, text, time.Now()) {
+	if g.problems.note(kind, subject, text, time.Now()) {
 		g.changed()
 	}
 }
 
-// changed wakes maintain and never waits.
+// changed wakes maintain without blocking.
 func (g *Gossip) changed() {
 	select {
 	case g.wake <- struct{}{}:
@@ -277,15 +276,15 @@ func (g *Gossip) membersChanged() {
 	g.changed()
 }
 
-// leaveTime is how long Leave waits without a deadline of its own, and
-// leavePoll how often it looks.
+// leaveTime is the longest time that Leave waits, and leavePoll is its polling
+// interval.
 const (
 	leaveTime = 5 * time.Second
 	leavePoll = 20 * time.Millisecond
 )
 
-// Leave tells the others that this member goes, and waits until that is sent.
-// Close has to follow.
+// Leave announces this member's departure, and waits until the announcement has been
+// sent. The caller must still call Close.
 func (g *Gossip) Leave(ctx context.Context) error {
 	g.life.Lock()
 	defer g.life.Unlock()
@@ -309,8 +308,9 @@ func (g *Gossip) Leave(ctx context.Context) error {
 		return err
 	}
 	g.queue.first(g.cfg.ID, byeKey, e)
-	// The library would wait for its own notice to be sent, even if the last of the
-	// others leaves meanwhile. That goes out in the same packets, before the goodbye.
+	// Use a short timeout: memberlist would keep waiting to send its own notice even
+	// after the last other member has left. That notice travels in the same packets as
+	// the goodbye, ahead of it.
 	_ = g.list.Leave(leavePoll)
 	tick := time.NewTicker(leavePoll)
 	defer tick.Stop()
@@ -324,8 +324,8 @@ func (g *Gossip) Leave(ctx context.Context) error {
 	return nil
 }
 
-// Close ends everything. Without Leave before it the others find out by
-// themselves that this member is gone.
+// Close stops gossiping and closes the port. Without a preceding Leave, other members
+// see this one as failed.
 func (g *Gossip) Close() error {
 	if g.closed.Swap(true) {
 		return nil

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// inbound is a connection that a peer sends on. done is closed when its
-// goroutine hands on nothing more.
+// inbound is a connection on which a peer sends. done is closed when its goroutine will
+// deliver no more messages.
 type inbound struct {
 	conn net.Conn
 	done chan struct{}
@@ -27,7 +27,7 @@ func (l *Links) accept() {
 			if l.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 				return
 			}
-			// Out of descriptors, as a rule.
+			// The usual cause is the file descriptor limit.
 			l.log.Warn("gossip: failed to accept peer link", "err", err)
 			t := time.NewTimer(acceptPause)
 			select {
@@ -41,14 +41,14 @@ func (l *Links) accept() {
 		select {
 		case l.greets <- struct{}{}:
 		default:
-			conn.Close() // a peer dials again
+			conn.Close() // a real peer will retry
 			continue
 		}
 		l.wg.Go(func() { l.receive(conn) })
 	}
 }
 
-// receive greets a connection and reads it to its end.
+// receive exchanges hellos on an accepted connection and serves it until it closes.
 func (l *Links) receive(raw net.Conn) {
 	end := context.AfterFunc(l.ctx, func() { raw.Close() })
 	defer end()
@@ -90,8 +90,8 @@ func hostOf(c net.Conn) string {
 	return host
 }
 
-// welcome returns the hello of the member that dialled. Our own hello is sent before the
-// other is judged, so that the other side sees what does not match as well.
+// welcome performs the accepting side of the handshake, and returns the dialer's hello.
+// It sends our hello before checking theirs, so that both sides can report a mismatch.
 func (l *Links) welcome(conn net.Conn) (_ net.Conn, _ hello, err error) {
 	if err := conn.SetDeadline(time.Now().Add(greetTime)); err != nil {
 		return nil, hello{}, err
@@ -116,8 +116,8 @@ func (l *Links) welcome(conn net.Conn) (_ net.Conn, _ hello, err error) {
 	return conn, theirs, nil
 }
 
-// attach makes the connection the peer's. An older one is ended first: its
-// messages must not be handled between those of the new one.
+// attach makes conn the peer's inbound connection. It first closes any older one and
+// waits for its reader, so that messages of the two are not interleaved.
 func (l *Links) attach(from string, conn net.Conn) (*peer, *inbound, error) {
 	in := &inbound{conn: conn, done: make(chan struct{})}
 	l.mu.Lock()
@@ -136,7 +136,7 @@ func (l *Links) attach(from string, conn net.Conn) (*peer, *inbound, error) {
 	return p, in, nil
 }
 
-// read hands on messages and answers pings.
+// read delivers messages and answers pings.
 func (l *Links) read(p *peer, conn net.Conn) error {
 	r := bufio.NewReaderSize(conn, linkBuffer)
 	pong := appendFrameHeader(nil, framePong, 0)

@@ -17,29 +17,28 @@ import (
 
 const (
 	defaultPort  = 7946
-	joinAtOnce   = 4 // addresses tried at a time
-	joinPerRound = 8 // and in one round
+	joinAtOnce   = 4 // addresses tried concurrently
+	joinPerRound = 8 // addresses tried per round
 	firstRetry   = 500 * time.Millisecond
-	// aloneRetry is the longest pause of a member that has nobody.
+	// aloneRetry is the longest interval between rounds while no other member is alive.
 	aloneRetry = 10 * time.Second
 	lookupTime = 5 * time.Second
 )
 
-// keepJoined looks for members that are configured and missing, and for those
-// that failed: after a partition the library has forgotten the other side and
-// does not look for it.
+// keepJoined periodically contacts missing seed members and failed members. After a
+// partition, memberlist forgets the other side and would never contact it again.
 func (g *Gossip) keepJoined() {
 	pause := firstRetry
 	failing := map[string]bool{}
 	for {
 		g.joinMissing(failing)
-		wait := g.pace.join[0] + rand.N(g.pace.join[1]-g.pace.join[0])
+		wait := g.timings.join[0] + rand.N(g.timings.join[1]-g.timings.join[0])
 		limit := wait
 		if g.members.live.Load() == 1 && len(g.cfg.Join) > 0 {
 			limit = aloneRetry
 		}
 		wait = min(wait, pause, limit)
-		pause = min(2*pause, g.pace.join[1])
+		pause = min(2*pause, g.timings.join[1])
 		t := time.NewTimer(wait)
 		select {
 		case <-g.ctx.Done():
@@ -50,16 +49,16 @@ func (g *Gossip) keepJoined() {
 	}
 }
 
-// Join contacts members once, in the background. Unlike those of Config.Join, they are not looked
-// for again, and it is no problem if they do not answer. It must not be called after Close.
+// Join contacts members once, in the background. Unlike with Config.Join, a failure is
+// neither retried nor reported. It must not be called after Close.
 func (g *Gossip) Join(addrs ...string) {
 	for _, a := range addrs {
 		g.wg.Go(func() { _, _ = g.list.Join([]string{a}) })
 	}
 }
 
-// joinMissing is one round. failing has the subjects of JoinFailed that were
-// noted, so that they are cleared when they no longer hold.
+// joinMissing runs one round. failing holds the addresses that failed earlier, so that
+// their JoinFailed problems can be cleared.
 func (g *Gossip) joinMissing(failing map[string]bool) {
 	wanted, failed := g.resolve()
 	live := g.members.liveAddrs()
@@ -68,7 +67,7 @@ func (g *Gossip) joinMissing(failing map[string]bool) {
 	missing = missing[:min(len(missing), joinPerRound)]
 	if lost := g.members.lostAddrs(); len(lost) > 0 {
 		if a := lost[rand.N(len(lost))]; !live[a] && !slices.Contains(missing, a) {
-			// An error is not a problem to show: this member is known to have failed.
+			// An error is not reported, because this member is already known to have failed.
 			g.wg.Go(func() { _, _ = g.list.Join([]string{a}) })
 		}
 	}
@@ -98,7 +97,7 @@ func (g *Gossip) joinMissing(failing map[string]bool) {
 	live = g.members.liveAddrs()
 	for a := range failing {
 		if failed[a] == nil && (live[a] || slices.Contains(missing, a) || !slices.Contains(wanted, a)) {
-			g.book.clear(JoinFailed, a)
+			g.problems.clear(JoinFailed, a)
 			delete(failing, a)
 		}
 	}
@@ -107,36 +106,37 @@ func (g *Gossip) joinMissing(failing map[string]bool) {
 		kind, text := joinProblem(a, err)
 		g.note(kind, a, text)
 		if kind != JoinFailed {
-			g.book.clear(JoinFailed, a)
+			g.problems.clear(JoinFailed, a)
 		}
 	}
 }
 
-// joinProblem finds the cause in the library's text, which is all there is.
+// joinProblem classifies a join error by its text, because memberlist has no typed
+// errors.
 func joinProblem(addr string, err error) (Kind, string) {
-	if kind, text, ok := signOf(err.Error()); ok {
+	if kind, text, ok := classifyLine(err.Error()); ok {
 		return kind, addr + " " + text
 	}
-	text := shown(lastCause(err))
+	text := sanitize(lastCause(err))
 	if errors.Is(err, io.EOF) || strings.Contains(text, "EOF") {
 		text = "the connection was closed without a response; check that gossip.cluster_name and gossip.secret_key match"
 	}
 	return JoinFailed, fmt.Sprintf("cannot join %s: %s", addr, text)
 }
 
-// lastCause takes the library's list form off an error.
+// lastCause extracts the last entry from memberlist's multi-error text.
 func lastCause(err error) string {
 	lines := strings.Split(strings.TrimSpace(err.Error()), "\n")
 	return strings.TrimSpace(strings.TrimLeft(lines[len(lines)-1], "\t* "))
 }
 
-// resolve returns the addresses that Join stands for, without our own.
+// resolve expands Config.Join into sorted, distinct addresses.
 func (g *Gossip) resolve() (addrs []string, failed map[string]error) {
 	failed = map[string]error{}
 	for _, entry := range g.cfg.Join {
 		host, port, err := g.splitJoin(entry)
 		if err != nil {
-			failed[shown(entry)] = err
+			failed[sanitize(entry)] = err
 			continue
 		}
 		if ip, err := netip.ParseAddr(host); err == nil {
@@ -147,7 +147,7 @@ func (g *Gossip) resolve() (addrs []string, failed map[string]error) {
 		ips, err := g.cfg.Lookup(ctx, host)
 		cancel()
 		if err != nil {
-			failed[shown(entry)] = err
+			failed[sanitize(entry)] = err
 			continue
 		}
 		for _, ip := range ips {

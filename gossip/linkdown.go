@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// downAfter is how long a living peer may be out of reach of its link before
-// that is a problem: a node that ends or starts takes a few seconds.
+// downAfter is how long the link to a live peer may be down before it is reported. A
+// node takes a few seconds to start or stop.
 const downAfter = 10 * time.Second
 
-// unreachable returns why no link to the peer has come about for downAfter, ""
-// if one has, or if nothing was tried lately.
+// unreachable returns the last error if the link has been down for downAfter. It
+// returns "" otherwise, or if there was no recent attempt.
 func (p *peer) unreachable(now time.Time) string {
 	p.errMu.Lock()
 	defer p.errMu.Unlock()
@@ -20,18 +20,18 @@ func (p *peer) unreachable(now time.Time) string {
 	return p.lastErr.Error()
 }
 
-// noteUnreachable makes peers that gossip takes to be alive, and that cannot be
-// linked to, a problem: nothing else would show it until the links are needed.
+// noteUnreachable reports peers that gossip considers alive but whose link is down.
+// Nothing else would reveal that until the link is needed.
 func (l *Links) noteUnreachable(now time.Time) {
 	var down []Problem
 	l.mu.Lock()
 	for id, p := range l.peers {
 		if why := p.unreachable(now); why != "" && (l.cfg.Alive == nil || l.cfg.Alive(id)) {
-			down = append(down, Problem{Kind: LinkDown, Subject: id, Text: fmt.Sprintf("no link to %s: %s", shown(id), shown(why))})
+			down = append(down, Problem{Kind: LinkDown, Subject: id, Text: fmt.Sprintf("no link to %s: %s", sanitize(id), sanitize(why))})
 		}
 	}
 	l.mu.Unlock()
-	if l.book.replace([]Kind{LinkDown}, down, now) {
+	if l.problems.replace([]Kind{LinkDown}, down, now) {
 		for _, p := range down {
 			l.log.Warn("gossip: "+p.Text, "kind", string(p.Kind), "subject", p.Subject)
 		}

@@ -14,27 +14,28 @@ import (
 	"time"
 )
 
-// LinkConfig is what Listen needs.
+// LinkConfig holds the settings for Listen.
 type LinkConfig struct {
 	// ID, Cluster, Protocol and SecretKey are those of Config.
 	ID, Cluster string
 	Protocol    int
 	SecretKey   []byte
-	// BindAddr is an IP address, empty for all; Port 0 is any port.
+	// BindAddr is an IP address; empty means all addresses. Port 0 picks a free port.
 	BindAddr string
 	Port     int
-	// Resolve returns the present address of a peer, host:port. It is called
-	// often, by several goroutines, and must not wait.
+	// Resolve returns a peer's current host:port. It is called often and concurrently,
+	// and must not block.
 	Resolve func(id string) (addr string, ok bool)
-	// Alive says whether a peer that cannot be linked to is a problem; nil:
-	// every peer that Resolve knows is one. It must not wait either.
+	// Alive reports whether a failed link to the peer should be reported as a problem. If
+	// it is nil, every failed link is. It must not block.
 	Alive func(id string) bool
-	// Handle gets a message, which is its own to keep. Messages of one peer
-	// come one after the other, those of several at the same time. It runs on
-	// the goroutine that reads the link and must not wait, nor call Close.
+	// Handle receives a message, and may keep msg. Calls are sequential for one peer and
+	// concurrent across peers. It runs on the link's reader goroutine, and must neither
+	// block nor call Close.
 	Handle func(from string, msg []byte)
-	// Answer returns the reply to a peer's Call; nil refuses all calls. It runs on a
-	// goroutine of its own, and must return when ctx ends: the caller has given up.
+	// Answer returns the reply to a peer's Call. If it is nil, all calls are refused. It
+	// runs on its own goroutine, and must return when ctx ends, which means that the
+	// caller has given up.
 	Answer func(ctx context.Context, from string, request []byte) []byte
 	Log    *slog.Logger
 
@@ -43,43 +44,43 @@ type LinkConfig struct {
 	Dial     func(ctx context.Context, addr string) (net.Conn, error)
 }
 
-// Limits and times of links.
+// Limits and timeouts of links.
 const (
-	QueueMessages = 1024    // waiting for one peer
-	QueueBytes    = 4 << 20 // and their bytes
-	// MaxWait is how long a message waits for a connection. Then it is
-	// dropped: what is late is of no use to those who send heartbeats.
+	QueueMessages = 1024    // messages queued per peer
+	QueueBytes    = 4 << 20 // bytes queued per peer
+	// MaxWait is how long a message may be queued before it is dropped. A later heartbeat
+	// would be useless.
 	MaxWait = 10 * time.Second
 
 	dialTime     = 3 * time.Second
 	greetTime    = 5 * time.Second
 	writeTime    = 5 * time.Second
 	pingEvery    = 3 * time.Second
-	silence      = 9 * time.Second // without a pong, or anything from a dialler
+	silence      = 9 * time.Second // a connection that receives nothing for this long is closed
 	firstBackoff = 50 * time.Millisecond
 	lastBackoff  = 2 * time.Second
 	forgetIdle   = time.Minute
 	maxPeers     = 8192
-	maxGreeting  = 64 // connections that have not said yet who they are
+	maxGreeting  = 64 // accepted connections that have not completed the hello
 	linkBuffer   = 4 << 10
 )
 
-// Links are this process's connections to its peers. Each side dials the
-// connection that it sends on; the other direction of it carries only proofs
-// of life. Its methods may be called by any goroutine.
+// Links manages this process's connections to its peers. Each side dials the connection
+// on which it sends; the reverse direction carries only pongs. It is safe for
+// concurrent use.
 type Links struct {
 	cfg      LinkConfig
 	log      *slog.Logger
 	hello    hello
 	tls      *tls.Config // nil without a key
 	listener net.Listener
-	book     *book
+	problems *problemSet
 
 	ctx    context.Context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
-	greets chan struct{} // one for each connection that is being greeted
-	calls  chan struct{} // one for each call that is being answered
+	greets chan struct{} // semaphore for hello exchanges in progress
+	calls  chan struct{} // semaphore for calls being answered
 
 	mu     sync.Mutex
 	peers  map[string]*peer
@@ -93,7 +94,7 @@ func Listen(cfg LinkConfig) (*Links, error) {
 	}
 	l := &Links{
 		cfg: cfg, log: cfg.Log, hello: hello{protocol: cfg.Protocol, cluster: cfg.Cluster, id: cfg.ID},
-		book: newBook(), greets: make(chan struct{}, maxGreeting), calls: make(chan struct{}, maxAnswering), peers: map[string]*peer{},
+		problems: newProblemSet(), greets: make(chan struct{}, maxGreeting), calls: make(chan struct{}, maxAnswering), peers: map[string]*peer{},
 	}
 	if l.log == nil {
 		l.log = slog.New(slog.DiscardHandler)
@@ -145,10 +146,10 @@ func (c *LinkConfig) check() error {
 // Addr is the address the links are listening on.
 func (l *Links) Addr() net.Addr { return l.listener.Addr() }
 
-// Send queues a message for a peer and never waits. It arrives at most once,
-// after those sent before it on the same connection; when a connection breaks,
-// what was under way is lost. Send takes msg over. The error is ErrFull,
-// ErrUnknownPeer, ErrTooLarge or ErrClosed.
+// Send queues a message for a peer without blocking, and takes ownership of msg. The
+// message arrives at most once, and in order within one connection. Messages in transit
+// are lost if the connection breaks. The error is ErrFull, ErrUnknownPeer, ErrTooLarge
+// or ErrClosed.
 func (l *Links) Send(to string, msg []byte) error {
 	if len(msg) > MaxMessage {
 		return fmt.Errorf("message of %d bytes, limit %d: %w", len(msg), MaxMessage, ErrTooLarge)
@@ -168,7 +169,7 @@ func (l *Links) Send(to string, msg []byte) error {
 	return p.enqueue(msg, time.Now())
 }
 
-// dialer starts the goroutine that sends to a peer. The lock is held.
+// dialer starts the goroutine that sends to a peer. l.mu must be held.
 func (l *Links) dialer(to string) error {
 	if _, ok := l.cfg.Resolve(to); !ok || to == l.cfg.ID {
 		return fmt.Errorf("%.60q: %w", to, ErrUnknownPeer)
@@ -186,7 +187,7 @@ func (l *Links) dialer(to string) error {
 	return nil
 }
 
-// peer returns the record of a peer. The lock is held.
+// peer returns a peer's record, creating it if necessary. l.mu must be held.
 func (l *Links) peer(id string) (*peer, error) {
 	p := l.peers[id]
 	if p == nil {
@@ -200,22 +201,22 @@ func (l *Links) peer(id string) (*peer, error) {
 	return p, nil
 }
 
-// PeerStats are figures of one peer.
+// PeerStats holds the link statistics of one peer.
 type PeerStats struct {
 	ID string
-	// Connected means that the connection we send on is up; Inbound that the
-	// peer has one to us.
+	// Connected means that the outbound connection is up, and Inbound that the peer's
+	// connection to us is.
 	Connected, Inbound       bool
 	Queued                   int
-	Sent, Received           uint64 // messages handed to the connection; handled
-	Dropped                  uint64 // full queue, late, or lost with a connection
-	BytesSent, BytesReceived uint64 // of messages
+	Sent, Received           uint64 // messages written to the connection, and passed to Handle
+	Dropped                  uint64 // messages dropped: queue full, too old, or a failed write
+	BytesSent, BytesReceived uint64 // message payload only
 	LastError                string
 	LastErrorAt              time.Time
 }
 
-// Stats returns figures of all peers, by ID. They start at zero for a peer that
-// was forgotten after a minute without a link.
+// Stats returns the statistics of all peers, sorted by ID. They restart at zero for a
+// peer that was forgotten after an idle minute.
 func (l *Links) Stats() []PeerStats {
 	l.mu.Lock()
 	all := make([]PeerStats, 0, len(l.peers))
@@ -227,12 +228,11 @@ func (l *Links) Stats() []PeerStats {
 	return all
 }
 
-// Problems returns what an operator should know, oldest first: nodes that could
-// not be peers, and why.
-func (l *Links) Problems() []Problem { return l.book.list() }
+// Problems returns the current link problems, oldest first.
+func (l *Links) Problems() []Problem { return l.problems.list() }
 
-// refuse records an error with a peer or host that is more than a lost
-// connection.
+// refuse records err as a problem if it shows a mismatch or a foreign protocol, rather
+// than just a lost connection.
 func (l *Links) refuse(subject string, err error) {
 	var kind Kind
 	switch {
@@ -247,13 +247,14 @@ func (l *Links) refuse(subject string, err error) {
 	default:
 		return
 	}
-	text := "link with " + subject + ": " + shown(err.Error())
-	if l.book.note(kind, subject, text, time.Now()) {
+	text := "link with " + subject + ": " + sanitize(err.Error())
+	if l.problems.note(kind, subject, text, time.Now()) {
 		l.log.Warn("gossip: "+text, "kind", string(kind), "subject", subject)
 	}
 }
 
-// tidy forgets peers that Resolve does not know any more, and old problems.
+// tidy periodically forgets idle peers that no longer resolve, expires old problems and
+// reports unreachable peers.
 func (l *Links) tidy() {
 	tick := time.NewTicker(pingEvery)
 	defer tick.Stop()
@@ -264,7 +265,7 @@ func (l *Links) tidy() {
 		case <-tick.C:
 		}
 		now := time.Now()
-		l.book.sweep(now)
+		l.problems.sweep(now)
 		l.mu.Lock()
 		ids := make([]string, 0, len(l.peers))
 		for id := range l.peers {
@@ -296,7 +297,7 @@ func (l *Links) forget(id string, now time.Time) {
 	}
 }
 
-// Close ends all links and waits for their goroutines. What is queued is lost.
+// Close closes all links and waits for their goroutines. Queued messages are lost.
 func (l *Links) Close() error {
 	l.mu.Lock()
 	if l.closed {

@@ -179,7 +179,8 @@ func TestLinkRestart(t *testing.T) {
 			return len(b.received()) > 0
 		})
 		t.Logf("after %v", d)
-		// Gone for good: the address is unknown and the record goes.
+		// The peer is gone permanently: its address no longer resolves, and its record is
+		// removed.
 		_ = b.Close()
 		r.dir.set("b", "")
 		_ = a.Send("b", []byte("3"))
@@ -190,8 +191,8 @@ func TestLinkRestart(t *testing.T) {
 	})
 }
 
-// TestLinkCut: TCP does not tell of a cut; the link finds out, drops what is
-// late, and is there again soon after the cut is over.
+// TestLinkCut checks that a link detects a partition that TCP does not report, drops
+// stale messages, and reconnects soon after the partition heals.
 func TestLinkCut(t *testing.T) {
 	for _, oneWay := range []bool{false, true} {
 		bubble(t, func(t *testing.T, r *linkRig, key func(*LinkConfig)) {
@@ -260,8 +261,8 @@ func TestLinkFull(t *testing.T) {
 	})
 }
 
-// A member that is alive, and cannot be linked to, is a problem as long as that
-// lasts, though nothing needs the link yet. One that has died is none.
+// A live member whose link is down is reported for as long as that lasts, even if
+// nothing needs the link yet. A dead member is not.
 func TestLinkThatNeverComesAbout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newLinkRig(t)

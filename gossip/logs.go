@@ -10,10 +10,10 @@ import (
 	"time"
 )
 
-// librarySays turns lines of memberlist's logger into log records, and those
-// that tell of a foreign or broken neighbour into problems: the library has no
-// other way to tell.
-type librarySays struct {
+// logAdapter converts memberlist's log lines to slog records. Lines that indicate a
+// foreign or misconfigured neighbor become problems, because memberlist has no other
+// way to report them.
+type logAdapter struct {
 	log  *slog.Logger
 	note func(kind Kind, subject, text string)
 
@@ -22,19 +22,19 @@ type librarySays struct {
 	lines  int
 }
 
-// linesPerWindow bounds the records above debug level in a logWindow: a
-// stranger can make the library write a line with every packet.
+// linesPerWindow limits the records above debug level per logWindow, because an
+// outsider can make memberlist log a line for every packet.
 const (
 	logWindow      = 10 * time.Second
 	linesPerWindow = 20
 )
 
 func libraryLogger(l *slog.Logger, note func(kind Kind, subject, text string)) *log.Logger {
-	return log.New(&librarySays{log: l, note: note}, "", 0)
+	return log.New(&logAdapter{log: l, note: note}, "", 0)
 }
 
-// signs are pieces of the library's lines and what they mean.
-var signs = []struct {
+// logPatterns maps substrings of memberlist's log lines to problems.
+var logPatterns = []struct {
 	piece string
 	kind  Kind
 	text  string
@@ -49,8 +49,8 @@ var signs = []struct {
 	{"over TCP but UDP probes failed", PacketsBlocked, "is reachable by TCP but not by UDP"},
 }
 
-func signOf(line string) (kind Kind, text string, ok bool) {
-	for _, s := range signs {
+func classifyLine(line string) (kind Kind, text string, ok bool) {
+	for _, s := range logPatterns {
 		if strings.Contains(strings.ToLower(line), strings.ToLower(s.piece)) {
 			return s.kind, s.text, true
 		}
@@ -59,7 +59,7 @@ func signOf(line string) (kind Kind, text string, ok bool) {
 }
 
 // Write implements io.Writer; log.Logger calls it once for a line.
-func (w *librarySays) Write(p []byte) (int, error) {
+func (w *logAdapter) Write(p []byte) (int, error) {
 	line := strings.TrimSpace(string(p))
 	level := slog.LevelInfo
 	if rest, ok := strings.CutPrefix(line, "["); ok {
@@ -67,25 +67,25 @@ func (w *librarySays) Write(p []byte) (int, error) {
 			line, level = strings.TrimPrefix(text, "memberlist: "), levelOf(name)
 		}
 	}
-	if kind, text, ok := signOf(line); ok {
-		// A line about a join of our own names nobody; joinMissing does.
+	if kind, text, ok := classifyLine(line); ok {
+		// A line about our own join attempt has no subject; joinMissing reports those.
 		if subject := subjectOf(kind, line); subject != "" || kind == Overloaded {
 			w.note(kind, subject, strings.TrimSpace(subject+" "+text))
 		}
-		level = slog.LevelDebug // the problem has its own record
+		level = slog.LevelDebug // the problem is logged separately
 	}
 	if strings.HasPrefix(line, "ignoring alive message") {
-		level = slog.LevelDebug // so has this one
+		level = slog.LevelDebug // NotifyAlive has recorded a problem for this
 	}
 	ctx := context.Background()
 	if w.log.Enabled(ctx, level) && (level <= slog.LevelDebug || w.room()) {
-		w.log.Log(ctx, level, "memberlist", "says", shown(line))
+		w.log.Log(ctx, level, "memberlist", "says", sanitize(line))
 	}
 	return len(p), nil
 }
 
-// levelOf lowers the library's levels: what it calls an error is a packet that
-// could not be sent or read, which it is built to bear.
+// levelOf lowers memberlist's log levels. What it calls an error is a packet that could
+// not be sent or read, which the protocol tolerates.
 func levelOf(name string) slog.Level {
 	switch name {
 	case "ERR", "ERROR":
@@ -96,7 +96,7 @@ func levelOf(name string) slog.Level {
 	return slog.LevelDebug
 }
 
-func (w *librarySays) room() bool {
+func (w *logAdapter) room() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
@@ -107,8 +107,8 @@ func (w *librarySays) room() bool {
 	return w.lines <= linesPerWindow
 }
 
-// subjectOf finds whom a line is about: a node's name or the host behind
-// "from=". Its port is of the moment and would make each line another problem.
+// subjectOf extracts a line's subject: a node name, or the host after "from=". The port
+// is dropped, because an ephemeral port would make each line a new problem.
 func subjectOf(kind Kind, line string) string {
 	switch kind {
 	case Overloaded:
@@ -116,7 +116,7 @@ func subjectOf(kind Kind, line string) string {
 	case PacketsBlocked:
 		_, name, _ := strings.Cut(line, "connect to ")
 		name, _, _ = strings.Cut(name, " over TCP")
-		return shown(name)
+		return sanitize(name)
 	}
 	_, from, ok := strings.Cut(line, "from=")
 	if !ok {
@@ -126,5 +126,5 @@ func subjectOf(kind Kind, line string) string {
 	if host, _, err := net.SplitHostPort(from); err == nil {
 		return host
 	}
-	return shown(from)
+	return sanitize(from)
 }

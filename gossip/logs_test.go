@@ -11,7 +11,7 @@ import (
 
 func TestLibraryLog(t *testing.T) {
 	var out bytes.Buffer
-	b := newBook()
+	b := newProblemSet()
 	l := libraryLogger(slog.New(slog.NewTextHandler(&out, nil)), func(k Kind, subject, text string) {
 		b.note(k, subject, text, time.Now())
 	})

@@ -5,19 +5,18 @@ import (
 )
 
 const (
-	// sweepEvery is how often what is old is looked for.
+	// sweepEvery is the interval at which expired state is removed.
 	sweepEvery = time.Second
-	// changeGap is the least time between two calls of OnChange.
+	// changeGap is the minimum interval between calls of OnChange.
 	changeGap = 20 * time.Millisecond
-	// updateTime is how long a change of our description may take to be sent
-	// to the first member.
+	// updateTime is how long to wait for a metadata change to be sent to another member.
 	updateTime = time.Second
 )
 
-// derived are the kinds that compare finds.
+// derived lists the kinds of problems that compare finds.
 var derived = []Kind{NameTaken, OtherWitnesses, OtherConfig}
 
-// maintain forgets what is old, keeps the problems up to date and calls OnChange.
+// maintain removes expired state, updates the problems and calls OnChange.
 func (g *Gossip) maintain() {
 	tick := time.NewTicker(sweepEvery)
 	defer tick.Stop()
@@ -29,9 +28,8 @@ func (g *Gossip) maintain() {
 		select {
 		case <-g.ctx.Done():
 			return
-		case <-g.remeta:
-			// It waits for a member to hear of it. If none does within the
-			// time, nothing has failed: the next exchange of state has it too.
+		case <-g.metaChanged:
+			// A timeout is harmless: the next exchange of full state carries the change too.
 			_ = g.list.UpdateNode(updateTime)
 			continue
 		case <-tick.C:
@@ -41,9 +39,9 @@ func (g *Gossip) maintain() {
 		}
 		if g.compareAgain.Swap(false) || look {
 			now := time.Now()
-			woken = g.book.replace(derived, compare(g.members.list(), g.pace.predecessor, now), now) || woken
+			woken = g.problems.replace(derived, compare(g.members.list(), g.timings.predecessor, now), now) || woken
 		}
-		for _, p := range g.book.takeFresh() {
+		for _, p := range g.problems.takeFresh() {
 			g.log.Warn("gossip: "+p.Text, "kind", string(p.Kind), "subject", p.Subject)
 		}
 		if !woken || g.cfg.OnChange == nil {
@@ -66,7 +64,7 @@ func (g *Gossip) sweep(now time.Time) (changed bool) {
 		g.store.drop(id)
 		g.queue.drop(id)
 	}
-	return g.book.sweep(now) || len(gone) > 0
+	return g.problems.sweep(now) || len(gone) > 0
 }
 
 func (g *Gossip) known(id string) bool { return g.members.known(id) }

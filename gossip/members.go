@@ -14,11 +14,11 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// State is what a member is thought to be. The library does not tell which
-// members it suspects; they count as alive until it calls them failed.
+// State is a member's state as seen from this process. memberlist does not expose
+// suspicion, so a suspected member counts as alive until it is declared failed.
 type State string
 
-// The states. A failed member may be alive and cut off.
+// Member states. A failed member may be alive but partitioned.
 const (
 	Alive  State = "alive"
 	Left   State = "left"
@@ -30,33 +30,33 @@ type Member struct {
 	ID, Name string
 	Self     bool
 	State    State
-	// Addr is host:port for gossip. Info.PeerAddr has a host always.
+	// Addr is the gossip host:port. In Info.PeerAddr, a missing host has been filled in.
 	Addr   string
 	Info   Info
 	Joined time.Time // when this process first heard of it
 	Since  time.Time // when its state last changed
 }
 
-// keepGone is how long a member that left or failed is listed, and what it
-// published kept. lostFor is how long the address of a failed one is tried, to
-// find the other side of a partition again; maxLost bounds how many.
+// keepGone is how long a member that left or failed stays listed, with its values.
+// lostFor is how long a failed member's address is retried, to heal partitions. maxLost
+// limits the number of such addresses.
 const (
 	keepGone = time.Minute
 	lostFor  = 24 * time.Hour
 	maxLost  = 128
 )
 
-// members is our own copy of the library's list: its own may be read only
-// while nothing changes it, and it does not say who left.
+// members is a copy of memberlist's list. The original cannot be read safely while it
+// changes, and does not show which members left.
 type members struct {
 	mu   sync.Mutex
 	self Member
 	byID map[string]*Member
-	// byes has those who said goodbye. The library's news of them may come
-	// before or after it.
+	// byes records the members that announced their departure. memberlist's own
+	// notification may arrive before or after that.
 	byes map[string]time.Time
 	lost map[string]time.Time // addresses of failed members
-	live atomic.Int32         // live members with this one
+	live atomic.Int32         // number of live members, including this one
 }
 
 func newMembers(self Member) *members {
@@ -65,7 +65,7 @@ func newMembers(self Member) *members {
 	return t
 }
 
-// setState is called with the lock held.
+// setState requires t.mu.
 func (t *members) setState(m *Member, s State, now time.Time) {
 	if s == Alive {
 		t.live.Add(1)
@@ -79,8 +79,8 @@ func nodeAddr(n *memberlist.Node) string {
 	return net.JoinHostPort(n.Addr.String(), strconv.Itoa(int(n.Port)))
 }
 
-// alive records news of a live member. fresh means that it was not alive
-// before. It is called with the library's lock held, like failed.
+// alive records a live member, and reports whether it was not alive before. Like
+// failed, it runs under memberlist's lock.
 func (t *members) alive(n *memberlist.Node, m meta, now time.Time) (fresh bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -106,7 +106,7 @@ func (t *members) alive(n *memberlist.Node, m meta, now time.Time) (fresh bool) 
 	return fresh
 }
 
-// failed records that the library gave a member up or was told that it left.
+// failed records that memberlist considers a member dead or departed.
 func (t *members) failed(n *memberlist.Node, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -120,7 +120,7 @@ func (t *members) failed(n *memberlist.Node, now time.Time) {
 	}
 }
 
-// bye records that a member said that it leaves.
+// bye records a member's announced departure.
 func (t *members) bye(id string, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -134,7 +134,8 @@ func (t *members) bye(id string, now time.Time) {
 	}
 }
 
-// sweep forgets members that have been gone for long, and returns their IDs.
+// sweep forgets members that left or failed more than keepGone ago, and returns their
+// IDs.
 func (t *members) sweep(now time.Time) (gone []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -212,15 +213,14 @@ func (t *members) liveAddrs() map[string]bool {
 	return all
 }
 
-// setSelf changes what we tell about ourselves.
+// setSelf updates this member's own record.
 func (t *members) setSelf(change func(*Member)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	change(&t.self)
 }
 
-// withHost gives an address without a host, or with one that means "all", the
-// host of its member.
+// withHost replaces an empty or wildcard host in addr with ip.
 func withHost(addr string, ip net.IP) string {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -232,8 +232,8 @@ func withHost(addr string, ip net.IP) string {
 	return addr
 }
 
-// differing returns what two lists of settings say differently. What only one
-// of them names is of another version.
+// differing returns the settings whose values differ between two lists. A key in only
+// one list is ignored, because it belongs to another version.
 func differing(theirs, ours string) (a, b string) {
 	var as, bs []string
 	mine := strings.Fields(ours)
@@ -247,8 +247,8 @@ func differing(theirs, ours string) (a, b string) {
 	return strings.Join(as, " "), strings.Join(bs, " ")
 }
 
-// compare returns the problems that a list of members shows: names that two
-// have, and settings that differ from this node's.
+// compare returns the problems evident from a member list: duplicate names, and
+// settings that differ from this node's.
 func compare(all []Member, predecessor time.Duration, now time.Time) (found []Problem) {
 	self := all[0]
 	add := func(k Kind, subject string, text string) {
@@ -264,27 +264,27 @@ func compare(all []Member, predecessor time.Duration, now time.Time) (found []Pr
 			continue
 		}
 		if m.Info.Witnesses != self.Info.Witnesses {
-			add(OtherWitnesses, m.ID, shown(m.ID)+" is configured with different witnesses than this node")
+			add(OtherWitnesses, m.ID, sanitize(m.ID)+" is configured with different witnesses than this node")
 		}
 		if m.Info.Config != self.Info.Config {
-			add(OtherConfig, m.ID, shown(m.ID)+" has a different configuration than this node")
+			add(OtherConfig, m.ID, sanitize(m.ID)+" has a different configuration than this node")
 		}
 		if a, b := differing(m.Info.Settings, self.Info.Settings); a != "" {
-			add(OtherConfig, m.ID, fmt.Sprintf("%s is configured with %s, and this node with %s", shown(m.ID), shown(a), shown(b)))
+			add(OtherConfig, m.ID, fmt.Sprintf("%s is configured with %s, and this node with %s", sanitize(m.ID), sanitize(a), sanitize(b)))
 		}
 	}
 	for name, ms := range byName {
 		if len(ms) < 2 {
 			continue
 		}
-		// A process that was restarted is listed beside what it was before until
-		// that is found dead. At the same address that is all there is to it.
+		// A restarted process is listed together with its predecessor until that is
+		// declared dead. If both have the same address, it cannot be a real duplicate.
 		slices.SortFunc(ms, func(a, b Member) int { return cmp.Or(a.Since.Compare(b.Since), strings.Compare(a.ID, b.ID)) })
 		second := ms[1]
 		if now.Sub(second.Since) < predecessor || ms[0].Addr == second.Addr {
 			continue
 		}
-		add(NameTaken, shown(name), "name "+shown(name)+" is used by "+shown(ms[0].ID)+" at "+ms[0].Addr+" and by "+shown(second.ID)+" at "+second.Addr)
+		add(NameTaken, sanitize(name), "name "+sanitize(name)+" is used by "+sanitize(ms[0].ID)+" at "+ms[0].Addr+" and by "+sanitize(second.ID)+" at "+second.Addr)
 	}
 	slices.SortFunc(found, func(a, b Problem) int { return strings.Compare(string(a.Kind)+a.Subject, string(b.Kind)+b.Subject) })
 	return found

@@ -5,18 +5,18 @@ import (
 	"time"
 )
 
-// outbox is the queue to one peer. It takes memory only for what waits.
+// outbox is the send queue for one peer. An empty outbox holds no buffer.
 type outbox struct {
 	mu    sync.Mutex
 	msgs  []outgoing
 	bytes int
-	// ready holds one if something waits.
+	// ready has capacity 1, and is signaled while messages are queued.
 	ready chan struct{}
 }
 
 type outgoing struct {
 	msg []byte
-	at  time.Time // zero is not a message
+	at  time.Time // when it was queued; zero means no message
 }
 
 func newOutbox() *outbox { return &outbox{ready: make(chan struct{}, 1)} }
@@ -34,7 +34,7 @@ func (o *outbox) push(m outgoing) bool {
 	return true
 }
 
-// pop returns the oldest message.
+// pop removes and returns the oldest message.
 func (o *outbox) pop() (m outgoing, ok bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

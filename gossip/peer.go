@@ -14,16 +14,15 @@ import (
 	"time"
 )
 
-// peer is what is known of one peer. Its goroutine dials, sends and dials
-// again.
+// peer is the state of the link to one peer. Its goroutine dials, sends and reconnects.
 type peer struct {
 	links *Links
 	id    string
 	queue *outbox
 	used  atomic.Value // time.Time of the last message in either direction
 
-	// stop ends the goroutine that sends, nil if there is none; in is the
-	// connection the peer sends on. Links.mu guards both.
+	// stop ends the sending goroutine, and is nil if there is none. in is the peer's
+	// inbound connection. Links.mu guards both.
 	stop context.CancelFunc
 	in   *inbound
 
@@ -40,8 +39,7 @@ type peer struct {
 // errGone ends the goroutine of a peer that Resolve no longer knows.
 var errGone = fmt.Errorf("address is no longer known: %w", ErrUnknownPeer)
 
-// enqueue is called with Links.mu held: nothing is added to the queue of a
-// peer that retires.
+// enqueue requires Links.mu, so that nothing is queued while the peer is being retired.
 func (p *peer) enqueue(msg []byte, now time.Time) error {
 	if !p.queue.push(outgoing{msg, now}) {
 		p.dropped.Add(1)
@@ -51,8 +49,9 @@ func (p *peer) enqueue(msg []byte, now time.Time) error {
 	return nil
 }
 
-// worth reports whether a message is still to be sent, and counts it if not.
-func (p *peer) worth(m outgoing) bool {
+// stillFresh reports whether m is recent enough to send, and counts it as dropped if
+// not.
+func (p *peer) stillFresh(m outgoing) bool {
 	if time.Since(m.at) > MaxWait {
 		p.dropped.Add(1)
 		return false
@@ -85,8 +84,7 @@ func (p *peer) stats() PeerStats {
 	return s
 }
 
-// run sends what is queued, over a connection that it makes when there is
-// something to send.
+// run sends queued messages, connecting on demand.
 func (p *peer) run(ctx context.Context) {
 	backoff := firstBackoff
 	for {
@@ -96,7 +94,7 @@ func (p *peer) run(ctx context.Context) {
 		case <-p.queue.ready:
 		}
 		m, _ := p.queue.pop()
-		for !m.at.IsZero() && p.worth(m) {
+		for !m.at.IsZero() && p.stillFresh(m) {
 			conn, err := p.links.connect(ctx, p.id, p.links.hello)
 			if err == nil {
 				began := time.Now()
@@ -139,7 +137,7 @@ func (p *peer) retire() {
 	p.stop = nil
 }
 
-// connect dials and greets.
+// connect dials a peer and exchanges hellos.
 func (l *Links) connect(ctx context.Context, id string, ours hello) (net.Conn, error) {
 	addr, ok := l.cfg.Resolve(id)
 	if !ok {
@@ -187,14 +185,14 @@ func (l *Links) greet(ctx context.Context, conn net.Conn, id string, ours hello)
 		return nil, err
 	}
 	if theirs.id != id {
-		return nil, fmt.Errorf("connected to %s: %w", shown(theirs.id), ErrOtherPeer)
+		return nil, fmt.Errorf("connected to %s: %w", sanitize(theirs.id), ErrOtherPeer)
 	}
 	return conn, nil
 }
 
-// serve sends m and what follows until the connection breaks. A lost
-// connection is noticed by what the peer answers to pings: TCP itself may take
-// minutes. It returns a message that was not handed to the connection.
+// serve sends m and later messages until the connection breaks. It detects a dead
+// connection by missing pongs, because TCP may take minutes. unsent is a message that
+// was dequeued but not written.
 func (p *peer) serve(ctx context.Context, conn net.Conn, m outgoing) (unsent outgoing, err error) {
 	end := context.AfterFunc(ctx, func() { conn.Close() })
 	p.connected.Store(true)
@@ -238,10 +236,10 @@ func (p *peer) serve(ctx context.Context, conn net.Conn, m outgoing) (unsent out
 	}
 }
 
-// flushAfter bounds how many messages share a deadline.
+// flushAfter limits the batch of messages that shares one write deadline.
 const flushAfter = 64
 
-// write sends m, or a ping if there is none, and all that is queued already.
+// write sends m and up to flushAfter more queued messages, or a ping if m is empty.
 func (p *peer) write(conn net.Conn, w *bufio.Writer, m outgoing) error {
 	if err := conn.SetWriteDeadline(time.Now().Add(writeTime)); err != nil {
 		if !m.at.IsZero() {
@@ -249,13 +247,13 @@ func (p *peer) write(conn net.Conn, w *bufio.Writer, m outgoing) error {
 		}
 		return fmt.Errorf("write: %w", err)
 	}
-	var h [frameHeader]byte // a writer keeps its error for Flush
+	var h [frameHeader]byte // write errors may be ignored below: bufio returns them again from Flush
 	if m.at.IsZero() {
 		_, _ = w.Write(appendFrameHeader(h[:0], framePing, 0))
 		return flush(w)
 	}
 	for n := 0; ; n++ {
-		if p.worth(m) {
+		if p.stillFresh(m) {
 			_, _ = w.Write(appendFrameHeader(h[:0], frameMessage, len(m.msg)))
 			if _, err := w.Write(m.msg); err != nil {
 				p.dropped.Add(1)
@@ -281,7 +279,7 @@ func flush(w *bufio.Writer) error {
 	return nil
 }
 
-// readPongs reads until the connection breaks or is silent.
+// readPongs reads pongs until the connection breaks or times out.
 func readPongs(conn net.Conn) error {
 	for {
 		if err := conn.SetReadDeadline(time.Now().Add(silence)); err != nil {

@@ -11,19 +11,19 @@ import (
 // Kind is the kind of a problem.
 type Kind string
 
-// The kinds. Subject is a member's ID, or a host or address where no ID is
-// known.
+// Kinds of problems. A problem's Subject is a member ID, or a host or address if no ID
+// is known.
 const (
 	NameTaken      Kind = "name_taken"      // another live member has the same name
 	IDTaken        Kind = "id_taken"        // two processes use one ID
-	OtherProtocol  Kind = "other_protocol"  // other version of values and messages
-	OtherWitnesses Kind = "other_witnesses" // witness set configured otherwise
-	OtherConfig    Kind = "other_config"    // configuration differs
-	OtherKey       Kind = "other_key"       // cannot be decrypted: other key or none
-	OtherCluster   Kind = "other_cluster"   // other cluster name
-	NotPeer        Kind = "not_a_peer"      // something else talks to our port, or answers at a peer's
-	JoinFailed     Kind = "join_failed"     // a member to start with cannot be reached
-	LinkDown       Kind = "link_down"       // a member is alive, and cannot be linked to
+	OtherProtocol  Kind = "other_protocol"  // different protocol version
+	OtherWitnesses Kind = "other_witnesses" // different set of witnesses
+	OtherConfig    Kind = "other_config"    // different configuration
+	OtherKey       Kind = "other_key"       // different secret key, or none
+	OtherCluster   Kind = "other_cluster"   // different cluster name
+	NotPeer        Kind = "not_a_peer"      // another program uses our port or a peer's address
+	JoinFailed     Kind = "join_failed"     // a seed member is unreachable
+	LinkDown       Kind = "link_down"       // a member is alive, but its link is down
 	PacketsBlocked Kind = "packets_blocked" // TCP works, UDP does not
 	Overloaded     Kind = "overloaded"      // messages were dropped unread
 )
@@ -38,8 +38,8 @@ type Problem struct {
 	Count   int       `json:"count"` // how often it was seen
 }
 
-// What is seen only now and then counts as gone after forgetAfter. maxProblems
-// bounds what strangers can make us remember.
+// A problem expires when it has not been seen for forgetAfter. maxProblems limits the
+// memory that outsiders can consume.
 const (
 	forgetAfter = 3 * time.Minute
 	maxProblems = 256
@@ -50,23 +50,23 @@ type problemKey struct {
 	subject string
 }
 
-// book has the problems that exist now.
-type book struct {
+// problemSet holds the current problems.
+type problemSet struct {
 	mu    sync.Mutex
 	m     map[problemKey]*Problem
 	fresh []Problem // not yet logged
 }
 
-func newBook() *book { return &book{m: map[problemKey]*Problem{}} }
+func newProblemSet() *problemSet { return &problemSet{m: map[problemKey]*Problem{}} }
 
 // note records that a problem was seen and reports whether it is new.
-func (b *book) note(kind Kind, subject, text string, now time.Time) (isNew bool) {
+func (b *problemSet) note(kind Kind, subject, text string, now time.Time) (isNew bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.noteLocked(kind, subject, text, now)
 }
 
-func (b *book) noteLocked(kind Kind, subject, text string, now time.Time) (isNew bool) {
+func (b *problemSet) noteLocked(kind Kind, subject, text string, now time.Time) (isNew bool) {
 	k := problemKey{kind, subject}
 	if p := b.m[k]; p != nil {
 		p.Text, p.Last = text, now
@@ -84,9 +84,10 @@ func (b *book) noteLocked(kind Kind, subject, text string, now time.Time) (isNew
 	return true
 }
 
-// takeFresh returns the problems that are new since the last call. The caller logs
-// them: whoever notes a problem may hold a lock that must not wait for a log.
-func (b *book) takeFresh() []Problem {
+// takeFresh returns the problems that are new since the last call, for the caller to
+// log. note does not log them, because its caller may hold a lock that must not wait
+// for logging.
+func (b *problemSet) takeFresh() []Problem {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	f := b.fresh
@@ -94,14 +95,14 @@ func (b *book) takeFresh() []Problem {
 	return f
 }
 
-func (b *book) clear(kind Kind, subject string) {
+func (b *problemSet) clear(kind Kind, subject string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.m, problemKey{kind, subject})
 }
 
-// replace makes those of some kinds the present ones.
-func (b *book) replace(kinds []Kind, present []Problem, now time.Time) (changed bool) {
+// replace sets the problems of the given kinds to present.
+func (b *problemSet) replace(kinds []Kind, present []Problem, now time.Time) (changed bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	keep := map[problemKey]bool{}
@@ -118,8 +119,8 @@ func (b *book) replace(kinds []Kind, present []Problem, now time.Time) (changed 
 	return changed
 }
 
-// sweep forgets what was not seen for a while.
-func (b *book) sweep(now time.Time) (changed bool) {
+// sweep removes expired problems.
+func (b *problemSet) sweep(now time.Time) (changed bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for k, p := range b.m {
@@ -132,7 +133,7 @@ func (b *book) sweep(now time.Time) (changed bool) {
 }
 
 // list returns the problems, oldest first.
-func (b *book) list() []Problem {
+func (b *problemSet) list() []Problem {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	all := make([]Problem, 0, len(b.m))
@@ -148,8 +149,8 @@ func (b *book) list() []Problem {
 	return all
 }
 
-// shown makes text of a network fit for a log and a page.
-func shown(s string) string {
+// sanitize truncates and escapes text from the network, for logs and status pages.
+func sanitize(s string) string {
 	const most = 160
 	if len(s) > most {
 		s = s[:most]

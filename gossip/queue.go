@@ -6,17 +6,16 @@ import (
 	"time"
 )
 
-// maxQueued bounds the values that wait to be sent, our own and others'.
+// maxQueued limits the queued values of all members together.
 const maxQueued = 64 << 10
 
-// queue has the values that have to be sent on. It differs from memberlist's
-// TransmitLimitedQueue in its order under load: there the newest goes first,
-// so that values that change all the time keep out those that change once.
-// Here a value that is replaced keeps its place, the one that waited longest
-// goes first, and the values of one writer share their ID in a packet.
+// queue holds the values to broadcast. Under load, memberlist's TransmitLimitedQueue
+// sends the newest first, so frequently updated values starve the others. In this
+// queue, an updated value keeps its position and the oldest goes first. Values of one
+// writer also share its ID in a packet.
 type queue struct {
 	mu sync.Mutex
-	// tiers[i] has those that were sent i times, oldest first.
+	// tiers[i] holds the values that have been sent i times, oldest first.
 	tiers []*list.List
 	items map[register]*list.Element
 }
@@ -31,11 +30,11 @@ type queued struct {
 
 func newQueue() *queue { return &queue{items: map[register]*list.Element{}} }
 
-// add puts a value behind those of its tier, or in its place if an older
-// version waits there.
+// add appends a value to a tier. If the key is already queued in that tier or a lower
+// one, the value takes over its position.
 func (q *queue) add(id, key string, e entry, tier int) { q.insert(id, key, e, tier, false) }
 
-// first puts a value in front of everything.
+// first puts a value at the front of the queue.
 func (q *queue) first(id, key string, e entry) { q.insert(id, key, e, 0, true) }
 
 func (q *queue) insert(id, key string, e entry, tier int, front bool) {
@@ -87,7 +86,7 @@ func (q *queue) evict() {
 	}
 }
 
-// drop removes all of one member.
+// drop removes all values of one member.
 func (q *queue) drop(id string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -110,11 +109,11 @@ func (q *queue) has(id, key string) bool {
 	return q.items[register{id, key}] != nil
 }
 
-// maxSkip bounds how many values that do not fit are looked at for a packet.
+// maxSkip limits how many oversized values are skipped while filling a packet.
 const maxSkip = 32
 
-// take returns a message of at most limit bytes, nil if nothing waits or fits.
-// Each value in it counts as sent once more; after transmits times it is done.
+// take returns a message of at most limit bytes, or nil if no queued value fits. Each
+// value in it moves up one tier, and is removed after it has been sent transmits times.
 func (q *queue) take(limit, transmits, protocol int, now time.Time) []byte {
 	q.mu.Lock()
 	defer q.mu.Unlock()

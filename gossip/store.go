@@ -5,29 +5,29 @@ import (
 	"time"
 )
 
-// entry is a published value. It is never changed once stored, so that its
-// value may be read without the lock.
+// entry is a published value. It is immutable, so its value may be read without the
+// lock.
 type entry struct {
 	version uint64
 	value   []byte
-	at      time.Time // when it was published, as far as ages tell
+	at      time.Time // publication time, estimated from the reported age
 }
 
-// origin is what one member published.
+// origin holds the values that one member has published.
 type origin struct {
 	id      string
 	entries map[string]entry
-	// since is when the first entry came. A packet about values may overtake
-	// the one about their writer, so it counts for an ID that is not a member.
+	// since is when the first entry arrived. Values may arrive before their writer is
+	// known as a member, and are then kept for a limited time.
 	since time.Time
 }
 
-// maxStrangers bounds the IDs with values that are not members.
+// maxStrangers is the number of origins at which values from non-members are refused.
 const maxStrangers = 256
 
-// store has the values of all members. The lock is never held for more than
-// one member's values, so that a snapshot of thousands does not hold up the
-// goroutine that takes in packets.
+// store holds the values of all members. Its lock is held for only one member's values
+// at a time, so that a large snapshot does not stall the goroutine that receives
+// packets.
 type store struct {
 	mu      sync.Mutex
 	origins map[string]*origin
@@ -35,7 +35,7 @@ type store struct {
 
 func newStore() *store { return &store{origins: map[string]*origin{}} }
 
-// put stores a value of our own under the next version.
+// put stores one of this member's values under the next version.
 func (s *store) put(id, key string, value []byte, now time.Time) (entry, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -49,8 +49,8 @@ func (s *store) put(id, key string, value []byte, now time.Time) (entry, error) 
 	return e, nil
 }
 
-// merge takes in a value of somebody else and copies it if it is news. isMember
-// reports whether a writer that has no values yet is a member.
+// merge stores a copy of another member's value if it is newer than the local one.
+// isMember is consulted only for a writer that has no values yet.
 func (s *store) merge(id, key []byte, version uint64, age time.Duration, value []byte, now time.Time, isMember func(string) bool) (*origin, string, entry, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -87,7 +87,7 @@ func (s *store) drop(id string) {
 	delete(s.origins, id)
 }
 
-// dropStrangers forgets IDs that did not become members in time.
+// dropStrangers removes the values of writers that have not become members in time.
 func (s *store) dropStrangers(before time.Time, isMember func(string) bool) (dropped []string) {
 	for _, o := range s.list() {
 		if o.since.Before(before) && !isMember(o.id) {
@@ -114,8 +114,8 @@ type keyed struct {
 	entry
 }
 
-// of appends the values of one member to buf.
-func (s *store) of(o *origin, buf []keyed) []keyed {
+// appendEntries appends the values of one member to buf.
+func (s *store) appendEntries(o *origin, buf []keyed) []keyed {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for k, e := range o.entries {

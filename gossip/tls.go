@@ -16,24 +16,24 @@ import (
 	"time"
 )
 
-// All holders of a secret key derive one certificate authority from it, and
-// each makes itself a leaf: a node that has the key is a peer, and nobody has
-// to hand out certificates. A key that leaks lets its holder be any peer, as
-// with the packets that the same key encrypts.
+// Every node derives the same CA from the secret key and issues its own leaf
+// certificate. Holding the key therefore proves membership, and no certificates need to
+// be distributed. Anyone who obtains the key can impersonate any peer, as with the
+// gossip packets that the same key encrypts.
 
-// peerName is the name in every leaf. The hello says which peer it is.
+// peerName is the name in every leaf certificate. The hello identifies the actual peer.
 const peerName = "sluice-peer"
 
-// Certificates are valid at one fixed time, and that is the time both sides
-// check: links must not depend on clocks.
+// Both sides verify certificates at the fixed time certTime, so that links do not
+// depend on clocks.
 var (
 	certFrom  = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 	certUntil = time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)
 	certTime  = time.Date(2050, 1, 1, 0, 0, 0, 0, time.UTC)
 )
 
-// authority derives the certificate authority of a key. The cluster name is not
-// part of it: so a wrong name can be told from a wrong key.
+// authority derives the CA from a key. The cluster name is not an input, so that a
+// wrong name can be distinguished from a wrong key.
 func authority(key []byte) (ed25519.PrivateKey, *x509.Certificate, error) {
 	seed, err := hkdf.Key(sha256.New, key, nil, "sluice peer links v1", ed25519.SeedSize)
 	if err != nil {
@@ -62,7 +62,7 @@ func sign(form, parent *x509.Certificate, public any, private ed25519.PrivateKey
 	return x509.ParseCertificate(der)
 }
 
-// tlsConfig returns the settings of both sides.
+// tlsConfig returns a configuration for both dialing and accepting.
 func tlsConfig(key []byte) (*tls.Config, error) {
 	caKey, ca, err := authority(key)
 	if err != nil {
@@ -102,8 +102,7 @@ func tlsConfig(key []byte) (*tls.Config, error) {
 	}, nil
 }
 
-// handshakeError names the causes of a failed handshake that have to do with
-// keys.
+// handshakeError classifies handshake failures that indicate a key mismatch.
 func handshakeError(err error) error {
 	var (
 		unknown x509.UnknownAuthorityError
@@ -124,8 +123,8 @@ func handshakeError(err error) error {
 	return fmt.Errorf("handshake: %w", err)
 }
 
-// alertError is handshakeError for the first reads and writes after a
-// handshake: in TLS 1.3 the dialling side learns only then that it was refused.
+// alertError applies handshakeError to the first reads and writes after a handshake. In
+// TLS 1.3, the client learns only then that it was rejected.
 func alertError(err error) error {
 	if strings.Contains(err.Error(), "remote error: tls:") {
 		return handshakeError(err)

@@ -11,20 +11,19 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// transport ends dials and what was dialled when it is shut down, which the
-// library's does not, and counts what is sent.
+// transport wraps memberlist's transport. It counts sent packets and, unlike the
+// original, aborts dials and dialed connections on shutdown.
 type transport struct {
 	memberlist.NodeAwareTransport
 	ctx    context.Context
 	cancel context.CancelFunc
-	// addr and port are those of the last FinalAdvertiseAddr.
+	// addr is the result of the last FinalAdvertiseAddr.
 	addr atomic.Pointer[net.TCPAddr]
 
 	packets, bytes atomic.Uint64
 }
 
-// contextDialer is a transport whose dials can be ended, such as the one in
-// memory.
+// contextDialer is a transport with cancelable dials, such as the in-memory one.
 type contextDialer interface {
 	DialContext(ctx context.Context, addr string) (net.Conn, error)
 }
@@ -35,8 +34,8 @@ func wrapTransport(inner memberlist.NodeAwareTransport) *transport {
 	return t
 }
 
-// listenNet opens the port for UDP and TCP. An arbitrary port may be free for
-// one of the two only, so it tries some.
+// listenNet opens the port for UDP and TCP. With port 0 it retries, because the chosen
+// port may be free for only one of them.
 func listenNet(bind string, port int, l *log.Logger) (*memberlist.NetTransport, error) {
 	if bind == "" {
 		bind = "0.0.0.0"

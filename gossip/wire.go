@@ -7,20 +7,21 @@ import (
 	"time"
 )
 
-// What nodes send each other begins with a format, so that a later one can be told apart.
+// Metadata and values start with a format version, so that later formats can be
+// recognized.
 const (
 	metaFormat    = 1
 	entriesFormat = 1
 )
 
-// ageUnit is the step in which ages travel; maxAge is the highest told.
+// Ages are encoded in units of ageUnit, and capped at maxAge.
 const (
 	ageUnit = 100 * time.Millisecond
 	maxAge  = 24 * time.Hour
 )
 
-// reader takes fields from bytes of a network. After the first that does not
-// fit all are empty and bad stays set.
+// reader decodes fields from untrusted bytes. After the first error, bad stays set and
+// all further fields are empty.
 type reader struct {
 	b   []byte
 	bad bool
@@ -46,7 +47,7 @@ func (r *reader) uvarint() uint64 {
 	return v
 }
 
-// field returns a piece of the input, not a copy.
+// field returns a slice of the input, not a copy.
 func (r *reader) field(most int) []byte {
 	n := r.uvarint()
 	if n > uint64(most) || n > uint64(len(r.b)) {
@@ -64,7 +65,7 @@ func appendField[T string | []byte](b []byte, f T) []byte {
 
 func uvarintLen(v uint64) int { return (bits.Len64(v|1) + 6) / 7 }
 
-// fieldLen is what appendField adds.
+// fieldLen returns the size that appendField gives a field of n bytes.
 func fieldLen(n int) int { return n + uvarintLen(uint64(n)) }
 
 // meta is what memberlist carries for each member.
@@ -85,8 +86,8 @@ func (m meta) encode() ([]byte, error) {
 	return b, nil
 }
 
-// decodeMeta ignores what follows the fields it knows. Of a member with
-// another protocol only protocol and name are filled in.
+// decodeMeta ignores unknown trailing fields. For a member with another protocol
+// version, it fills in only protocol and name.
 func decodeMeta(b []byte, protocol int) (meta, error) {
 	r := reader{b: b}
 	var m meta
@@ -113,19 +114,18 @@ func decodeMeta(b []byte, protocol int) (meta, error) {
 	return m, nil
 }
 
-// Values travel as one header and then groups, one for each writer:
+// Gossip packets and the full state encode values in the same way, as a header followed
+// by one group per writer:
 //
 //	format, protocol
 //	ID, number of entries, then for each: key, version, age, value
-//
-// in gossip (one packet) as in the exchange of full state.
 
 func appendHeader(b []byte, protocol int) []byte {
 	return binary.AppendUvarint(append(b, entriesFormat), uint64(protocol))
 }
 
-// maxHeader, groupLen and entryLen are what a header, the beginning of a group
-// and an entry take at most.
+// maxHeader, groupLen and entryLen are upper bounds on the encoded size of a header, a
+// group header and an entry.
 const maxHeader = 1 + 5
 
 func groupLen(id string) int { return fieldLen(len(id)) + 2 }
@@ -145,8 +145,8 @@ func appendEntry(b []byte, key string, e entry, now time.Time) []byte {
 	return appendField(b, e.value)
 }
 
-// decodeEntries calls visit for each entry until one is malformed. The slices
-// are pieces of b.
+// decodeEntries calls visit for each entry, and stops at the first malformed one. The
+// slices alias b.
 func decodeEntries(b []byte, protocol int, visit func(id, key []byte, version uint64, age time.Duration, value []byte)) error {
 	r := reader{b: b}
 	if f := r.byte(); r.bad || f != entriesFormat {

@@ -80,7 +80,7 @@ func FuzzEntries(f *testing.F) {
 		// What was stored is read again as it was.
 		again := appendHeader(nil, 1)
 		for _, o := range s.list() {
-			entries := s.of(o, nil)
+			entries := s.appendEntries(o, nil)
 			again = appendGroup(again, o.id, len(entries))
 			for _, e := range entries {
 				again = appendEntry(again, e.key, e.entry, now)
@@ -220,7 +220,7 @@ func TestConfig(t *testing.T) {
 
 func TestBook(t *testing.T) {
 	now := time.Now()
-	b := newBook()
+	b := newProblemSet()
 	for i := range 2 * maxProblems {
 		b.note(NotPeer, fmt.Sprint(i), "x", now)
 	}
@@ -234,7 +234,7 @@ func TestBook(t *testing.T) {
 	if p := b.list(); len(p) != 1 || p[0].Text != "y" || p[0].Count != 2 || !p[0].Since.Equal(now) {
 		t.Errorf("%+v", p)
 	}
-	if s := shown("a\x00\n\"" + strings.Repeat("x", 500)); strings.ContainsAny(s, "\x00\n") || len(s) > 200 {
+	if s := sanitize("a\x00\n\"" + strings.Repeat("x", 500)); strings.ContainsAny(s, "\x00\n") || len(s) > 200 {
 		t.Errorf("%q", s)
 	}
 }

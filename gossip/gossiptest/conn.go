@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// window is how many bytes of a stream may be under way.
+// window limits the bytes in transit on a stream.
 const window = 256 << 10
 
 // stream is one direction of a connection.
@@ -23,14 +23,13 @@ type stream struct {
 	chunks []chunk
 	size   int
 	wake   chan struct{} // closed and replaced at every change
-	// The reader's side has called Close, the writer's side has.
+	// readerGone and writerGone record which ends have called Close.
 	readerGone, writerGone bool
 	readBy, writeBy        time.Time
 	last                   time.Time // when the newest chunk arrives
 }
 
-// chunk is bytes, or the end of the stream if it has none, and when they
-// arrive.
+// chunk is data with its arrival time. Empty data marks the end of the stream.
 type chunk struct {
 	data []byte
 	at   time.Time
@@ -51,7 +50,8 @@ func (s *stream) changed() {
 	s.wake = make(chan struct{})
 }
 
-// wait releases the lock until a change or one of the times that are set.
+// wait releases the lock until the stream changes or the earliest non-zero time
+// arrives.
 func (s *stream) wait(times ...time.Time) {
 	wake := s.wake
 	s.mu.Unlock()
@@ -135,7 +135,7 @@ func (s *stream) write(b []byte) (int, error) {
 }
 
 func (s *stream) append(c chunk, delay time.Duration) {
-	// A stream keeps its order.
+	// Jitter must not reorder a stream.
 	if c.at = time.Now().Add(delay); c.at.Before(s.last) {
 		c.at = s.last
 	}
@@ -177,8 +177,8 @@ func (c *conn) wrap(op string, err error) error {
 	return &net.OpError{Op: op, Net: "tcp", Source: c.local, Addr: c.remote, Err: err}
 }
 
-// Close ends both directions: the other side reads what was written before and
-// then the end.
+// Close closes both directions. The other side reads the data already written, and then
+// EOF.
 func (c *conn) Close() error {
 	c.once.Do(func() {
 		delay := c.out.from.net.travel()

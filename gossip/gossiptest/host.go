@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Host is one address of a Network. What it listens with is closed by its
-// owner; the host itself needs no closing.
+// Host is one IP address of a Network. Callers close its listeners and transports; the
+// host itself needs no closing.
 type Host struct {
 	net        *Network
 	ip         string
@@ -24,8 +24,8 @@ type Host struct {
 	packets, packetBytes, streamBytes atomic.Int64
 }
 
-// Sent tells what left the host so far: packets, their bytes, and the bytes of
-// streams (both without headers of IP, UDP and TCP).
+// Sent returns the host's totals of packets, packet bytes and stream bytes, excluding
+// IP, UDP and TCP headers.
 func (h *Host) Sent() (packets, packetBytes, streamBytes int64) {
 	return h.packets.Load(), h.packetBytes.Load(), h.streamBytes.Load()
 }
@@ -67,8 +67,7 @@ func (h *Host) Transport(port int) (*Transport, error) {
 	return t, nil
 }
 
-// Dial opens a stream to host:port. It waits for ctx where a SYN would be
-// lost.
+// Dial opens a stream to host:port. If the SYN would be lost, it blocks until ctx ends.
 func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	to, port, err := split(addr)
 	if err != nil {
@@ -132,7 +131,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 // Addr implements net.Listener.
 func (l *Listener) Addr() net.Addr { return tcpAddr(l.host.ip, l.port) }
 
-// Close implements net.Listener. Streams nobody accepted are closed.
+// Close implements net.Listener. It also closes connections that were not accepted.
 func (l *Listener) Close() error {
 	n := l.host.net
 	n.mu.Lock()

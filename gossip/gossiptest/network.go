@@ -1,7 +1,7 @@
-// Package gossiptest is a network in memory for tests of gossip and of what is
-// built on it: packets and streams between hosts, with loss, delay and cuts in
-// one direction or both. It works inside a testing/synctest bubble: nothing in
-// it makes a system call, and whoever waits, waits for a channel or a timer.
+// Package gossiptest is an in-memory network for testing gossip and its users. It
+// carries packets and streams between hosts, with loss, delay and one-way or two-way
+// partitions. It works inside a testing/synctest bubble, because it makes no system
+// calls and blocks only on channels and timers.
 package gossiptest
 
 import (
@@ -24,8 +24,8 @@ type Network struct {
 	jitter   time.Duration
 }
 
-// route is a direction between two hosts; path is its present state, which
-// every stream that uses it looks at.
+// route is one direction between two hosts. A path holds its current state, which all
+// streams on the route share.
 type route struct{ from, to string }
 
 type path struct{ cut atomic.Bool }
@@ -53,24 +53,23 @@ func (n *Network) Host(ip string) *Host {
 	return h
 }
 
-// SetLoss makes packets vanish with probability p. Streams lose nothing, they
-// are late.
+// SetLoss drops packets with probability p. Streams are not affected.
 func (n *Network) SetLoss(p float64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.loss = p
 }
 
-// SetDelay makes everything take delay and up to jitter more. Packets overtake
-// each other then, bytes of a stream do not.
+// SetDelay delays all traffic by delay plus up to jitter. Jitter reorders packets, but
+// not the bytes of a stream.
 func (n *Network) SetDelay(delay, jitter time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.delay, n.jitter = delay, jitter
 }
 
-// Cut stops what goes from one host to another. Packets vanish; bytes of
-// streams wait for Heal, as with TCP.
+// Cut blocks traffic from one host to another. Packets are dropped; stream data waits
+// for Heal, as with TCP.
 func (n *Network) Cut(from, to string) {
 	n.change(func() { n.cut[route{from, to}] = true })
 }
@@ -102,8 +101,7 @@ func (n *Network) Heal() {
 	n.change(func() { clear(n.cut) })
 }
 
-// Isolate makes a host vanish as if it had lost its power: nothing reaches it,
-// nothing leaves it, and nobody is told.
+// Isolate silently cuts all traffic to and from a host, as after a power loss.
 func (n *Network) Isolate(ip string) {
 	n.change(func() { n.isolated[ip] = true })
 }
@@ -145,7 +143,7 @@ func (n *Network) pathOf(from, to string) *path {
 	return p
 }
 
-// travel returns how long something takes now.
+// travel returns a random one-way delay.
 func (n *Network) travel() time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
