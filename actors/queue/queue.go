@@ -9,8 +9,8 @@ import (
 // Msg is a message to a queue actor for requests of type R.
 type Msg[R any] interface{ queueMsg() }
 
-// Turn is a question to the queue: Do is called in a turn of the queue, for which the
-// governor waits. So Do may look at what belongs to the governor.
+// Turn runs Do on the queue actor. The governor blocks until Do returns, so Do may
+// access the governor's state.
 type Turn[R any] struct{ Do func(*State[R]) }
 
 type wakeUp[R any] struct{}
@@ -24,16 +24,16 @@ type Queue[R any] struct {
 	tell   func() error
 	timer  *actor.Timer
 	wakeAt time.Time
-	told   time.Time // the deadline of which the governor was told
-	unsent bool      // the governor's mailbox had no room
+	told   time.Time // the deadline of which the governor was last notified
+	unsent bool      // the last notification failed, because the governor's mailbox was full
 }
 
-// wakeSlack keeps timers of close deadlines together. It is also the pause before a
-// governor is told again whose mailbox was full.
+// wakeSlack delays the timer so that close deadlines expire together. It is also the
+// retry interval for a failed notification.
 const wakeSlack = 2 * time.Millisecond
 
-// New returns the actor. Tell is called when a deadline has passed, to have the governor
-// call Expire, and must not block; after an error it is called again later.
+// New returns the actor. It calls tell when a deadline has passed, so that the governor
+// calls Expire. tell must not block, and is retried after an error.
 func New[R any](limit int, tell func() error) actor.Actor[Msg[R]] {
 	return &Queue[R]{state: NewState[R](limit), tell: tell}
 }
@@ -54,7 +54,8 @@ func (q *Queue[R]) Receive(c *actor.Context[Msg[R]], m Msg[R]) {
 	q.arm(c)
 }
 
-// arm sets the timer for the earliest deadline of which the governor was not told.
+// arm sets the timer for the earliest deadline, unless the governor was already
+// notified of it.
 func (q *Queue[R]) arm(c *actor.Context[Msg[R]]) {
 	at := q.state.earliest
 	if at.IsZero() || at.Equal(q.told) || q.timer != nil && !at.Before(q.wakeAt) {

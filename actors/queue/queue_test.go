@@ -13,8 +13,8 @@ import (
 
 var errFull = errors.New("mailbox full")
 
-// governor asks a queue, and is told of deadlines. Tests look at what came when all is
-// at rest.
+// governor drives a queue and receives its deadline notifications. Tests inspect it
+// when all goroutines are idle.
 type governor struct {
 	t     *testing.T
 	sys   *actor.System
@@ -87,7 +87,8 @@ func (g *governor) enqueue(id int, wait time.Duration) {
 	})
 }
 
-// TestTimeouts: everybody leaves at its deadline, not before, and at once.
+// TestTimeouts checks that every waiter leaves promptly at its deadline, and not
+// before.
 func TestTimeouts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, end := start(t, 0)
@@ -117,7 +118,7 @@ func TestTimeouts(t *testing.T) {
 	})
 }
 
-// The governor is not told of those who were served, nor again and again if it is slow.
+// The governor is not notified about served requests, nor repeatedly if it is slow.
 func TestToldOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, end := start(t, 0)

@@ -1,10 +1,11 @@
-// Package queue keeps the requests that wait for a connection to one bucket: bounded in
-// number, each with a deadline, those of a tenant in order of arrival, and tenants in
-// turn. It knows nothing of connections.
+// Package queue holds the requests that wait for a connection to one bucket. The queue
+// is bounded, and each request has a deadline. Requests of one tenant are served in
+// FIFO order, with fair queuing between tenants. The package knows nothing of
+// connections.
 //
-// Nobody else has the list. A bucket's governor asks the queue for the next request
-// whenever it can serve one, in the middle of its own turn: nobody comes or leaves
-// between question and answer.
+// The queue has the only list of waiters. A bucket's governor asks it synchronously for
+// the next request whenever it can serve one, so no request arrives or leaves between
+// the question and the answer.
 package queue
 
 import (
@@ -19,65 +20,65 @@ import (
 
 // Waiter is one waiting request.
 type Waiter[R any] struct {
-	ID       actor.ID // the session that waits
-	Tenant   string   // whose requests are served in turn with those of others
-	Paid     float64  // by the tenant, see Pay
-	Order    uint64   // place in the order of arrival
+	ID       actor.ID // the waiting session
+	Tenant   string   // the fair-queuing key
+	Paid     float64  // the service charged to the tenant so far; see Pay
+	Order    uint64   // sequence number of arrival
 	Arrived  time.Time
 	Deadline time.Time
 	Request  R
 }
 
-// Reason is the error of a request that does not wait, or no longer.
+// Reason is the error for a request that is rejected or has left the queue unserved.
 type Reason int
 
-// Reasons.
+// The reasons.
 const (
 	TimedOut Reason = iota // its deadline has passed
-	Full                   // as many wait as may
-	Twice                  // its session waits already
+	Full                   // the queue is at its limit
+	Twice                  // its session is already waiting
 )
 
 func (r Reason) Error() string { return [...]string{"timeout", "queue_full", "twice"}[r] }
 
 // State is the queue itself, without goroutines or a clock.
 type State[R any] struct {
-	limit       int // 0 = none
-	byID        map[actor.ID]*place[R]
-	first, last *place[R]                  // of all, in order of arrival
-	tenants     map[string]*tenantQueue[R] // by tenant
-	next        turns[R]                   // those that are not empty
-	earliest    time.Time                  // the first deadline, or earlier; zero: no request waits
+	limit       int // maximum number of waiters; 0 means unlimited
+	byID        map[actor.ID]*entry[R]
+	first, last *entry[R]                  // ends of the list of all waiters, in order of arrival
+	tenants     map[string]*tenantQueue[R] // keyed by Waiter.Tenant
+	next        tenantHeap[R]              // heap of the non-empty tenant queues
+	earliest    time.Time                  // no waiter's deadline is earlier; zero only if the queue is empty
 }
 
-// place is where a request waits.
-type place[R any] struct {
+// entry is a waiter's node in the list of all waiters.
+type entry[R any] struct {
 	Waiter[R]
 	queue         *tenantQueue[R]
-	ahead, behind *place[R]
+	ahead, behind *entry[R]
 }
 
-// tenantQueue is the requests of one tenant, in order of arrival.
+// tenantQueue holds the waiters of one tenant, in order of arrival.
 type tenantQueue[R any] struct {
 	paid    float64
-	waiting []*place[R]
-	at      int // in State.next
+	waiting []*entry[R]
+	at      int // index in State.next
 }
 
-// NewState returns an empty queue that lets at most limit waiters in; 0 is no limit.
+// NewState returns an empty queue for at most limit waiters; 0 means unlimited.
 func NewState[R any](limit int) *State[R] {
-	return &State[R]{limit: limit, byID: map[actor.ID]*place[R]{}, tenants: map[string]*tenantQueue[R]{}}
+	return &State[R]{limit: limit, byID: map[actor.ID]*entry[R]{}, tenants: map[string]*tenantQueue[R]{}}
 }
 
 // Len is the number of waiters.
 func (s *State[R]) Len() int { return len(s.byID) }
 
-// SetLimit changes the limit; those who wait already stay.
+// SetLimit changes the limit. Current waiters are kept.
 func (s *State[R]) SetLimit(n int) { s.limit = n }
 
-// Enqueue lets w in at its place in the order, which is behind all others unless it comes
-// again, because it was taken and could not be served. The limit is for new waiters only.
-// An error is a Reason.
+// Enqueue inserts w at the position given by its Order. again means that w was dequeued
+// but could not be served; it then regains its position and is exempt from the limit.
+// The error is a Reason.
 func (s *State[R]) Enqueue(w Waiter[R], again bool, now time.Time) error {
 	switch {
 	case !w.Deadline.After(now):
@@ -87,16 +88,17 @@ func (s *State[R]) Enqueue(w Waiter[R], again bool, now time.Time) error {
 	case s.byID[w.ID] != nil:
 		return Twice
 	}
-	p := &place[R]{Waiter: w}
+	p := &entry[R]{Waiter: w}
 	s.byID[w.ID] = p
 	s.insert(p)
 	s.join(p)
-	s.leavesBy(w.Deadline)
+	s.noteDeadline(w.Deadline)
 	return nil
 }
 
-// insert puts p at its place among all, which is nearly always the last.
-func (s *State[R]) insert(p *place[R]) {
+// insert links p into the list of all waiters. It searches from the tail, where p
+// nearly always belongs.
+func (s *State[R]) insert(p *entry[R]) {
 	p.ahead = s.last
 	for p.ahead != nil && p.ahead.Order > p.Order {
 		p.ahead = p.ahead.ahead
@@ -114,14 +116,14 @@ func (s *State[R]) insert(p *place[R]) {
 }
 
 // join puts p into its tenant's queue.
-func (s *State[R]) join(p *place[R]) {
+func (s *State[R]) join(p *entry[R]) {
 	l := s.tenants[p.Tenant]
 	if l == nil {
 		l = &tenantQueue[R]{}
 		s.tenants[p.Tenant] = l
 	}
 	p.queue, l.paid = l, p.Paid
-	at, _ := slices.BinarySearchFunc(l.waiting, p, func(a, b *place[R]) int { return cmp.Compare(a.Order, b.Order) })
+	at, _ := slices.BinarySearchFunc(l.waiting, p, func(a, b *entry[R]) int { return cmp.Compare(a.Order, b.Order) })
 	l.waiting = slices.Insert(l.waiting, at, p)
 	if len(l.waiting) == 1 {
 		heap.Push(&s.next, l)
@@ -130,7 +132,7 @@ func (s *State[R]) join(p *place[R]) {
 	}
 }
 
-func (s *State[R]) remove(p *place[R]) {
+func (s *State[R]) remove(p *entry[R]) {
 	delete(s.byID, p.ID)
 	if p.ahead == nil {
 		s.first = p.behind
@@ -144,7 +146,7 @@ func (s *State[R]) remove(p *place[R]) {
 	}
 	l := p.queue
 	switch at := slices.Index(l.waiting, p); {
-	case len(l.waiting) == 1: // its place is for the next
+	case len(l.waiting) == 1: // keep the backing array for the next waiter
 		l.waiting[0] = nil
 		l.waiting = l.waiting[:0]
 	case at == 0:
@@ -158,12 +160,12 @@ func (s *State[R]) remove(p *place[R]) {
 		return
 	}
 	heap.Remove(&s.next, l.at)
-	if len(s.tenants) > 1 { // a bucket without tenants has one queue, again and again
+	if len(s.tenants) > 1 { // keep the last queue, which a bucket without tenants always reuses
 		delete(s.tenants, p.Tenant)
 	}
 }
 
-// Remove drops the waiter of session id; false if there is none.
+// Remove removes the waiter of session id, and reports whether there was one.
 func (s *State[R]) Remove(id actor.ID) bool {
 	p := s.byID[id]
 	if p != nil {
@@ -172,7 +174,7 @@ func (s *State[R]) Remove(id actor.ID) bool {
 	return p != nil
 }
 
-// Expire drops those whose deadline has passed, and returns them.
+// Expire removes and returns the requests whose deadline has passed.
 func (s *State[R]) Expire(now time.Time) (late []R) {
 	for p := s.first; p != nil; p = p.behind {
 		if !p.Deadline.After(now) {
@@ -184,23 +186,24 @@ func (s *State[R]) Expire(now time.Time) (late []R) {
 	return late
 }
 
-// due reports whether a deadline has passed, and finds the earliest: the request that
-// had it may have been served.
+// due reports whether a deadline has passed. It recomputes earliest, because the
+// request with that deadline may have been served.
 func (s *State[R]) due(now time.Time) bool {
 	s.earliest = time.Time{}
 	for p := s.first; p != nil; p = p.behind {
-		s.leavesBy(p.Deadline)
+		s.noteDeadline(p.Deadline)
 	}
 	return !s.earliest.IsZero() && !s.earliest.After(now)
 }
 
-func (s *State[R]) leavesBy(deadline time.Time) {
+func (s *State[R]) noteDeadline(deadline time.Time) {
 	if s.earliest.IsZero() || deadline.Before(s.earliest) {
 		s.earliest = deadline
 	}
 }
 
-// Oldest is the request that has waited longest, the zero value if none waits.
+// Oldest returns the request that has waited longest, or the zero value if the queue is
+// empty.
 func (s *State[R]) Oldest() (r R) {
 	if s.first != nil {
 		r = s.first.Request

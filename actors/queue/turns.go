@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Pay notes what a tenant has paid for being served. Where several wait, the one that
-// has paid least is next.
+// Pay sets the total service charged to a tenant (its virtual time in fair queuing).
+// Among waiting tenants, the one with the lowest total is served next.
 func (s *State[R]) Pay(tenant string, paid float64) {
 	if l := s.tenants[tenant]; l != nil && len(l.waiting) > 0 {
 		l.paid = paid
@@ -14,8 +14,8 @@ func (s *State[R]) Pay(tenant string, paid float64) {
 	}
 }
 
-// Next takes the request out of the queue whose turn it is, of those that fits, which it
-// returns with ok. No request is served after its deadline.
+// Next removes and returns the first request, in service order, for which fits is true.
+// It skips requests whose deadline has passed.
 func (s *State[R]) Next(fits func(R) bool, now time.Time) (r R, ok bool) {
 	p := s.find(0, nil, fits, now)
 	if p == nil {
@@ -34,7 +34,8 @@ func (s *State[R]) Peek(fits func(R) bool, now time.Time) (r R, ok bool) {
 	return p.Request, true
 }
 
-// Upcoming is the request whose turn it is, the zero value if none waits.
+// Upcoming returns the first request in service order, or the zero value if the queue
+// is empty.
 func (s *State[R]) Upcoming() (r R) {
 	if len(s.next) > 0 {
 		r = s.next[0].waiting[0].Request
@@ -42,9 +43,10 @@ func (s *State[R]) Upcoming() (r R) {
 	return r
 }
 
-// find returns the first place in turn that fits, from the heap's subtree at i, or best if
-// none comes before best. No place in a subtree comes before the first one of its root.
-func (s *State[R]) find(i int, best *place[R], fits func(R) bool, now time.Time) *place[R] {
+// find returns the first eligible entry in the heap's subtree at i, or best if none
+// precedes best. It can prune because no entry in a subtree precedes the first entry of
+// its root.
+func (s *State[R]) find(i int, best *entry[R], fits func(R) bool, now time.Time) *entry[R] {
 	if i >= len(s.next) {
 		return best
 	}
@@ -65,33 +67,33 @@ func (s *State[R]) find(i int, best *place[R], fits func(R) bool, now time.Time)
 }
 
 // before reports whether p is to be served before o.
-func (p *place[R]) before(o *place[R]) bool {
+func (p *entry[R]) before(o *entry[R]) bool {
 	if p.queue.paid == o.queue.paid {
 		return p.Order < o.Order
 	}
 	return p.queue.paid < o.queue.paid
 }
 
-// turns implements heap.Interface: whose turn it is comes first.
-type turns[R any] []*tenantQueue[R]
+// tenantHeap implements heap.Interface, with the tenant to serve next at the root.
+type tenantHeap[R any] []*tenantQueue[R]
 
-func (t turns[R]) Len() int           { return len(t) }
-func (t turns[R]) Less(i, j int) bool { return t[i].waiting[0].before(t[j].waiting[0]) }
+func (t tenantHeap[R]) Len() int           { return len(t) }
+func (t tenantHeap[R]) Less(i, j int) bool { return t[i].waiting[0].before(t[j].waiting[0]) }
 
-func (t turns[R]) Swap(i, j int) {
+func (t tenantHeap[R]) Swap(i, j int) {
 	t[i], t[j] = t[j], t[i]
 	t[i].at, t[j].at = i, j
 }
 
 // Push implements heap.Interface.
-func (t *turns[R]) Push(x any) {
+func (t *tenantHeap[R]) Push(x any) {
 	l := x.(*tenantQueue[R])
 	l.at = len(*t)
 	*t = append(*t, l)
 }
 
 // Pop implements heap.Interface.
-func (t *turns[R]) Pop() any {
+func (t *tenantHeap[R]) Pop() any {
 	old := *t
 	l := old[len(old)-1]
 	old[len(old)-1] = nil
