@@ -7,15 +7,14 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// DecideText decides what is to be done with a SQL batch, given its text in
-// UTF-16LE. JDBC drivers drop handles by a batch that does nothing else:
+// DecideText decides how to handle a SQL batch, given its complete text in UTF-16LE.
+// JDBC drivers free handles with a batch that does nothing else:
 //
 //	EXEC sp_unprepare 1;EXEC sp_unprepare 2;EXEC sp_cursorunprepare 3;
 //
-// The node's handles are dropped, and what is left of such a text is relayed; among
-// other statements something harmless takes their place. A text that makes handles
-// pins the session, as their numbers cannot be replaced.
-// A text that is not whole in memory cannot be decided on.
+// The node's handles are freed locally, and the rest of such a batch is relayed. If the
+// batch has other statements, each freed call is replaced by a no-op. A batch that
+// creates handles pins the session, because their numbers cannot be translated.
 func DecideText(text []byte, h *Handles, pinned *Cache, v tds.Version) Verdict {
 	uses, makes := callsWithHandles(text)
 	if !uses {
@@ -50,28 +49,28 @@ func DecideText(text []byte, h *Handles, pinned *Cache, v tds.Version) Verdict {
 	case len(rest) > 0 && len(answer) > 0:
 		d.Text = tds.DecodeUTF16(rest)
 	case len(rest) == 0:
-		d.Answer = endsHere(answer, v)
+		d.Answer = markFinal(answer, v)
 	}
 	return d
 }
 
-// endsHere makes the DONEPROC at the end of a response say that nothing
-// follows. The low byte of its status comes behind the token's type.
-func endsHere(answer []byte, v tds.Version) []byte {
+// markFinal clears DONE_MORE in the DONEPROC that ends answer. The low byte of the
+// status directly follows the token type.
+func markFinal(answer []byte, v tds.Version) []byte {
 	size := len(tds.Done{Kind: tds.TokenDoneProc}.Append(nil, v))
 	answer[len(answer)-size+1] &^= byte(tds.DoneMore)
 	return answer
 }
 
-// drop is one EXEC of a text, at text[from:to].
+// drop is one EXEC of sp_unprepare or sp_cursorunprepare, at text[from:to].
 type drop struct {
 	proc     tds.ProcID
 	handle   int32
 	from, to int
 }
 
-// unprepares splits a text that consists of nothing but EXEC sp_unprepare and
-// EXEC sp_cursorunprepare with one number each.
+// unprepares parses a batch that consists only of EXEC sp_unprepare and EXEC
+// sp_cursorunprepare statements, each with one number.
 func unprepares(text []byte) (drops []drop, ok bool) {
 	s := statement.NewScanner(text)
 	for s.Next() {
@@ -87,14 +86,14 @@ func unprepares(text []byte) (drops []drop, ok bool) {
 	return drops, len(drops) > 0 && len(text)%2 == 0 && s.Clear()
 }
 
-// dropAt reads one EXEC of these procedures with a number. The scanner is at
-// the first word, and then at the number.
+// dropAt parses one such EXEC statement. The scanner must be at its first word, and is
+// left at the number.
 func dropAt(s *statement.Scanner) (x drop, ok bool) {
 	if !isExec(s) {
 		return x, false
 	}
 	x.from = s.At() - len(s.Word())
-	for follows := true; s.Next(); { // a name without a dot before it is not part of this one
+	for follows := true; s.Next(); { // the parts of a name must be joined by dots
 		name := s.Name()
 		if !s.Is('.') && (name == nil || !follows) {
 			break
@@ -127,8 +126,8 @@ func number(word []byte) (int32, bool) {
 	return int32(n), n <= 1<<31-1
 }
 
-// callsWithHandles reports whether a text executes a procedure that uses handles, and one
-// that makes them.
+// callsWithHandles reports whether text executes a procedure that uses handles, and
+// whether it executes one that creates them.
 func callsWithHandles(text []byte) (uses, makes bool) {
 	if !mentionsHandles(text) {
 		return false, false
@@ -151,8 +150,8 @@ func findCallsWithHandles(text []byte) (uses, makes bool) {
 	return uses, false
 }
 
-// mentionsHandles reports whether the name of such a procedure is anywhere in a text. It
-// is much faster than reading the text.
+// mentionsHandles reports whether the name of such a procedure occurs anywhere in text.
+// It is a prefilter that is much faster than parsing.
 func mentionsHandles(text []byte) bool {
 	for at := 0; ; at++ {
 		n := bytes.IndexByte(text[at:], '_')
@@ -174,14 +173,14 @@ func mentionsHandles(text []byte) bool {
 	}
 }
 
-// dropAmongOthers drops the node's handles that statements EXEC sp_unprepare of
-// a text name, and returns the text with a statement in their place that answers
-// the same; nil if there are none.
+// dropAmongOthers frees the node's handles that EXEC sp_unprepare statements name in a
+// batch with other statements. It returns the text with each of them replaced by a
+// no-op that has the same response, or nil if it freed none.
 func dropAmongOthers(text []byte, h *Handles) (without []byte) {
 	var drops []drop
 	s := statement.NewScanner(text)
 	for more := s.Next(); more; {
-		// EXEC is a reserved word: it begins a statement wherever it stands.
+		// EXEC is a reserved word, so it always starts a statement.
 		after := s
 		x, ok := dropAt(&after)
 		if !ok {
@@ -189,7 +188,7 @@ func dropAmongOthers(text []byte, h *Handles) (without []byte) {
 			continue
 		}
 		s = after
-		if more = s.Next(); !more || s.Is(';') || s.Word() != nil { // nothing more of the statement
+		if more = s.Next(); !more || s.Is(';') || s.Word() != nil { // the statement ends here
 			drops = append(drops, x)
 		}
 	}
@@ -212,8 +211,9 @@ func dropAmongOthers(text []byte, h *Handles) (without []byte) {
 	return without
 }
 
-// isNameChar reports whether ch goes on with the name of such a procedure. What is not
-// ASCII ends it: most of that is a space to servers, such as U+00A0.
+// isNameChar reports whether ch can continue the name of such a procedure. A non-ASCII
+// character ends the name, because servers treat many of them, such as U+00A0, as
+// spaces.
 func isNameChar(ch byte) bool {
 	return ch >= 'a' && ch <= 'z' || ch >= '0' && ch <= '9' || ch == '_'
 }

@@ -7,15 +7,15 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// freeAlong is how many handles that are not wanted any more are freed by a
-// message that prepares statements.
+// freeAlong is the most evicted handles that a Before message frees.
 const freeAlong = 8
 
-// maxKept bounds the tokens kept of a response, in bytes.
+// maxKept limits the bytes of tokens kept from the response to Before.
 const maxKept = 64 << 10
 
-// buildBefore makes the message that prepares what the connection lacks. In a
-// transaction it frees nothing besides: an error there could end it.
+// buildBefore builds the message that prepares the statements that the connection
+// lacks. It also frees evicted handles, but not in a transaction, which an error could
+// end.
 func (p *Plan) buildBefore(transaction uint64) {
 	b := tds.AppendAllHeaders(nil, transaction, p.version)
 	for i, m := range p.missing {
@@ -28,12 +28,12 @@ func (p *Plan) buildBefore(transaction uint64) {
 	p.before = b
 }
 
-// Before returns the payload of the RPC message that must run on the connection
-// before the request, nil if there is none. If the connection is to be reset,
-// this message carries the reset, and the cache has been told (Cache.Forget).
+// Before returns the payload of an RPC message that must run on the connection before
+// the request, or nil if none is needed. If the connection needs a reset, this message
+// carries it, and Cache.Forget must already have been called.
 func (p *Plan) Before() []byte { return p.before }
 
-// BeforeToken takes a token of the response to Before, as a tds.Handler gets it.
+// BeforeToken handles a token of the response to Before, as a tds.Handler receives it.
 func (p *Plan) BeforeToken(t tds.Token, body []byte) error {
 	switch t {
 	case tds.TokenReturnValue:
@@ -75,11 +75,11 @@ func (p *Plan) keep(t tds.Token, body []byte) {
 	p.kept = append(p.kept, body...)
 }
 
-// BeforeEnd is called when the response to Before has been read to its end,
-// with the payload and request that Prepare got. With answer nil and no error
-// the payload is ready to be sent. Otherwise answer is the payload of the
-// response to the client's request, which could not be run: what the server
-// said of the statement. An error means that the connection is of no use.
+// BeforeEnd must be called after the whole response to Before, with the payload and
+// request that were passed to Prepare. If it returns nil and no error, the payload is
+// ready to send. A non-nil answer means that preparing failed: it is the response for
+// the client, and contains the server's errors. After an error, the connection is
+// unusable.
 func (p *Plan) BeforeEnd(payload []byte, r *Request) (answer []byte, err error) {
 	p.before = nil
 	if undone := len(p.missing) + len(p.freed) - p.answered; undone > 0 {
@@ -114,8 +114,8 @@ func (p *Plan) BeforeEnd(payload []byte, r *Request) (answer []byte, err error) 
 	return nil, fmt.Errorf("%w: %d of %d calls answered", ErrNoHandle, p.answered, len(p.missing)+len(p.freed))
 }
 
-// failure answers each call of a request with the errors of the response to
-// Before; what they did to the transaction is told once.
+// failure builds a response that fails every call of the request. It includes the
+// errors and transaction changes from the response to Before only once.
 func (p *Plan) failure(calls int) []byte {
 	out := p.kept
 	for i := range calls {

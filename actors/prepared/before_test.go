@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// What a message that prepares was to free besides is not lost when it fails.
+// Handles that a failed Before message should have freed are not leaked.
 func TestGarbageSurvivesFailure(t *testing.T) {
 	s, one, two := rig(t, Limits{})
 	c := newClient(t, s)
@@ -34,8 +34,8 @@ func TestGarbageSurvivesFailure(t *testing.T) {
 	}
 }
 
-// A failed sp_prepare that ends the transaction says so to the client, whose
-// connection is of no use if it changed one and succeeded.
+// If a failed sp_prepare ends the transaction, the client is told. If a successful one
+// changes the transaction, the connection is unusable.
 func TestBeforeChangesTransaction(t *testing.T) {
 	s, one, two := rig(t, Limits{})
 	c := newClient(t, s)

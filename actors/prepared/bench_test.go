@@ -6,8 +6,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// executeAgain returns what a session does for a sp_execute, named parameters
-// and all, of a statement that the connection has, but for the network.
+// executeAgain returns a function that does a session's work, without the network, for
+// an sp_execute with named parameters whose statement the connection has.
 func executeAgain(tb testing.TB) func() {
 	s := NewStore(Limits{})
 	c := newClient(tb, s)

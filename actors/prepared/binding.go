@@ -7,10 +7,11 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// binding is the context that SQL Server binds a handle to. A part that is not known is zero,
-// and differs from nothing: a handle is refused only where the server certainly would.
+// binding is the context that SQL Server binds a handle to. An unknown field is zero
+// and matches any value, so that a handle is refused only where the server would
+// certainly refuse it.
 type binding struct {
-	database          uint16 // a checksum of its name, because every client has a binding
+	database          uint16 // checksum of the name, to keep every client's binding small
 	ansiNulls, quoted int8   // 1: ON, -1: OFF
 }
 
@@ -27,9 +28,9 @@ func checksum(name string) (sum uint16) {
 	return sum
 }
 
-// Bind tells the settings that the session's next request starts with, and those of its login.
-// A handle can be run only under the database, ANSI_NULLS and QUOTED_IDENTIFIER that it was
-// prepared under.
+// Bind sets the context for the session's next request, from its current settings and
+// those of its login. A handle is valid only under the database, ANSI_NULLS and
+// QUOTED_IDENTIFIER that it was prepared under.
 func (h *Handles) Bind(now, login *statement.Settings) {
 	h.bound = binding{ansiNulls: flag(now, login, statement.AnsiNulls), quoted: flag(now, login, statement.QuotedIdentifier)}
 	if !now.Unknown().Has(statement.Database) {
@@ -51,8 +52,8 @@ func flag(now, login *statement.Settings, o statement.Option) int8 {
 	return -1
 }
 
-// usedBy returns the statement of a call's handle: nil if there is none, or if the call would
-// run it in another context than it was prepared in.
+// usedBy returns the statement of a call's handle. It returns nil if the handle is
+// unknown, or if the call would execute it in a different context.
 func (h *Handles) usedBy(c *Call) *Statement {
 	i, ok := h.find(c.Handle.Value)
 	if !ok || c.executes() && h.held[i].bound.differs(h.bound) {

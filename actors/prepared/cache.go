@@ -9,13 +9,13 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Scope is all that a statement's meaning depends on besides its text.
+// Scope is the context, apart from its text, that determines a statement's meaning.
 type Scope struct {
 	Database string
 	Settings uint64 // fingerprint of the SET options in force
 }
 
-// key is what a connection remembers a handle by.
+// key identifies a prepared statement in a connection's cache.
 type key struct {
 	stmt   *Statement
 	scope  Scope
@@ -25,30 +25,30 @@ type key struct {
 // entry is a statement that a connection has prepared.
 type entry struct {
 	real int32
-	used uint64 // the request that used it last
+	used uint64 // the value of Cache.request when it was last used
 }
 
-// Handles that a connection could free are collected: one request frees up to
-// freeAtOnce of them, and Due says when there are dueAt.
+// Evicted handles are freed in batches. Cleanup frees up to freeAtOnce of them, and Due
+// reports true once there are dueAt.
 const (
 	freeAtOnce = 64
 	dueAt      = 32
 )
 
-// Cache is what is prepared on one connection. Whoever holds the connection
-// may use it, one goroutine at a time.
+// Cache records the statements prepared on one connection. Only the connection's
+// current holder may use it, from one goroutine at a time.
 type Cache struct {
 	store   *Store
 	entries *simplelru.LRU[key, *entry] // each holds a reference to its statement
 	request uint64                      // counts requests
-	garbage []int32                     // prepared, but not wanted any more; those of cursors are negative
+	garbage []int32                     // handles to free on the server; those of prepared cursors are negated
 }
 
 // NewCache returns the cache of a new connection.
 func (s *Store) NewCache() *Cache {
 	// The list itself is unlimited: trim evicts, because the statements of the
 	// current request must stay even if they exceed the limit.
-	entries, _ := simplelru.NewLRU(math.MaxInt, func(k key, _ *entry) { s.release(k.stmt) }) // the size is valid
+	entries, _ := simplelru.NewLRU(math.MaxInt, func(k key, _ *entry) { s.release(k.stmt) }) // cannot fail: the size is positive
 	return &Cache{store: s, entries: entries}
 }
 
@@ -58,10 +58,10 @@ func (c *Cache) Len() int { return c.entries.Len() }
 // Garbage is the number of handles that wait for their sp_unprepare.
 func (c *Cache) Garbage() int { return len(c.garbage) }
 
-// Forget empties the cache, because the connection is about to be reset or has
-// been closed. It must be called before Prepare looks at the cache for a
-// request that goes out with the reset or after it, not when the server
-// confirms the reset: by then new statements may be in the cache.
+// Forget empties the cache because the connection is about to be reset or has closed.
+// Call it before Prepare for a request that is sent with or after the reset. Waiting
+// for the server to confirm the reset would be too late: by then the cache may contain
+// new statements.
 func (c *Cache) Forget() {
 	for c.entries.Len() > 0 { // Purge would take time in proportion to the largest size so far
 		c.entries.RemoveOldest()
@@ -80,8 +80,7 @@ func (c *Cache) use(k key) (real int32, ok bool) {
 	return e.real, true
 }
 
-// put records a handle that the connection gave out. One that it had for the
-// same key becomes garbage.
+// put records a server handle. A previous handle for the same key becomes garbage.
 func (c *Cache) put(k key, real int32) {
 	e, ok := c.entries.Get(k)
 	if !ok {
@@ -95,7 +94,7 @@ func (c *Cache) put(k key, real int32) {
 	e.real, e.used = real, c.request
 }
 
-// remove takes a statement out; what becomes of its handle is up to the caller.
+// remove deletes a statement. The caller becomes responsible for its handle.
 func (c *Cache) remove(k key) (real int32, ok bool) {
 	e, ok := c.entries.Peek(k)
 	if !ok {
@@ -129,7 +128,7 @@ func (c *Cache) trim(more int) {
 	}
 }
 
-// discard leaves a handle to be freed.
+// discard queues a handle to be freed.
 func (c *Cache) discard(k key, real int32) {
 	if k.cursor {
 		real = -real
@@ -137,17 +136,16 @@ func (c *Cache) discard(k key, real int32) {
 	c.garbage = append(c.garbage, real)
 }
 
-// Due reports whether enough handles wait for their sp_unprepare that Cleanup
-// should be sent when the connection is next handed back.
+// Due reports whether enough handles are waiting to be freed that Cleanup should be
+// sent when the connection is next released.
 func (c *Cache) Due() bool {
 	c.trim(0)
 	return len(c.garbage) >= dueAt
 }
 
-// Cleanup appends the payload of an RPC message that frees handles of the
-// connection, outside of a transaction; nil if there is none to free. Its
-// response must be read to the end of the message, and errors in it do not
-// matter. The handles count as freed at once.
+// Cleanup appends the payload of an RPC message that frees evicted handles, or returns
+// nil if there are none. Send it outside a transaction and read its whole response;
+// errors in the response do not matter. The handles count as freed immediately.
 func (c *Cache) Cleanup(dst []byte, v tds.Version) []byte {
 	free := c.takeGarbage(freeAtOnce)
 	if len(free) == 0 {

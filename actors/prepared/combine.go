@@ -6,12 +6,13 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// A connection that was reset has no statements. Instead of a round trip for sp_prepare,
-// a sp_execute whose statement is missing becomes a sp_prepexec, and the response is changed
-// back: the handle is taken out, and the ordinals of the output parameters are restored.
+// A connection that was reset has no prepared statements. To save the round trip of an
+// sp_prepare, an sp_execute whose statement is missing is sent as sp_prepexec. The
+// response is then translated back: the handle is removed, and the ordinals of the
+// output parameters are restored.
 
-// prepExecShift restores the ordinal of an output parameter: sp_prepexec has the
-// declaration and the text before the values, which sp_execute has not.
+// prepExecShift restores the ordinal of an output parameter. Unlike sp_execute,
+// sp_prepexec has the declaration and the text before the values.
 const prepExecShift = -2
 
 // combinedCall is a sp_execute that is sent as sp_prepexec.
@@ -20,9 +21,9 @@ type combinedCall struct {
 	call int
 }
 
-// PrepareCombined is Prepare for callers that can take tokens out of a response (Omit).
-// Where it is possible, Combined then returns a request that prepares and executes in one
-// message, and Before returns nil.
+// PrepareCombined is Prepare for callers that can remove tokens from a response (see
+// Omit). If possible, Combined then returns one message that both prepares and
+// executes, and Before returns nil.
 func (p *Plan) PrepareCombined(payload []byte, r *Request, h *Handles, c *Cache, scope Scope, transaction uint64) {
 	p.plan(payload, r, h, c, scope)
 	// Only Before frees evicted handles while a client keeps its connection.
@@ -31,12 +32,13 @@ func (p *Plan) PrepareCombined(payload []byte, r *Request, h *Handles, c *Cache,
 	}
 }
 
-// Combined returns the payload to be sent in place of the client's, nil if there is none.
-// The client's payload stays as Prepare needs it for another connection.
+// Combined returns the payload to send instead of the client's, or nil. The client's
+// payload remains valid input to Prepare for another connection.
 func (p *Plan) Combined() []byte { return p.combined }
 
-// combine builds the combined request. It returns false unless each missing statement is
-// run by exactly one sp_execute: a later call cannot name a handle of the same message.
+// combine builds the combined request. It returns false unless each missing statement
+// is run by exactly one sp_execute, because a call cannot use a handle created earlier
+// in the same message.
 func (p *Plan) combine(payload []byte, r *Request) bool {
 	if len(p.missing) == 0 || !r.Whole {
 		return false
@@ -77,14 +79,15 @@ func (p *Plan) combine(payload []byte, r *Request) bool {
 // maxCombined bounds a combined request, in bytes.
 const maxCombined = 256 << 10
 
-// hideHandle takes a RETURNVALUE out of the response if it is the handle of a combined
-// call, and reports whether it was. The handle is NULL if the statement failed to compile.
+// hideHandle marks a RETURNVALUE for removal if it is the handle of a combined call,
+// and reports whether it was. The handle is NULL if the statement failed to compile.
 func (p *Plan) hideHandle(body []byte, at int) (bool, error) {
 	i := slices.IndexFunc(p.hidden, func(x combinedCall) bool { return x.call == p.call || p.single })
 	if i < 0 {
 		return false, nil
 	}
-	// Before TDS 7.2 all ordinals read 0: the handle comes first (MS-TDS 2.2.7.19).
+	// Before TDS 7.2 all ordinals decode as 0, but the handle comes first (MS-TDS
+	// 2.2.7.19).
 	rv, err := tds.DecodeReturnValue(body, p.version, p.encrypted)
 	if err != nil || rv.Ordinal != 0 {
 		return false, err
@@ -96,13 +99,13 @@ func (p *Plan) hideHandle(body []byte, at int) (bool, error) {
 	if at < 0 {
 		at = -p.gathered
 	}
-	p.omitFrom, p.omitTo = at-1, at+len(body) // with its type byte
+	p.omitFrom, p.omitTo = at-1, at+len(body) // including the type byte
 	return true, nil
 }
 
-// Omit is called after each Token of a plan made by PrepareCombined. If ok, the client
-// must not get that token, which lies at [from:to] of the payload being walked. A negative
-// from counts back from the end of the packets that Walk had held.
+// Omit must be called after each Token of a plan made by PrepareCombined. If ok, that
+// token must be removed from the response; it occupies [from:to] of the current
+// payload. A negative from counts back from the end of the packets held for Walk.
 func (p *Plan) Omit() (from, to int, ok bool) {
 	from, to = p.omitFrom, p.omitTo
 	p.omitFrom, p.omitTo = 0, 0

@@ -2,29 +2,28 @@ package prepared
 
 import "sluice.internal/sluice.git/tds"
 
-// A driver that has opened a cursor knows its columns, and asks for rows without
-// metadata. Its session keeps the connection while the cursor is open, so the
-// option stays; to follow the rows the columns that the opening told are kept.
-// A cursor that is only prepared ties nobody: like a statement it gets a number of
-// the node's.
+// A driver that has opened a cursor knows its columns, and fetches rows without
+// metadata. The session is pinned while the cursor is open, so that option is left
+// unchanged, and the columns from the open response are kept to parse the rows. A
+// cursor that is only prepared does not pin: like a statement, it gets one of the
+// node's handles.
 
-// maxCursors bounds the cursors of a session whose columns are kept.
+// maxCursors limits the cursors per session whose columns are kept.
 const maxCursors = 64
 
-// isCursor reports whether a procedure deals with cursors of drivers.
+// isCursor reports whether p is one of the API cursor procedures.
 func isCursor(p tds.ProcID) bool { return p >= tds.ProcCursor && p <= tds.ProcCursorClose }
 
-// cursorCall is what a plan has to do with the only call of a request, if that
-// deals with a cursor.
+// cursorCall tracks a request that consists of a single cursor call.
 type cursorCall struct {
 	proc    tds.ProcID
-	handle  int32       // of the cursor, or of the prepared one, that it uses
-	columns tds.Columns // that the response has told
+	handle  int32       // the cursor or prepared cursor that the call uses
+	columns tds.Columns // column metadata from the response
 	opened  int32       // handle of a cursor, from the response
 	made    int32       // handle of a prepared cursor, from the response
-	given   bool        // the client got a number of the node for it
+	given   bool        // made is one of the node's handles
 	direct  bool        // the text ran without a cursor
-	outputs uint16      // that have come
+	outputs uint16      // output parameters seen so far
 }
 
 func (p *Plan) cursorOf(c *Call) {
@@ -33,39 +32,39 @@ func (p *Plan) cursorOf(c *Call) {
 	}
 }
 
-// expect tells the walker of a response which columns rows without metadata have.
+// expect gives the walker the columns for rows that arrive without metadata.
 func (c *cursorCall) expect(h *Handles, w *tds.Walker) {
 	if c.proc != 0 && c.handle != 0 {
 		w.Expect(h.cursors[c.handle])
 	}
 }
 
-// learns reports whether the response may have columns, or handles for them.
+// learns reports whether the response may contain column metadata or a new handle.
 func (c *cursorCall) learns() bool {
 	return c.proc >= tds.ProcCursorOpen && c.proc <= tds.ProcCursorPrepExec
 }
 
-// fed is called when a part of the response has been walked over.
+// fed is called after each part of the response has been walked.
 func (c *cursorCall) fed(w *tds.Walker) {
 	if c.learns() && !c.columns.Known() {
 		c.columns = w.Columns()
 	}
 }
 
-// place is that of the next output parameter among all, for servers that do not
-// tell it.
-func (c *cursorCall) place() uint16 {
+// nextOrdinal infers the ordinal of the next output parameter, which TDS 7.1 and
+// earlier do not send.
+func (c *cursorCall) nextOrdinal() uint16 {
 	n := c.outputs
 	if c.outputs++; c.proc == tds.ProcCursorExecute || c.proc == tds.ProcCursorOpen && n > 0 {
-		n++ // past an input parameter: the prepared handle, or the statement
+		n++ // skip an input parameter: the prepared handle or the statement
 	}
 	return n
 }
 
-// output takes an output parameter.
+// output records a handle from an output parameter.
 func (c *cursorCall) output(rv tds.ReturnValue, v tds.Version) {
 	if !v.AtLeast(tds.V72) {
-		rv.Ordinal = c.place()
+		rv.Ordinal = c.nextOrdinal()
 	}
 	n, ok := rv.Int()
 	if !ok || n == 0 {
@@ -85,13 +84,14 @@ func (c *cursorCall) prepares() bool {
 	return c.proc == tds.ProcCursorPrepare || c.proc == tds.ProcCursorPrepExec
 }
 
-// Cursor returns the handle of the cursor that the request opened, 0 if it did
-// not get one; ok is false if it was not to open one.
+// Cursor returns the handle of the cursor that the request opened, or 0 if it got none.
+// ok is false if the request does not open a cursor.
 func (p *Plan) Cursor() (handle int32, ok bool) { return p.cursor.opened, p.cursor.opens() }
 
-// PreparedCursor returns the handle that the client got for a prepared cursor; 0 if it is a
-// number of the node, which works on all connections. Without told the client got none. ok
-// is false if the request was not to prepare a cursor.
+// PreparedCursor returns the server handle that the client received for a prepared
+// cursor, or 0 if it received one of the node's handles, which work on any connection.
+// told is false if it received no handle. ok is false if the request does not prepare a
+// cursor.
 func (p *Plan) PreparedCursor() (handle int32, told, ok bool) {
 	if handle = p.cursor.made; p.cursor.given {
 		handle = 0
@@ -99,13 +99,14 @@ func (p *Plan) PreparedCursor() (handle int32, told, ok bool) {
 	return handle, p.cursor.made != 0, p.cursor.prepares()
 }
 
-// end stores what the response has shown.
+// end stores or removes the cursor's columns after the response.
 func (c *cursorCall) end(h *Handles) {
 	switch {
 	case c.proc == tds.ProcCursorClose || c.proc == tds.ProcCursorUnprepare:
 		delete(h.cursors, c.handle)
 	case c.learns() && c.columns.Known():
-		// Drivers keep prepared cursors for long: some room is for open ones.
+		// Drivers keep prepared cursors for long, so half of the limit is reserved for open
+		// ones.
 		for i, n := range [...]int32{c.opened, c.made} {
 			if n == 0 || len(h.cursors) >= maxCursors>>i {
 				continue

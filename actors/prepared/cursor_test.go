@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Rows of a cursor that come without metadata are those that its opening told.
+// Cursor rows without metadata are parsed with the columns of the open response.
 func TestCursorRowsWithoutMetadata(t *testing.T) {
 	c := newClient(t, NewStore(Limits{}))
 	cache := c.handles.store.NewCache()
@@ -87,8 +87,8 @@ func TestCursorRowsWithoutMetadata(t *testing.T) {
 	}
 }
 
-// So are those of a cursor that is prepared at once, though the response has a handle that is
-// changed, and wherever it is cut into packets.
+// The same holds for a cursor that is prepared and opened in one call, although the
+// response has a handle to translate, and at any packet boundary.
 func TestColumnsOfPreparedCursors(t *testing.T) {
 	for _, v := range []tds.Version{tds.V71, tds.V74} {
 		t.Run(v.String(), func(t *testing.T) { testColumnsOfPreparedCursors(t, v) })
@@ -149,9 +149,8 @@ func testColumnsOfPreparedCursors(t *testing.T, v tds.Version) {
 	}
 }
 
-// A session with as many handles as it may have gets the connection's own, and gives up the
-// one that it prepares in the place of: the server must not be asked for a number of the
-// node's.
+// A session at its handle limit gets a server handle, and gives up the handle that the
+// call replaces. The server must never receive one of the node's handles.
 func TestFullSessionPreparesACursorAgain(t *testing.T) {
 	c := newClient(t, NewStore(Limits{Handles: 1}))
 	c.handles.add(c.handles.store.intern(Text{Present: true}, Text{UTF16: tds.AppendUTF16(nil, "a"), Present: true}, form{cursor: true}))

@@ -2,20 +2,19 @@ package prepared
 
 import "sluice.internal/sluice.git/tds"
 
-// Verdict is what is to be done with a request as far as prepared statements
-// are concerned.
+// Verdict is the decision on how to handle a request's use of prepared statements.
 type Verdict struct {
-	// Answer, if not nil, is the payload of the whole response: the request
-	// goes to no server.
+	// Answer, if not nil, is the complete response payload. The request is then not sent
+	// to a server.
 	Answer []byte
-	// Pin, if not empty, is why the session must keep its connection from this
-	// request on. The request is relayed all the same.
+	// Pin, if not empty, is why the session must be pinned from this request on. The
+	// request is still relayed.
 	Pin Pin
 	// Text, if not empty, is to be sent in place of the text of the batch. Only
 	// DecideText sets it.
 	Text string
-	// Uses means that the text of a batch names handles, which are to be made the
-	// connection's. Only DecideText sets it.
+	// Uses means that the batch text contains handles that must be translated to server
+	// handles. Only DecideText sets it.
 	Uses bool
 }
 
@@ -25,25 +24,26 @@ func (d *Verdict) pin(p Pin) {
 	}
 }
 
-// action is what Decide makes Prepare do with a call.
+// action is what Prepare must do with a call, as chosen by Decide.
 type action byte
 
 const (
 	actRelay   action = iota
-	actRun            // sp_execute, sp_unprepare or their like for cursors, of one of the node's handles
-	actUnknown        // the same of a handle that nobody gave the client
-	actLearn          // what prepares: its response brings a handle
+	actRun            // execute or free one of the node's handles, for a statement or a cursor
+	actUnknown        // sp_execute or sp_unprepare of a handle that is not valid for the client
+	actLearn          // prepare: the response contains a new handle
 	actNamed          // sp_execute of an ODBC call, turned into a call by name
 )
 
-// Decide finds what is known of a request before it has a connection, and notes
-// in r what Prepare has to do. Handles that the request only drops are dropped.
-// pinned is the cache of the connection that the session is pinned to: handles
-// that only this connection knows are then relayed. It is nil for a session
-// that is not pinned, even if a transaction holds a connection for it.
+// Decide analyzes a request before it has a connection, and records in r what Prepare
+// must do. If the request only frees handles, Decide frees them.
 //
-// Inside a transaction the server answers for unknown handles: with XACT_ABORT
-// that error ends the transaction.
+// pinned is the cache of the connection that the session is pinned to; handles that
+// only this connection knows are then relayed. It is nil for a session that is not
+// pinned, even if the session holds a connection for a transaction.
+//
+// Inside a transaction, unknown handles are left for the server to reject, because with
+// XACT_ABORT that error ends the transaction.
 func Decide(r *Request, h *Handles, pinned *Cache) Verdict {
 	var d Verdict
 	r.pinned = pinned
@@ -55,11 +55,11 @@ func Decide(r *Request, h *Handles, pinned *Cache) Verdict {
 		case tds.ProcExecute, tds.ProcUnprepare:
 			d.pin(c.decideRun(h, pinned))
 		case tds.ProcPrepare, tds.ProcPrepExec:
-			if pin := c.decideLearn(h, pinned); pin != PinTooLong { // else the rest may bring the text, see Plan.Pin
+			if pin := c.decideLearn(h, pinned); pin != PinTooLong { // the text may still follow; see Plan.Pin
 				d.pin(pin)
 			}
 		case tds.ProcPrepExecRPC:
-			if _, ok := tds.ODBCCall(c.Stmt.UTF16); ok && !c.odd {
+			if _, ok := tds.ODBCCall(c.Stmt.UTF16); ok && !c.unusual {
 				c.Params = Text{Present: true, Null: true}
 				d.pin(c.decideLearn(h, pinned))
 			} else {
@@ -68,8 +68,9 @@ func Decide(r *Request, h *Handles, pinned *Cache) Verdict {
 		case tds.ProcCursorPrepare, tds.ProcCursorPrepExec, tds.ProcCursorExecute, tds.ProcCursorUnprepare:
 			c.decideCursor(r, h)
 		}
-		// The handle of a cursor that a request opens is known by its response,
-		// and pins until it is closed; of several nobody keeps account (see long.begin).
+		// A cursor opened by a single call is tracked from its response, and pins until it
+		// is closed. Cursors in a message with several calls are not tracked (see
+		// long.begin).
 		if isCursor(c.Proc) && r.Len() > 1 {
 			d.pin(PinCursor)
 		}
@@ -83,10 +84,10 @@ func Decide(r *Request, h *Handles, pinned *Cache) Verdict {
 
 func (c *Call) decideRun(h *Handles, pinned *Cache) Pin {
 	switch {
-	case c.odd:
+	case c.unusual:
 		return PinNotUnderstood
 	case c.Handle.Kind != HandleInt:
-		return "" // it is still to come, or the server says what is wrong
+		return "" // the handle is yet to come, or the server will report the error
 	}
 	if c.stmt = h.usedBy(c); c.stmt != nil {
 		c.act = actRun
@@ -104,11 +105,11 @@ func (c *Call) executes() bool { return c.Proc == tds.ProcExecute || c.Proc == t
 // drops reports whether a procedure does nothing but free a prepared statement.
 func drops(p tds.ProcID) bool { return p == tds.ProcUnprepare || p == tds.ProcCursorUnprepare }
 
-// decideCursor is for prepared cursors. A handle that is not the node's is the
-// connection's own, which the session keeps as long as the client has the handle.
+// decideCursor handles calls for prepared cursors. A handle that is not the node's is a
+// server handle, and the session stays pinned while the client holds it.
 func (c *Call) decideCursor(r *Request, h *Handles) {
 	switch prepares := c.Proc == tds.ProcCursorPrepare || c.Proc == tds.ProcCursorPrepExec; {
-	case c.odd || c.Handle.Kind == HandleNone:
+	case c.unusual || c.Handle.Kind == HandleNone:
 	case prepares:
 		if r.Len() == 1 && c.Params.Present && c.Stmt.Present && !c.Stmt.Null && !h.full() {
 			c.act = actLearn
@@ -125,7 +126,7 @@ func (c *Call) decideLearn(h *Handles, pinned *Cache) Pin {
 	switch {
 	case !c.Stmt.Present && c.Cut:
 		return PinTooLong
-	case c.odd || c.Handle.Kind == HandleNone || !c.Params.Present || !c.Stmt.Present || c.Stmt.Null:
+	case c.unusual || c.Handle.Kind == HandleNone || !c.Params.Present || !c.Stmt.Present || c.Stmt.Null:
 		return PinNotUnderstood
 	case h.full():
 		return PinTooMany
@@ -134,14 +135,14 @@ func (c *Call) decideLearn(h *Handles, pinned *Cache) Pin {
 	return ""
 }
 
-// isForeign reports whether a handle that is not the node's may be one that the
-// connection to which the session is pinned gave the client.
+// isForeign reports whether handle may be a server handle that the client received
+// directly from its pinned connection.
 func isForeign(handle int32, pinned *Cache) bool {
 	return pinned != nil && handle > 0 && handle < firstHandle && !pinned.owns(handle)
 }
 
-// answerLocally drops the handles of calls that free them and answers these
-// and calls with handles that are unknown or bound to another context.
+// answerLocally builds the response to a request whose calls all either free a handle,
+// or use one that is unknown or bound to another context. It frees the former.
 func answerLocally(r *Request, h *Handles) []byte {
 	var out []byte
 	for i := range r.Len() {

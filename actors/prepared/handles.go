@@ -7,31 +7,30 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// firstHandle is below all numbers that sessions give (BeginAt). SQL Server
-// counts prepared statements of a connection from 1, cursors from about 180
-// million and prepared cursors from 1 << 30. So a number of the node that reaches a
-// server unchanged, in the text of a batch or in a request that was not
-// understood, is unknown there and does not run another statement; and in a
-// pinned session numbers of the node and of the server are never the same.
+// firstHandle is below every handle that the node issues (see BeginAt). SQL Server
+// numbers a connection's prepared statements from 1, cursors from about 180 million,
+// and prepared cursors from 1 << 30. So if one of the node's handles reaches a server
+// untranslated, in batch text or in an unparsed request, it is unknown there and cannot
+// run another statement. In a pinned session, the node's handles and server handles
+// never collide.
 const firstHandle = 1 << 29
 
-// firstCursor is where servers begin to count prepared cursors.
+// firstCursor is the server's first handle for prepared cursors.
 const firstCursor = 1 << 30
 
-// Handles are the prepared statements of one session by the numbers that its
-// client knows them by. Numbers rise and are not used again, so that a stale
-// one is unknown. It is used by one goroutine at a time and must not be copied
-// once it has been used.
+// Handles maps the handles that one session's client holds to their statements. Handles
+// increase and are never reused, so a stale one is always unknown. It is not safe for
+// concurrent use, and must not be copied after first use.
 type Handles struct {
-	// Server is the name in errors that are made here, as the server's own have it.
+	// Server is the server name to put in locally generated errors.
 	Server string
 
 	store *Store
-	held  []heldHandle // by rising number
-	bound binding      // of the current request
-	last  int32        // given out, less firstHandle
+	held  []heldHandle // sorted by number
+	bound binding      // the context of the current request
+	last  int32        // the last handle issued, minus firstHandle
 
-	cursors map[int32]tds.Columns // of cursors that are open, by their handles
+	cursors map[int32]tds.Columns // columns of open and prepared cursors, by handle
 }
 
 type heldHandle struct {
@@ -44,20 +43,20 @@ type heldHandle struct {
 // allocates nothing.
 func (s *Store) NewHandles() Handles { return Handles{store: s} }
 
-// Elsewhere is how many places there are for a session's numbers to begin.
+// Elsewhere is the number of possible starting offsets for a session's handles; see
+// BeginAt.
 const Elsewhere = firstHandle / 2
 
-// BeginAt makes the numbers of a new session begin at a place of its own, below
-// Elsewhere. A client that goes on with a session after its connection was lost
-// may still have numbers of the old one, and none of them must name a statement
-// of the new one.
+// BeginAt sets the offset, below Elsewhere, at which a new session's handles start. A
+// client that recovers its session after a lost connection may still hold old handles,
+// which must not refer to statements of the new session.
 func (h *Handles) BeginAt(place int32) { h.last = place }
 
 // Len is the number of handles.
 func (h *Handles) Len() int { return len(h.held) }
 
-// Reset drops all handles, as a reset of the connection does. A plan that is
-// under way must be ended first.
+// Reset frees all handles, as a connection reset does. Any plan in progress must be
+// ended first.
 func (h *Handles) Reset() {
 	for _, held := range h.held {
 		h.store.release(held.stmt)
@@ -68,12 +67,12 @@ func (h *Handles) Reset() {
 // Close drops all handles at the end of the session.
 func (h *Handles) Close() { h.Reset() }
 
-// full reports whether the session may get no more.
+// full reports whether the session has reached its handle limit or run out of numbers.
 func (h *Handles) full() bool {
 	return len(h.held) >= h.store.limits.Handles || h.last >= firstHandle-1
 }
 
-// add gives a statement a number and takes over its reference.
+// add issues a handle for a statement, and takes over the caller's reference.
 func (h *Handles) add(st *Statement) int32 {
 	h.last++
 	n := firstHandle + h.last

@@ -8,19 +8,18 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// ErrNotUnderstood means that a request's calls could not be told apart. The
-// session must be pinned and the request relayed as it is.
+// ErrNotUnderstood means that a request's calls could not be parsed. The session must
+// be pinned and the request relayed unchanged.
 var ErrNotUnderstood = errors.New("prepared: cannot parse RPC request")
 
 // maxCalls bounds the calls of one message; a call takes five bytes at least.
 const maxCalls = 16 << 10
 
-// Inspect finds the calls of an RPC message and what Decide and Prepare need to
-// know of them. whole means that payload is all of the message and not only its
-// beginning. For one call it allocates nothing, unless a text comes in chunks.
+// Inspect parses the calls of an RPC message for Decide and Prepare. whole means that
+// payload is the entire message, not just its beginning. It does not allocate for a
+// single call, unless a text is sent in chunks.
 //
-// Messages in which enclave packages precede the parameters, or encrypted
-// parameters are sent, give ErrNotUnderstood.
+// A message with enclave packages or encrypted parameters yields ErrNotUnderstood.
 func Inspect(payload []byte, whole bool, v tds.Version) (Request, error) {
 	var (
 		r Request
@@ -38,13 +37,13 @@ func Inspect(payload []byte, whole bool, v tds.Version) (Request, error) {
 	return r, r.Err()
 }
 
-// Begin makes r ready for what a walker comes across in a message, or in its beginning:
-// Inspect for those who read it for others as well.
+// Begin resets r for a new message. Begin, Take and Err replace Inspect for callers
+// that run their own tds.RPCWalker.
 func (r *Request) Begin(h tds.AllHeaders, whole bool, v tds.Version) {
 	*r = Request{Whole: whole, Headers: h, version: v}
 }
 
-// Take notes what the walker has come across.
+// Take records the walker's current step.
 func (r *Request) Take(w *tds.RPCWalker) {
 	if r.err != nil {
 		return
@@ -62,12 +61,12 @@ func (r *Request) Take(w *tds.RPCWalker) {
 			c = r.At(len(r.More))
 		}
 		c.begin(&w.Call, w.At)
-		c.Cut = !r.Whole // without a separator behind it a call may have more parameters
+		c.Cut = !r.Whole // until a separator is seen, the call may have more parameters
 	case tds.RPCParam:
 		if w.Param.Size > 0 {
 			c.param(w)
 		}
-	case tds.RPCSeparator: // which may end the message
+	case tds.RPCSeparator: // a separator may also end the message
 		c.Cut = false
 	case tds.RPCCut:
 		r.err = fmt.Errorf("call %d: %w: %w", r.Len(), ErrNotUnderstood, tds.ErrShort)
@@ -76,7 +75,7 @@ func (r *Request) Take(w *tds.RPCWalker) {
 	}
 }
 
-// Err returns why the message was not understood, once all of it was taken.
+// Err returns why the message could not be parsed. Call it after the last Take.
 func (r *Request) Err() error {
 	if r.err == nil && r.First.OptionsAt == 0 {
 		return fmt.Errorf("%w: no call", ErrNotUnderstood)
@@ -84,7 +83,7 @@ func (r *Request) Err() error {
 	return r.err
 }
 
-// begin begins with a call whose head is at offset at of the payload.
+// begin initializes a call whose header is at offset at of the payload.
 func (c *Call) begin(h *tds.RPCScan, at int) {
 	c.Proc, c.Name, c.Options, c.OptionsAt = h.ProcID, h.Name, h.Options, at+h.OptionsAt
 	if c.Proc == 0 {
@@ -94,7 +93,7 @@ func (c *Call) begin(h *tds.RPCScan, at int) {
 	c.ValuesAt = c.End
 }
 
-// param notes a parameter as what its place makes it.
+// param records a parameter according to its position.
 func (c *Call) param(w *tds.RPCWalker) {
 	c.End = w.At + w.Param.Size
 	if roles := rolesOf(c.Proc); w.Index < len(roles) {
@@ -103,20 +102,20 @@ func (c *Call) param(w *tds.RPCWalker) {
 	}
 }
 
-// take notes parameter p, whose value is at offset at of the payload.
+// take records parameter p, whose value is at offset at of the payload.
 func (c *Call) take(r role, p *tds.ParamScan, value []byte, at int) {
 	if !r.named(p.Name) {
-		c.odd = true
+		c.unusual = true
 		return
 	}
 	switch r {
 	case roleHandle:
 		c.Handle, c.handleOut = handleParam(p, value, at), p.Status&tds.ParamByRef != 0
-		c.odd = c.odd || c.Handle.Kind == HandleOther
+		c.unusual = c.unusual || c.Handle.Kind == HandleOther
 	case roleParams, roleStmt:
 		text, null, ok := tds.TextParam(p.Type, value)
 		t := Text{UTF16: text, Null: null, Present: ok}
-		c.odd = c.odd || !ok
+		c.unusual = c.unusual || !ok
 		if r == roleStmt {
 			c.Stmt = t
 		} else {
@@ -124,7 +123,7 @@ func (c *Call) take(r role, p *tds.ParamScan, value []byte, at int) {
 		}
 	case roleScroll, roleConcur:
 		h := handleParam(p, value, at)
-		c.odd = c.odd || h.Kind == HandleOther
+		c.unusual = c.unusual || h.Kind == HandleOther
 		if r == roleScroll {
 			c.Scroll = h.Value
 		} else {

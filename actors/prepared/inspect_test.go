@@ -53,7 +53,7 @@ func TestInspectCaptured(t *testing.T) {
 				t.Fatal(err)
 			}
 			c := r.First
-			if r.Len() != 1 || c.Proc != tc.proc || c.odd || c.End != len(b) || c.Cut {
+			if r.Len() != 1 || c.Proc != tc.proc || c.unusual || c.End != len(b) || c.Cut {
 				t.Errorf("%+v", c)
 			}
 			if c.Handle.Kind != tc.handle || c.Handle.Value != tc.value {
@@ -68,7 +68,7 @@ func TestInspectCaptured(t *testing.T) {
 			if s := tds.DecodeUTF16(c.Stmt.UTF16); !strings.HasPrefix(s, tc.stmt) || tc.stmt != "" && !c.Stmt.Present {
 				t.Errorf("statement %q", s)
 			}
-			// Cut anywhere it says less, but nothing wrong.
+			// A truncated message yields less information, but nothing wrong.
 			for n := range b {
 				short, err := Inspect(b[:n:n], false, tds.V74)
 				if err == nil && (short.First.Proc != c.Proc && short.First.Name == nil ||
@@ -133,7 +133,7 @@ func TestInspectForms(t *testing.T) {
 		"varchar text":  append(append(head(tds.ProcPrepare), handle...), 0, 0, byte(tds.TypeBigVarChar), 9, 0, 0, 0, 0, 0, 0, 1, 0, 'x'),
 	} {
 		r, err := Inspect(b, true, tds.V74)
-		if err != nil || !r.First.odd {
+		if err != nil || !r.First.unusual {
 			t.Errorf("%s: %+v, %v", name, r, err)
 		}
 	}
@@ -242,7 +242,7 @@ func TestDecideText(t *testing.T) {
 			}
 		}
 	}
-	// Of a pinned session a number may be the connection's.
+	// In a pinned session, a number may be a server handle.
 	c, b := newClient(t, s), &backend{newServer(t), s.NewCache()}
 	c.do(b, prepare("a"))
 	text := "EXEC sp_unprepare 7;EXEC sp_unprepare 536870913;"

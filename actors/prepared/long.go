@@ -8,22 +8,22 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// long follows a request that is not whole in memory: the last call that Inspect saw, if
-// it goes on, and those behind it. Their handles become the connection's where it has the
-// statement. What it lacks cannot be prepared any more: such a call runs the statement by
-// its text.
+// long rewrites a request that is streamed because it does not fit in memory: the rest
+// of the last call that Inspect saw, and all later calls. A handle is translated if the
+// connection has its statement. It is too late to prepare a missing statement, so such
+// a call runs the SQL text instead.
 type long struct {
 	plan   *Plan
 	pinned *Cache
-	call   Call // that is read; offsets count from the start of out
+	call   Call // the current call; offsets are relative to out
 	calls  int
-	by     int // shift of the call
+	by     int // ordinal shift of the current call
 	err    error
 
-	out   []byte // what was read, as the server is to get it
-	ready int    // so much of it has been given to whoever sends it
-	base  int    // where the payload that is read begins in out, or would without what was put in
-	begun int    // where the call begins if its handle is still to come, else -1
+	out   []byte // the rewritten request bytes
+	ready int    // length of the prefix of out that Ready has returned
+	base  int    // offset in out of the current payload, adjusted for replaced calls
+	begun int    // offset of the current call while its handle is pending; otherwise -1
 }
 
 func newLong(p *Plan, r *Request) *long {
@@ -41,19 +41,19 @@ func (l *long) handles() bool {
 	return len(roles) > 0 && roles[0] == roleHandle
 }
 
-// Long reports whether the request is one that Inspect did not get as a whole. Its
-// payloads, the beginning too, are to be given to Add, and what the walker comes across in
-// those behind the beginning to Take. Ready then returns what is to be sent.
+// Long reports whether Inspect saw only the beginning of the request. The caller then
+// passes every payload, including the first, to Add, and each walker step after the
+// inspected part to Take. Ready returns the bytes to send.
 func (p *Plan) Long() bool { return p.long != nil }
 
 // MaxPart is how many bytes of a long request should be added at a time. Each call in
 // them may be replaced by the text of its statement, which Ready then holds.
 const MaxPart = 1 << 10
 
-// Add takes the next payload, before the walker is fed it.
+// Add appends the next payload. Call it before feeding the payload to the walker.
 func (p *Plan) Add(payload []byte) {
 	l := p.long
-	if l.ready > 0 { // else all of it waits, perhaps for many small packets
+	if l.ready > 0 { // otherwise everything is still held, possibly across many small packets
 		l.out = l.out[:copy(l.out, l.out[l.ready:])]
 		l.begun = max(l.begun-l.ready, -1)
 	}
@@ -61,8 +61,7 @@ func (p *Plan) Add(payload []byte) {
 	l.out = append(l.out, payload...)
 }
 
-// Take is called with all that the walker comes across, of which the beginning of the
-// request has been read.
+// Take handles a walker step after the part of the request that Inspect saw.
 func (p *Plan) Take(w *tds.RPCWalker) {
 	l := p.long
 	if l == nil || l.err != nil {
@@ -73,7 +72,7 @@ func (p *Plan) Take(w *tds.RPCWalker) {
 		l.begin(&w.Call, l.base+w.At)
 	case tds.RPCParam:
 		l.param(w, l.base+w.At)
-		if w.Param.Status&tds.ParamByRef != 0 { // the shift of other calls does not matter
+		if w.Param.Status&tds.ParamByRef != 0 { // only calls with output parameters need a shift
 			p.shift(l.calls-1, l.by)
 		}
 	case tds.RPCSeparator:
@@ -83,11 +82,11 @@ func (p *Plan) Take(w *tds.RPCWalker) {
 	}
 }
 
-// Ready returns what may be sent of the payloads so far, last or else as far as nothing in
-// it is still to be changed. It is valid until the next Add.
+// Ready returns the bytes that can be sent now: all that remain if last is set, and
+// otherwise those that can no longer change. They are valid until the next Add.
 //
-// An error means that the rest cannot be followed: it is relayed as it is, and the session
-// is to be pinned. Pin may have a reason when all has been taken.
+// An error means that the rest cannot be parsed. It is relayed unchanged, and the
+// session must be pinned. Check Pin after the last payload too.
 func (p *Plan) Ready(w *tds.RPCWalker, last bool) ([]byte, error) {
 	l := p.long
 	from := l.ready
@@ -108,12 +107,13 @@ func (p *Plan) Ready(w *tds.RPCWalker, last bool) ([]byte, error) {
 	return l.out[from:l.ready], l.err
 }
 
-// OneCall reports whether a request that was taken to its end is a single call.
+// OneCall reports whether a long request, once read completely, consists of a single
+// call.
 func (p *Plan) OneCall() bool {
 	return p.long != nil && p.long.err == nil && p.long.calls == 1
 }
 
-// begin begins with a call whose head is at offset at of out.
+// begin starts a call whose header is at offset at of out.
 func (l *long) begin(h *tds.RPCScan, at int) {
 	l.end()
 	l.calls++
@@ -121,10 +121,10 @@ func (l *long) begin(h *tds.RPCScan, at int) {
 	l.call, l.by = Call{Cut: true}, 0
 	c := &l.call
 	c.begin(h, at)
-	if c.Proc == 0 { // a function returns a value without a parameter for it
+	if c.Proc == 0 { // a function returns a value even without an output parameter
 		l.plan.shift(l.calls-1, 0)
 	}
-	c.Name = nil // it is the walker's
+	c.Name = nil // it aliases the walker's buffer
 	clearOptions(l.out, c)
 	if l.begun = -1; l.handles() {
 		l.begun = at
@@ -137,8 +137,8 @@ func (l *long) begin(h *tds.RPCScan, at int) {
 	}
 }
 
-// end ends the call. If it has prepared a text that was never whole in memory, the client
-// gets the connection's own handle.
+// end finishes the current call. If it prepared a text that was never completely in
+// memory, the client receives the server handle, and so must be pinned.
 func (l *long) end() {
 	if c := &l.call; (c.Proc == tds.ProcPrepare || c.Proc == tds.ProcPrepExec) && !c.Stmt.Present {
 		l.pin(PinTooLong)
@@ -151,14 +151,14 @@ func (l *long) pin(p Pin) {
 	}
 }
 
-// param takes a parameter at offset at of out.
+// param handles a parameter at offset at of out.
 func (l *long) param(w *tds.RPCWalker, at int) {
 	c := &l.call
 	roles := rolesOf(c.Proc)
 	if w.Index >= len(roles) {
 		return
 	}
-	whole := w.Param.Size > 0 // else its value comes in parts
+	whole := w.Param.Size > 0 // otherwise the value arrives in parts
 	if whole {
 		c.take(roles[w.Index], &w.Param, w.Value, at+w.Param.ValueAt)
 	}
@@ -167,7 +167,7 @@ func (l *long) param(w *tds.RPCWalker, at int) {
 		l.handle(at + w.Param.Size)
 	case c.Proc != tds.ProcPrepare && c.Proc != tds.ProcPrepExec:
 	case role == roleParams:
-		c.Params.UTF16 = bytes.Clone(c.Params.UTF16) // the walker's, like the other text
+		c.Params.UTF16 = bytes.Clone(c.Params.UTF16) // it aliases the walker's buffer
 	case role == roleStmt:
 		if l.pin(c.decideLearn(l.plan.handles, l.pinned)); c.act == actLearn {
 			l.plan.learn(c, l.calls-1)
@@ -175,14 +175,14 @@ func (l *long) param(w *tds.RPCWalker, at int) {
 	}
 }
 
-// handle deals with the handle that the call begins with, whose parameter ends at end.
+// handle translates the call's first parameter, a handle, which ends at offset end.
 func (l *long) handle(end int) {
 	c, p, from := &l.call, l.plan, l.begun
 	l.begun = -1
-	if c.odd {
+	if c.unusual {
 		l.pin(PinNotUnderstood)
 	}
-	if c.odd || c.Handle.Kind != HandleInt {
+	if c.unusual || c.Handle.Kind != HandleInt {
 		return
 	}
 	c.stmt, c.foreign = p.handles.usedBy(c), isForeign(c.Handle.Value, l.pinned)
@@ -197,16 +197,16 @@ func (l *long) handle(end int) {
 		switch {
 		case c.stmt != nil && drops(c.Proc):
 			p.drop(c.Handle.Value)
-			l.runText(from, end, nothing)
+			l.runText(from, end, noOp)
 		case c.stmt != nil:
 			l.run(from, end)
 		case !isCursor(c.Proc) && !c.foreign && c.Handle.Value < firstHandle:
-			setHandle(l.out, c.Handle, firstHandle) // nobody's
+			setHandle(l.out, c.Handle, firstHandle) // never issued, so the server rejects it
 		}
 	}
 }
 
-// run has the call run its statement on the connection.
+// run rewrites a call that executes one of the node's handles.
 func (l *long) run(from, end int) {
 	c, p := &l.call, l.plan
 	k := p.keyOf(c)
@@ -220,15 +220,15 @@ func (l *long) run(from, end int) {
 		setHandle(l.out, c.Handle, real)
 	case isCursor(c.Proc):
 	case len(p.shifts) >= maxShifts:
-		l.pin(PinTooMany) // the handle stays the client's: error 8179
+		l.pin(PinTooMany) // the handle stays untranslated, which gives error 8179
 	default:
 		p.cache.store.misses.Add(1)
 		l.runText(from, end, c.stmt)
 	}
 }
 
-// runText makes the call, which lies in out from an offset to the end of its handle, one
-// that runs a statement by its text.
+// runText replaces out[from:end], the call's header and handle, with a call that runs
+// the statement's text.
 func (l *long) runText(from, end int, st *Statement) {
 	c, v := &l.call, l.plan.version
 	options := c.sentOptions()

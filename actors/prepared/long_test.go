@@ -69,8 +69,8 @@ func (c *client) sendLong(b *backend, payload []byte, window, packet int) []byte
 	return c.feed(b.serve(sent), c.plan.Walk)
 }
 
-// A driver's batch of a statement with many sets of parameters is longer than
-// what is looked at; so may be one set.
+// A driver's batch of many parameter sets can exceed the inspected prefix, and so can a
+// single set.
 func TestLongBatch(t *testing.T) {
 	s, one, two := rig(t, Limits{})
 	c := newClient(t, s)
@@ -130,8 +130,8 @@ func testLongBatchOfSeveralStatements(t *testing.T, v tds.Version) {
 	}
 }
 
-// Where a text that is prepared is not whole in memory, the client gets the connection's own
-// handle and stays there, wherever the text is cut.
+// If the text to prepare is not completely in memory, the client gets a server handle
+// and is pinned, wherever the text is split.
 func TestLongText(t *testing.T) {
 	s, one, _ := rig(t, Limits{})
 	text := tds.AppendUTF16(nil, strings.Repeat("x", 5000))
@@ -148,7 +148,8 @@ func TestLongText(t *testing.T) {
 	}
 }
 
-// A sp_prepexec whose values do not end in what is seen brings one of the node's handles.
+// An sp_prepexec whose values extend beyond the inspected prefix still returns one of
+// the node's handles.
 func TestLongValues(t *testing.T) {
 	s, one, two := rig(t, Limits{})
 	c := newClient(t, s)

@@ -13,7 +13,7 @@ const maxNVarChar = 8000
 
 var intType = tds.TypeInfo{ID: tds.TypeIntN, Size: 4}
 
-// appendSeparator begins another call if dst holds one already.
+// appendSeparator appends the RPC batch separator, unless this is the first call.
 func appendSeparator(dst []byte, first bool, v tds.Version) []byte {
 	switch {
 	case first:
@@ -24,8 +24,8 @@ func appendSeparator(dst []byte, first bool, v tds.Version) []byte {
 	return append(dst, tds.RPCBatchFlag71)
 }
 
-// appendUnprepares appends calls of sp_unprepare, separated but without a
-// separator before the first. Handles of cursors are negative.
+// appendUnprepares appends calls of sp_unprepare, with separators between them. A
+// negative handle stands for sp_cursorunprepare.
 func appendUnprepares(dst []byte, handles []int32, v tds.Version) []byte {
 	for i, h := range handles {
 		proc := tds.ProcUnprepare
@@ -38,8 +38,8 @@ func appendUnprepares(dst []byte, handles []int32, v tds.Version) []byte {
 	return dst
 }
 
-// appendPrepare appends a call of sp_prepare, or its like for cursors, that does not ask
-// for metadata.
+// appendPrepare appends a call of sp_prepare or sp_cursorprepare that requests no
+// metadata.
 func appendPrepare(dst []byte, k key, v tds.Version) []byte {
 	proc, st := tds.ProcPrepare, k.stmt
 	if k.cursor {
@@ -54,8 +54,8 @@ func appendPrepare(dst []byte, k key, v tds.Version) []byte {
 	return dst
 }
 
-// appendPrepareHead appends how all calls that prepare begin: a handle for output, the
-// declaration of the parameters and the text.
+// appendPrepareHead appends the common start of calls that prepare: the header, an
+// output handle, the parameter declaration and the text.
 func appendPrepareHead(dst []byte, h tds.RPCHeader, st *Statement, v tds.Version) []byte {
 	dst = append(tds.ParamHeader{Status: tds.ParamByRef, Type: intType}.Append(h.Append(dst)), 0)
 	dst = appendTextParam(dst, st.Params, st.noParams, v)
@@ -87,14 +87,14 @@ func appendTextParam(dst, text []byte, null bool, v tds.Version) []byte {
 	return le.AppendUint32(dst, 0)
 }
 
-// appendCallEnd appends how the response to a call that succeeded ends.
+// appendCallEnd appends the RETURNSTATUS and DONEPROC of a successful call.
 func appendCallEnd(dst []byte, status tds.DoneStatus, v tds.Version) []byte {
 	dst = append(dst, byte(tds.TokenReturnStatus), 0, 0, 0, 0)
 	return tds.Done{Kind: tds.TokenDoneProc, Status: status, CurCmd: tds.CurCmdExecute}.Append(dst, v)
 }
 
-// unknownHandle is SQL Server's number for a handle that it does not know.
-// Drivers prepare again when they see it.
+// unknownHandle is SQL Server's error number for an unknown handle. Drivers respond by
+// preparing again.
 const unknownHandle = 8179
 
 // appendUnknown appends the response to a call with a handle that is not known.

@@ -1,8 +1,8 @@
 package prepared
 
-// MoveTo puts the session's statements into the store of another bucket. The handles keep their
-// numbers. r is the request that is waiting to run, whose plan must have ended. MoveTo returns
-// false, and changes nothing, if the store has no room.
+// MoveTo moves the session's statements to the store of another bucket. The handles
+// keep their numbers. r is the pending request, whose plan must have ended. If the
+// store is full, MoveTo returns false and changes nothing.
 func (h *Handles) MoveTo(to *Store, r *Request) bool {
 	if to == h.store {
 		return true

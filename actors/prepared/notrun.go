@@ -1,8 +1,7 @@
 package prepared
 
-// NotRun ends a request that the server got but did not begin with: all handles
-// are as they were before, and Prepare may be called again with the cache of
-// another connection.
+// NotRun ends a request that the server received but did not start. All handles stay as
+// they were, and Prepare may be called again with another connection's cache.
 func (p *Plan) NotRun() {
 	p.began, p.stale = false, false
 	p.End()

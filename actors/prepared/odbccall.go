@@ -7,22 +7,23 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// ODBC drivers call procedures by sp_prepexecrpc with the text {call p(?, ?)},
-// and call them again by sp_execute with the handle that brings. No request
-// prepares such a call without running it, so on a connection that lacks the
-// handle the procedure is called by its name instead, with the same values.
+// ODBC drivers call a procedure through sp_prepexecrpc with the text {call p(?, ?)},
+// and repeat the call through sp_execute with the returned handle. No request prepares
+// such a call without running it. So on a connection that lacks the handle, the
+// procedure is called by name instead, with the same values.
 
-// nothing is prepared where a call is to be dropped among other calls.
-var nothing = &Statement{PreparedText: statement.PreparedText{Text: tds.AppendUTF16(nil, "RETURN")}, form: form{noParams: true}}
+// noOp is a placeholder statement for a call that frees a handle among other calls,
+// where the original statement cannot be prepared or run.
+var noOp = &Statement{PreparedText: statement.PreparedText{Text: tds.AppendUTF16(nil, "RETURN")}, form: form{noParams: true}}
 
-// maxNamed bounds a request that becomes one by name, in bytes.
+// maxNamed limits the bytes of a request that is rewritten as a call by name.
 const maxNamed = 64 << 10
 
-// byName makes the request a call of the procedure itself. It returns false if
-// that would be too long.
+// byName rewrites the request as a direct call of the procedure. It returns false if
+// the result would be too long.
 func (p *Plan) byName(payload []byte, r *Request) bool {
 	c := &r.First
-	name, _ := tds.ODBCCall(c.stmt.Text) // as Decide found
+	name, _ := tds.ODBCCall(c.stmt.Text) // Decide has checked that it parses
 	b := append(make([]byte, 0, len(payload)+len(name)), payload[:r.Headers.Size]...)
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(name)/2))
 	b = append(b, name...)
@@ -37,6 +38,6 @@ func (p *Plan) byName(payload []byte, r *Request) bool {
 	return true
 }
 
-// Instead returns the payload to be sent in the place of the client's; nil if
-// there is none. It may be longer.
+// Instead returns the payload to send instead of the client's, or nil. It may be longer
+// than the original.
 func (p *Plan) Instead() []byte { return p.instead }

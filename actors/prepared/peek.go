@@ -2,9 +2,9 @@ package prepared
 
 import "sluice.internal/sluice.git/tds"
 
-// Peek reads which statement the first call of an RPC message runs, from the message's first
-// packet, which may end within it. b begins behind ALL_HEADERS. The call has its Proc, Name and
-// Handle, and Stmt, which may be only the beginning of the text; its other fields are not set.
+// Peek identifies the statement that the first call of an RPC message runs, using only
+// the first packet, which may end inside the call. b starts after ALL_HEADERS. Only
+// Proc, Name, Handle and Stmt of the result are meaningful, and Stmt may be truncated.
 func Peek(b []byte, v tds.Version) (Call, error) {
 	h, err := tds.ScanRPC(b)
 	if err != nil {
@@ -33,19 +33,19 @@ func Peek(b []byte, v tds.Version) (Call, error) {
 	return c, nil
 }
 
-// beginningOf returns the text of a parameter, or what there is of it if b ends within it.
+// beginningOf returns the text of a parameter, truncated if b ends inside it.
 func beginningOf(t tds.TypeInfo, b []byte) []byte {
 	if text, _, ok := tds.TextParam(t, b); ok {
 		return text
 	}
 	length := 2
 	if t.PLP() {
-		length = 8 + 4 // of the value, and of its first chunk
+		length = 8 + 4 // total length and first chunk length
 	}
 	return b[min(length, len(b)):]
 }
 
-// HasText reports whether the call runs or prepares a text that came with it.
+// HasText reports whether the call carries SQL text to run or prepare.
 func (c *Call) HasText() bool {
 	switch c.Proc {
 	case tds.ProcExecuteSQL, tds.ProcPrepare, tds.ProcPrepExec, tds.ProcCursorOpen, tds.ProcCursorPrepare, tds.ProcCursorPrepExec:
@@ -54,8 +54,7 @@ func (c *Call) HasText() bool {
 	return false
 }
 
-// ProcName is the procedure's name in UTF-16LE: as it was sent, or the one that belongs to the
-// number that was.
+// ProcName returns the procedure's name in UTF-16LE, as sent or derived from its ID.
 func (c *Call) ProcName() []byte {
 	if c.Name == nil {
 		return tds.AppendUTF16(nil, c.Proc.String())

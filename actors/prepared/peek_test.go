@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// What Peek tells of a message is what Inspect does, and a message may end anywhere.
+// Peek agrees with Inspect, and accepts a message truncated anywhere.
 func TestPeek(t *testing.T) {
 	for name, b := range map[string][]byte{
 		"prepare":        captured(t, "tedious-rpc-prepare"),

@@ -1,16 +1,17 @@
 package prepared
 
-// Pin is why a session must keep its connection from a request on. If the client may
-// learn handles that only this connection knows, it keeps it until a reset or the end.
+// Pin is the reason why a session must keep its connection from a request on. If the
+// client may receive server handles, the pin lasts until a reset or the end of the
+// session.
 type Pin string
 
-// Reasons to pin; the empty Pin is none.
+// Reasons to pin. The empty Pin means none.
 const (
-	PinNotUnderstood Pin = "prepare_not_understood" // parameters of other kinds or names than drivers send
-	PinTooLong       Pin = "prepare_too_long"       // the statement's text is not whole in memory
-	PinTooMany       Pin = "prepared_limit"         // the session has as many handles as it may have
-	PinStoreFull     Pin = "prepared_store_full"    // no room for the text of another statement
-	PinPrepExecRPC   Pin = "prepexecrpc"            // sp_prepexecrpc
-	PinCursor        Pin = "cursor"                 // sp_cursor and its like: their handles are the connection's
-	PinText          Pin = "prepare_in_text"        // handles used in the text of a batch
+	PinNotUnderstood Pin = "prepare_not_understood" // parameters with types or names that drivers do not send
+	PinTooLong       Pin = "prepare_too_long"       // the statement's text is not completely in memory
+	PinTooMany       Pin = "prepared_limit"         // the session has reached its handle limit
+	PinStoreFull     Pin = "prepared_store_full"    // the store has no room for another statement
+	PinPrepExecRPC   Pin = "prepexecrpc"            // an sp_prepexecrpc call that cannot be translated
+	PinCursor        Pin = "cursor"                 // API cursors, whose handles belong to the connection
+	PinText          Pin = "prepare_in_text"        // handles created in the text of a batch
 )

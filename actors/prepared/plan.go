@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Plan carries one RPC request of a session to one connection and its response
-// back. The zero Plan is ready, and one Plan serves request after request.
+// Plan translates one RPC request for one connection, and translates the response back.
+// The zero Plan is ready to use, and a Plan can be reused.
 type Plan struct {
 	handles *Handles
 	cache   *Cache
@@ -17,34 +17,34 @@ type Plan struct {
 	version tds.Version
 	pin     Pin
 
-	missing   []missing // to be prepared before the request
+	missing   []missing // statements to prepare before the request
 	before    []byte
 	freed     []int32 // handles whose sp_unprepare is part of before
-	answered  int     // calls of before
-	kept      []byte  // errors of its response, and what they did to the transaction
-	changed   bool    // its response began or ended a transaction
+	answered  int     // calls in before that have completed
+	kept      []byte  // errors and transaction changes from the response to before
+	changed   bool    // the response to before began or ended a transaction
 	learns    []learn
-	pending   int // learns whose handle has not come
-	used      key // what the only call runs
+	pending   int // learns whose handle has not arrived
+	used      key // the statement that a single-call request executes
 	moreUsed  []key
-	drops     []int32 // handles of the client that end with the request, sorted
-	lent      lent
-	single    bool // one call
+	drops     []int32 // client handles to free when the request ends, sorted
+	replaced  replaced
+	single    bool // the request is complete and has exactly one call
 	began     bool // the response has begun
-	stale     bool // the server did not know a handle
-	call      int  // the one whose response is read
+	stale     bool // the server rejected a handle with error 8179 or 586
+	call      int  // index of the call whose response is being read
 	encrypted bool
 	long      *long
 	cursor    cursorCall
-	instead   []byte  // payload in the place of the client's
-	shifts    []shift // by rising calls
+	instead   []byte  // replaces the client's payload; see byName
+	shifts    []shift // sorted by call
 
 	combined         []byte         // see combine.go
-	hidden           []combinedCall // whose handle has not come
+	hidden           []combinedCall // combined calls whose handle has not arrived
 	omitFrom, omitTo int
 
-	// The packet being fed, the one before it if it was held, and the bytes of
-	// the current token that came before it.
+	// current is the payload being walked, and held is the previous one if it was held.
+	// gathered is how many bytes of the current token arrived before current.
 	current, held []byte
 	gathered      int
 }
@@ -54,41 +54,42 @@ type missing struct {
 	key  key
 	real int32
 	got  bool
-	// once: the handle is for one call of the request alone, an sp_unprepare
-	// among other calls, and goes to offset at of the payload.
+	// once means that the handle serves only one call, an sp_unprepare among other calls.
+	// It is written at offset at of the payload, and is not cached.
 	once bool
 	at   int
 }
 
-// learn is a call whose response brings a handle. The statement's reference is
-// the plan's until done.
+// learn is a call whose response returns a new handle. The plan owns a reference to the
+// statement until done is set.
 type learn struct {
 	key  key
 	call int
 	done bool
 }
 
-// lent is a handle that the request asks the server to drop for the new one.
-type lent struct {
+// replaced is a server handle that an sp_prepexec asks the server to free in exchange
+// for the new one.
+type replaced struct {
 	key  key
 	real int32
 }
 
-// Prepare makes a request ready for a connection: handles in payload become
-// those of the connection, in place, and the option that leaves out metadata is
-// cleared. Decide must have been called. If Before then returns a message, the
-// payload is not ready until BeforeEnd. scope is what the connection's settings
-// are when the request runs, transaction the session's descriptor.
+// Prepare adapts a request to a connection. It replaces the handles in payload with
+// server handles, in place, and clears the options that suppress metadata. Decide must
+// have been called. If Before then returns a message, the payload is not ready until
+// BeforeEnd. scope describes the connection's settings when the request runs, and
+// transaction is the session's transaction descriptor.
 //
-// Prepare may be called again with the cache of another connection, if the
-// request did not get as far as being sent. For a call of sp_execute with a
-// statement that the connection has, it allocates nothing.
+// If the request was not sent, Prepare may be called again with another connection's
+// cache. It does not allocate for an sp_execute whose statement the connection has.
 func (p *Plan) Prepare(payload []byte, r *Request, h *Handles, c *Cache, scope Scope, transaction uint64) {
 	p.plan(payload, r, h, c, scope)
 	p.finish(payload, r, transaction)
 }
 
-// plan finds what the calls of a request need, and what of that the connection lacks.
+// plan determines which statements the calls need, and which of them the connection
+// lacks.
 func (p *Plan) plan(payload []byte, r *Request, h *Handles, c *Cache, scope Scope) {
 	p.End()
 	p.handles, p.cache, p.scope, p.version, p.single = h, c, scope, r.version, r.Whole && r.Len() == 1
@@ -104,8 +105,8 @@ func (p *Plan) plan(payload []byte, r *Request, h *Handles, c *Cache, scope Scop
 			p.run(payload, r, call)
 		case actUnknown:
 			if call.Handle.Value <= firstHandle {
-				// It may stand for another statement on this connection. The
-				// first number is never given out.
+				// This number may identify another statement on this connection. firstHandle is
+				// never issued.
 				setHandle(payload, call.Handle, firstHandle)
 			}
 		}
@@ -129,8 +130,8 @@ func (p *Plan) plan(payload []byte, r *Request, h *Handles, c *Cache, scope Scop
 	}
 }
 
-// finish builds the message that prepares the missing statements; without any it writes the
-// connection's handles.
+// finish builds the Before message or, if no statement is missing, writes the server
+// handles.
 func (p *Plan) finish(payload []byte, r *Request, transaction uint64) {
 	if len(p.missing) > 0 {
 		p.buildBefore(transaction)
@@ -139,11 +140,10 @@ func (p *Plan) finish(payload []byte, r *Request, transaction uint64) {
 	p.writeHandles(payload, r)
 }
 
-// Pin returns why the session must stay on this connection though Decide did
-// not say so.
+// Pin returns a reason to pin the session that was found after Decide.
 func (p *Plan) Pin() Pin { return p.pin }
 
-// learn expects a handle from the response to a call.
+// learn expects a new handle in the response to call i.
 func (p *Plan) learn(c *Call, i int) {
 	if p.handles.Len()+len(p.learns) >= p.handles.store.limits.Handles {
 		p.pin = PinTooMany
@@ -162,25 +162,26 @@ func (p *Plan) learn(c *Call, i int) {
 	p.pending++
 }
 
-// drop notes, once, that a handle of the client ends with the request.
+// drop schedules a client handle to be freed when the request ends.
 func (p *Plan) drop(handle int32) {
 	if i, found := slices.BinarySearch(p.drops, handle); !found {
 		p.drops = slices.Insert(p.drops, i, handle)
 	}
 }
 
-// keyOf is what a call needs prepared. Drivers also run by sp_execute what they prepared as
-// a cursor, where it turned out to be no query.
+// keyOf returns the cache key for a call. If a prepared cursor turns out not to be a
+// query, drivers may run it through sp_execute, which needs a statement handle.
 func (p *Plan) keyOf(c *Call) key { return key{c.stmt, p.scope, c.stmt.cursor && isCursor(c.Proc)} }
 
-// run finds what a call with one of the node's handles needs.
+// run plans a call that uses one of the node's handles.
 func (p *Plan) run(payload []byte, r *Request, c *Call) {
 	k := p.keyOf(c)
 	if drops(c.Proc) {
-		// Other calls may use the connection's handle of the same statement.
+		// Other calls may still use the cached server handle, so prepare a separate one for
+		// this call to free.
 		p.drop(c.Handle.Value)
 		if k.stmt.call {
-			k.stmt = nothing
+			k.stmt = noOp
 		}
 		p.missing = append(p.missing, missing{key: k, once: true, at: c.Handle.At})
 		return
@@ -196,7 +197,7 @@ func (p *Plan) run(payload []byte, r *Request, c *Call) {
 	}
 	if k.stmt.call {
 		if !p.single || !p.byName(payload, r) {
-			setHandle(payload, c.Handle, firstHandle) // never given out: the client prepares again
+			setHandle(payload, c.Handle, firstHandle) // never issued, so the client prepares again
 		}
 		return
 	}
@@ -209,7 +210,8 @@ func (p *Plan) run(payload []byte, r *Request, c *Call) {
 	p.missing = append(p.missing, missing{key: k})
 }
 
-// writeHandles puts the connection's handles into the calls that run.
+// writeHandles writes the server handles into the calls that execute, and reports
+// whether the connection has them all.
 func (p *Plan) writeHandles(payload []byte, r *Request) bool {
 	all := true
 	for i := range r.Len() {
@@ -219,7 +221,7 @@ func (p *Plan) writeHandles(payload []byte, r *Request) bool {
 		}
 		real, ok := p.cache.use(p.keyOf(c))
 		if c.stmt.call && !ok {
-			continue // among other calls: the server is to say that it does not know it
+			continue // an ODBC call among other calls: let the server reject the handle
 		}
 		if all = all && ok; ok {
 			setHandle(payload, c.Handle, real)
@@ -228,10 +230,9 @@ func (p *Plan) writeHandles(payload []byte, r *Request) bool {
 	return all
 }
 
-// oldHandle deals with the handle that a call which prepares brings along. The
-// server drops it, so it must be one of the connection's, and one that nobody
-// needs: where the connection has the statement already, its handle goes in
-// exchange for the new one.
+// oldHandle translates the input handle of a call that prepares. The server frees that
+// handle, so it must be a server handle that is no longer needed. If the connection
+// already has the statement, its old handle is passed in exchange for the new one.
 func (p *Plan) oldHandle(payload []byte, c *Call) {
 	if c.Handle.Kind != HandleInt {
 		return
@@ -240,14 +241,14 @@ func (p *Plan) oldHandle(payload []byte, c *Call) {
 	if c.Proc != tds.ProcPrepare && p.handles.statement(old) != nil {
 		p.drop(old)
 	}
-	if c.foreign || isCursor(c.Proc) && old > firstHandle && p.handles.statement(old) == nil { // the connection's own
+	if c.foreign || isCursor(c.Proc) && old > firstHandle && p.handles.statement(old) == nil { // already a server handle
 		return
 	}
 	now := int32(0)
 	if p.single && c.act == actLearn && len(p.learns) == 1 && c.Proc == tds.ProcPrepExec {
 		k := p.learns[0].key
 		if real, ok := p.cache.remove(k); ok {
-			p.lent, now = lent{k, real}, real
+			p.replaced, now = replaced{k, real}, real
 		}
 	}
 	if old > 0 || now > 0 {
@@ -255,8 +256,8 @@ func (p *Plan) oldHandle(payload []byte, c *Call) {
 	}
 }
 
-// clearOptions asks for metadata with every result: a client that wants none
-// has seen it on another connection, and rows cannot be followed without.
+// clearOptions requests metadata with every result. A client that suppresses it has
+// seen it on another connection, and rows cannot be parsed without it.
 func clearOptions(payload []byte, c *Call) {
 	if isCursor(c.Proc) {
 		return // see cursor.go
@@ -270,19 +271,19 @@ func setHandle(payload []byte, h Handle, value int32) {
 	binary.LittleEndian.PutUint32(payload[h.At:], uint32(value))
 }
 
-// End ends the request: its response has been read, or will not be. Handles
-// that the request dropped are dropped if it was sent.
+// End finishes the request, whether or not its response was read. Handles that the
+// request frees are freed only if the response has begun.
 func (p *Plan) End() {
 	if p.handles == nil {
 		return
 	}
 	switch {
-	case p.lent.real == 0 || p.learns[0].done:
+	case p.replaced.real == 0 || p.learns[0].done:
 	case p.began:
-		// Whether a call that failed has dropped it is not known.
-		p.cache.garbage = append(p.cache.garbage, p.lent.real)
+		// The call failed, and may or may not have freed the old handle.
+		p.cache.garbage = append(p.cache.garbage, p.replaced.real)
 	default:
-		p.cache.put(p.lent.key, p.lent.real)
+		p.cache.put(p.replaced.key, p.replaced.real)
 	}
 	for _, l := range p.learns {
 		if !l.done {
@@ -290,9 +291,9 @@ func (p *Plan) End() {
 		}
 	}
 	if p.stale {
-		p.distrust(p.used)
+		p.invalidate(p.used)
 		for _, k := range p.moreUsed {
-			p.distrust(k)
+			p.invalidate(k)
 		}
 	}
 	if p.began {
@@ -304,20 +305,22 @@ func (p *Plan) End() {
 	*p = Plan{}
 }
 
-// distrust forgets a handle that the server said it does not know. It may have
-// meant another, which the statement itself uses, so this one is freed.
-func (p *Plan) distrust(k key) {
+// invalidate evicts a handle after the server reported an unknown one. The error may
+// refer to another handle that the statement itself uses, so this one must still be
+// freed.
+func (p *Plan) invalidate(k key) {
 	if real, ok := p.cache.remove(k); ok {
 		p.cache.discard(k, real)
 	}
 }
 
-// Errors of a connection that does not answer as it must: it is to be closed.
+// These errors mean that the server's response was unexpected. The connection must be
+// closed.
 var (
 	// ErrNoHandle means that sp_prepare neither failed nor gave a handle.
 	ErrNoHandle = errors.New("prepared: no handle in the response to sp_prepare")
 	// ErrTransaction means that sp_prepare began or ended a transaction.
 	ErrTransaction = errors.New("prepared: sp_prepare changed the transaction")
-	// ErrHeldTooLate means that a handle began in a packet that had been sent.
+	// ErrHeldTooLate means that a handle began in a packet that was already sent.
 	ErrHeldTooLate = errors.New("prepared: handle spread over packets that were not held")
 )

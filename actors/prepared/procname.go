@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// role is what a parameter is by its place.
+// role is the meaning of a parameter, given by its position.
 type role byte
 
 const (
@@ -20,7 +20,7 @@ const (
 	roleConcur
 )
 
-// Roles of the first parameters of the procedures with a number.
+// Roles of the leading parameters of the well-known procedures.
 var (
 	prepareRoles        = []role{roleHandle, roleParams, roleStmt, roleOptions}
 	prepExecRoles       = prepareRoles[:3]
@@ -53,9 +53,8 @@ func rolesOf(p tds.ProcID) []role {
 	return nil
 }
 
-// named reports whether a parameter of this role may have the name: none, or the
-// one that drivers give it. What a server makes of others, by place or by name,
-// is not known.
+// named reports whether name is acceptable for this role: empty, or the name that
+// drivers use. Whether a server binds other names by position or by name is unknown.
 func (r role) named(name []byte) bool {
 	if len(name) == 0 {
 		return true
@@ -77,12 +76,11 @@ func (r role) named(name []byte) bool {
 	return true
 }
 
-// procOf returns the number of the procedure with a name, which may carry the
-// names of a database and a schema, be quoted in parts and end in ";1"; 0 if it
-// has none.
+// procOf returns the ID of a well-known procedure, or 0. The name may be qualified by a
+// database and schema, have quoted parts, and end in ";1".
 func procOf(name []byte) tds.ProcID {
 	last := lastPart(name)
-	// Numbered names are sp_execute at the shortest.
+	// sp_cursor is the shortest well-known name.
 	if len(last) < 2*len("sp_cursor") || !utf16word.HasPrefix(last, "sp_") {
 		return 0
 	}
@@ -94,8 +92,8 @@ func procOf(name []byte) tds.ProcID {
 	return 0
 }
 
-// lastPart returns the last part of a name of several parts, without quotes,
-// the blanks around it and a number behind it.
+// lastPart returns the last part of a multi-part name, without quotes, surrounding
+// spaces or a ";number" suffix.
 func lastPart(name []byte) []byte {
 	from, to := 0, len(name)/2
 	var quote byte
@@ -132,8 +130,8 @@ func outside(name []byte, i int) bool {
 	return tds.IsSpace(ch) || ch == '[' || ch == ']' || ch == '"'
 }
 
-// lower is character i of UTF-16LE text in lower case; what is not ASCII gives
-// 0x7F, which occurs in no name that matters here.
+// lower returns character i of UTF-16LE text in lower case. Non-ASCII characters give
+// 0x7F, which occurs in no relevant name.
 func lower(utf16 []byte, i int) byte {
 	if utf16[2*i+1] != 0 || utf16[2*i] >= 0x7F {
 		return 0x7F

@@ -9,8 +9,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// world is a model of sessions on connections: what each session prepared,
-// under which number, is kept beside the code that is tested.
+// world models sessions and connections. It records independently what each session
+// prepared, and under which handle.
 type world struct {
 	t        *testing.T
 	rnd      *rand.Rand

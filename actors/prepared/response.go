@@ -7,17 +7,16 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// invalidHandle is SQL Server's number for a handle that does not fit the
-// database or settings any more.
+// invalidHandle is SQL Server's error number for a handle that was prepared under
+// another database or other settings.
 const invalidHandle = 586
 
-// ranDirectly is the number of the message that a text ran without a cursor.
+// ranDirectly is the number of the message that a statement ran without a cursor.
 const ranDirectly = 16954
 
-// Walk feeds the walker the payload of the next packet of the response. hold
-// means that the packet must not be sent before the next has been fed: a handle
-// begins in it that Token will yet change or omit. Its memory must stay as it is until
-// then.
+// Walk feeds the payload of the next response packet to the walker. hold means that a
+// RETURNVALUE that Token may change or omit begins in this packet. The caller must then
+// keep the packet, unsent and unmodified, until it has fed the next one.
 func (p *Plan) Walk(w *tds.Walker, payload []byte) (hold bool, err error) {
 	if !p.began {
 		p.began, p.encrypted = true, w.ColumnEncryption
@@ -46,9 +45,8 @@ func (p *Plan) Walk(w *tds.Walker, payload []byte) (hold bool, err error) {
 	return false, nil
 }
 
-// Token takes a token of the response, as a tds.Handler gets it from the walker
-// that Walk was given. A handle is recorded as the connection's and replaced by the
-// client's.
+// Token handles a response token, as a tds.Handler receives it from the walker passed
+// to Walk. It caches a new server handle and replaces it with the client's handle.
 func (p *Plan) Token(t tds.Token, body []byte, at int) error {
 	switch t {
 	case tds.TokenReturnValue:
@@ -79,11 +77,11 @@ func (p *Plan) Token(t tds.Token, body []byte, at int) error {
 	return nil
 }
 
-// edits reports whether something of the response is still to be changed.
+// edits reports whether the rest of the response may need rewriting.
 func (p *Plan) edits() bool { return p.pending > 0 || len(p.shifts) > 0 }
 
-// returnValue replaces a handle. Among the output parameters of a call it is
-// the one with ordinal 0; others may come first.
+// returnValue translates a RETURNVALUE. A call's handle is the output parameter with
+// ordinal 0, which need not arrive first.
 func (p *Plan) returnValue(body []byte, at int) error {
 	if hidden, err := p.hideHandle(body, at); hidden || err != nil {
 		return err
@@ -107,7 +105,7 @@ func (p *Plan) returnValue(body []byte, at int) error {
 		if l.done || l.call != p.call && !p.single {
 			continue
 		}
-		// What ran without a cursor may have got a handle like any statement.
+		// A statement that ran without a cursor may have got an ordinary statement handle.
 		l.key.cursor = l.key.cursor && (!p.cursor.direct || real >= firstCursor)
 		p.cache.put(l.key, real)
 		l.done = true
@@ -121,15 +119,15 @@ func (p *Plan) returnValue(body []byte, at int) error {
 	return nil
 }
 
-// overwrite writes b at offset off of a token's body, wherever in the packets
-// that is.
+// overwrite writes b at offset off of a token's body, which may span the held and
+// current packets.
 func (p *Plan) overwrite(body []byte, off, at int, b []byte) error {
 	if at >= 0 {
 		copy(body[off:], b)
 		return nil
 	}
 	for i, v := range b {
-		// Negative in the packet before: it ends where this one begins.
+		// A negative n lies in the held packet, counted from its end.
 		n := off + i - p.gathered
 		switch {
 		case n >= 0 && n < len(p.current):

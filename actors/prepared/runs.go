@@ -7,7 +7,7 @@ import (
 // Statement returns the statement that a call of sp_execute or sp_cursorexecute runs; nil
 // for other calls and unknown handles. The call need not have been read to its end.
 func (h *Handles) Statement(c *Call) *statement.PreparedText {
-	if !c.executes() || c.odd || c.Handle.Kind != HandleInt {
+	if !c.executes() || c.unusual || c.Handle.Kind != HandleInt {
 		return nil
 	}
 	if st := h.statement(c.Handle.Value); st != nil {
@@ -16,8 +16,8 @@ func (h *Handles) Statement(c *Call) *statement.PreparedText {
 	return nil
 }
 
-// Runs returns the text in UTF-16LE of the statement that such a call runs, once Decide has
-// found it; nil for other calls and unknown handles. It must not be changed.
+// Runs returns the UTF-16LE text of the statement that such a call runs, after Decide.
+// It returns nil for other calls and unknown handles. The caller must not modify it.
 func (c *Call) Runs() []byte {
 	if c.act != actRun || c.stmt == nil {
 		return nil

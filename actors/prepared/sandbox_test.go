@@ -76,7 +76,7 @@ func (on connection) run(t *testing.T, c *client, payload []byte) answer {
 	return readAnswer(t, c.feed(on.exchange(t, payload), c.plan.Walk), c.v)
 }
 
-// tidy frees what the connection has prepared and nobody wants.
+// tidy frees the connection's evicted handles.
 func (on connection) tidy(t *testing.T) {
 	t.Helper()
 	for on.cache.Due(); on.cache.Garbage() > 0; {
@@ -122,8 +122,8 @@ func TestOnSandbox(t *testing.T) {
 	two.tidy(t)
 }
 
-// A prepared cursor ties nobody to a connection: it is prepared on others too, with its
-// options, and freed by the procedure for it.
+// A prepared cursor does not pin. It is prepared again on other connections with the
+// same options, and is freed by sp_cursorunprepare.
 func TestPreparedCursorsOnSandbox(t *testing.T) {
 	s := NewStore(Limits{Cached: 1})
 	connect := connections(t, s)

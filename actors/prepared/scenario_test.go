@@ -84,8 +84,8 @@ func TestUnprepareIsAnsweredHere(t *testing.T) {
 	}
 }
 
-// A sp_prepexec brings the handle that it replaces; what the server is told to
-// drop is never another client's.
+// An sp_prepexec passes the handle that it replaces. The server is never told to free
+// another client's handle.
 func TestPrepExecOldHandle(t *testing.T) {
 	s, one, _ := rig(t, Limits{})
 	c, other := newClient(t, s), newClient(t, s)
@@ -349,8 +349,8 @@ func TestTextIsShared(t *testing.T) {
 	}
 }
 
-// Inside a transaction the server itself answers for a handle that nobody gave
-// the client: there the error may end the transaction.
+// Inside a transaction the server must reject an unknown handle, because the error may
+// end the transaction.
 func TestUnknownHandleInTransaction(t *testing.T) {
 	s, one, _ := rig(t, Limits{})
 	c, other := newClient(t, s), newClient(t, s)

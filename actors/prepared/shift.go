@@ -7,15 +7,16 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// shift is added to the ordinals of output parameters from a call on, up to the next
-// shift: such calls run by another procedure than the client named. A long batch of
-// like calls needs one.
+// shift is an offset for the ordinals of output parameters, needed when a call runs
+// through a different procedure than the client named. It applies from call up to the
+// next shift, so a long run of similar calls needs only one.
 type shift struct{ call, by int }
 
-// maxShifts bounds the shifts of a request, which then take 4 MB.
+// maxShifts limits the shifts of a request to 4 MB.
 const maxShifts = 1 << 18
 
-// shift sets the shift of a call and those after it. Calls come in rising order.
+// shift sets the offset for a call and those after it. Calls must be passed in
+// ascending order.
 func (p *Plan) shift(call, by int) {
 	if n := len(p.shifts); n > 0 && p.shifts[n-1].call == call {
 		p.shifts = p.shifts[:n-1]
@@ -36,7 +37,7 @@ func (p *Plan) shiftOf(call int) int {
 // shiftOrdinal changes the ordinal of a RETURNVALUE.
 func (p *Plan) shiftOrdinal(body []byte, at, by int) error {
 	if !p.version.AtLeast(tds.V72) {
-		return nil // a length is there
+		return nil // this field holds a length before TDS 7.2
 	}
 	n := binary.LittleEndian.Uint16(body) + uint16(by)
 	return p.overwrite(body, 0, at, binary.LittleEndian.AppendUint16(nil, n))

@@ -9,15 +9,15 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// Limits bound what prepared statements may take. Zero fields take the
-// defaults.
+// Limits restricts the resources of prepared statements. A zero field selects the
+// default.
 type Limits struct {
 	// Handles is the largest number of handles of one session.
 	Handles int
-	// Cached is the number of statements that one connection keeps prepared.
-	// One request may go beyond it for its own time.
+	// Cached is the number of statements that one connection keeps prepared. A request
+	// may exceed it while it runs.
 	Cached int
-	// Bytes bounds the texts of a Store, each counted once.
+	// Bytes limits the total size of a Store's distinct statements.
 	Bytes int
 }
 
@@ -41,26 +41,26 @@ func (l Limits) withDefaults() Limits {
 	return l
 }
 
-// overhead is about what a statement takes besides its text, in bytes.
+// overhead approximates a statement's size in bytes, excluding its text.
 const overhead = 160
 
 // Statement is the text of a prepared statement, held once for all sessions
 // and connections of a Store.
 type Statement struct {
-	statement.PreparedText // Params and Text share one piece of memory
+	statement.PreparedText // Params and Text share one allocation
 	form
 
 	hash uint64
 	refs int        // guarded by Store.mu
-	next *Statement // with the same hash
+	next *Statement // the next statement with the same hash
 }
 
-// form is how a statement is prepared, besides its texts.
+// form is how a statement is prepared, apart from its texts.
 type form struct {
 	noParams       bool  // the declaration was NULL, not empty
-	call           bool  // Text is an ODBC call, of sp_prepexecrpc
-	cursor         bool  // by the procedures of cursors, with these options:
-	scroll, concur int32 // scrollopt and ccopt
+	call           bool  // Text is an ODBC call, prepared by sp_prepexecrpc
+	cursor         bool  // prepared by a cursor procedure
+	scroll, concur int32 // the cursor's scrollopt and ccopt
 }
 
 func (s *Statement) size() int { return len(s.Params) + len(s.Text) + overhead }
@@ -69,13 +69,13 @@ func (s *Statement) is(params, stmt Text, f form) bool {
 	return s.form == f && bytes.Equal(s.Params, params.UTF16) && bytes.Equal(s.Text, stmt.UTF16)
 }
 
-// Store holds the statements of the sessions and connections of a bucket. It
-// may be used by several goroutines at once.
+// Store holds the statements of a bucket's sessions and connections. It is safe for
+// concurrent use.
 type Store struct {
 	limits Limits
 	seed   maphash.Seed
 
-	hits, misses, evicted atomic.Uint64 // of caches
+	hits, misses, evicted atomic.Uint64 // totals over all caches
 
 	mu    sync.Mutex
 	byKey map[uint64]*Statement
@@ -101,14 +101,13 @@ func (s *Store) Stats() StoreStats {
 	return StoreStats{s.count, s.bytes}
 }
 
-// Counts are totals of the connections' caches: statements that a request found
-// prepared, that it found not to be, and that were driven out by others.
+// Counts returns the total hits, misses and evictions of the connections' caches.
 func (s *Store) Counts() (hits, misses, evicted uint64) {
 	return s.hits.Load(), s.misses.Load(), s.evicted.Load()
 }
 
-// intern returns the statement with these texts and counts one more user of
-// it, who must release it. It returns nil if there is no room for a new one.
+// intern returns the matching statement with a new reference, which the caller must
+// release. It returns nil if a new statement does not fit.
 func (s *Store) intern(params, stmt Text, f form) *Statement {
 	f.noParams = params.Null
 	key := s.hash(params, stmt)
@@ -137,12 +136,12 @@ func (s *Store) hash(params, stmt Text) uint64 {
 	var h maphash.Hash
 	h.SetSeed(s.seed)
 	_, _ = h.Write(params.UTF16)
-	_, _ = h.Write([]byte{1, 2, 3}) // odd length: in no text
+	_, _ = h.Write([]byte{1, 2, 3}) // a separator whose odd length cannot occur in UTF-16 text
 	_, _ = h.Write(stmt.UTF16)
 	return h.Sum64()
 }
 
-// retain counts one more user of a statement that has one.
+// retain adds a reference to a statement that already has one.
 func (s *Store) retain(st *Statement) *Statement {
 	s.mu.Lock()
 	st.refs++
@@ -150,8 +149,8 @@ func (s *Store) retain(st *Statement) *Statement {
 	return st
 }
 
-// release counts one user less; without any the statement is dropped. A nil
-// statement is none.
+// release drops a reference, and removes the statement with its last one. It ignores
+// nil.
 func (s *Store) release(st *Statement) {
 	if st == nil {
 		return

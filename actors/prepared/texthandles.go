@@ -14,10 +14,10 @@ type TextHandle struct {
 	From, To int
 }
 
-// TextHandles finds the handles that a text in UTF-16LE gives sp_execute as plain
-// numbers: EXEC sp_execute 536870913, ... They are looked for in the text and in the dynamic
-// SQL that it executes, never in values. Other ways to name one are left alone, and the
-// server does not know them.
+// TextHandles finds the handles that UTF-16LE text passes to sp_execute as numeric
+// literals, as in EXEC sp_execute 536870913. It searches the text and the dynamic SQL
+// that it executes, but never data values. A handle passed in any other way is not
+// translated, and so is unknown to the server.
 func TextHandles(text []byte) (all []TextHandle) {
 	for c := range statement.ExecutedCalls(text) {
 		if n, ok := number(text[c.From:c.To]); ok && procOf(c.Name) == tds.ProcExecute {
