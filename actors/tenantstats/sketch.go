@@ -2,33 +2,32 @@ package tenantstats
 
 import "container/heap"
 
-// sketch finds the heaviest keys of a stream in bounded memory: Metwally,
-// Agrawal and El Abbadi's Space-Saving with weights. A key whose true weight is
-// above the total divided by the capacity is never missing. A new key that
-// finds no room takes the place of the lightest, and its weight with it: that
-// much the weight may be too large, and excess says how much.
+// sketch finds the heaviest keys of a stream in bounded memory, using the weighted
+// Space-Saving algorithm of Metwally, Agrawal and El Abbadi. It always contains every
+// key whose true weight exceeds total/capacity. When it is full, a new key replaces the
+// lightest one and inherits its weight, which is recorded as excess.
 type sketch struct {
 	capacity int
 	total    float64
 	byKey    map[Tenant]*cell
-	lightest cells // a heap
+	lightest cells // min-heap by weight
 }
 
 type cell struct {
 	tenant Tenant
-	weight float64 // not below the true one
-	excess float64 // by how much it may be above
-	at     int     // in the heap
+	weight float64 // never below the true weight
+	excess float64 // upper bound on the overestimate in weight
+	at     int     // index in the heap
 }
 
 func newSketch(capacity int) *sketch {
 	return &sketch{capacity: capacity, byKey: map[Tenant]*cell{}}
 }
 
-// add counts a weight, which must not be below 0.
+// add adds a non-negative weight to a tenant.
 func (s *sketch) add(t Tenant, weight float64) { s.merge(t, weight, 0) }
 
-// merge adds a weight that is itself too large by up to excess.
+// merge adds a weight that is itself overestimated by up to excess.
 func (s *sketch) merge(t Tenant, weight, excess float64) {
 	if weight <= 0 {
 		return

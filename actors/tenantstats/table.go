@@ -1,5 +1,6 @@
-// Package tenantstats finds the tenants that wait, use and fail most, of any number
-// and in bounded memory. It is told when a lease ends, never while one is in use.
+// Package tenantstats ranks tenants by wait time, connection time and errors, in
+// bounded memory for any number of tenants. It is updated when a lease ends, never
+// during one.
 package tenantstats
 
 import (
@@ -20,8 +21,8 @@ type Tenant struct {
 // Measure is what tenants are ranked by.
 type Measure int
 
-// The measures: seconds spent waiting for a connection, seconds that
-// connections were held, and errors told to clients.
+// The measures are seconds spent waiting for a connection, seconds spent holding one,
+// and errors returned to clients.
 const (
 	Wait Measure = iota
 	Use
@@ -29,26 +30,25 @@ const (
 	measures
 )
 
-// ParseMeasure returns the measure with a name, ok false if there is none.
+// ParseMeasure returns the measure called name, and whether it exists.
 func ParseMeasure(name string) (m Measure, ok bool) {
 	i := slices.Index([]string{"wait", "use", "errors"}, name)
 	return Measure(max(i, 0)), i >= 0
 }
 
 const (
-	// capacity is how many tenants are told apart by each measure.
+	// capacity is the number of tenants tracked per measure.
 	capacity = 512
-	// window is how long figures are summed up before they start over; those of
-	// the window before are still shown.
+	// window is the length of a counting period. Results cover the current and the
+	// previous period.
 	window = 10 * time.Minute
 )
 
-// Table holds the tenants of a node. It may be used by several goroutines at
-// once.
+// Table holds a node's tenant statistics. It is safe for concurrent use.
 type Table struct {
 	mu       sync.Mutex
-	began    time.Time // of this window
-	before   time.Time // began the one before
+	began    time.Time // start of the current window
+	before   time.Time // start of the previous window
 	now, old [measures]*sketch
 }
 
@@ -62,8 +62,8 @@ func NewTable() *Table {
 	return t
 }
 
-// turn begins a new window when it is time to. It must be called with mu held.
-func (t *Table) turn() {
+// rotate starts a new window if one is due. mu must be held.
+func (t *Table) rotate() {
 	now := time.Now()
 	age := now.Sub(t.began)
 	if age < window {
@@ -81,37 +81,37 @@ func (t *Table) turn() {
 	}
 }
 
-// Spent counts what a tenant has waited for connections and held them.
+// Spent adds the time that a tenant waited for and held a connection.
 func (t *Table) Spent(who Tenant, waited, held time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.turn()
+	t.rotate()
 	t.now[Wait].add(who, waited.Seconds())
 	t.now[Use].add(who, held.Seconds())
 }
 
-// Failed counts an error that a tenant was told.
+// Failed counts an error returned to a tenant.
 func (t *Table) Failed(who Tenant) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.turn()
+	t.rotate()
 	t.now[Errors].add(who, 1)
 }
 
-// Row is what is known of one tenant. Figures of measures by which it is not
-// among the heaviest may be too small, down to 0; the others are too large
-// rather than too small, but for what was driven out of one of the two windows.
+// Row holds one tenant's statistics. For a measure in which the tenant is not among the
+// heaviest, the figure may be too low, or 0. Other figures err on the high side, unless
+// the tenant was evicted from one of the two windows.
 type Row struct {
 	Tenant
 	Waited float64 `json:"waited_seconds"`
 	Used   float64 `json:"used_seconds"`
 	Errors float64 `json:"errors"`
-	// AtLeast bounds the figure that the rows are sorted by from below.
+	// AtLeast is a lower bound on the figure by which the rows are sorted.
 	AtLeast float64 `json:"at_least"`
 }
 
-// Ranking is the heaviest tenants by one measure. Other is what all others
-// have of it together, at least.
+// Ranking lists the heaviest tenants by one measure. Other is a lower bound on the
+// total of all other tenants.
 type Ranking struct {
 	Since   time.Time `json:"since"`
 	Tenants []Row     `json:"tenants"`
@@ -119,17 +119,17 @@ type Ranking struct {
 	Other   float64   `json:"other"`
 }
 
-// Live is what a tenant has spent that Spent was not told of yet.
+// Live is a tenant's usage in progress, which has not been passed to Spent yet.
 type Live struct {
 	Tenant
 	Waited, Held time.Duration
 }
 
-// Top returns the n heaviest tenants by a measure, with what each calls live
-// counted in; live may be nil.
+// Top returns the n heaviest tenants by a measure, including the usage that live
+// yields. live may be nil.
 func (t *Table) Top(by Measure, n int, live func(yield func(Live))) Ranking {
 	t.mu.Lock()
-	t.turn()
+	t.rotate()
 	since := t.before
 	var sum [measures]*sketch
 	for m := range sum {
@@ -139,7 +139,7 @@ func (t *Table) Top(by Measure, n int, live func(yield func(Live))) Ranking {
 				sum[m].merge(c.tenant, c.weight, c.excess)
 			}
 		}
-		// Merged cells know nothing of what was driven out.
+		// Merging the cells does not count the weight of evicted tenants.
 		sum[m].total = t.old[m].total + t.now[m].total
 	}
 	t.mu.Unlock()
