@@ -1,55 +1,55 @@
 package workload
 
-// Many applications write values into their texts, so that hardly any text comes twice.
-// To read each would cost as much as to serve a quick one.
+// Many applications embed literals in their SQL, so that texts rarely repeat.
+// Normalizing each one would cost as much as serving a fast request.
 
-// rough hashes a text in UTF-16LE without its values, in one pass and for less than
-// Shape takes to read it. Texts with the same hash have the same shape; those with the
-// same shape may have several. ok is false where that is not certain.
-func rough(text []byte) (h uint64, ok bool) {
+// roughHash hashes UTF-16LE text without its literals, in one pass that is cheaper than
+// statement.Shape. Texts with the same hash have the same shape, but one shape may have
+// several hashes. ok is false if that cannot be guaranteed for this text.
+func roughHash(text []byte) (h uint64, ok bool) {
 	const (
-		offset  = 14695981039346656037 // of FNV-1a
+		offset  = 14695981039346656037 // FNV-1a parameters
 		prime   = 1099511628211
-		quoted  = 1 << 16 // no character
+		quoted  = 1 << 16 // token markers lie outside the range of UTF-16 code units
 		comment = 2 << 16
-		number  = 3 << 16 // the dot in "1." is a part of it
+		number  = 3 << 16 // a separate marker, because the dot in "1." belongs to the number
 	)
 	h = offset
-	name := false // in a name, of which digits are a part
+	name := false // inside an identifier, where digits are not a literal
 	for i := 0; i+1 < len(text); i += 2 {
 		c := unit(text, i)
 		switch {
 		case c == '\'' || c == '"':
-			for i = past(text, i, c); unit(text, i+2) == c; { // a quote that is doubled is a part
-				i = past(text, i+2, c)
+			for i = closingMark(text, i, c); unit(text, i+2) == c; { // a doubled quote is an escape
+				i = closingMark(text, i+2, c)
 			}
-			if i+1 >= len(text) { // it has no end
+			if i+1 >= len(text) { // unterminated
 				return 0, false
 			}
-			h, name = (h^quoted^uint64(c))*prime, false // N'' is one value, N"" a name and one
+			h, name = (h^quoted^uint64(c))*prime, false // N'' is one literal, but N"" is two tokens
 			continue
 		case c == '[':
-			end := past(text, i, ']')
+			end := closingMark(text, i, ']')
 			for ; i < end; i += 2 {
 				h = (h ^ uint64(unit(text, i))) * prime
 			}
-			if i+1 >= len(text) { // the name has no end
+			if i+1 >= len(text) { // unterminated
 				return 0, false
 			}
 			c, name = ']', false
-		case c == ']': // "[a]]b]"
+		case c == ']': // an escaped bracket, as in "[a]]b]"
 			return 0, false
 		case c >= '0' && c <= '9' && !name:
 			for i+3 < len(text) && unit(text, i+2) >= '0' && unit(text, i+2) <= '9' {
 				i += 2
 			}
-			if unit(text, i+2)|0x20 == 'x' { // 0x1F is a value, 00x1F is one and a name
+			if unit(text, i+2)|0x20 == 'x' { // 0x1F is one literal, but 00x1F is a literal and a name
 				return 0, false
 			}
 			h = (h ^ number) * prime
 			continue
 		case c == '-' && unit(text, i+2) == '-', c == '/' && unit(text, i+2) == '*':
-			if i = pastComment(text, i); i < 0 {
+			if i = commentEnd(text, i); i < 0 {
 				return 0, false
 			}
 			h, name = (h^comment)*prime, false
@@ -62,7 +62,7 @@ func rough(text []byte) (h uint64, ok bool) {
 	return h, true
 }
 
-// unit is the character at i, 0 behind the end.
+// unit returns the UTF-16 code unit at byte offset i, or 0 past the end.
 func unit(text []byte, i int) uint16 {
 	if i+1 >= len(text) {
 		return 0
@@ -70,17 +70,18 @@ func unit(text []byte, i int) uint16 {
 	return uint16(text[i]) | uint16(text[i+1])<<8
 }
 
-// past returns where the mark is that ends what begins at i.
-func past(text []byte, i int, mark uint16) int {
+// closingMark returns the offset of the first mark after i, or the end of the text.
+func closingMark(text []byte, i int, mark uint16) int {
 	for i += 2; i+1 < len(text) && unit(text, i) != mark; {
 		i += 2
 	}
 	return i
 }
 
-// pastComment returns where the last character of a comment is that begins at i, less
-// than 0 if it is one of those that are read in more than one way.
-func pastComment(text []byte, i int) int {
+// commentEnd returns the offset of the last character of the comment that starts at i.
+// It returns -1 if the comment is nested, unterminated or contains a lone carriage
+// return.
+func commentEnd(text []byte, i int) int {
 	line := unit(text, i) == '-'
 	for i += 4; i+1 < len(text); i += 2 {
 		switch c, next := unit(text, i), unit(text, i+2); {

@@ -7,27 +7,27 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// Texts that differ by their values alone are read once.
+// Texts that differ only in their literals are normalized once.
 func TestRoughKnowsValues(t *testing.T) {
 	for _, text := range []string{
 		"SELECT a1 FROM [t 2] WHERE a = % AND b IN (%, %)", "INSERT t VALUES (%, N'%')", "SELECT % -- it's %\n FROM t", "/* trace % */ EXEC p %, @a3 = %",
 	} {
-		one, ok := rough(utf16(strings.ReplaceAll(text, "%", "17")))
-		two, also := rough(utf16(strings.ReplaceAll(text, "%", "2")))
+		one, ok := roughHash(utf16(strings.ReplaceAll(text, "%", "17")))
+		two, also := roughHash(utf16(strings.ReplaceAll(text, "%", "2")))
 		if !ok || !also || one != two {
 			t.Errorf("%s: not the same with other values", text)
 		}
-		if three, _ := rough(utf16(strings.ReplaceAll(text, "a", "x"))); three == one {
+		if three, _ := roughHash(utf16(strings.ReplaceAll(text, "a", "x"))); three == one {
 			t.Errorf("%s: the same with other names", text)
 		}
 	}
-	a, _ := rough(utf16("SELECT 'x'"))
-	if b, _ := rough(utf16("SELECT 'a longer one'")); a != b {
+	a, _ := roughHash(utf16("SELECT 'x'"))
+	if b, _ := roughHash(utf16("SELECT 'a longer one'")); a != b {
 		t.Error("strings are told apart")
 	}
 }
 
-// Whatever a text looks like: two of which rough says the same have the same shape.
+// Any two texts with the same roughHash have the same shape.
 func FuzzRough(f *testing.F) {
 	for _, s := range []string{"SELECT a% FROM [t%] WHERE a=%", "a%b'%'c%", "--%\n%", "/*%*/%/*", "[%]]%]%", "\"%\"% '", "1.%e% 0x%F $% @% N%", "%\r%\n--\r%"} {
 		f.Add(s, "1", "22")
@@ -36,8 +36,8 @@ func FuzzRough(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text, a, b string) {
 		one, two := utf16(strings.ReplaceAll(text, "%", a)), utf16(strings.ReplaceAll(text, "%", b))
-		h, ok := rough(one)
-		if i, also := rough(two); !ok || !also || h != i || len(one) > statement.ShapeReads || len(two) > statement.ShapeReads {
+		h, ok := roughHash(one)
+		if i, also := roughHash(two); !ok || !also || h != i || len(one) > statement.ShapeReads || len(two) > statement.ShapeReads {
 			return
 		}
 		s, id := statement.Shape(one)

@@ -1,6 +1,6 @@
-// Package workload finds out which statements fill a pool: who runs them, how often,
-// and how long each keeps a connection. It knows statements without their values, and
-// of any number of them those that keep connections longest, in bounded memory.
+// Package workload identifies the statements that occupy a pool: who runs them, how
+// often, and how long each holds a connection. Statements are normalized by removing
+// their literals. In bounded memory, it tracks those that hold connections longest.
 package workload
 
 import (
@@ -13,36 +13,36 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// Shape is a statement without its values. Those with the same id are the same.
+// Shape is a normalized statement: one without its literals. ID is its fingerprint.
 type Shape struct {
 	ID   uint64
 	Text string
 }
 
-// Who is a caller of a statement.
+// Who identifies the caller of a statement.
 type Who struct{ User, App string }
 
-// Cost is what one request has cost.
+// Cost is the cost of one request.
 type Cost struct {
-	Served time.Duration // at the server
-	Waited time.Duration // for a connection
+	Served time.Duration // time at the server
+	Waited time.Duration // time spent waiting for a connection
 	Rows   uint64
 	Failed bool
-	Pinned bool // since then the client keeps its connection for a reason
+	Pinned bool // the request pinned the client to its connection
 }
 
 const (
 	shards = 16
-	// maxTexts is how many texts a shard remembers the shapes of.
+	// maxTexts limits the cached shapes per shard.
 	maxTexts = 256
-	// window is how long figures are summed up before they start over; those of the
-	// window before are still shown.
+	// window is the length of a counting period. Results cover the current and the
+	// previous period.
 	window = 10 * time.Minute
-	// callers is how many of those who run a statement are told apart.
+	// callers is the number of callers tracked per statement.
 	callers = 4
 )
 
-// Table holds the statements of a node. It may be used by several goroutines at once.
+// Table holds a node's statement statistics. It is safe for concurrent use.
 type Table struct {
 	seed  maphash.Seed
 	texts [shards]texts
@@ -50,14 +50,15 @@ type Table struct {
 	began time.Time
 }
 
-// texts remembers what was found in a text, by the text's hash.
+// texts is one shard of the shape cache, keyed by a text's exact or rough hash.
 type texts struct {
 	mu sync.RWMutex
 	by map[uint64]*Shape
-	_  [64]byte // a cache line of its own
+	_  [64]byte // padding against false sharing
 }
 
-// NewTable returns a table for about that number of statements, 1 or more.
+// NewTable returns a table that tracks about the given number of statements, which must
+// be at least 1.
 func NewTable(statements int) *Table {
 	t := &Table{seed: maphash.MakeSeed(), began: time.Now()}
 	for i := range t.cells {
@@ -65,23 +66,24 @@ func NewTable(statements int) *Table {
 		t.texts[i].by = map[uint64]*Shape{}
 		c.capacity = max((statements+shards-1)/shards, 1)
 		c.began, c.before = t.began, t.began
-		c.now, c.old = map[place]*cell{}, map[place]*cell{}
+		c.now, c.old = map[cellKey]*cell{}, map[cellKey]*cell{}
 	}
 	return t
 }
 
-// Shape returns the shape of a text in UTF-16LE, which is read for the first time only.
-// What is known but for its values costs a pass over it.
+// Shape returns the shape of UTF-16LE text. It normalizes the text only on a cache
+// miss. A text that differs from a cached one only in its literals costs one more
+// hashing pass.
 func (t *Table) Shape(text []byte) *Shape {
 	text = text[:min(len(text), statement.ShapeReads)]
 	h := maphash.Bytes(t.seed, text)
 	if s := t.known(h); s != nil {
 		return s
 	}
-	without, ok := rough(text)
+	without, ok := roughHash(text)
 	if ok {
 		if s := t.known(without); s != nil {
-			if rand.N(16) == 0 { // it may come again as it is
+			if rand.N(16) == 0 { // sample exact texts, in case they repeat
 				t.remember(h, s)
 			}
 			return s
@@ -108,37 +110,38 @@ func (t *Table) remember(h uint64, s *Shape) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if len(in.by) >= maxTexts {
-		clear(in.by) // those that are in use come back at once
+		clear(in.by) // texts in active use are cached again right away
 	}
 	in.by[h] = s
 }
 
-// Named returns the shape of requests without a text, by what they are called.
+// Named returns a shape for requests that have a name but no SQL text.
 func Named(name string) *Shape {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(name))
 	return &Shape{ID: h.Sum64(), Text: name}
 }
 
-// place is where a statement is counted.
-type place struct {
+// cellKey identifies a statement in a bucket.
+type cellKey struct {
 	bucket string
 	id     uint64
 }
 
-// cells are the statements of a shard: Space-Saving by the time that each keeps a
-// connection, as in actors/tenantstats. A new one that finds no room takes the place of
-// the lightest and its weight, so that whatever has more than its part is there.
+// cells is one shard of the statistics. As in actors/tenantstats, it uses the
+// Space-Saving algorithm, weighted by the time that a statement holds a connection.
+// When it is full, a new statement replaces the lightest one and inherits its weight.
+// So any statement with more than 1/capacity of the total weight is present.
 type cells struct {
 	mu            sync.Mutex
 	capacity      int
-	began, before time.Time // of this window, and of the one before
-	now, old      map[place]*cell
+	began, before time.Time // start of the current and of the previous window
+	now, old      map[cellKey]*cell
 }
 
 type cell struct {
 	text   string
-	weight time.Duration // inherited, and what came since
+	weight time.Duration // includes the weight inherited from an evicted statement
 	sum    Sum
 	who    [callers]caller
 }
@@ -148,12 +151,12 @@ type caller struct {
 	calls uint64
 }
 
-// Sum is what the requests of a statement have cost together.
+// Sum is the total cost of a statement's requests.
 type Sum struct {
 	Calls, Rows, Errors, Pins uint64
 	Served, Waited            time.Duration
-	Longest                   time.Duration // of Served
-	// Kept is how long clients have had the connection afterwards without a request.
+	Longest                   time.Duration // the largest Served of a single request
+	// Kept is how long clients held the connection idle after the request.
 	Kept time.Duration
 }
 
@@ -175,22 +178,22 @@ func (s *Sum) Add(o Sum) {
 	s.Longest = max(s.Longest, o.Longest)
 }
 
-// Add counts what a client's requests of one statement have cost until now.
+// Add records the cost of a client's requests for one statement.
 func (t *Table) Add(now time.Time, bucket string, s *Shape, by Who, sum Sum) {
 	in := &t.cells[s.ID%shards]
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.turn(now)
-	x := in.at(place{bucket, s.ID}, s.Text)
-	x.weight += sum.Served + sum.Kept + time.Duration(sum.Calls)*time.Microsecond // what runs often counts too
+	in.rotate(now)
+	x := in.at(cellKey{bucket, s.ID}, s.Text)
+	x.weight += sum.Served + sum.Kept + time.Duration(sum.Calls)*time.Microsecond // frequent statements gain weight even if they are fast
 	x.sum.Add(sum)
 	if sum.Calls > 0 {
 		x.calledBy(by, sum.Calls)
 	}
 }
 
-// at is called with mu held.
-func (c *cells) at(p place, text string) *cell {
+// at returns the cell for p, evicting the lightest one if necessary. mu must be held.
+func (c *cells) at(p cellKey, text string) *cell {
 	if x := c.now[p]; x != nil {
 		return x
 	}
@@ -198,7 +201,7 @@ func (c *cells) at(p place, text string) *cell {
 	if len(c.now) >= c.capacity {
 		var (
 			lightest *cell
-			of       place
+			of       cellKey
 		)
 		for p, y := range c.now {
 			if lightest == nil || y.weight < lightest.weight {
@@ -212,20 +215,21 @@ func (c *cells) at(p place, text string) *cell {
 	return x
 }
 
-// turn begins a new window when it is time to.
-func (c *cells) turn(now time.Time) {
+// rotate starts a new window if one is due.
+func (c *cells) rotate(now time.Time) {
 	age := now.Sub(c.began)
 	if age < window {
 		return
 	}
-	c.old, c.now = c.now, map[place]*cell{}
+	c.old, c.now = c.now, map[cellKey]*cell{}
 	c.before, c.began = c.began, now
 	if age >= 2*window {
-		c.old, c.before = map[place]*cell{}, now
+		c.old, c.before = map[cellKey]*cell{}, now
 	}
 }
 
-// calledBy keeps the callers that call most: a new one takes the place of the rarest.
+// calledBy tracks the most frequent callers. A new caller replaces the least frequent
+// one and inherits its count.
 func (x *cell) calledBy(who Who, calls uint64) {
 	rarest := 0
 	for i := range x.who {

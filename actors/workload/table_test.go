@@ -49,7 +49,7 @@ func TestTopSaysWhatFillsThePool(t *testing.T) {
 		if top, _, _ := table.Top("", 1, nobody); len(top) != 1 {
 			t.Errorf("%d rows, 1 was asked for", len(top))
 		}
-		// Figures stay for a window more, and then go.
+		// Figures remain for one more window, and then expire.
 		<-time.After(window + time.Second)
 		if top, _, _ := table.Top("", 10, nobody); len(top) != 3 {
 			t.Errorf("after a window: %+v", top)
@@ -61,7 +61,7 @@ func TestTopSaysWhatFillsThePool(t *testing.T) {
 	})
 }
 
-// However many statements there are, memory is bounded, and what fills the pool stays.
+// Memory is bounded for any number of statements, and the heaviest ones are kept.
 func TestTableIsBounded(t *testing.T) {
 	table := NewTable(64)
 	now := time.Now()

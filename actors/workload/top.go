@@ -6,41 +6,42 @@ import (
 	"time"
 )
 
-// Row is what is known of a statement in a bucket. Figures are those of the last 10 to
-// 20 minutes; of a statement that was driven out meanwhile they may be too small.
+// Row holds a statement's statistics in one bucket for the last 10 to 20 minutes. The
+// figures may be too low if the statement was evicted during that time.
 type Row struct {
 	Bucket string
 	Shape
 	Sum
-	Who     []Who // those that run it most, first
+	Who     []Who // the most frequent callers first
 	Running int   // clients whose request is at the server
 	Queued  int   // clients whose request waits for a connection
-	Keeping int   // clients that have a connection since, and no request
+	Keeping int   // clients that ran it last and still hold an idle connection
 }
 
-// Live is a request that the table was not told of yet, or what came after it.
+// Live is a request in progress, or the idle time after one, that has not been added to
+// the table yet.
 type Live struct {
 	Bucket string
 	*Shape
 	Who
 	Running              bool
-	Served, Waited, Kept time.Duration // since
+	Served, Waited, Kept time.Duration // time not yet added to the table
 }
 
-// Holds is how long the statement had connections.
+// Holds returns the total time for which the statement held connections.
 func (r *Row) Holds() time.Duration { return r.Served + r.Kept }
 
-// Top returns the statements that had connections longest, n at most, of one bucket or
-// for "" of all, with what each calls live counted in. Holds is the time of all that
-// are known together.
+// Top returns up to n statements that held connections longest in a bucket, or in all
+// buckets if bucket is "". It includes the requests that each yields. holds is the
+// total for all tracked statements that match bucket.
 func (t *Table) Top(bucket string, n int, each func(yield func(Live))) (top []Row, holds time.Duration, since time.Time) {
 	var live []Live
-	each(func(l Live) { // first: to look at a client may have the table told what is new
+	each(func(l Live) { // first, because inspecting a client may add its latest costs to the table
 		if bucket == "" || l.Bucket == bucket {
 			live = append(live, l)
 		}
 	})
-	all := map[place]*Row{}
+	all := map[cellKey]*Row{}
 	now := time.Now()
 	since = now
 	for i := range t.cells {
@@ -50,10 +51,10 @@ func (t *Table) Top(bucket string, n int, each func(yield func(Live))) (top []Ro
 		}
 	}
 	for _, l := range live {
-		r := all[place{l.Bucket, l.ID}]
+		r := all[cellKey{l.Bucket, l.ID}]
 		if r == nil {
 			r = &Row{Bucket: l.Bucket, Shape: *l.Shape}
-			all[place{l.Bucket, l.ID}] = r
+			all[cellKey{l.Bucket, l.ID}] = r
 		}
 		r.Sum.Add(Sum{Served: l.Served, Waited: l.Waited, Kept: l.Kept, Longest: l.Served})
 		switch {
@@ -78,11 +79,11 @@ func (t *Table) Top(bucket string, n int, each func(yield func(Live))) (top []Ro
 	return top[:min(n, len(top))], holds, since
 }
 
-func (c *cells) addTo(all map[place]*Row, bucket string, now time.Time) {
+func (c *cells) addTo(all map[cellKey]*Row, bucket string, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.turn(now)
-	for _, window := range []map[place]*cell{c.now, c.old} {
+	c.rotate(now)
+	for _, window := range []map[cellKey]*cell{c.now, c.old} {
 		for p, x := range window {
 			if bucket != "" && p.bucket != bucket {
 				continue

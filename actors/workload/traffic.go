@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Traffic is what all requests of a bucket have cost since the node began.
+// Traffic is the total cost of a bucket's requests since the node started.
 type Traffic struct {
 	Requests, Rows, Errors atomic.Uint64
 	Served, Waited         atomic.Int64 // nanoseconds
@@ -26,7 +26,7 @@ func (t *Traffic) Add(c Cost) {
 	}
 }
 
-// Mean is how long a request took on average.
+// Mean returns the average duration per request, or 0 if there were none.
 func Mean(sum time.Duration, requests uint64) time.Duration {
 	if requests == 0 {
 		return 0
