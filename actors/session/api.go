@@ -4,36 +4,39 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/console"
 	"sluice.internal/sluice.git/actors/session/internal/login"
+	"sluice.internal/sluice.git/actors/session/internal/pins"
+	"sluice.internal/sluice.git/actors/session/internal/report"
 	"sluice.internal/sluice.git/actors/session/internal/sessionpool"
+	"sluice.internal/sluice.git/actors/session/internal/timeout"
 	"sluice.internal/sluice.git/actors/session/internal/txpool"
 )
 
 // These types are defined where they are used, in the internal packages.
 type (
 	// Info describes a session, for Inspect, List and Look.
-	Info = client.Info
+	Info = report.Info
 	// Wait is a wait that is going on.
-	Wait = client.Wait
+	Wait = report.Wait
 	// Standing is a session's state at one moment, for Census.
-	Standing = client.Standing
+	Standing = report.Standing
 	// Doing is a client that has a backend or waits for one, for Work.
-	Doing = client.Doing
+	Doing = report.Doing
 	// PinInfo is a reason why a session keeps its backend.
-	PinInfo = client.PinInfo
+	PinInfo = pins.Info
 
 	// Client is what limits and timeouts are looked up by.
 	Client = client.Client
 	// Terms are the limits of a client.
 	Terms = client.Terms
 	// Timeouts limit how long a client may take.
-	Timeouts = client.Timeouts
+	Timeouts = timeout.Limits
 
 	// Metrics are a node's instruments for sessions.
 	Metrics = client.Metrics
 	// BucketMetrics are a bucket's instruments for sessions.
 	BucketMetrics = client.BucketMetrics
 	// PinMetrics count pinned sessions.
-	PinMetrics = client.PinMetrics
+	PinMetrics = pins.Metrics
 	// Counter is what sessions need of a counter.
 	Counter = client.Counter
 	// Summary is what sessions need of a histogram.
@@ -68,13 +71,13 @@ type (
 
 // What a session can wait for.
 const (
-	WaitLogin   = client.WaitLogin
-	WaitBackend = client.WaitBackend
-	WaitServer  = client.WaitServer
-	WaitClient  = client.WaitClient
-	WaitConsole = client.WaitConsole
-	WaitNothing = client.WaitNothing
-	WaitResume  = client.WaitResume
+	WaitLogin   = report.WaitLogin
+	WaitBackend = report.WaitBackend
+	WaitServer  = report.WaitServer
+	WaitClient  = report.WaitClient
+	WaitConsole = report.WaitConsole
+	WaitNothing = report.WaitNothing
+	WaitResume  = report.WaitResume
 )
 
 // The values of Announcing.

@@ -142,8 +142,8 @@ func TestClientSample(t *testing.T) {
 	s = sampled(t, &rest, 0, time.Second)
 	s.logEnd(nil)
 	s.logEnd(errors.New("torn"))
-	s.conn.BeginWait(nil)
-	s.conn.EndWait(bucket.Grant{Lease: &bucket.Lease{Waited: time.Second}}, time.Now().Add(2*time.Second))
+	s.conn.Usage.BeginWait(nil)
+	s.conn.Usage.EndWait(bucket.Grant{Lease: &bucket.Lease{Waited: time.Second}}, time.Now().Add(2*time.Second))
 	s.logEnd(nil)
 	if l := rest.lines(); len(l) != 2 || !strings.Contains(l[0], "err=torn") || !strings.Contains(l[1], "longest_wait=1s") {
 		t.Errorf("without a sample: %q", l)

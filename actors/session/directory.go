@@ -42,7 +42,7 @@ func (s *Session) noteAccepted() {
 // misplaced returns the bucket of a database that a client creates, if that bucket has another
 // server than the client's. The directory counts first, because a route may have chosen the
 // server for the client that provisions tenants.
-func (s *Server) misplaced(c *client.Conn, database string) (bucket string) {
+func (s *Server) misplaced(c *client.Profile, database string) (bucket string) {
 	who := c.Client()
 	who.Database = database
 	if d := s.Routing.Load().Directory; d != nil {

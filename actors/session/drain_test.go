@@ -65,7 +65,7 @@ func TestDrainLetsJavasPoolsAsk(t *testing.T) {
 	eventually(t, "both sessions know that they are to go", func() bool {
 		told := 0
 		n.srv.sessions.each(func(m member) {
-			if m.conn.Outline(time.Now()).Draining {
+			if m.conn.Status(time.Now()).Draining {
 				told++
 			}
 		})

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/actors/session/internal/client"
+	"sluice.internal/sluice.git/actors/session/internal/watch"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -104,7 +104,7 @@ func TestDrainRacesRequests(t *testing.T) {
 		if text == "x" {
 			arrived <- struct{}{}
 		}
-		timer := time.NewTimer(2*client.WatchAfter + time.Millisecond) // so that the client is watched
+		timer := time.NewTimer(2*watch.After + time.Millisecond) // so that the client is watched
 		defer timer.Stop()
 		<-timer.C
 		// With the acknowledgement of a reset, as drivers' pools ask for.

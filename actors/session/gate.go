@@ -101,7 +101,7 @@ func (r *Routing) mapping(who Client) gate.Mapping {
 }
 
 // Local implements client.Gate.
-func (g *serverGate) Local(c *client.Conn, database string) bool {
+func (g *serverGate) Local(c *client.Profile, database string) bool {
 	who := c.Client()
 	return g.Routing.Load().mapping(who)(database) == who.Bucket
 }
@@ -110,13 +110,13 @@ func (g *serverGate) Local(c *client.Conn, database string) bool {
 const defaultPauseWait = 30 * time.Second
 
 // Check implements client.Gate. A client whose login has no route any more stays where it is.
-func (g *serverGate) Check(c *client.Conn) client.Verdict {
+func (g *serverGate) Check(c *client.Profile, subject gate.Client, hasBackend bool) client.Verdict {
 	st, lapsed := g.checked()
-	subject, who := c.Subject(), c.Client()
+	who := c.Client()
 	r, v := st.routing, client.Verdict{Epoch: st.epoch, Pause: st.hold(&subject), Lapsed: lapsed}
 	switch {
 	case v.Pause != "", st.serving == nil:
-	case st.serving() || c.Activity().Holds:
+	case st.serving() || hasBackend:
 		v.Pause = inDoubt
 	default: // the bucket's queue deals with a node without slots, and the client is checked again
 		v.Epoch = 0
@@ -145,7 +145,7 @@ func (g *serverGate) Check(c *client.Conn) client.Verdict {
 }
 
 // CheckPlace implements client.Gate.
-func (g *serverGate) CheckPlace(c *client.Conn, place gate.Place) (v client.Verdict) {
+func (g *serverGate) CheckPlace(c *client.Profile, place gate.Place) (v client.Verdict) {
 	st, who := g.state(), c.Client()
 	v.Pause = st.hold(&gate.Client{Database: place.Name})
 	v.Moved = st.elsewhere(place, who, who.Bucket, c.Bucket().Server.Value())
@@ -212,7 +212,7 @@ func (s *Session) holdLogin(m *loggedIn) bool {
 	if st.pauses.Empty() && st.homes == nil && st.serving == nil {
 		return false
 	}
-	v := g.Check(s.conn)
+	v := g.Check(&s.conn.Profile, s.conn.Pass.Subject(), false)
 	if v.Pause == "" {
 		return false
 	}

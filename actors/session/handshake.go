@@ -25,7 +25,7 @@ func (s *Session) greet(socket net.Conn) {
 	greeting := client.Greeting{Login: hello.Login, From: hello.From, AsksMARS: hello.AsksMARS}
 	if err != nil {
 		if conn.Greeted(greeting); hello.Login != nil {
-			conn.Fatal(conn.Error(refusal.EncryptionRequired, nil, ""))
+			conn.Wire.Fatal(conn.Error(refusal.EncryptionRequired, nil, ""))
 		}
 		srv.Metrics.Dropped(login.FailureReason(err)).Inc()
 		conn.Close(bucket.Unused, err)

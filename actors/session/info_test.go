@@ -21,10 +21,10 @@ func registered(n int) *Server {
 		p := client.New(srv.clientHost(), nil, nil)
 		p.Route(b)
 		if i%100 == 0 {
-			p.BeginWait(nil)
+			p.Usage.BeginWait(nil)
 		}
 		if i%1000 == 0 {
-			p.SetPins([]statement.Pin{{Reason: statement.Cursor, Since: now.Add(-time.Duration(i) * time.Second)}}, nil)
+			p.Pins.Set([]statement.Pin{{Reason: statement.Cursor, Since: now.Add(-time.Duration(i) * time.Second)}}, nil)
 		}
 		part := srv.sessions.part(actor.ID(i))
 		if part.refs == nil {

@@ -8,6 +8,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/session/internal/client"
+	"sluice.internal/sluice.git/actors/session/internal/report"
 )
 
 // Order is an order in which List returns sessions.
@@ -49,7 +50,7 @@ func (s *Server) matchingBranches(match func(Info) bool) map[actor.ID]*client.Co
 func (s *Server) first(bucket string, order Order, n int, match func(Info) bool) (top []ranked, all int) {
 	now, branches := time.Now(), s.matchingBranches(match)
 	s.sessions.each(func(m member) {
-		r, ok := rank(m.conn.Outline(now), order, bucket)
+		r, ok := rank(m.conn.Status(now), order, bucket)
 		if !ok {
 			return
 		}
@@ -88,11 +89,13 @@ func (r ranked) before(o ranked) bool {
 }
 
 // rank returns the session's place. ok is false if it is not asked for.
-func rank(o client.Outline, order Order, bucket string) (r ranked, ok bool) {
-	r.age = o.Age
+func rank(s report.Status, order Order, bucket string) (r ranked, ok bool) {
+	r.age = s.Age
+	pinnedFor, pinned := s.PinnedFor()
 	switch order {
 	case ByWait:
-		switch r.time = o.Wait.Time; o.Wait.For {
+		wait := s.Wait()
+		switch r.time = wait.Time; wait.For {
 		case WaitBackend, WaitResume:
 		case WaitClient, WaitNothing:
 			r.group = 2
@@ -100,9 +103,9 @@ func rank(o client.Outline, order Order, bucket string) (r ranked, ok bool) {
 			r.group = 1
 		}
 	case ByPinned:
-		r.time = o.PinnedFor
+		r.time = pinnedFor
 	}
-	return r, (bucket == "" || o.Bucket == bucket) && (order != ByPinned || o.Pinned)
+	return r, (bucket == "" || s.Tenant.Bucket == bucket) && (order != ByPinned || pinned)
 }
 
 // States returns the values of Standing.State: login lasts until the login is answered, waiting
@@ -115,21 +118,22 @@ func States() []string {
 // Census calls f with every session of a bucket's client. It briefly locks each.
 func (s *Server) Census(f func(Standing)) {
 	s.sessions.each(func(m member) {
-		if now, ok := m.conn.Standing(); ok {
-			f(now)
+		if standing, ok := m.conn.Status(m.conn.Now()).Standing(); ok {
+			f(standing)
 		}
 	})
 }
 
 // Work calls f with every client that has a backend or a request.
 func (s *Server) Work(f func(Doing)) {
-	report := func(m member) {
-		if d, ok := m.conn.Doing(); ok {
+	visit := func(m member) {
+		m.conn.Usage.Flush() // so that Metrics.Statements is complete afterwards
+		if d, ok := m.conn.Status(m.conn.Now()).Doing(); ok {
 			f(d)
 		}
 	}
-	s.sessions.each(report)
-	s.branches.each(report)
+	s.sessions.each(visit)
+	s.branches.each(visit)
 }
 
 // Lost is a session that outlives its client's socket.
@@ -145,8 +149,8 @@ type Lost struct {
 func (s *Server) Lost(after time.Duration) (lost []Lost) {
 	now := time.Now()
 	s.sessions.each(func(m member) {
-		if o := m.conn.Outline(now); o.Closed && o.Wait.Time >= after {
-			lost = append(lost, Lost{ID: m.ref.ID(), Bucket: o.Bucket, Holds: o.Holds})
+		if st := m.conn.Status(now); st.Closed && st.PhaseFor >= after {
+			lost = append(lost, Lost{ID: m.ref.ID(), Bucket: st.Tenant.Bucket, Holds: st.Usage.Attached})
 		}
 	})
 	return lost

@@ -18,7 +18,7 @@ import (
 // everything is logged. For others nothing is allocated.
 func (s *Session) logEnd(err error) {
 	r := s.srv.Routing.Load()
-	longestWait := s.conn.Settle()
+	longestWait := s.conn.Usage.Settle()
 	level := slog.LevelDebug
 	skips, leftOut := s.srv.storms.skips(err, time.Now())
 	switch {
@@ -40,7 +40,7 @@ func (s *Session) writeEnd(level slog.Level, err error, leftOut int) {
 	} else if _, unserved := s.conn.Service().(client.NoService); err != nil && unserved {
 		text = "client disconnected before login completed"
 	}
-	attrs := s.conn.LogAttrs(endReason(err))
+	attrs := s.conn.Status(s.conn.Now()).LogAttrs(s.conn.Owner().ID(), s.conn.Address().String(), endReason(err))
 	if err != nil {
 		attrs = append(attrs, slog.Any("err", err))
 	}

@@ -31,11 +31,11 @@ func (m *marsClient) Flushed() { m.conn.ResumeDrain() }
 func (m *marsClient) Version() tds.Version { return m.conn.Version() }
 
 // Message implements mars.Client.
-func (m *marsClient) Message(body []byte) []byte { return m.conn.Packets(body) }
+func (m *marsClient) Message(body []byte) []byte { return m.conn.Wire.Packets(body) }
 
 // Refusal implements mars.Client.
 func (m *marsClient) Refusal(typ tds.PacketType) []byte {
-	tokens, _ := m.conn.ReportError(m.conn.Error(refusal.UnreadResults, nil, ""))
+	tokens, _ := m.conn.Wire.ReportError(m.conn.Error(refusal.UnreadResults, nil, ""))
 	return client.FailedDone(typ).Append(tokens, m.conn.Version())
 }
 

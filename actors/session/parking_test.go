@@ -23,7 +23,7 @@ func (g *registry) conns() (conns []*client.Conn) {
 // parkedSessions counts the sessions that have no goroutine.
 func (n *node) parkedSessions() (sum int) {
 	n.srv.sessions.each(func(m member) {
-		if m.conn.Outline(time.Now()).Parked {
+		if m.conn.Status(time.Now()).Parked {
 			sum++
 		}
 	})

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"sluice.internal/sluice.git/actors/actor"
-	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/gate"
+	"sluice.internal/sluice.git/actors/session/internal/report"
 	"sluice.internal/sluice.git/actors/session/internal/txpool"
 )
 
@@ -46,7 +46,7 @@ type PausedClients struct {
 	Holding int      `json:"holding"`           // others that keep a server connection
 }
 
-func (n *PausedClients) add(id actor.ID, a client.Activity) {
+func (n *PausedClients) add(id actor.ID, a report.Activity) {
 	if a.Waiting {
 		n.Waiting++
 	}
@@ -58,11 +58,11 @@ func (n *PausedClients) add(id actor.ID, a client.Activity) {
 }
 
 // eachPaused calls f with the clients of some pauses that are active, wait or keep a backend.
-func (s *Server) eachPaused(pauses []Pause, f func(member, Pause, client.Activity)) {
+func (s *Server) eachPaused(pauses []Pause, f func(member, Pause, report.Activity)) {
 	set := gate.NewSet(pauses...)
 	s.sessions.each(func(m member) {
-		if a := m.conn.Activity(); a != (client.Activity{}) {
-			subject := m.conn.Subject()
+		if a := m.conn.Status(m.conn.Now()).Activity(); a != (report.Activity{}) {
+			subject := m.conn.Pass.Subject()
 			if p, applies := set.Match(&subject); applies {
 				f(m, p, a)
 			}
@@ -73,7 +73,7 @@ func (s *Server) eachPaused(pauses []Pause, f func(member, Pause, client.Activit
 // Quiesce counts the clients of a pause that is in force, and takes their requests out of the
 // buckets' queues.
 func (s *Server) Quiesce(p Pause) (n PausedClients) {
-	s.eachPaused([]Pause{p}, func(m member, _ Pause, a client.Activity) {
+	s.eachPaused([]Pause{p}, func(m member, _ Pause, a report.Activity) {
 		n.add(m.ref.ID(), a)
 		if pool, ok := m.conn.Service().(*txpool.Pool); ok && a.Active {
 			pool.Requeue()
@@ -86,7 +86,7 @@ func (s *Server) Quiesce(p Pause) (n PausedClients) {
 func (s *Server) CountPaused(pauses []Pause) []PausedClients {
 	counts := make([]PausedClients, len(pauses))
 	if len(pauses) > 0 {
-		s.eachPaused(pauses, func(m member, p Pause, a client.Activity) { counts[slices.Index(pauses, p)].add(m.ref.ID(), a) })
+		s.eachPaused(pauses, func(m member, p Pause, a report.Activity) { counts[slices.Index(pauses, p)].add(m.ref.ID(), a) })
 	}
 	return counts
 }
@@ -98,11 +98,11 @@ func (s *Server) PausedLogins(p Pause, n int) (logins []Client) {
 		if len(logins) == n {
 			return
 		}
-		subject := m.conn.Subject()
+		subject := m.conn.Pass.Subject()
 		if _, applies := set.Match(&subject); !applies {
 			return
 		}
-		if who, ok := m.conn.Login(); ok && !slices.Contains(logins, who) {
+		if who, ok := m.conn.Login(); ok && !m.conn.Service().Traits().Console && !slices.Contains(logins, who) {
 			logins = append(logins, who)
 		}
 	})

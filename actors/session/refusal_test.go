@@ -26,6 +26,6 @@ func TestRefusalsAreToldInOnePlace(t *testing.T) {
 		n += strings.Count(string(text), ".ErrorStyle")
 	}
 	if n != 1 {
-		t.Errorf("%d places look at the style of errors: use client.Conn.AppendRefusal", n)
+		t.Errorf("%d places look at the style of errors: use client.Wire.AppendRefusal", n)
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/console"
 	"sluice.internal/sluice.git/actors/session/internal/login"
 	"sluice.internal/sluice.git/actors/session/internal/sessionpool"
@@ -163,7 +162,7 @@ func (s *Session) serverRecovery(l *tds.Login7) (allowed, resumes bool) {
 // first client of each kind is logged.
 func (s *Session) askDedicated(why string) *refusal.Error {
 	p, l, id := s.pending, s.pending.login7, s.conn.Bucket().ID
-	s.conn.NotPooled(why)
+	s.conn.Pins.BeginDedicated(why, s.conn.Bucket().Pins)
 	if p.observing != nil {
 		p.observing.Unpooled(l.AppName, why).Inc()
 	}
@@ -183,7 +182,7 @@ func (s *Session) ask(req *bucket.Request) *refusal.Error {
 	governor := s.conn.Bucket().Governor
 	req.Session = s.id
 	s.conn.Charge(req)
-	s.conn.BeginWait(req)
+	s.conn.Usage.BeginWait(req)
 	leave := func(kept uint64) { _ = governor.Tell(bucket.Left{Key: req.Key, Digest: req.Digest, Kept: kept}) }
 	reply := actor.ReplyTo(s.ref, func(g bucket.Grant) Msg { return granted{g, leave} })
 	if err := governor.Tell(bucket.Acquire{Request: req, Watch: s.owner.Watch, Reply: reply, Died: s.owner.BackendDied}); err != nil {
@@ -196,7 +195,7 @@ func (s *Session) ask(req *bucket.Request) *refusal.Error {
 // client turns out to need a dedicated connection, which it has then asked for.
 func (s *Session) answered(c *actor.Context[Msg], g *granted) bool {
 	p := s.pending
-	s.conn.EndWait(g.Grant, time.Now())
+	s.conn.Usage.EndWait(g.Grant, time.Now())
 	switch {
 	case errors.Is(g.Err, backend.ErrEnclaves) && s.state.stage == stageAcquiring:
 		p.login7.Password = p.password
@@ -207,10 +206,10 @@ func (s *Session) answered(c *actor.Context[Msg], g *granted) bool {
 	case g.Err != nil:
 	case p.transaction != nil:
 		l := &txpool.Login{Login7: p.login7, Key: p.key, Digest: p.digest, Match: s.srv.Match, Kept: g.Kept, Recovery: p.recoveryKeys}
-		s.conn.Serve(client.ModeTransaction, txpool.New(s.conn, p.transaction, l))
+		s.conn.Serve(txpool.New(s.conn, p.transaction, l))
 	default:
 		l := &sessionpool.Login{Login7: p.login7, Timeout: s.srv.LoginTimeout, Recovery: p.serverRecovery, Observing: p.observing, Unpooled: p.unpooled}
-		s.conn.Serve(client.ModeSession, sessionpool.New(s.conn, g.Lease, l))
+		s.conn.Serve(sessionpool.New(s.conn, g.Lease, l))
 	}
 	if g.Err == nil {
 		s.noteAccepted()

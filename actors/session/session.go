@@ -5,7 +5,6 @@ package session
 
 import (
 	"errors"
-	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/bucket"
@@ -143,7 +142,7 @@ func (s *Session) do(c *actor.Context[Msg], e effect) {
 	case doRefuse:
 		conn.Go(func() { conn.Refuse(e.err) })
 	case doRelease:
-		conn.Spent(e.lease.Waited, time.Since(e.lease.Granted))
+		conn.Usage.ChargeLease(e.lease)
 		if conn.Bucket().Governor.Tell(bucket.Release{Session: s.id, Lease: e.lease, How: e.how}) != nil {
 			c.Stop(errors.New("session: failed to release the server connection")) // the bucket then takes the lease back
 		}

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/actors/session/internal/client"
+	"sluice.internal/sluice.git/actors/session/internal/watch"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -259,7 +259,7 @@ func TestPacketsThatMakeNoSense(t *testing.T) {
 func TestManySlowRequests(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
-		timer := time.NewTimer(client.WatchAfter - time.Millisecond + time.Duration(len(text)%10)*client.WatchAfter/8)
+		timer := time.NewTimer(watch.After - time.Millisecond + time.Duration(len(text)%10)*watch.After/8)
 		defer timer.Stop()
 		<-timer.C
 		return c.Reply(tdstest.IntRows(make([]int32, len(text))...)(c, m))

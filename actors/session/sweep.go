@@ -131,7 +131,7 @@ func (s *Server) Drain() {
 	var all, movable []Ref
 	s.sessions.each(func(m member) {
 		all = append(all, m.ref)
-		if m.conn.Movable() {
+		if m.conn.Status(m.conn.Now()).Movable {
 			movable = append(movable, m.ref)
 		}
 	})

@@ -1,9 +1,9 @@
 package client
 
 import (
-	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/actors/session/internal/phase"
 )
 
 // Close ends the session. Only the first call counts. how is the state of the backend, and err
@@ -20,25 +20,20 @@ func (c *Conn) Close(how bucket.GiveBack, err error) {
 		err = c.cause
 	}
 	now := c.Age()
-	report := c.answered(now, 0, true) // the client may have left without its response
-	c.stats.release(now)
-	rest := c.stats.flush(now)
-	c.setPhase(phaseDone, now)
+	c.setPhase(phase.Done, now)
 	ticket, parked := c.parking.leave()
-	service, moves := c.service, c.drain.asked && c.movable
+	service, moves := c.service, c.drain.Active() && c.movable
 	c.mu.Unlock()
 	if parked {
 		c.host.Poller.Remove(ticket)
 	}
-	c.report(&report, now)
-	c.report(&rest, now)
+	c.Usage.Close(now, c.Pins.Any())
 	how = service.Close(how)
-	c.flushCost()
-	c.SetPins(nil, nil)
+	c.Pins.Close()
 	if moves { // no TLS close_notify: SqlClient takes a readable connection for an open one
 		_ = c.socket.Close()
 	}
-	_ = c.stream.Close()
+	_ = c.Wire.stream.Close()
 	service.Finish(func() { c.owner.Closed(how, err) })
 }
 
@@ -65,13 +60,13 @@ func (c *Conn) Abandon(reason error) {
 	}
 	c.mu.Unlock()
 	c.unblock(true)
-	c.endNotPooled()
+	if b := c.Bucket(); b != nil {
+		c.Pins.EndDedicated(b.Pins)
+	}
 }
 
 func (c *Conn) unblock(final bool) {
-	c.mu.Lock()
-	service := c.service
-	c.mu.Unlock()
+	service := c.Service()
 	_ = c.socket.Close()
 	service.Interrupt(final)
 	c.unpark()
@@ -94,15 +89,6 @@ func (c *Conn) Left() bool {
 	return interrupted || hungUp(c.socket)
 }
 
-// Loss returns the error for a backend that is gone: its connection broke, or the bucket lost
-// the slot. The lease may be nil.
-func (c *Conn) Loss(l *bucket.Lease, err error) *refusal.Error {
-	if l != nil && l.Lost() {
-		return c.Error(refusal.SlotLost, err, "")
-	}
-	return c.Error(refusal.BackendLost, err, "")
-}
-
 // BackendFailed closes the connection because of the Loss of its backend. With tell the client
 // gets the error first. That is possible only between responses: in the middle of one, the error
 // would look like data.
@@ -110,17 +96,17 @@ func (c *Conn) BackendFailed(loss *refusal.Error, tell bool) {
 	if c.Closed() {
 		return
 	}
-	if why := c.timeouts.cancelled.Load(); why != nil { // the server did not acknowledge the cancel
-		if tell && !c.timeouts.told {
-			c.Fatal(why)
+	if why := c.Wire.cancelled.Load(); why != nil { // the server did not acknowledge the cancel
+		if tell && !c.Wire.told {
+			c.Wire.Fatal(why)
 		}
 		c.Close(bucket.Broken, why)
 		return
 	}
 	if tell {
-		c.Fatal(loss)
+		c.Wire.Fatal(loss)
 	}
-	c.countError(loss.Cause.String())
+	account{&c.Profile}.addError(loss.Cause.String())
 	c.Close(bucket.Broken, loggedLoss(loss))
 }
 
@@ -151,19 +137,4 @@ func ClientLost(err error) error {
 		return nil
 	}
 	return &LostError{"client", err}
-}
-
-// JudgeBackend records whether a backend has served this client or failed with an error number,
-// and returns whether other clients may have it.
-func (c *Conn) JudgeBackend(b *backend.Conn, failed bool, number int32) backend.Soundness {
-	if !failed {
-		b.Failures.Served()
-		return backend.Sound
-	}
-	s := b.Failures.Failed(uint64(c.owner.ID()), number)
-	if s == backend.Failing {
-		Inc(c.Bucket().Metrics.Failing)
-		c.host.Log.Warn("closing backend: it returns the same error to successive clients", "bucket", c.Bucket().ID, "spid", b.SPID, "error", number)
-	}
-	return s
 }

@@ -11,12 +11,12 @@ type CodeChanges struct {
 }
 
 // CurrentDatabase returns the name of the client's current database as last recorded, "" if it is not known.
-func (c *Conn) CurrentDatabase() string {
-	switch w := c.loadPlaces(); {
+func (g *Pass) CurrentDatabase() string {
+	switch w := g.loadPlaces(); {
 	case w.current != "":
 		return w.current
 	case w.hasHome:
 		return w.all[0].Name
 	}
-	return c.who.database
+	return g.of.hello.database
 }

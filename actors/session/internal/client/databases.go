@@ -16,20 +16,20 @@ const maxCreated = 4
 // beginning. in is the client's current database, "" for that of its login. pipelined means that
 // another response is in progress.
 func (c *Conn) BeforeDatabaseChange(in string, typ tds.PacketType, payload []byte, whole, pipelined bool) {
-	exclusive, created := statement.AffectedDatabases(typ, payload, whole, c.version)
+	exclusive, created := statement.AffectedDatabases(typ, payload, whole, c.Version())
 	if c.host.CloseIdle != nil {
-		c.closeIdle(exclusive, in)
+		closeIdle(&c.Profile, exclusive, in)
 	}
 	if c.host.Misplaced != nil {
-		c.warnOfMisplaced(created, !pipelined)
+		warnOfMisplaced(&c.Profile, &c.Wire, created, !pipelined)
 	}
 }
 
 // closeIdle closes the idle connections that would block exclusive access to databases.
-func (c *Conn) closeIdle(databases []string, in string) {
+func closeIdle(c *Profile, databases []string, in string) {
 	for _, database := range databases {
 		if database == statement.CurrentDatabase {
-			database = cmp.Or(in, c.who.database)
+			database = cmp.Or(in, c.hello.database)
 		}
 		if database != "" {
 			c.host.CloseIdle(c.Bucket().ID, database)
@@ -39,7 +39,7 @@ func (c *Conn) closeIdle(databases []string, in string) {
 
 // warnOfMisplaced logs the databases that are created on another server than the one to which their
 // logins go. With tell, it also begins the response with a message about each.
-func (c *Conn) warnOfMisplaced(created []string, tell bool) {
+func warnOfMisplaced(c *Profile, w *Wire, created []string, tell bool) {
 	for _, database := range created[:min(len(created), maxCreated)] {
 		home := c.host.Misplaced(c, database)
 		if home == "" {
@@ -49,18 +49,8 @@ func (c *Conn) warnOfMisplaced(created []string, tell bool) {
 		c.host.Log.Warn("CREATE DATABASE runs on another server than the database is routed to",
 			"database", database, "bucket", who.Bucket, "routed_to", home, "user", who.User, "app", who.App)
 		if tell {
-			c.inform(fmt.Sprintf("Sluice: CREATE DATABASE %q runs on bucket %s, but that database is routed to bucket %s, where it will not be found. Create it there, or route this application by user or server name.",
+			w.inform(fmt.Sprintf("Sluice: CREATE DATABASE %q runs on bucket %s, but that database is routed to bucket %s, where it will not be found. Create it there, or route this application by user or server name.",
 				database, who.Bucket, home))
 		}
 	}
-}
-
-// inform sends a message ahead of the response, as SQL Server does for RAISERROR WITH NOWAIT: in
-// packets that need not be full, and that do not end the response.
-func (c *Conn) inform(text string) {
-	info := tds.ServerError{State: 1, Text: text, Server: c.host.Node, Line: 1}
-	packets := c.Packets(info.Append(nil, c.version))
-	last := (len(packets) - 1) / int(c.size) * int(c.size)
-	packets[last+1] &^= byte(tds.StatusEOM)
-	_ = c.Forward(packets, false) // the rest of the response fails in the same way
 }

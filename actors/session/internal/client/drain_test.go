@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/actors/session/internal/drain"
+	"sluice.internal/sluice.git/actors/session/internal/phase"
 	"sluice.internal/sluice.git/internal/testwait"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -17,7 +19,9 @@ func TestDrainSparesRequestsThatHaveCome(t *testing.T) {
 	}
 	ours, theirs := tdstest.Pair(t)
 	c := idleConn(ours)
-	c.since, c.drain.timer = -time.Hour, true
+	c.since = -time.Hour
+	c.drain.Begin(0, 0)
+	c.drain.Postpone(drain.Idle{}, 0) // takes the only timer, so that none disconnects the client
 	rests := func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -37,7 +41,9 @@ func TestOverdueDrainEndsAfterAResponse(t *testing.T) {
 	for tran, closes := range map[Transaction]bool{NoTransaction: true, EmptyTransaction: true, OpenTransaction: false} {
 		ours, _ := tdstest.Pair(t)
 		c := idleConn(ours)
-		c.phase, c.drain = phaseBusy, drainState{asked: true, by: 1}
+		c.phase = phase.Busy
+		c.drain.Begin(0, time.Millisecond)
+		c.drain.Postpone(drain.Idle{}, 0) // sets the limit
 		c.SetTransaction(tran)
 		if next := c.EndRequest(Result{At: c.born.Add(time.Second)}); c.Closed() != closes || (next == NextExit) != closes {
 			t.Errorf("transaction state %d: closed %v, next %d", tran, c.Closed(), next)

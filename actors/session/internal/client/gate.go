@@ -2,11 +2,12 @@ package client
 
 import (
 	"errors"
+	"sync/atomic"
 	"time"
 
-	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/gate"
+	"sluice.internal/sluice.git/actors/session/internal/usage"
 )
 
 // A request that starts outside a server transaction first passes the gate: it waits while a pause
@@ -21,11 +22,11 @@ type Gate interface {
 	// Epoch changes whenever either does. It is never 0.
 	Epoch() uint32
 	// Check decides on a client.
-	Check(c *Conn) Verdict
+	Check(c *Profile, subject gate.Client, hasBackend bool) Verdict
 	// CheckPlace decides on one database that a client enters.
-	CheckPlace(c *Conn, place gate.Place) Verdict
+	CheckPlace(c *Profile, place gate.Place) Verdict
 	// Local reports whether the mapping assigns a database to the client's bucket.
-	Local(c *Conn, database string) bool
+	Local(c *Profile, database string) bool
 }
 
 // Verdict is the gate's decision. With neither Pause nor Moved, the request may run.
@@ -49,19 +50,28 @@ type Verdict struct {
 // Open reports whether the request may run.
 func (v *Verdict) Open() bool { return v.Pause == "" && v.Moved == "" }
 
-// gateOpen reports whether nothing has changed since the client last passed.
-func (c *Conn) gateOpen() bool {
-	return c.host.Gate == nil || c.cleared.Load() == c.host.Gate.Epoch()
+// Pass is one client's standing with the Gate: the databases that it uses, and the epoch in which
+// it last passed. It takes no lock. Only the goroutine that serves the client's request changes it.
+type Pass struct {
+	of      *Profile
+	usage   *usage.Meter
+	places  atomic.Pointer[places] // nil: the client is in the database that its login names
+	cleared atomic.Uint32          // the epoch in which the client last passed; 0: none
 }
 
-// CheckGate returns the verdict on a request outside a transaction, or nil if it may run.
-func (c *Conn) CheckGate() *Verdict {
-	if c.gateOpen() {
+// open reports whether nothing has changed since the client last passed.
+func (g *Pass) open() bool {
+	return g.of.host.Gate == nil || g.cleared.Load() == g.of.host.Gate.Epoch()
+}
+
+// Check returns the verdict on a request outside a transaction, or nil if it may run.
+func (g *Pass) Check() *Verdict {
+	if g.open() {
 		return nil
 	}
-	v := c.host.Gate.Check(c)
+	v := g.of.host.Gate.Check(g.of, g.Subject(), g.usage.Attached())
 	if v.Open() {
-		c.cleared.Store(v.Epoch)
+		g.cleared.Store(v.Epoch)
 		return nil
 	}
 	return &v
@@ -69,33 +79,33 @@ func (c *Conn) CheckGate() *Verdict {
 
 // CannotFollow returns the error for a client whose bucket is no longer the right one. It returns
 // nil, and lets the client pass from now on, if both buckets have the same server.
-func (c *Conn) CannotFollow(v *Verdict, why string) *refusal.Error {
+func (g *Pass) CannotFollow(v *Verdict, why string) *refusal.Error {
 	if v.SameServer {
-		c.cleared.Store(v.Epoch)
+		g.cleared.Store(v.Epoch)
 		return nil
 	}
-	return c.Error(refusal.Moved, nil, v.Moved+", and "+why)
+	return g.of.Error(refusal.Moved, nil, v.Moved+", and "+why)
 }
 
 // CheckTransaction is the gate for a request inside a transaction, which has some descriptor. The
 // transaction that is open when its client is found to have moved may finish. Another one was begun
 // in the same request that ended it, and gets an error. So does a request that ends the transaction
 // by a reset.
-func (c *Conn) CheckTransaction(descriptor uint64, resets bool) *refusal.Error {
-	v := c.CheckGate()
+func (g *Pass) CheckTransaction(descriptor uint64, resets bool) *refusal.Error {
+	v := g.Check()
 	if v != nil && v.Lapsed {
-		return c.Error(refusal.SlotLost, nil, "")
+		return g.of.Error(refusal.SlotLost, nil, "")
 	}
 	if v == nil || v.Moved == "" {
 		return nil
 	}
-	w := c.loadPlaces()
+	w := g.loadPlaces()
 	if resets || w.finishing != 0 && w.finishing != descriptor {
-		return c.CannotFollow(v, "the client has begun another transaction on the old server")
+		return g.CannotFollow(v, "the client has begun another transaction on the old server")
 	}
 	if w.finishing != descriptor {
 		w.finishing = descriptor
-		c.storePlaces(w)
+		g.storePlaces(w)
 	}
 	return nil
 }
@@ -114,8 +124,8 @@ func (c *Conn) AwaitResume(v *Verdict, since time.Time, wake <-chan struct{}) (*
 	defer poll.Stop()
 	timeout := time.NewTimer(v.Wait - time.Since(since))
 	defer timeout.Stop()
-	for ; v != nil && v.Pause != ""; v = c.CheckGate() {
-		if err := c.hold(v, poll.C, timeout.C, wake); err != nil {
+	for ; v != nil && v.Pause != ""; v = c.Pass.Check() {
+		if err := c.awaitChange(v, poll.C, timeout.C, wake); err != nil {
 			if e := (*refusal.Error)(nil); errors.As(err, &e) {
 				e.Waited = time.Since(since)
 			}
@@ -125,10 +135,10 @@ func (c *Conn) AwaitResume(v *Verdict, since time.Time, wake <-chan struct{}) (*
 	return v, nil
 }
 
-// hold waits until pauses or the mapping change.
-func (c *Conn) hold(v *Verdict, poll, timeout <-chan time.Time, wake <-chan struct{}) error {
-	c.setHeld(true)
-	defer c.setHeld(false)
+// awaitChange waits until pauses or the mapping change.
+func (c *Conn) awaitChange(v *Verdict, poll, timeout <-chan time.Time, wake <-chan struct{}) error {
+	c.Usage.SetPaused(true)
+	defer c.Usage.SetPaused(false)
 	for {
 		select {
 		case <-v.Changed:
@@ -146,36 +156,4 @@ func (c *Conn) hold(v *Verdict, poll, timeout <-chan time.Time, wake <-chan stru
 			}
 		}
 	}
-}
-
-func (c *Conn) setHeld(held bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.held = held; held {
-		c.times.askedAt = max(c.Age(), 1)
-	} else {
-		c.times.endWait(c.Age(), bucket.Grant{Err: bucket.ErrWithdrawn})
-	}
-}
-
-// Activity is what a pause needs to know of a client.
-type Activity struct {
-	Active  bool // it has a request that has passed the gate, or an open transaction
-	Waiting bool // at the gate
-	Holds   bool // a backend
-}
-
-// Activity returns what the client is doing now.
-func (c *Conn) Activity() Activity {
-	c.mu.Lock()
-	a := Activity{Waiting: c.held, Holds: c.backend.attached && c.phase != phaseDone}
-	a.Active = c.phase == phaseBusy && !c.held || c.tran.open()
-	console, lane := c.mode == ModeConsole, c.lane
-	c.mu.Unlock()
-	if console {
-		return Activity{}
-	}
-	// A branch begins only while the client's own request runs, so it is looked for afterwards.
-	a.Active = a.Active || lane.Besides() > 0
-	return a
 }

@@ -11,6 +11,8 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/idle"
 	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/actors/session/internal/pins"
+	"sluice.internal/sluice.git/actors/session/internal/watch"
 	"sluice.internal/sluice.git/actors/tenantstats"
 	"sluice.internal/sluice.git/actors/workload"
 	"sluice.internal/sluice.git/internal/roundtrip"
@@ -35,11 +37,11 @@ type Host struct {
 	CloseIdle func(bucket, database string)
 	// Misplaced returns the bucket of a database that a client creates, if that has another server
 	// than the client's. It may be nil, and may wait for a bounded time.
-	Misplaced func(c *Conn, database string) (bucket string)
+	Misplaced func(c *Profile, database string) (bucket string)
 	// Gate is passed by requests outside a transaction; nil: all pass.
 	Gate Gate
 
-	watches watchTimer
+	watches watch.Timer
 }
 
 // Bucket is the bucket that a connection was routed to.
@@ -53,6 +55,9 @@ type Bucket struct {
 
 	CodeChanges *CodeChanges // may be nil
 }
+
+// PinMetrics count pinned sessions.
+type PinMetrics = pins.Metrics
 
 // Owner is the actor that a connection belongs to. No method blocks.
 type Owner interface {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/idle"
+	"sluice.internal/sluice.git/actors/session/internal/phase"
 )
 
 // parking is the state of a connection that gives up its goroutine while its client is idle. A
@@ -20,7 +21,7 @@ type parking struct {
 // Park makes the connection give up its goroutine if the client has been idle for some time.
 func (c *Conn) Park(now time.Time, after time.Duration) {
 	c.mu.Lock()
-	lane, due := c.lane, c.parkDue(now, after)
+	lane, due := c.known().lane, c.parkDue(now, after)
 	c.mu.Unlock()
 	if !due || lane.Busy() {
 		return
@@ -34,7 +35,7 @@ func (c *Conn) Park(now time.Time, after time.Duration) {
 }
 
 func (c *Conn) parkDue(now time.Time, after time.Duration) bool {
-	return c.phase == phaseIdle && !c.parking.asked && !c.parking.parked && now.Sub(c.born)-c.since >= after
+	return c.phase == phase.Idle && !c.parking.asked && !c.parking.parked && now.Sub(c.born)-c.since >= after
 }
 
 // cancelParking withdraws a request to park, and reports whether there was one. It needs mu.
@@ -60,14 +61,14 @@ func (c *Conn) parkAsked(err error) bool {
 // park hands the client to the poller. It returns false if the caller must go on reading.
 func (c *Conn) park() bool {
 	c.mu.Lock()
-	isIdle, service := c.phase == phaseIdle, c.service
+	isIdle, service := c.phase == phase.Idle, c.service
 	c.parking.woken = false
 	c.mu.Unlock()
-	if !isIdle || len(c.stream.Buffered()) > 0 || !c.lane.Rest() {
+	if !isIdle || len(c.Wire.stream.Buffered()) > 0 || !c.Lane().Rest() {
 		return false
 	}
 	service.Park()
-	c.parkStats()
+	c.Usage.Park()
 	ticket, ok := c.host.Poller.Add(c.socket, idle.Readable, (*parkedConn)(c))
 	if !ok {
 		return false

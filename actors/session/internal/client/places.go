@@ -32,78 +32,78 @@ func (w *places) home() []gate.Place {
 	return nil
 }
 
-func (c *Conn) loadPlaces() places {
-	if w := c.places.Load(); w != nil {
+func (g *Pass) loadPlaces() places {
+	if w := g.places.Load(); w != nil {
 		return *w
 	}
 	return places{}
 }
 
 // storePlaces makes the gate check the client again.
-func (c *Conn) storePlaces(w places) {
+func (g *Pass) storePlaces(w places) {
 	if len(w.all) == 0 && w.finishing == 0 {
-		c.places.Store(nil)
+		g.places.Store(nil)
 	} else {
-		c.places.Store(&w)
+		g.places.Store(&w)
 	}
-	c.cleared.Store(0)
+	g.cleared.Store(0)
 }
 
-func (c *Conn) place(name string) gate.Place {
-	return gate.Place{Name: name, Local: c.host.Gate != nil && c.host.Gate.Local(c, name)}
+func (g *Pass) place(name string) gate.Place {
+	return gate.Place{Name: name, Local: g.of.host.Gate != nil && g.of.host.Gate.Local(g.of, name)}
 }
 
 // SetHome records the database in which the server has put the client's login.
-func (c *Conn) SetHome(name string) {
-	if name != "" && !gate.SameName(name, c.who.database) {
-		c.storePlaces(places{all: []gate.Place{c.place(name)}, hasHome: true})
+func (g *Pass) SetHome(name string) {
+	if name != "" && !gate.SameName(name, g.of.hello.database) {
+		g.storePlaces(places{all: []gate.Place{g.place(name)}, hasHome: true})
 	}
 }
 
 // Database returns the client's current database as last recorded, "" for that of its login.
-func (c *Conn) Database() string { return c.loadPlaces().current }
+func (g *Pass) Database() string { return g.loadPlaces().current }
 
 // Locate records the client's current database, and those that its request enters. "" is the
 // login's. With keep, those recorded before still count, because a transaction may have used them.
-func (c *Conn) Locate(current string, next []string, keep bool) {
-	if current != "" || len(next) > 0 || c.places.Load() != nil {
-		c.relocate(current, next, keep)
+func (g *Pass) Locate(current string, next []string, keep bool) {
+	if current != "" || len(next) > 0 || g.places.Load() != nil {
+		g.relocate(current, next, keep)
 	}
 }
 
 // LocateInTransaction is Locate for a request inside a transaction. That may finish in the databases
 // it has used, but gets an error for entering one that is paused or has moved.
-func (c *Conn) LocateInTransaction(current string, next []string) *refusal.Error {
-	old := c.loadPlaces()
-	c.Locate(current, next, true) // first, so that a pause which the check misses counts the client
-	for _, place := range c.loadPlaces().all {
-		if c.host.Gate == nil || old.index(place.Name) >= 0 {
+func (g *Pass) LocateInTransaction(current string, next []string) *refusal.Error {
+	old := g.loadPlaces()
+	g.Locate(current, next, true) // first, so that a pause which the check misses counts the client
+	for _, place := range g.loadPlaces().all {
+		if g.of.host.Gate == nil || old.index(place.Name) >= 0 {
 			continue
 		}
 		var e *refusal.Error
-		switch v := c.host.Gate.CheckPlace(c, place); {
+		switch v := g.of.host.Gate.CheckPlace(g.of, place); {
 		case v.Pause != "":
-			e = c.Error(refusal.ClientPaused, nil, v.Pause+", and a request inside a transaction cannot wait for RESUME")
+			e = g.of.Error(refusal.ClientPaused, nil, v.Pause+", and a request inside a transaction cannot wait for RESUME")
 		case v.Moved != "":
-			e = c.Error(refusal.Moved, nil, v.Moved)
+			e = g.of.Error(refusal.Moved, nil, v.Moved)
 		default:
 			continue
 		}
-		c.storePlaces(old)
+		g.storePlaces(old)
 		return e
 	}
 	return nil
 }
 
-func (c *Conn) relocate(current string, next []string, keep bool) {
-	old := c.loadPlaces()
+func (g *Pass) relocate(current string, next []string, keep bool) {
+	old := g.loadPlaces()
 	var room [maxPlaces + 2]gate.Place
 	w := places{all: append(room[:0], old.home()...), hasHome: old.hasHome}
 	if keep {
 		w.all, w.finishing = append(room[:0], old.all...), old.finishing
 	}
 	isHome := func(name string) bool {
-		return name == "" || gate.SameName(name, c.who.database) || old.hasHome && old.index(name) == 0
+		return name == "" || gate.SameName(name, g.of.hello.database) || old.hasHome && old.index(name) == 0
 	}
 	for _, name := range append([]string{current}, next...) {
 		switch i := old.index(name); {
@@ -111,7 +111,7 @@ func (c *Conn) relocate(current string, next []string, keep bool) {
 		case i >= 0:
 			w.all = append(w.all, old.all[i])
 		default:
-			w.all = append(w.all, c.place(name))
+			w.all = append(w.all, g.place(name))
 		}
 	}
 	if extra := len(w.all) - maxPlaces - len(next); extra > 0 {
@@ -121,26 +121,13 @@ func (c *Conn) relocate(current string, next []string, keep bool) {
 		current = ""
 	}
 	if current != old.current || w.finishing != old.finishing || !slices.Equal(w.all, old.all) {
-		c.storePlaces(places{slices.Clone(w.all), old.hasHome, current, w.finishing})
+		g.storePlaces(places{slices.Clone(w.all), old.hasHome, current, w.finishing})
 	}
 }
 
-// Subject describes the client for the gate.
-func (c *Conn) Subject() gate.Client {
-	address, _ := netip.ParseAddr(c.IP())
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return gate.Client{User: c.who.user, App: c.who.app, Address: address, Database: c.who.database, Others: c.loadPlaces().all}
-}
-
-// Login is Client without the bucket, also for a login that has not been routed yet. ok is false
-// before the login, and for the console.
-func (c *Conn) Login() (who Client, ok bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.greeted || c.mode == ModeConsole {
-		return who, false
-	}
-	w := &c.who
-	return Client{User: w.user, Database: w.database, App: w.app, Server: w.server.Value(), ReadOnly: w.readOnly}, true
+// Subject describes the client for the gate. Any goroutine may call it.
+func (g *Pass) Subject() gate.Client {
+	address, _ := netip.ParseAddr(g.of.IP())
+	h := g.of.known()
+	return gate.Client{User: h.user, App: h.app, Address: address, Database: h.database, Others: g.loadPlaces().all}
 }

@@ -7,7 +7,9 @@ import (
 
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/actors/session/internal/drain"
 	"sluice.internal/sluice.git/actors/session/internal/driver"
+	"sluice.internal/sluice.git/actors/session/internal/phase"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -22,7 +24,7 @@ import (
 func (c *Conn) Run() {
 	defer c.recoverPanic()
 	for {
-		h, packet, err := c.stream.Next()
+		h, packet, err := c.Wire.stream.Next()
 		switch {
 		case err == nil:
 			if !c.dispatch(h, packet) {
@@ -63,20 +65,21 @@ const (
 func (c *Conn) dispatch(h tds.Header, packet []byte) bool {
 	// A validation query of a client that is being drained gets no response: its pool then
 	// takes another connection.
-	validates := c.quirks.Drain == driver.DrainLate && driver.IsValidationQuery(h, packet, c.version) && !c.lane.Busy()
-	step := c.stepOf(h, packet)
+	hello := c.known()
+	validates := hello.quirks.Drain == driver.DrainLate && driver.IsValidationQuery(h, packet, hello.version) && !hello.lane.Busy()
+	step := drain.StepOf(h, packet, hello.version, hello.quirks.BeginsByText)
 	m := Message{Header: h, Packet: packet}
 	c.mu.Lock()
-	c.endStall()
+	c.Wire.endStall()
 	woken := c.cancelParking()
 	was, service := c.phase, c.service
 	v := c.admit(&m, validates)
 	if h.Type.IsRequest() {
-		c.noteStep(step)
+		c.drain.NoteRequest(step, hello.quirks.BeginsByText)
 	}
 	c.mu.Unlock()
 	if woken {
-		c.lane.StayAwake()
+		hello.lane.StayAwake()
 	}
 	switch v {
 	case deliver:
@@ -93,60 +96,62 @@ func (c *Conn) dispatch(h tds.Header, packet []byte) bool {
 func (c *Conn) admit(m *Message, validates bool) verdict {
 	request, attention := m.Header.Type.IsRequest(), m.Header.Type == tds.PacketAttention
 	switch c.phase {
-	case phaseDone:
+	case phase.Done:
 		return stopReading
-	case phaseLogin:
+	case phase.Login:
 		if attention { // the client's login timeout has expired
 			return disconnect
 		}
 		return unexpected
-	case phaseLoginRelay:
+	case phase.LoginRelay:
 		if m.Header.Type == tds.PacketSSPI || m.Header.Type == tds.PacketFedAuthToken {
 			return deliver
 		}
 		return unexpected
-	case phaseBusy:
+	case phase.Busy:
 		switch {
-		case c.timeouts.cancelled.Load() != nil: // this response is the last one
+		case c.Wire.TimedOut(): // this response is the last one
 			return stopReading
 		case !request && !attention:
 			return unexpected
-		case request && (c.mode != ModeSession || !c.gateOpen()): // the goroutine that serves the last request reads it
-			c.watch.on = false
+		case request && (!c.traits.Pipelining || !c.Pass.open()): // the goroutine that serves the last request reads it
+			c.watch.Stop()
 			return stopReading
 		}
 		c.admitted++
+		m.At = c.born.Add(c.since)
 		return deliver
 	}
 	switch {
-	case validates && c.drain.asked && !c.tran.open() && !c.stateful():
-		c.cause = &refusal.Error{Cause: c.drain.cause, Node: c.host.Node}
+	case validates && c.drain.Active() && !c.tran.open() && !c.drain.Stateful(c.sessionState()):
+		c.cause = &refusal.Error{Cause: c.drain.Cause(), Node: c.host.Node}
 		return disconnect
-	case c.mode == ModeTransaction && attention:
+	case attention && c.traits.AnswersAttentions:
 		return deliver
-	case !request && !attention && c.mode < ModeConsole:
+	case !request && !attention && !c.traits.AnyMessage:
 		return unexpected
 	}
 	now := c.Age()
 	m.Begins, m.At, m.Pause = true, c.born.Add(now), now-c.since
-	c.admitted, c.drain.bytesBefore = 0, c.bytesOut.Load()
-	c.setPhase(phaseBusy, now)
+	c.admitted = 0
+	c.drain.BeginExchange(c.Wire.bytesOut.Load())
+	c.setPhase(phase.Busy, now)
 	return deliver
 }
 
 // Unexpected closes the connection because the client sent a message that the protocol does
 // not allow during an exchange.
-func (c *Conn) Unexpected(h tds.Header) { c.protocolError(h, phaseBusy) }
+func (c *Conn) Unexpected(h tds.Header) { c.protocolError(h, phase.Busy) }
 
-func (c *Conn) protocolError(h tds.Header, during phase) {
+func (c *Conn) protocolError(h tds.Header, during phase.Phase) {
 	e := &refusal.Error{Cause: refusal.Protocol, Node: c.host.Node, Detail: "unexpected packet of type " + h.Type.String() + " while " + during.String()}
 	how := bucket.Broken
 	switch during {
-	case phaseLogin:
+	case phase.Login:
 		how = bucket.Unused
-	case phaseIdle:
+	case phase.Idle:
 		how = bucket.Used
-		c.Fatal(e)
+		c.Wire.Fatal(e)
 	}
 	c.Close(how, e)
 }
@@ -158,33 +163,19 @@ func (c *Conn) readFailed(err error) {
 	}
 	c.mu.Lock()
 	was, service := c.phase, c.service
-	c.gone, c.watch.on = true, false
+	c.gone = true
+	c.watch.Stop()
 	c.mu.Unlock()
 	switch was {
-	case phaseDone: // the goroutine that set it closes the connection
-	case phaseLogin:
+	case phase.Done: // the goroutine that set it closes the connection
+	case phase.Login:
 		c.Close(bucket.Unused, ClientLost(err))
-	case phaseLoginRelay:
+	case phase.LoginRelay:
 		c.Close(bucket.Broken, ClientLost(err))
 	default:
-		service.ClientLost(err, was == phaseBusy)
+		service.ClientLost(err, was == phase.Busy)
 	}
 }
-
-// CountRequest counts a request of the client, and returns how many it has sent.
-func (c *Conn) CountRequest(typ tds.PacketType) uint64 {
-	if c.Bucket() != nil {
-		Inc(c.Bucket().Metrics.Requests[typ])
-	}
-	return c.requests.Add(1)
-}
-
-// CountPacket counts a packet of the client.
-func (c *Conn) CountPacket(typ tds.PacketType) { Inc(c.Bucket().Metrics.ClientPackets[typ]) }
-
-// RequestSent records when the server had all of the request. The query timeout counts from
-// then.
-func (c *Conn) RequestSent(at time.Time) { c.sentAt.Store(int64(at.Sub(c.born))) }
 
 // Result is how an exchange has ended.
 type Result struct {
@@ -192,7 +183,7 @@ type Result struct {
 	Rows   uint64
 	Failed bool
 	// Seen is how many messages the service has received since the one that began the exchange,
-	// modulo 256. It matters only in session pooling.
+	// modulo 256. It matters only with Traits.Pipelining.
 	Seen uint8
 	// Last means that the service is about to close the connection: no request may begin.
 	Last bool
@@ -220,27 +211,27 @@ const (
 // EndRequest ends the exchange, and makes the client idle. It closes the connection after a
 // response that a timeout has cancelled, and if a drain cannot wait any longer.
 func (c *Conn) EndRequest(r Result) Next {
-	now, otherStreams := r.At.Sub(c.born), c.lane.Busy()
+	now, otherStreams := r.At.Sub(c.born), c.Lane().Busy()
 	c.mu.Lock()
-	if c.mode == ModeSession && c.admitted != r.Seen && !r.Last {
+	if c.traits.Pipelining && c.admitted != r.Seen && !r.Last {
 		c.mu.Unlock()
 		return NextResponse
 	}
-	watched := c.watch.end()
-	report := c.answered(now, r.Rows, r.Failed)
-	c.backend.holdUntil, c.drain.stateful = now+r.Hold, r.Stateful
-	leaves := c.timeouts.cancelled.Load() != nil || c.overdue(now) && !c.tran.open() && !otherStreams
+	watched := c.watch.End()
+	update := c.Usage.EndStatement(now, r.Rows, r.Failed, c.Pins.Any())
+	c.drain.EndExchange(now+r.Hold, r.Stateful)
+	draining := c.drain.Active()
+	leaves := c.Wire.TimedOut() || draining && c.drain.Overdue(c.sessionState(), now) && !c.tran.open() && !otherStreams
 	if r.AwaitsRows {
-		c.beginStall()
+		c.Wire.beginStall()
 	}
-	next := phaseIdle
+	next := phase.Idle
 	if leaves || r.Last {
-		next = phaseDone
+		next = phase.Done
 	}
 	c.setPhase(next, now)
-	draining := c.drain.asked
 	c.mu.Unlock()
-	c.report(&report, now)
+	c.Usage.Publish(&update)
 	switch {
 	case r.Last:
 	case leaves:
@@ -248,7 +239,7 @@ func (c *Conn) EndRequest(r Result) Next {
 	case draining:
 		c.ResumeDrain()
 	}
-	if watched || next == phaseDone {
+	if watched || next == phase.Done {
 		return NextExit
 	}
 	return NextRead

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/session/internal/phase"
 	"sluice.internal/sluice.git/actors/tenantstats"
 	"sluice.internal/sluice.git/actors/workload"
 	"sluice.internal/sluice.git/tds"
@@ -15,8 +16,8 @@ func idleConn(socket net.Conn) *Conn {
 	host := &Host{Metrics: &Metrics{Tenants: tenantstats.NewTable(), Statements: workload.NewTable(500)}}
 	c := New(host, quietOwner{}, socket)
 	c.Route(&Bucket{ID: "b1", Metrics: &BucketMetrics{}})
-	c.who = identity{user: "sa", database: "db", app: "shop"}
-	c.mode, c.phase, c.version = ModeTransaction, phaseIdle, tds.V74
+	c.Greeted(Greeting{Login: &tds.Login7{Version: tds.V74, UserName: "sa", Database: "db", AppName: "shop"}})
+	c.traits, c.phase = Traits{AnswersAttentions: true, LeasesPerRequest: true}, phase.Idle
 	return c
 }
 

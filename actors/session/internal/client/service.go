@@ -7,21 +7,28 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Mode is the kind of a connection's service.
-type Mode uint8
-
-// The modes differ in which messages begin an exchange, see Message.
-const (
-	ModeLogin Mode = iota // there is no service yet
-	ModeSession
-	ModeTransaction
-	ModeConsole
-	modeRolledBack // a timeout has taken the backend; the next request gets the error
-)
+// Traits are what a connection needs to know of its service. They do not change.
+type Traits struct {
+	// Pipelining means that the service takes a request during an exchange, if the gate is open.
+	// Otherwise such a request stays unread until the exchange has ended.
+	Pipelining bool
+	// AnswersAttentions means that the service acknowledges an idle client's attention at once, so
+	// that it begins no exchange.
+	AnswersAttentions bool
+	// AnyMessage means that a message of any type begins an exchange, not only a request.
+	AnyMessage bool
+	// LeasesPerRequest means that the client waits for backends during its requests. It only
+	// affects reports.
+	LeasesPerRequest bool
+	// Console means that the node itself answers: the client has no bucket, and is not drained.
+	Console bool
+}
 
 // Service serves a client from its login response on. Its methods are called without any lock
 // of the Conn, by several goroutines.
 type Service interface {
+	// Traits describes the service. Its result must not change.
+	Traits() Traits
 	// Start answers the login with what the bucket has granted.
 	Start(g bucket.Grant)
 	// Receive reads and handles a message, on the goroutine that reads the client. It returns
@@ -53,20 +60,22 @@ type Service interface {
 
 // Message is a message whose first packet is buffered.
 //
-// A request from an idle client begins an exchange. So does an attention, except in transaction
-// pooling. Other messages belong to the exchange in progress. A pipelined request is passed on
-// only in session pooling, and only if the gate is open; otherwise it waits for the exchange to end.
+// A request or an attention from an idle client begins an exchange, and other messages belong to
+// the exchange in progress. The service's Traits define the exceptions.
 type Message struct {
 	Header tds.Header
 	Packet []byte
 	// Begins means that the connection has become busy, and stays so until EndRequest.
 	Begins bool
-	At     time.Time     // with Begins: when the message arrived
+	At     time.Time     // when the exchange began, if there is one
 	Pause  time.Duration // with Begins: how long the client had been idle
 }
 
 // NoService is a Service that does nothing. Services embed it for the methods they do not need.
 type NoService struct{}
+
+// Traits implements Service.
+func (NoService) Traits() Traits { return Traits{} }
 
 // Start implements Service.
 func (NoService) Start(bucket.Grant) {}

@@ -3,7 +3,6 @@ package client
 import (
 	"time"
 
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -11,38 +10,30 @@ import (
 // data restarts the clock. Time in the queue, and time in which the server does not read, are not
 // the client's and do not count.
 
-// input is the Input of a Conn. It times the waits of its reader.
-type input struct{ c *Conn }
+// input is the Input of a Wire. It times the waits of its reader.
+type input struct{ w *Wire }
 
-func (in input) Buffered() []byte { return in.c.stream.Buffered() }
+func (in input) Buffered() []byte { return in.w.stream.Buffered() }
 
-func (in input) Take(n int) { in.c.stream.Take(n) }
+func (in input) Take(n int) { in.w.stream.Take(n) }
 
 func (in input) Next() (tds.Header, []byte, error) {
-	defer in.c.endStall()
-	return in.c.stream.Await(in.c.beginStall)
+	defer in.w.endStall()
+	return in.w.stream.Await(in.w.beginStall)
 }
 
-func (c *Conn) beginStall() { c.timeouts.stalledAt.Store(int64(max(c.Age(), 1))) }
+func (w *Wire) beginStall() { w.stalledAt.Store(int64(max(w.to.Age(), 1))) }
 
-func (c *Conn) endStall() { c.timeouts.stalledAt.Store(0) }
+func (w *Wire) endStall() {
+	if w.stalledAt.Load() != 0 { // much cheaper than a store, and almost always 0
+		w.stalledAt.Store(0)
+	}
+}
 
-// stalled returns the timeout that a stalled client has exceeded, 0 if none. The client is idle
-// and has a request in progress, so the timeouts for both apply.
-func (t *Timeouts) stalled(e elapsed) refusal.Cause {
-	cause, limit := refusal.Cause(0), time.Duration(0)
-	consider := func(c refusal.Cause, d time.Duration) {
-		if d > 0 && (limit == 0 || d < limit) {
-			cause, limit = c, d
-		}
+// stalledFor returns how long the client has been stalled, 0 if it is not.
+func (w *Wire) stalledFor(now time.Duration) time.Duration {
+	if at := time.Duration(w.stalledAt.Load()); at != 0 {
+		return max(now-at, 0)
 	}
-	consider(refusal.QueryTimeout, t.Query)
-	consider(refusal.IdleTransactionTimeout, t.IdleTransaction) // a statement is a transaction
-	if e.transaction == 0 {
-		consider(refusal.ClientIdleTimeout, t.ClientIdle)
-	}
-	if e.stalled <= limit {
-		return 0
-	}
-	return cause
+	return 0
 }

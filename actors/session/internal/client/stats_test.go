@@ -13,13 +13,13 @@ import (
 // and least of all for the one before.
 func TestRequestWithoutAStatement(t *testing.T) {
 	c := idleConn(nil)
-	c.Attach(new(bucket.Lease))
+	c.Usage.Attach(new(bucket.Lease))
 	for _, s := range []*workload.Shape{workload.Named("known"), nil} {
-		c.Running(Statement{Shape: s})
+		c.Running(Statement{Shape: s}, c.Now())
 		c.EndRequest(Result{At: c.Now(), Rows: 1})
 	}
-	c.Detach(c.born.Add(time.Hour))
-	c.parkStats()
+	c.Usage.Detach(c.born.Add(time.Hour))
+	c.Usage.Park()
 	top, _, _ := c.host.Metrics.Statements.Top("", 10, func(func(workload.Live)) {})
 	if len(top) != 1 || top[0].Text != "known" || top[0].Calls != 1 || top[0].Kept >= time.Hour {
 		t.Errorf("%+v", top)
@@ -30,11 +30,11 @@ func TestRequestWithoutAStatement(t *testing.T) {
 func BenchmarkStatementStats(b *testing.B) {
 	c := idleConn(nil)
 	c.Bucket().Traffic = new(workload.Traffic)
-	c.Attach(new(bucket.Lease))
+	c.Usage.Attach(new(bucket.Lease))
 	text := tds.AppendUTF16(nil, "SELECT o.id, o.total FROM orders o JOIN customers c ON c.id = o.customer WHERE o.placed > @p1 ORDER BY o.placed DESC")
 	b.ReportAllocs()
 	for b.Loop() {
-		c.Running(c.Describe(tds.PacketSQLBatch, text))
+		c.Running(c.Describe(tds.PacketSQLBatch, text), c.born)
 		c.EndRequest(Result{At: c.Now()})
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/actors/session/internal/phase"
+	"sluice.internal/sluice.git/actors/session/internal/timeout"
 )
 
 // Terminate ends the session as a timeout would, so that the client learns the cause. TDS
@@ -12,14 +14,14 @@ import (
 // Terminate does nothing and returns false.
 func (c *Conn) Terminate(cause refusal.Cause) bool {
 	c.mu.Lock()
-	lane, served := c.lane, c.phase == phaseIdle || c.phase == phaseBusy
+	served := c.phase.Serving()
 	c.mu.Unlock()
-	if !served || lane.Besides() > 0 {
+	if !served || c.Lane().Besides() > 0 {
 		return false
 	}
 	c.mu.Lock()
-	why, service, running := c.Error(cause, nil, ""), c.service, c.phase == phaseBusy && !c.TimedOut()
-	rollBack := c.phase == phaseIdle && c.tran.open()
+	why, service, running := c.Error(cause, nil, ""), c.service, c.phase == phase.Busy && !c.Wire.TimedOut()
+	rollBack := c.phase == phase.Idle && c.tran.open()
 	if rollBack {
 		c.rollBack(why)
 	}
@@ -28,7 +30,7 @@ func (c *Conn) Terminate(cause refusal.Cause) bool {
 		return rollBack
 	}
 	cancelled := false
-	c.punish(penaltyCancel, service, why, func() { cancelled = true })
+	c.enforce(timeout.Cancel, service, why, func() { cancelled = true })
 	if cancelled {
 		time.AfterFunc(c.host.Grace, func() { // the server may never acknowledge the cancel
 			if !c.Closed() {

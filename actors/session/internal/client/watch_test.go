@@ -5,6 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"sluice.internal/sluice.git/actors/session/internal/phase"
+	"sluice.internal/sluice.git/actors/session/internal/watch"
 	"sluice.internal/sluice.git/internal/testwait"
 )
 
@@ -12,14 +14,14 @@ import (
 // client has waited since the first one.
 func TestClientIsWatchedDuringManyQuestions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &Conn{host: new(Host), born: time.Now(), phase: phaseBusy, gone: true} // nothing reads it
+		c := &Conn{Profile: Profile{host: new(Host), born: time.Now()}, phase: phase.Busy, gone: true} // nothing reads it
 		for range 2 {
 			c.Watch(time.Now())
-			<-time.After(WatchAfter * 3 / 4)
+			<-time.After(watch.After * 3 / 4)
 		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if c.watch.timed {
+		if c.watch.Scheduled() {
 			t.Error("the client is not watched yet")
 		}
 	})
@@ -29,7 +31,7 @@ func TestClientIsWatchedDuringManyQuestions(t *testing.T) {
 func TestClientIsWatchedBesideAStuckOne(t *testing.T) {
 	host := new(Host)
 	begin := func() *Conn {
-		c := &Conn{host: host, born: time.Now(), phase: phaseBusy, gone: true}
+		c := &Conn{Profile: Profile{host: host, born: time.Now()}, phase: phase.Busy, gone: true}
 		c.Watch(c.born)
 		return c
 	}
@@ -40,6 +42,6 @@ func TestClientIsWatchedBesideAStuckOne(t *testing.T) {
 	testwait.Until(t, "the other one is watched", func() bool {
 		other.mu.Lock()
 		defer other.mu.Unlock()
-		return !other.watch.timed
+		return !other.watch.Scheduled()
 	})
 }

@@ -63,9 +63,12 @@ func Serve(conn *client.Conn, op Operator, login *tds.Login7, product tds.Produc
 	if size < tds.MinPacketSize || size > tds.DefaultPacketSize {
 		size = tds.DefaultPacketSize
 	}
-	conn.Serve(client.ModeConsole, &service{conn: conn, operator: op})
+	conn.Serve(&service{conn: conn, operator: op})
 	conn.Accept(client.Acceptance{Tokens: greeting(conn.Host().Node, product, login, size).Append(nil, login), PacketSize: size})
 }
+
+// Traits implements client.Service.
+func (*service) Traits() client.Traits { return client.Traits{AnyMessage: true, Console: true} }
 
 // ClientLost implements client.Service.
 func (p *service) ClientLost(err error, _ bool) { p.conn.Close(bucket.Unused, client.ClientLost(err)) }

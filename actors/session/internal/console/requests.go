@@ -22,7 +22,7 @@ var errTooLong = errors.New("session: console request too long")
 
 // Receive implements client.Service.
 func (p *service) Receive(m client.Message) bool {
-	typ, status, in := m.Header.Type, m.Header.Status, p.conn.Input()
+	typ, status, in := m.Header.Type, m.Header.Status, p.conn.Wire.Input()
 	p.reading = p.reading[:0]
 	for {
 		next, packet, err := in.Next()
@@ -50,7 +50,7 @@ func (p *service) Receive(m client.Message) bool {
 	if cap(p.reading) > packets.BufferSize {
 		p.reading = nil
 	}
-	err := p.conn.Reply(body)
+	err := p.conn.Wire.Reply(body)
 	if after != nil {
 		after()
 	}
@@ -65,7 +65,7 @@ func (p *service) Receive(m client.Message) bool {
 func (p *service) answer(typ tds.PacketType, status tds.Status) (body []byte, after func()) {
 	v := p.conn.Version()
 	failed := func(err *refusal.Error) []byte {
-		return tds.Done{Status: tds.DoneError}.Append(p.conn.AppendRefusal(body, err), v)
+		return tds.Done{Status: tds.DoneError}.Append(p.conn.Wire.AppendRefusal(body, err), v)
 	}
 	switch {
 	case typ == tds.PacketAttention: // what it was meant for has been answered
@@ -73,7 +73,7 @@ func (p *service) answer(typ tds.PacketType, status tds.Status) (body []byte, af
 	case status&tds.StatusIgnore != 0:
 		return tds.Done{Status: tds.DoneError}.Append(nil, v), nil
 	}
-	p.conn.CountRequest(typ)
+	p.conn.Wire.CountRequest(typ)
 	if status&(tds.StatusReset|tds.StatusResetSkipTran) != 0 {
 		body = tds.EnvChange{Type: tds.EnvResetConnection}.Append(body)
 		if op, ok := p.operator.(interface{ Reset() }); ok {
@@ -142,7 +142,7 @@ func (p *service) runBatch(dst []byte, text string, done tds.Token) ([]byte, fun
 		end(tds.Done{Status: tds.DoneCount, CurCmd: tds.CurCmdSelect, Count: uint64(len(r.Rows))})
 	}
 	if a.Err != nil {
-		dst = p.conn.AppendRefusal(dst, a.Err)
+		dst = p.conn.Wire.AppendRefusal(dst, a.Err)
 		end(tds.Done{Status: tds.DoneError, CurCmd: tds.CurCmdNone})
 	} else if len(a.Results) == 0 && done == tds.TokenDone {
 		end(tds.Done{CurCmd: tds.CurCmdNone})
@@ -156,7 +156,7 @@ func (p *service) runCalls(dst []byte) ([]byte, func()) {
 	v := p.conn.Version()
 	r, err := prepared.Inspect(p.reading, true, v)
 	if err != nil {
-		dst = p.conn.AppendRefusal(dst, p.badRequest("the RPC request could not be parsed"))
+		dst = p.conn.Wire.AppendRefusal(dst, p.badRequest("the RPC request could not be parsed"))
 		return tds.Done{Kind: tds.TokenDoneProc, Status: tds.DoneError}.Append(dst, v), nil
 	}
 	var after func()
@@ -170,7 +170,7 @@ func (p *service) runCalls(dst []byte) ([]byte, func()) {
 				after = then
 			}
 		} else if !known {
-			dst = p.conn.AppendRefusal(dst, p.badRequest("unknown prepared statement handle"))
+			dst = p.conn.Wire.AppendRefusal(dst, p.badRequest("unknown prepared statement handle"))
 			status = tds.DoneError
 		}
 		dst = append(dst, byte(tds.TokenReturnStatus), 0, 0, 0, 0)
@@ -243,7 +243,7 @@ func (p *service) transaction(dst []byte, m tds.TransMgr) []byte {
 		dst = tds.EnvChange{Type: tds.EnvRollbackTransaction, OldBytes: old}.Append(dst)
 	case tds.TMSave:
 	default:
-		dst = p.conn.AppendRefusal(dst, p.badRequest("distributed transactions are not supported by the console"))
+		dst = p.conn.Wire.AppendRefusal(dst, p.badRequest("distributed transactions are not supported by the console"))
 		done.Status = tds.DoneError
 	}
 	if m.BeginNext {

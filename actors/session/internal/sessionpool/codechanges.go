@@ -56,7 +56,7 @@ func (w *changeWatch) passed(c *client.Conn, packets []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.running = true
-	p.add(cmp.Or(c.CurrentDatabase(), storedcode.AnyDatabase))
+	p.add(cmp.Or(c.Pass.CurrentDatabase(), storedcode.AnyDatabase))
 }
 
 func (p *changes) add(database string) {

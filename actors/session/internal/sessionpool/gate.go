@@ -28,7 +28,7 @@ func (p *Pool) checkGate(m *client.Message) (*client.Verdict, *refusal.Error) {
 		return nil, nil
 	}
 	payload, open := m.Packet[tds.HeaderSize:h.Length], p.conn.Transaction() == client.OpenTransaction
-	current, next := p.conn.Database(), []string(nil)
+	current, next := p.conn.Pass.Database(), []string(nil)
 	if h.Status&resetBits != 0 {
 		current = ""
 	}
@@ -40,16 +40,16 @@ func (p *Pool) checkGate(m *client.Message) (*client.Verdict, *refusal.Error) {
 		}
 	}
 	if !open {
-		p.conn.Locate(current, next, false)
-		return p.conn.CheckGate(), nil
+		p.conn.Pass.Locate(current, next, false)
+		return p.conn.Pass.Check(), nil
 	}
-	if e := p.conn.LocateInTransaction(current, next); e != nil {
+	if e := p.conn.Pass.LocateInTransaction(current, next); e != nil {
 		return nil, e
 	}
 	if h.Type == tds.PacketBulkLoad { // which names no transaction
 		return nil, nil
 	}
-	return nil, p.conn.CheckTransaction(headers.Transaction, h.Status&tds.StatusReset != 0)
+	return nil, p.conn.Pass.CheckTransaction(headers.Transaction, h.Status&tds.StatusReset != 0)
 }
 
 // heldRequest is the client.Input of a request that has waited: its packets, then the client's.
@@ -110,7 +110,7 @@ func (p *Pool) input() client.Input {
 	if r := p.held.Load(); r != nil {
 		return r
 	}
-	return p.conn.Input()
+	return p.conn.Wire.Input()
 }
 
 // awaitHeld makes the second goroutine wait until no request is held. cancel gives that up.
@@ -134,7 +134,7 @@ func (p *Pool) releaseHeld() {
 // stopAtGate serves a request that may not run now. It returns true if this goroutine is to read
 // the client again.
 func (p *Pool) stopAtGate(m client.Message, v *client.Verdict, why *refusal.Error) (again bool) {
-	r := &heldRequest{Input: p.conn.Input(), wake: make(chan struct{}), done: make(chan struct{})}
+	r := &heldRequest{Input: p.conn.Wire.Input(), wake: make(chan struct{}), done: make(chan struct{})}
 	p.mu.Lock()
 	p.received(m)
 	p.mu.Unlock()
@@ -158,7 +158,7 @@ func (p *Pool) stopAtGate(m client.Message, v *client.Verdict, why *refusal.Erro
 		}
 	}
 	if why == nil && v != nil {
-		why = p.conn.CannotFollow(v, "the client keeps its server connection for the whole session")
+		why = p.conn.Pass.CannotFollow(v, "the client keeps its server connection for the whole session")
 	}
 	if why != nil {
 		return p.dropHeld(m, r, why)
@@ -177,26 +177,26 @@ func (p *Pool) dropHeld(m client.Message, r *heldRequest, why *refusal.Error) (a
 	}
 	attention := false
 	if !r.whole {
-		attention = c.SkipMessage()
+		attention = c.Wire.SkipMessage()
 	}
 	tokens, fatal := []byte(nil), false
 	if why != nil {
-		tokens, fatal = c.ReportError(why)
+		tokens, fatal = c.Wire.ReportError(why)
 	}
 	switch {
 	case typ == tds.PacketBulkLoad: // the server waits for rows that will not come
-		_ = c.ReplyFatal(tokens, tds.TokenDone)
+		_ = c.Wire.ReplyFatal(tokens, tds.TokenDone)
 		c.Close(bucket.Broken, c.Error(refusal.ClientPaused, nil, "during a bulk load"))
 		return false
 	case fatal:
-		_ = c.ReplyFatal(tokens, client.FailedDone(typ).Kind)
+		_ = c.Wire.ReplyFatal(tokens, client.FailedDone(typ).Kind)
 		c.Close(bucket.Used, why)
 		return false
 	}
 	p.owedReset = m.Header.Status & resetBits
-	err := c.Reply(client.FailedDone(typ).Append(tokens, c.Version()))
+	err := c.Wire.Reply(client.FailedDone(typ).Append(tokens, c.Version()))
 	if err == nil && attention {
-		err = c.Reply(tds.Done{Status: tds.DoneAttention, CurCmd: tds.CurCmdNone}.Append(nil, c.Version()))
+		err = c.Wire.Reply(tds.Done{Status: tds.DoneAttention, CurCmd: tds.CurCmdNone}.Append(nil, c.Version()))
 	}
 	if err != nil {
 		c.Close(bucket.Used, client.ClientLost(err))

@@ -84,6 +84,9 @@ func New(conn *client.Conn, lease *bucket.Lease, login *Login) *Pool {
 	return p
 }
 
+// Traits implements client.Service.
+func (*Pool) Traits() client.Traits { return client.Traits{Pipelining: true} }
+
 // Start implements client.Service.
 func (p *Pool) Start(bucket.Grant) {
 	login := p.login
@@ -105,7 +108,7 @@ func (p *Pool) Start(bucket.Grant) {
 	if i := slices.IndexFunc(c.Answer.Features, func(f tds.Feature) bool { return f.ID == tds.FeatureSessionRecovery }); i >= 0 && login.Recovery {
 		recovery = c.Answer.Features[i : i+1]
 	}
-	p.conn.SetHome(c.Answer.Database)
+	p.conn.Pass.SetHome(c.Answer.Database)
 	if p.observer != nil {
 		p.observer.code.home = c.Answer.Database
 	}
@@ -124,7 +127,8 @@ func (p *Pool) attach(c *backend.Conn) bool {
 	}
 	p.mu.Unlock()
 	if ok {
-		p.conn.Attach(p.lease)
+		p.lease.SetUser(p.conn)
+		p.conn.Usage.AttachForSession(p.lease)
 	}
 	return ok
 }

@@ -26,7 +26,7 @@ func (r *loginRelay) reconnect(to *tds.Routing) error {
 	if err != nil {
 		return r.relayFailed(err)
 	}
-	if err := r.conn.Forward(tds.AppendMessage(nil, tds.PacketReply, 0, r.last.SPID, tds.DefaultPacketSize, tokens), true); err != nil {
+	if err := r.conn.Wire.Forward(tds.AppendMessage(nil, tds.PacketReply, 0, r.last.SPID, tds.DefaultPacketSize, tokens), true); err != nil {
 		return client.ClientLost(err)
 	}
 	return errReconnects

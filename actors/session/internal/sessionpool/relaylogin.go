@@ -204,7 +204,7 @@ func (r *loginRelay) exchange(conn *backend.Conn) (*tds.Routing, error) {
 			if m.Payload, err = withoutPartner(m.Payload, r.conn.Version()); err != nil {
 				return nil, r.relayFailed(err)
 			}
-			r.conn.SetHome(o.database)
+			r.conn.Pass.SetHome(o.database)
 			r.accepted(conn, m, o.features)
 			return nil, nil
 		case o.refused != nil && r.advance(o.refused):
@@ -216,7 +216,7 @@ func (r *loginRelay) exchange(conn *backend.Conn) (*tds.Routing, error) {
 			}
 			continue
 		}
-		if err := r.conn.Forward(tds.AppendMessage(nil, tds.PacketReply, 0, m.SPID, tds.DefaultPacketSize, m.Payload), true); err != nil {
+		if err := r.conn.Wire.Forward(tds.AppendMessage(nil, tds.PacketReply, 0, m.SPID, tds.DefaultPacketSize, m.Payload), true); err != nil {
 			return nil, client.ClientLost(err)
 		}
 		switch {
@@ -255,7 +255,7 @@ func (r *loginRelay) savedToken() []byte {
 // next server asks for after a redirect.
 func (p *Pool) forwardLeg(typ tds.PacketType) bool {
 	var message []byte
-	for in, eom := p.conn.Input(), false; !eom; {
+	for in, eom := p.conn.Wire.Input(), false; !eom; {
 		h, packet, err := in.Next()
 		switch {
 		case err != nil:
@@ -268,7 +268,7 @@ func (p *Pool) forwardLeg(typ tds.PacketType) bool {
 			p.conn.Close(bucket.Broken, err)
 			return false
 		}
-		p.conn.CountPacket(typ)
+		p.conn.Wire.CountPacket(typ)
 		message, eom = append(message, packet[:h.Length]...), h.EOM()
 		in.Take(h.Length)
 	}
@@ -318,8 +318,8 @@ func (p *Pool) endRelay(err error) {
 	var gone *client.LostError
 	var own *refusal.Error
 	if !errors.As(err, &refused) && !errors.As(err, &gone) && errors.As(err, &own) && !p.conn.Closed() {
-		tokens, _ := p.conn.ReportError(own)
-		_ = p.conn.ReplyFatal(tokens, tds.TokenDone)
+		tokens, _ := p.conn.Wire.ReportError(own)
+		_ = p.conn.Wire.ReplyFatal(tokens, tds.TokenDone)
 	}
 	p.conn.Close(bucket.Gone, err)
 }

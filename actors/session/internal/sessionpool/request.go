@@ -1,6 +1,8 @@
 package sessionpool
 
 import (
+	"time"
+
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/packets"
@@ -42,7 +44,7 @@ func (p *Pool) request(m client.Message) bool {
 		p.conn.Unexpected(h)
 		return false
 	}
-	p.inspect(h, m.Packet, !m.Begins)
+	p.inspect(m)
 	return p.forward(h, m.Begins, !m.Begins) && (!m.Begins || p.relay())
 }
 
@@ -64,7 +66,7 @@ func (p *Pool) attention(m client.Message) bool {
 	p.noteAttention(repeated)
 	p.mu.Unlock()
 	if repeated {
-		p.conn.Input().Take(len(m.Packet))
+		p.conn.Wire.Input().Take(len(m.Packet))
 		return true
 	}
 	if !p.forward(m.Header, false, !m.Begins) {
@@ -87,14 +89,15 @@ func (p *Pool) noteAttention(repeated bool) {
 }
 
 // inspect records what the first packet of a request shows.
-func (p *Pool) inspect(h tds.Header, packet []byte, pipelined bool) {
+func (p *Pool) inspect(m client.Message) {
+	h, packet, pipelined := m.Header, m.Packet, !m.Begins
 	c, v, payload := p.conn, p.format.Version, packet[tds.HeaderSize:]
-	c.CountRequest(h.Type)
+	c.Wire.CountRequest(h.Type)
 	if p.observer != nil {
 		p.observer.request(h, packet, v)
 	}
 	if h.Type == tds.PacketBulkLoad {
-		p.running(c.Describe(h.Type, nil), false)
+		p.running(c.Describe(h.Type, nil), m.At, false)
 		return
 	}
 	c.BeforeDatabaseChange("", h.Type, payload, h.EOM(), pipelined)
@@ -111,7 +114,7 @@ func (p *Pool) inspect(h tds.Header, packet []byte, pipelined bool) {
 	} else {
 		p.legacyRequest(h, payload)
 	}
-	p.running(c.Describe(h.Type, payload[headers.Size:]), onlyBegins)
+	p.running(c.Describe(h.Type, payload[headers.Size:]), m.At, onlyBegins)
 }
 
 // transactionOf returns the state of the client's transaction while a request runs, and whether
@@ -156,7 +159,7 @@ func (h *handleShapes) prepared(handle int32) {
 	h.by[handle], h.pending = h.pending, nil
 }
 
-func (p *Pool) running(s client.Statement, onlyBegins bool) {
+func (p *Pool) running(s client.Statement, began time.Time, onlyBegins bool) {
 	p.mu.Lock()
 	p.onlyBegins, p.handles.pending = onlyBegins, nil
 	if s.Prepares {
@@ -165,7 +168,7 @@ func (p *Pool) running(s client.Statement, onlyBegins bool) {
 		s.Shape = shape
 	}
 	p.mu.Unlock()
-	p.conn.Running(s)
+	p.conn.Running(s, began)
 }
 
 // forward sends a message of the client to the server, and returns false if that failed. With
@@ -175,7 +178,7 @@ func (p *Pool) forward(h tds.Header, awaits, overlaps bool) bool {
 	typ, in := h.Type, p.input()
 	p.words.begin(h.Status)
 	for {
-		p.conn.CountPacket(h.Type)
+		p.conn.Wire.CountPacket(h.Type)
 		if h.Type == tds.PacketAttention && typ.IsRequest() {
 			// The client gives up an unfinished message. One acknowledgement answers both.
 			client.Inc(p.conn.Bucket().Metrics.Cancels)
@@ -226,7 +229,7 @@ func (p *Pool) bufferedPackets(h tds.Header) (packets []byte, eom bool) {
 		if err != nil || next.Type != h.Type || len(b)-n < next.Length {
 			break
 		}
-		p.conn.CountPacket(next.Type)
+		p.conn.Wire.CountPacket(next.Type)
 		n, eom = n+next.Length, next.EOM()
 	}
 	return b[:n], eom
@@ -239,7 +242,7 @@ func (p *Pool) Sent() {
 	p.sent = true
 	p.mu.Unlock()
 	now := p.conn.Now()
-	p.conn.RequestSent(now)
+	p.conn.Usage.RequestSent(now)
 	p.conn.Watch(now)
 	p.releaseHeld()
 }
@@ -252,7 +255,7 @@ func (p *Pool) sendFailed(whole, overlaps bool, err error) {
 		return
 	}
 	if !whole && !p.conn.Closed() {
-		p.conn.SkipLastMessage()
+		p.conn.Wire.SkipLastMessage()
 	}
 	p.conn.BackendFailed(p.conn.Loss(p.lease, err), true)
 }

@@ -83,7 +83,7 @@ func (f *follower) Follow(b []byte, _, at int, h tds.Header) (moved int, hold bo
 		*t = response.Transaction{}
 	}
 	if name := f.summary.Database; name != "" {
-		f.pool.conn.Locate(name, nil, true)
+		f.pool.conn.Pass.Locate(name, nil, true)
 		f.summary.Database = ""
 	}
 	return 0, false
@@ -132,7 +132,7 @@ func (f *follower) Received(c relay.Chunk, m *relay.Message) (relay.Chunk, error
 // Send implements relay.Follower.
 func (f *follower) Send(c relay.Chunk) bool {
 	p := f.pool
-	if p.conn.Forward(p.server.Buffered()[c.From:c.To], c.EOM) != nil {
+	if p.conn.Wire.Forward(p.server.Buffered()[c.From:c.To], c.EOM) != nil {
 		p.abandonResponse()
 		return !p.conn.Closed()
 	}
@@ -151,7 +151,7 @@ func (f *follower) Sent() (done, again bool) {
 	p.busy, p.sent = false, false
 	seen, unsure, dead, discard := p.seen, p.unsure, p.dead, p.discard
 	p.mu.Unlock()
-	if discard || p.conn.TimedOut() {
+	if discard || p.conn.Wire.TimedOut() {
 		_ = p.backend.Net.SetReadDeadline(time.Time{})
 	}
 	now := p.conn.Now()

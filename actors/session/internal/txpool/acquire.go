@@ -36,14 +36,14 @@ func (p *Pool) acquire(r *request) txstate.Decision {
 		}
 	}
 	if g.Lease == nil {
-		p.conn.BeginWait(nil)
+		p.conn.Usage.BeginWait(nil)
 		for again := true; again; {
 			req := &bucket.Request{Print: p.setupPrint(&r.judged.want), SameConn: r.effects()&(statement.ReadsLast|statement.NeedsEarlier) != 0}
 			g = p.ask(req, r)
 			again = g.Err != nil && p.sharingRefused(req, g.Err)
 		}
 		now = p.conn.Now()
-		p.conn.EndWait(g, now)
+		p.conn.Usage.EndWait(g, now)
 	}
 	p.watchClient(r, now)
 	if g.Lease == nil {
@@ -136,7 +136,8 @@ func (p *Pool) attach(l *bucket.Lease, r *request) txstate.Decision {
 	s := p.session()
 	p.claim(l.Conn, s, &r.judged.want)
 	s.raw = p.server.Reattach(l.Conn.Net, s.raw)
-	p.conn.Attach(l)
+	l.SetUser(p.conn)
+	p.conn.Usage.Attach(l)
 	return d
 }
 

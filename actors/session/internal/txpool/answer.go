@@ -12,13 +12,13 @@ import (
 // answer sends the client the node's own response to a request.
 func (p *Pool) answer(r *request, tokens []byte) {
 	p.skipRest(r)
-	p.replied(p.conn.Reply(p.withRecoveryState(r, tokens)))
+	p.replied(p.conn.Wire.Reply(p.withRecoveryState(r, tokens)))
 }
 
 // acknowledge answers an attention that no server has got. Any goroutine may call it while the
 // client is idle.
 func (p *Pool) acknowledge() {
-	p.replied(p.conn.Reply(tds.Done{Status: tds.DoneAttention, CurCmd: tds.CurCmdNone}.Append(nil, p.conn.Version())))
+	p.replied(p.conn.Wire.Reply(tds.Done{Status: tds.DoneAttention, CurCmd: tds.CurCmdNone}.Append(nil, p.conn.Version())))
 }
 
 // refuse answers a request with an error instead of running it. It returns false if that has ended
@@ -40,13 +40,13 @@ func (p *Pool) refuse(r *request, err error) bool {
 // answerError answers a request with an error. fatal means that drivers disconnect after it.
 func (p *Pool) answerError(r *request, err error) (fatal bool) {
 	p.skipRest(r)
-	tokens, fatal := p.conn.ReportError(err)
+	tokens, fatal := p.conn.Wire.ReportError(err)
 	if done := client.FailedDone(r.msg.typ); fatal {
 		if own, ok := errors.AsType[*refusal.Error](err); ok && own.Fatal && p.recovery != nil {
 			// The driver must not resume the session on a new connection.
 			tokens = append(p.recovery.AppendUpdate(nil, true, &p.state.Settings, &p.login.base), tokens...)
 		}
-		p.replied(p.conn.ReplyFatal(tokens, done.Kind))
+		p.replied(p.conn.Wire.ReplyFatal(tokens, done.Kind))
 	} else {
 		p.answer(r, done.Append(tokens, p.conn.Version()))
 	}
@@ -62,6 +62,6 @@ func (p *Pool) replied(err error) {
 // skipRest reads the rest of a request that will not be served.
 func (p *Pool) skipRest(r *request) {
 	if !r.msg.complete {
-		r.msg.owesAck, r.msg.complete = p.conn.SkipMessage(), true
+		r.msg.owesAck, r.msg.complete = p.conn.Wire.SkipMessage(), true
 	}
 }

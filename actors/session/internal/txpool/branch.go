@@ -75,7 +75,7 @@ func (p *Pool) Branch(conn *client.Conn, message []byte) mars.Branch {
 		b.code.Close()
 		return nil
 	}
-	conn.Serve(client.ModeTransaction, b)
+	conn.Serve(b)
 	return branch{b, b.setupPrint(&r.judged.want)}
 }
 
@@ -91,11 +91,11 @@ type branch struct {
 // gate: the request then gets its turn on the client's own lane.
 func (b branch) Acquire() *bucket.Lease {
 	p := b.pool
-	if p.conn.CheckGate() != nil {
+	if p.conn.Pass.Check() != nil {
 		return nil
 	}
 	l := p.ask(&bucket.Request{Print: b.print, AtOnce: true}, nil).Lease
-	if l != nil && p.conn.CheckGate() != nil {
+	if l != nil && p.conn.Pass.Check() != nil {
 		p.released(p.conn.Bucket().Governor.TellHere(p.releaseOf(l, bucket.Unused)))
 		return nil
 	}

@@ -28,8 +28,8 @@ func (p *Pool) answerAttention() {
 		return
 	}
 	done := tds.Done{Status: tds.DoneAttention | tds.DoneError, CurCmd: tds.CurCmdNone}
-	p.conn.SetPins(p.state.Pins(), p.settings.Pins)
-	p.replied(p.conn.Reply(done.Append(ended, p.conn.Version())))
+	p.conn.Pins.Set(p.state.Pins(), p.settings.Pins)
+	p.replied(p.conn.Wire.Reply(done.Append(ended, p.conn.Version())))
 	p.owner.submit(func() {
 		if p.state.Pinned() {
 			return

@@ -26,9 +26,9 @@ func (p *Pool) attention(size int) {
 }
 
 func (p *Pool) takeAttention(size int) {
-	p.conn.CountPacket(tds.PacketAttention)
+	p.conn.Wire.CountPacket(tds.PacketAttention)
 	client.Inc(p.conn.Bucket().Metrics.Cancels)
-	p.conn.Input().Take(size)
+	p.conn.Wire.Input().Take(size)
 }
 
 // ClientLost implements client.Service.

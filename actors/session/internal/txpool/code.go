@@ -218,7 +218,7 @@ func (p *Pool) codeArrived(giveWay bool) {
 	switch {
 	case p.lease == nil || !p.core.Pinned():
 	case p.core.Open() || held && p.code.Unread.Held():
-		p.conn.SetPins(p.state.Pins(), p.settings.Pins)
+		p.conn.Pins.Set(p.state.Pins(), p.settings.Pins)
 	default:
 		p.settleIdle()
 	}
@@ -239,7 +239,7 @@ func (p *Pool) settleIdle() {
 	const context = 1<<statement.ContextInfo | 1<<statement.SessionKeys // all that stored code can change
 	s.settings = p.state.Settings.Forget(s.settings.Unknown() &^ context)
 	pinned := p.mustKeep("", false, time.Now())
-	p.conn.SetPins(p.state.Pins(), p.settings.Pins)
+	p.conn.Pins.Set(p.state.Pins(), p.settings.Pins)
 	if pinned {
 		p.reclaiming.offer(p, p.conn.Born().Add(p.reclaiming.idleSince))
 	} else if d := p.on(txstate.EvUnpinned); d.Release {

@@ -228,7 +228,7 @@ func (p *Pool) decide(r *request, e txstate.Event) txstate.Decision {
 		e.AwaitsNext = true
 		p.hold.grant(0) // the values are saved as soon as the client has its response
 	}
-	p.conn.SetPins(p.state.Pins(), p.settings.Pins)
+	p.conn.Pins.Set(p.state.Pins(), p.settings.Pins)
 	d := p.step(e)
 	if !p.stateless() {
 		p.stopBranches()

@@ -23,6 +23,6 @@ func (p *Pool) reportFailure(why roundtrip.Purpose, result *query.Result, err er
 	default:
 		return
 	}
-	database := cmp.Or(p.state.Settings.Database(), p.conn.CurrentDatabase())
+	database := cmp.Or(p.state.Settings.Database(), p.conn.Pass.CurrentDatabase())
 	p.conn.Bucket().Metrics.Failures.Report(roundtrip.Failure{Purpose: why, Database: database, User: p.login.key.User, Err: err})
 }

@@ -71,7 +71,7 @@ func (p *Pool) follow(r *request, v *client.Verdict) error {
 	if !errors.As(err, &why) {
 		return err
 	}
-	if e := p.conn.CannotFollow(v, string(why)); e != nil {
+	if e := p.conn.Pass.CannotFollow(v, string(why)); e != nil {
 		return e
 	}
 	return nil
@@ -82,7 +82,7 @@ func (p *Pool) move(r *request, id string) error {
 	switch {
 	case !ok || id == "":
 		return obstacle("the client's login does not name that database")
-	case p.conn.Database() != "":
+	case p.conn.Pass.Database() != "":
 		return obstacle("the client has changed to another database")
 	}
 	stored, err := p.exportLogin()
@@ -134,9 +134,9 @@ func (p *Pool) logIn(r *request, to *Destination, stored *tds.Login7) (*backendL
 	login, hello := *p.login, *stored
 	login.governor = to.Bucket.Governor
 	login.key.User, login.digest, hello.Password = stored.UserName, to.Digest, ""
-	p.conn.BeginWait(nil)
+	p.conn.Usage.BeginWait(nil)
 	g := p.send(&bucket.Request{Session: p.conn.Owner().ID(), Key: login.key, Digest: login.digest, Login: stored, AnswerOnly: true, From: p.conn.IP()}, r)
-	p.conn.EndWait(g, p.conn.Now())
+	p.conn.Usage.EndWait(g, p.conn.Now())
 	if refused := (*backend.LoginError)(nil); errors.As(g.Err, &refused) {
 		return nil, "", obstacle("the new server rejected the login: " + strings.TrimSuffix(refused.Errors[0].Text, "."))
 	} else if errors.Is(g.Err, backend.ErrEnclaves) {

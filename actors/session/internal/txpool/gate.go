@@ -47,8 +47,8 @@ func (p *Pool) passGate(r *request) error {
 	if p.conn.Lane().IsBeside() {
 		return nil
 	}
-	p.conn.Locate(r.judged.want.Database(), r.enters(), p.core.Open())
-	for v := p.conn.CheckGate(); v != nil; v = p.conn.CheckGate() {
+	p.conn.Pass.Locate(r.judged.want.Database(), r.enters(), p.core.Open())
+	for v := p.conn.Pass.Check(); v != nil; v = p.conn.Pass.Check() {
 		if l := p.resume(p.conn.Now()); l != nil {
 			p.released(p.conn.Bucket().Governor.TellHere(p.releaseOf(l, bucket.Known)))
 		}
@@ -97,16 +97,16 @@ func (w preparation) recheckGate() error {
 		return nil
 	}
 	if p.core.Open() {
-		if e := p.conn.LocateInTransaction(r.judged.want.Database(), r.enters()); e != nil {
+		if e := p.conn.Pass.LocateInTransaction(r.judged.want.Database(), r.enters()); e != nil {
 			return gateError{e}
 		}
-		if e := p.conn.CheckTransaction(p.core.Transaction(), r.msg.reset && !r.keepsTransaction()); e != nil {
+		if e := p.conn.Pass.CheckTransaction(p.core.Transaction(), r.msg.reset && !r.keepsTransaction()); e != nil {
 			return gateError{e}
 		}
 		return nil
 	}
-	p.conn.Locate(r.judged.want.Database(), r.enters(), false)
-	v := p.conn.CheckGate()
+	p.conn.Pass.Locate(r.judged.want.Database(), r.enters(), false)
+	v := p.conn.Pass.Check()
 	switch {
 	case v == nil:
 		return nil
@@ -122,7 +122,7 @@ func (w preparation) recheckGate() error {
 		}
 	}
 	if v != nil {
-		if e := p.conn.CannotFollow(v, "the client is pinned to its server connection"); e != nil {
+		if e := p.conn.Pass.CannotFollow(v, "the client is pinned to its server connection"); e != nil {
 			return gateError{e}
 		}
 	}

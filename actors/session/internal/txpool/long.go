@@ -18,7 +18,7 @@ func (r *request) transmitLong(st tds.Status) (clientErr, serverErr error) {
 	}
 	serverErr = out.send(beginning, false)
 	for serverErr == nil {
-		h, packet, err := p.conn.Input().Next()
+		h, packet, err := p.conn.Wire.Input().Next()
 		switch {
 		case err != nil:
 			return err, nil
@@ -27,7 +27,7 @@ func (r *request) transmitLong(st tds.Status) (clientErr, serverErr error) {
 		case h.Type != r.msg.typ:
 			return tds.ErrMixedMessage, nil
 		}
-		p.conn.CountPacket(h.Type)
+		p.conn.Wire.CountPacket(h.Type)
 		last := h.EOM()
 		if last {
 			r.msg.complete, r.msg.ignored = true, h.Status&tds.StatusIgnore != 0
@@ -44,7 +44,7 @@ func (r *request) transmitLong(st tds.Status) (clientErr, serverErr error) {
 		default:
 			serverErr = p.server.Send(packet)
 		}
-		p.conn.Input().Take(h.Length)
+		p.conn.Wire.Input().Take(h.Length)
 		if last {
 			break
 		}
@@ -81,7 +81,7 @@ func (r *request) checkRest() {
 	}
 	why := r.lostValueError(lost, &v)
 	if r.err, r.run.fatal = why, why.Fatal; !why.Fatal {
-		r.run.refusal, _ = p.conn.ReportError(why)
+		r.run.refusal, _ = p.conn.Wire.ReportError(why)
 	}
 	p.values.Refused()
 	r.discarded()

@@ -116,6 +116,11 @@ func newPool(conn *client.Conn, settings *Settings, login *backendLogin) *Pool {
 	return &Pool{conn: conn, settings: settings, login: login, values: lastvalues.New(), died: conn.Owner().BackendDied, handles: settings.Statements.NewHandles()}
 }
 
+// Traits implements client.Service.
+func (*Pool) Traits() client.Traits {
+	return client.Traits{AnswersAttentions: true, LeasesPerRequest: true}
+}
+
 // Start implements client.Service.
 func (p *Pool) Start(g bucket.Grant) {
 	p.owner.acquire()
@@ -123,7 +128,7 @@ func (p *Pool) Start(g bucket.Grant) {
 	login, answer := p.pending, g.Answer
 	p.pending = nil
 	p.login.learn(answer, login.Login7, p.conn.Version())
-	p.conn.SetHome(answer.Database)
+	p.conn.Pass.SetHome(answer.Database)
 	if len(answer.Infos) > 0 {
 		p.handles.Server = answer.Infos[0].Server
 	}

@@ -74,7 +74,7 @@ func (p *Pool) GiveWay(since time.Time) {
 		l.listed = false
 		if d := p.on(txstate.EvReset); d.Release {
 			l.lapsed = true
-			p.conn.SetPins(nil, p.settings.Pins)
+			p.conn.Pins.Set(nil, p.settings.Pins)
 			p.releaseIdle(d.How)
 		}
 	})

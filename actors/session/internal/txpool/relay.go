@@ -90,7 +90,7 @@ func (r *request) ask(b []byte) error {
 func (r *request) Sent() {
 	p := r.pooling
 	attention := p.control.requestSent(false) // first: a request that is shown as running can be cancelled
-	p.conn.RequestSent(r.run.sent)
+	p.conn.Usage.RequestSent(r.run.sent)
 	if attention {
 		p.sendAttention(p.lease.Conn)
 	}
@@ -257,20 +257,20 @@ func (f *relayedResponse) write(packets []byte, eom bool) error {
 		if f.held.take(); !eom {
 			return nil
 		}
-		return conn.Forward(conn.Packets(p.withRecoveryState(r, r.next.appendMessage(prefix))), true)
+		return conn.Wire.Forward(conn.Wire.Packets(p.withRecoveryState(r, r.next.appendMessage(prefix))), true)
 	}
 	if len(f.held) > 0 {
 		packets = append(f.held.take(), packets...)
 	}
-	if eom && f.over && !conn.TimedOut() && p.recoveryOutdated(r) {
+	if eom && f.over && !conn.Wire.TimedOut() && p.recoveryOutdated(r) {
 		packets = p.repackWithRecoveryState(r, packets)
 	}
 	if prefix != nil {
-		prefix = conn.Packets(prefix)
+		prefix = conn.Wire.Packets(prefix)
 		notLast(prefix)
 		packets = append(prefix, packets...)
 	}
-	return conn.Forward(packets, eom)
+	return conn.Wire.Forward(packets, eom)
 }
 
 // Sent implements relay.Follower.

@@ -42,7 +42,7 @@ func (p *Pool) detach(how bucket.GiveBack, now time.Time) (*bucket.Lease, bucket
 	s := p.session()
 	p.lease = nil
 	p.server.Detach()
-	p.conn.Detach(now)
+	p.conn.Usage.Detach(now)
 	l.Conn.Session.Transaction = s.spare.Descriptor
 	if p.login.traits.Keeps && (s.needsCleaning || how == bucket.Used && p.leavesResidue()) {
 		l.Conn.Kept = true

@@ -30,7 +30,7 @@ func (p *Pool) resetWithoutServer(r *request) bool {
 	p.handles.Reset()
 	p.resetState()
 	p.code.Reset(!keeps)
-	p.conn.SetPins(p.state.Pins(), p.settings.Pins)
+	p.conn.Pins.Set(p.state.Pins(), p.settings.Pins)
 	r.msg.reset = false
 	late := p.core.Deferred() && keeps
 	d := p.on(txstate.EvReset)

@@ -59,7 +59,7 @@ func (p *Pool) serve(r *request) bool {
 		return p.refuse(r, p.conn.Error(refusal.UnreadResults, nil, ""))
 	}
 	p.hold.admit(p, r)
-	p.conn.Running(r.describe())
+	p.conn.Running(r.describe(), r.msg.start)
 	p.conn.BeforeDatabaseChange(p.state.Settings.Database(), r.msg.typ, r.payload(), r.msg.complete, false)
 	return p.carryOut(r, p.step(txstate.Event{
 		Kind: txstate.EvRequest, Transaction: r.msg.headers.Transaction, Bulk: r.msg.typ == tds.PacketBulkLoad, Ignored: r.msg.ignored,
@@ -107,7 +107,7 @@ func (p *Pool) carryOut(r *request, d txstate.Decision) bool {
 		case txstate.ActCut:
 			p.skipRest(r)
 			loss := p.conn.Loss(p.lease, r.err)
-			_ = p.conn.ReplyFatal(p.conn.AppendRefusal(nil, loss), client.FailedDone(r.msg.typ).Kind)
+			_ = p.conn.Wire.ReplyFatal(p.conn.Wire.AppendRefusal(nil, loss), client.FailedDone(r.msg.typ).Kind)
 			p.conn.BackendFailed(loss, false)
 			return false
 		case txstate.ActEnd:
@@ -132,7 +132,7 @@ func (p *Pool) endRequest(r *request) bool {
 		at = p.conn.Now()
 	}
 	if found.Database != "" {
-		p.conn.Locate(found.Database, nil, true)
+		p.conn.Pass.Locate(found.Database, nil, true)
 	}
 	p.watchCode()
 	p.reclaiming.offer(p, at)
@@ -157,7 +157,7 @@ func (p *Pool) readRequest(r *request, m client.Message) error {
 		p.code.Unread.ForgetGivenUp()
 		lane.Lost().Reset()
 	}
-	p.reclaiming.note(p, r, p.conn.CountRequest(h.Type) == 1)
+	p.reclaiming.note(p, r, p.conn.Wire.CountRequest(h.Type) == 1)
 	if err := r.readPackets(p.conn); err != nil {
 		return err
 	}
@@ -173,7 +173,7 @@ func (p *Pool) readRequest(r *request, m client.Message) error {
 }
 
 func (r *request) readPackets(conn *client.Conn) error {
-	for in := conn.Input(); !r.msg.complete; {
+	for in := conn.Wire.Input(); !r.msg.complete; {
 		h, packet, err := in.Next()
 		switch {
 		case err != nil:
@@ -186,7 +186,7 @@ func (r *request) readPackets(conn *client.Conn) error {
 		case !r.add(h, packet):
 			return nil
 		}
-		conn.CountPacket(h.Type)
+		conn.Wire.CountPacket(h.Type)
 		in.Take(h.Length)
 	}
 	return nil

@@ -126,7 +126,7 @@ func (r *request) fatalIfGuard(why *refusal.Error, e statement.Effects) *refusal
 		return why
 	}
 	if !r.msg.complete && r.judged.scans && r.msg.typ == tds.PacketSQLBatch { // the check may be in the rest
-		r.msg.owesAck, r.msg.complete = r.pooling.conn.ScanMessage(r.scan.Add), true
+		r.msg.owesAck, r.msg.complete = r.pooling.conn.Wire.ScanMessage(r.scan.Add), true
 		r.judged.verdict, r.judged.scans = r.scan.End(), false
 		e |= r.judged.verdict.Effects
 	}
@@ -143,7 +143,7 @@ func (p *Pool) refusePrepared(r *request, why *refusal.Error) txstate.Decision {
 	why = r.fatalIfGuard(why, r.effects())
 	r.err = why
 	if !why.Closes() && r.msg.typ != tds.PacketBulkLoad { // whose server would wait for the rows
-		tokens, _ := p.conn.ReportError(why)
+		tokens, _ := p.conn.Wire.ReportError(why)
 		return p.answerEarly(r, client.FailedDone(r.msg.typ).Append(tokens, p.conn.Version()), false)
 	}
 	p.answerError(r, why)

@@ -12,16 +12,17 @@ import (
 // Every error that a client can get from the node names the node, the bucket
 // once it is known, and the wait if there was one.
 func TestEveryRefusalSaysWhere(t *testing.T) {
-	p := &Conn{host: &Host{Node: "node-7"}, version: tds.V74}
+	p := &Profile{host: &Host{Node: "node-7"}, hello: handshake{version: tds.V74}}
+	w := &Wire{to: p}
 	text := func(e *refusal.Error) string {
 		t.Helper()
 		all := ""
-		for b := p.AppendRefusal(nil, e); len(b) > 0; {
-			_, body, rest, err := tds.NextToken(b, p.version)
+		for b := w.AppendRefusal(nil, e); len(b) > 0; {
+			_, body, rest, err := tds.NextToken(b, p.Version())
 			if err != nil {
 				t.Fatal(err)
 			}
-			m, err := tds.DecodeServerError(body, p.version)
+			m, err := tds.DecodeServerError(body, p.Version())
 			if err != nil {
 				t.Fatal(err)
 			}

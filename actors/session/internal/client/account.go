@@ -1,0 +1,84 @@
+package client
+
+import (
+	"time"
+
+	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/actors/session/internal/timeout"
+	"sluice.internal/sluice.git/actors/session/internal/usage"
+	"sluice.internal/sluice.git/actors/tenantstats"
+	"sluice.internal/sluice.git/actors/workload"
+	"sluice.internal/sluice.git/tds"
+)
+
+// account is the usage.Account of a client: it adds the client's costs and errors to the tables
+// and metrics of its node and bucket.
+type account struct{ p *Profile }
+
+// Born implements usage.Account.
+func (a account) Born() time.Time { return a.p.born }
+
+// AddLeases implements usage.Account.
+func (a account) AddLeases(waited, held time.Duration) {
+	if t := a.p.host.Metrics.Tenants; t != nil {
+		t.Spent(a.tenant(), waited, held)
+	}
+}
+
+// AddRequest implements usage.Account.
+func (a account) AddRequest(cost workload.Cost) {
+	if t := a.p.Bucket().Traffic; t != nil {
+		t.Add(cost)
+	}
+}
+
+// AddStatement implements usage.Account.
+func (a account) AddStatement(at time.Time, shape *workload.Shape, sum workload.Sum) {
+	h := &a.p.hello
+	a.p.host.Metrics.Statements.Add(at, a.p.Bucket().ID, shape, workload.Who{User: h.user, App: h.app}, sum)
+}
+
+// addError counts an error that the client got, or would have got.
+func (a account) addError(kind string) {
+	a.p.Bucket().Metrics.Errors(kind).Inc()
+	if t := a.p.host.Metrics.Tenants; t != nil {
+		t.Failed(a.tenant())
+	}
+}
+
+func (a account) tenant() tenantstats.Tenant {
+	h := a.p.known()
+	return tenantstats.Tenant{Bucket: a.p.bucketID(), Database: h.database, Login: h.user, App: h.app}
+}
+
+// Statement is what a request runs.
+type Statement = usage.Statement
+
+// Describe finds what a request runs. body is without headers, and may be only its beginning.
+func (c *Conn) Describe(typ tds.PacketType, body []byte) (s Statement) {
+	if table := c.host.Metrics.Statements; table != nil {
+		s = usage.Describe(table, typ, body, c.Version())
+	}
+	if timeout.LogsStatement(c.timeouts.Load()) {
+		s.Digest = usage.Digest(typ, body, c.Version())
+	}
+	return s
+}
+
+// Running records what the client runs in the exchange that began at some time.
+func (c *Conn) Running(s Statement, began time.Time) { c.Usage.BeginStatement(s, began, c.Pins.Any()) }
+
+// JudgeBackend records whether a backend has served this client or failed with an error number,
+// and returns whether other clients may have it.
+func (c *Conn) JudgeBackend(b *backend.Conn, failed bool, number int32) backend.Soundness {
+	if !failed {
+		b.Failures.Served()
+		return backend.Sound
+	}
+	s := b.Failures.Failed(uint64(c.owner.ID()), number)
+	if s == backend.Failing {
+		Inc(c.Bucket().Metrics.Failing)
+		c.host.Log.Warn("closing backend: it returns the same error to successive clients", "bucket", c.Bucket().ID, "spid", b.SPID, "error", number)
+	}
+	return s
+}

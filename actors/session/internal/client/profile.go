@@ -1,0 +1,214 @@
+package client
+
+import (
+	"errors"
+	"hash/crc32"
+	"net"
+	"sync/atomic"
+	"time"
+	"unique"
+
+	"sluice.internal/sluice.git/actors/actor"
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/actors/session/internal/driver"
+	"sluice.internal/sluice.git/actors/session/mars"
+	"sluice.internal/sluice.git/tds"
+)
+
+// Profile is who a client is, and where it was routed. Its methods take no lock. The facts of the
+// handshake are constant once a service has the connection. Only Address, IP, Client and Login may
+// be called for them earlier, or by a goroutine that does not serve the client.
+type Profile struct {
+	host   *Host
+	owner  Owner
+	born   time.Time
+	socket net.Conn // below TLS and MARS
+
+	bucket atomic.Pointer[Bucket]
+	terms  atomic.Pointer[cachedTerms]
+
+	size    int32       // the packet size; final when the login is accepted
+	greeted atomic.Bool // hello is final; it is zero before
+	hello   handshake
+}
+
+// handshake is what the client's handshake has established.
+type handshake struct {
+	from *net.TCPAddr // as a load balancer reported it; nil: none did
+	lane *mars.Lane   // nil without MARS
+
+	user, database, app, host string
+
+	server   unique.Handle[string] // mostly the same for all clients
+	process  uint32                // see processOf
+	version  tds.Version
+	quirks   driver.Quirks
+	readOnly bool
+	asksMARS bool
+	hasLogin bool // the LOGIN7 has arrived
+}
+
+var noHandshake handshake
+
+// Greeting is the outcome of a client's handshake, as far as it came.
+type Greeting struct {
+	Login    *tds.Login7  // nil if none arrived
+	From     *net.TCPAddr // the client's address, if a load balancer reported it
+	Stream   net.Conn     // for what follows the login; nil: the socket
+	Lane     *mars.Lane   // if the client was granted MARS
+	AsksMARS bool
+}
+
+func (p *Profile) greet(g Greeting) {
+	if l := g.Login; l != nil {
+		version, _ := l.Version.Normalize() // the handshake has checked it
+		p.hello = handshake{
+			user: l.UserName, database: l.Database, app: l.AppName, host: l.HostName, server: unique.Make(l.ServerName),
+			process: processOf(l), version: version.Tokens(), quirks: driver.For(l), readOnly: l.ReadOnly(), hasLogin: true,
+		}
+	}
+	p.hello.from, p.hello.lane, p.hello.asksMARS = g.From, g.Lane, g.AsksMARS
+	p.greeted.Store(true)
+}
+
+// known returns the handshake for a goroutine that may run before its end.
+func (p *Profile) known() *handshake {
+	if p.greeted.Load() {
+		return &p.hello
+	}
+	return &noHandshake
+}
+
+// processOf identifies the process that sent a login. Some drivers send no process id.
+func processOf(l *tds.Login7) uint32 {
+	return max(crc32.Update(l.ClientPID, crc32.IEEETable, []byte(l.HostName+"\x00"+l.AppName)), 1)
+}
+
+// Host returns what the connection shares with all others of the node.
+func (p *Profile) Host() *Host { return p.host }
+
+// Owner returns the connection's actor.
+func (p *Profile) Owner() Owner { return p.owner }
+
+// Version returns the TDS version that determines the layout of tokens.
+func (p *Profile) Version() tds.Version { return p.hello.version }
+
+// PacketSize returns the largest packet that the client accepts, in bytes.
+func (p *Profile) PacketSize() int { return int(p.size) }
+
+// Quirks returns how the client's driver differs from others.
+func (p *Profile) Quirks() driver.Quirks { return p.hello.quirks }
+
+// Lane returns the client's MARS lane. It is nil without MARS, which its methods allow.
+func (p *Profile) Lane() *mars.Lane { return p.hello.lane }
+
+// Now is time.Now with one clock read instead of two. It is called several times per request.
+func (p *Profile) Now() time.Time { return p.born.Add(p.Age()) }
+
+// Born returns when the connection was accepted.
+func (p *Profile) Born() time.Time { return p.born }
+
+// Age returns the time since Born.
+func (p *Profile) Age() time.Duration { return time.Since(p.born) }
+
+// Route records the bucket that serves the client.
+func (p *Profile) Route(b *Bucket) {
+	p.bucket.Store(b)
+	p.terms.Store(nil)
+}
+
+// Bucket returns the bucket that serves the client, nil before its login is routed. It changes
+// only while the client has no backend.
+func (p *Profile) Bucket() *Bucket { return p.bucket.Load() }
+
+func (p *Profile) bucketID() string {
+	if b := p.Bucket(); b != nil {
+		return b.ID
+	}
+	return ""
+}
+
+// Address returns the client's own address, also if a load balancer connected for it.
+func (p *Profile) Address() net.Addr {
+	if from := p.known().from; from != nil {
+		return from
+	}
+	return p.socket.RemoteAddr()
+}
+
+// IP returns the client's address without its port.
+func (p *Profile) IP() string {
+	switch a := p.Address().(type) {
+	case *net.TCPAddr:
+		return a.IP.String()
+	case nil:
+		return ""
+	default:
+		return a.String()
+	}
+}
+
+// Login describes the client without Bucket and Address; ok is false before its LOGIN7.
+func (p *Profile) Login() (who Client, ok bool) {
+	h := p.known()
+	if !h.hasLogin {
+		return who, false
+	}
+	return Client{User: h.user, Database: h.database, App: h.app, Server: h.server.Value(), ReadOnly: h.readOnly}, true
+}
+
+// Client describes the client without Address. It is empty until the login is routed.
+func (p *Profile) Client() (who Client) {
+	if b := p.Bucket(); b != nil {
+		who, _ = p.Login()
+		who.Bucket = b.ID
+	}
+	return who
+}
+
+// Terms returns the client's current limits, nil if there are none.
+func (p *Profile) Terms() *Terms {
+	of, generation := p.host.Terms()
+	if of == nil {
+		return nil
+	}
+	cached := p.terms.Load()
+	if cached == nil || cached.generation != generation {
+		who := p.Client()
+		who.Address = p.IP()
+		cached = &cachedTerms{of(who), generation}
+		p.terms.Store(cached)
+	}
+	return &cached.Terms
+}
+
+// Charge sets the tenant and the user whose limits a request to the bucket counts against.
+func (p *Profile) Charge(r *bucket.Request) {
+	r.Process = p.hello.process
+	if t := p.Terms(); t != nil {
+		r.Tenant, r.User = t.Tenant, t.User
+	}
+}
+
+// Error returns an error of the node that names the node and the client's bucket.
+func (p *Profile) Error(cause refusal.Cause, err error, detail string) *refusal.Error {
+	return &refusal.Error{Cause: cause, Bucket: p.bucketID(), Node: p.host.Node, Err: err, Detail: detail}
+}
+
+// Unreachable returns the error for a bucket whose governor did not take a message.
+func (p *Profile) Unreachable(err error) *refusal.Error {
+	if errors.Is(err, actor.ErrStopped) {
+		return p.Error(refusal.BucketRemoved, nil, "")
+	}
+	return p.Error(refusal.Overloaded, nil, "")
+}
+
+// Loss returns the error for a backend that is gone: its connection broke, or the bucket lost
+// the slot. The lease may be nil.
+func (p *Profile) Loss(l *bucket.Lease, err error) *refusal.Error {
+	if l != nil && l.Lost() {
+		return p.Error(refusal.SlotLost, err, "")
+	}
+	return p.Error(refusal.BackendLost, err, "")
+}

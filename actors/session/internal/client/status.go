@@ -1,0 +1,33 @@
+package client
+
+import (
+	"time"
+
+	"sluice.internal/sluice.git/actors/session/internal/phase"
+	"sluice.internal/sluice.git/actors/session/internal/report"
+)
+
+// Status returns the connection's state, from which package report derives all views.
+func (c *Conn) Status(now time.Time) report.Status {
+	age, h := now.Sub(c.born), c.known()
+	s := report.Status{
+		At: now, Age: age, Tenant: account{&c.Profile}.tenant(), Host: h.host,
+		Requests: c.Wire.requests.Load(), BytesIn: c.Wire.stream.Taken(), BytesOut: c.Wire.bytesOut.Load(),
+	}
+	c.mu.Lock()
+	s.Phase, s.PhaseFor, s.Times = c.phase, age-c.since, c.times
+	s.Transaction, s.EmptyTransaction = c.tran.lasts(age), c.tran.state() == EmptyTransaction
+	s.Usage, s.Pins = c.Usage.Read(age), c.Pins.Snapshot()
+	s.Console, s.LeasesPerRequest = c.traits.Console, c.traits.LeasesPerRequest
+	s.Closed, s.Parked, s.Draining = c.closed.Load(), c.parking.parked, c.drain.Active()
+	s.Movable = c.movable && c.phase == phase.Idle && s.Transaction == 0 && !s.Draining && !c.drain.Stateful(c.sessionState())
+	c.mu.Unlock()
+	// A branch begins only while the client's own request runs, so it is looked for afterwards.
+	s.Branches = h.lane.Besides()
+	return s
+}
+
+// Info describes the session.
+func (c *Conn) Info() report.Info {
+	return c.Status(c.Now()).Info(c.owner.ID(), c.Address().String(), c.Service().Stage())
+}

@@ -1,0 +1,206 @@
+package client
+
+import (
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/actors/session/internal/driver"
+	"sluice.internal/sluice.git/actors/session/packets"
+	"sluice.internal/sluice.git/tds"
+)
+
+// Wire reads a client's packets and writes responses to it, in the form that its driver needs. It
+// counts that traffic, and takes no lock.
+type Wire struct {
+	to     *Profile
+	stream packets.Conn // above TLS and MARS
+
+	requests  atomic.Uint64
+	bytesOut  atomic.Uint64
+	stalledAt atomic.Int64                  // the age at which the wait for more of a request began; 0: there is none
+	cancelled atomic.Pointer[refusal.Error] // why a timeout has cancelled the running request; nil: none has
+	told      bool                          // the client has that error; owned by the response's reader
+}
+
+// Input is the client's packets. Only the goroutine that reads the client may use it.
+type Input interface {
+	// Next returns the first buffered packet, reading until it is whole.
+	Next() (tds.Header, []byte, error)
+	// Buffered returns what has been read and not taken.
+	Buffered() []byte
+	// Take consumes n buffered bytes.
+	Take(n int)
+}
+
+// Input returns the client's packets.
+func (w *Wire) Input() Input { return input{w} }
+
+// SkipMessage reads the rest of a request that will not be served, so that the client is ready
+// to read the reason. It returns true if the client gives the request up by an attention.
+func (w *Wire) SkipMessage() (attention bool) { return w.ScanMessage(func([]byte) {}) }
+
+// ScanMessage is SkipMessage for a caller that needs to see the payload of each packet.
+func (w *Wire) ScanMessage(see func(payload []byte)) (attention bool) {
+	for {
+		h, packet, err := w.Input().Next()
+		if err != nil {
+			return false
+		}
+		see(packet[tds.HeaderSize:])
+		w.stream.Take(h.Length)
+		if h.EOM() {
+			return h.Type == tds.PacketAttention
+		}
+	}
+}
+
+// SkipLastMessage is SkipMessage with a timeout, before the connection is closed.
+func (w *Wire) SkipLastMessage() {
+	_ = w.to.socket.SetReadDeadline(time.Now().Add(w.to.host.Grace))
+	w.SkipMessage()
+}
+
+// Forward sends whole packets of a response; eom means that a message ends with them. If a
+// timeout has cancelled the request, the timeout's error ends the response.
+func (w *Wire) Forward(packets []byte, eom bool) error {
+	if why := w.cancelled.Load(); why != nil && (eom || w.told) {
+		if w.told { // what follows acknowledges the node's attention
+			return nil
+		}
+		w.told, packets = true, w.endWith(packets, why)
+	}
+	w.bytesOut.Add(uint64(len(packets)))
+	return w.stream.Send(packets)
+}
+
+// Packets splits the tokens of a response into packets.
+func (w *Wire) Packets(tokens []byte) []byte {
+	return tds.AppendMessage(nil, tds.PacketReply, 0, 0, int(w.to.size), tokens)
+}
+
+// Reply sends a response of the node. It fails if the client does not read it in time.
+func (w *Wire) Reply(tokens []byte) error {
+	packets := w.Packets(tokens)
+	w.bytesOut.Add(uint64(len(packets)))
+	return w.sendInTime(packets)
+}
+
+func (w *Wire) sendInTime(packets []byte) error {
+	limit := time.Now().Add(w.to.host.Grace)
+	_ = w.to.socket.SetWriteDeadline(limit)
+	w.to.hello.lane.AnswerBy(limit)
+	defer func() {
+		_ = w.to.socket.SetWriteDeadline(time.Time{})
+		w.to.hello.lane.AnswerBy(time.Time{})
+	}()
+	return w.stream.Send(packets)
+}
+
+// ReplyFatal sends error tokens as the last response before the connection is closed. done is
+// the kind of DONE token that ends it.
+func (w *Wire) ReplyFatal(errors []byte, done tds.Token) error {
+	return w.sendInTime(w.fatalPackets(errors, done))
+}
+
+// Fatal sends an error of the node, after which the connection must be closed.
+func (w *Wire) Fatal(e *refusal.Error) { _ = w.ReplyFatal(w.AppendRefusal(nil, e), tds.TokenDone) }
+
+func (w *Wire) fatalPackets(errors []byte, kind tds.Token) []byte {
+	done := tds.Done{Kind: kind, Status: tds.DoneError | tds.DoneServerError}
+	if w.to.hello.quirks.Fatal == driver.FatalWithMore {
+		done.Status |= tds.DoneMore
+	}
+	packets := w.Packets(done.Append(errors, w.to.hello.version))
+	if w.to.hello.quirks.Fatal == driver.FatalTruncated {
+		packets = packets[:len(packets)-1]
+	}
+	return packets
+}
+
+// ReportError counts an error and returns its tokens: the server's own if the server refused a
+// login, else the node's. fatal means that drivers close their connection after this error.
+func (w *Wire) ReportError(err error) (tokens []byte, fatal bool) {
+	kind, own := "login_refused", (*refusal.Error)(nil)
+	if refused := (*backend.LoginError)(nil); errors.As(err, &refused) {
+		tokens = refused.Tokens(nil, w.to.hello.version)
+	} else {
+		if !errors.As(err, &own) {
+			own = &refusal.Error{Cause: refusal.Internal}
+		}
+		tokens, kind = w.AppendRefusal(nil, own), own.Cause.String()
+		if own.Waited > 0 {
+			account{w.to}.AddLeases(own.Waited, 0)
+		}
+	}
+	if w.to.Bucket() != nil {
+		account{w.to}.addError(kind)
+	} else if own != nil {
+		w.to.host.Metrics.Dropped(kind).Inc()
+	}
+	return tokens, own == nil || own.Closes()
+}
+
+// AppendRefusal appends the tokens of an error of the node, with the names of node and bucket.
+func (w *Wire) AppendRefusal(dst []byte, e *refusal.Error) []byte {
+	return e.At(w.to.host.Node, w.to.bucketID()).Tokens(dst, w.to.hello.version, w.to.host.ErrorStyle)
+}
+
+// endWith puts an error before the DONE at the end of a response. If the last packet does not
+// hold that whole DONE, it returns nothing, and the client only sees its connection close.
+func (w *Wire) endWith(packets []byte, e *refusal.Error) []byte {
+	last := 0
+	for next := 0; next < len(packets); {
+		h, err := tds.ParseHeader(packets[next:])
+		if err != nil {
+			return nil
+		}
+		last, next = next, next+h.Length
+	}
+	if len(packets) < last+tds.HeaderSize {
+		return nil
+	}
+	payload := packets[last+tds.HeaderSize:]
+	done, ok := tds.FinalDone(payload, w.to.hello.version)
+	if !ok {
+		return nil
+	}
+	size := len(tds.Done{Kind: done.Kind}.Append(nil, w.to.hello.version))
+	tokens := w.AppendRefusal(append([]byte(nil), payload[:len(payload)-size]...), e)
+	return append(append([]byte(nil), packets[:last]...), w.fatalPackets(tokens, done.Kind)...)
+}
+
+// inform sends a message ahead of the response, as SQL Server does for RAISERROR WITH NOWAIT: in
+// packets that need not be full, and that do not end the response.
+func (w *Wire) inform(text string) {
+	info := tds.ServerError{State: 1, Text: text, Server: w.to.host.Node, Line: 1}
+	packets := w.Packets(info.Append(nil, w.to.hello.version))
+	last := (len(packets) - 1) / int(w.to.size) * int(w.to.size)
+	packets[last+1] &^= byte(tds.StatusEOM)
+	_ = w.Forward(packets, false) // the rest of the response fails in the same way
+}
+
+// TimedOut reports whether a timeout has cancelled the running request. Forward then needs the
+// whole last packets of the response in one call.
+func (w *Wire) TimedOut() bool { return w.cancelled.Load() != nil }
+
+// CountRequest counts a request of the client, and returns how many it has sent.
+func (w *Wire) CountRequest(typ tds.PacketType) uint64 {
+	if b := w.to.Bucket(); b != nil {
+		Inc(b.Metrics.Requests[typ])
+	}
+	return w.requests.Add(1)
+}
+
+// CountPacket counts a packet of the client.
+func (w *Wire) CountPacket(typ tds.PacketType) { Inc(w.to.Bucket().Metrics.ClientPackets[typ]) }
+
+// FailedDone is the token that ends the response to a failed request of some type.
+func FailedDone(typ tds.PacketType) tds.Done {
+	if typ == tds.PacketRPC {
+		return tds.Done{Kind: tds.TokenDoneProc, Status: tds.DoneError}
+	}
+	return tds.Done{Kind: tds.TokenDone, Status: tds.DoneError}
+}

@@ -1,0 +1,165 @@
+// Package drain decides when a drain may disconnect a client: outside a transaction, at a moment
+// that suits its driver. A client that would lose session state gets the whole drain timeout.
+// All times are ages of the client's connection.
+package drain
+
+import (
+	"cmp"
+	"time"
+
+	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/actors/session/internal/driver"
+)
+
+const (
+	// maxPatience is how long a drain waits for a suitable moment. Clients with driver.DrainLate
+	// get all the time that the drain has.
+	maxPatience = 5 * time.Second
+	// lastChance is how long before the drain's deadline a client with session state is
+	// disconnected between two requests, rather than during one.
+	lastChance = time.Second
+	// recheck is the longest interval between two checks of a client that a drain waits for.
+	recheck = 250 * time.Millisecond
+)
+
+// State is what a drain needs to remember of one client. It is not safe for concurrent use.
+type State struct {
+	order       *order        // nil: the client is not being drained
+	bytesBefore uint64        // sent to the client before its last request
+	holdUntil   time.Duration // until when its backend waits for its next request
+	stateful    bool          // the service has reported state that a reconnect would lose
+	last        Step
+}
+
+// order is a drain in progress.
+type order struct {
+	cause    refusal.Cause
+	timerSet bool          // the client will be checked again
+	deadline time.Duration // when the node wants all clients gone; 0: there is none
+	by       time.Duration // when a client without state must go, however short its pauses; 0: not set yet
+}
+
+// Session is the session state that the connection knows of.
+type Session struct {
+	Pinned           bool
+	EmptyTransaction bool // one is open, and nothing has run in it
+}
+
+// Idle describes a client that is idle outside a transaction.
+type Idle struct {
+	Session
+	Driver     driver.DrainStyle
+	Since      time.Duration
+	BytesOut   uint64 // sent to it so far
+	PacketSize int
+	HasBackend bool
+	InTransit  bool // data to or from the client has not been read yet
+}
+
+// Begin starts or updates the drain. A cause of 0 means refusal.Draining, and a deadline of 0
+// keeps the current one.
+func (s *State) Begin(cause refusal.Cause, deadline time.Duration) {
+	if s.order == nil {
+		s.order = new(order)
+	}
+	s.order.cause, s.order.deadline = cmp.Or(cause, refusal.Draining), cmp.Or(deadline, s.order.deadline)
+}
+
+// Active reports whether the client is being drained.
+func (s *State) Active() bool { return s.order != nil }
+
+// Cause returns the reason of an Active drain.
+func (s *State) Cause() refusal.Cause { return s.order.cause }
+
+// BeginExchange records how many bytes the client was sent before an exchange.
+func (s *State) BeginExchange(bytesOut uint64) { s.bytesBefore = bytesOut }
+
+// NoteRequest records a request's step. Drivers that begin by text chain a transaction with a
+// second request.
+func (s *State) NoteRequest(step Step, beginsByText bool) {
+	if step == stepBegin && s.last == stepEnd && beginsByText {
+		step = stepOther
+	}
+	s.last = step
+}
+
+// EndExchange records until when the backend waits for the client's next request, and whether the
+// service knows of session state.
+func (s *State) EndExchange(holdUntil time.Duration, stateful bool) {
+	s.holdUntil, s.stateful = holdUntil, stateful
+}
+
+// Stateful reports whether the application would lose something with its connection.
+func (s *State) Stateful(c Session) bool {
+	return s.stateful || c.Pinned || s.last == stepBegin && c.EmptyTransaction
+}
+
+// limit is when the client must go, however short its pauses; 0: not known yet.
+func (s *State) limit(c Session) time.Duration {
+	if s.order.deadline != 0 && s.Stateful(c) {
+		return max(s.order.deadline-lastChance, 1)
+	}
+	return s.order.by
+}
+
+// Overdue reports whether an Active drain must disconnect the client right after its response.
+func (s *State) Overdue(c Session, now time.Duration) bool {
+	limit := s.limit(c)
+	return limit != 0 && now > limit
+}
+
+// Postpone reports whether an Active drain must leave a client alone for now. That is so while the
+// client has session state, until its driver's pause has passed, while its backend waits for its
+// next request, and while data is in transit. If timer is not 0, the caller must call TimerFired
+// after that time, and check the client again.
+func (s *State) Postpone(c Idle, now time.Duration) (postponed bool, timer time.Duration) {
+	o, stateful := s.order, s.Stateful(c.Session)
+	if o.by == 0 && (!stateful || o.deadline == 0) {
+		o.by = now + o.patience(c.Driver, now)
+	}
+	limit := s.limit(c.Session)
+	left := c.Since + s.pause(c, limit-now) - now
+	switch {
+	case stateful:
+		left = limit - now
+	case c.HasBackend:
+		left = max(left, s.holdUntil-now)
+	}
+	if left <= 0 && c.InTransit {
+		left = driver.ShortPause
+	}
+	switch {
+	case now > limit || left <= 0:
+		return false, 0
+	case o.timerSet:
+		return true, 0
+	}
+	o.timerSet = true
+	return true, min(left, limit-now, recheck) + time.Millisecond
+}
+
+// TimerFired lets Postpone ask for another timer.
+func (s *State) TimerFired() { s.order.timerSet = false }
+
+// pause is how long the client must have been idle, given the time that the drain has left for
+// it. On some systems a TCP reset discards what the application has not read yet, so a long
+// response gets longer while there is time.
+func (s *State) pause(c Idle, left time.Duration) time.Duration {
+	long := c.BytesOut-s.bytesBefore > uint64(c.PacketSize)
+	if c.Driver == driver.DrainByReset && long && left > maxPatience/2 {
+		return driver.LongPause
+	}
+	return c.Driver.Pause()
+}
+
+// patience is how long the drain waits for a good moment from now on.
+func (o *order) patience(d driver.DrainStyle, now time.Duration) time.Duration {
+	if o.deadline == 0 {
+		return maxPatience
+	}
+	left := (o.deadline - now) * 9 / 10 // between two requests is better than in one
+	if d == driver.DrainLate {
+		return left
+	}
+	return min(left, maxPatience)
+}

@@ -1,0 +1,40 @@
+package drain
+
+import (
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/tds"
+)
+
+// Step is how a request begins or ends a transaction, if it does nothing else.
+type Step uint8
+
+const (
+	stepOther Step = iota
+	stepEnd        // also if it chains the next one, as drivers do with autocommit off
+	stepBegin
+)
+
+// StepOf reads the first packet of a request.
+func StepOf(h tds.Header, packet []byte, v tds.Version, beginsByText bool) Step {
+	var m tds.TransMgr
+	payload, ok := packet[tds.HeaderSize:], false
+	switch {
+	case h.Type == tds.PacketTransMgr:
+		var err error
+		m, err = tds.DecodeTransMgr(payload, v)
+		ok = err == nil
+	case h.Type == tds.PacketSQLBatch && beginsByText:
+		if headers, err := tds.DecodeAllHeaders(payload, v); err == nil {
+			var text statement.TransactionText
+			text, ok = statement.ReadTransactionText(payload[headers.Size:])
+			m = text.TransMgr
+		}
+	}
+	switch {
+	case !ok:
+		return stepOther
+	case m.Type == tds.TMBegin:
+		return stepBegin
+	}
+	return stepEnd
+}

@@ -1,0 +1,174 @@
+// Package report turns the state of a client's connection into views for operators, metrics and
+// the log. Each view is a pure function of a Status.
+package report
+
+import (
+	"log/slog"
+	"time"
+
+	"sluice.internal/sluice.git/actors/actor"
+	"sluice.internal/sluice.git/actors/session/internal/phase"
+	"sluice.internal/sluice.git/actors/session/internal/pins"
+	"sluice.internal/sluice.git/actors/session/internal/usage"
+	"sluice.internal/sluice.git/actors/tenantstats"
+	"sluice.internal/sluice.git/actors/workload"
+)
+
+// Status is a client's connection at one moment.
+type Status struct {
+	At     time.Time
+	Age    time.Duration
+	Tenant tenantstats.Tenant // has no bucket until the login is routed
+	Host   string             // the client's host name
+
+	Phase    phase.Phase
+	PhaseFor time.Duration
+	Times    phase.Times // of the phases before this one
+
+	Transaction      time.Duration // how long one has been open; 0: none is, or an empty one
+	EmptyTransaction bool
+
+	Usage usage.Reading
+	Pins  *pins.Snapshot // never nil
+
+	Requests, BytesIn, BytesOut uint64
+	Branches                    int // MARS requests that run concurrently with the connection's own
+
+	Console          bool // the node itself serves the client
+	LeasesPerRequest bool // transaction pooling
+	Closed           bool
+	Parked           bool // the connection has no goroutine
+	Draining         bool
+	// Movable means that the client is idle, can recover its session on another node, and is not
+	// being drained yet.
+	Movable bool
+}
+
+// Info describes the session with some id and client address. request is the service's stage.
+func (s Status) Info(id actor.ID, address, request string) Info {
+	b := s.Usage.Backend
+	i := Info{
+		ID: id, Client: address, Phase: s.Phase.String(), For: s.PhaseFor, Age: s.Age, Wait: s.Wait(),
+		Bucket: s.Tenant.Bucket, User: s.Tenant.Login, Database: s.Tenant.Database, App: s.Tenant.App, Host: s.Host,
+		BackendPID: b.SPID, Warm: b.Warm, Waited: b.Waited, Requests: s.Requests, InTx: s.Transaction > 0, EmptyTx: s.EmptyTransaction,
+		Request: request, Pins: s.Pins.All(s.At), Console: s.Console, Beside: s.Branches,
+	}
+	if s.LeasesPerRequest {
+		i.Pooling = "transaction"
+	}
+	if shape := s.Usage.Statement.Shape; shape != nil {
+		i.Statement = shape.Text
+	}
+	return i
+}
+
+// Wait returns what the session waits for.
+func (s Status) Wait() Wait {
+	w := Wait{Time: s.PhaseFor}
+	switch {
+	case s.Phase == phase.Done:
+		w.For = WaitNothing
+	case s.Usage.Paused:
+		w.For, w.Time = WaitResume, s.Usage.WaitingFor
+	case s.Usage.Waiting:
+		w.For, w.Time = WaitBackend, s.Usage.WaitingFor
+	case s.Phase == phase.Idle:
+		if w.For = WaitClient; s.EmptyTransaction {
+			w.Why = whyEmpty
+		}
+	case s.Console:
+		w.For = WaitConsole
+	case s.Phase == phase.Login && s.Tenant.Bucket == "":
+		w.For = WaitLogin
+	default:
+		w.For = WaitServer
+	}
+	return w
+}
+
+// PinnedFor returns how long the client has been pinned or has had a dedicated connection.
+func (s Status) PinnedFor() (d time.Duration, pinned bool) {
+	if reason, age := s.Pins.Dedicated(s.At); reason != "" {
+		return age, true
+	}
+	return s.Pins.Oldest(s.At), s.Pins.Any()
+}
+
+// Standing returns the session's state for metrics; ok is false for a client of the console.
+func (s Status) Standing() (st Standing, ok bool) {
+	st = Standing{
+		State: "busy", Tenant: s.Tenant, Asks: s.Usage.Waiting, InTransaction: s.Transaction,
+		Pinned: s.Pins.Oldest(s.At), Waited: s.Usage.Waited, Held: s.Usage.Held,
+	}
+	switch {
+	case s.Phase == phase.Login, s.Phase == phase.LoginRelay:
+		st.State = "login"
+	case s.Phase == phase.Done:
+		st.State = "closing"
+	case s.Phase == phase.Idle && s.Transaction > 0:
+		st.State = "idle_in_transaction"
+	case s.Phase == phase.Idle:
+		st.State = "idle"
+	case st.Asks:
+		st.State = "waiting"
+	}
+	return st, !s.Console
+}
+
+// Doing returns what the client uses a backend for; ok is false if it needs none.
+func (s Status) Doing() (d Doing, ok bool) {
+	u := &s.Usage
+	if s.Tenant.Bucket == "" || s.Phase == phase.Done || !u.Attached && u.Statement.Shape == nil {
+		return d, false
+	}
+	d = Doing{
+		Live: u.Statement, Pins: s.Pins.Pins(), InTx: s.Transaction > 0, Idle: s.Phase == phase.Idle,
+		Has: u.Attached, Held: u.Backend.Held, Pool: s.LeasesPerRequest,
+	}
+	d.Bucket, d.Who = s.Tenant.Bucket, workload.Who{User: s.Tenant.Login, App: s.Tenant.App}
+	d.NotPooled, _ = s.Pins.Dedicated(s.At)
+	return d, true
+}
+
+// Activity returns what a pause needs to know of the client.
+func (s Status) Activity() Activity {
+	if s.Console {
+		return Activity{}
+	}
+	return Activity{
+		Active:  s.Phase == phase.Busy && !s.Usage.Paused || s.Transaction > 0 || s.Branches > 0,
+		Waiting: s.Usage.Paused,
+		Holds:   s.Usage.Attached && s.Phase != phase.Done,
+	}
+}
+
+// LogAttrs returns the fields of the log line about a session that has ended for a reason.
+func (s Status) LogAttrs(id actor.ID, address, reason string) []slog.Attr {
+	t, w, ms := s.Times, s.Usage.Waits, Milliseconds
+	running := t.Busy
+	if s.LeasesPerRequest { // its waits are a part of its requests
+		running = max(running-w.Queued-w.Connecting, 0)
+	}
+	attrs := []slog.Attr{
+		slog.String("client", address), slog.Uint64("id", uint64(id)), slog.String("reason", reason),
+		ms("lasted", s.Age), slog.Uint64("requests", s.Requests),
+		slog.Uint64("bytes_in", s.BytesIn), slog.Uint64("bytes_out", s.BytesOut),
+		ms("queued", w.Queued), slog.Uint64("waits", uint64(w.Count)), ms("longest_wait", w.Longest),
+		ms("connecting", w.Connecting), ms("running", running), ms("idle", t.Idle), ms("in_transaction", t.InTransaction), ms("pinned", t.Pinned),
+	}
+	if who := s.Tenant; who.Login != "" {
+		attrs = append(attrs, slog.String("user", who.Login), slog.String("database", who.Database), slog.String("app", who.App))
+	}
+	if why, _ := s.Pins.Dedicated(s.At); why != "" {
+		attrs = append(attrs, slog.String("not_pooled", why))
+	}
+	if s.Tenant.Bucket != "" {
+		attrs = append(attrs, slog.String("bucket", s.Tenant.Bucket))
+	}
+	return attrs
+}
+
+// Milliseconds returns a log field with a rounded duration.
+func Milliseconds(name string, d time.Duration) slog.Attr {
+	return slog.Duration(name, d.Round(time.Millisecond))
+}

@@ -1,0 +1,127 @@
+// Package timeout decides which of a client's timeouts has expired, and what follows from that.
+package timeout
+
+import (
+	"time"
+
+	"sluice.internal/sluice.git/actors/refusal"
+)
+
+// Limits are how long a client may take. 0 means no timeout.
+type Limits struct {
+	IdleTransaction time.Duration // with a transaction open, until the next request
+	ClientIdle      time.Duration // without one, until the next request
+	Query           time.Duration // that the server works on a request
+	Transaction     time.Duration // from the beginning of a transaction to its end
+	Session         time.Duration // from the connect on; the session ends outside a transaction
+}
+
+// LogsStatement reports whether one of the limits is logged with the client's last statement.
+// l may be nil.
+func LogsStatement(l *Limits) bool {
+	return l != nil && (l.IdleTransaction > 0 || l.Transaction > 0 || l.Query > 0)
+}
+
+// Elapsed is how long a client has been in each state. What does not apply is 0.
+type Elapsed struct {
+	Idle        time.Duration
+	Running     time.Duration // since the server has had the whole request
+	Transaction time.Duration // counts only a transaction in which something has run
+	Age         time.Duration
+	Stalled     time.Duration // since the last data of an unfinished request
+}
+
+// Client is the state of a client that has logged in.
+type Client struct {
+	Elapsed
+	Busy      bool // an exchange is in progress
+	Cancelled bool // a timeout has cancelled its request
+	Enforced  bool // its session has expired, or it was interrupted during a request
+}
+
+// Action is what an expired timeout does.
+type Action uint8
+
+// The actions.
+const (
+	None      Action = iota
+	Drain            // disconnect outside a transaction
+	RollBack         // take an idle client's backend
+	Interrupt        // disconnect now
+	Cancel           // cancel the running request, and disconnect after its response
+)
+
+// Decision is an Action and its reason.
+type Decision struct {
+	Action Action
+	Cause  refusal.Cause
+	Detail string // for the client's error
+}
+
+// Decide returns what to do with a client. grace is how long a cancel may take.
+func Decide(l *Limits, c Client, grace time.Duration) Decision {
+	cause, by := l.exceeded(c.Elapsed)
+	action := c.action(cause, by, grace)
+	if stall := l.stalled(c.Elapsed); stall != 0 && action != RollBack {
+		return Decision{Interrupt, stall, "the client stopped sending in the middle of a request"}
+	}
+	return Decision{Action: action, Cause: cause}
+}
+
+// action decides what a timeout does that expired some time ago.
+func (c *Client) action(cause refusal.Cause, by, grace time.Duration) Action {
+	switch {
+	case cause == 0, cause == refusal.SessionExpired && c.Enforced:
+	case cause == refusal.SessionExpired:
+		return Drain
+	case !c.Busy && c.Transaction > 0:
+		return RollBack
+	case !c.Busy, by > grace && !c.Cancelled, by > 3*grace && !c.Enforced:
+		return Interrupt
+	case !c.Cancelled:
+		return Cancel
+	}
+	return None
+}
+
+// exceeded returns the timeout that has expired, and by how much; 0 if none has. Timeouts that
+// cost a transaction come first, because only one timeout acts on a client.
+func (l *Limits) exceeded(e Elapsed) (cause refusal.Cause, by time.Duration) {
+	over := func(took, limit time.Duration) bool {
+		by = took - limit
+		return limit > 0 && by > 0
+	}
+	switch {
+	case over(e.Transaction, l.Transaction):
+		return refusal.TransactionTimeout, by
+	case e.Transaction > 0 && over(e.Idle, l.IdleTransaction):
+		return refusal.IdleTransactionTimeout, by
+	case over(e.Running, l.Query):
+		return refusal.QueryTimeout, by
+	case e.Transaction == 0 && over(e.Idle, l.ClientIdle):
+		return refusal.ClientIdleTimeout, by
+	case over(e.Age, l.Session):
+		return refusal.SessionExpired, by
+	}
+	return 0, 0
+}
+
+// stalled returns the timeout that a stalled client has exceeded, 0 if none. The client is idle
+// and has a request in progress, so the timeouts for both apply.
+func (l *Limits) stalled(e Elapsed) refusal.Cause {
+	cause, limit := refusal.Cause(0), time.Duration(0)
+	consider := func(c refusal.Cause, d time.Duration) {
+		if d > 0 && (limit == 0 || d < limit) {
+			cause, limit = c, d
+		}
+	}
+	consider(refusal.QueryTimeout, l.Query)
+	consider(refusal.IdleTransactionTimeout, l.IdleTransaction) // a statement is a transaction
+	if e.Transaction == 0 {
+		consider(refusal.ClientIdleTimeout, l.ClientIdle)
+	}
+	if e.Stalled <= limit {
+		return 0
+	}
+	return cause
+}

@@ -1,0 +1,93 @@
+package usage
+
+import (
+	"time"
+
+	"sluice.internal/sluice.git/actors/bucket"
+)
+
+// Backend describes the backend that a client has.
+type Backend struct {
+	SPID   uint16
+	Warm   bool          // it came from the pool
+	Waited time.Duration // how long the client waited for it
+	Held   time.Duration // how long the client has had it
+}
+
+// backend is the client's current lease, and the cost of earlier ones.
+type backend struct {
+	since  time.Duration // when the client got the backend
+	waited time.Duration
+
+	owed      leaseCost     // not yet added to the Account
+	flushedAt time.Duration // when that was last done; 0: never
+
+	spid     uint16
+	leases   uint8 // how many leases owed includes; at most flushCount
+	attached bool
+	warm     bool
+	charged  bool // Detach charges the current lease
+	closed   bool // nothing will flush owed later
+}
+
+type leaseCost struct{ waited, held time.Duration }
+
+// Attach records that the client has a backend from now on. Detach charges the lease.
+func (m *Meter) Attach(l *bucket.Lease) { m.attach(l, true) }
+
+// AttachForSession is Attach for a lease that outlives the client's connection. Its owner charges
+// it with ChargeLease.
+func (m *Meter) AttachForSession(l *bucket.Lease) { m.attach(l, false) }
+
+func (m *Meter) attach(l *bucket.Lease, charged bool) {
+	granted, waited := l.Held()
+	since := m.age(granted)
+	var spid uint16
+	if l.Conn != nil {
+		spid = l.Conn.SPID
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	b := &m.backend
+	b.attached, b.charged, b.warm, b.spid, b.since, b.waited = true, charged, l.Warm, spid, since, waited
+}
+
+// Attached reports whether the client has a backend.
+func (m *Meter) Attached() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.backend.attached
+}
+
+// Detach records that the client has no backend any more.
+func (m *Meter) Detach(at time.Time) {
+	now := max(m.age(at), 1)
+	var owed leaseCost
+	var due bool
+	m.mu.Lock()
+	b := &m.backend
+	if b.attached && b.charged {
+		b.owed.waited += b.waited
+		b.owed.held += now - b.since
+		b.leases++
+		if b.leases >= flushCount || b.flushedAt == 0 || b.closed || now-b.flushedAt >= flushAfter {
+			owed, due = b.flush(now)
+		}
+	}
+	b.attached = false
+	m.statement.release(now)
+	m.mu.Unlock()
+	if due {
+		m.account.AddLeases(owed.waited, owed.held)
+	}
+}
+
+// ChargeLease charges a lease that ends now, and that Detach does not charge.
+func (m *Meter) ChargeLease(l *bucket.Lease) { m.account.AddLeases(l.Waited, time.Since(l.Granted)) }
+
+// flush takes the cost that the Account does not have yet; ok is false if there is none.
+func (b *backend) flush(now time.Duration) (owed leaseCost, ok bool) {
+	owed, ok = b.owed, b.leases > 0
+	b.owed, b.leases, b.flushedAt = leaseCost{}, 0, now
+	return owed, ok
+}

@@ -1,0 +1,114 @@
+// Package usage accounts for one client's use of backends: how long it waits for them, how long it
+// holds them, and for which statements. It batches its updates of the tables that clients share.
+package usage
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"sluice.internal/sluice.git/actors/workload"
+)
+
+// Account receives what a Meter has measured. The Meter does not hold its lock while it adds to it.
+type Account interface {
+	// Born returns when the client connected. Durations that stand for a moment count from then.
+	Born() time.Time
+	// AddLeases adds time that the client has waited for backends and held them.
+	AddLeases(waited, held time.Duration)
+	// AddRequest adds the cost of one request.
+	AddRequest(workload.Cost)
+	// AddStatement adds the cost of one or more runs of a statement.
+	AddStatement(at time.Time, shape *workload.Shape, sum workload.Sum)
+}
+
+// The Account is updated after this number of leases or runs of a statement, or after this time.
+const (
+	flushCount = 32
+	flushAfter = time.Second
+)
+
+// Meter measures one client. It is safe for concurrent use after Init.
+type Meter struct {
+	account Account
+	sentAt  atomic.Int64 // when the server had all of the last request
+
+	mu        sync.Mutex
+	waits     waits
+	backend   backend
+	statement lastStatement
+}
+
+// Init sets the meter's account.
+func (m *Meter) Init(a Account) { m.account = a }
+
+func (m *Meter) age(at time.Time) time.Duration { return at.Sub(m.account.Born()) }
+
+// now is never 0, which stands for "not set".
+func (m *Meter) now() time.Duration { return max(time.Since(m.account.Born()), 1) }
+
+// Close accounts for a request that the client has left unanswered, and flushes everything. A later
+// Detach is flushed immediately.
+func (m *Meter) Close(now time.Duration, pinned bool) {
+	last := m.EndStatement(now, 0, true, pinned)
+	m.mu.Lock()
+	m.statement.release(now)
+	rest := m.statement.flush(now)
+	m.backend.closed = true
+	owed, due := m.backend.flush(now)
+	m.mu.Unlock()
+	m.Publish(&last)
+	m.Publish(&rest)
+	if due {
+		m.account.AddLeases(owed.waited, owed.held)
+	}
+}
+
+// Reading is the state of a Meter at one moment.
+type Reading struct {
+	Waits Waits // that have ended
+
+	Waiting    bool          // for a backend or, with Paused, for the end of a pause
+	Paused     bool          // the client waits at the gate
+	WaitingFor time.Duration // 0 unless Waiting
+
+	Attached bool    // the client has a backend
+	Backend  Backend // zero unless Attached
+
+	// Waited and Held are the cost of leases that the Account does not have yet, including the
+	// current one.
+	Waited, Held time.Duration
+
+	// Statement is the one for which the client holds or awaits a backend. It has no Shape if there
+	// is none, and never a Bucket or Who.
+	Statement workload.Live
+}
+
+// Read returns the meter's state.
+func (m *Meter) Read(now time.Duration) (r Reading) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	w, b, s := &m.waits, &m.backend, &m.statement
+	r.Waits = Waits{Queued: w.queued, Connecting: w.connecting, Longest: w.longest, Count: w.count}
+	if r.Waiting, r.Paused = w.since > 0, w.paused; r.Waiting {
+		r.WaitingFor = now - w.since
+	}
+	r.Waited, r.Held = b.owed.waited, b.owed.held
+	if r.Attached = b.attached; r.Attached {
+		r.Backend = Backend{SPID: b.spid, Warm: b.warm, Waited: b.waited, Held: now - b.since}
+		r.Waited, r.Held = r.Waited+b.waited, r.Held+r.Backend.Held
+	}
+	if s.shape == nil || s.state == statementOver {
+		return r
+	}
+	live := &r.Statement
+	if live.Shape = s.shape; s.state == statementHolds {
+		live.Kept = now - s.since
+		return r
+	}
+	live.Running, live.Waited = true, w.queued-s.queuedBefore+r.WaitingFor
+	if sent := m.SentAt(); !r.Waiting && sent >= s.since {
+		live.Served = now - sent
+	}
+	return r
+}

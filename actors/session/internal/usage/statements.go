@@ -1,0 +1,179 @@
+package usage
+
+import (
+	"sync"
+	"time"
+
+	"sluice.internal/sluice.git/actors/workload"
+)
+
+// A statement is charged for a backend from the start of its request until the client starts the
+// next request or releases the backend.
+
+// lastStatement is the client's last request.
+type lastStatement struct {
+	shape        *workload.Shape // nil: not counted
+	digest       string          // see Statement.Digest; that of an earlier request if this one has none
+	since        time.Duration   // when the state began
+	queuedBefore time.Duration   // the client's total time in the queue when the request began
+	pending      *pendingSum     // the cost of shape that the Account does not have yet; may be nil
+	state        statementState
+	pinnedBefore bool // the client was pinned when the request began
+}
+
+type statementState uint8
+
+const (
+	statementOver  statementState = iota // the client holds no backend for it any more
+	statementRuns                        // it runs, or waits for a backend
+	statementHolds                       // it has been answered, and the client still has the backend
+)
+
+// pendingSum collects the cost of one shape, because most clients repeat a few statements.
+type pendingSum struct {
+	workload.Sum
+	flushedAt time.Duration
+}
+
+// pendingSums has those of parked clients, which would otherwise allocate one for each request.
+var pendingSums = sync.Pool{New: func() any { return new(pendingSum) }}
+
+// Update is what Publish must add to the Account.
+type Update struct {
+	at       time.Duration
+	answered bool
+	cost     workload.Cost // valid with answered
+	shape    *workload.Shape
+	sum      workload.Sum // valid with shape
+}
+
+// Publish adds an update to the Account. The caller should hold no lock.
+func (m *Meter) Publish(u *Update) {
+	if u.answered {
+		m.account.AddRequest(u.cost)
+	}
+	if u.shape != nil {
+		m.account.AddStatement(m.account.Born().Add(u.at), u.shape, u.sum)
+	}
+}
+
+// BeginStatement records what the client runs in the exchange that began at some time.
+func (m *Meter) BeginStatement(next Statement, at time.Time, pinned bool) {
+	now := m.age(at)
+	var u Update
+	m.mu.Lock()
+	s := &m.statement
+	s.release(now)
+	if s.shape != nil && (next.Shape == nil || next.Shape.ID != s.shape.ID) {
+		u = s.flush(now)
+	}
+	s.state, s.shape, s.since = statementRuns, next.Shape, now
+	s.queuedBefore, s.pinnedBefore = m.waits.queued, pinned
+	if next.Digest != "" {
+		s.digest = next.Digest
+	}
+	m.mu.Unlock()
+	m.Publish(&u)
+}
+
+// RequestSent records when the server had all of the request.
+func (m *Meter) RequestSent(at time.Time) { m.sentAt.Store(int64(m.age(at))) }
+
+// SentAt returns the time of the last RequestSent.
+func (m *Meter) SentAt() time.Duration { return time.Duration(m.sentAt.Load()) }
+
+// EndStatement records the end of the running statement, if there is one. It does not call the
+// Account, so that the caller may hold a lock; the caller must Publish the result.
+func (m *Meter) EndStatement(now time.Duration, rows uint64, failed, pinned bool) (u Update) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := &m.statement
+	if s.state != statementRuns {
+		return u
+	}
+	cost := workload.Cost{Rows: rows, Failed: failed, Waited: m.waits.queued - s.queuedBefore, Pinned: pinned && !s.pinnedBefore}
+	if sent := m.SentAt(); sent >= s.since {
+		cost.Served = now - sent
+	}
+	if s.state, s.since = statementHolds, now; !m.backend.attached {
+		s.state = statementOver
+	}
+	if s.shape != nil {
+		p := s.collect(now)
+		if p.Ran(cost); p.Calls >= flushCount || now-p.flushedAt >= flushAfter {
+			u = s.flush(now)
+		}
+	}
+	u.answered, u.cost = true, cost
+	return u
+}
+
+// Flush adds the statements that have ended to the Account.
+func (m *Meter) Flush() {
+	now := m.now()
+	m.mu.Lock()
+	u := m.statement.flush(now)
+	m.mu.Unlock()
+	m.Publish(&u)
+}
+
+// Park is Flush, and frees the memory that an idle client can do without.
+func (m *Meter) Park() {
+	now := m.now()
+	m.mu.Lock()
+	s := &m.statement
+	u := s.flush(now)
+	if s.pending != nil {
+		pendingSums.Put(s.pending)
+	}
+	if s.pending = nil; s.state == statementOver {
+		s.shape = nil
+	}
+	m.mu.Unlock()
+	m.Publish(&u)
+}
+
+// LastText returns the client's last statement without its literals, "" if it is not known.
+func (m *Meter) LastText() string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if s := &m.statement; s.digest == "" && s.shape != nil {
+		return s.shape.Text
+	}
+	return m.statement.digest
+}
+
+// DropDigest frees the digest of the last statement.
+func (m *Meter) DropDigest() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.statement.digest = ""
+}
+
+func (s *lastStatement) collect(now time.Duration) *pendingSum {
+	if s.pending == nil {
+		s.pending = pendingSums.Get().(*pendingSum)
+		*s.pending = pendingSum{flushedAt: now}
+	}
+	return s.pending
+}
+
+// release records that the client no longer holds a backend for the statement.
+func (s *lastStatement) release(now time.Duration) {
+	if s.state != statementHolds {
+		return
+	}
+	if s.state = statementOver; s.shape != nil {
+		s.collect(now).Kept += now - s.since
+	}
+}
+
+// flush takes what has been collected.
+func (s *lastStatement) flush(now time.Duration) Update {
+	if s.pending == nil || s.pending.Sum == (workload.Sum{}) {
+		return Update{}
+	}
+	u := Update{at: now, shape: s.shape, sum: s.pending.Sum}
+	*s.pending = pendingSum{flushedAt: now}
+	return u
+}

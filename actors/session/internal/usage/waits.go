@@ -1,0 +1,98 @@
+package usage
+
+import (
+	"errors"
+	"time"
+
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/refusal"
+)
+
+// Waits sums up a client's waits for backends.
+type Waits struct {
+	Queued     time.Duration // in the bucket's queue, or at the gate
+	Connecting time.Duration // for logins to the server
+	Longest    time.Duration // the longest single wait in the queue
+	Count      uint32        // the number of waits in the queue
+}
+
+// waits is Waits and the wait in progress.
+type waits struct {
+	queued, connecting, longest time.Duration
+
+	since  time.Duration   // when the current wait began; 0: there is none
+	login  *bucket.Request // set if the current wait is for the client's login
+	count  uint32
+	paused bool // the current wait is at the gate
+}
+
+// BeginWait records that the client has asked its bucket for a backend. login is the request if
+// it is for the client's login, else nil.
+func (m *Meter) BeginWait(login *bucket.Request) {
+	now := m.now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.waits.since, m.waits.login = now, login
+}
+
+// EndWait records the bucket's answer.
+func (m *Meter) EndWait(g bucket.Grant, at time.Time) {
+	now := m.age(at)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.waits.end(now, g)
+}
+
+// SetPaused records the beginning or the end of a wait at the gate, which counts as queue time.
+func (m *Meter) SetPaused(paused bool) {
+	now := m.now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.waits.paused = paused; paused {
+		m.waits.since = now
+	} else {
+		m.waits.end(now, bucket.Grant{Err: bucket.ErrWithdrawn})
+	}
+}
+
+// Settle charges a client that has left for the wait that it abandoned, if any. It returns the
+// client's longest wait for a backend.
+func (m *Meter) Settle() (longest time.Duration) {
+	now := m.now()
+	m.mu.Lock()
+	abandoned, queued := m.waits.end(now, bucket.Grant{Err: bucket.ErrWithdrawn})
+	longest = max(m.waits.longest, abandoned)
+	m.mu.Unlock()
+	if queued > 0 {
+		m.account.AddLeases(queued, 0)
+	}
+	return longest
+}
+
+// end splits the current wait into time in the queue and time for a server login. It returns the
+// whole wait, and the part in the queue.
+func (w *waits) end(now time.Duration, g bucket.Grant) (took, queued time.Duration) {
+	if w.since == 0 {
+		return 0, 0
+	}
+	took, login := now-w.since, w.login
+	w.since, w.login = 0, nil
+	if g.Lease != nil {
+		queued = min(g.Lease.Waited, took)
+	} else if refused, ok := errors.AsType[*refusal.Error](g.Err); ok {
+		queued = min(refused.Waited, took)
+	} else if errors.Is(g.Err, bucket.ErrWithdrawn) {
+		if queued = took; login != nil {
+			queued = max(took-login.Opening(), 0)
+		}
+	}
+	if g.Lease == nil || !g.Lease.Warm {
+		w.connecting += took - queued
+	}
+	if queued > 0 {
+		w.queued += queued
+		w.longest = max(w.longest, queued)
+		w.count++
+	}
+	return took, queued
+}

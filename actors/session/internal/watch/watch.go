@@ -1,0 +1,126 @@
+// Package watch decides when a second goroutine must read a client whose response is slow, so that
+// its attention or disconnect is noticed.
+package watch
+
+import (
+	"sync"
+	"time"
+)
+
+// After is the shortest wait for a response before the client is watched, and half of the longest.
+// Most responses are quicker.
+const After = 20 * time.Millisecond
+
+// State is the watch of one client. It has no lock of its own: the watcher takes over from the
+// first goroutine in the same step in which the connection becomes idle.
+type State struct {
+	since    time.Duration // when the wait for the response began; valid with awaiting
+	awaiting bool          // a response is awaited and no goroutine reads the client
+	running  bool          // the watcher reads the client
+	timed    bool          // the Timer has the client
+}
+
+// Running reports whether the watcher reads the client, and so owns the client's buffer.
+func (s *State) Running() bool { return s.running }
+
+// Await records that a response is awaited. The earliest call of an exchange counts.
+func (s *State) Await(since time.Duration) {
+	if !s.running && !s.awaiting {
+		s.awaiting, s.since = true, since
+	}
+}
+
+// Schedule reports whether the caller must add the client to the Timer.
+func (s *State) Schedule() (add bool) {
+	add, s.timed = !s.timed, true
+	return add
+}
+
+// Scheduled reports whether the Timer has the client.
+func (s *State) Scheduled() bool { return s.timed }
+
+// Expire is called for the Timer. It returns false if the Timer must check the client again.
+func (s *State) Expire(now time.Duration) bool {
+	if s.awaiting && now-s.since < After {
+		return false
+	}
+	s.timed = false
+	return true
+}
+
+// Start reports whether the caller must start the watcher.
+func (s *State) Start() bool {
+	if !s.awaiting {
+		return false
+	}
+	s.running, s.awaiting = true, false
+	return true
+}
+
+// Stop records that the watcher has exited before the end of the exchange.
+func (s *State) Stop() { s.running = false }
+
+// End ends the exchange. It reports whether the watcher carries on as the client's reader.
+func (s *State) End() (takesOver bool) {
+	takesOver = s.running
+	s.running, s.awaiting = false, false
+	return takesOver
+}
+
+// Client is a connection that awaits a response.
+type Client interface {
+	// CheckWatch starts the watcher if it is due, and returns whether to check again. It must not
+	// block.
+	CheckWatch() (again bool)
+}
+
+// Timer checks the clients that await responses, at intervals of After. A timer per client would
+// fire 50 times per second for every busy client. A shorter interval would slow all requests:
+// whenever a thread waits for the network, the kernel arms a clock for the process's next timer,
+// and that costs more the sooner it is. The zero Timer is ready for use.
+type Timer struct {
+	mu       sync.Mutex
+	timer    *time.Timer
+	armed    bool // from arm until the end of fire
+	clients  []Client
+	checking []Client // owned by fire
+}
+
+// Add makes the timer check a client until it declines.
+func (t *Timer) Add(c Client) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.clients = append(t.clients, c)
+	t.arm()
+}
+
+// arm needs mu.
+func (t *Timer) arm() {
+	switch {
+	case t.armed || len(t.clients) == 0:
+		return
+	case t.timer == nil:
+		t.timer = time.AfterFunc(After, t.fire)
+	default:
+		t.timer.Reset(After)
+	}
+	t.armed = true
+}
+
+func (t *Timer) fire() {
+	t.mu.Lock()
+	t.clients, t.checking = t.checking[:0], t.clients
+	t.mu.Unlock()
+	again := t.checking[:0]
+	for _, c := range t.checking {
+		if c.CheckWatch() {
+			again = append(again, c)
+		}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.clients = append(t.clients, again...)
+	clear(t.checking)
+	t.armed = false
+	t.arm()
+}
