@@ -13,6 +13,13 @@ import (
 type epollSet struct {
 	file *os.File
 	raw  syscall.RawConn
+	fd   int // -1 once the set is closed
+
+	// The arguments and results of wait. As local variables they would be allocated for each call.
+	events []syscall.EpollEvent
+	n      int
+	err    error
+	poll   func(fd uintptr) bool // tryWait
 }
 
 func newEpollSet() (*epollSet, error) {
@@ -24,7 +31,8 @@ func newEpollSet() (*epollSet, error) {
 		_ = syscall.Close(fd)
 		return nil, fmt.Errorf("epoll: %w", err)
 	}
-	s := &epollSet{file: os.NewFile(uintptr(fd), "epoll")}
+	s := &epollSet{file: os.NewFile(uintptr(fd), "epoll"), fd: fd}
+	s.poll = s.tryWait
 	if s.raw, err = s.file.SyscallConn(); err != nil {
 		_ = s.file.Close()
 		return nil, fmt.Errorf("epoll: %w", err)
@@ -33,29 +41,31 @@ func newEpollSet() (*epollSet, error) {
 }
 
 // control is epoll_ctl: it changes which events of a descriptor the set waits for. It
-// fails once the set is closed.
-func (s *epollSet) control(op, fd int, event *syscall.EpollEvent) (err error) {
-	if closed := s.raw.Control(func(set uintptr) { err = syscall.EpollCtl(int(set), op, fd, event) }); closed != nil {
-		return closed
-	}
-	return err
+// fails once the set is closed, and must not run concurrently with close.
+func (s *epollSet) control(op, fd int, event *syscall.EpollEvent) error {
+	return syscall.EpollCtl(s.fd, op, fd, event)
 }
 
-// wait waits for at least one event. It fails once the set is closed.
-func (s *epollSet) wait(events []syscall.EpollEvent) (n int, err error) {
-	closed := s.raw.Read(func(set uintptr) bool {
-		for {
-			n, err = syscall.EpollWait(int(set), events, 0)
-			if !errors.Is(err, syscall.EINTR) {
-				return n > 0 || err != nil
-			}
-		}
-	})
-	if closed != nil {
+// wait waits for at least one event. It fails once the set is closed. Only one goroutine calls it.
+func (s *epollSet) wait(events []syscall.EpollEvent) (int, error) {
+	s.events = events
+	if closed := s.raw.Read(s.poll); closed != nil {
 		return 0, closed
 	}
-	return n, err
+	return s.n, s.err
 }
 
-// close ends the set. A wait under way returns.
-func (s *epollSet) close() error { return s.file.Close() }
+func (s *epollSet) tryWait(set uintptr) (done bool) {
+	for {
+		s.n, s.err = syscall.EpollWait(int(set), s.events, 0)
+		if !errors.Is(s.err, syscall.EINTR) {
+			return s.n > 0 || s.err != nil
+		}
+	}
+}
+
+// close closes the set, which ends a wait in progress.
+func (s *epollSet) close() error {
+	s.fd = -1
+	return s.file.Close()
+}

@@ -47,8 +47,8 @@ func (p *Poller) Close() {
 	}
 	p.mu.Lock()
 	p.closed = true
-	p.mu.Unlock()
 	_ = p.sockets.close()
+	p.mu.Unlock()
 	p.loop.Wait()
 }
 
@@ -95,34 +95,58 @@ func (p *Poller) Add(conn net.Conn, until Event, owner Owner) (t Ticket, ok bool
 	if !ok || p == nil {
 		return t, false
 	}
-	ok = false
 	raw, err := socket.SyscallConn()
 	if err != nil {
 		return t, false
 	}
-	events := uint32(syscall.EPOLLRDHUP | syscall.EPOLLONESHOT)
-	if until == Readable {
-		events |= syscall.EPOLLIN
+	a := additions.Get().(*addition)
+	a.poller, a.until, a.owner = p, until, owner
+	if raw.Control(a.run) == nil {
+		t = a.ticket
 	}
-	err = raw.Control(func(h uintptr) {
-		fd := int32(h)
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		if p.closed {
-			return
-		}
-		p.lastKey = max(p.lastKey+1, 1)
-		t = Ticket{key: p.lastKey, fd: fd}
-		e := syscall.EpollEvent{Events: events, Fd: fd, Pad: t.key}
-		err := p.sockets.control(syscall.EPOLL_CTL_ADD, int(fd), &e)
-		if errors.Is(err, syscall.EEXIST) { // it was waited for before
-			err = p.sockets.control(syscall.EPOLL_CTL_MOD, int(fd), &e)
-		}
-		if ok = err == nil; ok {
-			p.await(fd, waiting{t.key, owner})
-		}
-	})
-	return t, ok && err == nil
+	*a = addition{run: a.run}
+	additions.Put(a)
+	return t, t != Ticket{}
+}
+
+// addition is one call of Add. It is reused, because a mostly idle client is added after each of
+// its requests, and a closure would be allocated each time.
+type addition struct {
+	poller *Poller
+	until  Event
+	owner  Owner
+	ticket Ticket
+	run    func(fd uintptr)
+}
+
+var additions = sync.Pool{New: func() any {
+	a := new(addition)
+	a.run = func(fd uintptr) { a.ticket = a.poller.add(int32(fd), a.until, a.owner) }
+	return a
+}}
+
+// add returns the zero Ticket if it fails.
+func (p *Poller) add(fd int32, until Event, owner Owner) Ticket {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed {
+		return Ticket{}
+	}
+	p.lastKey = max(p.lastKey+1, 1)
+	e := syscall.EpollEvent{Events: syscall.EPOLLRDHUP | syscall.EPOLLONESHOT, Fd: fd, Pad: p.lastKey}
+	if until == Readable {
+		e.Events |= syscall.EPOLLIN
+	}
+	// A socket stays in the set until it is closed, and most have been added before.
+	err := p.sockets.control(syscall.EPOLL_CTL_MOD, int(fd), &e)
+	if errors.Is(err, syscall.ENOENT) {
+		err = p.sockets.control(syscall.EPOLL_CTL_ADD, int(fd), &e)
+	}
+	if err != nil {
+		return Ticket{}
+	}
+	p.await(fd, waiting{p.lastKey, owner})
+	return Ticket{key: p.lastKey, fd: fd}
 }
 
 // await notes what waits for a connection. It is called with mu held.
