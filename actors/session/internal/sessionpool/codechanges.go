@@ -23,7 +23,9 @@ const (
 // changeWatch reports a client's DDL to the bucket's cache of stored code, on which other clients
 // rely: when the response ends, and again when the transaction does.
 type changeWatch struct {
-	words   ddlWords // owned by the goroutine that reads the client
+	// carried is the scanner's state in the middle of a request, else nil. The goroutine that reads
+	// the client owns it.
+	carried *ddlWords
 	pending atomic.Pointer[changes]
 }
 
@@ -39,14 +41,20 @@ func (w *changeWatch) passed(c *client.Conn, packets []byte) {
 	if to := c.Bucket().CodeChanges; to == nil || !to.Wanted.Load() {
 		return
 	}
-	found := false
+	found, words := false, ddlWords{}
+	if w.carried != nil {
+		words = *w.carried
+	}
 	for len(packets) >= tds.HeaderSize {
 		n, last := int(binary.BigEndian.Uint16(packets[2:])), tds.Status(packets[1])&tds.StatusEOM != 0
-		found = found || w.words.scan(packets[tds.HeaderSize:n]) || last && w.words.end()
+		found = found || words.scan(packets[tds.HeaderSize:n]) || last && words.end()
 		if found || last {
-			w.words = ddlWords{}
+			words = ddlWords{}
 		}
 		packets = packets[n:]
+	}
+	if w.carried = nil; words != (ddlWords{}) {
+		w.carried = new(words)
 	}
 	if !found {
 		return

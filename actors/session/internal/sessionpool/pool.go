@@ -27,7 +27,9 @@ type Login struct {
 	// Unpooled is why transaction pooling would not pool this login either; "": it would.
 	Unpooled string
 
-	token []byte // the client's Entra ID token message in a relayed login; guarded by Pool.mu
+	// The state of a relayed login, guarded by Pool.mu.
+	token  []byte // the client's Entra ID token message
+	finish func() // the argument of a Finish that waits until Pool.opening is false
 }
 
 // Pool is the client.Service of session pooling.
@@ -56,19 +58,18 @@ type Pool struct {
 	mu         sync.Mutex
 	backend    *backend.Conn      // from the lease, or dialed within its slot
 	unanswered packets.Unanswered // what the server was sent
-	finish     func()             // waits for the end of opening
-	handles    handleShapes
-	seen       uint8 // messages of the client since the exchange began
-	busy       bool  // the login or an exchange is in progress, and its reader notices a dead server
-	sent       bool  // the server has the whole request that began the exchange
-	onlyBegins bool  // the last request does nothing but begin a transaction
-	unsure     bool  // an attention met several requests, and it is not known which it cancelled
-	dead       bool  // the bucket has reported that the server closed the connection
-	discard    bool  // the client is gone: the rest of the response is read and dropped
-	used       bool  // something was sent to the backend
-	succeeded  bool  // some request has
-	failed     bool  // some request has
-	opening    bool  // a relayed login holds a socket that Close cannot see
+	handles    *handleShapes      // nil until the client prepares a statement
+	seen       uint8              // messages of the client since the exchange began
+	busy       bool               // the login or an exchange is in progress, and its reader notices a dead server
+	sent       bool               // the server has the whole request that began the exchange
+	onlyBegins bool               // the last request does nothing but begin a transaction
+	unsure     bool               // an attention met several requests, and it is not known which it cancelled
+	dead       bool               // the bucket has reported that the server closed the connection
+	discard    bool               // the client is gone: the rest of the response is read and dropped
+	used       bool               // something was sent to the backend
+	succeeded  bool               // some request has
+	failed     bool               // some request has
+	opening    bool               // a relayed login holds a socket that Close cannot see; login is not nil
 	closed     bool
 	legacy     legacyTransaction // before TDS 7.2
 	prior      priorState
@@ -254,7 +255,7 @@ func (p *Pool) Finish(done func()) {
 	p.mu.Lock()
 	c, opening := p.backend, p.opening
 	if opening {
-		p.finish = done
+		p.login.finish = done
 	}
 	p.mu.Unlock()
 	if opening {

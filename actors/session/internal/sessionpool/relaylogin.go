@@ -292,8 +292,11 @@ func (p *Pool) forwardLeg(typ tds.PacketType) bool {
 // Finish that had to wait for that.
 func (p *Pool) openingDone() {
 	p.mu.Lock()
-	finish := p.finish
-	p.opening, p.used, p.finish = false, true, nil
+	var finish func()
+	if p.opening {
+		finish, p.login.finish = p.login.finish, nil
+	}
+	p.opening, p.used = false, true
 	p.mu.Unlock()
 	if finish != nil {
 		p.Finish(finish)

@@ -150,7 +150,7 @@ type handleShapes struct {
 const maxHandleShapes = 200
 
 func (h *handleShapes) prepared(handle int32) {
-	if h.pending == nil {
+	if h == nil || h.pending == nil {
 		return
 	}
 	if len(h.by) >= maxHandleShapes || h.by == nil {
@@ -161,11 +161,16 @@ func (h *handleShapes) prepared(handle int32) {
 
 func (p *Pool) running(s client.Statement, began time.Time, onlyBegins bool) {
 	p.mu.Lock()
-	p.onlyBegins, p.handles.pending = onlyBegins, nil
-	if s.Prepares {
-		p.handles.pending = s.Shape
-	} else if shape := p.handles.by[s.Handle]; shape != nil {
-		s.Shape = shape
+	p.onlyBegins = onlyBegins
+	if s.Prepares && p.handles == nil {
+		p.handles = new(handleShapes)
+	}
+	if h := p.handles; h != nil {
+		if h.pending = nil; s.Prepares {
+			h.pending = s.Shape
+		} else if shape := h.by[s.Handle]; shape != nil {
+			s.Shape = shape
+		}
 	}
 	p.mu.Unlock()
 	p.conn.Running(s, began)
