@@ -15,7 +15,7 @@ import (
 type (
 	// Info describes a session, for Inspect, List and Look.
 	Info = report.Info
-	// Wait is a wait that is going on.
+	// Wait describes what a session is waiting for.
 	Wait = report.Wait
 	// Standing is a session's state at one moment, for Census.
 	Standing = report.Standing
@@ -24,7 +24,7 @@ type (
 	// PinInfo is a reason why a session keeps its backend.
 	PinInfo = pins.Info
 
-	// Client is what limits and timeouts are looked up by.
+	// Client is the key by which limits and timeouts are looked up.
 	Client = client.Client
 	// Terms are the limits of a client.
 	Terms = client.Terms

@@ -243,21 +243,21 @@ func TestStormsAreLoggedOnceASecond(t *testing.T) {
 		"nobody logs in":  os.ErrDeadlineExceeded,
 		"wrong passwords": &refusal.Error{Cause: refusal.TooManyFailedLogins},
 	} {
-		log, now, lines, told := stormLog{}, time.Now(), 0, 0
+		log, now, lines, told := logThrottle{}, time.Now(), 0, 0
 		for i := range 100 { // within two and a half seconds
-			if skips, leftOut := log.skips(err, now.Add(time.Duration(i)*25*time.Millisecond)); !skips {
+			if skips, suppressed := log.suppresses(err, now.Add(time.Duration(i)*25*time.Millisecond)); !skips {
 				lines++
-				told += 1 + leftOut
+				told += 1 + suppressed
 			}
 		}
 		if lines != 3 || told != 81 {
 			t.Errorf("%s: %d lines tell of %d clients", name, lines, told)
 		}
 	}
-	log := stormLog{}
+	log := logThrottle{}
 	for range 10 {
 		for _, err := range []error{nil, errors.New("reset"), &refusal.Error{Cause: refusal.QueryTimeout}} {
-			if skips, _ := log.skips(err, time.Now()); skips {
+			if skips, _ := log.suppresses(err, time.Now()); skips {
 				t.Errorf("nothing is logged of %v", err)
 			}
 		}

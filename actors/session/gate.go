@@ -65,7 +65,7 @@ func (g *serverGate) advance(change func(*gateState)) *gateState {
 	return &next
 }
 
-// checked returns the state after a look at the node's membership, which may change it.
+// checked returns the state after checking the node's membership, which may change the state.
 func (g *serverGate) checked() (st *gateState, lapsed bool) {
 	if st = g.state(); st.lapsed != nil && st.lapsed() {
 		return g.state(), true
@@ -152,7 +152,7 @@ func (g *serverGate) CheckPlace(c *client.Profile, place gate.Place) (v client.V
 	return v
 }
 
-// elsewhere says where a database is, if it is on another server than that of some bucket.
+// elsewhere describes where a database is, if it is on another server than that of some bucket.
 func (st *gateState) elsewhere(place gate.Place, who Client, bucket, server string) string {
 	r, l := st.routing, routedLogin(who)
 	l.Database = place.Name

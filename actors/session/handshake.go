@@ -65,5 +65,5 @@ func (s *Server) SetTLS(cfg *tls.Config) { s.tls.Set(cfg, s.MaxHandshakes) }
 // TLS returns what clients of TDS 8.0 are offered, nil if there is no encryption.
 func (s *Server) TLS() *tls.Config { return s.tls.Strict() }
 
-// Trusts reports whether a peer is one of the Balancers, which may say whom they connect for.
+// Trusts reports whether a peer is one of the Balancers, which may send a PROXY protocol header.
 func (s *Server) Trusts(peer net.Addr) bool { return login.Trusts(s.Balancers, peer) }

@@ -26,7 +26,7 @@ func registered(n int) *Server {
 		if i%1000 == 0 {
 			p.Pins.Set([]statement.Pin{{Reason: statement.Cursor, Since: now.Add(-time.Duration(i) * time.Second)}}, nil)
 		}
-		part := srv.sessions.part(actor.ID(i))
+		part := srv.sessions.shard(actor.ID(i))
 		if part.refs == nil {
 			part.refs = map[actor.ID]member{}
 		}

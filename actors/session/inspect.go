@@ -14,11 +14,11 @@ import (
 // Order is an order in which List returns sessions.
 type Order uint8
 
-// The orders; the first of each is what is most worth a look.
+// Each order puts the most notable sessions first.
 const (
 	ByAge    Order = iota // oldest first
-	ByWait                // those that wait for a backend, for a server, for their clients; longest first
-	ByPinned              // those that keep their backend for a reason, longest first
+	ByWait                // waits for a backend, then for a server, then for the client; longest first
+	ByPinned              // pinned sessions only, longest first
 )
 
 // Find is List for the sessions that match; nil matches all. If only a MARS branch of a session
@@ -78,7 +78,7 @@ func (s *Server) first(bucket string, order Order, n int, match func(Info) bool)
 // ranked is a session with its place in an order.
 type ranked struct {
 	member
-	group int // the lower the further ahead
+	group int // lower groups come first
 	time  time.Duration
 	age   time.Duration
 }
@@ -88,7 +88,7 @@ func (r ranked) before(o ranked) bool {
 	return c < 0
 }
 
-// rank returns the session's place. ok is false if it is not asked for.
+// rank returns the session's place. ok is false if the listing excludes it.
 func rank(s report.Status, order Order, bucket string) (r ranked, ok bool) {
 	r.age = s.Age
 	pinnedFor, pinned := s.PinnedFor()
@@ -144,8 +144,8 @@ type Lost struct {
 	Holds bool
 }
 
-// Lost returns the sessions whose client's socket was closed at least so long ago. There should
-// be none but those that wait for a server.
+// Lost returns the sessions whose client's socket has been closed for at least the given time.
+// Only sessions that wait for a server should be among them.
 func (s *Server) Lost(after time.Duration) (lost []Lost) {
 	now := time.Now()
 	s.sessions.each(func(m member) {
@@ -156,7 +156,7 @@ func (s *Server) Lost(after time.Duration) (lost []Lost) {
 	return lost
 }
 
-// Discard stops a session that is lost. It must hold nothing.
+// Discard stops a Lost session. The session must not hold a backend.
 func (s *Server) Discard(id actor.ID) {
 	if m, ok := s.sessions.get(id); ok {
 		m.ref.Stop(errors.New("session: the client disconnected long ago"))

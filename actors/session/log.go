@@ -13,27 +13,26 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/login"
 )
 
-// logEnd writes the one line about a session that has ended, if there is one
-// to write: it failed, it once waited long, it is one of the sample, or
-// everything is logged. For others nothing is allocated.
+// logEnd logs the end of a session if it failed, waited long for a backend or is in the sample,
+// or if the level is debug. Otherwise it allocates nothing.
 func (s *Session) logEnd(err error) {
 	r := s.srv.Routing.Load()
 	longestWait := s.conn.Usage.Settle()
 	level := slog.LevelDebug
-	skips, leftOut := s.srv.storms.skips(err, time.Now())
+	suppress, suppressed := s.srv.logThrottle.suppresses(err, time.Now())
 	switch {
-	case skips:
+	case suppress:
 	case err != nil, r.ClientSlow > 0 && longestWait >= r.ClientSlow:
 		level = slog.LevelInfo
 	case r.ClientSample > 0 && s.srv.finished.Add(1)%uint64(r.ClientSample) == 0:
 		level = slog.LevelInfo
 	}
 	if s.srv.Log.Enabled(context.Background(), level) {
-		s.writeEnd(level, err, leftOut)
+		s.writeEnd(level, err, suppressed)
 	}
 }
 
-func (s *Session) writeEnd(level slog.Level, err error, leftOut int) {
+func (s *Session) writeEnd(level slog.Level, err error, suppressed int) {
 	text := "client disconnected"
 	if refused := (*backend.LoginError)(nil); errors.As(err, &refused) {
 		text = "login rejected by the server"
@@ -44,13 +43,13 @@ func (s *Session) writeEnd(level slog.Level, err error, leftOut int) {
 	if err != nil {
 		attrs = append(attrs, slog.Any("err", err))
 	}
-	if leftOut > 0 {
-		attrs = append(attrs, slog.Int("others_before", leftOut))
+	if suppressed > 0 {
+		attrs = append(attrs, slog.Int("others_before", suppressed))
 	}
 	s.srv.Log.LogAttrs(context.Background(), level, text, attrs...)
 }
 
-// endReason is why a session ended, in a word.
+// endReason returns the log's "reason" field.
 func endReason(err error) string {
 	var own *refusal.Error
 	var refused *backend.LoginError
@@ -68,23 +67,23 @@ func endReason(err error) string {
 	return login.FailureReason(err)
 }
 
-// stormLog keeps the log short while clients are turned away in storms: for each reason
-// one line a second is logged, with how many clients were left out since the last.
-type stormLog struct {
+// logThrottle throttles the log during mass rejections: it allows one line per second and reason,
+// which reports how many were suppressed since the previous one.
+type logThrottle struct {
 	mu   sync.Mutex
-	last map[string]*stormLine // by reason
+	last map[string]*throttledLine // by reason
 }
 
-// stormLine is the last line that was logged for a reason.
-type stormLine struct {
-	at      time.Time
-	leftOut int // clients since then
+// throttledLine is the last line that was logged for a reason.
+type throttledLine struct {
+	at         time.Time
+	suppressed int // the lines suppressed since then
 }
 
-// skips reports whether nothing is to be logged about a client that ended by err.
-// Else leftOut is how many clients were left out before it.
-func (s *stormLog) skips(err error, now time.Time) (skips bool, leftOut int) {
-	if err == nil { // as most do: nothing is allocated
+// suppresses reports whether to suppress the line about a client that ended with err. If not, suppressed
+// is the number of lines suppressed before it.
+func (s *logThrottle) suppresses(err error, now time.Time) (suppress bool, suppressed int) {
+	if err == nil { // the common case must not allocate
 		return false, 0
 	}
 	reason, refused := "", (*refusal.Error)(nil)
@@ -105,15 +104,15 @@ func (s *stormLog) skips(err error, now time.Time) (skips bool, leftOut int) {
 	line := s.last[reason]
 	if line == nil {
 		if s.last == nil {
-			s.last = map[string]*stormLine{}
+			s.last = map[string]*throttledLine{}
 		}
-		line = &stormLine{}
+		line = &throttledLine{}
 		s.last[reason] = line
 	}
 	if now.Sub(line.at) < time.Second {
-		line.leftOut++
+		line.suppressed++
 		return true, 0
 	}
-	leftOut, line.leftOut, line.at = line.leftOut, 0, now
-	return false, leftOut
+	suppressed, line.suppressed, line.at = line.suppressed, 0, now
+	return false, suppressed
 }

@@ -221,7 +221,7 @@ func startNode(t testing.TB, address string, change func(*setup)) *node {
 			}
 			return "b1"
 		},
-		Mapping: o.mapping, Timeouts: func(Client) *Timeouts { return &o.timeouts }, ShortestTimeout: keepTimeOften,
+		Mapping: o.mapping, Timeouts: func(Client) *Timeouts { return &o.timeouts }, ShortestTimeout: minSweepInterval,
 		Buckets: map[string]*Bucket{"b1": {ID: "b1", Governor: governor, Username: o.username, Password: o.password, Metrics: bm, Transaction: o.transaction, Traffic: new(workload.Traffic)}},
 	})
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -31,7 +31,7 @@ func (o *owner) ID() actor.ID { return o.ref.ID() }
 
 func (o *owner) Closed(how bucket.GiveBack, err error) { o.tell(connEnded{how, err}, err) }
 
-func (o *owner) RolledBack(how bucket.GiveBack, why error) { o.tell(takenBack{how}, why) }
+func (o *owner) RolledBack(how bucket.GiveBack, why error) { o.tell(rolledBack{how}, why) }
 
 // tell stops the actor if it cannot take a message. The bucket then takes its lease back.
 func (o *owner) tell(m Msg, reason error) {

@@ -41,9 +41,9 @@ type PausedClients struct {
 	// Active clients run a request or have an open transaction. Once there is none, no request of
 	// the pause's clients starts until it ends.
 	Active  int      `json:"active"`
-	Example actor.ID `json:"example,omitempty"` // one of those
-	Waiting int      `json:"waiting"`           // for the end of the pause
-	Holding int      `json:"holding"`           // others that keep a server connection
+	Example actor.ID `json:"example,omitempty"` // one of the Active clients
+	Waiting int      `json:"waiting"`           // clients that wait for the end of the pause
+	Holding int      `json:"holding"`           // clients that are not Active but keep a server connection
 }
 
 func (n *PausedClients) add(id actor.ID, a report.Activity) {

@@ -7,17 +7,18 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/client"
 )
 
-// registry knows the sessions of a node, for draining, ending and counting
-// them. It is in parts, so that a look at all of 300,000 sessions does not keep
-// others from coming and going.
-type registry struct{ parts [64]registryPart }
+// registry lists the sessions of a node. It is sharded, so that a sweep over 300,000 sessions
+// does not block logins and disconnects.
+type registry struct{ shards [64]registryShard }
 
-type registryPart struct {
+type registryShard struct {
 	mu   sync.Mutex
 	refs map[actor.ID]member
 }
 
-func (g *registry) part(id actor.ID) *registryPart { return &g.parts[uint64(id)%uint64(len(g.parts))] }
+func (g *registry) shard(id actor.ID) *registryShard {
+	return &g.shards[uint64(id)%uint64(len(g.shards))]
+}
 
 type member struct {
 	ref  Ref
@@ -25,7 +26,7 @@ type member struct {
 }
 
 func (g *registry) add(s Ref, p *client.Conn) {
-	r := g.part(s.ID())
+	r := g.shard(s.ID())
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.refs == nil {
@@ -35,25 +36,25 @@ func (g *registry) add(s Ref, p *client.Conn) {
 }
 
 func (g *registry) remove(id actor.ID) {
-	r := g.part(id)
+	r := g.shard(id)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.refs, id)
 }
 
 func (g *registry) get(id actor.ID) (m member, ok bool) {
-	r := g.part(id)
+	r := g.shard(id)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m, ok = r.refs[id]
 	return m, ok
 }
 
-// each calls f with every session, without a lock.
+// each calls f with every session. No lock is held during the call.
 func (g *registry) each(f func(member)) {
 	var some []member
-	for i := range g.parts {
-		r := &g.parts[i]
+	for i := range g.shards {
+		r := &g.shards[i]
 		r.mu.Lock()
 		for _, m := range r.refs {
 			some = append(some, m)

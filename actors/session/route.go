@@ -38,7 +38,7 @@ type pendingLogin struct {
 // acquire routes and checks a login, and asks its bucket for a backend.
 func (s *Session) acquire(c *actor.Context[Msg], m *loggedIn) {
 	r, l := s.srv.Routing.Load(), m.login
-	err, unavailable := s.turnedAway, s.srv.unavailable.Load()
+	err, unavailable := s.rejection, s.srv.unavailable.Load()
 	switch {
 	case err != nil:
 	case r.Console != nil && r.Console.Serves(l):
@@ -58,7 +58,7 @@ func (s *Session) acquire(c *actor.Context[Msg], m *loggedIn) {
 	}
 }
 
-// refuse answers a login that the bucket was not asked for, or could not be.
+// refuse rejects a login whose request did not reach the bucket.
 func (s *Session) refuse(c *actor.Context[Msg], err *refusal.Error) {
 	s.endLogin(false)
 	for _, e := range s.state.step(granted{Grant: bucket.Grant{Err: err.At(s.srv.Node, s.conn.Client().Bucket)}}) {
@@ -71,7 +71,7 @@ func (s *Session) openConsole(con Console, l *tds.Login7) *refusal.Error {
 	if op == nil {
 		return &refusal.Error{Cause: refusal.LoginRejected, Detail: "user " + strconv.Quote(l.UserName)}
 	}
-	s.state.attend()
+	s.state.enterConsole()
 	s.srv.countClient(-1) // only clients of buckets count
 	s.conn.Go(func() { console.Serve(s.conn, op, l, s.srv.Product) })
 	return nil
@@ -125,7 +125,7 @@ func (s *Session) requestBackend(r *Routing, b *Bucket) *refusal.Error {
 	if backend.MayUseEnclaves(l) {
 		p.password = l.Password
 	}
-	l.Password = "" // the request has it
+	l.Password = "" // req.Login has a copy
 	if p.serverRecovery && passesRecovery {
 		backend.Recover(req.Login, &req.Key)
 	}

@@ -20,18 +20,16 @@ type Routing struct {
 	// directory assigns it, or its bucket has changed. Other names may exist on several servers.
 	// nil: none is.
 	Placed func(*tds.Login7) bool
-	// Timeouts returns those of a client; nil: none has any. Clients that share
-	// the same may share the value.
+	// Timeouts returns a client's timeouts, which it may share with others; nil: no client has any.
 	Timeouts        func(Client) *Timeouts
-	ShortestTimeout time.Duration // that Timeouts may return
-	// Terms returns what a client may have; nil: nothing is bounded.
+	ShortestTimeout time.Duration // the shortest that Timeouts can return
+	// Terms returns a client's limits; nil: all clients are unlimited.
 	Terms        func(Client) Terms
-	Generation   uint64        // another one for each Routing
+	Generation   uint64        // differs for each Routing
 	Console      Console       // nil: there is none
 	ClientSample int           // one in N clients is logged when it ends; 0: none
-	ClientSlow   time.Duration // one that waited for longer is logged in any case; 0: never
-	// Pooling returns how the sessions of a login that goes to a bucket share
-	// its backends; nil: as the bucket says.
+	ClientSlow   time.Duration // a client that waited this long for a backend is always logged; 0: off
+	// Pooling returns the pooling mode of a login in a bucket; nil: the bucket's own mode applies.
 	Pooling func(*tds.Login7, *Bucket) (*TransactionSettings, *Observing)
 	Buckets map[string]*Bucket
 	// Directory is the source of Route that changes without a reload; nil: there is none.
@@ -44,14 +42,13 @@ type Bucket struct {
 	Governor           bucket.Ref
 	Username, Password string // for mapped logins without credentials of their own
 	Metrics            *BucketMetrics
-	// Traffic is what the requests have cost; nil: not counted.
+	// Traffic adds up the cost of requests; nil: not counted.
 	Traffic *workload.Traffic
-	// Disabled keeps new clients out, by order of an operator; nil: nobody can order it.
+	// Disabled is true while an operator has disabled new logins; nil: it never is.
 	Disabled *atomic.Bool
-	// Transaction makes sessions of pooled logins take backends request by request;
-	// nil: each has its own until it ends.
+	// Transaction configures transaction pooling; nil means session pooling.
 	Transaction *TransactionSettings
-	// Pins counts clients that have a connection of their own; nil: not counted.
+	// Pins counts clients that have a dedicated connection; nil: not counted.
 	Pins PinMetrics
 	// Observing counts what transaction pooling would pin; nil: not counted.
 	Observing *Observing

@@ -19,8 +19,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Server serves the client connections that it is given. Its exported fields are
-// set before the first, but for Routing.
+// Server serves client connections. Its exported fields, except Routing, must not change after
+// the first connection.
 type Server struct {
 	System      *actor.System
 	Node        string
@@ -30,56 +30,53 @@ type Server struct {
 	// Routing is replaced as a whole by a reload.
 	Routing atomic.Pointer[Routing]
 
-	Encryption   tds.Offer // to clients of TDS 7.x
-	Strict       bool      // TDS 8.0 is served
+	Encryption   tds.Offer // what clients of TDS 7.x are offered
+	Strict       bool      // accept clients of TDS 8.0
 	LoginTimeout time.Duration
-	// MaxHandshakes is how many TLS handshakes are worked on at a time, 0 any number.
-	// It is set before SetTLS is called.
+	// MaxHandshakes limits concurrent TLS handshakes; 0 means unlimited. Set it before SetTLS.
 	MaxHandshakes int
-	CleanTimeout  time.Duration // for the answer to an attention whose client is gone
+	CleanTimeout  time.Duration // limits the wait for the server to acknowledge a cancel
 	ErrorStyle    refusal.Style
 	Match         backend.Match
-	Product       tds.ProductVersion // in PRELOGIN answers
-	Recovery      *recovery.Keys     // of sessions that clients can take to another node; nil: they cannot
-	Balancers     []netip.Prefix     // that may tell whom they connect for, by the PROXY protocol
+	Product       tds.ProductVersion // the version in PRELOGIN responses
+	Recovery      *recovery.Keys     // seals the state for session recovery; nil disables recovery
+	Balancers     []netip.Prefix     // the peers that may send a PROXY protocol header
 	// AddressAsHost replaces the host name that clients log in with by their address.
 	AddressAsHost bool
-	// MARS is for results that clients with MARS leave unread while they go on with other
-	// requests.
+	// MARS limits the memory for results that clients leave unread while they send other requests.
 	MARS mars.Memory
 
-	// LetGo closes idle connections in a database of a bucket's server, on all
-	// nodes, and waits until that is done, for a moment at most; nil: nobody does.
+	// LetGo closes the idle connections to a database on all nodes, and waits for that for a
+	// bounded time. It may be nil.
 	LetGo func(bucket, database string)
 
-	// Poller waits for clients that are idle, and for the servers of connections that
-	// sessions open themselves.
+	// Poller waits for parked clients, and detects closed dedicated connections.
 	Poller *idle.Poller
 
-	Serving     sync.WaitGroup // goroutines that serve clients
-	sessions    registry
-	branches    registry // that serve requests of clients with MARS beside others
-	admission   login.Admission
-	gate        gateStates
-	tls         login.TLS
-	storms      stormLog
-	parker      atomic.Pointer[sweeper]
-	timekeeper  atomic.Pointer[sweeper]
-	finished    atomic.Uint64 // clients that could be in the log's sample
-	unavailable atomic.Pointer[string]
-	drainBy     atomic.Pointer[time.Time]
-	unpooled    sync.Map // the buckets and reasons for which a dedicated connection was logged
-	conns       atomic.Int64
+	Serving        sync.WaitGroup // goroutines that serve clients
+	sessions       registry
+	branches       registry // the actors of concurrent MARS requests
+	admission      login.Admission
+	gate           gateStates
+	tls            login.TLS
+	logThrottle    logThrottle
+	parkingSweeper atomic.Pointer[sweeper]
+	timeoutSweeper atomic.Pointer[sweeper]
+	finished       atomic.Uint64 // counts ended sessions, for Routing.ClientSample
+	unavailable    atomic.Pointer[string]
+	drainBy        atomic.Pointer[time.Time]
+	unpooled       sync.Map // the buckets and reasons for which a dedicated connection was logged
+	conns          atomic.Int64
 
 	hostOnce sync.Once
 	host     client.Host
 }
 
-// Accept serves a client's connection, which is the session's from then on.
+// Accept starts a session, which owns the connection from then on.
 func (s *Server) Accept(conn net.Conn) Ref { return s.accept(conn, nil) }
 
-// TurnAway takes a connection only to tell its client why it cannot stay: that is
-// possible when it has sent its login.
+// TurnAway accepts a connection only to reject its login with an error. TDS has no way to send
+// the error earlier.
 func (s *Server) TurnAway(conn net.Conn, why *refusal.Error) { s.accept(conn, why) }
 
 // SetUnavailable makes the node refuse all logins but those to its console, with a reason. An
@@ -92,8 +89,8 @@ func (s *Server) SetUnavailable(why string) {
 	}
 }
 
-func (s *Server) accept(conn net.Conn, turnedAway *refusal.Error) Ref {
-	a := &Session{srv: s, turnedAway: turnedAway}
+func (s *Server) accept(conn net.Conn, rejection *refusal.Error) Ref {
+	a := &Session{srv: s, rejection: rejection}
 	a.conn = client.New(s.clientHost(), &a.owner, conn)
 	s.countClient(1)
 	a.start(s.System, "session", a)
@@ -124,9 +121,9 @@ func (s *Server) countClient(n int64) {
 // Connections is the number of client connections that are open.
 func (s *Server) Connections() int { return int(s.conns.Load()) }
 
-// List returns the first n sessions of a bucket, or of all with bucket "", in
-// the given order, and how many there are in all. It looks at each session but
-// keeps no more than n. By ByPinned only sessions with pins are counted.
+// List returns the first n sessions of a bucket in the given order, and the total number. Bucket
+// "" means all buckets. It visits every session but keeps at most n. ByPinned counts only pinned
+// sessions.
 func (s *Server) List(bucket string, order Order, n int) (found []Info, all int) {
 	return s.Find(bucket, order, n, nil)
 }
@@ -145,7 +142,7 @@ func (s *Server) Look(id actor.ID) (i Info, ok bool) {
 	return Info{}, false
 }
 
-// Kill ends the session with that id now, or that with a branch of it; ok false if there
+// Kill immediately ends the session that has the id, or whose branch has it. ok is false if there
 // is none.
 func (s *Server) Kill(id actor.ID, cause refusal.Cause) (ok bool) {
 	m, ok := s.sessions.get(id)
@@ -171,8 +168,7 @@ func (s *Server) kill(r Ref, cause refusal.Cause) {
 	}
 }
 
-// Close ends every session and returns when nothing serves a client any more.
-// No connection may be accepted from then on.
+// Close ends every session and waits for their goroutines. Accept must not be called afterwards.
 func (s *Server) Close() {
 	s.KillAll(refusal.Draining)
 	s.StopParking()

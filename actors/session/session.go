@@ -1,6 +1,6 @@
 // Package session serves client connections. Each client has an actor, which decides where its
-// login goes, what the bucket is asked for, and what becomes of the backend when either side has
-// gone. The actor wires together the packages under internal, which move the bytes. See DESIGN.md.
+// login goes, what it requests from the bucket, and what happens to the backend when either side
+// disconnects. The packages under internal move the bytes. See DESIGN.md.
 package session
 
 import (
@@ -29,7 +29,7 @@ type (
 	loggedIn struct {
 		login       *tds.Login7
 		certificate *login.Certificate
-		reread      bool // it has waited for the directory
+		reread      bool // the login has already waited for the directory
 	}
 	// loginResumed ends the wait of a login at the gate. Without an error, the login is routed now.
 	loginResumed struct {
@@ -39,17 +39,18 @@ type (
 	// granted comes from the bucket.
 	granted struct {
 		bucket.Grant
-		leave func(kept uint64) // tells the bucket of a login that nobody has after all
+		leave func(kept uint64) // releases the login that the bucket has stored for this client
 	}
 	// connEnded comes from the connection, which is closed.
 	connEnded struct {
 		how bucket.GiveBack
 		err error
 	}
-	// backendDied comes from the bucket: the server has hung up.
+	// backendDied comes from the bucket: the server has closed the connection.
 	backendDied struct{ lease *bucket.Lease }
-	// takenBack comes from the connection: the client has lost its backend, and stays.
-	takenBack struct{ how bucket.GiveBack }
+	// rolledBack comes from the connection: a timeout has taken the backend from a client that
+	// stays connected.
+	rolledBack struct{ how bucket.GiveBack }
 )
 
 func (Drain) sessionMsg()        {}
@@ -59,7 +60,7 @@ func (loginResumed) sessionMsg() {}
 func (granted) sessionMsg()      {}
 func (connEnded) sessionMsg()    {}
 func (backendDied) sessionMsg()  {}
-func (takenBack) sessionMsg()    {}
+func (rolledBack) sessionMsg()   {}
 
 // Discarded implements actor.Discarder: the session has stopped before it
 // learned that the bucket keeps its login.
@@ -75,13 +76,13 @@ type Ref = actor.Ref[Msg]
 // Session is the actor.
 type Session struct {
 	owner
-	id         actor.ID // 0 until the actor has started
-	srv        *Server
-	conn       *client.Conn
-	state      state
-	pending    *pendingLogin
-	ticket     login.Ticket
-	turnedAway *refusal.Error // why the client cannot stay; nil: it can
+	id        actor.ID // 0 until the actor has started
+	srv       *Server
+	conn      *client.Conn
+	state     state
+	pending   *pendingLogin
+	ticket    login.Ticket
+	rejection *refusal.Error // the error that the login gets; nil: the login is routed as usual
 }
 
 // options are shared by all sessions. The mailbox is small: a session that gets

@@ -6,12 +6,12 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// state is what a session decides by, without sockets, goroutines or a clock:
-// what happened goes in, what is to be done comes out.
+// state is the session's state machine. It maps messages to effects, without sockets, goroutines
+// or a clock.
 type state struct {
 	stage       stage
 	lease       *bucket.Lease
-	ending      bool // the connection was told to end, or has
+	ending      bool // the connection has been interrupted or closed
 	transaction bool // transaction pooling: backends are taken request by request
 	draining    bool
 	console     bool          // the node itself serves the client
@@ -22,7 +22,7 @@ type stage uint8
 
 const (
 	stageLogin     stage = iota // the client has not sent its login yet
-	stageAcquiring              // a backend was asked for
+	stageAcquiring              // the session waits for the bucket's answer
 	stageServing                // the client has a backend
 	stageEnded
 )
@@ -37,7 +37,7 @@ type effect interface{ effect() }
 type (
 	doAcquire struct{ login *loggedIn } // route, check, and ask the bucket
 	doServe   struct{ lease *bucket.Lease }
-	// doAnswerLogin answers the login, which has taken no backend or given it back.
+	// doAnswerLogin answers the login, which holds no backend.
 	doAnswerLogin struct{ answer *backend.Answer }
 	doRefuse      struct{ err error }
 	doRelease     struct {
@@ -60,8 +60,8 @@ func (doDrainConn) effect()   {}
 func (doBackendDied) effect() {}
 func (doStop) effect()        {}
 
-// attend records that the console serves the client.
-func (s *state) attend() { s.stage, s.console = stageServing, true }
+// enterConsole records that the console serves the client.
+func (s *state) enterConsole() { s.stage, s.console = stageServing, true }
 
 // step makes all decisions of a session.
 func (s *state) step(m Msg) []effect {
@@ -84,7 +84,7 @@ func (s *state) step(m Msg) []effect {
 		return s.granted(m)
 	case connEnded:
 		return s.connEnded(m)
-	case takenBack:
+	case rolledBack:
 		if l := s.lease; l != nil {
 			s.lease = nil
 			return []effect{doRelease{l, m.how}}
@@ -95,14 +95,14 @@ func (s *state) step(m Msg) []effect {
 		}
 	case Drain:
 		if s.console {
-			return nil // whoever drains may want to look on
+			return nil // operators use the console to watch a drain
 		}
 		s.draining, s.drainFor = true, m.Cause
 		switch s.stage {
 		case stageLogin:
 			return []effect{doDrainConn{m.Cause}}
 		case stageAcquiring:
-			// A login that waits is let through: it was here before the drain began.
+			// A waiting login completes first, because it arrived before the drain.
 		case stageServing:
 			return []effect{doDrainConn{m.Cause}}
 		}
@@ -129,7 +129,7 @@ func (s *state) granted(m granted) []effect {
 		}
 		return []effect{doRelease{l, how}, doStop{}}
 	case m.Err != nil:
-		s.stage = stageServing // it ends when the client has been told
+		s.stage = stageServing // the session ends once the client has the error
 		return []effect{doRefuse{m.Err}}
 	}
 	s.stage = stageServing
@@ -159,6 +159,6 @@ func (s *state) connEnded(m connEnded) []effect {
 		s.lease = nil
 		out = append(out, doRelease{l, m.how})
 	}
-	// Stopping withdraws a request that still waits: the bucket watches.
+	// The bucket watches the actor, so stopping also withdraws a queued request.
 	return append(out, doStop{})
 }

@@ -85,7 +85,7 @@ func TestStep(t *testing.T) {
 		{"ended", over, backendDied{pooled}, nil, stageEnded, nil},
 		{"ended", over, Drain{}, nil, stageEnded, nil},
 		{"ended", over, Kill{refusal.Killed}, nil, stageEnded, nil},
-		{"ended", over, takenBack{bucket.Used}, nil, stageEnded, nil},
+		{"ended", over, rolledBack{bucket.Used}, nil, stageEnded, nil},
 	} {
 		t.Run(fmt.Sprintf("%s %T", tc.from, tc.m), func(t *testing.T) {
 			s := tc.state()

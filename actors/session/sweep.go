@@ -50,20 +50,20 @@ func stopSweeper(slot *atomic.Pointer[sweeper]) {
 // time, until Close. It does nothing on systems without a poller.
 func (s *Server) StartParking(after time.Duration) {
 	if idle.Supported {
-		startSweeper(&s.parker, func(now time.Time) time.Duration {
+		startSweeper(&s.parkingSweeper, func(now time.Time) time.Duration {
 			s.sessions.each(func(m member) { m.conn.Park(now, after) })
 			return after / 2
 		})
 	}
 }
 
-// StopParking ends what StartParking began. Parked sessions stay parked.
-func (s *Server) StopParking() { stopSweeper(&s.parker) }
+// StopParking undoes StartParking. Parked sessions stay parked.
+func (s *Server) StopParking() { stopSweeper(&s.parkingSweeper) }
 
 // KeepTime enforces the clients' Timeouts until Close.
 func (s *Server) KeepTime() {
 	var last *Routing
-	startSweeper(&s.timekeeper, func(time.Time) time.Duration {
+	startSweeper(&s.timeoutSweeper, func(time.Time) time.Duration {
 		r := s.Routing.Load()
 		if r.Timeouts != nil || last != nil && last.Timeouts != nil {
 			enforce := func(m member) {
@@ -76,12 +76,12 @@ func (s *Server) KeepTime() {
 			s.branches.each(enforce)
 		}
 		last = r
-		return keepTimeAfter(r.ShortestTimeout)
+		return sweepInterval(r.ShortestTimeout)
 	})
 }
 
-// StopTime ends what KeepTime began.
-func (s *Server) StopTime() { stopSweeper(&s.timekeeper) }
+// StopTime stops enforcing timeouts.
+func (s *Server) StopTime() { stopSweeper(&s.timeoutSweeper) }
 
 // setTimeouts gives a routed client the timeouts of the current Routing.
 func (s *Server) setTimeouts(c *client.Conn) {
@@ -99,23 +99,23 @@ func (s *Server) setTimeouts(c *client.Conn) {
 }
 
 const (
-	keepTimeEvery  = time.Second           // the longest interval between two sweeps
-	keepTimeOften  = 20 * time.Millisecond // the shortest
-	keepTimeWithin = 20                    // between those, sweeps per shortest timeout
+	maxSweepInterval = time.Second           // the longest interval between two sweeps
+	minSweepInterval = 20 * time.Millisecond // the shortest
+	sweepsPerTimeout = 20                    // between those, sweeps per shortest timeout
 )
 
-// keepTimeAfter returns the interval for the shortest timeout of all, which is 0 without any.
-func keepTimeAfter(shortest time.Duration) time.Duration {
+// sweepInterval returns the interval for the shortest timeout of all, which is 0 without any.
+func sweepInterval(shortest time.Duration) time.Duration {
 	if shortest == 0 {
-		return keepTimeEvery
+		return maxSweepInterval
 	}
-	return min(max(shortest/keepTimeWithin, keepTimeOften), keepTimeEvery)
+	return min(max(shortest/sweepsPerTimeout, minSweepInterval), maxSweepInterval)
 }
 
-// drainStep is the least number of clients that one call of Drain disconnects.
+// drainStep is the smallest batch of clients with session recovery that Drain disconnects.
 const drainStep = 20
 
-// DrainBy sets until when Drain may wait for a good moment. It is called before Drain.
+// DrainBy sets the deadline of the drain. Call it before Drain.
 func (s *Server) DrainBy(t time.Time) { s.drainBy.Store(&t) }
 
 func (s *Server) drainDeadline() time.Time {

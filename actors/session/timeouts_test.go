@@ -30,7 +30,7 @@ func TestTimekeepingCostsNothingWithoutTimeouts(t *testing.T) {
 	for shortest, want := range map[time.Duration]time.Duration{
 		0: time.Second, time.Hour: time.Second, 10 * time.Second: 500 * time.Millisecond, 50 * time.Millisecond: 20 * time.Millisecond,
 	} {
-		if got := keepTimeAfter(shortest); got != want {
+		if got := sweepInterval(shortest); got != want {
 			t.Errorf("with a shortest time-out of %v clients are looked at after %v, not %v", shortest, got, want)
 		}
 	}

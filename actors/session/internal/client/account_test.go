@@ -75,8 +75,7 @@ func TestTransactionsAreTimed(t *testing.T) {
 	})
 }
 
-// BenchmarkTally is what the metrics of a request in transaction pooling cost
-// beside the histograms: its count, its transaction, and its lease.
+// BenchmarkTally measures the accounting of a request in transaction pooling, without histograms.
 func BenchmarkTally(b *testing.B) {
 	c := idleConn(nil)
 	c.Bucket().Metrics.Requests[1] = new(count)

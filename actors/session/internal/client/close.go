@@ -89,21 +89,21 @@ func (c *Conn) Left() bool {
 	return interrupted || hungUp(c.socket)
 }
 
-// BackendFailed closes the connection because of the Loss of its backend. With tell the client
+// BackendFailed closes the connection because of the Loss of its backend. With notify, the client
 // gets the error first. That is possible only between responses: in the middle of one, the error
 // would look like data.
-func (c *Conn) BackendFailed(loss *refusal.Error, tell bool) {
+func (c *Conn) BackendFailed(loss *refusal.Error, notify bool) {
 	if c.Closed() {
 		return
 	}
 	if why := c.Wire.cancelled.Load(); why != nil { // the server did not acknowledge the cancel
-		if tell && !c.Wire.told {
+		if notify && !c.Wire.errorSent {
 			c.Wire.Fatal(why)
 		}
 		c.Close(bucket.Broken, why)
 		return
 	}
-	if tell {
+	if notify {
 		c.Wire.Fatal(loss)
 	}
 	account{&c.Profile}.addError(loss.Cause.String())
@@ -121,7 +121,7 @@ func loggedLoss(e *refusal.Error) error {
 	return &LostError{"backend", e.Err}
 }
 
-// LostError is the error of a side that broke off.
+// LostError reports that the client, the backend or the slot was lost.
 type LostError struct {
 	Side string // "client", "backend" or "slot"
 	Err  error

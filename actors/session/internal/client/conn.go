@@ -48,7 +48,7 @@ type Conn struct {
 	closed   atomic.Bool                    // set with mu held
 
 	mu       sync.Mutex // may be held while the lock of Usage is taken
-	traits   Traits     // those of service
+	traits   Traits     // the result of service.Traits
 	phase    phase.Phase
 	movable  bool  // the client can recover its session on another node
 	gone     bool  // the client cannot be read or written any more
@@ -106,7 +106,7 @@ func (c *Conn) RelayLogin() {
 type Acceptance struct {
 	Tokens     []byte
 	SPID       uint16
-	PacketSize int  // for the node's own responses; 0: the default
+	PacketSize int  // the packet size of the node's own responses; 0: the default
 	Movable    bool // the client can recover its session on another node
 }
 

@@ -38,8 +38,8 @@ func closeIdle(c *Profile, databases []string, in string) {
 }
 
 // warnOfMisplaced logs the databases that are created on another server than the one to which their
-// logins go. With tell, it also begins the response with a message about each.
-func warnOfMisplaced(c *Profile, w *Wire, created []string, tell bool) {
+// logins go. With notify, it also begins the response with a message about each.
+func warnOfMisplaced(c *Profile, w *Wire, created []string, notify bool) {
 	for _, database := range created[:min(len(created), maxCreated)] {
 		home := c.host.Misplaced(c, database)
 		if home == "" {
@@ -48,7 +48,7 @@ func warnOfMisplaced(c *Profile, w *Wire, created []string, tell bool) {
 		who := c.Client()
 		c.host.Log.Warn("CREATE DATABASE runs on another server than the database is routed to",
 			"database", database, "bucket", who.Bucket, "routed_to", home, "user", who.User, "app", who.App)
-		if tell {
+		if notify {
 			w.inform(fmt.Sprintf("Sluice: CREATE DATABASE %q runs on bucket %s, but that database is routed to bucket %s, where it will not be found. Create it there, or route this application by user or server name.",
 				database, who.Bucket, home))
 		}

@@ -11,8 +11,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// A client whose next request has arrived, though nobody has read it yet, is not let go
-// before it is answered: closing would reset the connection under it.
+// A drain does not disconnect a client whose next request has arrived but is still unread:
+// closing the socket would reset the connection.
 func TestDrainSparesRequestsThatHaveCome(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux tells")

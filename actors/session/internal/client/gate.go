@@ -31,10 +31,10 @@ type Gate interface {
 
 // Verdict is the gate's decision. With neither Pause nor Moved, the request may run.
 type Verdict struct {
-	Epoch uint32 // in which it holds; 0: only for now
+	Epoch uint32 // the epoch in which the verdict is valid; 0: it must not be cached
 
-	Pause   string          // that applies to the client; "": none
-	Wait    time.Duration   // how long a request may wait for its end
+	Pause   string          // the pause that applies to the client; "": none
+	Wait    time.Duration   // how long a request may wait for the end of the pause
 	Changed <-chan struct{} // closed when pauses change
 	// Lapsed means that the node may have been excluded from its fleet. No pause has waited for its
 	// transactions, so they must not continue either.
@@ -113,8 +113,8 @@ func (g *Pass) CheckTransaction(descriptor uint64, resets bool) *refusal.Error {
 // ErrWoken means that a wait at the gate has ended because the client has sent something or left.
 var ErrWoken = errors.New("session: the wait for a pause has ended")
 
-// leftPoll is how often a client is checked that waits at the gate. Nobody reads one that has sent
-// only a part of its request.
+// leftPoll is how often a client at the gate is checked for a disconnect. No goroutine reads a
+// client that has sent only a part of its request.
 const leftPoll = 250 * time.Millisecond
 
 // AwaitResume waits until no pause applies to the client, and returns the gate's verdict then. The

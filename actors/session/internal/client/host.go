@@ -25,7 +25,7 @@ type Host struct {
 	Log        *slog.Logger
 	Metrics    *Metrics
 	ErrorStyle refusal.Style
-	// Grace bounds waits for a peer on the way out: for a client to read an error, and for a
+	// Grace limits two waits at the end of a session: for a client to read an error, and for a
 	// server to acknowledge a cancel.
 	Grace   time.Duration
 	Poller  *idle.Poller    // waits for parked clients
@@ -92,10 +92,10 @@ func Inc(c Counter) {
 
 // Metrics are a node's instruments for sessions.
 type Metrics struct {
-	LoginSeconds Summary // from accept to the login response
+	LoginSeconds Summary // the time from accept to the login response
 	// Dropped counts clients that were disconnected before their login, by reason.
 	Dropped func(reason string) Counter
-	Clients atomic.Int64 // connected
+	Clients atomic.Int64 // the number of connected clients
 	// MARS counts logins that ask for it; nil: not counted.
 	MARS Counter
 	// Handshakes counts TLS handshakes by version, "" for failed ones; nil: not counted.

@@ -15,7 +15,7 @@ type parking struct {
 	asked  bool        // the reader is to park: its read deadline has been set to the past
 	woken  bool        // unpark was called since the reader began to park
 	parked bool        // no goroutine reads the client
-	ticket idle.Ticket // with parked
+	ticket idle.Ticket // valid with parked
 }
 
 // Park makes the connection give up its goroutine if the client has been idle for some time.

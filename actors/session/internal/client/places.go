@@ -11,9 +11,9 @@ import (
 // places are the databases that a client uses besides the one that its login names. A value is
 // replaced, never changed, and only by the goroutine that serves the client's request.
 type places struct {
-	all     []gate.Place // the login's default database first, with hasHome
+	all     []gate.Place // with hasHome, the first is the login's default database
 	hasHome bool
-	current string // "": the login's
+	current string // the current database; "": that of the login
 	// finishing is the transaction that was open when the client was found to have moved; 0: none.
 	finishing uint64
 }

@@ -23,7 +23,7 @@ type Profile struct {
 	host   *Host
 	owner  Owner
 	born   time.Time
-	socket net.Conn // below TLS and MARS
+	socket net.Conn // the raw connection, below TLS and MARS
 
 	bucket atomic.Pointer[Bucket]
 	terms  atomic.Pointer[cachedTerms]
@@ -35,7 +35,7 @@ type Profile struct {
 
 // handshake is what the client's handshake has established.
 type handshake struct {
-	from *net.TCPAddr // as a load balancer reported it; nil: none did
+	from *net.TCPAddr // the client's address from a load balancer; nil: none reported it
 	lane *mars.Lane   // nil without MARS
 
 	user, database, app, host string
@@ -51,12 +51,12 @@ type handshake struct {
 
 var noHandshake handshake
 
-// Greeting is the outcome of a client's handshake, as far as it came.
+// Greeting is the outcome of a client's handshake, which may have failed.
 type Greeting struct {
 	Login    *tds.Login7  // nil if none arrived
 	From     *net.TCPAddr // the client's address, if a load balancer reported it
-	Stream   net.Conn     // for what follows the login; nil: the socket
-	Lane     *mars.Lane   // if the client was granted MARS
+	Stream   net.Conn     // carries the packets after the login; nil: the socket
+	Lane     *mars.Lane   // nil unless the client was granted MARS
 	AsksMARS bool
 }
 

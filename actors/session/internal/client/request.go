@@ -50,12 +50,12 @@ func (c *Conn) runCounted() {
 	c.Run()
 }
 
-// verdict is what becomes of a message.
+// verdict is how dispatch treats a message.
 type verdict uint8
 
 const (
 	deliver     verdict = iota
-	stopReading         // the message is for another goroutine, or for nobody
+	stopReading         // another goroutine reads the message, or the session is ending
 	disconnect
 	unexpected
 )

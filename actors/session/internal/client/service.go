@@ -44,7 +44,7 @@ type Service interface {
 	// attention. It returns nil if no request can be cancelled now.
 	Cancel() (send func())
 	// Interrupt unblocks the service because the client's socket has been closed. final
-	// means that the actor has stopped, so that nobody will answer a request to the bucket.
+	// means that the actor has stopped, so that no answer from the bucket will arrive.
 	Interrupt(final bool)
 	// Park frees what a client that has been idle for a while can do without.
 	Park()

@@ -7,21 +7,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hungUp reports, without reading, whether the other side has closed a
-// connection, whatever it had sent before that. Of what is not a socket it is not known.
+// hungUp reports, without reading, whether the peer has closed the connection, even if unread
+// data precedes the close. It returns false if conn is not a socket.
 func hungUp(conn net.Conn) bool {
 	seen, known := poll(conn, unix.POLLRDHUP)
 	return seen || !known
 }
 
-// hasSent reports whether there is something that the other side has sent and nobody
-// has read yet.
+// hasSent reports whether the socket has unread data.
 func hasSent(conn net.Conn) bool {
 	seen, known := poll(conn, unix.POLLIN)
 	return seen && known
 }
 
-// isUndelivered reports whether the other side has yet to acknowledge something that was sent.
+// isUndelivered reports whether the peer has yet to acknowledge sent data.
 func isUndelivered(conn net.Conn) (queued bool) {
 	socket, ok := conn.(syscall.Conn)
 	if !ok {
@@ -36,8 +35,7 @@ func isUndelivered(conn net.Conn) (queued bool) {
 	return queued
 }
 
-// poll reports whether a socket has one of the events now. known is false if the socket
-// is closed here.
+// poll reports whether a socket has one of the events now. known is false if the node has closed the socket.
 func poll(conn net.Conn, events int16) (seen, known bool) {
 	socket, ok := conn.(syscall.Conn)
 	if !ok {

@@ -4,7 +4,7 @@ package client
 
 import "net"
 
-// hungUp would have to read what the other side has sent before it closed.
+// hungUp cannot detect a close on this system without reading the data before it.
 func hungUp(net.Conn) bool { return false }
 
 // hasSent is not known on this system.

@@ -9,8 +9,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// A request that nobody names, such as one with the IGNORE bit, is counted for no statement,
-// and least of all for the one before.
+// A request without a shape, such as one with the IGNORE bit, is not counted for the previous
+// statement.
 func TestRequestWithoutAStatement(t *testing.T) {
 	c := idleConn(nil)
 	c.Usage.Attach(new(bucket.Lease))
@@ -26,7 +26,7 @@ func TestRequestWithoutAStatement(t *testing.T) {
 	}
 }
 
-// What it costs a request to be counted.
+// BenchmarkStatementStats measures the cost of statement statistics per request.
 func BenchmarkStatementStats(b *testing.B) {
 	c := idleConn(nil)
 	c.Bucket().Traffic = new(workload.Traffic)

@@ -4,11 +4,11 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 )
 
-// Client is what limits and timeouts are looked up by: a client's login, and its bucket.
+// Client is the key by which limits and timeouts are looked up: a client's login, and its bucket.
 type Client struct {
 	Bucket, User, Database, App, Server string
 	ReadOnly                            bool
-	Address                             string // for Terms only
+	Address                             string // set only in the lookup of Terms
 }
 
 // Terms are the limits of a client. The zero Terms have none.

@@ -10,8 +10,7 @@ import (
 	"sluice.internal/sluice.git/internal/testwait"
 )
 
-// Each question that the node asks a server for a request begins the watch again. The
-// client has waited since the first one.
+// Each probe query of a request calls Watch again. The delay counts from the first call.
 func TestClientIsWatchedDuringManyQuestions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &Conn{Profile: Profile{host: new(Host), born: time.Now()}, phase: phase.Busy, gone: true} // nothing reads it

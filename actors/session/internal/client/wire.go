@@ -22,7 +22,7 @@ type Wire struct {
 	bytesOut  atomic.Uint64
 	stalledAt atomic.Int64                  // the age at which the wait for more of a request began; 0: there is none
 	cancelled atomic.Pointer[refusal.Error] // why a timeout has cancelled the running request; nil: none has
-	told      bool                          // the client has that error; owned by the response's reader
+	errorSent bool                          // the client has that error; owned by the response's reader
 }
 
 // Input is the client's packets. Only the goroutine that reads the client may use it.
@@ -66,11 +66,11 @@ func (w *Wire) SkipLastMessage() {
 // Forward sends whole packets of a response; eom means that a message ends with them. If a
 // timeout has cancelled the request, the timeout's error ends the response.
 func (w *Wire) Forward(packets []byte, eom bool) error {
-	if why := w.cancelled.Load(); why != nil && (eom || w.told) {
-		if w.told { // what follows acknowledges the node's attention
+	if why := w.cancelled.Load(); why != nil && (eom || w.errorSent) {
+		if w.errorSent { // what follows acknowledges the node's attention
 			return nil
 		}
-		w.told, packets = true, w.endWith(packets, why)
+		w.errorSent, packets = true, w.endWith(packets, why)
 	}
 	w.bytesOut.Add(uint64(len(packets)))
 	return w.stream.Send(packets)

@@ -13,9 +13,9 @@ import (
 type Info struct {
 	ID         actor.ID      `json:"id"`
 	Client     string        `json:"client"`
-	Stage      string        `json:"stage,omitempty"` // Inspect only
+	Stage      string        `json:"stage,omitempty"` // set only by Inspect
 	Phase      string        `json:"phase"`
-	For        time.Duration `json:"for_ns"` // in this phase
+	For        time.Duration `json:"for_ns"` // the time in this phase
 	Bucket     string        `json:"bucket,omitempty"`
 	User       string        `json:"user,omitempty"`
 	Database   string        `json:"database,omitempty"`
@@ -23,34 +23,32 @@ type Info struct {
 	Host       string        `json:"host,omitempty"`
 	BackendPID uint16        `json:"backend_spid,omitempty"`
 	Warm       bool          `json:"warm"`
-	Waited     time.Duration `json:"waited_ns"` // for the backend it has
+	Waited     time.Duration `json:"waited_ns"` // the wait for the current backend
 	Requests   uint64        `json:"requests"`
-	InTx       bool          `json:"in_transaction"` // one in which something has run
+	InTx       bool          `json:"in_transaction"` // counts only a transaction in which something has run
 	EmptyTx    bool          `json:"empty_transaction,omitempty"`
 	Age        time.Duration `json:"age_ns"`
-	// Wait is what the session waits for now, and since when.
+	// Wait is what the session waits for now, and for how long.
 	Wait Wait `json:"wait"`
-	// Pooling is "transaction" where backends are taken request by request. Then
-	// Request is where one is, and Pins why the session keeps its backend.
+	// Pooling is "transaction" in transaction pooling. Request is then the stage of the current
+	// request, and Pins are the reasons why the session keeps its backend.
 	Pooling string      `json:"pooling,omitempty"`
 	Request string      `json:"request,omitempty"`
 	Pins    []pins.Info `json:"pins,omitempty"`
 	Console bool        `json:"console,omitempty"` // the node itself serves it
-	// Beside is how many more requests a client with MARS has under way, each with a
-	// connection of its own.
+	// Beside is the number of MARS branches: concurrent requests, each with its own backend.
 	Beside int `json:"beside,omitempty"`
-	// Statement is the last one without its values, while the client has a connection
-	// for it or waits for one.
+	// Statement is the last statement without its literals, while the client holds or awaits a
+	// backend for it.
 	Statement string `json:"statement,omitempty"`
 }
 
-// Wait is a wait that is going on.
+// Wait describes what a session is waiting for.
 type Wait struct {
-	For  string        `json:"for"` // one of the texts below
+	For  string        `json:"for"` // one of the Wait constants
 	Time time.Duration `json:"time_ns"`
-	// Why is there for backends, and Position as well where it is known: 1 is
-	// served next. They are filled in by callers that ask the bucket's
-	// governor. A client may have whyEmpty.
+	// Why and Position explain a wait for a backend; position 1 is served next. Callers get them
+	// from the bucket's governor. For WaitClient, Why may be whyEmpty.
 	Why      string `json:"why,omitempty"`
 	Position int    `json:"position,omitempty"`
 }
@@ -94,14 +92,14 @@ type Doing struct {
 	NotPooled string // why the connection is dedicated, "" if it is pooled
 	InTx      bool
 	Idle      bool
-	Has       bool          // a backend
-	Held      time.Duration // how long it has had that
+	Has       bool          // the client has a backend
+	Held      time.Duration // how long it has had the backend
 	Pool      bool          // the client is in transaction pooling
 }
 
 // Activity is what a pause needs to know of a client.
 type Activity struct {
 	Active  bool // it has a request that has passed the gate, or an open transaction
-	Waiting bool // at the gate
-	Holds   bool // a backend
+	Waiting bool // it waits at the gate
+	Holds   bool // it has a backend
 }

@@ -61,9 +61,9 @@ func readOutcome(payload []byte, v tds.Version) (o outcome, err error) {
 	return o, nil
 }
 
-// relayedLogin is the login as the server gets it: the client's own, but for
-// what a proxy cannot keep (enhanced routing, and session recovery unless the client may be
-// promised it) and a TDS version that belongs to the client's TLS.
+// relayedLogin returns the client's login as the server gets it: without enhanced routing, without
+// session recovery unless recovers is set, and with a TDS version that does not depend on the
+// client's TLS.
 func relayedLogin(l *tds.Login7, recovers bool) tds.Login7 {
 	r := *l
 	if v, err := l.Version.Normalize(); err == nil {
@@ -76,7 +76,7 @@ func relayedLogin(l *tds.Login7, recovers bool) tds.Login7 {
 }
 
 // echoFedAuth makes the fEcho bit of a FEDAUTH feature agree with what this
-// server, not this node, said in its PRELOGIN answer (MS-TDS 2.2.6.4).
+// server, not this node, sent in its PRELOGIN response (MS-TDS 2.2.6.4).
 func echoFedAuth(l *tds.Login7, answer tds.PreLogin) {
 	for i, f := range l.Features {
 		if f.ID == tds.FeatureFedAuth && len(f.Data) > 0 {

@@ -16,12 +16,12 @@ import (
 // Observing records, in session pooling, what transaction pooling would do. Its functions may be
 // called by any goroutine.
 type Observing struct {
-	Judge    statement.Judge // with a Code, even one of which nothing is read, calls are counted by Calls
+	Judge    statement.Judge // if its Code is set, Calls counts procedure calls
 	Requests func(app string) client.Counter
 	Pins     func(app string, r statement.Reason) client.Counter
 	Unpooled func(app, reason string) client.Counter // clients that would not be pooled at all
 	Calls    func(app string) client.Counter         // clients that have called stored procedures
-	Silenced statement.ReasonSet                     // not counted
+	Silenced statement.ReasonSet                     // the reasons that are not counted
 
 	Recorder *readiness.Recorder // nil: only the counters are kept
 	Linger   time.Duration       // how long a client would keep its connection after an INSERT
@@ -53,7 +53,7 @@ type observer struct {
 	mu       sync.Mutex
 	record   *readiness.Client
 	state    statement.State
-	counted  statement.ReasonSet // of the current pins
+	counted  statement.ReasonSet // the reasons of the current pins that have been counted
 	current  observedRequest
 	code     observedCode
 	prepared observedStatements
@@ -62,7 +62,7 @@ type observer struct {
 	onlyBegun bool
 	closed    bool
 
-	inserted  bool      // by the last request
+	inserted  bool      // the last request has inserted rows
 	readsLast bool      // the client has read a value of an earlier request
 	heldUntil time.Time // see Observing.Linger
 	hold      *time.Timer

@@ -23,7 +23,7 @@ type observedCode struct {
 	reads   bool // the code of the current database can be read
 	called  bool // the client has called a procedure
 	counted bool // Observing.Calls has counted that
-	unsure  bool // one stayed unread since the last reset
+	unsure  bool // a procedure has stayed unread since the last reset
 }
 
 // Procedure implements statement.Code.
@@ -51,7 +51,7 @@ func (w *observer) selectDatabase() bool {
 	return k.reads
 }
 
-// prefetch has the triggers, views and functions of the current database listed.
+// prefetch requests the list of triggers, views and functions of the current database.
 func (w *observer) prefetch() {
 	if w.selectDatabase() && w.by.MayRead() {
 		w.code.Request(new(statement.Verdict), true)
@@ -79,7 +79,7 @@ func (w *observer) noteCode(v *statement.Verdict, o statement.Outcome) {
 	}
 }
 
-// readCode applies the code that has been read, and has the rest read if the bucket can spare a
+// readCode applies the code that has been read, and requests the rest if the bucket can spare a
 // connection. What is not known after one attempt stays unread.
 func (w *observer) readCode() {
 	k := &w.code

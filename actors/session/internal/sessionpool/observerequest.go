@@ -22,10 +22,10 @@ type observedRequest struct {
 	manager  *tds.TransMgr
 	commits  bool
 
-	digest    string // of its first statement
+	digest    string // the digest of its first statement
 	namesSPID bool
-	proc      tds.ProcID                // of its first call
-	runs      []*statement.PreparedText // by call
+	proc      tds.ProcID                // the procedure of its first call
+	runs      []*statement.PreparedText // the prepared statement that each call runs
 	prepares  *statement.PreparedText
 	returned  []int32 // its first output parameters, which are the handles
 }
@@ -145,7 +145,7 @@ type observedStatements struct {
 	bytes int
 }
 
-// maxPreparedBytes bounds them for each client. Executions of other statements are not analyzed.
+// maxPreparedBytes limits the prepared texts per client. Executions of other statements are not analyzed.
 const maxPreparedBytes = 256 << 10
 
 func preparedSize(t *statement.PreparedText) int {

@@ -40,7 +40,7 @@ type Pool struct {
 	client.NoService
 	conn   *client.Conn
 	lease  *bucket.Lease
-	login  *Login // until it is accepted
+	login  *Login // nil once the login is accepted
 	server packets.Conn
 	format response.Format
 
@@ -48,16 +48,16 @@ type Pool struct {
 
 	// Owned by the goroutine that reads the client.
 	words     wordWatch
-	owedReset tds.Status // of a request that the gate has dropped
+	owedReset tds.Status // the reset bits of a dropped request, which the next one must carry
 	passing   uint16     // bytes of the client's buffer that are being sent to the server
 
 	changes changeWatch
 
-	held atomic.Pointer[heldRequest] // that waits at the gate, or is being sent afterwards
+	held atomic.Pointer[heldRequest] // the request that waits at the gate, or is being sent afterwards
 
 	mu         sync.Mutex
 	backend    *backend.Conn      // from the lease, or dialed within its slot
-	unanswered packets.Unanswered // what the server was sent
+	unanswered packets.Unanswered // the messages that the server has not answered yet
 	handles    *handleShapes      // nil until the client prepares a statement
 	seen       uint8              // messages of the client since the exchange began
 	busy       bool               // the login or an exchange is in progress, and its reader notices a dead server
@@ -67,11 +67,11 @@ type Pool struct {
 	dead       bool               // the bucket has reported that the server closed the connection
 	discard    bool               // the client is gone: the rest of the response is read and dropped
 	used       bool               // something was sent to the backend
-	succeeded  bool               // some request has
-	failed     bool               // some request has
+	succeeded  bool               // at least one request has succeeded
+	failed     bool               // at least one request has failed
 	opening    bool               // a relayed login holds a socket that Close cannot see; login is not nil
 	closed     bool
-	legacy     legacyTransaction // before TDS 7.2
+	legacy     legacyTransaction // used only before TDS 7.2
 	prior      priorState
 }
 
@@ -103,8 +103,8 @@ func (p *Pool) Start(bucket.Grant) {
 		p.conn.Refuse(p.conn.Loss(p.lease, nil))
 		return
 	}
-	// A pooled connection is as good as a new one for session recovery: its reset has ended what
-	// former clients were told.
+	// A pooled connection is as good as a new one for session recovery: its reset has invalidated the
+	// state that former clients received.
 	var recovery []tds.Feature
 	if i := slices.IndexFunc(c.Answer.Features, func(f tds.Feature) bool { return f.ID == tds.FeatureSessionRecovery }); i >= 0 && login.Recovery {
 		recovery = c.Answer.Features[i : i+1]
@@ -205,7 +205,7 @@ func (p *Pool) Cancel() func() {
 
 func (p *Pool) sendAttention() {
 	if p.server.Send(tds.AppendAttention(nil)) != nil {
-		p.conn.Go(p.backend.Abort) // which the response's reader notices
+		p.conn.Go(p.backend.Abort) // the response's reader notices the close
 	}
 }
 

@@ -32,7 +32,7 @@ type loginRelay struct {
 	from       *Login
 	login7     tds.Login7
 	search     *backend.Search
-	target     *backend.Target // the one of the search that is being tried
+	target     *backend.Target // the server that is being tried
 	wire       *backend.Wire
 	challenged bool        // the client has got an SSPI message, and its security context is that server's
 	remembered bool        // the login goes where an earlier one was redirected
@@ -145,14 +145,14 @@ func (r *loginRelay) open(ctx context.Context, address string, by time.Time) (co
 		if !l.Lost() && r.advance(err) && ctx.Err() == nil {
 			return nil, errNextServer
 		}
-		l.Freed() // before the client is told, which may take its time
+		l.Freed() // first, because the client may be slow to read the error
 		return nil, r.relayFailed(err)
 	}
-	cut := func() {
+	abort := func() {
 		w.Abort()
 		w.Close()
 	}
-	if !l.Opened(cut) { // lost meanwhile; what is sent from here on fails
+	if !l.Opened(abort) { // lost meanwhile; what is sent from here on fails
 		w.Abort()
 		l.Freed()
 	}
@@ -283,7 +283,7 @@ func (p *Pool) forwardLeg(typ tds.PacketType) bool {
 		return false
 	}
 	if _, err := c.Net.Write(message); err != nil {
-		c.Abort() // which the reader of the server's messages notices
+		c.Abort() // the reader of the server's messages notices the close
 	}
 	return true
 }
@@ -303,8 +303,7 @@ func (p *Pool) openingDone() {
 	}
 }
 
-// relayFailed is what a client is told when the server's side of its relayed
-// login failed.
+// relayFailed returns the client's error for a failure on the server's side of a relayed login.
 func (p *Pool) relayFailed(err error) error {
 	cause := refusal.BackendUnavailable
 	if p.lease.Lost() {
@@ -313,9 +312,8 @@ func (p *Pool) relayFailed(err error) error {
 	return p.conn.Error(cause, err, "")
 }
 
-// endRelay ends a relayed login that failed. A client that has not been told
-// by the server is told by us, before the server's side is closed: with that
-// gone, what the client sends next would fail for another reason.
+// endRelay ends a relayed login that failed. Unless the server has sent an error, the node sends
+// one. It does so before closing the backend, or the client's next message would fail first.
 func (p *Pool) endRelay(err error) {
 	var refused *backend.LoginError
 	var gone *client.LostError

@@ -20,7 +20,7 @@ func (p *Pool) Receive(m client.Message) bool {
 	if h.Type == tds.PacketAttention {
 		return p.attention(m)
 	}
-	if !h.Type.IsRequest() { // of a relayed login
+	if !h.Type.IsRequest() { // an SSPI or token message of a relayed login
 		return p.forwardLeg(h.Type)
 	}
 	if v, err := p.checkGate(&m); v != nil || err != nil {
@@ -143,10 +143,10 @@ func transactionOf(h tds.Header, payload []byte, headers tds.AllHeaders, v tds.V
 // handleShapes are the statements that the client has prepared, by the server's handles.
 type handleShapes struct {
 	by      map[int32]*workload.Shape
-	pending *workload.Shape // whose handle comes with the response
+	pending *workload.Shape // the statement whose handle the response will return
 }
 
-// maxHandleShapes bounds them for each client. Statistics do not name the statements of others.
+// maxHandleShapes limits the handles per client. Statistics do not name forgotten statements.
 const maxHandleShapes = 200
 
 func (h *handleShapes) prepared(handle int32) {

@@ -20,7 +20,7 @@ type follower struct {
 	message relay.Message
 	walker  tds.Walker
 	summary response.Summary
-	handle  int32 // that the server gave a prepared statement
+	handle  int32 // the handle that the server returned for a prepared statement; 0: none
 	began   bool  // the current message has begun a transaction
 	changed bool  // it has begun or ended one
 
@@ -147,7 +147,7 @@ func (f *follower) Sent() (done, again bool) {
 		p.mu.Unlock()
 		return false, false
 	}
-	p.unsure = p.unsure || p.dead || len(p.server.Buffered()) > 0 // bytes that nobody asked for
+	p.unsure = p.unsure || p.dead || len(p.server.Buffered()) > 0 // unsolicited bytes
 	p.busy, p.sent = false, false
 	seen, unsure, dead, discard := p.seen, p.unsure, p.dead, p.discard
 	p.mu.Unlock()

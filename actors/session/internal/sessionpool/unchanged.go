@@ -16,7 +16,7 @@ type priorState struct {
 	known bool
 }
 
-// priorStateOf returns that for a request, given the last recorded state.
+// priorStateOf returns the priorState of a request, given the last recorded state.
 func priorStateOf(h tds.Header, payload []byte, v tds.Version, last client.Transaction) priorState {
 	if h.Type == tds.PacketBulkLoad || !v.AtLeast(tds.V72) || h.Status&(tds.StatusReset|tds.StatusResetSkipTran) != 0 {
 		return priorState{}
