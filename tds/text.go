@@ -2,6 +2,7 @@ package tds
 
 import (
 	"encoding/binary"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf16"
@@ -10,6 +11,7 @@ import (
 
 // appendUTF16 appends s as UTF-16LE.
 func appendUTF16(dst []byte, s string) []byte {
+	dst = slices.Grow(dst, 2*utf8.RuneCountInString(s))
 	for _, r := range s {
 		if r1, r2 := utf16.EncodeRune(r); r1 != utf8.RuneError {
 			dst = binary.LittleEndian.AppendUint16(dst, uint16(r1))
