@@ -41,14 +41,14 @@ func (m *marsClient) Refusal(typ tds.PacketType) []byte {
 
 // StopWaiting implements mars.Client.
 func (m *marsClient) StopWaiting() {
-	if p, ok := m.conn.Service().(*txpool.Pool); ok {
+	if p, ok := m.conn.Service().(*txpool.Client); ok {
 		p.StopWaiting(m.conn.Error(refusal.UnreadResults, nil, ""))
 	}
 }
 
 // Branch implements mars.Client.
 func (m *marsClient) Branch(lane *mars.Lane, request []byte) mars.Branch {
-	p, ok := m.conn.Service().(*txpool.Pool)
+	p, ok := m.conn.Service().(*txpool.Client)
 	if !ok {
 		return nil
 	}

@@ -167,7 +167,7 @@ func TestClientsFitTheirMemory(t *testing.T) {
 		"Session":                {unsafe.Sizeof(Session{}), 112},
 		"client.Conn":            {unsafe.Sizeof(client.Conn{}), 704 - 8},
 		"sessionpool.Pool":       {unsafe.Sizeof(sessionpool.Pool{}), 224},
-		"txpool.Pool":            {unsafe.Sizeof(txpool.Pool{}), 640 - 8},
+		"txpool.Client":          {unsafe.Sizeof(txpool.Client{}), 640 - 8},
 		"mars.Conn":              {unsafe.Sizeof(mars.Conn{}), 512},
 		"clientrecovery.Session": {unsafe.Sizeof(clientrecovery.Session{}), 48},
 	} {

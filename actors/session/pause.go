@@ -75,7 +75,7 @@ func (s *Server) eachPaused(pauses []Pause, f func(member, Pause, report.Activit
 func (s *Server) Quiesce(p Pause) (n PausedClients) {
 	s.eachPaused([]Pause{p}, func(m member, _ Pause, a report.Activity) {
 		n.add(m.ref.ID(), a)
-		if pool, ok := m.conn.Service().(*txpool.Pool); ok && a.Active {
+		if pool, ok := m.conn.Service().(*txpool.Client); ok && a.Active {
 			pool.Requeue()
 		}
 	})

@@ -33,6 +33,7 @@ type Follower interface {
 type Chunk struct {
 	From, To int  // what lies before From is not for the client
 	EOM      bool // a message ends with them
+	Stop     bool // the Follower has taken them, and does the rest itself
 	Hold     bool // the Follower has taken them out of the buffer, to send them with the next ones
 }
 
@@ -59,6 +60,8 @@ func Run(server *packets.Conn, f Follower, m *Message, count interface{ Inc() })
 		switch {
 		case err != nil:
 			return f.Broken(m.started, err)
+		case c.Stop:
+			return true
 		case c.Hold:
 			continue
 		case !f.Send(c):

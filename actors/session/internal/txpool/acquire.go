@@ -10,77 +10,85 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
+	"sluice.internal/sluice.git/actors/session/internal/serversession"
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
 	"sluice.internal/sluice.git/actors/statement"
 )
 
+// checkout is the step in which a request gets a backend. For a branch that does not wait, r is nil.
+type checkout struct {
+	c *Client
+	r *request
+}
+
 // acquire resumes the client's last lease if nobody has needed it since, or else asks the bucket
 // for a backend and waits.
-func (p *Pool) acquire(r *request) txstate.Decision {
-	if r.err = p.passGate(r); r.err != nil {
-		return p.refused(r)
+func (w checkout) acquire() txstate.Decision {
+	c, r := w.c, w.r
+	if r.err = w.passGate(); r.err != nil {
+		return w.refused()
 	}
-	if r.run.lookedUp, r.err = p.awaitCode(r); r.err != nil {
-		return p.refused(r)
+	if r.run.lookedUp, r.err = w.awaitCode(); r.err != nil {
+		return w.refused()
 	}
-	p.detectHostName(r, false)
 	now := r.msg.start
 	if r.msg.packets != 1 || r.run.lookedUp { // the client may have been slow to send it
-		now = p.conn.Now()
+		now = c.conn.Now()
 	}
-	g := bucket.Grant{Lease: p.conn.Lane().AtHand()}
+	g := bucket.Grant{Lease: c.conn.Lane().AtHand()}
 	if g.Lease == nil {
-		if g.Lease = p.resume(now); g.Lease != nil && g.Lease.Claim(now) == bucket.Revoking {
-			p.released(p.conn.Bucket().Governor.TellHere(p.releaseOf(g.Lease, bucket.Known)))
+		if g.Lease = c.resume(now); g.Lease != nil && g.Lease.Claim(now) == bucket.Revoking {
+			c.released(c.conn.Bucket().Governor.TellHere(c.releaseOf(g.Lease, bucket.Known)))
 			g.Lease = nil
 		}
 	}
 	if g.Lease == nil {
-		p.conn.Usage.BeginWait(nil)
+		c.conn.Usage.BeginWait(nil)
 		for again := true; again; {
-			req := &bucket.Request{Print: p.setupPrint(&r.judged.want), SameConn: r.effects()&(statement.ReadsLast|statement.NeedsEarlier) != 0}
-			g = p.ask(req, r)
-			again = g.Err != nil && p.sharingRefused(req, g.Err)
+			req := &bucket.Request{Print: c.setupPrint(&r.analysis.want), SameConn: r.effects()&(statement.ReadsLast|statement.NeedsEarlier) != 0}
+			g = w.ask(req)
+			again = g.Err != nil && w.sharingRefused(req, g.Err)
 		}
-		now = p.conn.Now()
-		p.conn.Usage.EndWait(g, now)
+		now = c.conn.Now()
+		c.conn.Usage.EndWait(g, now)
 	}
-	p.watchClient(r, now)
+	c.watchClient(r, now)
 	if g.Lease == nil {
 		r.err = g.Err
-		return p.refused(r)
+		return w.refused()
 	}
-	return p.attach(g.Lease, r)
+	return w.attach(g.Lease)
 }
 
-// ask sends the bucket a request for a backend, and waits for the answer. r is the client's
-// request, nil if the client is not to be watched meanwhile.
-func (p *Pool) ask(req *bucket.Request, r *request) bucket.Grant {
-	req.Session, req.Key, req.Digest, req.Trusted = p.conn.Owner().ID(), p.login.key, p.login.digest, true
-	p.nameHost(req)
-	p.nameDatabase(req)
-	return p.send(req, r)
+// ask sends the bucket a request for a backend, and waits for the answer.
+func (w checkout) ask(req *bucket.Request) bucket.Grant {
+	c := w.c
+	req.Session, req.Key, req.Digest, req.Trusted = c.conn.Owner().ID(), c.login.key, c.login.digest, true
+	c.login.own.Request(req, c.ownValues)
+	w.nameDatabase(req)
+	return w.send(req)
 }
 
 // send is ask for a request that names its login.
-func (p *Pool) send(req *bucket.Request, r *request) bucket.Grant {
-	p.conn.Charge(req)
+func (w checkout) send(req *bucket.Request) bucket.Grant {
+	c := w.c
+	c.conn.Charge(req)
 	a := acquisitions.Get().(*acquisition)
-	a.owner, a.request = p.conn.Owner(), req
-	if !p.control.beginWait(a) {
+	a.owner, a.request = c.conn.Owner(), req
+	if !c.control.beginWait(a) {
 		a.free()
 		return bucket.Grant{Err: bucket.ErrWithdrawn}
 	}
-	err := p.conn.Bucket().Governor.TellHere(bucket.Acquire{Request: req, Watch: a.watch, Reply: a.reply, Died: p.died})
-	if err == nil && !a.answered.Load() && !p.await(a, r) {
-		_ = p.control.endWait() // an answer may still come, so a is not reused
+	err := c.conn.Bucket().Governor.TellHere(bucket.Acquire{Request: req, Watch: a.watch, Reply: a.reply, Died: c.died})
+	if err == nil && !a.answered.Load() && !w.await(a) {
+		_ = c.control.endWait() // an answer may still come, so a is not reused
 		return bucket.Grant{Err: bucket.ErrWithdrawn}
 	}
-	refused, g := p.control.endWait(), a.answer
+	refused, g := c.control.endWait(), a.answer
 	a.free()
 	switch {
 	case err != nil:
-		g.Err = p.conn.Unreachable(err)
+		g.Err = c.conn.Unreachable(err)
 	case refused != nil && errors.Is(g.Err, bucket.ErrWithdrawn):
 		g.Err = refused
 	}
@@ -88,12 +96,13 @@ func (p *Pool) send(req *bucket.Request, r *request) bucket.Grant {
 }
 
 // await waits for the bucket's answer. It returns false if the session's actor has stopped.
-func (p *Pool) await(a *acquisition, r *request) bool {
+func (w checkout) await(a *acquisition) bool {
+	c, r := w.c, w.r
 	if r != nil {
 		if r.msg.complete {
-			p.conn.WatchIfPending(r.msg.start)
+			c.conn.WatchIfPending(r.msg.start)
 		}
-		waits.begin(a, p.settings.Idle)
+		waits.begin(a, c.settings.Idle)
 		defer a.waits.Add(1)
 	}
 	for {
@@ -102,42 +111,45 @@ func (p *Pool) await(a *acquisition, r *request) bool {
 			return true
 		}
 		if r != nil && a.long.Load() {
-			p.watchClient(r, r.msg.start)
+			c.watchClient(r, r.msg.start)
 		}
 		if !a.woken.Swap(false) {
 			continue
 		}
-		if p.control.hasStopped() {
+		if c.control.hasStopped() {
 			return false
 		}
-		_ = p.conn.Bucket().Governor.Tell(bucket.Withdraw{Request: a.request})
+		_ = c.conn.Bucket().Governor.Tell(bucket.Withdraw{Request: a.request})
 	}
 }
 
 // watchClient has the client watched while it waits, unless more of its request is to come.
-func (p *Pool) watchClient(r *request, since time.Time) {
+func (c *Client) watchClient(r *request, since time.Time) {
 	if r.msg.complete {
-		p.conn.Watch(since)
+		c.conn.Watch(since)
 	}
 }
 
 // attach makes a granted lease the client's, unless its request was given up meanwhile.
-func (p *Pool) attach(l *bucket.Lease, r *request) txstate.Decision {
-	p.control.setBackend(l.Conn)
-	d := p.on(txstate.EvGranted)
+func (w checkout) attach(l *bucket.Lease) txstate.Decision {
+	c, r := w.c, w.r
+	c.control.setBackend(l.Conn)
+	d := c.on(txstate.EvGranted)
 	if d.Release {
-		p.control.setBackend(nil)
-		p.released(p.conn.Bucket().Governor.TellHere(p.releaseOf(l, d.How)))
+		c.control.setBackend(nil)
+		c.released(c.conn.Bucket().Governor.TellHere(c.releaseOf(l, d.How)))
 		d.Release = false
 		return d
 	}
-	p.lease = l
-	p.values.Acquired()
-	s := p.session()
-	p.claim(l.Conn, s, &r.judged.want)
-	s.raw = p.server.Reattach(l.Conn.Net, s.raw)
-	l.SetUser(p.conn)
-	p.conn.Usage.Attach(l)
+	c.lease = l
+	c.values.Acquired()
+	s := c.session()
+	s.Claim(serversession.Owner{
+		ID: uint64(c.conn.Owner().ID()), User: c.resets.count, Database: c.login.key.Database, Login: &c.login.Login, Values: &c.values,
+	}, &r.analysis.want)
+	s.Raw = c.server.Reattach(l.Conn.Net, s.Raw)
+	l.SetUser(c.conn)
+	c.conn.Usage.Attach(l)
 	return d
 }
 

@@ -10,7 +10,7 @@ import (
 )
 
 // A client with MARS may send a request while another is running. If neither changes the
-// session, a branch serves the second one: a Pool of its own, with the client's login and
+// session, a branch serves the second one: a Client of its own, with the client's login and
 // settings, that lasts for one request.
 
 // changesData are the effects of requests that write, which no later request may overtake.
@@ -19,19 +19,19 @@ const changesData = statement.Writes | statement.Identity | statement.Inserts | 
 // allowsBranches reports whether the request leaves both data and the session unchanged.
 func (r *request) allowsBranches() bool {
 	const unclear = statement.Transactions | statement.Unseen | statement.Bulk | statement.Resets
-	j, p := &r.judged, r.pooling
+	j, c := &r.analysis, r.client
 	if !j.known || !j.verdict.Harmless() || j.verdict.Effects&(unclear|changesData) != 0 || j.verdict.Defines() || j.pin != "" || r.run.outsideDatabase {
 		return false
 	}
-	return p.stateless() || r.msg.reset && !r.keepsTransaction() && !outlivesReset(&p.state) && !p.outOfStep
+	return c.stateless() || r.msg.reset && !r.msg.keepsTransaction() && !outlivesReset(&c.state) && !c.outOfStep
 }
 
 // stateless reports whether settings are all the state that the client has.
-func (p *Pool) stateless() bool {
-	return !p.core.Open() && !p.core.Deferred() && !p.core.Pinned() && !p.state.Pinned() && !p.outOfStep
+func (c *Client) stateless() bool {
+	return !c.core.Open() && !c.core.Deferred() && !c.core.Pinned() && !c.state.Pinned() && !c.outOfStep
 }
 
-// sharedState is what branches take from their client's Pool.
+// sharedState is what branches take from their client's Client.
 type sharedState struct {
 	session  statement.Settings
 	settings *Settings
@@ -40,101 +40,101 @@ type sharedState struct {
 
 // offerBranches lets other requests of the client run concurrently with r, if r allows that. They
 // get the settings with which r runs, after any reset that it carries.
-func (p *Pool) offerBranches(r *request) {
-	if lane := p.conn.Lane(); lane != nil && r.allowsBranches() {
-		p.control.share(&sharedState{r.judged.want, p.settings, p.login})
+func (c *Client) offerBranches(r *request) {
+	if lane := c.conn.Lane(); lane != nil && r.allowsBranches() {
+		c.control.share(&sharedState{r.analysis.want, c.settings, c.login})
 		lane.Admit(true)
 	}
 }
 
 // stopBranches makes further requests of the client wait for their turn.
-func (p *Pool) stopBranches() {
-	lane := p.conn.Lane()
+func (c *Client) stopBranches() {
+	lane := c.conn.Lane()
 	if lane == nil {
 		return
 	}
-	p.control.share(nil)
+	c.control.share(nil)
 	lane.Admit(false)
 }
 
-// Branch returns the branch that serves a message on conn, a client.Conn.Branch of the Pool's
+// Branch returns the branch that serves a message on conn, a client.Conn.Branch of the Client's
 // client. It returns nil if the message must wait for the running request.
-func (p *Pool) Branch(conn *client.Conn, message []byte) mars.Branch {
-	shared := p.control.sharedState()
+func (c *Client) Branch(conn *client.Conn, message []byte) mars.Branch {
+	shared := c.control.sharedState()
 	if shared == nil {
 		return nil
 	}
 	login := *shared.login
 	login.kept = 0 // the client's own session tells the bucket of its end
-	b := newPool(conn, shared.settings, &login)
+	b := newClient(conn, shared.settings, &login)
 	b.state.Settings = shared.session
 	r := newRequest(b, conn.Now())
 	defer r.free()
-	if !r.take(message) || b.judge(r) != nil || !r.fitsBranch(conn.Lane().Writes()) {
+	if !r.msg.take(message, conn.Version()) || b.analyze(r) != nil || !r.fitsBranch(conn.Lane().Writes()) {
 		b.handles.Close()
 		b.code.Close()
 		return nil
 	}
 	conn.Serve(b)
-	return branch{b, b.setupPrint(&r.judged.want)}
+	return branch{b, b.setupPrint(&r.analysis.want)}
 }
 
 // StopWaiting refuses the client's request if it waits for others to release a backend.
-func (p *Pool) StopWaiting(why *refusal.Error) { p.control.stopWaiting(why) }
+func (c *Client) StopWaiting(why *refusal.Error) { c.control.stopWaiting(why) }
 
 type branch struct {
-	pool  *Pool
-	print uint64 // of the settings that it needs
+	client *Client
+	print  uint64 // of the settings that it needs
 }
 
 // Acquire implements mars.Branch. It does not wait for other clients. Nor does it wait at the
 // gate: the request then gets its turn on the client's own lane.
 func (b branch) Acquire() *bucket.Lease {
-	p := b.pool
-	if p.conn.Pass.Check() != nil {
+	c := b.client
+	if c.conn.Pass.Check() != nil {
 		return nil
 	}
-	l := p.ask(&bucket.Request{Print: b.print, AtOnce: true}, nil).Lease
-	if l != nil && p.conn.Pass.Check() != nil {
-		p.released(p.conn.Bucket().Governor.TellHere(p.releaseOf(l, bucket.Unused)))
+	l := checkout{c: c}.ask(&bucket.Request{Print: b.print, AtOnce: true}).Lease
+	if l != nil && c.conn.Pass.Check() != nil {
+		c.released(c.conn.Bucket().Governor.TellHere(c.releaseOf(l, bucket.Unused)))
 		return nil
 	}
 	return l
 }
 
 // Serve implements mars.Branch.
-func (b branch) Serve() { b.pool.conn.Run() }
+func (b branch) Serve() { b.client.conn.Run() }
 
 // Drop implements mars.Branch.
 func (b branch) Drop(l *bucket.Lease) {
-	p := b.pool
+	c := b.client
 	if l != nil {
-		p.released(p.conn.Bucket().Governor.TellHere(p.releaseOf(l, bucket.Unused)))
+		c.released(c.conn.Bucket().Governor.TellHere(c.releaseOf(l, bucket.Unused)))
 	}
-	p.conn.Close(bucket.Unused, nil)
+	c.conn.Close(bucket.Unused, nil)
 }
 
 // take buffers a whole message. It returns false unless that is a batch or an RPC without a
 // reset, and there is room for it.
-func (r *request) take(message []byte) bool {
-	for len(message) >= tds.HeaderSize {
-		h, err := tds.ParseHeader(message)
-		if err != nil || h.Length > len(message) {
+func (m *message) take(b []byte, v tds.Version) bool {
+	for len(b) >= tds.HeaderSize {
+		h, err := tds.ParseHeader(b)
+		if err != nil || h.Length > len(b) {
 			return false
 		}
-		if r.msg.packets == 0 {
-			r.msg.typ, r.msg.status, r.msg.spid = h.Type, h.Status, h.SPID
+		if m.packets == 0 {
+			m.typ, m.status, m.spid = h.Type, h.Status, h.SPID
 		}
-		if !r.add(h, message) || r.msg.ignored {
+		if !m.add(h, b) || m.ignored {
 			return false
 		}
-		message = message[h.Length:]
+		b = b[h.Length:]
 	}
-	if r.msg.status&(tds.StatusReset|tds.StatusResetSkipTran) != 0 || r.msg.typ != tds.PacketSQLBatch && r.msg.typ != tds.PacketRPC {
+	if m.status&(tds.StatusReset|tds.StatusResetSkipTran) != 0 || m.typ != tds.PacketSQLBatch && m.typ != tds.PacketRPC {
 		return false
 	}
 	var err error
-	r.msg.headers, err = tds.DecodeAllHeaders(r.payload(), r.pooling.conn.Version())
+	m.headers, err = tds.DecodeAllHeaders(m.payload(), v)
 	return err == nil
 }
 
@@ -145,7 +145,7 @@ func (r *request) fitsBranch(writes bool) bool {
 	if writes {
 		may |= changesData | statement.Remembered
 	}
-	j := &r.judged
+	j := &r.analysis
 	if !j.known || j.verdict.Effects&^may != 0 || !j.verdict.Harmless() || j.pin != "" || j.inText || r.msg.headers.Transaction != 0 || r.msg.headers.Notifications {
 		return false
 	}

@@ -2,6 +2,7 @@ package txpool
 
 import (
 	"io"
+	"log/slog"
 	"net"
 	"sync"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"sluice.internal/sluice.git/actors/prepared"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/response"
+	"sluice.internal/sluice.git/actors/session/internal/serversession"
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
@@ -30,28 +32,28 @@ type noMetric struct{}
 func (noMetric) Inc()           {}
 func (noMetric) Update(float64) {}
 
-// aboutToSend returns a Pool whose request is ready to be sent, and the other ends of its sockets.
+// aboutToSend returns a Client whose request is ready to be sent, and the other ends of its sockets.
 // The client has a transaction open, so that no bucket is needed.
-func aboutToSend(t *testing.T) (p *Pool, r *request, clientEnd, serverEnd net.Conn) {
+func aboutToSend(t *testing.T) (c *Client, r *request, clientEnd, serverEnd net.Conn) {
 	t.Helper()
 	toClient, clientEnd := tdstest.Pair(t)
 	toServer, serverEnd := tdstest.Pair(t)
-	conn := client.New(&client.Host{Metrics: new(client.Metrics), Grace: time.Minute, Serving: new(sync.WaitGroup)}, quietOwner{}, toClient)
+	conn := client.New(&client.Host{Log: slog.New(slog.DiscardHandler), Metrics: new(client.Metrics), Grace: time.Minute, Serving: new(sync.WaitGroup)}, quietOwner{}, toClient)
 	conn.Greeted(client.Greeting{Login: &tds.Login7{Version: tds.V74}})
 	conn.Route(&client.Bucket{Metrics: &client.BucketMetrics{QuerySeconds: noMetric{}, ServerPackets: noMetric{}}})
-	p = newPool(conn, &Settings{Statements: prepared.NewStore(prepared.Limits{})}, &backendLogin{format: response.Format{Version: tds.V74}})
-	r = newRequest(p, time.Now())
-	if !r.take(tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, tds.DefaultPacketSize, tds.SQLBatch{Text: "SELECT 2"}.Append(nil, tds.V74))) {
+	c = newClient(conn, &Settings{Statements: prepared.NewStore(prepared.Limits{})}, &backendLogin{Login: serversession.Login{Format: response.Format{Version: tds.V74}}})
+	r = newRequest(c, time.Now())
+	if !r.msg.take(tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, tds.DefaultPacketSize, tds.SQLBatch{Text: "SELECT 2"}.Append(nil, tds.V74)), tds.V74) {
 		t.Fatal("the request was not taken")
 	}
-	p.judge(r)
-	p.on(txstate.EvRequest)
-	p.attach(&bucket.Lease{Conn: &backend.Conn{Net: toServer, Answer: new(backend.Answer)}}, new(request))
-	if d := p.on(txstate.EvReady); d.Act != txstate.ActSend {
+	c.analyze(r)
+	c.on(txstate.EvRequest)
+	checkout{c, new(request)}.attach(&bucket.Lease{Conn: &backend.Conn{Net: toServer, Answer: new(backend.Answer)}})
+	if d := c.on(txstate.EvReady); d.Act != txstate.ActSend {
 		t.Fatal(d)
 	}
 	r.run.fresh = true
-	return p, r, clientEnd, serverEnd
+	return c, r, clientEnd, serverEnd
 }
 
 func readPacket(t *testing.T, c net.Conn) tds.PacketType {
@@ -74,15 +76,15 @@ func readPacket(t *testing.T, c net.Conn) tds.PacketType {
 // Ahead of it, it would be answered alone, and the response would go to the next client.
 func TestAttentionBeforeRequestIsSent(t *testing.T) {
 	for _, kind := range []txstate.Kind{txstate.EvAttention, txstate.EvLeft} {
-		p, r, clientEnd, serverEnd := aboutToSend(t)
-		p.step(txstate.Event{Kind: txstate.EvBegan, Transaction: 7})
-		if _, now := p.control.interrupt(kind, time.Minute); now != nil {
+		c, r, clientEnd, serverEnd := aboutToSend(t)
+		c.step(txstate.Event{Kind: txstate.EvBegan, Transaction: 7})
+		if _, now := c.control.interrupt(kind, time.Minute); now != nil {
 			t.Fatal("the attention is sent before the request")
 		}
 		result := make(chan txstate.Decision)
 		go func() {
-			d, _ := p.relay(r)
-			result <- d
+			c.relay(r)
+			result <- c.finish(r)
 		}()
 		if first, second := readPacket(t, serverEnd), readPacket(t, serverEnd); first != tds.PacketSQLBatch || second != tds.PacketAttention {
 			t.Fatalf("the server got %v, %v", first, second)
@@ -102,10 +104,10 @@ func TestAttentionBeforeRequestIsSent(t *testing.T) {
 // If the server has hung up by then, the request is not run elsewhere: its client waits for
 // the acknowledgement.
 func TestAttentionBeforeRequestThatCannotBeSent(t *testing.T) {
-	p, r, _, _ := aboutToSend(t)
-	p.control.interrupt(txstate.EvAttention, 0)
-	_ = p.lease.Conn.Net.Close()
-	if d, ended := p.relay(r); ended || d.Act != txstate.ActDropped {
+	c, r, _, _ := aboutToSend(t)
+	c.control.interrupt(txstate.EvAttention, 0)
+	_ = c.lease.Conn.Net.Close()
+	if d, ended := c.relay(r); ended || d.Act != txstate.ActDropped {
 		t.Errorf("%+v, ended: %v", d, ended)
 	}
 }
@@ -113,17 +115,17 @@ func TestAttentionBeforeRequestThatCannotBeSent(t *testing.T) {
 // If only the attention cannot be sent, the connection is closed, by another goroutine than the
 // one that reads it.
 func TestLateAttentionThatCannotBeSent(t *testing.T) {
-	p, r, _, _ := aboutToSend(t)
-	p.control.interrupt(txstate.EvAttention, 0)
-	_ = p.lease.Conn.Net.SetWriteDeadline(longAgo) // there is room for the request, and the time is over
+	c, r, _, _ := aboutToSend(t)
+	c.control.interrupt(txstate.EvAttention, 0)
+	_ = c.lease.Conn.Net.SetWriteDeadline(longAgo) // there is room for the request, and the time is over
 	_, err := r.transmit()
 	if err == nil {
-		_, _, err = p.server.Next()
+		_, _, err = c.server.Next()
 	}
 	if err == nil {
 		t.Error("the connection lives on")
 	}
-	p.conn.Host().Serving.Wait()
+	c.conn.Host().Serving.Wait()
 }
 
 // A client waits for the acknowledgement of its attention while the node's own query is

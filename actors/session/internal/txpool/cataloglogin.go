@@ -28,9 +28,7 @@ func (l *backendLogin) Key(string) backend.Key {
 func (l *backendLogin) Connect(ctx context.Context, _ string) (storedcode.Conn, error) {
 	request := func() *bucket.Request {
 		r := &bucket.Request{Key: l.key, Digest: l.digest, Trusted: true}
-		if l.own.first {
-			r.HostName = l.own.host
-		}
+		l.own.Request(r, 0)
 		return r
 	}
 	if l.shareable {

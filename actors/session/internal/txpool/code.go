@@ -18,120 +18,124 @@ import (
 // next request wait if the backend had to be given up.
 
 // analyzer returns the analyzer for a request that runs with settings s.
-func (p *Pool) analyzer(s *statement.Settings) statement.Judge {
-	j, library := p.settings.Judge, p.settings.library()
-	j.Lasting, j.LastingInside, j.Version = p.login.traits.Lasting, p.login.traits.LastingInside, p.conn.Version()
+func (c *Client) analyzer(s *statement.Settings) statement.Judge {
+	j, library := c.settings.Judge, c.settings.library()
+	j.Lasting, j.LastingInside, j.Version = c.login.Traits.Lasting, c.login.Traits.LastingInside, c.conn.Version()
 	if library == nil || j.Unseen == statement.PinUnseen {
 		return j
 	}
-	at := storedcode.Place{User: p.login.key.User, Home: p.login.key.Database, Database: s.Database()}
+	at := storedcode.Place{User: c.login.key.User, Home: c.login.key.Database, Database: s.Database()}
 	if at.Database == "" {
-		at.Database = p.login.base.Database()
+		at.Database = c.login.Base.Database()
 	}
 	if at.Database == "" || s.Unknown().Has(statement.Database) {
 		j.Unseen = statement.PinUnseen // nobody knows whose code it is
 		return j
 	}
-	p.code.Begin(library, at, p.login)
-	j.Code, j.Impersonating = &p.code, p.state.Impersonating()
+	c.code.Begin(library, at, c.login)
+	j.Code, j.Impersonating = &c.code, c.state.Impersonating()
 	return j
 }
 
 // analyzeAgain analyzes the request with what is known of stored code now. A request that has
 // waited for a lookup need not see the changes that were announced meanwhile.
-func (p *Pool) analyzeAgain(r *request, afterLookup bool) {
-	event := p.code.Event()
-	j := p.analyzer(&r.judged.want)
+func (c *Client) analyzeAgain(r *request, afterLookup bool) {
+	event := c.code.Event()
+	j := c.analyzer(&r.analysis.want)
 	if afterLookup {
-		p.code.Rewind(event)
+		c.code.Rewind(event)
 	}
 	switch {
-	case r.judged.scans:
-		r.judgeBeginning(j)
-	case r.judged.known:
-		r.judgeWhole(j)
+	case r.analysis.scans:
+		r.analyzeBeginning(j)
+	case r.analysis.known:
+		r.analyzeWhole(j)
 	}
+	c.decideNeeds(r)
 }
 
 // transacts reports whether a request with effects e runs in a transaction, or may begin one.
-func (p *Pool) transacts(r *request, e statement.Effects) bool {
-	return r.msg.typ == tds.PacketTransMgr || p.core.Deferred() || p.core.Open() || e&(statement.Begins|statement.Implicit) != 0
+func (c *Client) transacts(r *request, e statement.Effects) bool {
+	return r.msg.typ == tds.PacketTransMgr || c.core.Deferred() || c.core.Open() || e&(statement.Begins|statement.Implicit) != 0
 }
 
 // lookUp starts to read the code that the request needs. It returns nil if nothing is in progress.
-func (p *Pool) lookUp(r *request) *storedcode.Lookup {
-	if p.settings.library() == nil || r.msg.ignored || r.msg.typ == tds.PacketBulkLoad {
+func (c *Client) lookUp(r *request) *storedcode.Lookup {
+	if c.settings.library() == nil || r.msg.ignored || r.msg.typ == tds.PacketBulkLoad {
 		return nil
 	}
 	if r.msg.typ == tds.PacketTransMgr {
-		p.analyzer(&r.judged.want) // which selects the database
+		c.analyzer(&r.analysis.want) // which selects the database
 	}
 	v := r.known()
-	return p.code.Request(v, p.transacts(r, v.Effects) || !r.msg.complete)
+	return c.code.Request(v, c.transacts(r, v.Effects) || !r.msg.complete)
 }
 
 // awaitCode waits, without a backend, for code that the client owes and for the request's lookup.
-func (p *Pool) awaitCode(r *request) (waited bool, err error) {
-	if p.conn.Lane().IsBeside() {
+func (w checkout) awaitCode() (waited bool, err error) {
+	c, r := w.c, w.r
+	if c.conn.Lane().IsBeside() {
 		return false, nil
 	}
-	if p.code.Unread.Owed() || p.code.Unread.Lost() != "" {
-		if waited, err = true, p.awaitOwedCode(r); err != nil {
+	if c.code.Unread.Owed() || c.code.Unread.Lost() != "" {
+		if waited, err = true, w.awaitOwedCode(); err != nil {
 			return waited, err
 		}
-		p.analyzeAgain(r, false)
+		c.analyzeAgain(r, false)
 	}
 	if r.effects()&(statement.NeedsError|statement.NeedsRowCount) != 0 {
 		return waited, nil // the lookup could reset the backend that has these values
 	}
 	deadline := time.Now().Add(storedcode.MaxWait)
 	for range 2 { // the first definitions may reveal more references
-		lookup := p.lookUp(r)
+		lookup := c.lookUp(r)
 		if lookup == nil {
 			break
 		}
-		if waited, err = true, p.awaitWithoutBackend(r, func(stop <-chan struct{}) { lookup.Wait(deadline, stop) }); err != nil {
+		if waited, err = true, w.awaitWithoutBackend(func(stop <-chan struct{}) { lookup.Wait(deadline, stop) }); err != nil {
 			return waited, err
 		}
-		p.analyzeAgain(r, true)
+		c.analyzeAgain(r, true)
 	}
 	return waited, nil
 }
 
 // awaitOwedCode returns nil once the code that ran on a released backend is known to have left nothing.
-func (p *Pool) awaitOwedCode(r *request) error {
-	unread, deadline := &p.code.Unread, r.msg.start.Add(max(p.settings.QueueTimeout, storedcode.MaxWait))
-	for p.learnCode(); unread.Owed() && unread.Lost() == ""; p.learnCode() {
+func (w checkout) awaitOwedCode() error {
+	c, r := w.c, w.r
+	unread, deadline := &c.code.Unread, r.msg.start.Add(max(c.settings.QueueTimeout, storedcode.MaxWait))
+	for c.learnCode(); unread.Owed() && unread.Lost() == ""; c.learnCode() {
 		if !time.Now().Before(deadline) {
-			e := p.conn.Error(refusal.CodeUnread, nil, "")
+			e := c.conn.Error(refusal.CodeUnread, nil, "")
 			e.Waited = time.Since(r.msg.start)
 			return e
 		}
-		if err := p.awaitWithoutBackend(r, func(stop <-chan struct{}) { unread.Await(time.Until(deadline), stop) }); err != nil {
+		if err := w.awaitWithoutBackend(func(stop <-chan struct{}) { unread.Await(time.Until(deadline), stop) }); err != nil {
 			return err
 		}
 	}
 	if unread.Lost() != "" {
-		return p.codeStateLost()
+		return c.codeStateLost()
 	}
 	return nil
 }
 
 // codeStateLost returns the error for a client whose unread code has turned out to leave state.
-func (p *Pool) codeStateLost() *refusal.Error {
-	return p.conn.Error(refusal.StateLost, nil, "the definition of "+p.code.Unread.Lost()+" could not be read in time, and it leaves session state")
+func (c *Client) codeStateLost() *refusal.Error {
+	return c.conn.Error(refusal.StateLost, nil, "the definition of "+c.code.Unread.Lost()+" could not be read in time, and it leaves session state")
 }
 
 // awaitWithoutBackend calls wait like a request in the queue, which an attention or the client's end
 // stops.
-func (p *Pool) awaitWithoutBackend(r *request, wait func(stop <-chan struct{})) error {
+func (w checkout) awaitWithoutBackend(wait func(stop <-chan struct{})) error {
+	c, r := w.c, w.r
 	a := &acquisition{request: new(bucket.Request), signal: make(chan struct{}, 1)}
-	if !p.control.beginWait(a) {
+	if !c.control.beginWait(a) {
 		return bucket.ErrWithdrawn
 	}
-	p.watchClient(r, p.conn.Now())
+	c.watchClient(r, c.conn.Now())
 	wait(a.signal)
-	if refused := p.control.endWait(); refused != nil {
+	if refused := c.control.endWait(); refused != nil {
 		return refused
 	}
 	if a.woken.Load() {
@@ -141,110 +145,92 @@ func (p *Pool) awaitWithoutBackend(r *request, wait func(stop <-chan struct{})) 
 }
 
 // updateAnalysis brings the analysis of a request up to date once it has a backend.
-func (p *Pool) updateAnalysis(r *request) {
-	if p.settings.library() != nil && (p.code.Stale() || len(r.known().Unread()) > 0) {
-		p.learnCode()
-		p.analyzeAgain(r, r.run.lookedUp && time.Since(r.msg.start) < storedcode.MaxWait)
-		p.lookUp(r) // so that the code is likely to be known when the response ends
+func (c *Client) updateAnalysis(r *request) {
+	if c.settings.library() != nil && (c.code.Stale() || len(r.known().Unread()) > 0) {
+		c.learnCode()
+		c.analyzeAgain(r, r.run.lookedUp && time.Since(r.msg.start) < storedcode.MaxWait)
+		c.lookUp(r) // so that the code is likely to be known when the response ends
 	}
-}
-
-// concludeCode records the stored code that a finished request has run or changed.
-func (p *Pool) concludeCode(v *statement.Verdict, o statement.Outcome) {
-	p.usedLoginValues(v.LoginValues())
-	if pin := p.code.Ran(v, o.Errors); pin != "" {
-		p.state.Pin(statement.UnseenCode, pin, v.Digest, o.Now)
-	}
-}
-
-// concludeChanges announces the client's changes of code again if the response has ended their
-// transaction, and applies the unread code that is known by now.
-func (p *Pool) concludeChanges(r *request, open bool) {
-	t := &r.response.found.Transaction
-	open = open || t.Depth > 0 && !t.Changed // without an announcement
-	if p.core.Open() && !open || t.Changed || t.Ended {
-		p.code.TransactionEnded(open)
-	} else {
-		p.code.Concluded(open)
-	}
-	p.learnCode()
 }
 
 // learnCode applies the unread code that has been read meanwhile.
-func (p *Pool) learnCode() {
-	p.code.Resolve(p.settings.Silenced, func(ref statement.Reference, m *statement.Module) {
-		p.usedLoginValues(m.LoginValues())
-		p.state.Learn(ref, m, time.Now())
+func (c *Client) learnCode() {
+	c.code.Resolve(c.settings.Silenced, func(ref statement.Reference, m *statement.Module) {
+		c.usedLoginValues(m.LoginValues())
+		c.state.Learn(ref, m, time.Now())
 	})
 }
 
 // holdForCode decides whether a client keeps its backend for unread code, if it has no other reason.
-func (p *Pool) holdForCode(open bool) {
-	unread := &p.code.Unread
+func (c *Client) holdForCode(open bool) {
+	unread := &c.code.Unread
 	switch {
 	case !unread.Pending():
-	case p.settings.Silenced.Has(statement.UnseenCode):
+	case c.settings.Silenced.Has(statement.UnseenCode):
 		unread.Discard()
-	case open || slices.ContainsFunc(p.state.Pins(), func(pin statement.Pin) bool { return !pin.AwaitsCode() && !p.settings.Silenced.Has(pin.Reason) }):
+	case open || slices.ContainsFunc(c.state.Pins(), func(pin statement.Pin) bool { return !pin.AwaitsCode() && !c.settings.Silenced.Has(pin.Reason) }):
 		unread.EndHold()
 	case !unread.Hold():
-		p.giveUpForCode()
+		c.giveUpForCode()
 	}
 }
 
 // giveUpForCode drops the pins of unread code, whose effects the backend's next reset will undo.
-func (p *Pool) giveUpForCode() {
-	p.session().needsCleaning = true
-	p.code.Unread.GiveUp(func(ref statement.Reference) { p.state.Learn(ref, statement.Nothing(), time.Now()) })
+func (c *Client) giveUpForCode() {
+	c.session().RequireCleaning()
+	c.code.Unread.GiveUp(func(ref statement.Reference) { c.state.Learn(ref, statement.Nothing(), time.Now()) })
 }
 
 // watchCode has the unread code of an idle client read, and then settles the client.
-func (p *Pool) watchCode() {
-	if !p.code.Unread.Pending() && !p.code.Unread.Owed() {
+func (c *Client) watchCode() {
+	if !c.code.Unread.Pending() && !c.code.Unread.Owed() {
 		return
 	}
-	p.code.Watch(p.conn.Go, func(giveWay bool) { p.owner.submit(func() { p.codeArrived(giveWay) }) })
+	c.code.Watch(c.conn.Go, func(giveWay bool) { c.owner.submit(func() { c.codeArrived(giveWay) }) })
 }
 
-func (p *Pool) codeArrived(giveWay bool) {
-	if p.core.Stage() != txstate.Idle {
+func (c *Client) codeArrived(giveWay bool) {
+	if c.core.Stage() != txstate.Idle {
 		return
 	}
-	p.code.Unread.Woken()
-	held := p.code.Unread.Held()
-	if p.learnCode(); giveWay && p.code.Unread.Held() {
-		p.giveUpForCode()
+	c.code.Unread.Woken()
+	held := c.code.Unread.Held()
+	if c.learnCode(); giveWay && c.code.Unread.Held() {
+		c.giveUpForCode()
 	}
 	switch {
-	case p.lease == nil || !p.core.Pinned():
-	case p.core.Open() || held && p.code.Unread.Held():
-		p.conn.Pins.Set(p.state.Pins(), p.settings.Pins)
+	case c.lease == nil || !c.core.Pinned():
+	case c.core.Open() || held && c.code.Unread.Held():
+		c.conn.Pins.Set(c.state.Pins(), c.settings.Pins)
 	default:
-		p.settleIdle()
+		c.settleIdle()
 	}
-	p.watchCode()
+	c.watchCode()
 }
 
 // settleIdle reads back the state of an idle client that is uncertain, and releases the client's
 // backend unless a pin is left.
-func (p *Pool) settleIdle() {
-	s := p.session()
-	if p.stateUnsettled() && !pinnedBy(&p.state, statement.BulkLoad) && (!p.values.IsReader() || p.values.SurvivesQuery()) {
-		if err := p.readBack(query.Prober{Server: idleRunner{p}, Format: p.login.format}); !query.Answered(err) {
-			p.conn.BackendFailed(p.conn.Loss(p.lease, err), false)
+func (c *Client) settleIdle() {
+	s := c.session()
+	if c.stateUnsettled() && !pinnedBy(&c.state, statement.BulkLoad) && (!c.values.IsReader() || c.values.SurvivesQuery()) {
+		link := c.idleLink(idleQueryTimeout)
+		defer link.close()
+		if err := c.readBack(&link.prober); !query.Answered(err) {
+			c.conn.BackendFailed(c.conn.Loss(c.lease, err), false)
 			return
 		}
-		p.state.Settle(p.state.Settings.Relative(p.login.base), time.Now())
+		c.state.Settle(c.state.Settings.Relative(c.login.Base), time.Now())
 	}
 	const context = 1<<statement.ContextInfo | 1<<statement.SessionKeys // all that stored code can change
-	s.settings = p.state.Settings.Forget(s.settings.Unknown() &^ context)
-	pinned := p.mustKeep("", false, time.Now())
-	p.conn.Pins.Set(p.state.Pins(), p.settings.Pins)
+	had := s.Settings()
+	s.SetSettings(c.state.Settings.Forget(had.Unknown() &^ context))
+	pinned := c.mustKeep("", false, time.Now())
+	c.conn.Pins.Set(c.state.Pins(), c.settings.Pins)
 	if pinned {
-		p.reclaiming.offer(p, p.conn.Born().Add(p.reclaiming.idleSince))
-	} else if d := p.on(txstate.EvUnpinned); d.Release {
-		p.releaseIdle(d.How)
+		c.reclaiming.offer(c, c.conn.Born().Add(c.reclaiming.idleSince))
+	} else if d := c.on(txstate.EvUnpinned); d.Release {
+		c.releaseIdle(d.How)
 	} else {
-		p.hold.start(p)
+		c.hold.start(c)
 	}
 }

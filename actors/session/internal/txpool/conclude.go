@@ -4,68 +4,110 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/actors/session/internal/response"
+	"sluice.internal/sluice.git/actors/session/internal/serversession"
+	"sluice.internal/sluice.git/actors/session/internal/serverstate"
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/tds"
 )
 
-// conclude updates what is known of the client's session and of the server's from a response
-// that was read to its end. It returns the event for the state machine.
-func (p *Pool) conclude(r *request) txstate.Event {
-	a := &r.response.found
-	s := p.session()
-	now := p.conn.Now()
-	r.response.ended = now
-	p.lease.Conn.Session.Measured(now.Sub(r.run.sent))
-	if a.RoleError != 0 {
-		p.reportRoleError(s, a.RoleError)
-	}
-	stays := p.concludeReset(r, s, now)
-	dropped := r.dropped()
-	e := p.endOf(r, dropped)
-	e.Unannounced = p.core.Unannounced() && (!a.Reset || r.keepsTransaction())
-	o := p.outcome(r, e.Unannounced)
-	inWrongDatabase := r.run.outsideDatabase && a.Database == "" // a USE that did not lead back
-	e.OutOfSync = e.OutOfSync || inWrongDatabase && o.IsOpen
-	before := p.state.Settings
-	p.concludeState(r, s, o)
-	p.concludeTurn(r, s)
-	p.concludeChanges(r, o.IsOpen)
-	if p.state.Settings != before {
-		p.inferred.Changed(&before, &p.state.Settings)
-		p.state.Settle(p.state.Settings.Relative(p.login.base), now)
-	}
-	if stays || inWrongDatabase {
-		r.run.diverged |= 1 << statement.Database
-	}
-	if level := before.Level(); a.Reset && level != 0 && level == p.state.Settings.Level() {
-		r.run.diverged |= 1 << statement.Isolation // see LeftByReset
-	}
-	s.settings = p.state.Settings.Forget(r.run.diverged)
-	if p.noteEnvChanges(r, s); !o.IsOpen {
-		p.checkReports(r, s)
-	}
-	e.AwaitsNext = !inWrongDatabase && (dropped || p.settings.Linger > 0 && p.values.Holds(!o.Errors && r.leavesValue()))
-	switch t := &a.Transaction; {
-	case t.Opened():
-		p.step(txstate.Event{Kind: txstate.EvBegan, Transaction: t.Descriptor})
-	case t.Changed:
-		p.on(txstate.EvEnded)
-	}
-	return e
+// conclusion is the step after a response has been read to its end, and before the client gets that.
+// It updates what is known of the client's session and of the server's.
+type conclusion struct {
+	c     *Client
+	r     *request
+	s     *serversession.Session
+	found *response.Summary
+	now   time.Time
+
+	event       txstate.Event      // the facts from which the backend's fate follows
+	diverged    statement.Options  // in which the backend may differ from the client
+	testedLevel uint8              // the isolation level before a reset whose effect is read back; 0: none
+	lesson      serverstate.Lesson // what to remember of the options that are read back
 }
 
-// outcome is what the response tells of the client's session. unannounced means that a transaction
-// is open of which the server has not told.
-func (p *Pool) outcome(r *request, unannounced bool) statement.Outcome {
-	a := &r.response.found
-	o := statement.Outcome{
-		Errors: a.Failed || a.Cancelled || r.msg.ignored || r.response.lost, Wire: !r.response.lost, Database: a.Database, Language: a.Language,
-		WasOpen: p.core.Open() && (!r.msg.reset || r.keepsTransaction()), IsOpen: p.core.Transaction() != 0 || unannounced, RolledBack: a.Transaction.RolledBack,
-		ReturnStatus: a.ReturnStatus, NoDocument: a.NoDocument, NotCompiled: a.NotCompiled(r.msg.typ) && !r.response.lost, Now: r.response.ended,
+func (c *Client) newConclusion(r *request) conclusion {
+	return conclusion{c: c, r: r, s: c.session(), found: &r.response.found, now: c.conn.Now()}
+}
+
+// conclude runs the step, and returns what to do with the backend.
+func (w *conclusion) conclude() txstate.Decision {
+	c, r := w.c, w.r
+	c.lease.Conn.Session.Measured(w.now.Sub(r.run.sent))
+	w.assessBackend()
+	w.record()
+	if questions := w.openQuestions(); questions != 0 {
+		w.askBackend(questions)
+		w.now = c.conn.Now()
 	}
-	if a.Transaction.Changed {
-		o.IsOpen = a.Transaction.Descriptor != 0
+	return w.decide()
+}
+
+// assessBackend notes all reasons for not using the backend again.
+func (w *conclusion) assessBackend() {
+	c, r, found, e := w.c, w.r, w.found, &w.event
+	if found.RoleError != 0 {
+		c.reportRoleError(w.s, found.RoleError)
+	}
+	e.Kind = txstate.EvDone
+	unacknowledged := (r.msg.reset || r.run.resetsFirst) && !found.Reset && !r.response.lost && !r.dropped()
+	e.OutOfSync = unacknowledged || found.Fatal || r.response.surplus
+	// A query ends like this if its session was killed: the server hangs up a moment later.
+	e.Suspect = found.Failed && found.Error == nil && !found.Cancelled && !r.msg.ignored
+	e.Suspect = e.Suspect || found.Failed && c.login.Traits.Leaves()
+	if !found.Cancelled && !r.msg.ignored {
+		health := c.conn.JudgeBackend(c.lease.Conn, found.Failed, found.Number())
+		e.Suspect, e.Failing = e.Suspect || health == backend.Suspect, health == backend.Failing
+	}
+}
+
+// record applies the request's analysis and the server's reports.
+func (w *conclusion) record() {
+	c, r, found, e := w.c, w.r, w.found, &w.event
+	dropped := r.dropped()
+	w.recordReset()
+	e.Unannounced = c.core.Unannounced() && (!found.Reset || r.msg.keepsTransaction())
+	o := w.outcome()
+	inWrongDatabase := r.run.outsideDatabase && found.Database == "" // a USE that did not lead back
+	if inWrongDatabase {
+		w.diverged |= 1 << statement.Database
+		e.OutOfSync = e.OutOfSync || o.IsOpen
+	}
+	level := c.state.Settings.Level()
+	if r.needs.any(needsStateUpdate | needsHandles | needsLoginValues) {
+		w.recordState(o)
+	}
+	w.recordResponsePins(o)
+	w.recordValues()
+	w.recordChanges(o.IsOpen)
+	if found.Reset && level != 0 && level == c.state.Settings.Level() {
+		w.diverged |= 1 << statement.Isolation // see LeftByReset
+	}
+	w.s.SetSettings(c.state.Settings.Forget(w.diverged))
+	if w.doubtEnvChanges(); !o.IsOpen {
+		w.checkReports()
+	}
+	e.AwaitsNext = !inWrongDatabase && (dropped || c.settings.Linger > 0 && c.values.Holds(!o.Errors && r.leavesValue()))
+	switch t := &found.Transaction; {
+	case t.Opened():
+		c.step(txstate.Event{Kind: txstate.EvBegan, Transaction: t.Descriptor})
+	case t.Changed:
+		c.on(txstate.EvEnded)
+	}
+}
+
+// outcome returns what the response tells of the client's session.
+func (w *conclusion) outcome() statement.Outcome {
+	c, r, found := w.c, w.r, w.found
+	o := statement.Outcome{
+		Errors: found.Failed || found.Cancelled || r.msg.ignored || r.response.lost, Wire: !r.response.lost, Database: found.Database, Language: found.Language,
+		WasOpen: c.core.Open() && (!r.msg.reset || r.msg.keepsTransaction()), IsOpen: c.core.Transaction() != 0 || w.event.Unannounced,
+		RolledBack: found.Transaction.RolledBack, ReturnStatus: found.ReturnStatus, NoDocument: found.NoDocument,
+		NotCompiled: found.NotCompiled(r.msg.typ) && !r.response.lost, Now: w.now,
+	}
+	if found.Transaction.Changed {
+		o.IsOpen = found.Transaction.Descriptor != 0
 	}
 	return o
 }
@@ -73,165 +115,171 @@ func (p *Pool) outcome(r *request, unannounced bool) statement.Outcome {
 // leavesValue reports whether the client's next request may ask for a value that the response did
 // not contain. A commit counts if the last request of its transaction did.
 func (r *request) leavesValue() bool {
-	return r.judged.commits || r.judged.known && r.judged.verdict.LeavesValue()
+	return r.analysis.commits || r.analysis.known && r.analysis.verdict.LeavesValue()
 }
 
-// concludeReset notes what a reset has done to the client's session and to the server's. It
-// returns true if the server's may be in another database than the client's login.
-func (p *Pool) concludeReset(r *request, s *backendSession, now time.Time) (stays bool) {
-	reset := r.response.found.Reset
-	stays = (reset || r.judged.known && r.judged.verdict.Effects&statement.Resets != 0) && (s.neutral || p.login.stays(&s.settings))
-	if reset {
-		p.resetAcknowledged(s)
-	}
-	if r.msg.reset {
-		p.applyClientReset(r, now)
-	}
-	return stays
+// callsReset reports whether the request is an RPC of sp_reset_connection.
+func (r *request) callsReset() bool {
+	return r.analysis.known && r.analysis.verdict.Effects&statement.Resets != 0
 }
 
-// applyClientReset updates the client's state once the server has had the request's reset.
-func (p *Pool) applyClientReset(r *request, now time.Time) {
-	// Servers do not tell of every transaction, not to TDS 7.1 for one.
-	untold := r.keepsTransaction() && p.core.Transaction() == 0 && p.state.Pinned()
-	p.resetState()
+// recordReset notes what a reset has done to the client's session and to the server's.
+func (w *conclusion) recordReset() {
+	if (w.found.Reset || w.r.callsReset()) && w.s.ResetLeavesDatabase() {
+		w.diverged |= 1 << statement.Database
+	}
+	if w.found.Reset {
+		w.s.ResetAcknowledged()
+	}
+	if w.r.msg.reset {
+		w.c.applyClientReset(w.r, w.now)
+	}
+}
+
+// recordState applies what the request was predicted to do to the client's session.
+func (w *conclusion) recordState(o statement.Outcome) {
+	c, r, v := w.c, w.r, &w.r.analysis.verdict
+	before := c.state.Settings
+	c.state.Release(statement.BulkLoad, "") // any message ends the server's wait for rows
 	switch {
-	case untold && p.core.Unannounced():
-		p.state.Pin(statement.Transaction, "", "", now)
-	case untold:
-		p.state.Pin(statement.OutOfStep, "transaction not announced", "", now)
-	}
-}
-
-// endOf returns the event for the end of a response, with all reasons for not using the
-// backend again.
-func (p *Pool) endOf(r *request, dropped bool) txstate.Event {
-	a := &r.response.found
-	e := txstate.Event{Kind: txstate.EvDone}
-	e.OutOfSync = (r.msg.reset || r.run.resetsFirst) && !a.Reset && !r.response.lost && !dropped || a.Fatal
-	// A query ends like this if its session was killed: the server hangs up a moment later.
-	e.Suspect = a.Failed && a.Error == nil && !a.Cancelled && !r.msg.ignored
-	e.Suspect = e.Suspect || a.Failed && p.login.traits.Leaves()
-	if !a.Cancelled && !r.msg.ignored {
-		s := p.conn.JudgeBackend(p.lease.Conn, a.Failed, a.Number())
-		e.Suspect, e.Failing = e.Suspect || s == backend.Suspect, s == backend.Failing
-	}
-	return e
-}
-
-// concludeState notes what the request has done to the client's session, and what pins the
-// client from now on.
-func (p *Pool) concludeState(r *request, s *backendSession, o statement.Outcome) {
-	p.state.Release(statement.BulkLoad, "") // any message ends the server's wait for rows
-	switch {
-	case r.judged.known:
-		if r.judged.verdict.Effects&statement.Resets != 0 {
-			s.needsCleaning = s.needsCleaning || p.leavesResidue()
+	case r.analysis.known:
+		if r.callsReset() && c.leavesResidue() {
+			w.s.RequireCleaning()
 		}
-		p.state.Apply(&r.judged.verdict, o)
-		p.concludeCode(&r.judged.verdict, o)
-		p.concludeCursors(r, s)
+		c.state.Apply(v, o)
+		c.usedLoginValues(v.LoginValues())
+		if pin := c.code.Ran(v, o.Errors); pin != "" {
+			c.state.Pin(statement.UnseenCode, pin, v.Digest, w.now)
+		}
+		w.nameCursors()
 	case r.msg.typ == tds.PacketTransMgr:
-		p.state.ApplyManager(&r.manager, o)
+		c.state.ApplyManager(&r.manager, o)
 	case r.msg.typ != tds.PacketBulkLoad:
-		p.state.Pin(statement.NotUnderstood, "", "", o.Now)
+		c.state.Pin(statement.NotUnderstood, "", "", w.now)
 	}
-	p.concludePins(r, o)
+	if found := r.plan.Pin(); found != "" {
+		c.state.Pin(reasonOf(found), string(found), v.Digest, w.now)
+	}
 	r.plan.End()
-	p.concludeResetCall(r, s, o)
-}
-
-// concludeResetCall handles a reset that no bit asked for: an RPC of sp_reset_connection, or
-// an ENVCHANGE 18 that nothing predicted. Either frees the server's prepared handles.
-func (p *Pool) concludeResetCall(r *request, s *backendSession, o statement.Outcome) {
-	called := r.judged.known && r.judged.verdict.Effects&statement.Resets != 0
-	switch {
-	case called && !o.Errors:
-		s.recovery.Reset()
-		if r.rpc.Len() == 1 { // else later calls may have prepared statements
-			p.handles.Reset()
+	if r.callsReset() { // which frees the server's prepared handles
+		if !o.Errors {
+			w.s.Recovery.Reset()
 		}
-	case r.response.found.Reset && !r.msg.reset && !r.run.resetsFirst:
-		p.state.Pin(statement.NotUnderstood, "reset", r.judged.verdict.Digest, o.Now)
-	case !called:
-		return
+		if !o.Errors && r.rpc.Len() == 1 { // else later calls may have prepared statements
+			c.handles.Reset()
+		}
+		w.s.Prepared.Forget()
 	}
-	s.prepared.Forget()
+	if c.state.Settings != before {
+		c.inferred.Changed(&before, &c.state.Settings)
+		c.state.Settle(c.state.Settings.Relative(c.login.Base), w.now)
+	}
 }
 
-// concludeCursors gives the cursors that the request has opened or prepared their names: the
-// handles by which the client will close them.
-func (p *Pool) concludeCursors(r *request, s *backendSession) {
+// nameCursors gives the cursors that the request has opened or prepared their names: the handles by
+// which the client will close them.
+func (w *conclusion) nameCursors() {
+	state, r := &w.c.state, w.r
 	cursor, opens := r.plan.Cursor()
 	if opens && (cursor != 0 || !r.response.lost) {
-		p.state.NameCursor(cursor)
+		state.NameCursor(cursor)
 	}
 	prepared, told, prepares := r.plan.PreparedCursor()
 	if prepares && (told || !r.response.lost) {
-		p.state.NamePreparedCursor(prepared)
+		state.NamePreparedCursor(prepared)
 	}
-	if r.response.found.Cancelled && (opens && cursor == 0 || prepares && !told) {
-		// The cursor may exist although its handle never arrived. A reset closes it.
-		s.needsCleaning = true
+	if w.found.Cancelled && (opens && cursor == 0 || prepares && !told) {
+		w.s.RequireCleaning() // the cursor may exist although its handle never arrived
 	}
 }
 
-// concludePins pins the client for what is not in the request's text: its prepared statements, and
-// what the response showed or left open.
-func (p *Pool) concludePins(r *request, o statement.Outcome) {
-	digest := r.judged.verdict.Digest
-	if r.judged.pin != "" {
-		p.state.Pin(reasonOf(r.judged.pin), string(r.judged.pin), digest, o.Now)
+// recordResponsePins pins the client for what no analysis of the text has predicted.
+func (w *conclusion) recordResponsePins(o statement.Outcome) {
+	c, r := w.c, w.r
+	pin := func(reason statement.Reason, name string) {
+		c.state.Pin(reason, name, r.analysis.verdict.Digest, w.now)
 	}
-	if found := r.plan.Pin(); found != "" {
-		p.state.Pin(reasonOf(found), string(found), digest, o.Now)
+	if r.analysis.pin != "" {
+		pin(reasonOf(r.analysis.pin), string(r.analysis.pin))
 	}
-	if r.response.found.Transaction.Distributed {
-		name := ""
-		if r.judged.known {
-			name = statement.DistributedTransaction
-		}
-		p.state.Pin(statement.DTC, name, digest, o.Now)
+	switch {
+	case !w.found.Transaction.Distributed:
+	case r.analysis.known:
+		pin(statement.DTC, statement.DistributedTransaction)
+	default:
+		pin(statement.DTC, "")
 	}
 	if r.response.lost {
-		p.state.Pin(statement.OutOfStep, "", digest, o.Now)
+		pin(statement.OutOfStep, "")
 	}
-	if p.learned.announcing(r, o.WasOpen) && (p.settings.Transactions == AskNever || p.login.traits.Uncounted) {
-		p.state.Pin(statement.OutOfStep, "transaction not announced", digest, o.Now)
+	if c.learned.announcing(r, o.WasOpen) && (c.settings.Transactions == AskNever || c.login.Traits.Uncounted) {
+		pin(statement.OutOfStep, "transaction not announced")
+	}
+	if w.found.Reset && !r.msg.reset && !r.run.resetsFirst && (!r.callsReset() || o.Errors) {
+		pin(statement.NotUnderstood, "reset")
+		w.s.Prepared.Forget()
 	}
 }
 
-// concludeTurn counts the request, and notes which values it left for the next one.
-func (p *Pool) concludeTurn(r *request, s *backendSession) {
-	mars := p.conn.Lane()
-	if ran, wrote := mars.RanBeside(); ran { // and was over before this one
-		p.values.RanElsewhere(wrote)
-		mars.Lost().Add(wrote, false)
+// recordValues counts the request, and notes which values it has left for the next one.
+func (w *conclusion) recordValues() {
+	c, lane := w.c, w.c.conn.Lane()
+	if ran, wrote := lane.RanBeside(); ran { // on a branch that has ended before this request
+		c.values.RanElsewhere(wrote)
+		lane.Lost().Add(wrote, false)
 	}
-	left := r.left()
-	wrote := p.values.Record(&s.values, &left)
-	mars.Counted(uint16(p.values.RowCount()))
-	mars.Lost().Ended(wrote)
+	left := w.r.left()
+	wrote := c.values.Record(&w.s.Values, &left)
+	lane.Counted(uint16(c.values.RowCount()))
+	lane.Lost().Ended(wrote)
 }
 
-// decide ends a response once it is known what the request left.
-func (p *Pool) decide(r *request, e txstate.Event) txstate.Decision {
-	p.outOfStep = r.response.lost
-	open := p.core.Transaction() != 0 || e.Unannounced
+// recordChanges announces the client's changes of stored code again if the response has ended their
+// transaction, and applies the unread code that is known by now.
+func (w *conclusion) recordChanges(open bool) {
+	c, t := w.c, &w.found.Transaction
+	open = open || t.Depth > 0 && !t.Changed // without an announcement
+	if c.core.Open() && !open || t.Changed || t.Ended {
+		c.code.TransactionEnded(open)
+	} else {
+		c.code.Concluded(open)
+	}
+	c.learnCode()
+}
+
+// decide completes the facts, and has the state machine decide the backend's fate.
+func (w *conclusion) decide() txstate.Decision {
+	c, r, e := w.c, w.r, &w.event
+	c.outOfStep = r.response.lost
+	open := c.core.Transaction() != 0 || e.Unannounced
 	if !open && r.nextFollows() {
-		r.next.tokens = p.deferBegin(nil, r.next.tran)
+		r.next.tokens = c.deferBegin(nil, r.next.tran)
 	}
-	p.decidePins(r, &e)
-	if e.AwaitsNext {
-		p.hold.grant(p.values.HoldTime(p.settings.Linger))
-	} else if !open && !e.Pinned && !e.Suspect && !e.Failing && p.shouldSave() {
+	w.raisePins()
+	if e.Pinned = c.mustKeep(r.analysis.verdict.Digest, e.Unannounced, w.now); e.AwaitsNext {
+		c.hold.grant(c.values.HoldTime(c.settings.Linger))
+	} else if !open && !e.Pinned && !e.Suspect && !e.Failing && c.shouldSave() {
 		e.AwaitsNext = true
-		p.hold.grant(0) // the values are saved as soon as the client has its response
+		c.hold.grant(0) // the values are saved as soon as the client has its response
 	}
-	p.conn.Pins.Set(p.state.Pins(), p.settings.Pins)
-	d := p.step(e)
-	if !p.stateless() {
-		p.stopBranches()
+	c.conn.Pins.Set(c.state.Pins(), c.settings.Pins)
+	if fate := c.core.Fate(e); fate.Abnormal() {
+		c.conn.Host().Log.Debug("backend is not reused as it is", "bucket", c.conn.Bucket().ID, "reason", fate.String())
+	}
+	d := c.step(*e)
+	if !c.stateless() {
+		c.stopBranches()
 	}
 	return d
+}
+
+// raisePins adds the pins that only the configuration asks for.
+func (w *conclusion) raisePins() {
+	state, raised, digest := &w.c.state, w.c.settings.Raised, w.r.analysis.verdict.Digest
+	if raised.Has(statement.SetOption) && state.Settings != (statement.Settings{}) {
+		state.Pin(statement.SetOption, raisedPin, digest, w.now)
+	}
+	if raised.Has(statement.Prepared) && w.r.prepares() {
+		state.Pin(statement.Prepared, raisedPin, digest, w.now)
+	}
 }

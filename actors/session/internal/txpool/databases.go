@@ -9,10 +9,9 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/deferred"
-	"sluice.internal/sluice.git/actors/session/internal/query"
+	"sluice.internal/sluice.git/actors/session/internal/serversession"
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
 	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/internal/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -34,89 +33,67 @@ const (
 	unsharedAfterMove = 2 * time.Second
 )
 
-// never is Pool.sharesFrom of a client that has stopped sharing for good.
+// never is Client.sharesFrom of a client that has stopped sharing for good.
 const never = math.MaxUint32
 
 // shares reports whether the client uses neutral backends. A branch does not, because it could not
 // fall back to another backend.
-func (p *Pool) shares() bool {
-	return p.login.shareable && !p.conn.Lane().IsBeside() && (p.sharesFrom == 0 || p.conn.Age() >= time.Duration(p.sharesFrom)*time.Second)
+func (c *Client) shares() bool {
+	return c.login.shareable && !c.conn.Lane().IsBeside() && (c.sharesFrom == 0 || c.conn.Age() >= time.Duration(c.sharesFrom)*time.Second)
 }
 
 // stopSharing makes the client use backends of its own database for a while.
-func (p *Pool) stopSharing(while time.Duration, why error) {
-	p.sharesFrom = uint32((p.conn.Age() + while) / time.Second)
-	p.conn.Host().Log.Debug("database cannot use a shared connection; logging in to it directly",
-		"bucket", p.conn.Bucket().ID, "user", p.login.key.User, "database", p.login.key.Database, "err", why)
+func (c *Client) stopSharing(while time.Duration, why error) {
+	c.sharesFrom = uint32((c.conn.Age() + while) / time.Second)
+	c.conn.Host().Log.Debug("database cannot use a shared connection; logging in to it directly",
+		"bucket", c.conn.Bucket().ID, "user", c.login.key.User, "database", c.login.key.Database, "err", why)
 }
 
 // reportRoleError handles a server that may no longer be primary. Neutral backends serve many
 // databases, so they are retired only if a login to the client's own reaches another server.
-func (p *Pool) reportRoleError(s *backendSession, number int32) {
-	p.lease.Conn.ReportRoleError(number, p.login.key.Database)
+func (c *Client) reportRoleError(s *serversession.Session, number int32) {
+	c.lease.Conn.ReportRoleError(number, c.login.key.Database)
 	switch why := fmt.Errorf("error %d", number); {
-	case s.routed:
-		p.stopSharing(unsharedAfterMove, why)
-	case s.neutral:
-		p.stopSharing(unsharedFor, why)
+	case s.Routed():
+		c.stopSharing(unsharedAfterMove, why)
+	case s.Neutral():
+		c.stopSharing(unsharedFor, why)
 	}
-}
-
-// primaryCheck returns what must follow the setup of a backend that has the given settings.
-func (l *backendLogin) primaryCheck(s *backendSession, has statement.Settings) string {
-	if !s.routed || has.Database() != backend.NeutralDatabase {
-		return ""
-	}
-	return backend.PrimaryCheck(l.key.Database)
-}
-
-// requireLoginDatabase keeps a request that calls ORIGINAL_DB_NAME() off a neutral backend, and its
-// client from then on. It returns errPostponed, or lostLoginDatabase if the client cannot move now.
-func (w preparation) requireLoginDatabase() error {
-	if !w.s.neutral || !w.r.known().UsesLoginDatabase() {
-		return nil
-	}
-	if !w.p.core.Free() {
-		return lostLoginDatabase
-	}
-	w.p.sharesFrom = never
-	return w.moveToOtherBackend()
 }
 
 // nameDatabase makes a request ask for a neutral backend, if the client uses those.
-func (p *Pool) nameDatabase(req *bucket.Request) {
-	if p.shares() {
+func (w checkout) nameDatabase(req *bucket.Request) {
+	c := w.c
+	if c.shares() {
 		req.LoginDatabase, req.Key = req.Key.Database, req.Key.Neutral()
 	}
 }
 
 // sharingRefused reports whether the server has refused the login of a neutral backend, as a
 // logon trigger may. The client then stops sharing.
-func (p *Pool) sharingRefused(req *bucket.Request, err error) bool {
+func (w checkout) sharingRefused(req *bucket.Request, err error) bool {
+	c := w.c
 	refused := (*backend.LoginError)(nil)
 	if req.LoginDatabase == "" || !errors.As(err, &refused) {
 		return false
 	}
-	p.stopSharing(unsharedFor, err)
+	c.stopSharing(unsharedFor, err)
 	return true
 }
 
-var (
-	errNotEntered    = errors.New("session: the server did not confirm a change of database")
-	errResetAndCalls = errors.New("session: calls after sp_reset_connection would run outside the client's database")
-)
+var errResetAndCalls = errors.New("session: calls after sp_reset_connection would run outside the client's database")
 
 // leaveNeutral handles the failure to prepare a neutral backend that was just acquired. It
 // returns errPostponed if the request can try a backend of its own database.
 func (w preparation) leaveNeutral(err error) error {
-	if !errors.Is(err, errSettingsRefused) && !errors.Is(err, errNotEntered) && !errors.Is(err, errResetAndCalls) {
+	if !errors.Is(err, serversession.ErrSettingsRefused) && !errors.Is(err, serversession.ErrNotEntered) && !errors.Is(err, errResetAndCalls) {
 		return err
 	}
-	w.s.requireReset()
+	w.s.RequireReset()
 	if e, ok := errors.AsType[*tds.ServerError](err); ok && backend.RoleErrorOf(e) != 0 {
-		w.p.reportRoleError(w.s, backend.RoleErrorOf(e))
+		w.c.reportRoleError(w.s, backend.RoleErrorOf(e))
 	} else {
-		w.p.stopSharing(unsharedFor, err)
+		w.c.stopSharing(unsharedFor, err)
 	}
 	return errPostponed
 }
@@ -143,68 +120,34 @@ func (w preparation) prepareNeutral() (err error) {
 }
 
 // inDatabase reports whether the request would run in the client's database if it were sent now.
-// Where only the server knows that, the client's own USE has led there.
-func (w preparation) inDatabase() bool {
-	has, want := &w.s.settings, &w.r.judged.want
-	if w.s.needsReset || w.r.msg.reset {
-		return false
-	}
-	return want.Unknown().Has(statement.Database) || !has.Unknown().Has(statement.Database) && has.Database() == want.Database()
-}
+func (w preparation) inDatabase() bool { return !w.r.msg.reset && w.s.InDatabase(&w.r.analysis.want) }
 
 // returnToDatabase sends the client's reset to the backend that it holds, and brings that back to
 // the client's database after any reset.
 func (w preparation) returnToDatabase() error {
-	p, r, s, want := w.p, w.r, w.s, &w.r.judged.want
 	if w.inDatabase() {
 		return nil
 	}
-	use, ok := statement.UseDatabase(*want, p.login.base)
-	if !ok {
-		return errNotEntered
-	}
-	q := query.Batch(roundtrip.Setup, use+p.login.primaryCheck(s, p.login.afterReset(s)), p.conn.Version())
-	tds.SetTransaction(q.Body, r.msg.headers.Transaction)
-	if r.msg.reset {
-		q.Reset = r.msg.status & (tds.StatusReset | tds.StatusResetSkipTran)
-		s.prepared.Forget()
-	}
-	result, err := r.Run(q)
-	if r.msg.reset && (result.Reset || err == nil) {
+	m := &w.r.msg
+	wasReset, err := w.link.Enter(&w.r.analysis.want, m.headers.Transaction, m.resetBits())
+	if wasReset {
 		w.finishReset()
 	}
-	if err == nil {
-		err = confirmDatabase(&result)
-	}
-	if err == nil {
-		s.settings = s.settings.WithDatabase(want.Database())
-	}
 	return err
-}
-
-// confirmDatabase returns nil if the response to a batch with USE has reported the change.
-func confirmDatabase(result *query.Result) error {
-	switch {
-	case result.Error != nil:
-		return errors.Join(errSettingsRefused, result.Error)
-	case result.Database == "":
-		return errNotEntered
-	}
-	return nil
 }
 
 // finishReset records that the backend has had the reset which the request asks for. The request
 // is sent without it, and its response starts with the acknowledgement.
 func (w preparation) finishReset() {
-	p, r := w.p, w.r
-	if p.core.Open() && !r.keepsTransaction() {
-		p.noteUndone(false)
-		p.on(txstate.EvEnded)
-		p.tran = deferred.Transaction{}
-		r.setTransaction(0)
+	c, r := w.c, w.r
+	if c.core.Open() && !r.msg.keepsTransaction() {
+		c.noteUndone(false)
+		c.on(txstate.EvEnded)
+		c.tran = deferred.Transaction{}
+		r.msg.setTransaction(0)
 	}
-	p.applyClientReset(r, p.conn.Now())
-	p.recovery.Reset()
-	w.s.user = p.resets.count
+	c.applyClientReset(r, c.conn.Now())
+	c.recovery.Reset()
+	w.s.SetUser(c.resets.count)
 	r.msg.reset, r.run.resetAhead, r.response.prefixed = false, true, true
 }

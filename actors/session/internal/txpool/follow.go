@@ -65,78 +65,82 @@ func (o obstacle) Error() string { return string(o) }
 
 // follow moves the client to the bucket that the mapping names. After an error it is still at
 // its old bucket.
-func (p *Pool) follow(r *request, v *client.Verdict) error {
-	err := p.move(r, v.To)
+func (w checkout) follow(v *client.Verdict) error {
+	c := w.c
+	err := w.move(v.To)
 	var why obstacle
 	if !errors.As(err, &why) {
 		return err
 	}
-	if e := p.conn.Pass.CannotFollow(v, string(why)); e != nil {
+	if e := c.conn.Pass.CannotFollow(v, string(why)); e != nil {
 		return e
 	}
 	return nil
 }
 
-func (p *Pool) move(r *request, id string) error {
-	router, ok := p.conn.Host().Gate.(Router)
+func (w checkout) move(id string) error {
+	c, r := w.c, w.r
+	router, ok := c.conn.Host().Gate.(Router)
 	switch {
 	case !ok || id == "":
 		return obstacle("the client's login does not name that database")
-	case p.conn.Pass.Database() != "":
+	case c.conn.Pass.Database() != "":
 		return obstacle("the client has changed to another database")
 	}
-	stored, err := p.exportLogin()
+	stored, err := w.exportLogin()
 	if err != nil {
 		return err
 	}
-	to, refused := router.Destination(p.conn, id, stored)
+	to, refused := router.Destination(c.conn, id, stored)
 	if refused != nil && refused.Cause == refusal.Moved {
 		return obstacle(refused.Detail)
 	} else if refused != nil {
 		return refused
 	}
-	from := p.conn.Bucket()
-	p.conn.Route(to.Bucket)
-	login, server, err := p.logIn(r, &to, stored)
-	if r.plan.End(); err == nil && !p.handles.MoveTo(to.Settings.Statements, &r.rpc) {
+	from := c.conn.Bucket()
+	c.conn.Route(to.Bucket)
+	login, server, err := w.logIn(&to, stored)
+	if r.plan.End(); err == nil && !c.handles.MoveTo(to.Settings.Statements, &r.rpc) {
 		login.leave(to.Bucket)
 		err = obstacle("the new bucket has reached its limit of prepared statements")
 	}
 	if err != nil {
-		p.conn.Route(from)
+		c.conn.Route(from)
 		return err
 	}
-	p.login.leave(from)
-	p.login, p.settings, p.handles.Server = login, to.Settings, server
-	p.reclaiming.habit = nil
-	p.recovery.Rekey(to.Recovery)
-	p.analyzeAgain(r, false)
-	router.Moved(p.conn)
+	c.login.leave(from)
+	c.login, c.settings, c.handles.Server = login, to.Settings, server
+	c.reclaiming.habit = nil
+	c.recovery.Rekey(to.Recovery)
+	c.analyzeAgain(r, false)
+	router.Moved(c.conn)
 	return nil
 }
 
 // exportLogin gets the client's stored login from its bucket.
-func (p *Pool) exportLogin() (*tds.Login7, error) {
+func (w checkout) exportLogin() (*tds.Login7, error) {
+	c := w.c
 	reply := make(chan *tds.Login7, 1)
-	err := p.conn.Bucket().Governor.Tell(bucket.Export{Key: p.login.key, Digest: p.login.digest, Reply: func(l *tds.Login7) { reply <- l }})
+	err := c.conn.Bucket().Governor.Tell(bucket.Export{Key: c.login.key, Digest: c.login.digest, Reply: func(l *tds.Login7) { reply <- l }})
 	if err == nil {
 		if l := <-reply; l != nil {
 			return l, nil
 		}
-	} else if e := p.conn.Unreachable(err); e.Cause != refusal.BucketRemoved {
+	} else if e := c.conn.Unreachable(err); e.Cause != refusal.BucketRemoved {
 		return nil, e
 	}
 	return nil, obstacle("the old bucket no longer has the client's login")
 }
 
 // logIn has the new bucket verify the login. It returns the server's name too.
-func (p *Pool) logIn(r *request, to *Destination, stored *tds.Login7) (*backendLogin, string, error) {
-	login, hello := *p.login, *stored
+func (w checkout) logIn(to *Destination, stored *tds.Login7) (*backendLogin, string, error) {
+	c := w.c
+	login, hello := *c.login, *stored
 	login.governor = to.Bucket.Governor
 	login.key.User, login.digest, hello.Password = stored.UserName, to.Digest, ""
-	p.conn.Usage.BeginWait(nil)
-	g := p.send(&bucket.Request{Session: p.conn.Owner().ID(), Key: login.key, Digest: login.digest, Login: stored, AnswerOnly: true, From: p.conn.IP()}, r)
-	p.conn.Usage.EndWait(g, p.conn.Now())
+	c.conn.Usage.BeginWait(nil)
+	g := w.send(&bucket.Request{Session: c.conn.Owner().ID(), Key: login.key, Digest: login.digest, Login: stored, AnswerOnly: true, From: c.conn.IP()})
+	c.conn.Usage.EndWait(g, c.conn.Now())
 	if refused := (*backend.LoginError)(nil); errors.As(g.Err, &refused) {
 		return nil, "", obstacle("the new server rejected the login: " + strings.TrimSuffix(refused.Errors[0].Text, "."))
 	} else if errors.Is(g.Err, backend.ErrEnclaves) {
@@ -147,10 +151,10 @@ func (p *Pool) logIn(r *request, to *Destination, stored *tds.Login7) (*backendL
 	answer, server := g.Answer, ""
 	if g.Lease != nil {
 		answer = g.Lease.Conn.Answer
-		p.released(to.Bucket.Governor.TellHere(p.releaseOf(g.Lease, bucket.Unused)))
+		c.released(to.Bucket.Governor.TellHere(c.releaseOf(g.Lease, bucket.Unused)))
 	}
 	login.kept = g.Kept
-	if login.learn(answer, &hello, p.conn.Version()); login.told != p.login.told {
+	if login.learn(answer, &hello, c.conn.Version()); login.told != c.login.told {
 		login.leave(to.Bucket)
 		return nil, "", obstacle("the new server differs in collation, default database, language, version or features")
 	}

@@ -19,19 +19,20 @@ import (
 var errRequeue = &refusal.Error{Cause: refusal.Internal, Detail: "requeued"}
 
 // Requeue makes a request that is queued for a backend pass the gate again.
-func (p *Pool) Requeue() {
-	if !p.conn.Lane().IsBeside() {
-		p.control.stopWaiting(errRequeue)
+func (c *Client) Requeue() {
+	if !c.conn.Lane().IsBeside() {
+		c.control.stopWaiting(errRequeue)
 	}
 }
 
 // refused ends a wait for a backend that has failed with r.err.
-func (p *Pool) refused(r *request) txstate.Decision {
+func (w checkout) refused() txstate.Decision {
+	c, r := w.c, w.r
 	if errors.Is(r.err, errRequeue) {
 		r.err = nil
 		return txstate.Decision{Act: txstate.ActAcquire}
 	}
-	return p.on(txstate.EvRefused)
+	return c.on(txstate.EvRefused)
 }
 
 // enters returns the databases that the request changes to.
@@ -39,24 +40,25 @@ func (r *request) enters() []string {
 	if r.msg.typ != tds.PacketSQLBatch || r.msg.ignored {
 		return nil
 	}
-	return statement.UsedDatabases(r.payload()[r.msg.headers.Size:], r.msg.complete)
+	return statement.UsedDatabases(r.msg.body(), r.msg.complete)
 }
 
 // passGate waits for the end of a pause and follows a move. The client has no backend.
-func (p *Pool) passGate(r *request) error {
-	if p.conn.Lane().IsBeside() {
+func (w checkout) passGate() error {
+	c, r := w.c, w.r
+	if c.conn.Lane().IsBeside() {
 		return nil
 	}
-	p.conn.Pass.Locate(r.judged.want.Database(), r.enters(), p.core.Open())
-	for v := p.conn.Pass.Check(); v != nil; v = p.conn.Pass.Check() {
-		if l := p.resume(p.conn.Now()); l != nil {
-			p.released(p.conn.Bucket().Governor.TellHere(p.releaseOf(l, bucket.Known)))
+	c.conn.Pass.Locate(r.analysis.want.Database(), r.enters(), c.core.Open())
+	for v := c.conn.Pass.Check(); v != nil; v = c.conn.Pass.Check() {
+		if l := c.resume(c.conn.Now()); l != nil {
+			c.released(c.conn.Bucket().Governor.TellHere(c.releaseOf(l, bucket.Known)))
 		}
 		var err error
 		if v.Pause != "" {
-			_, err = p.awaitResume(r, v)
+			_, err = w.awaitResume(v)
 		} else {
-			err = p.follow(r, v)
+			err = w.follow(v)
 		}
 		if err != nil {
 			return err
@@ -66,20 +68,21 @@ func (p *Pool) passGate(r *request) error {
 }
 
 // awaitResume waits like a request in the queue, which an attention or the client's end wakes.
-func (p *Pool) awaitResume(r *request, v *client.Verdict) (*client.Verdict, error) {
+func (w checkout) awaitResume(v *client.Verdict) (*client.Verdict, error) {
+	c, r := w.c, w.r
 	a := &acquisition{request: new(bucket.Request), signal: make(chan struct{}, 1)}
-	if p.control.beginWait(a) {
-		p.watchClient(r, p.conn.Now())
-		next, err := p.conn.AwaitResume(v, r.msg.start, a.signal)
-		refused := p.control.endWait()
+	if c.control.beginWait(a) {
+		c.watchClient(r, c.conn.Now())
+		next, err := c.conn.AwaitResume(v, r.msg.start, a.signal)
+		refused := c.control.endWait()
 		if !errors.Is(err, client.ErrWoken) {
 			return next, err
 		} else if refused != nil {
 			return nil, refused
 		}
 	}
-	if m := p.control.current(); m.Wanted() { // nobody was reading the client, so its end is news
-		p.on(txstate.EvLeft)
+	if m := c.control.current(); m.Wanted() { // nobody was reading the client, so its end is news
+		c.on(txstate.EvLeft)
 	}
 	return nil, bucket.ErrWithdrawn
 }
@@ -92,37 +95,37 @@ func (e gateError) Error() string { return e.why.Error() }
 // recheckGate is the gate for a client that has a backend. It returns errPostponed if the client
 // can give that up, to wait or move without it.
 func (w preparation) recheckGate() error {
-	p, r := w.p, w.r
-	if p.conn.Lane().IsBeside() {
+	c, r := w.c, w.r
+	if c.conn.Lane().IsBeside() {
 		return nil
 	}
-	if p.core.Open() {
-		if e := p.conn.Pass.LocateInTransaction(r.judged.want.Database(), r.enters()); e != nil {
+	if c.core.Open() {
+		if e := c.conn.Pass.LocateInTransaction(r.analysis.want.Database(), r.enters()); e != nil {
 			return gateError{e}
 		}
-		if e := p.conn.Pass.CheckTransaction(p.core.Transaction(), r.msg.reset && !r.keepsTransaction()); e != nil {
+		if e := c.conn.Pass.CheckTransaction(c.core.Transaction(), r.msg.reset && !r.msg.keepsTransaction()); e != nil {
 			return gateError{e}
 		}
 		return nil
 	}
-	p.conn.Pass.Locate(r.judged.want.Database(), r.enters(), false)
-	v := p.conn.Pass.Check()
+	c.conn.Pass.Locate(r.analysis.want.Database(), r.enters(), false)
+	v := c.conn.Pass.Check()
 	switch {
 	case v == nil:
 		return nil
-	case p.core.Free() && !p.outOfStep && r.msg.typ != tds.PacketBulkLoad:
+	case c.core.Free() && !c.outOfStep && r.msg.typ != tds.PacketBulkLoad:
 		return w.moveToOtherBackend()
 	case v.Pause != "":
 		var err error
 		var e *refusal.Error
-		if v, err = p.awaitResume(r, v); errors.As(err, &e) {
+		if v, err = (checkout{c, r}).awaitResume(v); errors.As(err, &e) {
 			return gateError{e}
 		} else if err != nil {
 			return query.ErrCancelled
 		}
 	}
 	if v != nil {
-		if e := p.conn.Pass.CannotFollow(v, "the client is pinned to its server connection"); e != nil {
+		if e := c.conn.Pass.CannotFollow(v, "the client is pinned to its server connection"); e != nil {
 			return gateError{e}
 		}
 	}

@@ -16,11 +16,11 @@ var errResetOfHandles = errors.New("session: reset requested with a prepared sta
 // freeHandles drops statements at the server that nobody wants any more. Errors
 // in its answer do not matter.
 func (w preparation) freeHandles() error {
-	b := w.s.prepared.Cleanup(nil, w.p.conn.Version())
+	b := w.s.Prepared.Cleanup(nil, w.c.conn.Version())
 	if b == nil {
 		return nil
 	}
-	_, err := w.r.Run(query.Request{Purpose: roundtrip.Unprepare, Type: tds.PacketRPC, Body: b})
+	_, err := w.link.Run(query.Request{Purpose: roundtrip.Unprepare, Type: tds.PacketRPC, Body: b})
 	return err
 }
 
@@ -28,9 +28,12 @@ func (w preparation) freeHandles() error {
 // backend. An answer that is not nil is the whole response to the request.
 func (w preparation) prepareStatements() (answer []byte, rolledBack bool, err error) {
 	r := w.r
+	if !r.analysis.handles {
+		return nil, false, w.rewriteText()
+	}
 	w.planHandles()
 	if b := r.plan.Instead(); b != nil {
-		r.setPayload(0, b)
+		r.msg.setPayload(0, b)
 		r.msg.packets = 0 // to be framed again
 	}
 	b := r.plan.Before()
@@ -40,11 +43,11 @@ func (w preparation) prepareStatements() (answer []byte, rolledBack bool, err er
 	if r.msg.reset { // which would free what is prepared now
 		return nil, false, errResetOfHandles
 	}
-	result, err := r.Run(query.Request{Purpose: roundtrip.Prepare, Type: tds.PacketRPC, Body: b, Token: r.plan.BeforeToken})
+	result, err := w.link.Run(query.Request{Purpose: roundtrip.Prepare, Type: tds.PacketRPC, Body: b, Token: r.plan.BeforeToken})
 	if err != nil {
 		return nil, false, err
 	}
-	answer, err = r.plan.BeforeEnd(r.payload(), &r.rpc)
+	answer, err = r.plan.BeforeEnd(r.msg.payload(), &r.rpc)
 	return answer, result.Transaction.RolledBack, err
 }
 
@@ -52,7 +55,10 @@ func (w preparation) prepareStatements() (answer []byte, rolledBack bool, err er
 // text of a batch.
 func (w preparation) rewriteText() error {
 	r := w.r
-	text := r.payload()[r.msg.headers.Size:]
+	if r.msg.reset { // which frees all handles
+		return nil
+	}
+	text := r.msg.body()
 	var out []byte
 	done := 0
 	for _, h := range prepared.TextHandles(text) {
@@ -68,7 +74,7 @@ func (w preparation) rewriteText() error {
 		done = h.To
 	}
 	if done > 0 {
-		r.replaceText(append(out, text[done:]...))
+		r.msg.replaceText(append(out, text[done:]...))
 	}
 	return nil
 }
@@ -77,23 +83,23 @@ func (w preparation) rewriteText() error {
 // where it is prepared if it is not yet. ok is false if the client has no such
 // statement, or the server would not prepare it.
 func (w preparation) realHandle(number int32) (real int32, ok bool, err error) {
-	p, r, s := w.p, w.r, w.s
+	c, r, s := w.c, w.r, w.s
 	// A request that is not sent, but made ready as if it were.
 	head := tds.ParamHeader{Type: tds.TypeInfo{ID: tds.TypeIntN, Size: 4}}
-	b := tds.RPCHeader{ProcID: tds.ProcExecute}.Append(tds.AppendAllHeaders(nil, p.core.Transaction(), p.conn.Version()))
+	b := tds.RPCHeader{ProcID: tds.ProcExecute}.Append(tds.AppendAllHeaders(nil, c.core.Transaction(), c.conn.Version()))
 	b = binary.LittleEndian.AppendUint32(append(head.Append(b), 4), uint32(number))
-	rpc, err := prepared.Inspect(b, true, p.conn.Version())
+	rpc, err := prepared.Inspect(b, true, c.conn.Version())
 	if err != nil {
 		return 0, false, err
 	}
-	prepared.Decide(&rpc, &p.handles, nil)
+	prepared.Decide(&rpc, &c.handles, nil)
 	if rpc.First.Runs() == nil {
 		return 0, false, nil
 	}
 	defer r.plan.End()
-	r.plan.Prepare(b, &rpc, &p.handles, s.prepared, r.scope(), p.core.Transaction())
+	r.plan.Prepare(b, &rpc, &c.handles, s.Prepared, r.scope(), c.core.Transaction())
 	if before := r.plan.Before(); before != nil {
-		if _, err := r.Run(query.Request{Purpose: roundtrip.Prepare, Type: tds.PacketRPC, Body: before, Token: r.plan.BeforeToken}); err != nil {
+		if _, err := w.link.Run(query.Request{Purpose: roundtrip.Prepare, Type: tds.PacketRPC, Body: before, Token: r.plan.BeforeToken}); err != nil {
 			return 0, false, err
 		}
 		answer, err := r.plan.BeforeEnd(b, &rpc)
@@ -107,17 +113,17 @@ func (w preparation) realHandle(number int32) (real int32, ok bool, err error) {
 // planHandles makes the handles of an RPC request those of the backend. A missing statement
 // is prepared by the request itself where the response can be followed.
 func (w preparation) planHandles() {
-	p, r := w.p, w.r
+	c, r := w.c, w.r
 	prepare := r.plan.PrepareCombined
-	if p.outOfStep {
+	if c.outOfStep {
 		prepare = r.plan.Prepare
 	}
-	prepare(r.payload(), &r.rpc, &p.handles, w.s.prepared, r.scope(), p.core.Transaction())
+	prepare(r.msg.payload(), &r.rpc, &c.handles, w.s.Prepared, r.scope(), c.core.Transaction())
 }
 
 // scope is what the request's statements are prepared under.
 func (r *request) scope() prepared.Scope {
-	return prepared.Scope{Database: r.judged.want.Database(), Settings: r.judged.want.Fingerprint()}
+	return prepared.Scope{Database: r.analysis.want.Database(), Settings: r.analysis.want.Fingerprint()}
 }
 
 // planToken passes a token of the response to the plan, and omits it if it is a handle that

@@ -34,58 +34,59 @@ func (h *hold) stop() {
 func holding(m *txstate.Machine) bool { return m.Held() && m.AwaitsNext() && m.Free() }
 
 // start starts or continues the hold if nothing else keeps the backend, and returns the time left.
-func (h *hold) start(p *Pool) time.Duration {
-	if !holding(&p.core) {
+func (h *hold) start(c *Client) time.Duration {
+	if !holding(&c.core) {
 		return 0
 	}
-	now := max(p.conn.Age(), 1)
+	now := max(c.conn.Age(), 1)
 	if !h.started() {
 		h.until = now - h.until
 	}
 	switch left := h.until - now; {
 	case left <= 0:
-		p.owner.submit(func() { h.expire(p) })
+		c.owner.submit(func() { h.expire(c) })
 		return 0
 	case h.timer == nil:
-		h.timer = time.AfterFunc(left, func() { p.owner.submit(func() { h.expire(p) }) })
+		h.timer = time.AfterFunc(left, func() { c.owner.submit(func() { h.expire(c) }) })
 	default:
 		h.timer.Reset(left)
 	}
 	return h.until - now
 }
 
-func (h *hold) expire(p *Pool) {
-	if h.started() && max(p.conn.Age(), 1) >= h.until { // else the timer was for an earlier request
-		h.end(p)
+func (h *hold) expire(c *Client) {
+	if h.started() && max(c.conn.Age(), 1) >= h.until { // else the timer was for an earlier request
+		h.end(c)
 	}
 }
 
 // admit ends the hold unless it may serve a request that has just arrived.
-func (h *hold) admit(p *Pool, r *request) {
-	if !holding(&p.core) {
+func (h *hold) admit(c *Client, r *request) {
+	if !holding(&c.core) {
 		return
 	}
 	reads := r.reads(r.known())
 	// A request waits for stored code only without a backend. One that reads a value keeps its own.
-	awaitsCode := reads.Effects&statement.NeedsEarlier == 0 && (p.code.Unread.Owed() || p.lookUp(r) != nil)
-	if awaitsCode || !p.values.Serves(&p.session().values, &reads, p.lease.Claim(r.msg.start)) {
-		h.end(p)
+	awaitsCode := reads.Effects&statement.NeedsEarlier == 0 && (c.code.Unread.Owed() || c.lookUp(r) != nil)
+	if awaitsCode || !c.values.Serves(&c.session().Values, &reads, c.lease.Claim(r.msg.start)) {
+		h.end(c)
 	}
 }
 
 // end saves the client's values and releases the backend.
-func (h *hold) end(p *Pool) {
-	d := p.on(txstate.EvHoldOver)
+func (h *hold) end(c *Client) {
+	d := c.on(txstate.EvHoldOver)
 	if !d.Release {
 		return
 	}
 	h.stop()
-	if d.How == bucket.Known && p.shouldSave() {
-		server := query.Prober{Server: idleRunner{p}, Format: p.login.format}
-		if err := p.values.Save(&p.session().values, server, 0); !query.Answered(err) {
-			p.conn.Host().Log.Warn("failed to save identity values; closing the backend", "bucket", p.conn.Bucket().ID, "err", err)
+	if d.How == bucket.Known && c.shouldSave() {
+		link := c.idleLink(idleQueryTimeout)
+		err := c.values.Save(&link.Session.Values, &link.prober, 0)
+		if link.close(); !query.Answered(err) {
+			c.conn.Host().Log.Warn("failed to save identity values; closing the backend", "bucket", c.conn.Bucket().ID, "err", err)
 			d.How = bucket.Broken
 		}
 	}
-	p.releaseIdle(d.How)
+	c.releaseIdle(d.How)
 }

@@ -8,26 +8,26 @@ import (
 // transmitLong sends a request of which only the beginning is buffered, and passes
 // the rest on as it comes from the client.
 func (r *request) transmitLong(st tds.Status) (clientErr, serverErr error) {
-	p := r.pooling
+	c := r.client
 	out := longRequest{r: r, status: st}
-	changes := r.judged.handles && r.plan.Long()
-	beginning := r.payload()
+	changes := r.analysis.handles && r.plan.Long()
+	beginning := r.msg.payload()
 	if changes {
 		r.plan.Add(beginning)
 		beginning = r.ready(false)
 	}
 	serverErr = out.send(beginning, false)
 	for serverErr == nil {
-		h, packet, err := p.conn.Wire.Input().Next()
+		h, packet, err := c.conn.Wire.Input().Next()
 		switch {
 		case err != nil:
 			return err, nil
 		case h.Type == tds.PacketAttention:
-			return nil, p.cancelLong(r)
+			return nil, c.cancelLong(r)
 		case h.Type != r.msg.typ:
 			return tds.ErrMixedMessage, nil
 		}
-		p.conn.Wire.CountPacket(h.Type)
+		c.conn.Wire.CountPacket(h.Type)
 		last := h.EOM()
 		if last {
 			r.msg.complete, r.msg.ignored = true, h.Status&tds.StatusIgnore != 0
@@ -42,9 +42,9 @@ func (r *request) transmitLong(st tds.Status) (clientErr, serverErr error) {
 		case len(out.rest) > 0, r.run.refusal != nil, r.run.fatal:
 			serverErr = out.send(payload, last)
 		default:
-			serverErr = p.server.Send(packet)
+			serverErr = c.server.Send(packet)
 		}
-		p.conn.Wire.Input().Take(h.Length)
+		c.conn.Wire.Input().Take(h.Length)
 		if last {
 			break
 		}
@@ -52,21 +52,21 @@ func (r *request) transmitLong(st tds.Status) (clientErr, serverErr error) {
 	return nil, serverErr
 }
 
-// readRest judges a part of the request that was not buffered, and replaces the handles
+// readRest analyzes a part of the request that was not buffered, and replaces the handles
 // in it.
 func (r *request) readRest(payload []byte, last bool) {
 	switch {
 	case r.msg.typ == tds.PacketRPC:
 		for r.calls.Feed(payload, last); r.calls.Next(); {
 			r.scan.Take(&r.calls)
-			if r.judged.handles {
+			if r.analysis.handles {
 				r.plan.Take(&r.calls)
 			}
 		}
-	case r.judged.scans:
+	case r.analysis.scans:
 		r.scan.Add(payload)
 	}
-	if last && r.judged.scans && !r.msg.ignored {
+	if last && r.analysis.scans && !r.msg.ignored {
 		r.checkRest()
 	}
 }
@@ -74,23 +74,23 @@ func (r *request) readRest(payload []byte, last bool) {
 // checkRest refuses a request that turns out to read a value which its backend lacks. The server
 // has all but the last packet, whose IGNORE bit makes it discard the request (MS-TDS 2.2.1.7).
 func (r *request) checkRest() {
-	p, v := r.pooling, r.scan.End()
+	c, v := r.client, r.scan.End()
 	lost := r.lostInRest(&v)
 	if lost == "" {
 		return
 	}
 	why := r.lostValueError(lost, &v)
 	if r.err, r.run.fatal = why, why.Fatal; !why.Fatal {
-		r.run.refusal, _ = p.conn.Wire.ReportError(why)
+		r.run.refusal, _ = c.conn.Wire.ReportError(why)
 	}
-	p.values.Refused()
+	c.values.Refused()
 	r.discarded()
 }
 
 // discarded notes that the server runs none of a request of which it has a part.
 func (r *request) discarded() {
-	r.msg.complete, r.msg.ignored, r.judged.scans, r.judged.handles, r.judged.pin = true, true, false, false, ""
-	r.judged.verdict, r.judged.known = r.pooling.settings.Judge.Text(nil, true, r.judged.want), r.msg.typ != tds.PacketBulkLoad
+	r.msg.complete, r.msg.ignored, r.analysis.scans, r.analysis.handles, r.analysis.pin = true, true, false, false, ""
+	r.analysis.verdict, r.analysis.known = r.client.settings.Judge.Text(nil, true, r.analysis.want), r.msg.typ != tds.PacketBulkLoad
 }
 
 // ready returns what can be sent to the server of a request whose handles are replaced on
@@ -98,7 +98,7 @@ func (r *request) discarded() {
 func (r *request) ready(last bool) []byte {
 	b, err := r.plan.Ready(&r.calls, last)
 	if err != nil {
-		r.judged.pin = prepared.PinNotUnderstood
+		r.analysis.pin = prepared.PinNotUnderstood
 	}
 	return b
 }
@@ -113,7 +113,7 @@ type longRequest struct {
 }
 
 func (l *longRequest) send(payload []byte, last bool) error {
-	r, size := l.r, l.r.pooling.conn.PacketSize()
+	r, size := l.r, l.r.client.conn.PacketSize()
 	if len(l.rest) > 0 {
 		l.rest = append(l.rest, payload...)
 		payload = l.rest
@@ -131,7 +131,7 @@ func (l *longRequest) send(payload []byte, last bool) error {
 		case r.msg.ignored:
 			withIgnore(l.packet)
 		}
-		err = r.pooling.server.Send(l.packet)
+		err = r.client.server.Send(l.packet)
 	}
 	if n > 0 || len(l.rest) == 0 { // else it is there
 		l.rest = append(l.rest[:0], payload[n:]...)

@@ -25,28 +25,28 @@ type nextTransaction struct {
 func (r *request) splitOffNext(m *statement.TransactionText) {
 	r.next.wanted, r.next.tran = true, deferred.Requested(&m.TransMgr)
 	if r.msg.typ == tds.PacketSQLBatch {
-		r.replaceText(r.payload()[r.msg.headers.Size : r.msg.headers.Size+m.First])
+		r.msg.replaceText(r.msg.payload()[r.msg.headers.Size : r.msg.headers.Size+m.First])
 		return
 	}
 	flags := r.msg.headers.Size + 2 // after the type and the name
-	flags += 1 + int(r.payload()[flags])
-	r.payload()[flags] &^= 1
+	flags += 1 + int(r.msg.payload()[flags])
+	r.msg.payload()[flags] &^= 1
 	r.msg.n = flags + 1
 	r.manager.BeginNext, r.manager.Isolation = false, 0
 }
 
 // nextFollows reports whether the next transaction is to begin after this response.
 func (r *request) nextFollows() bool {
-	return r.next.wanted && !r.response.found.Failed && !r.response.lost && !r.pooling.core.Left()
+	return r.next.wanted && !r.response.found.Failed && !r.response.lost && !r.client.core.Left()
 }
 
 // nestNext begins the next transaction at the server, where the last one is still open.
-func (p *Pool) nestNext(r *request) error {
-	err := r.next.tran.Nest(r, p.core.Transaction(), p.conn.Version())
+func (w *conclusion) nestNext() error {
+	c, next := w.c, &w.r.next.tran
+	err := next.Nest(w.r.link(), c.core.Transaction(), c.conn.Version())
 	if err == nil {
-		s := p.session()
-		s.settings = r.next.tran.ApplyIsolation(s.settings, p.conn.Version())
-		p.setIsolation(r.next.tran.Isolation())
+		w.s.SetSettings(next.ApplyIsolation(w.s.Settings(), c.conn.Version()))
+		c.setIsolation(next.Isolation())
 	}
 	return err
 }

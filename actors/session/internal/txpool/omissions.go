@@ -73,9 +73,9 @@ type heldPackets []packets.Held
 
 // take returns the bytes of all, and frees them.
 func (h *heldPackets) take() (b []byte) {
-	for _, p := range *h {
-		b = append(b, p.Bytes()...)
-		p.Free()
+	for _, c := range *h {
+		b = append(b, c.Bytes()...)
+		c.Free()
 	}
 	*h = (*h)[:0]
 	return b

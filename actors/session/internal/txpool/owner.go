@@ -2,7 +2,7 @@ package txpool
 
 import "sync"
 
-// ownership gives a Pool's state to one goroutine at a time. A request owns it from its first
+// ownership gives a Client's state to one goroutine at a time. A request owns it from its first
 // packet to its end. Timers and other goroutines do not wait for that: they submit a task, which
 // runs at once if the client is idle, and else when the request is over.
 type ownership struct {

@@ -7,6 +7,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/lastvalues"
 	"sluice.internal/sluice.git/actors/session/internal/query"
+	"sluice.internal/sluice.git/actors/session/internal/serversession"
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
 	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/actors/statement"
@@ -16,44 +17,44 @@ import (
 // prepare makes the backend ready for the request. It resets a session that another client has
 // used, restores this client's settings, begins its deferred transaction, and prepares the
 // statements that the request needs.
-func (p *Pool) prepare(r *request) txstate.Decision {
-	r.run.fresh = !p.core.Kept()
+func (c *Client) prepare(r *request) txstate.Decision {
+	r.run.fresh = !c.core.Kept()
 	r.run.unchecked = r.run.fresh
-	p.updateAnalysis(r)
-	w := preparation{p, r, p.session()}
+	c.updateAnalysis(r)
+	w := preparation{c, r, c.session(), r.link()}
 	answer, rolledBack, err := w.makeReady()
-	if err == nil && answer == nil && w.s.neutral && !w.inDatabase() {
-		err = errNotEntered
+	if err == nil && answer == nil && w.s.Neutral() && !w.inDatabase() {
+		err = serversession.ErrNotEntered
 	}
 	if stopped, ok := errors.AsType[gateError](err); ok {
-		return p.refusePrepared(r, stopped.why)
+		return c.refusePrepared(r, stopped.why)
 	}
 	if lost, ok := errors.AsType[lastvalues.Lost](err); ok {
 		r.plan.NotRun()
-		return p.refusePrepared(r, r.lostValueError(lost, r.known()))
+		return c.refusePrepared(r, r.lostValueError(lost, r.known()))
 	}
 	switch {
 	case errors.Is(err, packets.ErrNotSilent):
-		r.err = p.conn.Loss(p.lease, err)
-		return p.step(txstate.Event{Kind: txstate.EvUnready, Stale: r.stale()})
+		r.err = c.conn.Loss(c.lease, err)
+		return c.step(txstate.Event{Kind: txstate.EvUnready, Stale: r.stale()})
 	case errors.Is(err, errPostponed):
-		return p.on(txstate.EvPostponed)
+		return c.on(txstate.EvPostponed)
 	case errors.Is(err, query.ErrCancelled):
-		return p.step(txstate.Event{Kind: txstate.EvReady, Interrupted: true})
+		return c.step(txstate.Event{Kind: txstate.EvReady, Interrupted: true})
 	case err != nil:
 		// The next backend then gets a BEGIN of its own, which every server announces.
-		p.learned.unannounced = p.learned.unannounced || errors.Is(err, errSpareUnknown)
-		r.err = p.conn.Error(refusal.BackendLost, err, "failed to prepare the connection for this client")
-		p.conn.Host().Log.Warn("closing backend: failed to prepare it for a client", "bucket", p.conn.Bucket().ID, "err", err)
+		c.learned.unannounced = c.learned.unannounced || errors.Is(err, serversession.ErrSpareUnknown)
+		r.err = c.conn.Error(refusal.BackendLost, err, "failed to prepare the connection for this client")
+		c.conn.Host().Log.Warn("closing backend: failed to prepare it for a client", "bucket", c.conn.Bucket().ID, "err", err)
 		// Other backends would refuse the same settings.
-		return p.step(txstate.Event{Kind: txstate.EvUnready, Stale: r.stale() && !query.IsServerError(err)})
+		return c.step(txstate.Event{Kind: txstate.EvUnready, Stale: r.stale() && !query.IsServerError(err)})
 	case answer != nil:
-		return p.answerEarly(r, answer, rolledBack)
+		return c.answerEarly(r, answer, rolledBack)
 	}
-	if r.run.resetsFirst = w.s.needsReset; r.ourReset() {
-		client.Inc(p.conn.Bucket().Metrics.Resets)
+	if r.run.resetsFirst = w.s.NeedsReset(); r.ourReset() {
+		client.Inc(c.conn.Bucket().Metrics.Resets)
 	}
-	return p.on(txstate.EvReady)
+	return c.on(txstate.EvReady)
 }
 
 // errPostponed makes a request give its backend back and acquire another.
@@ -61,112 +62,114 @@ var errPostponed = errors.New("session: the request needs another connection")
 
 // preparation is the sequence of steps before a backend gets a request.
 type preparation struct {
-	p *Pool
-	r *request
-	s *backendSession
+	c    *Client
+	r    *request
+	s    *serversession.Session
+	link *serversession.Link
 }
 
 // makeReady runs the steps. An answer that is not nil is the whole response to the request, and
 // rolledBack means that the client's transaction has ended with it.
 func (w preparation) makeReady() (answer []byte, rolledBack bool, err error) {
 	r := w.r
-	if err := w.readAhead(); err != nil {
-		return nil, false, err
+	if answer, err = w.restoreSession(); err == nil && answer == nil && r.needs.any(needsLoginValues) {
+		err = w.requireLoginValues()
 	}
-	if err := w.recheckGate(); err != nil {
-		return nil, false, err
-	}
-	if !r.msg.complete { // a long request cannot be sent again
-		if err := r.checkAlive(); err != nil {
-			return nil, false, err
-		}
-	}
-	if err := w.restoreLevel(); err != nil {
-		return nil, false, err
-	}
-	switch {
-	case w.s.neutral:
-		err = w.prepareNeutral()
-	case r.run.fresh:
-		answer, err = w.restoreSession()
-	}
-	if err == nil && answer == nil {
+	if err == nil && answer == nil && w.c.core.Deferred() {
 		answer, err = w.beginTransaction()
 		rolledBack = answer != nil
 	}
 	if r.msg.reset {
-		w.s.prepared.Forget()
+		w.s.Prepared.Forget()
 	}
 	if err != nil || answer != nil {
 		return answer, rolledBack, err
 	}
-	if err = w.s.dropSpare(r, w.p.conn.Version()); err == nil {
+	err = w.link.DropSpare()
+	if err == nil && r.needs.any(needsEarlierValues) {
 		err = w.restoreIdentity()
 	}
-	if err == nil && r.judged.inText && !r.msg.reset {
-		err = w.rewriteText()
-	}
-	if err == nil && r.judged.handles {
+	if err == nil && r.needs.any(needsHandles) {
 		answer, rolledBack, err = w.prepareStatements()
 	}
-	if err == nil && answer == nil {
+	if err == nil && answer == nil && r.needs.any(needsEarlierValues) {
 		err = w.restoreRowCount() // last, because the steps above may change it
 	}
 	return answer, rolledBack, err
 }
 
-func (w preparation) restorer() restorer {
-	return restorer{w.r, w.s, w.p.login, w.p.conn.Bucket().Metrics.Replays}
+// restoreSession gives the backend the client's database and settings, unless the gate stops the request.
+func (w preparation) restoreSession() (answer []byte, err error) {
+	r := w.r
+	if err := w.link.ReadAhead(&r.analysis.want); err != nil {
+		return nil, err
+	}
+	if err := w.recheckGate(); err != nil {
+		return nil, err
+	}
+	if !r.msg.complete { // a long request cannot be sent again
+		if err := r.checkAlive(); err != nil {
+			return nil, err
+		}
+	}
+	switch err := w.link.RestoreLevel(w.c.core.Transaction()); {
+	case err != nil:
+		return nil, err
+	case w.s.Neutral():
+		return nil, w.prepareNeutral()
+	case r.run.fresh:
+		return w.answerIfClosed(w.restoreSettings())
+	}
+	return nil, nil
 }
 
 // restoreSettings gives a backend that was just acquired the client's settings. If that takes a
 // batch, the batch also begins the client's transaction where it can.
 func (w preparation) restoreSettings() error {
-	p, r, s, v := w.p, w.r, w.s, w.p.conn.Version()
-	t, want := w.restorer(), &r.judged.want
-	if p.values.Outdated(&s.values) {
-		s.requireReset()
+	c, r, s, want := w.c, w.r, w.s, &w.r.analysis.want
+	if c.values.Outdated(&s.Values) {
+		s.RequireReset()
 	}
+	begins := w.beginsDeferred()
 	var byBegin byte
-	if v.AtLeast(tds.V72) && w.beginsDeferred() {
-		byBegin = p.tran.Isolation()
+	if begins && c.conn.Version().AtLeast(tds.V72) {
+		byBegin = c.tran.Isolation()
 	}
-	sql := t.plan(want, byBegin)
-	if s.prepared.Due() && !w.queryWouldInterfere(r.known()) {
+	sql := s.Plan(want, byBegin)
+	if s.Prepared.Due() && !w.queryWouldInterfere(r.known()) {
 		if err := w.freeHandles(); err != nil {
 			return err
 		}
 	}
-	if sql == "" && s.needsReset && w.needsResetAlone() {
-		sql = resetAlone
+	if sql == "" && s.NeedsReset() && w.needsResetAlone() {
+		sql = serversession.EmptyBatch
 	}
 	switch {
-	case sql == "" && s.spare.Descriptor == 0, w.canAdopt():
+	case sql == "" && s.Spare().Descriptor == 0, w.canAdopt():
 		return nil
-	case w.beginsInSetup():
-		return t.apply(t.plan(want, 0), want, true)
+	case begins && !r.msg.reset && c.takesSpare(want):
+		return w.link.Apply(s.Plan(want, 0), want, true)
 	}
-	err := t.apply(sql, want, false)
+	err := w.link.Apply(sql, want, false)
 	if byBegin != 0 { // the BEGIN may not happen
-		s.settings = s.settings.Forget(1 << statement.Isolation)
+		s.ForgetLevel()
 	}
 	return err
 }
 
-// restoreSession is restoreSettings, with the answer for a client whose database is closed.
-func (w preparation) restoreSession() (answer []byte, err error) {
-	r, v, want := w.r, w.p.conn.Version(), &w.r.judged.want
-	err = w.restoreSettings()
-	why := closedDatabase(err)
+// answerIfClosed turns an error of restoreSettings into the answer for a client whose database is closed.
+func (w preparation) answerIfClosed(err error) ([]byte, error) {
+	r, v, want := w.r, w.c.conn.Version(), &w.r.analysis.want
+	why := serversession.ClosedDatabase(err)
 	if why == nil {
 		return nil, err
 	}
 	// Only USE may run outside the client's database. The client keeps it until a USE succeeds.
 	*want = want.WithDatabase("")
-	if err := w.restorer().applyAfterReset(want); err != nil {
+	if err := w.link.ApplyAfterReset(want); err != nil {
 		return nil, err
 	}
-	if r.run.outsideDatabase = r.msg.typ == tds.PacketSQLBatch && r.msg.complete && statement.OnlyUses(r.payload()[r.msg.headers.Size:]); r.run.outsideDatabase {
+	if r.run.outsideDatabase = r.msg.typ == tds.PacketSQLBatch && r.msg.complete && statement.OnlyUses(r.msg.body()); r.run.outsideDatabase {
 		return nil, nil
 	}
 	return client.FailedDone(r.msg.typ).Append(why.Append(nil, v), v), nil
@@ -177,20 +180,34 @@ func (w preparation) restoreSession() (answer []byte, err error) {
 // reset, and a neutral backend takes none with a request.
 func (w preparation) needsResetAlone() bool {
 	r := w.r
-	return !r.msg.complete || w.s.neutral || !r.msg.reset && (w.p.login.traits.Leaves() || r.msg.headers.Transaction != 0)
+	return !r.msg.complete || w.s.Neutral() || !r.msg.reset && (w.c.login.Traits.Leaves() || r.msg.headers.Transaction != 0)
 }
 
-// beginTransaction checks that the backend has the login values that the request uses, and then
-// begins the client's deferred transaction.
+// requireLoginValues returns errPostponed if the request must move to a backend with the client's own
+// login values, and a lastvalues.Lost if it must but cannot.
+func (w preparation) requireLoginValues() error {
+	c, v := w.c, w.r.known()
+	needsDatabase := w.s.Neutral() && v.UsesLoginDatabase()
+	switch {
+	case needsDatabase && !c.core.Free():
+		return lostLoginDatabase
+	case needsDatabase:
+		c.sharesFrom = never
+	case c.lacks(c.ownValues) == 0:
+		return nil
+	case c.core.Free() && !c.conn.Lane().IsBeside():
+	case c.lacks(v.LoginValues()) != 0 && w.r.analysis.want.Executes():
+		return lostHostName
+	default:
+		return nil
+	}
+	return w.moveToOtherBackend()
+}
+
+// beginTransaction begins the client's deferred transaction, if the request needs it.
 func (w preparation) beginTransaction() (answer []byte, err error) {
-	if err := w.requireLoginDatabase(); err != nil {
-		return nil, err
-	}
-	if err := w.requireHostName(); err != nil || !w.p.core.Deferred() {
-		return nil, err
-	}
 	if !w.beginsDeferred() {
-		w.r.setTransaction(0)
+		w.r.msg.setTransaction(0)
 		return nil, nil
 	}
 	return w.beginDeferred()
@@ -198,23 +215,24 @@ func (w preparation) beginTransaction() (answer []byte, err error) {
 
 // stale reports whether the backend is older than the request. Such backends are few, so all of
 // them may fail without the client noticing.
-func (r *request) stale() bool { return r.pooling.lease.Conn.Born.Before(r.msg.start) }
+func (r *request) stale() bool { return r.client.lease.Conn.Born.Before(r.msg.start) }
 
 // answerEarly answers a request that has failed while its backend was prepared.
-func (p *Pool) answerEarly(r *request, answer []byte, rolledBack bool) txstate.Decision {
-	p.values.Failed()
+func (c *Client) answerEarly(r *request, answer []byte, rolledBack bool) txstate.Decision {
+	c.values.Failed()
 	if rolledBack {
-		p.state.TransactionDone(true, false)
-		p.on(txstate.EvEnded)
-		p.checkReports(r, p.session())
+		c.state.TransactionDone(true, false)
+		c.on(txstate.EvEnded)
+		step := c.newConclusion(r)
+		step.checkReports()
 	}
-	d := p.step(txstate.Event{Kind: txstate.EvAnswered, Pinned: p.state.Pinned()})
+	d := c.step(txstate.Event{Kind: txstate.EvAnswered, Pinned: c.state.Pinned()})
 	if d.Act == txstate.ActEnd {
 		return d
 	}
 	if d.Release {
-		p.release(d.How, p.conn.Now())
+		c.release(d.How, c.conn.Now())
 	}
-	p.answer(r, p.tran.Translate(answer))
-	return p.on(txstate.EvWritten)
+	c.answer(r, c.tran.Translate(answer))
+	return c.on(txstate.EvWritten)
 }

@@ -3,12 +3,12 @@ package txpool
 import (
 	"cmp"
 	"errors"
-	"time"
 
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/session/internal/query"
-	"sluice.internal/sluice.git/actors/session/internal/txstate"
+	"sluice.internal/sluice.git/actors/session/internal/serversession"
 	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -55,35 +55,35 @@ func (o *observations) announcing(r *request, was bool) (unannounced bool) {
 	return false
 }
 
-// openQuestions is what the backend must be asked before it is known what the request
-// left in it.
-func (p *Pool) openQuestions(r *request, e *txstate.Event) question {
-	q := p.doubts(r, e)
-	if (p.core.Transaction() != 0 || e.Unannounced) && r.nextFollows() && !r.response.found.Cancelled {
+// openQuestions returns what the backend must be asked before it is known what the request has left.
+func (w *conclusion) openQuestions() question {
+	q := w.doubts()
+	if (w.c.core.Transaction() != 0 || w.event.Unannounced) && w.r.nextFollows() && !w.found.Cancelled {
 		q |= askNested
 	}
 	return q
 }
 
-func (p *Pool) doubts(r *request, e *txstate.Event) (q question) {
-	if e.OutOfSync || r.response.lost || p.core.Left() || p.core.Transaction() != 0 {
+func (w *conclusion) doubts() (q question) {
+	c, r, e, found := w.c, w.r, &w.event, w.found
+	if e.OutOfSync || r.response.lost || c.core.Left() || c.core.Transaction() != 0 {
 		return 0
 	}
-	if pinnedBy(&p.state, statement.BulkLoad) {
+	if pinnedBy(&c.state, statement.BulkLoad) {
 		return 0 // a server that waits for rows takes no question
 	}
-	if p.learned.tranDoubtful(r, e.Unannounced, p.settings.Transactions, &p.login.traits) || r.msg.typ == tds.PacketTransMgr && !p.conn.Version().AtLeast(tds.V72) {
+	if c.learned.tranDoubtful(r, e.Unannounced, c.settings.Transactions, &c.login.Traits) || r.msg.typ == tds.PacketTransMgr && !c.conn.Version().AtLeast(tds.V72) {
 		const ends = statement.Commits | statement.RollsBack | statement.Unseen
-		if a := &r.response.found; a.Transaction.Depth > 0 && !a.Failed && !a.Cancelled && r.judged.known && r.judged.verdict.Effects&ends == 0 {
+		if found.Transaction.Depth > 0 && !found.Failed && !found.Cancelled && r.analysis.known && r.analysis.verdict.Effects&ends == 0 {
 			// On Babelfish, a query between BEGIN and SET TRANSACTION ISOLATION LEVEL aborts the
 			// transaction. So the node asks only once the transaction may have ended.
-			p.state.Pin(statement.Transaction, "", r.judged.verdict.Digest, time.Now())
+			c.state.Pin(statement.Transaction, "", r.analysis.verdict.Digest, w.now)
 			e.Unannounced = true
 			return 0
 		}
 		q |= askTranCount
 	}
-	if !e.Unannounced && (p.unsettled(r) || p.markedByCancel(r)) {
+	if !e.Unannounced && (w.unsettled() || w.markedByCancel()) {
 		q |= askState
 	}
 	return q
@@ -112,56 +112,60 @@ func (o *observations) tranDoubtful(r *request, unannounced bool, mode Announcin
 	if unannounced {
 		may = statement.Transactions | statement.Unseen | statement.Handles
 	}
-	return a.Transaction.Depth > 0 || unannounced && (a.Transaction.Ended || a.Failed || a.Cancelled) || !r.judged.known || r.judged.verdict.Effects&may != 0
+	return a.Transaction.Depth > 0 || unannounced && (a.Transaction.Ended || a.Failed || a.Cancelled) || !r.analysis.known || r.analysis.verdict.Effects&may != 0
 }
 
-// inTransaction asks whether a transaction is open, which SQL Server does not tell clients of
-// TDS 7.1.
-func (p *Pool) inTransaction(r *request) (open bool, err error) {
-	p.values.Probe(&p.session().values, func() (kept bool) {
-		open, kept, err = r.prober().InTransaction(!p.conn.Version().AtLeast(tds.V72) && !p.login.traits.Leaves())
-		return kept
-	})
-	return open, err
-}
-
-// askBackend asks the server what the request left, while the end of the response is held back.
-func (p *Pool) askBackend(r *request, questions question, e *txstate.Event) {
+// askBackend asks the server what the request has left.
+func (w *conclusion) askBackend(questions question) {
+	c, e := w.c, &w.event
 	var tranErr, stateErr error
 	if questions&askTranCount != 0 {
-		var open bool
-		open, tranErr = p.inTransaction(r)
-		if e.Unannounced = p.concludeTranCount(r, e.Unannounced, tranErr == nil && !open, time.Now()); !e.Unannounced {
-			p.checkReports(r, p.session())
-		}
+		tranErr = w.askTransaction()
 	}
 	switch {
 	case tranErr != nil:
-	case !e.Unannounced && p.core.Transaction() == 0:
-		if stateErr = p.settle(r); stateErr == nil {
-			stateErr = p.clearCancelMark(r)
+	case !e.Unannounced && c.core.Transaction() == 0:
+		if stateErr = w.settle(); stateErr == nil && w.markedByCancel() { // any batch lets the server withdraw its report
+			_, stateErr = w.r.link().Run(query.Batch(roundtrip.Probe, serversession.EmptyBatch, c.conn.Version()))
 		}
 	case questions&askNested != 0:
-		tranErr = p.nestNext(r)
+		tranErr = w.nestNext()
 	}
-	p.learned.tranUnknown = errors.Is(tranErr, query.ErrCancelled)
+	c.learned.tranUnknown = errors.Is(tranErr, query.ErrCancelled)
 	if err := cmp.Or(tranErr, stateErr); !query.Answered(err) {
-		p.conn.Host().Log.Warn("closing backend: session state probe failed", "bucket", p.conn.Bucket().ID, "err", err)
+		c.conn.Host().Log.Warn("closing backend: session state probe failed", "bucket", c.conn.Bucket().ID, "err", err)
 		e.OutOfSync = true
 	}
 }
 
-// concludeTranCount returns whether a transaction is open that the server has not announced.
-// was is what was known before the question; ended means that the answer was none.
-func (p *Pool) concludeTranCount(r *request, was, ended bool, now time.Time) (open bool) {
-	switch {
-	case ended:
-		p.code.TransactionEnded(false)
-		p.learnCode()
-		p.state.Release(statement.Transaction, "")
-		p.state.TransactionDone(r.response.found.Failed || r.response.found.Transaction.Aborted, false)
-	case !was:
-		p.state.Pin(statement.Transaction, "", r.judged.verdict.Digest, now)
+// askTransaction asks whether a transaction is open that the server has not announced. Without an
+// answer, one counts as open.
+func (w *conclusion) askTransaction() (err error) {
+	c, r, e := w.c, w.r, &w.event
+	var open bool
+	c.values.Probe(&w.s.Values, func() (kept bool) {
+		open, kept, err = r.prober().InTransaction(!c.conn.Version().AtLeast(tds.V72) && !c.login.Traits.Leaves())
+		return kept
+	})
+	if err != nil || open {
+		if !e.Unannounced {
+			c.state.Pin(statement.Transaction, "", r.analysis.verdict.Digest, w.now)
+		}
+		e.Unannounced = true
+		return err
 	}
-	return !ended
+	e.Unannounced = false
+	c.code.TransactionEnded(false)
+	c.learnCode()
+	c.state.Release(statement.Transaction, "")
+	c.state.TransactionDone(w.found.Failed || w.found.Transaction.Aborted, false)
+	w.checkReports()
+	return nil
+}
+
+// markedByCancel reports whether only the server's report after a cancel would pin the client.
+// SQL Server 2022 calls a session unrecoverable in a cancelled response, and withdraws that in
+// the next one.
+func (w *conclusion) markedByCancel() bool {
+	return w.found.Cancelled && !w.c.state.Pinned() && !w.s.Recovery.Recoverable() && !w.s.Recovery.Off()
 }

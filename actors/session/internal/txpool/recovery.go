@@ -1,63 +1,61 @@
 package txpool
 
-import (
-	"sluice.internal/sluice.git/tds"
-)
+import "sluice.internal/sluice.git/tds"
 
 // This file puts the updates of package clientrecovery into responses.
 
 // isTied reports whether the client's session would be lost with its connection.
-func (p *Pool) isTied(r *request) bool {
-	c := &p.core
-	return c.Open() || c.Deferred() || c.Pinned() || p.outOfStep || p.state.Settings.Unfollowed() != 0 || p.withholdsContext() ||
+func (c *Client) isTied(r *request) bool {
+	core := &c.core
+	return core.Open() || core.Deferred() || core.Pinned() || c.outOfStep || c.state.Settings.Unfollowed() != 0 || c.withholdsContext() ||
 		r.msg.reset && !r.response.found.Reset // which is made up for after the response
 }
 
 // withholdsContext reports whether the client could recover its session, but for its context.
-func (p *Pool) withholdsContext() bool {
-	return p.recovery.Withholds(&p.state.Settings, p.login.base.Database())
+func (c *Client) withholdsContext() bool {
+	return c.recovery.Withholds(&c.state.Settings, c.login.Base.Database())
 }
 
 // recoveryOutdated reports whether the response to r must update the client's recovery state.
-func (p *Pool) recoveryOutdated(r *request) bool {
-	if p.recovery == nil {
+func (c *Client) recoveryOutdated(r *request) bool {
+	if c.recovery == nil {
 		return false
 	}
 	if r.msg.reset && r.response.found.Reset {
-		p.recovery.Reset()
+		c.recovery.Reset()
 	}
-	return p.recovery.Outdated(p.isTied(r), &p.state.Settings)
+	return c.recovery.Outdated(c.isTied(r), &c.state.Settings)
 }
 
 // withRecoveryState puts that update before the DONE that ends a response.
-func (p *Pool) withRecoveryState(r *request, tokens []byte) []byte {
-	if !p.recoveryOutdated(r) {
+func (c *Client) withRecoveryState(r *request, tokens []byte) []byte {
+	if !c.recoveryOutdated(r) {
 		return tokens
 	}
-	if _, ok := tds.FinalDone(tokens, p.conn.Version()); !ok {
+	if _, ok := tds.FinalDone(tokens, c.conn.Version()); !ok {
 		return tokens
 	}
 	at := len(tokens) - tds.MaxDone
 	done := [tds.MaxDone]byte(tokens[at:])
-	return append(p.recovery.AppendUpdate(tokens[:at], p.isTied(r), &p.state.Settings, &p.login.base), done[:]...)
+	return append(c.recovery.AppendUpdate(tokens[:at], c.isTied(r), &c.state.Settings, &c.login.Base), done[:]...)
 }
 
 // holdsEnd reports whether a packet that is not the last of its message may have a part of the
 // final DONE, and so must wait for the next one.
 func (f *relayedResponse) holdsEnd(payload []byte) bool {
-	p := f.r.pooling
-	if p.recovery == nil {
+	c := f.r.client
+	if c.recovery == nil {
 		return false
 	}
 	if t, _, ok := f.walker.Gathering(); ok && (t == tds.TokenDone || t == tds.TokenDoneProc) {
 		return true
 	}
-	last, ok := tds.FinalDone(payload, p.conn.Version())
+	last, ok := tds.FinalDone(payload, c.conn.Version())
 	return ok && last.Status&tds.DoneMore == 0
 }
 
 // repackWithRecoveryState returns the last packets of a response with the update in them.
-func (p *Pool) repackWithRecoveryState(r *request, packets []byte) []byte {
+func (c *Client) repackWithRecoveryState(r *request, packets []byte) []byte {
 	var tokens []byte
 	var spid uint16
 	for len(packets) >= tds.HeaderSize {
@@ -67,5 +65,5 @@ func (p *Pool) repackWithRecoveryState(r *request, packets []byte) []byte {
 		}
 		spid, tokens, packets = h.SPID, append(tokens, packets[tds.HeaderSize:h.Length]...), packets[h.Length:]
 	}
-	return tds.AppendMessage(nil, tds.PacketReply, 0, spid, p.conn.PacketSize(), p.withRecoveryState(r, tokens))
+	return tds.AppendMessage(nil, tds.PacketReply, 0, spid, c.conn.PacketSize(), c.withRecoveryState(r, tokens))
 }

@@ -9,67 +9,69 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/deferred"
 	"sluice.internal/sluice.git/actors/session/internal/relay"
 	"sluice.internal/sluice.git/actors/session/internal/response"
+	"sluice.internal/sluice.git/actors/session/internal/serversession"
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
+	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/tds"
 )
 
-// relay sends the request and relays its response. It returns what to do next, unless the
-// session has ended.
-func (p *Pool) relay(r *request) (next txstate.Decision, ended bool) {
+// relay sends the request, and relays its response except for the last packets. It returns what to
+// do next, unless the session has ended.
+func (c *Client) relay(r *request) (next txstate.Decision, ended bool) {
 	f := &r.response
-	r.run.sent = p.conn.Now()
-	f.start, f.lost, r.run.long = r.run.sent, p.outOfStep, !r.msg.complete
-	f.translator = p.tran.Translator(p.core.Transaction())
-	p.session().user = p.resets.count // a pinned client may have asked for a reset
-	p.offerBranches(r)
-	p.login.format.Begin(&f.walker, f)
+	r.run.sent = c.conn.Now()
+	f.start, f.lost, r.run.long = r.run.sent, c.outOfStep, !r.msg.complete
+	f.translator = c.tran.Translator(c.core.Transaction())
+	c.session().SetUser(c.resets.count) // a pinned client may have asked for a reset
+	c.offerBranches(r)
+	c.login.Format.Begin(&f.walker, f)
 	switch clientErr, serverErr := r.transmit(); {
 	case clientErr != nil: // the server has a part of a request
-		p.conn.Close(bucket.Broken, client.ClientLost(clientErr))
+		c.conn.Close(bucket.Broken, client.ClientLost(clientErr))
 		return next, true
 	case r.run.fatal:
-		return next, !p.refuse(r, r.err)
+		return next, !c.refuse(r, r.err)
 	case serverErr != nil && !r.run.long:
-		return p.notRun(r, serverErr), false
+		return c.notRun(r, serverErr), false
 	case serverErr != nil:
-		p.skipRest(r)
-		p.conn.BackendFailed(p.conn.Loss(p.lease, serverErr), true)
+		c.skipRest(r)
+		c.conn.BackendFailed(c.conn.Loss(c.lease, serverErr), true)
 		return next, true
 	}
-	again := relay.Run(&p.server, f, &f.message, p.conn.Bucket().Metrics.ServerPackets)
+	again := relay.Run(&c.server, f, &f.message, c.conn.Bucket().Metrics.ServerPackets)
 	return f.after, !again
 }
 
 // transmit sends the server what is buffered of the request, and the rest as it comes from
 // the client.
 func (r *request) transmit() (clientErr, serverErr error) {
-	m, size := &r.msg, r.pooling.conn.PacketSize()
+	m, size := &r.msg, r.client.conn.PacketSize()
 	status := m.status &^ (tds.StatusEOM | tds.StatusReset | tds.StatusResetSkipTran)
 	switch {
 	case r.ourReset():
 		status |= tds.StatusReset
-	case m.reset:
-		status |= m.status & (tds.StatusReset | tds.StatusResetSkipTran)
+	default:
+		status |= m.resetBits()
 	}
 	if m.ignored && m.complete {
-		return nil, r.ask(withIgnore(tds.AppendMessage(nil, m.typ, status&^tds.StatusIgnore, m.spid, size, r.payload())))
+		return nil, r.ask(withIgnore(tds.AppendMessage(nil, m.typ, status&^tds.StatusIgnore, m.spid, size, r.msg.payload())))
 	}
 	if b := r.plan.Combined(); b != nil {
 		return nil, r.ask(tds.AppendMessage(nil, m.typ, status, m.spid, size, b))
 	}
 	if m.complete && m.packets == 1 {
-		tds.Header{Type: m.typ, Status: status | tds.StatusEOM, Length: tds.HeaderSize + m.n, SPID: m.spid, PacketID: 1}.Append(r.packet()[:0])
-		return nil, r.ask(r.packet())
+		tds.Header{Type: m.typ, Status: status | tds.StatusEOM, Length: tds.HeaderSize + m.n, SPID: m.spid, PacketID: 1}.Append(r.msg.packet()[:0])
+		return nil, r.ask(r.msg.packet())
 	}
 	if m.complete {
-		return nil, r.ask(tds.AppendMessage(nil, m.typ, status, m.spid, size, r.payload()))
+		return nil, r.ask(tds.AppendMessage(nil, m.typ, status, m.spid, size, r.msg.payload()))
 	}
 	clientErr, serverErr = r.transmitLong(status)
-	if r.judged.scans && m.complete {
-		r.callsJudged()
+	if r.analysis.scans && m.complete {
+		r.callsAnalyzed()
 	}
 	if clientErr == nil && serverErr == nil {
-		r.run.sent = r.pooling.conn.Now()
+		r.run.sent = r.client.conn.Now()
 		r.Sent()
 	}
 	return clientErr, serverErr
@@ -77,7 +79,7 @@ func (r *request) transmit() (clientErr, serverErr error) {
 
 // ask sends a request that is wholly buffered.
 func (r *request) ask(b []byte) error {
-	server := &r.pooling.server
+	server := &r.client.server
 	if !server.Asks() { // else Ask checks the backend without another system call
 		if err := r.checkAlive(); err != nil {
 			return err
@@ -88,14 +90,14 @@ func (r *request) ask(b []byte) error {
 
 // Sent implements packets.Asker. It is called when the server has all of the request.
 func (r *request) Sent() {
-	p := r.pooling
-	attention := p.control.requestSent(false) // first: a request that is shown as running can be cancelled
-	p.conn.Usage.RequestSent(r.run.sent)
+	c := r.client
+	attention := c.control.requestSent(false) // first: a request that is shown as running can be cancelled
+	c.conn.Usage.RequestSent(r.run.sent)
 	if attention {
-		p.sendAttention(p.lease.Conn)
+		c.sendAttention(c.lease.Conn)
 	}
 	if r.run.long || !r.run.fresh { // else acquire has done it
-		p.conn.Watch(r.run.sent)
+		c.conn.Watch(r.run.sent)
 	}
 }
 
@@ -103,12 +105,12 @@ func (r *request) Sent() {
 var errNotRun = errors.New("session: the server did not run the request")
 
 // notRun handles a request that the server has not started, so that another backend may serve it.
-func (p *Pool) notRun(r *request, err error) (d txstate.Decision) {
-	p.stopBranches()
-	r.err = p.conn.Loss(p.lease, err)
+func (c *Client) notRun(r *request, err error) (d txstate.Decision) {
+	c.stopBranches()
+	r.err = c.conn.Loss(c.lease, err)
 	r.plan.NotRun()
 	r.response.found, r.run.resetsFirst, r.response.lost, r.next.response = response.Summary{}, false, false, nil
-	d, p.core = p.control.notRun(r.stale())
+	d, c.core = c.control.notRun(r.stale())
 	return d
 }
 
@@ -122,12 +124,12 @@ type relayedResponse struct {
 	translator deferred.Translator
 	held       heldPackets
 	start      time.Time        // when the request was sent
-	ended      time.Time        // when the response was read to its end
+	last       packets.Held     // the end of the response, from its arrival until sendLast
 	passed     time.Time        // when the client had that
 	prefixed   bool             // the client must first be told of a transaction that a reset has ended
 	lost       bool             // the tokens cannot be parsed any more
-	over       bool             // the server owes nothing more
-	after      txstate.Decision // what to do once it is over
+	surplus    bool             // the server has sent more after the end of the response
+	after      txstate.Decision // what to do when the relay has stopped
 }
 
 // Follow implements relay.Follower. It parses the packet, and removes what the client must not get.
@@ -149,7 +151,7 @@ func (f *relayedResponse) walk(payload []byte) (hold bool) {
 	}
 	var err error
 	f.translator.Packet(&f.walker, payload)
-	if f.r.judged.handles && !f.lost {
+	if f.r.analysis.handles && !f.lost {
 		hold, err = f.r.plan.Walk(&f.walker, payload)
 	} else {
 		err = f.walker.Walk(payload)
@@ -162,19 +164,20 @@ func (f *relayedResponse) walk(payload []byte) (hold bool) {
 // Token implements tds.Handler.
 func (f *relayedResponse) Token(t tds.Token, body []byte, at int) error {
 	r := f.r
-	if err := f.found.Add(t, body, r.pooling.login.format.Version); err != nil {
+	if err := f.found.Add(t, body, r.client.login.Format.Version); err != nil {
 		return err
 	}
 	hidden := false
 	switch t {
 	case tds.TokenSessionState: // the server's session is not the client's alone
-		if err := r.pooling.session().report(t, body); err != nil {
+		if err := r.client.session().Report(t, body); err != nil {
 			return err
 		}
 		f.omitted.sessionState(len(body), at)
 		return nil
 	case tds.TokenEnvChange:
-		if isResetAck(t, body) {
+		if serversession.IsResetAck(t, body) {
+			_ = r.client.session().Report(t, body) // which fails only for SESSIONSTATE
 			hidden = f.resetAcknowledged(len(body), at)
 		}
 		f.translator.EnvChange(body, at, f.held)
@@ -182,7 +185,7 @@ func (f *relayedResponse) Token(t tds.Token, body []byte, at int) error {
 	if r.next.wanted && !hidden {
 		return r.next.collect(t, body)
 	}
-	if r.judged.handles && !f.lost {
+	if r.analysis.handles && !f.lost {
 		return f.planToken(t, body, at)
 	}
 	return nil
@@ -192,8 +195,7 @@ func (f *relayedResponse) Token(t tds.Token, body []byte, at int) error {
 func (f *relayedResponse) resetAcknowledged(size, at int) (hidden bool) {
 	const head = 3 // token and length
 	r := f.r
-	r.pooling.session().resetReported()
-	if !r.keepsTransaction() && !r.ourReset() { // no transaction is open at a handoff
+	if !r.msg.keepsTransaction() && !r.ourReset() { // no transaction is open at a handoff
 		f.found.Transaction.End()
 	}
 	if hidden = r.ourReset() || f.prefixed; hidden && at >= head {
@@ -202,53 +204,79 @@ func (f *relayedResponse) resetAcknowledged(size, at int) (hidden bool) {
 	return hidden
 }
 
-// Received implements relay.Follower. At the end of the response it decides what becomes of the
-// backend.
-func (f *relayedResponse) Received(c relay.Chunk, m *relay.Message) (relay.Chunk, error) {
-	r, p := f.r, f.r.pooling
-	if err := f.checkReset(p.server.Buffered()[c.From:c.To]); err != nil {
-		return c, err
+// Received implements relay.Follower. It stops the relay at the end of the response.
+func (f *relayedResponse) Received(chunk relay.Chunk, m *relay.Message) (relay.Chunk, error) {
+	c := f.r.client
+	if err := f.checkReset(c.server.Buffered()[chunk.From:chunk.To]); err != nil {
+		return chunk, err
 	}
-	if c.Hold = c.Hold && !c.EOM; c.Hold {
-		f.held = append(f.held, p.server.Hold(c.From, c.To))
+	if chunk.Hold = chunk.Hold && !chunk.EOM; chunk.Hold {
+		f.held = append(f.held, c.server.Hold(chunk.From, chunk.To))
 	}
-	if f.after, f.over = (txstate.Decision{}), false; !c.EOM {
-		return c, nil
+	if !chunk.EOM {
+		return chunk, nil
 	}
-	last, ok := m.FinalDone(p.conn.Version())
+	last, ok := m.FinalDone(c.conn.Version())
 	var cancelled bool
-	cancelled, f.over, p.core = p.control.messageRead(ok && last.Status&tds.DoneAttention != 0)
-	if f.found.Cancelled = f.found.Cancelled || cancelled; !f.over {
-		return c, nil
+	cancelled, chunk.Stop, c.core = c.control.messageRead(ok && last.Status&tds.DoneAttention != 0)
+	if f.found.Cancelled = f.found.Cancelled || cancelled; chunk.Stop {
+		f.surplus = len(c.server.Buffered()) > chunk.To
+		f.last, f.after = c.server.Hold(chunk.From, chunk.To), txstate.Decision{Act: txstate.ActConclude}
 	}
-	e := p.conclude(r)
-	e.OutOfSync = e.OutOfSync || len(p.server.Buffered()) > c.To
-	if questions := p.openQuestions(r, &e); questions != 0 {
-		f.held = append(f.held, p.server.Hold(c.From, c.To))
-		c.From, c.To = 0, 0
-		p.askBackend(r, questions, &e)
-		f.ended = p.conn.Now()
+	return chunk, nil
+}
+
+// checkReset is called before any part of a response goes to the client. It returns errNotRun if
+// another backend can serve the request, and ErrNotReset if the request may have run in another
+// client's session.
+func (f *relayedResponse) checkReset(packets []byte) error {
+	r, c, found := f.r, f.r.client, &f.found
+	if found.Reset || !r.run.resetsFirst && !r.msg.reset {
+		return nil
 	}
-	if f.after = p.decide(r, e); f.after.Release && f.after.Act == txstate.ActNone {
-		p.release(f.after.How, f.ended) // before the client is written to, which may be slow
+	c.reportRefusedReset(found)
+	explicit := response.AcknowledgesResets(c.conn.Version())
+	refused := found.RefusedReset(c.conn.Version())
+	switch {
+	case refused && !r.run.long && r.run.fresh:
+		return errNotRun
+	case !refused && !explicit && !r.msg.ignored:
+		found.Reset = true
+	case !r.run.resetsFirst:
+	case found.Killed() && len(packets) > tds.HeaderSize && tds.Token(packets[tds.HeaderSize]) == tds.TokenError:
+		// The client gets nothing but the server's error, and the backend is closed.
+	case c.control.cancelling(): // an attention can make the reset fail
+		return errNotRun
+	default:
+		return serversession.ErrNotReset
 	}
-	return c, nil
+	return nil
 }
 
 // Send implements relay.Follower.
-func (f *relayedResponse) Send(c relay.Chunk) bool {
-	if p := f.r.pooling; f.write(p.server.Buffered()[c.From:c.To], c.EOM) != nil {
-		p.ClientLost(nil, true)
+func (f *relayedResponse) Send(chunk relay.Chunk) bool {
+	if c := f.r.client; f.write(c.server.Buffered()[chunk.From:chunk.To], chunk.EOM, false) != nil {
+		c.ClientLost(nil, true)
 	}
 	return true
 }
 
-// write sends the client the packets that were held, and those that were read now.
-func (f *relayedResponse) write(packets []byte, eom bool) error {
-	r, p, conn := f.r, f.r.pooling, f.r.pooling.conn
+// sendLast sends the client the end of the response.
+func (f *relayedResponse) sendLast() {
+	if f.write(f.last.Bytes(), true, true) != nil {
+		f.r.client.ClientLost(nil, true)
+	}
+	f.last.Free()
+	f.last = packets.Held{}
+}
+
+// write sends the client the packets that were held, and then others. eom means that they end a
+// message, and last that it is the last of the response.
+func (f *relayedResponse) write(packets []byte, eom, last bool) error {
+	r, c, conn := f.r, f.r.client, f.r.client.conn
 	var prefix []byte
 	if f.prefixed && (eom || !r.next.wanted) {
-		prefix = p.resets.beginningOf(r)
+		prefix = c.resets.beginningOf(r)
 	}
 	if r.run.refusal != nil {
 		prefix, r.run.refusal = append(prefix, r.run.refusal...), nil
@@ -257,13 +285,13 @@ func (f *relayedResponse) write(packets []byte, eom bool) error {
 		if f.held.take(); !eom {
 			return nil
 		}
-		return conn.Wire.Forward(conn.Wire.Packets(p.withRecoveryState(r, r.next.appendMessage(prefix))), true)
+		return conn.Wire.Forward(conn.Wire.Packets(c.withRecoveryState(r, r.next.appendMessage(prefix))), true)
 	}
 	if len(f.held) > 0 {
 		packets = append(f.held.take(), packets...)
 	}
-	if eom && f.over && !conn.Wire.TimedOut() && p.recoveryOutdated(r) {
-		packets = p.repackWithRecoveryState(r, packets)
+	if last && !conn.Wire.TimedOut() && c.recoveryOutdated(r) {
+		packets = c.repackWithRecoveryState(r, packets)
 	}
 	if prefix != nil {
 		prefix = conn.Wire.Packets(prefix)
@@ -273,24 +301,16 @@ func (f *relayedResponse) write(packets []byte, eom bool) error {
 	return conn.Wire.Forward(packets, eom)
 }
 
-// Sent implements relay.Follower.
-func (f *relayedResponse) Sent() (done, again bool) {
-	p := f.r.pooling
-	if f.over && f.after.Act != txstate.ActEnd {
-		f.passed = p.conn.Now()
-		p.conn.Bucket().Metrics.QuerySeconds.Update(f.passed.Sub(f.start).Seconds())
-		f.after = p.on(txstate.EvWritten)
-	}
-	return f.over, true
-}
+// Sent implements relay.Follower. The acknowledgement of an attention is still to come.
+func (f *relayedResponse) Sent() (done, again bool) { return false, true }
 
 // Broken implements relay.Follower.
 func (f *relayedResponse) Broken(started bool, err error) (again bool) {
-	p := f.r.pooling
+	c := f.r.client
 	if errors.Is(err, errNotRun) {
-		f.after = p.notRun(f.r, errNotReset)
+		f.after = c.notRun(f.r, serversession.ErrNotReset)
 		return true
 	}
-	p.conn.BackendFailed(p.conn.Loss(p.lease, err), !started)
+	c.conn.BackendFailed(c.conn.Loss(c.lease, err), !started)
 	return false
 }

@@ -3,96 +3,100 @@ package txpool
 import (
 	"time"
 
-	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/actors/session/internal/query"
+	"sluice.internal/sluice.git/actors/session/internal/serversession"
+	"sluice.internal/sluice.git/internal/roundtrip"
 )
 
 // release gives the backend back to the bucket, if the client has one. A backend in a known
 // state only rests: the client can resume it until another client needs it.
-func (p *Pool) release(how bucket.GiveBack, now time.Time) {
-	if l, how := p.detach(how, now); l != nil && !p.rest(l, how, now) {
-		p.released(p.conn.Bucket().Governor.TellHere(p.releaseOf(l, how)))
+func (c *Client) release(how bucket.GiveBack, now time.Time) {
+	if l, how := c.detach(how, now); l != nil && !c.rest(l, how, now) {
+		c.released(c.conn.Bucket().Governor.TellHere(c.releaseOf(l, how)))
 	}
 }
 
 // rest lets a detached lease rest, and reports whether it does.
-func (p *Pool) rest(l *bucket.Lease, how bucket.GiveBack, now time.Time) bool {
-	if how != bucket.Known || resetAhead(l.Conn) || p.conn.Lane().IsBeside() || p.core.Left() || !l.Rest(now) {
+func (c *Client) rest(l *bucket.Lease, how bucket.GiveBack, now time.Time) bool {
+	if how != bucket.Known || serversession.WasResetAhead(l.Conn) || c.conn.Lane().IsBeside() || c.core.Left() || !l.Rest(now) {
 		return false
 	}
-	p.resting = l
+	c.resting = l
 	return true
 }
 
 // releaseIdle is release for timers and other clients, which must not do the governor's work.
-func (p *Pool) releaseIdle(how bucket.GiveBack) {
-	if l, how := p.detach(how, p.conn.Now()); l != nil {
-		p.released(p.conn.Bucket().Governor.Tell(p.releaseOf(l, how)))
+func (c *Client) releaseIdle(how bucket.GiveBack) {
+	if l, how := c.detach(how, c.conn.Now()); l != nil {
+		c.released(c.conn.Bucket().Governor.Tell(c.releaseOf(l, how)))
 	}
 }
 
 // detach takes the backend from the session, and returns the state in which to release it.
-func (p *Pool) detach(how bucket.GiveBack, now time.Time) (*bucket.Lease, bucket.GiveBack) {
-	l := p.lease
+func (c *Client) detach(how bucket.GiveBack, now time.Time) (*bucket.Lease, bucket.GiveBack) {
+	l := c.lease
 	if l == nil {
 		return nil, how
 	}
-	s := p.session()
-	p.lease = nil
-	p.server.Detach()
-	p.conn.Usage.Detach(now)
-	l.Conn.Session.Transaction = s.spare.Descriptor
-	if p.login.traits.Keeps && (s.needsCleaning || how == bucket.Used && p.leavesResidue()) {
-		l.Conn.Kept = true
-	}
-	switch broken := p.control.setBackend(nil); {
-	case broken, how == bucket.Used && (p.outOfStep || s.recovery.Off() || p.state.Lasting()):
-		return l, bucket.Broken // a reset would not make it as good as new
-	case how == bucket.Known && s.needsCleaning:
-		return l, bucket.Used
-	case how == bucket.Known:
-		in := s.settings.Database()
-		switch {
-		case s.settings.Unknown().Has(statement.Database), s.neutral && s.needsReset:
-			in = backend.AnyDatabase
-		case s.neutral && in == "":
-			in = p.login.base.Database()
-		}
-		l.Conn.Session.SetDatabase(in)
-		if p.sendAhead(l, s) != nil {
-			return l, bucket.Broken
-		}
+	how = c.leaveSession(how)
+	c.lease = nil
+	c.server.Detach()
+	c.conn.Usage.Detach(now)
+	if broken := c.control.setBackend(nil); broken {
+		return l, bucket.Broken
 	}
 	return l, how
 }
 
-func (p *Pool) releaseOf(l *bucket.Lease, how bucket.GiveBack) bucket.Release {
-	return bucket.Release{Session: p.conn.Owner().ID(), Lease: l, How: how}
+// leaveSession readies the server session for its next client. It returns the state in which to
+// release the backend: how, or a worse one if the client has left something that requires it.
+func (c *Client) leaveSession(how bucket.GiveBack) bucket.GiveBack {
+	if how == bucket.Used && c.leavesResidue() {
+		c.session().RequireCleaning()
+	}
+	if how == bucket.Used && (c.outOfStep || c.state.Lasting()) {
+		how = bucket.Broken // a reset would not make it as good as new
+	}
+	if how = c.session().Detach(how); how != bucket.Known {
+		return how
+	}
+	var link serversession.Link
+	c.openLink(&link, nil, nil)
+	idle := !c.lease.InDemand() && !c.conn.Lane().IsBeside()
+	if err := link.SendAhead(serversession.Departure{Settings: &c.state.Settings, Begins: c.takesSpare, Idle: idle}); err != nil {
+		c.reportQuery(roundtrip.Setup, new(query.Result), false, err)
+		return bucket.Broken
+	}
+	return how
+}
+
+func (c *Client) releaseOf(l *bucket.Lease, how bucket.GiveBack) bucket.Release {
+	return bucket.Release{Session: c.conn.Owner().ID(), Lease: l, How: how}
 }
 
 // released handles the result of sending a release.
-func (p *Pool) released(err error) {
+func (c *Client) released(err error) {
 	if err != nil { // the bucket takes back the leases of a stopped actor
-		p.conn.Owner().Stop(p.conn.Error(refusal.Internal, nil, "failed to release the server connection"))
+		c.conn.Owner().Stop(c.conn.Error(refusal.Internal, nil, "failed to release the server connection"))
 	}
 }
 
 // resume returns the resting lease, or nil if the client cannot have it any more.
-func (p *Pool) resume(now time.Time) *bucket.Lease {
-	l := p.resting
-	if p.resting = nil; l == nil || !l.Resume(now) {
+func (c *Client) resume(now time.Time) *bucket.Lease {
+	l := c.resting
+	if c.resting = nil; l == nil || !l.Resume(now) {
 		return nil
 	}
 	return l
 }
 
 // Park implements client.Service.
-func (p *Pool) Park() {
-	p.owner.submit(func() {
-		if l := p.resume(time.Now()); l != nil {
-			p.released(p.conn.Bucket().Governor.Tell(p.releaseOf(l, bucket.Known)))
+func (c *Client) Park() {
+	c.owner.submit(func() {
+		if l := c.resume(time.Now()); l != nil {
+			c.released(c.conn.Bucket().Governor.Tell(c.releaseOf(l, bucket.Known)))
 		}
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"hash/maphash"
 	"strings"
 	"sync"
-	"time"
 
 	"sluice.internal/sluice.git/actors/session/internal/serverstate"
 	"sluice.internal/sluice.git/actors/statement"
@@ -13,7 +12,7 @@ import (
 )
 
 // The server is trusted over the analyzer. A change that it reports is checked against the
-// client's predicted settings before the connection is released, and read back if in doubt.
+// client's predicted settings before the backend is released, and read back if in doubt.
 
 // readBacks is the serverstate.Cache of a bucket, made on first use.
 type readBacks struct {
@@ -27,39 +26,98 @@ func (b *readBacks) get() *serverstate.Cache {
 	return b.cache
 }
 
-// noteEnvChanges doubts the database and language where the response and the prediction may
+// doubtEnvChanges doubts the database and language where the response and the prediction may
 // disagree. Whether a change inside dynamic SQL outlives its scope depends on the server.
-func (p *Pool) noteEnvChanges(r *request, s *backendSession) {
-	found, predicted, login := &r.response.found, &p.state.Settings, &p.login.base
+func (w *conclusion) doubtEnvChanges() {
+	r, predicted, login := w.r, &w.c.state.Settings, &w.c.login.Base
 	differs := func(reported, predicted, atLogin string) bool {
 		return reported != "" && !strings.EqualFold(reported, cmp.Or(predicted, atLogin))
 	}
-	scoped := r.msg.typ == tds.PacketRPC && r.judged.known && r.judged.verdict.UsesInScope()
-	if scoped || differs(found.Database, predicted.Database(), login.Database()) {
-		s.reports.Doubt(1 << statement.Database)
+	scoped := r.msg.typ == tds.PacketRPC && r.analysis.known && r.analysis.verdict.UsesInScope()
+	if scoped || differs(w.found.Database, predicted.Database(), login.Database()) {
+		w.s.Reports.Doubt(1 << statement.Database)
 	}
-	if differs(found.Language, predicted.Language(), login.Language()) {
-		s.reports.Doubt(1 << statement.Language)
+	if differs(w.found.Language, predicted.Language(), login.Language()) {
+		w.s.Reports.Doubt(1 << statement.Language)
 	}
-	p.testLevel(r, s)
+	if r.msg.reset {
+		w.testLevel()
+	}
 }
 
 // checkReports applies the server's reports to the client's settings. It runs only outside
 // transactions, where unknown options can be read back at once.
-func (p *Pool) checkReports(r *request, s *backendSession) {
-	if !s.reports.Pending() {
+func (w *conclusion) checkReports() {
+	c := w.c
+	if !w.s.Reports.Pending() {
 		return
 	}
-	cache := p.settings.readBacks.get()
-	login := maphash.Comparable(p.settings.readBacks.seed, p.login.key)
+	cache := c.settings.readBacks.get()
+	login := maphash.Comparable(c.settings.readBacks.seed, c.login.key)
 	var checked statement.Settings
-	checked, r.run.lesson = s.reports.Check(p.state.Settings, &p.inferred, login, cache)
-	p.adoptSettings(r, s, checked, time.Now())
+	checked, w.lesson = w.s.Reports.Check(c.state.Settings, &c.inferred, login, cache)
+	w.adoptSettings(checked)
 }
 
 // adoptSettings records the settings that the client and its backend have now.
-func (p *Pool) adoptSettings(r *request, s *backendSession, settings statement.Settings, now time.Time) {
-	p.state.Settle(settings.Relative(p.login.base), now)
-	s.settings = p.state.Settings.Forget(r.run.diverged)
-	p.learnLevel(r)
+func (w *conclusion) adoptSettings(settings statement.Settings) {
+	c := w.c
+	c.state.Settle(settings.Relative(c.login.Base), w.now)
+	w.s.SetSettings(c.state.Settings.Forget(w.diverged))
+	w.learnLevel()
+}
+
+// A reset keeps the isolation level on SQL Server and clears it on Azure SQL Database. A client's
+// own reset must do what the server's does, so the level is read back after such resets until one
+// has shown which kind of server the bucket has.
+
+// What a reset does to the isolation level.
+const (
+	levelUntested = iota
+	levelKept
+	levelCleared
+)
+
+// afterOwnReset returns the settings that a client has after it has asked for a reset.
+func (s *Settings) afterOwnReset(before statement.Settings) statement.Settings {
+	if s.levelAtReset.Load() == levelCleared {
+		return statement.Settings{}
+	}
+	return before.AfterReset()
+}
+
+// testLevel has the level read back if the request's reset can show what resets do to it.
+func (w *conclusion) testLevel() {
+	c, r, found, level := w.c, w.r, w.found, w.r.analysis.want.Level()
+	if level == 0 || c.settings.levelAtReset.Load() != levelUntested {
+		return
+	}
+	if found.Reset && !found.Failed && !found.Cancelled && !r.msg.keepsTransaction() && !c.login.Traits.Leaves() && w.leavesLevel() {
+		w.testedLevel = level
+		w.s.Reports.Doubt(1 << statement.Isolation)
+	}
+}
+
+// leavesLevel reports whether the request sets no isolation level, not even the one it has.
+func (w *conclusion) leavesLevel() bool {
+	r, a := w.r, &w.r.analysis
+	if !a.known || r.run.long || !a.verdict.Harmless() || a.verdict.Effects&(statement.Unseen|statement.Transactions) != 0 {
+		return false
+	}
+	if r.msg.typ != tds.PacketSQLBatch {
+		return true
+	}
+	v := w.c.settings.Judge.Batch(r.msg.body(), true, statement.Settings{})
+	return v.Settings.Level() == 0 && !v.Settings.Unknown().Has(statement.Isolation)
+}
+
+// learnLevel records the result of testLevel once the level has been read back.
+func (w *conclusion) learnLevel() {
+	switch s := &w.c.state.Settings; {
+	case w.testedLevel == 0 || s.Unknown().Has(statement.Isolation):
+	case s.Level() == w.testedLevel:
+		w.c.settings.levelAtReset.Store(levelKept)
+	case s.Level() == 0:
+		w.c.settings.levelAtReset.Store(levelCleared)
+	}
 }

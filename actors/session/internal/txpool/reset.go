@@ -1,6 +1,8 @@
 package txpool
 
 import (
+	"time"
+
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/response"
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
@@ -21,46 +23,59 @@ type resets struct {
 
 // resetWithoutServer does what the reset of a request asks for without a server. It returns
 // false, and does nothing, if the client's backend has to get the reset itself.
-func (p *Pool) resetWithoutServer(r *request) bool {
-	keeps := r.keepsTransaction()
-	if p.core.Held() && (outlivesReset(&p.state) || p.outOfStep || keeps && p.core.Open()) {
+func (c *Client) resetWithoutServer(r *request) bool {
+	keeps := r.msg.keepsTransaction()
+	if c.core.Held() && (outlivesReset(&c.state) || c.outOfStep || keeps && c.core.Open()) {
 		return false
 	}
-	p.noteUndone(keeps)
-	p.handles.Reset()
-	p.resetState()
-	p.code.Reset(!keeps)
-	p.conn.Pins.Set(p.state.Pins(), p.settings.Pins)
+	c.noteUndone(keeps)
+	c.handles.Reset()
+	c.resetState()
+	c.code.Reset(!keeps)
+	c.conn.Pins.Set(c.state.Pins(), c.settings.Pins)
 	r.msg.reset = false
-	late := p.core.Deferred() && keeps
-	d := p.on(txstate.EvReset)
+	late := c.core.Deferred() && keeps
+	d := c.on(txstate.EvReset)
 	if late {
-		p.on(txstate.EvDeferred)
+		c.on(txstate.EvDeferred)
 	}
 	if d.Release {
-		p.release(bucket.Used, p.conn.Now())
+		c.release(bucket.Used, c.conn.Now())
 	}
 	return true
 }
 
 // noteUndone records which transaction a reset ends, as the client names it.
-func (p *Pool) noteUndone(keepsTransaction bool) {
-	switch ours, servers := p.tran.Descriptors(); {
-	case p.core.Deferred() && !keepsTransaction, p.core.Transaction() != 0 && p.core.Transaction() == servers:
-		p.resets.undone = ours
-	case p.core.Transaction() != 0:
-		p.resets.undone = p.core.Transaction()
+func (c *Client) noteUndone(keepsTransaction bool) {
+	switch ours, servers := c.tran.Descriptors(); {
+	case c.core.Deferred() && !keepsTransaction, c.core.Transaction() != 0 && c.core.Transaction() == servers:
+		c.resets.undone = ours
+	case c.core.Transaction() != 0:
+		c.resets.undone = c.core.Transaction()
 	}
 }
 
 // resetState applies the client's reset to what is known of its session.
-func (p *Pool) resetState() {
-	if p.lease != nil && p.leavesResidue() {
-		p.session().needsCleaning = true
+func (c *Client) resetState() {
+	if c.lease != nil && c.leavesResidue() {
+		c.session().RequireCleaning()
 	}
-	p.state.Settings = p.afterOwnReset(p.state.Settings)
-	p.state.Reset()
-	p.code.Unread.Discard()
+	c.state.Settings = c.settings.afterOwnReset(c.state.Settings)
+	c.state.Reset()
+	c.code.Unread.Discard()
+}
+
+// applyClientReset updates the client's state once the server has had the request's reset.
+func (c *Client) applyClientReset(r *request, now time.Time) {
+	// Servers do not announce every transaction, for example to TDS 7.1 clients.
+	unannounced := r.msg.keepsTransaction() && c.core.Transaction() == 0 && c.state.Pinned()
+	c.resetState()
+	switch {
+	case unannounced && c.core.Unannounced():
+		c.state.Pin(statement.Transaction, "", "", now)
+	case unannounced:
+		c.state.Pin(statement.OutOfStep, "transaction not announced", "", now)
+	}
 }
 
 // outlivesReset reports whether there is state that a reset does not end.
@@ -85,7 +100,7 @@ func (s *resets) appendUndone(dst []byte) []byte {
 // and is left out of the response.
 func (s *resets) beginningOf(r *request) (b []byte) {
 	r.response.prefixed = false
-	if r.msg.reset || r.run.resetAhead && response.AcknowledgesResets(r.pooling.conn.Version()) {
+	if r.msg.reset || r.run.resetAhead && response.AcknowledgesResets(r.client.conn.Version()) {
 		b = tds.EnvChange{Type: tds.EnvResetConnection}.Append(nil)
 	}
 	return s.appendUndone(b)
@@ -99,11 +114,11 @@ func (r *request) dropped() bool {
 
 // settleReset is called when a request is over. If its reset has reached no server, it is
 // done now or comes with the next request.
-func (p *Pool) settleReset(r *request) {
-	if !r.msg.reset || r.response.found.Reset || r.response.lost || p.resetWithoutServer(r) {
+func (c *Client) settleReset(r *request) {
+	if !r.msg.reset || r.response.found.Reset || r.response.lost || c.resetWithoutServer(r) {
 		return
 	}
-	p.resets.owed |= r.msg.status & (tds.StatusReset | tds.StatusResetSkipTran)
+	c.resets.owed |= r.msg.resetBits()
 }
 
 // take notes whether the request asks for a reset, or brings one along

@@ -3,7 +3,6 @@ package txpool
 import (
 	"errors"
 	"hash/crc32"
-	"time"
 
 	"sluice.internal/sluice.git/actors/session/internal/query"
 	"sluice.internal/sluice.git/actors/statement"
@@ -14,16 +13,16 @@ import (
 // response that leaves it outside a transaction.
 
 // unsettled reports whether probes could free the client now.
-func (p *Pool) unsettled(r *request) bool {
-	found := &r.response.found
-	if p.values.IsReader() && (found.Failed || found.Raised || found.Rows > query.MaxRows) {
+func (w *conclusion) unsettled() bool {
+	c, found := w.c, w.found
+	if c.values.IsReader() && (found.Failed || found.Raised || found.Rows > query.MaxRows) {
 		return false // a probe would destroy an @@ERROR or @@ROWCOUNT that cannot be restored
 	}
-	return p.stateUnsettled()
+	return c.stateUnsettled()
 }
 
-func (p *Pool) stateUnsettled() bool {
-	return p.state.Readable() && (p.learned.unanswered == 0 || p.learned.unanswered != questionOf(&p.state))
+func (c *Client) stateUnsettled() bool {
+	return c.state.Readable() && (c.learned.unanswered == 0 || c.learned.unanswered != questionOf(&c.state))
 }
 
 // questionOf identifies what a read-back would ask. It is never 0.
@@ -32,26 +31,27 @@ func questionOf(s *statement.State) uint32 {
 }
 
 // settle runs the probes. No transaction is open.
-func (p *Pool) settle(r *request) (err error) {
-	if !p.unsettled(r) {
+func (w *conclusion) settle() error {
+	if !w.unsettled() {
 		return nil
 	}
-	err = p.readBack(r.prober())
-	r.run.lesson.Learn(p.state.Settings, p.settings.readBacks.get())
-	p.adoptSettings(r, p.session(), p.state.Settings, time.Now())
+	c := w.c
+	err := c.readBack(w.r.prober())
+	w.lesson.Learn(c.state.Settings, c.settings.readBacks.get())
+	w.adoptSettings(c.state.Settings)
 	return err
 }
 
-func (p *Pool) readBack(server query.Prober) error {
-	if p.values.IsReader() { // the probes overwrite @@ROWCOUNT, which this client may read next
-		if err := p.values.SaveRowCount(&p.session().values, server); err != nil {
+func (c *Client) readBack(server *query.Prober) error {
+	if c.values.IsReader() { // the probes overwrite @@ROWCOUNT, which this client may read next
+		if err := c.values.SaveRowCount(&c.session().Values, server); err != nil {
 			return err
 		}
 	}
-	err := server.ReadBack(&p.state, &p.settings.narrowReadBack)
+	err := server.ReadBack(&c.state, &c.settings.narrowReadBack)
 	// Under FMTONLY and its like a probe returns nothing. Other failures would repeat.
-	if err != nil && !errors.Is(err, query.ErrCancelled) && p.state.Settings.Executes() {
-		p.learned.unanswered = questionOf(&p.state)
+	if err != nil && !errors.Is(err, query.ErrCancelled) && c.state.Settings.Executes() {
+		c.learned.unanswered = questionOf(&c.state)
 	}
 	return err
 }

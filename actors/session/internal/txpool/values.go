@@ -23,14 +23,14 @@ const (
 
 // reads describes the request, which has verdict v, for package lastvalues.
 func (r *request) reads(v *statement.Verdict) lastvalues.Request {
-	p := r.pooling
-	silenced := p.settings.Silenced.Has(statement.UnseenCode)
+	c := r.client
+	silenced := c.settings.Silenced.Has(statement.UnseenCode)
 	return lastvalues.Request{
-		Settings: &r.judged.want, Transaction: p.core.Transaction(), Effects: v.Effects,
+		Settings: &r.analysis.want, Transaction: c.core.Transaction(), Effects: v.Effects,
 		Blind:   r.msg.reset || r.msg.typ == tds.PacketBulkLoad,
 		Unknown: !r.msg.complete || !silenced && v.RunsUnknownCode(),
-		Trusted: v.Effects&statement.Unseen != 0 && (silenced || p.settings.library() == nil),
-		Open:    p.core.Open(), Fragile: p.login.traits.Leaves(),
+		Trusted: v.Effects&statement.Unseen != 0 && (silenced || c.settings.library() == nil),
+		Open:    c.core.Open(), Fragile: c.login.Traits.Leaves(),
 	}
 }
 
@@ -38,45 +38,39 @@ func (r *request) reads(v *statement.Verdict) lastvalues.Request {
 func (r *request) left() lastvalues.Outcome {
 	return lastvalues.Outcome{
 		Response: &r.response.found, Effects: r.effects(), Type: r.msg.typ,
-		Analyzed: r.judged.known, Ignored: r.msg.ignored, Unparsed: r.response.lost, OneCall: r.rpc.Len() == 1,
-		NoCount: r.judged.want.MayBe(statement.NoCount, false) || r.judged.verdict.Changes().Has(statement.NoCount),
+		Analyzed: r.analysis.known, Ignored: r.msg.ignored, Unparsed: r.response.lost, OneCall: r.rpc.Len() == 1,
+		NoCount: r.analysis.want.MayBe(statement.NoCount, false) || r.analysis.verdict.Changes().Has(statement.NoCount),
 	}
-}
-
-// valueServer returns the prober without an allocation.
-func (r *request) valueServer() lastvalues.Server {
-	r.run.prober = r.prober()
-	return &r.run.prober
 }
 
 // queryWouldInterfere reports whether a query of the node would destroy a value that the request reads.
 func (w preparation) queryWouldInterfere(v *statement.Verdict) bool {
 	reads := w.r.reads(v)
-	return w.p.values.QueryWouldInterfere(&w.s.values, &reads)
+	return w.c.values.QueryWouldInterfere(&w.s.Values, &reads)
 }
 
 func (w preparation) restoreIdentity() error {
 	reads := w.r.reads(w.r.known())
-	return w.p.values.RestoreIdentity(&w.s.values, &reads, w.r.valueServer())
+	return w.c.values.RestoreIdentity(&w.s.Values, &reads, w.r.prober())
 }
 
 func (w preparation) restoreRowCount() (err error) {
 	reads := w.r.reads(w.r.known())
-	w.r.run.hasRowCount, err = w.p.values.RestoreRowCount(&w.s.values, &reads, w.r.valueServer())
+	w.r.run.hasRowCount, err = w.c.values.RestoreRowCount(&w.s.Values, &reads, w.r.prober())
 	return err
 }
 
 // shouldSave reports whether to read values from the backend before it is released.
-func (p *Pool) shouldSave() bool {
-	return p.settings.Linger > 0 && !p.outOfStep && !p.conn.Lane().IsBeside() && p.state.Settings.Executes() &&
-		p.values.ShouldSave(&p.session().values)
+func (c *Client) shouldSave() bool {
+	return c.settings.Linger > 0 && !c.outOfStep && !c.conn.Lane().IsBeside() && c.state.Settings.Executes() &&
+		c.values.ShouldSave(&c.session().Values)
 }
 
 // moveToOtherBackend saves the client's values, and returns errPostponed.
 func (w preparation) moveToOtherBackend() error {
-	p := w.p
-	if !w.r.msg.reset && !w.s.needsReset && p.shouldSave() {
-		if err := p.values.Save(&w.s.values, w.r.valueServer(), p.core.Transaction()); errors.Is(err, query.ErrCancelled) || !query.Answered(err) {
+	c := w.c
+	if !w.r.msg.reset && !w.s.NeedsReset() && c.shouldSave() {
+		if err := c.values.Save(&w.s.Values, w.r.prober(), c.core.Transaction()); errors.Is(err, query.ErrCancelled) || !query.Answered(err) {
 			return err
 		}
 	}
@@ -86,33 +80,33 @@ func (w preparation) moveToOtherBackend() error {
 // lostInRest returns a value that the backend lacks although a long request reads it, or "". The
 // request has verdict v, and is too far along for anything to be restored.
 func (r *request) lostInRest(v *statement.Verdict) lastvalues.Lost {
-	p, s := r.pooling, r.pooling.session()
+	c, s := r.client, r.client.session()
 	switch {
-	case !r.judged.want.Executes():
+	case !r.analysis.want.Executes():
 		return ""
-	case p.lacks(v.LoginValues()) != 0:
+	case c.lacks(v.LoginValues()) != 0:
 		return lostHostName
-	case s.neutral && v.UsesLoginDatabase():
+	case s.Neutral() && v.UsesLoginDatabase():
 		return lostLoginDatabase
 	}
 	reads := r.reads(v)
-	return p.values.Missing(&s.values, &reads, r.run.hasRowCount)
+	return c.values.Missing(&s.Values, &reads, r.run.hasRowCount)
 }
 
 // lostValueError returns the error for a request that reads a lost value, and learns from it.
 func (r *request) lostValueError(v lastvalues.Lost, verdict *statement.Verdict) *refusal.Error {
-	p, e := r.pooling, verdict.Effects
-	p.values.Missed(e)
+	c, e := r.client, verdict.Effects
+	c.values.Missed(e)
 	var why *refusal.Error
 	switch v {
 	case lostHostName:
-		p.usedLoginValues(verdict.LoginValues())
-		why = p.conn.Error(refusal.WrongHostName, nil, "retry after the transaction ends or on a new connection, or set pool.match_host_name or pool.match_app_name")
+		c.usedLoginValues(verdict.LoginValues())
+		why = c.conn.Error(refusal.WrongHostName, nil, "retry after the transaction ends or on a new connection, or set pool.match_host_name or pool.match_app_name")
 	case lostLoginDatabase:
-		p.sharesFrom = never
-		why = p.conn.Error(refusal.ValueLost, nil, "ORIGINAL_DB_NAME() would return the wrong database on a connection that several databases share; retry after the transaction ends, or set pool.share_databases to false")
+		c.sharesFrom = never
+		why = c.conn.Error(refusal.ValueLost, nil, "ORIGINAL_DB_NAME() would return the wrong database on a connection that several databases share; retry after the transaction ends, or set pool.share_databases to false")
 	default:
-		why = p.conn.Error(refusal.ValueLost, nil, string(v)+" of an earlier batch cannot be restored; read "+string(v)+" in the batch that sets it, raise pool.identity_hold, or use session pooling")
+		why = c.conn.Error(refusal.ValueLost, nil, string(v)+" of an earlier batch cannot be restored; read "+string(v)+" in the batch that sets it, raise pool.identity_hold, or use session pooling")
 	}
 	why.Fatal = v == lastvalues.LostError
 	return r.fatalIfGuard(why, e)
@@ -122,13 +116,13 @@ func (r *request) lostValueError(v lastvalues.Lost, verdict *statement.Verdict) 
 // @@ERROR after a failure, the error ends the session: tools such as sqlcmd continue after other
 // errors, and would run the step that the check guards.
 func (r *request) fatalIfGuard(why *refusal.Error, e statement.Effects) *refusal.Error {
-	if why.Closes() || r.msg.reset || !r.pooling.values.ReadsFailure(statement.NeedsError) {
+	if why.Closes() || r.msg.reset || !r.client.values.ReadsFailure(statement.NeedsError) {
 		return why
 	}
-	if !r.msg.complete && r.judged.scans && r.msg.typ == tds.PacketSQLBatch { // the check may be in the rest
-		r.msg.owesAck, r.msg.complete = r.pooling.conn.Wire.ScanMessage(r.scan.Add), true
-		r.judged.verdict, r.judged.scans = r.scan.End(), false
-		e |= r.judged.verdict.Effects
+	if !r.msg.complete && r.analysis.scans && r.msg.typ == tds.PacketSQLBatch { // the check may be in the rest
+		r.msg.owesAck, r.msg.complete = r.client.conn.Wire.ScanMessage(r.scan.Add), true
+		r.analysis.verdict, r.analysis.scans = r.scan.End(), false
+		e |= r.analysis.verdict.Effects
 	}
 	if e&statement.NeedsError == 0 {
 		return why
@@ -139,14 +133,14 @@ func (r *request) fatalIfGuard(why *refusal.Error, e statement.Effects) *refusal
 }
 
 // refusePrepared answers a request that has a backend with an error of the node.
-func (p *Pool) refusePrepared(r *request, why *refusal.Error) txstate.Decision {
+func (c *Client) refusePrepared(r *request, why *refusal.Error) txstate.Decision {
 	why = r.fatalIfGuard(why, r.effects())
 	r.err = why
 	if !why.Closes() && r.msg.typ != tds.PacketBulkLoad { // whose server would wait for the rows
-		tokens, _ := p.conn.Wire.ReportError(why)
-		return p.answerEarly(r, client.FailedDone(r.msg.typ).Append(tokens, p.conn.Version()), false)
+		tokens, _ := c.conn.Wire.ReportError(why)
+		return c.answerEarly(r, client.FailedDone(r.msg.typ).Append(tokens, c.conn.Version()), false)
 	}
-	p.answerError(r, why)
-	p.conn.Close(bucket.Broken, why)
+	c.answerError(r, why)
+	c.conn.Close(bucket.Broken, why)
 	return txstate.Decision{Act: txstate.ActEnd, How: bucket.Broken}
 }

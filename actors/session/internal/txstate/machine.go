@@ -133,6 +133,7 @@ const (
 	ActWithdraw        // withdraw that request
 	ActAttach          // prepare the backend for the request
 	ActSend            // send the request
+	ActConclude        // record what the request has left, and send the client the end of the response
 	ActForward         // forward the attention
 	ActBreakOff        // cancel the node's own query
 	ActAck             // acknowledge an attention that found nothing to cancel

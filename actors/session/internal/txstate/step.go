@@ -186,30 +186,21 @@ func (m *Machine) notRun(e Event) Decision {
 }
 
 func (m *Machine) done(e Event) Decision {
-	switch {
-	case e.Kind == EvDone && m.stage != Running && m.stage != Concluding, e.Kind == EvAnswered && m.stage != Preparing:
+	if e.Kind == EvDone && m.stage != Running && m.stage != Concluding || e.Kind == EvAnswered && m.stage != Preparing {
 		return Decision{}
-	case e.OutOfSync:
-		return m.end(bucket.Broken, ActEnd)
-	case m.left:
-		return m.end(bucket.Used, ActEnd)
 	}
-	m.pinned, m.awaitsNext, m.begun = e.Pinned, e.AwaitsNext, false
+	fate := fates[m.Fate(&e)]
+	if fate.ends {
+		return m.end(fate.how, ActEnd)
+	}
+	m.stage, m.pinned, m.awaitsNext, m.begun = Replying, e.Pinned, e.AwaitsNext, false
 	if e.Kind == EvDone {
 		m.unannounced = e.Unannounced
 	}
-	m.stage = Replying
-	if m.awaitsNext || !m.Free() {
+	if !fate.releases {
 		return Decision{}
 	}
-	how := bucket.Known
-	switch {
-	case e.Failing:
-		how = bucket.Broken
-	case e.Suspect:
-		how = bucket.Used
-	}
-	return m.release(how, ActNone)
+	return m.release(fate.how, ActNone)
 }
 
 func (m *Machine) written() Decision {

@@ -10,19 +10,19 @@ import (
 
 // The payload is the same however its packets fall around the end of the small buffer.
 func TestPayloadOutgrowsSmallBuffer(t *testing.T) {
-	want := make([]byte, maxJudged)
+	want := make([]byte, maxBuffered)
 	for i := range want {
 		want[i] = byte(i % 251)
 	}
 	for _, first := range []int{0, 1, smallPayload - 1, smallPayload, smallPayload + 1} {
-		for _, total := range []int{first, first + 1, 3 * smallPayload, maxJudged} {
+		for _, total := range []int{first, first + 1, 3 * smallPayload, maxBuffered} {
 			r := newRequest(nil, time.Time{})
-			r.setPayload(0, want[:first])
-			r.setPayload(first, want[first:total])
-			if !bytes.Equal(r.payload(), want[:total]) || len(r.packet()) != tds.HeaderSize+total {
-				t.Errorf("%d bytes, then up to %d: got a different payload of %d bytes", first, total, len(r.payload()))
+			r.msg.setPayload(0, want[:first])
+			r.msg.setPayload(first, want[first:total])
+			if !bytes.Equal(r.msg.payload(), want[:total]) || len(r.msg.packet()) != tds.HeaderSize+total {
+				t.Errorf("%d bytes, then up to %d: got a different payload of %d bytes", first, total, len(r.msg.payload()))
 			}
-			if large := r.large != nil; large != (total > smallPayload) {
+			if large := r.msg.large != nil; large != (total > smallPayload) {
 				t.Errorf("%d bytes: uses a large buffer: %v", total, large)
 			}
 			r.free()

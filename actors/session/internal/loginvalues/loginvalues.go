@@ -1,0 +1,132 @@
+// Package loginvalues decides which clients need backends with their own host name, application
+// name or process id, in transaction pooling. These values are fixed at a backend's login, so they
+// cannot be restored.
+//
+// A client that uses such a value gets only backends with its own from then on. A transaction or a
+// pin can keep a client on another backend at its first use. That request is refused, and all
+// clients with the same pool key then get their own value in advance.
+package loginvalues
+
+import (
+	"sync/atomic"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/tds"
+)
+
+// Own are the values of a client that its pool key does not guarantee. It is immutable.
+type Own struct {
+	host    string
+	process uint32
+	first   bool                  // a shared backend that is opened for the client logs in with host
+	detect  statement.LoginValues // the client gets backends with these once it needs them
+}
+
+// Of returns the values of a login whose pool key was made with some matching rules.
+func Of(l *tds.Login7, key *backend.Key, m *backend.Match) (o Own) {
+	if !m.HostName {
+		o.host, o.first = l.HostName, m.FirstHost
+	}
+	if m.DetectHost && o.host != "" {
+		o.detect |= statement.LoginHostName
+	}
+	if m.DetectHost || m.HostName {
+		o.process = l.ClientPID
+		o.detect |= statement.LoginProcessID
+	}
+	if key.OtherApps {
+		o.detect |= statement.LoginAppName
+	}
+	return o
+}
+
+// Detected returns those of some values that the client gets once it uses them.
+func (o *Own) Detected(used statement.LoginValues) statement.LoginValues { return used & o.detect }
+
+// Request makes a request ask for a backend with the values that its client needs.
+func (o *Own) Request(r *bucket.Request, needs statement.LoginValues) {
+	switch {
+	case needs&statement.LoginHostName != 0:
+		r.HostName, r.Key.HostName = o.host, o.host
+	case o.first:
+		r.HostName = o.host
+	}
+	if needs&statement.LoginProcessID != 0 {
+		r.Key.ProcessID = o.process
+	}
+	r.OwnAppName = needs&statement.LoginAppName != 0
+}
+
+// Lacking returns those of some values for which a backend does not have the client's own. key is
+// the client's pool key, and has the backend's.
+func (o *Own) Lacking(used statement.LoginValues, key, has *backend.Key) statement.LoginValues {
+	if used &= o.detect; used == 0 {
+		return 0
+	}
+	if has.HostName == o.host {
+		used &^= statement.LoginHostName
+	}
+	if has.AppName == key.AppName {
+		used &^= statement.LoginAppName
+	}
+	if has.ProcessID == o.process {
+		used &^= statement.LoginProcessID
+	}
+	return used
+}
+
+// maxUsers bounds Users. The least recently added entry is evicted.
+const maxUsers = 4096
+
+// Users are the pool keys of a bucket whose clients get their own values in advance. The zero value
+// is ready for concurrent use.
+type Users struct {
+	keys atomic.Pointer[lru.Cache[user, struct{}]] // nil while there are none
+}
+
+type user struct {
+	key   backend.Key
+	value statement.LoginValues // a single one
+}
+
+var warnings = [...]struct {
+	value statement.LoginValues
+	text  string
+}{
+	{statement.LoginHostName, "HOST_NAME() was called on a shared connection; this application now gets connections with its own host name; set pool.match_host_name to prevent this"},
+	{statement.LoginAppName, "APP_NAME() was called on a shared connection; this application now gets connections with its own application name; set pool.match_app_name to prevent this"},
+	{statement.LoginProcessID, "HOST_ID() was called on a shared connection; this application now gets connections with its own process id"},
+}
+
+// Of returns the values that the clients with a pool key get in advance.
+func (u *Users) Of(k *backend.Key) (used statement.LoginValues) {
+	if keys := u.keys.Load(); keys != nil {
+		for _, w := range warnings {
+			if keys.Contains(user{*k, w.value}) {
+				used |= w.value
+			}
+		}
+	}
+	return used
+}
+
+// Add records that a client has lacked some values. It returns a warning for each that is new.
+func (u *Users) Add(k *backend.Key, lacked statement.LoginValues) (warn []string) {
+	for _, w := range warnings {
+		if lacked&w.value == 0 {
+			continue
+		}
+		if u.keys.Load() == nil {
+			keys, _ := lru.New[user, struct{}](maxUsers) // fails only for a size below 1
+			u.keys.CompareAndSwap(nil, keys)
+		}
+		if known, _ := u.keys.Load().ContainsOrAdd(user{*k, w.value}, struct{}{}); !known {
+			warn = append(warn, w.text)
+		}
+	}
+	return warn
+}

@@ -1,0 +1,47 @@
+package loginvalues
+
+import (
+	"testing"
+
+	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/tds"
+)
+
+const all = statement.LoginHostName | statement.LoginAppName | statement.LoginProcessID
+
+var (
+	hello = &tds.Login7{HostName: "web1", ClientPID: 7}
+	key   = backend.Key{User: "app", AppName: "shop", OtherApps: true}
+)
+
+// A backend that is requested for some values lacks none of them, and a shared one lacks all.
+func TestRequestedBackendHasTheValues(t *testing.T) {
+	own := Of(hello, &key, &backend.Match{DetectHost: true})
+	for needs := range all + 1 {
+		r := bucket.Request{Key: key}
+		if own.Request(&r, needs); !r.OwnAppName {
+			r.Key.AppName = "another"
+		}
+		if got := own.Lacking(all, &key, &r.Key); got != all&^needs {
+			t.Errorf("needs %03b: lacks %03b", needs, got)
+		}
+	}
+}
+
+func TestConfigurationTurnsDetectionOff(t *testing.T) {
+	if own := Of(hello, new(backend.Key), new(backend.Match)); own.Detected(all) != 0 || own.Lacking(all, &key, new(backend.Key)) != 0 {
+		t.Errorf("detects %03b", own.Detected(all))
+	}
+}
+
+func TestUsersAreWarnedOfOnce(t *testing.T) {
+	var users Users
+	if first, second := users.Add(&key, statement.LoginNames), users.Add(&key, all); len(first) != 2 || len(second) != 1 {
+		t.Errorf("%q, then %q", first, second)
+	}
+	if own, other := users.Of(&key), users.Of(new(backend.Key)); own != all || other != 0 {
+		t.Errorf("%03b for the key, %03b for another", own, other)
+	}
+}

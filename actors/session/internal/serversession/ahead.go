@@ -1,0 +1,167 @@
+package serversession
+
+import (
+	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/actors/session/internal/deferred"
+	"sluice.internal/sluice.git/actors/session/internal/query"
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/roundtrip"
+	"sluice.internal/sluice.git/tds"
+)
+
+// An owner that releases a session may send the setup that the next one is likely to need, so that
+// the round trip passes while the connection is idle. Nobody waits for the response: the next owner
+// reads it first, or else backend.Conn.Clean does.
+//
+// A wrong guess costs time but never isolation. A reset stays due until a client has read the
+// acknowledgement, and has found the settings to be exactly its own. A setup with USE is never sent
+// ahead: USE waits for a lock on one tenant's database, and the next owner may be another tenant.
+
+// setupAhead describes a setup batch whose response is unread.
+type setupAhead struct {
+	resets, begins bool
+	sent           deferred.Mark
+	trips          *roundtrip.Counters
+}
+
+func (a setupAhead) purpose() roundtrip.Purpose {
+	if a.resets {
+		return roundtrip.Setup
+	}
+	return roundtrip.Begin
+}
+
+// checkouts is what a session's recent owners suggest about the next one.
+type checkouts struct {
+	arrival  uint64 // fingerprint of the settings of the last client that took it over from another
+	repeated bool   // the one before needed the same, and no reset has been sent ahead since
+	resumed  bool   // the current owner also had it last
+}
+
+// handOver records that a client with some settings has taken the session over.
+func (c *checkouts) handOver(settings uint64) {
+	*c = checkouts{arrival: settings, repeated: settings == c.arrival}
+}
+
+// Print identifies some settings, and whether their client needs a BEGIN. The bucket chooses
+// connections by it, so collisions are harmless.
+func Print(settings *statement.Settings, begins bool) uint64 {
+	if begins {
+		return settings.Fingerprint() + 1
+	}
+	return settings.Fingerprint()
+}
+
+// guess decides what to send ahead. It guesses that two clients in a row with the same settings are
+// followed by a third, and that a client which has resumed its own session will do so again.
+func (s *Session) guess(settings *statement.Settings, wantsBegin bool) (resets, begins bool) {
+	values := s.owner.Values
+	switch {
+	case s.conn.Session.Print == 0 || s.owner.Login.Traits.Leaves():
+		return false, false
+	case !s.Has(settings) || s.spare.Descriptor != 0:
+		return false, false // the owner's request has not run
+	case values.IsReader():
+		return false, false // the server's own values are better than restored ones
+	case s.checkouts.repeated && s.checkouts.arrival == settings.Fingerprint() && !s.neutral && settings.Database() == "":
+		resets = !settings.Context() && values.SurvivesReset(&s.Values) // context values differ from client to client
+		return resets, resets && wantsBegin
+	}
+	return false, s.checkouts.resumed && wantsBegin && values.Blank() && !s.Prepared.Due()
+}
+
+// Departure describes an owner that releases its session.
+type Departure struct {
+	Settings *statement.Settings
+	// Begins reports whether the owner's next request could adopt a spare transaction in a session
+	// with some settings.
+	Begins func(*statement.Settings) bool
+	// Idle means that the session is likely to stay idle for a moment.
+	Idle bool
+}
+
+// SendAhead labels a session that is being released for the bucket's choice, and sends the next
+// setup if one is likely. After an error the connection is broken.
+func (l *Link) SendAhead(d Departure) error {
+	s := l.Session
+	shared := &s.conn.Session
+	if shared.Unread {
+		return nil
+	}
+	wantsBegin := d.Begins(&s.settings)
+	if shared.Print = Print(&s.settings, wantsBegin); !d.Idle {
+		return nil
+	}
+	resets, begins := s.guess(d.Settings, wantsBegin)
+	if !resets && !begins {
+		return nil
+	}
+	sql, status := "", tds.Status(0)
+	if resets {
+		var ok bool
+		if sql, ok = statement.Replay(s.afterReset(), s.settings, s.owner.Login.Base); !ok || sql == "" && !begins {
+			return nil
+		}
+		status, s.checkouts.repeated = tds.StatusReset, false
+		s.RequireReset()
+		count(l.Meters.Resets)
+		count(l.Meters.Replays)
+	} else {
+		shared.Print = ^shared.Print // another client would still need a reset
+	}
+	s.Values.Queried(false)
+	shared.Unread = true
+	s.ahead = setupAhead{resets: resets, begins: begins, sent: deferred.Now(), trips: l.Meters.RoundTrips}
+	q := setupBatch(sql, s.spare, begins, l.version())
+	return l.send(&q, status)
+}
+
+// WasResetAhead reports whether a connection has been reset for its next owner.
+func WasResetAhead(c *backend.Conn) bool {
+	return c.Session.Unread && c.Session.State.(*Session).ahead.resets
+}
+
+// ReadAhead reads the response to a setup that was sent ahead, if there is one. The session needs no
+// other reset if that setup has led to the settings in want, which may be nil.
+func (l *Link) ReadAhead(want *statement.Settings) error {
+	s := l.Session
+	if !s.conn.Session.Unread {
+		return nil
+	}
+	if err := l.Supervisor.Begin(false); err != nil {
+		return err
+	}
+	ahead := s.takeAhead(l.Awaited && !s.conn.Readable())
+	s.conn.Session.Unread = false
+	l.in = queryResponse{session: s}
+	err := l.read(false)
+	result := &l.in.Result
+	s.noteSpare(result, ahead.sent)
+	l.Supervisor.End(ahead.purpose(), result, ahead.resets, err)
+	return s.acceptAhead(ahead, result, want, err)
+}
+
+func (s *Session) acceptAhead(ahead setupAhead, result *query.Result, want *statement.Settings, err error) error {
+	switch {
+	case err != nil:
+		return err
+	case ahead.resets && !resetDone(&result.Summary, s.owner.Login.Format.Version):
+		return ErrNotReset
+	case result.Failed: // the request's own setup will meet the same error, or not
+		s.RequireReset()
+	case ahead.begins && s.spare.Descriptor == 0:
+		return ErrSpareUnknown
+	case ahead.resets && want != nil && s.settings == *want:
+		s.ResetAcknowledged()
+		s.settings = *want
+	}
+	return nil
+}
+
+// takeAhead returns the setup whose response is about to be read, and counts its round trip.
+func (s *Session) takeAhead(waited bool) setupAhead {
+	ahead := s.ahead
+	ahead.trips.Count(ahead.purpose(), waited)
+	s.ahead = setupAhead{}
+	return ahead
+}

@@ -1,0 +1,219 @@
+package serversession
+
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"sluice.internal/sluice.git/actors/session/internal/query"
+	"sluice.internal/sluice.git/actors/session/internal/response"
+	"sluice.internal/sluice.git/actors/session/packets"
+	"sluice.internal/sluice.git/internal/roundtrip"
+	"sluice.internal/sluice.git/tds"
+)
+
+var (
+	// ErrEnded means that the server has ended the session instead of answering.
+	ErrEnded = errors.New("session: terminated by the server")
+	// ErrNotReset means that a response lacks the acknowledgement of a reset.
+	ErrNotReset = errors.New("session: a reset was not acknowledged")
+)
+
+// Wire is the connection to the server. packets.Conn implements it.
+type Wire interface {
+	Send(b []byte) error
+	Next() (tds.Header, []byte, error)
+	Take(n int)
+	Buffered() []byte
+}
+
+// Supervisor decides how long the node's queries may take, and learns how they have ended.
+type Supervisor interface {
+	// Begin is called before a query is sent, or before the response to one that was sent ahead is
+	// read. It sets the Wire's read deadline. An error prevents the query.
+	Begin(sends bool) error
+	// Overdue is called at that deadline. It sets the next one, or returns an error to give up.
+	// cancel asks for an attention, and cancelled says whether one was sent.
+	Overdue(cancelled bool) (cancel bool, err error)
+	// End follows each successful Begin. resets means that the query has carried a reset.
+	End(why roundtrip.Purpose, result *query.Result, resets bool, err error)
+}
+
+// Meters count the node's requests. Any of them may be nil.
+type Meters struct {
+	Resets, Replays roundtrip.Counter
+	RoundTrips      *roundtrip.Counters
+}
+
+func count(c roundtrip.Counter) {
+	if c != nil {
+		c.Inc()
+	}
+}
+
+// Link runs the node's own requests in a session that has an owner. It implements query.Runner.
+type Link struct {
+	Session    *Session
+	Wire       Wire
+	PacketSize int
+	Walker     *tds.Walker // scratch space
+	Supervisor Supervisor
+	Meters     Meters
+	Awaited    bool // a request of the owner waits for the queries
+
+	in queryResponse
+}
+
+func (l *Link) version() tds.Version { return l.Session.owner.Login.Format.Version }
+
+// Prober returns the Prober that queries through the link.
+func (l *Link) Prober() query.Prober {
+	return query.Prober{Server: l, Format: l.Session.owner.Login.Format}
+}
+
+// Run implements query.Runner. The query carries the reset if one is due.
+func (l *Link) Run(q query.Request) (query.Result, error) {
+	s := l.Session
+	if err := l.ReadAhead(nil); err != nil {
+		return query.Result{}, err
+	}
+	if err := l.dropSpareBefore(&q); err != nil {
+		return query.Result{}, err
+	}
+	if err := l.Supervisor.Begin(true); err != nil {
+		return query.Result{}, err
+	}
+	resets, selects, status := s.needsReset || q.Reset != 0, q.Keep > 0, q.Reset
+	if s.needsReset {
+		status = tds.StatusReset
+		count(l.Meters.Resets)
+	}
+	s.Values.Queried(selects)
+	l.Meters.RoundTrips.Count(q.Purpose, l.Awaited)
+	l.in = queryResponse{request: q, session: s}
+	err := l.send(&q, status)
+	if err == nil {
+		err = l.read(false)
+	}
+	switch {
+	case !resets:
+	case l.in.Reset, err == nil && resetDone(&l.in.Summary, l.version()):
+		s.ResetAcknowledged()
+		s.Values.Queried(selects)
+	case err == nil:
+		err = ErrNotReset
+	}
+	l.Supervisor.End(q.Purpose, &l.in.Result, resets, err)
+	return l.in.Result, err
+}
+
+func (l *Link) send(q *query.Request, status tds.Status) error {
+	return l.Wire.Send(tds.AppendMessage(make([]byte, 0, tds.HeaderSize+len(q.Body)), q.Type, status, 0, l.PacketSize, q.Body))
+}
+
+// Cancel sends an attention although no query is running, and reads the acknowledgement.
+func (l *Link) Cancel() (query.Result, error) {
+	if err := l.Supervisor.Begin(true); err != nil {
+		return query.Result{}, err
+	}
+	l.in = queryResponse{session: l.Session}
+	err := l.Wire.Send(tds.AppendAttention(nil))
+	if err == nil {
+		err = l.read(true)
+	}
+	if errors.Is(err, query.ErrCancelled) {
+		err = nil
+	}
+	l.Supervisor.End(roundtrip.Probe, new(query.Result), false, err)
+	return l.in.Result, err
+}
+
+// read reads a response. Once an attention has been sent, it reads on to the acknowledgement, which
+// may come in a message of its own.
+func (l *Link) read(cancelled bool) error {
+	for {
+		if err := l.readMessage(&cancelled); err != nil {
+			return err
+		}
+		switch {
+		case cancelled && !l.in.Cancelled:
+			continue
+		case len(l.Wire.Buffered()) > 0:
+			return fmt.Errorf("%w: unexpected data after the response", packets.ErrMalformed)
+		case l.in.Fatal:
+			return ErrEnded
+		case cancelled:
+			return query.ErrCancelled
+		}
+		return nil
+	}
+}
+
+func (l *Link) readMessage(cancelled *bool) error {
+	l.Session.owner.Login.Format.Begin(l.Walker, &l.in)
+	for {
+		h, packet, err := l.Wire.Next()
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			if err = l.overdue(cancelled); err == nil {
+				continue
+			}
+		}
+		if err == nil {
+			err = l.in.packet(l.Walker, h, packet)
+		}
+		if err != nil {
+			return err
+		}
+		if l.Wire.Take(h.Length); h.EOM() {
+			return nil
+		}
+	}
+}
+
+func (l *Link) overdue(cancelled *bool) error {
+	cancel, err := l.Supervisor.Overdue(*cancelled)
+	if err != nil || !cancel {
+		return err
+	}
+	*cancelled = true
+	return l.Wire.Send(tds.AppendAttention(nil))
+}
+
+// resetDone reports whether the complete response to a message with the reset bit proves the reset.
+func resetDone(found *response.Summary, v tds.Version) bool {
+	return found.Reset || !response.AcknowledgesResets(v) && !found.RefusedReset(v)
+}
+
+// queryResponse collects the response to a query.
+type queryResponse struct {
+	query.Result
+	request query.Request
+	session *Session
+}
+
+func (in *queryResponse) packet(w *tds.Walker, h tds.Header, packet []byte) error {
+	if h.Type != tds.PacketReply {
+		return fmt.Errorf("%w: %v from the server", packets.ErrMalformed, h.Type)
+	}
+	payload := packet[tds.HeaderSize:]
+	if keep := in.request.Keep; keep > 0 {
+		if in.Truncated = in.Truncated || len(in.Payload)+len(payload) > keep; !in.Truncated {
+			in.Payload = append(in.Payload, payload...)
+		}
+	}
+	if err := w.Walk(payload); err != nil || !h.EOM() {
+		return err
+	}
+	return w.EndOfMessage()
+}
+
+// Token implements tds.Handler.
+func (in *queryResponse) Token(t tds.Token, body []byte, _ int) error {
+	if err := in.session.Report(t, body); err != nil {
+		return err
+	}
+	if err := in.Add(t, body, in.session.owner.Login.Format.Version); err != nil || in.request.Token == nil || in.Cancelled || t == tds.TokenSessionState {
+		return err
+	}
+	return in.request.Token(t, body)
+}

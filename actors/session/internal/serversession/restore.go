@@ -1,0 +1,192 @@
+package serversession
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/actors/session/internal/deferred"
+	"sluice.internal/sluice.git/actors/session/internal/query"
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/roundtrip"
+	"sluice.internal/sluice.git/tds"
+)
+
+// EmptyBatch does nothing. It can carry a reset.
+const EmptyBatch = "IF 1 = 0 SELECT 1"
+
+var (
+	// ErrSettingsRefused wraps the server's error for a setup batch.
+	ErrSettingsRefused = errors.New("session: the server rejected the session settings")
+	// ErrNotEntered means that a neutral session is not known to be in its owner's database.
+	ErrNotEntered = errors.New("session: the server did not confirm a change of database")
+)
+
+// Plan returns the batch that gives the session some settings, "" if it needs none. It makes a reset
+// due if nothing else can undo what the session has. isolation is a level that is about to be set
+// in another way, or 0.
+func (s *Session) Plan(want *statement.Settings, isolation byte) string {
+	if isolation == 0 && s.Has(want) && want.Unknown() == 0 && !s.Routed() {
+		return ""
+	}
+	for {
+		from := s.next()
+		sql, ok := statement.Replay(from.WithIsolation(isolation), *want, s.owner.Login.Base)
+		if ok || s.needsReset {
+			return sql + s.primaryCheck(&from)
+		}
+		s.RequireReset()
+	}
+}
+
+// next returns the settings that the session has when its next message runs.
+func (s *Session) next() statement.Settings {
+	if s.needsReset {
+		return s.afterReset()
+	}
+	return s.settings
+}
+
+// primaryCheck returns what must follow the setup of a session that starts with some settings. The
+// bucket's choice among failover hosts is only a prediction.
+func (s *Session) primaryCheck(from *statement.Settings) string {
+	if !s.Routed() || from.Database() != backend.NeutralDatabase {
+		return ""
+	}
+	return backend.PrimaryCheck(s.owner.Database)
+}
+
+// setupBatch returns the request that rolls back a spare transaction, if there is one, runs sql,
+// and may begin a new one.
+func setupBatch(sql string, old deferred.Spare, begins bool, v tds.Version) query.Request {
+	parts := make([]string, 0, 3)
+	if old.Descriptor != 0 {
+		parts = append(parts, rollBackSpare)
+	}
+	if sql != "" {
+		parts = append(parts, sql)
+	}
+	if begins {
+		parts = append(parts, beginSpare)
+	}
+	batch := tds.SQLBatch{Headers: tds.AllHeaders{Transaction: old.Descriptor}, Text: strings.Join(parts, "\n")}
+	return query.Request{Purpose: roundtrip.Setup, Type: tds.PacketSQLBatch, Body: batch.Append(nil, v)}
+}
+
+// Apply runs a batch of Plan, or EmptyBatch. With begins it leaves a spare transaction.
+func (l *Link) Apply(sql string, want *statement.Settings, begins bool) error {
+	s := l.Session
+	if s.needsReset {
+		sql = s.owner.Login.Traits.AfterReset(sql)
+	}
+	count(l.Meters.Replays)
+	from, sent := s.next(), deferred.Now()
+	result, err := l.Run(setupBatch(sql, s.spare, begins, l.version()))
+	switch s.noteSpare(&result, sent); {
+	case err != nil:
+		return err
+	case result.Transaction.Opened() && !begins:
+		return fmt.Errorf("%w: %w", ErrSettingsRefused, query.ErrBeganTransaction)
+	case result.Error != nil:
+		return fmt.Errorf("%w: %w", ErrSettingsRefused, result.Error)
+	case result.Transaction.Opened() != begins, !begins && s.spare.Descriptor != 0:
+		return ErrSpareUnknown
+	case s.neutral && result.Database == "" && (from.Database() != want.Database() || from.Unknown().Has(statement.Database)):
+		return ErrNotEntered
+	}
+	s.settings = *want
+	s.Values.SettingsApplied()
+	return nil
+}
+
+// ApplyAfterReset resets the session, and gives it some settings.
+func (l *Link) ApplyAfterReset(want *statement.Settings) error {
+	l.Session.RequireReset()
+	return l.Apply(cmp.Or(l.Session.Plan(want, 0), EmptyBatch), want, false)
+}
+
+// closedDatabases are the errors of USE for a database that is gone, or closed to the login.
+var closedDatabases = []int32{911, 913, 916, 922, 924, 927, 942, 945, 952}
+
+// ClosedDatabase returns the server's message if Apply has failed because of the owner's database,
+// else nil.
+func ClosedDatabase(err error) *tds.ServerError {
+	serverErr, ok := errors.AsType[*tds.ServerError](err)
+	if ok && errors.Is(err, ErrSettingsRefused) && slices.Contains(closedDatabases, serverErr.Number) {
+		return serverErr
+	}
+	return nil
+}
+
+// InDatabase reports whether a request would run in the database of some settings if it were sent
+// now. Where only the server knows that database, the owner's own USE has led there.
+func (s *Session) InDatabase(want *statement.Settings) bool {
+	has := &s.settings
+	return !s.needsReset && (want.Unknown().Has(statement.Database) || !has.Unknown().Has(statement.Database) && has.Database() == want.Database())
+}
+
+// Enter takes a neutral session to the database of some settings, inside a transaction unless that
+// is 0. reset has the bits of the owner's own reset, if that is to come first. wasReset reports
+// whether the server has done that, even after an error.
+func (l *Link) Enter(want *statement.Settings, transaction uint64, reset tds.Status) (wasReset bool, err error) {
+	s := l.Session
+	use, ok := statement.UseDatabase(*want, s.owner.Login.Base)
+	if !ok {
+		return false, ErrNotEntered
+	}
+	from := s.afterReset()
+	q := query.Batch(roundtrip.Setup, use+s.primaryCheck(&from), l.version())
+	tds.SetTransaction(q.Body, transaction)
+	if q.Reset = reset; reset != 0 {
+		s.Prepared.Forget()
+	}
+	result, err := l.Run(q)
+	wasReset = reset != 0 && (result.Reset || err == nil)
+	switch {
+	case err != nil:
+	case result.Error != nil:
+		err = errors.Join(ErrSettingsRefused, result.Error)
+	case result.Database == "":
+		err = ErrNotEntered
+	default:
+		s.settings = s.settings.WithDatabase(want.Database())
+	}
+	return wasReset, err
+}
+
+// OweLevel records that the owner has been given an isolation level without the server.
+func (s *Session) OweLevel(level byte) {
+	if s.owedLevel = level; s.settings.WithIsolation(level) == s.settings {
+		s.owedLevel = 0
+	}
+}
+
+// ForgetLevel marks the isolation level as unknown, after a request that may or may not have set it.
+func (s *Session) ForgetLevel() { s.settings = s.settings.Forget(1 << statement.Isolation) }
+
+// RestoreLevel sets the level that the session owes, inside a transaction unless that is 0.
+func (l *Link) RestoreLevel(transaction uint64) error {
+	s := l.Session
+	if s.owedLevel == 0 {
+		return nil
+	}
+	level := statement.Settings{}.WithIsolation(s.owedLevel)
+	sql, _ := statement.Replay(level.Forget(1<<statement.Isolation), level, statement.Settings{}) // every level has a SET
+	q := query.Batch(roundtrip.Setup, sql, l.version())
+	if transaction != 0 {
+		tds.SetTransaction(q.Body, transaction)
+	}
+	s.ForgetLevel() // a cancelled SET may have run
+	result, err := l.Run(q)
+	if err != nil {
+		return err
+	}
+	if result.Error != nil {
+		return fmt.Errorf("%w: %w", ErrSettingsRefused, result.Error)
+	}
+	s.settings, s.owedLevel = s.settings.WithIsolation(s.owedLevel), 0
+	return nil
+}

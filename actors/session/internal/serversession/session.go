@@ -1,0 +1,217 @@
+// Package serversession tracks the SQL Server session behind a shared connection, and sends the
+// node's own requests on it: resets, setup batches and queries.
+//
+// A session is always reset when it passes from one client to another, and no analysis of SQL text
+// takes part in that decision. Claim makes the reset due, the next message carries the reset bit,
+// and only the server's acknowledgement settles it.
+//
+// A Session has the state and does no I/O. A Link runs requests for one owner over a Wire.
+package serversession
+
+import (
+	"syscall"
+
+	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/prepared"
+	"sluice.internal/sluice.git/actors/session/internal/deferred"
+	"sluice.internal/sluice.git/actors/session/internal/lastvalues"
+	"sluice.internal/sluice.git/actors/session/internal/response"
+	"sluice.internal/sluice.git/actors/session/internal/serverstate"
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/tds"
+)
+
+// Login describes the new sessions of a client's login.
+type Login struct {
+	Format response.Format
+	Traits backend.Traits     // of the server
+	Base   statement.Settings // of a new session, where they are known
+}
+
+// Owner is the client that uses a session.
+type Owner struct {
+	ID uint64
+	// User counts the client's resets. Successive users of one connection in a driver's pool are
+	// different owners.
+	User     uint32
+	Database string // that the client has logged in to
+	Login    *Login
+	Values   *lastvalues.Client
+}
+
+// Session is what is known of one server session. It belongs to whoever has the connection. Except
+// for Of, Claim and the methods of backend.SessionState, everything needs an owner.
+type Session struct {
+	Prepared *prepared.Cache
+	Values   lastvalues.Backend
+	Reports  serverstate.Tracker
+	Recovery statement.Recovery
+	Raw      syscall.RawConn // of the connection; nil until it was first attached
+
+	conn          *backend.Conn
+	owner         Owner
+	settings      statement.Settings // as of the last response, before any reset that is due
+	needsReset    bool               // the next message must carry the reset bit
+	needsCleaning bool               // the bucket must run backend.Conn.Clean when it gets the connection
+	neutral       bool               // it has not logged in to its owner's database
+	owedLevel     uint8              // an isolation level that the owner was given without the server; 0: none
+	spare         deferred.Spare     // see spare.go
+	ahead         setupAhead         // valid while conn.Session.Unread is set
+	checkouts     checkouts
+}
+
+// Of returns the session of a connection, and creates it on first use.
+func Of(c *backend.Conn, statements *prepared.Store) *Session {
+	s, ok := c.Session.State.(*Session)
+	if !ok {
+		s = &Session{conn: c, Prepared: statements.NewCache(), Reports: serverstate.NewTracker(c.Answer.Features)}
+		c.Session.State = s
+	}
+	return s
+}
+
+// Claim makes a client the owner. want are the settings that its request needs.
+func (s *Session) Claim(o Owner, want *statement.Settings) {
+	c := s.conn
+	resumed := c.Session.Owner == o.ID && s.owner.User == o.User
+	s.owedLevel = 0 // Plan restores the level with the other settings
+	if s.owner, s.checkouts.resumed = o, resumed; resumed {
+		return
+	}
+	if s.neutral = c.Key.Database != o.Database; c.Session.Owner != 0 {
+		s.RequireReset()
+	} else if s.neutral {
+		s.settings = s.settings.WithDatabase(backend.NeutralDatabase)
+	}
+	if c.Session.Owner != o.ID {
+		s.checkouts.handOver(want.Fingerprint())
+	}
+	c.Session.Owner = o.ID
+	o.Values.TakeOver(&s.Values)
+}
+
+// SetUser records that the owner's own reset reaches this session.
+func (s *Session) SetUser(user uint32) { s.owner.User = user }
+
+// Neutral reports whether the connection has logged in to backend.NeutralDatabase instead of its
+// owner's database.
+func (s *Session) Neutral() bool { return s.neutral }
+
+// Routed reports whether the connection is neutral, and its server is one of several.
+func (s *Session) Routed() bool { return s.conn.Key.Server != "" }
+
+// Has reports whether the session has exactly these settings, with no reset due.
+func (s *Session) Has(settings *statement.Settings) bool {
+	return !s.needsReset && s.settings == *settings
+}
+
+// Settings returns the settings as of the last response.
+func (s *Session) Settings() statement.Settings { return s.settings }
+
+// SetSettings records the settings that a request has left.
+func (s *Session) SetSettings(settings statement.Settings) { s.settings = settings }
+
+// NeedsReset reports whether the next message must carry the reset bit.
+func (s *Session) NeedsReset() bool { return s.needsReset }
+
+// RequireReset makes the next message carry the reset bit.
+func (s *Session) RequireReset() {
+	s.needsReset = true
+	s.Values.ResetDue()
+	s.Prepared.Forget()
+}
+
+// RequireCleaning makes the bucket clean the session before another client gets it. That clears
+// state which a reset alone may keep.
+func (s *Session) RequireCleaning() { s.needsCleaning = true }
+
+// ResetAcknowledged records that the server has reset the session.
+func (s *Session) ResetAcknowledged() {
+	s.needsReset, s.settings = false, s.afterReset()
+	s.owner.Values.BackendReset(&s.Values)
+}
+
+// ResetLeavesDatabase reports whether a reset may leave the session outside its owner's database.
+func (s *Session) ResetLeavesDatabase() bool { return s.neutral || s.keepsDatabase() }
+
+// keepsDatabase reports whether a reset may not undo a USE, as on Babelfish.
+func (s *Session) keepsDatabase() bool {
+	return s.owner.Login.Traits.Keeps && (s.settings.Database() != "" || s.settings.Unknown().Has(statement.Database))
+}
+
+// afterReset returns the settings that a reset would leave.
+func (s *Session) afterReset() statement.Settings {
+	left := s.settings.LeftByReset()
+	switch {
+	case s.keepsDatabase():
+		return left.Forget(1 << statement.Database)
+	case s.neutral:
+		return left.WithDatabase(backend.NeutralDatabase)
+	}
+	return left
+}
+
+// IsResetAck reports whether a token acknowledges a reset.
+func IsResetAck(t tds.Token, body []byte) bool {
+	return t == tds.TokenEnvChange && len(body) > 0 && tds.EnvType(body[0]) == tds.EnvResetConnection
+}
+
+// Report records a token if it describes the session. After a reset, the server reports changes
+// relative to the login's state.
+func (s *Session) Report(t tds.Token, body []byte) error {
+	if IsResetAck(t, body) {
+		s.Recovery.Reset()
+		s.Reports.Reset()
+	}
+	if t != tds.TokenSessionState {
+		return nil
+	}
+	state, err := tds.DecodeSessionState(body)
+	if err != nil {
+		return err
+	}
+	s.Recovery.Apply(state)
+	s.Reports.Report(state)
+	return nil
+}
+
+// Detach tells the bucket's part of the connection what it needs to know, and returns the state in
+// which to release it. That is how, or a worse one if the session requires it.
+func (s *Session) Detach(how bucket.GiveBack) bucket.GiveBack {
+	shared := &s.conn.Session
+	shared.Transaction = s.spare.Descriptor
+	if s.needsCleaning && s.owner.Login.Traits.Keeps { // such a server's reset may keep anything
+		s.conn.Kept = true
+	}
+	switch {
+	case how == bucket.Used && s.Recovery.Off():
+		return bucket.Broken // a reset would not make it as good as new
+	case how != bucket.Known:
+		return how
+	case s.needsCleaning:
+		return bucket.Used
+	}
+	switch in := s.settings.Database(); {
+	case s.settings.Unknown().Has(statement.Database), s.neutral && s.needsReset:
+		shared.SetDatabase(backend.AnyDatabase)
+	case s.neutral && in == "":
+		shared.SetDatabase(s.owner.Login.Base.Database())
+	default:
+		shared.SetDatabase(in)
+	}
+	return how
+}
+
+// Resetting implements backend.SessionState.
+func (s *Session) Resetting() { s.Prepared.Forget() }
+
+// Cleaned implements backend.SessionState.
+func (s *Session) Cleaned() {
+	s.needsReset, s.needsCleaning, s.settings, s.spare = false, false, statement.Settings{}, deferred.Spare{}
+	s.owner = Owner{}
+	s.Values.Cleaned()
+	s.takeAhead(false)
+	s.Recovery.Reset()
+	s.Reports.Clear()
+}

@@ -1,0 +1,69 @@
+package serversession
+
+import (
+	"errors"
+
+	"sluice.internal/sluice.git/actors/session/internal/deferred"
+	"sluice.internal/sluice.git/actors/session/internal/query"
+	"sluice.internal/sluice.git/internal/roundtrip"
+	"sluice.internal/sluice.git/tds"
+)
+
+// A setup batch may end with a BEGIN, so that a deferred transaction costs no round trip of its
+// own. The transaction is then spare. A request adopts it as the last step before it runs in it.
+// Any other message is preceded by its rollback, so nothing else ever runs in a spare transaction.
+
+const (
+	beginSpare    = "BEGIN TRANSACTION"
+	rollBackSpare = "IF @@TRANCOUNT > 0 ROLLBACK TRANSACTION" // a reset may have ended it
+)
+
+// ErrSpareUnknown means that a setup batch cannot begin transactions on this server.
+var ErrSpareUnknown = errors.New("session: the server did not announce the start or end of a transaction")
+
+// Spare returns the spare transaction. Its descriptor is 0 if there is none.
+func (s *Session) Spare() deferred.Spare { return s.spare }
+
+// TakeSpare returns the spare transaction, which is the owner's from now on.
+func (s *Session) TakeSpare() (spare deferred.Spare) {
+	spare, s.spare = s.spare, deferred.Spare{}
+	return spare
+}
+
+// noteSpare records what a response says about the spare transaction. sent is when its request was.
+func (s *Session) noteSpare(result *query.Result, sent deferred.Mark) {
+	switch t := &result.Transaction; {
+	case t.Opened():
+		s.spare = deferred.Spare{Descriptor: t.Descriptor, Sent: sent}
+	case t.Changed, result.Reset:
+		s.spare = deferred.Spare{}
+	}
+}
+
+// DropSpare rolls back the spare transaction, if there is one.
+func (l *Link) DropSpare() error {
+	s := l.Session
+	if s.spare.Descriptor == 0 {
+		return nil
+	}
+	q := query.Batch(roundtrip.Setup, rollBackSpare, l.version())
+	tds.SetTransaction(q.Body, s.spare.Descriptor)
+	result, err := l.Run(q)
+	if s.noteSpare(&result, 0); err == nil && s.spare.Descriptor != 0 {
+		return ErrSpareUnknown
+	}
+	return err
+}
+
+// dropSpareBefore is DropSpare unless q names the spare transaction, which only a batch that
+// rolls it back does.
+func (l *Link) dropSpareBefore(q *query.Request) error {
+	spare := l.Session.spare.Descriptor
+	if spare == 0 {
+		return nil
+	}
+	if h, err := tds.DecodeAllHeaders(q.Body, l.version()); err == nil && h.Transaction == spare {
+		return nil
+	}
+	return l.DropSpare()
+}

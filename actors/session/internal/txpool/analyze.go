@@ -1,0 +1,174 @@
+package txpool
+
+import (
+	"sluice.internal/sluice.git/actors/prepared"
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/tds"
+)
+
+// analyze finds out what the request does to the session. An answer that is not
+// nil is all the response that it needs.
+func (c *Client) analyze(r *request) (answer []byte) {
+	if r.msg.reset {
+		c.handles.Reset()
+	}
+	r.analysis.want = c.state.Settings
+	if r.msg.reset {
+		r.analysis.want = c.settings.afterOwnReset(r.analysis.want)
+	}
+	if r.msg.ignored {
+		return nil
+	}
+	c.handles.Bind(&r.analysis.want, &c.login.Base)
+	pinned := c.pinnedCache()
+	body := r.msg.body()
+	switch r.msg.typ {
+	case tds.PacketSQLBatch:
+		if r.msg.complete {
+			d := prepared.DecideText(body, &c.handles, pinned, c.conn.Version())
+			if d.Answer != nil && r.msg.answerable(c.core.Transaction()) {
+				return d.Answer
+			}
+			r.analysis.pin = d.Pin
+			r.analysis.inText = d.Uses && c.handles.Len() > 0
+			if d.Text != "" {
+				r.msg.replaceText(tds.AppendUTF16(nil, d.Text))
+			}
+		}
+	case tds.PacketRPC:
+		r.readCalls(c.analyzer(&r.analysis.want), &r.rpc)
+		if r.rpc.Err() != nil {
+			r.analysis.pin = prepared.PinNotUnderstood
+		} else {
+			r.rpc.Open = c.core.Open() || c.core.Deferred()
+			d := prepared.Decide(&r.rpc, &c.handles, pinned)
+			if d.Answer != nil && r.msg.answerable(c.core.Transaction()) {
+				return d.Answer
+			}
+			r.analysis.pin, r.analysis.handles = d.Pin, true
+		}
+		if r.msg.complete {
+			r.callsAnalyzed()
+		}
+		return nil
+	case tds.PacketTransMgr:
+		m, err := tds.DecodeTransMgr(r.msg.payload(), c.conn.Version())
+		if err != nil || !r.msg.complete {
+			r.analysis.pin = prepared.PinNotUnderstood
+		}
+		r.manager = m
+		return nil
+	default:
+		return nil
+	}
+	if j := c.analyzer(&r.analysis.want); r.msg.complete {
+		r.analyzeWhole(j)
+	} else {
+		r.analyzeBeginning(j)
+	}
+	return nil
+}
+
+// analyzeWhole analyzes a request that is in the buffer as a whole.
+func (r *request) analyzeWhole(j statement.Judge) {
+	if r.msg.typ == tds.PacketRPC {
+		r.readCalls(j, nil)
+		r.callsAnalyzed()
+		return
+	}
+	r.analysis.verdict, r.analysis.known = j.Batch(r.msg.body(), true, r.analysis.want), true
+}
+
+// analyzeBeginning analyzes a request of which only the beginning is in the buffer.
+func (r *request) analyzeBeginning(j statement.Judge) {
+	if r.msg.typ == tds.PacketRPC {
+		r.readCalls(j, nil)
+		return
+	}
+	r.beginScan(j, statement.BatchText)
+	r.scan.Add(r.msg.body())
+	r.analysis.scans = true
+}
+
+// pinnedCache is the prepared statements of the backend that the session is
+// pinned to, nil if it is not.
+func (c *Client) pinnedCache() *prepared.Cache {
+	if !c.state.Pinned() || c.lease == nil {
+		return nil
+	}
+	return c.session().Prepared
+}
+
+// An RPC request is read once, for the analyzer and for prepared statements alike: what is
+// in the buffer before there is a backend, the rest of a long one while it is passed on.
+
+// readCalls reads what is buffered of an RPC request: for the analyzer, and for rpc unless
+// that is nil, because it has been read before.
+func (r *request) readCalls(j statement.Judge, rpc *prepared.Request) {
+	j.Prepared = r
+	r.beginScan(j, statement.RPCBody)
+	r.analysis.scans = !r.msg.complete
+	if rpc != nil {
+		rpc.Begin(r.msg.headers, r.msg.complete, j.Version)
+	}
+	r.calls.Reset(j.Version, true)
+	for r.calls.Feed(r.msg.payload(), r.msg.complete); r.calls.Next(); {
+		if rpc != nil {
+			rpc.Take(&r.calls)
+		}
+		r.scan.Take(&r.calls)
+	}
+}
+
+// Runs implements statement.Statements.
+func (r *request) Runs(i int) *statement.PreparedText {
+	if i >= r.rpc.Len() {
+		return nil
+	}
+	return r.client.handles.Statement(r.rpc.At(i))
+}
+
+// callsAnalyzed takes the verdict on a request that was read to its end.
+func (r *request) callsAnalyzed() {
+	r.analysis.verdict, r.analysis.known = r.scan.End(), true
+	if !r.analysis.scans {
+		r.freeScan()
+	}
+	if r.analysis.verdict.Effects&statement.Handles != 0 && !r.handlesKnown() {
+		r.analysis.verdict.Effects |= statement.Unseen
+	}
+}
+
+// handlesKnown reports whether it is known what runs by the handles that the request
+// names. To prepare a statement or to drop one runs nothing, and a text that is prepared
+// and run at once has been analyzed as what it is; the handles that these leave behind are
+// found only by the numbers that the node gives clients for them.
+func (r *request) handlesKnown() bool {
+	if !r.analysis.handles || r.analysis.pin != "" || !r.rpc.Whole && !r.plan.OneCall() {
+		return false
+	}
+	for i := range r.rpc.Len() {
+		switch c := r.rpc.At(i); c.Proc {
+		case tds.ProcPrepare, tds.ProcPrepExec, tds.ProcPrepExecRPC, tds.ProcUnprepare, tds.ProcCursorPrepare:
+		case tds.ProcExecute:
+			if c.Runs() == nil {
+				return false
+			}
+		default: // a text, which may name handles
+			return false
+		}
+	}
+	return true
+}
+
+// known is the verdict so far.
+func (r *request) known() *statement.Verdict {
+	if !r.analysis.scans {
+		return &r.analysis.verdict
+	}
+	v := r.scan.Peek()
+	return &v
+}
+
+// effects are those of known.
+func (r *request) effects() statement.Effects { return r.known().Effects }

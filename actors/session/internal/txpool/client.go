@@ -1,0 +1,170 @@
+package txpool
+
+import (
+	"math/rand/v2"
+
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/prepared"
+	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/actors/session/internal/client"
+	"sluice.internal/sluice.git/actors/session/internal/clientrecovery"
+	"sluice.internal/sluice.git/actors/session/internal/deferred"
+	"sluice.internal/sluice.git/actors/session/internal/lastvalues"
+	"sluice.internal/sluice.git/actors/session/internal/loginvalues"
+	"sluice.internal/sluice.git/actors/session/internal/serversession"
+	"sluice.internal/sluice.git/actors/session/internal/serverstate"
+	"sluice.internal/sluice.git/actors/session/internal/txstate"
+	"sluice.internal/sluice.git/actors/session/packets"
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/storedcode"
+	"sluice.internal/sluice.git/tds"
+)
+
+// Client is the client.Service of transaction pooling. It is small, because most clients are idle.
+// What only a request needs is in request.
+type Client struct {
+	conn     *client.Conn
+	settings *Settings
+	login    *backendLogin
+	died     func(*bucket.Lease) // the bucket calls it when a backend is lost
+
+	owner   ownership
+	control control
+
+	// The rest belongs to the owner.
+	core       txstate.Machine // a copy, as of the owner's last step
+	pending    *Login          // until Start
+	lease      *bucket.Lease   // nil without a backend
+	server     packets.Conn    // of the lease
+	resting    *bucket.Lease   // released, but can be resumed until another client needs it
+	hold       hold
+	state      statement.State         // of the client's session
+	recovery   *clientrecovery.Session // nil: the client has no session recovery
+	handles    prepared.Handles
+	tran       deferred.Transaction
+	resets     resets
+	learned    observations
+	outOfStep  bool                  // a response could not be parsed
+	ownValues  statement.LoginValues // it uses only backends that have its own
+	inferred   serverstate.Inferred
+	sharesFrom uint32 // seconds after it connected, see stopSharing
+	values     lastvalues.Client
+	code       storedcode.Client
+
+	reclaiming reclaiming
+}
+
+// New returns the service of a client whose login the bucket has verified.
+func New(conn *client.Conn, settings *Settings, login *Login) *Client {
+	c := newClient(conn, settings, &backendLogin{governor: conn.Bucket().Governor, key: login.Key, digest: login.Digest, kept: login.Kept, own: loginvalues.Of(login.Login7, &login.Key, &login.Match)})
+	c.pending = login
+	c.handles.BeginAt(rand.Int32N(prepared.Elsewhere))
+	return c
+}
+
+func newClient(conn *client.Conn, settings *Settings, login *backendLogin) *Client {
+	return &Client{conn: conn, settings: settings, login: login, values: lastvalues.New(), died: conn.Owner().BackendDied, handles: settings.Statements.NewHandles()}
+}
+
+// Traits implements client.Service.
+func (*Client) Traits() client.Traits {
+	return client.Traits{AnswersAttentions: true, LeasesPerRequest: true}
+}
+
+// Start implements client.Service.
+func (c *Client) Start(g bucket.Grant) {
+	c.owner.acquire()
+	defer c.owner.release()
+	login, answer := c.pending, g.Answer
+	c.pending = nil
+	c.login.learn(answer, login.Login7, c.conn.Version())
+	c.conn.Pass.SetHome(answer.Database)
+	if len(answer.Infos) > 0 {
+		c.handles.Server = answer.Infos[0].Server
+	}
+	var features []tds.Feature
+	if login.Recovery != nil {
+		l := clientrecovery.Login{Login7: login.Login7, Keys: login.Recovery, Answer: answer, Defaults: &c.login.Base}
+		session, resumed, feature, err := clientrecovery.Begin(l, &c.state)
+		if err != nil {
+			c.conn.Refuse(c.conn.Error(refusal.NotRecovered, err, ""))
+			return
+		}
+		c.recovery, answer, features = session, resumed, []tds.Feature{feature}
+	}
+	c.conn.Accept(client.Acceptance{Tokens: answer.Append(nil, login.Login7, features...), PacketSize: answer.PacketSize, Movable: c.recovery != nil})
+}
+
+// session returns the server session of the client's backend.
+func (c *Client) session() *serversession.Session {
+	return serversession.Of(c.lease.Conn, c.settings.Statements)
+}
+
+// step applies an event to the state machine.
+func (c *Client) step(e txstate.Event) (d txstate.Decision) {
+	d, c.core = c.control.step(e)
+	switch {
+	case c.core.Stage() == txstate.Over: // after a timeout, the client outlives its pool and its transaction
+	case c.core.Open() || c.outOfStep:
+		c.conn.SetTransaction(client.OpenTransaction)
+	case c.core.Deferred():
+		c.conn.SetTransaction(client.EmptyTransaction)
+	default:
+		c.conn.SetTransaction(client.NoTransaction)
+	}
+	return d
+}
+
+// on is step for an event without details.
+func (c *Client) on(kind txstate.Kind) txstate.Decision { return c.step(txstate.Event{Kind: kind}) }
+
+// BackendLost implements client.Service.
+func (c *Client) BackendLost(l *bucket.Lease) {
+	c.owner.submit(func() {
+		if c.lease != l {
+			return
+		}
+		if d := c.on(txstate.EvDied); d.Act == txstate.ActCut {
+			c.conn.BackendFailed(c.conn.Loss(l, nil), false)
+		} else if d.Release {
+			c.releaseIdle(d.How)
+		}
+	})
+}
+
+// Interrupt implements client.Service.
+func (c *Client) Interrupt(final bool) {
+	c.control.unblock(final, c.conn.Host().Grace)
+	if final {
+		c.owner.submit(func() { c.login.leave(c.conn.Bucket()) })
+	}
+}
+
+// Close implements client.Service. The Client releases its own backend.
+func (c *Client) Close(how bucket.GiveBack) bucket.GiveBack {
+	if b := c.control.close(how); b != nil {
+		c.conn.Go(b.Abort)
+	}
+	c.owner.submit(func() {
+		c.on(txstate.EvClosed)
+		c.reclaiming.withdraw(c)
+		c.hold.stop()
+		c.handles.Close()
+		c.code.Close()
+		if how == bucket.Unused { // which a backend that is still held cannot be
+			c.release(bucket.Broken, c.conn.Now())
+		} else {
+			c.release(how, c.conn.Now())
+		}
+	})
+	return how
+}
+
+// Finish implements client.Service.
+func (c *Client) Finish(done func()) { c.owner.submit(done) }
+
+// Stage implements client.Service.
+func (c *Client) Stage() string {
+	m := c.control.current()
+	return m.Stage().String()
+}

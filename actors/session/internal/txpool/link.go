@@ -1,0 +1,170 @@
+package txpool
+
+import (
+	"cmp"
+	"errors"
+	"sync"
+	"time"
+
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/session/internal/query"
+	"sluice.internal/sluice.git/actors/session/internal/response"
+	"sluice.internal/sluice.git/actors/session/internal/serversession"
+	"sluice.internal/sluice.git/actors/session/internal/txstate"
+	"sluice.internal/sluice.git/actors/session/packets"
+	"sluice.internal/sluice.git/internal/roundtrip"
+	"sluice.internal/sluice.git/tds"
+)
+
+// The node's own queries run over a serversession.Link. During a request they take as long as the
+// client waits, because they may need a lock. Between requests they have a deadline.
+
+// openLink points a link at the client's backend.
+func (c *Client) openLink(l *serversession.Link, walker *tds.Walker, by serversession.Supervisor) {
+	m := c.conn.Bucket().Metrics
+	l.Session, l.Wire, l.PacketSize, l.Walker, l.Supervisor = c.session(), &c.server, c.conn.PacketSize(), walker, by
+	l.Meters = serversession.Meters{Resets: m.Resets, Replays: m.Replays, RoundTrips: m.RoundTrips}
+}
+
+// link returns the link for the queries that the request needs.
+func (r *request) link() *serversession.Link {
+	r.client.openLink(&r.queries, &r.response.walker, (*requestSupervisor)(r))
+	r.queries.Awaited = true
+	return &r.queries
+}
+
+// prober returns the Prober of that link, without an allocation.
+func (r *request) prober() *query.Prober {
+	r.run.prober = r.link().Prober()
+	return &r.run.prober
+}
+
+// checkAlive checks a backend that was just acquired, unless that has been done.
+func (r *request) checkAlive() error {
+	unchecked := r.run.unchecked
+	if r.run.unchecked = false; unchecked && !r.client.lease.Conn.Alive() {
+		return packets.ErrNotSilent
+	}
+	return nil
+}
+
+// requestSupervisor cancels the node's query when the client stops waiting for its request.
+type requestSupervisor request
+
+var errSilent = errors.New("session: the server did not acknowledge a cancellation")
+
+// Begin implements serversession.Supervisor.
+func (s *requestSupervisor) Begin(sends bool) error {
+	r, c := (*request)(s), s.client
+	if sends {
+		if err := r.checkAlive(); err != nil {
+			return err
+		}
+		c.watchClient(r, c.conn.Now())
+	}
+	if !c.control.beginQuery(s.pollAt()) {
+		return query.ErrCancelled
+	}
+	return nil
+}
+
+// pollAt returns when to check that the client is still there. That is needed only while more
+// of its request is to come, because no goroutine can read it then.
+func (s *requestSupervisor) pollAt() time.Time {
+	if s.msg.complete {
+		return time.Time{}
+	}
+	return time.Now().Add(s.client.conn.Host().Grace)
+}
+
+// Overdue implements serversession.Supervisor.
+func (s *requestSupervisor) Overdue(cancelled bool) (cancel bool, err error) {
+	c := s.client
+	if !s.msg.complete && c.conn.Left() {
+		c.on(txstate.EvLeft)
+	}
+	cancel, ok := c.control.queryOverdue(cancelled, s.pollAt())
+	if !ok {
+		return false, errSilent
+	}
+	return cancel, nil
+}
+
+// End implements serversession.Supervisor.
+func (s *requestSupervisor) End(why roundtrip.Purpose, result *query.Result, resets bool, err error) {
+	s.client.control.endQuery()
+	s.client.reportQuery(why, result, resets, err)
+}
+
+// idleQueryTimeout bounds how long the client's next request may have to wait for an idleLink.
+const idleQueryTimeout = 5 * time.Second
+
+var errIdleTimeout = errors.New("session: the server did not answer a query in time")
+
+// idleLink is the link of a client without a request, and its supervisor.
+type idleLink struct {
+	serversession.Link
+	client  *Client
+	timeout time.Duration
+	walker  tds.Walker
+	prober  query.Prober
+}
+
+var idleLinks = sync.Pool{New: func() any { return new(idleLink) }}
+
+// idleLink returns a link that the caller must close.
+func (c *Client) idleLink(timeout time.Duration) *idleLink {
+	l := idleLinks.Get().(*idleLink)
+	c.openLink(&l.Link, &l.walker, l)
+	l.client, l.timeout, l.prober = c, timeout, l.Prober()
+	return l
+}
+
+func (l *idleLink) close() {
+	l.Link, l.client = serversession.Link{}, nil
+	idleLinks.Put(l)
+}
+
+// Begin implements serversession.Supervisor.
+func (l *idleLink) Begin(bool) error {
+	return l.client.lease.Conn.Net.SetReadDeadline(time.Now().Add(l.timeout))
+}
+
+// Overdue implements serversession.Supervisor.
+func (l *idleLink) Overdue(bool) (cancel bool, err error) { return false, errIdleTimeout }
+
+// End implements serversession.Supervisor.
+func (l *idleLink) End(why roundtrip.Purpose, result *query.Result, resets bool, err error) {
+	_ = l.client.lease.Conn.Net.SetReadDeadline(time.Time{})
+	l.client.reportQuery(why, result, resets, err)
+}
+
+var errNoMessage = errors.New("the server reported a failure without a message")
+
+// reportQuery logs and counts a query of the node if it has failed. err is that of the connection.
+func (c *Client) reportQuery(why roundtrip.Purpose, result *query.Result, resets bool, err error) {
+	if resets {
+		c.reportRefusedReset(&result.Summary)
+	}
+	switch {
+	case result.Error != nil:
+		err = result.Error
+	case errors.Is(err, query.ErrCancelled), err != nil && c.conn.Closed():
+		return // the client has caused it
+	case err != nil:
+	case result.Failed:
+		err = errNoMessage
+	default:
+		return
+	}
+	database := cmp.Or(c.state.Settings.Database(), c.conn.Pass.CurrentDatabase())
+	c.conn.Bucket().Metrics.Failures.Report(roundtrip.Failure{Purpose: why, Database: database, User: c.login.key.User, Err: err})
+}
+
+// reportRefusedReset tells the bucket if the server has refused a reset, because the login may
+// have been disabled or its password changed.
+func (c *Client) reportRefusedReset(found *response.Summary) {
+	if found.RefusedReset(c.conn.Version()) {
+		_ = c.conn.Bucket().Governor.Tell(bucket.ResetRefused{User: c.login.key.User, Number: found.Number()})
+	}
+}

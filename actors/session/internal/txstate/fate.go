@@ -1,0 +1,64 @@
+package txstate
+
+import "sluice.internal/sluice.git/actors/bucket"
+
+// Fate is what becomes of a backend after a response, and why.
+type Fate uint8
+
+// The fates, in the order of their precedence.
+const (
+	ClosedOutOfSync Fate = iota
+	CleanedClientLeft
+	KeptInTransaction
+	KeptPinned
+	HeldForNextRequest
+	ClosedFailing
+	CleanedSuspect
+	Released
+)
+
+// Fate decides what becomes of the backend, given the event that ends a response.
+func (m *Machine) Fate(e *Event) Fate {
+	unannounced := e.Unannounced
+	if e.Kind == EvAnswered { // the server has not had the request
+		unannounced = m.unannounced
+	}
+	switch {
+	case e.OutOfSync:
+		return ClosedOutOfSync
+	case m.left:
+		return CleanedClientLeft
+	case m.tran != 0 || unannounced:
+		return KeptInTransaction
+	case e.Pinned:
+		return KeptPinned
+	case e.AwaitsNext:
+		return HeldForNextRequest
+	case e.Failing:
+		return ClosedFailing
+	case e.Suspect:
+		return CleanedSuspect
+	}
+	return Released
+}
+
+var fates = [...]struct {
+	reason         string
+	releases, ends bool // the backend, and the client's session
+	how            bucket.GiveBack
+}{
+	ClosedOutOfSync:    {"the response left it out of sync", true, true, bucket.Broken},
+	CleanedClientLeft:  {"the client has gone", true, true, bucket.Used},
+	KeptInTransaction:  {reason: "a transaction is open"},
+	KeptPinned:         {reason: "the client is pinned"},
+	HeldForNextRequest: {reason: "the next request may read a value of this one"},
+	ClosedFailing:      {"it has given several clients the same error", true, false, bucket.Broken},
+	CleanedSuspect:     {"the response suggests that its session has ended", true, false, bucket.Used},
+	Released:           {"it holds no state of the client", true, false, bucket.Known},
+}
+
+// String returns the reason.
+func (f Fate) String() string { return fates[f].reason }
+
+// Abnormal reports whether the backend is closed or cleaned.
+func (f Fate) Abnormal() bool { return fates[f].releases && fates[f].how != bucket.Known }
