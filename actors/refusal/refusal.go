@@ -58,7 +58,7 @@ const (
 	ValueLost Cause = 50035 // a request reads @@IDENTITY or a similar value that cannot be restored
 
 	Moved        Cause = 50036 // the mapping names another bucket, and the client cannot follow
-	ClientPaused Cause = 50037 // an operator paused the client's database, user, application or address
+	ClientPaused Cause = 50037 // an operator paused the client, or the node holds its moved tenant
 
 	WrongHostName   Cause = 50038 // a request calls HOST_NAME(), APP_NAME() or HOST_ID() on a shared backend that it cannot leave
 	NodeUnavailable Cause = 50039 // the node cannot serve, and proxy.keep_port_open is set
@@ -168,7 +168,7 @@ func (c Cause) Describe() Info {
 	case Moved:
 		return Info{"moved", 20, unavailable, "the request was not run, because its database is routed to another server and this connection cannot follow", true}
 	case ClientPaused:
-		return Info{"client_paused", 16, serviceBusy, "the request was not run, because an operator has paused this client", false}
+		return Info{"client_paused", 16, serviceBusy, "the request was not run, because this client is on hold", false}
 	case WrongHostName:
 		return Info{"wrong_host_name", 16, 0, "the request was not run, because HOST_NAME(), APP_NAME() or HOST_ID() would return the value of a shared connection", false}
 	case NodeUnavailable:

@@ -57,7 +57,7 @@ func (c Cause) remedy() string {
 	case WrongCertificate:
 		return "Use this user's certificate, or correct the user's certificate setting."
 	case ClientPaused:
-		return "Retry after the operator has run RESUME."
+		return "Retry later. SHOW PAUSES lists what is on hold."
 	}
 	return ""
 }

@@ -51,7 +51,7 @@ func (st *gateState) home(tenant Pause) (Home, bool) {
 // hold returns why a client must wait, "" if it need not.
 func (st *gateState) hold(c *gate.Client) string {
 	if p, paused := st.pauses.Match(c); paused {
-		return p.String()
+		return "an operator has paused " + p.String()
 	}
 	for _, tenant := range c.Tenants() {
 		if home, moved := st.home(tenant); moved {

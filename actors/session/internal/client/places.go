@@ -83,7 +83,7 @@ func (g *Pass) LocateInTransaction(current string, next []string) *refusal.Error
 		var e *refusal.Error
 		switch v := g.of.host.Gate.CheckPlace(g.of, place); {
 		case v.Pause != "":
-			e = g.of.Error(refusal.ClientPaused, nil, v.Pause+", and a request inside a transaction cannot wait for RESUME")
+			e = g.of.Error(refusal.ClientPaused, nil, v.Pause+", and a request inside a transaction cannot wait")
 		case v.Moved != "":
 			e = g.of.Error(refusal.Moved, nil, v.Moved)
 		default:

@@ -368,7 +368,7 @@ func TestPausedRequestTimesOut(t *testing.T) {
 		for _, c := range []*tdstest.Client{plain, pinned} {
 			for _, padding := range []int{0, 40_000} {
 				sendBatch(t, c, "SELECT 1"+strings.Repeat(" ", padding), 0)
-				wantRefusal(t, c, refusal.ClientPaused, `user "sa"`)
+				wantRefusal(t, c, refusal.ClientPaused, `an operator has paused user "sa"`)
 			}
 		}
 		var e *tds.ServerError

@@ -52,7 +52,7 @@ func TestOutdatedMappingHoldsAMovedTenant(t *testing.T) {
 		w.await(pauseApp1, 0, 1)
 		run(t, other, "BEGIN TRAN")
 		sendBatch(t, other, "USE app1", 0)
-		wantRefusal(t, other, refusal.ClientPaused, "has moved to bucket new")
+		wantRefusal(t, other, refusal.ClientPaused, `this client is on hold: database "app1" has moved to bucket new`)
 		w.move()
 		wantAnswerFrom(t, moved, "NEW")
 
