@@ -18,6 +18,7 @@ func (n *Node) attachPauses() error {
 		Sessions: n.sessions, Fleet: n.fleet, Log: n.log.Logger,
 		Vacate: func(database string) { n.vacateHere(everyServer, database) }, KeepVacant: n.keepVacant,
 		FindDatabase: func(name string) (bool, string) { return n.routes().FindDatabase(name) },
+		FindUser:     func(name string) (bool, string) { return n.routes().FindUser(name) },
 	}
 	if n.fleet.Alone() {
 		o.Store = n.stateFile(name + ".pauses")

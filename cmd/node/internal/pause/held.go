@@ -95,7 +95,7 @@ func (p *Pauses) List() (all []Status) {
 		}
 	}
 	for _, t := range held[:min(len(held), Max)] {
-		all = append(all, Status{Kind: t.Kind, Name: t.Name, By: t.By, Since: t.At, Problem: t.why + ": correct the mapping and reload, or run FORGET MOVE"})
+		all = append(all, Status{Kind: t.Kind, Name: t.Name, By: t.By, Since: t.At, Problem: t.why + ": correct the mapping and reload, or run FORGET MOVE if the record is wrong"})
 	}
 	return all
 }
@@ -145,28 +145,42 @@ func (p *Pauses) Moves() []Move {
 	return append(held, others...)
 }
 
-// dropOutdated clears the inherited moves that no node's mapping agrees with. Under release 0.3 a
-// mapping could change after RESUME, and an upgrade must not hold that tenant.
-func (p *Pauses) dropOutdated(ctx context.Context) {
-	suspects := slices.DeleteFunc(p.held(), func(t heldTenant) bool { return !t.Inherited })
-	suspects = suspects[:min(len(suspects), Max)]
-	var logins []session.Client
-	for _, t := range suspects {
-		logins = append(logins, session.LoginOf(t.Pause))
+// settleInherited confirms the inherited moves that every node's mapping agrees with, and clears
+// those that none does. Under release 0.3 a mapping could change after RESUME, and an upgrade must
+// not hold that tenant. Once confirmed, a move outlasts an outdated mapping like any other.
+func (p *Pauses) settleInherited(ctx context.Context) {
+	r, routing := p.snapshot(), p.o.Sessions.Routing.Load()
+	if r.moves.inherited == 0 {
+		return
 	}
-	if len(logins) == 0 {
+	var open []move
+	var logins []session.Client
+	for _, m := range r.moves.byTenant {
+		if m.unsettled() && len(open) < Max && !r.pauses.holds(m.Pause) {
+			open, logins = append(open, m), append(logins, session.LoginOf(m.Pause))
+		}
+	}
+	if len(open) == 0 {
 		return
 	}
 	replies, silent := p.routes(ctx, session.Pause{}, logins)
 	if silent != "" {
 		return
 	}
-	var outdated []move
-	for i, t := range suspects {
-		if !slices.ContainsFunc(replies, func(r routesReply) bool { return r.Buckets[i] == t.Bucket }) {
-			t.Home = session.Home{}
-			outdated = append(outdated, t.move)
+	var settled []move
+	for i, m := range open {
+		agrees := func(r routesReply) bool { return r.Buckets[i] == m.Bucket }
+		differs := func(r routesReply) bool { return !agrees(r) }
+		switch home := routing.HomeOf(m.Pause); {
+		case home.Bucket == m.Bucket && !slices.ContainsFunc(replies, differs):
+			m.Home, m.Inherited = home, false
+		case routing.Misroutes(m.Pause, m.Home) != "" && !slices.ContainsFunc(replies, agrees):
+			m.Home = session.Home{}
+			p.o.Log.Warn("cleared a move of release 0.3 because no node's mapping agrees with it", string(m.Kind), m.Name, "bucket", home.Bucket, "fleet_bucket", open[i].Bucket)
+		default:
+			continue
 		}
+		settled = append(settled, m)
 	}
-	p.adopt(ctx, record{moves: moves{}.with(outdated...)})
+	p.adopt(ctx, record{moves: moves{}.with(settled...)})
 }

@@ -368,7 +368,11 @@ func (m *model) heal() {
 	m.wait()
 	var failed error
 	for _, tenant := range modelTenants {
-		m.copying[tenant], failed = false, errors.Join(failed, m.nodes[0].resumeAs(Resume{Pause: database(tenant)}))
+		o := Resume{Pause: database(tenant)}
+		if m.copying[tenant] && m.copied[tenant] {
+			o.To = m.home[tenant]
+		}
+		m.copying[tenant], failed = false, errors.Join(failed, m.nodes[0].resumeAs(o))
 	}
 	for _, n := range m.nodes {
 		for _, tenant := range modelTenants {

@@ -39,6 +39,9 @@ type move struct {
 	Inherited bool `json:"inherited,omitempty"`
 }
 
+// unsettled reports whether an inherited move has been neither confirmed nor cleared.
+func (m move) unsettled() bool { return m.Inherited && m.Bucket != "" }
+
 // compareMoves orders the records of one tenant. Clearing a record keeps its version, so that it
 // cannot outrank a later move or end a later pause.
 func compareMoves(a, b move) int {
@@ -65,10 +68,11 @@ func (m move) hash() uint64 {
 // moves has the last record of each tenant. It is never changed in place, and the zero value is
 // empty. Like states, moves can be merged in any order and any number of times.
 type moves struct {
-	byTenant map[session.Pause]move
-	recorded int    // those with a bucket
-	digest   uint64 // equal for equal moves
-	encoded  func() []byte
+	byTenant  map[session.Pause]move
+	recorded  int    // those with a bucket
+	inherited int    // those that are unsettled
+	digest    uint64 // equal for equal moves
+	encoded   func() []byte
 }
 
 // home implements session.Homes.
@@ -105,6 +109,9 @@ func (s moves) with(news ...move) moves {
 		if m.Bucket != "" {
 			s.recorded++
 		}
+		if m.unsettled() {
+			s.inherited++
+		}
 	}
 	if changed {
 		s.trim()
@@ -118,6 +125,9 @@ func (s *moves) remove(key session.Pause) {
 		delete(s.byTenant, key)
 		if s.digest -= old.hash(); old.Bucket != "" {
 			s.recorded--
+		}
+		if old.unsettled() {
+			s.inherited--
 		}
 	}
 }

@@ -34,7 +34,12 @@ func TestNodeHoldsAMovedTenantWhileItsMappingDiffers(t *testing.T) {
 	wantWrites(t, "new", away.routeTo("new"))
 	wantWrites(t, "", a.routeTo("old"))
 
-	w.move("old", w.nodes...)
+	wantError(t, a.pause(app1), "") // while the nodes disagree, so the move back needs TO
+	for _, n := range w.nodes {
+		n.routeTo("old")
+	}
+	wantError(t, a.resume(false), "add TO")
+	wantError(t, a.resumeAs(Resume{Pause: app1, To: "old"}), "")
 	wantWrites(t, "old", a, b)
 	wantWrites(t, "", b.routeTo("new"))
 }
@@ -57,6 +62,16 @@ func TestPauseWithoutAMoveLeavesNoRecord(t *testing.T) {
 	}
 }
 
+func TestPauseOfAnUnknownUserFails(t *testing.T) {
+	a := (&world{t: t}).start("a").polled()
+	typo := session.Pause{Kind: session.PauseUser, Name: "reprots"}
+	wantError(t, a.pause(typo), `no mapping names this user and no client uses it (did you mean "reports"?)`)
+	wantPaused(t, 0, a)
+	_, err := a.Pause(t.Context(), Order{Pause: typo, Force: true})
+	wantError(t, err, "")
+	wantPaused(t, 1, a)
+}
+
 func TestForcedResumeRecordsABucket(t *testing.T) {
 	w := &world{t: t}
 	a, b, frozen := w.start("a").polled(), w.start("b").polled(), w.start("frozen").polled()
@@ -76,6 +91,25 @@ func TestForcedResumeRecordsABucket(t *testing.T) {
 	wantWrites(t, "", a, b)
 	wantError(t, a.resumeAs(Resume{Pause: app1, To: "old", Force: true}), "run PAUSE first")
 	wantWrites(t, "third", b.routeTo("third"))
+}
+
+func TestPauseDoesNotApproveAnOutdatedMapping(t *testing.T) {
+	w := &world{t: t}
+	a := w.start("a").polled()
+	w.move("new", a)
+	wantError(t, a.routeTo("old").pause(app1), "")
+	for _, force := range []bool{false, true} {
+		wantError(t, a.resume(force), "has moved to bucket new")
+	}
+	wantError(t, a.routeTo("new").resume(false), "")
+
+	wantError(t, a.pause(app1), "")
+	wantError(t, a.routeTo("").resume(false), "routes it to no bucket")
+	wantError(t, a.routeTo("new").resume(false), "")
+
+	wantError(t, a.routeTo("old").pause(app1), "")
+	wantError(t, a.resumeAs(Resume{Pause: app1, To: "old"}), "")
+	wantWrites(t, "old", a)
 }
 
 func TestRecordSurvivesTheLossOfRedisAndOfAllProcesses(t *testing.T) {

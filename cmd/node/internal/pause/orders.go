@@ -57,7 +57,7 @@ type Order struct {
 	session.Pause
 	By    string
 	Wait  time.Duration // for running requests and open transactions
-	Force bool          // even if nothing shows that the database exists
+	Force bool          // even if nothing shows that the database or user exists
 }
 
 // Pause puts a pause in force on all nodes, and waits for some time until none of its clients runs
@@ -99,7 +99,8 @@ func (p *Pauses) origin(ctx context.Context, o Order) (string, error) {
 	switch o.Kind {
 	case session.PauseDatabase:
 	case session.PauseUser:
-		return p.o.Sessions.BucketOf(session.LoginOf(o.Pause)), nil
+		err := p.checkName(o, p.o.FindUser, func() bool { return len(p.survey(ctx, o.Pause, true).logins) != 1 })
+		return p.o.Sessions.BucketOf(session.LoginOf(o.Pause)), err
 	default:
 		return "", nil
 	}
@@ -113,17 +114,23 @@ func (p *Pauses) origin(ctx context.Context, o Order) (string, error) {
 	if s.disagreement() != nil {
 		return "", nil //nolint:nilerr // some node knows the name, and RESUME records its bucket
 	}
+	return s.replies[0].Buckets[0], p.checkName(o, p.o.FindDatabase, func() bool { return len(s.logins) > 1 })
+}
+
+// checkName returns an error if nothing shows that a tenant exists, so that its name may be a typo.
+func (p *Pauses) checkName(o Order, find func(string) (bool, string), mayHaveClients func() bool) error {
 	r := p.snapshot()
-	_, pausedBefore := r.moves.byTenant[o.Key()]
-	if hasClients := len(s.logins) > 1; !o.Force && !hasClients && !pausedBefore && !r.pauses.holds(o.Pause) {
-		if found, nearest := p.o.FindDatabase(o.Name); !found {
-			if nearest != "" {
-				nearest = fmt.Sprintf(" (did you mean %q?)", nearest)
-			}
-			return "", fmt.Errorf("no mapping names this database and no client uses it%s. To pause it anyway, add FORCE", nearest)
-		}
+	if _, pausedBefore := r.moves.byTenant[o.Key()]; o.Force || pausedBefore || r.pauses.holds(o.Pause) {
+		return nil
 	}
-	return s.replies[0].Buckets[0], nil
+	found, nearest := find(o.Name)
+	if found || mayHaveClients() {
+		return nil
+	}
+	if nearest != "" {
+		nearest = fmt.Sprintf(" (did you mean %q?)", nearest)
+	}
+	return fmt.Errorf("no mapping names this %s and no client uses it%s. To pause it anyway, add FORCE", o.Kind, nearest)
 }
 
 // begin stores a pause. A repetition gets a new serial: a node that is now excluded may have resumed

@@ -37,6 +37,8 @@ type Options struct {
 	KeepVacant func(database string)
 	// FindDatabase reports whether the mapping names a database, and otherwise the nearest name.
 	FindDatabase func(name string) (found bool, nearest string)
+	// FindUser is the same for a user. Every user is found unless the directory's names are users.
+	FindUser func(name string) (found bool, nearest string)
 }
 
 // Pauses is a node's copy of the fleet's pauses and moves. It is safe for concurrent use.
@@ -189,7 +191,7 @@ func (p *Pauses) poll(ctx context.Context) error {
 		peers = p.exchange(ctx, storeTimeout, session.Pause{}).peers()
 	}
 	if member {
-		p.dropOutdated(ctx)
+		p.settleInherited(ctx)
 	}
 	p.misrouted.logChanges(p.o.Log, p.held())
 	for _, e := range p.snapshot().pauses {

@@ -39,6 +39,12 @@ func TestReleasedMovesAreInherited(t *testing.T) {
 	wantWrites(t, "new", w.start("a").routeTo("new").polled())
 	wantWrites(t, "", w.start("stale").polled())
 
+	w = &world{t: t, pauses: stored} // an outdated file reaches all nodes after the upgrade
+	n := w.start("a").routeTo("new").polled()
+	wantWrites(t, "", n.routeTo("old").polled())
+	w = &world{t: t, pauses: stored}
+	wantWrites(t, "", w.startOn("a", n.disk, everythingOn("old")).polled())
+
 	w = &world{t: t, pauses: stored} // the mapping has changed since, without a pause
 	a, b := w.start("a"), w.start("b")
 	wantWrites(t, "old", a.polled(), b.polled(), a.polled())

@@ -50,7 +50,11 @@ func (p *Pauses) Resume(ctx context.Context, o Resume) ([]Node, error) {
 	}
 	var news []move
 	if isTenant(o.Pause) {
-		if _, recorded := r.moves.home(o.Pause); recorded || o.moves(last, home) {
+		was, recorded := r.moves.home(o.Pause)
+		if why := p.o.Sessions.Routing.Load().Misroutes(o.Pause, was); recorded && why != "" && o.To == "" && !changedTo(home, last) {
+			return nil, fmt.Errorf("nothing was changed, because the mapping may be outdated: %s. Correct the mapping and reload, or add TO and the bucket that has the data now", why)
+		}
+		if recorded || o.moves(last, home) {
 			end.Home = home
 		}
 		news = append(news, end.move())
@@ -72,6 +76,12 @@ func (o Resume) moves(pause entry, home session.Home) bool {
 		return o.To != "" || pause.From != "" && pause.From != home.Bucket
 	}
 	return o.To != "" || o.Force || pause.From != home.Bucket
+}
+
+// changedTo reports whether the mapping has certainly changed to some bucket during a pause. Only
+// that shows a move: a mapping that differed from the record before may be outdated.
+func changedTo(home session.Home, pause entry) bool {
+	return pause.From != "" && home.Bucket != "" && home.Bucket != pause.From
 }
 
 // destination compares the mappings of the nodes, and returns where the tenant is now.
@@ -99,7 +109,7 @@ func (p *Pauses) destination(ctx context.Context, o Resume, pause entry) (sessio
 	switch err := s.disagreement(); {
 	case err != nil && !o.Force:
 		return home, fmt.Errorf("%w. Reload these nodes, or add FORCE", err)
-	case err != nil && (pause.From == "" || home.Bucket == "" || home.Bucket == pause.From):
+	case err != nil && !changedTo(home, pause):
 		return home, fmt.Errorf("%w. Name the bucket that has the data now: add TO bucket before FORCE", err)
 	case o.To != "" && !strings.EqualFold(o.To, home.Bucket):
 		return home, fmt.Errorf("all nodes route it to %s. Change the mapping, and run FLEET RELOAD", describeBucket(home.Bucket))
@@ -120,7 +130,7 @@ func alreadyResumed(o Resume, r record, a answers, known bool) ([]Node, error) {
 	nodes := a.nodes(home.Bucket, recorded)
 	for _, n := range nodes {
 		if n.Held != "" {
-			return nil, fmt.Errorf("it is not paused, but held on %s: %s. Correct the mapping and reload, or run FORGET MOVE", n.Name, n.Held)
+			return nil, fmt.Errorf("it is not paused, but held on %s: %s. Correct the mapping and reload, or run FORGET MOVE if the record is wrong", n.Name, n.Held)
 		}
 	}
 	return nodes, nil

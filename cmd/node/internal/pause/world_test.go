@@ -55,6 +55,7 @@ func (w *world) startOn(name string, disk *[]byte, route func(*tds.Login7) strin
 		Sessions: n.sessions, Fleet: n, Store: register{n, &w.pauses}, MovesStore: register{n, &w.moves}, Copy: memoryFile{disk},
 		Log: slog.New(slog.DiscardHandler), Vacate: func(string) {}, KeepVacant: func(string) {},
 		FindDatabase: func(name string) (bool, string) { return strings.HasPrefix(name, "app"), "app1" },
+		FindUser:     func(name string) (bool, string) { return name != "reprots", "reports" },
 	}); err != nil {
 		w.t.Fatal(err)
 	}

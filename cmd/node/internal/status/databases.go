@@ -28,14 +28,35 @@ func (r Routes) FindDatabase(name string) (found bool, nearest string) {
 		return true, ""
 	}
 	if r.Directory != nil && c.Directory.Key == configs.DirectoryByDatabase {
-		if _, found := r.Directory.Lookup()(name); found {
-			return true, ""
-		}
-		for other := range r.Directory.Mapping.Names() {
-			if d := len(other) - len(name); -2 <= d && d <= 2 {
-				names = append(names, other)
-			}
-		}
+		return r.findInDirectory(name, names)
 	}
 	return false, configs.Nearest(name, names)
+}
+
+// FindUser is FindDatabase for a user. Only a directory of users is a list of them, so without one
+// every name is found.
+func (r Routes) FindUser(name string) (found bool, nearest string) {
+	c := r.Router.Config()
+	if r.Directory == nil || c.Directory.Key != configs.DirectoryByUser {
+		return true, ""
+	}
+	for _, route := range c.Routes {
+		if strings.Trim(route.User, "*") != "" && (configs.Route{User: route.User}).Matches(configs.Login{User: name}) {
+			return true, ""
+		}
+	}
+	return r.findInDirectory(name, nil)
+}
+
+// findInDirectory looks for a name, and otherwise for the nearest one there or among some others.
+func (r Routes) findInDirectory(name string, others []string) (found bool, nearest string) {
+	if _, found := r.Directory.Lookup()(name); found {
+		return true, ""
+	}
+	for other := range r.Directory.Mapping.Names() {
+		if d := len(other) - len(name); -2 <= d && d <= 2 {
+			others = append(others, other)
+		}
+	}
+	return false, configs.Nearest(name, others)
 }
