@@ -217,3 +217,43 @@ func TestPausedDatabasesAreNotChecked(t *testing.T) {
 		r.between("checks afterwards", r.count("stamp", "db"), 4, 7)
 	})
 }
+
+// Checks stay out of a database that must be free of connections, although it has idle clients.
+func TestVacatedDatabasesAreNotChecked(t *testing.T) {
+	for database, others := range map[string]int{"DB": 60, AnyDatabase: 0} {
+		simulate(t, func(r *rig) {
+			r.create("other")
+			k := r.app("db")
+			k.expect("EXEC p", "")
+			r.app("other").expect("DELETE t", "")
+			r.lib.Vacate(database)
+			pass(time.Minute)
+			r.equal("checks", r.count("stamp", "db"), 1)
+			r.between("checks of the other", r.count("stamp", "other"), others, others+1)
+			r.create("db", proc("p", opensKey))
+			k.expect("EXEC p", "open_key")
+			pass(20 * time.Second)
+			r.between("checks after the next use", r.count("stamp", "db"), 10, 25)
+		}, proc("p", "RETURN"))
+	}
+}
+
+func TestProblemLastsUntilAQuerySucceedsOrTheClientsHaveLeft(t *testing.T) {
+	simulate(t, func(r *rig) {
+		k := r.app("db")
+		k.expect("DELETE t", "")
+		r.set(locked)
+		k.expect("EXEC p", "unread")
+		c := k.view.current.Load()
+		unlock := r.lib.lock()
+		c.wanted = map[want]struct{}{{k.view, statement.Reference{Name: "t", Triggers: true}}: {}}
+		c.read.retryNow()
+		r.lib.submit(&c.read, requested)
+		unlock()
+		r.equal("problems after a reading that needed no query", r.causes(), "db:lock")
+		pass(time.Hour)
+		r.equal("problems with an idle client", r.causes(), "db:lock")
+		k.Close()
+		r.equal("problems without clients", r.causes(), "")
+	}, proc("p", "RETURN"))
+}

@@ -136,6 +136,25 @@ func (l *Library) Reread(database string) (n int) {
 	return n
 }
 
+// Vacate ends the routine checks of a database until its next use, because their connections would
+// keep others from getting exclusive access.
+func (l *Library) Vacate(database string) {
+	defer l.lock()()
+	in := func(name string) bool { return database == AnyDatabase || strings.EqualFold(name, database) }
+	for p, v := range l.views {
+		if in(p.Database) && v.turn.listed() {
+			l.rotation.remove(&v.turn)
+			v.schema.Store(nil)
+		}
+	}
+	l.each(database, func(c *catalog) {
+		if in(c.key.Database) {
+			c.turn.vacated, c.checkDue = true, false
+			c.used.Store(false)
+		}
+	})
+}
+
 // each calls f for the catalogs that contain code of a database. The lock is held.
 func (l *Library) each(database string, f func(*catalog)) {
 	if database != AnyDatabase {

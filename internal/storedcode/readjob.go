@@ -25,6 +25,7 @@ func (j *readJob) run(ctx context.Context, w *worker) error {
 	}
 	var hidden string
 	var partial bool
+	asked := w.asked
 	err := c.withReader(ctx, w, func(r reader, ask asker) (err error) {
 		w.problem, partial = nil, r.partial
 		s := source{c, r, ask, w}
@@ -36,6 +37,9 @@ func (j *readJob) run(ctx context.Context, w *worker) error {
 		hidden, err = s.read(c.lookupsFor(wanted))
 		return err
 	})
+	if err == nil && w.asked == asked && w.problem == nil {
+		return nil // the lookups are known or backing off, which says nothing about the catalog's problem
+	}
 	if c.conclude(w.problem, err, partial, checkDue) {
 		w.then = c.startSearch
 	}
@@ -79,6 +83,7 @@ func (c *catalog) conclude(problem *Problem, err error, partial, checked bool) (
 	case problem != nil:
 		c.problem = problem
 	case errors.Is(err, errNoLogin) && c.problem != nil: // which says why the bucket's login is pausing
+		c.problem.At = time.Now()
 	case err != nil:
 		c.problem = &Problem{Database: c.key.Database, Err: err, At: time.Now()}
 	case partial && own != nil && own.status == readable && !own.permitted:

@@ -27,6 +27,7 @@ type turn struct {
 	confirmed time.Time // when the last successful check began
 	notBefore time.Time
 	fruitless bool // its last turn has read nothing
+	vacated   bool // since its last use, so its idle clients do not count
 }
 
 func (t *turn) listed() bool { return t.list != nil }
@@ -151,18 +152,23 @@ func (l *Library) takeTurn(now time.Time) bool {
 
 // catalogsTurn checks a catalog that was used since its last turn, or whose user is still connected.
 func (l *Library) catalogsTurn(c *catalog, now time.Time) bool {
-	t, user := &c.turn, c.readers.user
+	t := &c.turn
 	t.list.MoveToBack(t.element)
 	if now.Before(t.notBefore) || c.read.done != nil || l.paused(c.key.Database) {
 		return false
 	}
-	connected := user != nil && user.clients.Load() > 0 && user.current.Load() == c
-	if !c.used.Swap(false) && (!connected || t.fruitless) {
+	if !c.used.Swap(false) && (!c.connected() || t.fruitless || t.vacated) {
 		l.rotation.remove(t)
 		return false
 	}
 	t.last, c.checkDue = now, true
 	return l.submit(&c.read, routine).done != nil
+}
+
+// connected reports whether the catalog's last user still has clients. The lock is held.
+func (c *catalog) connected() bool {
+	user := c.readers.user
+	return user != nil && user.clients.Load() > 0 && user.current.Load() == c
 }
 
 // viewsTurn asks for a default schema again. Without clients, the next one that needs it asks.

@@ -49,6 +49,7 @@ type task struct {
 	since    time.Time     // when that was submitted
 	failures int           // in a row
 	retryAt  time.Time
+	starved  time.Time // when an attempt last timed out before it had a connection
 }
 
 func (t *task) progress() progress { return progress{t.done, t.since} }
@@ -163,7 +164,9 @@ func (l *Library) finish(t *task, slow bool, err error) {
 		s.slowWorkers--
 	}
 	again, p := t.again, t.priority
-	t.hung = errors.Is(err, context.DeadlineExceeded)
+	if t.hung = errors.Is(err, context.DeadlineExceeded); t.hung && failedToConnect(err) {
+		t.starved = time.Now()
+	}
 	if t.end(); err != nil {
 		if at := time.Now().Add(backoff(firstRetry, t.failures, lastRetry)); at.After(t.retryAt) {
 			t.retryAt = at

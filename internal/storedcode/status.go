@@ -52,11 +52,15 @@ func (l *Library) Status() Status {
 	}
 }
 
-// Problems returns the current problem of each catalog that has one, ordered by database.
+// problemLasts is how long the problem of a catalog is reported after its clients have left.
+const problemLasts = time.Minute
+
+// Problems returns the current problem of each catalog that has one, ordered by database. Nothing
+// would end the problem of a database that is no longer used, such as a dropped one, so it expires.
 func (l *Library) Problems() (all []Problem) {
 	unlock := l.lock()
 	for _, c := range l.catalogs {
-		if c.problem != nil {
+		if c.problem != nil && (c.connected() || c.turn.listed() || time.Since(c.problem.At) < problemLasts) {
 			all = append(all, *c.problem)
 		}
 	}

@@ -267,7 +267,7 @@ const (
 const watchInterval = 250 * time.Millisecond
 
 func (w watcher) wait(timeout <-chan time.Time) watchResult {
-	tick := time.NewTicker(watchInterval)
+	begun, tick := time.Now(), time.NewTicker(watchInterval)
 	defer tick.Stop()
 	for {
 		var pending progress
@@ -275,6 +275,11 @@ func (w watcher) wait(timeout <-chan time.Time) watchResult {
 		for _, c := range w.calls {
 			if c.view.known(c.ref, c.event) != nil {
 				continue
+			}
+			// A pool that is not full may grant nothing either: the bucket is paused, or the login can
+			// no longer open connections. The hold and the lookup would wait for each other.
+			if w.holder != nil && c.view.starvedSince(begun) {
+				return mustGiveWay
 			}
 			pending = pending.or(c.view.request([]statement.Reference{c.ref}, c.event, w.priority))
 			complete = complete && c.view.known(c.ref, c.event) != nil

@@ -111,6 +111,30 @@ func TestHoldGivesWay(t *testing.T) {
 	}, proc("p", "RETURN"))
 }
 
+// A paused bucket grants no connection although it is not full. That ends only the holds that wait for one.
+func TestHoldGivesWayWhenItsLookupGetsNoConnection(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.create("other", proc("p", "RETURN"))
+		r.set(locked)
+		k, neighbor := r.app("db"), r.app("other")
+		k.login = starved{r.owner("app"), nil}
+		var woken []<-chan bool
+		for _, k := range []*client{k, neighbor} {
+			k.run("EXEC p")
+			k.Unread.Hold()
+			woken = append(woken, k.watch())
+		}
+		pass(queryTimeout)
+		if len(woken[0]) == 0 {
+			r.t.Fatal("the hold outlasts its lookup's wait for a connection")
+		}
+		r.equal("gives way", <-woken[0], true)
+		pass(time.Minute)
+		r.equal("wake-ups of a hold for a locked catalog", len(woken[1]), 0)
+		neighbor.Close()
+	}, proc("p", "RETURN"))
+}
+
 // A client that has given up its connection owes the answer, and is told if state was lost.
 func TestOwedCode(t *testing.T) {
 	const opensAndCloses = opensKey + " SELECT 1 / a FROM t CLOSE SYMMETRIC KEY k"

@@ -86,6 +86,7 @@ func (v *View) use(login Login) *catalog {
 		c.readers.user = v
 	}
 	c.used.Store(true)
+	c.turn.vacated = false
 	v.lib.cache().touch(&v.slot)
 	v.lib.cache().touch(&c.slot)
 	v.lib.keepChecking(c)
@@ -238,6 +239,12 @@ func (v *View) requestOwn(refs []statement.Reference, event uint64, how priority
 		p = v.lib.submit(&c.read, how).or(p)
 	}
 	return p
+}
+
+// starvedSince reports whether an attempt to read the view's code has got no connection since t.
+func (v *View) starvedSince(t time.Time) bool {
+	defer v.lib.lock()()
+	return v.current.Load().read.starved.After(t) || v.askSchema.starved.After(t)
 }
 
 // searchProgress returns the search that a request should wait for, if there is one.

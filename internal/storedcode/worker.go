@@ -50,6 +50,7 @@ type worker struct {
 	then    func()        // submits a task that follows the current one, under the lock; may be nil
 	problem *Problem      // its latest failure
 	spent   time.Duration // in queries, by all tasks
+	asked   int           // queries, by all tasks
 }
 
 func (w *worker) run(ctx context.Context) {
@@ -100,7 +101,7 @@ func (w *worker) ask(ctx context.Context, r reader, query string) ([]string, err
 			return nil, connectError{err}
 		}
 	}
-	if w.lib.Queried != nil {
+	if w.asked++; w.lib.Queried != nil {
 		w.lib.Queried(w.awaited)
 	}
 	ctx, cancel := context.WithTimeout(ctx, w.timeout)

@@ -1,11 +1,13 @@
 package node
 
 import (
+	"cmp"
 	"strings"
 	"sync"
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/internal/storedcode"
 )
 
 // vacateWithin bounds the wait for this node's connections to be closed.
@@ -37,6 +39,7 @@ func (n *Node) vacateHere(address, database string) {
 		if address != everyServer && !strings.EqualFold(rb.target.Address, address) {
 			continue
 		}
+		rb.pool.code.Vacate(cmp.Or(database, storedcode.AnyDatabase))
 		all.Add(1)
 		if rb.Governor.Tell(bucket.Vacate{Database: database, Done: all.Done}) != nil {
 			all.Done()
