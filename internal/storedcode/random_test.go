@@ -99,7 +99,7 @@ func (s *schedule) run() {
 
 func (s *schedule) change(random *rand.Rand, end time.Time) {
 	for version := 1; time.Now().Before(end); version++ {
-		testwait.Pause(context.Background(), time.Duration(random.IntN(400)) * ms)
+		testwait.Pause(context.Background(), time.Duration(random.IntN(400))*ms)
 		i := random.IntN(len(s.names))
 		s.create(s.names[i], versioned(version))
 		switch random.IntN(10) {
@@ -118,7 +118,7 @@ func (s *schedule) change(random *rand.Rand, end time.Time) {
 
 func (s *schedule) use(k *client, random *rand.Rand, end time.Time) {
 	for time.Now().Before(end) {
-		testwait.Pause(context.Background(), time.Duration(random.IntN(300)) * ms)
+		testwait.Pause(context.Background(), time.Duration(random.IntN(300))*ms)
 		if random.IntN(10) == 0 {
 			k.Close()
 			k.place.Database = s.names[random.IntN(len(s.names))]
