@@ -88,7 +88,7 @@ func acquire(ctx context.Context, governor bucket.Ref, r *bucket.Request) (*conn
 	}
 	self := actor.Spawn(governor.System(), "catalog reader", func() actor.Actor[struct{}] { return holder{} }, actor.With())
 	r.Session, r.Background, r.Tenant = self.ID(), true, bucket.Tenant{Name: AppName}
-	key, granted := r.Key, make(chan bucket.Grant, 1)
+	key, stored, granted := r.Key, r.Login == nil, make(chan bucket.Grant, 1)
 	err := governor.Tell(bucket.Acquire{
 		Request: r,
 		Watch: func(g *actor.Context[bucket.Msg], wrap func(actor.Down) bucket.Msg) func() {
@@ -109,7 +109,7 @@ func acquire(ctx context.Context, governor bucket.Ref, r *bucket.Request) (*conn
 			if g.Lease != nil {
 				return &conn{governor: governor, self: self, key: key, lease: g.Lease, backend: g.Lease.Conn}, nil
 			}
-			err = classify(g.Err)
+			err = classify(g.Err, stored)
 		case <-ctx.Done():
 			err = fmt.Errorf("no connection became available: %w", ctx.Err())
 		}
@@ -119,11 +119,13 @@ func acquire(ctx context.Context, governor bucket.Ref, r *bucket.Request) (*conn
 }
 
 // classify marks the rejection of a login. Servers name the true reason first: 18456
-// follows 4060 too.
-func classify(err error) error {
+// follows 4060 too. stored means that the request relied on a login that the bucket keeps for clients.
+func classify(err error, stored bool) error {
 	var refused *backend.LoginError
 	var unavailable *refusal.Error // the server or the database is away for now
 	switch {
+	case stored && errors.As(err, &unavailable) && unavailable.Cause == refusal.LoginRefused:
+		return storedcode.ErrLoginGone
 	case errors.As(err, &unavailable) || !errors.As(err, &refused) || len(refused.Errors) == 0:
 		return err
 	case slices.Contains([]int32{18456, 18470, 18486, 18487, 18488, 17892}, refused.Errors[0].Number): // 17892: a logon trigger

@@ -28,7 +28,7 @@ func TestClassify(t *testing.T) {
 		{rejected(4060, 18456), false, true},
 		{&refusal.Error{Cause: refusal.BackendUnavailable, Err: rejected(40613)}, false, false},
 	} {
-		if got := classify(c.err); errors.Is(got, storedcode.ErrCredentials) != c.credentials || errors.Is(got, storedcode.ErrDatabase) != c.database {
+		if got := classify(c.err, false); errors.Is(got, storedcode.ErrCredentials) != c.credentials || errors.Is(got, storedcode.ErrDatabase) != c.database {
 			t.Errorf("%v: %v", c.err, got)
 		}
 	}
@@ -46,5 +46,16 @@ func TestReadResponse(t *testing.T) {
 	}
 	if _, err := readResponse(bytes.NewReader(stream[:600]), 1<<20); err == nil {
 		t.Error("a truncated response was accepted")
+	}
+}
+
+func TestOnlyAStoredLoginCanBeGone(t *testing.T) {
+	for _, stored := range []bool{true, false} {
+		for _, cause := range []refusal.Cause{refusal.LoginRefused, refusal.BackendUnavailable} {
+			got := classify(&refusal.Error{Cause: cause}, stored)
+			if errors.Is(got, storedcode.ErrLoginGone) != (stored && cause == refusal.LoginRefused) {
+				t.Errorf("%v, stored %v: %v", cause, stored, got)
+			}
+		}
 	}
 }

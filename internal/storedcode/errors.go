@@ -15,6 +15,10 @@ var (
 	ErrTooLong     = errors.New("the response is too long")
 )
 
+// ErrLoginGone means that a client's login can no longer connect, usually because its clients have
+// disconnected. That is not a problem to report: the next client brings its own.
+var ErrLoginGone = errors.New("the client's login is no longer stored")
+
 // ErrPermission means that a login can open a database, but cannot read all of its definitions.
 var ErrPermission = errors.New("the login lacks the VIEW DEFINITION permission on the database")
 

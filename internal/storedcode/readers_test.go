@@ -264,3 +264,19 @@ func TestFailedLookupsPause(t *testing.T) {
 		}
 	}
 }
+
+func TestLoginOfADisconnectedClientIsNoProblem(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.lib.Failed = func(p Problem) { r.t.Errorf("reported: %+v", p) }
+		k := r.app("db")
+		k.expect("EXEC p", "")
+		r.set(faults{reject: func(*account, string) error { return ErrLoginGone }})
+		before := r.attempts()
+		k.Close()
+		pass(time.Minute)
+		r.equal("a check has tried the login", r.attempts() != before, true)
+		r.equal("problems", r.causes(), "")
+		r.set(faults{})
+		r.app("db").expect("EXEC p", "", "EXEC q", "open_key")
+	}, proc("p", "RETURN"), proc("q", opensKey))
+}

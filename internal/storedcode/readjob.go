@@ -84,6 +84,7 @@ func (c *catalog) conclude(problem *Problem, err error, partial, checked bool) (
 		c.problem = problem
 	case errors.Is(err, errNoLogin) && c.problem != nil: // which says why the bucket's login is pausing
 		c.problem.At = time.Now()
+	case errors.Is(err, ErrLoginGone):
 	case err != nil:
 		c.problem = &Problem{Database: c.key.Database, Err: err, At: time.Now()}
 	case partial && own != nil && own.status == readable && !own.permitted:

@@ -2,6 +2,7 @@ package storedcode
 
 import (
 	"context"
+	"errors"
 	"time"
 )
 
@@ -85,7 +86,7 @@ func (w *worker) run(ctx context.Context) {
 func (w *worker) with(ctx context.Context, r reader, database string, f func(asker) error) error {
 	return f(func(query string) ([]string, error) {
 		rows, err := w.ask(ctx, r, query)
-		if err != nil && ctx.Err() == nil {
+		if err != nil && ctx.Err() == nil && !errors.Is(err, ErrLoginGone) {
 			w.fail(r, database, err)
 		}
 		return rows, err
