@@ -230,6 +230,7 @@ func (c *catalog) store(version uint64, nodes []*node, now time.Time) {
 			e.failures = min(e.failures+1, maxDoublings)
 		} else {
 			e.module, size = cache.intern(n.module)
+			c.lib.precedents.record(c, n.lookup, e.module)
 		}
 		if e.provisional = n.provisional; e.provisional && c.recheck.IsZero() {
 			c.recheck = now.Add(permissionsLast)

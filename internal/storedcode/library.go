@@ -39,13 +39,14 @@ type Library struct {
 	holds     holds
 
 	// Guarded by the cache's mu.
-	views     map[Place]*View
-	catalogs  map[catalogKey]*catalog
-	affected  map[string][]*catalog // by a change of the database with this lower-case name
-	popular   popular
-	scheduler scheduler
-	rotation  rotation
-	work      background
+	views      map[Place]*View
+	catalogs   map[catalogKey]*catalog
+	affected   map[string][]*catalog // by a change of the database with this lower-case name
+	popular    popular
+	precedents precedents
+	scheduler  scheduler
+	rotation   rotation
+	work       background
 }
 
 // Place is a database as one login sees it. Names may mean other objects to another login, and not

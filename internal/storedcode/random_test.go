@@ -125,7 +125,7 @@ func (s *schedule) use(k *client, random *rand.Rand, end time.Time) {
 		}
 		k.Ran(s.request(k, []string{"EXEC p", "EXEC caller"}[random.IntN(2)]), false)
 		if k.learn(); k.Unread.Pending() && !k.Unread.Hold() {
-			k.Unread.GiveUp(func(statement.Reference) {})
+			k.Unread.GiveUp(func(statement.Reference, *statement.Module) {})
 		}
 		k.watch()
 	}

@@ -26,8 +26,11 @@ type call struct {
 	event   uint64 // the last one before it ran
 	failed  bool   // it may have been interrupted by an error
 	changed bool   // the client has changed code before or after it, so it may have been dropped
-	givenUp bool   // the client no longer has the session in which it ran
+	// assumed is the summary that the client has applied when it gave up its hold; nil: it has not.
+	assumed *statement.Module
 }
+
+func (c *call) givenUp() bool { return c.assumed != nil }
 
 // maxUnread bounds the calls of a client.
 const maxUnread = 256
@@ -38,7 +41,7 @@ func (u *Unread) add(v *View, ref statement.Reference, failed bool) bool {
 		u.unread = new(unread)
 	}
 	event := v.lib.events.Load()
-	i := slices.IndexFunc(u.calls, func(c call) bool { return c.view == v && c.ref == ref && !c.givenUp })
+	i := slices.IndexFunc(u.calls, func(c call) bool { return c.view == v && c.ref == ref && !c.givenUp() })
 	switch {
 	case i >= 0:
 		c := &u.calls[i]
@@ -62,7 +65,7 @@ func (u *Unread) changedSince(changed bool) {
 }
 
 func (u *Unread) has(givenUp bool) bool {
-	return u.unread != nil && slices.ContainsFunc(u.calls, func(c call) bool { return c.givenUp == givenUp })
+	return u.unread != nil && slices.ContainsFunc(u.calls, func(c call) bool { return c.givenUp() == givenUp })
 }
 
 // Pending reports whether code that ran in the client's current server session is still unread.
@@ -104,13 +107,14 @@ func (u *Unread) EndHold() {
 	}
 }
 
-// GiveUp records that the client releases its connection, and calls unpin for the pending code.
-func (u *Unread) GiveUp(unpin func(statement.Reference)) {
+// GiveUp records that the client no longer keeps its connection for the pending code. It calls learn
+// with the summary to assume for each piece until that is read.
+func (u *Unread) GiveUp(learn func(statement.Reference, *statement.Module)) {
 	u.EndHold()
 	for i := range u.calls {
-		if c := &u.calls[i]; !c.givenUp {
-			c.givenUp = true
-			unpin(c.ref)
+		if c := &u.calls[i]; !c.givenUp() {
+			c.assumed = c.view.precedent(c.ref)
+			learn(c.ref, c.assumed)
 		}
 	}
 }
@@ -132,7 +136,7 @@ func (u *Unread) ForgetGivenUp() {
 		return
 	}
 	u.stopWatching()
-	if u.calls, u.lost = slices.DeleteFunc(u.calls, func(c call) bool { return c.givenUp }), ""; len(u.calls) == 0 {
+	if u.calls, u.lost = slices.DeleteFunc(u.calls, func(c call) bool { return c.givenUp() }), ""; len(u.calls) == 0 {
 		u.Discard()
 	}
 }
@@ -172,9 +176,9 @@ func (u *Unread) resolve(silenced statement.ReasonSet, learn func(statement.Refe
 		if c.changed && m.CallsMissing() {
 			m = statement.Unreadable(OwnCode)
 		}
-		if !c.givenUp {
+		if !c.givenUp() {
 			learn(c.ref, m)
-		} else if m.LeavesState(c.failed, silenced) {
+		} else if m.LeavesState(c.failed, silenced) && !m.Same(c.assumed) {
 			u.lost = c.ref.Name
 		}
 	}

@@ -59,7 +59,7 @@ func TestEveryEndOfAHoldReleasesIt(t *testing.T) {
 		"close":   (*client).Close,
 		"reset":   func(k *client) { k.Reset(false) },
 		"pin":     func(k *client) { k.Unread.EndHold() },
-		"give up": func(k *client) { k.Unread.GiveUp(ignore) },
+		"give up": func(k *client) { k.Unread.GiveUp(func(statement.Reference, *statement.Module) {}) },
 		"drop":    func(k *client) { k.Unread.Drop(ignore) },
 	} {
 		simulate(t, func(r *rig) { // which fails if the watcher stays
@@ -147,7 +147,7 @@ func TestOwedCode(t *testing.T) {
 			r.set(locked)
 			k, unpinned := r.app("db"), 0
 			k.Ran(k.prepare("EXEC p"), c.failed)
-			k.Unread.GiveUp(func(statement.Reference) { unpinned++ })
+			k.Unread.GiveUp(func(statement.Reference, *statement.Module) { unpinned++ })
 			r.equal("unpinned, pending, owed and read", []any{unpinned, k.Unread.Pending(), k.Unread.Owed(), k.Unread.Await(time.Minute, nil)}, "[1 false true false]")
 			r.set(faults{})
 			r.equal("read, learned and owed", []any{k.Unread.Await(time.Minute, nil), k.learn(), k.Unread.Owed()}, "[true [] false]")

@@ -175,10 +175,11 @@ func (c *Client) holdForCode(open bool) {
 	}
 }
 
-// giveUpForCode drops the pins of unread code, whose effects the backend's next reset will undo.
+// giveUpForCode replaces the pins of unread code with what that code is assumed to leave. The
+// backend's next cleaning undoes whatever else it has left.
 func (c *Client) giveUpForCode() {
 	c.session().RequireCleaning()
-	c.code.Unread.GiveUp(func(ref statement.Reference) { c.state.Learn(ref, statement.Nothing(), time.Now()) })
+	c.code.Unread.GiveUp(func(ref statement.Reference, m *statement.Module) { c.state.Learn(ref, m, time.Now()) })
 }
 
 // watchCode has the unread code of an idle client read, and then settles the client.

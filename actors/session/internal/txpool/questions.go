@@ -83,7 +83,7 @@ func (w *conclusion) doubts() (q question) {
 		}
 		q |= askTranCount
 	}
-	if !e.Unannounced && (w.unsettled() || w.markedByCancel()) {
+	if !e.Unannounced && (c.code.Unread.Pending() || w.unsettled() || w.markedByCancel()) {
 		q |= askState
 	}
 	return q

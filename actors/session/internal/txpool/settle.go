@@ -32,10 +32,10 @@ func questionOf(s *statement.State) uint32 {
 
 // settle runs the probes. No transaction is open.
 func (w *conclusion) settle() error {
-	if !w.unsettled() {
+	c := w.c
+	if c.holdForCode(false); !w.unsettled() {
 		return nil
 	}
-	c := w.c
 	err := c.readBack(w.r.prober())
 	w.lesson.Learn(c.state.Settings, c.settings.readBacks.get())
 	w.adoptSettings(c.state.Settings)

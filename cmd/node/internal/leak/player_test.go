@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -214,7 +215,9 @@ func (p *player) connect() error {
 
 // lost is what a loss of the connection through the node means.
 func (p *player) lost(what string, err error) error {
-	if p.run.faults > 0 || p.nodeEnds() {
+	// Frequent DDL on so few backends can exhaust the holds for unread code.
+	e, refused := errors.AsType[*tds.ServerError](err)
+	if p.run.faults > 0 || p.nodeEnds() || refused && e.Number == int32(refusal.StateLost) && strings.Contains(e.Text, "could not be read in time") {
 		return errStruck
 	}
 	return fmt.Errorf("%s: through the node: %w", what, err)

@@ -12,7 +12,11 @@ func (n *Node) connectLibrary(bucketID string, p *pool) {
 	code, gauges := &p.code, &p.metrics.Governor.Gauges
 	code.Cache = &n.code
 	code.Pool = func() (size, inUse int) {
-		return int(min(gauges.Slots.Load(), gauges.Limit.Load())), int(gauges.InUse())
+		// A node with one slot can ask the fleet for a second, which counts as in use until then.
+		limit := gauges.Limit.Load()
+		slots := min(gauges.Slots.Load(), limit)
+		missing := max(min(2, limit)-slots, 0)
+		return int(slots + missing), int(gauges.InUse() + missing)
 	}
 	code.Queried = func(awaited bool) { p.metrics.Session.RoundTrips.Count(roundtrip.Catalog, awaited) }
 	p.checks.node, p.checks.bucket, p.checks.gauges = n, bucketID, gauges

@@ -18,12 +18,16 @@ import (
 
 // shared starts a node with transaction pooling before a server with that number of
 // connections, with MiB of memory for results that are not read.
-func shared(t *testing.T, connections, memory int) (*nodetest.Node, *sandbox.Server) {
+func shared(t *testing.T, connections, memory int, changes ...func(*configs.Config)) (*nodetest.Node, *sandbox.Server) {
 	t.Helper()
 	s := nodetest.Server(t, sandbox.Options{NoMARS: true})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, connections, "app1"))
 	c.Proxy.Pooling, c.Proxy.MARSMemory, c.Pool.MaxParallelLogins = configs.PoolingTransaction, memory, 8
+	c.Pool.CodeChecksPerSecond = 0   // they would add to the server's sessions
 	c.Proxy.QueueTimeout = time.Hour // a client may queue behind many large results
+	for _, change := range changes {
+		change(c)
+	}
 	return nodetest.Start(t, c), s
 }
 
@@ -88,7 +92,7 @@ func TestRequestsRunBesideAResultThatIsNotRead(t *testing.T) {
 // What changes the session, or asks for what is in it, is served in turn.
 func TestWhatTouchesTheSessionWaitsForItsTurn(t *testing.T) {
 	t.Parallel()
-	n, s := shared(t, 5, 256)
+	n, s := shared(t, 5, 256, withoutCatalog)
 	open := multiplexed(t, n, "app1")
 	a, b := unread(t, open), open()
 	run(t, b, "SET DATEFIRST 5")
@@ -150,7 +154,7 @@ func TestRowsAreChangedBesideAResultWithoutRoom(t *testing.T) {
 // Queries that run beside others take nothing from what the client has done before.
 func TestIdentityValuesOutliveQueriesBeside(t *testing.T) {
 	t.Parallel()
-	n, s := shared(t, 3, 4)
+	n, s := shared(t, 3, 4, withoutCatalog)
 	open := multiplexed(t, n, "app1")
 	a, b := open(), open()
 	rows(t, a, "big")

@@ -99,10 +99,14 @@ func bothPoolings(t *testing.T, memory int, test func(t *testing.T, n *nodetest.
 			s := nodetest.Server(t, sandbox.Options{NoMARS: true})
 			c := nodetest.Config(nodetest.Bucket("bucket-001", s, 2, "app1"))
 			c.Proxy.Pooling, c.Proxy.MARSMemory = mode, memory
+			withoutCatalog(c)
 			test(t, nodetest.Start(t, c), s)
 		})
 	}
 }
+
+// withoutCatalog is for tests that count the server's sessions, to which catalog queries would add.
+func withoutCatalog(c *configs.Config) { c.Pool.Procedures = configs.ProceduresTrust }
 
 // rows makes a table of 4096 rows of 2000 characters.
 func rows(t *testing.T, c *tdstest.Client, table string) {

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	mssql "github.com/microsoft/go-mssqldb"
+
 	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/sandbox"
@@ -302,5 +304,29 @@ func TestIdentitiesMadeByTriggers(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// With a single connection, a client cannot hold it for code that it runs unread in a transaction.
+// It is told if it has lost state, and loses none if the code is as it was before.
+func TestUnreadCodeWithoutAHold(t *testing.T) {
+	t.Parallel()
+	n, _ := codeNode(t, 1, "CREATE PROCEDURE quiet AS SELECT 1", "CREATE PROCEDURE enter AS EXEC sp_set_session_context N'tenant', 7")
+	inTransaction := func(text string) *sql.Conn {
+		c := n.Conn(t, "app1")
+		executeAll(t, c, "BEGIN TRAN", text, "COMMIT")
+		return c
+	}
+	if got := tenantAfterATurn(t, n, inTransaction("EXEC quiet")); got != 0 {
+		t.Errorf("after harmless code, the client is tenant %d", got)
+	}
+	err := execute(t, inTransaction("EXEC enter"), "SELECT 1")
+	if e, ok := errors.AsType[mssql.Error](err); !ok || !strings.Contains(e.Message, "enter could not be read in time") {
+		t.Errorf("after code that leaves state: %v", err)
+	}
+	c := n.Conn(t, "app1")
+	executeAll(t, c, "BEGIN TRAN", "CREATE VIEW v AS SELECT 1 AS a", "EXEC enter", "COMMIT")
+	if got := tenantAfterATurn(t, n, c); got != 7 {
+		t.Errorf("after known code in a changed database, the client is tenant %d", got)
 	}
 }
