@@ -140,7 +140,7 @@ func (c Cause) Describe() Info {
 	case LoginRefused:
 		return Info{"login_refused", 14, 0, "the server now rejects this client's credentials", true}
 	case StateLost:
-		return Info{"state_lost", 20, unavailable, "session state that a stored procedure may have left was discarded, because this client was idle and other clients needed its server connection", true}
+		return Info{"state_lost", 20, unavailable, "session state that a stored procedure may have left was discarded, because the client's server connection was needed for other work", true}
 	case IdleTransactionTimeout:
 		return Info{"idle_transaction_timeout", 20, 0, "the transaction was rolled back because the client was idle for longer than idle_transaction_timeout", true}
 	case ClientIdleTimeout:

@@ -13,11 +13,12 @@ const MaxWait = 2 * time.Second
 // Client is stored code as the requests of one client see it, and implements statement.Code. It
 // belongs to one goroutine at a time. The zero value is ready for Begin.
 type Client struct {
-	view    *View
-	event   uint64 // the last one before the current request
-	version uint64 // of the catalog when that request was analyzed
-	counted bool   // in view.clients
-	changes *changes
+	view      *View
+	event     uint64 // the last one before the current request
+	version   uint64 // of the catalog when that request was analyzed
+	announced bool   // it has changed a database since AwaitAnnounced
+	counted   bool   // in view.clients
+	changes   *changes
 	// Unread is the code that the client has run before it was read.
 	Unread Unread
 }
@@ -205,6 +206,7 @@ func (k *Client) changed(databases []string, defines bool) {
 		k.changes = new(changes)
 	}
 	c := k.changes
+	k.announced = true
 	c.defines = c.defines || defines
 	for _, name := range databases {
 		if name == "" {
@@ -230,9 +232,28 @@ func (c *changes) announce(l *Library) {
 // they are undone. If another transaction is open, it may still be the same one.
 func (k *Client) TransactionEnded(open bool) {
 	if k.changes != nil {
+		k.announced = true
 		k.changes.announce(k.view.lib)
 	}
 	k.Concluded(open)
+}
+
+// AwaitAnnounced waits briefly until other nodes know of the client's committed changes. Its next
+// request may go to one of them.
+func (k *Client) AwaitAnnounced() {
+	if !k.announced || k.changes != nil {
+		return
+	}
+	if k.announced = false; k.view.lib.AwaitAnnounced != nil {
+		k.view.lib.AwaitAnnounced()
+	}
+}
+
+// RolledBack is called before TransactionEnded if the transaction was rolled back.
+func (k *Client) RolledBack() {
+	if k.uncommittedCode() {
+		k.Unread.undone()
+	}
 }
 
 // Concluded is called after each response that has not ended a transaction.

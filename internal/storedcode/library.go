@@ -25,6 +25,8 @@ type Library struct {
 	Paused func(database string) bool
 	// Announce tells other nodes that a client has changed a database. It must not block.
 	Announce func(database string)
+	// AwaitAnnounced returns once other nodes have got all announcements, or after a short time.
+	AwaitAnnounced func()
 	// Queried is called for each query. awaited means that a request has asked for it.
 	Queried func(awaited bool)
 	// Failed is called for each query or login that fails.

@@ -26,6 +26,7 @@ type call struct {
 	event   uint64 // the last one before it ran
 	failed  bool   // it may have been interrupted by an error
 	changed bool   // the client has changed code before or after it, so it may have been dropped
+	undone  bool   // that change was rolled back, so the code that has run can no longer be read
 	// assumed is the summary that the client has applied when it gave up its hold; nil: it has not.
 	assumed *statement.Module
 }
@@ -61,6 +62,17 @@ func (u *Unread) changedSince(changed bool) {
 	}
 	for i := range u.calls {
 		u.calls[i].changed = true
+	}
+}
+
+// undone records that the definitions of the pending code may have been rolled back.
+func (u *Unread) undone() {
+	if u.unread == nil {
+		return
+	}
+	for i := range u.calls {
+		c := &u.calls[i]
+		c.undone = c.undone || c.changed && !c.givenUp()
 	}
 }
 
@@ -173,7 +185,7 @@ func (u *Unread) resolve(silenced statement.ReasonSet, learn func(statement.Refe
 		if m.Defines() {
 			c.view.lib.ChangedByClient(c.view.other(c.ref.Database).place.Database)
 		}
-		if c.changed && m.CallsMissing() {
+		if c.changed && m.CallsMissing() || c.undone && (!c.ref.Triggers || m != nothing) {
 			m = statement.Unreadable(OwnCode)
 		}
 		if !c.givenUp() {

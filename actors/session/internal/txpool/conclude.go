@@ -239,6 +239,9 @@ func (w *conclusion) recordValues() {
 func (w *conclusion) recordChanges(open bool) {
 	c, t := w.c, &w.found.Transaction
 	open = open || t.Depth > 0 && !t.Changed // without an announcement
+	if t.RolledBack || t.Aborted {
+		c.code.RolledBack()
+	}
 	if c.core.Open() && !open || t.Changed || t.Ended {
 		c.code.TransactionEnded(open)
 	} else {

@@ -130,6 +130,7 @@ func (c *Client) finish(r *request) txstate.Decision {
 	if d.Release && d.Act == txstate.ActNone {
 		c.release(d.How, step.now)
 	}
+	c.code.AwaitAnnounced()
 	r.response.sendLast()
 	if d.Act == txstate.ActEnd {
 		return d

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -27,7 +28,11 @@ const Any = storedcode.AnyDatabase
 const (
 	sendTimeout = 3 * time.Second
 	// spacing is the pause after a message, during which further changes are collected.
-	spacing = 50 * time.Millisecond
+	spacing = 2 * time.Millisecond
+	// firstBackoff is the pause after a failure, which doubles with each further one.
+	firstBackoff = 100 * time.Millisecond
+	// deliveryWait is how long AwaitDelivery waits for a process, once per message.
+	deliveryWait = 100 * time.Millisecond
 	// maxBackoff is the longest pause after a failure.
 	maxBackoff = 2 * time.Second
 	// warnAfter is the number of failures in a row that is logged.
@@ -65,24 +70,55 @@ type Relay struct {
 	mu                   sync.Mutex
 	forPeers, forSibling journal
 	receivers            map[limits.Process]*receiver
+	concluded            chan struct{} // closed and replaced whenever a message has ended
 }
 
 // receiver is another process. Relay.mu guards it.
 type receiver struct {
 	position uint64 // in its journal
 	seen     time.Time
-	busy     bool // a message is on its way, or the pause after one
-	failures int  // in a row
+	busy     bool      // a message is on its way, or the pause after one
+	failures int       // in a row
+	sentAt   time.Time // of the message that is on its way; zero: there is none
+	lagging  bool      // it has not accepted the last message
 }
 
 // New returns a Relay that calls changed for each change of another process.
 func New(network Network, changed func(bucket, database string), log *slog.Logger) *Relay {
-	return &Relay{network: network, changed: changed, log: log, wake: make(chan struct{}, 1), receivers: map[limits.Process]*receiver{}}
+	return &Relay{network: network, changed: changed, log: log, wake: make(chan struct{}, 1), receivers: map[limits.Process]*receiver{}, concluded: make(chan struct{})}
 }
 
 // Announce records a change for all other processes. It does not block.
 func (r *Relay) Announce(bucket, database string) {
 	r.record(bucket, database, &r.forPeers, &r.forSibling)
+}
+
+// AwaitDelivery returns when the other nodes have got the changes that were announced until now, or
+// after deliveryWait. It does not wait for one that has failed, or has been silent for that long.
+func (r *Relay) AwaitDelivery() {
+	others, _ := r.network.Peers()
+	if len(others) == 0 {
+		return
+	}
+	timeout := time.NewTimer(deliveryWait)
+	defer timeout.Stop()
+	r.mu.Lock()
+	last := r.forPeers.last
+	awaited := func(p limits.Process) bool {
+		to := r.receivers[p]
+		return to == nil || to.position < last && !to.lagging && (to.sentAt.IsZero() || time.Since(to.sentAt) < deliveryWait)
+	}
+	for slices.ContainsFunc(others, awaited) {
+		concluded := r.concluded
+		r.mu.Unlock()
+		select {
+		case <-concluded:
+		case <-timeout.C:
+			return
+		}
+		r.mu.Lock()
+	}
+	r.mu.Unlock()
 }
 
 func (r *Relay) record(bucket, database string, journals ...*journal) {
@@ -170,7 +206,7 @@ func (r *Relay) serve(ctx context.Context, sending *sync.WaitGroup, p limits.Pro
 		return
 	}
 	m, next := j.after(to.position)
-	m.Sibling, to.busy = sibling, true
+	m.Sibling, to.busy, to.sentAt = sibling, true, now
 	sending.Go(func() {
 		err := r.send(ctx, p, m)
 		if ctx.Err() != nil {
@@ -205,9 +241,12 @@ func (r *Relay) send(ctx context.Context, to limits.Process, m message) error {
 func (r *Relay) conclude(to *receiver, next uint64, err error) (pause time.Duration, failures int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	close(r.concluded)
+	r.concluded, to.sentAt, to.lagging = make(chan struct{}), time.Time{}, err != nil
 	switch {
 	case err == nil:
 		to.position, to.failures = next, 0
+		return spacing, 0
 	case errors.Is(err, fleet.ErrOlderVersion), errors.Is(err, fleet.ErrUntrusted):
 		// Without a key, older versions refuse all calls. A process that is starting looks older too,
 		// and has cached nothing yet.
@@ -217,5 +256,5 @@ func (r *Relay) conclude(to *receiver, next uint64, err error) (pause time.Durat
 		to.failures++
 	}
 	const doublings = 10
-	return min(spacing<<min(to.failures, doublings), maxBackoff), to.failures
+	return min(firstBackoff<<min(to.failures-1, doublings), maxBackoff), to.failures
 }

@@ -195,3 +195,25 @@ func TestSiblingsPassChangesOn(t *testing.T) {
 		}
 	})
 }
+
+func TestAwaitDelivery(t *testing.T) {
+	inWorld(t, func(w *world) {
+		b, frozen := w.start("b", ""), w.start("c", "")
+		a := w.start("a", "", "b", "c")
+		await := func(database string, most time.Duration) {
+			t.Helper()
+			begun := time.Now()
+			a.Announce("b1", database)
+			a.AwaitDelivery()
+			if b.want("b1/" + database); time.Since(begun) > most {
+				t.Errorf("%s took %v", database, time.Since(begun))
+			}
+		}
+		await("first", 0)
+		await("second", spacing)
+		w.do(func() { frozen.refusal = fleet.ErrNoAnswer })
+		await("third", deliveryWait)
+		w.pass(deliveryWait)
+		await("fourth", 0)
+	})
+}

@@ -22,6 +22,7 @@ func (n *Node) connectLibrary(bucketID string, p *pool) {
 	p.checks.node, p.checks.bucket, p.checks.gauges = n, bucketID, gauges
 	code.Budget, code.Paused = p.checks.budget, p.checks.paused
 	code.Announce = func(database string) { n.changes.Announce(bucketID, database) }
+	code.AwaitAnnounced = func() { n.changes.AwaitDelivery() }
 	p.changes.Changed = code.ChangedByClient
 	p.failures.log = n.log.With("bucket", bucketID)
 	p.failures.failures = p.metrics.Failures(p.failures.log)

@@ -330,3 +330,15 @@ func TestUnreadCodeWithoutAHold(t *testing.T) {
 		t.Errorf("after known code in a changed database, the client is tenant %d", got)
 	}
 }
+
+// A definition that was rolled back cannot be read any more, so what it has left is kept.
+func TestRolledBackDefinition(t *testing.T) {
+	t.Parallel()
+	n, _ := codeNode(t, 4, "CREATE PROCEDURE p AS SELECT 1")
+	c := n.Conn(t, "app1")
+	executeAll(t, c, "BEGIN TRAN", "ALTER PROCEDURE p AS EXEC sp_set_session_context N'tenant', 7", "EXEC p", "ROLLBACK")
+	executeAll(t, n.Conn(t, "app1"), "EXEC p") // which reads the restored definition
+	if got := tenantAfterATurn(t, n, c); got != 7 || pinsOf(t, n) != "unseen_code" {
+		t.Errorf("the client is tenant %d, and pinned by %q", got, pinsOf(t, n))
+	}
+}
