@@ -32,6 +32,8 @@ const (
 	// queryTimeout ends a lookup, a check or the wait for a connection. No query waits long for a
 	// lock, so this is for servers that hang.
 	queryTimeout = 5 * time.Second
+	// retryTimeout ends the queries of a task that has timed out before, since its server may only be slow.
+	retryTimeout = 20 * time.Second
 	// searchTimeout ends a search of all definitions.
 	searchTimeout = 5 * time.Minute
 	// maxLease is how long a busy worker keeps a connection, so that the bucket can retire it.
@@ -66,6 +68,9 @@ func (w *worker) run(ctx context.Context) {
 			return
 		}
 		w.awaited, w.timeout, w.problem = t.priority != routine, queryTimeout, nil
+		if t.hung {
+			w.timeout = retryTimeout
+		}
 		unlock()
 		err := t.job.run(ctx, w)
 		unlock = l.lock()
