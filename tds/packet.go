@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 )
 
 // PacketType is the first byte of a packet header (MS-TDS 2.2.3.1.1).
@@ -126,6 +127,7 @@ func (h Header) Append(dst []byte) []byte {
 // A packetSize outside of what a header can say is brought inside.
 func AppendMessage(dst []byte, typ PacketType, status Status, spid uint16, packetSize int, payload []byte) []byte {
 	room := min(max(packetSize, HeaderSize+1), MaxPacketSize) - HeaderSize
+	dst = slices.Grow(dst, len(payload)+HeaderSize*max((len(payload)+room-1)/room, 1))
 	for id := byte(1); ; id++ {
 		n := min(room, len(payload))
 		st := status &^ StatusEOM

@@ -186,14 +186,13 @@ func usersQuery(database string, words []string) string {
 // searchQuery is the first usersQuery of a search. It also asks which values that are fixed at login
 // any definition mentions, and with complete it includes completeQuery.
 func searchQuery(database string, complete bool) string {
-	q := usersQuery(database, backendWords())
-	for _, view := range []string{"sql_modules", "default_constraints"} {
-		q += unionAll + "SELECT DISTINCT CONCAT(N'w'"
-		for _, call := range statement.LoginValueCalls {
-			q += ", CASE WHEN " + containsAny("m.definition", call) + " THEN " + literal(" "+strings.ReplaceAll(call, " ", "")) + " END"
-		}
-		q += ") FROM " + bracket(database) + ".sys." + view + " m WHERE " + containsAny("m.definition", statement.LoginValueCalls...)
+	var calls []string
+	for _, call := range statement.LoginValueCalls {
+		calls = append(calls, "CASE WHEN "+containsAny("m.definition", call)+" THEN "+literal(" "+strings.ReplaceAll(call, " ", ""))+" END")
 	}
+	from := unionAll + "SELECT DISTINCT CONCAT(N'w', " + strings.Join(calls, ", ") + ") FROM " + bracket(database) + ".sys."
+	where := " m WHERE " + containsAny("m.definition", statement.LoginValueCalls...)
+	q := usersQuery(database, backendWords()) + from + "sql_modules" + where + from + "default_constraints" + where
 	if complete {
 		q += unionAll + completeQuery(database)
 	}

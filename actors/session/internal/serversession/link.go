@@ -108,7 +108,7 @@ func (l *Link) Run(q query.Request) (query.Result, error) {
 }
 
 func (l *Link) send(q *query.Request, status tds.Status) error {
-	return l.Wire.Send(tds.AppendMessage(make([]byte, 0, tds.HeaderSize+len(q.Body)), q.Type, status, 0, l.PacketSize, q.Body))
+	return l.Wire.Send(tds.AppendMessage(nil, q.Type, status, 0, l.PacketSize, q.Body))
 }
 
 // Cancel sends an attention although no query is running, and reads the acknowledgement.

@@ -47,7 +47,10 @@ func (h *hold) start(c *Client) time.Duration {
 		c.owner.submit(func() { h.expire(c) })
 		return 0
 	case h.timer == nil:
-		h.timer = time.AfterFunc(left, func() { c.owner.submit(func() { h.expire(c) }) })
+		h.timer = time.AfterFunc(left, func() {
+			growStack(false)
+			c.owner.submit(func() { h.expire(c) })
+		})
 	default:
 		h.timer.Reset(left)
 	}

@@ -2,14 +2,14 @@ package txpool
 
 // growStack grows a new goroutine's stack before it serves a request, which needs more than a
 // goroutine starts with. Copying the stack is cheap now, and costly deep inside the request.
-// Goroutines are new after a slow response (client.Conn.Watch) and after parking.
+// Goroutines are new after a slow response (client.Conn.Watch), after parking and for timers.
 //
 //go:noinline
 func growStack(use bool) (sum byte) {
 	if !use { // the prologue has already reserved the frame
 		return 0
 	}
-	var room [5 << 10]byte
+	var room [10 << 10]byte
 	for i := range room {
 		room[i] = byte(i) + sum
 		sum += room[i/2]
