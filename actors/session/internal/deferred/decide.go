@@ -14,21 +14,21 @@ type Action uint8
 const (
 	Forward    Action = iota // a server answers it
 	Begin                    // the node answers that a transaction has begun
-	End                      // the node answers that an empty one has ended
+	End                      // the node answers that an empty transaction has ended
 	EndAndNext               // a server ends the transaction, and the node begins the next
 )
 
 // State is what the Action depends on.
 type State struct {
 	Deferred bool // the client has a transaction that no server has begun
-	Open     bool // one is open at a server
+	Open     bool // a transaction is open on a server
 	// Named means that the request names the open transaction, or none if none is open.
 	Named bool
 	// MayDefer means that a later BEGIN has the same effect in this session as one now.
 	MayDefer bool
 }
 
-// What SQL Server accepts.
+// The highest isolation level and the longest transaction name that SQL Server accepts.
 const (
 	maxIsolation = 5
 	maxName      = 32

@@ -5,9 +5,8 @@ import (
 	"sync/atomic"
 )
 
-// issued is the last descriptor that the node has given a client. Descriptors increase, so they
-// also tell which of two events came first. Servers count from below, and other nodes from
-// another random start.
+// issued is the last descriptor that the node has given a client. Descriptors increase, so they also
+// order events. Servers use low numbers, and other nodes start at another random value.
 var issued = func() *atomic.Uint64 {
 	n := new(atomic.Uint64)
 	n.Store(1<<63 | rand.Uint64()>>2)
@@ -36,5 +35,6 @@ func (t *Transaction) Fits(s Spare) bool {
 // Unnamed reports whether the client has given the transaction no name.
 func (t *Transaction) Unnamed() bool { return t.name == "" }
 
-// Adopt makes a spare transaction that Fits the server's side of t, in place of Begin.
+// Adopt uses a spare transaction as the server's side of t, instead of calling Begin. Fits must be
+// true.
 func (t *Transaction) Adopt(s Spare) { t.server = s.Descriptor }

@@ -19,8 +19,8 @@ import (
 // Transaction is a transaction whose BEGIN the node has answered. The zero value is none. In
 // TDS 7.1 transactions have no descriptors.
 type Transaction struct {
-	client    uint64 // descriptor
-	server    uint64 // descriptor, once a server has begun the transaction
+	client    uint64 // the descriptor that the client uses
+	server    uint64 // the server's descriptor; 0 until a server has begun the transaction
 	isolation byte   // 0: the session's level
 	name      string
 }
@@ -100,8 +100,8 @@ func (t *Transaction) request(outer uint64, v tds.Version) query.Request {
 	return query.Request{Purpose: roundtrip.Begin, Type: tds.PacketTransMgr, Body: m.Append(nil, v)}
 }
 
-// Translate puts the client's descriptor in the place of the server's, in a response without
-// rows that may end the transaction.
+// Translate replaces the server's descriptor with the client's, in a response without rows that may
+// end the transaction.
 func (t *Transaction) Translate(tokens []byte) []byte {
 	if t.client == 0 || t.server == 0 {
 		return tokens

@@ -7,12 +7,12 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Translator puts the client's descriptor in the place of the server's while a response is
-// relayed. The zero value changes nothing.
+// Translator replaces the server's descriptor with the client's while a response is relayed. The zero
+// value changes nothing.
 type Translator struct {
 	client, server uint64 // client 0: there is nothing to change
-	payload        []byte // of the packet that is walked over
-	gathered       int    // bytes of a token that the walker had before
+	payload        []byte // payload of the current packet
+	gathered       int    // bytes of the current token that came in earlier packets
 }
 
 // Translator returns the Translator for a response while a transaction is open at the server.
@@ -43,7 +43,8 @@ func (d *Translator) Unfinished(w *tds.Walker) bool {
 	return ok && t == tds.TokenEnvChange && n >= 0
 }
 
-// EnvChange translates the body of an ENVCHANGE in place. With at < 0 it began in held packets.
+// EnvChange translates the body of an ENVCHANGE in place. at < 0 means that it began in the held
+// packets.
 func (d *Translator) EnvChange(body []byte, at int, held []packets.Held) {
 	if d.client == 0 || len(body) == 0 {
 		return
@@ -53,7 +54,7 @@ func (d *Translator) EnvChange(body []byte, at int, held []packets.Held) {
 	default:
 		return
 	}
-	// Two values follow the type, each behind its length.
+	// Two length-prefixed values follow the type.
 	for i := 1; i < len(body); i += 1 + int(body[i]) {
 		if body[i] != 8 || i+9 > len(body) || binary.LittleEndian.Uint64(body[i+1:]) != d.server {
 			continue
@@ -65,18 +66,16 @@ func (d *Translator) EnvChange(body []byte, at int, held []packets.Held) {
 	}
 }
 
-// overwrite writes b over bytes of a token's body that came in several packets.
-// off is where in the body.
+// overwrite writes b at offset off of a token's body that spans several packets.
 func (d *Translator) overwrite(off int, b []byte, held []packets.Held) {
-	const length = 2 // of the field before the body
+	const length = 2 // size of the length field before the body
 	for i, v := range b {
-		n := off + i + length - d.gathered // from where this packet's payload begins
+		n := off + i + length - d.gathered // offset relative to the current payload
 		if n >= 0 {
 			d.payload[n] = v
 			continue
 		}
-		// In the packets before, which wait for this one; all but the first of
-		// them hold nothing but the token.
+		// The byte is in a held packet. All held packets but the first contain only this token.
 		for k := len(held) - 1; k >= 0; k-- {
 			packet := held[k].Bytes()
 			payload := len(packet) - tds.HeaderSize

@@ -33,7 +33,7 @@ func (c *Client) BackendReset(b *Backend) { *b = Backend{turn: b.turn, writes: c
 // The backend must then be reset, because its identity values are not the client's latest.
 func (c *Client) Outdated(b *Backend) bool { return b.writes != c.writes }
 
-// Probe runs a query of the node, which reports whether it has preserved @@ROWCOUNT.
+// Probe calls query, which runs a query of the node and reports whether it has preserved @@ROWCOUNT.
 func (c *Client) Probe(b *Backend, query func() (preserved bool)) {
 	turn := b.turn
 	if query() && !c.last.hasError() { // any query clears @@ERROR

@@ -39,7 +39,7 @@ func (v *identity) in(held uint64) bool {
 	return held == v.version && !v.partial || held == 0 && !v.unsaved && v.value == ""
 }
 
-// record notes that a request with some effects has run on a backend.
+// record notes that a request with effects e has run on a backend.
 func (ids *identities) record(e statement.Effects, turn uint64, held *heldIdentities) {
 	for i := range ids {
 		if e&identityEffects[i].changes != 0 {
@@ -69,7 +69,7 @@ func (ids *identities) unsavedIn(held *heldIdentities) bool {
 	return false
 }
 
-// save takes the values that were read from a backend.
+// save stores the values that were read from a backend.
 func (ids *identities) save(read query.Identities, held *heldIdentities) {
 	for i, v := range ids {
 		switch {

@@ -32,10 +32,10 @@ type Client struct {
 	identity  *identities       // nil until a request may have changed them
 	turn      uint64            // number of the last request
 	writes    uint32            // counts the requests that may have written
-	habits    statement.Effects // of all its requests: reads of earlier values, and Inserts
+	habits    statement.Effects // accumulated over all requests: reads of earlier values, and Inserts
 	last      lastStatement
 	overtakes uint8 // requests that the hold has served ahead of waiting clients
-	cutShort  bool  // the hold has yielded since the last request ran
+	cutShort  bool  // the hold has ended early since the last request ran
 }
 
 // New returns the state of a client that has just logged in.

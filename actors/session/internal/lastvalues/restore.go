@@ -18,7 +18,7 @@ type Server interface {
 
 // Request describes a request that is about to run.
 type Request struct {
-	Settings    *statement.Settings // with which it runs
+	Settings    *statement.Settings // the settings with which it runs
 	Transaction uint64              // descriptor of the open transaction
 	Effects     statement.Effects
 	Blind       bool // it cannot read earlier values: it resets the session, or is bulk rows
@@ -51,7 +51,7 @@ func (c *Client) mayNeed(b *Backend, r *Request) statement.Effects {
 		return statement.NeedsEarlier
 	case r.Effects&statement.MayNeedIdentity != 0, r.Trusted && c.cutShort:
 		return needsIdentities
-	case r.Effects&statement.Identity != 0: // it may leave them unchanged for a later read
+	case r.Effects&statement.Identity != 0: // it may leave the identity values unchanged for a later read
 		return c.habits & needsIdentities
 	}
 	return 0
@@ -95,8 +95,8 @@ func (c *Client) lacksError(b *Backend, needs statement.Effects) bool {
 	return c.ReadsFailure(needs) && (c.last.refused || !c.current(b))
 }
 
-// RestoreIdentity gives the backend the client's identity values, if the request may read them.
-// It returns a Lost if the request does, and that is not possible.
+// RestoreIdentity gives the backend the client's identity values, if the request may read them. It
+// returns a Lost if the request is known to read a value that cannot be restored.
 func (c *Client) RestoreIdentity(b *Backend, r *Request, server Server) error {
 	if c.identity == nil { // the values are NULL, as on any backend that the client can have
 		return nil
@@ -175,11 +175,11 @@ func (c *Client) ShouldSave(b *Backend) bool {
 	switch {
 	case c.readsUnsavable():
 		return false
-	case c.last.failed || c.last.many: // the query destroys @@ERROR or @@ROWCOUNT for good
+	case c.last.failed || c.last.many: // the query irreversibly overwrites @@ERROR or @@ROWCOUNT
 		return unsaved && c.habits&readsIdentities != 0
 	}
 	// Few clients read what triggers and procedures generate, so the others do not pay for a query,
-	// unless their hold has yielded before its time was over.
+	// unless their hold has ended early.
 	return unsaved && (c.cutShort || c.habits&(statement.Inserts|readsIdentities) != 0) ||
 		c.habits&statement.NeedsRowCount != 0 && c.last.rows == 0 && c.current(b)
 }

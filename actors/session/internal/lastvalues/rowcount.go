@@ -15,8 +15,7 @@ type lastStatement struct {
 	refused bool // the node has answered a later request with an error, which no backend has seen
 }
 
-// hasError reports whether the server's @@ERROR may not be 0, which is the only value that can be
-// restored.
+// hasError reports whether the server's @@ERROR may be nonzero. Only 0 can be restored.
 func (l lastStatement) hasError() bool { return l.failed || l.raised }
 
 // noRows is the state of a new session, and after a transaction has begun or ended.

@@ -18,7 +18,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Own are the values of a client that its pool key does not guarantee. It is immutable.
+// Own holds a client's login values that are not part of its pool key. It is immutable.
 type Own struct {
 	host    string
 	process uint32
@@ -26,7 +26,7 @@ type Own struct {
 	detect  statement.LoginValues // the client gets backends with these once it needs them
 }
 
-// Of returns the values of a login whose pool key was made with some matching rules.
+// Of returns the values of a login whose pool key was made with the matching rules m.
 func Of(l *tds.Login7, key *backend.Key, m *backend.Match) (o Own) {
 	if !m.HostName {
 		o.host, o.first = l.HostName, m.FirstHost
@@ -44,10 +44,10 @@ func Of(l *tds.Login7, key *backend.Key, m *backend.Match) (o Own) {
 	return o
 }
 
-// Detected returns those of some values that the client gets once it uses them.
+// Detected returns the values among used for which the client gets matching backends.
 func (o *Own) Detected(used statement.LoginValues) statement.LoginValues { return used & o.detect }
 
-// Request makes a request ask for a backend with the values that its client needs.
+// Request fills in r so that the bucket grants a backend with the values in needs.
 func (o *Own) Request(r *bucket.Request, needs statement.LoginValues) {
 	switch {
 	case needs&statement.LoginHostName != 0:
@@ -61,8 +61,8 @@ func (o *Own) Request(r *bucket.Request, needs statement.LoginValues) {
 	r.OwnAppName = needs&statement.LoginAppName != 0
 }
 
-// Lacking returns those of some values for which a backend does not have the client's own. key is
-// the client's pool key, and has the backend's.
+// Lacking returns the values among used in which a backend differs from the client. key is the
+// client's pool key, and has is the backend's pool key.
 func (o *Own) Lacking(used statement.LoginValues, key, has *backend.Key) statement.LoginValues {
 	if used &= o.detect; used == 0 {
 		return 0
@@ -90,7 +90,7 @@ type Users struct {
 
 type user struct {
 	key   backend.Key
-	value statement.LoginValues // a single one
+	value statement.LoginValues // exactly one bit
 }
 
 var warnings = [...]struct {

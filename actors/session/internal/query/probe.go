@@ -22,7 +22,8 @@ type Prober struct {
 	Format response.Format
 }
 
-// batchIn returns the request for a batch in a transaction, or with 0 outside of one.
+// batchIn returns the request for a batch. transaction is the descriptor of the open transaction, or
+// 0.
 func (p Prober) batchIn(why roundtrip.Purpose, transaction uint64, text string, keep int) Request {
 	batch := tds.SQLBatch{Headers: tds.AllHeaders{Transaction: transaction}, Text: text}
 	return Request{Purpose: why, Type: tds.PacketSQLBatch, Body: batch.Append(nil, p.Format.Version), Keep: keep}

@@ -1,5 +1,5 @@
-// Package query has the requests that the node itself sends on a client's backend, and reads
-// their results. It does no I/O: a Runner does.
+// Package query builds the requests that the node itself sends on a client's backend, and parses their
+// results. It does no I/O: a Runner does.
 package query
 
 import (

@@ -51,7 +51,7 @@ func (n RowCount) Batch() string {
 	return fmt.Sprintf("DECLARE @n int SELECT TOP (%d) @n = 1 FROM %s", n-1, rowSource(int(n-1)))
 }
 
-// rowSource returns a FROM clause with at least so many rows that needs no table.
+// rowSource returns a FROM clause that yields at least the given number of rows without a table.
 func rowSource(rows int) string {
 	source := "(VALUES (0)) t (n)"
 	for room := 1; room < rows; room *= 10 {

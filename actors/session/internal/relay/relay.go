@@ -12,29 +12,29 @@ import (
 // Follower is a pooling mode's part in relaying. Its methods are called in the order below, until
 // the response is over.
 type Follower interface {
-	// Follow inspects the packet at b[at:], whose header is h. It may remove bytes from the packet
-	// by moving what precedes them in b[from:] up, and returns by how much. With hold, the packet
-	// is not passed on before the next one has been inspected.
+	// Follow inspects the packet at b[at:], whose header is h. It may remove bytes from the packet by
+	// shifting the preceding bytes of b[from:] forward, and returns how many it has removed. If hold
+	// is true, the packet is not forwarded until the next one has been inspected.
 	Follow(b []byte, from, at int, h tds.Header) (moved int, hold bool)
 	// Received is called before the client gets a chunk, and may change it. As soon as the client
 	// has the end of a message, it may send its next request.
 	Received(c Chunk, m *Message) (Chunk, error)
 	// Send passes the chunk on. It returns false if the session has ended.
 	Send(c Chunk) bool
-	// Sent is called when a whole message has been passed on. done means that the server owes
-	// nothing more, and again is then the result of Run.
+	// Sent is called when a whole message has been forwarded. done means that the response is
+	// complete, and again is then the result of Run.
 	Sent() (done, again bool)
 	// Broken is called when the server cannot be read, or Received has failed. started means that
 	// the client has a part of the current message. again is the result of Run.
 	Broken(started bool, err error) (again bool)
 }
 
-// Chunk is whole packets of a response, as offsets in the server's buffer.
+// Chunk is a run of whole response packets, as offsets in the server's buffer.
 type Chunk struct {
-	From, To int  // what lies before From is not for the client
-	EOM      bool // a message ends with them
-	Stop     bool // the Follower has taken them, and does the rest itself
-	Hold     bool // the Follower has taken them out of the buffer, to send them with the next ones
+	From, To int  // bytes before From are not forwarded
+	EOM      bool // the last packet ends a message
+	Stop     bool // the Follower has taken the packets and will send them; Run returns true
+	Hold     bool // the Follower has taken the packets, to send them with the next chunk
 }
 
 // Message is the message that is being relayed.

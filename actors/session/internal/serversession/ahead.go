@@ -31,10 +31,10 @@ func (a setupAhead) purpose() roundtrip.Purpose {
 	return roundtrip.Begin
 }
 
-// checkouts is what a session's recent owners suggest about the next one.
+// checkouts is the recent ownership history of a session, from which guess predicts the next owner.
 type checkouts struct {
 	arrival  uint64 // fingerprint of the settings of the last client that took it over from another
-	repeated bool   // the one before needed the same, and no reset has been sent ahead since
+	repeated bool   // the client before that had the same settings, and no reset was sent ahead since
 	resumed  bool   // the current owner also had it last
 }
 
@@ -43,8 +43,8 @@ func (c *checkouts) handOver(settings uint64) {
 	*c = checkouts{arrival: settings, repeated: settings == c.arrival}
 }
 
-// Print identifies some settings, and whether their client needs a BEGIN. The bucket chooses
-// connections by it, so collisions are harmless.
+// Print returns a fingerprint of settings, and of whether the client needs a BEGIN. The bucket uses it
+// only to prefer connections, so collisions are harmless.
 func Print(settings *statement.Settings, begins bool) uint64 {
 	if begins {
 		return settings.Fingerprint() + 1
@@ -80,8 +80,8 @@ type Departure struct {
 	Idle bool
 }
 
-// SendAhead labels a session that is being released for the bucket's choice, and sends the next
-// setup if one is likely. After an error the connection is broken.
+// SendAhead stores the fingerprint by which the bucket chooses a released session, and sends the next
+// setup if it can predict one. After an error the connection is broken.
 func (l *Link) SendAhead(d Departure) error {
 	s := l.Session
 	shared := &s.conn.Session
@@ -147,7 +147,7 @@ func (s *Session) acceptAhead(ahead setupAhead, result *query.Result, want *stat
 		return err
 	case ahead.resets && !resetDone(&result.Summary, s.owner.Login.Format.Version):
 		return ErrNotReset
-	case result.Failed: // the request's own setup will meet the same error, or not
+	case result.Failed: // the request's own setup runs instead, and reports any lasting error
 		s.RequireReset()
 	case ahead.begins && s.spare.Descriptor == 0:
 		return ErrSpareUnknown

@@ -27,7 +27,7 @@ type Wire interface {
 	Buffered() []byte
 }
 
-// Supervisor decides how long the node's queries may take, and learns how they have ended.
+// Supervisor decides how long the node's queries may take, and is told their results.
 type Supervisor interface {
 	// Begin is called before a query is sent, or before the response to one that was sent ahead is
 	// read. It sets the Wire's read deadline. An error prevents the query.
@@ -56,7 +56,7 @@ type Link struct {
 	Session    *Session
 	Wire       Wire
 	PacketSize int
-	Walker     *tds.Walker // scratch space
+	Walker     *tds.Walker // reusable parser
 	Supervisor Supervisor
 	Meters     Meters
 	Awaited    bool // a request of the owner waits for the queries

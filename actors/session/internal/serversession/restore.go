@@ -25,9 +25,9 @@ var (
 	ErrNotEntered = errors.New("session: the server did not confirm a change of database")
 )
 
-// Plan returns the batch that gives the session some settings, "" if it needs none. It makes a reset
-// due if nothing else can undo what the session has. isolation is a level that is about to be set
-// in another way, or 0.
+// Plan returns the batch that gives the session the settings in want, or "" if none is needed. It
+// requires a reset if SET statements cannot undo the current settings. isolation is a level that the
+// caller is about to set in another way, or 0.
 func (s *Session) Plan(want *statement.Settings, isolation byte) string {
 	if isolation == 0 && s.Has(want) && want.Unknown() == 0 && !s.Routed() {
 		return ""
@@ -50,8 +50,9 @@ func (s *Session) next() statement.Settings {
 	return s.settings
 }
 
-// primaryCheck returns what must follow the setup of a session that starts with some settings. The
-// bucket's choice among failover hosts is only a prediction.
+// primaryCheck returns the SQL that verifies that the server is the database's primary, or "" if a
+// setup that starts with these settings needs no check. The bucket's choice among failover hosts is
+// only a prediction.
 func (s *Session) primaryCheck(from *statement.Settings) string {
 	if !s.Routed() || from.Database() != backend.NeutralDatabase {
 		return ""
@@ -76,7 +77,8 @@ func setupBatch(sql string, old deferred.Spare, begins bool, v tds.Version) quer
 	return query.Request{Purpose: roundtrip.Setup, Type: tds.PacketSQLBatch, Body: batch.Append(nil, v)}
 }
 
-// Apply runs a batch of Plan, or EmptyBatch. With begins it leaves a spare transaction.
+// Apply runs a batch from Plan, or EmptyBatch. If begins is true, the batch also begins a spare
+// transaction.
 func (l *Link) Apply(sql string, want *statement.Settings, begins bool) error {
 	s := l.Session
 	if s.needsReset {
@@ -102,13 +104,14 @@ func (l *Link) Apply(sql string, want *statement.Settings, begins bool) error {
 	return nil
 }
 
-// ApplyAfterReset resets the session, and gives it some settings.
+// ApplyAfterReset resets the session, and applies the settings in want.
 func (l *Link) ApplyAfterReset(want *statement.Settings) error {
 	l.Session.RequireReset()
 	return l.Apply(cmp.Or(l.Session.Plan(want, 0), EmptyBatch), want, false)
 }
 
-// closedDatabases are the errors of USE for a database that is gone, or closed to the login.
+// closedDatabases are the errors of USE for a database that is missing, offline or denied to the
+// login.
 var closedDatabases = []int32{911, 913, 916, 922, 924, 927, 942, 945, 952}
 
 // ClosedDatabase returns the server's message if Apply has failed because of the owner's database,
@@ -121,16 +124,16 @@ func ClosedDatabase(err error) *tds.ServerError {
 	return nil
 }
 
-// InDatabase reports whether a request would run in the database of some settings if it were sent
-// now. Where only the server knows that database, the owner's own USE has led there.
+// InDatabase reports whether a request would run in the database of want if it were sent now. If that
+// database is unknown, the owner's own USE has selected it, so it is correct.
 func (s *Session) InDatabase(want *statement.Settings) bool {
 	has := &s.settings
 	return !s.needsReset && (want.Unknown().Has(statement.Database) || !has.Unknown().Has(statement.Database) && has.Database() == want.Database())
 }
 
-// Enter takes a neutral session to the database of some settings, inside a transaction unless that
-// is 0. reset has the bits of the owner's own reset, if that is to come first. wasReset reports
-// whether the server has done that, even after an error.
+// Enter switches a neutral session to the database of want. transaction is the descriptor of the open
+// transaction, or 0. reset has the status bits of the owner's own reset, if that must come first.
+// wasReset reports whether the server has done the reset, even after an error.
 func (l *Link) Enter(want *statement.Settings, transaction uint64, reset tds.Status) (wasReset bool, err error) {
 	s := l.Session
 	use, ok := statement.UseDatabase(*want, s.owner.Login.Base)
@@ -157,7 +160,8 @@ func (l *Link) Enter(want *statement.Settings, transaction uint64, reset tds.Sta
 	return wasReset, err
 }
 
-// OweLevel records that the owner has been given an isolation level without the server.
+// OweLevel records an isolation level that the node has confirmed to the owner, but has not set on the
+// server yet.
 func (s *Session) OweLevel(level byte) {
 	if s.owedLevel = level; s.settings.WithIsolation(level) == s.settings {
 		s.owedLevel = 0
@@ -167,7 +171,8 @@ func (s *Session) OweLevel(level byte) {
 // ForgetLevel marks the isolation level as unknown, after a request that may or may not have set it.
 func (s *Session) ForgetLevel() { s.settings = s.settings.Forget(1 << statement.Isolation) }
 
-// RestoreLevel sets the level that the session owes, inside a transaction unless that is 0.
+// RestoreLevel sets the level that OweLevel has recorded, if any. transaction is the descriptor of the
+// open transaction, or 0.
 func (l *Link) RestoreLevel(transaction uint64) error {
 	s := l.Session
 	if s.owedLevel == 0 {

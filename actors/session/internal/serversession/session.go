@@ -25,8 +25,8 @@ import (
 // Login describes the new sessions of a client's login.
 type Login struct {
 	Format response.Format
-	Traits backend.Traits     // of the server
-	Base   statement.Settings // of a new session, where they are known
+	Traits backend.Traits     // the server's behavior
+	Base   statement.Settings // the settings of a new session, as far as they are known
 }
 
 // Owner is the client that uses a session.
@@ -35,7 +35,7 @@ type Owner struct {
 	// User counts the client's resets. Successive users of one connection in a driver's pool are
 	// different owners.
 	User     uint32
-	Database string // that the client has logged in to
+	Database string // the database of the client's login
 	Login    *Login
 	Values   *lastvalues.Client
 }
@@ -47,7 +47,7 @@ type Session struct {
 	Values   lastvalues.Backend
 	Reports  serverstate.Tracker
 	Recovery statement.Recovery
-	Raw      syscall.RawConn // of the connection; nil until it was first attached
+	Raw      syscall.RawConn // the connection's socket; nil until it is first attached
 
 	conn          *backend.Conn
 	owner         Owner
@@ -55,7 +55,7 @@ type Session struct {
 	needsReset    bool               // the next message must carry the reset bit
 	needsCleaning bool               // the bucket must run backend.Conn.Clean when it gets the connection
 	neutral       bool               // it has not logged in to its owner's database
-	owedLevel     uint8              // an isolation level that the owner was given without the server; 0: none
+	owedLevel     uint8              // an isolation level that is still to be set on the server; 0: none
 	spare         deferred.Spare     // see spare.go
 	ahead         setupAhead         // valid while conn.Session.Unread is set
 	checkouts     checkouts
@@ -71,7 +71,8 @@ func Of(c *backend.Conn, statements *prepared.Store) *Session {
 	return s
 }
 
-// Claim makes a client the owner. want are the settings that its request needs.
+// Claim makes a client the owner, and requires a reset if another owner has used the session. want are
+// the settings that the client's request needs.
 func (s *Session) Claim(o Owner, want *statement.Settings) {
 	c := s.conn
 	resumed := c.Session.Owner == o.ID && s.owner.User == o.User
@@ -176,8 +177,8 @@ func (s *Session) Report(t tds.Token, body []byte) error {
 	return nil
 }
 
-// Detach tells the bucket's part of the connection what it needs to know, and returns the state in
-// which to release it. That is how, or a worse one if the session requires it.
+// Detach updates the connection's fields that the bucket reads, and returns the state in which to
+// release it: how, or Used (clean it) or Broken (close it) if the session requires that.
 func (s *Session) Detach(how bucket.GiveBack) bucket.GiveBack {
 	shared := &s.conn.Session
 	shared.Transaction = s.spare.Descriptor
@@ -186,7 +187,7 @@ func (s *Session) Detach(how bucket.GiveBack) bucket.GiveBack {
 	}
 	switch {
 	case how == bucket.Used && s.Recovery.Off():
-		return bucket.Broken // a reset would not make it as good as new
+		return bucket.Broken // a reset would not restore the login state
 	case how != bucket.Known:
 		return how
 	case s.needsCleaning:

@@ -30,7 +30,8 @@ func (s *Session) TakeSpare() (spare deferred.Spare) {
 	return spare
 }
 
-// noteSpare records what a response says about the spare transaction. sent is when its request was.
+// noteSpare records what a response reports about the spare transaction. sent marks when the request
+// was sent.
 func (s *Session) noteSpare(result *query.Result, sent deferred.Mark) {
 	switch t := &result.Transaction; {
 	case t.Opened():
@@ -55,8 +56,8 @@ func (l *Link) DropSpare() error {
 	return err
 }
 
-// dropSpareBefore is DropSpare unless q names the spare transaction, which only a batch that
-// rolls it back does.
+// dropSpareBefore calls DropSpare, unless q carries the spare transaction's descriptor. Only a batch
+// that rolls the transaction back does so.
 func (l *Link) dropSpareBefore(q *query.Request) error {
 	spare := l.Session.spare.Descriptor
 	if spare == 0 {

@@ -31,7 +31,7 @@ func NewCache() *Cache {
 	return &Cache{maphash.MakeSeed(), known}
 }
 
-// Lesson lists the reports that a Check found no answer for.
+// Lesson lists the reports for which Tracker.Check found no cache entry.
 type Lesson struct{ keys []cacheKey }
 
 // Learn stores the settings that were read back directly after the Check.

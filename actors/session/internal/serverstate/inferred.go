@@ -2,13 +2,13 @@ package serverstate
 
 import "sluice.internal/sluice.git/actors/statement"
 
-// Inferred are the ON/OFF options of a client that it has never set. They have values in its
-// settings only because a read-back returns all of them. JDBC gets there by turning autocommit off
-// and on again, and each value would then have to be restored at every checkout.
+// Inferred are the ON/OFF options that a client has never set. They have values in its settings only
+// because a read-back returns all options. JDBC causes this by turning autocommit off and on again,
+// and each value would then have to be restored at every checkout.
 //
-// When the server reports that the options are as at login again, these values are dropped. That
-// holds whichever options the report covers: one that it covers has the login's value, and a change
-// of any other could only be known from the client's SQL, which Changed hears of.
+// When the server reports that the options are as at login again, these values are dropped. That is
+// correct whichever options the report covers. A covered option has the login's value, and a change of
+// any other could only be known from the client's SQL, which Changed records.
 type Inferred uint16
 
 // readableFlags are the options that SESSIONSTATE id 0 is taken to stand for.

@@ -160,7 +160,7 @@ func (t *Tracker) unexplained(c change, predicted *statement.Settings) statement
 		if !states(1 << statement.DeadlockPriority) {
 			return 1 << statement.DeadlockPriority
 		}
-	// An unrecoverable state pins by itself. One that the login did not list is no setting.
+	// An unrecoverable state pins by itself. A state that the login did not list is not a setting.
 	case c.recoverable && listed && !states(unlisted):
 		return 1 << statement.OtherOption
 	}

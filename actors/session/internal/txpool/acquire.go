@@ -15,14 +15,15 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// checkout is the step in which a request gets a backend. For a branch that does not wait, r is nil.
+// checkout is the step in which a request gets a backend. r is nil for a MARS branch, which does not
+// wait.
 type checkout struct {
 	c *Client
 	r *request
 }
 
-// acquire resumes the client's last lease if nobody has needed it since, or else asks the bucket
-// for a backend and waits.
+// acquire passes the gate and waits for stored code. It then resumes the client's last lease if no
+// other client has needed it, or else asks the bucket for a backend and waits.
 func (w checkout) acquire() txstate.Decision {
 	c, r := w.c, w.r
 	if r.err = w.passGate(); r.err != nil {
@@ -69,7 +70,7 @@ func (w checkout) ask(req *bucket.Request) bucket.Grant {
 	return w.send(req)
 }
 
-// send is ask for a request that names its login.
+// send sends the bucket a request whose login fields are already set, and waits for the answer.
 func (w checkout) send(req *bucket.Request) bucket.Grant {
 	c := w.c
 	c.conn.Charge(req)
@@ -123,14 +124,16 @@ func (w checkout) await(a *acquisition) bool {
 	}
 }
 
-// watchClient has the client watched while it waits, unless more of its request is to come.
+// watchClient lets a second goroutine read the client, so that an attention or a disconnect is
+// noticed. It does nothing while a part of the request is still unread.
 func (c *Client) watchClient(r *request, since time.Time) {
 	if r.msg.complete {
 		c.conn.Watch(since)
 	}
 }
 
-// attach makes a granted lease the client's, unless its request was given up meanwhile.
+// attach makes a granted lease the client's, and claims its server session. If the request was
+// cancelled meanwhile, attach returns the lease to the bucket.
 func (w checkout) attach(l *bucket.Lease) txstate.Decision {
 	c, r := w.c, w.r
 	c.control.setBackend(l.Conn)
@@ -153,19 +156,19 @@ func (w checkout) attach(l *bucket.Lease) txstate.Decision {
 	return d
 }
 
-// acquisition is one request for a backend, on its way to the bucket and back.
+// acquisition is one pending request to the bucket for a backend.
 type acquisition struct {
 	request *bucket.Request
 	owner   client.Owner
-	refused *refusal.Error // why it must not wait any longer; guarded by control
+	refused *refusal.Error // why the wait was aborted; guarded by control
 
 	answered atomic.Bool // answer is set; it comes exactly once, unless the session's actor stops
 	answer   bucket.Grant
-	woken    atomic.Bool   // the request was given up
+	woken    atomic.Bool   // the request must be withdrawn
 	long     atomic.Bool   // the client has waited for so long that it must be watched
-	signal   chan struct{} // one of these has changed
+	signal   chan struct{} // signals a change of answered, woken or long
 
-	waits atomic.Uint64 // waits that are over
+	waits atomic.Uint64 // number of completed waits
 
 	// The bucket's callbacks, made once for all uses of the acquisition.
 	watch func(*actor.Context[bucket.Msg], func(actor.Down) bucket.Msg) func()

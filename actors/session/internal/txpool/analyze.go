@@ -6,8 +6,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// analyze finds out what the request does to the session. An answer that is not
-// nil is all the response that it needs.
+// analyze predicts what the request does to the session. If answer is not nil, it is the complete
+// response, and no server is needed.
 func (c *Client) analyze(r *request) (answer []byte) {
 	if r.msg.reset {
 		c.handles.Reset()
@@ -69,7 +69,7 @@ func (c *Client) analyze(r *request) (answer []byte) {
 	return nil
 }
 
-// analyzeWhole analyzes a request that is in the buffer as a whole.
+// analyzeWhole analyzes a request that is fully buffered.
 func (r *request) analyzeWhole(j statement.Judge) {
 	if r.msg.typ == tds.PacketRPC {
 		r.readCalls(j, nil)
@@ -90,8 +90,8 @@ func (r *request) analyzeBeginning(j statement.Judge) {
 	r.analysis.scans = true
 }
 
-// pinnedCache is the prepared statements of the backend that the session is
-// pinned to, nil if it is not.
+// pinnedCache returns the prepared statements of the client's backend, or nil if the client is not
+// pinned.
 func (c *Client) pinnedCache() *prepared.Cache {
 	if !c.state.Pinned() || c.lease == nil {
 		return nil
@@ -99,11 +99,11 @@ func (c *Client) pinnedCache() *prepared.Cache {
 	return c.session().Prepared
 }
 
-// An RPC request is read once, for the analyzer and for prepared statements alike: what is
-// in the buffer before there is a backend, the rest of a long one while it is passed on.
+// One pass over an RPC request serves both the analyzer and package prepared. The buffered part is
+// parsed before a backend is acquired, and the rest of a long request while it is forwarded.
 
-// readCalls reads what is buffered of an RPC request: for the analyzer, and for rpc unless
-// that is nil, because it has been read before.
+// readCalls parses the buffered part of an RPC request for the analyzer and for rpc. rpc is nil if the
+// request has been parsed before.
 func (r *request) readCalls(j statement.Judge, rpc *prepared.Request) {
 	j.Prepared = r
 	r.beginScan(j, statement.RPCBody)
@@ -128,7 +128,7 @@ func (r *request) Runs(i int) *statement.PreparedText {
 	return r.client.handles.Statement(r.rpc.At(i))
 }
 
-// callsAnalyzed takes the verdict on a request that was read to its end.
+// callsAnalyzed ends the scan of a request that has been read completely, and stores the verdict.
 func (r *request) callsAnalyzed() {
 	r.analysis.verdict, r.analysis.known = r.scan.End(), true
 	if !r.analysis.scans {
@@ -139,10 +139,9 @@ func (r *request) callsAnalyzed() {
 	}
 }
 
-// handlesKnown reports whether it is known what runs by the handles that the request
-// names. To prepare a statement or to drop one runs nothing, and a text that is prepared
-// and run at once has been analyzed as what it is; the handles that these leave behind are
-// found only by the numbers that the node gives clients for them.
+// handlesKnown reports whether the node knows every statement that the request executes by handle.
+// Preparing or unpreparing executes nothing, and the text of sp_prepexec has been analyzed directly.
+// Clients can reach the resulting handles only through the numbers that the node assigns.
 func (r *request) handlesKnown() bool {
 	if !r.analysis.handles || r.analysis.pin != "" || !r.rpc.Whole && !r.plan.OneCall() {
 		return false
@@ -161,7 +160,7 @@ func (r *request) handlesKnown() bool {
 	return true
 }
 
-// known is the verdict so far.
+// known returns the verdict, which for a long request covers only the part scanned so far.
 func (r *request) known() *statement.Verdict {
 	if !r.analysis.scans {
 		return &r.analysis.verdict
@@ -170,5 +169,5 @@ func (r *request) known() *statement.Verdict {
 	return &v
 }
 
-// effects are those of known.
+// effects returns the effects in that verdict.
 func (r *request) effects() statement.Effects { return r.known().Effects }

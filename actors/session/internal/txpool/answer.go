@@ -15,8 +15,8 @@ func (c *Client) answer(r *request, tokens []byte) {
 	c.replied(c.conn.Wire.Reply(c.withRecoveryState(r, tokens)))
 }
 
-// acknowledge answers an attention that no server has got. Any goroutine may call it while the
-// client is idle.
+// acknowledge answers an attention that was not forwarded to a server. Any goroutine may call it while
+// the client is idle.
 func (c *Client) acknowledge() {
 	c.replied(c.conn.Wire.Reply(tds.Done{Status: tds.DoneAttention, CurCmd: tds.CurCmdNone}.Append(nil, c.conn.Version())))
 }
@@ -53,6 +53,7 @@ func (c *Client) answerError(r *request, err error) (fatal bool) {
 	return fatal
 }
 
+// replied disconnects the client if writing a response has failed.
 func (c *Client) replied(err error) {
 	if err != nil {
 		c.conn.Disconnect() // the goroutine that reads the client ends the session

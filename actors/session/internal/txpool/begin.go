@@ -36,12 +36,12 @@ func (c *Client) mayDefer(want *statement.Settings, isolation byte) bool {
 	case want.MayBe(statement.ImplicitTransactions, false), c.outOfStep, c.core.Unannounced() && neverAsks:
 		return false // the BEGIN may be a nested one
 	case !c.conn.Version().AtLeast(tds.V72) && neverAsks:
-		return false // nobody would learn of its end
+		return false // the node would not detect the end of the transaction
 	}
 	return !pinnedBy(&c.state, statement.DTC, statement.OutOfStep)
 }
 
-// transactionState returns what package deferred decides by.
+// transactionState returns the input for deferred.Transaction.Decide.
 func (c *Client) transactionState(r *request, isolation byte) deferred.State {
 	ended := r.msg.reset && !r.msg.keepsTransaction() // by the time that the request runs
 	s := deferred.State{Deferred: c.core.Deferred(), Open: c.core.Open() && !ended, MayDefer: c.mayDefer(&r.analysis.want, isolation)}
@@ -106,8 +106,9 @@ func (c *Client) deferBegin(dst []byte, t deferred.Transaction) []byte {
 	return c.tran.Announce(dst, c.conn.Version())
 }
 
-// nameTransaction puts the server's descriptor in the place of the node's in a new request. If
-// no server has begun the transaction yet, beginDeferred does that later.
+// nameTransaction replaces the node's transaction descriptor in a new request with the server's. If no
+// server has begun the transaction yet, beginDeferred does that later. A request with a reset first
+// ends a deferred transaction.
 func (c *Client) nameTransaction(r *request) {
 	if c.core.Deferred() && r.msg.reset && !r.msg.keepsTransaction() {
 		c.on(txstate.EvEnded)
@@ -127,8 +128,9 @@ func (c *Client) nameTransaction(r *request) {
 	}
 }
 
-// setIsolation gives the client the level that its BEGIN names; 0 names none. The level outlasts
-// the transaction, even an empty one, so a backend that the client holds is owed it.
+// setIsolation records the isolation level of the client's BEGIN; 0 means unchanged. The level
+// outlasts the transaction, even an empty one, so it must also be set later on a backend that the
+// client holds.
 func (c *Client) setIsolation(level byte) {
 	if level == 0 {
 		return
@@ -151,7 +153,7 @@ func (c *Client) takesSpare(settings *statement.Settings) bool {
 	return announces && settings.Executes() && settings.WithIsolation(c.tran.Isolation()) == *settings
 }
 
-// setupPrint identifies the setup that the client needs for a request with some settings.
+// setupPrint returns the fingerprint of the setup that a request with these settings needs.
 func (c *Client) setupPrint(settings *statement.Settings) uint64 {
 	return serversession.Print(settings, c.takesSpare(settings))
 }

@@ -31,7 +31,7 @@ func (c *Client) stateless() bool {
 	return !c.core.Open() && !c.core.Deferred() && !c.core.Pinned() && !c.state.Pinned() && !c.outOfStep
 }
 
-// sharedState is what branches take from their client's Client.
+// sharedState is what a branch copies from the main Client.
 type sharedState struct {
 	session  statement.Settings
 	settings *Settings
@@ -57,8 +57,8 @@ func (c *Client) stopBranches() {
 	lane.Admit(false)
 }
 
-// Branch returns the branch that serves a message on conn, a client.Conn.Branch of the Client's
-// client. It returns nil if the message must wait for the running request.
+// Branch returns the branch that serves a message on conn, which comes from client.Conn.Branch. It
+// returns nil if the message must wait for the running request.
 func (c *Client) Branch(conn *client.Conn, message []byte) mars.Branch {
 	shared := c.control.sharedState()
 	if shared == nil {
@@ -84,7 +84,7 @@ func (c *Client) StopWaiting(why *refusal.Error) { c.control.stopWaiting(why) }
 
 type branch struct {
 	client *Client
-	print  uint64 // of the settings that it needs
+	print  uint64 // fingerprint of the setup that the request needs
 }
 
 // Acquire implements mars.Branch. It does not wait for other clients. Nor does it wait at the
@@ -138,8 +138,8 @@ func (m *message) take(b []byte, v tds.Version) bool {
 	return err == nil
 }
 
-// fitsBranch reports whether the request neither leaves state in its session nor reads any. With
-// writes it may change rows, which leaves their number and perhaps an identity value.
+// fitsBranch reports whether the request neither changes nor reads session state. If writes is true,
+// it may modify rows, which sets @@ROWCOUNT and possibly an identity value.
 func (r *request) fitsBranch(writes bool) bool {
 	may := statement.Uncounted | statement.LeavesLast
 	if writes {
@@ -157,7 +157,8 @@ func (r *request) fitsBranch(writes bool) bool {
 	return true
 }
 
-// asksForLost reports whether the request reads what a branch has left on its connection.
+// asksForLost reports whether the request reads an identity value or row count that only a branch's
+// backend had.
 func (r *request) asksForLost(l *mars.Lost) bool {
 	e := r.effects()
 	return l != nil && (l.Identity && e&(statement.ReadsScopeIdentity|statement.ReadsRemembered) != 0 || l.Count && e&statement.ReadsLast != 0)

@@ -9,10 +9,12 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// attention, ClientLost, Cancel and sendAttention may run concurrently with a request. They use
-// only control.
+// attention, ClientLost, Cancel and sendAttention may run concurrently with a request. They reach its
+// state only through control.
 
-// attention handles an attention of the client.
+// attention handles an attention (cancel) from the client. It forwards the attention if the server has
+// the whole request, and acknowledges it if the client is idle. Otherwise the goroutine that serves
+// the request acts on it.
 func (c *Client) attention(size int) {
 	d, cancel := c.control.interrupt(txstate.EvAttention, 0)
 	c.takeAttention(size)
@@ -23,6 +25,7 @@ func (c *Client) attention(size int) {
 	}
 }
 
+// takeAttention counts an attention, and removes it from the client's input buffer.
 func (c *Client) takeAttention(size int) {
 	c.conn.Wire.CountPacket(tds.PacketAttention)
 	client.Inc(c.conn.Bucket().Metrics.Cancels)
@@ -53,15 +56,15 @@ func (c *Client) Cancel() func() {
 
 func (c *Client) sendAttention(to *backend.Conn) {
 	if _, err := to.Net.Write(tds.AppendAttention(nil)); err != nil {
-		c.conn.Go(to.Abort) // which the response's reader notices
+		c.conn.Go(to.Abort) // the goroutine that reads the response then fails
 	}
 }
 
-// A client can give up a message that it has begun in two ways. It can end it with the IGNORE
-// bit, which gets a response and no acknowledgement (MS-TDS 2.2.1.7). Or it can send an attention
-// in the middle of it: the server drops what it has, and one acknowledgement answers both.
+// A client can abandon a partly sent message in two ways. It can end the message with the IGNORE bit,
+// which gets a response and no acknowledgement (MS-TDS 2.2.1.7). Or it can send an attention in the
+// middle: the server discards the partial message, and one acknowledgement answers both.
 
-// cancelLong forwards an attention in the middle of a message of which the server has a part.
+// cancelLong forwards an attention that interrupts a partly forwarded message.
 func (c *Client) cancelLong(r *request) error {
 	c.takeAttention(tds.HeaderSize)
 	c.control.requestSent(true)

@@ -35,7 +35,7 @@ func (l *backendLogin) Connect(ctx context.Context, _ string) (storedcode.Conn, 
 		r := request()
 		r.LoginDatabase, r.Key = l.key.Database, l.key.Neutral()
 		conn, err := catalogconn.Lease(ctx, l.governor, r)
-		if _, refused := errors.AsType[*backend.LoginError](err); !refused { // as by a logon trigger
+		if _, refused := errors.AsType[*backend.LoginError](err); !refused { // a logon trigger may refuse a neutral login
 			return conn, err
 		}
 	}

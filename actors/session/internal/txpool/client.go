@@ -21,7 +21,7 @@ import (
 )
 
 // Client is the client.Service of transaction pooling. It is small, because most clients are idle.
-// What only a request needs is in request.
+// State that lasts for only one request is in type request.
 type Client struct {
 	conn     *client.Conn
 	settings *Settings
@@ -31,23 +31,23 @@ type Client struct {
 	owner   ownership
 	control control
 
-	// The rest belongs to the owner.
-	core       txstate.Machine // a copy, as of the owner's last step
-	pending    *Login          // until Start
+	// Only the goroutine that holds owner may use the remaining fields.
+	core       txstate.Machine // copy of control.machine as of the owner's last step
+	pending    *Login          // nil after Start
 	lease      *bucket.Lease   // nil without a backend
-	server     packets.Conn    // of the lease
+	server     packets.Conn    // the leased connection
 	resting    *bucket.Lease   // released, but can be resumed until another client needs it
 	hold       hold
-	state      statement.State         // of the client's session
+	state      statement.State         // the client's settings and pins
 	recovery   *clientrecovery.Session // nil: the client has no session recovery
 	handles    prepared.Handles
 	tran       deferred.Transaction
 	resets     resets
 	learned    observations
 	outOfStep  bool                  // a response could not be parsed
-	ownValues  statement.LoginValues // it uses only backends that have its own
+	ownValues  statement.LoginValues // login values in which its backends must match the client
 	inferred   serverstate.Inferred
-	sharesFrom uint32 // seconds after it connected, see stopSharing
+	sharesFrom uint32 // connection age in seconds from which it may share again; see stopSharing
 	values     lastvalues.Client
 	code       storedcode.Client
 
@@ -104,7 +104,7 @@ func (c *Client) session() *serversession.Session {
 func (c *Client) step(e txstate.Event) (d txstate.Decision) {
 	d, c.core = c.control.step(e)
 	switch {
-	case c.core.Stage() == txstate.Over: // after a timeout, the client outlives its pool and its transaction
+	case c.core.Stage() == txstate.Over: // keep the last value: after a timeout, the connection outlives its transaction
 	case c.core.Open() || c.outOfStep:
 		c.conn.SetTransaction(client.OpenTransaction)
 	case c.core.Deferred():
@@ -151,7 +151,7 @@ func (c *Client) Close(how bucket.GiveBack) bucket.GiveBack {
 		c.hold.stop()
 		c.handles.Close()
 		c.code.Close()
-		if how == bucket.Unused { // which a backend that is still held cannot be
+		if how == bucket.Unused { // a backend that is still held cannot be unused
 			c.release(bucket.Broken, c.conn.Now())
 		} else {
 			c.release(how, c.conn.Now())

@@ -14,8 +14,9 @@ import (
 )
 
 // This file connects package storedcode to requests. A request may wait for a lookup only before it
-// takes a backend. Code that runs unread pins its client until it is read, or makes the client's
-// next request wait if the backend had to be given up.
+// acquires a backend. Code is "unread" if the node does not have its definition yet. Running unread
+// code pins the client until the definition is read. If the backend must be released earlier, the code
+// is "owed", and the client's next request waits for the definition.
 
 // analyzer returns the analyzer for a request that runs with settings s.
 func (c *Client) analyzer(s *statement.Settings) statement.Judge {
@@ -29,7 +30,7 @@ func (c *Client) analyzer(s *statement.Settings) statement.Judge {
 		at.Database = c.login.Base.Database()
 	}
 	if at.Database == "" || s.Unknown().Has(statement.Database) {
-		j.Unseen = statement.PinUnseen // nobody knows whose code it is
+		j.Unseen = statement.PinUnseen // the current database is unknown
 		return j
 	}
 	c.code.Begin(library, at, c.login)
@@ -65,13 +66,14 @@ func (c *Client) lookUp(r *request) *storedcode.Lookup {
 		return nil
 	}
 	if r.msg.typ == tds.PacketTransMgr {
-		c.analyzer(&r.analysis.want) // which selects the database
+		c.analyzer(&r.analysis.want) // called for its side effect: it selects the database in c.code
 	}
 	v := r.known()
 	return c.code.Request(v, c.transacts(r, v.Effects) || !r.msg.complete)
 }
 
-// awaitCode waits, without a backend, for code that the client owes and for the request's lookup.
+// awaitCode waits, without a backend, for the definitions of owed code and of the code that the
+// request runs.
 func (w checkout) awaitCode() (waited bool, err error) {
 	c, r := w.c, w.r
 	if c.conn.Lane().IsBeside() {
@@ -100,7 +102,8 @@ func (w checkout) awaitCode() (waited bool, err error) {
 	return waited, nil
 }
 
-// awaitOwedCode returns nil once the code that ran on a released backend is known to have left nothing.
+// awaitOwedCode waits for the definitions of code that ran on a released backend. It returns an error
+// on timeout, or if that code left session state which is now lost.
 func (w checkout) awaitOwedCode() error {
 	c, r := w.c, w.r
 	unread, deadline := &c.code.Unread, r.msg.start.Add(max(c.settings.QueueTimeout, storedcode.MaxWait))
@@ -125,8 +128,7 @@ func (c *Client) codeStateLost() *refusal.Error {
 	return c.conn.Error(refusal.StateLost, nil, "the definition of "+c.code.Unread.Lost()+" could not be read in time, and it leaves session state")
 }
 
-// awaitWithoutBackend calls wait like a request in the queue, which an attention or the client's end
-// stops.
+// awaitWithoutBackend calls wait. An attention or a disconnect signals stop, as for a queued request.
 func (w checkout) awaitWithoutBackend(wait func(stop <-chan struct{})) error {
 	c, r := w.c, w.r
 	a := &acquisition{request: new(bucket.Request), signal: make(chan struct{}, 1)}
@@ -153,7 +155,7 @@ func (c *Client) updateAnalysis(r *request) {
 	}
 }
 
-// learnCode applies the unread code that has been read meanwhile.
+// learnCode applies the effects of unread code whose definitions have arrived.
 func (c *Client) learnCode() {
 	c.code.Resolve(c.settings.Silenced, func(ref statement.Reference, m *statement.Module) {
 		c.usedLoginValues(m.LoginValues())
@@ -161,7 +163,8 @@ func (c *Client) learnCode() {
 	})
 }
 
-// holdForCode decides whether a client keeps its backend for unread code, if it has no other reason.
+// holdForCode decides whether the client keeps its backend only because of unread code. open means
+// that a transaction is open.
 func (c *Client) holdForCode(open bool) {
 	unread := &c.code.Unread
 	switch {
@@ -182,7 +185,8 @@ func (c *Client) giveUpForCode() {
 	c.code.Unread.GiveUp(func(ref statement.Reference, m *statement.Module) { c.state.Learn(ref, m, time.Now()) })
 }
 
-// watchCode has the unread code of an idle client read, and then settles the client.
+// watchCode starts reading the definitions of an idle client's unread code, and calls codeArrived
+// afterwards.
 func (c *Client) watchCode() {
 	if !c.code.Unread.Pending() && !c.code.Unread.Owed() {
 		return
@@ -190,6 +194,8 @@ func (c *Client) watchCode() {
 	c.code.Watch(c.conn.Go, func(giveWay bool) { c.owner.submit(func() { c.codeArrived(giveWay) }) })
 }
 
+// codeArrived updates an idle client's pins after watchCode. giveWay means that the client must stop
+// holding its backend for code that is still unread.
 func (c *Client) codeArrived(giveWay bool) {
 	if c.core.Stage() != txstate.Idle {
 		return
@@ -209,8 +215,8 @@ func (c *Client) codeArrived(giveWay bool) {
 	c.watchCode()
 }
 
-// settleIdle reads back the state of an idle client that is uncertain, and releases the client's
-// backend unless a pin is left.
+// settleIdle reads back an idle client's uncertain state, and releases its backend unless a pin
+// remains.
 func (c *Client) settleIdle() {
 	s := c.session()
 	if c.stateUnsettled() && !pinnedBy(&c.state, statement.BulkLoad) && (!c.values.IsReader() || c.values.SurvivesQuery()) {

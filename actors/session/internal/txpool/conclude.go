@@ -12,8 +12,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// conclusion is the step after a response has been read to its end, and before the client gets that.
-// It updates what is known of the client's session and of the server's.
+// conclusion is the step after a response has been read completely, and before the client gets its
+// last packets. It updates the tracked state of the client's session and of the server's.
 type conclusion struct {
 	c     *Client
 	r     *request
@@ -22,9 +22,9 @@ type conclusion struct {
 	now   time.Time
 
 	event       txstate.Event      // the facts from which the backend's fate follows
-	diverged    statement.Options  // in which the backend may differ from the client
+	diverged    statement.Options  // options in which the backend may differ from the client
 	testedLevel uint8              // the isolation level before a reset whose effect is read back; 0: none
-	lesson      serverstate.Lesson // what to remember of the options that are read back
+	lesson      serverstate.Lesson // cache entries to fill once the options are read back
 }
 
 func (c *Client) newConclusion(r *request) conclusion {
@@ -44,7 +44,7 @@ func (w *conclusion) conclude() txstate.Decision {
 	return w.decide()
 }
 
-// assessBackend notes all reasons for not using the backend again.
+// assessBackend records in the event any reason not to reuse the backend.
 func (w *conclusion) assessBackend() {
 	c, r, found, e := w.c, w.r, w.found, &w.event
 	if found.RoleError != 0 {
@@ -69,7 +69,7 @@ func (w *conclusion) record() {
 	w.recordReset()
 	e.Unannounced = c.core.Unannounced() && (!found.Reset || r.msg.keepsTransaction())
 	o := w.outcome()
-	inWrongDatabase := r.run.outsideDatabase && found.Database == "" // a USE that did not lead back
+	inWrongDatabase := r.run.outsideDatabase && found.Database == "" // its USE has failed
 	if inWrongDatabase {
 		w.diverged |= 1 << statement.Database
 		e.OutOfSync = e.OutOfSync || o.IsOpen
@@ -97,7 +97,7 @@ func (w *conclusion) record() {
 	}
 }
 
-// outcome returns what the response tells of the client's session.
+// outcome returns what the response reports about the client's session.
 func (w *conclusion) outcome() statement.Outcome {
 	c, r, found := w.c, w.r, w.found
 	o := statement.Outcome{
@@ -161,7 +161,7 @@ func (w *conclusion) recordState(o statement.Outcome) {
 		c.state.Pin(reasonOf(found), string(found), v.Digest, w.now)
 	}
 	r.plan.End()
-	if r.callsReset() { // which frees the server's prepared handles
+	if r.callsReset() { // a reset frees the server's prepared handles
 		if !o.Errors {
 			w.s.Recovery.Reset()
 		}
@@ -176,8 +176,8 @@ func (w *conclusion) recordState(o statement.Outcome) {
 	}
 }
 
-// nameCursors gives the cursors that the request has opened or prepared their names: the handles by
-// which the client will close them.
+// nameCursors records the handles of the cursors that the request has opened or prepared. The client
+// closes the cursors by these handles.
 func (w *conclusion) nameCursors() {
 	state, r := &w.c.state, w.r
 	cursor, opens := r.plan.Cursor()
@@ -193,7 +193,8 @@ func (w *conclusion) nameCursors() {
 	}
 }
 
-// recordResponsePins pins the client for what no analysis of the text has predicted.
+// recordResponsePins adds the pins that do not come from the SQL text: those for prepared statements,
+// and those that the response calls for.
 func (w *conclusion) recordResponsePins(o statement.Outcome) {
 	c, r := w.c, w.r
 	pin := func(reason statement.Reason, name string) {
@@ -224,7 +225,7 @@ func (w *conclusion) recordResponsePins(o statement.Outcome) {
 // recordValues counts the request, and notes which values it has left for the next one.
 func (w *conclusion) recordValues() {
 	c, lane := w.c, w.c.conn.Lane()
-	if ran, wrote := lane.RanBeside(); ran { // on a branch that has ended before this request
+	if ran, wrote := lane.RanBeside(); ran { // a MARS branch has finished before this request
 		c.values.RanElsewhere(wrote)
 		lane.Lost().Add(wrote, false)
 	}
@@ -250,7 +251,7 @@ func (w *conclusion) recordChanges(open bool) {
 	c.learnCode()
 }
 
-// decide completes the facts, and has the state machine decide the backend's fate.
+// decide completes the event with the pins and the hold, and passes it to the state machine.
 func (w *conclusion) decide() txstate.Decision {
 	c, r, e := w.c, w.r, &w.event
 	c.outOfStep = r.response.lost

@@ -10,23 +10,23 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
 )
 
-// control is all that other goroutines share with the one that serves a request. Each method is
-// one transition, and none blocks or does I/O beyond setting a deadline.
+// control is the only state that other goroutines share with the one that serves a request. Each
+// method is one transition, and none blocks or does I/O beyond setting a deadline.
 type control struct {
 	mu      sync.Mutex
 	machine txstate.Machine
 	backend *backend.Conn
-	waiting *acquisition // the request to the bucket
+	waiting *acquisition // the wait in progress, if any
 	shared  *sharedState // for concurrent MARS requests; nil: none may run
 
-	// The request that the server has, or is being sent.
+	// These fields describe the message that is being sent or executed.
 	sent      bool // the server has all of it, so an attention may follow
 	cancel    bool // an attention was sent or will be, and is not acknowledged yet
-	querying  bool // it is the node's own
+	querying  bool // it is a query of the node, not the client's request
 	deadline  bool // a read deadline is set on the backend
 	tolerated bool // the node's query was given time to finish before an attention
 
-	stopped bool // the session's actor has
+	stopped bool // the session's actor has stopped
 	broken  bool // the session has ended, and its backend must be closed
 }
 
@@ -57,9 +57,9 @@ func (c *control) setBackend(b *backend.Conn) (broken bool) {
 	return c.broken
 }
 
-// interrupt applies an attention or the end of the client, wherever its request is. If cancel is
-// not nil, the caller must send it an attention. grace bounds the wait for a response that nobody
-// wants.
+// interrupt applies an attention or a disconnect at any stage of a request. If cancel is not nil, the
+// caller must send an attention to that backend. grace limits how long the response is drained after a
+// disconnect.
 func (c *control) interrupt(kind txstate.Kind, grace time.Duration) (d txstate.Decision, cancel *backend.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -85,7 +85,7 @@ func (c *control) interrupt(kind txstate.Kind, grace time.Duration) (d txstate.D
 
 var longAgo = time.Unix(1, 0)
 
-// setDeadline sets or, with the zero time, clears the backend's read deadline. It needs mu.
+// setDeadline sets the backend's read deadline, or clears it if t is zero. The caller must hold mu.
 func (c *control) setDeadline(t time.Time) {
 	if c.deadline || !t.IsZero() {
 		c.deadline = !t.IsZero()
@@ -93,8 +93,8 @@ func (c *control) setDeadline(t time.Time) {
 	}
 }
 
-// timeOut cancels the running request for the node's own reasons. It returns where to send the
-// attention, nil if the request cannot be cancelled now.
+// timeOut cancels the running request on the node's initiative. It returns the backend to send the
+// attention to, or nil if the request cannot be cancelled now.
 func (c *control) timeOut(grace time.Duration) *backend.Conn {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -106,8 +106,8 @@ func (c *control) timeOut(grace time.Duration) *backend.Conn {
 	return c.backend
 }
 
-// requestSent records that the server has the whole request, or with cancelled a part of it and
-// an attention. It reports whether an attention has waited for this moment.
+// requestSent records that the server has the whole request or, if cancelled is true, a part of it and
+// an attention. It reports whether an attention arrived during sending and must be forwarded now.
 func (c *control) requestSent(cancelled bool) (attention bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -143,9 +143,9 @@ func (c *control) notRun(stale bool) (txstate.Decision, txstate.Machine) {
 	return c.machine.Step(txstate.Event{Kind: txstate.EvNotRun, Stale: stale, Cancelled: c.cancel}), c.machine
 }
 
-// beginQuery records that the node sends a query. It returns false if that is pointless, because
-// it prepares for a request that nobody waits for. poll is when the reader must check the client
-// itself; the zero time if the client is watched.
+// beginQuery records that the node is about to send a query. It returns false if the query would
+// prepare for a request that was cancelled or whose client has disconnected. poll is when the reader
+// must check the client itself; it is zero if another goroutine watches the client.
 func (c *control) beginQuery(poll time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -172,9 +172,9 @@ func (c *control) endQuery() {
 // cancelled. The client waits meanwhile, and drivers close their connection after about 5 s.
 const cancelGrace = time.Second
 
-// queryOverdue decides what to do when the read of a query's response has reached its deadline.
-// cancelled means that an attention was sent for it. ok is false if the server is not waited for
-// any longer.
+// queryOverdue decides what to do when reading a query's response reaches its deadline. cancelled
+// means that an attention was already sent. cancel asks for one, and ok is false if the node must stop
+// waiting for the server.
 func (c *control) queryOverdue(cancelled bool, poll time.Time) (cancel, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -196,8 +196,8 @@ func (c *control) queryOverdue(cancelled bool, poll time.Time) (cancel, ok bool)
 	return cancel, true
 }
 
-// beginWait records a wait that an attention or the client's end must wake. It returns false if
-// the wait is pointless already.
+// beginWait registers a wait that an attention or a disconnect must interrupt. It returns false if
+// that has already happened, or if the session's actor has stopped.
 func (c *control) beginWait(a *acquisition) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -226,14 +226,14 @@ func (c *control) stopWaiting(why *refusal.Error) {
 	}
 }
 
-// unblock wakes a request that waits for the bucket, or for a server to read it. stopped means
-// that the session's actor has, so that the bucket will not answer.
+// unblock wakes a request that waits for the bucket, or is blocked writing to the server. stopped
+// means that the session's actor has stopped, so the bucket will not answer.
 func (c *control) unblock(stopped bool, grace time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.stopped = c.stopped || stopped
 	switch c.machine.Stage() {
-	case txstate.Waiting: // nobody may be reading the client
+	case txstate.Waiting: // possibly no goroutine reads the client and would notice
 		c.machine.Step(txstate.Event{Kind: txstate.EvLeft})
 	case txstate.Preparing, txstate.Running, txstate.Concluding:
 		_ = c.backend.Net.SetWriteDeadline(time.Now().Add(grace))
@@ -263,7 +263,7 @@ func (c *control) close(how bucket.GiveBack) (abort *backend.Conn) {
 	return abort
 }
 
-// share sets the settings for concurrent MARS requests, or with nil forbids those.
+// share sets the state for concurrent MARS requests; nil forbids such requests.
 func (c *control) share(s *sharedState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

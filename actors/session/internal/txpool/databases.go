@@ -26,14 +26,14 @@ import (
 //   - If a neutral backend fails the client in any way, the client uses backends that log in to
 //     its own database for a while, and gets whatever answer the server has for those.
 
-// unsharedFor is that while. After a database has moved to another listed server it is
-// unsharedAfterMove, because one login finds the database for all of its clients.
+// unsharedFor is how long such a client avoids neutral backends. After a database has moved to another
+// listed server, unsharedAfterMove applies, because one login locates the database for all clients.
 const (
 	unsharedFor       = time.Minute
 	unsharedAfterMove = 2 * time.Second
 )
 
-// never is Client.sharesFrom of a client that has stopped sharing for good.
+// never is the value of Client.sharesFrom for a client that has stopped sharing permanently.
 const never = math.MaxUint32
 
 // shares reports whether the client uses neutral backends. A branch does not, because it could not
@@ -98,7 +98,7 @@ func (w preparation) leaveNeutral(err error) error {
 	return errPostponed
 }
 
-// prepareNeutral takes the place of restoreSession for a neutral backend, whether it was just
+// prepareNeutral restores the client's database and settings on a neutral backend, whether it was just
 // acquired or not.
 func (w preparation) prepareNeutral() (err error) {
 	r := w.r
@@ -113,7 +113,7 @@ func (w preparation) prepareNeutral() (err error) {
 	if err != nil && r.run.fresh {
 		return w.leaveNeutral(err)
 	}
-	if err == nil && r.msg.reset { // claim has seen to it that the backend was reset
+	if err == nil && r.msg.reset { // Session.Claim has required a reset, and restoreSettings has sent it
 		w.finishReset()
 	}
 	return err
@@ -122,8 +122,8 @@ func (w preparation) prepareNeutral() (err error) {
 // inDatabase reports whether the request would run in the client's database if it were sent now.
 func (w preparation) inDatabase() bool { return !w.r.msg.reset && w.s.InDatabase(&w.r.analysis.want) }
 
-// returnToDatabase sends the client's reset to the backend that it holds, and brings that back to
-// the client's database after any reset.
+// returnToDatabase sends the client's reset, if any, to a neutral backend that the client has kept. It
+// then switches the backend back to the client's database.
 func (w preparation) returnToDatabase() error {
 	if w.inDatabase() {
 		return nil

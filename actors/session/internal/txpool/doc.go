@@ -1,23 +1,54 @@
-// Package txpool serves a client in transaction pooling. The client has a backend only during a
-// request or a transaction, or while a pin keeps its state there.
+// Package txpool serves a client in transaction pooling. The client has a backend (a server
+// connection, leased from the bucket) only during a request or a transaction, while a pin keeps its
+// session state there, or during a short hold after a request (hold.go). "The node" is Sluice itself.
 //
-// Receive (serve.go) reads a request and takes it through these steps. Package txstate decides which
-// comes next, because an attention, a disconnect or a dead backend can interrupt any of them.
+// # Steps of a request
 //
-//  1. Analyze (analyze.go) predicts what the request does to its session, and decides which
-//     mechanisms it needs. The node answers some requests itself, such as BEGIN (begin.go).
-//  2. Acquire (a checkout, acquire.go) waits for pauses and for lookups of stored code. It then
-//     resumes the client's last backend, or asks the bucket for one.
-//  3. Prepare (a preparation, prepare.go) resets a backend that another client has used, and
-//     restores what the request needs: settings, transaction, prepared statements, earlier values.
-//  4. Relay (relay.go) sends the request, and forwards all of the response but its last packets.
-//  5. Conclude (a conclusion, conclude.go) records what the request has left, and asks the server
-//     where that is uncertain. txstate.Machine.Fate then decides what becomes of the backend.
-//  6. Release (release.go) returns the backend if that is its fate. Only then does the client get
-//     the end of its response.
+// Receive (serve.go) reads a request and analyzes it. Then carryOut runs the other steps. Each step
+// reports an event to package txstate and gets the next action, because an attention (a cancel), a
+// disconnect or a dead backend can interrupt any step.
 //
-// A Client is the state that lasts between requests, and a request the state of one. The types of the
-// steps exist only during their step. The server's session is a serversession.Session.
+//  1. Analyze (analyze.go) predicts what the request does to its session. The node answers some
+//     requests itself, such as BEGIN (begin.go). For the others, needs.go decides which optional
+//     mechanisms apply.
+//  2. Acquire (ActAcquire, type checkout, acquire.go) waits for pauses (gate.go) and for definitions
+//     of stored code (code.go). It then resumes the client's last backend, or asks the bucket for one.
+//     A client that still has a backend skips this step.
+//  3. Prepare (ActAttach, type preparation, prepare.go) restores what the request needs: settings,
+//     transaction, prepared statements, and values of earlier requests such as @@IDENTITY.
+//  4. Relay (ActSend, relay.go) sends the request, and forwards the response except for its last
+//     packets.
+//  5. Conclude (ActConclude, type conclusion, conclude.go) records the resulting session state, and
+//     queries the server where that is uncertain (questions.go). txstate.Machine.Fate then decides
+//     whether the client keeps the backend.
+//  6. Release (release.go) returns the backend unless the client keeps it. Only then does finish
+//     (serve.go) send the client the last packets.
+//
+// # Examples
+//
+// SELECT 1 on a backend that another client has used: in step 2, serversession.Session.Claim marks
+// the session for a reset. The next message carries the reset bit. That message is the setup batch
+// of step 3 if settings must be restored, and otherwise the request itself. In the latter case,
+// checkReset (relay.go) forwards no result until the server has acknowledged the reset. The previous
+// client may also have sent the reset in advance (serversession.Link.SendAhead).
+//
+// INSERT with autocommit off: answerTransaction (begin.go) has answered the driver's BEGIN with a
+// descriptor of the node, and without a backend. In step 3 of the INSERT, beginDeferred begins the
+// transaction on the server, or adopts the one that the setup batch has begun. The two descriptors
+// are translated from then on. The client keeps the backend until COMMIT or ROLLBACK, and after a
+// COMMIT for the hold, in case it reads the identity value.
+//
+// A cancelled request: while a request waits, a second goroutine reads the client
+// (client.Conn.Watch). It passes the attention through Receive to attention (cancel.go) and
+// control.interrupt. In step 2 the request leaves the queue, and in step 3 the node cancels its own
+// query. In both cases the node answers the client (ActDropped). In step 4 the attention is
+// forwarded, and the relay reads up to the server's acknowledgement. After that, the node
+// acknowledges the attention itself, following the response (ActAck).
+//
+// # State
+//
+// A Client is the state that lasts between requests, and a request is the state of one request. The
+// types of the steps exist only during their step. The server's session is a serversession.Session.
 //
 // A Client's fields belong to one goroutine at a time (owner.go), which therefore takes no lock.
 // Attentions, disconnects and timeouts reach a running request through control.go.

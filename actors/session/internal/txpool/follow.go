@@ -35,12 +35,12 @@ type Destination struct {
 	Recovery recovery.Bound // nil: the client's recovery state cannot be sealed for this bucket
 }
 
-// promises is a checksum of what a client was told at login and relies on.
+// promises returns a checksum of the login response fields that a client relies on.
 func promises(a *backend.Answer) uint32 {
 	h := fnv.New32a()
 	_, _ = fmt.Fprintf(h, "%q %q %x %d %d %x", strings.ToLower(a.Database), a.Language, a.Collation, a.PacketSize, uint32(a.Ack.Version), a.Ack.ProgVersion[:2])
 	for _, f := range a.Features {
-		if f.ID != tds.FeatureSessionRecovery { // which the client is not shown
+		if f.ID != tds.FeatureSessionRecovery { // the client never sees the server's data for this feature
 			_, _ = h.Write(append([]byte{byte(f.ID), byte(len(f.Data))}, f.Data...))
 		}
 	}
@@ -58,7 +58,7 @@ func (l *backendLogin) leave(b *client.Bucket) {
 	}
 }
 
-// obstacle is why a client cannot follow.
+// obstacle is the reason why a client cannot move to another bucket.
 type obstacle string
 
 func (o obstacle) Error() string { return string(o) }
@@ -132,7 +132,7 @@ func (w checkout) exportLogin() (*tds.Login7, error) {
 	return nil, obstacle("the old bucket no longer has the client's login")
 }
 
-// logIn has the new bucket verify the login. It returns the server's name too.
+// logIn asks the new bucket to verify the login. It also returns the server's name.
 func (w checkout) logIn(to *Destination, stored *tds.Login7) (*backendLogin, string, error) {
 	c := w.c
 	login, hello := *c.login, *stored

@@ -12,8 +12,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// A request passes the gate (see package client) before it asks for a backend, and again when it has
-// one, because it may have been queued for a long time. A branch passes it in Acquire.
+// The gate (see package client) holds requests during a pause, and redirects those whose database has
+// moved. A request passes it before it asks for a backend, and again when it has one, because it may
+// have been queued for a long time. A branch passes it in Acquire.
 
 // errRequeue withdraws a request from the bucket's queue, so that it passes the gate again.
 var errRequeue = &refusal.Error{Cause: refusal.Internal, Detail: "requeued"}
@@ -67,7 +68,7 @@ func (w checkout) passGate() error {
 	return nil
 }
 
-// awaitResume waits like a request in the queue, which an attention or the client's end wakes.
+// awaitResume waits for the end of a pause. An attention or a disconnect interrupts the wait.
 func (w checkout) awaitResume(v *client.Verdict) (*client.Verdict, error) {
 	c, r := w.c, w.r
 	a := &acquisition{request: new(bucket.Request), signal: make(chan struct{}, 1)}
@@ -81,7 +82,7 @@ func (w checkout) awaitResume(v *client.Verdict) (*client.Verdict, error) {
 			return nil, refused
 		}
 	}
-	if m := c.control.current(); m.Wanted() { // nobody was reading the client, so its end is news
+	if m := c.control.current(); m.Wanted() { // no other goroutine has recorded the disconnect
 		c.on(txstate.EvLeft)
 	}
 	return nil, bucket.ErrWithdrawn
@@ -92,8 +93,8 @@ type gateError struct{ why *refusal.Error }
 
 func (e gateError) Error() string { return e.why.Error() }
 
-// recheckGate is the gate for a client that has a backend. It returns errPostponed if the client
-// can give that up, to wait or move without it.
+// recheckGate checks the gate for a client that has a backend. It returns errPostponed if the client
+// can release the backend, and then wait or move without it.
 func (w preparation) recheckGate() error {
 	c, r := w.c, w.r
 	if c.conn.Lane().IsBeside() {

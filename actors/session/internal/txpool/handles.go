@@ -13,8 +13,8 @@ import (
 
 var errResetOfHandles = errors.New("session: reset requested with a prepared statement")
 
-// freeHandles drops statements at the server that nobody wants any more. Errors
-// in its answer do not matter.
+// freeHandles unprepares the backend's statements that are no longer needed. Server errors are
+// ignored.
 func (w preparation) freeHandles() error {
 	b := w.s.Prepared.Cleanup(nil, w.c.conn.Version())
 	if b == nil {
@@ -24,8 +24,8 @@ func (w preparation) freeHandles() error {
 	return err
 }
 
-// prepareStatements makes the request's prepared statements ready on the
-// backend. An answer that is not nil is the whole response to the request.
+// prepareStatements prepares the request's statements on the backend, and translates their handles. If
+// answer is not nil, it is the complete response to the request.
 func (w preparation) prepareStatements() (answer []byte, rolledBack bool, err error) {
 	r := w.r
 	if !r.analysis.handles {
@@ -34,13 +34,13 @@ func (w preparation) prepareStatements() (answer []byte, rolledBack bool, err er
 	w.planHandles()
 	if b := r.plan.Instead(); b != nil {
 		r.msg.setPayload(0, b)
-		r.msg.packets = 0 // to be framed again
+		r.msg.packets = 0 // transmit must split it into packets again
 	}
 	b := r.plan.Before()
 	if b == nil {
 		return nil, false, nil
 	}
-	if r.msg.reset { // which would free what is prepared now
+	if r.msg.reset { // the reset would free the statements that are prepared now
 		return nil, false, errResetOfHandles
 	}
 	result, err := w.link.Run(query.Request{Purpose: roundtrip.Prepare, Type: tds.PacketRPC, Body: b, Token: r.plan.BeforeToken})
@@ -51,11 +51,10 @@ func (w preparation) prepareStatements() (answer []byte, rolledBack bool, err er
 	return answer, result.Transaction.RolledBack, err
 }
 
-// rewriteText puts the backend's handles in the place of the client's in the
-// text of a batch.
+// rewriteText replaces the client's handles in the text of a batch with the backend's.
 func (w preparation) rewriteText() error {
 	r := w.r
-	if r.msg.reset { // which frees all handles
+	if r.msg.reset { // the reset frees all handles
 		return nil
 	}
 	text := r.msg.body()
@@ -79,12 +78,11 @@ func (w preparation) rewriteText() error {
 	return nil
 }
 
-// realHandle is the number that one of the client's statements has on the backend,
-// where it is prepared if it is not yet. ok is false if the client has no such
-// statement, or the server would not prepare it.
+// realHandle returns the backend's handle for a client's handle, and prepares the statement if
+// necessary. ok is false if the client has no such statement, or if the server refuses to prepare it.
 func (w preparation) realHandle(number int32) (real int32, ok bool, err error) {
 	c, r, s := w.c, w.r, w.s
-	// A request that is not sent, but made ready as if it were.
+	// Plan an sp_execute call that is never sent, to obtain its translated handle.
 	head := tds.ParamHeader{Type: tds.TypeInfo{ID: tds.TypeIntN, Size: 4}}
 	b := tds.RPCHeader{ProcID: tds.ProcExecute}.Append(tds.AppendAllHeaders(nil, c.core.Transaction(), c.conn.Version()))
 	b = binary.LittleEndian.AppendUint32(append(head.Append(b), 4), uint32(number))
@@ -110,8 +108,8 @@ func (w preparation) realHandle(number int32) (real int32, ok bool, err error) {
 	return int32(binary.LittleEndian.Uint32(b[rpc.First.Handle.At:])), true, nil
 }
 
-// planHandles makes the handles of an RPC request those of the backend. A missing statement
-// is prepared by the request itself where the response can be followed.
+// planHandles translates the handles of an RPC request to the backend's. If responses can be parsed,
+// the request itself prepares a missing statement.
 func (w preparation) planHandles() {
 	c, r := w.c, w.r
 	prepare := r.plan.PrepareCombined
@@ -121,7 +119,7 @@ func (w preparation) planHandles() {
 	prepare(r.msg.payload(), &r.rpc, &c.handles, w.s.Prepared, r.scope(), c.core.Transaction())
 }
 
-// scope is what the request's statements are prepared under.
+// scope returns the database and settings under which the request's statements are prepared.
 func (r *request) scope() prepared.Scope {
 	return prepared.Scope{Database: r.analysis.want.Database(), Settings: r.analysis.want.Fingerprint()}
 }
@@ -143,8 +141,8 @@ func (f *relayedResponse) planToken(t tds.Token, body []byte, at int) error {
 	return nil
 }
 
-// sendRewritten passes on a payload of a long request whose handles are replaced on the way.
-// It takes small parts, because each call in them may grow by the text of its statement.
+// sendRewritten forwards one payload of a long request, and replaces the handles in it. It works in
+// small parts, because each call may grow by the text of its statement.
 func (l *longRequest) sendRewritten(payload []byte, last bool) error {
 	for r := l.r; ; {
 		part := payload[:min(len(payload), prepared.MaxPart)]

@@ -9,8 +9,9 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// hold times how long a backend waits for the client's next request. Package lastvalues decides
-// its length, and which request it may serve.
+// hold keeps a backend for a short time after a request, in case the next request reads a value such
+// as @@IDENTITY (pool.identity_hold). Package lastvalues decides its length, and which request it may
+// serve.
 type hold struct {
 	timer *time.Timer
 	// until is the end of the hold, as the age of the client's connection. Before the hold has
@@ -18,8 +19,8 @@ type hold struct {
 	until time.Duration
 }
 
-// grant allows one hold of some length. Only a response from a server does, so requests that the
-// node answers by itself cannot extend a hold.
+// grant allows one hold of the given length. It is called only after a server's response, so requests
+// that the node answers itself cannot extend a hold.
 func (h *hold) grant(length time.Duration) { h.until = -length }
 
 func (h *hold) started() bool { return h.until > 0 }
@@ -69,7 +70,8 @@ func (h *hold) admit(c *Client, r *request) {
 		return
 	}
 	reads := r.reads(r.known())
-	// A request waits for stored code only without a backend. One that reads a value keeps its own.
+	// A request can wait for stored code only without a backend. A request that reads an earlier value
+	// keeps the backend and does not wait.
 	awaitsCode := reads.Effects&statement.NeedsEarlier == 0 && (c.code.Unread.Owed() || c.lookUp(r) != nil)
 	if awaitsCode || !c.values.Serves(&c.session().Values, &reads, c.lease.Claim(r.msg.start)) {
 		h.end(c)

@@ -26,7 +26,7 @@ func (c *Client) openLink(l *serversession.Link, walker *tds.Walker, by serverse
 	l.Meters = serversession.Meters{Resets: m.Resets, Replays: m.Replays, RoundTrips: m.RoundTrips}
 }
 
-// link returns the link for the queries that the request needs.
+// link returns the link on which the node runs its own queries for this request.
 func (r *request) link() *serversession.Link {
 	r.client.openLink(&r.queries, &r.response.walker, (*requestSupervisor)(r))
 	r.queries.Awaited = true
@@ -39,7 +39,7 @@ func (r *request) prober() *query.Prober {
 	return &r.run.prober
 }
 
-// checkAlive checks a backend that was just acquired, unless that has been done.
+// checkAlive verifies, at most once, that a newly acquired backend is still connected.
 func (r *request) checkAlive() error {
 	unchecked := r.run.unchecked
 	if r.run.unchecked = false; unchecked && !r.client.lease.Conn.Alive() {
@@ -141,7 +141,8 @@ func (l *idleLink) End(why roundtrip.Purpose, result *query.Result, resets bool,
 
 var errNoMessage = errors.New("the server reported a failure without a message")
 
-// reportQuery logs and counts a query of the node if it has failed. err is that of the connection.
+// reportQuery logs and counts a query of the node if it has failed. err is the connection error, if
+// any.
 func (c *Client) reportQuery(why roundtrip.Purpose, result *query.Result, resets bool, err error) {
 	if resets {
 		c.reportRefusedReset(&result.Summary)
@@ -150,7 +151,7 @@ func (c *Client) reportQuery(why roundtrip.Purpose, result *query.Result, resets
 	case result.Error != nil:
 		err = result.Error
 	case errors.Is(err, query.ErrCancelled), err != nil && c.conn.Closed():
-		return // the client has caused it
+		return // not a failure: the client has cancelled or disconnected
 	case err != nil:
 	case result.Failed:
 		err = errNoMessage

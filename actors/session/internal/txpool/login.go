@@ -16,22 +16,22 @@ type Login struct {
 	Login7 *tds.Login7
 	Key    backend.Key
 	Digest bucket.Digest
-	Match  backend.Match // by which Key was made
+	Match  backend.Match // the rules from which Key was made
 	// Kept identifies the credentials that the bucket keeps until the session ends; 0: none.
 	Kept uint64
 	// Recovery has the keys that seal the client's state; nil: it gets no session recovery.
 	Recovery recovery.Bound
 }
 
-// backendLogin is what backends are requested by, and what their new sessions are like. After
-// Start it is only replaced, when the client follows its database to another bucket.
+// backendLogin holds the credentials with which the client requests backends, and describes their new
+// sessions. It is immutable after Start, and is replaced when the client moves to another bucket.
 type backendLogin struct {
 	serversession.Login
 	governor  bucket.Ref
 	key       backend.Key
 	digest    bucket.Digest
 	kept      uint64
-	told      uint32 // see promises
+	told      uint32 // checksum of the login response; see promises
 	own       loginvalues.Own
 	recovers  bool // the server reports state that a new login would not have
 	shareable bool // neutral backends can serve it

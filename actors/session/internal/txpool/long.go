@@ -5,8 +5,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// transmitLong sends a request of which only the beginning is buffered, and passes
-// the rest on as it comes from the client.
+// transmitLong sends a request of which only the beginning is buffered, and streams the rest from the
+// client.
 func (r *request) transmitLong(st tds.Status) (clientErr, serverErr error) {
 	c := r.client
 	out := longRequest{r: r, status: st}
@@ -87,14 +87,13 @@ func (r *request) checkRest() {
 	r.discarded()
 }
 
-// discarded notes that the server runs none of a request of which it has a part.
+// discarded records that the server discards a partly forwarded request without running it.
 func (r *request) discarded() {
 	r.msg.complete, r.msg.ignored, r.analysis.scans, r.analysis.handles, r.analysis.pin = true, true, false, false, ""
 	r.analysis.verdict, r.analysis.known = r.client.settings.Judge.Text(nil, true, r.analysis.want), r.msg.typ != tds.PacketBulkLoad
 }
 
-// ready returns what can be sent to the server of a request whose handles are replaced on
-// the way.
+// ready returns the rewritten bytes of a long request that can be sent to the server now.
 func (r *request) ready(last bool) []byte {
 	b, err := r.plan.Ready(&r.calls, last)
 	if err != nil {
@@ -103,13 +102,13 @@ func (r *request) ready(last bool) []byte {
 	return b
 }
 
-// longRequest makes packets of a long request. What is put in or held back on the way moves
-// their ends, and servers hang up if one but the last is not full (MS-TDS 2.2.3).
+// longRequest splits a long request into packets. Rewriting shifts the packet boundaries, and servers
+// disconnect if any packet but the last is not full (MS-TDS 2.2.3).
 type longRequest struct {
 	r      *request
-	status tds.Status // of the first packet
-	rest   []byte     // that has not filled a packet
-	packet []byte     // for reuse
+	status tds.Status // status bits for the first packet
+	rest   []byte     // payload that does not fill a packet yet
+	packet []byte     // reusable buffer
 }
 
 func (l *longRequest) send(payload []byte, last bool) error {
@@ -133,7 +132,7 @@ func (l *longRequest) send(payload []byte, last bool) error {
 		}
 		err = r.client.server.Send(l.packet)
 	}
-	if n > 0 || len(l.rest) == 0 { // else it is there
+	if n > 0 || len(l.rest) == 0 { // otherwise l.rest already holds the payload
 		l.rest = append(l.rest[:0], payload[n:]...)
 	}
 	return err

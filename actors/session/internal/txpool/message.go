@@ -20,27 +20,27 @@ type largeBuffer [tds.HeaderSize + maxBuffered]byte
 
 var largeBuffers = sync.Pool{New: func() any { return new(largeBuffer) }}
 
-// message is what the client has sent of a request, as far as it has been read.
+// message is the buffered part of a client's request.
 type message struct {
 	envelope
 	large *largeBuffer                        // nil unless the payload has outgrown small; many requests may be queued
 	small [tds.HeaderSize + smallPayload]byte // room for a header, followed by the payload
 }
 
-// envelope is all of a message but its bytes.
+// envelope is the metadata of a message.
 type envelope struct {
 	typ      tds.PacketType
-	status   tds.Status // of the first packet
+	status   tds.Status // status bits of the first packet
 	spid     uint16
 	headers  tds.AllHeaders
-	packets  int           // in the buffer
+	packets  int           // number of buffered packets
 	n        int           // bytes of payload in the buffer
 	complete bool          // the client has sent its last packet
 	ignored  bool          // that packet has the IGNORE bit
 	givenUp  bool          // an attention came before its end
 	owesAck  bool          // that attention must be acknowledged after the node's answer
 	reset    bool          // it asks for a reset
-	named    bool          // it names its transaction by a descriptor that the node has made up
+	named    bool          // it names its transaction by a descriptor that the node has issued
 	start    time.Time     // when it arrived
 	pause    time.Duration // how long the client was idle before it
 }
@@ -68,7 +68,7 @@ func (m *message) setPayload(at int, b []byte) {
 	copy(m.payload()[at:], b)
 }
 
-// replaceText puts another, shorter text in the place of the batch's.
+// replaceText replaces the text of a batch with a shorter one.
 func (m *message) replaceText(utf16 []byte) {
 	m.setPayload(m.headers.Size, utf16)
 	m.packets = min(m.packets, 1)
@@ -88,7 +88,7 @@ func (m *message) read(conn *client.Conn) error {
 		case err != nil:
 			return err
 		case h.Type == tds.PacketAttention:
-			m.givenUp = true // it stays in the buffer
+			m.givenUp = true // the attention stays in the input buffer
 			return nil
 		case h.Type != m.typ:
 			return tds.ErrMixedMessage
@@ -132,8 +132,8 @@ func (m *envelope) resetBits() tds.Status {
 // (RESETCONNECTIONSKIPTRAN, MS-TDS 2.2.3.1.2). RESETCONNECTION wins if both bits are set.
 func (m *envelope) keepsTransaction() bool { return m.resetBits() == tds.StatusResetSkipTran }
 
-// answerable reports whether the request may be answered without a server. One that asks for a
-// reset, or names another transaction than the open one, is checked first.
+// answerable reports whether the node may answer the request without a server. It may not if the
+// request asks for a reset, or names a transaction other than the open one.
 func (m *envelope) answerable(open uint64) bool {
 	return !m.reset && (m.headers.Transaction == 0 || m.headers.Transaction == open)
 }

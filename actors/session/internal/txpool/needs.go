@@ -6,13 +6,13 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// needs are the mechanisms that a request needs beyond a backend with the client's settings. They
-// are decided with the analysis, and the later steps skip the others. A plain request of a client
-// without pins needs none.
+// needs is the set of optional mechanisms that a request requires, beyond a backend with the client's
+// settings and transaction. Later steps skip the mechanisms that are not in it. A plain request from a
+// client without pins needs none.
 type needs uint8
 
 const (
-	needsLoginValues   needs = 1 << iota // the client's own host name, application name or process id
+	needsLoginValues   needs = 1 << iota // the client's own host name, application name, process id or login database
 	needsEarlierValues                   // identity values, @@ROWCOUNT or @@ERROR may have to be restored
 	needsHandles                         // prepared statements
 	needsStateUpdate                     // the client's settings or pins may change
@@ -20,7 +20,8 @@ const (
 
 func (n needs) any(of needs) bool { return n&of != 0 }
 
-// decideNeeds is called whenever the request's analysis has changed.
+// decideNeeds sets r.needs. It runs after the first analysis, and in analyzeAgain. A long request is
+// not fully analyzed yet, so it always gets needsEarlierValues and needsStateUpdate.
 func (c *Client) decideNeeds(r *request) {
 	a, v := &r.analysis, r.known()
 	var n needs
@@ -40,18 +41,19 @@ func (c *Client) decideNeeds(r *request) {
 	r.needs = n
 }
 
-// detectLoginValues notes which of its own login values the client needs. One that cannot change
-// backends later needs those that any code in its database uses.
+// detectLoginValues records which of its own login values the client needs. If the request pins the
+// client or runs in a transaction, the client cannot change backends later. It then needs the values
+// that any stored code in its database uses.
 func (c *Client) detectLoginValues(r *request, v *statement.Verdict) {
 	used := v.LoginValues() | c.settings.valueUsers.Of(&c.login.key)
-	awaitsLookup := len(v.Unread()) > 0 && c.core.Stage() != txstate.Preparing // which may show that it does not pin
+	awaitsLookup := len(v.Unread()) > 0 && c.core.Stage() != txstate.Preparing // the lookup may show that the code does not pin
 	if inCode := c.code.Names().LoginValues(); inCode != 0 && (v.Pins() && !awaitsLookup || c.transacts(r, v.Effects)) {
 		used |= inCode
 	}
 	c.ownValues |= c.login.own.Detected(used)
 }
 
-// lacks returns those of some login values for which the client's backend does not have the client's own.
+// lacks returns the values among used in which the backend's login differs from the client's.
 func (c *Client) lacks(used statement.LoginValues) statement.LoginValues {
 	if c.lease == nil {
 		return 0
@@ -59,7 +61,8 @@ func (c *Client) lacks(used statement.LoginValues) statement.LoginValues {
 	return c.login.own.Lacking(used, &c.login.key, &c.lease.Conn.Key)
 }
 
-// usedLoginValues is called after the client has run or sent code that uses these values.
+// usedLoginValues records that the client has run or sent code that uses these values. If its backend
+// lacked one, all clients with the same pool key get their own from now on.
 func (c *Client) usedLoginValues(used statement.LoginValues) {
 	k := &c.login.key
 	c.ownValues |= c.login.own.Detected(used)

@@ -15,10 +15,10 @@ import (
 type nextTransaction struct {
 	wanted bool
 	tran   deferred.Transaction
-	tokens []byte // that announce it to the client
+	tokens []byte // tokens that announce the transaction to the client
 
-	response []byte // as far as it has come
-	done     int    // where its last DONE begins
+	response []byte // tokens collected so far
+	done     int    // offset of the last DONE in response
 }
 
 // splitOffNext removes the BEGIN from a request that ends a transaction and begins the next.
@@ -40,7 +40,7 @@ func (r *request) nextFollows() bool {
 	return r.next.wanted && !r.response.found.Failed && !r.response.lost && !r.client.core.Left()
 }
 
-// nestNext begins the next transaction at the server, where the last one is still open.
+// nestNext begins the next transaction on the server, nested in a transaction that is still open.
 func (w *conclusion) nestNext() error {
 	c, next := w.c, &w.r.next.tran
 	err := next.Nest(w.r.link(), c.core.Transaction(), c.conn.Version())

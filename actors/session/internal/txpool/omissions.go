@@ -11,25 +11,25 @@ import (
 // acknowledgement of a reset that it did not ask for, and the server's SESSIONSTATE
 // tokens.
 type omissions struct {
-	cuts  []cut // of the payload being fed
-	state int   // bytes of a SESSIONSTATE that were left out of the packets before
+	cuts  []cut // ranges to remove from the current payload
+	state int   // bytes of an unfinished SESSIONSTATE that were removed from earlier packets
 }
 
 // cut is a part of a packet's payload.
 type cut struct{ from, to int }
 
-// sessionState leaves out a SESSIONSTATE whose body has size bytes and begins at at.
+// sessionState omits a SESSIONSTATE token whose body has size bytes and starts at offset at.
 func (o *omissions) sessionState(size, at int) {
 	const head = 1 + 4 // type and length
 	c := cut{max(at-head, 0), at + size}
-	if at < 0 { // it began in a packet before, less what was cut there
+	if at < 0 { // it began in an earlier packet; omit only the remainder
 		c = cut{0, head + size - o.state}
 	}
 	o.cuts, o.state = append(o.cuts, c), 0
 }
 
-// beginning leaves out the beginning of a SESSIONSTATE at the end of a payload of n bytes,
-// where w is.
+// beginning omits an unfinished SESSIONSTATE token at the end of the n-byte payload that w has just
+// parsed.
 func (o *omissions) beginning(w *tds.Walker, n int) {
 	t, fed, ok := w.Gathering()
 	if !ok || t != tds.TokenSessionState {
@@ -39,9 +39,9 @@ func (o *omissions) beginning(w *tds.Walker, n int) {
 	o.cuts, o.state = append(o.cuts, cut{n - tail, n}), o.state+tail
 }
 
-// strip takes the cuts out of the packet at b[at:], whose header is h, by
-// moving what lies before them in b[from:] up. It returns by how much. A packet
-// of which nothing is left goes too, unless it ends the message.
+// strip removes the cuts from the packet at b[at:], whose header is h, by shifting the preceding bytes
+// of b[from:] forward. It returns the number of bytes removed. A packet that becomes empty is removed
+// too, unless it ends the message.
 func (o *omissions) strip(b []byte, from, at int, h tds.Header) (moved int) {
 	if len(o.cuts) == 0 {
 		return 0
@@ -58,8 +58,8 @@ func (o *omissions) strip(b []byte, from, at int, h tds.Header) (moved int) {
 	return moved
 }
 
-// leaveOut takes b[cut:to], which lies in the payload of the packet at b[at],
-// out of b[from:] by moving what comes before it up. It returns by how much.
+// leaveOut removes b[cut:to] from the payload of the packet at b[at:], by shifting b[from:cut]
+// forward. It returns the number of bytes removed.
 func leaveOut(b []byte, from, at, cut, to int) int {
 	size := to - cut
 	length := int(binary.BigEndian.Uint16(b[at+2:])) - size
@@ -68,10 +68,10 @@ func leaveOut(b []byte, from, at, cut, to int) int {
 	return size
 }
 
-// heldPackets wait for the next one.
+// heldPackets are response packets that are withheld until the next packet has been parsed.
 type heldPackets []packets.Held
 
-// take returns the bytes of all, and frees them.
+// take returns a copy of the bytes of all packets, and frees the packets.
 func (h *heldPackets) take() (b []byte) {
 	for _, c := range *h {
 		b = append(b, c.Bytes()...)

@@ -9,8 +9,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// mustKeep adds what the server reports to the pins, and returns whether any is left. unannounced
-// means that a transaction is open that the server has not announced.
+// mustKeep updates the pins from the server's reports, and returns whether the client is still pinned.
+// unannounced means that a transaction is open that the server has not announced.
 func (c *Client) mustKeep(digest string, unannounced bool, now time.Time) bool {
 	s := c.session()
 	c.holdForCode(unannounced || c.core.Transaction() != 0)
@@ -58,7 +58,7 @@ func pinnedBy(s *statement.State, reasons ...statement.Reason) bool {
 // raisedPin is the name of pins that only the configuration asks for.
 const raisedPin = "pins.raise"
 
-// reasonOf is the reason of a pin that prepared statements ask for.
+// reasonOf maps a pin of package prepared to its reason.
 func reasonOf(pin prepared.Pin) statement.Reason {
 	switch pin {
 	case prepared.PinNotUnderstood:

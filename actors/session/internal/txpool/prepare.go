@@ -14,9 +14,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// prepare makes the backend ready for the request. It resets a session that another client has
-// used, restores this client's settings, begins its deferred transaction, and prepares the
-// statements that the request needs.
+// prepare makes the backend ready for the request. It restores the client's settings, begins its
+// deferred transaction, and restores the prepared statements and earlier values that the request
+// needs. If a reset is due and no query here has carried it, the request carries it (resetsFirst).
 func (c *Client) prepare(r *request) txstate.Decision {
 	r.run.fresh = !c.core.Kept()
 	r.run.unchecked = r.run.fresh
@@ -123,8 +123,8 @@ func (w preparation) restoreSession() (answer []byte, err error) {
 	return nil, nil
 }
 
-// restoreSettings gives a backend that was just acquired the client's settings. If that takes a
-// batch, the batch also begins the client's transaction where it can.
+// restoreSettings applies the client's settings to a newly acquired backend. If that takes a batch,
+// the batch also begins the client's deferred transaction where possible.
 func (w preparation) restoreSettings() error {
 	c, r, s, want := w.c, w.r, w.s, &w.r.analysis.want
 	if c.values.Outdated(&s.Values) {
@@ -157,14 +157,16 @@ func (w preparation) restoreSettings() error {
 	return err
 }
 
-// answerIfClosed turns an error of restoreSettings into the answer for a client whose database is closed.
+// answerIfClosed turns an error of restoreSettings into a response if the client's database is
+// unavailable.
 func (w preparation) answerIfClosed(err error) ([]byte, error) {
 	r, v, want := w.r, w.c.conn.Version(), &w.r.analysis.want
 	why := serversession.ClosedDatabase(err)
 	if why == nil {
 		return nil, err
 	}
-	// Only USE may run outside the client's database. The client keeps it until a USE succeeds.
+	// Only USE may run outside the client's database. The client stays in that database until a USE
+	// succeeds.
 	*want = want.WithDatabase("")
 	if err := w.link.ApplyAfterReset(want); err != nil {
 		return nil, err
@@ -175,9 +177,9 @@ func (w preparation) answerIfClosed(err error) ([]byte, error) {
 	return client.FailedDone(r.msg.typ).Append(why.Append(nil, v), v), nil
 }
 
-// needsResetAlone reports whether the request cannot carry a reset that is due. A long
-// request cannot be repeated if the reset fails, some servers need statements after a
-// reset, and a neutral backend takes none with a request.
+// needsResetAlone reports whether a reset that is due needs a batch of its own. A long request cannot
+// be repeated if the reset fails, some servers need statements after a reset, and a neutral backend
+// must run USE between the reset and the request.
 func (w preparation) needsResetAlone() bool {
 	r := w.r
 	return !r.msg.complete || w.s.Neutral() || !r.msg.reset && (w.c.login.Traits.Leaves() || r.msg.headers.Transaction != 0)
@@ -213,8 +215,8 @@ func (w preparation) beginTransaction() (answer []byte, err error) {
 	return w.beginDeferred()
 }
 
-// stale reports whether the backend is older than the request. Such backends are few, so all of
-// them may fail without the client noticing.
+// stale reports whether the backend was opened before the request arrived. The number of such backends
+// is bounded, so their failures do not count against the retry limit.
 func (r *request) stale() bool { return r.client.lease.Conn.Born.Before(r.msg.start) }
 
 // answerEarly answers a request that has failed while its backend was prepared.

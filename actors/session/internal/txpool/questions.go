@@ -17,32 +17,32 @@ import (
 type Announcing uint8
 
 const (
-	// AskWhereDoubtful asks servers that do not look like SQL Server, or have
-	// left a transaction unannounced, for @@TRANCOUNT where there is a doubt.
+	// AskWhereDoubtful queries @@TRANCOUNT after a request that may have begun or ended a transaction,
+	// if the server does not look like SQL Server or has failed to announce one before.
 	AskWhereDoubtful Announcing = iota
 	AskAlways                   // treats every server as one that does not announce them
-	AskNever                    // a transaction that was not announced pins for good
+	AskNever                    // an unannounced transaction pins the client permanently
 )
 
-// question is what is not known after a response, as bits.
+// question is a bit set of the follow-up queries that are needed after a response.
 type question uint8
 
 const (
 	askState     question = 1 << iota // what unread code did, and state that may have changed or ended
 	askTranCount                      // whether a transaction is open
-	askNested                         // for a nested transaction, if it is
+	askNested                         // if one is open, begin the next transaction nested in it
 )
 
 // observations are what earlier requests have shown of the client and of its servers.
 type observations struct {
 	announced   bool   // the server has announced a transaction that a batch began
-	unannounced bool   // it has not announced one
-	tranUnknown bool   // nobody waited for the answer when it was last asked for a transaction
+	unannounced bool   // the server has failed to announce a transaction
+	tranUnknown bool   // the last @@TRANCOUNT query was cancelled
 	unanswered  uint32 // questionOf the read-back that has failed since the client was pinned; 0: none
 }
 
-// announcing notes what a response shows of how the server treats transactions; was means
-// that one was open before. It returns true if the server has left one unannounced.
+// announcing records whether the response shows that the server announces transactions. was means that
+// a transaction was open before. It returns true if a transaction began without an announcement.
 func (o *observations) announcing(r *request, was bool) (unannounced bool) {
 	a := &r.response.found
 	switch {
@@ -55,7 +55,7 @@ func (o *observations) announcing(r *request, was bool) (unannounced bool) {
 	return false
 }
 
-// openQuestions returns what the backend must be asked before it is known what the request has left.
+// openQuestions returns the queries that are needed to determine the session state after the request.
 func (w *conclusion) openQuestions() question {
 	q := w.doubts()
 	if (w.c.core.Transaction() != 0 || w.event.Unannounced) && w.r.nextFollows() && !w.found.Cancelled {
@@ -70,7 +70,7 @@ func (w *conclusion) doubts() (q question) {
 		return 0
 	}
 	if pinnedBy(&c.state, statement.BulkLoad) {
-		return 0 // a server that waits for rows takes no question
+		return 0 // a server that waits for bulk rows accepts no query
 	}
 	if c.learned.tranDoubtful(r, e.Unannounced, c.settings.Transactions, &c.login.Traits) || r.msg.typ == tds.PacketTransMgr && !c.conn.Version().AtLeast(tds.V72) {
 		const ends = statement.Commits | statement.RollsBack | statement.Unseen
@@ -89,8 +89,8 @@ func (w *conclusion) doubts() (q question) {
 	return q
 }
 
-// tranDoubtful reports whether a transaction may have begun, or with unannounced the
-// one that is open have ended, without an announcement.
+// tranDoubtful reports whether a transaction may have begun without an announcement or, if unannounced
+// is true, whether the open transaction may have ended.
 func (o *observations) tranDoubtful(r *request, unannounced bool, mode Announcing, server *backend.Traits) bool {
 	switch {
 	case mode == AskNever, server.Uncounted:
@@ -115,7 +115,7 @@ func (o *observations) tranDoubtful(r *request, unannounced bool, mode Announcin
 	return a.Transaction.Depth > 0 || unannounced && (a.Transaction.Ended || a.Failed || a.Cancelled) || !r.analysis.known || r.analysis.verdict.Effects&may != 0
 }
 
-// askBackend asks the server what the request has left.
+// askBackend runs the follow-up queries, while the last packets of the response are withheld.
 func (w *conclusion) askBackend(questions question) {
 	c, e := w.c, &w.event
 	var tranErr, stateErr error
@@ -138,8 +138,7 @@ func (w *conclusion) askBackend(questions question) {
 	}
 }
 
-// askTransaction asks whether a transaction is open that the server has not announced. Without an
-// answer, one counts as open.
+// askTransaction asks whether an unannounced transaction is open. If the query fails, it assumes so.
 func (w *conclusion) askTransaction() (err error) {
 	c, r, e := w.c, w.r, &w.event
 	var open bool

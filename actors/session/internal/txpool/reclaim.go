@@ -14,13 +14,13 @@ import (
 // reclaiming is a client's part in package reclaim, which takes backends from idle clients whose
 // drivers are known to reset their connections anyway.
 type reclaiming struct {
-	habit     *reclaim.Habit // of its application; nil: it keeps its backend
-	idleSince time.Duration  // as the age of its connection
-	listed    bool           // among the idle clients that may give way
-	lapsed    bool           // it has given up state that it may have had
+	habit     *reclaim.Habit // its application's reset history; nil: the backend is never reclaimed
+	idleSince time.Duration  // connection age at which it became idle
+	listed    bool           // it is in Settings.Idle
+	lapsed    bool           // its backend was reclaimed, possibly with session state
 }
 
-// offer lists a client that has been idle since some time, if it may give way.
+// offer lists an idle client as a candidate for reclaiming, if it qualifies.
 func (l *reclaiming) offer(c *Client, since time.Time) {
 	if l.habit == nil {
 		return
@@ -38,8 +38,7 @@ func (l *reclaiming) withdraw(c *Client) {
 	}
 }
 
-// note records whether a request brings a reset. A connection's first request says nothing by
-// bringing none.
+// note records whether a request carries a reset. A connection's first request counts only if it does.
 func (l *reclaiming) note(c *Client, r *request, first bool) {
 	if c.settings.Idle == nil {
 		return
@@ -53,8 +52,9 @@ func (l *reclaiming) note(c *Client, r *request, first bool) {
 	}
 }
 
-// mayGiveWay reports whether only unreadable code pins the client. Others may rely on a session
-// lock that such code took, so the server must be one that would report it.
+// mayGiveWay reports whether the client's backend may be reclaimed, which requires that only
+// unreadable code pins the client. Such code may have taken a session-owned lock that others rely on,
+// so the server must be one that would report the lock.
 func (c *Client) mayGiveWay() bool {
 	core := &c.core
 	if !core.Held() || !core.Pinned() || core.Open() || core.Deferred() || c.code.Unread.Pending() || c.settings.Judge.Unseen == statement.PinUnseen ||
@@ -80,8 +80,8 @@ func (c *Client) GiveWay(since time.Time) {
 	})
 }
 
-// stateLost ends the session, and returns true, if a client comes back without a reset although
-// its state was given up.
+// stateLost ends the session, and returns true, if the client's session state was lost: its backend
+// was reclaimed and the request has no reset, or unread code left state on a released backend.
 func (c *Client) stateLost(r *request) bool {
 	lapsed := c.reclaiming.lapsed
 	c.reclaiming.lapsed = false

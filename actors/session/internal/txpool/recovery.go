@@ -8,10 +8,10 @@ import "sluice.internal/sluice.git/tds"
 func (c *Client) isTied(r *request) bool {
 	core := &c.core
 	return core.Open() || core.Deferred() || core.Pinned() || c.outOfStep || c.state.Settings.Unfollowed() != 0 || c.withholdsContext() ||
-		r.msg.reset && !r.response.found.Reset // which is made up for after the response
+		r.msg.reset && !r.response.found.Reset // settleReset applies this reset after the response
 }
 
-// withholdsContext reports whether the client could recover its session, but for its context.
+// withholdsContext reports whether only the client's context values prevent session recovery.
 func (c *Client) withholdsContext() bool {
 	return c.recovery.Withholds(&c.state.Settings, c.login.Base.Database())
 }
@@ -27,7 +27,7 @@ func (c *Client) recoveryOutdated(r *request) bool {
 	return c.recovery.Outdated(c.isTied(r), &c.state.Settings)
 }
 
-// withRecoveryState puts that update before the DONE that ends a response.
+// withRecoveryState inserts the recovery update, if one is due, before the DONE that ends a response.
 func (c *Client) withRecoveryState(r *request, tokens []byte) []byte {
 	if !c.recoveryOutdated(r) {
 		return tokens

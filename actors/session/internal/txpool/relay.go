@@ -42,8 +42,8 @@ func (c *Client) relay(r *request) (next txstate.Decision, ended bool) {
 	return f.after, !again
 }
 
-// transmit sends the server what is buffered of the request, and the rest as it comes from
-// the client.
+// transmit sends the buffered part of the request to the server, and streams any remainder from the
+// client.
 func (r *request) transmit() (clientErr, serverErr error) {
 	m, size := &r.msg, r.client.conn.PacketSize()
 	status := m.status &^ (tds.StatusEOM | tds.StatusReset | tds.StatusResetSkipTran)
@@ -77,7 +77,7 @@ func (r *request) transmit() (clientErr, serverErr error) {
 	return clientErr, serverErr
 }
 
-// ask sends a request that is wholly buffered.
+// ask sends a request that is fully buffered.
 func (r *request) ask(b []byte) error {
 	server := &r.client.server
 	if !server.Asks() { // else Ask checks the backend without another system call
@@ -96,7 +96,7 @@ func (r *request) Sent() {
 	if attention {
 		c.sendAttention(c.lease.Conn)
 	}
-	if r.run.long || !r.run.fresh { // else acquire has done it
+	if r.run.long || !r.run.fresh { // otherwise acquire has started the watch
 		c.conn.Watch(r.run.sent)
 	}
 }
@@ -125,7 +125,7 @@ type relayedResponse struct {
 	held       heldPackets
 	start      time.Time        // when the request was sent
 	last       packets.Held     // the end of the response, from its arrival until sendLast
-	passed     time.Time        // when the client had that
+	passed     time.Time        // when the end of the response was written to the client
 	prefixed   bool             // the client must first be told of a transaction that a reset has ended
 	lost       bool             // the tokens cannot be parsed any more
 	surplus    bool             // the server has sent more after the end of the response
@@ -169,7 +169,7 @@ func (f *relayedResponse) Token(t tds.Token, body []byte, at int) error {
 	}
 	hidden := false
 	switch t {
-	case tds.TokenSessionState: // the server's session is not the client's alone
+	case tds.TokenSessionState: // recorded but never forwarded, because clients share the server's session
 		if err := r.client.session().Report(t, body); err != nil {
 			return err
 		}
@@ -177,7 +177,7 @@ func (f *relayedResponse) Token(t tds.Token, body []byte, at int) error {
 		return nil
 	case tds.TokenEnvChange:
 		if serversession.IsResetAck(t, body) {
-			_ = r.client.session().Report(t, body) // which fails only for SESSIONSTATE
+			_ = r.client.session().Report(t, body) // Report fails only for SESSIONSTATE
 			hidden = f.resetAcknowledged(len(body), at)
 		}
 		f.translator.EnvChange(body, at, f.held)
@@ -191,7 +191,8 @@ func (f *relayedResponse) Token(t tds.Token, body []byte, at int) error {
 	return nil
 }
 
-// resetAcknowledged handles ENVCHANGE 18, and reports whether the client does not get it.
+// resetAcknowledged handles ENVCHANGE 18 (reset acknowledgement), and reports whether it is hidden
+// from the client.
 func (f *relayedResponse) resetAcknowledged(size, at int) (hidden bool) {
 	const head = 3 // token and length
 	r := f.r
@@ -204,7 +205,8 @@ func (f *relayedResponse) resetAcknowledged(size, at int) (hidden bool) {
 	return hidden
 }
 
-// Received implements relay.Follower. It stops the relay at the end of the response.
+// Received implements relay.Follower. At the end of the response it keeps the last packets for
+// sendLast, and stops the relay.
 func (f *relayedResponse) Received(chunk relay.Chunk, m *relay.Message) (relay.Chunk, error) {
 	c := f.r.client
 	if err := f.checkReset(c.server.Buffered()[chunk.From:chunk.To]); err != nil {
@@ -270,8 +272,8 @@ func (f *relayedResponse) sendLast() {
 	f.last = packets.Held{}
 }
 
-// write sends the client the packets that were held, and then others. eom means that they end a
-// message, and last that it is the last of the response.
+// write sends the client any held packets, followed by packets. eom means that they end a message, and
+// last that this message ends the response.
 func (f *relayedResponse) write(packets []byte, eom, last bool) error {
 	r, c, conn := f.r, f.r.client, f.r.client.conn
 	var prefix []byte
@@ -301,7 +303,8 @@ func (f *relayedResponse) write(packets []byte, eom, last bool) error {
 	return conn.Wire.Forward(packets, eom)
 }
 
-// Sent implements relay.Follower. The acknowledgement of an attention is still to come.
+// Sent implements relay.Follower. Received stops the relay at the final message, so Sent is called
+// only while the acknowledgement of an attention is outstanding.
 func (f *relayedResponse) Sent() (done, again bool) { return false, true }
 
 // Broken implements relay.Follower.

@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/internal/roundtrip"
 )
 
-// release gives the backend back to the bucket, if the client has one. A backend in a known
-// state only rests: the client can resume it until another client needs it.
+// release returns the backend to the bucket, if the client has one. A backend in a known state usually
+// only rests: the client can resume it without asking the bucket, until another client needs it.
 func (c *Client) release(how bucket.GiveBack, now time.Time) {
 	if l, how := c.detach(how, now); l != nil && !c.rest(l, how, now) {
 		c.released(c.conn.Bucket().Governor.TellHere(c.releaseOf(l, how)))
@@ -27,7 +27,8 @@ func (c *Client) rest(l *bucket.Lease, how bucket.GiveBack, now time.Time) bool 
 	return true
 }
 
-// releaseIdle is release for timers and other clients, which must not do the governor's work.
+// releaseIdle is release for timers and for other clients' goroutines. It only queues a message, so
+// that the caller does not run the bucket's governor, and the lease does not rest.
 func (c *Client) releaseIdle(how bucket.GiveBack) {
 	if l, how := c.detach(how, c.conn.Now()); l != nil {
 		c.released(c.conn.Bucket().Governor.Tell(c.releaseOf(l, how)))
@@ -51,13 +52,14 @@ func (c *Client) detach(how bucket.GiveBack, now time.Time) (*bucket.Lease, buck
 }
 
 // leaveSession readies the server session for its next client. It returns the state in which to
-// release the backend: how, or a worse one if the client has left something that requires it.
+// release the backend: how, or Used (clean it) or Broken (close it) if the remaining session state
+// requires that.
 func (c *Client) leaveSession(how bucket.GiveBack) bucket.GiveBack {
 	if how == bucket.Used && c.leavesResidue() {
 		c.session().RequireCleaning()
 	}
 	if how == bucket.Used && (c.outOfStep || c.state.Lasting()) {
-		how = bucket.Broken // a reset would not make it as good as new
+		how = bucket.Broken // a reset would not restore the login state
 	}
 	if how = c.session().Detach(how); how != bucket.Known {
 		return how

@@ -26,7 +26,7 @@ func (b *readBacks) get() *serverstate.Cache {
 	return b.cache
 }
 
-// doubtEnvChanges doubts the database and language where the response and the prediction may
+// doubtEnvChanges marks the database and language for read-back if the response and the prediction may
 // disagree. Whether a change inside dynamic SQL outlives its scope depends on the server.
 func (w *conclusion) doubtEnvChanges() {
 	r, predicted, login := w.r, &w.c.state.Settings, &w.c.login.Base
@@ -86,7 +86,8 @@ func (s *Settings) afterOwnReset(before statement.Settings) statement.Settings {
 	return before.AfterReset()
 }
 
-// testLevel has the level read back if the request's reset can show what resets do to it.
+// testLevel marks the isolation level for read-back if the request's reset can show whether resets
+// keep it.
 func (w *conclusion) testLevel() {
 	c, r, found, level := w.c, w.r, w.found, w.r.analysis.want.Level()
 	if level == 0 || c.settings.levelAtReset.Load() != levelUntested {
@@ -98,7 +99,7 @@ func (w *conclusion) testLevel() {
 	}
 }
 
-// leavesLevel reports whether the request sets no isolation level, not even the one it has.
+// leavesLevel reports whether the request sets no isolation level, not even the current one.
 func (w *conclusion) leavesLevel() bool {
 	r, a := w.r, &w.r.analysis
 	if !a.known || r.run.long || !a.verdict.Harmless() || a.verdict.Effects&(statement.Unseen|statement.Transactions) != 0 {

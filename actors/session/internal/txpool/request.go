@@ -13,7 +13,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// request is what one request needs while it is served. It is recycled afterwards.
+// request is the state of one request while it is served. It is recycled afterwards.
 type request struct {
 	client *Client
 	err    error // why it cannot be served
@@ -24,36 +24,36 @@ type request struct {
 	run      backendRun
 
 	calls    tds.RPCWalker    // reads the calls of an RPC request
-	rpc      prepared.Request // what they ask of prepared statements
-	manager  tds.TransMgr     // of a transaction-manager request
+	rpc      prepared.Request // the calls' use of prepared statements
+	manager  tds.TransMgr     // the decoded transaction-manager request
 	plan     prepared.Plan
 	next     nextTransaction
 	response relayedResponse
 	queries  serversession.Link // see link
 
-	scan *statement.Scan // only during the analysis of an RPC request, and for a long request, because it is large
+	scan *statement.Scan // large, so allocated only to analyze an RPC request or a long request
 }
 
-// analysis is what the request does to its session.
+// analysis is the predicted effect of a request on its session.
 type analysis struct {
 	verdict statement.Verdict
 	known   bool               // verdict is set
-	want    statement.Settings // that the backend must have
-	pin     prepared.Pin       // asked for by prepared statements
-	handles bool               // rpc is inspected, and plan has to see it
+	want    statement.Settings // the settings that the backend must have
+	pin     prepared.Pin       // the pin that prepared statements require, if any
+	handles bool               // it is an RPC request that was parsed into rpc, and needs a plan
 	inText  bool               // the text of the batch names handles
 	scans   bool               // it is too long to buffer, so scan analyzes it while it is sent
-	commits bool               // it ends a transaction whose last request was an INSERT
+	commits bool               // it commits a transaction whose last request was granted a hold, such as an INSERT
 }
 
-// backendRun is how the request runs on a backend.
+// backendRun is the state of a request's execution on a backend.
 type backendRun struct {
 	fresh           bool         // the backend was acquired for it
 	lookedUp        bool         // it has waited for stored code
-	unchecked       bool         // it was not checked yet whether the backend is alive
+	unchecked       bool         // the backend's liveness check is still due
 	resetsFirst     bool         // the backend needs a reset before it, and the request carries that
 	resetAhead      bool         // the client's reset was sent before it, see finishReset
-	outsideDatabase bool         // it runs outside of the client's database, which is closed
+	outsideDatabase bool         // it is a USE that runs although the client's database is unavailable
 	long            bool         // it was longer than the buffer when it was sent
 	hasRowCount     bool         // the backend has the @@ROWCOUNT of the client's last request
 	fatal           bool         // a long request was refused with an error that ends the session
@@ -82,7 +82,7 @@ func (r *request) freeScan() {
 	}
 }
 
-// newRequest returns an empty request of p that began at some time.
+// newRequest returns an empty request of c that arrived at start.
 func newRequest(c *Client, start time.Time) *request {
 	r := requests.Get().(*request)
 	r.client, r.msg.start, r.response.r = c, start, r
@@ -95,7 +95,7 @@ func (r *request) free() {
 	r.freeScan()
 	if r.msg.typ != tds.PacketSQLBatch {
 		r.rpc, r.manager = prepared.Request{}, tds.TransMgr{}
-		r.calls = tds.RPCWalker{} // which may hold a part of a long request
+		r.calls = tds.RPCWalker{} // it may reference a part of a long request
 	}
 	r.msg.free()
 	r.needs, r.analysis, r.run, r.queries = 0, analysis{}, backendRun{}, serversession.Link{}

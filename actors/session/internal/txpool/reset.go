@@ -21,8 +21,8 @@ type resets struct {
 	undone uint64     // a transaction that a reset has ended, and whose end the client has yet to get
 }
 
-// resetWithoutServer does what the reset of a request asks for without a server. It returns
-// false, and does nothing, if the client's backend has to get the reset itself.
+// resetWithoutServer applies the request's reset to the client's state, and releases any backend for
+// cleaning. It returns false, and does nothing, if the reset must be sent to the client's backend.
 func (c *Client) resetWithoutServer(r *request) bool {
 	keeps := r.msg.keepsTransaction()
 	if c.core.Held() && (outlivesReset(&c.state) || c.outOfStep || keeps && c.core.Open()) {
@@ -45,7 +45,7 @@ func (c *Client) resetWithoutServer(r *request) bool {
 	return true
 }
 
-// noteUndone records which transaction a reset ends, as the client names it.
+// noteUndone records the client's descriptor of the transaction that a reset rolls back.
 func (c *Client) noteUndone(keepsTransaction bool) {
 	switch ours, servers := c.tran.Descriptors(); {
 	case c.core.Deferred() && !keepsTransaction, c.core.Transaction() != 0 && c.core.Transaction() == servers:
@@ -84,9 +84,8 @@ func outlivesReset(st *statement.State) bool {
 	return s.Unfollowed() != 0 || pinnedBy(st, statement.ExecuteAs, statement.AppRole, statement.DTC)
 }
 
-// appendUndone appends the end of a transaction that the client was not told of:
-// drivers name theirs in the request that resets the connection, and go on to do
-// so until they hear that it was rolled back.
+// appendUndone appends the rollback token for a transaction that a reset has ended. Drivers keep
+// sending its descriptor until they receive that token.
 func (s *resets) appendUndone(dst []byte) []byte {
 	if s.undone != 0 {
 		dst = tds.EnvChange{Type: tds.EnvRollbackTransaction, OldBytes: tds.TransactionBytes(s.undone)}.Append(dst)
@@ -95,9 +94,8 @@ func (s *resets) appendUndone(dst []byte) []byte {
 	return dst
 }
 
-// beginningOf returns what the client must be told before the server's response: the end of
-// a transaction that the server does not know of. The acknowledgement of a reset comes first,
-// and is left out of the response.
+// beginningOf returns the tokens to send before the server's response: the reset acknowledgement,
+// which is removed from the response itself, and the rollback of a transaction unknown to the server.
 func (s *resets) beginningOf(r *request) (b []byte) {
 	r.response.prefixed = false
 	if r.msg.reset || r.run.resetAhead && response.AcknowledgesResets(r.client.conn.Version()) {
@@ -106,14 +104,13 @@ func (s *resets) beginningOf(r *request) (b []byte) {
 	return s.appendUndone(b)
 }
 
-// dropped reports whether the server has dropped the request, which the client gave
-// up before its end, and its reset with it.
+// dropped reports whether the server has discarded an abandoned request together with its reset.
 func (r *request) dropped() bool {
 	return r.msg.reset && r.msg.ignored && !r.response.found.Reset && !r.response.lost
 }
 
-// settleReset is called when a request is over. If its reset has reached no server, it is
-// done now or comes with the next request.
+// settleReset runs when a request is over. If the request's reset has reached no server, it is applied
+// now or added to the next request.
 func (c *Client) settleReset(r *request) {
 	if !r.msg.reset || r.response.found.Reset || r.response.lost || c.resetWithoutServer(r) {
 		return
@@ -121,8 +118,8 @@ func (c *Client) settleReset(r *request) {
 	c.resets.owed |= r.msg.resetBits()
 }
 
-// take notes whether the request asks for a reset, or brings one along
-// that an earlier one could not.
+// take records whether the request asks for a reset, after adding any reset that an earlier request
+// could not deliver.
 func (s *resets) take(r *request) {
 	if r.msg.typ == tds.PacketBulkLoad {
 		return

@@ -13,7 +13,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Receive implements client.Service.
+// Receive implements client.Service. It serves one request from start to end, or handles an attention.
+// An attention may arrive on a second goroutine while a request is being served.
 func (c *Client) Receive(m client.Message) (again bool) {
 	if m.Header.Type == tds.PacketAttention {
 		c.attention(m.Header.Length)
@@ -34,9 +35,10 @@ func (c *Client) Receive(m client.Message) (again bool) {
 	return c.serve(r) && c.endRequest(r)
 }
 
-// serve answers a request, by itself if it can. It returns false if the session has ended.
+// serve analyzes a request, and either answers it without a server or passes it to carryOut. It
+// returns false if the session has ended.
 func (c *Client) serve(r *request) bool {
-	// A server that waits for the rows of a bulk load must learn that they were given up.
+	// A server that waits for the rows of a bulk load must be told that the client has abandoned them.
 	if r.msg.givenUp && (r.msg.typ != tds.PacketBulkLoad || !c.core.Held()) {
 		c.takeAttention(tds.HeaderSize)
 		c.acknowledge()
@@ -71,7 +73,7 @@ func (c *Client) serve(r *request) bool {
 // the session has ended.
 func (c *Client) carryOut(r *request, d txstate.Decision) bool {
 	for {
-		if d.Release && d.Act != txstate.ActCut { // which needs the lease to name its cause
+		if d.Release && d.Act != txstate.ActCut { // ActCut still needs the lease to report the cause
 			c.release(d.How, c.conn.Now())
 		}
 		switch d.Act {
@@ -122,8 +124,8 @@ func (c *Client) carryOut(r *request, d txstate.Decision) bool {
 	}
 }
 
-// finish concludes a response, and releases the backend if that is its fate. Only then does it send
-// the client the last packets, because the client may be slow to read them.
+// finish concludes a response, and releases the backend unless the client keeps it. Only then does it
+// send the last packets, because the client may be slow to read them.
 func (c *Client) finish(r *request) txstate.Decision {
 	step := c.newConclusion(r)
 	d := step.conclude()
@@ -162,7 +164,8 @@ func (c *Client) endRequest(r *request) bool {
 	return c.conn.EndRequest(result) == client.NextRead
 }
 
-// readRequest takes a request out of the client's buffer, as far as there is room for it.
+// readRequest reads a request from the client, up to maxBuffered bytes. It also records the request's
+// reset, and translates its transaction descriptor.
 func (c *Client) readRequest(r *request, m client.Message) error {
 	h, lane := m.Header, c.conn.Lane()
 	c.reclaiming.withdraw(c)

@@ -17,7 +17,8 @@ import (
 type Settings struct {
 	Judge      statement.Judge
 	Statements *prepared.Store
-	// StoredCode has the definitions of procedures and triggers; nil: they are taken as Judge says.
+	// StoredCode has the definitions of procedures and triggers. If there are none, Judge decides how
+	// to treat calls.
 	StoredCode *storedcode.Library
 	// Code is used if StoredCode is nil.
 	//
@@ -30,12 +31,12 @@ type Settings struct {
 	// identity values are not saved.
 	Linger time.Duration
 	Pins   client.PinMetrics // nil: not counted
-	// Transactions is how to treat a server that might not announce them.
+	// Transactions is how to treat a server that might not announce transactions.
 	Transactions Announcing
 	// Silenced are reasons that do not pin. Raised are kinds of requests that pin although their
 	// state could be restored.
 	Silenced, Raised statement.ReasonSet
-	Idle             *reclaim.Clients // that may give way to others; nil: none does
+	Idle             *reclaim.Clients // idle clients whose backends may be reclaimed; nil: none
 
 	readBacks    readBacks
 	levelAtReset atomic.Int32 // see reports.go

@@ -12,7 +12,7 @@ import (
 // that is merely uncertain is settled by probe queries, before the client gets the end of the
 // response that leaves it outside a transaction.
 
-// unsettled reports whether probes could free the client now.
+// unsettled reports whether probe queries could remove the client's pins now.
 func (w *conclusion) unsettled() bool {
 	c, found := w.c, w.found
 	if c.values.IsReader() && (found.Failed || found.Raised || found.Rows > query.MaxRows) {
@@ -25,7 +25,7 @@ func (c *Client) stateUnsettled() bool {
 	return c.state.Readable() && (c.learned.unanswered == 0 || c.learned.unanswered != questionOf(&c.state))
 }
 
-// questionOf identifies what a read-back would ask. It is never 0.
+// questionOf returns a checksum of the queries that a read-back would send. It is never 0.
 func questionOf(s *statement.State) uint32 {
 	return max(crc32.ChecksumIEEE([]byte(s.ContextQuestion()+s.NarrowQuestion())), 1)
 }
@@ -49,7 +49,7 @@ func (c *Client) readBack(server *query.Prober) error {
 		}
 	}
 	err := server.ReadBack(&c.state, &c.settings.narrowReadBack)
-	// Under FMTONLY and its like a probe returns nothing. Other failures would repeat.
+	// Under FMTONLY and similar options a probe returns nothing. Other failures would repeat.
 	if err != nil && !errors.Is(err, query.ErrCancelled) && c.state.Settings.Executes() {
 		c.learned.unanswered = questionOf(&c.state)
 	}

@@ -21,7 +21,7 @@ const (
 	lostLoginDatabase lastvalues.Lost = "ORIGINAL_DB_NAME()"
 )
 
-// reads describes the request, which has verdict v, for package lastvalues.
+// reads describes a request with verdict v for package lastvalues.
 func (r *request) reads(v *statement.Verdict) lastvalues.Request {
 	c := r.client
 	silenced := c.settings.Silenced.Has(statement.UnseenCode)
@@ -93,7 +93,8 @@ func (r *request) lostInRest(v *statement.Verdict) lastvalues.Lost {
 	return c.values.Missing(&s.Values, &reads, r.run.hasRowCount)
 }
 
-// lostValueError returns the error for a request that reads a lost value, and learns from it.
+// lostValueError returns the error for a request that reads a lost value. It also records the read, so
+// that the value is available next time.
 func (r *request) lostValueError(v lastvalues.Lost, verdict *statement.Verdict) *refusal.Error {
 	c, e := r.client, verdict.Effects
 	c.values.Missed(e)
@@ -132,11 +133,11 @@ func (r *request) fatalIfGuard(why *refusal.Error, e statement.Effects) *refusal
 	return &fatal
 }
 
-// refusePrepared answers a request that has a backend with an error of the node.
+// refusePrepared answers a request with an error of the node during the prepare step.
 func (c *Client) refusePrepared(r *request, why *refusal.Error) txstate.Decision {
 	why = r.fatalIfGuard(why, r.effects())
 	r.err = why
-	if !why.Closes() && r.msg.typ != tds.PacketBulkLoad { // whose server would wait for the rows
+	if !why.Closes() && r.msg.typ != tds.PacketBulkLoad { // after a refused bulk load, the server would keep waiting for rows
 		tokens, _ := c.conn.Wire.ReportError(why)
 		return c.answerEarly(r, client.FailedDone(r.msg.typ).Append(tokens, c.conn.Version()), false)
 	}

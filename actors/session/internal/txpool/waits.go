@@ -13,7 +13,7 @@ const (
 	// A waiting request reclaims a backend from an idle client at these growing intervals. The
 	// pause gives the last reclaimed backend time to be reset.
 	reclaimFirst, reclaimLast = 5 * time.Millisecond, 200 * time.Millisecond
-	// watchWaiting is how long it waits before the client is watched: most are served
+	// watchWaiting is how long a request waits before its client is watched. Most requests are served
 	// earlier, and a second goroutine costs more than their wait.
 	watchWaiting = 60 * time.Millisecond
 	// checksBeforeWatch are the checks that are due before watchWaiting. They are skipped if there
@@ -21,25 +21,25 @@ const (
 	checksBeforeWatch = 4
 )
 
-// waits is for all requests of the process that wait for a connection.
+// waits is shared by all requests of the process that wait for a backend.
 var waits waitTimer
 
-// waitTimer does what is due while requests wait. Most wait for some milliseconds only: a
-// timer for each, or a goroutine that is woken, would cost more than their way through
-// the bucket.
+// waitTimer runs the periodic checks of waiting requests: it reclaims backends, and starts watching
+// clients. Most requests wait only a few milliseconds, so a timer or a goroutine wakeup for each would
+// cost more than the acquisition itself.
 type waitTimer struct {
 	mu     sync.Mutex
 	timer  *time.Timer
-	at     time.Time   // for when it is set; zero: it is not
-	queues [7][]waiter // by how often they were checked; in each, the first is due first
+	at     time.Time   // when the timer fires; zero if it is not set
+	queues [7][]waiter // indexed by the number of checks; each is ordered by due time
 }
 
-// waiter is a request that waits, or has.
+// waiter is a queue entry for a request that waits, or has stopped waiting.
 type waiter struct {
 	a       *acquisition
 	nth     uint64 // a.waits when this wait began; another number means that it is over
 	request *bucket.Request
-	idle    *reclaim.Clients // that may give way; nil: none does
+	idle    *reclaim.Clients // clients whose backends may be reclaimed; nil: none
 	since   time.Time
 	due     time.Time
 	checks  int // how often it was checked
@@ -56,7 +56,7 @@ func (w *waitTimer) begin(a *acquisition, idle *reclaim.Clients) {
 	w.add(r, now)
 }
 
-// add has a waiter checked when it is due again. mu is held.
+// add schedules a waiter's next check. The caller must hold mu.
 func (w *waitTimer) add(r waiter, now time.Time) {
 	r.due = now.Add(min(reclaimFirst<<r.checks, reclaimLast))
 	queue := &w.queues[min(r.checks, len(w.queues)-1)]
@@ -70,7 +70,7 @@ func (w *waitTimer) set(at, now time.Time) {
 		return
 	}
 	w.at = at
-	after := max(at.Sub(now), time.Millisecond) // several at once
+	after := max(at.Sub(now), time.Millisecond) // batch checks that are due close together
 	if w.timer == nil {
 		w.timer = time.AfterFunc(after, w.fire)
 	} else {
@@ -88,13 +88,14 @@ func (w *waitTimer) fire() {
 	}
 }
 
-// demand is how many requests wait for connections of some idle clients.
+// demand is the number of waiting requests that may reclaim a backend from one set of idle clients.
 type demand struct {
 	idle     *reclaim.Clients
 	requests int
 }
 
-// checkDue returns the clients that are to give way, one to each request that waits.
+// checkDue checks the waiters that are due, and returns how many backends to reclaim: one for each
+// waiter.
 func (w *waitTimer) checkDue(now time.Time) (all []demand) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -112,7 +113,7 @@ func (w *waitTimer) checkDue(now time.Time) (all []demand) {
 			if now.Sub(r.since) >= watchWaiting && !r.a.long.Swap(true) {
 				r.a.notify()
 			}
-			// One that waits for a login does not wait for others.
+			// A request that waits for a new connection's login needs no reclaimed backend.
 			if r.idle != nil && r.request.Opening() == 0 {
 				at := slices.IndexFunc(all, func(d demand) bool { return d.idle == r.idle })
 				if at < 0 {

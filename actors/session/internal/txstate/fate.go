@@ -17,7 +17,8 @@ const (
 	Released
 )
 
-// Fate decides what becomes of the backend, given the event that ends a response.
+// Fate decides what becomes of the backend, given the event that ends a response. The release itself
+// may still clean or close a backend whose session state requires that.
 func (m *Machine) Fate(e *Event) Fate {
 	unannounced := e.Unannounced
 	if e.Kind == EvAnswered { // the server has not had the request
@@ -44,7 +45,7 @@ func (m *Machine) Fate(e *Event) Fate {
 
 var fates = [...]struct {
 	reason         string
-	releases, ends bool // the backend, and the client's session
+	releases, ends bool // whether the backend is released, and whether the client's session ends
 	how            bucket.GiveBack
 }{
 	ClosedOutOfSync:    {"the response left it out of sync", true, true, bucket.Broken},

@@ -10,7 +10,7 @@ type Machine struct {
 	tran        uint64 // descriptor of the open transaction, 0 if there is none
 	stage       Stage
 	held        bool  // the session has a backend
-	kept        bool  // it had that before the current request
+	kept        bool  // it had the backend before the current request
 	unannounced bool  // a transaction is open that the server does not announce
 	deferred    bool  // the client has a transaction that no server has begun
 	begun       bool  // the deferred transaction was begun for the current request
@@ -24,7 +24,7 @@ type Machine struct {
 // Stage returns where the current request is.
 func (m *Machine) Stage() Stage { return m.stage }
 
-// Held reports whether the session has a backend.
+// Held reports whether the session has a backend, for any reason.
 func (m *Machine) Held() bool { return m.held }
 
 // Kept reports whether the session had its backend before the current request.
@@ -48,8 +48,8 @@ func (m *Machine) Pinned() bool { return m.pinned }
 // AwaitsNext reports whether the backend is kept for a moment for the client's next request.
 func (m *Machine) AwaitsNext() bool { return m.awaitsNext }
 
-// Free reports whether the client would lose nothing with its backend. A transaction in which
-// nothing has run can be begun on another one.
+// Free reports whether the client could release its backend without losing a pin or a transaction. A
+// transaction in which nothing has run yet can be begun on another backend.
 func (m *Machine) Free() bool { return !m.pinned && (m.begun || !m.Open()) }
 
 // Left reports whether the client is gone.
@@ -58,7 +58,7 @@ func (m *Machine) Left() bool { return m.left }
 // Wanted reports whether the client still waits for the result of its request.
 func (m *Machine) Wanted() bool { return !m.cancel && !m.left }
 
-// Stage is where a request is.
+// Stage is the step that a request has reached.
 type Stage uint8
 
 // The stages, in the order in which a request passes them.
@@ -77,7 +77,7 @@ func (s Stage) String() string {
 	return [...]string{"at rest", "waiting", "preparing", "running", "asking", "closing", "over"}[s]
 }
 
-// Kind is what happened.
+// Kind is the type of an Event.
 type Kind uint8
 
 // The kinds of events.
@@ -93,7 +93,7 @@ const (
 	EvDeferred                 // the client was told of a transaction that no server has begun
 	EvReset                    // the client's reset reached no server
 	EvResponseRead             // the response was read, with the acknowledgement of any attention
-	EvDone                     // it is known what the request left
+	EvDone                     // the session state after the request is known
 	EvWritten                  // the client was sent the end of the response
 	EvAttention                // the client sent an attention
 	EvLeft                     // the client is gone
@@ -118,8 +118,8 @@ type Event struct {
 	OutOfSync   bool // EvDone: the server sent more than was asked, or less
 	Suspect     bool // EvDone: the backend must pass a check before others get it
 	Failing     bool // EvDone: the backend must be closed
-	Interrupted bool // EvReady: the preparation was cancelled, because nobody waits for it
-	Stale       bool // EvUnready, EvNotRun: the backend had died before the request came
+	Interrupted bool // EvReady: an attention or a disconnect has interrupted the preparation
+	Stale       bool // EvUnready, EvNotRun: the backend was opened before the request arrived
 	Cancelled   bool // EvNotRun: the client has sent an attention
 }
 
@@ -135,8 +135,8 @@ const (
 	ActSend            // send the request
 	ActConclude        // record what the request has left, and send the client the end of the response
 	ActForward         // forward the attention
-	ActBreakOff        // cancel the node's own query
-	ActAck             // acknowledge an attention that found nothing to cancel
+	ActBreakOff        // cancel the node's own query, or end its wait
+	ActAck             // acknowledge an attention that was not forwarded
 	ActDropped         // answer a cancelled request that was never sent, and its attention
 	ActIgnored         // answer a request that has the IGNORE bit
 	ActStray           // refuse a request that names a transaction which is not open
@@ -151,5 +151,5 @@ const (
 type Decision struct {
 	Act     Action
 	Release bool
-	How     bucket.GiveBack // with Release
+	How     bucket.GiveBack // valid if Release is set
 }

@@ -57,7 +57,7 @@ func (m *Machine) release(how bucket.GiveBack, then Action) Decision {
 	if m.begun {
 		m.tran, m.unannounced, m.begun, m.deferred = 0, false, false, true
 		if how == bucket.Known || how == bucket.Unused {
-			how = bucket.Used // which ends the transaction there
+			how = bucket.Used // cleaning rolls back the transaction on that backend
 		}
 	}
 	had := m.held
@@ -75,7 +75,7 @@ func (m *Machine) request(e Event) Decision {
 	switch {
 	case m.stage != Idle:
 		return Decision{}
-	case e.Ignored && !(e.Bulk && m.held): // a server that waits for rows must hear of it
+	case e.Ignored && !(e.Bulk && m.held): // a server that waits for bulk rows must get the message
 		return Decision{Act: ActIgnored}
 	case e.Transaction != 0 && e.Transaction != m.tran:
 		return Decision{Act: ActStray}
@@ -119,7 +119,7 @@ func (m *Machine) refused() Decision {
 	return Decision{Act: ActRefuse}
 }
 
-// drop gives up the request because of an attention.
+// drop abandons a request that was cancelled before it was sent.
 func (m *Machine) drop(how bucket.GiveBack) Decision {
 	m.stage, m.cancel = Replying, false
 	if m.kept && m.held && (m.pinned || !m.begun) {
@@ -185,6 +185,7 @@ func (m *Machine) notRun(e Event) Decision {
 	return m.unready(e)
 }
 
+// done applies the backend's Fate after a response.
 func (m *Machine) done(e Event) Decision {
 	if e.Kind == EvDone && m.stage != Running && m.stage != Concluding || e.Kind == EvAnswered && m.stage != Preparing {
 		return Decision{}
@@ -203,6 +204,7 @@ func (m *Machine) done(e Event) Decision {
 	return m.release(fate.how, ActNone)
 }
 
+// written ends the request after its response has been sent, unless an attention is unacknowledged.
 func (m *Machine) written() Decision {
 	switch {
 	case m.stage != Replying:
@@ -282,7 +284,7 @@ func (m *Machine) reset() Decision {
 	return m.release(bucket.Used, ActNone)
 }
 
-// postponed releases a backend that was just acquired, and asks for another.
+// postponed releases a backend that holds no state of the client, and asks for another.
 func (m *Machine) postponed() Decision {
 	if m.stage != Preparing || m.left || m.cancel {
 		return m.ready(Event{Interrupted: true})
