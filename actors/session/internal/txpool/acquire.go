@@ -52,6 +52,7 @@ func (w checkout) acquire() txstate.Decision {
 		}
 		now = c.conn.Now()
 		c.conn.Usage.EndWait(g, now)
+		c.decideNeeds(r) // other clients may have shown meanwhile that this one needs its own login values
 	}
 	c.watchClient(r, now)
 	if g.Lease == nil {

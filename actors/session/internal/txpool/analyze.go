@@ -57,6 +57,7 @@ func (c *Client) analyze(r *request) (answer []byte) {
 			r.analysis.pin = prepared.PinNotUnderstood
 		}
 		r.manager = m
+		c.analyzer(&r.analysis.want) // selects the database whose code the transaction may run
 		return nil
 	default:
 		return nil

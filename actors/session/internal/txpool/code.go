@@ -65,9 +65,6 @@ func (c *Client) lookUp(r *request) *storedcode.Lookup {
 	if c.settings.library() == nil || r.msg.ignored || r.msg.typ == tds.PacketBulkLoad {
 		return nil
 	}
-	if r.msg.typ == tds.PacketTransMgr {
-		c.analyzer(&r.analysis.want) // called for its side effect: it selects the database in c.code
-	}
 	v := r.known()
 	return c.code.Request(v, c.transacts(r, v.Effects) || !r.msg.complete)
 }

@@ -20,8 +20,8 @@ const (
 
 func (n needs) any(of needs) bool { return n&of != 0 }
 
-// decideNeeds sets r.needs. It runs after the first analysis, and in analyzeAgain. A long request is
-// not fully analyzed yet, so it always gets needsEarlierValues and needsStateUpdate.
+// decideNeeds sets r.needs. It runs after each analysis, and after a wait in the queue. A long request
+// is not fully analyzed yet, so it always gets needsEarlierValues and needsStateUpdate.
 func (c *Client) decideNeeds(r *request) {
 	a, v := &r.analysis, r.known()
 	var n needs

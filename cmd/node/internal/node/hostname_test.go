@@ -12,6 +12,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/sandbox"
+	"sluice.internal/sluice.git/tds"
 )
 
 // backendHost returns the backend's host name without calling HOST_NAME().
@@ -169,6 +170,49 @@ func TestHostNameInTransactionIsLearned(t *testing.T) {
 			t.Errorf("%s got %q", host, got)
 		}
 		mustExec(t, c, "COMMIT")
+	}
+}
+
+// A savepoint makes the transaction acquire a backend before any text has been analyzed.
+func TestHostNameAfterASavepoint(t *testing.T) {
+	t.Parallel()
+	n, from := hostNode(t, 2, "CREATE TABLE seen (host nvarchar(128))", "CREATE PROC note AS INSERT seen VALUES (HOST_NAME())")
+	other := from("till-2")
+	mustExec(t, other, "BEGIN TRAN", "EXEC note", "ROLLBACK") // the node now knows the database's code
+	l := login("app1")
+	l.HostName = "till-1"
+	c := loginTo(t, n, l)
+	for _, m := range []tds.TransMgr{{Type: tds.TMBegin}, {Type: tds.TMSave, Name: "point"}} {
+		if err := c.TransMgr(m); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.Read(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	run(t, c, "EXEC note")
+	run(t, c, "COMMIT")
+	if got := nodetest.One[string](t, other, "SELECT host FROM seen"); got != "till-1" {
+		t.Errorf("stored %q", got)
+	}
+}
+
+// What the node learns while a transaction's first request is queued applies to that transaction.
+func TestHostNameIsLearnedWhileQueued(t *testing.T) {
+	t.Parallel()
+	n, from := hostNode(t, 1)
+	first, queued := from("till-1"), from("till-2")
+	mustExec(t, first, "BEGIN TRAN", "SELECT 1")
+	begun := make(chan error, 1)
+	go func() { begun <- execute(t, queued, "BEGIN TRAN SELECT 1") }()
+	nodetest.Eventually(t, "the request is queued", func() bool { return n.Metrics(t)[`proxy_queue_length{bucket_id="bucket-001"}`] == 1 })
+	wantWrongHostName(t, first, "SELECT HOST_NAME()")
+	mustExec(t, first, "COMMIT")
+	if err := <-begun; err != nil {
+		t.Fatal(err)
+	}
+	if got := nodetest.One[string](t, queued, "SELECT HOST_NAME()"); got != "till-2" {
+		t.Errorf("got %q", got)
 	}
 }
 
