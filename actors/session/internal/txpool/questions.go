@@ -154,10 +154,14 @@ func (w *conclusion) askTransaction() (err error) {
 		return err
 	}
 	e.Unannounced = false
+	maybeRolledBack := w.found.Failed || w.found.Transaction.Aborted
+	if maybeRolledBack {
+		c.code.RolledBack()
+	}
 	c.code.TransactionEnded(false)
 	c.learnCode()
 	c.state.Release(statement.Transaction, "")
-	c.state.TransactionDone(w.found.Failed || w.found.Transaction.Aborted, false)
+	c.state.TransactionDone(maybeRolledBack, false)
 	w.checkReports()
 	return nil
 }

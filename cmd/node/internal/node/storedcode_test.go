@@ -13,6 +13,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/sandbox"
+	"sluice.internal/sluice.git/tds"
 )
 
 // codeNode is a node before a sandbox with stored code in app1 and app2. The
@@ -340,5 +341,25 @@ func TestRolledBackDefinition(t *testing.T) {
 	executeAll(t, n.Conn(t, "app1"), "EXEC p") // which reads the restored definition
 	if got := tenantAfterATurn(t, n, c); got != 7 || pinsOf(t, n) != "unseen_code" {
 		t.Errorf("the client is tenant %d, and pinned by %q", got, pinsOf(t, n))
+	}
+}
+
+// TDS 7.1 does not announce the rollback that an error causes.
+func TestDefinitionRolledBackByAnError(t *testing.T) {
+	t.Parallel()
+	n, _ := codeNode(t, 4, "CREATE PROCEDURE p AS SELECT 1")
+	l := login("app1")
+	l.Version = tds.V71
+	c := loginTo(t, n, l)
+	for _, text := range []string{"SET XACT_ABORT ON", "BEGIN TRAN", "ALTER PROCEDURE p AS EXEC sp_set_session_context N'tenant', 7", "EXEC p"} {
+		run(t, c, text)
+	}
+	if _, err := c.Query("SELECT 1/0"); err != nil {
+		t.Fatal(err)
+	}
+	executeAll(t, n.Conn(t, "app1"), "EXEC p") // which reads the restored definition
+	run(t, c, "IF ISNULL(CAST(SESSION_CONTEXT(N'tenant') AS int), 0) <> 7 RAISERROR('the context is lost', 16, 1)")
+	if got := pinsOf(t, n); got != "unseen_code" {
+		t.Errorf("the client is pinned by %q", got)
 	}
 }
