@@ -122,7 +122,7 @@ func acquire(ctx context.Context, governor bucket.Ref, r *bucket.Request) (*conn
 // follows 4060 too. stored means that the request relied on a login that the bucket keeps for clients.
 func classify(err error, stored bool) error {
 	var refused *backend.LoginError
-	var unavailable *refusal.Error // the server or the database is away for now
+	var unavailable *refusal.Error // the server or the database is temporarily unavailable
 	switch {
 	case stored && errors.As(err, &unavailable) && unavailable.Cause == refusal.LoginRefused:
 		return storedcode.ErrLoginGone

@@ -66,7 +66,7 @@ func (c *catalog) candidates(now time.Time) (bucket, clients []reader) {
 
 // withReader calls f with one reader after another, until one succeeds or a failure is transient.
 //
-// A database that is away refuses the bucket's login just as a missing user does. So that refusal
+// An offline database refuses the bucket's login just as a missing user does. So that refusal
 // counts only if it is repeated after a client's login has shown that the database is available.
 func (c *catalog) withReader(ctx context.Context, w *worker, f func(reader, asker) error) error {
 	bucket, clients := c.candidates(time.Now())

@@ -118,7 +118,7 @@ func (s source) check(name string, old *database, likelyChanged bool) (*database
 	if err != nil {
 		return nil, err
 	}
-	// A database that was readable, or that has clients, is away rather than closed to the login.
+	// A database that was readable, or that has clients, is offline rather than closed to the login.
 	wasOpen := old != nil && old.status == readable
 	if name == "" && (d.status == inaccessible || d.status == nonexistent) && (wasOpen || s.reader.view == nil || s.reader.view.opensDatabase()) ||
 		d.status == inaccessible && wasOpen {

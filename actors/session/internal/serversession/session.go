@@ -40,7 +40,7 @@ type Owner struct {
 	Values   *lastvalues.Client
 }
 
-// Session is what is known of one server session. It belongs to whoever has the connection. Except
+// Session is what is known of one server session. It belongs to the connection's holder. Except
 // for Of, Claim and the methods of backend.SessionState, everything needs an owner.
 type Session struct {
 	Prepared *prepared.Cache

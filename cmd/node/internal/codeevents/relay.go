@@ -1,5 +1,5 @@
 // Package codeevents tells the other processes of a fleet in which databases clients have changed
-// stored code. Each process gets the changes at its own pace, so one that is away delays no other.
+// stored code. Each process gets the changes at its own pace, so an unreachable one delays no other.
 package codeevents
 
 import (
