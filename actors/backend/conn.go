@@ -40,6 +40,8 @@ type Conn struct {
 	Failures Failures
 	// ResetCheck is what was known of the server's reset at login. It does not change.
 	ResetCheck ResetCheck
+	// resetProven means that the check has run, and the reset alone has cleared everything.
+	resetProven bool
 
 	origin       origin
 	bucket       string

@@ -126,6 +126,6 @@ func (c *Conn) verifyReset(ctx context.Context, t *Target) bool {
 		c.Answer.Traits, _ = c.learnt.traitsFor(c.Answer, false)
 		c.Answer.Traits.Keeps = true
 	}
-	c.ResetCheck = f.ResetCheck
+	c.ResetCheck, c.resetProven = f.ResetCheck, f.ResetCheck == ResetCheck{}
 	return true
 }

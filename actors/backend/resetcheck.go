@@ -18,6 +18,10 @@ type ResetCheck struct {
 	Failure string
 }
 
+// ResetMayKeepAnything reports whether the server's reset keeps some state or is assumed to, and has
+// not passed the reset check.
+func (c *Conn) ResetMayKeepAnything(t Traits) bool { return t.Keeps && !c.resetProven }
+
 // sessionState is one kind of state that a reset must clear. In both statements, {} stands
 // for a unique name.
 type sessionState struct {

@@ -182,7 +182,7 @@ func (s *Session) Report(t tds.Token, body []byte) error {
 func (s *Session) Detach(how bucket.GiveBack) bucket.GiveBack {
 	shared := &s.conn.Session
 	shared.Transaction = s.spare.Descriptor
-	if s.needsCleaning && s.owner.Login.Traits.Keeps { // such a server's reset may keep anything
+	if s.needsCleaning && s.conn.ResetMayKeepAnything(s.owner.Login.Traits) {
 		s.conn.Kept = true
 	}
 	switch {
