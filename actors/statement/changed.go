@@ -14,6 +14,9 @@ const maxChanged = 16
 // unknown one. It requires Judge.Code.
 func (v *Verdict) ChangedDatabases() []string { return v.changed }
 
+// DropsDatabase reports whether the request may drop a database.
+func (v *Verdict) DropsDatabase() bool { return v.drops }
+
 // Defines reports whether the module may change the stored code of its database.
 func (m *Module) Defines() bool { return m.defines }
 

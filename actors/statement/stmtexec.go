@@ -245,6 +245,7 @@ func (r *reader) absorb(n *reader, lasts bool) {
 	}
 	r.v.defines, r.v.catches, r.v.compacted = r.v.defines || n.v.defines, r.v.catches || n.v.catches || len(n.v.unread) > 0 && r.inTry(), r.v.compacted || n.v.compacted
 	r.v.namesObjects, r.v.login = r.v.namesObjects || n.v.namesObjects, r.v.login|n.v.login
+	r.v.drops = r.v.drops || n.v.drops
 	r.v.cursor.writes = r.v.cursor.writes || n.v.cursor.writes
 	r.undone |= n.undone
 	r.tran, r.transacted, r.jumps = n.tran, n.transacted, r.jumps || n.jumps

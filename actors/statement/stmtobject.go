@@ -96,6 +96,7 @@ func (r *reader) doDrop() {
 		return
 	}
 	database := toks[0].kw == kwDatabase
+	r.v.drops = r.v.drops || database
 	table := toks[0].kw == kwTable
 	toks = toks[1:]
 	ifExists := len(toks) > 2 && toks[0].kw == kwIf && toks[1].kw == kwExists

@@ -110,6 +110,7 @@ type Verdict struct {
 	unread       []Reference
 	changed      []string // see ChangedDatabases
 	defines      bool
+	drops        bool // see DropsDatabase
 	toName       bool // see RollsBackToName
 	namesObjects bool
 	login        LoginValues

@@ -193,6 +193,9 @@ func (k *Client) Ran(v *statement.Verdict, failed bool) (pin string) {
 			pin = "too many unread modules"
 		}
 	}
+	if v.DropsDatabase() {
+		k.Unread.databaseDropped()
+	}
 	k.Unread.changedSince(v.Defines() || k.uncommittedCode())
 	return pin
 }

@@ -19,11 +19,13 @@ type holds struct {
 	since   time.Time // when one last got a connection, began to wait alone, or a hold gave way
 }
 
+func maxHolds(poolSize int) int { return poolSize / 2 }
+
 // take reports whether another connection of a pool may be held.
 func (h *holds) take(poolSize int) bool {
 	for {
 		n := h.taken.Load()
-		if int(n) >= poolSize/2 {
+		if int(n) >= maxHolds(poolSize) {
 			return false
 		}
 		if h.taken.CompareAndSwap(n, n+1) {
@@ -53,7 +55,7 @@ func (h *holds) connecting() (done func()) {
 func (h *holds) mustGiveWay(poolSize, inUse int) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	starved, excess := h.waiting > 0 && inUse >= poolSize, int(h.taken.Load()) > poolSize/2
+	starved, excess := h.waiting > 0 && inUse >= poolSize, int(h.taken.Load()) > maxHolds(poolSize)
 	if now := time.Now(); excess && now.Sub(h.since) >= firstRetry || starved && now.Sub(h.since) >= starvedAfter {
 		h.since = now
 		return true

@@ -30,6 +30,7 @@ const (
 	rowTextStamp    = 'y' // changes with any definition
 	rowSchemas      = 'm' // several schemas contain code
 	rowTable        = 't' // has triggers or a sessionDefault, or is a view or synonym
+	rowProcedure    = 'p' // in an inventory
 	rowLoginValues  = 'w' // the statement.LoginValueCalls that a module or a column default contains
 	rowBackendUse   = 'b' // a function, view, synonym or default that contains a word of the search
 	rowCascade      = 'f' // a table whose changes cascade

@@ -34,7 +34,10 @@ func (j *readJob) run(ctx context.Context, w *worker) error {
 				return err
 			}
 		}
-		hidden, err = s.read(c.lookupsFor(wanted))
+		inventory := s.inventory()
+		if hidden, err = s.read(c.lookupsFor(slices.Collect(maps.Keys(wanted)))); err == nil && len(inventory) > 0 {
+			_, err = s.read(c.lookupsFor(inventory))
+		}
 		return err
 	})
 	if err == nil && w.asked == asked && w.problem == nil {
@@ -53,10 +56,10 @@ func (j *readJob) run(ctx context.Context, w *worker) error {
 
 // lookupsFor returns the lookups that are wanted and still missing, and popular ones that may share
 // their query.
-func (c *catalog) lookupsFor(wanted map[want]struct{}) (needed, optional []lookup) {
+func (c *catalog) lookupsFor(wanted []want) (needed, optional []lookup) {
 	defer c.lib.lock()()
 	now := time.Now()
-	for w := range wanted {
+	for _, w := range wanted {
 		l, lacks, first := w.view.resolve(c, w.ref, now)
 		if first != nil {
 			c.lib.submit(first, c.read.priority)

@@ -41,7 +41,7 @@ func TestKnownCodeCostsNothing(t *testing.T) {
 }
 
 func TestDatabasesAreReadInParallel(t *testing.T) {
-	for size, workers := range map[int]int{1: 1, 2: 1, 3: 2, 8: 2, 40: 10} {
+	for size, workers := range map[int]int{2: 1, 3: 2, 8: 2, 40: 10} { // a pool of one also reads in advance
 		simulate(t, func(r *rig) {
 			r.lib.Pool = func() (int, int) { return size, 0 }
 			r.set(faults{takes: always(10 * ms)})

@@ -27,6 +27,7 @@ type call struct {
 	failed  bool   // it may have been interrupted by an error
 	changed bool   // the client has changed code before or after it, so it may have been dropped
 	undone  bool   // that change was rolled back, so the code that has run can no longer be read
+	dropped bool   // the client has dropped a database since, which may have contained the code
 	// assumed is the summary that the client has applied when it gave up its hold; nil: it has not.
 	assumed *statement.Module
 }
@@ -73,6 +74,16 @@ func (u *Unread) undone() {
 	for i := range u.calls {
 		c := &u.calls[i]
 		c.undone = c.undone || c.changed && !c.givenUp()
+	}
+}
+
+// databaseDropped records that the pending code may never be readable again.
+func (u *Unread) databaseDropped() {
+	if u.unread == nil {
+		return
+	}
+	for i := range u.calls {
+		u.calls[i].dropped = !u.calls[i].givenUp()
 	}
 }
 
@@ -171,7 +182,11 @@ func (u *Unread) resolve(silenced statement.ReasonSet, learn func(statement.Refe
 	// A pin stands for a name, which may have run in several databases: it must outlast them all.
 	waiting := map[statement.Reference]bool{}
 	for i, c := range u.calls {
-		if known[i] = c.view.known(c.ref, c.event); known[i] == nil {
+		switch known[i] = c.view.known(c.ref, c.event); {
+		case known[i] != nil:
+		case c.dropped:
+			known[i] = statement.Unreadable(c.ref.Name + " ran before its database was dropped")
+		default:
 			waiting[c.ref] = true
 		}
 	}

@@ -308,11 +308,49 @@ func TestIdentitiesMadeByTriggers(t *testing.T) {
 	}
 }
 
+// A pool of one has no connection for a lookup during a transaction or a long request.
+func TestPoolOfOneReadsCodeInAdvance(t *testing.T) {
+	t.Parallel()
+	const enter = " AS EXEC sp_set_session_context N'tenant', 7"
+	for name, requests := range map[string][]string{
+		"procedure":       {"BEGIN TRAN", "EXEC enter", "COMMIT"},
+		"with its schema": {"BEGIN TRAN", "EXEC dbo.enter", "COMMIT"},
+		"trigger":         {"/*" + strings.Repeat("x", 40000) + "*/ INSERT far VALUES (1)"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n, _ := codeNode(t, 1, "CREATE PROCEDURE enter"+enter, "CREATE TABLE far (a int)", "CREATE TRIGGER late ON far AFTER INSERT"+enter)
+			c := n.Conn(t, "app1")
+			executeAll(t, c, requests...)
+			if got := tenantAfterATurn(t, n, c); got != 7 {
+				t.Errorf("the client is tenant %d", got)
+			}
+		})
+	}
+}
+
+// Code in a dropped database can never be read, so it pins like encrypted code.
+func TestUnreadCodeOfADroppedDatabase(t *testing.T) {
+	t.Parallel()
+	n, _ := codeNode(t, 4)
+	c := n.Conn(t, "app1")
+	executeAll(t, c, "CREATE DATABASE scratch", "USE scratch",
+		"ALTER DATABASE scratch SET SINGLE_USER WITH ROLLBACK IMMEDIATE", // which shuts out the catalog's reader
+		"CREATE TABLE t (a int) INSERT t VALUES (1)", "USE app1", "DROP DATABASE scratch", "SELECT 1")
+	if pins := n.Sessions(t, "bucket-001")[0].Pins; !strings.Contains(fmt.Sprint(pins), "before its database was dropped") {
+		t.Errorf("the client is pinned by %v", pins)
+	}
+}
+
 // With a single connection, a client cannot hold it for code that it runs unread in a transaction.
 // It is told if it has lost state, and loses none if the code is as it was before.
 func TestUnreadCodeWithoutAHold(t *testing.T) {
 	t.Parallel()
-	n, _ := codeNode(t, 1, "CREATE PROCEDURE quiet AS SELECT 1", "CREATE PROCEDURE enter AS EXEC sp_set_session_context N'tenant', 7")
+	definitions := []string{"CREATE PROCEDURE quiet AS SELECT 1", "CREATE PROCEDURE enter AS EXEC sp_set_session_context N'tenant', 7"}
+	for i := range 200 { // too many to read in advance
+		definitions = append(definitions, fmt.Sprintf("CREATE PROCEDURE other%d AS RETURN", i))
+	}
+	n, _ := codeNode(t, 1, definitions...)
 	inTransaction := func(text string) *sql.Conn {
 		c := n.Conn(t, "app1")
 		executeAll(t, c, "BEGIN TRAN", text, "COMMIT")
