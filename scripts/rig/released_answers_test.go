@@ -315,16 +315,19 @@ func (c compared) occupy() {
 	c.t.Cleanup(func() { stop(); all.Wait() })
 	for _, client := range []struct {
 		bucket         int
-		text           string
-		inUse, waiting int // of the bucket, at each node, once the client has come
+		first, text    string // first is awaited, because a catalog query can make the counts match early
+		inUse, waiting int    // of the bucket, at each node, once the client has come
 	}{
-		{0, "CREATE TABLE #items (id int)", 1, 0},
-		{0, "BEGIN TRAN; SELECT 1; WAITFOR DELAY '00:01'", 2, 0},
-		{0, "SELECT 1", 2, 1},
-		{1, "SELECT 1", 0, 0},
+		{0, "CREATE TABLE #items (id int)", "SELECT 1", 1, 0},
+		{0, "BEGIN TRAN; SELECT 1", "WAITFOR DELAY '00:01'", 2, 0},
+		{0, "", "SELECT 1", 2, 1},
+		{1, "", "SELECT 1", 0, 0},
 	} {
 		for _, n := range c.Nodes {
 			conn, err := open(c.t, n, Database(client.bucket)).Conn(ctx)
+			if err == nil && client.first != "" {
+				_, err = conn.ExecContext(ctx, client.first)
+			}
 			if err != nil {
 				c.t.Fatal(err)
 			}
