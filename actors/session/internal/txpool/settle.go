@@ -22,7 +22,10 @@ func (w *conclusion) unsettled() bool {
 }
 
 func (c *Client) stateUnsettled() bool {
-	return c.state.Readable() && (c.learned.unanswered == 0 || c.learned.unanswered != questionOf(&c.state))
+	// The pins of unread code end by themselves. But with this option unknown, the client's next BEGIN
+	// could not be deferred, and that transaction would then keep the backend.
+	beforeBegin := c.code.Unread.Pending() && c.state.Settings.Unknown().Has(statement.ImplicitTransactions)
+	return (beforeBegin || c.state.Readable()) && (c.learned.unanswered == 0 || c.learned.unanswered != questionOf(&c.state))
 }
 
 // questionOf returns a checksum of the queries that a read-back would send. It is never 0.
