@@ -58,7 +58,7 @@ func TestLostReply(t *testing.T) {
 	r.wait(20 * time.Millisecond)
 	first, ok := r.waiting().(Sync)
 	if !ok || r.bucketState().owned != 2 {
-		t.Fatalf("no return is under way: %+v, own %d", r.waiting(), r.bucketState().owned)
+		t.Fatalf("no return is in progress: %+v, own %d", r.waiting(), r.bucketState().owned)
 	}
 	r.l.Do(first, r.replid) // done, but the answer is lost
 	r.fail()
