@@ -16,7 +16,7 @@ const (
 // cell is an actor with its mailbox. Fields without a lock belong to the goroutine
 // that runs the actor; running, under mu, hands them from one burst to the next.
 type cell[M any] struct {
-	core
+	cellBase
 	mail    ring[M]          // guarded by mu
 	senders list[*sender[M]] // guarded by mu; not empty only while mail is full
 	actor   Actor[M]         // nil between two instances and after the end

@@ -140,7 +140,7 @@ type inspection struct {
 	err   error
 }
 
-func (s *System) find(id ID) *core {
+func (s *System) find(id ID) *cellBase {
 	sh := s.shardOf(id)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()

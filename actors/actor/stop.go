@@ -7,7 +7,7 @@ type history struct{ at []time.Duration }
 
 // mayRestart reports whether the limit allows one more restart now, and counts it if
 // so. mu is held.
-func (c *core) mayRestart(now time.Duration) bool {
+func (c *cellBase) mayRestart(now time.Duration) bool {
 	if c.opts.restarts <= 0 {
 		return false
 	}

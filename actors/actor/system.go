@@ -25,7 +25,7 @@ type System struct {
 // shard is a part of the registry.
 type shard struct {
 	mu      sync.Mutex
-	actors  map[ID]*core
+	actors  map[ID]*cellBase
 	drained chan struct{} // nil until Shutdown, closed once actors is empty
 	reason  error         // of Shutdown
 	_       [64 - 40]byte // shards share no cache line
@@ -62,7 +62,7 @@ func IDsAbove(id ID) SystemOption {
 func NewSystem(o ...SystemOption) *System {
 	s := &System{start: time.Now(), defaults: With()}
 	for i := range s.shards {
-		s.shards[i].actors = make(map[ID]*core)
+		s.shards[i].actors = make(map[ID]*cellBase)
 	}
 	for _, set := range o {
 		set(s)
@@ -90,7 +90,7 @@ func Spawn[M any](s *System, kind string, mk func() Actor[M], o *Options) Ref[M]
 	_, starts := c.actor.(Starter[M])
 	c.fresh = starts
 	c.kind.live.Add(1)
-	closing, reason := s.add(&c.core) // from here on others may stop it
+	closing, reason := s.add(&c.cellBase) // from here on others may stop it
 	if closing {
 		c.stop(reason)
 	} else if starts {
@@ -133,7 +133,7 @@ func (s *System) kindOf(name string) *kind {
 func (s *System) shardOf(id ID) *shard { return &s.shards[id%shardCount] }
 
 // add registers c and reports whether the system is being shut down, and why.
-func (s *System) add(c *core) (closing bool, reason error) {
+func (s *System) add(c *cellBase) (closing bool, reason error) {
 	sh := s.shardOf(c.id)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -150,7 +150,7 @@ func (s *System) remove(id ID) {
 }
 
 // close marks the shard and returns the actors to stop. Those added later see the mark.
-func (sh *shard) close(reason error) []*core {
+func (sh *shard) close(reason error) []*cellBase {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	if sh.drained == nil {
@@ -173,8 +173,8 @@ func (sh *shard) signal() {
 }
 
 // list returns the actors of the shard. mu is held.
-func (sh *shard) list() []*core {
-	out := make([]*core, 0, len(sh.actors))
+func (sh *shard) list() []*cellBase {
+	out := make([]*cellBase, 0, len(sh.actors))
 	for _, c := range sh.actors {
 		out = append(out, c)
 	}

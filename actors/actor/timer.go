@@ -4,7 +4,7 @@ import "time"
 
 // Timer is a message an actor will send to itself; see [Context.After].
 type Timer struct {
-	owner *core
+	owner *cellBase
 	clock *time.Timer  // guarded by owner.mu
 	elem  elem[*Timer] // in owner.timers while armed
 }
@@ -22,7 +22,7 @@ func (t *Timer) Stop() bool {
 // arm makes a timer that calls fire, with mu held, and then wakes the actor. Being in
 // the list of timers is what lets it fire: the clock alone may already be running its
 // function when it is stopped. mu is held.
-func (c *core) arm(d time.Duration, fire func()) *Timer {
+func (c *cellBase) arm(d time.Duration, fire func()) *Timer {
 	t := &Timer{owner: c}
 	t.elem.value = t
 	if !c.dead {

@@ -29,7 +29,7 @@ func Watch[M, N any](c *Context[M], r Ref[N], wrap func(Down) M) (cancel func())
 		w.down(Down{Reason: ErrStopped})
 		return w.cancel
 	}
-	target := &r.cell.core
+	target := &r.cell.cellBase
 	w.target = target
 	target.mu.Lock()
 	if !target.dead {
@@ -52,7 +52,7 @@ type watcher interface {
 // there will be a Down; the target's list only says whom to tell.
 type watch[M any] struct {
 	watcher   *cell[M]
-	target    *core // nil if nobody is watched
+	target    *cellBase // nil if nobody is watched
 	wrap      func(Down) M
 	off       atomic.Bool   // cancelled: also stops a Down that is queued
 	inTarget  elem[watcher] // guarded by target.mu

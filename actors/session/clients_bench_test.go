@@ -89,7 +89,7 @@ func BenchmarkTransactionManyClients(b *testing.B) {
 			n := startNode(b, s.Addr(), func(o *setup) {
 				o.limit = backends
 				o.queue = bucket.QueueSettings{Timeout: time.Minute, MaxSize: clients}
-				o.transaction = &TransactionSettings{Statements: prepared.NewStore(prepared.Limits{}), Linger: kind.hold}
+				o.transaction = &TransactionSettings{Statements: prepared.NewStore(prepared.Limits{}), IdentityHold: kind.hold}
 			})
 			all := make([]*tdstest.Client, clients)
 			for i := range all {

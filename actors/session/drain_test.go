@@ -87,7 +87,7 @@ func TestDrainWaitsForTheQuestionAfterAnInsert(t *testing.T) {
 	s := &txServer{}
 	n, _ := startTransactionPooling(t, s, func(o *setup) {
 		transactionPooled(2)(o)
-		o.transaction.Linger = time.Hour
+		o.transaction.IdentityHold = time.Hour
 	})
 	c := n.connect(credentials())
 	if r, err := c.Query("INSERT t VALUES (1)"); err != nil || r.Err() != nil {

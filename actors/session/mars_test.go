@@ -154,8 +154,8 @@ func TestParkingRacesRequestsOfStreams(t *testing.T) {
 	}
 }
 
-// A client whose request waits for a connection beside others is not idle.
-func TestClientThatWaitsBesideIsNotIdle(t *testing.T) {
+// A client whose request waits for a connection on a branch is not idle.
+func TestClientThatWaitsOnABranchIsNotIdle(t *testing.T) {
 	t.Parallel()
 	gate := make(chan struct{})
 	open := sync.OnceFunc(func() { close(gate) })
@@ -199,7 +199,7 @@ func TestClientThatWaitsBesideIsNotIdle(t *testing.T) {
 			t.Error(err, r.Err())
 		}
 	}
-	eventually(t, "nothing is beside", func() bool { return len(n.srv.branches.all()) == 0 })
+	eventually(t, "no branch is left", func() bool { return len(n.srv.branches.all()) == 0 })
 	query(t, b, "SELECT n FROM t")
 	if got := n.errors.get(refusal.ClientIdleTimeout.String()); got != 0 {
 		t.Errorf("%d clients were idle", got)

@@ -375,7 +375,7 @@ func TestIdentityAfterCommit(t *testing.T) {
 	_, srv, _ := startPrepared(t, 1)
 	n := startNode(t, srv.Addr().String(), func(o *setup) {
 		transactionPooled(1)(o)
-		o.transaction.Linger = time.Hour
+		o.transaction.IdentityHold = time.Hour
 	})
 	c := n.connect(credentials())
 	query(t, c, "CREATE TABLE numbered (id int IDENTITY(1, 1), a int)")
@@ -408,7 +408,7 @@ func TestIdentityOfOthersInAKeptConnection(t *testing.T) {
 			_, srv, _ := startPrepared(t, 1)
 			n := startNode(t, srv.Addr().String(), func(o *setup) {
 				transactionPooled(1)(o)
-				o.transaction.Linger = 100 * time.Millisecond
+				o.transaction.IdentityHold = 100 * time.Millisecond
 			})
 			c, other := n.connect(credentials()), n.connect(credentials())
 			query(t, other, "CREATE TABLE numbered (id int IDENTITY(1, 1), a int)")

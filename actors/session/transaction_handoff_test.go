@@ -73,7 +73,7 @@ func TestHandoffResets(t *testing.T) {
 			srv := newServer(t, (&txServer{}).script())
 			n := startNode(t, srv.Addr(), func(o *setup) {
 				transactionPooled(1)(o)
-				o.transaction.Linger = 0 // a hold adds queries that save the identity, depending on timing
+				o.transaction.IdentityHold = 0 // a hold adds queries that save the identity, depending on timing
 			})
 			clients := []*tdstest.Client{n.connect(credentials()), n.connect(credentials())}
 			for _, s := range tt.steps {

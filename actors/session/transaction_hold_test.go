@@ -23,7 +23,7 @@ func TestTransactionHoldEndsAsARequestComes(t *testing.T) {
 	s := &txServer{}
 	n, _ := startTransactionPooling(t, s, func(o *setup) {
 		transactionPooled(8)(o)
-		o.transaction.Linger = hold
+		o.transaction.IdentityHold = hold
 	})
 	var wg sync.WaitGroup
 	for range 16 {

@@ -19,7 +19,7 @@ import (
 func transactionSettings() *TransactionSettings {
 	return &TransactionSettings{
 		Statements: prepared.NewStore(prepared.Limits{}), Judge: statement.Judge{Texts: statement.NewTexts()},
-		Linger: configs.Defaults().Pool.IdentityHold, Transactions: AskWhereDoubtful, Idle: new(reclaim.Clients),
+		IdentityHold: configs.Defaults().Pool.IdentityHold, Transactions: AskWhereDoubtful, Idle: new(reclaim.Clients),
 	}
 }
 

@@ -68,7 +68,7 @@ func TestSettledAtTheCommit(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n, srv, _ := startPrepared(t, 2, func(o *setup) { o.transaction.Linger = time.Millisecond })
+			n, srv, _ := startPrepared(t, 2, func(o *setup) { o.transaction.IdentityHold = time.Millisecond })
 			direct := connectDirectly(t, srv)
 			for _, text := range []string{
 				"CREATE TABLE t (a int) CREATE TABLE audited (a int) INSERT t VALUES (1), (2), (3)",

@@ -47,7 +47,7 @@ func answerOrLost(t *testing.T, c *tdstest.Client, text string) string {
 }
 
 func withHold(d time.Duration) func(*setup) {
-	return func(o *setup) { o.transaction.Linger = d }
+	return func(o *setup) { o.transaction.IdentityHold = d }
 }
 
 const (

@@ -14,8 +14,6 @@ import (
 // server connection is available immediately. It must not queue for a connection: many
 // clients could each hold one, with a response that they read only after this request
 // is answered, and so deadlock.
-//
-// In exported names, "beside" means "on a branch".
 
 // trial is the state of the attempt to run a queued request on a branch.
 type trial uint8
@@ -80,9 +78,9 @@ func (m *Conn) tryAsWriter(s *stream) bool {
 	return s.trial == trialRuns
 }
 
-// RanBeside reports whether a branch has completed a response since the last call, and
+// BranchRan reports whether a branch has completed a response since the last call, and
 // whether any such branch was allowed to change rows.
-func (l *Lane) RanBeside() (ran, wrote bool) {
+func (l *Lane) BranchRan() (ran, wrote bool) {
 	if l == nil || l.branch {
 		return false, false
 	}
@@ -96,7 +94,7 @@ func (l *Lane) RanBeside() (ran, wrote bool) {
 
 // Counted records the row count of a branch's request. It ignores the main lane.
 func (l *Lane) Counted(n uint16) {
-	if !l.IsBeside() {
+	if !l.IsBranch() {
 		return
 	}
 	l.mars.mu.Lock()
@@ -104,8 +102,8 @@ func (l *Lane) Counted(n uint16) {
 	l.mars.rowCount = n
 }
 
-// LastBeside returns the row count that a branch recorded last.
-func (l *Lane) LastBeside() uint16 {
+// BranchRowCount returns the row count that a branch recorded last.
+func (l *Lane) BranchRowCount() uint16 {
 	l.mars.mu.Lock()
 	defer l.mars.mu.Unlock()
 	return l.mars.rowCount
@@ -224,8 +222,8 @@ func (m *Conn) serveBranch(l *Lane, s *stream, first *byte, b Branch, lease *buc
 	b.Serve()
 }
 
-// IsBeside reports whether l is a branch.
-func (l *Lane) IsBeside() bool { return l != nil && l.branch }
+// IsBranch reports whether l is a branch.
+func (l *Lane) IsBranch() bool { return l != nil && l.branch }
 
 // AtHand takes the lease with which a branch was started. It returns nil on later calls
 // and on the main lane.

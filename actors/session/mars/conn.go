@@ -9,8 +9,6 @@
 // concurrently on a branch: a separate lane with a separate server connection. To let
 // other requests proceed, the unread rest of a response is buffered, up to a memory
 // limit.
-//
-// In exported names, "beside" means "on a branch".
 package mars
 
 import (
@@ -41,7 +39,7 @@ type Conn struct {
 	awake        bool   // parking was canceled, so the reader ignores one expired deadline
 	paused       bool   // the reader has stopped so that the client can be parked
 	contended    bool   // a stream has waited for another since the client was last parked
-	ran          bool   // a branch has completed a response since the last RanBeside
+	ran          bool   // a branch has completed a response since the last BranchRan
 	wrote        bool   // one of those branches was allowed to change rows
 	rowCount     uint16 // the row count that a branch recorded last
 	lost         Lost   // used only by the goroutine that serves the main lane
@@ -136,8 +134,8 @@ func (l *Lane) Busy() bool {
 	return !l.mars.idle()
 }
 
-// Besides returns the number of running branches.
-func (l *Lane) Besides() int {
+// Branches returns the number of running branches.
+func (l *Lane) Branches() int {
 	if l == nil {
 		return 0
 	}

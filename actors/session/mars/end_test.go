@@ -65,7 +65,7 @@ func TestClosingAClientWithMARSFreesWhatItHolds(t *testing.T) {
 			t.Error(err)
 		}
 	case <-time.After(time.Minute):
-		t.Fatal("a request beside others waits for a client that is gone")
+		t.Fatal("a request on a branch waits for a client that is gone")
 	}
 	if held := m.memory.held.Load(); held != 0 {
 		t.Errorf("%d bytes are held for nobody", held)

@@ -16,7 +16,7 @@ func (c *Conn) Terminate(cause refusal.Cause) bool {
 	c.mu.Lock()
 	served := c.phase.Serving()
 	c.mu.Unlock()
-	if !served || c.Lane().Besides() > 0 {
+	if !served || c.Lane().Branches() > 0 {
 		return false
 	}
 	c.mu.Lock()

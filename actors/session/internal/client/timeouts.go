@@ -22,10 +22,10 @@ func (c *Conn) EnforceTimeouts(now time.Time) {
 	if limits == nil || *limits == (timeout.Limits{}) {
 		return
 	}
-	concurrent := c.Lane().Besides() > 0 // timeouts are set after the handshake
+	concurrent := c.Lane().Branches() > 0 // timeouts are set after the handshake
 	c.mu.Lock()
 	// An idle branch waits for a connection, not for its client.
-	if !c.phase.Serving() || c.phase == phase.Idle && c.Lane().IsBeside() {
+	if !c.phase.Serving() || c.phase == phase.Idle && c.Lane().IsBranch() {
 		c.mu.Unlock()
 		return
 	}

@@ -1,6 +1,7 @@
 package sessionpool
 
 import (
+	"cmp"
 	"strings"
 	"sync"
 	"time"
@@ -24,7 +25,12 @@ type Observing struct {
 	Silenced statement.ReasonSet                     // the reasons that are not counted
 
 	Recorder *readiness.Recorder // nil: only the counters are kept
-	Linger   time.Duration       // how long a client would keep its connection after an INSERT
+	// IdentityHold is how long a client would keep its connection after an INSERT.
+	IdentityHold time.Duration
+	// Linger is used if IdentityHold is 0.
+	//
+	// Deprecated: set IdentityHold.
+	Linger time.Duration
 	// StoredCode replaces Judge.Code while it has the bucket's login; it may be nil.
 	StoredCode *storedcode.Library
 	// Code is used if StoredCode is nil.
@@ -34,6 +40,8 @@ type Observing struct {
 	// MayRead reports whether the bucket can spare a connection for reading stored code.
 	MayRead func() bool
 }
+
+func (o *Observing) identityHold() time.Duration { return cmp.Or(o.IdentityHold, o.Linger) }
 
 func (o *Observing) library() *storedcode.Library {
 	if o.StoredCode != nil {
@@ -64,7 +72,7 @@ type observer struct {
 
 	inserted  bool      // the last request has inserted rows
 	readsLast bool      // the client has read a value of an earlier request
-	heldUntil time.Time // see Observing.Linger
+	heldUntil time.Time // see Observing.IdentityHold
 	hold      *time.Timer
 }
 
@@ -161,14 +169,15 @@ func (w *observer) apply(v *statement.Verdict, o statement.Outcome) {
 }
 
 func (w *observer) startHold(now time.Time) {
-	if w.by.Linger <= 0 || w.closed {
+	hold := w.by.identityHold()
+	if hold <= 0 || w.closed {
 		return
 	}
-	if w.heldUntil = now.Add(w.by.Linger); w.hold != nil {
-		w.hold.Reset(w.by.Linger)
+	if w.heldUntil = now.Add(hold); w.hold != nil {
+		w.hold.Reset(hold)
 		return
 	}
-	w.hold = time.AfterFunc(w.by.Linger, func() {
+	w.hold = time.AfterFunc(hold, func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.publish()

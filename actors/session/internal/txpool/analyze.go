@@ -26,7 +26,7 @@ func (c *Client) analyze(r *request) (answer []byte) {
 	case tds.PacketSQLBatch:
 		if r.msg.complete {
 			d := prepared.DecideText(body, &c.handles, pinned, c.conn.Version())
-			if d.Answer != nil && r.msg.answerable(c.core.Transaction()) {
+			if d.Answer != nil && r.msg.answerable(c.machine.Transaction()) {
 				return d.Answer
 			}
 			r.analysis.pin = d.Pin
@@ -40,9 +40,9 @@ func (c *Client) analyze(r *request) (answer []byte) {
 		if r.rpc.Err() != nil {
 			r.analysis.pin = prepared.PinNotUnderstood
 		} else {
-			r.rpc.Open = c.core.Open() || c.core.Deferred()
+			r.rpc.Open = c.machine.Open() || c.machine.Deferred()
 			d := prepared.Decide(&r.rpc, &c.handles, pinned)
-			if d.Answer != nil && r.msg.answerable(c.core.Transaction()) {
+			if d.Answer != nil && r.msg.answerable(c.machine.Transaction()) {
 				return d.Answer
 			}
 			r.analysis.pin, r.analysis.handles = d.Pin, true

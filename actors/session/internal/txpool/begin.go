@@ -33,7 +33,7 @@ func (c *Client) mayDefer(want *statement.Settings, isolation byte) bool {
 	switch {
 	case !want.Executes() && want.WithIsolation(isolation) != *want:
 		return false // a SET could not give the client's backend the level
-	case want.MayBe(statement.ImplicitTransactions, false), c.outOfStep, c.core.Unannounced() && neverAsks:
+	case want.MayBe(statement.ImplicitTransactions, false), c.outOfStep, c.machine.Unannounced() && neverAsks:
 		return false // the BEGIN may be a nested one
 	case !c.conn.Version().AtLeast(tds.V72) && neverAsks:
 		return false // the node would not detect the end of the transaction
@@ -44,16 +44,16 @@ func (c *Client) mayDefer(want *statement.Settings, isolation byte) bool {
 // transactionState returns the input for deferred.Transaction.Decide.
 func (c *Client) transactionState(r *request, isolation byte) deferred.State {
 	ended := r.msg.reset && !r.msg.keepsTransaction() // by the time that the request runs
-	s := deferred.State{Deferred: c.core.Deferred(), Open: c.core.Open() && !ended, MayDefer: c.mayDefer(&r.analysis.want, isolation)}
+	s := deferred.State{Deferred: c.machine.Deferred(), Open: c.machine.Open() && !ended, MayDefer: c.mayDefer(&r.analysis.want, isolation)}
 	switch named := r.msg.headers.Transaction; {
 	case !c.conn.Version().AtLeast(tds.V72):
 		s.Named = true // requests have no descriptor
 	case s.Deferred:
 		s.Named = r.msg.named
 	case s.Open:
-		s.Named = named == c.core.Transaction()
+		s.Named = named == c.machine.Transaction()
 	default:
-		s.Named = named == 0 || ended && named == c.core.Transaction()
+		s.Named = named == 0 || ended && named == c.machine.Transaction()
 	}
 	return s
 }
@@ -65,7 +65,7 @@ func (c *Client) answerTransaction(r *request) (answer []byte) {
 	if !ok {
 		return nil
 	}
-	r.analysis.commits = m.Type == tds.TMCommit && c.core.AwaitsNext()
+	r.analysis.commits = m.Type == tds.TMCommit && c.machine.AwaitsNext()
 	action := c.tran.Decide(c.transactionState(r, m.Isolation), &m.TransMgr, m.Guarded)
 	switch action {
 	case deferred.Forward:
@@ -110,7 +110,7 @@ func (c *Client) deferBegin(dst []byte, t deferred.Transaction) []byte {
 // server has begun the transaction yet, beginDeferred does that later. A request with a reset first
 // ends a deferred transaction.
 func (c *Client) nameTransaction(r *request) {
-	if c.core.Deferred() && r.msg.reset && !r.msg.keepsTransaction() {
+	if c.machine.Deferred() && r.msg.reset && !r.msg.keepsTransaction() {
 		c.on(txstate.EvEnded)
 		c.resets.undone, _ = c.tran.Descriptors()
 		c.tran = deferred.Transaction{}
@@ -119,11 +119,11 @@ func (c *Client) nameTransaction(r *request) {
 		r.msg.setTransaction(0)
 	}
 	ours, servers := c.tran.Descriptors()
-	if ours == 0 || r.msg.headers.Transaction != ours || !c.core.Deferred() && c.core.Transaction() != servers {
+	if ours == 0 || r.msg.headers.Transaction != ours || !c.machine.Deferred() && c.machine.Transaction() != servers {
 		return
 	}
 	r.msg.named, r.msg.headers.Transaction = true, 0
-	if !c.core.Deferred() {
+	if !c.machine.Deferred() {
 		r.msg.setTransaction(servers)
 	}
 }
@@ -144,7 +144,7 @@ func (c *Client) setIsolation(level byte) {
 // takesSpare reports whether the client has a deferred transaction that a plain BEGIN can start in
 // a session with some settings. The server must announce it, or its descriptor would not be known.
 func (c *Client) takesSpare(settings *statement.Settings) bool {
-	if !c.core.Deferred() || !c.tran.Unnamed() {
+	if !c.machine.Deferred() || !c.tran.Unnamed() {
 		return false
 	}
 	server := &c.login.Traits
@@ -170,7 +170,7 @@ func (w preparation) canAdopt() bool {
 func (w preparation) beginsDeferred() bool {
 	r := w.r
 	switch {
-	case !w.c.core.Deferred():
+	case !w.c.machine.Deferred():
 		return false
 	case !r.msg.complete || r.msg.reset || !r.msg.named && w.c.conn.Version().AtLeast(tds.V72):
 		return true

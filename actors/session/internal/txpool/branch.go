@@ -28,7 +28,7 @@ func (r *request) allowsBranches() bool {
 
 // stateless reports whether settings are all the state that the client has.
 func (c *Client) stateless() bool {
-	return !c.core.Open() && !c.core.Deferred() && !c.core.Pinned() && !c.state.Pinned() && !c.outOfStep
+	return !c.machine.Open() && !c.machine.Deferred() && !c.machine.Pinned() && !c.state.Pinned() && !c.outOfStep
 }
 
 // sharedState is what a branch copies from the main Client.

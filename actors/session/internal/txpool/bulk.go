@@ -20,7 +20,7 @@ func (c *Client) answerAttention() {
 	}
 	// An attention creates no state, so what the server reports after it must not pin.
 	c.state.Release(statement.BulkLoad, "")
-	c.mustKeep("", c.core.Unannounced(), time.Now())
+	c.mustKeep("", c.machine.Unannounced(), time.Now())
 	ended, err := c.cancelLoad()
 	if err != nil {
 		c.conn.Close(bucket.Broken, c.conn.Loss(c.lease, err))
@@ -49,8 +49,8 @@ func (c *Client) cancelLoad() (ended []byte, err error) {
 	if link.close(); err != nil {
 		return nil, err
 	}
-	c.learned.tranUnknown = c.learned.tranUnknown || c.core.Unannounced()
-	if id := c.core.Transaction(); id != 0 && in.Transaction.Changed && !in.Transaction.Opened() {
+	c.learned.tranUnknown = c.learned.tranUnknown || c.machine.Unannounced()
+	if id := c.machine.Transaction(); id != 0 && in.Transaction.Changed && !in.Transaction.Opened() {
 		if ours, servers := c.tran.Descriptors(); id == servers {
 			id = ours
 		}

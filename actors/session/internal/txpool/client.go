@@ -32,7 +32,7 @@ type Client struct {
 	control control
 
 	// Only the goroutine that holds owner may use the remaining fields.
-	core       txstate.Machine // copy of control.machine as of the owner's last step
+	machine    txstate.Machine // copy of control.machine as of the owner's last step
 	pending    *Login          // nil after Start
 	lease      *bucket.Lease   // nil without a backend
 	server     packets.Conn    // the leased connection
@@ -102,12 +102,12 @@ func (c *Client) session() *serversession.Session {
 
 // step applies an event to the state machine.
 func (c *Client) step(e txstate.Event) (d txstate.Decision) {
-	d, c.core = c.control.step(e)
+	d, c.machine = c.control.step(e)
 	switch {
-	case c.core.Stage() == txstate.Over: // keep the last value: after a timeout, the connection outlives its transaction
-	case c.core.Open() || c.outOfStep:
+	case c.machine.Stage() == txstate.Over: // keep the last value: after a timeout, the connection outlives its transaction
+	case c.machine.Open() || c.outOfStep:
 		c.conn.SetTransaction(client.OpenTransaction)
-	case c.core.Deferred():
+	case c.machine.Deferred():
 		c.conn.SetTransaction(client.EmptyTransaction)
 	default:
 		c.conn.SetTransaction(client.NoTransaction)

@@ -57,7 +57,7 @@ func (c *Client) analyzeAgain(r *request, afterLookup bool) {
 
 // transacts reports whether a request with effects e runs in a transaction, or may begin one.
 func (c *Client) transacts(r *request, e statement.Effects) bool {
-	return r.msg.typ == tds.PacketTransMgr || c.core.Deferred() || c.core.Open() || e&(statement.Begins|statement.Implicit) != 0
+	return r.msg.typ == tds.PacketTransMgr || c.machine.Deferred() || c.machine.Open() || e&(statement.Begins|statement.Implicit) != 0
 }
 
 // lookUp starts to read the code that the request needs. It returns nil if nothing is in progress.
@@ -73,7 +73,7 @@ func (c *Client) lookUp(r *request) *storedcode.Lookup {
 // request runs.
 func (w checkout) awaitCode() (waited bool, err error) {
 	c, r := w.c, w.r
-	if c.conn.Lane().IsBeside() {
+	if c.conn.Lane().IsBranch() {
 		return false, nil
 	}
 	if c.code.Unread.Owed() || c.code.Unread.Lost() != "" {
@@ -194,7 +194,7 @@ func (c *Client) watchCode() {
 // codeArrived updates an idle client's pins after watchCode. giveWay means that the client must stop
 // holding its backend for code that is still unread.
 func (c *Client) codeArrived(giveWay bool) {
-	if c.core.Stage() != txstate.Idle {
+	if c.machine.Stage() != txstate.Idle {
 		return
 	}
 	c.code.Unread.Woken()
@@ -203,8 +203,8 @@ func (c *Client) codeArrived(giveWay bool) {
 		c.giveUpForCode()
 	}
 	switch {
-	case c.lease == nil || !c.core.Pinned():
-	case c.core.Open() || held && c.code.Unread.Held():
+	case c.lease == nil || !c.machine.Pinned():
+	case c.machine.Open() || held && c.code.Unread.Held():
 		c.conn.Pins.Set(c.state.Pins(), c.settings.Pins)
 	default:
 		c.settleIdle()

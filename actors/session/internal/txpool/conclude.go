@@ -67,7 +67,7 @@ func (w *conclusion) record() {
 	c, r, found, e := w.c, w.r, w.found, &w.event
 	dropped := r.dropped()
 	w.recordReset()
-	e.Unannounced = c.core.Unannounced() && (!found.Reset || r.msg.keepsTransaction())
+	e.Unannounced = c.machine.Unannounced() && (!found.Reset || r.msg.keepsTransaction())
 	o := w.outcome()
 	inWrongDatabase := r.run.outsideDatabase && found.Database == "" // its USE has failed
 	if inWrongDatabase {
@@ -88,7 +88,7 @@ func (w *conclusion) record() {
 	if w.doubtEnvChanges(); !o.IsOpen {
 		w.checkReports()
 	}
-	e.AwaitsNext = !inWrongDatabase && (dropped || c.settings.Linger > 0 && c.values.Holds(!o.Errors && r.leavesValue()))
+	e.AwaitsNext = !inWrongDatabase && (dropped || c.settings.identityHold() > 0 && c.values.Holds(!o.Errors && r.leavesValue()))
 	switch t := &found.Transaction; {
 	case t.Opened():
 		c.step(txstate.Event{Kind: txstate.EvBegan, Transaction: t.Descriptor})
@@ -102,7 +102,7 @@ func (w *conclusion) outcome() statement.Outcome {
 	c, r, found := w.c, w.r, w.found
 	o := statement.Outcome{
 		Errors: found.Failed || found.Cancelled || r.msg.ignored || r.response.lost, Wire: !r.response.lost, Database: found.Database, Language: found.Language,
-		WasOpen: c.core.Open() && (!r.msg.reset || r.msg.keepsTransaction()), IsOpen: c.core.Transaction() != 0 || w.event.Unannounced,
+		WasOpen: c.machine.Open() && (!r.msg.reset || r.msg.keepsTransaction()), IsOpen: c.machine.Transaction() != 0 || w.event.Unannounced,
 		RolledBack: found.Transaction.RolledBack, ReturnStatus: found.ReturnStatus, NoDocument: found.NoDocument,
 		NotCompiled: found.NotCompiled(r.msg.typ) && !r.response.lost, Now: w.now,
 	}
@@ -225,7 +225,7 @@ func (w *conclusion) recordResponsePins(o statement.Outcome) {
 // recordValues counts the request, and notes which values it has left for the next one.
 func (w *conclusion) recordValues() {
 	c, lane := w.c, w.c.conn.Lane()
-	if ran, wrote := lane.RanBeside(); ran { // a MARS branch has finished before this request
+	if ran, wrote := lane.BranchRan(); ran { // a MARS branch has finished before this request
 		c.values.RanElsewhere(wrote)
 		lane.Lost().Add(wrote, false)
 	}
@@ -243,7 +243,7 @@ func (w *conclusion) recordChanges(open bool) {
 	if t.RolledBack || t.Aborted {
 		c.code.RolledBack()
 	}
-	if c.core.Open() && !open || t.Changed || t.Ended {
+	if c.machine.Open() && !open || t.Changed || t.Ended {
 		c.code.TransactionEnded(open)
 	} else {
 		c.code.Concluded(open)
@@ -255,19 +255,19 @@ func (w *conclusion) recordChanges(open bool) {
 func (w *conclusion) decide() txstate.Decision {
 	c, r, e := w.c, w.r, &w.event
 	c.outOfStep = r.response.lost
-	open := c.core.Transaction() != 0 || e.Unannounced
+	open := c.machine.Transaction() != 0 || e.Unannounced
 	if !open && r.nextFollows() {
 		r.next.tokens = c.deferBegin(nil, r.next.tran)
 	}
 	w.raisePins()
 	if e.Pinned = c.mustKeep(r.analysis.verdict.Digest, e.Unannounced, w.now); e.AwaitsNext {
-		c.hold.grant(c.values.HoldTime(c.settings.Linger))
+		c.hold.grant(c.values.HoldTime(c.settings.identityHold()))
 	} else if !open && !e.Pinned && !e.Suspect && !e.Failing && c.shouldSave() {
 		e.AwaitsNext = true
 		c.hold.grant(0) // the values are saved as soon as the client has its response
 	}
 	c.conn.Pins.Set(c.state.Pins(), c.settings.Pins)
-	if fate := c.core.Fate(e); fate.Abnormal() {
+	if fate := c.machine.Fate(e); fate.Abnormal() {
 		c.conn.Host().Log.Debug("backend is not reused as it is", "bucket", c.conn.Bucket().ID, "reason", fate.String())
 	}
 	d := c.step(*e)

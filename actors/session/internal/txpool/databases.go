@@ -39,7 +39,7 @@ const never = math.MaxUint32
 // shares reports whether the client uses neutral backends. A branch does not, because it could not
 // fall back to another backend.
 func (c *Client) shares() bool {
-	return c.login.shareable && !c.conn.Lane().IsBeside() && (c.sharesFrom == 0 || c.conn.Age() >= time.Duration(c.sharesFrom)*time.Second)
+	return c.login.shareable && !c.conn.Lane().IsBranch() && (c.sharesFrom == 0 || c.conn.Age() >= time.Duration(c.sharesFrom)*time.Second)
 }
 
 // stopSharing makes the client use backends of its own database for a while.
@@ -140,7 +140,7 @@ func (w preparation) returnToDatabase() error {
 // is sent without it, and its response starts with the acknowledgement.
 func (w preparation) finishReset() {
 	c, r := w.c, w.r
-	if c.core.Open() && !r.msg.keepsTransaction() {
+	if c.machine.Open() && !r.msg.keepsTransaction() {
 		c.noteUndone(false)
 		c.on(txstate.EvEnded)
 		c.tran = deferred.Transaction{}

@@ -21,7 +21,7 @@ var errRequeue = &refusal.Error{Cause: refusal.Internal, Detail: "requeued"}
 
 // Requeue makes a request that is queued for a backend pass the gate again.
 func (c *Client) Requeue() {
-	if !c.conn.Lane().IsBeside() {
+	if !c.conn.Lane().IsBranch() {
 		c.control.stopWaiting(errRequeue)
 	}
 }
@@ -47,10 +47,10 @@ func (r *request) enters() []string {
 // passGate waits for the end of a pause and follows a move. The client has no backend.
 func (w checkout) passGate() error {
 	c, r := w.c, w.r
-	if c.conn.Lane().IsBeside() {
+	if c.conn.Lane().IsBranch() {
 		return nil
 	}
-	c.conn.Pass.Locate(r.analysis.want.Database(), r.enters(), c.core.Open())
+	c.conn.Pass.Locate(r.analysis.want.Database(), r.enters(), c.machine.Open())
 	for v := c.conn.Pass.Check(); v != nil; v = c.conn.Pass.Check() {
 		if l := c.resume(c.conn.Now()); l != nil {
 			c.released(c.conn.Bucket().Governor.TellHere(c.releaseOf(l, bucket.Known)))
@@ -97,14 +97,14 @@ func (e gateError) Error() string { return e.why.Error() }
 // can release the backend, and then wait or move without it.
 func (w preparation) recheckGate() error {
 	c, r := w.c, w.r
-	if c.conn.Lane().IsBeside() {
+	if c.conn.Lane().IsBranch() {
 		return nil
 	}
-	if c.core.Open() {
+	if c.machine.Open() {
 		if e := c.conn.Pass.LocateInTransaction(r.analysis.want.Database(), r.enters()); e != nil {
 			return gateError{e}
 		}
-		if e := c.conn.Pass.CheckTransaction(c.core.Transaction(), r.msg.reset && !r.msg.keepsTransaction()); e != nil {
+		if e := c.conn.Pass.CheckTransaction(c.machine.Transaction(), r.msg.reset && !r.msg.keepsTransaction()); e != nil {
 			return gateError{e}
 		}
 		return nil
@@ -114,7 +114,7 @@ func (w preparation) recheckGate() error {
 	switch {
 	case v == nil:
 		return nil
-	case c.core.Free() && !c.outOfStep && r.msg.typ != tds.PacketBulkLoad:
+	case c.machine.Free() && !c.outOfStep && r.msg.typ != tds.PacketBulkLoad:
 		return w.moveToOtherBackend()
 	case v.Pause != "":
 		var err error

@@ -84,7 +84,7 @@ func (w preparation) realHandle(number int32) (real int32, ok bool, err error) {
 	c, r, s := w.c, w.r, w.s
 	// Plan an sp_execute call that is never sent, to obtain its translated handle.
 	head := tds.ParamHeader{Type: tds.TypeInfo{ID: tds.TypeIntN, Size: 4}}
-	b := tds.RPCHeader{ProcID: tds.ProcExecute}.Append(tds.AppendAllHeaders(nil, c.core.Transaction(), c.conn.Version()))
+	b := tds.RPCHeader{ProcID: tds.ProcExecute}.Append(tds.AppendAllHeaders(nil, c.machine.Transaction(), c.conn.Version()))
 	b = binary.LittleEndian.AppendUint32(append(head.Append(b), 4), uint32(number))
 	rpc, err := prepared.Inspect(b, true, c.conn.Version())
 	if err != nil {
@@ -95,7 +95,7 @@ func (w preparation) realHandle(number int32) (real int32, ok bool, err error) {
 		return 0, false, nil
 	}
 	defer r.plan.End()
-	r.plan.Prepare(b, &rpc, &c.handles, s.Prepared, r.scope(), c.core.Transaction())
+	r.plan.Prepare(b, &rpc, &c.handles, s.Prepared, r.scope(), c.machine.Transaction())
 	if before := r.plan.Before(); before != nil {
 		if _, err := w.link.Run(query.Request{Purpose: roundtrip.Prepare, Type: tds.PacketRPC, Body: before, Token: r.plan.BeforeToken}); err != nil {
 			return 0, false, err
@@ -116,7 +116,7 @@ func (w preparation) planHandles() {
 	if c.outOfStep {
 		prepare = r.plan.Prepare
 	}
-	prepare(r.msg.payload(), &r.rpc, &c.handles, w.s.Prepared, r.scope(), c.core.Transaction())
+	prepare(r.msg.payload(), &r.rpc, &c.handles, w.s.Prepared, r.scope(), c.machine.Transaction())
 }
 
 // scope returns the database and settings under which the request's statements are prepared.

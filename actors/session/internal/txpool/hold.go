@@ -36,7 +36,7 @@ func holding(m *txstate.Machine) bool { return m.Held() && m.AwaitsNext() && m.F
 
 // start starts or continues the hold if nothing else keeps the backend, and returns the time left.
 func (h *hold) start(c *Client) time.Duration {
-	if !holding(&c.core) {
+	if !holding(&c.machine) {
 		return 0
 	}
 	now := max(c.conn.Age(), 1)
@@ -66,7 +66,7 @@ func (h *hold) expire(c *Client) {
 
 // admit ends the hold unless it may serve a request that has just arrived.
 func (h *hold) admit(c *Client, r *request) {
-	if !holding(&c.core) {
+	if !holding(&c.machine) {
 		return
 	}
 	reads := r.reads(r.known())

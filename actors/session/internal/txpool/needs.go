@@ -46,7 +46,7 @@ func (c *Client) decideNeeds(r *request) {
 // that any stored code in its database uses.
 func (c *Client) detectLoginValues(r *request, v *statement.Verdict) {
 	used := v.LoginValues() | c.settings.valueUsers.Of(&c.login.key)
-	awaitsLookup := len(v.Unread()) > 0 && c.core.Stage() != txstate.Preparing // the lookup may show that the code does not pin
+	awaitsLookup := len(v.Unread()) > 0 && c.machine.Stage() != txstate.Preparing // the lookup may show that the code does not pin
 	if inCode := c.code.Names().LoginValues(); inCode != 0 && (v.Pins() && !awaitsLookup || c.transacts(r, v.Effects)) {
 		used |= inCode
 	}

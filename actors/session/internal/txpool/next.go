@@ -37,13 +37,13 @@ func (r *request) splitOffNext(m *statement.TransactionText) {
 
 // nextFollows reports whether the next transaction is to begin after this response.
 func (r *request) nextFollows() bool {
-	return r.next.wanted && !r.response.found.Failed && !r.response.lost && !r.client.core.Left()
+	return r.next.wanted && !r.response.found.Failed && !r.response.lost && !r.client.machine.Left()
 }
 
 // nestNext begins the next transaction on the server, nested in a transaction that is still open.
 func (w *conclusion) nestNext() error {
 	c, next := w.c, &w.r.next.tran
-	err := next.Nest(w.r.link(), c.core.Transaction(), c.conn.Version())
+	err := next.Nest(w.r.link(), c.machine.Transaction(), c.conn.Version())
 	if err == nil {
 		w.s.SetSettings(next.ApplyIsolation(w.s.Settings(), c.conn.Version()))
 		c.setIsolation(next.Isolation())

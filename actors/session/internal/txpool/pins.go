@@ -13,14 +13,14 @@ import (
 // unannounced means that a transaction is open that the server has not announced.
 func (c *Client) mustKeep(digest string, unannounced bool, now time.Time) bool {
 	s := c.session()
-	c.holdForCode(unannounced || c.core.Transaction() != 0)
+	c.holdForCode(unannounced || c.machine.Transaction() != 0)
 	// Babelfish keeps CONTEXT_INFO and the session context at a reset: a client that
 	// sets them stays with the backend, which is closed when the client leaves.
 	if c.login.Traits.Keeps && (c.state.Settings.Context() || pinnedBy(&c.state, statement.SessionContext)) {
 		c.lease.Conn.Kept = true
 	}
 	// An open transaction is not recoverable either, and held anyway.
-	switch doubtful := c.lease.Conn.Kept || !s.Recovery.Recoverable() && c.core.Transaction() == 0 && !unannounced; {
+	switch doubtful := c.lease.Conn.Kept || !s.Recovery.Recoverable() && c.machine.Transaction() == 0 && !unannounced; {
 	case !doubtful:
 		c.state.Release(statement.ServerState, "")
 	case !c.state.Pinned():

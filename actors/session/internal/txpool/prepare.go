@@ -18,7 +18,7 @@ import (
 // deferred transaction, and restores the prepared statements and earlier values that the request
 // needs. If a reset is due and no query here has carried it, the request carries it (resetsFirst).
 func (c *Client) prepare(r *request) txstate.Decision {
-	r.run.fresh = !c.core.Kept()
+	r.run.fresh = !c.machine.Kept()
 	r.run.unchecked = r.run.fresh
 	c.updateAnalysis(r)
 	w := preparation{c, r, c.session(), r.link()}
@@ -75,7 +75,7 @@ func (w preparation) makeReady() (answer []byte, rolledBack bool, err error) {
 	if answer, err = w.restoreSession(); err == nil && answer == nil && r.needs.any(needsLoginValues) {
 		err = w.requireLoginValues()
 	}
-	if err == nil && answer == nil && w.c.core.Deferred() {
+	if err == nil && answer == nil && w.c.machine.Deferred() {
 		answer, err = w.beginTransaction()
 		rolledBack = answer != nil
 	}
@@ -112,7 +112,7 @@ func (w preparation) restoreSession() (answer []byte, err error) {
 			return nil, err
 		}
 	}
-	switch err := w.link.RestoreLevel(w.c.core.Transaction()); {
+	switch err := w.link.RestoreLevel(w.c.machine.Transaction()); {
 	case err != nil:
 		return nil, err
 	case w.s.Neutral():
@@ -191,13 +191,13 @@ func (w preparation) requireLoginValues() error {
 	c, v := w.c, w.r.known()
 	needsDatabase := w.s.Neutral() && v.UsesLoginDatabase()
 	switch {
-	case needsDatabase && !c.core.Free():
+	case needsDatabase && !c.machine.Free():
 		return lostLoginDatabase
 	case needsDatabase:
 		c.sharesFrom = never
 	case c.lacks(c.ownValues) == 0:
 		return nil
-	case c.core.Free() && !c.conn.Lane().IsBeside():
+	case c.machine.Free() && !c.conn.Lane().IsBranch():
 	case c.lacks(v.LoginValues()) != 0 && w.r.analysis.want.Executes():
 		return lostHostName
 	default:

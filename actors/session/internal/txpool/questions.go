@@ -58,7 +58,7 @@ func (o *observations) announcing(r *request, was bool) (unannounced bool) {
 // openQuestions returns the queries that are needed to determine the session state after the request.
 func (w *conclusion) openQuestions() question {
 	q := w.doubts()
-	if (w.c.core.Transaction() != 0 || w.event.Unannounced) && w.r.nextFollows() && !w.found.Cancelled {
+	if (w.c.machine.Transaction() != 0 || w.event.Unannounced) && w.r.nextFollows() && !w.found.Cancelled {
 		q |= askNested
 	}
 	return q
@@ -66,7 +66,7 @@ func (w *conclusion) openQuestions() question {
 
 func (w *conclusion) doubts() (q question) {
 	c, r, e, found := w.c, w.r, &w.event, w.found
-	if e.OutOfSync || r.response.lost || c.core.Left() || c.core.Transaction() != 0 {
+	if e.OutOfSync || r.response.lost || c.machine.Left() || c.machine.Transaction() != 0 {
 		return 0
 	}
 	if pinnedBy(&c.state, statement.BulkLoad) {
@@ -124,7 +124,7 @@ func (w *conclusion) askBackend(questions question) {
 	}
 	switch {
 	case tranErr != nil:
-	case !e.Unannounced && c.core.Transaction() == 0:
+	case !e.Unannounced && c.machine.Transaction() == 0:
 		if stateErr = w.settle(); stateErr == nil && w.markedByCancel() { // any batch lets the server withdraw its report
 			_, stateErr = w.r.link().Run(query.Batch(roundtrip.Probe, serversession.EmptyBatch, c.conn.Version()))
 		}

@@ -56,8 +56,8 @@ func (l *reclaiming) note(c *Client, r *request, first bool) {
 // unreadable code pins the client. Such code may have taken a session-owned lock that others rely on,
 // so the server must be one that would report the lock.
 func (c *Client) mayGiveWay() bool {
-	core := &c.core
-	if !core.Held() || !core.Pinned() || core.Open() || core.Deferred() || c.code.Unread.Pending() || c.settings.Judge.Unseen == statement.PinUnseen ||
+	m := &c.machine
+	if !m.Held() || !m.Pinned() || m.Open() || m.Deferred() || c.code.Unread.Pending() || c.settings.Judge.Unseen == statement.PinUnseen ||
 		!c.login.recovers || !c.session().Recovery.Recoverable() {
 		return false
 	}

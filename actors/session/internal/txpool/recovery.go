@@ -6,8 +6,8 @@ import "sluice.internal/sluice.git/tds"
 
 // isTied reports whether the client's session would be lost with its connection.
 func (c *Client) isTied(r *request) bool {
-	core := &c.core
-	return core.Open() || core.Deferred() || core.Pinned() || c.outOfStep || c.state.Settings.Unfollowed() != 0 || c.withholdsContext() ||
+	m := &c.machine
+	return m.Open() || m.Deferred() || m.Pinned() || c.outOfStep || c.state.Settings.Unfollowed() != 0 || c.withholdsContext() ||
 		r.msg.reset && !r.response.found.Reset // settleReset applies this reset after the response
 }
 

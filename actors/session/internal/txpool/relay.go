@@ -21,7 +21,7 @@ func (c *Client) relay(r *request) (next txstate.Decision, ended bool) {
 	f := &r.response
 	r.run.sent = c.conn.Now()
 	f.start, f.lost, r.run.long = r.run.sent, c.outOfStep, !r.msg.complete
-	f.translator = c.tran.Translator(c.core.Transaction())
+	f.translator = c.tran.Translator(c.machine.Transaction())
 	c.session().SetUser(c.resets.count) // a pinned client may have asked for a reset
 	c.offerBranches(r)
 	c.login.Format.Begin(&f.walker, f)
@@ -110,7 +110,7 @@ func (c *Client) notRun(r *request, err error) (d txstate.Decision) {
 	r.err = c.conn.Loss(c.lease, err)
 	r.plan.NotRun()
 	r.response.found, r.run.resetsFirst, r.response.lost, r.next.response = response.Summary{}, false, false, nil
-	d, c.core = c.control.notRun(r.stale())
+	d, c.machine = c.control.notRun(r.stale())
 	return d
 }
 
@@ -220,7 +220,7 @@ func (f *relayedResponse) Received(chunk relay.Chunk, m *relay.Message) (relay.C
 	}
 	last, ok := m.FinalDone(c.conn.Version())
 	var cancelled bool
-	cancelled, chunk.Stop, c.core = c.control.messageRead(ok && last.Status&tds.DoneAttention != 0)
+	cancelled, chunk.Stop, c.machine = c.control.messageRead(ok && last.Status&tds.DoneAttention != 0)
 	if f.found.Cancelled = f.found.Cancelled || cancelled; chunk.Stop {
 		f.surplus = len(c.server.Buffered()) > chunk.To
 		f.last, f.after = c.server.Hold(chunk.From, chunk.To), txstate.Decision{Act: txstate.ActConclude}

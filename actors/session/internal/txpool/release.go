@@ -20,7 +20,7 @@ func (c *Client) release(how bucket.GiveBack, now time.Time) {
 
 // rest lets a detached lease rest, and reports whether it does.
 func (c *Client) rest(l *bucket.Lease, how bucket.GiveBack, now time.Time) bool {
-	if how != bucket.Known || serversession.WasResetAhead(l.Conn) || c.conn.Lane().IsBeside() || c.core.Left() || !l.Rest(now) {
+	if how != bucket.Known || serversession.WasResetAhead(l.Conn) || c.conn.Lane().IsBranch() || c.machine.Left() || !l.Rest(now) {
 		return false
 	}
 	c.resting = l
@@ -66,7 +66,7 @@ func (c *Client) leaveSession(how bucket.GiveBack) bucket.GiveBack {
 	}
 	var link serversession.Link
 	c.openLink(&link, nil, nil)
-	idle := !c.lease.InDemand() && !c.conn.Lane().IsBeside()
+	idle := !c.lease.InDemand() && !c.conn.Lane().IsBranch()
 	if err := link.SendAhead(serversession.Departure{Settings: &c.state.Settings, Begins: c.takesSpare, Idle: idle}); err != nil {
 		c.reportQuery(roundtrip.Setup, new(query.Result), false, err)
 		return bucket.Broken

@@ -25,7 +25,7 @@ type resets struct {
 // cleaning. It returns false, and does nothing, if the reset must be sent to the client's backend.
 func (c *Client) resetWithoutServer(r *request) bool {
 	keeps := r.msg.keepsTransaction()
-	if c.core.Held() && (outlivesReset(&c.state) || c.outOfStep || keeps && c.core.Open()) {
+	if c.machine.Held() && (outlivesReset(&c.state) || c.outOfStep || keeps && c.machine.Open()) {
 		return false
 	}
 	c.noteUndone(keeps)
@@ -34,7 +34,7 @@ func (c *Client) resetWithoutServer(r *request) bool {
 	c.code.Reset(!keeps)
 	c.conn.Pins.Set(c.state.Pins(), c.settings.Pins)
 	r.msg.reset = false
-	late := c.core.Deferred() && keeps
+	late := c.machine.Deferred() && keeps
 	d := c.on(txstate.EvReset)
 	if late {
 		c.on(txstate.EvDeferred)
@@ -48,10 +48,10 @@ func (c *Client) resetWithoutServer(r *request) bool {
 // noteUndone records the client's descriptor of the transaction that a reset rolls back.
 func (c *Client) noteUndone(keepsTransaction bool) {
 	switch ours, servers := c.tran.Descriptors(); {
-	case c.core.Deferred() && !keepsTransaction, c.core.Transaction() != 0 && c.core.Transaction() == servers:
+	case c.machine.Deferred() && !keepsTransaction, c.machine.Transaction() != 0 && c.machine.Transaction() == servers:
 		c.resets.undone = ours
-	case c.core.Transaction() != 0:
-		c.resets.undone = c.core.Transaction()
+	case c.machine.Transaction() != 0:
+		c.resets.undone = c.machine.Transaction()
 	}
 }
 
@@ -68,10 +68,10 @@ func (c *Client) resetState() {
 // applyClientReset updates the client's state once the server has had the request's reset.
 func (c *Client) applyClientReset(r *request, now time.Time) {
 	// Servers do not announce every transaction, for example to TDS 7.1 clients.
-	unannounced := r.msg.keepsTransaction() && c.core.Transaction() == 0 && c.state.Pinned()
+	unannounced := r.msg.keepsTransaction() && c.machine.Transaction() == 0 && c.state.Pinned()
 	c.resetState()
 	switch {
-	case unannounced && c.core.Unannounced():
+	case unannounced && c.machine.Unannounced():
 		c.state.Pin(statement.Transaction, "", "", now)
 	case unannounced:
 		c.state.Pin(statement.OutOfStep, "transaction not announced", "", now)

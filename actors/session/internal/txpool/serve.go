@@ -23,7 +23,7 @@ func (c *Client) Receive(m client.Message) (again bool) {
 	growStack(false)
 	c.owner.acquire()
 	defer c.owner.release()
-	if c.core.Stage() == txstate.Over {
+	if c.machine.Stage() == txstate.Over {
 		return false
 	}
 	r := newRequest(c, m.At)
@@ -39,7 +39,7 @@ func (c *Client) Receive(m client.Message) (again bool) {
 // returns false if the session has ended.
 func (c *Client) serve(r *request) bool {
 	// A server that waits for the rows of a bulk load must be told that the client has abandoned them.
-	if r.msg.givenUp && (r.msg.typ != tds.PacketBulkLoad || !c.core.Held()) {
+	if r.msg.givenUp && (r.msg.typ != tds.PacketBulkLoad || !c.machine.Held()) {
 		c.takeAttention(tds.HeaderSize)
 		c.acknowledge()
 		return true
@@ -79,7 +79,7 @@ func (c *Client) carryOut(r *request, d txstate.Decision) bool {
 		switch d.Act {
 		case txstate.ActAcquire:
 			d = checkout{c, r}.acquire()
-		case txstate.ActAttach:
+		case txstate.ActPrepare:
 			d = c.prepare(r)
 		case txstate.ActSend:
 			var ended bool
@@ -169,8 +169,8 @@ func (c *Client) endRequest(r *request) bool {
 func (c *Client) readRequest(r *request, m client.Message) error {
 	h, lane := m.Header, c.conn.Lane()
 	c.reclaiming.withdraw(c)
-	if ran, wrote := lane.RanBeside(); ran {
-		rows := query.RowCount(lane.LastBeside())
+	if ran, wrote := lane.BranchRan(); ran {
+		rows := query.RowCount(lane.BranchRowCount())
 		c.values.RanElsewhere(wrote)
 		c.values.CountedElsewhere(rows)
 		lane.Lost().Add(wrote, wrote && rows == 0)

@@ -1,6 +1,7 @@
 package txpool
 
 import (
+	"cmp"
 	"sync/atomic"
 	"time"
 
@@ -26,9 +27,13 @@ type Settings struct {
 	Code *modules.Library
 	// QueueTimeout is how long a request waits for the definitions of code that its client has run.
 	QueueTimeout time.Duration
-	// Linger is how long a backend waits for the client's next request after an INSERT, in case
+	// IdentityHold is how long a backend waits for the client's next request after an INSERT, in case
 	// that reads the identity value (pool.identity_hold, see hold). With 0 it does not wait, and
 	// identity values are not saved.
+	IdentityHold time.Duration
+	// Linger is used if IdentityHold is 0.
+	//
+	// Deprecated: set IdentityHold.
 	Linger time.Duration
 	Pins   client.PinMetrics // nil: not counted
 	// Transactions is how to treat a server that might not announce transactions.
@@ -44,6 +49,8 @@ type Settings struct {
 	narrowReadBack atomic.Bool // see query.Prober.ReadBack
 	valueUsers     loginvalues.Users
 }
+
+func (s *Settings) identityHold() time.Duration { return cmp.Or(s.IdentityHold, s.Linger) }
 
 func (s *Settings) library() *storedcode.Library {
 	if s.StoredCode != nil {

@@ -26,11 +26,11 @@ func (r *request) reads(v *statement.Verdict) lastvalues.Request {
 	c := r.client
 	silenced := c.settings.Silenced.Has(statement.UnseenCode)
 	return lastvalues.Request{
-		Settings: &r.analysis.want, Transaction: c.core.Transaction(), Effects: v.Effects,
+		Settings: &r.analysis.want, Transaction: c.machine.Transaction(), Effects: v.Effects,
 		Blind:   r.msg.reset || r.msg.typ == tds.PacketBulkLoad,
 		Unknown: !r.msg.complete || !silenced && v.RunsUnknownCode(),
 		Trusted: v.Effects&statement.Unseen != 0 && (silenced || c.settings.library() == nil),
-		Open:    c.core.Open(), Fragile: c.login.Traits.Leaves(),
+		Open:    c.machine.Open(), Fragile: c.login.Traits.Leaves(),
 	}
 }
 
@@ -62,7 +62,7 @@ func (w preparation) restoreRowCount() (err error) {
 
 // shouldSave reports whether to read values from the backend before it is released.
 func (c *Client) shouldSave() bool {
-	return c.settings.Linger > 0 && !c.outOfStep && !c.conn.Lane().IsBeside() && c.state.Settings.Executes() &&
+	return c.settings.identityHold() > 0 && !c.outOfStep && !c.conn.Lane().IsBranch() && c.state.Settings.Executes() &&
 		c.values.ShouldSave(&c.session().Values)
 }
 
@@ -70,7 +70,7 @@ func (c *Client) shouldSave() bool {
 func (w preparation) moveToOtherBackend() error {
 	c := w.c
 	if !w.r.msg.reset && !w.s.NeedsReset() && c.shouldSave() {
-		if err := c.values.Save(&w.s.Values, w.r.prober(), c.core.Transaction()); errors.Is(err, query.ErrCancelled) || !query.Answered(err) {
+		if err := c.values.Save(&w.s.Values, w.r.prober(), c.machine.Transaction()); errors.Is(err, query.ErrCancelled) || !query.Answered(err) {
 			return err
 		}
 	}

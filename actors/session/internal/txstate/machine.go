@@ -131,7 +131,7 @@ const (
 	ActNone     Action = iota
 	ActAcquire         // ask the bucket for a backend
 	ActWithdraw        // withdraw that request
-	ActAttach          // prepare the backend for the request
+	ActPrepare         // prepare the backend for the request
 	ActSend            // send the request
 	ActConclude        // record what the request has left, and send the client the end of the response
 	ActForward         // forward the attention

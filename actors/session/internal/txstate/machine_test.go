@@ -52,7 +52,7 @@ var eventKinds = map[string]Kind{
 }
 
 var ActNames = map[Action]string{
-	ActNone: "nothing", ActAcquire: "acquire", ActWithdraw: "withdraw", ActAttach: "attach", ActSend: "send", ActForward: "forward the attention", ActBreakOff: "break off the node's own request",
+	ActNone: "nothing", ActAcquire: "acquire", ActWithdraw: "withdraw", ActPrepare: "prepare", ActSend: "send", ActForward: "forward the attention", ActBreakOff: "break off the node's own request",
 	ActAck: "acknowledge", ActDropped: "answer as dropped, acknowledge", ActIgnored: "answer as taken back", ActStray: "refuse a stray transaction",
 	ActRefuse: "refuse", ActDiscard: "cancel and read to the end", ActProtocol: "protocol error", ActEnd: "end", ActCut: "end, state lost",
 }

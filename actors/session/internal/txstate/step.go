@@ -85,7 +85,7 @@ func (m *Machine) request(e Event) Decision {
 	m.failed, m.cancel, m.kept = 0, false, m.held
 	if m.held {
 		m.stage = Preparing
-		return Decision{Act: ActAttach}
+		return Decision{Act: ActPrepare}
 	}
 	m.stage = Waiting
 	return Decision{Act: ActAcquire}
@@ -103,7 +103,7 @@ func (m *Machine) granted() Decision {
 		return m.drop(bucket.Unused)
 	}
 	m.stage = Preparing
-	return Decision{Act: ActAttach}
+	return Decision{Act: ActPrepare}
 }
 
 func (m *Machine) refused() Decision {

@@ -46,7 +46,7 @@ func (p *pool) use(c *configs.Config, mode configs.PoolingMode, pins configs.Pin
 			code = p.library()
 		}
 		return &session.TransactionSettings{
-			Judge: j, StoredCode: code, Statements: p.statements, Linger: c.Pool.IdentityHold, Pins: p.metrics.Pins, Transactions: announcing(c),
+			Judge: j, StoredCode: code, Statements: p.statements, IdentityHold: c.Pool.IdentityHold, Pins: p.metrics.Pins, Transactions: announcing(c),
 			Silenced: silenced, Raised: raised, Idle: &p.idle,
 		}, nil
 	case configs.PoolingObserve:
@@ -55,7 +55,7 @@ func (p *pool) use(c *configs.Config, mode configs.PoolingMode, pins configs.Pin
 			j.Code, code = statement.Unread{}, p.library()
 		}
 		return nil, &session.Observing{
-			Judge: j, Silenced: silenced, Recorder: &p.observed, Linger: c.Pool.IdentityHold, StoredCode: code, MayRead: p.hasSpareConnection,
+			Judge: j, Silenced: silenced, Recorder: &p.observed, IdentityHold: c.Pool.IdentityHold, StoredCode: code, MayRead: p.hasSpareConnection,
 			Requests: func(app string) session.Counter { return p.metrics.ObservedRequests(app) },
 			Pins:     func(app string, r statement.Reason) session.Counter { return p.metrics.ObservedPins(app, r.String()) },
 			Calls:    func(app string) session.Counter { return p.metrics.ObservedPins(app, "stored_code") },

@@ -47,7 +47,7 @@ func whole(t *testing.T, c *tdstest.Client) {
 	}
 }
 
-func TestRequestsRunBesideAResultThatIsNotRead(t *testing.T) {
+func TestRequestsRunOnBranchesWhileAResultIsUnread(t *testing.T) {
 	t.Parallel()
 	n, s := shared(t, 3, 4)
 	open := multiplexed(t, n, "app1")
@@ -65,7 +65,7 @@ func TestRequestsRunBesideAResultThatIsNotRead(t *testing.T) {
 	if got := s.Stats().Sessions; got != 3 {
 		t.Errorf("%d sessions at the server", got)
 	}
-	nodetest.Eventually(t, "one request runs beside the client's own", func() bool {
+	nodetest.Eventually(t, "one request runs on a branch", func() bool {
 		all := n.Sessions(t, "")
 		return len(all) == 1 && all[0].Beside == 1 && n.Clients() == 1
 	})
@@ -114,7 +114,7 @@ func TestWhatTouchesTheSessionWaitsForItsTurn(t *testing.T) {
 
 // A request that changes rows is served in turn where it can be, for the sake of what it
 // leaves in the session. Where there is no room for that, it is served all the same.
-func TestRowsAreChangedBesideAResultWithoutRoom(t *testing.T) {
+func TestBranchChangesRowsIfAResultCannotBeBuffered(t *testing.T) {
 	t.Parallel()
 	n, s := shared(t, 2, 4)
 	open := multiplexed(t, n, "app1")
@@ -151,8 +151,8 @@ func TestRowsAreChangedBesideAResultWithoutRoom(t *testing.T) {
 	}
 }
 
-// Queries that run beside others take nothing from what the client has done before.
-func TestIdentityValuesOutliveQueriesBeside(t *testing.T) {
+// Queries that run on branches take nothing from what the client has done before.
+func TestIdentityValuesOutliveQueriesOnBranches(t *testing.T) {
 	t.Parallel()
 	n, s := shared(t, 3, 4, withoutCatalog)
 	open := multiplexed(t, n, "app1")
@@ -173,7 +173,7 @@ func TestIdentityValuesOutliveQueriesBeside(t *testing.T) {
 	}
 }
 
-func TestCancelsMeetWhatRunsBeside(t *testing.T) {
+func TestCancelsOnBranches(t *testing.T) {
 	t.Parallel()
 	n, s := shared(t, 2, 4)
 	open := multiplexed(t, n, "app1")
@@ -247,7 +247,7 @@ func TestClientsWithResultsOpenShareAFullBucket(t *testing.T) {
 
 // A client that reads one result, and has to queue for a connection to get the next, waits
 // for nothing that it has itself.
-func TestResultsBesideMakeWayForRequestsThatQueue(t *testing.T) {
+func TestBranchResultsAreBufferedForQueuedRequests(t *testing.T) {
 	t.Parallel()
 	for memory, want := range map[int]refusal.Cause{256: 0, 4: refusal.UnreadResults} {
 		t.Run(fmt.Sprint(memory, " MiB"), func(t *testing.T) {
@@ -273,7 +273,7 @@ func TestResultsBesideMakeWayForRequestsThatQueue(t *testing.T) {
 	}
 }
 
-func TestWhoIsKilledLeavesNothingBeside(t *testing.T) {
+func TestKilledClientLeavesNoBranch(t *testing.T) {
 	t.Parallel()
 	n, s := shared(t, 2, 4)
 	open := multiplexed(t, n, "app1")
@@ -287,8 +287,8 @@ func TestWhoIsKilledLeavesNothingBeside(t *testing.T) {
 	nodetest.Eventually(t, "the client is gone, and what it had is free", func() bool { return n.Clients() == 0 && n.Gauges().InUse() == 0 })
 }
 
-// A request beside others has a server session of its own, which no other client uses.
-func TestServerOfARequestBesideDies(t *testing.T) {
+// A request on a branch has a server session of its own, which no other client uses.
+func TestServerSessionOfABranchDies(t *testing.T) {
 	t.Parallel()
 	n, s := shared(t, 2, 4)
 	open := multiplexed(t, n, "app1")
@@ -315,7 +315,7 @@ func TestServerOfARequestBesideDies(t *testing.T) {
 // One client does not take a bucket's connections by asking for much at once.
 func TestOneClientTakesFewConnections(t *testing.T) {
 	t.Parallel()
-	// One for the client's own requests, one for each of eight beside, and one for each
+	// One for the client's own requests, one for each of eight branches, and one for each
 	// parallel login that was still being opened when another came free.
 	const requests, most = 40, 1 + 2*8
 	n, s := shared(t, 2*requests, 64)

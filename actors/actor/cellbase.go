@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// core is the part of an actor that does not depend on its message type. No code holds
-// the locks of two cores, or of a core and a registry shard, at the same time.
-type core struct {
+// cellBase is the part of an actor that does not depend on its message type. No code holds
+// the locks of two actors, or of an actor and a registry shard, at the same time.
+type cellBase struct {
 	id   ID
 	sys  *System
 	kind *kind
@@ -46,7 +46,7 @@ type runner interface {
 
 // wake reports whether the caller, who holds mu and has just added work, must start a
 // burst after unlocking.
-func (c *core) wake() bool {
+func (c *cellBase) wake() bool {
 	if c.running || c.dead || c.pausing && !c.stopping {
 		return false
 	}
@@ -55,14 +55,14 @@ func (c *core) wake() bool {
 }
 
 // unlock releases mu and starts a burst if there is work and no goroutine for it.
-func (c *core) unlock(wake bool) {
+func (c *cellBase) unlock(wake bool) {
 	c.mu.Unlock()
 	if wake {
 		go c.self.run()
 	}
 }
 
-func (c *core) stop(reason error) {
+func (c *cellBase) stop(reason error) {
 	c.mu.Lock()
 	if c.stopping {
 		c.mu.Unlock()
@@ -73,7 +73,7 @@ func (c *core) stop(reason error) {
 }
 
 // enqueue adds a turn to the control lane. mu is held.
-func (c *core) enqueue(turn func()) {
+func (c *cellBase) enqueue(turn func()) {
 	if c.control == nil {
 		c.control = new(ring[func()])
 	}
@@ -81,7 +81,7 @@ func (c *core) enqueue(turn func()) {
 }
 
 // dequeue takes the next turn of the control lane, which must not be nil. mu is held.
-func (c *core) dequeue() func() {
+func (c *cellBase) dequeue() func() {
 	turn := c.control.pop()
 	if c.control.len() == 0 {
 		c.control = nil
@@ -89,7 +89,7 @@ func (c *core) dequeue() func() {
 	return turn
 }
 
-func (c *core) wait() <-chan struct{} {
+func (c *cellBase) wait() <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.done == nil {
@@ -102,7 +102,7 @@ func (c *core) wait() <-chan struct{} {
 }
 
 // info describes the actor. mu is held.
-func (c *core) info() Info {
+func (c *cellBase) info() Info {
 	now := c.sys.now()
 	info := Info{
 		ID:       c.id,
