@@ -7,7 +7,7 @@ import (
 )
 
 // Close ends the session. Only the first call counts. how is the state of the backend, and err
-// the reason, nil for a normal disconnect. A cause from Interrupt or a timeout replaces err.
+// the reason, nil for a normal disconnect. A cause from SetCause or a timeout replaces err.
 //
 // Only a goroutine that knows the backend's state may call Close. Others call Interrupt.
 func (c *Conn) Close(how bucket.GiveBack, err error) {
@@ -43,12 +43,18 @@ func (c *Conn) Closed() bool { return c.closed.Load() }
 // Interrupt ends the session from outside. The goroutine that reads the client finds the socket
 // closed, and its service does the rest.
 func (c *Conn) Interrupt(cause error) {
+	c.SetCause(cause)
+	c.unblock(false)
+}
+
+// SetCause records why the session ends, unless it has a cause already. It must precede a final
+// error: the client disconnects when it has that, and its reader may be the first to call Close.
+func (c *Conn) SetCause(cause error) {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	if c.cause == nil {
 		c.cause = cause
 	}
-	c.mu.Unlock()
-	c.unblock(false)
 }
 
 // Abandon is called when the actor has stopped, with the reason if that was abnormal. No socket
@@ -103,11 +109,13 @@ func (c *Conn) BackendFailed(loss *refusal.Error, notify bool) {
 		c.Close(bucket.Broken, why)
 		return
 	}
+	cause := loggedLoss(loss)
 	if notify {
+		c.SetCause(cause)
 		c.Wire.Fatal(loss)
 	}
 	account{&c.Profile}.addError(loss.Cause.String())
-	c.Close(bucket.Broken, loggedLoss(loss))
+	c.Close(bucket.Broken, cause)
 }
 
 // loggedLoss is the error with which a loss is logged.

@@ -153,6 +153,7 @@ func (c *Conn) marsNotice() []byte {
 
 // Refuse answers the login with an error, and closes the connection.
 func (c *Conn) Refuse(err error) {
+	c.SetCause(err)
 	tokens, _ := c.Wire.ReportError(err)
 	_ = c.Wire.sendInTime(c.Wire.Packets(tds.Done{Status: tds.DoneError}.Append(tokens, c.Version())))
 	c.Close(bucket.Unused, err)

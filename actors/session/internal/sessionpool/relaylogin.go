@@ -319,6 +319,7 @@ func (p *Pool) endRelay(err error) {
 	var gone *client.LostError
 	var own *refusal.Error
 	if !errors.As(err, &refused) && !errors.As(err, &gone) && errors.As(err, &own) && !p.conn.Closed() {
+		p.conn.SetCause(err)
 		tokens, _ := p.conn.Wire.ReportError(own)
 		_ = p.conn.Wire.ReplyFatal(tokens, tds.TokenDone)
 	}

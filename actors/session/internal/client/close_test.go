@@ -1,0 +1,47 @@
+package client
+
+import (
+	"errors"
+	"io"
+	"net"
+	"testing"
+
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/actors/session/internal/phase"
+)
+
+// hastySocket is the socket of a client whose disconnect is noticed before a write returns.
+type hastySocket struct {
+	net.Conn
+	disconnect func()
+}
+
+func (s *hastySocket) Write(p []byte) (int, error) {
+	s.disconnect()
+	return len(p), nil
+}
+
+type closeRecorder struct {
+	Owner
+	err error
+}
+
+func (o *closeRecorder) Closed(_ bucket.GiveBack, err error) { o.err = err }
+
+func TestFinalErrorIsTheCauseIfTheClientDisconnectsFirst(t *testing.T) {
+	why := &refusal.Error{Cause: refusal.QueueTimeout}
+	for name, end := range map[string]func(*Conn){
+		"refused login": func(c *Conn) { c.Refuse(why) },
+		"lost backend":  func(c *Conn) { c.BackendFailed(why, true) },
+	} {
+		near, _ := net.Pipe()
+		socket, owner := &hastySocket{Conn: near}, &closeRecorder{}
+		c := idleConn(socket)
+		c.owner, c.phase, c.Bucket().Metrics.Errors = owner, phase.Login, func(string) Counter { return &count{} }
+		socket.disconnect = func() { c.readFailed(io.EOF) }
+		if end(c); !errors.Is(owner.err, why) {
+			t.Errorf("%s: the session ended with %v", name, owner.err)
+		}
+	}
+}
