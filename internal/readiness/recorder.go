@@ -1,6 +1,6 @@
 // Package readiness records, for a bucket in observe mode, how many connections transaction
-// pooling would need and what would pin clients. Its memory is bounded, whatever names and
-// statements clients send. It does no I/O.
+// pooling would need and what would pin clients. In transaction pooling, it measures how many are
+// needed. Its memory is bounded, whatever names and statements clients send. It does no I/O.
 package readiness
 
 import (
@@ -60,9 +60,8 @@ type period struct {
 	other    *app // the applications beyond MaxApps
 	pools    pools
 	examples int
-	// levels counts requests by how many connections were needed when they began. Its length is
-	// bounded by the number of connected clients.
-	levels []int64
+	levels   levels
+	overhead overhead
 }
 
 type gauge struct{ now, peak int }
@@ -134,6 +133,13 @@ func (r *Recorder) Connect(l Login) *Client {
 	return c
 }
 
+// Connected returns the number of observed clients that are connected.
+func (r *Recorder) Connected() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.clients)
+}
+
 func newPeriod() *period { return &period{since: time.Now(), apps: map[string]*app{}} }
 
 // Reset discards all observations, and begins again with the clients that are connected.
@@ -196,13 +202,12 @@ func (c *Client) Request(runs bool) {
 		if runs {
 			c.move(max(c.need, Busy))
 		}
-		p := c.period
-		for len(p.levels) <= p.total.needed.now {
-			p.levels = append(p.levels, 0)
-		}
-		p.levels[p.total.needed.now]++
+		c.period.levels.add(c.period.total.needed.now, 1)
 	})
 }
+
+// Answered records the cost of a request whose response has ended.
+func (c *Client) Answered(cost Cost) { c.update(func() { c.period.overhead.count(cost) }) }
 
 // Set records the client's need, and the causes that apply now. It keeps the slice. A cause is
 // counted once for as long as it lasts.
@@ -232,6 +237,9 @@ func (c *Client) move(to Need) {
 		u.move(c.need, to)
 	}
 	c.pool.add(oneIf(to >= Busy) - oneIf(c.need >= Busy))
+	if n := oneIf(to == Busy) - oneIf(c.need == Busy); n != 0 {
+		c.period.overhead.addBusy(n)
+	}
 	c.need = to
 }
 

@@ -12,9 +12,10 @@ type Snapshot struct {
 	Usage
 	// NeededP99 is how many connections would have served 99% of the requests without a wait. One
 	// stall of the server raises Needed, but not this.
-	NeededP99 int   `json:"needed_p99"`
-	Pools     Pools `json:"pools"`
-	Apps      []App `json:"applications,omitempty"`
+	NeededP99 int      `json:"needed_p99"`
+	Pools     Pools    `json:"pools"`
+	Overhead  Overhead `json:"overhead"`
+	Apps      []App    `json:"applications,omitempty"`
 }
 
 // Usage describes the clients of a bucket or an application. In observe mode each client uses one
@@ -22,7 +23,8 @@ type Snapshot struct {
 type Usage struct {
 	Connections     int `json:"connections"`
 	PeakConnections int `json:"peak_connections"`
-	// Needed is the most connections that transaction pooling would have used at the same time.
+	// Needed is the most connections that transaction pooling would have used at the same time,
+	// without the Overhead.
 	Needed int `json:"needed"`
 	// NeededAtMost is Needed if every procedure that was not analyzed pins its callers.
 	NeededAtMost int       `json:"needed_at_most"`
@@ -90,12 +92,7 @@ func (r *Recorder) copy() Snapshot {
 	if p == nil {
 		return Snapshot{}
 	}
-	s := Snapshot{Since: p.since, Usage: p.total.snapshot(), Pools: p.pools.snapshot()}
-	for served := int64(0); s.NeededP99 < len(p.levels); s.NeededP99++ {
-		if served += p.levels[s.NeededP99]; 100*served >= 99*s.Requests {
-			break
-		}
-	}
+	s := Snapshot{Since: p.since, Usage: p.total.snapshot(), NeededP99: p.levels.p99(p.total.requests), Pools: p.pools.snapshot(), Overhead: p.overhead.snapshot()}
 	for name, a := range p.apps {
 		s.Apps = append(s.Apps, a.snapshot(name, false))
 	}
@@ -147,6 +144,7 @@ func (s *Snapshot) Add(o Snapshot) {
 	}
 	s.add(o.Usage)
 	s.NeededP99 += o.NeededP99
+	s.Overhead.add(o.Overhead)
 	s.Pools = Pools{
 		Logins: max(s.Pools.Logins, o.Pools.Logins), Databases: max(s.Pools.Databases, o.Pools.Databases),
 		Connections: s.Pools.Connections + o.Pools.Connections, Truncated: s.Pools.Truncated || o.Pools.Truncated,

@@ -130,6 +130,9 @@ func (w *observer) conclude(o statement.Outcome) {
 		w.concludeHandles()
 		w.noteCode(&r.verdict, o)
 		inserted = inserted || r.verdict.LeavesValue()
+		if pinsFor(&r.verdict, statement.SessionContext) || pinsFor(&r.verdict, statement.SetOption) {
+			r.cost.Queries++ // reads the state back
+		}
 	case r.manager != nil:
 		w.state.ApplyManager(r.manager, o)
 	}
@@ -142,6 +145,11 @@ func (w *observer) conclude(o statement.Outcome) {
 	if (w.inserted || w.readsLast && r.analyzed) && !o.IsOpen {
 		w.startHold(o.Now)
 	}
+	if !w.heldUntil.IsZero() {
+		r.cost.Queries++ // saves the values
+	}
+	r.cost.Took = o.Now.Sub(r.began)
+	w.record.Answered(r.cost)
 	w.current, w.running = observedRequest{}, false
 	w.publish()
 }

@@ -3,6 +3,7 @@ package sessionpool
 import (
 	"bytes"
 	"encoding/binary"
+	"time"
 
 	"sluice.internal/sluice.git/actors/prepared"
 	"sluice.internal/sluice.git/actors/session/internal/client"
@@ -21,6 +22,8 @@ type observedRequest struct {
 	analyzed bool
 	manager  *tds.TransMgr
 	commits  bool
+	began    time.Time
+	cost     readiness.Cost
 
 	digest    string // the digest of its first statement
 	namesSPID bool
@@ -59,6 +62,7 @@ func (w *observer) request(h tds.Header, packet []byte, v tds.Version) {
 	// Unless a transaction holds a connection already, the node itself answers such a request.
 	w.record.Request(!controls)
 	r.typ, r.wasOpen, w.running = h.Type, w.conn.Transaction() == client.OpenTransaction, true
+	r.began, r.cost = time.Now(), w.checkoutCost(controls)
 	r.commits = controls && m.Type == tds.TMCommit && w.inTransaction()
 	w.onlyBegun = controls && (m.BeginNext || m.Type == tds.TMBegin && !r.wasOpen) && !v.AtLeast(tds.V72)
 	if controls && h.Type == tds.PacketTransMgr {
@@ -87,6 +91,16 @@ func (w *observer) request(h tds.Header, packet []byte, v tds.Version) {
 		w.analyzed(judge.RPC(body, true, w.state.Settings))
 	default:
 		w.analyzed(judge.Batch(body, true, w.state.Settings))
+	}
+}
+
+// checkoutCost returns what transaction pooling would do before a request. It assumes a busy pool,
+// in which another client has used the connection meanwhile.
+func (w *observer) checkoutCost(controls bool) readiness.Cost {
+	deferredBegin := w.onlyBegun || w.conn.Transaction() == client.EmptyTransaction
+	return readiness.Cost{
+		Checkout: !controls && !w.inTransaction() && w.counted == 0,
+		Setup:    deferredBegin || w.state.Settings != statement.Settings{},
 	}
 }
 

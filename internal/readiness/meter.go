@@ -1,0 +1,95 @@
+package readiness
+
+import (
+	"sync"
+	"time"
+)
+
+// Use is the measured demand for a bucket's connections in transaction pooling: the connections in
+// use, also by Sluice's own queries, plus the requests that wait for one.
+type Use struct {
+	Since    time.Time `json:"since,omitzero"` // zero: nothing was measured
+	Requests int64     `json:"requests"`
+	Peak     int       `json:"peak"`
+	PeakAt   time.Time `json:"peak_at,omitzero"`
+	// P99 is the demand that was not exceeded while 99% of the requests ran.
+	P99 int `json:"p99"`
+}
+
+// Add merges another node's measurement. Peaks are added, as in Snapshot.Add. Since becomes the
+// start of the period that both cover.
+func (u *Use) Add(o Use) {
+	if o.Since.After(u.Since) {
+		u.Since = o.Since
+	}
+	if o.Peak > u.Peak {
+		u.PeakAt = o.PeakAt
+	}
+	u.Requests += o.Requests
+	u.Peak += o.Peak
+	u.P99 += o.P99
+}
+
+// Meter derives a Use from periodic samples, so that it costs requests nothing. The zero value is
+// ready to use, by any goroutine.
+type Meter struct {
+	mu      sync.Mutex
+	use     Use // without P99
+	levels  levels
+	counter uint64 // of the last sample
+}
+
+// Sample records the current demand. requests is a counter of the bucket's requests.
+func (m *Meter) Sample(now time.Time, demand int, requests uint64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.use.Since.IsZero() {
+		m.use.Since, m.counter = now, requests
+	}
+	n := int64(requests - m.counter)
+	if m.counter = requests; n > 0 {
+		demand = max(demand, 1) // the requests have run between two samples
+		m.use.Requests += n
+		m.levels.add(demand, n)
+	}
+	if demand > m.use.Peak {
+		m.use.Peak, m.use.PeakAt = demand, now
+	}
+}
+
+// Reset discards the measurement. The next sample begins a new one.
+func (m *Meter) Reset() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.use, m.levels = Use{}, nil
+}
+
+// Use returns what has been measured.
+func (m *Meter) Use() Use {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	u := m.use
+	u.P99 = m.levels.p99(u.Requests)
+	return u
+}
+
+// levels counts requests by how many connections were needed at their time. Its length is bounded
+// by the number of connected clients.
+type levels []int64
+
+func (l *levels) add(level int, requests int64) {
+	for len(*l) <= level {
+		*l = append(*l, 0)
+	}
+	(*l)[level] += requests
+}
+
+// p99 returns the lowest level that covers 99% of all requests.
+func (l levels) p99(all int64) (level int) {
+	for served := int64(0); level < len(l); level++ {
+		if served += l[level]; 100*served >= 99*all {
+			break
+		}
+	}
+	return level
+}
