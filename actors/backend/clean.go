@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"sluice.internal/sluice.git/internal/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -140,7 +141,7 @@ func (c *Conn) clean() error {
 // resetWith runs a batch with RESETCONNECTION, and returns the response.
 func (c *Conn) resetWith(transaction uint64, text string) ([]byte, error) {
 	batch := tds.SQLBatch{Headers: tds.AllHeaders{Transaction: transaction}, Text: text}.Append(make([]byte, 0, 256), c.Version)
-	payload, err := c.exchange(tds.PacketSQLBatch, tds.StatusReset, batch)
+	payload, err := c.exchange(roundtrip.Cleanup, tds.PacketSQLBatch, tds.StatusReset, batch)
 	if err != nil {
 		return nil, err
 	}
@@ -173,7 +174,10 @@ func (c *Conn) skipUnread() error {
 }
 
 // exchange runs a request and returns the payload of its response.
-func (c *Conn) exchange(typ tds.PacketType, status tds.Status, body []byte) ([]byte, error) {
+func (c *Conn) exchange(kind roundtrip.Kind, typ tds.PacketType, status tds.Status, body []byte) ([]byte, error) {
+	if c.timings != nil {
+		defer c.timings.Add(kind, time.Now())
+	}
 	var space [512]byte
 	msg := tds.AppendMessage(space[:0], typ, status, 0, c.Answer.PacketSize, body)
 	if _, err := c.Net.Write(msg); err != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/idle"
+	"sluice.internal/sluice.git/internal/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -50,6 +51,7 @@ type Conn struct {
 	learnt       *Learnt      // shared with its target
 	poller       *idle.Poller // watches for a disconnect by the server; may be nil
 	ticket       idle.Ticket
+	timings      *roundtrip.Timings // nil except in a trial
 }
 
 // Bucket is the id of the bucket the connection belongs to.

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"sluice.internal/sluice.git/internal/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -113,14 +114,10 @@ func (c *Conn) probeSharing(ctx context.Context) error {
 	if !c.mayShare() {
 		return nil
 	}
-	stop := context.AfterFunc(ctx, func() { _ = c.Net.SetDeadline(time.Unix(1, 0)) })
-	r, err := c.query(tds.PacketSQLBatch, 0, tds.SQLBatch{Text: ShareableQuery}.Append(nil, c.Version))
-	if !stop() {
-		return context.Cause(ctx)
-	}
+	r, err := c.ask(ctx, roundtrip.Sharing, ShareableQuery)
 	if err != nil {
 		return err
 	}
-	c.Answer.Shareable = !r.refused && len(r.rows) == 1 && r.rows[0] == "1"
+	c.Answer.Shareable = !r.refused && r.yes()
 	return c.Clean(ctx)
 }

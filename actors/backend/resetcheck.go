@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"sluice.internal/sluice.git/internal/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -87,7 +88,7 @@ func (p *resetProbe) run(status tds.Status, text string) (r reply) {
 	if p.err = p.ctx.Err(); p.err == nil { // after SetDeadline, which would undo a cancellation
 		// Drivers name their transaction in a reset too.
 		batch := tds.SQLBatch{Headers: tds.AllHeaders{Transaction: p.conn.began}, Text: text}
-		r, p.err = p.conn.query(tds.PacketSQLBatch, status, batch.Append(nil, p.conn.Version))
+		r, p.err = p.conn.query(roundtrip.ResetCheck, tds.PacketSQLBatch, status, batch.Append(nil, p.conn.Version))
 	}
 	return r
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/internal/roundtrip"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/sandbox/tsql"
 	"sluice.internal/sluice.git/tds"
@@ -152,7 +153,7 @@ func TestResetCheck(t *testing.T) {
 				t.Errorf("got %+v, single client %v, %+v; want %+v", c.ResetCheck, c.SingleClient(), c.Answer.Traits, tc.want)
 			}
 			left := tds.SQLBatch{Text: "IF @@TRANCOUNT > 0 OR @@TEXTSIZE = 54321 OR CONTEXT_INFO() IS NOT NULL SELECT 1"}
-			if r, err := c.query(tds.PacketSQLBatch, 0, left.Append(nil, c.Version)); err != nil || r.results {
+			if r, err := c.query(roundtrip.ResetCheck, tds.PacketSQLBatch, 0, left.Append(nil, c.Version)); err != nil || r.results {
 				t.Errorf("the check left state behind: %+v, %v", r, err)
 			}
 			if n := s.PeakSessions(); n != 1 {

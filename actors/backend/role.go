@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"sluice.internal/sluice.git/tds"
+	"sluice.internal/sluice.git/internal/roundtrip"
 )
 
 const errorReadOnly = 3906
@@ -71,12 +71,8 @@ func readOnlyCondition(database string) string {
 // isReadOnly asks whether the database of a new connection is read-only, as on a readable
 // secondary. A server that does not know the question counts as writable.
 func (c *Conn) isReadOnly(ctx context.Context) (bool, error) {
-	stop := context.AfterFunc(ctx, func() { _ = c.Net.SetDeadline(time.Unix(1, 0)) })
-	r, err := c.query(tds.PacketSQLBatch, 0, tds.SQLBatch{Text: updateabilityQuery}.Append(nil, c.Version))
-	if !stop() {
-		return false, context.Cause(ctx)
-	}
-	return len(r.rows) == 1 && r.rows[0] == "1", err
+	r, err := c.ask(ctx, roundtrip.ReadOnly, updateabilityQuery)
+	return r.yes(), err
 }
 
 // serverName is @@SERVERNAME, which every message carries; "" if the login brought none.

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"sluice.internal/sluice.git/internal/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -178,7 +179,7 @@ func (c *Conn) probeTraits(t *Traits) error {
 		if failed != nil {
 			return reply{}
 		}
-		r, err := c.query(typ, status, body)
+		r, err := c.query(roundtrip.Traits, typ, status, body)
 		failed = err
 		return r
 	}
@@ -219,6 +220,19 @@ type reply struct {
 // empty reports whether the request succeeded without a result set.
 func (r reply) empty() bool { return !r.refused && !r.results }
 
+// yes reports whether the only value is 1.
+func (r reply) yes() bool { return len(r.rows) == 1 && r.rows[0] == "1" }
+
+// ask runs a batch until ctx ends.
+func (c *Conn) ask(ctx context.Context, kind roundtrip.Kind, text string) (reply, error) {
+	stop := context.AfterFunc(ctx, func() { _ = c.Net.SetDeadline(time.Unix(1, 0)) })
+	r, err := c.query(kind, tds.PacketSQLBatch, 0, tds.SQLBatch{Text: text}.Append(nil, c.Version))
+	if !stop() {
+		return reply{}, context.Cause(ctx)
+	}
+	return r, err
+}
+
 // executeSQL returns an RPC request that runs text through sp_executesql, as
 // drivers do.
 func executeSQL(text string, v tds.Version) []byte {
@@ -229,8 +243,8 @@ func executeSQL(text string, v tds.Version) []byte {
 }
 
 // query runs a request on the connection.
-func (c *Conn) query(typ tds.PacketType, status tds.Status, body []byte) (r reply, err error) {
-	payload, err := c.exchange(typ, status, body)
+func (c *Conn) query(kind roundtrip.Kind, typ tds.PacketType, status tds.Status, body []byte) (r reply, err error) {
+	payload, err := c.exchange(kind, typ, status, body)
 	if err != nil {
 		return r, err
 	}

@@ -13,8 +13,9 @@ var viewDefinition = regexp.MustCompile(`HAS_PERMS_BY_NAME\([^()]*'VIEW DEFINITI
 // login has VIEW DEFINITION on a database.
 func asBabelfish(ask asker) asker {
 	r := strings.NewReplacer("SERVERPROPERTY(N'Babelfish')", "1", "o.modify_date", "CAST('2000-01-01' AS datetime)")
-	return func(query string) ([]string, error) {
-		return ask(r.Replace(viewDefinition.ReplaceAllString(query, "0")))
+	return func(q request) ([]string, error) {
+		q.text = r.Replace(viewDefinition.ReplaceAllString(q.text, "0"))
+		return ask(q)
 	}
 }
 
@@ -46,7 +47,9 @@ func TestControlStandsForViewDefinitionOnlyOnBabelfish(t *testing.T) {
 	t.Parallel()
 	e := newEmulator(t)
 	owner := e.asker(false)
-	denied := func(query string) ([]string, error) { return owner(viewDefinition.ReplaceAllString(query, "0")) }
+	denied := func(q request) ([]string, error) {
+		return owner(request{q.kind, viewDefinition.ReplaceAllString(q.text, "0")})
+	}
 	for name, c := range map[string]struct {
 		ask  asker
 		want bool
@@ -66,7 +69,8 @@ func TestControlStandsForViewDefinitionOnlyOnBabelfish(t *testing.T) {
 
 func TestDefaultSchemaOfTheCurrentDatabaseNeedsNoThreePartName(t *testing.T) {
 	t.Parallel()
-	query := strings.ReplaceAll(schemaQuery("db"), ".sys.sp_executesql", ".dbo.absent")
+	query := schemaQuery("db")
+	query.text = strings.ReplaceAll(query.text, ".sys.sp_executesql", ".dbo.absent")
 	if rows, err := newEmulator(t).asker(false)(query); err != nil || fmt.Sprint(rows) != "[hdbo]" {
 		t.Errorf("%q, %v", rows, err)
 	}

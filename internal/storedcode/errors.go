@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"sluice.internal/sluice.git/internal/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -46,18 +47,10 @@ const (
 	errorOtherDatabase = 40515 // Azure SQL Database refuses names of other databases
 )
 
-// transientErrors have a severity below 17: locks, scans that met a change, databases that are
-// being recovered or are changing roles, and Azure's throttling and reconfiguration.
-var transientErrors = []int32{
-	errorLockTimeout, 1205, 601, 3961, 596, 922, 927, 952, 976, 978, 983, 988,
-	10928, 10929, 40197, 40501, 40613, 49918, 49919, 49920,
-}
-
 // transient reports whether an error says nothing about what can be read later.
 func transient(err error) bool {
-	const resources = 17 // from this severity on, the cause is not in the query
 	e, byServer := errors.AsType[*tds.ServerError](err)
-	return !refused(err) || byServer && (e.Class >= resources || slices.Contains(transientErrors, e.Number))
+	return !refused(err) || byServer && roundtrip.Transient(e)
 }
 
 // closedErrors mean that a database does not exist, is offline, or is closed to the login. With

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/roundtrip"
 )
 
 // A pool of one connection allows no hold, and cannot read code while a transaction is open. It
@@ -15,12 +16,13 @@ const maxInventory = 200
 
 // inventoryQuery lists procedures and tables with triggers. A row is rowProcedure or rowTable, the
 // schema, a character 1, and the name.
-func inventoryQuery(database string) string {
+func inventoryQuery(database string) request {
 	sys := bracket(database) + ".sys"
-	return "SELECT TOP " + strconv.Itoa(maxInventory+1) + " CONCAT(CASE WHEN o.type = 'P' THEN N'p' ELSE N't' END, s.name" + binary + ", NCHAR(1), o.name" + binary + ")" +
+	text := "SELECT TOP " + strconv.Itoa(maxInventory+1) + " CONCAT(CASE WHEN o.type = 'P' THEN N'p' ELSE N't' END, s.name" + binary + ", NCHAR(1), o.name" + binary + ")" +
 		" FROM " + sys + ".objects o JOIN " + sys + ".schemas s ON s.schema_id = o.schema_id" +
 		" WHERE o.type = 'P' OR o.object_id IN (SELECT parent_object_id FROM " + sys + ".objects WHERE type = 'TR')" +
 		unionAll + "SELECT N'.'"
+	return request{roundtrip.CatalogInventory, text}
 }
 
 // inventory returns the references to read in advance, with and without their schemas. It returns

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/roundtrip"
 )
 
 // MaxResponse is the longest response that a Conn has to keep, in bytes.
@@ -19,6 +20,12 @@ func Batch(query string) string {
 	const options = "SET IMPLICIT_TRANSACTIONS OFF SET XACT_ABORT OFF SET ROWCOUNT 0 SET TEXTSIZE 2147483647 SET LOCK_TIMEOUT 100 " +
 		"SET NO_BROWSETABLE OFF SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED "
 	return "EXEC sp_executesql " + literal(options+query)
+}
+
+// request is a query with its kind.
+type request struct {
+	kind roundtrip.Kind
+	text string
 }
 
 // Every query returns at least one row, so that an empty result is never taken for
@@ -102,16 +109,21 @@ func tagged(rows []string, tag byte) (rest string, ok bool) {
 
 // completeQuery asks whether the login sees every object of a database. A DENY hides single objects
 // in spite of the permission on the database.
-func completeQuery(database string) string {
+func completeQuery(database string) request {
+	return request{roundtrip.CatalogVisibility, completeSelect(database)}
+}
+
+func completeSelect(database string) string {
 	return "SELECT CASE WHEN " + viewsDefinitions(database) + " AND NOT EXISTS (SELECT 1 FROM " + bracket(database) +
 		".sys.database_permissions WHERE state = 'D' AND type IN ('VW', 'CL')) THEN N'l1' ELSE N'l0' END" + binary
 }
 
 // schemaQuery asks for the login's default schema in a database, which need not be the current one.
 // Babelfish cannot call sp_executesql by a three-part name.
-func schemaQuery(database string) string {
+func schemaQuery(database string) request {
 	const query = "SELECT CONCAT(N'h', SCHEMA_NAME())"
-	return "IF DB_ID() = DB_ID(" + literal(database) + ") " + query + " ELSE EXEC " + bracket(database) + ".sys.sp_executesql " + literal(query)
+	text := "IF DB_ID() = DB_ID(" + literal(database) + ") " + query + " ELSE EXEC " + bracket(database) + ".sys.sp_executesql " + literal(query)
+	return request{roundtrip.CatalogSchema, text}
 }
 
 // sumOfHashes is an aggregate that changes with any of some values in any row. CHECKSUM would miss
@@ -146,19 +158,21 @@ func stampSelects(database, sys, filter string, names bool) string {
 		" WHERE " + sessionDefault() + filter
 }
 
-func stampQuery(database string, names bool) string {
-	return stampSelects(database, bracket(database)+".sys", "", names)
+func stampQuery(database string, names bool) request {
+	return request{roundtrip.CatalogStamp, stampSelects(database, bracket(database)+".sys", "", names)}
 }
 
 // textStampQuery completes a stamp that has a rowStaleDates. It reads all definitions.
-func textStampQuery(database string) string {
-	return "SELECT CONCAT(N'y', " + sumOfHashes("m.object_id", "m.definition"+binary) + ") FROM " + bracket(database) + ".sys.sql_modules m"
+func textStampQuery(database string) request {
+	text := "SELECT CONCAT(N'y', " + sumOfHashes("m.object_id", "m.definition"+binary) + ") FROM " + bracket(database) + ".sys.sql_modules m"
+	return request{roundtrip.CatalogTextStamp, text}
 }
 
 // diagnosisQuery finds out why a stamp query failed. It compiles wherever that does,
 // but reads no catalog rows and so meets no lock, and it does not open the database.
-func diagnosisQuery(database string) string {
-	return stampSelects(database, "sys", " AND 1 = 0", true) + unionAll + "SELECT CONCAT(N'd', HAS_DBACCESS(" + literal(database) + "))"
+func diagnosisQuery(database string) request {
+	text := stampSelects(database, "sys", " AND 1 = 0", true) + unionAll + "SELECT CONCAT(N'd', HAS_DBACCESS(" + literal(database) + "))"
+	return request{roundtrip.CatalogDiagnosis, text}
 }
 
 // containsAny is true if a column contains any of the words, in any case.
@@ -172,32 +186,33 @@ func containsAny(column string, words ...string) string {
 
 // usersQuery asks for the functions, views, synonyms and column defaults that contain any of the
 // words. A row is rowBackendUse, the name (of its table, for a default), a character 1, and the text.
-func usersQuery(database string, words []string) string {
+func usersQuery(database string, words []string) request {
 	sys := bracket(database) + ".sys"
 	row := func(text string) string {
 		return "SELECT CONCAT(N'b', o.name" + binary + ", NCHAR(1), " + text + binary + ") FROM "
 	}
-	return row("m.definition") + sys + ".objects o JOIN " + sys + ".sql_modules m ON m.object_id = o.object_id" +
+	text := row("m.definition") + sys + ".objects o JOIN " + sys + ".sql_modules m ON m.object_id = o.object_id" +
 		" WHERE o.type IN ('V', 'FN', 'IF', 'TF') AND " + containsAny("m.definition", words...) + unionAll +
 		row("o.base_object_name") + sys + ".synonyms o WHERE " + containsAny("o.base_object_name", words...) + unionAll +
 		row("k.definition") + sys + ".default_constraints k JOIN " + sys + ".objects o ON o.object_id = k.parent_object_id" +
 		" WHERE " + containsAny("k.definition", words...) + " AND NOT " + sessionDefault() + unionAll + "SELECT N'.'"
+	return request{roundtrip.CatalogUsers, text}
 }
 
 // searchQuery is the first usersQuery of a search. It also asks which values that are fixed at login
 // any definition mentions, and with complete it includes completeQuery.
-func searchQuery(database string, complete bool) string {
+func searchQuery(database string, complete bool) request {
 	var calls []string
 	for _, call := range statement.LoginValueCalls {
 		calls = append(calls, "CASE WHEN "+containsAny("m.definition", call)+" THEN "+literal(" "+strings.ReplaceAll(call, " ", ""))+" END")
 	}
 	from := unionAll + "SELECT DISTINCT CONCAT(N'w', " + strings.Join(calls, ", ") + ") FROM " + bracket(database) + ".sys."
 	where := " m WHERE " + containsAny("m.definition", statement.LoginValueCalls...)
-	q := usersQuery(database, backendWords()) + from + "sql_modules" + where + from + "default_constraints" + where
+	q := usersQuery(database, backendWords()).text + from + "sql_modules" + where + from + "default_constraints" + where
 	if complete {
-		q += unionAll + completeQuery(database)
+		q += unionAll + completeSelect(database)
 	}
-	return q
+	return request{roundtrip.CatalogSearch, q}
 }
 
 // definition is the text of one object.
@@ -212,10 +227,14 @@ type definition struct {
 // characters, whether the text is shown, the schema, a character 1, and the text. With several
 // lookups, a character 2 and the index of each that the object matches follow the schema: only the
 // server can compare names in its collation.
-func definitionsQuery(database string, batch []*node) string {
+func definitionsQuery(database string, batch []*node) request {
 	q := definitionSelects{sys: bracket(database) + ".sys.", batch: batch}
-	if batch[0].scope == inSystemCode {
-		q.all = "all_"
+	kind := roundtrip.CatalogDefinitions
+	switch batch[0].scope {
+	case inSystemCode:
+		kind, q.all = roundtrip.CatalogSystem, "all_"
+	case inMaster:
+		kind = roundtrip.CatalogMaster
 	}
 	var selects []string
 	if slices.ContainsFunc(batch, func(n *node) bool { return !n.triggers }) {
@@ -224,7 +243,7 @@ func definitionsQuery(database string, batch []*node) string {
 	if q.triggers = true; slices.ContainsFunc(batch, func(n *node) bool { return n.triggers }) {
 		selects = append(selects, q.writes()...)
 	}
-	return strings.Join(append(selects, "SELECT CONCAT(N'.', "+seesDefinitions(database)+")"), unionAll)
+	return request{kind, strings.Join(append(selects, "SELECT CONCAT(N'.', "+seesDefinitions(database)+")"), unionAll)}
 }
 
 // definitionSelects builds the parts of a definitionsQuery for one kind of lookup.

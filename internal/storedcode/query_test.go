@@ -12,7 +12,7 @@ import (
 
 func (e *emulator) asker(executeOnly bool) asker {
 	run := e.login(executeOnly)
-	return func(query string) ([]string, error) { return run(Batch(query)) }
+	return func(q request) ([]string, error) { return run(Batch(q.text)) }
 }
 
 // The dates of these objects are those of virtual time, except that of one, which is far later.

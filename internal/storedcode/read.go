@@ -65,9 +65,9 @@ func (s source) read(needed, optional []lookup) (hidden string, err error) {
 		}
 		roots := needed[:min(size, len(needed))]
 		g := &reading{source: s, nodes: map[lookup]*node{}, databases: map[string]*database{}, complete: map[string]bool{}}
-		g.source.ask = func(sql string) ([]string, error) {
+		g.source.ask = func(query request) ([]string, error) {
 			g.queries++
-			return s.ask(sql)
+			return s.ask(query)
 		}
 		optional = optional[max(len(roots)+len(optional)-maxBatch, 0):]
 		if err := g.run(roots, optional); err != nil {

@@ -45,7 +45,7 @@ func (f findings) size() int { return 80 * len(f.uses) }
 
 // search finds the objects whose results depend on the backend, directly or through each other.
 // first is its first query. After an error it returns what it has found until then.
-func search(ask asker, database, first string) (f findings, err error) {
+func search(ask asker, database string, first request) (f findings, err error) {
 	var pending []string
 	names := statement.NewNames(nil, nil)
 	for n, query := 0, first; n < maxUseQueries; n++ {

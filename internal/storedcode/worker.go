@@ -41,7 +41,7 @@ const (
 )
 
 // asker runs a query of this package.
-type asker func(query string) (rows []string, err error)
+type asker func(request) (rows []string, err error)
 
 // worker runs tasks until none is left. It keeps its connection from one to the next where it can.
 type worker struct {
@@ -89,8 +89,8 @@ func (w *worker) run(ctx context.Context) {
 
 // with calls f with a connection of a reader. database is the one that f reads.
 func (w *worker) with(ctx context.Context, r reader, database string, f func(asker) error) error {
-	return f(func(query string) ([]string, error) {
-		rows, err := w.ask(ctx, r, query)
+	return f(func(query request) ([]string, error) {
+		rows, err := w.ask(ctx, r, query.text)
 		if err != nil && ctx.Err() == nil && !errors.Is(err, ErrLoginGone) {
 			w.fail(r, database, err)
 		}

@@ -94,10 +94,14 @@ func (t *Transaction) Nest(server query.Runner, outer uint64, v tds.Version) err
 
 func (t *Transaction) request(outer uint64, v tds.Version) query.Request {
 	if !v.AtLeast(tds.V72) {
-		return query.Batch(roundtrip.Begin, "BEGIN TRANSACTION", v)
+		return query.Batch(roundtrip.BeginBatch, "BEGIN TRANSACTION", v)
 	}
 	m := tds.TransMgr{Headers: tds.AllHeaders{Transaction: outer}, Type: tds.TMBegin, Isolation: t.isolation, Name: t.name}
-	return query.Request{Purpose: roundtrip.Begin, Type: tds.PacketTransMgr, Body: m.Append(nil, v)}
+	kind := roundtrip.BeginRequest
+	if outer != 0 {
+		kind = roundtrip.BeginNested
+	}
+	return query.Request{Kind: kind, Type: tds.PacketTransMgr, Body: m.Append(nil, v)}
 }
 
 // Translate replaces the server's descriptor with the client's, in a response without rows that may

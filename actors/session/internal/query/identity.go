@@ -27,11 +27,11 @@ var valuesPattern = regexp.MustCompile(`^(\d+)\|(-?\d{1,38})?\|(-?\d{1,38})?$`)
 
 // Values reads the identity values and @@ROWCOUNT. It overwrites @@ROWCOUNT and @@ERROR.
 func (p Prober) Values(transaction uint64) (Identities, RowCount, error) {
-	return p.values(roundtrip.SaveValues, transaction, selectValues)
+	return p.values(roundtrip.SaveIdentity, transaction, selectValues)
 }
 
-func (p Prober) values(why roundtrip.Purpose, transaction uint64, text string) (ids Identities, rows RowCount, err error) {
-	answer, err := p.valueIn(why, transaction, text)
+func (p Prober) values(kind roundtrip.Kind, transaction uint64, text string) (ids Identities, rows RowCount, err error) {
+	answer, err := p.valueIn(kind, transaction, text)
 	if err != nil {
 		return ids, 0, err
 	}
@@ -56,7 +56,7 @@ func (p Prober) SetIdentities(ids Identities, s *statement.Settings, transaction
 	if ids[SessionIdentity] != ids[ScopeIdentity] {
 		text += "EXEC ('" + insertIdentity(ids[SessionIdentity]) + "')\n"
 	}
-	got, _, err := p.values(roundtrip.RestoreValues, transaction, committed(text+selectValues, s))
+	got, _, err := p.values(roundtrip.RestoreIdentity, transaction, committed(text+selectValues, s))
 	return got, err
 }
 

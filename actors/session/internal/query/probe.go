@@ -24,20 +24,22 @@ type Prober struct {
 
 // batchIn returns the request for a batch. transaction is the descriptor of the open transaction, or
 // 0.
-func (p Prober) batchIn(why roundtrip.Purpose, transaction uint64, text string, keep int) Request {
+func (p Prober) batchIn(kind roundtrip.Kind, transaction uint64, text string, keep int) Request {
 	batch := tds.SQLBatch{Headers: tds.AllHeaders{Transaction: transaction}, Text: text}
-	return Request{Purpose: why, Type: tds.PacketSQLBatch, Body: batch.Append(nil, p.Format.Version), Keep: keep}
+	return Request{Kind: kind, Type: tds.PacketSQLBatch, Body: batch.Append(nil, p.Format.Version), Keep: keep}
 }
 
-func (p Prober) run(why roundtrip.Purpose, text string, keep int) (Result, error) {
-	return p.Server.Run(p.batchIn(why, 0, text, keep))
+func (p Prober) run(kind roundtrip.Kind, text string, keep int) (Result, error) {
+	return p.Server.Run(p.batchIn(kind, 0, text, keep))
 }
 
 // value runs a batch that returns one value, outside a transaction.
-func (p Prober) value(text string) (string, error) { return p.valueIn(roundtrip.Probe, 0, text) }
+func (p Prober) value(kind roundtrip.Kind, text string) (string, error) {
+	return p.valueIn(kind, 0, text)
+}
 
-func (p Prober) valueIn(why roundtrip.Purpose, transaction uint64, text string) (string, error) {
-	r, err := p.Server.Run(p.batchIn(why, transaction, text, maxResult))
+func (p Prober) valueIn(kind roundtrip.Kind, transaction uint64, text string) (string, error) {
+	r, err := p.Server.Run(p.batchIn(kind, transaction, text, maxResult))
 	switch {
 	case err != nil:
 		return "", err
@@ -65,11 +67,11 @@ var tranCountKept = "DECLARE @r int, @n int SELECT @r = @@ROWCOUNT " + tranCount
 // @@ROWCOUNT unchanged if one is, and kept reports that it did.
 func (p Prober) InTransaction(keepRowCount bool) (open, kept bool, err error) {
 	if keepRowCount {
-		if n, err := p.value(tranCountKept); !IsServerError(err) {
+		if n, err := p.value(roundtrip.TranCountKept, tranCountKept); !IsServerError(err) {
 			return n != "0", err == nil && n != "0", err
 		}
 	}
-	n, err := p.value(tranCount)
+	n, err := p.value(roundtrip.TranCount, tranCount)
 	return n != "0", false, err
 }
 
@@ -82,8 +84,8 @@ func (p Prober) ReadBack(state *statement.State, narrow *atomic.Bool) error {
 	if err := p.readContext(state); err != nil {
 		return err
 	}
-	ask := func(text string, recall func(string, time.Time) error) error {
-		answer, err := p.value(committed(text, &state.Settings))
+	ask := func(kind roundtrip.Kind, text string, recall func(string, time.Time) error) error {
+		answer, err := p.value(kind, committed(text, &state.Settings))
 		if err != nil {
 			return err
 		}
@@ -94,12 +96,12 @@ func (p Prober) ReadBack(state *statement.State, narrow *atomic.Bool) error {
 		return nil
 	}
 	if !narrow.Load() {
-		err := ask(text, state.Recall)
+		err := ask(roundtrip.ReadBack, text, state.Recall)
 		if !IsServerError(err) && !errors.Is(err, statement.ErrReadBack) || state.NarrowQuestion() == text {
 			return err
 		}
 	}
-	err := ask(state.NarrowQuestion(), state.RecallNarrow)
+	err := ask(roundtrip.ReadBackNarrow, state.NarrowQuestion(), state.RecallNarrow)
 	if err == nil {
 		narrow.Store(true)
 	}
@@ -111,7 +113,7 @@ func (p Prober) readContext(state *statement.State) error {
 	if text == "" {
 		return nil
 	}
-	r, err := p.run(roundtrip.Probe, committed(text, &state.Settings), maxResult)
+	r, err := p.run(roundtrip.ReadContext, committed(text, &state.Settings), maxResult)
 	if err != nil {
 		return err
 	}

@@ -25,9 +25,9 @@ var ErrBeganTransaction = errors.New("session: an internal query left a transact
 
 // Request is a request of the node.
 type Request struct {
-	Purpose roundtrip.Purpose
-	Type    tds.PacketType
-	Body    []byte
+	Kind roundtrip.Kind
+	Type tds.PacketType
+	Body []byte
 	// Reset has the bits of a client's reset that the request carries; usually 0.
 	Reset tds.Status
 	// Keep is how many bytes of the response to return. It is 0 for requests without results.
@@ -37,8 +37,8 @@ type Request struct {
 }
 
 // Batch returns the request for a batch outside a transaction.
-func Batch(why roundtrip.Purpose, text string, v tds.Version) Request {
-	return Request{Purpose: why, Type: tds.PacketSQLBatch, Body: tds.SQLBatch{Text: text}.Append(nil, v)}
+func Batch(kind roundtrip.Kind, text string, v tds.Version) Request {
+	return Request{Kind: kind, Type: tds.PacketSQLBatch, Body: tds.SQLBatch{Text: text}.Append(nil, v)}
 }
 
 // Result is the response to a Request.

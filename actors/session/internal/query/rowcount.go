@@ -25,7 +25,7 @@ func CountOf(rows uint64) RowCount {
 
 // RowCount reads @@ROWCOUNT.
 func (p Prober) RowCount() (RowCount, error) {
-	text, err := p.valueIn(roundtrip.SaveValues, 0, "SELECT @@ROWCOUNT")
+	text, err := p.valueIn(roundtrip.SaveRowCount, 0, "SELECT @@ROWCOUNT")
 	if n, notNumber := strconv.ParseUint(text, 10, 64); err == nil && notNumber == nil {
 		return CountOf(n), nil
 	}
@@ -39,7 +39,7 @@ func (p Prober) SetRowCount(n RowCount, s *statement.Settings, transaction uint6
 	if s.MayBe(statement.ImplicitTransactions, false) { // the count outlives the scope, the option does not
 		text = "EXEC sp_executesql N'SET IMPLICIT_TRANSACTIONS OFF " + text + "'"
 	}
-	r, err := p.Server.Run(p.batchIn(roundtrip.RestoreValues, transaction, text, 0))
+	r, err := p.Server.Run(p.batchIn(roundtrip.RestoreRowCount, transaction, text, 0))
 	return err == nil && r.Err() == nil, err
 }
 

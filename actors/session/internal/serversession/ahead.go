@@ -24,11 +24,14 @@ type setupAhead struct {
 	trips          *roundtrip.Counters
 }
 
-func (a setupAhead) purpose() roundtrip.Purpose {
-	if a.resets {
-		return roundtrip.Setup
+func (a setupAhead) kind() roundtrip.Kind {
+	switch {
+	case !a.resets:
+		return roundtrip.BeginAhead
+	case a.begins:
+		return roundtrip.SetupBegin
 	}
-	return roundtrip.Begin
+	return roundtrip.SetupBatch
 }
 
 // checkouts is the recent ownership history of a session, from which guess predicts the next owner.
@@ -137,7 +140,7 @@ func (l *Link) ReadAhead(want *statement.Settings) error {
 	err := l.read(false)
 	result := &l.in.Result
 	s.noteSpare(result, ahead.sent)
-	l.Supervisor.End(ahead.purpose(), result, ahead.resets, err)
+	l.Supervisor.End(ahead.kind(), result, ahead.resets, err)
 	return s.acceptAhead(ahead, result, want, err)
 }
 
@@ -161,7 +164,7 @@ func (s *Session) acceptAhead(ahead setupAhead, result *query.Result, want *stat
 // takeAhead returns the setup whose response is about to be read, and counts its round trip.
 func (s *Session) takeAhead(waited bool) setupAhead {
 	ahead := s.ahead
-	ahead.trips.Count(ahead.purpose(), waited)
+	ahead.trips.Count(ahead.kind().Purpose(), waited)
 	s.ahead = setupAhead{}
 	return ahead
 }

@@ -17,6 +17,8 @@ var (
 	ErrEnded = errors.New("session: terminated by the server")
 	// ErrNotReset means that a response lacks the acknowledgement of a reset.
 	ErrNotReset = errors.New("session: a reset was not acknowledged")
+
+	errNoKind = errors.New("session: a request of the node has no kind")
 )
 
 // Wire is the connection to the server. packets.Conn implements it.
@@ -36,7 +38,7 @@ type Supervisor interface {
 	// cancel asks for an attention, and cancelled says whether one was sent.
 	Overdue(cancelled bool) (cancel bool, err error)
 	// End follows each successful Begin. resets means that the query has carried a reset.
-	End(why roundtrip.Purpose, result *query.Result, resets bool, err error)
+	End(kind roundtrip.Kind, result *query.Result, resets bool, err error)
 }
 
 // Meters count the node's requests. Any of them may be nil.
@@ -74,6 +76,9 @@ func (l *Link) Prober() query.Prober {
 // Run implements query.Runner. The query carries the reset if one is due.
 func (l *Link) Run(q query.Request) (query.Result, error) {
 	s := l.Session
+	if q.Kind == 0 {
+		return query.Result{}, errNoKind
+	}
 	if err := l.ReadAhead(nil); err != nil {
 		return query.Result{}, err
 	}
@@ -89,7 +94,7 @@ func (l *Link) Run(q query.Request) (query.Result, error) {
 		count(l.Meters.Resets)
 	}
 	s.Values.Queried(selects)
-	l.Meters.RoundTrips.Count(q.Purpose, l.Awaited)
+	l.Meters.RoundTrips.Count(q.Kind.Purpose(), l.Awaited)
 	l.in = queryResponse{request: q, session: s}
 	err := l.send(&q, status)
 	if err == nil {
@@ -103,7 +108,7 @@ func (l *Link) Run(q query.Request) (query.Result, error) {
 	case err == nil:
 		err = ErrNotReset
 	}
-	l.Supervisor.End(q.Purpose, &l.in.Result, resets, err)
+	l.Supervisor.End(q.Kind, &l.in.Result, resets, err)
 	return l.in.Result, err
 }
 
@@ -124,7 +129,7 @@ func (l *Link) Cancel() (query.Result, error) {
 	if errors.Is(err, query.ErrCancelled) {
 		err = nil
 	}
-	l.Supervisor.End(roundtrip.Probe, new(query.Result), false, err)
+	l.Supervisor.End(roundtrip.Attention, new(query.Result), false, err)
 	return l.in.Result, err
 }
 

@@ -63,7 +63,7 @@ func (s *Session) primaryCheck(from *statement.Settings) string {
 // setupBatch returns the request that rolls back a spare transaction, if there is one, runs sql,
 // and may begin a new one.
 func setupBatch(sql string, old deferred.Spare, begins bool, v tds.Version) query.Request {
-	parts := make([]string, 0, 3)
+	kind, parts := roundtrip.SetupBatch, make([]string, 0, 3)
 	if old.Descriptor != 0 {
 		parts = append(parts, rollBackSpare)
 	}
@@ -71,10 +71,10 @@ func setupBatch(sql string, old deferred.Spare, begins bool, v tds.Version) quer
 		parts = append(parts, sql)
 	}
 	if begins {
-		parts = append(parts, beginSpare)
+		kind, parts = roundtrip.SetupBegin, append(parts, beginSpare)
 	}
 	batch := tds.SQLBatch{Headers: tds.AllHeaders{Transaction: old.Descriptor}, Text: strings.Join(parts, "\n")}
-	return query.Request{Purpose: roundtrip.Setup, Type: tds.PacketSQLBatch, Body: batch.Append(nil, v)}
+	return query.Request{Kind: kind, Type: tds.PacketSQLBatch, Body: batch.Append(nil, v)}
 }
 
 // Apply runs a batch from Plan, or EmptyBatch. If begins is true, the batch also begins a spare
@@ -141,7 +141,7 @@ func (l *Link) Enter(want *statement.Settings, transaction uint64, reset tds.Sta
 		return false, ErrNotEntered
 	}
 	from := s.afterReset()
-	q := query.Batch(roundtrip.Setup, use+s.primaryCheck(&from), l.version())
+	q := query.Batch(roundtrip.EnterDatabase, use+s.primaryCheck(&from), l.version())
 	tds.SetTransaction(q.Body, transaction)
 	if q.Reset = reset; reset != 0 {
 		s.Prepared.Forget()
@@ -180,7 +180,7 @@ func (l *Link) RestoreLevel(transaction uint64) error {
 	}
 	level := statement.Settings{}.WithIsolation(s.owedLevel)
 	sql, _ := statement.Replay(level.Forget(1<<statement.Isolation), level, statement.Settings{}) // every level has a SET
-	q := query.Batch(roundtrip.Setup, sql, l.version())
+	q := query.Batch(roundtrip.IsolationLevel, sql, l.version())
 	if transaction != 0 {
 		tds.SetTransaction(q.Body, transaction)
 	}

@@ -75,7 +75,7 @@ func (s *server) Overdue(cancelled bool) (bool, error) {
 	return true, nil
 }
 
-func (s *server) End(_ roundtrip.Purpose, _ *query.Result, _ bool, err error) {
+func (s *server) End(_ roundtrip.Kind, _ *query.Result, _ bool, err error) {
 	s.ended = append(s.ended, err)
 }
 
@@ -146,7 +146,7 @@ func TestEveryNewOwnerNeedsAReset(t *testing.T) {
 		if r.claim(c.id, c.user, plain); r.Session.NeedsReset() != c.resets {
 			t.Errorf("claim %d: reset due: %v", i, !c.resets)
 		}
-		_, err := r.Run(query.Batch(roundtrip.Probe, EmptyBatch, tds.V74))
+		_, err := r.Run(query.Batch(roundtrip.EmptyBatch, EmptyBatch, tds.V74))
 		r.must(err)
 		r.expect(map[bool]string{true: "reset: "}[c.resets] + EmptyBatch)
 	}
@@ -226,7 +226,7 @@ func TestNothingRunsInASpareTransaction(t *testing.T) {
 	if got := r.Session.Spare().Descriptor; got != 7 {
 		t.Errorf("spare transaction %d", got)
 	}
-	_, err := r.Run(query.Batch(roundtrip.Probe, EmptyBatch, tds.V74))
+	_, err := r.Run(query.Batch(roundtrip.EmptyBatch, EmptyBatch, tds.V74))
 	r.must(err)
 	r.expect(beginSpare, rollBackSpare, EmptyBatch)
 	if err := r.restore(plain, true); !errors.Is(err, ErrSpareUnknown) {
@@ -266,7 +266,7 @@ func TestOverdueQueryIsCancelled(t *testing.T) {
 	r := newRig(t, "app1")
 	r.claim(1, 0, plain)
 	r.replies = [][]byte{nil}
-	if _, err := r.Run(query.Batch(roundtrip.Probe, EmptyBatch, tds.V74)); !errors.Is(err, query.ErrCancelled) || len(r.server.ended) != 1 || len(r.buffer) > 0 {
+	if _, err := r.Run(query.Batch(roundtrip.EmptyBatch, EmptyBatch, tds.V74)); !errors.Is(err, query.ErrCancelled) || len(r.server.ended) != 1 || len(r.buffer) > 0 {
 		t.Errorf("%v, %d ends, %d bytes unread", err, len(r.server.ended), len(r.buffer))
 	}
 }

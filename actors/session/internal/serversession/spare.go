@@ -21,6 +21,12 @@ const (
 // ErrSpareUnknown means that a setup batch cannot begin transactions on this server.
 var ErrSpareUnknown = errors.New("session: the server did not announce the start or end of a transaction")
 
+// BeginsSpares reports whether setup batches may begin transactions. The server must announce them,
+// or their descriptors would not be known.
+func (l *Login) BeginsSpares() bool {
+	return l.Format.Version.AtLeast(tds.V72) && !l.Traits.Silent && !l.Traits.Leaves() && !l.Traits.Uncounted
+}
+
 // Spare returns the spare transaction. Its descriptor is 0 if there is none.
 func (s *Session) Spare() deferred.Spare { return s.spare }
 
@@ -47,7 +53,7 @@ func (l *Link) DropSpare() error {
 	if s.spare.Descriptor == 0 {
 		return nil
 	}
-	q := query.Batch(roundtrip.Setup, rollBackSpare, l.version())
+	q := query.Batch(roundtrip.RollBackSpare, rollBackSpare, l.version())
 	tds.SetTransaction(q.Body, s.spare.Descriptor)
 	result, err := l.Run(q)
 	if s.noteSpare(&result, 0); err == nil && s.spare.Descriptor != 0 {

@@ -147,9 +147,7 @@ func (c *Client) takesSpare(settings *statement.Settings) bool {
 	if !c.machine.Deferred() || !c.tran.Unnamed() {
 		return false
 	}
-	server := &c.login.Traits
-	announces := c.conn.Version().AtLeast(tds.V72) && !server.Silent && !server.Leaves() && !server.Uncounted &&
-		c.settings.Transactions != AskAlways && !c.learned.unannounced
+	announces := c.login.BeginsSpares() && c.settings.Transactions != AskAlways && !c.learned.unannounced
 	return announces && settings.Executes() && settings.WithIsolation(c.tran.Isolation()) == *settings
 }
 

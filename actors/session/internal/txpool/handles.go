@@ -20,7 +20,7 @@ func (w preparation) freeHandles() error {
 	if b == nil {
 		return nil
 	}
-	_, err := w.link.Run(query.Request{Purpose: roundtrip.Unprepare, Type: tds.PacketRPC, Body: b})
+	_, err := w.link.Run(query.Request{Kind: roundtrip.UnprepareStatements, Type: tds.PacketRPC, Body: b})
 	return err
 }
 
@@ -43,7 +43,7 @@ func (w preparation) prepareStatements() (answer []byte, rolledBack bool, err er
 	if r.msg.reset { // the reset would free the statements that are prepared now
 		return nil, false, errResetOfHandles
 	}
-	result, err := w.link.Run(query.Request{Purpose: roundtrip.Prepare, Type: tds.PacketRPC, Body: b, Token: r.plan.BeforeToken})
+	result, err := w.link.Run(query.Request{Kind: roundtrip.PrepareStatements, Type: tds.PacketRPC, Body: b, Token: r.plan.BeforeToken})
 	if err != nil {
 		return nil, false, err
 	}
@@ -97,7 +97,7 @@ func (w preparation) realHandle(number int32) (real int32, ok bool, err error) {
 	defer r.plan.End()
 	r.plan.Prepare(b, &rpc, &c.handles, s.Prepared, r.scope(), c.machine.Transaction())
 	if before := r.plan.Before(); before != nil {
-		if _, err := w.link.Run(query.Request{Purpose: roundtrip.Prepare, Type: tds.PacketRPC, Body: before, Token: r.plan.BeforeToken}); err != nil {
+		if _, err := w.link.Run(query.Request{Kind: roundtrip.PrepareStatements, Type: tds.PacketRPC, Body: before, Token: r.plan.BeforeToken}); err != nil {
 			return 0, false, err
 		}
 		answer, err := r.plan.BeforeEnd(b, &rpc)

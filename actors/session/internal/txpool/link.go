@@ -91,9 +91,9 @@ func (s *requestSupervisor) Overdue(cancelled bool) (cancel bool, err error) {
 }
 
 // End implements serversession.Supervisor.
-func (s *requestSupervisor) End(why roundtrip.Purpose, result *query.Result, resets bool, err error) {
+func (s *requestSupervisor) End(kind roundtrip.Kind, result *query.Result, resets bool, err error) {
 	s.client.control.endQuery()
-	s.client.reportQuery(why, result, resets, err)
+	s.client.reportQuery(kind.Purpose(), result, resets, err)
 }
 
 // idleQueryTimeout bounds how long the client's next request may have to wait for an idleLink.
@@ -134,9 +134,9 @@ func (l *idleLink) Begin(bool) error {
 func (l *idleLink) Overdue(bool) (cancel bool, err error) { return false, errIdleTimeout }
 
 // End implements serversession.Supervisor.
-func (l *idleLink) End(why roundtrip.Purpose, result *query.Result, resets bool, err error) {
+func (l *idleLink) End(kind roundtrip.Kind, result *query.Result, resets bool, err error) {
 	_ = l.client.lease.Conn.Net.SetReadDeadline(time.Time{})
-	l.client.reportQuery(why, result, resets, err)
+	l.client.reportQuery(kind.Purpose(), result, resets, err)
 }
 
 var errNoMessage = errors.New("the server reported a failure without a message")

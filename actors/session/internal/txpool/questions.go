@@ -126,7 +126,7 @@ func (w *conclusion) askBackend(questions question) {
 	case tranErr != nil:
 	case !e.Unannounced && c.machine.Transaction() == 0:
 		if stateErr = w.settle(); stateErr == nil && w.markedByCancel() { // any batch lets the server withdraw its report
-			_, stateErr = w.r.link().Run(query.Batch(roundtrip.Probe, serversession.EmptyBatch, c.conn.Version()))
+			_, stateErr = w.r.link().Run(query.Batch(roundtrip.EmptyBatch, serversession.EmptyBatch, c.conn.Version()))
 		}
 	case questions&askNested != 0:
 		tranErr = w.nestNext()
