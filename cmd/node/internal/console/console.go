@@ -97,10 +97,15 @@ func (c *Console) login(name, password, from string) (u user, ok bool) {
 	return u, true
 }
 
-// Allows reports whether a user has a role. It is for HTTP.
-func (c *Console) Allows(name, password, role, from string) bool {
-	u, ok := c.login(name, password, from)
-	return ok && u.rank >= ranks[role]
+// Role returns a user's highest role, or "" if the login fails. It is for HTTP.
+func (c *Console) Role(name, password, from string) string {
+	u, _ := c.login(name, password, from)
+	for role, rank := range ranks {
+		if rank == u.rank {
+			return role
+		}
+	}
+	return ""
 }
 
 // Open implements session.Console.

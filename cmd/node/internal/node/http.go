@@ -26,14 +26,7 @@ func (n *Node) openHTTP() error {
 		},
 	}
 	n.background.Go(func() { pages.RecordWaits(n.operators) })
-	health, metrics, debug := http.NewServeMux(), http.NewServeMux(), http.NewServeMux()
-	pages.AddHealth(health)
-	pages.AddMetrics(metrics)
-	addr := n.cfg.Admin.DebugAddr
-	if addr == "" {
-		debug = health
-	}
-	pages.AddDebug(debug)
+	health, metrics, debug := pages.Handlers()
 	address := func(port int) string { return net.JoinHostPort(n.cfg.Proxy.AdminAddr, strconv.Itoa(port)) }
 	if err := n.listenHTTP("health", address(n.cfg.Proxy.HealthCheckPort), health); err != nil {
 		return err
@@ -41,10 +34,10 @@ func (n *Node) openHTTP() error {
 	if err := n.listenHTTP("metrics", address(n.cfg.Proxy.MetricsPort), metrics); err != nil {
 		return err
 	}
-	if addr == "" {
+	if debug == nil {
 		return nil
 	}
-	return n.listenHTTP("debug", addr, debug)
+	return n.listenHTTP("debug", n.cfg.Admin.DebugAddr, debug)
 }
 
 // operatorLogins are those of the console, nil if there are none.

@@ -1,20 +1,15 @@
 package web
 
 import (
-	"cmp"
 	"io"
 	"net/http"
 
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/cmd/node/internal/status"
-	"sluice.internal/sluice.git/configs"
 )
 
 // maxCommand is the longest text that is taken for commands, in bytes.
 const maxCommand = 64 << 10
-
-// byHTTP stands for a caller who has given no name.
-const byHTTP = status.ByHTTP
 
 // command carries out what the console takes, for scripts that have curl alone.
 func (p *Pages) command(w http.ResponseWriter, r *http.Request) {
@@ -27,16 +22,13 @@ func (p *Pages) command(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "request body too large", http.StatusRequestEntityTooLarge)
 		return
 	}
-	who, role := p.caller(r)
-	a := p.Command(who, role, r.RemoteAddr, string(text))
+	c := callerOf(r)
+	a := p.Command(c.name, c.role, r.RemoteAddr, string(text))
 	if a.After != nil {
 		defer a.After()
 	}
 	code := http.StatusOK
 	switch {
-	case a.Err != nil && a.Err.Cause == refusal.NotAllowed && who != byHTTP && !p.isUser(r, configs.RoleStats):
-		http.Error(w, "incorrect user name or password", http.StatusForbidden)
-		return
 	case a.Err != nil && a.Err.Cause == refusal.NotAllowed:
 		code = http.StatusForbidden
 	case a.Err != nil:
@@ -65,19 +57,4 @@ func (p *Pages) command(w http.ResponseWriter, r *http.Request) {
 	if a.Err != nil {
 		_, _ = io.WriteString(w, a.Err.Detail+"\n")
 	}
-}
-
-// caller is an operator who has been let in, with the highest of their roles.
-// The token, and this machine where there is none, may do all.
-func (p *Pages) caller(r *http.Request) (who, role string) {
-	user, _, _ := r.BasicAuth()
-	if token := p.Admin().Token; shows(r, token) || token == "" && isLoopback(r) && user == "" {
-		return byHTTP, configs.RoleAdmin
-	}
-	for _, role := range []string{configs.RoleAdmin, configs.RoleOperator} {
-		if p.isUser(r, role) {
-			return user, role
-		}
-	}
-	return cmp.Or(user, byHTTP), configs.RoleStats
 }

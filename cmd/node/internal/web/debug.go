@@ -43,7 +43,7 @@ func (p *Pages) actors(w http.ResponseWriter, r *http.Request) {
 		p.table(ctx, w, q)
 	case q.Get("kind") != "":
 		p.actorsOfKind(ctx, w, q)
-	case strings.Contains(r.Header.Get("Accept"), "text/html") && q.Get("format") != "json" || q.Get("format") == "html":
+	case wantsHTML(r) && q.Get("format") != "json" || q.Get("format") == "html":
 		p.page(w, r)
 	default:
 		writeJSON(w, http.StatusOK, struct {

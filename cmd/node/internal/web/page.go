@@ -36,13 +36,12 @@ func (p *Pages) page(w http.ResponseWriter, r *http.Request) {
 	h.Set("Content-Type", "text/html; charset=utf-8")
 	h.Set("Content-Security-Policy", "default-src 'none'; img-src data:; connect-src 'self'; style-src 'nonce-"+nonce+"'; script-src 'nonce-"+nonce+"'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'")
 	h.Set("Referrer-Policy", "no-referrer")
-	_, role := p.caller(r)
 	err := debugPage.Execute(w, struct {
 		Node, Nonce string
 		MayKill     bool
 		Style       template.CSS
 		Script      template.JS
-	}{p.Node.Name(), nonce, role != configs.RoleStats, pageStyle, domScript + clientsScript + bucketsScript + reportScript + mainScript})
+	}{p.Node.Name(), nonce, callerOf(r).has(configs.RoleOperator), pageStyle, domScript + clientsScript + bucketsScript + reportScript + mainScript})
 	if err != nil {
 		p.Log.Debug("failed to send status page", "err", err)
 	}

@@ -18,14 +18,14 @@ func (p *Pages) report(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	query := report.Query{Bucket: q.Get("bucket"), Local: q.Get("scope") == "node", Reset: r.Method == http.MethodDelete}
-	who, role := p.caller(r)
-	result := p.Report(r.Context(), who, role, query)
+	c := callerOf(r)
+	result := p.Report(r.Context(), c.name, c.role, query)
 	if query.Bucket != "" && len(result.Buckets) == 0 {
 		http.Error(w, fmt.Sprintf("unknown bucket %q", query.Bucket), http.StatusBadRequest)
 		return
 	}
 	if query.Reset {
-		p.Log.Info("readiness report reset", "user", who, "from", r.RemoteAddr, "bucket", query.Bucket)
+		p.Log.Info("readiness report reset", "user", c.name, "from", r.RemoteAddr, "bucket", query.Bucket)
 	}
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
