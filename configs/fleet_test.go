@@ -13,6 +13,7 @@ gossip: {advertise_addr: "fd00::1", preset: WAN, cluster_name: east-1, peer_port
 limits: {witnesses: [a, b, c], failover_lag: 12s, guard: false, hold_time: 6s, loan_time: 2s, state_dir: .}
 pool: {server_keep_alive: 6s}
 tls: {mode: optional}
+admin: {token: 0123456789abcdef}
 `, "redis: {heartbeat_interval: 1s}")
 	r, g, l := c.Redis, c.Gossip, c.Limits
 	if !c.Fleet() || !slices.Equal(r.Seeds(), []string{"s1:26379", "s2:26379"}) || !r.TLS || r.SentinelPassword.Reveal() != "q" {

@@ -85,9 +85,12 @@ func TestExamplesLoad(t *testing.T) {
 		}
 		for _, w := range c.Warnings {
 			unset := len(names) == 1 && strings.Contains(w, "tls.mode is not set") // proxy.yaml sets it
-			if !unset && !strings.Contains(w, "single node") && !strings.Contains(w, "self-signed") {
+			if !unset && !strings.Contains(w, "single node") && !strings.Contains(w, "self-signed") && !strings.HasPrefix(w, "admin.token is not set") {
 				t.Errorf("%v: warning %q", names, w)
 			}
+		}
+		if !hasWarning(c, "every account on this machine can run admin commands") {
+			t.Errorf("%v: no warning about admin.token in %q", names, c.Warnings)
 		}
 	}
 }

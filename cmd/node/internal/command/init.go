@@ -36,19 +36,22 @@ the process list. Without arguments, init prompts for a server.
 init accepts ADO.NET, Entity Framework, OLE DB, ODBC and PDO connection strings,
 and JDBC, jTDS, SQLAlchemy and Go URLs. It lists the keywords that it ignores
 and that affect Sluice.`,
-		Example: `  sluice init --dir /etc/sluice
+		Example: `  sluice init --admin-token --dir /etc/sluice
   sluice init 'Server=sql1;Database=app1;User Id=app;Password=...'
   sluice init connections.txt`,
 	}
 	dir := c.Flags().String("dir", ".", "`directory` to write the files to")
 	limit := c.Flags().Int("max-connections", 0, "maximum number of connections to each server from all nodes together (0: prompt, or "+strconv.Itoa(defaultConnections)+" if connection strings are given)")
-	c.RunE = func(c *cobra.Command, args []string) error { return initialize(args, *dir, *limit, c.OutOrStdout()) }
+	token := c.Flags().Bool("admin-token", false, "generate the file "+adminTokenFile+", and require its token for the status page and admin commands")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return initialize(args, *dir, *limit, *token, c.OutOrStdout())
+	}
 	return c
 }
 
 // initialize writes a configuration for the connection strings in args, or prompts for a server
 // if there are none.
-func initialize(args []string, dir string, limit int, out io.Writer) error {
+func initialize(args []string, dir string, limit int, adminToken bool, out io.Writer) error {
 	signal.Reset(os.Interrupt, syscall.SIGTERM) // there is nothing to shut down, and Ctrl-C must end a prompt
 	if limit < 0 {
 		return fmt.Errorf("--max-connections %d: must be 1 or more", limit)
@@ -74,7 +77,7 @@ func initialize(args []string, dir string, limit int, out io.Writer) error {
 		return err
 	}
 	p.finish(cmp.Or(limit, defaultConnections))
-	return writeConfiguration(dir, &p, out)
+	return writeConfiguration(dir, &p, adminToken, out)
 }
 
 // addArgument adds a connection string, or those of a file. name describes it in messages.

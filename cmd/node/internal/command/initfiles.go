@@ -20,11 +20,19 @@ const listedBuckets = 10
 
 // writeConfiguration writes buckets.yaml, its password files, and proxy.yaml if there is none. It
 // never changes an existing file.
-func writeConfiguration(dir string, p *plan, out io.Writer) error {
+func writeConfiguration(dir string, p *plan, adminToken bool, out io.Writer) error {
 	proxy, buckets := filepath.Join(dir, "proxy.yaml"), filepath.Join(dir, "buckets.yaml")
 	text, err := bucketsFile(dir, p.buckets)
 	if err != nil {
 		return err
+	}
+	token := filepath.Join(dir, adminTokenFile)
+	if adminToken {
+		setting, err := adminTokenSetting(token, proxy)
+		if err != nil {
+			return err
+		}
+		text = setting + text
 	}
 	var paths, passwords []string
 	for _, b := range p.buckets {
@@ -48,6 +56,11 @@ func writeConfiguration(dir string, p *plan, out io.Writer) error {
 	}
 	if len(paths) > 0 {
 		fmt.Fprintf(out, "Created %s in %s\n", plural(len(paths), "password file"), dir)
+	}
+	if adminToken {
+		if err := writeAdminToken(token, secretMode, out); err != nil {
+			return err
+		}
 	}
 	if err := writeNew(buckets, text, mode); err != nil {
 		return err
