@@ -32,16 +32,16 @@ type catalog struct {
 	used      atomic.Bool           // since the last routine check; never set on an evicted catalog
 
 	// The rest is guarded by the lock.
-	slot        slot
-	evicted     bool
-	entries     map[string]*entry    // by lookup.key
-	databases   map[string]*database // that the entries come from; "" is its own
-	subscribed  []string             // its keys in Library.affected
-	recheck     time.Time            // when provisional entries expire; zero: there are none
-	found       findings             // of the last successful search
-	searchDue   bool                 // the code has changed since that search began
-	prefetchDue bool                 // popular names have not been fetched since the code changed
-	slowSearch  bool                 // the last search took too long for requests to wait for the next
+	slot       slot
+	evicted    bool
+	entries    map[string]*entry    // by lookup.key
+	databases  map[string]*database // that the entries come from; "" is its own
+	subscribed []string             // its keys in Library.affected
+	recheck    time.Time            // when provisional entries expire; zero: there are none
+	found      findings             // of the last successful search
+	searchDue  bool                 // the code has changed since that search began
+	prefetch   prefetchState        // of popular names, since the code last changed
+	slowSearch bool                 // the last search took too long for requests to wait for the next
 
 	wanted       map[want]struct{} // by the next run of read
 	checkDue     bool              // that run is a routine check too

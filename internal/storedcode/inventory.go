@@ -32,7 +32,7 @@ func (s source) inventory() (wanted []want) {
 	size, _ := c.lib.pool()
 	unlock := c.lib.lock()
 	view := c.readers.user
-	due := maxHolds(size) == 0 && c.prefetchDue && view != nil && view.login != nil
+	due := maxHolds(size) == 0 && c.prefetch == prefetchDue && view != nil && view.login != nil
 	unlock()
 	if !due {
 		return nil

@@ -241,6 +241,12 @@ func (g *reading) fetch(batch []*node) error {
 // retry handles a batch whose query was refused with err, or has returned malformed rows. One of the
 // objects may be locked, or they may be too long together, so each is asked for alone.
 func (g *reading) retry(batch []*node, err error) {
+	if slices.ContainsFunc(batch, func(n *node) bool { return n.optional }) {
+		c := g.source.catalog
+		unlock := c.lib.lock()
+		c.prefetch = prefetchOff
+		unlock()
+	}
 	for _, n := range batch {
 		switch {
 		case n.scope == inMaster && hasNumber(err, errorOtherDatabase): // so it cannot be called either

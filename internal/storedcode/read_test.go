@@ -199,6 +199,30 @@ func TestPopularNames(t *testing.T) {
 	}, proc("a", "RETURN"), proc("b", "RETURN"), proc("c", "RETURN"), trigger("t", "RETURN"))
 }
 
+// A locked procedure that only other tenants use fails one query, not the first of every lookup.
+func TestLockedPopularName(t *testing.T) {
+	objects := []object{proc("popular", "RETURN"), proc("a", "RETURN"), proc("b", "RETURN"), proc("c", opensKey)}
+	simulate(t, func(r *rig) {
+		r.create("locked", objects...)
+		r.app("db").expect("EXEC popular", "")
+		r.set(faults{fails: func(q query) error {
+			if strings.Contains(q.sql, "popular") {
+				return serverError(1222)
+			}
+			return nil
+		}})
+		k := r.app("locked")
+		k.expect("EXEC a", "", "EXEC b", "", "EXEC c", "open_key")
+		r.equal("queries", r.count("definitions", "locked"), 4)
+
+		r.set(faults{})
+		r.create("locked", proc("d", "RETURN"))
+		pass(time.Minute)
+		k.expect("EXEC d", "")
+		r.equal("prefetched after a change", k.Known(statement.Reference{Name: "popular"}) != nil, true)
+	}, objects...)
+}
+
 func FuzzParseDefinitions(f *testing.F) {
 	f.Add("P 1dbo\x020\x021\x01text", 2)
 	f.Add("TR0dbo\x01", 1)

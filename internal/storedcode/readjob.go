@@ -68,8 +68,8 @@ func (c *catalog) lookupsFor(wanted []want) (needed, optional []lookup) {
 			needed = append(needed, l)
 		}
 	}
-	if n := c.names.Load(); n != nil && (len(needed) > 0 || c.prefetchDue) {
-		c.prefetchDue = false
+	if n := c.names.Load(); n != nil && (c.prefetch == prefetchDue || c.prefetch == prefetchWithLookups && len(needed) > 0) {
+		c.prefetch = prefetchWithLookups
 		optional = slices.DeleteFunc(slices.Clone(c.lib.popular.lookups), func(l lookup) bool {
 			return !c.lacks(l, now) || slices.Contains(needed, l) || l.triggers && !n.current.Has(utf16Of(l.name))
 		})
@@ -166,7 +166,9 @@ func (s source) refresh() error {
 	switch {
 	case changed:
 		c.databases = map[string]*database{"": own}
-		c.searchDue, c.prefetchDue = own.status == readable, own.status == readable
+		if c.searchDue, c.prefetch = own.status == readable, prefetchWithLookups; c.searchDue {
+			c.prefetch = prefetchDue
+		}
 		c.searching.Store(c.searchDue && !c.slowSearch)
 		c.publish()
 		c.clear(everything)
@@ -229,6 +231,17 @@ func (s source) database(name string) (*database, error) {
 // popular lists the names that have most recently been read in any database of the bucket. Tenants
 // tend to run the same application, so these are fetched for a database before its clients use them.
 type popular struct{ lookups []lookup }
+
+// prefetchState says when a catalog asks for popular names.
+type prefetchState uint8
+
+const (
+	prefetchWithLookups prefetchState = iota // in queries that are needed anyway
+	prefetchDue                              // in the next read, even if no name is needed
+	// prefetchOff follows a failed query with popular names. One of them may be locked, and would
+	// delay every later lookup too.
+	prefetchOff
+)
 
 const maxPopular = maxBatch - 4 // leaves room in the query for the names that are needed
 
