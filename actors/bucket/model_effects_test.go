@@ -143,7 +143,8 @@ func (m *model) warm(c *client, l *Lease) {
 		m.fail("session %d got a connection of another key", c.req.Session)
 	}
 	// A request whose login is in progress has had its turn, perhaps while others awaited theirs to try a password.
-	if !m.steady || slices.ContainsFunc(m.st.conns.dials, func(d *dial) bool { return d.req == c.req }) {
+	// The waiters of a failed queue cannot be served until it is replaced.
+	if !m.steady || m.noQueue || slices.ContainsFunc(m.st.conns.dials, func(d *dial) bool { return d.req == c.req }) {
 		return
 	}
 	for _, o := range m.clients {
@@ -345,7 +346,7 @@ func (m *model) check() {
 			m.fail("session %d waits for a login with an idle connection of its key", r.Session)
 		}
 	}
-	if r := st.queue.head; r != nil && r.Trusted && r.deadline.After(m.now) && st.conns.idle.has(&r.Key) && st.conns.open <= st.limit() && !st.closed && !m.tenants {
+	if r := st.queue.head; r != nil && r.Trusted && r.deadline.After(m.now) && st.conns.idle.has(&r.Key) && st.conns.open <= st.limit() && !st.closed && !m.tenants && !m.noQueue {
 		m.fail("session %d is first in line with an idle connection of its key", r.Session)
 	}
 	m.checkTurns()

@@ -189,6 +189,11 @@ func (m *model) believe(u Usage) {
 			inUse++
 		}
 	}
+	for _, c := range m.clients {
+		if c.rests && !c.returned { // a resting lease is reported as idle
+			idle, inUse = idle+1, inUse-1
+		}
+	}
 	inUse += m.dials - m.st.conns.warmUps + len(m.st.conns.passing)
 	if want := (Usage{Version: f.version, Slots: m.limit, Open: m.st.conns.open, InUse: inUse, Idle: idle, Waiting: waiting, Oldest: oldest, Acquired: u.Acquired}); u != want {
 		m.fail("reported %+v, in fact %+v", u, want)

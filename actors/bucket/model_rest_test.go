@@ -3,6 +3,8 @@ package bucket
 import (
 	"maps"
 	"slices"
+
+	"sluice.internal/sluice.git/actors/bucket/internal/logins"
 )
 
 // settle lets sessions go one by one until nothing is left to do.
@@ -20,6 +22,12 @@ func (m *model) settle() {
 		}
 		if m.st.queue.waitsFor(func(r *Request) bool { return !r.deadline.After(m.now) }) {
 			m.step(m.st.timedOut(m.now)) // as the queue has it called
+			continue
+		}
+		if m.hasLockedOutWaiter() { // the last connection that it could use has closed
+			if m.tick(); m.hasLockedOutWaiter() {
+				m.fail("a tick has left a request waiting that can never be served")
+			}
 			continue
 		}
 		m.rested()
@@ -42,6 +50,11 @@ func (m *model) settle() {
 	if st.conns.open != 0 {
 		m.fail("%d open after all was shut", st.conns.open)
 	}
+}
+
+func (m *model) hasLockedOutWaiter() bool {
+	connected := m.st.conns.hasKey()
+	return m.st.queue.waitsFor(func(r *Request) bool { return m.st.lockedOut(r, connected) })
 }
 
 func (m *model) anyLeaseBack() bool {
@@ -68,7 +81,12 @@ func (m *model) servable() bool {
 func (m *model) rested() {
 	st := m.st
 	free := !m.paused && (st.conns.open < m.limit || st.conns.open == m.limit && st.conns.idle.len() > 0)
-	if m.q.Len() > 0 && !st.closed && free && st.reach.dialing-st.reach.slow < st.set.MaxParallelLogins && (!m.tenants || m.servable()) {
+	// A request whose password is revoked can only wait for a connection with its key.
+	mayLogIn := st.queue.waitsFor(func(r *Request) bool {
+		p, _ := st.permission(r)
+		return p != logins.Never
+	})
+	if m.q.Len() > 0 && !st.closed && free && st.reach.dialing-st.reach.slow < st.set.MaxParallelLogins && (mayLogIn && !m.tenants || m.servable()) {
 		m.fail("%d wait although %d of %d are open and %d idle", m.q.Len(), st.conns.open, m.limit, st.conns.idle.len())
 	}
 	if f := m.fleet.forcedTo; f >= 0 && st.conns.open > f {

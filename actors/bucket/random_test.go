@@ -22,6 +22,25 @@ func TestRandomSchedules(t *testing.T) {
 	}
 }
 
+// TestRareSchedules plays schedules that reach states which most others miss.
+func TestRareSchedules(t *testing.T) {
+	t.Parallel()
+	for _, seed := range []uint64{
+		2246,                    // a waiter with a revoked password loses the last connection with its key
+		572, 8603, 10662, 11187, // such a waiter cannot use other slots while that connection is leased
+		7847,       // a report is due while a lease rests
+		5675, 5987, // a connection is idle while the queue is being replaced
+	} {
+		for _, background := range []bool{false, true} {
+			m := newModel(seed)
+			m.background = background
+			if err := m.run(300); err != nil {
+				t.Errorf("seed %d, background %t: %v", seed, background, err)
+			}
+		}
+	}
+}
+
 // TestModelNotices breaks the governor in ways that the model must notice:
 // otherwise its silence in TestRandomSchedules would mean nothing.
 func TestModelNotices(t *testing.T) {
