@@ -1,14 +1,14 @@
-// Package actor is a small actor runtime for one process: typed references,
-// bounded mailboxes whose senders are refused at once instead of being blocked,
-// typed questions and answers, death watch, restarts and inspection.
+// Package actor is a small actor runtime for one process. It provides typed references, bounded
+// mailboxes that reject senders instead of blocking them, typed requests and replies, death watches,
+// restarts and inspection.
 //
-// An actor is a value whose Receive method is called by one goroutine at a time.
-// While it has nothing to do it owns no goroutine and a few hundred bytes; a
-// message starts a goroutine that works off a burst and goes away again.
+// An actor is a value whose Receive method is called by one goroutine at a time. An idle actor uses no
+// goroutine and a few hundred bytes. A message starts a goroutine that handles a burst of messages and
+// then exits.
 //
-// Receive must never block: goroutines that do (reading a socket, dialling) live
-// outside of actors and report by [Ref.Tell] or [Ref.Send]. DESIGN.md states the
-// invariants and the races they close.
+// Receive must never block. Blocking work, such as reading a socket or dialing, runs on other
+// goroutines, which report through [Ref.Tell] or [Ref.Send]. DESIGN.md states the invariants and the
+// races that they prevent.
 package actor
 
 import (
@@ -28,9 +28,8 @@ type Actor[M any] interface {
 	Receive(c *Context[M], m M)
 }
 
-// Starter is implemented by actors that have something to do before their first
-// message, such as arming timers. Each instance, so also one made by a restart, is
-// started once, unless it is stopped before.
+// Starter is implemented by actors that need setup before their first message, such as arming timers.
+// Each instance, including one created by a restart, is started once, unless it is stopped first.
 type Starter[M any] interface {
 	Started(c *Context[M])
 }
@@ -55,9 +54,8 @@ type Discarder interface {
 	Discarded()
 }
 
-// Ref addresses an actor. It may be copied, compared and used by any goroutine, and
-// stays valid after the actor has stopped. The zero Ref addresses nobody and behaves
-// like a stopped actor.
+// Ref addresses an actor. It may be copied, compared and used by any goroutine, and stays valid after
+// the actor has stopped. The zero Ref addresses no actor and behaves like a stopped actor.
 type Ref[M any] struct{ cell *cell[M] }
 
 // System returns the system that the actor belongs to. r must not be the zero Ref.
@@ -71,13 +69,12 @@ func (r Ref[M]) ID() ID {
 	return r.cell.id
 }
 
-// Tell puts m into the actor's mailbox without ever blocking. On an error m was not
-// accepted and still belongs to the caller: ErrFull if the mailbox has no room,
-// ErrStopped if the actor stops or has stopped. Messages of one sender are received
-// in the order they were sent.
+// Tell puts m into the actor's mailbox without blocking. On an error, m still belongs to the caller:
+// ErrFull means that the mailbox is full, and ErrStopped that the actor is stopping or has stopped.
+// Messages from one sender are received in order.
 //
-// nil means accepted, not handled: the actor may stop before it reads m. A sender
-// that must know asks for a [Reply], or watches.
+// A nil error means accepted, not handled: the actor may stop before it reads m. A sender that needs
+// confirmation must ask for a [Reply] or watch the actor.
 func (r Ref[M]) Tell(m M) error {
 	if r.cell == nil {
 		return ErrStopped
@@ -85,14 +82,13 @@ func (r Ref[M]) Tell(m M) error {
 	return r.cell.post(m, false)
 }
 
-// TellHere is Tell, but if the actor is idle it handles m, and perhaps a few messages
-// that come meanwhile, on the caller's goroutine, which saves the wake-up of another one.
-// If the actor is busy, TellHere does not wait for it.
+// TellHere is like Tell, but an idle actor handles m on the caller's goroutine, which saves waking
+// another one. It may also handle a few messages that arrive meanwhile. If the actor is busy, TellHere
+// does not wait for it.
 //
-// It is for those that would have nothing to do before the answer, and must not be called
-// with a lock held that the actor may want. Inside Receive it holds up its own actor for
-// that long, which the other's handlers must be quick enough for; two actors may call each
-// other so: the one that waits further up counts as busy.
+// Use it when the caller would only wait for the reply. The caller must not hold a lock that the actor
+// may need. Inside Receive it delays the calling actor, so the other actor's handlers must be quick.
+// Two actors may call each other this way, because the outer one counts as busy.
 func (r Ref[M]) TellHere(m M) error {
 	if r.cell == nil {
 		return ErrStopped
@@ -100,11 +96,10 @@ func (r Ref[M]) TellHere(m M) error {
 	return r.cell.post(m, true)
 }
 
-// Send is Tell for plain goroutines whose message must not be lost: while the mailbox
-// is full it waits for room, in order with other waiting senders, until ctx ends. It
-// tries once even if ctx has ended already. On an error (ErrStopped or that of ctx) m
-// was not accepted. It must not be called inside Receive: an actor that waits for room
-// in another mailbox can deadlock with it.
+// Send is like Tell, for goroutines whose message must not be lost. While the mailbox is full, senders
+// wait in FIFO order until ctx ends. Send tries once even if ctx has already ended. On an error
+// (ErrStopped or the context's error), m was not accepted. It must not be called inside Receive,
+// because two actors that wait for each other's mailboxes deadlock.
 func (r Ref[M]) Send(ctx context.Context, m M) error {
 	if r.cell == nil {
 		return ErrStopped
@@ -112,9 +107,8 @@ func (r Ref[M]) Send(ctx context.Context, m M) error {
 	return r.cell.send(ctx, m)
 }
 
-// Stop makes the actor stop with the given reason, nil for an ordinary end, as soon as
-// the message being handled is done. It overtakes every queued message. The first
-// reason wins; stopping a stopped actor does nothing.
+// Stop stops the actor as soon as its current message is handled, ahead of all queued messages. A nil
+// reason means a normal stop. The first reason wins, and stopping a stopped actor does nothing.
 func (r Ref[M]) Stop(reason error) {
 	if r.cell != nil {
 		r.cell.stop(reason)
@@ -132,8 +126,8 @@ func (r Ref[M]) Done() <-chan struct{} {
 	return r.cell.wait()
 }
 
-// Context is what an actor may do to itself while it handles a message. It must not be
-// used after Receive or Started returned, nor by other goroutines.
+// Context lets an actor act on itself while it handles a message. It must not be used after Receive or
+// Started has returned, or by other goroutines.
 type Context[M any] struct{ cell *cell[M] }
 
 // Self returns the actor's own Ref.
@@ -142,10 +136,9 @@ func (c *Context[M]) Self() Ref[M] { return Ref[M]{c.cell} }
 // Stop makes the actor stop once the current message is done; see [Ref.Stop].
 func (c *Context[M]) Stop(reason error) { c.cell.stop(reason) }
 
-// After puts m into the actor's own mailbox once d has passed. The mailbox takes it
-// even when full: an armed timer has its place reserved. The timer ends with the
-// instance that armed it, by a stop or a restart; if it had fired by then, m is an
-// ordinary message in the mailbox.
+// After puts m into the actor's own mailbox once d has passed, even if the mailbox is full. A stop or
+// restart cancels the timer. If the timer has already fired by then, m stays in the mailbox as an
+// ordinary message.
 func (c *Context[M]) After(d time.Duration, m M) *Timer {
 	cell := c.cell
 	cell.mu.Lock()

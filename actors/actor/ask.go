@@ -1,14 +1,14 @@
 package actor
 
-// Ask has the actor handle m and returns when it has: m says where the answer goes. If the
-// actor is idle, the caller's goroutine does it. Else m comes next, ahead of the mailbox,
-// and the caller waits for the turn that is under way.
+// Ask delivers m and waits until the actor has handled it. The actor stores its reply through m. An
+// idle actor handles m on the caller's goroutine. A busy one handles it after its current turn, ahead
+// of the mailbox.
 //
-// An error means that m was not handled to its end. A panic is the actor's, whichever
-// goroutine it is on.
+// An error means that m was not handled completely. A panic in the handler counts as the actor's, even
+// on the caller's goroutine.
 //
-// Inside Receive an actor may ask only one that never waits for it in turn and is quick,
-// as a governor does its queue.
+// Inside Receive, an actor may ask only an actor that is quick and never waits for the asker, as a
+// governor asks its queue.
 func (r Ref[M]) Ask(m M) error {
 	if r.cell == nil {
 		return ErrStopped
@@ -22,7 +22,7 @@ func (c *cell[M]) ask(m M) error {
 		c.mu.Unlock()
 		return ErrStopped
 	}
-	if c.fresh || !c.wake() {
+	if c.needsStart || !c.wake() {
 		return c.askBusy(m)
 	}
 	c.taken++
@@ -33,17 +33,17 @@ func (c *cell[M]) ask(m M) error {
 		err = nil
 	})
 	c.kind.handled.Add(1)
-	if !c.rest() && c.burst(lent) {
+	if !c.tryIdle() && c.burst(inlineBurst) {
 		go c.run()
 	}
 	return err
 }
 
-// askBusy has m handled on the goroutine that works for the actor. It is called with mu
-// held, and releases it.
+// askBusy passes m to the goroutine that is running the actor. It is called with mu held, and releases
+// it.
 func (c *cell[M]) askBusy(m M) error {
-	wait := elem[looker]{value: make(looker, 1)}
-	c.lookers.push(&wait)
+	wait := elem[waiter]{value: make(waiter, 1)}
+	c.waiters.push(&wait)
 	c.enqueue(func() {
 		end := inspection{err: ErrStopped}
 		defer func() { wait.value.end(end) }() // also after a panic
@@ -53,16 +53,16 @@ func (c *cell[M]) askBusy(m M) error {
 	c.unlock(c.wake())
 	got := <-wait.value
 	c.mu.Lock()
-	c.lookers.remove(&wait)
+	c.waiters.remove(&wait)
 	c.mu.Unlock()
 	return got.err
 }
 
-// rest makes the actor idle if there is nothing to do.
-func (c *cell[M]) rest() bool {
+// tryIdle makes the actor idle if there is nothing to do.
+func (c *cell[M]) tryIdle() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.stopping || c.fresh || c.control != nil || c.mail.len() > 0 {
+	if c.stopping || c.needsStart || c.control != nil || c.mail.len() > 0 {
 		return false
 	}
 	c.running = false

@@ -5,34 +5,33 @@ import (
 	"runtime"
 )
 
-// burst is how many turns a goroutine takes before it lets others run, and lent how many
-// a caller of TellHere takes before another goroutine goes on: its own message's, and a
-// few that have come meanwhile.
+// burst is how many turns a goroutine takes before it yields. inlineBurst is how many the caller of
+// TellHere takes before it hands over to another goroutine.
 const (
-	burst = 64
-	lent  = 4
+	burst       = 64
+	inlineBurst = 4
 )
 
-// cell is an actor with its mailbox. Fields without a lock belong to the goroutine
-// that runs the actor; running, under mu, hands them from one burst to the next.
+// cell is an actor with its mailbox. Fields without a lock belong to the goroutine that runs the
+// actor. The running flag, guarded by mu, passes their ownership from one burst to the next.
 type cell[M any] struct {
 	cellBase
-	mail    ring[M]          // guarded by mu
-	senders list[*sender[M]] // guarded by mu; not empty only while mail is full
-	actor   Actor[M]         // nil between two instances and after the end
-	mk      func() Actor[M]  // nil if the actor is never restarted
-	ctx     Context[M]
+	mail     ring[M]          // guarded by mu
+	senders  list[*sender[M]] // guarded by mu; not empty only while mail is full
+	actor    Actor[M]         // nil between two instances and after the end
+	newActor func() Actor[M]  // nil if the actor is never restarted
+	ctx      Context[M]
 }
 
-// sender waits for room. done gets one value once it is out of the list.
+// sender is a Send that waits for room in the mailbox. done gets one value after it leaves the list.
 type sender[M any] struct {
 	elem elem[*sender[M]]
 	m    M
 	done chan error
 }
 
-// post puts m into the mailbox or says at once why not. With here, the caller's goroutine
-// works for an actor that was idle.
+// post puts m into the mailbox, or fails immediately. If here is set, an idle actor runs on the
+// caller's goroutine.
 func (c *cell[M]) post(m M, here bool) error {
 	c.mu.Lock()
 	if c.stopping {
@@ -52,7 +51,7 @@ func (c *cell[M]) post(m M, here bool) error {
 		return nil
 	}
 	c.mu.Unlock()
-	if wake && c.burst(lent) {
+	if wake && c.burst(inlineBurst) {
 		go c.run()
 	}
 	return nil
@@ -85,7 +84,7 @@ func (c *cell[M]) send(ctx context.Context, m M) error {
 	if left {
 		return ctx.Err()
 	}
-	return <-s.done // accepted or stopped in the same moment
+	return <-s.done // accepted or stopped just as ctx ended
 }
 
 // admit gives room in the mailbox to waiting senders, so that a Tell that comes later
@@ -102,7 +101,7 @@ func (c *cell[M]) queued() int { return c.mail.len() }
 
 func (c *cell[M]) run() {
 	for c.burst(burst) {
-		runtime.Gosched() // to the end of the global queue: nobody starves
+		runtime.Gosched() // moves to the end of the global run queue, so that no goroutine starves
 	}
 }
 
@@ -110,7 +109,7 @@ func (c *cell[M]) run() {
 func (c *cell[M]) burst(most int) bool {
 	handled := uint64(0)
 	defer func() { c.kind.handled.Add(handled) }()
-	c.busy.Store(int64(c.sys.now()) + 1)
+	c.busySince.Store(int64(c.sys.now()) + 1)
 	for range most {
 		n, more := c.turn()
 		handled += n
@@ -121,9 +120,9 @@ func (c *cell[M]) burst(most int) bool {
 	return true
 }
 
-// turn does the most urgent thing there is: the stop, a restart, the control lane, the
-// mailbox. It returns how many messages it took from the mailbox, and false if the
-// goroutine has to go: the actor may then be running on another one already.
+// turn performs the most urgent work, in this order: a stop, a restart, the control lane, the mailbox.
+// It returns how many messages it took from the mailbox. If more is false the goroutine must exit,
+// because another one may already be running the actor.
 func (c *cell[M]) turn() (handled uint64, more bool) {
 	c.mu.Lock()
 	switch {
@@ -131,15 +130,15 @@ func (c *cell[M]) turn() (handled uint64, more bool) {
 		c.mu.Unlock()
 		c.finish()
 		return 0, false
-	case c.fresh && !c.pausing:
-		c.fresh = false
+	case c.needsStart && !c.backingOff:
+		c.needsStart = false
 		c.mu.Unlock()
 		c.protect(c.start)
-	case c.control != nil && !c.pausing:
+	case c.control != nil && !c.backingOff:
 		turn := c.dequeue()
 		c.mu.Unlock()
 		c.protect(turn)
-	case c.mail.len() > 0 && !c.pausing:
+	case c.mail.len() > 0 && !c.backingOff:
 		m := c.mail.pop()
 		c.taken++
 		c.admit()
@@ -147,9 +146,9 @@ func (c *cell[M]) turn() (handled uint64, more bool) {
 		handled = 1
 		c.protect(func() { c.actor.Receive(&c.ctx, m) })
 	default:
-		c.busy.Store(0)
+		c.busySince.Store(0)
 		c.running = false
-		c.mail.release(c.opts.keeps())
+		c.mail.release(c.opts.slotsToKeep())
 		c.mu.Unlock()
 		return 0, false
 	}
@@ -159,14 +158,14 @@ func (c *cell[M]) turn() (handled uint64, more bool) {
 // start makes the instance if there is none and calls its Started hook.
 func (c *cell[M]) start() {
 	if c.actor == nil {
-		c.actor = c.mk()
+		c.actor = c.newActor()
 	}
 	if s, ok := c.actor.(Starter[M]); ok {
 		s.Started(&c.ctx)
 	}
 }
 
-// protect calls code of the actor and turns its panic into a restart or a stop.
+// protect calls the actor's code, and turns a panic into a restart or a stop.
 func (c *cell[M]) protect(f func()) {
 	returned := false
 	defer func() {
@@ -174,10 +173,10 @@ func (c *cell[M]) protect(f func()) {
 			return
 		}
 		v := recover()
-		if v == nil { // Goexit, as by testing.T.FailNow: goes on unwinding this goroutine
+		if v == nil { // runtime.Goexit, as in testing.T.FailNow: this goroutine keeps unwinding
 			defer func() { go c.run() }()
 		}
-		c.panicked(caught(v))
+		c.panicked(newPanicError(v))
 	}()
 	f()
 	returned = true
@@ -189,8 +188,8 @@ func (c *cell[M]) inspection() inspection {
 		return inspection{err: ErrNotInspectable}
 	}
 	var out inspection
-	// Looking at an actor must not kill it.
-	if p := contain(func() { out.value = i.Inspect() }); p != nil {
+	// A panic during inspection must not stop the actor.
+	if p := catchPanic(func() { out.value = i.Inspect() }); p != nil {
 		return inspection{err: p}
 	}
 	return out

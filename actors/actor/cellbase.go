@@ -9,45 +9,45 @@ import (
 // cellBase is the part of an actor that does not depend on its message type. No code holds
 // the locks of two actors, or of an actor and a registry shard, at the same time.
 type cellBase struct {
-	id   ID
-	sys  *System
-	kind *kind
-	opts *Options
-	self runner
-	born time.Duration // by the system's clock
-	busy atomic.Int64  // when the current burst began, by the system's clock, plus 1; 0: idle
+	id        ID
+	sys       *System
+	kind      *kind
+	opts      *Options
+	self      runner
+	spawnedAt time.Duration // System.now at the spawn
+	busySince atomic.Int64  // when the current burst began, by the system's clock, plus 1; 0: idle
 
-	mu       sync.Mutex // guards what follows
-	running  bool       // a goroutine works for the actor, or is about to
-	fresh    bool       // the instance has to be made or started before its next turn
-	pausing  bool       // in the pause before a restart
-	stopping bool       // accepts nothing more; reason is final
-	dead     bool       // the last instance had its last call
-	buried   bool       // all that waited for the end were told
-	restarts uint32
-	taken    uint64 // messages taken out of the mailbox
-	dropped  uint64 // messages refused as full, or left unread at the stop
-	reason   error
-	control  *ring[func()] // turns ahead of the mailbox; nil while there are none
-	lookers  list[looker]  // of Inspect and Ask, that wait for their turn
-	watchers list[watcher] // get a Down when it ends
-	watching list[watcher] // our watches of others
-	timers   list[*Timer]
-	history  *history      // nil before the first restart
-	done     chan struct{} // nil until somebody asks for it
+	mu         sync.Mutex // guards the fields below
+	running    bool       // a goroutine is running the actor, or is about to
+	needsStart bool       // the instance has to be made or started before its next turn
+	backingOff bool       // in the pause before a restart
+	stopping   bool       // accepts nothing more; reason is final
+	dead       bool       // the last instance has had its Stopped call
+	announced  bool       // all waiters and watchers have been notified of the stop
+	restarts   uint32
+	taken      uint64 // messages taken out of the mailbox
+	dropped    uint64 // messages refused as full, or left unread at the stop
+	reason     error
+	control    *ring[func()] // turns ahead of the mailbox; nil while there are none
+	waiters    list[waiter]  // calls of Inspect and Ask that wait for their turn
+	watchers   list[watcher] // watches on this actor; each gets a Down when it stops
+	watching   list[watcher] // this actor's watches on others
+	timers     list[*Timer]
+	history    *restartHistory // nil before the first restart
+	done       chan struct{}   // created by the first call of Done
 }
 
 // runner is the part of an actor that depends on its message type.
 type runner interface {
-	run()                   // works until there is nothing to do
+	run()                   // takes turns until there is no work left
 	queued() int            // messages in the mailbox; mu is held
-	inspection() inspection // one turn of the actor
+	inspection() inspection // calls the actor's Inspect method as one turn
 }
 
 // wake reports whether the caller, who holds mu and has just added work, must start a
 // burst after unlocking.
 func (c *cellBase) wake() bool {
-	if c.running || c.dead || c.pausing && !c.stopping {
+	if c.running || c.dead || c.backingOff && !c.stopping {
 		return false
 	}
 	c.running = true
@@ -94,7 +94,7 @@ func (c *cellBase) wait() <-chan struct{} {
 	defer c.mu.Unlock()
 	if c.done == nil {
 		c.done = make(chan struct{})
-		if c.buried {
+		if c.announced {
 			close(c.done)
 		}
 	}
@@ -111,9 +111,9 @@ func (c *cellBase) info() Info {
 		Handled:  c.taken,
 		Dropped:  c.dropped,
 		Restarts: int(c.restarts),
-		Age:      now - c.born,
+		Age:      now - c.spawnedAt,
 	}
-	if busy := c.busy.Load(); busy != 0 {
+	if busy := c.busySince.Load(); busy != 0 {
 		info.BusyFor = max(0, now-time.Duration(busy-1))
 	}
 	return info

@@ -34,20 +34,20 @@ func (e *PanicError) Unwrap() error {
 	return err
 }
 
-// caught makes a PanicError of what recover returned. It must run in the deferred
-// call, while the stack still shows where the panic came from.
-func caught(v any) *PanicError {
+// newPanicError wraps a value that recover returned. It must run in the deferred call, while the stack
+// still shows the origin of the panic.
+func newPanicError(v any) *PanicError {
 	if v == nil {
 		v = errGoexit
 	}
 	return &PanicError{Value: v, Stack: debug.Stack()}
 }
 
-// contain calls f and returns its panic, if any.
-func contain(f func()) (p *PanicError) {
+// catchPanic calls f and returns its panic, if any.
+func catchPanic(f func()) (p *PanicError) {
 	defer func() {
 		if v := recover(); v != nil {
-			p = caught(v)
+			p = newPanicError(v)
 		}
 	}()
 	f()

@@ -63,10 +63,10 @@ func TestTellHereEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx := within(t)
-	for turns.Load() <= lent && ctx.Err() == nil { // goes on without the caller
+	for turns.Load() <= inlineBurst && ctx.Err() == nil { // goes on without the caller
 		runtime.Gosched()
 	}
-	if turns.Load() <= lent {
+	if turns.Load() <= inlineBurst {
 		t.Error("nobody went on")
 	}
 	shutdown(t, s)
@@ -86,11 +86,11 @@ func TestTellHereInsideReceive(t *testing.T) {
 		count++
 		_ = a.TellHere(m - 1)
 	})
-	if err := a.TellHere(lent - 1); err != nil {
+	if err := a.TellHere(inlineBurst - 1); err != nil {
 		t.Fatal(err)
 	}
-	if count != lent-1 {
-		t.Errorf("%d turns, want %d", count, lent-1)
+	if count != inlineBurst-1 {
+		t.Errorf("%d turns, want %d", count, inlineBurst-1)
 	}
 	shutdown(t, s)
 }

@@ -21,7 +21,7 @@ type Info struct {
 	Age     time.Duration // since the actor was spawned
 }
 
-// KindTotals sums over all actors of a kind. All but Count only grow.
+// KindTotals are sums over all actors of a kind. All fields except Count only increase.
 type KindTotals struct {
 	Kind     string
 	Count    int    // actors that have not stopped
@@ -101,13 +101,13 @@ func (s *System) Inspect(ctx context.Context, id ID) (any, error) {
 	if c == nil {
 		return nil, ErrStopped
 	}
-	wait := elem[looker]{value: make(looker, 1)}
+	wait := elem[waiter]{value: make(waiter, 1)}
 	c.mu.Lock()
 	if c.stopping {
 		c.mu.Unlock()
 		return nil, ErrStopped
 	}
-	c.lookers.push(&wait)
+	c.waiters.push(&wait)
 	c.enqueue(func() { wait.value.end(c.self.inspection()) })
 	c.unlock(c.wake())
 
@@ -118,23 +118,23 @@ func (s *System) Inspect(ctx context.Context, id ID) (any, error) {
 		got.err = ctx.Err()
 	}
 	c.mu.Lock()
-	c.lookers.remove(&wait)
+	c.waiters.remove(&wait)
 	c.mu.Unlock()
 	return got.value, got.err
 }
 
-// looker gets what came of looking at an actor. It has room for one value: the first
-// counts, be it from the actor's turn or from its end.
-type looker chan inspection
+// waiter receives the result of an Inspect or Ask. It buffers one value, so the first result wins,
+// whether it comes from the actor's turn or from its stop.
+type waiter chan inspection
 
-func (l looker) end(i inspection) {
+func (l waiter) end(i inspection) {
 	select {
 	case l <- i:
 	default:
 	}
 }
 
-// inspection is what came of looking at an actor.
+// inspection is the result of an Inspect or Ask.
 type inspection struct {
 	value any
 	err   error

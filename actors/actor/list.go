@@ -1,10 +1,10 @@
 package actor
 
-// list is a doubly linked circular list of elements that live inside their owners, so
-// that leaving it early costs no search. It is one word while empty.
+// list is an intrusive, circular, doubly linked list, so an element is removed without a search. An
+// empty list takes one word.
 type list[T any] struct{ head *elem[T] }
 
-// elem is a place in at most one list. Its value is set by the owner.
+// elem is an element of at most one list. Its owner sets its value.
 type elem[T any] struct {
 	prev, next *elem[T] // nil while in no list
 	value      T

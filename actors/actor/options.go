@@ -7,8 +7,7 @@ const (
 	maxMailbox     = 1 << 30
 )
 
-// Options is the behaviour of a kind of actors. It is made once by With and shared by
-// all of them; it cannot be changed.
+// Options configures a kind of actor. With creates it, and it is immutable, so actors can share it.
 type Options struct {
 	mailbox  int
 	restarts int
@@ -29,29 +28,28 @@ func With(o ...Option) *Options {
 	return opts
 }
 
-// rarely is the largest mailbox of actors that get few messages in their lives, and of
-// which there are many. They keep no memory for the next one.
-const rarely = 16
+// smallMailbox is the largest mailbox that frees all its memory when it is empty. Actors with such
+// mailboxes are numerous and get few messages.
+const smallMailbox = 16
 
-func (o *Options) keeps() int {
-	if o.mailbox <= rarely {
+func (o *Options) slotsToKeep() int {
+	if o.mailbox <= smallMailbox {
 		return 0
 	}
 	return ringKeep
 }
 
-// Mailbox bounds the mailbox to n messages, at least 1. Memory is taken as messages
-// queue up, not ahead of them.
+// Mailbox limits the mailbox to n messages, at least 1. Memory is allocated as messages arrive.
 func Mailbox(n int) Option {
 	return func(o *Options) { o.mailbox = min(max(n, 1), maxMailbox) }
 }
 
-// Restart replaces an actor that panicked by a fresh one from its constructor, after
-// the pause backoff, up to n times in any period of length within (in its whole life
-// if within is 0); the next panic stops it. Ref, mailbox and watches stay; the message
-// that caused the panic is not delivered again.
+// Restart replaces an actor that has panicked with a new instance, after waiting for backoff. It
+// allows n restarts in any period of length within, or n in total if within is 0. The next panic stops
+// the actor. The Ref, the mailbox and the watches are kept, and the message that caused the panic is
+// not delivered again.
 //
-// The fresh instance may therefore be sent a Down it did not ask for itself.
+// The new instance may therefore receive a Down for a watch of its predecessor.
 func Restart(n int, within, backoff time.Duration) Option {
 	return func(o *Options) { o.restarts, o.within, o.backoff = n, within, backoff }
 }

@@ -5,8 +5,8 @@ const (
 	ringKeep = 4 // slots an empty ring may keep, if it is used often
 )
 
-// ring is a FIFO queue that grows by doubling. The zero ring is empty and owns nothing.
-// The number of slots is a power of two. It does not know a bound: its owner does.
+// ring is a FIFO queue that grows by doubling, so its number of slots is a power of two. The zero ring
+// is empty and holds no memory. Its owner enforces any size limit.
 type ring[T any] struct {
 	buf  []T
 	head uint32 // slot of the oldest element
@@ -34,7 +34,7 @@ func (r *ring[T]) pop() T {
 	return v
 }
 
-// release gives the memory of an empty ring back if it has more slots than keep.
+// release frees the memory of an empty ring that has more than keep slots.
 func (r *ring[T]) release(keep int) {
 	if r.n == 0 && len(r.buf) > keep {
 		*r = ring[T]{}

@@ -2,8 +2,8 @@ package actor
 
 import "time"
 
-// history holds when an actor was restarted, as far back as its limit looks.
-type history struct{ at []time.Duration }
+// restartHistory holds the times of an actor's restarts within the window of its restart limit.
+type restartHistory struct{ at []time.Duration }
 
 // mayRestart reports whether the limit allows one more restart now, and counts it if
 // so. mu is held.
@@ -12,7 +12,7 @@ func (c *cellBase) mayRestart(now time.Duration) bool {
 		return false
 	}
 	if c.history == nil {
-		c.history = new(history)
+		c.history = new(restartHistory)
 	}
 	h := c.history
 	for c.opts.within > 0 && len(h.at) > 0 && now-h.at[0] >= c.opts.within {
@@ -33,11 +33,11 @@ func (c *cell[M]) panicked(p *PanicError) {
 	again := !c.stopping && c.mayRestart(c.sys.now())
 	switch {
 	case again:
-		c.fresh = true
+		c.needsStart = true
 		timers = c.timers.drain()
 		if c.opts.backoff > 0 {
-			c.pausing = true
-			c.arm(c.opts.backoff, func() { c.pausing = false })
+			c.backingOff = true
+			c.arm(c.opts.backoff, func() { c.backingOff = false })
 		}
 	case !c.stopping:
 		c.stopping, c.reason = true, p
@@ -62,7 +62,7 @@ func (c *cell[M]) stopped(a Actor[M], reason error) {
 	if !ok {
 		return
 	}
-	if p := contain(func() { s.Stopped(reason) }); p != nil {
+	if p := catchPanic(func() { s.Stopped(reason) }); p != nil {
 		c.mu.Lock()
 		info := c.info()
 		c.mu.Unlock()
@@ -70,24 +70,24 @@ func (c *cell[M]) stopped(a Actor[M], reason error) {
 	}
 }
 
-// finish ends the actor. The hook comes first: it may still answer what others asked.
+// finish stops the actor. It calls the Stopped hook first, which may still reply to pending requests.
 func (c *cell[M]) finish() {
-	defer c.bury() // also if the hook ends this goroutine
+	defer c.announceStop() // also if the hook ends this goroutine
 	c.stopped(c.actor, c.reason)
 }
 
-// bury tells everybody who waits for the actor that it is dead, and forgets all it held.
-func (c *cell[M]) bury() {
+// announceStop notifies all waiters and watchers that the actor has stopped, and frees its state.
+func (c *cell[M]) announceStop() {
 	c.mu.Lock()
 	c.dead, c.running = true, false
 	unread, senders := c.mail, c.senders.drain()
-	lookers, timers := c.lookers.drain(), c.timers.drain()
+	lookers, timers := c.waiters.drain(), c.timers.drain()
 	watchers, watching := c.watchers.drain(), c.watching.drain()
 	left := uint64(unread.len())
 	c.dropped += left
 	c.mail, c.control, c.history = ring[M]{}, nil, nil
-	c.actor, c.mk = nil, nil
-	c.busy.Store(0)
+	c.actor, c.newActor = nil, nil
+	c.busySince.Store(0)
 	c.mu.Unlock()
 
 	c.kind.live.Add(-1)
@@ -113,7 +113,7 @@ func (c *cell[M]) bury() {
 	if c.done != nil {
 		close(c.done)
 	}
-	c.buried = true
+	c.announced = true
 	c.mu.Unlock()
 	c.sys.remove(c.id)
 }
@@ -123,7 +123,7 @@ func (c *cell[M]) discard(m M) {
 	if !ok {
 		return
 	}
-	if p := contain(d.Discarded); p != nil {
+	if p := catchPanic(d.Discarded); p != nil {
 		c.mu.Lock()
 		info := c.info()
 		c.mu.Unlock()

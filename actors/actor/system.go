@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// shardCount spreads the registry over this many locks. IDs are handed out in turn, so
-// neighbours in time fall into different shards.
+// shardCount is the number of locks in the registry. IDs are sequential, so consecutive actors fall
+// into different shards.
 const shardCount = 64
 
 // System is a set of actors that are listed, inspected and shut down together.
@@ -27,11 +27,11 @@ type shard struct {
 	mu      sync.Mutex
 	actors  map[ID]*cellBase
 	drained chan struct{} // nil until Shutdown, closed once actors is empty
-	reason  error         // of Shutdown
+	reason  error         // the reason passed to Shutdown
 	_       [64 - 40]byte // shards share no cache line
 }
 
-// kind counts over all actors of a kind, those that have stopped included.
+// kind holds the counters of all actors of one kind, including those that have stopped.
 type kind struct {
 	name     string
 	live     atomic.Int64
@@ -43,9 +43,9 @@ type kind struct {
 // SystemOption sets up a System.
 type SystemOption func(*System)
 
-// OnPanic has f called once for every panic in an actor, whether it restarts, stops, or
-// was stopping anyway. f runs on the actor's goroutine: it must not block, and must be
-// safe for concurrent calls.
+// OnPanic sets a function that is called once for every panic in an actor, whether the actor restarts,
+// stops or was already stopping. f runs on the actor's goroutine. It must not block, and must be safe
+// for concurrent use.
 func OnPanic(f func(Info, *PanicError)) SystemOption {
 	return func(s *System) { s.onPanic = f }
 }
@@ -70,11 +70,10 @@ func NewSystem(o ...SystemOption) *System {
 	return s
 }
 
-// Spawn starts an actor. mk makes its first instance at once, in the caller's
-// goroutine, and later ones after each restart, on the actor's. kind names actors of
-// the same sort in listings and totals and should be a constant; o may be nil for the
-// defaults. An actor spawned after Shutdown began is stopped at once and gets its
-// Stopped call.
+// Spawn starts an actor. mk creates the first instance immediately, on the caller's goroutine, and a
+// new one after each restart, on the actor's goroutine. kind groups actors in listings and totals, and
+// should be a constant. A nil o means the default options. An actor spawned after Shutdown has begun
+// is stopped immediately, and gets its Stopped call.
 func Spawn[M any](s *System, kind string, mk func() Actor[M], o *Options) Ref[M] {
 	if o == nil {
 		o = s.defaults
@@ -82,15 +81,15 @@ func Spawn[M any](s *System, kind string, mk func() Actor[M], o *Options) Ref[M]
 	c := &cell[M]{actor: mk()}
 	c.id = ID(s.lastID.Add(1))
 	c.sys, c.kind, c.opts, c.self = s, s.kindOf(kind), o, c
-	c.born = s.now()
+	c.spawnedAt = s.now()
 	c.ctx.cell = c
 	if o.restarts > 0 {
-		c.mk = mk
+		c.newActor = mk
 	}
 	_, starts := c.actor.(Starter[M])
-	c.fresh = starts
+	c.needsStart = starts
 	c.kind.live.Add(1)
-	closing, reason := s.add(&c.cellBase) // from here on others may stop it
+	closing, reason := s.add(&c.cellBase) // from here on, other goroutines may stop the actor
 	if closing {
 		c.stop(reason)
 	} else if starts {
@@ -166,7 +165,7 @@ func (sh *shard) signal() {
 		return
 	}
 	select {
-	case <-sh.drained: // an actor spawned after the end came and went
+	case <-sh.drained: // already closed; the actor was spawned after the shutdown
 	default:
 		close(sh.drained)
 	}
@@ -194,6 +193,6 @@ func (s *System) count() int {
 // panicked reports a panic. A panic of the hook itself is not reported again.
 func (s *System) panicked(info Info, p *PanicError) {
 	if s.onPanic != nil {
-		_ = contain(func() { s.onPanic(info, p) })
+		_ = catchPanic(func() { s.onPanic(info, p) })
 	}
 }

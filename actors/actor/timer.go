@@ -19,9 +19,8 @@ func (t *Timer) Stop() bool {
 	return t.owner.timers.remove(&t.elem)
 }
 
-// arm makes a timer that calls fire, with mu held, and then wakes the actor. Being in
-// the list of timers is what lets it fire: the clock alone may already be running its
-// function when it is stopped. mu is held.
+// arm creates a timer that calls fire with mu held, and then wakes the actor. A timer fires only while
+// it is in the list of timers, because stopping its clock may come too late. mu must be held.
 func (c *cellBase) arm(d time.Duration, fire func()) *Timer {
 	t := &Timer{owner: c}
 	t.elem.value = t
@@ -40,7 +39,7 @@ func (c *cellBase) arm(d time.Duration, fire func()) *Timer {
 	return t
 }
 
-// stopClocks releases the clocks of timers taken out of their list.
+// stopClocks stops the runtime timers of Timers that have been removed from their list.
 func stopClocks(timers []*Timer) {
 	for _, t := range timers {
 		t.clock.Stop()

@@ -9,14 +9,13 @@ type Down struct {
 	Reason error  // nil for an ordinary end; a *PanicError carries the stack
 }
 
-// Watch has the actor of c receive wrap(Down) once r has stopped; at once if it has
-// already, with ErrStopped as the reason if r is the zero Ref. The Down comes on the
-// control lane: it is never refused and overtakes the mailbox. Each call gives exactly
-// one Down, unless it is cancelled or the watching actor stops first; a restart of the
-// watching actor keeps its watches. wrap runs as part of the turn that receives.
+// Watch delivers wrap(Down) to the actor of c when r stops, or immediately if r has already stopped.
+// For the zero Ref the reason is ErrStopped. The Down uses the control lane, so it is never rejected
+// and overtakes the mailbox. Each call yields exactly one Down, unless it is canceled or the watcher
+// stops first. Watches survive a restart of the watcher. wrap runs in the turn that receives the Down.
 //
-// cancel may be called by any goroutine and more than once. Called inside Receive, no
-// Down of this watch is received any more. A watch ends by itself on either side's end.
+// Any goroutine may call cancel, more than once. After a call inside Receive, the Down is never
+// received. A watch ends automatically when either actor stops.
 func Watch[M, N any](c *Context[M], r Ref[N], wrap func(Down) M) (cancel func()) {
 	w := &watch[M]{watcher: c.cell, wrap: wrap}
 	w.inTarget.value, w.inWatcher.value = w, w
@@ -45,16 +44,16 @@ func Watch[M, N any](c *Context[M], r Ref[N], wrap func(Down) M) (cancel func())
 // watcher is a watch of any type.
 type watcher interface {
 	down(Down) // the target stopped
-	detach()   // the watcher no longer cares
+	detach()   // the watcher has canceled the watch or stopped
 }
 
-// watch links two actors. Whoever takes it out of the watcher's list decides whether
-// there will be a Down; the target's list only says whom to tell.
+// watch links two actors. The call that removes it from the watcher's list decides whether a Down is
+// sent. The target's list only records which actors to notify.
 type watch[M any] struct {
 	watcher   *cell[M]
-	target    *cellBase // nil if nobody is watched
+	target    *cellBase // nil if the zero Ref is watched
 	wrap      func(Down) M
-	off       atomic.Bool   // cancelled: also stops a Down that is queued
+	canceled  atomic.Bool   // cancelled: also stops a Down that is queued
 	inTarget  elem[watcher] // guarded by target.mu
 	inWatcher elem[watcher] // guarded by watcher.mu
 }
@@ -67,7 +66,7 @@ func (w *watch[M]) down(d Down) {
 		return
 	}
 	c.enqueue(func() {
-		if !w.off.Load() {
+		if !w.canceled.Load() {
 			c.actor.Receive(&c.ctx, w.wrap(d))
 		}
 	})
@@ -75,7 +74,7 @@ func (w *watch[M]) down(d Down) {
 }
 
 func (w *watch[M]) cancel() {
-	w.off.Store(true)
+	w.canceled.Store(true)
 	w.watcher.mu.Lock()
 	w.watcher.watching.remove(&w.inWatcher)
 	w.watcher.mu.Unlock()
