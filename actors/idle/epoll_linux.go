@@ -7,9 +7,8 @@ import (
 	"syscall"
 )
 
-// epollSet is an epoll instance. The runtime's own poller waits for it: a goroutine that
-// were blocked in epoll_wait would keep a processor from all others until the
-// scheduler's monitor notices.
+// epollSet is an epoll instance that the Go runtime's poller waits for. A goroutine blocked in
+// epoll_wait would instead hold a processor until the scheduler's monitor notices.
 type epollSet struct {
 	file *os.File
 	raw  syscall.RawConn
@@ -19,7 +18,7 @@ type epollSet struct {
 	events []syscall.EpollEvent
 	n      int
 	err    error
-	poll   func(fd uintptr) bool // tryWait
+	poll   func(fd uintptr) bool // the method value of tryWait
 }
 
 func newEpollSet() (*epollSet, error) {
@@ -27,7 +26,7 @@ func newEpollSet() (*epollSet, error) {
 	if err != nil {
 		return nil, fmt.Errorf("epoll: %w", err)
 	}
-	if err := syscall.SetNonblock(fd, true); err != nil { // else os.NewFile gives it a thread
+	if err := syscall.SetNonblock(fd, true); err != nil { // otherwise a wait would block a thread
 		_ = syscall.Close(fd)
 		return nil, fmt.Errorf("epoll: %w", err)
 	}

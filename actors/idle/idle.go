@@ -1,19 +1,18 @@
-// Package idle waits for connections that nobody reads, on one goroutine for all: for
-// what quiet clients say next, and for servers that hang up on connections which are
-// not in use. A goroutine's stack, once it has grown to serve a request, is half of
-// what an idle session costs.
+// Package idle watches many idle connections from one goroutine. It detects the next request of an
+// idle client, and a server that closes an unused connection. This saves a goroutine per connection,
+// whose stack would be half of an idle session's memory.
 package idle
 
 // Event is what a Poller waits for on a connection.
 type Event uint8
 
-// The events. A connection that has ended has both.
+// The events. A closed connection triggers both.
 const (
 	Readable Event = iota // there is something to read
-	HungUp                // the other side has closed it, whatever it had sent before
+	HungUp                // the peer has closed the connection, even if unread data remains
 )
 
-// Owner is what a connection belongs to.
+// Owner is notified of a connection's event.
 type Owner interface {
 	// Happened is called by the Poller's goroutine and must not block.
 	Happened()
@@ -25,5 +24,5 @@ type Func func()
 // Happened implements Owner.
 func (f Func) Happened() { f() }
 
-// Ticket names a connection that a Poller waits for. The zero Ticket names none.
+// Ticket identifies a connection that a Poller watches. The zero Ticket identifies none.
 type Ticket struct{ key, fd int32 }

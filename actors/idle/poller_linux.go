@@ -18,17 +18,17 @@ type Poller struct {
 
 	mu      sync.Mutex
 	closed  bool
-	waiting []waiting // by file descriptor, of which the kernel gives the lowest that is free
-	n       int       // that are waited for
+	waiting []waiting // indexed by file descriptor; dense, because the kernel assigns the lowest free one
+	n       int       // number of watched connections
 	lastKey int32
 }
 
 type waiting struct {
-	key   int32 // tells a reused descriptor from its predecessor; 0: nobody waits
+	key   int32 // distinguishes a reused descriptor from its predecessor; 0 if the entry is unused
 	owner Owner
 }
 
-// NewPoller returns a Poller, which Close ends.
+// NewPoller starts a Poller. Close stops it.
 func NewPoller() (*Poller, error) {
 	sockets, err := newEpollSet()
 	if err != nil {
@@ -39,8 +39,7 @@ func NewPoller() (*Poller, error) {
 	return p, nil
 }
 
-// Close ends the waiting. Connections that were added stay as they are, and
-// nobody hears of them any more.
+// Close stops the Poller. Its connections stay open, and their owners get no more events.
 func (p *Poller) Close() {
 	if p == nil {
 		return
@@ -52,7 +51,7 @@ func (p *Poller) Close() {
 	p.loop.Wait()
 }
 
-// Len is how many connections are waited for.
+// Len returns the number of watched connections.
 func (p *Poller) Len() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -74,7 +73,7 @@ func (p *Poller) wait() {
 	}
 }
 
-// take ends the waiting for a connection; nil: it was ended before.
+// take stops watching a connection and returns its owner, or nil if it is no longer watched.
 func (p *Poller) take(t Ticket) Owner {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -87,9 +86,9 @@ func (p *Poller) take(t Ticket) Owner {
 	return owner
 }
 
-// Add has the owner of a connection told once of an event. It returns false if the
-// Poller is closed, the connection is, or it is not a socket. The kernel forgets a
-// connection that is closed, but Remove is still to be called.
+// Add watches a connection and notifies its owner once, at the event. It returns false if the Poller
+// or the connection is closed, or if the connection is not a socket. Remove must be called even after
+// the connection is closed.
 func (p *Poller) Add(conn net.Conn, until Event, owner Owner) (t Ticket, ok bool) {
 	socket, ok := conn.(syscall.Conn)
 	if !ok || p == nil {
@@ -145,12 +144,12 @@ func (p *Poller) add(fd int32, until Event, owner Owner) Ticket {
 	if err != nil {
 		return Ticket{}
 	}
-	p.await(fd, waiting{p.lastKey, owner})
+	p.register(fd, waiting{p.lastKey, owner})
 	return Ticket{key: p.lastKey, fd: fd}
 }
 
-// await notes what waits for a connection. It is called with mu held.
-func (p *Poller) await(fd int32, w waiting) {
+// register records the owner of a descriptor. mu must be held.
+func (p *Poller) register(fd int32, w waiting) {
 	if missing := int(fd) + 1 - len(p.waiting); missing > 0 {
 		p.waiting = append(p.waiting, make([]waiting, missing)...)
 	}
@@ -160,7 +159,7 @@ func (p *Poller) await(fd int32, w waiting) {
 	p.waiting[fd] = w
 }
 
-// Remove takes back what Add has begun. It may be called at any time, and again.
+// Remove stops watching a connection. It may be called at any time, and more than once.
 func (p *Poller) Remove(t Ticket) {
 	if p != nil {
 		p.take(t)

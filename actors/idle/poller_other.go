@@ -7,8 +7,8 @@ import "net"
 // Supported reports whether Pollers wait for connections on this system.
 const Supported = false
 
-// Poller waits for nothing on this system: a server that has hung up is noticed when its
-// connection is used or checked next.
+// Poller does nothing on this system. A connection that the server has closed is detected at its next
+// use or health check.
 type Poller struct{}
 
 // NewPoller returns a Poller.
