@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Cause is why a client was refused or cut off. Its value is the error number.
+// Cause is the reason why a client was refused or disconnected. Its value is the error number.
 type Cause int32
 
 // The causes. docs/reference/errors.md lists what each means to an operator.
@@ -30,29 +30,29 @@ const (
 	LoginRejected      Cause = 50010 // the node's own check of mapped credentials failed
 	Overloaded         Cause = 50011 // a mailbox of the node is full
 	SessionExpired     Cause = 50012 // session_timeout
-	BucketRemoved      Cause = 50013 // the bucket left the configuration
+	BucketRemoved      Cause = 50013 // the bucket was removed from the configuration
 	Killed             Cause = 50014 // ended by an operator
 	Protocol           Cause = 50015 // the client broke the protocol
-	SlotLost           Cause = 50016 // the node's right to the connection has ended
-	StrayTransaction   Cause = 50017 // a request names a transaction that its session has not open
+	SlotLost           Cause = 50016 // the node has lost the connection's slot
+	StrayTransaction   Cause = 50017 // a request names a transaction that is not open in its session
 	Paused             Cause = 50018 // an operator paused the bucket
 	NotAllowed         Cause = 50019 // the console login's roles do not include the command
-	BadCommand         Cause = 50020 // the console does not know the command, or what it is about
-	LoginRefused       Cause = 50021 // the server does not accept a login any more that it accepted before
-	StateLost          Cause = 50022 // what code that cannot be read may have left was given up for others
+	BadCommand         Cause = 50020 // the console command or its target is unknown
+	LoginRefused       Cause = 50021 // the server now rejects a login that it accepted earlier
+	StateLost          Cause = 50022 // the backend was released, with any state that unreadable code left on it
 
 	IdleTransactionTimeout Cause = 50023
 	ClientIdleTimeout      Cause = 50024
 	QueryTimeout           Cause = 50025
 	TransactionTimeout     Cause = 50026
-	NotRecovered           Cause = 50027 // a login to go on with a session that cannot be given back
-	UnreadResults          Cause = 50028 // a client with MARS has left too much of them for another request
+	NotRecovered           Cause = 50027 // session recovery failed
+	UnreadResults          Cause = 50028 // a MARS client's unread results leave no memory for another request
 
-	BucketForbidden     Cause = 50029 // users keeps this one out of the bucket or database
-	TooManyClients      Cause = 50030 // of a user or an address
-	TooManyLogins       Cause = 50031 // a second, of a user or an address
-	TooManyFailedLogins Cause = 50032 // of a user from an address
-	OutOfFiles          Cause = 50033 // the process may not open more
+	BucketForbidden     Cause = 50029 // the users setting denies access to the bucket or database
+	TooManyClients      Cause = 50030 // a user or an address has reached its client limit
+	TooManyLogins       Cause = 50031 // a user or an address has exceeded its login rate
+	TooManyFailedLogins Cause = 50032 // a user has failed to log in too often from one address
+	OutOfFiles          Cause = 50033 // the process has no file descriptors left
 	WrongCertificate    Cause = 50034 // the client's certificate is not for this login
 
 	ValueLost Cause = 50035 // a request reads @@IDENTITY or a similar value that cannot be restored
@@ -67,7 +67,7 @@ const (
 
 // Numbers that SQL Server itself uses and drivers know.
 const (
-	CannotOpenDatabase = 4060  // login names a database that is not there
+	CannotOpenDatabase = 4060  // the login's database does not exist
 	LoginFailed        = 18456 // wrong user or password
 	limitReached       = 10928 // Azure: resource limit
 	serviceBusy        = 40501 // Azure: service busy
@@ -78,8 +78,8 @@ const (
 // Style is which of the two numbers of a cause a client sees first.
 type Style int
 
-// StyleSluice sends our number alone; StyleDrivers sends the number that
-// drivers retry by themselves first, and ours behind it.
+// StyleSluice sends only Sluice's error number. StyleDrivers first sends a number that drivers retry
+// automatically, and then Sluice's.
 const (
 	StyleSluice Style = iota
 	StyleDrivers
@@ -91,10 +91,10 @@ type Info struct {
 	Class  byte
 	Retry  int32 // number of StyleDrivers, 0 if there is none
 	Text   string
-	Closes bool // the connection does not outlive it; JDBC and SqlClient see that by class 20
+	Closes bool // the error closes the connection; JDBC and SqlClient detect that from severity 20
 }
 
-// Describe returns what there is to know of a cause. One that is not listed is Internal.
+// Describe returns the properties of a cause. An unknown cause is described as Internal.
 func (c Cause) Describe() Info {
 	switch c {
 	case PoolExhausted:
@@ -192,14 +192,14 @@ func All() []Cause {
 
 func (c Cause) String() string { return c.Describe().Name }
 
-// Error is a refusal with its circumstances, which its text names.
+// Error is a refusal with the context that its message includes.
 type Error struct {
 	Cause  Cause
 	Bucket string
 	Node   string
-	Waited time.Duration // in the queue
+	Waited time.Duration // time spent in the queue
 	Detail string
-	Err    error // what lies behind, for logs; clients see Detail
+	Err    error // the underlying error, for logs only; clients see Detail
 	Fatal  bool  // it ends the connection, even if its cause usually does not
 }
 
@@ -209,8 +209,7 @@ const fatalClass = 20
 // Closes reports whether the connection ends with the error.
 func (e *Error) Closes() bool { return e.Fatal || e.Cause.Describe().Closes }
 
-// At returns e with its node and bucket filled in where they are missing; e
-// itself is not changed.
+// At returns e with any missing node and bucket filled in. It does not modify e.
 func (e *Error) At(node, bucket string) *Error {
 	if e.Node != "" && (e.Bucket != "" || bucket == "") {
 		return e
@@ -220,8 +219,7 @@ func (e *Error) At(node, bucket string) *Error {
 	return &at
 }
 
-// After returns e as one that came after a wait, unless it is one already; e
-// itself is not changed.
+// After returns e with Waited set, unless it is set already. It does not modify e.
 func (e *Error) After(wait time.Duration) *Error {
 	if e.Waited != 0 || wait <= 0 {
 		return e
@@ -261,9 +259,9 @@ func (e *Error) Error() string {
 	return b.String()
 }
 
-// Tokens appends the ERROR tokens that tell a client. For NoRoute, BucketForbidden,
-// LoginRejected, TooManyFailedLogins, WrongCertificate and NotRecovered the number that
-// SQL Server would have used comes first, because drivers and tools know it.
+// Tokens appends the ERROR tokens that report e to a client. For NoRoute, BucketForbidden,
+// LoginRejected, TooManyFailedLogins, WrongCertificate and NotRecovered the number that SQL Server
+// would have used comes first, because drivers and tools know it.
 func (e *Error) Tokens(dst []byte, v tds.Version, style Style) []byte {
 	info := e.Cause.Describe()
 	if e.Fatal {
