@@ -162,10 +162,10 @@ func (k *Keeper) callVia(x limits.CallLedger) {
 // relay makes a ledger call for a peer. This is as safe as a retry by the peer: every
 // call is numbered, and its renewal counts from when the peer sent it.
 func (k *Keeper) relay(from limits.Process, call uint64, op limits.Op) {
-	if k.asked[from] >= maxRelays {
+	if k.relaying[from] >= maxRelays {
 		return
 	}
-	k.asked[from]++
+	k.relaying[from]++
 	k.registry.relayed.Add(1)
 	k.work(func() Msg {
 		reply, err := k.ask(op)
@@ -185,8 +185,8 @@ func (k *Keeper) answered(c *actor.Context[Msg], m answered) {
 		k.step(c, m.answer)
 		return
 	}
-	if k.asked[m.relay]--; k.asked[m.relay] <= 0 {
-		delete(k.asked, m.relay)
+	if k.relaying[m.relay]--; k.relaying[m.relay] <= 0 {
+		delete(k.relaying, m.relay)
 	}
 	b, err := json.Marshal(relayedReply{m.answer.Call, m.answer.Failed, m.answer.Reply})
 	if err != nil {

@@ -62,7 +62,7 @@ type Keeper struct {
 	persisted     persistedState
 	persistFailed bool                   // the last Config.Remember failed, so nothing may be lent
 	relays        map[uint64]bool        // this node's pending calls through peers, by call number
-	asked         map[limits.Process]int // number of calls being relayed for each peer
+	relaying      map[limits.Process]int // number of calls being relayed for each peer
 	quit          []actor.Reply[struct{}]
 	left          bool
 	published     map[string]Status
@@ -148,7 +148,7 @@ func newKeeper(cfg Config, workers *sync.WaitGroup) *Keeper {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Keeper{
 		cfg: cfg, ctx: ctx, cancel: cancel, workers: workers, registry: newRegistry(cfg.Clock), relays: map[uint64]bool{},
-		asked: map[limits.Process]int{}, published: map[string]Status{},
+		relaying: map[limits.Process]int{}, published: map[string]Status{},
 		node: limits.NewNode(cfg.Self, cfg.Params, cfg.Tag, cfg.Clock()),
 	}
 }
