@@ -15,22 +15,22 @@ import (
 // clients could each hold one, with a response that they read only after this request
 // is answered, and so deadlock.
 
-// trial is the state of the attempt to run a queued request on a branch.
-type trial uint8
+// attemptState is the state of the attempt to run a queued request on a branch.
+type attemptState uint8
 
 const (
-	trialNone  trial = iota // no attempt is in progress; the request waits for its turn
-	trialRuns               // the first attempt is in progress
-	trialAgain              // no connection was available; a retry follows
-	trialLong               // like trialAgain, but for longer than tryLong
+	attemptNone    attemptState = iota // no attempt is in progress; the request waits for its turn
+	attemptFirst                       // the first attempt is in progress
+	attemptRetry                       // no connection was available; a retry follows
+	attemptOverdue                     // like attemptRetry, but for longer than refuseAfter
 )
 
-// The pause between attempts doubles from tryFirst to tryLast. After tryLong, a request
+// The pause between attempts doubles from minRetryPause to maxRetryPause. After refuseAfter, a request
 // that is blocked by an unread response may be refused.
 const (
-	tryFirst = 5 * time.Millisecond
-	tryLast  = 500 * time.Millisecond
-	tryLong  = time.Second
+	minRetryPause = 5 * time.Millisecond
+	maxRetryPause = 500 * time.Millisecond
+	refuseAfter   = time.Second
 )
 
 // Admit sets whether queued requests may run on branches during the current request.
@@ -57,10 +57,10 @@ func (l *Lane) Admits() bool {
 
 // try starts an attempt to run a complete queued request on a branch. mu must be held.
 func (m *Conn) try(s *stream) {
-	if !m.admits || s.trial != trialNone || m.own.stream == nil || m.own.turn.over() || !m.complete(s) {
+	if !m.admits || s.attempt != attemptNone || m.main.stream == nil || m.main.turn.over() || !m.hasCompleteRequest(s) {
 		return
 	}
-	s.trial = trialRuns
+	s.attempt = attemptFirst
 	request, first, writes := slices.Concat(s.in...), &s.in[0][0], s.triedAsWriter
 	m.client.Go(func() { m.tryBranch(s, first, request, writes) })
 }
@@ -75,7 +75,7 @@ func (m *Conn) tryAsWriter(s *stream) bool {
 	}
 	s.triedAsWriter = true
 	m.try(s)
-	return s.trial == trialRuns
+	return s.attempt == attemptFirst
 }
 
 // BranchRan reports whether a branch has completed a response since the last call, and
@@ -118,49 +118,49 @@ func (l *Lane) Lost() *Lost {
 	return &l.mars.lost
 }
 
-// complete reports whether s has a complete request and no lane.
-func (m *Conn) complete(s *stream) bool {
+// hasCompleteRequest reports whether s has a complete request and no lane.
+func (m *Conn) hasCompleteRequest(s *stream) bool {
 	n := len(s.in)
 	return n > 0 && s.lane == nil && tds.PacketType(s.in[0][0]).IsRequest() && tds.Status(s.in[n-1][1])&tds.StatusEOM != 0
 }
 
-// waits reports whether s is still queued with the same request, which is identified by
+// stillQueued reports whether s is still queued with the same request, which is identified by
 // the address of its first byte. mu must be held.
-func (m *Conn) waits(s *stream, first *byte) bool {
+func (m *Conn) stillQueued(s *stream, first *byte) bool {
 	return m.err == nil && slices.Contains(m.waiting, s) && len(s.in) > 0 && &s.in[0][0] == first
 }
 
 // tryBranch serves a request on a branch if it is eligible. It retries until it gets a
 // connection, the request leaves the queue or branches are no longer admitted.
 func (m *Conn) tryBranch(s *stream, first *byte, request []byte, writes bool) {
-	l := &Lane{Conn: m.own.Conn, mars: m, branch: true, writes: writes}
+	l := &Lane{Conn: m.main.Conn, mars: m, branch: true, writes: writes}
 	b := m.client.Branch(l, request)
 	if b == nil {
-		m.tried(s, first, trialNone)
+		m.recordAttempt(s, first, attemptNone)
 		return
 	}
 	m.mu.Lock()
-	if m.waits(s, first) {
-		s.reads = !writes
+	if m.stillQueued(s, first) {
+		s.readOnly = !writes
 	}
 	m.mu.Unlock()
-	is := trialAgain
-	begun, pause := time.Now(), tryFirst
+	is := attemptRetry
+	begun, pause := time.Now(), minRetryPause
 	for {
 		if lease := m.acquire(s, b); lease != nil {
 			m.serveBranch(l, s, first, b, lease)
 			return
 		}
-		if time.Since(begun) > tryLong {
-			is = trialLong
+		if time.Since(begun) > refuseAfter {
+			is = attemptOverdue
 		}
-		if !m.tried(s, first, is) {
+		if !m.recordAttempt(s, first, is) {
 			break
 		}
 		<-time.After(pause)
-		pause = min(2*pause, tryLast)
+		pause = min(2*pause, maxRetryPause)
 	}
-	m.tried(s, first, trialNone)
+	m.recordAttempt(s, first, attemptNone)
 	b.Drop(nil)
 }
 
@@ -189,13 +189,13 @@ func (m *Conn) acquire(s *stream, b Branch) *bucket.Lease {
 	return lease
 }
 
-// tried records the outcome of an attempt, and reports whether to retry.
-func (m *Conn) tried(s *stream, first *byte, is trial) bool {
+// recordAttempt records the outcome of an attempt, and reports whether to retry.
+func (m *Conn) recordAttempt(s *stream, first *byte, is attemptState) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	waits := m.waits(s, first)
+	waits := m.stillQueued(s, first)
 	if waits {
-		s.trial = is
+		s.attempt = is
 	}
 	m.changed.Broadcast()
 	return waits && m.admits
@@ -205,7 +205,7 @@ func (m *Conn) tried(s *stream, first *byte, is trial) bool {
 // request has left the queue or may no longer run concurrently.
 func (m *Conn) serveBranch(l *Lane, s *stream, first *byte, b Branch, lease *bucket.Lease) {
 	m.mu.Lock()
-	may := m.admits && m.waits(s, first) && !m.followsWrite(s)
+	may := m.admits && m.stillQueued(s, first) && !m.followsWrite(s)
 	if may {
 		m.begin(l, s)
 		l.lease = lease
@@ -215,7 +215,7 @@ func (m *Conn) serveBranch(l *Lane, s *stream, first *byte, b Branch, lease *buc
 	}
 	m.mu.Unlock()
 	if !may {
-		m.tried(s, first, trialNone)
+		m.recordAttempt(s, first, attemptNone)
 		b.Drop(lease)
 		return
 	}
@@ -250,25 +250,25 @@ func (l *Lane) Leave() (unanswered bool) {
 	s := l.stream
 	if s != nil {
 		l.stream, s.lane = nil, nil
-		if s.gone {
+		if s.closed {
 			m.endStream(s)
 		}
 	}
-	unanswered = s != nil && !s.gone && m.err == nil
+	unanswered = s != nil && !s.closed && m.err == nil
 	m.changed.Broadcast()
 	m.mu.Unlock()
 	return unanswered
 }
 
-// refuseOwn aborts the main lane's wait for a connection after tryLong. It is called
+// refuseMainLane aborts the main lane's wait for a connection after refuseAfter. It is called
 // when a branch holds a connection with an unread response that cannot be buffered. mu
 // must be held.
-func (m *Conn) refuseOwn() {
-	o := &m.own
-	if o.stream == nil || o.answered || time.Since(o.since) < tryLong {
+func (m *Conn) refuseMainLane() {
+	o := &m.main
+	if o.stream == nil || o.answered || time.Since(o.since) < refuseAfter {
 		return
 	}
-	o.since = time.Now() // at most once per tryLong
+	o.since = time.Now() // at most once per refuseAfter
 	m.client.Go(m.client.StopWaiting)
 }
 

@@ -24,7 +24,7 @@ import (
 
 // Conn is the connection of a client with MARS.
 type Conn struct {
-	own    Lane // the main lane
+	main   Lane // the main lane
 	client Client
 	memory *Memory
 	frames packets.Conn // reads from the client
@@ -51,23 +51,23 @@ type Conn struct {
 	waiting      []*stream // streams that wait for their turn, in FIFO order
 	branches     []*Lane   // branches that have started and not yet called Leave
 	control      []smp.Header
-	held         int   // bytes of buffered responses; also counted in memory
+	buffered     int   // bytes of buffered responses; also counted in memory
 	err          error // once set, the client can no longer be read
 }
 
 // stream is an SMP session.
 type stream struct {
-	id   uint16
-	in   [][]byte // request packets not yet read; the window limits their number
-	out  [][]byte // response packets not yet sent
-	lane *Lane    // the lane that serves the stream, or nil
-	gone bool     // the client has closed the stream
+	id     uint16
+	in     [][]byte // request packets not yet read; the window limits their number
+	out    [][]byte // response packets not yet sent
+	lane   *Lane    // the lane that serves the stream, or nil
+	closed bool     // the client has closed the stream
 	// refused means that the request being received is discarded, and gets an error when
 	// it is complete.
 	refused       bool
 	typ           tds.PacketType // packet type of the refused request
-	trial         trial          // state of the attempt to run the queued request on a branch
-	reads         bool           // the queued request is known to be read-only
+	attempt       attemptState   // state of the attempt to run the queued request on a branch
+	readOnly      bool           // the queued request is known to be read-only
 	triedAsWriter bool           // tryAsWriter has been called for the queued request
 	since         time.Time      // when the request was queued
 }
@@ -78,9 +78,9 @@ const (
 	// maxControl limits the control frames (ACK and FIN) queued for a client that does
 	// not read.
 	maxControl = 16 * maxStreams
-	// maxRequested limits the total bytes of a client's queued requests. Only hundreds of
+	// maxQueuedBytes limits the total bytes of a client's queued requests. Only hundreds of
 	// large requests at once reach it.
-	maxRequested = 4 << 20
+	maxQueuedBytes = 4 << 20
 )
 
 // New wraps the connection of a client that has negotiated MARS, and returns its main
@@ -88,9 +88,9 @@ const (
 func New(conn net.Conn, c Client, memory *Memory) *Lane {
 	m := &Conn{client: c, memory: memory, state: smp.State{MaxSessions: maxStreams}}
 	m.changed.L = &m.mu
-	m.own = Lane{Conn: conn, mars: m}
+	m.main = Lane{Conn: conn, mars: m}
 	m.frames.Attach(conn)
-	return &m.own
+	return &m.main
 }
 
 // streamByID returns the stream with that ID, creating it if necessary. It and the next
@@ -112,7 +112,7 @@ func (m *Conn) forget(s *stream) {
 
 // idle reports whether there is no queued request, buffered response or branch.
 func (m *Conn) idle() bool {
-	return len(m.waiting) == 0 && m.held == 0 && len(m.branches) == 0
+	return len(m.waiting) == 0 && m.buffered == 0 && len(m.branches) == 0
 }
 
 // listen starts a dedicated goroutine that reads frames until the client is parked.

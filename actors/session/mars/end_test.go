@@ -58,7 +58,7 @@ func TestClosingAClientWithMARSFreesWhatItHolds(t *testing.T) {
 		_, err := branch.Read(make([]byte, 1))
 		done <- err
 	}()
-	_ = m.own.Close()
+	_ = m.main.Close()
 	select {
 	case err := <-done:
 		if !errors.Is(err, net.ErrClosed) {
@@ -102,7 +102,7 @@ func TestFramesWithoutDataAreBounded(t *testing.T) {
 func TestRequestsThatWaitAreBounded(t *testing.T) {
 	conn, _ := tdstest.Pair(t)
 	m, c := framing(conn)
-	m.own.stream = new(stream) // which has its turn, and keeps it
+	m.main.stream = new(stream) // which has its turn, and keeps it
 	packet := make([]byte, tds.MaxPacketSize)
 	packet[0] = byte(tds.PacketSQLBatch)
 	rowCount := bytes.Clone(packet)
@@ -111,10 +111,10 @@ func TestRequestsThatWaitAreBounded(t *testing.T) {
 	defer m.mu.Unlock()
 	for id := range uint16(maxStreams) {
 		for _, b := range [][]byte{packet, packet, packet, rowCount} {
-			m.arrived(m.streamByID(id+1), b)
+			m.handlePacket(m.streamByID(id+1), b)
 		}
 	}
-	if got := m.queuedBytes(); got > maxRequested || got < maxRequested/2 {
+	if got := m.queuedBytes(); got > maxQueuedBytes || got < maxQueuedBytes/2 {
 		t.Errorf("%d bytes wait", got)
 	}
 	if c.refused+len(m.waiting) != maxStreams {
@@ -136,10 +136,10 @@ func TestPanicsInFramesAreContained(t *testing.T) {
 		t.Fatal(err)
 	}
 	for what, f := range map[string]func(){
-		"read": func() { _, _ = m.own.Read(make([]byte, 1)) },
+		"read": func() { _, _ = m.main.Read(make([]byte, 1)) },
 		"write": func() {
-			m.own.stream = &stream{}
-			_, _ = m.own.Write(tds.AppendMessage(nil, tds.PacketReply, 0, 0, 4096, []byte{1}))
+			m.main.stream = &stream{}
+			_, _ = m.main.Write(tds.AppendMessage(nil, tds.PacketReply, 0, 0, 4096, []byte{1}))
 		},
 	} {
 		func() {

@@ -67,8 +67,8 @@ func (m *Conn) readFailed(err error) {
 		return
 	}
 	m.err = err
-	m.memory.held.Add(int64(-m.held))
-	m.held = 0
+	m.memory.held.Add(int64(-m.buffered))
+	m.buffered = 0
 }
 
 // readFrame reads and dispatches one frame. If parking interrupts it, the partial frame
@@ -110,7 +110,7 @@ func (m *Conn) readFrame() error {
 	}
 	h := m.head
 	m.head = smp.Header{}
-	m.take(h, packet)
+	m.dispatch(h, packet)
 	return nil
 }
 
@@ -127,14 +127,14 @@ func (m *Conn) buffer(n int) error {
 	return nil
 }
 
-func (m *Conn) take(h smp.Header, packet []byte) {
+func (m *Conn) dispatch(h smp.Header, packet []byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch h.Flag {
 	case smp.Data:
-		m.arrived(m.streamByID(h.Session), packet)
+		m.handlePacket(m.streamByID(h.Session), packet)
 	case smp.Fin:
-		m.finished(m.streamByID(h.Session))
+		m.handleFIN(m.streamByID(h.Session))
 	}
 	m.flush() // the window may have opened
 	m.changed.Broadcast()
@@ -142,8 +142,8 @@ func (m *Conn) take(h smp.Header, packet []byte) {
 
 // The methods below require mu.
 
-// arrived handles a packet from the client.
-func (m *Conn) arrived(s *stream, packet []byte) {
+// handlePacket handles a packet from the client.
+func (m *Conn) handlePacket(s *stream, packet []byte) {
 	eom := tds.Status(packet[1])&tds.StatusEOM != 0
 	switch {
 	case s.lane != nil:
@@ -157,10 +157,10 @@ func (m *Conn) arrived(s *stream, packet []byte) {
 		}
 	default:
 		if s.in = append(s.in, packet); !slices.Contains(m.waiting, s) {
-			m.wait(s)
+			m.enqueue(s)
 			m.limitBulkWait()
 		}
-		if m.queuedBytes() > maxRequested {
+		if m.queuedBytes() > maxQueuedBytes {
 			m.reject(s)
 		} else if eom {
 			m.try(s)
@@ -168,34 +168,34 @@ func (m *Conn) arrived(s *stream, packet []byte) {
 	}
 }
 
-// wait appends a stream to the queue.
-func (m *Conn) wait(s *stream) {
+// enqueue appends a stream to the queue.
+func (m *Conn) enqueue(s *stream) {
 	m.waiting = append(m.waiting, s)
-	m.contended = m.contended || m.own.stream != nil
-	s.trial, s.reads, s.triedAsWriter, s.since = trialNone, false, false, time.Now()
+	m.contended = m.contended || m.main.stream != nil
+	s.attempt, s.readOnly, s.triedAsWriter, s.since = attemptNone, false, false, time.Now()
 }
 
 func (m *Conn) dequeue(s *stream) {
 	m.waiting = slices.DeleteFunc(m.waiting, func(w *stream) bool { return w == s })
 }
 
-// rowsWithin is how long a stream may block others between INSERT BULK and its first
+// bulkRowsTimeout is how long a stream may block others between INSERT BULK and its first
 // rows. Drivers send no rows if their data source fails immediately.
-const rowsWithin = 5 * time.Second
+const bulkRowsTimeout = 5 * time.Second
 
-// limitBulkWait ends the main lane's turn after rowsWithin if it still waits for the
+// limitBulkWait ends the main lane's turn after bulkRowsTimeout if it still waits for the
 // rows of an INSERT BULK.
 func (m *Conn) limitBulkWait() {
-	l := &m.own
+	l := &m.main
 	s := l.stream
-	if s == nil || !l.turn.rows {
+	if s == nil || !l.turn.awaitsBulkRows {
 		return
 	}
-	time.AfterFunc(rowsWithin, func() {
+	time.AfterFunc(bulkRowsTimeout, func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		if l.stream == s && l.turn.owed.None() && !l.turn.reading {
-			l.turn.rows = false
+			l.turn.awaitsBulkRows = false
 			m.passTurn(l)
 		}
 	})
@@ -239,13 +239,13 @@ func (m *Conn) drop(s *stream) (whole bool) {
 // buffered. It reports whether it rejected a queued request.
 func (m *Conn) refuse(l *Lane) (refused bool) {
 	if l.branch {
-		m.refuseOwn()
+		m.refuseMainLane()
 	}
 	if !l.blocksQueue() {
 		return false
 	}
 	for _, s := range slices.Clone(m.waiting) {
-		if s.trial == trialRuns || s.trial == trialAgain || s.trial == trialNone && m.tryAsWriter(s) { // it may still get a branch
+		if s.attempt == attemptFirst || s.attempt == attemptRetry || s.attempt == attemptNone && m.tryAsWriter(s) { // it may still get a branch
 			continue
 		}
 		refused = true
@@ -293,9 +293,9 @@ func (m *Conn) reply(s *stream, body []byte) {
 	m.flush()
 }
 
-// finished handles the client's FIN, and cancels the stream's running request.
-func (m *Conn) finished(s *stream) {
-	s.gone = true
+// handleFIN handles the client's FIN, and cancels the stream's running request.
+func (m *Conn) handleFIN(s *stream) {
+	s.closed = true
 	for _, packet := range s.out {
 		m.account(-len(packet))
 	}
@@ -307,7 +307,7 @@ func (m *Conn) finished(s *stream) {
 		return
 	}
 	if s.in = nil; l.turn.owed.None() && !l.turn.reading {
-		l.turn.rows = false
+		l.turn.awaitsBulkRows = false
 		m.passTurn(l)
 		return
 	}
@@ -325,7 +325,7 @@ func (m *Conn) endStream(s *stream) {
 
 // reserve accounts for n more buffered bytes, if the memory limit allows them.
 func (m *Conn) reserve(n int) bool {
-	ok := m.memory.has(m.held, n)
+	ok := m.memory.allows(m.buffered, n)
 	if ok {
 		m.account(n)
 	}
@@ -334,7 +334,7 @@ func (m *Conn) reserve(n int) bool {
 
 func (m *Conn) account(n int) {
 	if m.err == nil {
-		m.held += n
+		m.buffered += n
 		m.memory.held.Add(int64(n))
 	}
 }

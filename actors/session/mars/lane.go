@@ -28,13 +28,13 @@ type Lane struct {
 	writing sync.Mutex // held for the duration of a Write
 
 	// Guarded by the Conn's mu.
-	stream   *stream // the stream whose turn it is, or nil
-	turn     turn
-	answered bool      // part of a response has been written in this turn
-	closed   bool      // branch only: Close has been called
-	since    time.Time // when the turn began
-	part     []byte    // unread rest of the current packet
-	until    time.Time // write deadline; zero means none
+	stream        *stream // the stream whose turn it is, or nil
+	turn          turn
+	answered      bool      // part of a response has been written in this turn
+	closed        bool      // branch only: Close has been called
+	since         time.Time // when the turn began
+	part          []byte    // unread rest of the current packet
+	writeDeadline time.Time // write deadline; zero means none
 }
 
 // Client returns the client that the lane belongs to.
@@ -51,7 +51,7 @@ func (l *Lane) AnswerBy(t time.Time) {
 	}
 	l.mars.mu.Lock()
 	defer l.mars.mu.Unlock()
-	l.until = t
+	l.writeDeadline = t
 	l.mars.changed.Broadcast()
 }
 
@@ -120,7 +120,7 @@ func (m *Conn) readLogin() (err error) {
 		if err != nil {
 			return err
 		}
-		m.own.part = bytes.Clone(packet)
+		m.main.part = bytes.Clone(packet)
 		m.frames.Take(h.Length)
 		return nil
 	}
@@ -137,7 +137,7 @@ func (m *Conn) readLogin() (err error) {
 func (m *Conn) begin(l *Lane, s *stream) {
 	m.dequeue(s)
 	l.stream, l.turn, l.answered, l.since = s, turn{}, false, time.Now()
-	s.lane, s.trial = l, trialNone
+	s.lane, s.attempt = l, attemptNone
 	m.admits = m.admits && l.branch // off until the service has analyzed the new request
 	if len(m.branches) > 0 {
 		m.changed.Broadcast() // a branch's unread response may now block this request
@@ -151,13 +151,13 @@ func (m *Conn) passTurn(l *Lane) {
 		return
 	}
 	l.stream, s.lane = nil, nil
-	if s.gone {
+	if s.closed {
 		m.endStream(s)
 	} else {
 		next := s.in
 		s.in = nil
 		for _, packet := range next {
-			m.arrived(s, packet)
+			m.handlePacket(s, packet)
 		}
 	}
 	m.changed.Broadcast()
@@ -179,7 +179,7 @@ func (l *Lane) Write(b []byte) (n int, err error) {
 			err = tds.ErrShort
 		}
 		if err == nil {
-			err = l.pass(b[n : n+h.Length])
+			err = l.sendOrBuffer(b[n : n+h.Length])
 		}
 		if err != nil {
 			return n, err
@@ -189,9 +189,9 @@ func (l *Lane) Write(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// pass sends a response packet as soon as the stream's window allows. If waiting for
+// sendOrBuffer sends a response packet as soon as the stream's window allows. If waiting for
 // the window would block other requests, it buffers the packet instead.
-func (l *Lane) pass(packet []byte) error {
+func (l *Lane) sendOrBuffer(packet []byte) error {
 	m := l.mars
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -207,7 +207,7 @@ func (l *Lane) pass(packet []byte) error {
 		if m.err != nil {
 			return m.err
 		}
-		if s == nil || s.gone { // the client no longer wants the response
+		if s == nil || s.closed { // the client no longer wants the response
 			break
 		}
 		if len(s.out) == 0 && m.state.Sendable(s.id, smp.Server) {
@@ -227,7 +227,7 @@ func (l *Lane) pass(packet []byte) error {
 		case blocking && m.refuse(l):
 		default:
 			if blocking { // the buffer is full; poll, because other clients may free memory
-				again = keepAfter
+				again = bufferAfter
 			}
 			if err := l.await(again); err != nil {
 				return err
@@ -246,8 +246,8 @@ func (l *Lane) await(timeout time.Duration) error {
 	if l.closed {
 		return net.ErrClosed
 	}
-	if !l.until.IsZero() {
-		left := time.Until(l.until)
+	if !l.writeDeadline.IsZero() {
+		left := time.Until(l.writeDeadline)
 		if left <= 0 {
 			return os.ErrDeadlineExceeded
 		}
@@ -269,30 +269,30 @@ func (l *Lane) await(timeout time.Duration) error {
 	return nil
 }
 
-// keepAfter is how long a request waits for its response before the unread response of
+// bufferAfter is how long a request waits for its response before the unread response of
 // another lane is buffered. That lane may hold a connection or locks that the request
 // needs.
-const keepAfter = 100 * time.Millisecond
+const bufferAfter = 100 * time.Millisecond
 
 // blocksOthers reports whether l's unread response blocks other requests of the client.
 // If it does not yet, again is the time until the next check, or 0 to wait for a change
 // of state.
 func (m *Conn) blocksOthers(l *Lane, now time.Time) (blocking bool, again time.Duration) {
 	since := func(t time.Time) {
-		left := max(keepAfter-now.Sub(t), 0)
+		left := max(bufferAfter-now.Sub(t), 0)
 		if blocking = blocking || left == 0; again == 0 || left < again {
 			again = left
 		}
 	}
 	if l.blocksQueue() {
 		for _, s := range m.waiting {
-			if s.trial != trialRuns {
+			if s.attempt != attemptFirst {
 				return true, 0
 			}
 			since(s.since)
 		}
 	}
-	if o := &m.own; o != l && o.stream != nil && !o.answered {
+	if o := &m.main; o != l && o.stream != nil && !o.answered {
 		since(o.since)
 	}
 	for _, o := range m.branches {

@@ -6,7 +6,7 @@ func TestLargeResultsLeaveRoomForSmallOnes(t *testing.T) {
 	const packet = 4096
 	m := Memory{Limit: 256 << 20}
 	fill := func() (held int) {
-		for ; m.has(held, packet); held += packet {
+		for ; m.allows(held, packet); held += packet {
 			m.held.Add(packet)
 		}
 		return held

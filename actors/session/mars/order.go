@@ -16,7 +16,7 @@ func (m *Conn) branchWriting() bool {
 // followsWrite reports whether a waiting stream must let an earlier request finish first.
 func (m *Conn) followsWrite(s *stream) bool {
 	earlier := m.waiting[:max(slices.Index(m.waiting, s), 0)]
-	return m.branchWriting() || slices.ContainsFunc(earlier, func(w *stream) bool { return !w.reads })
+	return m.branchWriting() || slices.ContainsFunc(earlier, func(w *stream) bool { return !w.readOnly })
 }
 
 // blocksQueue reports whether waiting requests get their turn only after the lane's response.

@@ -34,7 +34,7 @@ var frameBuffers = sync.Pool{New: func() any { return new([smp.MaxFrame]byte) }}
 func (m *Conn) write(h smp.Header, packet []byte) error {
 	b := frameBuffers.Get().(*[smp.MaxFrame]byte)
 	defer frameBuffers.Put(b)
-	_, err := m.own.Conn.Write(append(h.Append(b[:0]), packet...))
+	_, err := m.main.Conn.Write(append(h.Append(b[:0]), packet...))
 	return err
 }
 
@@ -44,7 +44,7 @@ func (m *Conn) sendable() (s *stream, ready bool) {
 	if len(m.control) > 0 {
 		return nil, true
 	}
-	if m.held == 0 {
+	if m.buffered == 0 {
 		return nil, false
 	}
 	for _, s := range m.streams {

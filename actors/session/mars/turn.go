@@ -15,9 +15,9 @@ type turn struct {
 	tail    [tds.MaxDone]byte // the last ntail bytes of the response so far
 	ntail   uint8
 	reading bool // a client message has been read only in part
-	// rows means that the request was an INSERT BULK. Its rows follow in the next
+	// awaitsBulkRows means that the request was an INSERT BULK. Its rows follow in the next
 	// message, and the server must receive nothing in between.
-	rows bool
+	awaitsBulkRows bool
 }
 
 // read records a client packet that is about to be forwarded.
@@ -25,14 +25,14 @@ func (t *turn) read(packet []byte) {
 	typ, eom := tds.PacketType(packet[0]), tds.Status(packet[1])&tds.StatusEOM != 0
 	switch {
 	case typ == tds.PacketAttention:
-		if t.rows = false; !t.owed.Attended() {
+		if t.awaitsBulkRows = false; !t.owed.Attended() {
 			t.owed.Add(true)
 		}
 	case !t.reading:
 		t.owed.Add(false)
 		payload := packet[tds.HeaderSize:]
-		oneRequest(typ, payload)
-		t.rows = typ == tds.PacketSQLBatch && announcesRows(payload)
+		setSingleRequest(typ, payload)
+		t.awaitsBulkRows = typ == tds.PacketSQLBatch && isInsertBulk(payload)
 	}
 	t.reading = !eom
 }
@@ -45,16 +45,16 @@ func (t *turn) wrote(packet []byte, v tds.Version) {
 	}
 	d, ok := tds.FinalDone(t.tail[:t.ntail], v)
 	t.owed.Answered(ok && d.Status&tds.DoneAttention != 0 && t.owed.Attention())
-	t.rows = t.rows && ok && d.Status&(tds.DoneError|tds.DoneServerError) == 0
+	t.awaitsBulkRows = t.awaitsBulkRows && ok && d.Status&(tds.DoneError|tds.DoneServerError) == 0
 	t.ntail = 0
 }
 
 // over reports whether the stream no longer needs the server connection.
-func (t *turn) over() bool { return t.owed.None() && !t.reading && !t.rows }
+func (t *turn) over() bool { return t.owed.None() && !t.reading && !t.awaitsBulkRows }
 
-// oneRequest sets OutstandingRequestCount to 1 in a request's transaction descriptor
+// setSingleRequest sets OutstandingRequestCount to 1 in a request's transaction descriptor
 // header (MS-TDS 2.2.5.3.2), because the server sees one request at a time.
-func oneRequest(typ tds.PacketType, payload []byte) {
+func setSingleRequest(typ tds.PacketType, payload []byte) {
 	const transaction = 2
 	if typ == tds.PacketBulkLoad || len(payload) < 4 {
 		return
@@ -72,8 +72,8 @@ func oneRequest(typ tds.PacketType, payload []byte) {
 	}
 }
 
-// announcesRows reports whether a batch begins with INSERT BULK.
-func announcesRows(payload []byte) bool {
+// isInsertBulk reports whether a batch begins with INSERT BULK.
+func isInsertBulk(payload []byte) bool {
 	if len(payload) < 4 {
 		return false
 	}
