@@ -7,24 +7,22 @@ import (
 	"sluice.internal/sluice.git/actors/rawio"
 )
 
-// ErrNotSilent means that the other side has said something, or hung up, before it was
-// asked.
+// ErrNotSilent means that the peer sent data or closed the connection before the request was sent.
 var ErrNotSilent = errors.New("the server had closed the connection before the request was sent")
 
-// Asks reports whether Ask finds out if the other side is silent.
+// Asks reports whether Ask can check that the peer has sent nothing.
 func (c *Conn) Asks() bool { return c.raw != nil && c.buf == nil }
 
-// Asker is told when all of its message was sent.
+// Asker is notified when its whole message has been sent.
 type Asker interface{ Sent() }
 
-// Ask sends a whole message, and waits for the first bytes of the answer. by is told in
-// between. With silent the other side must have said nothing yet, else the error is
-// ErrNotSilent and nothing is sent; where Asks is false that is not looked at. Any error
-// means that not all of the message was sent; that nothing can be read is for Next to
-// find out.
+// Ask sends a whole message, calls by.Sent, and waits for the first bytes of the response. If silent
+// is set and the peer has already sent data, Ask sends nothing and returns ErrNotSilent. That check is
+// skipped if Asks is false. Any error means that the message was not sent completely; read errors are
+// left to Next.
 //
-// It takes fewer system calls than Send and Next: one read finds out that there is nothing
-// yet, which has to be known before the message is sent as well as before one waits.
+// Ask needs fewer system calls than Send and Next: a single empty read serves both as the check before
+// sending and as the attempt that must precede a wait.
 func (c *Conn) Ask(b []byte, silent bool, by Asker) error {
 	if !c.Asks() {
 		return c.sendAll(b, by)
@@ -44,7 +42,7 @@ func (c *Conn) Ask(b []byte, silent bool, by Asker) error {
 	case err != nil:
 		return err
 	}
-	return c.sendAll(rest, by) // there was no room for it
+	return c.sendAll(rest, by) // the socket's send buffer was full
 }
 
 func (c *Conn) sendAll(b []byte, by Asker) error {
@@ -55,15 +53,16 @@ func (c *Conn) sendAll(b []byte, by Asker) error {
 	return err
 }
 
-// ask is what a readOp sends before it reads.
+// ask is the message that a readOp sends before it reads.
 type ask struct {
 	rest   []byte
 	silent bool
 	by     Asker
 }
 
-// raw returns true if not all could be sent at once. If it is called, the connection has
-// been told to tell of what comes from now on. look has room for a byte.
+// raw sends the message on the socket, and returns true if it could not send all of it. The runtime's
+// poller is already armed, so it will report any data that arrives later. look must have room for one
+// byte.
 func (a *ask) raw(fd uintptr, look []byte) (over bool, err error) {
 	if a.silent {
 		if _, no := rawio.ReadFD(fd, look); no != syscall.EAGAIN {

@@ -1,6 +1,5 @@
-// Package packets reads and writes whole TDS packets on one connection. A
-// connection that waits for its next message owns no buffer: at any time most
-// connections wait, and their number is what a node's memory is measured by.
+// Package packets reads and writes whole TDS packets on one connection. A connection that waits for
+// its next message holds no buffer, because idle connections dominate a node's memory.
 package packets
 
 import (
@@ -16,25 +15,25 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Conn is one side's connection. One goroutine reads at a time; several may
-// send. The zero Conn has no connection yet.
+// Conn is a connection to a client or a server. One goroutine reads at a time; several may send. The
+// zero Conn is not attached.
 type Conn struct {
 	conn net.Conn
-	raw  syscall.RawConn // of a plain TCP connection, else nil
+	raw  syscall.RawConn // nil unless conn is a plain TCP connection
 
 	buf      *buffer // nil if nothing is buffered, except after ExpectBulk
 	from, to int32   // buf.bytes[from:to] has been read and not yet taken
 
-	taken atomic.Uint64 // bytes so far
+	taken atomic.Uint64 // total bytes consumed; see Taken
 }
 
 // Attach makes c read from and write to conn.
 func (c *Conn) Attach(conn net.Conn) { c.Reattach(conn, nil) }
 
-// Reattach is Attach for a connection that may have been attached before, here
-// or elsewhere: raw is what Reattach returned then.
+// Reattach is like Attach, and reuses raw, the result of an earlier Reattach of the same connection to
+// any Conn. raw may be nil.
 func (c *Conn) Reattach(conn net.Conn, raw syscall.RawConn) syscall.RawConn {
-	c.release() // what the last one has said and nobody has read
+	c.release() // discard unread data from the previous connection
 	c.conn = conn
 	if t, ok := conn.(*net.TCPConn); ok && rawio.Supported && raw == nil {
 		raw, _ = t.SyscallConn()
@@ -43,18 +42,17 @@ func (c *Conn) Reattach(conn net.Conn, raw syscall.RawConn) syscall.RawConn {
 	return raw
 }
 
-// Detach leaves the connection to somebody else.
+// Detach stops using the connection without closing it.
 func (c *Conn) Detach() { c.conn, c.raw = nil, nil }
 
-// Close closes the connection, over TLS with a close_notify. It wakes whoever
-// reads it.
+// Close closes the connection, with a close_notify over TLS. It unblocks a pending read.
 func (c *Conn) Close() error { return c.conn.Close() }
 
 // Taken is how many bytes have been taken so far, on all connections that c was
 // attached to.
 func (c *Conn) Taken() uint64 { return c.taken.Load() }
 
-// Count adds bytes that came by another way to those taken.
+// Count adds n bytes that were read elsewhere to Taken.
 func (c *Conn) Count(n int) { c.taken.Add(uint64(n)) }
 
 // Buffered is what has been read and not yet taken.
@@ -82,7 +80,7 @@ func (c *Conn) release() {
 	}
 }
 
-// Held are packets that were taken and not passed on yet, in a buffer of their own.
+// Held is a run of packets that were taken but not forwarded yet. It owns its buffer.
 type Held struct {
 	buf      *buffer
 	from, to int
@@ -91,10 +89,10 @@ type Held struct {
 // Bytes are the packets, until Free is called.
 func (h *Held) Bytes() []byte { return h.buf.bytes[h.from:h.to] }
 
-// Free gives the buffer back.
+// Free returns the buffer to its pool.
 func (h *Held) Free() { h.buf.free() }
 
-// Hold takes Buffered()[:to] and keeps what lies behind from.
+// Hold takes the first to buffered bytes, and returns Buffered()[from:to] as a Held.
 func (c *Conn) Hold(from, to int) Held {
 	h := Held{c.buf, int(c.from) + from, int(c.from) + to}
 	c.taken.Add(uint64(to))
@@ -109,11 +107,11 @@ func (c *Conn) Hold(from, to int) Held {
 	return h
 }
 
-// ErrMalformed wraps what is wrong with a packet or with its place in a message.
+// ErrMalformed is wrapped by errors about an invalid packet, or a packet out of sequence.
 var ErrMalformed = errors.New("malformed packet")
 
-// Next returns the header of the packet at the start of what is buffered, and
-// its bytes, reading until it is whole. It stays buffered until it is taken.
+// Next reads until a whole packet is buffered, and returns its header and bytes. The packet stays
+// buffered until it is taken.
 func (c *Conn) Next() (tds.Header, []byte, error) { return c.Await(nil) }
 
 // Await is Next that calls waiting, unless it is nil, before each read.
@@ -141,8 +139,8 @@ func (c *Conn) Await(waiting func()) (tds.Header, []byte, error) {
 	}
 }
 
-// More waits for at least one byte more than is buffered, for connections that carry
-// more than packets. There must be room for it.
+// More buffers at least one more byte, for connections that also carry data other than TDS packets.
+// The buffer must not be full.
 func (c *Conn) More() error { return c.fill() }
 
 // fill waits for at least one more byte.
@@ -172,7 +170,7 @@ func (c *Conn) wait() error {
 	if c.raw != nil {
 		err = c.raw.Read(op.read)
 	} else {
-		op.through(c.conn)
+		op.readConn(c.conn)
 	}
 	if err == nil {
 		err = op.err
@@ -186,8 +184,8 @@ func (c *Conn) wait() error {
 	return err
 }
 
-// readOp is one read into a fresh buffer. It is apart from Conn because only few
-// connections are read at a time.
+// readOp is one read into a new buffer. It is separate from Conn to save memory, because few
+// connections are read at any time.
 type readOp struct {
 	buf  *buffer // nil if nothing was read
 	n    int
@@ -195,7 +193,7 @@ type readOp struct {
 	read func(fd uintptr) bool
 	head [tds.HeaderSize]byte
 
-	ask ask // of Ask
+	ask ask // set if the read is part of Ask
 }
 
 var reads = sync.Pool{New: func() any {
@@ -230,8 +228,8 @@ func (o *readOp) readRaw(fd uintptr) bool {
 	return true
 }
 
-// through reads from a connection that has no socket of its own, or has TLS.
-func (o *readOp) through(conn net.Conn) {
+// readConn reads through the net.Conn, for a connection that uses TLS or is not a socket.
+func (o *readOp) readConn(conn net.Conn) {
 	n, err := conn.Read(o.head[:])
 	if o.err = err; n > 0 {
 		o.buf = newBuffer(BufferSize)

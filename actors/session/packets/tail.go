@@ -1,7 +1,7 @@
 package packets
 
-// KeepLast keeps the last bytes of a message in last, which had n of them before
-// payload. It returns how many there are now.
+// KeepLast updates last, which holds the final n bytes of a message so far, with the next payload. It
+// returns the new number of bytes in last.
 func KeepLast(last []byte, n int, payload []byte) int {
 	if len(payload) >= len(last) {
 		return copy(last, payload[len(payload)-len(last):])

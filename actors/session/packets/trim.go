@@ -6,8 +6,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Trim removes up to n bytes of payload from the end of the packets, and returns how
-// many of them it did not have. A packet of which nothing is left goes too.
+// Trim removes up to n bytes of payload from the end of the packets, and drops packets that become
+// empty. It returns how many of the n bytes it could not remove.
 func (h *Held) Trim(n int) (rest int) {
 	length := func(at int) int { return int(binary.BigEndian.Uint16(h.buf.bytes[at+2:])) }
 	for n > 0 && h.from < h.to {

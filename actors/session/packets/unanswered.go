@@ -2,18 +2,17 @@ package packets
 
 import "math/bits"
 
-// Unanswered is what the server was sent and has not answered yet, in that
-// order. A server answers a request by one message. An attention it answers by a
-// message that says so: one of its own, or the one that it cuts short. So it is
-// known what a message pays for, also where a client sends its next request
-// right behind an attention.
+// Unanswered lists, in order, the requests and attentions that the server has not answered yet. The
+// server answers a request with one message. It acknowledges an attention in a separate message, or in
+// the response that it aborts. So each message can be matched to what it answers, even if a client
+// sends its next request right after an attention.
 type Unanswered struct {
-	order uint64 // a bit for each, the oldest lowest: 1 for an attention
+	order uint64 // one bit per message, oldest first from bit 0; 1 is an attention
 	n     int
 }
 
-// Add notes what is about to be sent. It returns false if there is no room:
-// no driver sends a second request before the first is answered, let alone 64.
+// Add records a message that is about to be sent. It returns false if 64 are unanswered already, which
+// no driver causes.
 func (u *Unanswered) Add(attention bool) bool {
 	if u.n == 64 {
 		return false
@@ -25,17 +24,17 @@ func (u *Unanswered) Add(attention bool) bool {
 	return true
 }
 
-// Requests are those that an attention sent now would have to choose from.
+// Requests returns the number of unanswered requests that were sent after the last attention.
 func (u *Unanswered) Requests() int { return u.n - bits.Len64(u.order) }
 
-// Attended means that an attention came last: another one finds nothing that the
-// first does not cancel, and one acknowledgement is enough for both.
+// Attended reports whether the last unanswered message is an attention. Another attention would then
+// cancel nothing more, and one acknowledgement serves both.
 func (u *Unanswered) Attended() bool { return u.n > 0 && u.Requests() == 0 }
 
-// Attention means that one waits for its acknowledgement.
+// Attention reports whether an attention awaits its acknowledgement.
 func (u *Unanswered) Attention() bool { return u.order != 0 }
 
-// Answered takes out what a message has answered.
+// Answered removes the messages that a server message has answered.
 func (u *Unanswered) Answered(acknowledges bool) {
 	k := 0
 	switch {
@@ -47,5 +46,5 @@ func (u *Unanswered) Answered(acknowledges bool) {
 	u.order, u.n = u.order>>k, u.n-k
 }
 
-// None means that all is answered.
+// None reports whether everything has been answered.
 func (u *Unanswered) None() bool { return u.n == 0 }

@@ -10,12 +10,10 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// maxRecord is the most that is written to a TLS connection at once: a record,
-// which is to hold whole packets.
+// maxRecord is the largest write to a TLS connection: one record, which should hold whole packets.
 const maxRecord = 16 << 10
 
-// Send writes whole packets. Several goroutines may send at a time; what each
-// sends stays in one piece.
+// Send writes whole packets. Concurrent calls are not interleaved.
 func (c *Conn) Send(b []byte) error {
 	if c.raw == nil {
 		return write(c.conn, b)
