@@ -1,11 +1,10 @@
-// Package reclaim finds idle clients that can do without the connection which they keep.
+// Package reclaim finds idle pinned clients whose connections can be taken back.
 //
-// They keep it for one reason only: code ran that nobody can read, and may have left
-// something that the server cannot be asked for, such as a key of the session context. A
-// driver's pool resets its connection before the next user has it, and then nobody
-// misses any of that. So a request that has to wait gets the connection of an
-// application whose clients come back with a reset. A client that comes back without one
-// is told that its state is lost; it never goes on with another state.
+// It applies to clients that are pinned only because they ran unreadable code. Such code may have left
+// state that cannot be queried, such as a session context key. A driver's pool resets a connection
+// before reusing it, which discards that state anyway. So a waiting request gets the connection of an
+// application whose clients habitually return with a reset. A client that returns without a reset gets
+// an error that its state is lost; it never continues with different state.
 package reclaim
 
 import (
@@ -17,13 +16,13 @@ import (
 
 // Client is an idle client that keeps a connection.
 type Client interface {
-	// GiveWay gives the connection back, unless the client has sent a request since then.
+	// GiveWay releases the connection, unless the client has sent a request after since.
 	GiveWay(since time.Time)
 }
 
-// Clients are those of a bucket. The zero value is ready to use.
+// Clients lists the reclaimable clients of one bucket. The zero value is ready to use.
 type Clients struct {
-	Least time.Duration // that a client is idle before it is asked for its connection; 0: a second
+	Least time.Duration // minimum idle time before a client's connection is reclaimed; 0 means 1 second
 
 	mu     sync.Mutex
 	kept   map[Client]idle
@@ -35,18 +34,17 @@ type idle struct {
 	habit *Habit
 }
 
-// Application tells clients apart that may have other habits.
+// Application identifies a group of clients that share a Habit.
 type Application struct{ User, Name string }
 
-// Habit is how the clients of an application use their connections.
+// Habit records whether an application's clients reset their connections after a pause.
 type Habit struct {
-	resets  atomic.Int64 // requests that brought one
-	longest atomic.Int64 // nanoseconds between two requests of which the second brought none
-	missed  atomic.Bool  // a client came back without one to what had been given up
+	resets       atomic.Int64 // number of requests that carried a reset
+	longestPause atomic.Int64 // longest pause before a request without a reset, in nanoseconds
+	missed       atomic.Bool  // a client returned without a reset after its connection was reclaimed
 }
 
-// EnoughResets is how many an application's clients must have brought before its habit
-// is known.
+// EnoughResets is how many resets an application must have sent before its habit counts as known.
 const EnoughResets = 100
 
 const (
@@ -54,7 +52,7 @@ const (
 	leastIdle       = time.Second
 )
 
-// HabitOf is nil if nothing can be concluded of the application.
+// HabitOf returns an application's habit, or nil if the application cannot be tracked.
 func (c *Clients) HabitOf(a Application) *Habit {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -63,7 +61,7 @@ func (c *Clients) HabitOf(a Application) *Habit {
 	}
 	if len(c.habits) >= maxApplications {
 		for k, h := range c.habits {
-			if !h.missed.Load() { // that must not be found out once more
+			if !h.missed.Load() { // a miss is never forgotten, or another client would get the error
 				delete(c.habits, k)
 				break
 			}
@@ -80,28 +78,28 @@ func (c *Clients) HabitOf(a Application) *Habit {
 	return h
 }
 
-// Note takes a request into account that came after a pause.
+// Note records a request that followed a pause.
 func (h *Habit) Note(pause time.Duration, reset bool) {
 	if reset {
 		h.resets.Add(1)
 		return
 	}
 	for {
-		longest := h.longest.Load()
-		if int64(pause) <= longest || h.longest.CompareAndSwap(longest, int64(pause)) {
+		longest := h.longestPause.Load()
+		if int64(pause) <= longest || h.longestPause.CompareAndSwap(longest, int64(pause)) {
 			return
 		}
 	}
 }
 
-// Miss notes that a client came back without a reset to what it had given up: those of
-// the application keep their connections from now on. It returns true the first time.
+// Miss records that a client returned without a reset after its connection was reclaimed. The
+// application's clients keep their connections from now on. It returns true the first time.
 func (h *Habit) Miss() (first bool) { return !h.missed.Swap(true) }
 
-// patience is how long a client is idle that will bring a reset, as far as the
-// others have shown; known is false if they have not, or one of them did not.
-func (h *Habit) patience(least time.Duration) (d time.Duration, known bool) {
-	return max(least, 2*time.Duration(h.longest.Load())), h.resets.Load() >= EnoughResets && !h.missed.Load()
+// idleThreshold returns the idle time after which a client is expected to return with a reset. known
+// is false after a miss, or if there have been too few resets.
+func (h *Habit) idleThreshold(least time.Duration) (d time.Duration, known bool) {
+	return max(least, 2*time.Duration(h.longestPause.Load())), h.resets.Load() >= EnoughResets && !h.missed.Load()
 }
 
 // Add adds a client that has become idle.
@@ -128,15 +126,15 @@ func (c *Clients) Empty() bool {
 	return len(c.kept) == 0
 }
 
-// Reclaim has the client give its connection back that has been idle longest, if there
-// is one that will not miss it. It returns false if there is none.
+// Reclaim takes back the connection of the longest-idle client that is expected to return with a
+// reset. It returns false if there is none.
 func (c *Clients) Reclaim(now time.Time) (found bool) {
 	var longest Client
 	var since time.Time
 	least := cmp.Or(c.Least, leastIdle)
 	c.mu.Lock()
 	for client, i := range c.kept {
-		if d, known := i.habit.patience(least); known && now.Sub(i.since) > d && (longest == nil || i.since.Before(since)) {
+		if d, known := i.habit.idleThreshold(least); known && now.Sub(i.since) > d && (longest == nil || i.since.Before(since)) {
 			longest, since = client, i.since
 		}
 	}

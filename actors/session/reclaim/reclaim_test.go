@@ -12,7 +12,7 @@ func TestHabits(t *testing.T) {
 	h := new(Habit)
 	is := func(want time.Duration, known bool) {
 		t.Helper()
-		if d, k := h.patience(time.Second); d != want || k != known {
+		if d, k := h.idleThreshold(time.Second); d != want || k != known {
 			t.Errorf("%v, %v; want %v, %v", d, k, want, known)
 		}
 	}
