@@ -1,7 +1,6 @@
-// Package recovery makes the state values by which clients carry their session
-// from one node to the next (MS-TDS 2.2.7.21), and takes them back. They pass
-// through the clients' hands: only holders of the fleet's secret can read or
-// make them, and each is good for one login.
+// Package recovery encodes and decodes the state values with which a client recovers its session on
+// another node (MS-TDS 2.2.7.21). Clients store the values, so they are encrypted and authenticated
+// with the fleet's secret, and each is valid for one login only.
 package recovery
 
 import (
@@ -15,8 +14,8 @@ import (
 	"fmt"
 )
 
-// Keys are made of the secrets that the nodes of a fleet share. Values are
-// sealed with the first; those of the others are taken too.
+// Keys are derived from the fleet's shared secrets. Values are sealed with the first key, and can be
+// opened with any.
 type Keys struct{ masters [][]byte }
 
 // NewKeys returns the keys of a fleet, nil without a secret. Empty secrets do
@@ -39,14 +38,14 @@ func NewKeys(fleet string, secrets ...[]byte) (*Keys, error) {
 	return k, nil
 }
 
-// Login is what a session belongs to.
+// Login identifies the credentials and database that a session belongs to.
 type Login struct{ Bucket, User, Password, Database string }
 
-// Bound are the keys of one login.
+// Bound holds the keys of one login, one for each secret.
 type Bound []Key
 
-// Key seals the sessions of one login. Without the fleet's secret it tells
-// nothing of the password.
+// Key seals the sessions of one login. Without the fleet's secret it reveals nothing about the
+// password.
 type Key [sha256.Size]byte
 
 // Bind returns the keys of a login.
@@ -65,7 +64,7 @@ func (k *Keys) Bind(l Login) Bound {
 	return all
 }
 
-// ErrForeign means that a session is not the login's, or not whole.
+// ErrForeign means that the session state belongs to another login, or is damaged.
 var ErrForeign = errors.New("recovery: the session state belongs to another login")
 
 // overhead is what sealing adds: a nonce and a tag, in bytes.

@@ -7,16 +7,15 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Drivers keep the values by their ids and know nothing of them. mssql-jdbc
-// sends back as many bytes as the longest value of an id had, and counts one
-// that grows while it cannot be recovered twice: so each id has values of one
-// length, below 255 bytes, and what cannot be recovered has an id of its own.
+// Drivers store state values by ID, without interpreting them. mssql-jdbc sends back as many bytes as
+// the longest value of an ID had, and counts an unrecoverable value twice if it grows. So the values
+// of each ID have a fixed length below 255 bytes, and the unrecoverable flag has its own ID.
 const (
-	tieID   = 0xD0 // whether the client is tied to its node; the value is the last SeqNo
-	partID  = 0xD1 // the first of those with the sealed session
-	parts   = 16   // at most
-	partLen = 128  // bytes
-	headLen = 2    // of the first part: how long the whole is
+	tieID   = 0xD0 // marks whether the session is unrecoverable; the value is the last SeqNo
+	partID  = 0xD1 // ID of the first part of the sealed session
+	parts   = 16   // maximum number of parts
+	partLen = 128  // bytes in each part
+	headLen = 2    // bytes at the start of the first part that hold the total length
 )
 
 // ErrTooLong means that a session is too large for the client to carry.
@@ -43,7 +42,7 @@ func (k *Key) Seal(session []byte) ([]tds.SessionStateValue, error) {
 	return states, nil
 }
 
-// Open returns the session that a client has brought along.
+// Open returns the session state from a client's recovery data.
 func (b Bound) Open(d tds.RecoveryData) ([]byte, error) {
 	var sealed []byte
 	for i, size := 0, headLen; len(sealed) < size; i++ {
@@ -63,22 +62,22 @@ func (b Bound) Open(d tds.RecoveryData) ([]byte, error) {
 	return nil, ErrForeign
 }
 
-// Tie is the state that tells if the client is tied to its node. Tokens count
-// on from the last one over all nodes: drivers drop what is older.
+// Tie returns the state value that marks whether the session can be recovered on another node.
+// Sequence numbers continue across nodes, because drivers ignore older values.
 func Tie(seq uint32) tds.SessionStateValue {
 	return tds.SessionStateValue{ID: tieID, Value: binary.LittleEndian.AppendUint32(nil, seq)}
 }
 
-// Sealed reports whether what a client brings along was made by Seal.
+// Sealed reports whether a client's recovery data was made by Seal.
 func Sealed(d tds.RecoveryData) bool {
 	_, ok := d.State(tieID)
 	return ok
 }
 
-// maxSeq is where counting begins again, far below what ends recovery.
+// maxSeq is where sequence numbers wrap around, far below the value that disables recovery.
 const maxSeq = 1 << 30
 
-// LastSeq returns the SeqNo that the client has heard last.
+// LastSeq returns the last SeqNo that the client received.
 func LastSeq(d tds.RecoveryData) uint32 {
 	if v, ok := d.State(tieID); ok && len(v) == 4 {
 		return binary.LittleEndian.Uint32(v) % maxSeq
