@@ -48,7 +48,7 @@ func (c *Client) Serves(b *Backend, r *Request, claim bucket.Claim) bool {
 		c.overtakes++
 		return true
 	}
-	c.cutShort = true
+	c.holdEndedEarly = true
 	return false
 }
 

@@ -29,13 +29,13 @@ func (v Lost) Error() string { return string(v) + " cannot be restored" }
 
 // Client is the state of one client. Use New to create it.
 type Client struct {
-	identity  *identities       // nil until a request may have changed them
-	turn      uint64            // number of the last request
-	writes    uint32            // counts the requests that may have written
-	habits    statement.Effects // accumulated over all requests: reads of earlier values, and Inserts
-	last      lastStatement
-	overtakes uint8 // requests that the hold has served ahead of waiting clients
-	cutShort  bool  // the hold has ended early since the last request ran
+	identity       *identities       // nil until a request may have changed them
+	turn           uint64            // number of the last request
+	writes         uint32            // counts the requests that may have written
+	habits         statement.Effects // accumulated over all requests: reads of earlier values, and Inserts
+	last           lastStatement
+	overtakes      uint8 // requests that the hold has served ahead of waiting clients
+	holdEndedEarly bool  // the hold has ended early since the last request ran
 }
 
 // New returns the state of a client that has just logged in.
@@ -96,7 +96,7 @@ func (c *Client) Record(b *Backend, o *Outcome) (wrote bool) {
 		c.writes++
 		b.writes = c.writes
 	}
-	c.last, c.cutShort = c.last.after(o), false
+	c.last, c.holdEndedEarly = c.last.after(o), false
 	c.habits |= o.Effects & (statement.ReadsLast | statement.NeedsEarlier | statement.MayNeedIdentity | statement.Inserts)
 	c.recordIdentity(b, o)
 	return wrote

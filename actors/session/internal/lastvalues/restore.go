@@ -49,7 +49,7 @@ func (c *Client) mayNeed(b *Backend, r *Request) statement.Effects {
 	case r.Blind || !r.Settings.Executes() || c.QueryWouldInterfere(b, r):
 	case r.Unknown:
 		return statement.NeedsEarlier
-	case r.Effects&statement.MayNeedIdentity != 0, r.Trusted && c.cutShort:
+	case r.Effects&statement.MayNeedIdentity != 0, r.Trusted && c.holdEndedEarly:
 		return needsIdentities
 	case r.Effects&statement.Identity != 0: // it may leave the identity values unchanged for a later read
 		return c.habits & needsIdentities
@@ -180,7 +180,7 @@ func (c *Client) ShouldSave(b *Backend) bool {
 	}
 	// Few clients read what triggers and procedures generate, so the others do not pay for a query,
 	// unless their hold has ended early.
-	return unsaved && (c.cutShort || c.habits&(statement.Inserts|readsIdentities) != 0) ||
+	return unsaved && (c.holdEndedEarly || c.habits&(statement.Inserts|readsIdentities) != 0) ||
 		c.habits&statement.NeedsRowCount != 0 && c.last.rows == 0 && c.current(b)
 }
 
