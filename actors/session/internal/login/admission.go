@@ -32,8 +32,8 @@ type Applicant struct {
 // Ticket lists the users and addresses that an admitted client counts for.
 type Ticket []string
 
-// Admit lets a client in under its terms, which may be nil. The ticket must be passed to Leave,
-// and the charge to Settle.
+// Admit admits a client within the limits t, which may be nil. The ticket must be passed to Leave, and
+// the charge to Settle.
 func (a *Admission) Admit(who Applicant, t *client.Terms, now time.Time) (Ticket, *Charge, *refusal.Error) {
 	switch {
 	case t == nil:
@@ -82,9 +82,9 @@ func tooManyLogins(of, setting string, perSecond int) *refusal.Error {
 	return &refusal.Error{Cause: refusal.TooManyLogins, Detail: fmt.Sprintf("%s is %d for %s", setting, perSecond, of)}
 }
 
-// Charge is a login's claim on its user's login rate, which only accepted logins use up. An
-// address whose last login for the user was refused pays afterwards, and until then has a rate
-// limit of its own. So it cannot keep the user out on other hosts.
+// Charge is a login's claim on its user's login rate, which only accepted logins consume. An address
+// whose last login for the user was refused is charged only after a success, and has a separate rate
+// limit until then. It therefore cannot lock the user out on other hosts.
 type Charge struct {
 	user, source string
 	perSecond    int

@@ -13,9 +13,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Credentials digests passwords so that a later login can be recognised
-// without keeping any password. The key lives and dies with the process: a
-// digest is worth nothing outside of it.
+// Credentials hashes passwords, so that a later login can be recognized without storing its password.
+// The key is random for each process, so a digest is useless outside it.
 type Credentials struct{ key [32]byte }
 
 // NewCredentials returns Credentials with a random key.
@@ -42,15 +41,14 @@ func (c *Credentials) Digest(bucketID, user, password string) bucket.Digest {
 // Account is a client login that the node checks by itself and maps to a login
 // at the server.
 type Account struct {
-	Password                     bucket.Digest // of Digest("", user, password)
+	Password                     bucket.Digest // equals Digest("", user, password)
 	Certificate                  string        // the name that the client's certificate must have; {user} stands for the login
-	NoPassword                   bool          // the certificate is enough
-	BackendUser, BackendPassword string        // empty: those of the bucket
-	Buckets                      []string      // where it may go; empty is everywhere
+	NoPassword                   bool          // the certificate alone authenticates the client
+	BackendUser, BackendPassword string        // if empty, the bucket's credentials are used
+	Buckets                      []string      // the buckets that the account may use; empty means all
 }
 
-// Mapping replaces clients' credentials by others. The zero Mapping passes
-// clients' credentials on.
+// Mapping replaces clients' credentials with server credentials. The zero Mapping passes them through.
 type Mapping struct {
 	On       bool
 	Accounts map[string]Account // by user in lower case
@@ -66,7 +64,7 @@ func Map(m *Mapping, c *Credentials, l *tds.Login7, to Target, shown *Certificat
 	}
 	a, known := m.Accounts[strings.ToLower(l.UserName)]
 	sum := c.Digest("", strings.ToLower(l.UserName), l.Password)
-	// Compared even for an unknown user, so that the time taken tells nothing.
+	// Compare even for an unknown user, so that timing does not reveal which users exist.
 	right := hmac.Equal(sum[:], a.Password[:])
 	if !known || !right && !(a.NoPassword && a.Certificate != "") || !a.mayUse(to.Bucket) {
 		return &refusal.Error{Cause: refusal.LoginRejected, Detail: fmt.Sprintf("user %q", l.UserName)}

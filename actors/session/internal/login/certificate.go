@@ -11,7 +11,7 @@ import (
 
 // Certificate has the names in a client's TLS certificate. It is nil if the client presented none.
 type Certificate struct {
-	names []string // its common name, and DNS names
+	names []string // the common name and the DNS names
 	uris  []string
 }
 
@@ -26,8 +26,8 @@ func certificateOf(c *x509.Certificate) *Certificate {
 	return shown
 }
 
-// isFor reports whether the certificate has the name that a rule asks for, where
-// {user} stands for the name of a login. Without a rule any will do, or none.
+// isFor reports whether the certificate has the name that rule requires; {user} stands for the login
+// name. An empty rule accepts any certificate, or none.
 func (c *Certificate) isFor(rule, user string) bool {
 	if rule == "" {
 		return true
@@ -37,7 +37,7 @@ func (c *Certificate) isFor(rule, user string) bool {
 		(slices.Contains(c.uris, name) || slices.ContainsFunc(c.names, func(n string) bool { return strings.EqualFold(n, name) }))
 }
 
-// refusal is the error for a user that the certificate is not for.
+// refusal returns the error for a certificate that does not match the user.
 func (c *Certificate) refusal(user string) *refusal.Error {
 	var names []string
 	if c != nil {

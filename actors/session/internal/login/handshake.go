@@ -1,5 +1,5 @@
-// Package login brings a client from its first byte to its LOGIN7, and decides whether it may
-// come in: by its certificate, its mapped credentials, and the limits of its user and address.
+// Package login handles a client from its first byte to its LOGIN7. It admits or rejects the client by
+// its certificate, its mapped credentials, and the limits of its user and address.
 package login
 
 import (
@@ -25,14 +25,14 @@ const (
 // unencrypted anyway, and so get an error message.
 const unencryptedLoginWait = time.Second
 
-// Offer is what a node offers to clients.
+// Offer holds the protocol options that a node offers to clients.
 type Offer struct {
 	Product    tds.ProductVersion
-	Encryption tds.Offer // to clients of TDS 7.x
-	Strict     bool      // TDS 8.0
+	Encryption tds.Offer // applies to TDS 7.x clients
+	Strict     bool      // TDS 8.0 is accepted
 	MARS       bool
 	TLS        *TLS
-	Balancers  []netip.Prefix // that may send a PROXY protocol header
+	Balancers  []netip.Prefix // peers that may send a PROXY protocol header
 	// Handshaken is called after each TLS handshake with its version, "" if it failed.
 	Handshaken func(version string)
 }
@@ -40,11 +40,11 @@ type Offer struct {
 // Hello is what a client has sent up to its login.
 type Hello struct {
 	Login       *tds.Login7
-	From        *net.TCPAddr // as a load balancer reported it; nil: none did
-	Conn        net.Conn     // for what follows the login: the socket, or TLS over it
+	From        *net.TCPAddr // the client's address from a PROXY protocol header, or nil
+	Conn        net.Conn     // carries the traffic after the login: the socket, or TLS over it
 	Encrypted   bool         // Conn is TLS
 	AsksMARS    bool
-	MARS        bool // was granted
+	MARS        bool // MARS was negotiated
 	Certificate *Certificate
 }
 

@@ -29,7 +29,7 @@ func firstBytes(socket net.Conn, balancers []netip.Prefix) (head [tds.HeaderSize
 	if err != nil {
 		return head, nil, fmt.Errorf("%w: %w", tds.ErrProtocol, err)
 	}
-	if source, _, ok := h.TCPAddrs(); ok && h.Command.IsProxy() { // else it is the balancer's own, such as a health check
+	if source, _, ok := h.TCPAddrs(); ok && h.Command.IsProxy() { // otherwise the connection is the balancer's own, such as a health check
 		from = source
 	}
 	_, err = io.ReadFull(socket, head[:])
@@ -41,8 +41,8 @@ const maxProxyLine = 107
 
 var lineEnd = []byte{'\n'}
 
-// proxyHeader reads the rest of a header that begins with head, and nothing of
-// what follows it; nil if head is not the beginning of one.
+// proxyHeader reads the rest of a PROXY protocol header that begins with head, and no more. It returns
+// nil if head does not begin a header.
 func proxyHeader(head []byte, r io.Reader) ([]byte, error) {
 	switch {
 	case bytes.HasPrefix(head, proxyproto.SIGV1):

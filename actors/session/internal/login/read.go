@@ -34,7 +34,7 @@ func readLogin(conn io.Reader, deadline time.Time) (*tds.Login7, error) {
 		}
 		read = len(head)
 	}
-	var buf []byte // only now: a silent client holds no buffer
+	var buf []byte // allocated only now, so that a silent client holds no buffer
 	if size := binary.LittleEndian.Uint32(head[tds.HeaderSize:]); size > usualLogin && size <= tds.MaxLogin7Payload {
 		select {
 		case largeLogins <- struct{}{}:

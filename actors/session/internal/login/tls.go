@@ -57,7 +57,7 @@ type handshakeKey struct{}
 type tlsHandshake struct {
 	offer       *Offer
 	socket      net.Conn
-	deadline    time.Time // of the login
+	deadline    time.Time // the login deadline
 	hasSlot     bool
 	certificate *Certificate
 }
