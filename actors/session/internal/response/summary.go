@@ -1,6 +1,6 @@
-// Package response reads what a server's response says about its session: errors, row counts,
-// the transaction, resets, and changes of database and language. Both pooling modes use it, for
-// the responses that they relay and for their own queries. It does no I/O.
+// Package response extracts session state from a server's response: errors, row counts, the
+// transaction, resets, and changes of database and language. Both pooling modes use it, for the
+// responses that they relay and for their own queries. It does no I/O.
 package response
 
 import (
@@ -40,7 +40,7 @@ func (f Format) Begin(w *tds.Walker, h tds.Handler) {
 // Summary is what the tokens of a response have shown so far.
 type Summary struct {
 	Failed    bool             // an ERROR token, or a DONE with an error bit
-	Error     *tds.ServerError // the first one; nil if there was none
+	Error     *tds.ServerError // the first error; nil if there was none
 	Fatal     bool             // the server closes the connection after one of the errors
 	RoleError int32            // the last error for which NotPrimary holds; 0 if there was none
 	Cancelled bool             // an attention was acknowledged
@@ -50,7 +50,7 @@ type Summary struct {
 	Raised bool
 
 	Rows      uint64 // the sum of all counts
-	LastCount uint64 // of the last statement, with Counted
+	LastCount uint64 // row count of the last statement; valid if Counted is set
 	Counted   bool
 	// HidesCount: the last statement is a call or a query, so it may set @@ROWCOUNT even without Counted.
 	HidesCount bool
@@ -58,7 +58,7 @@ type Summary struct {
 	Transaction Transaction
 
 	Database, Language string // as last reported; "" if they were not
-	ReturnStatus       int32  // of the last procedure
+	ReturnStatus       int32  // return status of the last procedure
 	NoDocument         bool   // sp_xml_preparedocument failed
 
 	dones  int
@@ -72,7 +72,7 @@ const fatalClass = 20
 // firstRaisable is the lowest message number that RAISERROR accepts.
 const firstRaisable = 13000
 
-// Add takes a token, as a tds.Handler gets it.
+// Add records a token. Its arguments are those of a tds.Handler.
 func (s *Summary) Add(t tds.Token, body []byte, v tds.Version) error {
 	switch t {
 	case tds.TokenEnvChange:
@@ -120,7 +120,7 @@ func (s *Summary) done(t tds.Token, d tds.Done) {
 		s.Rows += d.Count
 		s.Raised = s.Raised && t == tds.TokenDoneProc
 	}
-	if t != tds.TokenDoneProc { // which only ends the procedure that had the rows
+	if t != tds.TokenDoneProc { // DONEPROC only ends the procedure that returned the rows
 		s.LastCount, s.Counted = d.Count, counted
 	}
 }
@@ -156,8 +156,8 @@ func (s *Summary) Number() int32 {
 	return s.Error.Number
 }
 
-// NotCompiled reports whether the response to a request of some type proves that none of its
-// statements ran: the parser's error is all there is before the only DONE.
+// NotCompiled reports whether the response proves that none of the request's statements ran: it
+// consists of a syntax error and a single DONE.
 func (s *Summary) NotCompiled(request tds.PacketType) bool {
 	switch s.Number() {
 	case 102, 103, 105, 111, 113, 137, 156, 170, 319:

@@ -2,19 +2,19 @@ package response
 
 import "sluice.internal/sluice.git/tds"
 
-// Transaction tracks what a response says about the session's transaction.
+// Transaction tracks the session's transaction through a response.
 type Transaction struct {
 	// What the server has announced by ENVCHANGE. It announces only the outermost transaction.
-	Changed     bool   // one began or ended
-	Descriptor  uint64 // with Changed: of the one that is open now; 0 if none is
-	Began       bool   // one began, and may have ended again
+	Changed     bool   // a transaction began or ended
+	Descriptor  uint64 // the open transaction, or 0 if there is none; valid if Changed is set
+	Began       bool   // a transaction began, and may have ended again
 	RolledBack  bool
 	Distributed bool
 
 	// What DONE tokens show. They are there even if the server announces nothing, as in TDS 7.1.
 	Depth   int  // transactions begun and not ended
-	Ended   bool // by COMMIT or ROLLBACK
-	Aborted bool // by ROLLBACK
+	Ended   bool // a COMMIT or ROLLBACK has run
+	Aborted bool // a ROLLBACK has run
 }
 
 // End records that the transaction ended without an announcement, as by a reset.
