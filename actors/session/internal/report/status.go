@@ -23,9 +23,9 @@ type Status struct {
 
 	Phase    phase.Phase
 	PhaseFor time.Duration
-	Times    phase.Times // of the phases before this one
+	Times    phase.Times // time spent in earlier phases
 
-	Transaction      time.Duration // how long one has been open; 0: none is, or an empty one
+	Transaction      time.Duration // age of the open transaction; 0 if there is none, or nothing has run in it
 	EmptyTransaction bool
 
 	Usage usage.Reading
@@ -44,7 +44,8 @@ type Status struct {
 	Movable bool
 }
 
-// Info describes the session with some id and client address. request is the service's stage.
+// Info describes the session, given its ID and client address. request is the stage of its current
+// request.
 func (s Status) Info(id actor.ID, address, request string) Info {
 	b := s.Usage.Backend
 	i := Info{
@@ -130,7 +131,7 @@ func (s Status) Doing() (d Doing, ok bool) {
 	return d, true
 }
 
-// Activity returns what a pause needs to know of the client.
+// Activity returns the client's state as a pause sees it.
 func (s Status) Activity() Activity {
 	if s.Console {
 		return Activity{}
@@ -146,7 +147,7 @@ func (s Status) Activity() Activity {
 func (s Status) LogAttrs(id actor.ID, address, reason string) []slog.Attr {
 	t, w, ms := s.Times, s.Usage.Waits, Milliseconds
 	running := t.Busy
-	if s.LeasesPerRequest { // its waits are a part of its requests
+	if s.LeasesPerRequest { // queue waits are then part of the request time
 		running = max(running-w.Queued-w.Connecting, 0)
 	}
 	attrs := []slog.Attr{

@@ -64,8 +64,8 @@ const (
 	WaitResume  = "operator: RESUME"
 )
 
-// whyEmpty is for a client that has begun a transaction in which nothing has run:
-// it is idle, and holds nothing for it.
+// whyEmpty describes a client that is idle in a transaction in which nothing has run. It holds no
+// backend.
 const whyEmpty = "no statement has run in its transaction yet"
 
 // BucketID is the bucket the session belongs to, "" before its login is routed.
@@ -75,17 +75,17 @@ func (i Info) BucketID() string { return i.Bucket }
 type Standing struct {
 	Tenant tenantstats.Tenant // without a bucket until the login is routed
 	State  string             // one of session.States
-	Asks   bool               // it waits for a backend, perhaps for its login
+	Asks   bool               // the session waits for a backend, possibly to log in
 	// InTransaction is how long a transaction has been open, 0 if none is.
 	InTransaction time.Duration
 	// Pinned is the age of the oldest pin, 0 if there is none.
 	Pinned time.Duration
-	// Waited and Held are the cost of leases that Metrics.Tenants does not have yet, including
-	// the current one.
+	// Waited and Held are the lease times that have not been added to Metrics.Tenants yet, including
+	// those of the current lease.
 	Waited, Held time.Duration
 }
 
-// Doing is a client that has a backend or waits for one, and why.
+// Doing describes why a client holds or waits for a backend.
 type Doing struct {
 	workload.Live
 	Pins      []pins.Info
@@ -97,7 +97,7 @@ type Doing struct {
 	Pool      bool          // the client is in transaction pooling
 }
 
-// Activity is what a pause needs to know of a client.
+// Activity is a client's state as a pause sees it.
 type Activity struct {
 	Active  bool // it has a request that has passed the gate, or an open transaction
 	Waiting bool // it waits at the gate
