@@ -50,8 +50,8 @@ func serves(c *backend.Key, r *Request) bool {
 	return other == *k
 }
 
-// kept is an idle connection's reservation for one tenant.
-type kept struct {
+// reservation is an idle connection's reservation for one tenant.
+type reservation struct {
 	tenant *tenant
 	until  time.Time
 }
@@ -109,25 +109,25 @@ func (i *idleSet) forgetKept(now time.Time) (next time.Duration) {
 	return next
 }
 
-// doAwait starts a timer that sends awaited.
-type doAwait struct{ after time.Duration }
+// doAnticipate starts a timer that sends anticipationOver.
+type doAnticipate struct{ after time.Duration }
 
-func (doAwait) effect() {}
+func (doAnticipate) effect() {}
 
-// awaited triggers anticipatedOver.
-type awaited struct{}
+// anticipationOver triggers endAnticipation.
+type anticipationOver struct{}
 
-func (awaited) bucketMsg() {}
+func (anticipationOver) bucketMsg() {}
 
 // anticipate keeps a released connection for its tenant's next request, if
 // that tenant would be served before the tenants that are waiting.
 func (s *state) anticipate(l *Lease, now time.Time) []effect {
 	n := l.tenant
-	if n == nil || s.accounts.waiting == 0 || s.accounts.waiting == 1 && n.waits > 0 {
+	if n == nil || s.accounts.waiting == 0 || s.accounts.waiting == 1 && n.queued > 0 {
 		return nil // no other tenant is waiting
 	}
 	s.now = now
-	next := s.upcoming()
+	next := s.nextInTurn()
 	if next == nil || next.tenant == n || max(n.paid, s.accounts.paid) > next.tenant.paid {
 		return nil
 	}
@@ -136,21 +136,21 @@ func (s *state) anticipate(l *Lease, now time.Time) []effect {
 	if pause == 0 {
 		return nil
 	}
-	s.conns.idle.kept[l.Conn] = kept{n, now.Add(pause)}
+	s.conns.idle.kept[l.Conn] = reservation{n, now.Add(pause)}
 	if armed {
 		return nil
 	}
-	return []effect{doAwait{pause}}
+	return []effect{doAnticipate{pause}}
 }
 
-// anticipatedOver offers the kept connections whose clients did not return in
+// endAnticipation offers the kept connections whose clients did not return in
 // time to the queue.
-func (s *state) anticipatedOver(now time.Time) []effect {
+func (s *state) endAnticipation(now time.Time) []effect {
 	s.now = now
 	next := s.conns.idle.forgetKept(now)
-	out := s.offer()
+	out := s.serveNext()
 	if len(s.conns.idle.kept) > 0 {
-		out = append(out, doAwait{next})
+		out = append(out, doAnticipate{next})
 	}
 	return out
 }

@@ -4,10 +4,10 @@ import "time"
 
 func (r *Request) takesOtherApp() bool { return r.Key.OtherApps && !r.OwnAppName }
 
-// otherApp returns idle connections that fit r except for the application name that the
+// idleOfOtherApp returns idle connections that fit r except for the application name that the
 // server shows, or nil. It is for requests that would otherwise replace a connection or wait:
 // with more names in use than connections, nearly every request would log in.
-func (s *state) otherApp(r *Request, now time.Time) *idleStack {
+func (s *state) idleOfOtherApp(r *Request, now time.Time) *idleStack {
 	if !r.takesOtherApp() || r.Dedicated || s.conns.idle.len() == 0 || !s.proven(r, now) {
 		return nil
 	}

@@ -72,7 +72,7 @@ func (b *breaker) probes() int {
 // retry lets the next login begin.
 func (s *state) retry(b *breaker) []effect {
 	b.open = false
-	return s.offer()
+	return s.serveNext()
 }
 
 // destination is a unit that can be unavailable on its own at one server
@@ -89,44 +89,44 @@ func destinationOf(k *backend.Key) destination {
 	return destination{k.Database, k.TypeFlags&readOnlyIntent != 0}
 }
 
-// reach tracks the reachability of the server and its databases, and the
+// reachability tracks the reachability of the server and its databases, and the
 // logins in progress.
-type reach struct {
+type reachability struct {
 	address       string // the server's address
-	reached       bool   // the current server has responded to a login at least once
+	responded     bool   // the current server has responded to a login at least once
 	server        breaker
-	unreachableAt time.Time // when a login last failed to reach the server
+	unreachableAt time.Time // time of the last login that could not reach the server
 	unavailable   map[destination]*breaker
-	dialing       int                 // backend logins in progress or about to start
-	dialingTo     map[destination]int // dialing, by destination
-	slow          int                 // the part of dialing that is slow; see slowLogins
+	dialing       int                 // number of backend logins in progress or about to start
+	dialingTo     map[destination]int // the same count for each destination; the values sum to dialing
+	slow          int                 // how many of those logins are slow; see markSlowLogins
 	// neutralServer is backend.Target.NeutralServer, or nil if there is only
 	// one server.
 	neutralServer func(database string) (string, bool)
 }
 
-func newReach() reach {
-	return reach{unavailable: map[destination]*breaker{}, dialingTo: map[destination]int{}}
+func newReach() reachability {
+	return reachability{unavailable: map[destination]*breaker{}, dialingTo: map[destination]int{}}
 }
 
 // loginBegins counts a backend login, from the time that a slot is sought for
 // it until loginEnds.
-func (s *reach) loginBegins(to destination) {
+func (s *reachability) loginBegins(to destination) {
 	s.dialing++
 	s.dialingTo[to]++
 }
 
-func (s *reach) loginEnds(to destination) {
+func (s *reachability) loginEnds(to destination) {
 	s.dialing--
 	if s.dialingTo[to]--; s.dialingTo[to] == 0 {
 		delete(s.dialingTo, to)
 	}
 }
 
-// slowLogins runs at each tick and marks the logins that have lasted a whole
+// markSlowLogins runs at each tick and marks the logins that have lasted a whole
 // second. They no longer count toward MaxParallelLogins, because logins to one
 // unresponsive database would otherwise block all others.
-func (s *reach) slowLogins(dials []*dial) {
+func (s *reachability) markSlowLogins(dials []*dial) {
 	for _, d := range dials {
 		if d.ticks++; d.ticks == 2 {
 			s.slow++
@@ -139,45 +139,45 @@ func (s *reach) slowLogins(dials []*dial) {
 
 func (d *dial) slow() bool { return d.ticks >= 2 }
 
-// doYield cancels a slow login to free its slot.
-type doYield struct{ dial *dial }
+// doCancelSlowLogin cancels a slow login to free its slot.
+type doCancelSlowLogin struct{ dial *dial }
 
-func (doYield) effect() {}
+func (doCancelSlowLogin) effect() {}
 
-// errNoAnswer is the error of a login that doYield canceled.
+// errNoAnswer is the error of a login that doCancelSlowLogin canceled.
 var errNoAnswer = errors.New("bucket: no response to a login")
 
-// yield cancels one slow login if all slots are taken and a request for
+// cancelSlowLogin cancels one slow login if all slots are taken and a request for
 // another destination is waiting. The login's own request keeps waiting. Its
 // next login is not canceled, because the server may only be slow.
-func (s *state) yield() []effect {
-	if s.reach.slow == 0 || s.queue.waiting == 0 || s.conns.open < s.limit() || s.conns.idle.len() > 0 || s.conns.closing+len(s.conns.passing)+len(s.conns.busy) > 0 {
+func (s *state) cancelSlowLogin() []effect {
+	if s.reach.slow == 0 || s.queue.waiting == 0 || s.conns.open < s.limit() || s.conns.idle.len() > 0 || s.conns.closing+len(s.conns.inheritors)+len(s.conns.busy) > 0 {
 		return nil
 	}
 	for _, d := range s.conns.dials {
-		if r := d.req; !d.slow() || r == nil || r.yielded || d.cut || d.passed {
+		if r := d.req; !d.slow() || r == nil || r.yielded || d.canceled || d.detached {
 			continue
 		}
 		if s.queue.waitsFor(func(r *Request) bool { return destinationOf(&r.Key) != d.to && s.mayOpen(r) }) {
 			d.req.yielded = true
-			return []effect{doYield{d}}
+			return []effect{doCancelSlowLogin{d}}
 		}
 	}
 	return nil
 }
 
 // atLoginLimit reports whether the limit on parallel logins is reached.
-func (s *reach) atLoginLimit(most int) bool { return s.dialing-s.slow >= most }
+func (s *reachability) atLoginLimit(most int) bool { return s.dialing-s.slow >= most }
 
 // degraded reports whether requests may have to wait because of an outage or
 // slow logins, and not only for capacity.
-func (s *reach) degraded() bool {
+func (s *reachability) degraded() bool {
 	return s.server.failures > 0 || len(s.unavailable) > 0 || s.slow > 0
 }
 
 // mayDial reports whether a login for key k may start. most is the limit on
 // parallel logins.
-func (s *reach) mayDial(k *backend.Key, most int) bool {
+func (s *reachability) mayDial(k *backend.Key, most int) bool {
 	if s.atLoginLimit(most) {
 		return false
 	}
@@ -196,7 +196,7 @@ func (s *reach) mayDial(k *backend.Key, most int) bool {
 
 // mayOpen reports whether a connection may be opened for r, or by its session.
 func (s *state) mayOpen(r *Request) bool {
-	return r.Dedicated || s.reach.mayDial(&r.Key, s.set.MaxParallelLogins) && s.mayTry(r)
+	return r.Dedicated || s.reach.mayDial(&r.Key, s.settings.MaxParallelLogins) && s.maySendPassword(r)
 }
 
 // maxUnavailable limits the destinations that have their own breaker.
@@ -204,7 +204,7 @@ const maxUnavailable = 1024
 
 // loginEnded updates the breakers of the server and the database with the
 // result of a login.
-func (s *reach) loginEnded(d *dial, err error, now time.Time) []effect {
+func (s *reachability) loginEnded(d *dial, err error, now time.Time) []effect {
 	s.loginEnds(d.to)
 	if b := s.unavailable[d.to]; b != nil && b.stalled == d {
 		b.stalled = nil
@@ -214,14 +214,14 @@ func (s *reach) loginEnded(d *dial, err error, now time.Time) []effect {
 	}
 	switch s.outcome(d.req, err, now) {
 	case loginDecided:
-		s.reached, s.server = true, breaker{}
+		s.responded, s.server = true, breaker{}
 		delete(s.unavailable, d.to)
 	case destinationUnavailable:
-		s.reached = s.reached || isServerFull(err) // the server responded
+		s.responded = s.responded || isServerFull(err) // the server responded
 		if isRefusal(err) || errors.Is(err, backend.ErrNoPrimary) {
 			s.server = breaker{} // other databases need not wait for this one
 		}
-		if !s.reached && !errors.Is(err, errNoAnswer) {
+		if !s.responded && !errors.Is(err, errNoAnswer) {
 			return nil
 		}
 		b := s.unavailable[d.to]
@@ -234,7 +234,7 @@ func (s *reach) loginEnded(d *dial, err error, now time.Time) []effect {
 		}
 		return b.fail(err, len(s.unavailable), now)
 	case serverUnreachable:
-		if s.reached {
+		if s.responded {
 			s.unreachableAt = now
 			return s.server.fail(err, 1, now)
 		}
@@ -243,7 +243,7 @@ func (s *reach) loginEnded(d *dial, err error, now time.Time) []effect {
 }
 
 // outcome classifies the result of a login for r, which may be nil.
-func (s *reach) outcome(r *Request, err error, now time.Time) outcome {
+func (s *reachability) outcome(r *Request, err error, now time.Time) outcome {
 	if r != nil && r.Trusted && s.mayBeRecovering(err, now) {
 		return destinationUnavailable
 	}
@@ -255,14 +255,14 @@ func (s *reach) outcome(r *Request, err error, now time.Time) outcome {
 // logging in gets the server's error if it concerns the login, since many
 // clients test for a database that way. A server that has never responded is
 // more likely misconfigured than down, so nothing waits for it.
-func (s *reach) shouldRetry(r *Request, err error, now time.Time) bool {
+func (s *reachability) shouldRetry(r *Request, err error, now time.Time) bool {
 	if r.gone || !r.deadline.After(now) {
 		return false
 	}
 	if errors.Is(err, errNoAnswer) {
 		return true
 	}
-	if !s.reached {
+	if !s.responded {
 		return false
 	}
 	switch s.outcome(r, err, now) {
@@ -276,7 +276,7 @@ func (s *reach) shouldRetry(r *Request, err error, now time.Time) bool {
 
 // outageFor returns the error of the unavailable server or database that r is
 // waiting for, or nil.
-func (s *reach) outageFor(r *Request) error {
+func (s *reachability) outageFor(r *Request) error {
 	if r.Dedicated {
 		return nil
 	}
@@ -291,7 +291,7 @@ func (s *reach) outageFor(r *Request) error {
 
 // expireBreakers drops the breakers of databases that are no longer requested,
 // and allows a probe where a retry timer was lost.
-func (s *reach) expireBreakers(now time.Time) {
+func (s *reachability) expireBreakers(now time.Time) {
 	if s.server.open && now.Sub(s.server.retryAt) > lastRetry {
 		s.server.open = false
 	}

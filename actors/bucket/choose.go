@@ -17,7 +17,7 @@ func (s *state) next() *Request {
 		c.init(s)
 	}
 	switch {
-	case !c.survey():
+	case !c.hasAnythingToOffer():
 		return nil
 	case s.onlyReserveLeft():
 		return s.nextForReserve(c.servable)
@@ -42,19 +42,19 @@ func (c *chooser) init(s *state) {
 	*c = chooser{state: s, choose: c.chooseFrom, servable: c.canServe, reuses: c.canReuse}
 }
 
-// survey records what the bucket can offer, and reports whether any waiter
+// hasAnythingToOffer records what the bucket can offer, and reports whether any waiter
 // could take it.
-func (c *chooser) survey() bool {
+func (c *chooser) hasAnythingToOffer() bool {
 	open, limit := c.conns.open, c.limit()
 	c.mayLogIn = (open < limit || open == limit && c.conns.idle.spare() > 0) &&
-		!c.reach.atLoginLimit(c.set.MaxParallelLogins) && !c.rateLimited()
+		!c.reach.atLoginLimit(c.settings.MaxParallelLogins) && !c.rateLimited()
 	c.reusable = c.queue.groups.match(&c.conns.idle)
 	return c.mayLogIn || c.reusable || len(c.queue.background) > 0
 }
 
 // canReuse reports whether r can have an idle connection now.
 func (c *chooser) canReuse(r *Request) bool {
-	return c.queue.groups.matched(r.group) && !c.atTenantLimit(r) && (c.warmFits(r, c.now) || c.otherApp(r, c.now) != nil)
+	return c.queue.groups.matched(r.group) && !c.atTenantLimit(r) && (c.hasIdleFor(r, c.now) || c.idleOfOtherApp(r, c.now) != nil)
 }
 
 // canServe reports whether r could be served now, by a replacement if

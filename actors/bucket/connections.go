@@ -16,49 +16,49 @@ import (
 // connections tracks the bucket's connections. open counts each from before
 // its dial until its close is complete.
 type connections struct {
-	open    int                 // dialing, idle, leased, being cleaned or being closed
-	dials   []*dial             // in progress, oldest first
-	idle    idleSet             // available to the next request with their key
-	leases  map[actor.ID]*Lease // by session, including dedicated leases
-	busy    []*cleaning         // being cleaned or checked, oldest first
-	passing []*Request          // each takes over a slot when its connection has closed
+	open       int                 // dialing, idle, leased, being cleaned or being closed
+	dials      []*dial             // logins in progress, oldest first
+	idle       idleSet             // available to the next request with their key
+	leases     map[actor.ID]*Lease // by session, including dedicated leases
+	busy       []*cleaning         // connections being cleaned or checked, oldest first
+	inheritors []*Request          // requests that each take over a slot once its old connection has closed
 
-	closing    int // being closed to free their slots
-	unanswered int // part of closing: closed locally, but perhaps not by the server
-	inherited  int // part of closing: left by failed governors
-	unsettled  int // failed governors whose connections may still be open
-	aborting   int // dials and cleanings that were aborted and have not returned yet
-	warmUps    int // unclaimed dials
+	closing        int // connections being closed to free their slots
+	unanswered     int // part of closing: closed locally, but perhaps not by the server
+	inherited      int // part of closing: left by failed governors
+	unsettled      int // failed governors whose connections may still be open
+	aborting       int // dials and cleanings that were aborted and have not returned yet
+	unclaimedDials int // number of dials that no request waits for
 
 	excused excused // part of open: counted only against an unresponsive server
 
-	rests   *rests // shared with the leases
-	nextID  uint64 // ID of the latest lease
-	granted uint64 // leases so far
+	rests   *restSignals // shared with the leases
+	nextID  uint64       // ID of the latest lease
+	granted uint64       // leases so far
 }
 
 // dial is a backend login in progress.
 type dial struct {
-	req    *Request // nil for a MinIdle login
-	passed bool     // req no longer waits for this dial
-	cut    bool     // canceled
-	to     destination
-	ticks  int // ticks since the start
-	cancel context.CancelCauseFunc
+	req      *Request // nil for a MinIdle login
+	detached bool     // req no longer waits for this dial
+	canceled bool     // the dial has been canceled
+	to       destination
+	ticks    int // ticks since the start
+	cancel   context.CancelCauseFunc
 }
 
 // unclaimed reports whether no request waits for the dial, so that its
 // connection will become idle.
-func (d *dial) unclaimed() bool { return d.req == nil || d.passed }
+func (d *dial) unclaimed() bool { return d.req == nil || d.detached }
 
 // cleaning is a connection that is being cleaned or checked.
 type cleaning struct {
-	conn *backend.Conn
-	cut  bool // aborted in the meantime
+	conn    *backend.Conn
+	aborted bool // the connection was aborted during the cleaning
 }
 
 func newConnections() connections {
-	return connections{idle: newIdleSet(), leases: map[actor.ID]*Lease{}, rests: &rests{n: new(atomic.Int64)}}
+	return connections{idle: newIdleSet(), leases: map[actor.ID]*Lease{}, rests: &restSignals{n: new(atomic.Int64)}}
 }
 
 // takeSlot counts a connection that is about to be opened.
@@ -76,7 +76,7 @@ func (cs *connections) surplus(limit int) int {
 // unaccounted returns the difference between open and the tracked connections.
 // It is 0 unless there is a bug.
 func (cs *connections) unaccounted() int {
-	return cs.open - cs.idle.len() - len(cs.leases) - len(cs.dials) - len(cs.busy) - cs.closing - len(cs.passing)
+	return cs.open - cs.idle.len() - len(cs.leases) - len(cs.dials) - len(cs.busy) - cs.closing - len(cs.inheritors)
 }
 
 // dial opens a connection in a slot that is already taken. r is nil for
@@ -85,7 +85,7 @@ func (cs *connections) dial(r *Request, to destination) effect {
 	d := &dial{req: r, to: to}
 	cs.dials = append(cs.dials, d)
 	if r == nil {
-		cs.warmUps++
+		cs.unclaimedDials++
 	}
 	return doDial{d}
 }
@@ -95,25 +95,25 @@ func (cs *connections) dialed(d *dial, failed bool) {
 	if i := slices.Index(cs.dials, d); i >= 0 {
 		cs.dials = slices.Delete(cs.dials, i, i+1)
 	}
-	if d.cut {
+	if d.canceled {
 		cs.aborting--
 	}
 	if d.unclaimed() {
-		cs.warmUps--
+		cs.unclaimedDials--
 	}
 	if failed {
 		cs.freeSlot()
 	}
 }
 
-// takeDialling returns the oldest request that has a login with key k in
+// takeDialingRequest returns the oldest request that has a login with key k in
 // progress and could use any connection with that key, or nil. The login
 // continues unclaimed.
-func (cs *connections) takeDialling(k *backend.Key) *Request {
+func (cs *connections) takeDialingRequest(k *backend.Key) *Request {
 	var from *dial
 	for _, d := range cs.dials {
 		r := d.req
-		if d.unclaimed() || d.cut || r.gone || !r.Trusted || r.Key != *k {
+		if d.unclaimed() || d.canceled || r.gone || !r.Trusted || r.Key != *k {
 			continue
 		}
 		if from == nil || r.order < from.req.order {
@@ -129,8 +129,8 @@ func (cs *connections) takeDialling(k *backend.Key) *Request {
 
 // disown detaches a dial from its request.
 func (cs *connections) disown(d *dial) {
-	d.passed = true
-	cs.warmUps++
+	d.detached = true
+	cs.unclaimedDials++
 }
 
 // lease gives c to the session of r. If c is nil, the lease is the right to
@@ -140,7 +140,7 @@ func (cs *connections) lease(r *Request, c *backend.Conn, warm bool) *Lease {
 	cs.granted++
 	l := &Lease{
 		ID: cs.nextID, Conn: c, Warm: warm, Waited: r.waited, dedicated: r.Dedicated,
-		session: r.Session, process: r.Process, use: r.use, cancel: r.cancel, died: r.died,
+		session: r.Session, process: r.Process, charge: r.charge, cancel: r.cancel, died: r.died,
 	}
 	if l.dedicated {
 		l.socket = newDedicatedSocket(r.answerBy)
@@ -175,7 +175,7 @@ func (cs *connections) clean(c *backend.Conn, check bool) effect {
 // aborted in the meantime.
 func (cs *connections) cleaned(c *backend.Conn) (cut bool) {
 	at := slices.IndexFunc(cs.busy, func(b *cleaning) bool { return b.conn == c })
-	cut = cs.busy[at].cut
+	cut = cs.busy[at].aborted
 	cs.busy = slices.Delete(cs.busy, at, at+1)
 	if cut {
 		cs.aborting--
@@ -201,17 +201,17 @@ func (cs *connections) closed() {
 	cs.freeSlot()
 }
 
-// pass closes a connection to transfer its slot to r. The transfer happens
+// closeAndTransfer closes a connection to transfer its slot to r. The transfer happens
 // only when the close is complete.
-func (cs *connections) pass(c *backend.Conn, r *Request) effect {
-	cs.passing = append(cs.passing, r)
+func (cs *connections) closeAndTransfer(c *backend.Conn, r *Request) effect {
+	cs.inheritors = append(cs.inheritors, r)
 	return doClose{conn: c, then: r, why: "evicted"}
 }
 
-// passed records the end of pass. The slot is still taken.
-func (cs *connections) passed(r *Request) {
-	at := slices.Index(cs.passing, r)
-	cs.passing = slices.Delete(cs.passing, at, at+1)
+// transferred records the end of closeAndTransfer. The slot is still taken.
+func (cs *connections) transferred(r *Request) {
+	at := slices.Index(cs.inheritors, r)
+	cs.inheritors = slices.Delete(cs.inheritors, at, at+1)
 }
 
 // shrink closes idle connections above the limit.
@@ -229,17 +229,17 @@ func (cs *connections) shrink(limit int, cut bool) []effect {
 // over its limit.
 func (cs *connections) abortExcess(limit int, a *accounts, now time.Time) []effect {
 	var out []effect
-	over := func() bool { return cs.surplus(limit) > len(cs.passing) }
+	over := func() bool { return cs.surplus(limit) > len(cs.inheritors) }
 	for i := 0; i < len(cs.busy) && over(); i++ {
-		if b := cs.busy[i]; !b.cut {
-			b.cut = true
+		if b := cs.busy[i]; !b.aborted {
+			b.aborted = true
 			cs.aborting++
 			out = append(out, doAbort{b})
 		}
 	}
 	for i := len(cs.dials) - 1; i >= 0 && over(); i-- {
-		if d := cs.dials[i]; !d.cut {
-			d.cut = true
+		if d := cs.dials[i]; !d.canceled {
+			d.canceled = true
 			cs.aborting++
 			out = append(out, doCancelDial{d})
 		}
@@ -252,10 +252,10 @@ func (cs *connections) abortExcess(limit int, a *accounts, now time.Time) []effe
 			break
 		}
 		delete(cs.leases, l.session)
-		a.done(&l.use, now)
+		a.done(&l.charge, now)
 		l.lost.Store(true)
 		cs.closing++
-		out = append(out, doCut{l})
+		out = append(out, doRevokeLease{l})
 	}
 	return out
 }
@@ -293,7 +293,7 @@ func (cs *connections) inherit(old *connections, told int) {
 // Nothing is granted until they are closed.
 func (cs *connections) recovering() bool { return cs.unsettled > 0 }
 
-// settled is called for each earlier governor when its connections are closed.
+// settled records that all connections of one failed governor are closed.
 func (cs *connections) settled() {
 	if cs.unsettled--; cs.recovering() {
 		return
@@ -321,8 +321,8 @@ func (cs *connections) hasKey() func(backend.Key) bool {
 	}
 }
 
-// atLeast reports whether n connections that can serve r are open or being opened.
-func (cs *connections) atLeast(n int, r *Request) bool {
+// hasAtLeast reports whether n connections that can serve r are open or being opened.
+func (cs *connections) hasAtLeast(n int, r *Request) bool {
 	enough := func(other *backend.Key) bool {
 		if serves(other, r) {
 			n--
@@ -340,5 +340,5 @@ func (cs *connections) atLeast(n int, r *Request) bool {
 		}
 	}
 	opens := func(o *Request) bool { return o != nil && !o.Dedicated && enough(&o.Key) }
-	return slices.ContainsFunc(cs.passing, opens) || slices.ContainsFunc(cs.dials, func(d *dial) bool { return opens(d.req) })
+	return slices.ContainsFunc(cs.inheritors, opens) || slices.ContainsFunc(cs.dials, func(d *dial) bool { return opens(d.req) })
 }

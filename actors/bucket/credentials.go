@@ -32,10 +32,10 @@ type ResetRefused struct {
 func (Revoked) bucketMsg()      {}
 func (ResetRefused) bucketMsg() {}
 
-// doAnnounce calls Config.Revoked.
-type doAnnounce struct{ Revoked }
+// doAnnounceRevoked calls Config.Revoked.
+type doAnnounceRevoked struct{ Revoked }
 
-func (doAnnounce) effect() {}
+func (doAnnounceRevoked) effect() {}
 
 // credentials returns the login with which a connection would be opened for r. For a connected
 // client that is the newest one of its pool key, whose connections the client shares anyway.
@@ -56,9 +56,9 @@ func (s *state) permission(r *Request) (logins.Permission, Digest) {
 	return s.lockout.ForClient(id), id.Digest
 }
 
-// mayTry reports whether r's password may be sent to the server now. A slow login does not hold
+// maySendPassword reports whether r's password may be sent to the server now. A slow login does not hold
 // up others: its database may be the cause.
-func (s *state) mayTry(r *Request) bool {
+func (s *state) maySendPassword(r *Request) bool {
 	p, digest := s.permission(r)
 	if p != logins.Alone {
 		return p == logins.Parallel
@@ -91,8 +91,8 @@ func (s *state) refuseLockedOut() (out []effect) {
 	return out
 }
 
-// outlivesPassword reports whether r, whose login has failed with err, can wait for one of the
-// connections that are open. A server also keeps its sessions when their password changes.
+// outlivesPassword reports whether r, whose login has failed with err, can wait for a connection that
+// is already open. SQL Server keeps existing sessions when a password changes.
 func (s *state) outlivesPassword(r *Request, err error) bool {
 	return r.Trusted && !r.gone && r.deadline.After(s.now) && logins.BadCredentials(err) && !s.lockedOut(r, s.conns.hasKey())
 }
@@ -102,13 +102,13 @@ func (s *state) loginRefused(r *Request, err error) (out []effect) {
 	id := r.loginID()
 	everywhere := s.lockout.Tested(id.Digest, r.Key.Database)
 	if logins.BadCredentials(err) && s.proven(r, s.now) && s.lockout.Revoke(id.Digest, r.Key.Database, everywhere, s.now) {
-		out = s.checkForTest(id.Key.User, id.Digest)
+		out = s.checkIdleForPasswordTest(id.Key.User, id.Digest)
 		login := r.Login
 		if login == nil {
 			login = s.logins.Load(id)
 		}
 		if login != nil {
-			out = append(out, doAnnounce{Revoked{User: id.Key.User, Database: r.Key.Database, Hint: logins.Hint(id.Key.User, login.Password), Everywhere: everywhere}})
+			out = append(out, doAnnounceRevoked{Revoked{User: id.Key.User, Database: r.Key.Database, Hint: logins.Hint(id.Key.User, login.Password), Everywhere: everywhere}})
 		}
 	}
 	s.logins.Refused(id, err)
@@ -122,7 +122,7 @@ func (s *state) revoked(m Revoked) (out []effect) {
 	for _, digest := range s.logins.Matching(m.User, m.Hint) {
 		if s.lockout.Revoke(digest, m.Database, m.Everywhere, s.now) && !m.Everywhere {
 			s.lockout.Suspect(m.User)
-			out = append(out, s.checkForTest(m.User, digest)...)
+			out = append(out, s.checkIdleForPasswordTest(m.User, digest)...)
 		}
 	}
 	return append(out, s.refuseLockedOut()...)
@@ -140,7 +140,7 @@ func (s *state) resetRefused(m ResetRefused) {
 	}
 }
 
-// cleanFailed is resetRefused for the bucket's own resets.
+// cleanFailed handles a reset of the bucket's own that the server refused; see resetRefused.
 func (s *state) cleanFailed(c *backend.Conn, err error) {
 	if refused := (*tds.ServerError)(nil); errors.As(err, &refused) {
 		s.resetRefused(ResetRefused{User: c.Key.User, Number: refused.Number})

@@ -36,11 +36,11 @@ func TestPasswordIsBoundToItsLogin(t *testing.T) {
 				s.conns.open++
 				s.conns.idle.put(newConn(l.Key, epoch))
 				s.logins.Accepted(l, epoch)
-				if r := (&Request{Session: 1, Key: l.Key, Digest: l.Digest}); !s.warmFits(r, epoch) {
+				if r := (&Request{Session: 1, Key: l.Key, Digest: l.Digest}); !s.hasIdleFor(r, epoch) {
 					t.Fatalf("login %d has no use of its connection", i+1)
 				}
 			}
-			if r := (&Request{Session: 2, Key: other, Digest: Digest{1}}); s.warmFits(r, epoch) || s.answer(r, epoch) != nil {
+			if r := (&Request{Session: 2, Key: other, Digest: Digest{1}}); s.hasIdleFor(r, epoch) || s.answer(r, epoch) != nil {
 				t.Error("the password of one login opens another")
 			}
 		})

@@ -16,11 +16,11 @@ type dedicatedSocket struct {
 
 	answerBy time.Time // see Lease.AnswerBy
 
-	mu    sync.Mutex
-	begun bool // the session may have a socket open
-	over  bool // the slot is gone, so no socket may be opened
-	stop  context.CancelCauseFunc
-	abort func()
+	mu      sync.Mutex
+	begun   bool // the session may have a socket open
+	revoked bool // the slot is gone, so no socket may be opened
+	stop    context.CancelCauseFunc
+	abort   func()
 
 	once  sync.Once
 	freed chan struct{} // closed when the session has no socket open any more
@@ -33,10 +33,10 @@ func newDedicatedSocket(answerBy time.Time) *dedicatedSocket {
 func (o *dedicatedSocket) begin(parent context.Context) (context.Context, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.over || o.admit != nil && !o.admit() {
-		o.over = true
+	if o.revoked || o.admit != nil && !o.admit() {
+		o.revoked = true
 		if o.loss == nil {
-			return nil, errLost
+			return nil, errSlotLost
 		}
 		return nil, o.loss()
 	}
@@ -49,7 +49,7 @@ func (o *dedicatedSocket) opened(abort func()) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.abort = abort
-	return !o.over
+	return !o.revoked
 }
 
 func (o *dedicatedSocket) free() {
@@ -75,7 +75,7 @@ func (o *dedicatedSocket) abandon() bool {
 			return false
 		}
 	}
-	o.over = true
+	o.revoked = true
 	return true
 }
 
@@ -83,7 +83,7 @@ func (o *dedicatedSocket) abandon() bool {
 // It returns when no socket is open, or when done is closed.
 func (o *dedicatedSocket) cut(done <-chan struct{}) {
 	o.mu.Lock()
-	o.over = true
+	o.revoked = true
 	begun, stop, abort := o.begun, o.stop, o.abort
 	o.mu.Unlock()
 	if !begun {

@@ -2,9 +2,9 @@ package bucket
 
 import "time"
 
-// localWait is how long requests of transaction pooling wait for the node's own connections before
-// it asks the fleet for more slots. Moving a slot closes a connection on one node and costs a
-// login on another; in a short burst one of the node's own is free sooner.
+// localWait is how long requests in transaction pooling wait for the node's own connections before the
+// node asks the fleet for more slots. Moving a slot closes a connection on one node and costs a login
+// on another, which takes longer than a short burst lasts.
 const localWait = 100 * time.Millisecond
 
 // demand returns the number of requests that wait for a slot from other nodes,

@@ -29,14 +29,14 @@ func (g *Governor) dialDone(c *actor.Context[Msg], m dialed, now time.Time) {
 		if r != nil {
 			g.adoptLoginShape(c, r)
 		}
-	case errors.Is(m.err, errLost), errors.Is(m.err, errLoginUnknown), errors.Is(m.err, errNoAnswer), errors.Is(m.err, backend.ErrEnclaves):
+	case errors.Is(m.err, errSlotLost), errors.Is(m.err, errLoginUnknown), errors.Is(m.err, errNoAnswer), errors.Is(m.err, backend.ErrEnclaves):
 		// The dial was canceled or never started.
 		inc(g.cfg.Metrics.Dials.CalledOff)
 	default:
 		g.dialFailed(m, now)
 	}
 	if r == nil {
-		g.run(c, g.state.warmed(m.dial, m.login, m.conn, m.err, now))
+		g.run(c, g.state.unclaimedDialEnded(m.dial, m.login, m.conn, m.err, now))
 		return
 	}
 	g.run(c, g.state.dialed(m.dial, m.conn, m.err, now))
@@ -91,7 +91,7 @@ func (g *Governor) dialFailed(m dialed, now time.Time) {
 		inc(g.cfg.Metrics.Dials.Refused)
 		if isServerFull(refused) {
 			level, what = slog.LevelWarn, "server is not accepting logins"
-			if now.Sub(g.serverFullLogged) < repeatAfter {
+			if now.Sub(g.serverFullLogged) < logRepeatInterval {
 				level = slog.LevelDebug
 			} else {
 				g.serverFullLogged = now
@@ -104,7 +104,7 @@ func (g *Governor) dialFailed(m dialed, now time.Time) {
 		inc(g.cfg.Metrics.Dials.Unreachable)
 		text := underlyingError(m.err).Error()
 		g.cfg.Metrics.Gauges.Failure.Store(&text)
-		if text == g.failure && now.Sub(g.failedAt) < repeatAfter {
+		if text == g.failure && now.Sub(g.failedAt) < logRepeatInterval {
 			level = slog.LevelDebug
 		} else {
 			g.failure, g.failedAt = text, now
@@ -117,8 +117,8 @@ func (g *Governor) dialFailed(m dialed, now time.Time) {
 // refusal, because a full server may accept an occasional login.
 const serverFullFor = 10 * time.Second
 
-// repeatAfter is the interval at which a continuing failure is logged.
-const repeatAfter = time.Minute
+// logRepeatInterval is the interval at which a continuing failure is logged.
+const logRepeatInterval = time.Minute
 
 // markReachable records that the server responded.
 func (g *Governor) markReachable() {
@@ -153,13 +153,13 @@ func (g *Governor) dial(d *dial) {
 	// cancels the dials.
 	ctx, cancel := context.WithCancelCause(context.Background())
 	d.cancel = cancel
-	g.work(func() Msg {
+	g.goAndReport(func() Msg {
 		defer cancel(nil)
 		if login == nil {
 			return dialed{d, id, nil, errLoginUnknown}
 		}
 		if cfg.Admit != nil && !cfg.Admit() {
-			return dialed{d, id, nil, errLost}
+			return dialed{d, id, nil, errSlotLost}
 		}
 		start := time.Now()
 		conn, err := cfg.dial(ctx, target, login, id.Key)
@@ -168,7 +168,7 @@ func (g *Governor) dial(d *dial) {
 			cfg.Metrics.LoginSeconds.Update(time.Since(start).Seconds())
 			conn.Watch(g.poller, func() {
 				if errors.Is(g.self.Tell(died{conn}), actor.ErrFull) { // the poller must not block
-					g.work(func() Msg { return died{conn} })
+					g.goAndReport(func() Msg { return died{conn} })
 				}
 			})
 		} else {
@@ -184,7 +184,7 @@ func (g *Governor) dialError(ctx context.Context, err error) error {
 		return err
 	}
 	if errors.Is(context.Cause(ctx), backend.ErrCut) {
-		return errLost
+		return errSlotLost
 	}
 	return &refusal.Error{Cause: refusal.BackendUnavailable, Bucket: g.cfg.ID, Node: g.cfg.Node, Err: err, Detail: stageOf(err)}
 }

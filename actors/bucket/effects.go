@@ -46,35 +46,35 @@ func (g *Governor) do(c *actor.Context[Msg], e effect) []effect {
 		delete(g.conns, e.conn)
 		g.cfg.Metrics.closed(e.why)
 		g.countDatabaseEviction(e)
-		g.work(func() Msg {
+		g.goAndReport(func() Msg {
 			if e.cut {
 				e.conn.Abort()
 			}
 			g.cfg.close(e.conn)
 			return closed{e.then, e.conn}
 		})
-	case doCut:
+	case doRevokeLease:
 		g.cut(e.lease)
 	case doAbort:
 		g.goTask(e.cleaning.conn.Abort)
 	case doCancelDial:
 		e.dial.cancel(backend.ErrCut)
-	case doYield:
+	case doCancelSlowLogin:
 		e.dial.cancel(errNoAnswer)
 	case doClean:
-		g.work(func() Msg { return cleaned{e.conn, e.check, g.cfg.clean(g.ctx, e.conn)} })
-	case doAnnounce:
+		g.goAndReport(func() Msg { return cleaned{e.conn, e.check, g.cfg.clean(g.ctx, e.conn)} })
+	case doAnnounceRevoked:
 		if g.cfg.Revoked != nil {
 			g.cfg.Revoked(e.Revoked)
 		}
-	case doOffer:
-		return g.state.offer()
+	case doServeNext:
+		return g.state.serveNext()
 	case doRetry:
 		c.After(jitter(e.after), retry{e.breaker})
 	case doAwaitLogin:
 		c.After(e.after, loginDue{})
-	case doAwait:
-		c.After(e.after, awaited{})
+	case doAnticipate:
+		c.After(e.after, anticipationOver{})
 	case doNotifyDied:
 		e.lease.died(e.lease)
 	case doCancelled:
@@ -83,9 +83,9 @@ func (g *Governor) do(c *actor.Context[Msg], e effect) []effect {
 	return nil
 }
 
-// work runs f on a goroutine and sends its result to the governor. It blocks
+// goAndReport runs f on a goroutine and sends its result to the governor. It blocks
 // on a full mailbox, so the message is never lost while the governor runs.
-func (g *Governor) work(f func() Msg) {
+func (g *Governor) goAndReport(f func() Msg) {
 	g.goTask(func() {
 		m := Msg(addressed{g, f()})
 		err := g.self.TellHere(m)
@@ -100,8 +100,8 @@ func (g *Governor) work(f func() Msg) {
 	})
 }
 
-// answerAgain is the pause before a reply to a full mailbox is retried.
-const answerAgain = 5 * time.Millisecond
+// replyRetryDelay is the pause before a reply to a full mailbox is retried.
+const replyRetryDelay = 5 * time.Millisecond
 
 func (g *Governor) grant(c *actor.Context[Msg], e doGrant) []effect {
 	now := time.Now()
@@ -126,7 +126,7 @@ func (g *Governor) grant(c *actor.Context[Msg], e doGrant) []effect {
 		g.state.logins.Release(e.req.loginID(), kept)
 	}
 	if errors.Is(err, actor.ErrFull) {
-		c.After(answerAgain, answer{e})
+		c.After(replyRetryDelay, answer{e})
 		return nil
 	} else if err != nil {
 		// The session has stopped without using the connection.
@@ -151,16 +151,16 @@ func (g *Governor) grant(c *actor.Context[Msg], e doGrant) []effect {
 }
 
 // A shared connection is assumed to be alive for aliveFor after its last use,
-// except within deathsLast after another connection has died.
+// except within suspectAfterDeath after another connection has died.
 const (
-	aliveFor   = 2 * time.Millisecond
-	deathsLast = 5 * time.Second
+	aliveFor          = 2 * time.Millisecond
+	suspectAfterDeath = 5 * time.Second
 )
 
 // mayBeDead reports whether an idle connection must be checked before it is
 // granted.
 func (g *Governor) mayBeDead(c *backend.Conn, now time.Time) bool {
-	return !c.Key.Transaction || now.Sub(c.IdleSince) > aliveFor || now.Sub(g.lastDeath) < deathsLast
+	return !c.Key.Transaction || now.Sub(c.IdleSince) > aliveFor || now.Sub(g.lastDeath) < suspectAfterDeath
 }
 
 // answerLogin answers a login that takes no connection.
@@ -170,7 +170,7 @@ func (g *Governor) answerLogin(c *actor.Context[Msg], e doAnswer) {
 	if err := e.req.reply(Grant{Answer: e.answer, Kept: kept}); err != nil {
 		g.state.logins.Release(e.req.loginID(), kept)
 		if errors.Is(err, actor.ErrFull) {
-			c.After(answerAgain, answer{e})
+			c.After(replyRetryDelay, answer{e})
 			return
 		}
 	}
@@ -187,7 +187,7 @@ func (g *Governor) refuse(c *actor.Context[Msg], e doRefuse) {
 	switch {
 	case errors.Is(e.err, errClosed):
 		e.err = g.cause
-	case errors.Is(e.err, errLost):
+	case errors.Is(e.err, errSlotLost):
 		e.err = g.slotLost()
 	case errors.Is(e.err, errWouldTimeOut):
 		e.err = g.refusedEarly()
@@ -207,8 +207,8 @@ func (g *Governor) refuse(c *actor.Context[Msg], e doRefuse) {
 	e.req.gone = true
 	e.req.cancel()
 	if errors.Is(e.req.reply(Grant{Err: e.err}), actor.ErrFull) {
-		c.After(answerAgain, answer{e})
-	} // a session that is gone needs no answer
+		c.After(replyRetryDelay, answer{e})
+	} // a stopped session needs no reply
 }
 
 func causedBy(err error, c refusal.Cause) bool {
@@ -228,7 +228,7 @@ func (g *Governor) cut(l *Lease) {
 		delete(g.conns, l.Conn)
 		g.cfg.Metrics.closed("slot lost")
 	}
-	g.work(func() Msg {
+	g.goAndReport(func() Msg {
 		if l.socket != nil {
 			l.socket.cut(g.ctx.Done())
 		} else {

@@ -19,13 +19,13 @@ type Entitle struct {
 
 func (Entitle) bucketMsg() {}
 
-// errLost stands for a refusal of cause SlotLost inside the state.
-var errLost = errors.New("bucket: slot lost")
+// errSlotLost is the state's internal error for refusal.SlotLost.
+var errSlotLost = errors.New("bucket: slot lost")
 
 type (
-	// doCut revokes a lease: it notifies the session and aborts the connection.
+	// doRevokeLease revokes a lease: it notifies the session and aborts the connection.
 	// A closed message follows.
-	doCut struct{ lease *Lease }
+	doRevokeLease struct{ lease *Lease }
 	// doAbort aborts a connection that is being cleaned. A cleaned message
 	// still follows.
 	doAbort struct{ cleaning *cleaning }
@@ -33,9 +33,9 @@ type (
 	doCancelDial struct{ dial *dial }
 )
 
-func (doCut) effect()        {}
-func (doAbort) effect()      {}
-func (doCancelDial) effect() {}
+func (doRevokeLease) effect() {}
+func (doAbort) effect()       {}
+func (doCancelDial) effect()  {}
 
 // entitlement holds the latest Entitle and the latest usage report.
 type entitlement struct {
@@ -66,7 +66,7 @@ func (e *entitlement) share(most, configured int) int {
 }
 
 // slots is how many connections each server may have.
-func (s *state) slots() int { return s.entitled.limit(s.set.Limit) }
+func (s *state) slots() int { return s.entitled.limit(s.settings.Limit) }
 
 // limit is how many connections may be open in all.
 func (s *state) limit() int { return s.slots() + s.conns.excused.all }
@@ -84,5 +84,5 @@ func (s *state) entitle(e Entitle) []effect {
 	if e.Force {
 		out = append(out, s.conns.abortExcess(s.limit(), s.accounts, s.now)...)
 	}
-	return append(out, s.offer()...)
+	return append(out, s.serveNext()...)
 }

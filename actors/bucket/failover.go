@@ -10,7 +10,7 @@ import (
 )
 
 // Package backend finds the primary and decides which connections are retired. The governor closes
-// those, schedules the DNS checks, and reports what happened.
+// retired connections, schedules DNS checks and reports failovers.
 
 type (
 	// failoverEvent may be lost to a full mailbox. The next tick then closes what was retired.
@@ -21,18 +21,18 @@ type (
 func (failoverEvent) bucketMsg() {}
 func (namesChecked) bucketMsg()  {}
 
-// failovers is the governor's failover state.
-type failovers struct {
+// failoverState is the governor's failover state.
+type failoverState struct {
 	servers  *backend.Servers
 	checking bool                        // host names are being looked up
-	reported map[backend.Event]time.Time // keyed without the database
+	reported map[backend.Event]time.Time // when each event was last reported; keys omit the database
 }
 
-// maxReported bounds the events that are reported within repeatAfter.
+// maxReported bounds the events that are reported within logRepeatInterval.
 const maxReported = 64
 
-// trackServers returns the Servers for a target. What is known of them survives a reload that
-// leaves the addresses unchanged: the configured host may be down by then.
+// trackServers returns the Servers for a target. Their state survives a reload that leaves the
+// addresses unchanged, because the configured host may be down by then.
 func (g *Governor) trackServers(t *backend.Target) *backend.Servers {
 	if was := g.cfg.Target; g.failovers.servers == nil || was.Address != t.Address || !slices.Equal(was.FailoverAddresses, t.FailoverAddresses) {
 		g.failovers.servers = backend.NewServers(func(e backend.Event) { _ = g.self.Tell(failoverEvent{e}) })
@@ -44,7 +44,7 @@ func (g *Governor) trackServers(t *backend.Target) *backend.Servers {
 func (g *Governor) checkNames(now time.Time) {
 	if t := g.cfg.Target; !g.failovers.checking && t.NamesDue(now) {
 		g.failovers.checking = true
-		g.work(func() Msg {
+		g.goAndReport(func() Msg {
 			t.CheckNames(g.ctx)
 			return namesChecked{}
 		})
@@ -56,7 +56,7 @@ func (g *Governor) checkNames(now time.Time) {
 func (g *Governor) reportFailover(e backend.Event, now time.Time) {
 	f, key := &g.failovers, e
 	key.Database = ""
-	maps.DeleteFunc(f.reported, func(_ backend.Event, at time.Time) bool { return now.Sub(at) >= repeatAfter })
+	maps.DeleteFunc(f.reported, func(_ backend.Event, at time.Time) bool { return now.Sub(at) >= logRepeatInterval })
 	if _, repeated := f.reported[key]; repeated || len(f.reported) >= maxReported {
 		return
 	}
@@ -91,9 +91,9 @@ func (s *state) closeRetired(now time.Time) []effect {
 	return out
 }
 
-// route makes a request for a neutral connection ask for one at its database's primary. If that is
-// not known, the request logs in to its own database, which finds it.
-func (s *reach) route(r *Request) {
+// route directs a request for a neutral connection to its database's primary. If the primary is
+// unknown, the request logs in to its own database, which discovers it.
+func (s *reachability) route(r *Request) {
 	if r.LoginDatabase == "" || s.neutralServer == nil {
 		return
 	}
@@ -122,7 +122,7 @@ const recoveryTime = time.Minute
 // mayBeRecovering reports whether a login failed because its database cannot be opened, shortly
 // after the server was unreachable. Clients get the same error for a database that is being
 // recovered and for one that was dropped.
-func (s *reach) mayBeRecovering(err error, now time.Time) bool {
+func (s *reachability) mayBeRecovering(err error, now time.Time) bool {
 	const cannotOpenDatabase, cannotOpenDefault = 4060, 4064
 	var refused *backend.LoginError
 	if !errors.As(err, &refused) || now.Sub(s.unreachableAt) >= recoveryTime {

@@ -25,7 +25,7 @@ func TestSessionsWaitForADatabaseAfterAnOutage(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	cannotOpen := &backend.LoginError{Errors: []*tds.ServerError{{Number: 4060}, {Number: 18456}}}
 	s := newReach()
-	s.reached = true
+	s.responded = true
 	waits := func(trusted bool, after time.Duration) bool {
 		return s.shouldRetry(&Request{Trusted: trusted, deadline: now.Add(time.Hour)}, cannotOpen, now.Add(after))
 	}
@@ -44,7 +44,7 @@ func TestStalledProbeDoesNotBlockTheNewPrimary(t *testing.T) {
 	now, key := time.Unix(1e9, 0), &backend.Key{Database: "sales"}
 	resolving := &backend.LoginError{Errors: []*tds.ServerError{{Number: 983}}}
 	s := newReach()
-	s.reached = true
+	s.responded = true
 	begin := func() *dial {
 		s.loginBegins(destinationOf(key))
 		return &dial{to: destinationOf(key)}
@@ -58,10 +58,10 @@ func TestStalledProbeDoesNotBlockTheNewPrimary(t *testing.T) {
 	if s.mayDial(key, 8) {
 		t.Error("a second login may begin at once")
 	}
-	if s.slowLogins(dials); !s.mayDial(key, 8) {
+	if s.markSlowLogins(dials); !s.mayDial(key, 8) {
 		t.Error("the stalled login blocks the next")
 	}
-	if s.slowLogins(append(dials, begin())); s.mayDial(key, 8) {
+	if s.markSlowLogins(append(dials, begin())); s.mayDial(key, 8) {
 		t.Error("a third login may begin")
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// errClosed stands for the cause of a Shut inside the state.
+// errClosed is the state's internal error for a shut bucket. The governor replaces it with Shut.Cause.
 var errClosed = errors.New("bucket: closed")
 
 // Governor is the actor that wraps a state and performs its effects.
@@ -28,7 +28,7 @@ type Governor struct {
 	cancel   context.CancelFunc
 	workers  *sync.WaitGroup
 	tasks    sync.WaitGroup             // this governor's goroutines; workers counts them too
-	conns    map[*backend.Conn]struct{} // open, and not being closed
+	conns    map[*backend.Conn]struct{} // connections that are open and not being closed
 	cause    error                      // why the bucket was shut
 
 	failure  string // the last logged login failure; "" once the server responds
@@ -44,7 +44,7 @@ type Governor struct {
 
 	lastDeath time.Time // when the server last closed a connection
 	poller    *idle.Poller
-	failovers failovers
+	failovers failoverState
 	counts    serverCounts
 }
 
@@ -240,8 +240,8 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 		g.shut(c, m)
 	case loginDue:
 		g.run(c, g.state.loginMayBegin(now))
-	case awaited:
-		g.run(c, g.state.anticipatedOver(now))
+	case anticipationOver:
+		g.run(c, g.state.endAnticipation(now))
 	case retry:
 		g.run(c, g.state.retry(m.breaker))
 	case failoverEvent:
@@ -267,7 +267,7 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 // if any, is closed.
 func (g *Governor) sessionGone(c *actor.Context[Msg], m gone, now time.Time) {
 	if l := g.state.conns.leases[m.session]; l != nil && l.socket != nil && !l.socket.abandon() {
-		g.work(func() Msg {
+		g.goAndReport(func() Msg {
 			select {
 			case <-l.socket.freed:
 			case <-g.ctx.Done():
@@ -296,7 +296,7 @@ func (g *Governor) answer(c *actor.Context[Msg], e effect) {
 		if !d.lease.Lost() {
 			return
 		}
-		e = doRefuse{d.req, errLost}
+		e = doRefuse{d.req, errSlotLost}
 	}
 	g.run(c, []effect{e})
 }
@@ -338,7 +338,7 @@ func (g *Governor) queueError(r *Request, why queue.Reason) error {
 		if !r.deadline.After(r.arrived) {
 			err.Cause, err.Waited = refusal.PoolExhausted, 0
 		}
-		if err.Detail = g.state.tenantLimitReason(r); err.Detail == "" && g.state.entitled.governed && g.state.slots() < g.state.set.Limit {
+		if err.Detail = g.state.tenantLimitReason(r); err.Detail == "" && g.state.entitled.governed && g.state.slots() < g.state.settings.Limit {
 			err.Detail = g.slotShortage()
 		}
 		m.QueueTimeout.Inc()
@@ -384,7 +384,7 @@ func (g *Governor) settled(c *actor.Context[Msg]) {
 	g.run(c, out)
 }
 
-func (g *Governor) shutBecause(cause error) {
+func (g *Governor) shutWithCause(cause error) {
 	if g.cause == nil {
 		g.cause = cause
 	}
@@ -397,6 +397,6 @@ func (g *Governor) shut(c *actor.Context[Msg], m Shut) {
 	if g.state.closed {
 		return
 	}
-	g.shutBecause(m.Cause)
+	g.shutWithCause(m.Cause)
 	g.run(c, g.state.shut())
 }

@@ -15,15 +15,15 @@ type idleSet struct {
 	n     int
 	last  *idleStack // the latest lookup, cached with its key
 	key   backend.Key
-	kept  map[*backend.Conn]kept // reserved for a tenant's next request; some may no longer be idle
+	kept  map[*backend.Conn]reservation // reserved for a tenant's next request; some may no longer be idle
 }
 
-// idleStack holds the connections of one key. An empty one stays until purge:
-// its next connection is likely to come back soon.
+// idleStack holds the idle connections of one key. An empty stack is kept until purge, because a
+// connection is likely to return soon.
 type idleStack struct{ conns []*backend.Conn }
 
 func newIdleSet() idleSet {
-	return idleSet{byKey: map[backend.Key]*idleStack{}, kept: map[*backend.Conn]kept{}}
+	return idleSet{byKey: map[backend.Key]*idleStack{}, kept: map[*backend.Conn]reservation{}}
 }
 
 func (i *idleSet) len() int { return i.n }
@@ -45,8 +45,8 @@ func (i *idleSet) has(k *backend.Key) bool {
 	return s != nil && len(s.conns) > 0
 }
 
-// put keeps each stack in the order of IdleSince: a connection that comes back
-// from a health check goes where it was.
+// put adds a connection and keeps its stack sorted by IdleSince, so a connection returns from a health
+// check to its old position.
 func (i *idleSet) put(c *backend.Conn) {
 	s := i.stack(&c.Key)
 	if s == nil {
@@ -73,8 +73,8 @@ func (i *idleSet) takeAt(s *idleStack, at int) *backend.Conn {
 	return c
 }
 
-// searched limits how many idle connections are compared to find the best fit.
-const searched = 32
+// maxFitCandidates limits how many idle connections are compared to find the best fit.
+const maxFitCandidates = 32
 
 // fit ranks an idle connection for a request, by the round trips that the request would wait for.
 type fit uint8
@@ -128,7 +128,7 @@ func (i *idleSet) takeFrom(s *idleStack, r *Request) *backend.Conn {
 	case !r.Trusted:
 		return i.takeAt(s, top)
 	}
-	last := max(0, top-searched+1)
+	last := max(0, top-maxFitCandidates+1)
 	if r.SameConn {
 		last = 0
 	}

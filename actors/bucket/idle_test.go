@@ -12,7 +12,7 @@ import (
 // or it asks for what it left there.
 func TestTakeOwn(t *testing.T) {
 	key := backend.Key{User: "u", Transaction: true}
-	const n = 3 * searched
+	const n = 3 * maxFitCandidates
 	fill := func() *idleSet {
 		set := newIdleSet()
 		for i := range n {

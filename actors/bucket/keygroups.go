@@ -9,8 +9,8 @@ type keyGroups struct {
 	round uint64 // incremented by each match
 }
 
-// keyGroup is the waiters of one pool key, or of keys that differ only in an application name
-// that does not matter when the pool is full.
+// keyGroup counts the waiters of one pool key. Keys that differ only in the application name share a
+// group if that name does not matter in a full pool.
 type keyGroup struct {
 	waiting int
 	round   uint64 // the latest round that found an idle connection for the group

@@ -22,19 +22,19 @@ type Lease struct {
 	Target  *backend.Target // where a dedicated lease dials
 
 	session actor.ID
-	use
+	charge
 	cancel    func()       // ends the death watch on the session
 	died      func(*Lease) // tells the session that its backend is gone
 	dedicated bool
-	process   uint32 // Request.Process
+	process   uint32 // copied from Request.Process
 	lost      atomic.Bool
-	phase     atomic.Uint32 // see resting.go
-	rests     *rests        // shared with the governor; nil if the lease may not rest
+	phase     atomic.Uint32 // inUse, resting or recalled
+	rests     *restSignals  // shared with the governor; nil if the lease may not rest
 	// When the lease last started resting and last resumed, relative to
 	// restEpoch.
 	restsSince, resumedAt atomic.Int64
 	socket                *dedicatedSocket // nil unless the lease is dedicated
-	user                  atomic.Value     // a User
+	user                  atomic.Value     // holds a User once SetUser has been called
 }
 
 // User is the client that has a lease.

@@ -14,13 +14,13 @@ import (
 // expensive.
 func (s *state) dialed(d *dial, c *backend.Conn, err error, now time.Time) []effect {
 	r := d.req
-	if d.passed {
-		return s.warmed(d, r.loginID(), c, err, now)
+	if d.detached {
+		return s.unclaimedDialEnded(d, r.loginID(), c, err, now)
 	}
 	out := s.dialEnded(d, err, now)
 	if err != nil {
 		out = append(out, s.loginFailed(r, err, now)...)
-		if !d.cut && !s.closed && (s.reach.shouldRetry(r, err, now) || s.outlivesPassword(r, err)) {
+		if !d.canceled && !s.closed && (s.reach.shouldRetry(r, err, now) || s.outlivesPassword(r, err)) {
 			r.leaveServer()
 			out = append(out, s.requeue(r)...)
 			if isServerFull(err) && s.conns.closing == 0 && s.conns.idle.spare() > 0 {
@@ -32,42 +32,42 @@ func (s *state) dialed(d *dial, c *backend.Conn, err error, now time.Time) []eff
 		if logins.BadCredentials(err) {
 			out = append(out, s.refuseLockedOut()...)
 		}
-		return append(out, s.offer()...)
+		return append(out, s.serveNext()...)
 	}
 	s.opened(c, r.loginID(), now)
 	s.loginSucceeded(r, now)
 	switch {
-	case d.cut: // the cancellation came too late
-		return append(s.refuse(r, errLost), s.conns.cut(c))
+	case d.canceled: // the cancellation came too late
+		return append(s.refuse(r, errSlotLost), s.conns.cut(c))
 	case r.gone || s.closed:
 		return append(s.refuse(r, errClosed), s.makeIdle(c, now)...)
 	}
-	return append(s.grant(r, c, false), s.offer()...)
+	return append(s.grant(r, c, false), s.serveNext()...)
 }
 
-// warmed handles the result of an unclaimed dial.
-func (s *state) warmed(d *dial, id logins.ID, c *backend.Conn, err error, now time.Time) []effect {
+// unclaimedDialEnded handles the result of an unclaimed dial.
+func (s *state) unclaimedDialEnded(d *dial, id logins.ID, c *backend.Conn, err error, now time.Time) []effect {
 	out := s.dialEnded(d, err, now)
 	if err != nil {
 		if d.req != nil {
-			return slices.Concat(out, s.loginRefused(d.req, err), s.offer())
+			return slices.Concat(out, s.loginRefused(d.req, err), s.serveNext())
 		}
 		if s.logins.Refused(id, err); isRefusal(err) {
 			s.minIdle.refused(err, now)
 		}
-		return append(out, s.offer()...)
+		return append(out, s.serveNext()...)
 	}
 	s.opened(c, id, now)
 	first := d.req == nil && !s.minIdle.accepted
 	if d.req == nil {
 		s.minIdle.renew(true)
 	}
-	if d.cut {
+	if d.canceled {
 		return []effect{s.conns.cut(c)}
 	}
 	out = s.makeIdle(c, now)
 	if first {
-		out = append(out, s.keepIdle(now)...)
+		out = append(out, s.fillMinIdle(now)...)
 	}
 	return out
 }
@@ -89,7 +89,7 @@ func (s *state) dialEnded(d *dial, err error, now time.Time) []effect {
 // during the dial.
 func (s *state) opened(c *backend.Conn, id logins.ID, now time.Time) {
 	c.CheckedAt = now
-	if !c.Born.Before(s.oldest) {
+	if !c.Born.Before(s.retireBefore) {
 		id.Key.Database = c.Key.Database // a neutral login proves nothing about another database
 		s.logins.Accepted(id, now)
 		s.lockout.Accepted(id, now)
@@ -125,11 +125,11 @@ func (s *state) makeIdleSince(c *backend.Conn, since, now time.Time) []effect {
 		return []effect{s.close(c, "paused")}
 	case s.conns.surplus(s.limit()) > 0:
 		return []effect{s.close(c, "over the limit")}
-	case c.Born.Before(s.oldest):
+	case c.Born.Before(s.retireBefore):
 		return []effect{s.close(c, "target changed")}
 	case c.Retired():
 		return []effect{s.close(c, "retired")}
-	case s.set.tooOld(c, now):
+	case s.settings.tooOld(c, now):
 		return []effect{s.close(c, "max_lifetime")}
 	case len(s.vacancies.vacant) > 0 && s.vacancies.mustClose(c, now):
 		return []effect{s.close(c, "database released")}
@@ -137,19 +137,19 @@ func (s *state) makeIdleSince(c *backend.Conn, since, now time.Time) []effect {
 		return []effect{s.close(c, "reset unsafe")}
 	}
 	c.IdleSince = since
-	if out := s.pass(c); out != nil {
+	if out := s.giveToDialingRequest(c); out != nil {
 		return out
 	}
 	s.conns.idle.put(c)
-	return s.offer()
+	return s.serveNext()
 }
 
-// pass gives a connection that would become idle to the oldest request with a
+// giveToDialingRequest gives a connection that would become idle to the oldest request with a
 // login in progress, or returns nil. That request arrived before those in the
 // queue and must not be served after them. Only Trusted requests qualify:
 // others need the login to verify their password.
-func (s *state) pass(c *backend.Conn) []effect {
-	r := s.conns.takeDialling(&c.Key)
+func (s *state) giveToDialingRequest(c *backend.Conn) []effect {
+	r := s.conns.takeDialingRequest(&c.Key)
 	if r == nil {
 		return nil
 	}
@@ -160,9 +160,9 @@ func (s *state) pass(c *backend.Conn) []effect {
 func (s *state) slotClosed(then *Request) []effect {
 	if then == nil {
 		s.conns.closed()
-		return s.offer()
+		return s.serveNext()
 	}
-	s.conns.passed(then)
+	s.conns.transferred(then)
 	if !then.Dedicated {
 		s.reach.loginEnds(destinationOf(&then.Key)) // useSlot counts it again
 	}
@@ -181,7 +181,7 @@ func (s *state) slotClosed(then *Request) []effect {
 	case !then.gone: // the limit was lowered, the bucket was paused, or the server is unavailable
 		out = s.requeue(then)
 	}
-	return append(out, doOffer{})
+	return append(out, doServeNext{})
 }
 
 // cleaned handles the result of a doClean. A health check does not restart a
@@ -215,7 +215,7 @@ func (s *state) release(session actor.ID, id uint64, how GiveBack, now time.Time
 	s.accounts.usedUntil(l, now)
 	switch {
 	case l.Conn == nil:
-		return s.offer()
+		return s.serveNext()
 	case how == Unused:
 		return s.makeIdle(l.Conn, now)
 	case how == Known:
@@ -223,7 +223,7 @@ func (s *state) release(session actor.ID, id uint64, how GiveBack, now time.Time
 		return join(s.anticipate(l, now), s.makeIdle(l.Conn, now))
 	case how == Used && l.Conn.SingleClient():
 		return []effect{s.close(l.Conn, "reset unsafe")}
-	case how == Used && l.Conn.Born.Before(s.oldest):
+	case how == Used && l.Conn.Born.Before(s.retireBefore):
 		return []effect{s.close(l.Conn, "target changed")}
 	case how == Used && l.Conn.Retired():
 		return []effect{s.close(l.Conn, "retired")}
@@ -247,7 +247,7 @@ func (s *state) down(session actor.ID, now time.Time) []effect {
 	var out []effect
 	if r := s.pending[session]; r != nil {
 		out = s.cancelRequest(r)
-		s.accounts.done(&r.use, now)
+		s.accounts.done(&r.charge, now)
 		r.gone = true
 	}
 	if l := s.conns.leases[session]; l != nil && l.phase.Load() == resting {

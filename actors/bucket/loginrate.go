@@ -5,8 +5,8 @@ import "time"
 // rateLimited reports whether Settings.LoginRate forbids starting a login now.
 func (s *state) rateLimited() bool { return s.rate.Delay(s.now) > 0 }
 
-// awaitLogin schedules another look at the queue for when the rate limit or the pace of
-// replacements allows the next login.
+// awaitLogin schedules another serveNext for the time when the rate limit or the replacement pace allows
+// the next login.
 func (s *state) awaitLogin() []effect {
 	if s.queue.waiting == 0 {
 		return nil
@@ -32,5 +32,5 @@ func (loginDue) bucketMsg() {}
 
 func (s *state) loginMayBegin(now time.Time) []effect {
 	s.now = now
-	return s.offer()
+	return s.serveNext()
 }

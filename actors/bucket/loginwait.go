@@ -27,11 +27,11 @@ func (q *QueueSettings) setDeadlines(r *Request) {
 	}
 }
 
-// overdue refuses the logins that have waited too long for the server. Their
+// refuseOverdueLogins refuses the logins that have waited too long for the server. Their
 // dials continue, and the connections go to later requests.
-func (s *state) overdue(now time.Time) (out []effect) {
+func (s *state) refuseOverdueLogins(now time.Time) (out []effect) {
 	for _, d := range s.conns.dials {
-		if r := d.req; r != nil && !r.gone && !d.passed && !r.answerBy.IsZero() && !r.answerBy.After(now) {
+		if r := d.req; r != nil && !r.gone && !d.detached && !r.answerBy.IsZero() && !r.answerBy.After(now) {
 			out = append(out, s.refuse(r, errSlowServer)...)
 		}
 	}

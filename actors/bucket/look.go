@@ -88,7 +88,7 @@ func (g *Governor) Inspect() any {
 	s := g.state
 	resting := s.conns.resting()
 	info := Info{
-		Bucket: g.cfg.ID, Address: g.cfg.Target.Address, Limit: s.set.Limit, Slots: s.slots(),
+		Bucket: g.cfg.ID, Address: g.cfg.Target.Address, Limit: s.settings.Limit, Slots: s.slots(),
 		Open: s.conns.open, Leased: len(s.conns.leases) - len(resting), Idle: s.conns.idle.len() + len(resting),
 		Dialing: s.reach.dialing, Cleaning: len(s.conns.busy), Closing: s.conns.closing, Unanswered: s.conns.unanswered,
 		Unaccounted: s.conns.unaccounted(), Waiting: s.queue.waiting, Closed: s.closed, Paused: s.paused,
@@ -146,13 +146,13 @@ func (g *Governor) waitReason() string {
 		return g.slotShortage()
 	case s.reach.server.failures > 0:
 		return fmt.Sprintf("the server is unreachable: %v", underlyingError(s.reach.server.last))
-	case s.reach.atLoginLimit(s.set.MaxParallelLogins):
+	case s.reach.atLoginLimit(s.settings.MaxParallelLogins):
 		return fmt.Sprintf("%d logins to the server are in progress, which is the limit (pool.max_parallel_logins)", s.reach.dialing)
-	case s.onlyReserveLeft() && s.unused() > 0:
-		return fmt.Sprintf("all connections are in use except %d of the reserve, which is for stalls (reserve_connections)", s.unused())
-	case s.queue.head != nil && s.lockout.Restricts() && !s.mayTry(s.queue.head):
+	case s.onlyReserveLeft() && s.headroom() > 0:
+		return fmt.Sprintf("all connections are in use except %d of the reserve, which is for stalls (reserve_connections)", s.headroom())
+	case s.queue.head != nil && s.lockout.Restricts() && !s.maySendPassword(s.queue.head):
 		return "the server refused the client's password, so the request waits for an open connection"
-	case s.conns.open >= s.limit() && s.limit() < s.set.Limit:
+	case s.conns.open >= s.limit() && s.limit() < s.settings.Limit:
 		return g.slotShortage()
 	case s.conns.open >= s.limit():
 		return fmt.Sprintf("all %d connections are in use", s.limit())
@@ -170,9 +170,9 @@ func (g *Governor) waitReason() string {
 // free connection.
 func (g *Governor) slotShortage() string {
 	s := g.state
-	text := fmt.Sprintf("all %d connections of this node are in use, out of max_connections %d for the fleet", s.conns.open, s.set.Limit)
+	text := fmt.Sprintf("all %d connections of this node are in use, out of max_connections %d for the fleet", s.conns.open, s.settings.Limit)
 	if s.limit() == 0 {
-		text = fmt.Sprintf("this node holds none of the bucket's %d slots", s.set.Limit)
+		text = fmt.Sprintf("this node holds none of the bucket's %d slots", s.settings.Limit)
 	}
 	if g.cfg.Why != nil {
 		if fleet := g.cfg.Why(); fleet != "" {
@@ -196,7 +196,7 @@ func (s *state) tenantLimitReason(r *Request) string {
 }
 
 // outages describes the unreachable server and the unavailable databases.
-func (s *reach) outages() []string {
+func (s *reachability) outages() []string {
 	var out []string
 	if s.server.failures > 0 {
 		out = append(out, fmt.Sprintf("server: %v", underlyingError(s.server.last)))

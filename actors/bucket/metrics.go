@@ -121,14 +121,14 @@ func (g *Governor) countDatabaseEviction(e doClose) {
 
 func (g *Governor) publish() {
 	s, m := g.state, &g.cfg.Metrics.Gauges
-	m.Limit.Store(int64(s.set.Limit))
+	m.Limit.Store(int64(s.settings.Limit))
 	m.Slots.Store(int64(s.slots()))
 	m.Open.Store(int64(s.conns.open))
 	m.Idle.Store(int64(s.conns.idle.len()))
 	m.Leased.Store(int64(len(s.conns.leases)))
 	m.Dialing.Store(int64(len(s.conns.dials)))
 	m.Cleaning.Store(int64(len(s.conns.busy)))
-	m.Closing.Store(int64(s.conns.closing + len(s.conns.passing)))
+	m.Closing.Store(int64(s.conns.closing + len(s.conns.inheritors)))
 	if n := int64(s.conns.unanswered); m.Unanswered.Load() != n {
 		m.Unanswered.Store(n)
 	}

@@ -13,7 +13,7 @@ import (
 type minIdle struct {
 	key      *backend.Key // the login's key as of the last tick; nil if there is no login
 	accepted bool         // the server has accepted the login; until then only one runs at a time
-	refusals int          // consecutive
+	refusals int          // consecutive refusals since the last renew
 	until    time.Time
 	why      error
 }
@@ -40,15 +40,15 @@ func (m *minIdle) refused(err error, now time.Time) {
 	m.why, m.until = err, now.Add(min(first<<min(m.refusals-1, 10), last))
 }
 
-// keepIdle opens connections up to MinIdle.
-func (s *state) keepIdle(now time.Time) []effect {
+// fillMinIdle opens connections up to MinIdle.
+func (s *state) fillMinIdle(now time.Time) []effect {
 	m := &s.minIdle
 	if m.key == nil || now.Before(m.until) || s.closed || s.paused || s.conns.recovering() || s.queue.waiting > 0 || s.vacancies.blocksMinIdle(m.key, now) {
 		return nil
 	}
 	var out []effect
-	for s.conns.idle.len()+len(s.conns.busy)+s.conns.warmUps < s.set.MinIdle && s.conns.open < s.limit() &&
-		s.reach.mayDial(m.key, s.set.MaxParallelLogins) && !s.rateLimited() && (m.accepted || s.conns.warmUps == 0) {
+	for s.conns.idle.len()+len(s.conns.busy)+s.conns.unclaimedDials < s.settings.MinIdle && s.conns.open < s.limit() &&
+		s.reach.mayDial(m.key, s.settings.MaxParallelLogins) && !s.rateLimited() && (m.accepted || s.conns.unclaimedDials == 0) {
 		s.conns.takeSlot()
 		s.rate.Take(s.now)
 		out = append(out, s.dial(nil, m.key))

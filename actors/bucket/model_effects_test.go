@@ -65,10 +65,10 @@ func (m *model) do(e effect) []effect {
 			}
 			m.step(m.st.cleaned(e.conn, e.check, err, m.now))
 		})
-	case doCut, doAbort, doCancelDial:
+	case doRevokeLease, doAbort, doCancelDial:
 		m.cut(e)
-	case doOffer:
-		return m.st.offer()
+	case doServeNext:
+		return m.st.serveNext()
 	case doRetry:
 		m.later(func() { m.step(m.st.retry(e.breaker)) })
 	case doAwaitLogin:
@@ -76,12 +76,12 @@ func (m *model) do(e effect) []effect {
 			m.now = m.now.Add(e.after)
 			m.step(m.st.loginMayBegin(m.now))
 		})
-	case doAwait:
+	case doAnticipate:
 		m.later(func() {
 			m.now = m.now.Add(e.after)
-			m.step(m.st.anticipatedOver(m.now))
+			m.step(m.st.endAnticipation(m.now))
 		})
-	case doYield:
+	case doCancelSlowLogin:
 		if m.st.conns.open < m.limit || m.st.conns.idle.len() > 0 {
 			m.fail("a login is given up with %d of %d open", m.st.conns.open, m.limit)
 		}
@@ -161,7 +161,7 @@ func (c *client) precedes(o *client) bool {
 
 func (m *model) proven(r *Request) bool {
 	p, known := m.proofs[r.Key]
-	return known && p.digest == r.Digest && m.now.Sub(p.verified) < m.st.set.ReverifyAfter
+	return known && p.digest == r.Digest && m.now.Sub(p.verified) < m.st.settings.ReverifyAfter
 }
 
 func (m *model) waits(c *client) bool {
@@ -184,7 +184,7 @@ func (m *model) heldUp(c *client) bool {
 	if p, _ := m.st.permission(c.req); p != logins.Parallel {
 		return true
 	}
-	return m.st.reach.outageFor(c.req) != nil || m.st.reach.dialingTo[destinationOf(&c.req.Key)] >= m.st.set.MaxParallelLogins
+	return m.st.reach.outageFor(c.req) != nil || m.st.reach.dialingTo[destinationOf(&c.req.Key)] >= m.st.settings.MaxParallelLogins
 }
 
 // start checks that the first in line gets the slot.
@@ -209,7 +209,7 @@ func (m *model) dial(e doDial) {
 	if m.st.conns.open > m.limit {
 		m.fail("a login begins with %d open, limit %d", m.st.conns.open, m.limit)
 	}
-	if m.dials-m.st.reach.slow > m.st.set.MaxParallelLogins {
+	if m.dials-m.st.reach.slow > m.st.settings.MaxParallelLogins {
 		m.fail("%d logins at once, %d of them slow", m.dials, m.st.reach.slow)
 	}
 	if m.broken && m.dials-m.st.reach.slow > 1 {
@@ -222,7 +222,7 @@ func (m *model) dial(e doDial) {
 	if d.req == nil {
 		m.later(func() {
 			c, err := m.dialEnds(d, backend.Key{User: "eve", Database: "db1"}, "p", m.now)
-			m.step(m.st.warmed(d, request(0, "eve", "db1", "p").loginID(), c, err, m.now))
+			m.step(m.st.unclaimedDialEnded(d, request(0, "eve", "db1", "p").loginID(), c, err, m.now))
 		})
 		return
 	}
@@ -258,7 +258,7 @@ func (m *model) login(k backend.Key, password string, began time.Time) (*backend
 	case m.rng.IntN(12) == 0:
 		return nil, errDatabase
 	}
-	if !began.Before(m.st.oldest) {
+	if !began.Before(m.st.retireBefore) {
 		m.proofs[k] = proof{d, m.now}
 	}
 	c := newConn(k, began)
@@ -336,13 +336,13 @@ func (m *model) check() {
 		m.fail("what the gauges show does not add up: %+v", *st)
 	case open > m.lastOpen && open > m.limit:
 		m.fail("%d open, limit %d", open, m.limit)
-	case st.conns.open < 0, st.reach.dialing < m.dials, st.reach.dialing-st.reach.slow > st.set.MaxParallelLogins, st.queue.waiting < 0, st.conns.closing < 0, st.conns.closing > at[placeClosing]+m.fleet.ownCut:
+	case st.conns.open < 0, st.reach.dialing < m.dials, st.reach.dialing-st.reach.slow > st.settings.MaxParallelLogins, st.queue.waiting < 0, st.conns.closing < 0, st.conns.closing > at[placeClosing]+m.fleet.ownCut:
 		m.fail("counts out of range: %+v", *st)
 	case !m.noQueue && (st.queue.waiting != m.q.Len() || st.queue.head != m.q.Oldest()):
 		m.fail("%d wait by the state's count, %d in fact", st.queue.waiting, m.q.Len())
 	}
 	for _, d := range st.conns.dials {
-		if r := d.req; r != nil && r.Trusted && !r.gone && !d.passed && !d.cut && st.conns.idle.has(&r.Key) {
+		if r := d.req; r != nil && r.Trusted && !r.gone && !d.detached && !d.canceled && st.conns.idle.has(&r.Key) {
 			m.fail("session %d waits for a login with an idle connection of its key", r.Session)
 		}
 	}

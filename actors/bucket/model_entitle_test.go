@@ -80,7 +80,7 @@ func (m *model) cut(e effect) {
 		f.aborted[e.cleaning.conn] = true
 	case doCancelDial:
 		f.offDials[e.dial] = true
-	case doCut:
+	case doRevokeLease:
 		l := e.lease
 		c := m.clients[l.session]
 		if c.lease != l || c.cut || !l.Lost() {
@@ -117,7 +117,7 @@ func (m *model) dialEnds(d *dial, k backend.Key, password string, began time.Tim
 	off := m.fleet.offDials[d]
 	delete(m.fleet.offDials, d)
 	if off && m.rng.IntN(4) > 0 || m.fleet.on && m.rng.IntN(40) == 0 {
-		return nil, errLost
+		return nil, errSlotLost
 	}
 	return m.login(k, password, began)
 }
@@ -194,7 +194,7 @@ func (m *model) believe(u Usage) {
 			idle, inUse = idle+1, inUse-1
 		}
 	}
-	inUse += m.dials - m.st.conns.warmUps + len(m.st.conns.passing)
+	inUse += m.dials - m.st.conns.unclaimedDials + len(m.st.conns.inheritors)
 	if want := (Usage{Version: f.version, Slots: m.limit, Open: m.st.conns.open, InUse: inUse, Idle: idle, Waiting: waiting, Oldest: oldest, Acquired: u.Acquired}); u != want {
 		m.fail("reported %+v, in fact %+v", u, want)
 	}

@@ -10,7 +10,7 @@ import (
 // the same tenant may be passed over for longer than maxOvertaken, if a login could start for it.
 func (m *model) checkOvertaking(c *client) {
 	st := m.st
-	if !c.waited || c.started || st.conns.open != m.limit || st.rateLimited() || st.reach.atLoginLimit(st.set.MaxParallelLogins) || m.tenants {
+	if !c.waited || c.started || st.conns.open != m.limit || st.rateLimited() || st.reach.atLoginLimit(st.settings.MaxParallelLogins) || m.tenants {
 		return
 	}
 	var first *client
@@ -42,7 +42,7 @@ func (m *model) checkReplacement(r *Request, closed *backend.Conn) {
 	if r.Background || !r.Trusted || !usable || !wanted || atBound {
 		return
 	}
-	if since := m.now.Sub(m.replaced); since < min(turnover/time.Duration(m.limit), maxInterval)/urgency {
+	if since := m.now.Sub(m.replaced); since < min(poolTurnoverTime/time.Duration(m.limit), maxInterval)/urgentPaceFactor {
 		m.fail("an avoidable replacement follows another after %v", since)
 	}
 	m.replaced = m.now

@@ -74,7 +74,9 @@ func (m *model) anyLeaseBack() bool {
 func (m *model) servable() bool {
 	st := m.st
 	slot := !st.rateLimited() && (st.conns.open < m.limit || st.conns.idle.spare() > 0)
-	return st.queue.waitsFor(func(r *Request) bool { return !st.atTenantLimit(r) && (st.warmFits(r, m.now) || slot && st.mayOpen(r)) })
+	return st.queue.waitsFor(func(r *Request) bool {
+		return !st.atTenantLimit(r) && (st.hasIdleFor(r, m.now) || slot && st.mayOpen(r))
+	})
 }
 
 // rested checks that with nothing under way nobody waits for what is there.
@@ -86,7 +88,7 @@ func (m *model) rested() {
 		p, _ := st.permission(r)
 		return p != logins.Never
 	})
-	if m.q.Len() > 0 && !st.closed && free && st.reach.dialing-st.reach.slow < st.set.MaxParallelLogins && (mayLogIn && !m.tenants || m.servable()) {
+	if m.q.Len() > 0 && !st.closed && free && st.reach.dialing-st.reach.slow < st.settings.MaxParallelLogins && (mayLogIn && !m.tenants || m.servable()) {
 		m.fail("%d wait although %d of %d are open and %d idle", m.q.Len(), st.conns.open, m.limit, st.conns.idle.len())
 	}
 	if f := m.fleet.forcedTo; f >= 0 && st.conns.open > f {

@@ -164,7 +164,7 @@ func (m *model) run(n int) (err error) {
 		case p == 43 && m.vacates:
 			db := []string{"db1", "db2"}[m.rng.IntN(2)]
 			m.vacant[db] = m.now.Add(vacantFor)
-			m.step(append(m.st.vacate(db, m.now), m.st.offer()...))
+			m.step(append(m.st.vacate(db, m.now), m.st.serveNext()...))
 		default:
 			m.progress()
 		}
@@ -303,7 +303,7 @@ func (m *model) tick() {
 }
 
 func (m *model) configure() {
-	set := m.st.set
+	set := m.st.settings
 	set.Limit = 1 + m.rng.IntN(6)
 	if !m.st.entitled.governed {
 		m.limit = set.Limit

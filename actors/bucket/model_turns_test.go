@@ -17,7 +17,7 @@ func (m *model) tenantOf(r *Request) {
 // checkTurns compares what tenants are said to use with what they do.
 func (m *model) checkTurns() {
 	st, busy, line := m.st, map[*tenant]int{}, map[*tenant]int{}
-	count := func(r *use) {
+	count := func(r *charge) {
 		if r.charged > 0 {
 			busy[r.tenant]++
 			busy[r.user]++
@@ -27,10 +27,10 @@ func (m *model) checkTurns() {
 		if l.charged == 0 {
 			m.fail("session %d has a connection that its tenant does not pay for", l.session)
 		}
-		count(&l.use)
+		count(&l.charge)
 	}
 	for _, r := range st.pending {
-		count(&r.use)
+		count(&r.charge)
 		if waits := m.clients[r.Session].queued; r.queued != waits && !m.noQueue {
 			m.fail("session %d waits: %t, and by the state: %t", r.Session, waits, r.queued)
 		}
@@ -51,8 +51,8 @@ func (m *model) checkTurns() {
 	}
 	for _, in := range []map[string]*tenant{st.accounts.tenants, st.accounts.users} {
 		for name, n := range in {
-			if n.busy != busy[n] || n.waits != line[n] {
-				m.fail("%q uses %d connections and %d wait by the state's count; in fact %d and %d", name, n.busy, n.waits, busy[n], line[n])
+			if n.busy != busy[n] || n.queued != line[n] {
+				m.fail("%q uses %d connections and %d wait by the state's count; in fact %d and %d", name, n.busy, n.queued, busy[n], line[n])
 			}
 			if n.Most > 0 && n.busy > n.Most {
 				m.fail("%q uses %d connections of %d", name, n.busy, n.Most)

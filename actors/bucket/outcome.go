@@ -10,11 +10,11 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// outcome is what the result of a backend login shows about the server.
+// outcome classifies the result of a backend login.
 type outcome int
 
 const (
-	loginUntried           outcome = iota // nothing: the login was canceled, or needs other settings
+	loginUntried           outcome = iota // no information: the login was canceled, or needs other settings
 	loginDecided                          // the server accepted or refused the login on its merits
 	destinationUnavailable                // the server responds, but this database is unavailable
 	serverUnreachable                     // the server does not respond
@@ -70,7 +70,7 @@ func outcomeOf(err error, address string) outcome {
 		return loginDecided
 	case errors.Is(err, errNoAnswer):
 		return destinationUnavailable
-	case errors.Is(err, errLost), errors.Is(err, errLoginUnknown), errors.As(err, &foreign), errors.As(err, &unfit):
+	case errors.Is(err, errSlotLost), errors.Is(err, errLoginUnknown), errors.As(err, &foreign), errors.As(err, &unfit):
 		return loginUntried
 	case !errors.As(err, &failed):
 		return loginUntried

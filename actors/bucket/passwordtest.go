@@ -7,20 +7,20 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// A password in doubt gets one more login, the test (see logins.Lockout). The next request that
-// needs a login may be from another removed tenant, so its slot is spent on the database that is
-// most likely to exist: one with a connection that still works.
+// A password in doubt is tested by one more login (see logins.Lockout). The next request may belong to
+// another dropped database, so the test goes to the database that most likely still exists: one with a
+// working connection.
 
 const (
 	// maxChecks limits the health checks that guide the choice. After a change of password they
 	// may close connections that connected clients could still have used.
 	maxChecks = 4
-	// checkWait bounds how long a test waits for them.
+	// checkWait limits how long a password test waits for those health checks.
 	checkWait = time.Second
 )
 
-// checkForTest checks some idle connections whose databases could serve for a test.
-func (s *state) checkForTest(user string, d Digest) []effect {
+// checkIdleForPasswordTest checks some idle connections whose databases could serve for a test.
+func (s *state) checkIdleForPasswordTest(user string, d Digest) []effect {
 	if _, ok := s.lockout.InDoubt(d); !ok {
 		return nil
 	}
@@ -41,10 +41,10 @@ func (s *state) awaitsChecks(r *Request, d Digest) bool {
 		slices.ContainsFunc(s.conns.busy, func(b *cleaning) bool { return b.conn.Key.User == r.Key.User })
 }
 
-// testKey returns the pool key for a test that r has made necessary. In order of preference its
-// database has a connection that was checked since the doubt arose, has one in use, has an idle
-// one, is not r's, and was used recently.
-func (s *state) testKey(r *Request, since time.Time) backend.Key {
+// passwordTestKey returns the pool key with which to test r's password. It prefers, in this order, a database
+// with a connection checked since the doubt arose, with a connection in use, with an idle connection,
+// other than r's, and used recently.
+func (s *state) passwordTestKey(r *Request, since time.Time) backend.Key {
 	const other, idle, inUse, checked = 1, 2, 3, 4
 	ranks := map[string]int{}
 	note := func(c *backend.Conn, rank int) {
@@ -78,7 +78,7 @@ func (s *state) testKey(r *Request, since time.Time) backend.Key {
 func (s *state) dialFor(r *Request) []effect {
 	key := r.Key
 	if since, ok := s.lockout.InDoubt(r.Digest); ok && r.Trusted {
-		key = s.testKey(r, since)
+		key = s.passwordTestKey(r, since)
 		s.lockout.Testing(r.Digest, key.Database)
 	}
 	if key == r.Key {

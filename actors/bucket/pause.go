@@ -22,7 +22,7 @@ func (s *state) pause() []effect {
 
 func (s *state) resume() []effect {
 	s.paused = false
-	return s.offer()
+	return s.serveNext()
 }
 
 // whilePaused makes a queue error report the pause, if the bucket is paused.

@@ -59,7 +59,7 @@ func TestModelNotices(t *testing.T) {
 		wrong func() func(m *model, e effect) []effect
 	}{
 		{"one slot too many", "limit", once(func(m *model, e effect) []effect {
-			m.st.set.Limit = m.limit + 1
+			m.st.settings.Limit = m.limit + 1
 			return []effect{e}
 		})},
 		{"slot counted back twice", "in fact", once(func(m *model, e effect) []effect {
@@ -139,11 +139,11 @@ func TestModelNotices(t *testing.T) {
 			return []effect{e}
 		})},
 		{"last come, first served", "before session", once(func(m *model, e effect) []effect {
-			m.st.arrived = 1<<32 - 2*uint64(len(m.clients))
+			m.st.arrivals = 1<<32 - 2*uint64(len(m.clients))
 			return []effect{e}
 		})},
 		{"newcomers first", "waits for", once(func(m *model, e effect) []effect {
-			if _, ok := e.(doOffer); ok {
+			if _, ok := e.(doServeNext); ok {
 				return nil
 			}
 			return []effect{e}
@@ -179,13 +179,13 @@ func TestModelNotices(t *testing.T) {
 			return []effect{e}
 		})},
 		{"lost lease forgotten", "in fact", once(func(m *model, e effect) []effect {
-			if _, ok := e.(doCut); ok {
+			if _, ok := e.(doRevokeLease); ok {
 				return nil
 			}
 			return []effect{e}
 		})},
 		{"one cut too many", "are left", once(func(m *model, e effect) []effect {
-			if _, ok := e.(doCut); !ok || m.st.entitled.slots < 1 {
+			if _, ok := e.(doRevokeLease); !ok || m.st.entitled.slots < 1 {
 				return []effect{e}
 			}
 			m.st.entitled.slots--
@@ -194,11 +194,11 @@ func TestModelNotices(t *testing.T) {
 			return append(out, e)
 		})},
 		{"force spares leases", "are kept open", once(func(m *model, e effect) []effect {
-			if c, ok := e.(doCut); ok {
+			if c, ok := e.(doRevokeLease); ok {
 				m.st.conns.leases[c.lease.session] = c.lease
 				r := m.clients[c.lease.session].req
 				m.st.accounts.serve(r, m.now)
-				c.lease.use, r.charged = r.use, 0
+				c.lease.charge, r.charged = r.charge, 0
 				m.st.conns.closing--
 				return nil
 			}
@@ -206,7 +206,7 @@ func TestModelNotices(t *testing.T) {
 		})},
 		{"cut connection used again", "", once(func(m *model, e effect) []effect {
 			if a, ok := e.(doAbort); ok {
-				a.cleaning.cut = false
+				a.cleaning.aborted = false
 				m.st.conns.aborting--
 			}
 			return []effect{e}
@@ -240,7 +240,7 @@ func TestModelNotices(t *testing.T) {
 			return []effect{e}
 		})},
 		{"rests though others wait", "while others wait", once(func(m *model, e effect) []effect {
-			m.st.conns.rests = &rests{n: new(atomic.Int64)} // the governor and its leases see different ones
+			m.st.conns.rests = &restSignals{n: new(atomic.Int64)} // the governor and its leases see different ones
 			return []effect{e}
 		})},
 		{"connection in two places", "", func() func(m *model, e effect) []effect {

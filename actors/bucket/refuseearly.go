@@ -12,9 +12,9 @@ import (
 // connection. It counts only while the queue is never empty, because the
 // number does not show the bucket's capacity otherwise.
 type throughput struct {
-	now   int     // requests served since the last tick
-	empty bool    // the queue has been empty since the last tick
-	rate  float64 // moving average per second; 0 means unknown
+	served int     // requests served since the last tick
+	empty  bool    // the queue has been empty since the last tick
+	rate   float64 // moving average per second; 0 means unknown
 }
 
 // refuseEarlyBy is the factor by which the estimated wait must exceed the
@@ -22,7 +22,7 @@ type throughput struct {
 const refuseEarlyBy = 2
 
 func (f *throughput) tick() {
-	switch now := float64(f.now); {
+	switch now := float64(f.served); {
 	case f.empty:
 		f.rate = 0
 	case f.rate == 0:
@@ -30,7 +30,7 @@ func (f *throughput) tick() {
 	default:
 		f.rate = f.rate*3/4 + now/4
 	}
-	f.now, f.empty = 0, false
+	f.served, f.empty = 0, false
 }
 
 // errWouldTimeOut refuses a request that would not be served in time.
@@ -40,10 +40,10 @@ var errWouldTimeOut = errors.New("bucket: the estimated wait exceeds the queue t
 // recent throughput. With fair queuing, the number of requests ahead of r is
 // at most its own tenant's waiters times the number of waiting tenants.
 func (s *state) wouldTimeOut(r *Request) bool {
-	if !s.set.RefuseEarly || r.Background || s.queue.throughput.rate < 1 || s.reach.degraded() {
+	if !s.settings.RefuseEarly || r.Background || s.queue.throughput.rate < 1 || s.reach.degraded() {
 		return false
 	}
-	ahead := min(s.queue.waiting, (r.tenant.waits+1)*(s.accounts.waiting+1))
+	ahead := min(s.queue.waiting, (r.tenant.queued+1)*(s.accounts.waiting+1))
 	wait := time.Duration(float64(ahead) / s.queue.throughput.rate * float64(time.Second))
 	return wait > refuseEarlyBy*r.deadline.Sub(r.arrived)
 }

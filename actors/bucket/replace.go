@@ -13,25 +13,25 @@ const (
 	// maxOvertaken is how long a request may be overtaken after it has lost its turn. Then a
 	// connection is replaced for it, whatever the pace. It is overdue after a third of that time.
 	maxOvertaken = 3 * time.Second
-	// turnover is the time in which replacements at the normal pace renew the whole pool.
-	turnover = 10 * time.Second
+	// poolTurnoverTime is the time in which replacements at the normal pace renew the whole pool.
+	poolTurnoverTime = 10 * time.Second
 	// callsPerLogin is how many calls share the cost of one replacement at the normal pace.
 	// Some key always lags by chance, so a standing queue uses all that this pace allows.
 	callsPerLogin = 500
 	// maxInterval is the longest time between replacements, for small pools and slow calls.
 	maxInterval = time.Second
-	// urgency is how many times faster the pace is for a request that is stranded or falls further behind.
-	urgency = 4
+	// urgentPaceFactor is how many times faster the pace is for a request that is stranded or falls further behind.
+	urgentPaceFactor = 4
 	// unusedAfter is the idle time after which a connection's own key evidently does not need it.
 	unusedAfter = 500 * time.Millisecond
 )
 
-// claim describes a request that needs a replacement, and what stands against it.
+// claim describes a request that needs a replacement, and its competition.
 type claim struct {
 	*Request
 	stranded  bool      // no connection that is open or being opened can serve it
 	contested bool      // another waiter can use an idle connection
-	needed    bool      // that waiter lags too, or would be stranded for the sake of a request that is not
+	needed    bool      // the competing waiter was overtaken too, or would be stranded although this request is not
 	idleSince time.Time // when the connection that would be closed became idle
 }
 
@@ -48,8 +48,8 @@ func (c claim) overtakenFor(now time.Time) (elapsed, bound time.Duration) {
 type pace struct {
 	last  time.Time     // time of the latest paced replacement
 	calls uint64        // the bucket's count of calls at that time
-	lag   time.Duration // the longest overtaking at a replacement, while the first waiter stays overdue
-	next  time.Time     // when the claim that was last denied may succeed; zero if none is waiting for that
+	lag   time.Duration // longest wait of an overtaken request at a replacement; reset when the first waiter is not overdue
+	next  time.Time     // earliest time at which the last denied claim may succeed; zero if there is none
 }
 
 // admit reports whether a connection may be replaced now, in a pool of limit connections
@@ -63,7 +63,7 @@ func (p *pace) admit(c claim, limit int, calls uint64, now time.Time) bool {
 	// A lag that has stopped growing needs no urgency: the key is catching up, and more
 	// connections would only make another key lag.
 	growing := overdue && elapsed >= p.lag+bound/2/time.Duration(max(limit, 1))
-	interval := min(turnover/time.Duration(max(limit, 1)), maxInterval)
+	interval := min(poolTurnoverTime/time.Duration(max(limit, 1)), maxInterval)
 	switch {
 	case elapsed >= bound:
 		return true
@@ -72,7 +72,7 @@ func (p *pace) admit(c claim, limit int, calls uint64, now time.Time) bool {
 	case c.stranded && (overdue || !c.contested):
 		return true // the login is unavoidable
 	case c.stranded || growing:
-		interval /= urgency
+		interval /= urgentPaceFactor
 	case calls-p.calls < callsPerLogin:
 		interval = maxInterval
 	}
@@ -98,7 +98,7 @@ func (p *pace) admit(c claim, limit int, calls uint64, now time.Time) bool {
 // waiter that can use an idle connection, or nil.
 func (s *state) mayReplace(r, rival *Request) bool {
 	c := claim{Request: r, contested: rival != nil, idleSince: s.conns.idle.oldestSpare().IdleSince}
-	c.stranded = r.Dedicated || !s.proven(r, s.now) || !s.conns.atLeast(1, r)
-	c.needed = c.contested && (!rival.overtaken.IsZero() || !c.stranded && !s.conns.atLeast(2, rival))
+	c.stranded = r.Dedicated || !s.proven(r, s.now) || !s.conns.hasAtLeast(1, r)
+	c.needed = c.contested && (!rival.overtaken.IsZero() || !c.stranded && !s.conns.hasAtLeast(2, rival))
 	return s.pace.admit(c, s.limit(), s.conns.granted, s.now)
 }

@@ -100,8 +100,8 @@ func (x *traffic) run(d time.Duration) (calls []call, logins int) {
 func (x *traffic) carryOut(effects []effect) {
 	for ; len(effects) > 0; effects = effects[1:] {
 		switch e := effects[0].(type) {
-		case doOffer:
-			effects = append(effects, x.st.offer()...)
+		case doServeNext:
+			effects = append(effects, x.st.serveNext()...)
 		case doGrant:
 			x.calls = append(x.calls, call{e.req.Key.User, e.req.arrived, x.now})
 			x.onServer(x.query/2+x.around(x.query/2), func() {
@@ -116,8 +116,8 @@ func (x *traffic) carryOut(effects []effect) {
 			x.onServer(time.Millisecond, func() { x.carryOut(x.st.slotClosed(e.then)) })
 		case doAwaitLogin:
 			x.after(e.after, func() { x.carryOut(x.st.loginMayBegin(x.now)) })
-		case doAwait:
-			x.after(e.after, func() { x.carryOut(x.st.anticipatedOver(x.now)) })
+		case doAnticipate:
+			x.after(e.after, func() { x.carryOut(x.st.endAnticipation(x.now)) })
 		default:
 			x.t.Fatalf("unexpected effect %#v", e)
 		}
@@ -259,13 +259,13 @@ func TestShareFollowsDemand(t *testing.T) {
 		x.loop(clients, "ann", "")
 		x.run(2 * time.Second)
 		x.loop(3*clients, "bob", "")
-		shift, logins := x.run(turnover)
-		calls, _ := x.run(turnover)
+		shift, logins := x.run(poolTurnoverTime)
+		calls, _ := x.run(poolTurnoverTime)
 		t.Logf("%d clients: share %.2f after %d logins, overtaken for at most %v", clients, share(calls, "bob"), logins, longestOvertaken(shift))
 		if got := share(calls, "bob"); settles && math.Abs(got-0.75) > 0.03 {
 			t.Errorf("%d clients: three quarters of them got %.2f of the calls", clients, got)
 		}
-		if most := urgency * limit; logins > most {
+		if most := urgentPaceFactor * limit; logins > most {
 			t.Errorf("%d clients: %d logins, the pace allows %d", clients, logins, most)
 		}
 		if got := longestOvertaken(shift); got > maxOvertaken+login {
@@ -280,8 +280,8 @@ func TestTenantsWithOwnKeysShareEqually(t *testing.T) {
 	x.loop(500, "large", "large")
 	x.run(2 * time.Second)
 	x.loop(20, "small", "small")
-	x.run(turnover)
-	calls, _ := x.run(turnover)
+	x.run(poolTurnoverTime)
+	calls, _ := x.run(poolTurnoverTime)
 	if got := share(calls, "small"); got < 0.45 || got > 0.55 {
 		t.Errorf("the small tenant got %.2f of the calls", got)
 	}

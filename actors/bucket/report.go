@@ -27,7 +27,7 @@ func (s *state) usage() Usage {
 	idle := s.conns.idle.len() + int(s.conns.rests.n.Load())
 	u := Usage{
 		Version: s.entitled.version, Slots: s.slots(), Open: s.slotsInUse(), Idle: idle, Waiting: s.demand(), Acquired: s.conns.granted, Tenants: s.accounts.active,
-		InUse: s.conns.open - idle - len(s.conns.busy) - s.conns.closing - s.conns.warmUps,
+		InUse: s.conns.open - idle - len(s.conns.busy) - s.conns.closing - s.conns.unclaimedDials,
 	}
 	if r := s.queue.head; r != nil && !s.paused {
 		u.Oldest = r.arrived

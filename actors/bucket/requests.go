@@ -8,9 +8,9 @@ import (
 	"sluice.internal/sluice.git/actors/queue"
 )
 
-// errTwice refuses a session that already has a request or a lease. A second
+// errDuplicateRequest refuses a session that already has a request or a lease. A second
 // request would hide the first and leak its slot.
-var errTwice = errors.New("bucket: the session already has a request or a connection")
+var errDuplicateRequest = errors.New("bucket: the session already has a request or a connection")
 
 // acquire serves a new request immediately or queues it. Waiting requests come
 // first, with one exception: r may take a matching idle connection while a
@@ -22,12 +22,12 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 	case s.closed:
 		return []effect{doRefuse{r, errClosed}}
 	case s.pending[r.Session] != nil || s.conns.leases[r.Session] != nil:
-		return []effect{doRefuse{r, errTwice}}
+		return []effect{doRefuse{r, errDuplicateRequest}}
 	}
 	s.reach.route(r)
-	s.arrived++
-	r.order = s.arrived
-	s.accounts.enter(r)
+	s.arrivals++
+	r.order = s.arrivals
+	s.accounts.lookUp(r)
 	s.pending[r.Session] = r
 	if out := s.answer(r, now); out != nil {
 		return out
@@ -39,7 +39,7 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 		return s.refuse(r, errLoginUnknown)
 	}
 	back := s.recallFor(r, now)
-	if s.queue.waiting == 0 || s.conns.open < s.limit() && s.warmFits(r, now) && !(r.bounded() && r.tenant.waits > 0) {
+	if s.queue.waiting == 0 || s.conns.open < s.limit() && s.hasIdleFor(r, now) && !(r.bounded() && r.tenant.queued > 0) {
 		if out, ok := s.serve(r, now, false); ok {
 			return join(back, out)
 		}
@@ -51,10 +51,10 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 		return append(back, s.refuse(r, errWouldTimeOut)...)
 	}
 	out := append(back, s.enqueue(r, false)...)
-	return append(out, s.offer()...)
+	return append(out, s.serveNext()...)
 }
 
-func (s *state) warmFits(r *Request, now time.Time) bool {
+func (s *state) hasIdleFor(r *Request, now time.Time) bool {
 	in := s.conns.idle.stack(&r.Key)
 	return !r.Dedicated && !r.Background && in != nil && len(in.conns) > 0 && !s.keptFrom(in, r) && s.proven(r, now)
 }
@@ -75,7 +75,7 @@ func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok 
 	if out := s.answer(r, now); out != nil { // the same login may have succeeded while r waited
 		return out, true
 	}
-	if s.warmFits(r, now) {
+	if s.hasIdleFor(r, now) {
 		return s.grant(r, s.conns.idle.takeFor(r), true), true
 	}
 	if in := s.idleForBackground(r); in != nil {
@@ -86,7 +86,7 @@ func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok 
 	}
 	may := s.mayOpen(r) && !s.rateLimited()
 	if !may || s.conns.open >= s.limit() {
-		if other := s.otherApp(r, now); other != nil {
+		if other := s.idleOfOtherApp(r, now); other != nil {
 			return s.grant(r, s.conns.idle.takeFrom(other, r), true), true
 		}
 	}
@@ -105,7 +105,7 @@ func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok 
 		if !r.Dedicated {
 			s.reach.loginBegins(destinationOf(&r.Key))
 		}
-		return []effect{s.conns.pass(s.conns.idle.takeSpare(), r)}, true
+		return []effect{s.conns.closeAndTransfer(s.conns.idle.takeSpare(), r)}, true
 	}
 	return nil, false
 }
@@ -133,16 +133,16 @@ func (s *state) grant(r *Request, c *backend.Conn, warm bool) []effect {
 // the client had seen it, and serves the request again.
 func (s *state) deadOnGrant(r *Request, l *Lease, now time.Time) []effect {
 	s.conns.ungrant(l)
-	s.accounts.done(&l.use, now)
+	s.accounts.done(&l.charge, now)
 	out := []effect{s.close(l.Conn, "died while idle")}
 	s.pending[r.Session] = r
-	if s.queue.waiting == 0 || s.warmFits(r, now) { // a free slot belongs to the first waiter
+	if s.queue.waiting == 0 || s.hasIdleFor(r, now) { // a free slot belongs to the first waiter
 		if more, ok := s.serve(r, now, false); ok {
 			return append(out, more...)
 		}
 	}
 	out = append(out, s.requeue(r)...)
-	return append(out, s.offer()...)
+	return append(out, s.serveNext()...)
 }
 
 // storedAnswer returns the response for a login that needs no connection, or nil.
@@ -196,7 +196,7 @@ func (s *state) cancelRequest(r *Request) (out []effect) {
 // refuse ends a request that got no slot.
 func (s *state) refuse(r *Request, err error) []effect {
 	s.forget(r)
-	s.accounts.done(&r.use, s.now)
+	s.accounts.done(&r.charge, s.now)
 	if r.gone {
 		return nil
 	}

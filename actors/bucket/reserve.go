@@ -23,23 +23,24 @@ func (st *stall) completed(l *Lease, now time.Time) {
 	}
 }
 
-// reserved is this node's part of the reserve. One connection is always outside it.
+// reserved returns this node's part of the reserve. It always leaves at least one connection
+// unreserved.
 func (s *state) reserved() int {
-	if s.set.Reserve == 0 {
+	if s.settings.Reserve == 0 {
 		return 0
 	}
-	return max(min(s.entitled.share(s.set.Reserve, s.set.Limit), s.limit()-1), 0)
+	return max(min(s.entitled.share(s.settings.Reserve, s.settings.Limit), s.limit()-1), 0)
 }
 
-// unused returns how many more requests the limit allows to have a connection.
-func (s *state) unused() int {
-	return s.limit() - len(s.conns.leases) - (len(s.conns.dials) - s.conns.warmUps) - len(s.conns.passing)
+// headroom returns how many more requests can get a connection within the limit.
+func (s *state) headroom() int {
+	return s.limit() - len(s.conns.leases) - (len(s.conns.dials) - s.conns.unclaimedDials) - len(s.conns.inheritors)
 }
 
 // onlyReserveLeft reports whether the next request would use the reserve.
 func (s *state) onlyReserveLeft() bool {
 	reserved := s.reserved()
-	return reserved > 0 && s.unused() <= reserved
+	return reserved > 0 && s.headroom() <= reserved
 }
 
 // keptFromReserve reports whether r must wait because only the reserve is left. The last of several
@@ -48,7 +49,7 @@ func (s *state) keptFromReserve(r *Request) bool {
 	if !s.onlyReserveLeft() {
 		return false
 	}
-	return !s.stall.active || s.unused() == 1 && s.reserved() > 1 && s.oldestLeases()[r.Process] == 0
+	return !s.stall.active || s.headroom() == 1 && s.reserved() > 1 && s.oldestLeases()[r.Process] == 0
 }
 
 // oldestLeases returns the id of the oldest lease of each client process that is known.
@@ -65,7 +66,7 @@ func (s *state) oldestLeases() map[uint32]uint64 {
 // nextForReserve takes the request that is to use the reserve out of the queue. A blocker got its
 // connection before the clients that it blocks, so the process with the oldest lease comes first.
 func (s *state) nextForReserve(servable func(*Request) bool) *Request {
-	if !s.stall.active || s.unused() <= 0 {
+	if !s.stall.active || s.headroom() <= 0 {
 		return nil
 	}
 	var first *Request
@@ -78,7 +79,7 @@ func (s *state) nextForReserve(servable func(*Request) bool) *Request {
 	if first != nil {
 		return s.dequeue(func(r *Request) bool { return r == first })
 	}
-	if s.unused() == 1 && s.reserved() > 1 {
+	if s.headroom() == 1 && s.reserved() > 1 {
 		return nil
 	}
 	return s.dequeue(servable)

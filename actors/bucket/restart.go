@@ -24,8 +24,8 @@ const restartPause = time.Second
 var restarts = actor.With(actor.Mailbox(governorMailbox), actor.Restart(1000, time.Minute, restartPause))
 
 type (
-	// addressed is a message from a governor's worker or queue to that
-	// governor. If a replacement receives it, it concerns aborted connections.
+	// addressed is a message from a governor's worker or queue, tagged with that governor. A
+	// replacement governor discards it, because its connection was aborted.
 	addressed struct {
 		governor *Governor
 		msg      Msg
@@ -51,7 +51,7 @@ func (m addressed) Discarded() {
 func newGovernor(s *actor.System, cfg Config, workers *sync.WaitGroup, poller *idle.Poller, before *Governor, tell func(Msg) error) *Governor {
 	ctx, cancel := context.WithCancel(context.Background())
 	g := &Governor{cfg: cfg, state: newState(cfg.Settings), ctx: ctx, cancel: cancel, workers: workers, poller: poller, conns: map[*backend.Conn]struct{}{}}
-	g.state.conns.rests = &rests{n: &cfg.Metrics.Gauges.Resting, metrics: cfg.Metrics}
+	g.state.conns.rests = &restSignals{n: &cfg.Metrics.Gauges.Resting, metrics: cfg.Metrics}
 	if before == nil {
 		g.cfg.Target = g.bindTarget(cfg.Target)
 		g.state.entitled.governed, g.state.reach.address = cfg.Governed, cfg.Target.Address
@@ -79,22 +79,22 @@ func (g *Governor) inheritFrom(before *Governor) {
 	old, s := before.state, g.state
 	g.cfg, g.cause, g.failovers.servers = before.cfg, before.cause, before.failovers.servers
 	g.cfg.Target = g.bindTarget(before.cfg.Target)
-	s.apply(old.set)
+	s.apply(old.settings)
 	s.reach.address = old.reach.address
 	s.entitled = entitlement{governed: old.entitled.governed, slots: old.entitled.slots, version: old.entitled.version}
-	s.closed, s.paused, s.oldest = old.closed, old.paused, old.oldest
+	s.closed, s.paused, s.retireBefore = old.closed, old.paused, old.retireBefore
 	s.logins, s.throttle, s.lockout, s.minIdle = old.logins, old.throttle, old.lockout, old.minIdle
-	s.arrived = old.arrived
+	s.arrivals = old.arrivals
 	s.conns.inherit(&old.conns, old.entitled.reported.Open)
 }
 
-// settle notes that the connections of one earlier governor are closed. After
-// the last of them connections are granted again.
+// settle records that the connections of one failed governor are closed. Grants resume after the last
+// failed governor has settled.
 func (s *state) settle() []effect {
 	if s.conns.settled(); s.conns.recovering() {
 		return nil
 	}
-	return s.offer()
+	return s.serveNext()
 }
 
 // maxQueueFailures is the number of consecutive queue failures at which the

@@ -25,8 +25,8 @@ const (
 	recalled // the governor has taken the connection back
 )
 
-// rests is what a governor shares with its leases.
-type rests struct {
+// restSignals is the state that a governor shares with its leases.
+type restSignals struct {
 	wanted   atomic.Bool               // leases must be released instead of resting
 	inDemand atomic.Bool               // wanted, as of the end of the governor's last turn
 	stopped  atomic.Bool               // the bucket is paused or closed
@@ -62,7 +62,7 @@ func (l *Lease) Claim(now time.Time) Claim {
 }
 
 // publish updates what Claim reads. It avoids writes, because every request reads these fields.
-func (r *rests) publish(wanted, stopped bool, oldest time.Time, lifetime time.Duration) {
+func (r *restSignals) publish(wanted, stopped bool, oldest time.Time, lifetime time.Duration) {
 	if r.inDemand.Load() != wanted {
 		r.inDemand.Store(wanted)
 	}
@@ -161,7 +161,7 @@ func (a *accounts) usedUntil(l *Lease, now time.Time) {
 	if l.resumedAt.Load() != 0 {
 		l.served, _ = l.Held()
 	}
-	a.done(&l.use, now)
+	a.done(&l.charge, now)
 }
 
 // resting returns the resting leases, oldest first.
@@ -202,7 +202,7 @@ func (s *state) recall(l *Lease, now time.Time) []effect {
 // recallFor recalls the longest-resting connection that r can use. If there is
 // none it recalls all, because one may have to be replaced.
 func (s *state) recallFor(r *Request, now time.Time) []effect {
-	if s.conns.rests.n.Load() == 0 || s.warmFits(r, now) || r.Background && (s.hasFreeSlotFor(r) || s.idleForBackground(r) != nil) {
+	if s.conns.rests.n.Load() == 0 || s.hasIdleFor(r, now) || r.Background && (s.hasFreeSlotFor(r) || s.idleForBackground(r) != nil) {
 		return nil
 	}
 	var longest *Lease
@@ -236,9 +236,9 @@ func (s *state) recallAll(now time.Time) []effect {
 // updateResting runs at the end of a turn. It allows leases to rest unless
 // connections are in demand.
 func (s *state) updateResting(now time.Time) []effect {
-	wanted := s.queue.waiting > 0 || s.paused || s.closed || s.conns.recovering() || len(s.vacancies.vacant) > 0 || len(s.conns.passing) > 0 ||
+	wanted := s.queue.waiting > 0 || s.paused || s.closed || s.conns.recovering() || len(s.vacancies.vacant) > 0 || len(s.conns.inheritors) > 0 ||
 		len(s.conns.dials) > 0 || s.conns.surplus(s.limit()) > 0
-	s.conns.rests.publish(wanted, s.paused || s.closed, s.oldest, s.set.MaxLifetime)
+	s.conns.rests.publish(wanted, s.paused || s.closed, s.retireBefore, s.settings.MaxLifetime)
 	if wanted && !s.conns.rests.wanted.Load() {
 		return s.recallAll(now)
 	}

@@ -84,8 +84,8 @@ func replay(t *testing.T, file []byte) []byte {
 			for len(effects) > 0 {
 				e := effects[0]
 				effects = effects[1:]
-				if _, again := e.(doOffer); again {
-					effects = append(effects, s.state.offer()...)
+				if _, again := e.(doServeNext); again {
+					effects = append(effects, s.state.serveNext()...)
 					continue
 				}
 				fmt.Fprintln(&out, "   ", s.effect(e))
@@ -129,7 +129,7 @@ func (s *script) enqueued() (out []string) {
 }
 
 var errWords = map[string]error{
-	"dial": errDial, "password": errPassword, "database": errDatabase, "timeout": errors.New("timeout"), "clean": errors.New("not reset"), "lost": errLost,
+	"dial": errDial, "password": errPassword, "database": errDatabase, "timeout": errors.New("timeout"), "clean": errors.New("not reset"), "lost": errSlotLost,
 	"away": errAway, "hung": errHung, "later": errLater, "given_up": errNoAnswer, "access": refusedWith(916, 4060, 18456),
 }
 
@@ -192,7 +192,7 @@ func (s *script) message(args []string) ([]effect, error) {
 		s.now = s.now.Add(d)
 		return nil, err
 	case "settings":
-		set, err := settingsOf(st.set, opt)
+		set, err := settingsOf(st.settings, opt)
 		return st.configure(set), err
 	case "governed":
 		st.entitled.governed, s.reports = true, true
@@ -235,7 +235,7 @@ func (s *script) message(args []string) ([]effect, error) {
 		if d == nil {
 			return nil, fmt.Errorf("no such dial")
 		}
-		return st.warmed(d, logins.ID{Key: k, Digest: Digest{1}}, s.opened(k, err), err, s.now), nil
+		return st.unclaimedDialEnded(d, logins.ID{Key: k, Digest: Digest{1}}, s.opened(k, err), err, s.now), nil
 	}
 	switch {
 	case r != nil:

@@ -6,7 +6,7 @@ import (
 
 func (s *script) effect(e effect) string {
 	switch e := e.(type) {
-	case doAnnounce:
+	case doAnnounceRevoked:
 		return "announce that a password of " + e.User + " is refused in " + e.Database
 	case doGrant:
 		l := e.lease
@@ -40,7 +40,7 @@ func (s *script) effect(e effect) string {
 			return "check " + s.names[e.conn]
 		}
 		return "clean " + s.names[e.conn]
-	case doCut:
+	case doRevokeLease:
 		if l := e.lease; l.Conn != nil {
 			return fmt.Sprintf("cut %s off %s", s.holder(l), s.names[l.Conn])
 		}
@@ -49,7 +49,7 @@ func (s *script) effect(e effect) string {
 		return "abort the cleaning of " + s.names[e.cleaning.conn]
 	case doCancelDial:
 		return "call off the " + s.dialName(e.dial)
-	case doYield:
+	case doCancelSlowLogin:
 		return "give up the " + s.dialName(e.dial)
 	case doCancelled:
 		return fmt.Sprintf("cancel %s", s.names[e.req])

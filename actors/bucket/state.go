@@ -66,8 +66,8 @@ type Request struct {
 	cancel   func()       // ends the death watch
 	died     func(*Lease) // tells the session that its backend is gone
 	gone     bool         // the session has stopped or was answered
-	yielded  bool         // yield has canceled one of its logins
-	use
+	yielded  bool         // cancelSlowLogin has canceled one of its logins
+	charge
 	group     *keyGroup    // set while the request is queued
 	overtaken time.Time    // when another request first took its turn; zero if none has
 	dialing   atomic.Int64 // start of its dial in Unix nanoseconds, or 0
@@ -106,17 +106,17 @@ type Settings struct {
 // every connection from before its dial until its close is complete, and is
 // never raised above the current limit.
 type state struct {
-	set    Settings
-	now    time.Time // time of the current turn
-	oldest time.Time // connections opened before this are closed on release
-	closed bool      // grants have stopped permanently
-	paused bool      // grants have stopped until Resume
+	settings     Settings
+	now          time.Time // time of the current turn
+	retireBefore time.Time // connections opened before this are closed on release
+	closed       bool      // grants have stopped permanently
+	paused       bool      // grants have stopped until Resume
 
-	pending map[actor.ID]*Request // unanswered requests, at most one per session
-	arrived uint64                // requests so far
+	pending  map[actor.ID]*Request // unanswered requests, at most one per session
+	arrivals uint64                // requests so far
 
-	// Each of these parts has one job, and gets anything else that it needs as
-	// an argument.
+	// Each of these parts has one job, and its methods take anything else that they need as
+	// arguments.
 	conns     connections
 	queue     waitList
 	accounts  *accounts
@@ -125,7 +125,7 @@ type state struct {
 	throttle  *logins.Throttle
 	lockout   *logins.Lockout
 	stall     stall
-	reach     reach
+	reach     reachability
 	rate      logins.RateLimiter
 	pace      pace
 	loginAt   time.Time // when the latest doAwaitLogin fires
@@ -205,7 +205,7 @@ func newState(set Settings) *state {
 
 // apply stores settings and passes them on to the parts that keep their own.
 func (s *state) apply(set Settings) {
-	s.set = set
+	s.settings = set
 	s.logins.SetMaxAge(set.ReverifyAfter)
 	s.throttle.Configure(set.FailedLogins, set.ReverifyAfter)
 	s.rate.SetRate(set.LoginRate, s.now)

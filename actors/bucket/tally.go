@@ -19,7 +19,7 @@ type serverCounts struct {
 	movedAt   time.Time // the last review that found the bucket idle or making progress
 }
 
-// excused are the connections that count only against a server that does not respond.
+// excused counts the connections that are charged only to an unresponsive server.
 type excused struct {
 	all, closed int
 	// heaviest returns the most connections at any one server. It is nil unless connections were
@@ -41,8 +41,9 @@ func (g *Governor) limitServers() {
 	}
 }
 
-// countFor returns the census for a new target. It lives as long as the governor's connections.
-func (g *Governor) countFor(t *backend.Target) *backend.Census {
+// censusFor returns the census for a new target. The census lives as long as the governor's
+// connections.
+func (g *Governor) censusFor(t *backend.Target) *backend.Census {
 	if g.counts.addresses = nil; len(t.FailoverAddresses) > 0 {
 		g.counts.addresses = t.Addresses()
 	}
@@ -69,7 +70,7 @@ func (g *Governor) reviewServers(now time.Time) {
 		t.census.ForgetStates()
 		return
 	}
-	if cs := &g.state.conns; t.granted != cs.granted || !cs.awaitServer() {
+	if cs := &g.state.conns; t.granted != cs.granted || !cs.mostlyAwaitServer() {
 		t.granted, t.movedAt = cs.granted, now
 	}
 	// A dedicated request cannot wait for a server to have capacity.
@@ -81,9 +82,9 @@ func (g *Governor) reviewServers(now time.Time) {
 	g.recount()
 }
 
-// awaitServer reports whether no connection is idle, and at least half of the leased ones await a
-// response. The others belong to clients that are pinned, or idle in a transaction.
-func (cs *connections) awaitServer() bool {
+// mostlyAwaitServer reports whether no connection is idle, and at least half of the leased ones await
+// a response. The rest belong to clients that are pinned, or idle in a transaction.
+func (cs *connections) mostlyAwaitServer() bool {
 	busy := 0
 	for _, l := range cs.leases {
 		if u, ok := l.user.Load().(User); ok && u.Busy() {

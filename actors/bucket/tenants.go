@@ -37,29 +37,29 @@ type tenant struct {
 	Tenant
 	paid    float64 // seconds, divided by the weight
 	busy    int     // connections in use, or being prepared for a request
-	waits   int     // requests in the queue
+	queued  int     // requests in the queue
 	changed bool    // it is in accounts.changed
 
 	counted int  // its contribution to accounts.active
-	seen    bool // active since the last forget
+	seen    bool // active since the last dropInactive
 }
 
 func newAccounts() *accounts {
 	return &accounts{tenants: map[string]*tenant{}, users: map[string]*tenant{}, meanHold: 0.01}
 }
 
-// use is what a request or a lease is charged for.
-type use struct {
+// charge is what a request or a lease is charged for.
+type charge struct {
 	tenant  *tenant
 	user    *tenant   // nil if the user has no limit
 	charged float64   // seconds prepaid; 0 while no connection is in use
 	served  time.Time // start of the use
 }
 
-// enter looks up the accounts of a request, which may have been dropped while
+// lookUp looks up the accounts of a request, which may have been dropped while
 // it was neither queued nor served. A tenant's weight and limit come from its
 // latest request.
-func (a *accounts) enter(r *Request) {
+func (a *accounts) lookUp(r *Request) {
 	if r.queued || r.charged > 0 {
 		return
 	}
@@ -79,9 +79,9 @@ func findOrAddTenant(in map[string]*tenant, as Tenant) *tenant {
 	return n
 }
 
-// count marks a tenant as active. It stays active until it has had no request
+// markActive marks a tenant as active. It stays active until it has had no request
 // for a second, which bridges the gaps between back-to-back requests.
-func (a *accounts) count(n *tenant) {
+func (a *accounts) markActive(n *tenant) {
 	n.seen = true
 	a.active += n.Weight - n.counted
 	n.counted = n.Weight
@@ -89,31 +89,31 @@ func (a *accounts) count(n *tenant) {
 
 func (r *Request) bounded() bool { return r.tenant.Most > 0 || r.user != nil }
 
-// waits records that r enters the queue, and refunds its prepayment.
-func (a *accounts) waits(r *Request) {
+// enqueued records that r enters the queue, and refunds its prepayment.
+func (a *accounts) enqueued(r *Request) {
 	if r.charged > 0 {
-		a.returned(&r.use, -r.charged)
+		a.returned(&r.charge, -r.charged)
 	}
-	a.enter(r)
+	a.lookUp(r)
 	r.queued = true
 	if r.user != nil {
-		r.user.waits++
+		r.user.queued++
 	}
 	n := r.tenant
-	a.count(n)
-	if n.waits++; n.waits == 1 {
+	a.markActive(n)
+	if n.queued++; n.queued == 1 {
 		a.waiting++
 		n.paid = max(n.paid, a.paid)
 	}
 }
 
-// leaves records that r has left the queue.
-func (a *accounts) leaves(r *Request) {
+// dequeued records that r has left the queue.
+func (a *accounts) dequeued(r *Request) {
 	r.queued = false
 	if r.user != nil {
-		r.user.waits--
+		r.user.queued--
 	}
-	if r.tenant.waits--; r.tenant.waits == 0 {
+	if r.tenant.queued--; r.tenant.queued == 0 {
 		a.waiting--
 	}
 }
@@ -123,13 +123,13 @@ func (a *accounts) serve(r *Request, now time.Time) {
 	if r.charged > 0 {
 		return
 	}
-	a.enter(r)
+	a.lookUp(r)
 	n := r.tenant
 	n.paid = max(n.paid, a.paid)
 	a.paid = n.paid
 	r.charged, r.served = a.meanHold, now
 	n.busy++
-	a.count(n)
+	a.markActive(n)
 	if r.user != nil {
 		r.user.busy++
 	}
@@ -137,7 +137,7 @@ func (a *accounts) serve(r *Request, now time.Time) {
 }
 
 // done ends a use and settles its charge.
-func (a *accounts) done(u *use, now time.Time) {
+func (a *accounts) done(u *charge, now time.Time) {
 	if u.charged == 0 {
 		return
 	}
@@ -146,10 +146,10 @@ func (a *accounts) done(u *use, now time.Time) {
 	a.meanHold = max(a.meanHold+(took-a.meanHold)/64, 1e-6)
 }
 
-func (a *accounts) returned(u *use, difference float64) {
+func (a *accounts) returned(u *charge, difference float64) {
 	u.charged = 0
 	u.tenant.busy--
-	a.count(u.tenant)
+	a.markActive(u.tenant)
 	if u.user != nil {
 		u.user.busy--
 	}
@@ -158,7 +158,7 @@ func (a *accounts) returned(u *use, difference float64) {
 
 func (a *accounts) pay(n *tenant, seconds float64) {
 	n.paid += seconds / float64(max(n.Weight, 1))
-	if n.waits > 0 && !n.changed {
+	if n.queued > 0 && !n.changed {
 		n.changed = true
 		a.changed = append(a.changed, n)
 	}
@@ -173,11 +173,11 @@ func (a *accounts) syncQueue(q *queue.State[*Request]) {
 	a.changed = a.changed[:0]
 }
 
-// forget drops inactive tenants that have not paid ahead, and inactive users.
+// dropInactive drops inactive tenants that have not paid ahead, and inactive users.
 // It is called every second.
-func (a *accounts) forget() {
+func (a *accounts) dropInactive() {
 	for name, n := range a.tenants {
-		if n.seen || n.busy > 0 || n.waits > 0 {
+		if n.seen || n.busy > 0 || n.queued > 0 {
 			n.seen = false
 			continue
 		}
@@ -188,7 +188,7 @@ func (a *accounts) forget() {
 		}
 	}
 	for name, n := range a.users {
-		if n.busy == 0 && n.waits == 0 {
+		if n.busy == 0 && n.queued == 0 {
 			delete(a.users, name)
 		}
 	}
@@ -201,4 +201,4 @@ func (s *state) atTenantLimit(r *Request) bool {
 }
 
 // share returns how many connections a tenant or user may use on this node.
-func (s *state) share(n *tenant) int { return s.entitled.share(n.Most, s.set.Limit) }
+func (s *state) share(n *tenant) int { return s.entitled.share(n.Most, s.settings.Limit) }

@@ -30,7 +30,7 @@ func (g *turnsRig) serveNext(took time.Duration) string {
 	}
 	g.s.accounts.serve(r, g.s.now)
 	g.s.now = g.s.now.Add(took)
-	g.s.accounts.done(&r.use, g.s.now)
+	g.s.accounts.done(&r.charge, g.s.now)
 	g.used[r.Tenant.Name] += took
 	return r.Tenant.Name
 }
@@ -88,15 +88,15 @@ func TestTurnsAreNotSaved(t *testing.T) {
 		t.Errorf("after one was away: %v", g.used)
 	}
 	a := g.s.accounts
-	a.forget()
+	a.dropInactive()
 	for range 20 {
 		g.serveNext(time.Second)
 	}
 	if len(a.tenants) != 2 || a.active != 2 {
 		t.Errorf("%d tenants, %d active, of two", len(a.tenants), a.active)
 	}
-	a.forget()
-	if a.forget(); len(a.tenants) > 1 || a.active != 0 {
+	a.dropInactive()
+	if a.dropInactive(); len(a.tenants) > 1 || a.active != 0 {
 		t.Errorf("%d tenants are remembered that have left", len(a.tenants))
 	}
 }
@@ -126,7 +126,7 @@ func TestTurnsByWeight(t *testing.T) {
 			}
 		}
 		for range 20_000 {
-			of := g.s.upcoming().Tenant
+			of := g.s.nextInTurn().Tenant
 			g.wait(of) // the next client is there before this one has left
 			g.serveNext(takes[of.Name])
 		}

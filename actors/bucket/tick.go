@@ -13,20 +13,20 @@ import (
 // with the key warm, unless that is nil.
 func (s *state) tick(now time.Time, warm *backend.Key) []effect {
 	s.now, s.minIdle.key = now, warm
-	s.reach.slowLogins(s.conns.dials)
+	s.reach.markSlowLogins(s.conns.dials)
 	s.queue.throughput.tick()
 	s.reach.expireBreakers(now)
-	out := append(s.recallAll(now), s.overdue(now)...)
-	out = append(out, s.yield()...)
+	out := append(s.recallAll(now), s.refuseOverdueLogins(now)...)
+	out = append(out, s.cancelSlowLogin()...)
 	for _, c := range s.conns.idle.oldestFirst() {
-		stale := s.set.MaxIdleTime > 0 && now.Sub(c.IdleSince) >= s.set.MaxIdleTime && s.conns.idle.len() > s.set.MinIdle
+		stale := s.settings.MaxIdleTime > 0 && now.Sub(c.IdleSince) >= s.settings.MaxIdleTime && s.conns.idle.len() > s.settings.MinIdle
 		why := ""
 		switch {
 		case s.conns.surplus(s.limit()) > 0:
 			why = "over the limit"
 		case c.Retired():
 			why = "retired"
-		case s.set.tooOld(c, now):
+		case s.settings.tooOld(c, now):
 			why = "max_lifetime"
 		case stale:
 			why = "max_idle_time"
@@ -35,17 +35,17 @@ func (s *state) tick(now time.Time, warm *backend.Key) []effect {
 		case why != "":
 			s.conns.idle.remove(c)
 			out = append(out, s.close(c, why))
-		case s.set.CheckEvery > 0 && now.Sub(c.CheckedAt) >= s.set.CheckEvery && s.queue.waiting == 0:
+		case s.settings.CheckEvery > 0 && now.Sub(c.CheckedAt) >= s.settings.CheckEvery && s.queue.waiting == 0:
 			s.conns.idle.remove(c)
 			out = append(out, s.conns.clean(c, true))
 		}
 	}
-	out = append(out, s.keepIdle(now)...)
+	out = append(out, s.fillMinIdle(now)...)
 	s.vacancies.expire(&s.conns, now)
 	if !s.paused {
 		s.logins.PruneAnswers(s.conns.hasKey())
 	}
-	s.accounts.forget()
+	s.accounts.dropInactive()
 	s.throttle.Expire(now)
 	s.lockout.Expire(now)
 	out = append(out, s.refuseLockedOut()...)
@@ -53,24 +53,24 @@ func (s *state) tick(now time.Time, warm *backend.Key) []effect {
 	s.conns.idle.purge()
 	s.queue.groups.purge()
 	s.logins.Expire(now)
-	return append(out, s.offer()...) // a message may have been lost to a full mailbox
+	return append(out, s.serveNext()...) // a message may have been lost to a full mailbox
 }
 
 // configure applies new settings. Above a lowered limit, idle connections are
 // closed immediately and the others on release.
 func (s *state) configure(set Settings) []effect {
 	s.apply(set)
-	return slices.Concat(s.recallAll(s.now), s.conns.shrink(s.limit(), false), s.offer())
+	return slices.Concat(s.recallAll(s.now), s.conns.shrink(s.limit(), false), s.serveNext())
 }
 
 // recycle retires all existing connections after their current use, and drops
 // the credentials that they proved, because the server may have changed.
 func (s *state) recycle(now time.Time) []effect {
-	s.oldest = now
+	s.retireBefore = now
 	s.logins.ForgetServer()
 	s.lockout = logins.NewLockout()
 	clear(s.reach.unavailable)
-	s.reach.reached, s.reach.server, s.reach.unreachableAt = false, breaker{}, time.Time{}
+	s.reach.responded, s.reach.server, s.reach.unreachableAt = false, breaker{}, time.Time{}
 	return append(s.recallAll(now), s.closeIdle("target changed")...)
 }
 

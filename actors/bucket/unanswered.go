@@ -30,7 +30,7 @@ func (m unanswered) Discarded() { m.ending.GiveUp() }
 func (g *Governor) bindTarget(t *backend.Target) *backend.Target {
 	own := *t
 	own.Learnt, own.Servers = &backend.Learnt{}, g.trackServers(t)
-	own.Census = g.countFor(t)
+	own.Census = g.censusFor(t)
 	g.state.reach.neutralServer = own.NeutralServer
 	own.Unanswered = func(e *backend.Ending) {
 		if g.self.Send(g.ctx, unanswered{e}) != nil {
@@ -45,7 +45,7 @@ func (g *Governor) endingUnanswered(m unanswered) {
 		g.cfg.Log.Warn("server has not acknowledged closed connections; their slots stay reserved until it does", "bucket", g.cfg.ID)
 	}
 	g.state.conns.endUnanswered()
-	g.work(func() Msg {
+	g.goAndReport(func() Msg {
 		defer context.AfterFunc(g.ctx, m.ending.GiveUp)()
 		m.ending.Wait()
 		return unansweredOver{}
@@ -69,5 +69,5 @@ func (cs *connections) endAnswered() {
 
 func (s *state) endingOver() []effect {
 	s.conns.endAnswered()
-	return s.offer()
+	return s.serveNext()
 }

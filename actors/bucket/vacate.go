@@ -163,7 +163,7 @@ const (
 )
 
 func (g *Governor) vacate(c *actor.Context[Msg], m Vacate, now time.Time) {
-	g.run(c, append(g.state.vacate(m.Database, now), g.state.offer()...))
+	g.run(c, append(g.state.vacate(m.Database, now), g.state.serveNext()...))
 	g.vacating(c, vacating{m, now.Add(leaveGrace)}, now)
 }
 

@@ -29,7 +29,7 @@ func TestVacateWaitsForLoginsForNobody(t *testing.T) {
 	if v.mayBeConnected(cs, "app1", false) {
 		t.Error("the login of a client is in the way")
 	}
-	d.passed = true
+	d.detached = true
 	if !v.mayBeConnected(cs, "app1", false) || v.mayBeConnected(cs, "app2", false) {
 		t.Error("a login for nobody is in the way of its database alone")
 	}

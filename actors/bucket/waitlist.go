@@ -60,7 +60,7 @@ func (l *waitList) ask(f func(*queue.State[*Request])) {
 func (s *state) enqueue(r *Request, again bool) []effect {
 	s.queue.throughput.empty = s.queue.throughput.empty || s.queue.waiting == 0
 	r.dialing.Store(0)
-	s.accounts.waits(r)
+	s.accounts.enqueued(r)
 	e := &s.queue.entry
 	if e.ask == nil {
 		e.ask = func(q *queue.State[*Request]) { e.err = q.Enqueue(e.waiter, e.again, s.now) }
@@ -72,7 +72,7 @@ func (s *state) enqueue(r *Request, again bool) []effect {
 	s.queue.ask(e.ask)
 	e.waiter.Request = nil
 	if e.err != nil {
-		s.accounts.leaves(r)
+		s.accounts.dequeued(r)
 		return s.refuse(r, e.err)
 	}
 	s.queue.waiting++
@@ -100,12 +100,12 @@ func (l *waitList) dequeued(r *Request, a *accounts) {
 	if r.Background {
 		l.background = slices.DeleteFunc(l.background, func(o *Request) bool { return o == r })
 	}
-	a.leaves(r)
+	a.dequeued(r)
 }
 
-// offer serves the next waiting request that can be served, and makes sure that it is
+// serveNext serves the next waiting request that can be served, and makes sure that it is
 // called again when a login may begin.
-func (s *state) offer() []effect {
+func (s *state) serveNext() []effect {
 	r := s.next()
 	if r == nil {
 		return s.awaitLogin()
@@ -117,16 +117,16 @@ func (s *state) offer() []effect {
 		r.waited = waited
 		return append(s.enqueue(r, true), s.awaitLogin()...)
 	}
-	s.queue.throughput.now++
-	return append(out, doOffer{})
+	s.queue.throughput.served++
+	return append(out, doServeNext{})
 }
 
-// doOffer calls offer again after the preceding effects. A connection that
+// doServeNext calls serveNext again after the preceding effects. A connection that
 // turns out to be dead thus requeues its request before the next one is
 // served.
-type doOffer struct{}
+type doServeNext struct{}
 
-func (doOffer) effect() {}
+func (doServeNext) effect() {}
 
 // dequeue removes and returns the next request that fits, or nil.
 func (s *state) dequeue(fits func(*Request) bool) *Request {
@@ -167,8 +167,8 @@ func (l *waitList) waitsFor(f func(*Request) bool) (found bool) {
 	return found
 }
 
-// upcoming is the request whose turn it is, whether it can be served or not.
-func (s *state) upcoming() (r *Request) {
+// nextInTurn is the request whose turn it is, whether it can be served or not.
+func (s *state) nextInTurn() (r *Request) {
 	s.queue.ask(func(q *queue.State[*Request]) {
 		s.accounts.syncQueue(q)
 		r = q.Upcoming()
@@ -185,7 +185,7 @@ func (s *state) timedOut(now time.Time) (out []effect) {
 		s.queue.dequeued(r, s.accounts)
 		out = append(out, s.refuse(r, queue.TimedOut)...)
 	}
-	return append(out, s.offer()...)
+	return append(out, s.serveNext()...)
 }
 
 // refillQueue moves the waiters of a failed queue to its replacement.
@@ -198,7 +198,7 @@ func (s *state) refillQueue() (out []effect) {
 	for _, r := range all {
 		out = append(out, s.requeue(r)...)
 	}
-	return append(out, s.offer()...)
+	return append(out, s.serveNext()...)
 }
 
 // queuedRequests returns the waiting requests in arrival order, without
