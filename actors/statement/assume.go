@@ -34,7 +34,7 @@ func (st *State) Assume(v *Verdict, o Outcome) {
 // options and context.
 func (st *State) AssumedPins() (pins []Pin) {
 	for _, p := range st.pins {
-		if !p.OfContext() && (p.Reason != SetOption || !hasNamed(st.Settings.unknown&readable, p.Name)) {
+		if !p.OfContext() && (p.Reason != SetOption || !hasNamed(st.Settings.unknown&readableOptions, p.Name)) {
 			pins = append(pins, p)
 		}
 	}
@@ -47,10 +47,10 @@ func (j Judge) Run(ref Reference, m *Module, s Settings) Verdict {
 	var r reader
 	r.begin(j, s, false, 0)
 	r.applyModule(m, ObjectName{Database: tds.AppendUTF16(nil, ref.Database), Name: tds.AppendUTF16(nil, ref.Name)}, ref.Triggers)
-	r.ran, r.sure = true, true
+	r.maySetRowCount, r.didSetRowCount = true, true
 	r.end()
-	if r.v.Digest = clip("EXEC " + ref.Name); ref.Triggers {
-		r.v.Digest = clip("trigger on " + ref.Name)
+	if r.v.Digest = truncateDigest("EXEC " + ref.Name); ref.Triggers {
+		r.v.Digest = truncateDigest("trigger on " + ref.Name)
 	}
 	return r.v
 }

@@ -6,9 +6,9 @@ import "strings"
 // parameters.
 const maxAwaiting = 4
 
-// pending is a statement that sets a session context key or CONTEXT_INFO from
+// pendingAssignment is a statement that sets a session context key or CONTEXT_INFO from
 // parameters of its sp_executesql call. The parameters arrive after the text.
-type pending struct {
+type pendingAssignment struct {
 	option     Option
 	key, value argument
 	mode       keyMode
@@ -17,14 +17,14 @@ type pending struct {
 // paramBindings holds the statements of a text that wait for its parameters.
 type paramBindings struct {
 	params   bool // the text may have parameters
-	awaiting []pending
+	awaiting []pendingAssignment
 }
 
-// waitFor records that a key or value comes from a parameter. That is certain
+// deferToParams records that a key or value comes from a parameter. That is certain
 // only if no statement can have assigned to variables, so all earlier
 // statements must be of this kind. It returns false if the value cannot be
 // known.
-func (r *reader) waitFor(p pending) bool {
+func (r *reader) deferToParams(p pendingAssignment) bool {
 	if !r.params || p.key.value.kind != tokVar && p.value.value.kind != tokVar || r.cond || r.noExecOptions() != 0 || r.statements != len(r.awaiting) || len(r.awaiting) == maxAwaiting {
 		return false
 	}
@@ -47,7 +47,7 @@ func (r *reader) awaitedParam(name []byte) (int, string) {
 	}
 	for i := range r.awaiting {
 		for k, a := range [...]*argument{&r.awaiting[i].key, &r.awaiting[i].value} {
-			if a.name != "" && is(name, strings.ToUpper(a.name)) {
+			if a.name != "" && equalsWord(name, strings.ToUpper(a.name)) {
 				return 2*i + k, a.name
 			}
 		}
@@ -60,7 +60,7 @@ func (r *reader) awaitedParam(name []byte) (int, string) {
 func (a argument) bound(args []argument, declaration []byte) argument {
 	for _, arg := range args {
 		if a.name != "" && equalFold(arg.name, a.name) {
-			return argument{value: arg.value.as(declaredType(declaration, a.name))}
+			return argument{value: arg.value.convertTo(declaredType(declaration, a.name))}
 		}
 	}
 	return a
@@ -91,9 +91,9 @@ func (r *reader) bindParams(n *reader, args []argument, declaration []byte) {
 	}
 }
 
-// declared returns the name of parameter i of a declaration such as
+// declaredParamName returns the name of parameter i of a declaration such as
 // @a int, @b decimal(5, 2) OUTPUT.
-func declared(text []byte, i int) []byte {
+func declaredParamName(text []byte, i int) []byte {
 	l := lexer{b: text, final: true}
 	var t token
 	depth, begins := 0, true

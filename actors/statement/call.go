@@ -10,30 +10,30 @@ func (r *reader) call(name string, args []argument, ok bool) {
 	switch p {
 	case procUser:
 		if !r.callStored(r.callee) {
-			r.unseen(truncateName(name))
+			r.noteUnseenCode(truncateName(name))
 		}
 	case procHarmless, procCursorUse:
 	case procCatalog:
 		r.calleeChangesCatalog()
 	case procText:
-		r.callText(args, ok)
+		r.executeSQLCall(args, ok)
 	case procCursorWrite:
-		r.writesCursor(find(args, "@optype", 1))
+		r.writesCursor(findArgument(args, "@optype", 1))
 	case procPrepare:
 		r.event(event{kind: pinMade, reason: Prepared, name: name})
-		r.unseen(name)
+		r.noteUnseenCode(name)
 	case procHandle:
 		if r.v.Effects |= Handles; !strings.EqualFold(name, "sp_unprepare") {
-			r.unseen(name)
+			r.noteUnseenCode(name)
 		}
 	case procCursorOpen:
 		r.event(event{kind: pinMade, reason: Cursor, name: CursorName(0)})
 	case procCursorClose:
-		r.closeCursor(find(args, "@cursor", 0), ok)
+		r.closeCursor(findArgument(args, "@cursor", 0), ok)
 	case procCursorUnprepare:
-		if a := find(args, "@handle", 0); ok && a != nil {
+		if a := findArgument(args, "@handle", 0); ok && a != nil {
 			if n, isInt := a.value.integer(); isInt && !a.minus && n < 1<<31 {
-				r.ended(event{reason: Prepared, name: preparedCursor(int32(n)), exact: true})
+				r.notePinEnded(event{reason: Prepared, name: preparedCursor(int32(n)), exact: true})
 			}
 		}
 	case procSetAppRole:
@@ -50,43 +50,43 @@ func (r *reader) call(name string, args []argument, ok bool) {
 	case procXMLPrepare:
 		r.event(event{kind: pinMade, reason: XMLDocument})
 	case procXMLRemove:
-		r.ended(event{reason: XMLDocument})
+		r.notePinEnded(event{reason: XMLDocument})
 	case procReset:
-		r.reset(false)
+		r.resetConnectionCall(false)
 	case procBind:
 		r.event(event{kind: pinMade, reason: DTC, name: name})
 	case procRename:
 		r.calleeChangesCatalog()
 		r.v.defines = r.v.defines || r.j.Code != nil
 		// A renamed #table can no longer be tracked by name.
-		if a := find(args, "@objname", 0); a != nil && (a.value.begins("#") || a.value.kind == tokVar) || !ok {
+		if a := findArgument(args, "@objname", 0); a != nil && (a.value.begins("#") || a.value.kind == tokVar) || !ok {
 			r.event(event{kind: pinMade, reason: TempTable})
 		}
 	}
 }
 
-// callText analyzes sp_executesql. Its first argument is the SQL text,
+// executeSQLCall analyzes sp_executesql. Its first argument is the SQL text,
 // whatever its name. A second argument named @stmt or @statement is analyzed
 // too, in case a server binds by name.
-func (r *reader) callText(args []argument, ok bool) {
+func (r *reader) executeSQLCall(args []argument, ok bool) {
 	if len(args) == 0 && !ok {
-		r.unseen("sp_executesql")
+		r.noteUnseenCode("sp_executesql")
 	}
 	for i := range args[:min(len(args), 2)] {
 		switch a := &args[i]; {
 		case i > 0 && !equalFold(a.name, "@stmt") && !equalFold(a.name, "@statement"):
 		case a.value.isText():
-			r.scope(&a.value)
+			r.analyzeLiteralScope(&a.value)
 		default:
-			r.unseen("sp_executesql")
+			r.noteUnseenCode("sp_executesql")
 		}
 	}
 }
 
-// reset analyzes a call of sp_reset_connection. SQL Server resets the session
+// resetConnectionCall analyzes a call of sp_reset_connection. SQL Server resets the session
 // only for an RPC, and fails the call in a batch with error 208. Its behavior
 // in any other form, or after other calls in the message, is unknown.
-func (r *reader) reset(firstRPC bool) {
+func (r *reader) resetConnectionCall(firstRPC bool) {
 	if !firstRPC || r.noExecOptions() != 0 {
 		r.event(event{kind: pinMade, reason: NotUnderstood, name: "sp_reset_connection"})
 		return
@@ -99,7 +99,7 @@ func (r *reader) reset(firstRPC bool) {
 // inMsdb classifies a procedure that is a system procedure only in msdb.
 func (r *reader) inMsdb() procedure {
 	n, ok := r.resolved(r.callee)
-	if ok && is(n.Database, "MSDB") {
+	if ok && equalsWord(n.Database, "MSDB") {
 		return procHarmless
 	}
 	return procUser
@@ -111,32 +111,32 @@ func (r *reader) closeCursor(a *argument, ok bool) {
 		return
 	}
 	if n, isInt := a.value.integer(); isInt && !a.minus && n < 1<<31 {
-		r.ended(event{reason: Cursor, name: CursorName(int32(n)), exact: true})
+		r.notePinEnded(event{reason: Cursor, name: CursorName(int32(n)), exact: true})
 	}
 }
 
 // getAppLock analyzes sp_getapplock. A transaction-owned lock ends with its
 // transaction and needs no pin.
 func (r *reader) getAppLock(args []argument, ok bool) {
-	owner := find(args, "@LockOwner", 2)
+	owner := findArgument(args, "@LockOwner", 2)
 	if ok && owner == nil {
 		return // the default owner is the transaction
 	}
 	if s, isText := owner.text(); ok && isText && equalFold(strings.TrimRight(s, " "), "Transaction") {
 		return
 	}
-	name, _ := find(args, "@Resource", 0).text()
+	name, _ := findArgument(args, "@Resource", 0).text()
 	kind := pinWithStatus
 	if r.stored { // the response has another procedure's return status
 		kind = pinMade
 	}
-	r.event(event{kind: kind, reason: AppLock, name: truncateName(name), here: ok && r.lockHere(name, args)})
-	r.keepsStatus()
+	r.event(event{kind: kind, reason: AppLock, name: truncateName(name), inCurrentDB: ok && r.canProbeLock(name, args)})
+	r.noteLockStatusKept()
 }
 
-// lockHere reports whether APPLOCK_MODE can check a lock. That function sees
+// canProbeLock reports whether APPLOCK_MODE can check a lock. That function sees
 // only the locks of the current database, for one principal.
-func (r *reader) lockHere(name string, args []argument) bool {
+func (r *reader) canProbeLock(name string, args []argument) bool {
 	plain := name == truncateName(name) && strings.IndexFunc(name, func(c rune) bool { return c < ' ' || c > '~' }) < 0
 	return plain && r.runsHere(r.callee) && findAny(args, "@DbPrincipal", 4) == nil
 }
@@ -144,12 +144,12 @@ func (r *reader) lockHere(name string, args []argument) bool {
 // releaseAppLock analyzes sp_releaseapplock, which must run as often as
 // sp_getapplock did.
 func (r *reader) releaseAppLock(args []argument, ok bool) {
-	owner, isText := find(args, "@LockOwner", 1).text()
+	owner, isText := findArgument(args, "@LockOwner", 1).text()
 	if !ok || !isText || !equalFold(strings.TrimRight(owner, " "), "Session") {
 		return
 	}
-	if resource := find(args, "@Resource", 0); resource != nil {
-		name, _ := resource.text() // "" means some lock of the session; see State.ending
-		r.ended(event{reason: AppLock, name: truncateName(name), exact: true})
+	if resource := findArgument(args, "@Resource", 0); resource != nil {
+		name, _ := resource.text() // "" means some lock of the session; see State.pinEndedBy
+		r.notePinEnded(event{reason: AppLock, name: truncateName(name), exact: true})
 	}
 }

@@ -13,7 +13,7 @@ import (
 // know.
 const carriedVersion = 1
 
-// carriedFlags are the ON/OFF options in the order of their bits.
+// carriedFlags lists the ON/OFF options in the order of their serialized bits.
 var carriedFlags = [...]Option{
 	AnsiNulls, AnsiPadding, AnsiWarnings, ArithAbort, ArithIgnore, ConcatNullYieldsNull, NumericRoundAbort, QuotedIdentifier,
 	CursorCloseOnCommit, AnsiNullDfltOn, AnsiNullDfltOff, NoCount, XactAbort, ImplicitTransactions, RemoteProcTransactions, ResultSetCaching,

@@ -51,9 +51,9 @@ var upper = func() (t [128]byte) {
 	return t
 }()
 
-// wideName reports whether a UTF-16 unit of 0x80 or more can be part of a name.
-// Whatever else is there separates tokens, as space does.
-func wideName(u uint16) bool {
+// isWideNameChar reports whether a non-ASCII UTF-16 unit can be part of a name. Any other such unit
+// separates tokens, like a space.
+func isWideNameChar(u uint16) bool {
 	r := rune(u)
 	if utf16.IsSurrogate(r) {
 		return true
@@ -61,8 +61,8 @@ func wideName(u uint16) bool {
 	return unicode.IsLetter(r) || unicode.IsDigit(r) || unicode.In(r, unicode.Mn, unicode.Mc, unicode.Pc, unicode.Nl)
 }
 
-// unit reads the UTF-16 unit at byte i.
-func unit(b []byte, i int) uint16 { return uint16(b[i]) | uint16(b[i+1])<<8 }
+// utf16At reads the UTF-16 unit at byte i.
+func utf16At(b []byte, i int) uint16 { return uint16(b[i]) | uint16(b[i+1])<<8 }
 
 // equalFold compares two names without regard to case.
 func equalFold(a, b string) bool {

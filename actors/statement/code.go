@@ -44,7 +44,7 @@ type Reference struct {
 func (v *Verdict) Unread() []Reference { return v.unread }
 
 // HidesErrors reports whether unread code ran inside TRY, so that it may have failed without an error.
-func (v *Verdict) HidesErrors() bool { return v.catches }
+func (v *Verdict) HidesErrors() bool { return v.hidesErrors }
 
 // Defines reports whether the request may change stored code. It requires
 // Judge.Code.
@@ -57,7 +57,7 @@ func (j Judge) Module(definition string) *Module {
 	var r reader
 	r.beginStored(j)
 	r.lex.b, r.lex.final = text, true
-	r.header()
+	r.skipModuleHeader()
 	r.text = text[r.lex.pos:]
 	r.run()
 	r.end()
@@ -103,10 +103,10 @@ func (r *reader) beginStored(j Judge) {
 	r.stored = true
 }
 
-// header skips to the body of a module. The body follows the first AS that
+// skipModuleHeader skips to the body of a module. The body follows the first AS that
 // does not belong to a parameter or EXECUTE AS, or starts at the BEGIN of a
 // function without AS.
-func (r *reader) header() {
+func (r *reader) skipModuleHeader() {
 	var t, before token
 	depth := 0
 	for {
@@ -139,7 +139,7 @@ func (r *reader) callStored(n ObjectName) bool {
 	// The summary tells whether it writes or inserts, but not in which order its statements run.
 	r.v.Effects |= Unseen
 	r.tran, r.transacted = tranUnclear, true
-	r.mayBegin(kwExec)
+	r.noteImplicitBegin(kwExec)
 	if n, ok := r.resolved(n); ok {
 		r.applyModule(r.j.Code.Procedure(n), n, false)
 	} else {

@@ -17,8 +17,8 @@ func readOnlyProbe(key string, n int) string {
 		"BEGIN CATCH SET " + e + " = ERROR_NUMBER() END CATCH SELECT " + e
 }
 
-// answers is the number of values that ContextQuestion selects for the pin.
-func (p *Pin) answers() int {
+// resultColumns is the number of values that ContextQuestion selects for the pin.
+func (p *Pin) resultColumns() int {
 	if p.Reason == SessionContextReadOnly {
 		return 2
 	}

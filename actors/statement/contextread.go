@@ -29,7 +29,7 @@ func (st *State) ContextQuestion() string {
 	if len(ask) == 0 {
 		return ""
 	}
-	// PRINT leaves 0 in @@ROWCOUNT: 1 could be taken for the client's own count.
+	// PRINT resets @@ROWCOUNT to 0, because the client could mistake 1 for its own count.
 	return strings.Join(ask, " ") + " PRINT ''"
 }
 
@@ -37,7 +37,7 @@ func (st *State) ContextQuestion() string {
 // value that was read once and still pins the client is not read again.
 func (p *Pin) OfContext() bool {
 	key := p.Reason == SessionContext || p.Reason == SessionContextReadOnly
-	return !p.asked && (key && p.Name != "" || p.Reason == SetOption && p.Name == ContextInfo.String())
+	return !p.probed && (key && p.Name != "" || p.Reason == SetOption && p.Name == ContextInfo.String())
 }
 
 // LearnContext reads the result of ContextQuestion: all requested values, or
@@ -48,16 +48,16 @@ func (st *State) LearnContext(values []tds.Value, now time.Time) {
 	want := 0
 	for i := range st.pins {
 		if p := &st.pins[i]; p.OfContext() {
-			asked, want = append(asked, p), want+p.answers()
+			asked, want = append(asked, p), want+p.resultColumns()
 		}
 	}
 	next := st.Settings
 	complete := len(values) == want
 	for _, p := range asked {
-		p.asked = true
+		p.probed = true
 		if complete {
 			p.ended = next.learn(p, values)
-			values = values[p.answers():]
+			values = values[p.resultColumns():]
 		}
 	}
 	st.drop(func(p *Pin) bool { return p.ended })

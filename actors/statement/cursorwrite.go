@@ -51,11 +51,11 @@ func (r *reader) writesCursor(optype *argument) {
 	const update, remove, insert = 1, 2, 4
 	if optype != nil && !optype.minus {
 		if n, ok := optype.value.integer(); ok && n&(update|remove|insert) == 0 {
-			return // it refreshes, locks or positions
+			return // the operation only refreshes, locks or positions
 		}
 	}
 	r.v.Effects |= Writes
-	r.inserts()
+	r.noteInsert()
 	r.v.cursor.writes = r.j.Code != nil
 }
 

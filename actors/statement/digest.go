@@ -26,7 +26,7 @@ func Digest(text []byte) string {
 		}
 		out = t.append(out, value)
 	}
-	return clip(tds.DecodeUTF16(out))
+	return truncateDigest(tds.DecodeUTF16(out))
 }
 
 // append appends the token for display, or ? if it is a value.
@@ -57,11 +57,11 @@ func tokenSize(t *token) int {
 	return n
 }
 
-// clip cuts a text to the length of a digest.
-func clip(s string) string { return cut(s, digestLength) }
+// truncateDigest cuts a text to the length of a digest.
+func truncateDigest(s string) string { return truncateChars(s, digestLength) }
 
-// cut returns the first characters of a text.
-func cut(s string, most int) string {
+// truncateChars returns the first characters of a text.
+func truncateChars(s string, most int) string {
 	n := 0
 	for i := range s {
 		if n == most {

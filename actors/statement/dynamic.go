@@ -20,14 +20,14 @@ const dynamicSQL = "dynamic SQL"
 type dynamicSites struct {
 	log     *variableLog // set only if the text is streamed
 	sites   int
-	siteIn  place // their database; unknown unless it is the same for all
-	siteTry bool  // at least one is inside TRY
-	siteAs  bool  // at least one may run as another user
+	siteIn  databaseRef // the database in which they run; unknown unless it is the same for all
+	siteTry bool        // at least one is inside TRY
+	siteAs  bool        // at least one may run as another user
 }
 
-// opaque records the execution of dynamic SQL, or of code that only the server
+// noteOpaqueCode records the execution of dynamic SQL, or of code that only the server
 // can identify.
-func (r *reader) opaque(what string) {
+func (r *reader) noteOpaqueCode(what string) {
 	if what != "EXEC (...)" && what != "sp_executesql" {
 		r.unknownCode(what)
 		return
@@ -40,7 +40,7 @@ func (r *reader) opaque(what string) {
 	r.runsDynamic = true
 }
 
-// position is where in an executed text a variable's value is put.
+// position is where a variable's value is inserted into an executed text.
 type position uint8
 
 const (
@@ -49,8 +49,8 @@ const (
 	atMiddle
 )
 
-// use is a variable whose values must be read.
-type use struct {
+// variableUse is a variable whose values must be read.
+type variableUse struct {
 	variable int
 	at       position
 	before   follower
@@ -68,13 +68,13 @@ const (
 // need queues a variable with which a statement begins, or the whole text.
 func (t *tracer) need(id int, first bool) {
 	if first {
-		t.enqueue(use{variable: id, at: atStart})
+		t.enqueue(variableUse{variable: id, at: atStart})
 	} else {
-		t.enqueue(use{variable: id, at: atStatement})
+		t.enqueue(variableUse{variable: id, at: atStatement})
 	}
 }
 
-func (t *tracer) enqueue(u use) {
+func (t *tracer) enqueue(u variableUse) {
 	bit := uint16(1) << (uint8(u.at) + 3*uint8(u.before))
 	if v := &t.variables[u.variable]; v.traced&bit == 0 && u.variable != gap {
 		v.traced |= bit
@@ -100,7 +100,7 @@ func (r *reader) analyzeDynamicSQL() {
 	}
 	t.budget = 64<<10 + len(r.text) + log.size()
 	for _, id := range t.executed {
-		t.enqueue(use{id, atStart, textEnd})
+		t.enqueue(variableUse{id, atStart, textEnd})
 	}
 	n := new(reader)
 	r.inEndedTry = r.siteTry
@@ -112,7 +112,7 @@ func (r *reader) analyzeDynamicSQL() {
 		}
 		for _, value := range v.values {
 			if len(value) == 1 && !value[0].literal && len(v.replaced) == 0 {
-				t.enqueue(use{value[0].variable, u.at, u.before})
+				t.enqueue(variableUse{value[0].variable, u.at, u.before})
 			} else {
 				r.analyzeValue(n, t, u, value)
 			}
@@ -121,12 +121,12 @@ func (r *reader) analyzeDynamicSQL() {
 }
 
 // analyzeValue analyzes one value of a variable, using the reader n.
-func (r *reader) analyzeValue(n *reader, t *tracer, u use, value []part) {
-	w := writer{tracer: t}
+func (r *reader) analyzeValue(n *reader, t *tracer, u variableUse, value []part) {
+	w := valueExpander{tracer: t}
 	w.variable(u.variable, value)
 	text := w.text()
 	if u.at == atMiddle && len(strings.Fields(text)) < 2 && len(w.holes) == 0 {
-		return // a name or a value
+		return // the value is only a name or a literal
 	}
 	end := len(w.out)
 	if u.before != textEnd {
@@ -135,7 +135,7 @@ func (r *reader) analyzeValue(n *reader, t *tracer, u use, value []part) {
 		text = w.text()
 	}
 	if u.at == atMiddle {
-		text = "SELECT " + text // which INTO may belong to
+		text = "SELECT " + text // an INTO in the value may belong to a SELECT
 	}
 	r.analyzeFragment(n, t, text, u.at)
 	calls := n.calls > 0
@@ -144,13 +144,13 @@ func (r *reader) analyzeValue(n *reader, t *tracer, u use, value []part) {
 	}
 	for _, h := range w.holes {
 		if !h.quoted || calls || n.lex.unterminated { // otherwise it is part of a string value
-			t.enqueue(use{h.variable, atMiddle, w.after(h, end, u.before)})
+			t.enqueue(variableUse{h.variable, atMiddle, w.after(h, end, u.before)})
 		}
 	}
 }
 
 func (r *reader) analyzeFragment(n *reader, t *tracer, text string, at position) {
-	r.innerOf(n)
+	r.initInnerReader(n)
 	n.level, n.tracing = r.level+1, tracing{tracer: t, fragment: true}
 	n.mayHaveExited, n.looped, n.first = true, true, at == atStart // it may run any number of times
 	n.in = r.siteIn
@@ -166,5 +166,5 @@ func (r *reader) analyzeFragment(n *reader, t *tracer, text string, at position)
 	}
 	n.v.events = n.v.events[:0]
 	expand(changes, func(e event) { n.v.events = append(n.v.events, e) })
-	r.absorb(n, r.j.LastingInside)
+	r.applyInnerScope(n, r.j.LastingInside)
 }

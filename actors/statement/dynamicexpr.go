@@ -10,7 +10,7 @@ func (t *tracer) expression(toks []token) (value []part) {
 	for len(toks) > 0 && !t.lost {
 		n := termLength(toks)
 		value = t.term(value, toks[:n])
-		if toks = toks[n:]; len(toks) > 1 && is(toks[0].text, "COLLATE") {
+		if toks = toks[n:]; len(toks) > 1 && equalsWord(toks[0].text, "COLLATE") {
 			toks = toks[2:]
 		}
 		switch {
@@ -60,17 +60,17 @@ func (t *tracer) term(value []part, toks []token) []part {
 	case first.kind == tokVar && len(toks) == 1:
 		return append(value, part{variable: t.read(t.variable(first))})
 	case first.kw == kwCase:
-		return append(value, t.either(branches(toks[1:])))
+		return append(value, t.either(caseResults(toks[1:])))
 	case first.is('('):
-		return append(value, t.expression(selected(inside(toks)))...)
+		return append(value, t.expression(skipToColumn(parenContents(toks)))...)
 	case first.kind == tokWord && len(toks) > 1 && toks[1].is('('):
-		return t.function(value, strings.ToUpper(first.value()), split(inside(toks[1:])))
+		return t.function(value, strings.ToUpper(first.value()), splitAtCommas(parenContents(toks[1:])))
 	case first.kind == tokDouble: // a string, if QUOTED_IDENTIFIER is OFF
 		return append(value, t.unknownOf([]part{{text: withoutHoles(first.value()), literal: true}}))
 	case toks[len(toks)-1].is(')'): // a user-defined function
 		for i := range toks {
 			if toks[i].is('(') {
-				return t.function(value, "", split(inside(toks[i:])))
+				return t.function(value, "", splitAtCommas(parenContents(toks[i:])))
 			}
 		}
 	}
@@ -182,8 +182,8 @@ func (t *tracer) unknownOf(values ...[]part) part {
 	return part{variable: id}
 }
 
-// inside returns what is between the parentheses that toks begin with.
-func inside(toks []token) []token {
+// parenContents returns what is between the parentheses that toks begin with.
+func parenContents(toks []token) []token {
 	n := skipGroup(toks)
 	if toks[n-1].is(')') {
 		return toks[1 : n-1]
@@ -191,25 +191,25 @@ func inside(toks []token) []token {
 	return toks[1:n]
 }
 
-// selected skips the start of a subquery, up to its column.
-func selected(toks []token) []token {
+// skipToColumn skips the start of a subquery, up to its column.
+func skipToColumn(toks []token) []token {
 	if len(toks) == 0 || toks[0].kw != kwSelect {
 		return toks
 	}
-	if toks = toks[1:]; len(toks) > 0 && is(toks[0].text, "DISTINCT") {
+	if toks = toks[1:]; len(toks) > 0 && equalsWord(toks[0].text, "DISTINCT") {
 		toks = toks[1:]
 	}
-	if len(toks) > 1 && is(toks[0].text, "TOP") {
+	if len(toks) > 1 && equalsWord(toks[0].text, "TOP") {
 		toks = toks[1+skipGroup(toks[1:]):]
 	}
 	return toks
 }
 
-// branches returns the tokens starting at each result of a CASE expression.
+// caseResults returns the tokens starting at each result of a CASE expression.
 // toks starts after the word CASE.
-func branches(toks []token) (results [][]token) {
+func caseResults(toks []token) (results [][]token) {
 	for i := 0; i < len(toks); i += skipGroup(toks[i:]) {
-		if t := &toks[i]; t.kw == kwElse || t.kind == tokWord && is(t.text, "THEN") {
+		if t := &toks[i]; t.kw == kwElse || t.kind == tokWord && equalsWord(t.text, "THEN") {
 			results = append(results, toks[i+1:])
 		}
 	}

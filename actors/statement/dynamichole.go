@@ -30,7 +30,7 @@ func holeAt(text []byte) (variable int, joined, ok bool) {
 	if len(text) < 4 {
 		return 0, false, false
 	}
-	c := utf16.DecodeRune(rune(unit(text, 0)), rune(unit(text, 2)))
+	c := utf16.DecodeRune(rune(utf16At(text, 0)), rune(utf16At(text, 2)))
 	return int(c & 0xFFFF), c >= firstJoined, isHole(c)
 }
 
@@ -54,12 +54,12 @@ func (r *reader) holeIn(names ...[]byte) bool {
 	})
 }
 
-// traced examines a token of a traced text, and returns true if it needs no
+// handleTracedToken examines a token of a traced text, and returns true if it needs no
 // further handling. A hole is assumed to be names and values, except at the
 // start of a statement.
-func (r *reader) traced(t *token) bool {
+func (r *reader) handleTracedToken(t *token) bool {
 	id, joined, ok := holeAt(t.text)
-	if r.body {
+	if r.inModuleBody {
 		return false
 	}
 	if !ok || t.kind != tokWord {
@@ -88,7 +88,7 @@ func (r *reader) traced(t *token) bool {
 		return true
 	case r.stmt == kwCreate && r.n == 0, r.stmt == kwExec && r.bare && id == gap,
 		r.stmt == kwOpen && r.n == 0 && id != outside && !r.tracer.variables[id].isName(),
-		r.stmt == kwOpen && r.n == 1 && (is(r.toks[0].text, "SYMMETRIC") || is(r.toks[0].text, "MASTER")):
+		r.stmt == kwOpen && r.n == 1 && (equalsWord(r.toks[0].text, "SYMMETRIC") || equalsWord(r.toks[0].text, "MASTER")):
 		r.unknownCode(dynamicSQL) // the hole hides the words that determine what the statement does
 	}
 	return false

@@ -13,13 +13,13 @@ const (
 
 // variableLog keeps the statements of a text that assign variables or execute them.
 type variableLog struct {
-	statements []logged
+	statements []loggedStatement
 	toks       []token
 	copies     bool   // the input buffer is reused, so tokens are copied
 	texts      []byte // copies of the tokens' texts
 	full       bool   // the limit was exceeded and the log is incomplete
 
-	next     logged // the statement that is being read
+	next     loggedStatement // the statement that is being read
 	keeping  bool
 	copied   int  // offset in texts where that statement begins
 	depth    int  // nesting of parentheses and CASE
@@ -28,19 +28,19 @@ type variableLog struct {
 	compares bool // the last token may precede a comparison
 }
 
-// logged is a statement in a variableLog.
-type logged struct {
+// loggedStatement is a statement in a variableLog.
+type loggedStatement struct {
 	kind     keyword
 	guarded  bool // it is the body of an IF, ELSE or WHILE
 	branches bool // control may branch or join between the previous statement and this one
 	blocks   int  // number of enclosing blocks
-	stayed   int  // how many of them stayed open since the previous statement; none after a label
+	stayed   int  // how many of those blocks have stayed open since the previous statement; 0 after a label
 	from, to int  // its range in toks
 }
 
 // size returns the approximate memory of the log, in bytes.
 func (l *variableLog) size() int {
-	return len(l.toks)*int(unsafe.Sizeof(token{})) + len(l.statements)*int(unsafe.Sizeof(logged{})) + len(l.texts)
+	return len(l.toks)*int(unsafe.Sizeof(token{})) + len(l.statements)*int(unsafe.Sizeof(loggedStatement{})) + len(l.texts)
 }
 
 // add reads the next token of the text.
@@ -59,7 +59,7 @@ func (l *variableLog) add(t *token) {
 	case l.depth > 0 && (t.is(')') || t.kw == kwEnd):
 		l.depth--
 	case l.depth > 0:
-	case t.is(';') && (len(l.toks) == s.from || !is(l.toks[len(l.toks)-1].text, "SP_EXECUTESQL")): // sp_executesql;1
+	case t.is(';') && (len(l.toks) == s.from || !equalsWord(l.toks[len(l.toks)-1].text, "SP_EXECUTESQL")): // sp_executesql;1
 		l.begin(noKeyword)
 		return
 	case t.kind == tokWord && t.kw > noKeyword && t.kw < lastStarter:
@@ -73,7 +73,7 @@ func (l *variableLog) add(t *token) {
 		l.keeping = true
 	}
 	l.compares = t.kw == kwOn || t.kw == kwOr || t.kw == kwNot || t.kind == tokPunct && !t.is(',') && !t.is(')') ||
-		t.kind == tokWord && (is(t.text, "WHERE") || is(t.text, "AND"))
+		t.kind == tokWord && (equalsWord(t.text, "WHERE") || equalsWord(t.text, "AND"))
 	if l.keeping {
 		l.keep(*t)
 	}
@@ -82,7 +82,7 @@ func (l *variableLog) add(t *token) {
 // begin ends a statement and begins the next.
 func (l *variableLog) begin(k keyword) {
 	s := &l.next
-	if s.to = len(l.toks); l.keeping && matters(s.kind, l.toks[s.from:]) {
+	if s.to = len(l.toks); l.keeping && assignsOrExecutes(s.kind, l.toks[s.from:]) {
 		l.statements = append(l.statements, *s)
 		s.from, s.branches, s.stayed, l.copied = s.to, false, s.blocks, len(l.texts)
 	}
@@ -104,13 +104,13 @@ func (l *variableLog) begin(k keyword) {
 	}
 }
 
-// matters reports whether a statement may assign a variable or run dynamic SQL.
-func matters(kind keyword, toks []token) bool {
+// assignsOrExecutes reports whether a statement may assign a variable or run dynamic SQL.
+func assignsOrExecutes(kind keyword, toks []token) bool {
 	if kind == kwDeclare || kind == kwFetch || kind == kwExec && len(executedText(toks)) > 0 {
 		return true
 	}
 	for i := range toks {
-		if kind == kwExec && isOutput(&toks[i]) || kind != kwExec && assigns(toks[i:]) > 0 {
+		if kind == kwExec && isOutput(&toks[i]) || kind != kwExec && assignmentPrefixLen(toks[i:]) > 0 {
 			return true
 		}
 	}
@@ -129,11 +129,11 @@ func (l *variableLog) keep(t token) {
 }
 
 func isOutput(t *token) bool {
-	return t.kind == tokWord && (is(t.text, "OUTPUT") || is(t.text, "OUT"))
+	return t.kind == tokWord && (equalsWord(t.text, "OUTPUT") || equalsWord(t.text, "OUT"))
 }
 
-// assigns returns the number of tokens of "@v =" or "@v +=" that toks begin with, or 0.
-func assigns(toks []token) int {
+// assignmentPrefixLen returns the number of tokens of "@v =" or "@v +=" that toks begin with, or 0.
+func assignmentPrefixLen(toks []token) int {
 	switch {
 	case len(toks) < 3 || toks[0].kind != tokVar:
 	case toks[1].is('='):
@@ -148,7 +148,7 @@ func assigns(toks []token) int {
 // starts after the word EXEC. The result is empty if it runs no text, or a
 // single literal that the reader has already analyzed.
 func executedText(toks []token) []token {
-	toks = toks[assigns(toks):]
+	toks = toks[assignmentPrefixLen(toks):]
 	if len(toks) > 0 && toks[0].is('(') {
 		if len(toks) >= 3 && toks[1].isText() && toks[2].is(')') {
 			return nil
@@ -156,13 +156,13 @@ func executedText(toks []token) []token {
 		return toks[:skipGroup(toks)]
 	}
 	n := parseName(toks)
-	if t := n.last(); t == nil || n.n == 4 || !is(t.text, "SP_EXECUTESQL") {
+	if t := n.last(); t == nil || n.n == 4 || !equalsWord(t.text, "SP_EXECUTESQL") {
 		return nil
 	}
 	if toks = toks[n.size:]; len(toks) > 1 && toks[0].is(';') && toks[1].kind == tokNumber {
 		toks = toks[2:]
 	}
-	if toks = toks[assigns(toks):]; len(toks) == 0 || toks[0].isText() {
+	if toks = toks[assignmentPrefixLen(toks):]; len(toks) == 0 || toks[0].isText() {
 		return nil
 	}
 	return toks[:1]

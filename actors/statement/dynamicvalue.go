@@ -29,7 +29,7 @@ type part struct {
 // variable is the set of values that a variable, or an expression with
 // alternatives, may hold anywhere in a text.
 type variable struct {
-	values   [][]part // each an assignment, followed by what was appended to it
+	values   [][]part // each element is an assignment, followed by what was appended to it
 	outside  bool     // it may also hold a value from outside the text
 	blank    bool     // a value may be white space only
 	replaced []replacement
@@ -65,11 +65,11 @@ type tracer struct {
 	region     int   // changes wherever control may branch or join
 	overwrites []overwrite
 	appended   int
-	current    logged
+	current    loggedStatement
 	nesting    int
 	lost       bool // a limit was exceeded
 
-	queue  []use
+	queue  []variableUse
 	budget int // bytes that may still be written out in place of a variable
 }
 
@@ -88,7 +88,7 @@ func newTracer(l *variableLog) *tracer {
 }
 
 // enter follows the control flow up to a statement.
-func (t *tracer) enter(s logged) {
+func (t *tracer) enter(s loggedStatement) {
 	if t.current = s; s.branches {
 		t.region++
 	}
@@ -117,7 +117,7 @@ func (t *tracer) statement(k keyword, toks []token) {
 			}
 		}
 	case kwDeclare:
-		for _, d := range split(toks) {
+		for _, d := range splitAtCommas(toks) {
 			if len(d) > 0 && d[0].kind == tokVar {
 				v := t.variable(&d[0])
 				t.variables[v].declared = true
@@ -128,7 +128,7 @@ func (t *tracer) statement(k keyword, toks []token) {
 			}
 		}
 	default:
-		for _, a := range split(toks) {
+		for _, a := range splitAtCommas(toks) {
 			t.assignments(a)
 		}
 	}
@@ -137,7 +137,7 @@ func (t *tracer) statement(k keyword, toks []token) {
 // assignments reads one item of a SET or SELECT list.
 func (t *tracer) assignments(toks []token) {
 	for i := 0; i < len(toks); i += skipGroup(toks[i:]) {
-		if n := assigns(toks[i:]); n > 0 {
+		if n := assignmentPrefixLen(toks[i:]); n > 0 {
 			t.assign(t.variable(&toks[i]), t.expression(toks[i+n:]), n == 3)
 			return
 		}
@@ -224,8 +224,8 @@ func (t *tracer) newVariable(v variable) int {
 	return len(t.variables) - 1
 }
 
-// split splits tokens at the commas outside of parentheses.
-func split(toks []token) (items [][]token) {
+// splitAtCommas splits tokens at the commas outside of parentheses.
+func splitAtCommas(toks []token) (items [][]token) {
 	from := 0
 	for i := 0; i < len(toks); i += skipGroup(toks[i:]) {
 		if toks[i].is(',') {

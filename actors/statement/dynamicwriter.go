@@ -6,8 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-// writer expands the value of a variable into text.
-type writer struct {
+// valueExpander expands the value of a variable into text.
+type valueExpander struct {
 	tracer *tracer
 	out    []byte
 	holes  []writtenHole
@@ -22,10 +22,10 @@ type writtenHole struct {
 	end      int // offset in out
 }
 
-func (w *writer) text() string { return string(w.out) }
+func (w *valueExpander) text() string { return string(w.out) }
 
 // variable writes one value of a variable.
-func (w *writer) variable(id int, value []part) {
+func (w *valueExpander) variable(id int, value []part) {
 	t := w.tracer
 	t.variables[id].inlining = true
 	w.depth++
@@ -49,7 +49,7 @@ func (w *writer) variable(id int, value []part) {
 
 // value expands a variable that has exactly one value, and writes a hole
 // otherwise.
-func (w *writer) value(id int) {
+func (w *valueExpander) value(id int) {
 	if v := &w.tracer.variables[id]; len(v.values) == 1 && !v.outside && !v.inlining && w.depth < maxNesting && w.tracer.budget > 0 {
 		w.variable(id, v.values[0])
 		return
@@ -59,7 +59,7 @@ func (w *writer) value(id int) {
 	w.holes = append(w.holes, writtenHole{id, w.quoted, len(w.out)})
 }
 
-func (w *writer) literal(s string, replaced []replacement) {
+func (w *valueExpander) literal(s string, replaced []replacement) {
 	if len(replaced) > 0 {
 		for {
 			before, after, found := strings.Cut(s, replaced[0].placeholder)
@@ -81,7 +81,7 @@ func (w *writer) literal(s string, replaced []replacement) {
 
 // flushGap writes a pending gap. joins means that what follows may continue a
 // word.
-func (w *writer) flushGap(joins bool) {
+func (w *valueExpander) flushGap(joins bool) {
 	if !w.gap {
 		return
 	}
@@ -92,7 +92,7 @@ func (w *writer) flushGap(joins bool) {
 	w.out = append(w.out, '\n') // what follows is code even if a comment was left open
 }
 
-func (w *writer) hole(id int) {
+func (w *valueExpander) hole(id int) {
 	c := rune(firstHole + id)
 	if last, _ := utf8.DecodeLastRune(w.out); inWord(last) {
 		c, w.out = rune(firstJoined+id), append(w.out, ' ')
@@ -101,7 +101,7 @@ func (w *writer) hole(id int) {
 }
 
 // after returns what follows a hole in a value that ends at end, and is followed by rest.
-func (w *writer) after(h writtenHole, end int, rest follower) follower {
+func (w *valueExpander) after(h writtenHole, end int, rest follower) follower {
 	if h.end >= end {
 		return rest
 	}

@@ -20,7 +20,7 @@ func (r *reader) event(e event) {
 	}
 	if e.kind == pinTransient && r.inTry() {
 		e.kind, e.cond, e.endedIn = pinMade, true, r.innerTry() // the response will not show the error
-		e.loose = e.endedIn == 0 || r.deep > 0
+		e.loose = e.endedIn == 0 || r.overflowFrames > 0
 	}
 	r.record(e)
 }
@@ -40,13 +40,13 @@ func (r *reader) record(e event) {
 func (r *reader) compact() {
 	old := len(r.v.events) - recentEvents
 	events := make([]event, 0, maxEvents)
-	expand(bounded(summarize(r.v.events[:old], r.v.Effects), maxPins/2, NotUnderstood), func(e event) {
+	expand(limitChanges(summarize(r.v.events[:old], r.v.Effects), maxPins/2, NotUnderstood), func(e event) {
 		e.loose = true
 		events = append(events, e)
 	})
 	moved := func(at int) int { return max(at-old, 0) + len(events) }
 	r.loosened = moved(r.loosened)
-	for i := range r.frames[:r.nf] {
+	for i := range r.frames[:r.frameCount] {
 		f := &r.frames[i]
 		f.events, f.loosened = moved(f.events), moved(f.loosened)
 	}
@@ -58,14 +58,14 @@ func (r *reader) unknownCode(name string) {
 	r.event(event{kind: pinMade, reason: UnseenCode, name: name})
 }
 
-// notRead records a call of code that the Code does not know yet.
-func (r *reader) notRead(n ObjectName, triggers bool) {
+// noteUnreadCall records a call of code that the Code does not know yet.
+func (r *reader) noteUnreadCall(n ObjectName, triggers bool) {
 	r.v.Effects |= Identity | Writes | Remembered
 	if max(len(n.Database), len(n.Schema), len(n.Name)) > 2*maxSysname {
 		r.unknownCode("a name that is too long")
 		return
 	}
-	r.v.catches = r.v.catches || r.inTry()
+	r.v.hidesErrors = r.v.hidesErrors || r.inTry()
 	r.addUnread(Reference{triggers, tds.DecodeUTF16(n.Database), tds.DecodeUTF16(n.Schema), tds.DecodeUTF16(n.Name)})
 }
 

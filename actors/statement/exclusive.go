@@ -115,7 +115,7 @@ func (d *databases) inText(text []byte, whole bool) {
 		for i := 1; i < len(e.toks); i++ {
 			verb, t := e.toks[i-1].kw, &e.toks[i]
 			if t.kw == kwDatabase && (verb == kwAlter || verb == kwDrop || verb == kwRestore) ||
-				verb == kwRestore && t.kind == tokWord && is(t.text, "LOG") {
+				verb == kwRestore && t.kind == tokWord && equalsWord(t.text, "LOG") {
 				d.exclusive.inList(e.toks[i+1:])
 			} else if t.kw == kwDatabase && verb == kwCreate && !isPermission(e.toks[:i-1], e.toks[i+1:]) {
 				d.created.inList(e.toks[i+1:])
@@ -135,11 +135,11 @@ func (d *databases) inText(text []byte, whole bool) {
 // the name of a permission.
 func isPermission(before, after []token) bool {
 	if len(before) > 0 {
-		if t := &before[len(before)-1]; t.is(',') || t.kind == tokWord && (is(t.text, "GRANT") || is(t.text, "DENY") || is(t.text, "REVOKE")) {
+		if t := &before[len(before)-1]; t.is(',') || t.kind == tokWord && (equalsWord(t.text, "GRANT") || equalsWord(t.text, "DENY") || equalsWord(t.text, "REVOKE")) {
 			return true
 		}
 	}
-	return len(after) > 0 && after[0].kind == tokWord && (is(after[0].text, "TO") || is(after[0].text, "FROM"))
+	return len(after) > 0 && after[0].kind == tokWord && (equalsWord(after[0].text, "TO") || equalsWord(after[0].text, "FROM"))
 }
 
 // inList reads a list of names after an optional IF EXISTS.
@@ -159,7 +159,7 @@ func (d *databaseNames) inList(toks []token) {
 // starts another kind of object, as in ALTER DATABASE SCOPED CONFIGURATION,
 // DROP DATABASE AUDIT SPECIFICATION and ALTER DATABASE ENCRYPTION KEY.
 func isPartOfDatabase(t *token) bool {
-	return is(t.text, "SCOPED") || is(t.text, "AUDIT") || is(t.text, "ENCRYPTION")
+	return equalsWord(t.text, "SCOPED") || equalsWord(t.text, "AUDIT") || equalsWord(t.text, "ENCRYPTION")
 }
 
 // inCall reads the arguments of a procedure.
@@ -167,10 +167,10 @@ func (d *databases) inCall(proc string, args []argument) {
 	name := ""
 	switch strings.ToLower(proc) {
 	case "sp_renamedb", "sp_detach_db", "sp_dboption":
-		name, _ = find(args, "@dbname", 0).text()
+		name, _ = findArgument(args, "@dbname", 0).text()
 	case "sp_rename":
-		if a := find(args, "@objtype", 2); a != nil && strings.EqualFold(a.value.value(), "DATABASE") {
-			name, _ = find(args, "@objname", 0).text()
+		if a := findArgument(args, "@objtype", 2); a != nil && strings.EqualFold(a.value.value(), "DATABASE") {
+			name, _ = findArgument(args, "@objname", 0).text()
 		}
 	}
 	d.exclusive.add(name)
@@ -206,9 +206,8 @@ func (d *databases) inRPC(b []byte, v tds.Version) {
 	}
 }
 
-// stringParam makes a token from a length-prefixed parameter value. For a
-// truncated value the token is marked lost, and holds the beginning of the
-// text if that is Unicode.
+// stringParam makes a token from a length-prefixed parameter value. A truncated value gives a token
+// that is marked lost, and that holds the beginning of the text if it is Unicode.
 func stringParam(t tds.TypeInfo, b []byte, whole bool) token {
 	if text, _, ok := tds.TextParam(t, b); ok {
 		return token{kind: tokString, text: text}

@@ -52,5 +52,5 @@ func (c *rpc) execute(p *PreparedText) {
 	}
 	c.beginText(!opens)
 	c.runText(p.Text, p)
-	c.outer.absorb(&c.inner, c.outer.j.Lasting)
+	c.outer.applyInnerScope(&c.inner, c.outer.j.Lasting)
 }

@@ -115,7 +115,7 @@ func (e *runText) calls() iter.Seq2[*token, []token] {
 
 // statementOf returns the argument that a system procedure executes or prepares, nil if it has none.
 func statementOf(proc string, args []argument) *argument {
-	place := systemNamed(proc).textIndex
+	place := systemProcNamed(proc).textIndex
 	if place < 0 {
 		return nil
 	}

@@ -44,7 +44,7 @@ func (e *runText) dynamicTexts() [][]textPart {
 		switch t := &e.toks[i]; {
 		case t.kw == kwExec && i+2 < len(e.toks) && e.toks[i+1].is('('):
 			parts, rest := f.concatenation(e.toks[i+2:], nil)
-			if len(rest) < 2 || !is(rest[1].text, "AT") { // otherwise a linked server executes it
+			if len(rest) < 2 || !equalsWord(rest[1].text, "AT") { // otherwise a linked server executes it
 				f.texts = append(f.texts, parts)
 			}
 		case t.text != nil && statements[e.offset(t)]:
@@ -70,7 +70,7 @@ func (f *textFlow) variable(t *token) *textVariable {
 // variable is read instead.
 func (f *textFlow) assignment(before *token, toks []token) bool {
 	v, rest := f.variable(&toks[0]), toks[1:]
-	declared := len(rest) > 0 && (before.kw == kwDeclare || before.is(',') && rest[0].isName() && rest[0].kw == noKeyword && !is(rest[0].text, "OUTPUT"))
+	declared := len(rest) > 0 && (before.kw == kwDeclare || before.is(',') && rest[0].isName() && rest[0].kw == noKeyword && !equalsWord(rest[0].text, "OUTPUT"))
 	switch {
 	case declared:
 		if rest[0].kw == kwAs {

@@ -8,14 +8,14 @@ func (r *reader) keyword(t *token) bool {
 		r.noteLastValueRead(k)
 		return false
 	}
-	if r.body {
+	if r.inModuleBody {
 		return false
 	}
 	if k > lastStarter {
-		r.context(k)
+		r.innerKeyword(k)
 		return k == kwCall && r.brace
 	}
-	if r.paren > 0 || r.stmt == kwExec && r.n == 0 || !r.begins(k) { // EXEC is followed by a name
+	if r.paren > 0 || r.stmt == kwExec && r.n == 0 || !r.startsStatement(k) { // EXEC is followed by a name
 		return false
 	}
 	r.first = false
@@ -29,7 +29,7 @@ func (r *reader) keyword(t *token) bool {
 		r.nextTest = statusTest{r.lastTest.lock, !r.lastTest.held}
 	case kwThrow: // after anything but a semicolon it may be an alias
 		if r.stmt == noKeyword && !r.guard {
-			r.rethrows()
+			r.doThrow()
 		}
 		r.start(k)
 	default:
@@ -38,9 +38,9 @@ func (r *reader) keyword(t *token) bool {
 	return true
 }
 
-// context handles keywords inside a statement that affect how the rest is
+// innerKeyword handles keywords inside a statement that affect how the rest is
 // read.
-func (r *reader) context(k keyword) {
+func (r *reader) innerKeyword(k keyword) {
 	switch k {
 	case kwCase:
 		if r.paren == 0 {
@@ -52,7 +52,7 @@ func (r *reader) context(k keyword) {
 		}
 	case kwInto:
 		if r.stmt != kwFetch && r.stmt != kwSelect { // OUTPUT ... INTO and RECEIVE ... INTO insert rows too
-			r.inserts()
+			r.noteInsert()
 		}
 		if r.paren > 0 && r.prev != kwInsert && r.prev != kwMerge || r.paren == 0 && r.stmt == kwSelect {
 			r.into = 1
@@ -66,28 +66,28 @@ func (r *reader) context(k keyword) {
 			r.update = false
 		}
 	case kwOn, kwTo, kwFrom:
-		r.granted = false
+		r.inPermissionList = false
 	case kwFunction, kwProcedure, kwTrigger, kwView:
 		if (r.stmt == kwCreate || r.stmt == kwAlter) && (r.n == 0 || r.n == 2 && r.prev == kwAlter) {
-			if r.statements > 0 || r.nf > 0 || r.deep > 0 {
+			if r.statements > 0 || r.frameCount > 0 || r.overflowFrames > 0 {
 				r.malformed = true // it must be the only statement of its batch
 				return
 			}
-			r.body = true
+			r.inModuleBody = true
 		}
 	}
 }
 
-// begins reports whether a reserved word outside parentheses starts a
+// startsStatement reports whether a reserved word outside parentheses starts a
 // statement here. It returns true if that is unclear.
-func (r *reader) begins(k keyword) bool {
-	inCase := r.nf > 0 && r.deep == 0 && r.frames[r.nf-1].isCase
+func (r *reader) startsStatement(k keyword) bool {
+	inCase := r.frameCount > 0 && r.overflowFrames == 0 && r.frames[r.frameCount-1].isCase
 	switch k {
 	case kwElse:
 		return !inCase
 	case kwEnd:
 		if inCase {
-			r.nf--
+			r.frameCount--
 			return false
 		}
 	case kwSet:
@@ -96,12 +96,12 @@ func (r *reader) begins(k keyword) bool {
 			return false
 		}
 		// ALTER DATABASE x SET, ALTER DATABASE SCOPED CONFIGURATION ... SET
-		if r.stmt == kwAlter && r.n >= 2 && r.toks[0].kw == kwDatabase && (r.n == 2 || r.n <= 5 && r.toks[1].kind == tokWord && is(r.toks[1].text, "SCOPED")) {
+		if r.stmt == kwAlter && r.n >= 2 && r.toks[0].kw == kwDatabase && (r.n == 2 || r.n <= 5 && r.toks[1].kind == tokWord && equalsWord(r.toks[1].text, "SCOPED")) {
 			r.access = r.toks[1].value()
-			if r.n > 2 || r.toks[1].kind == tokWord && is(r.toks[1].text, "CURRENT") {
+			if r.n > 2 || r.toks[1].kind == tokWord && equalsWord(r.toks[1].text, "CURRENT") {
 				r.access = currentDatabase
 			}
-			r.n = maxTokens // only once
+			r.n = maxTokens // only the first SET belongs to the ALTER
 			return false
 		}
 	case kwIf:
@@ -109,26 +109,26 @@ func (r *reader) begins(k keyword) bool {
 	case kwInsert, kwUpdate, kwDelete:
 		switch r.prev {
 		case kwOn: // ON DELETE CASCADE, but not SET NOCOUNT ON DELETE
-			return !r.granted && (k == kwInsert || r.stmt != kwCreate && r.stmt != kwAlter)
+			return !r.inPermissionList && (k == kwInsert || r.stmt != kwCreate && r.stmt != kwAlter)
 		case kwFor: // FOR UPDATE
 			return false
 		}
-		return !r.granted
+		return !r.inPermissionList
 	case kwSelect:
 		if r.stmt == kwInsert && !r.rows {
 			r.rows = true // INSERT ... SELECT
 			return false
 		}
-		return !r.granted
+		return !r.inPermissionList
 	case kwAlter:
 		if r.stmt == kwCreate && r.prev == kwOr {
 			return false
 		}
-		return !r.granted
+		return !r.inPermissionList
 	case kwExec, kwCreate, kwBackup:
-		return !r.granted
+		return !r.inPermissionList
 	case kwGrant:
-		return r.prev != kwWith && !r.granted
+		return r.prev != kwWith && !r.inPermissionList
 	case kwRollback:
 		return r.prev != kwWith // ALTER DATABASE ... WITH ROLLBACK IMMEDIATE
 	case kwBulk:
@@ -145,14 +145,14 @@ func (r *reader) begins(k keyword) bool {
 func (r *reader) start(k keyword) {
 	inherit := k == kwExec && r.stmt == kwInsert && r.cond
 	r.endStatement()
-	r.stmt, r.hiddenCount, r.idle = k, false, false
+	r.stmt, r.hiddenCount, r.mayKeepRowCount = k, false, false
 	r.cond = r.blockCond() || r.guard || r.mayHaveExited || inherit
 	r.loops = r.loopNext || r.blockLoops()
 	r.guarded = r.guard || inherit
 	r.test, r.nextTest = r.nextTest, statusTest{}
-	r.mayLeave(k)
+	r.noteEarlyExit(k)
 	r.guard, r.loopNext = false, false
-	r.mayBegin(k)
+	r.noteImplicitBegin(k)
 	switch k {
 	case kwSet, kwUse, kwExec, kwCreate, kwAlter, kwDrop, kwDBCC, kwDeallocate, kwDeclare, kwOpen, kwClose, kwSetuser:
 		r.collect = true
@@ -162,7 +162,7 @@ func (r *reader) start(k keyword) {
 		r.guard, r.loopNext = true, true
 	case kwReturn, kwGoto:
 		r.mayHaveExited = true
-		r.jumps = r.jumps || k == kwGoto
+		r.hasGoto = r.hasGoto || k == kwGoto
 	case kwUpdate:
 		r.update = true
 		r.v.Effects |= Writes
@@ -171,7 +171,7 @@ func (r *reader) start(k keyword) {
 	case kwInsert, kwMerge:
 		r.v.Effects |= Writes
 		r.merging = r.merging || k == kwMerge
-		r.inserts()
+		r.noteInsert()
 	case kwBegin:
 		r.v.Effects |= Begins
 		if r.tran = tranUnclear; !r.cond && r.noExecOptions() == 0 && !r.transacted {
@@ -186,13 +186,13 @@ func (r *reader) start(k keyword) {
 	case kwSave:
 		r.v.Effects |= Saves
 	case kwGrant, kwDeny, kwRevoke:
-		r.granted = true
+		r.inPermissionList = true
 	}
 }
 
-// mayBegin records that a statement begins a transaction where
+// noteImplicitBegin records that a statement begins a transaction where
 // IMPLICIT_TRANSACTIONS is ON.
-func (r *reader) mayBegin(k keyword) {
+func (r *reader) noteImplicitBegin(k keyword) {
 	if !r.v.Settings.MayBe(ImplicitTransactions, false) {
 		return
 	}
@@ -248,24 +248,24 @@ func (r *reader) push(f frame) {
 		f.guarded, f.test, r.nextTest = r.guard, r.nextTest, statusTest{}
 		r.guard, r.loopNext = false, false
 	}
-	if r.deep > 0 || r.nf == maxFrames {
-		r.deep++
+	if r.overflowFrames > 0 || r.frameCount == maxFrames {
+		r.overflowFrames++
 		return
 	}
-	f.head, f.events, f.loosened = r.heads, len(r.v.events), len(r.v.events)
-	r.heads = false
-	r.frames[r.nf] = f
-	r.nf++
+	f.isLoopBody, f.events, f.loosened = r.nextBlockIsLoop, len(r.v.events), len(r.v.events)
+	r.nextBlockIsLoop = false
+	r.frames[r.frameCount] = f
+	r.frameCount++
 }
 
 func (r *reader) pop() {
 	switch {
-	case r.deep > 0:
-		r.deep--
-	case r.nf > 0:
-		r.nf--
-		r.leftBlock(&r.frames[r.nf])
-		if r.generatedIn > r.nf+1 {
+	case r.overflowFrames > 0:
+		r.overflowFrames--
+	case r.frameCount > 0:
+		r.frameCount--
+		r.endBlock(&r.frames[r.frameCount])
+		if r.generatedIn > r.frameCount+1 {
 			r.generatedIn = 0
 		}
 	default:
@@ -274,11 +274,11 @@ func (r *reader) pop() {
 }
 
 func (r *reader) blockCond() bool {
-	return r.deep > 0 || r.nf > 0 && r.frames[r.nf-1].cond
+	return r.overflowFrames > 0 || r.frameCount > 0 && r.frames[r.frameCount-1].cond
 }
 
 func (r *reader) blockLoops() bool {
-	return r.looped || r.deep > 0 || r.nf > 0 && r.frames[r.nf-1].loop
+	return r.looped || r.overflowFrames > 0 || r.frameCount > 0 && r.frames[r.frameCount-1].loop
 }
 
 // endStatement analyzes the statement that was read.
@@ -315,11 +315,11 @@ func (r *reader) endStatement() {
 		r.doRollback()
 	case kwIf:
 		r.doIf()
-		r.testsStatus()
+		r.readLockStatusTest()
 	}
 	r.noteLastValuesSet()
 	if r.stmt != kwIf {
-		r.exists = ""
+		r.guardedObject = ""
 	}
 	if r.lastTest, r.test = r.test, (statusTest{}); r.stmt == kwIf || r.stmt == kwWhile {
 		r.lastTest = statusTest{}
@@ -327,11 +327,11 @@ func (r *reader) endStatement() {
 	r.statements++
 	r.stmt, r.n, r.saved, r.truncated, r.collect, r.bare = noKeyword, 0, 0, false, false, false
 	r.access = ""
-	r.update, r.rows, r.values, r.granted = false, false, false, false
+	r.update, r.rows, r.values, r.inPermissionList = false, false, false, false
 }
 
-// ended records that a pin has ended, or may have.
-func (r *reader) ended(e event) {
+// notePinEnded records that a pin has ended, or may have.
+func (r *reader) notePinEnded(e event) {
 	if r.cond && r.noExecOptions() == 0 && r.undo(e) {
 		return
 	}

@@ -52,10 +52,10 @@ func (j Judge) text(text []byte, complete bool, s Settings, nested bool) Verdict
 		r.lex.b = text[:len(text)&^1]
 		r.text = r.lex.b
 		r.run()
-		r.cut()
+		r.noteTruncated()
 		r.end()
 	}
-	r.leave()
+	r.leaveScope()
 	r.v.digest(text)
 	return r.v
 }
@@ -68,14 +68,14 @@ func (j Judge) Procedure(name string, s Settings) Verdict {
 	var r reader
 	r.begin(j, s, false, 0)
 	if last := lastPart(name); procedureNamed(last) == procReset {
-		r.reset(true)
+		r.resetConnectionCall(true)
 	} else {
 		r.call(last, nil, false)
 	}
-	r.ran, r.sure = true, true
+	r.maySetRowCount, r.didSetRowCount = true, true
 	r.end()
 	if r.v.Pins() || r.v.varied != 0 {
-		r.v.Digest = clip(name)
+		r.v.Digest = truncateDigest(name)
 	}
 	return r.v
 }

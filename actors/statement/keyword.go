@@ -169,12 +169,12 @@ var keywordTable = func() (t [hashSize]keywordEntry) {
 func lookup(h uint32, text []byte) keyword {
 	for at := h % hashSize; keywordTable[at].kw != noKeyword; at = (at + 1) % hashSize {
 		e := &keywordTable[at]
-		if e.hash == h && is(text, e.word) {
+		if e.hash == h && equalsWord(text, e.word) {
 			return e.kw
 		}
 	}
 	return noKeyword
 }
 
-// is reports whether UTF-16LE text equals an ASCII word, ignoring case.
-func is(text []byte, word string) bool { return utf16word.Equal(text, word) }
+// equalsWord reports whether UTF-16LE text equals an ASCII word, ignoring case.
+func equalsWord(text []byte, word string) bool { return utf16word.Equal(text, word) }

@@ -8,7 +8,7 @@ import (
 // pinUnread pins the client for code that ran before its definition was read,
 // until Learn. Each reference has a pin of its own.
 func (st *State) pinUnread(ref Reference, v *Verdict, o Outcome) {
-	failed := o.Errors || v.catches
+	failed := o.Errors || v.hidesErrors
 	for i := range st.pins {
 		if p := &st.pins[i]; p.awaits(ref) {
 			p.uncertain = p.uncertain || failed
@@ -22,7 +22,7 @@ func (st *State) pinUnread(ref Reference, v *Verdict, o Outcome) {
 	here := ref.Database == "" && !strings.EqualFold(ref.Name[:min(len(ref.Name), 3)], "sp_")
 	st.pins = append(st.pins, Pin{
 		Reason: UnseenCode, Name: truncateName(ref.Name), Digest: v.Digest, Since: o.Now,
-		count: 1, unread: &ref, uncertain: failed, here: here,
+		count: 1, unread: &ref, uncertain: failed, inCurrentDB: here,
 	})
 }
 
@@ -44,7 +44,7 @@ func (st *State) Learn(ref Reference, m *Module, now time.Time) {
 		}
 		return p.awaits(ref)
 	})
-	was.Digest = clip(ref.Name)
+	was.Digest = truncateDigest(ref.Name)
 	st.learnCursor(ref, m)
 	st.mayHaveRun(m, was, now)
 	for i := range m.unread {
@@ -64,8 +64,8 @@ func (st *State) mayHaveRun(m *Module, call Pin, now time.Time) {
 		}
 		if c.holds > 0 || c.transient && call.uncertain {
 			p := st.pin(c.reason, c.name, call.Digest, now)
-			p.here = call.here && !c.elsewhere && (p.count == 1 || p.here)
-			p.uncertain, p.uncounted, p.inTran, p.asked = true, true, false, false
+			p.inCurrentDB = call.inCurrentDB && !c.elsewhere && (p.count == 1 || p.inCurrentDB)
+			p.uncertain, p.uncounted, p.inTran, p.probed = true, true, false, false
 		}
 	}
 	if m.sets {

@@ -19,7 +19,7 @@ const (
 	tokVar          // @name, @@name
 	tokNumber
 	tokBinary // 0x...
-	tokTyped  // a value prefixed with its type; made by typed, not by the lexer
+	tokTyped  // a value prefixed with its type; made by prefixedToken, not by the lexer
 	tokPunct  // one character
 )
 
@@ -78,7 +78,7 @@ func (l *lexer) next(t *token) {
 	for i+1 < len(b) {
 		c := b[i]
 		if b[i+1] != 0 || c >= 0x80 {
-			if !wideName(unit(b, i)) {
+			if !isWideNameChar(utf16At(b, i)) {
 				i += 2
 				continue
 			}
@@ -175,7 +175,7 @@ func (l *lexer) quoted(t *token, i int) {
 		m, k, end = modeBracket, tokBracket, ']'
 	}
 	start := i + 2
-	stop, after, doubled := closing(l.b, start, end, l.final)
+	stop, after, doubled := findClosingDelimiter(l.b, start, end, l.final)
 	if after < 0 {
 		if !l.final && len(l.b)-l.pos <= l.keep {
 			t.kind = tokCut
@@ -196,10 +196,10 @@ func (l *lexer) quoted(t *token, i int) {
 	l.pos = after
 }
 
-// closing finds the delimiter that ends a string or name, starting at i. stop
+// findClosingDelimiter finds the delimiter that ends a string or name, starting at i. stop
 // is its offset and after is the offset that follows it. If there is none,
 // after is -1 and stop is where to resume when more text arrives.
-func closing(b []byte, i int, end byte, final bool) (stop, after int, doubled bool) {
+func findClosingDelimiter(b []byte, i int, end byte, final bool) (stop, after int, doubled bool) {
 	for i < len(b) {
 		n := bytes.IndexByte(b[i:], end)
 		if n < 0 {
@@ -248,7 +248,7 @@ func (l *lexer) resume(t *token) bool {
 		} else if l.mode == modeBracket {
 			end = ']'
 		}
-		stop, after, _ := closing(l.b, l.pos, end, l.final)
+		stop, after, _ := findClosingDelimiter(l.b, l.pos, end, l.final)
 		if after < 0 {
 			l.pos = stop
 			t.kind = tokCut
@@ -265,7 +265,7 @@ func (l *lexer) resume(t *token) bool {
 
 func partOfName(b []byte, i int) bool {
 	if b[i+1] != 0 || b[i] >= 0x80 {
-		return wideName(unit(b, i))
+		return isWideNameChar(utf16At(b, i))
 	}
 	return upper[b[i]] != 0
 }
@@ -282,7 +282,7 @@ func (l *lexer) line() bool {
 			return true
 		case b[i+1] == 0 && c == '\r':
 			l.cr = true
-		case l.cr && !tds.IsSpace(unit(b, i)):
+		case l.cr && !tds.IsSpace(utf16At(b, i)):
 			l.ambiguous = true
 		}
 	}
@@ -341,7 +341,7 @@ func (l *lexer) word(t *token) {
 	for i+1 < len(b) {
 		c := b[i]
 		if b[i+1] != 0 || c >= 0x80 {
-			if !wideName(unit(b, i)) {
+			if !isWideNameChar(utf16At(b, i)) {
 				break
 			}
 			plain = false

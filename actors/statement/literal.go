@@ -43,57 +43,57 @@ func (a *argument) literal() (string, bool) {
 
 // isZero reports whether a value is the number or bit 0.
 func (t *token) isZero() bool {
-	return t.kind == tokNumber && is(t.text, "0") || t.kind == tokTyped && t.value() == "bit 0"
+	return t.kind == tokNumber && equalsWord(t.text, "0") || t.kind == tokTyped && t.value() == "bit 0"
 }
 
 // isOne reports whether a value is the number or bit 1.
 func (t *token) isOne() bool {
-	return t.kind == tokNumber && is(t.text, "1") || t.kind == tokTyped && t.value() == "bit 1"
+	return t.kind == tokNumber && equalsWord(t.text, "1") || t.kind == tokTyped && t.value() == "bit 1"
 }
 
-func typed(typ, value string) token {
+func prefixedToken(typ, value string) token {
 	return token{kind: tokTyped, text: toUTF16(typ + " " + value)}
 }
 
-// number makes a token from an integer, whose size determines its type.
-func number(b []byte) token {
+// integerToken makes a token from an integer, whose size determines its type.
+func integerToken(b []byte) token {
 	switch len(b) {
 	case 1:
-		return typed("tinyint", itoa(int64(b[0])))
+		return prefixedToken("tinyint", itoa(int64(b[0])))
 	case 2:
-		return typed("smallint", itoa(int64(int16(binary.LittleEndian.Uint16(b)))))
+		return prefixedToken("smallint", itoa(int64(int16(binary.LittleEndian.Uint16(b)))))
 	case 4:
 		if n := int64(int32(binary.LittleEndian.Uint32(b))); n >= 0 {
 			return token{kind: tokNumber, text: toUTF16(itoa(n))}
 		} else {
-			return typed("int", itoa(n))
+			return prefixedToken("int", itoa(n))
 		}
 	case 8:
-		return typed("bigint", itoa(int64(binary.LittleEndian.Uint64(b))))
+		return prefixedToken("bigint", itoa(int64(binary.LittleEndian.Uint64(b))))
 	}
 	return token{}
 }
 
-// guid makes a token of a uniqueidentifier, whose first three parts have their
+// guidToken makes a token of a uniqueidentifier, whose first three parts have their
 // bytes in little-endian order.
-func guid(b []byte) token {
+func guidToken(b []byte) token {
 	if len(b) != 16 {
 		return token{}
 	}
 	le := binary.LittleEndian
-	return typed("uniqueidentifier", fmt.Sprintf("'%08X-%04X-%04X-%X-%X'", le.Uint32(b), le.Uint16(b[4:]), le.Uint16(b[6:]), b[8:10], b[10:]))
+	return prefixedToken("uniqueidentifier", fmt.Sprintf("'%08X-%04X-%04X-%X-%X'", le.Uint32(b), le.Uint16(b[4:]), le.Uint16(b[6:]), b[8:10], b[10:]))
 }
 
-// variant makes a token from a sql_variant without its length prefix: the base
+// variantToken makes a token from a sql_variant without its length prefix: the base
 // type, the size of the properties, the properties and the value.
-func variant(b []byte) token {
+func variantToken(b []byte) token {
 	if len(b) < 2 || len(b) < 2+int(b[1]) {
 		return token{}
 	}
 	props, value := int(b[1]), b[2+int(b[1]):]
 	switch id, kind := tds.TypeID(b[0]), b[2:2+int(b[1])]; id {
 	case tds.TypeInt1, tds.TypeInt2, tds.TypeInt4, tds.TypeInt8:
-		return number(value)
+		return integerToken(value)
 	case tds.TypeBit, tds.TypeGUID:
 		return valueToken(tds.TypeInfo{ID: id}, value)
 	case tds.TypeNVarChar, tds.TypeNChar, tds.TypeBigVarChar, tds.TypeBigChar:

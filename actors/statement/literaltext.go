@@ -37,9 +37,9 @@ func hasContinuation(s string) bool {
 	return strings.Contains(s, "\\\n") || strings.Contains(s, "\\\r")
 }
 
-// verbatim reports whether every server reads s unchanged between quotes or
+// isVerbatimSafe reports whether every server reads s unchanged between quotes or
 // brackets. U+FFFD may stand for an unpaired surrogate; see tds.DecodeUTF16.
-func verbatim(s string) bool {
+func isVerbatimSafe(s string) bool {
 	for i := range len(s) {
 		if c := s[i]; c == 0 || c == '\\' || c >= utf8.RuneSelf {
 			return !hasContinuation(s) && !strings.ContainsAny(s, "\x00\uFFFD")

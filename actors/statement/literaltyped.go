@@ -20,30 +20,30 @@ func typedToken(t tds.TypeInfo, b []byte) token {
 	case tds.TypeFltN, tds.TypeFlt4, tds.TypeFlt8:
 		switch len(b) {
 		case 4:
-			return float("real", float64(math.Float32frombits(le.Uint32(b))))
+			return floatToken("real", float64(math.Float32frombits(le.Uint32(b))))
 		case 8:
-			return float("float", math.Float64frombits(le.Uint64(b)))
+			return floatToken("float", math.Float64frombits(le.Uint64(b)))
 		}
 	case tds.TypeMoneyN, tds.TypeMoney, tds.TypeMoney4:
 		switch len(b) {
 		case 4:
-			return typed("smallmoney", scaled(big.NewInt(int64(int32(le.Uint32(b)))), 4))
+			return prefixedToken("smallmoney", formatScaled(big.NewInt(int64(int32(le.Uint32(b)))), 4))
 		case 8: // the upper half comes first
-			return typed("money", scaled(big.NewInt(int64(le.Uint32(b))<<32|int64(le.Uint32(b[4:]))), 4))
+			return prefixedToken("money", formatScaled(big.NewInt(int64(le.Uint32(b))<<32|int64(le.Uint32(b[4:]))), 4))
 		}
 	case tds.TypeDecimalN, tds.TypeDecimal:
-		return decimal("decimal", t, b)
+		return decimalToken("decimal", t, b)
 	case tds.TypeNumericN, tds.TypeNumeric:
-		return decimal("numeric", t, b)
+		return decimalToken("numeric", t, b)
 	case tds.TypeDateTimN, tds.TypeDateTime, tds.TypeDateTim4:
 		begin := time.Date(1900, 1, 1, 0, 0, 0, 0, time.UTC)
 		switch len(b) {
 		case 4:
 			at := begin.AddDate(0, 0, int(le.Uint16(b))).Add(time.Duration(le.Uint16(b[2:])) * time.Minute)
-			return typed("smalldatetime", at.Format("'2006-01-02T15:04:05'"))
+			return prefixedToken("smalldatetime", at.Format("'2006-01-02T15:04:05'"))
 		case 8: // the time is in units of 1/300 s, which three digits represent uniquely
 			at := begin.AddDate(0, 0, int(int32(le.Uint32(b)))).Add(time.Duration((int64(le.Uint32(b[4:]))*10+1)/3) * time.Millisecond)
-			return typed("datetime", at.Format("'2006-01-02T15:04:05.000'"))
+			return prefixedToken("datetime", at.Format("'2006-01-02T15:04:05.000'"))
 		}
 	case tds.TypeDateN, tds.TypeTimeN, tds.TypeDateTime2N, tds.TypeDateTimeOffset:
 		return dateTimeToken(t, b)
@@ -51,16 +51,16 @@ func typedToken(t tds.TypeInfo, b []byte) token {
 	return token{}
 }
 
-// float makes a token with enough digits to round-trip the value.
-func float(typ string, f float64) token {
+// floatToken makes a token with enough digits to round-trip the value.
+func floatToken(typ string, f float64) token {
 	if math.IsNaN(f) || math.IsInf(f, 0) {
 		return token{}
 	}
-	return typed(typ, strconv.FormatFloat(f, 'e', 16, 64))
+	return prefixedToken(typ, strconv.FormatFloat(f, 'e', 16, 64))
 }
 
-// decimal makes a token from a sign byte and a magnitude of 4 to 16 bytes.
-func decimal(typ string, t tds.TypeInfo, b []byte) token {
+// decimalToken makes a token from a sign byte and a magnitude of 4 to 16 bytes.
+func decimalToken(typ string, t tds.TypeInfo, b []byte) token {
 	if len(b) < 5 || len(b) > 17 || t.Precision == 0 || t.Precision > 38 || t.Scale > t.Precision {
 		return token{}
 	}
@@ -73,11 +73,11 @@ func decimal(typ string, t tds.TypeInfo, b []byte) token {
 	if b[0] == 0 {
 		n.Neg(n)
 	}
-	return typed(fmt.Sprintf("%s(%d,%d)", typ, t.Precision, t.Scale), scaled(n, int(t.Scale)))
+	return prefixedToken(fmt.Sprintf("%s(%d,%d)", typ, t.Precision, t.Scale), formatScaled(n, int(t.Scale)))
 }
 
-// scaled formats n / 10^scale.
-func scaled(n *big.Int, scale int) string {
+// formatScaled formats n / 10^scale.
+func formatScaled(n *big.Int, scale int) string {
 	sign, digits := "", new(big.Int).Abs(n).String()
 	if n.Sign() < 0 {
 		sign = "-"
@@ -131,7 +131,7 @@ func dateTimeToken(t tds.TypeInfo, b []byte) token {
 		offset := int(int16(binary.LittleEndian.Uint16(b[clock+day:])))
 		at, format = at.In(time.FixedZone("", offset*60)), format+"-07:00"
 	}
-	return typed(typ, "'"+at.Format(format)+"'")
+	return prefixedToken(typ, "'"+at.Format(format)+"'")
 }
 
 // littleEndian decodes an unsigned integer of up to 8 bytes.

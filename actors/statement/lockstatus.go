@@ -21,23 +21,23 @@ type lockStatus struct {
 	lastTest       statusTest // guarded the previous statement or block; used by ELSE
 }
 
-// keepsStatus records EXEC @status = sp_getapplock, whose event must be the
+// noteLockStatusKept records EXEC @status = sp_getapplock, whose event must be the
 // latest.
-func (r *reader) keepsStatus() {
-	if r.stmt == kwExec && assigns(r.toks[:r.n]) == 2 && !r.guarded {
+func (r *reader) noteLockStatusKept() {
+	if r.stmt == kwExec && assignmentPrefixLen(r.toks[:r.n]) == 2 && !r.guarded {
 		r.statusVariable, r.statusLock = r.toks[0].value(), r.statements+1
 		r.v.events[len(r.v.events)-1].lock = r.statusLock
 	}
 }
 
-// followsLock reports whether the statement comes right after a keepsStatus.
+// followsLock reports whether the statement comes right after a noteLockStatusKept.
 func (r *reader) followsLock() bool { return r.statusLock != 0 && r.statusLock == r.statements }
 
-// testsStatus reads the condition of an IF.
-func (r *reader) testsStatus() {
+// readLockStatusTest reads the condition of an IF.
+func (r *reader) readLockStatusTest() {
 	toks := r.toks[:r.n]
 	if len(toks) > 2 && toks[0].is('(') && skipGroup(toks) == len(toks) {
-		toks = inside(toks)
+		toks = parenContents(toks)
 	}
 	if !r.followsLock() || r.truncated || len(toks) < 3 || !equalFold(toks[0].value(), r.statusVariable) {
 		return

@@ -84,7 +84,7 @@ func (n *Names) CallsHostName() bool { return n.LoginValues()&LoginHostName != 0
 // followLoginValues looks for calls of loginFunctions. Without parentheses,
 // such a name is a column.
 func (r *reader) followLoginValues(t *token) {
-	if r.loginFunction != 0 && t.is('(') && !r.body {
+	if r.loginFunction != 0 && t.is('(') && !r.inModuleBody {
 		r.useLoginValues(r.loginFunction)
 	}
 	r.loginFunction = 0
@@ -92,7 +92,7 @@ func (r *reader) followLoginValues(t *token) {
 		return
 	}
 	for i := range loginFunctions {
-		if f := &loginFunctions[i]; len(t.text) == 2*len(f.name) && is(t.text, f.name) {
+		if f := &loginFunctions[i]; len(t.text) == 2*len(f.name) && equalsWord(t.text, f.name) {
 			r.loginFunction = f.value
 		}
 	}

@@ -117,7 +117,7 @@ func startsWrite(k keyword) bool {
 // noteWriteOrDefinition looks for words that write, or that change stored code.
 func (r *reader) noteWriteOrDefinition(t *token) {
 	s := &r.mentions
-	if (r.prev == kwCreate || r.prev == kwAlter) && (t.kw == kwProcedure || is(t.text, "SYNONYM")) {
+	if (r.prev == kwCreate || r.prev == kwAlter) && (t.kw == kwProcedure || equalsWord(t.text, "SYNONYM")) {
 		r.v.Effects |= createsCode
 	}
 	switch {
@@ -127,12 +127,12 @@ func (r *reader) noteWriteOrDefinition(t *token) {
 		s.uses = true
 		s.lost = s.lost || s.writes && (r.loopNext || r.blockLoops()) // earlier writes run again in that database
 	case t.kw == kwProcedure, t.kw == kwFunction, t.kw == kwTrigger, t.kw == kwView:
-		if defining(r.prev) {
+		if isDefiningKeyword(r.prev) {
 			s.defines = true
 			r.noteChange(r.database())
 		}
 	case t.kind == tokWord && t.kw == noKeyword:
-		s.defines = s.defines || defining(r.prev) && is(t.text, "SYNONYM") || is(t.text, "CASCADE")
+		s.defines = s.defines || isDefiningKeyword(r.prev) && equalsWord(t.text, "SYNONYM") || equalsWord(t.text, "CASCADE")
 	}
 }
 
@@ -147,7 +147,7 @@ func (r *reader) endName() {
 		return
 	}
 	o := ObjectName{n.part(parts - 3), n.part(parts - 2), n.part(parts - 1)}
-	if bytes.HasPrefix(o.Name, []byte("#\x00")) || is(o.Schema, "SYS") || is(o.Schema, "INFORMATION_SCHEMA") {
+	if bytes.HasPrefix(o.Name, []byte("#\x00")) || equalsWord(o.Schema, "SYS") || equalsWord(o.Schema, "INFORMATION_SCHEMA") {
 		return // they have no triggers
 	}
 	r.v.namesObjects = true
@@ -244,7 +244,7 @@ func (r *reader) changesCatalog() {
 	}
 }
 
-func defining(k keyword) bool {
+func isDefiningKeyword(k keyword) bool {
 	switch k {
 	case kwCreate, kwAlter, kwDrop, kwEnable, kwDisable:
 		return true
@@ -268,7 +268,7 @@ func (r *reader) analyzeIndirect() {
 		r.v.Effects |= Private
 	}
 	s.ddl, s.drops = false, false
-	if s.writes && (s.lost || s.uses && r.jumps) {
+	if s.writes && (s.lost || s.uses && r.hasGoto) {
 		r.unknownCode("triggers of tables that are not known")
 	}
 	if s.writes && len(s.touched) > 0 {
@@ -283,7 +283,7 @@ func (r *reader) analyzeIndirect() {
 		r.runsDynamic, r.generatedIn = false, 0 // it may have run before any INSERT
 		r.analyzeDynamicSQL()
 	}
-	if both := createsCode | callsMissing; r.v.Effects&both == both && !r.body {
+	if both := createsCode | callsMissing; r.v.Effects&both == both && !r.inModuleBody {
 		r.unknownCode("a procedure that is created and called at once")
 	}
 }

@@ -115,7 +115,7 @@ func (m *Module) normalized() *Module {
 			changes = append(changes, c.saturated())
 		}
 	}
-	m.changes, m.unread = slices.Clone(bounded(changes, maxChanges, UnseenCode)), slices.Clone(m.unread)
+	m.changes, m.unread = slices.Clone(limitChanges(changes, maxChanges, UnseenCode)), slices.Clone(m.unread)
 	return m
 }
 
@@ -165,7 +165,7 @@ func (r *reader) module() *Module {
 // the code has not been read yet.
 func (r *reader) applyModule(m *Module, n ObjectName, triggers bool) {
 	if m == nil {
-		r.notRead(n, triggers)
+		r.noteUnreadCall(n, triggers)
 		return
 	}
 	if m.defines {
@@ -181,12 +181,12 @@ func (r *reader) applyModule(m *Module, n ObjectName, triggers bool) {
 	expand(m.changes, func(e event) {
 		if e.kind == pinEnded || e.kind == pinsAllEnded {
 			if !triggers {
-				r.ended(e)
+				r.notePinEnded(e)
 				return
 			}
 			e.kind = pinMayHaveEnded
 		}
-		e.here = e.here && r.runsHere(n) && !systemPrefix(n.Name)
+		e.inCurrentDB = e.inCurrentDB && r.runsHere(n) && !systemPrefix(n.Name)
 		e.uncounted = e.uncounted || triggers // once per statement that writes
 		r.event(e)
 	})

@@ -46,7 +46,7 @@ func (n *Names) WithAnyTable() *Names {
 	return &with
 }
 
-// Has reports whether a name in UTF-16LE may be among them.
+// Has reports whether a UTF-16LE name may be in the set.
 func (n *Names) Has(name []byte) bool {
 	return n.anyTable || len(n.objects) > 0 && (string(name) == anyName || n.has(name))
 }

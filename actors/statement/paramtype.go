@@ -47,9 +47,9 @@ func declaredType(declaration []byte, name string) string {
 	return typ
 }
 
-// as converts a parameter's value to a declared type. It returns the zero
+// convertTo converts a parameter's value to a declared type. It returns the zero
 // token if the conversion may change the value.
-func (t token) as(typ string) token {
+func (t token) convertTo(typ string) token {
 	base, length, _ := strings.Cut(strings.TrimSuffix(typ, ")"), "(")
 	holds := func(n int, varying, fixed string) bool {
 		size, err := strconv.Atoi(length)

@@ -19,7 +19,7 @@ func (f *partReader) read(r *reader, part []byte) {
 	}
 	r.lex.b, r.lex.pos, r.lex.final = b[:len(b)&^1], 0, false
 	r.run()
-	r.save()
+	r.copyTokenTexts()
 	f.carry = append(f.carry[:0], b[r.lex.pos:]...)
 	r.lex.b = nil
 }
@@ -30,14 +30,14 @@ func (f *partReader) finish(r *reader, complete bool) {
 	r.lex.b, r.lex.pos, r.lex.final = f.carry[:len(f.carry)&^1], 0, complete
 	r.run()
 	if !complete {
-		r.cut()
+		r.noteTruncated()
 	}
 	r.end()
 	f.carry = f.carry[:0]
 }
 
-// save copies the texts of tokens that are still needed out of the input.
-func (r *reader) save() {
+// copyTokenTexts copies the texts of tokens that are still needed out of the input.
+func (r *reader) copyTokenTexts() {
 	for ; r.saved < r.n; r.saved++ {
 		r.toks[r.saved].text = bytes.Clone(r.toks[r.saved].text)
 	}

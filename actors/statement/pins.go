@@ -18,14 +18,14 @@ type Pin struct {
 	mayBeInTran bool
 	uncertain   bool // the state may not exist, so Question probes it
 	ended       bool // a probe query showed that the state has ended
-	asked       bool // its value was probed, and the pin remains
-	here        bool // a lock that APPLOCK_MODE can check in the current database
+	probed      bool // its value was probed, and the pin remains
+	inCurrentDB bool // a lock that APPLOCK_MODE can check in the current database
 }
 
 // maxPins limits the pins that one client can make the node store.
 const maxPins = 128
 
-// tooManyPins names the pin that stands for those beyond maxPins.
+// tooManyPins names the single pin that replaces all pins beyond maxPins.
 const tooManyPins = "too many pins"
 
 // Pin adds a pin, or increments its count.
@@ -59,14 +59,14 @@ func (st *State) release(e *event) {
 		st.drop(func(p *Pin) bool { return p.Reason == e.reason && closedByAll(p.Name) })
 		return
 	}
-	i := st.ending(e)
+	i := st.pinEndedBy(e)
 	if i < 0 {
 		return
 	}
 	p := &st.pins[i]
 	if p.Reason == AppLock && (p.Name != e.name || e.name == "") {
 		for k := range st.pins {
-			st.pins[k].here = false // from now on only the total count is reliable, not the names
+			st.pins[k].inCurrentDB = false // from now on only the total count is reliable, not the names
 		}
 	}
 	if p.Reason.counted() && (p.uncounted || p.count > 1) {
@@ -76,10 +76,10 @@ func (st *State) release(e *event) {
 	st.drop(func(q *Pin) bool { return q == p })
 }
 
-// ending returns the index of the pin that an event ends, or -1. Application
-// locks are counted together. The server released a lock that was held, so if
-// either name is unknown, any such pin will do.
-func (st *State) ending(e *event) int {
+// pinEndedBy returns the index of the pin that an event ends, or -1. Application locks are counted
+// together: the server has released some held lock, so if either name is unknown, any lock's pin
+// matches.
+func (st *State) pinEndedBy(e *event) int {
 	if i := st.find(e.reason, e.name, e.exact); i >= 0 || e.reason != AppLock {
 		return i
 	}

@@ -68,7 +68,7 @@ const maxProcedureName = 40
 // isSystem reports whether a name may be that of a known system procedure.
 func (t *token) isSystem() bool {
 	b := t.text
-	return len(b) >= 8 && len(b) <= 2*maxProcedureName && (is(b[:6], "SP_") || is(b[:6], "XP_"))
+	return len(b) >= 8 && len(b) <= 2*maxProcedureName && (equalsWord(b[:6], "SP_") || equalsWord(b[:6], "XP_"))
 }
 
 // argument is an argument of a procedure call.
@@ -112,9 +112,9 @@ func nameByPlace(args []argument, names []string) bool {
 	return true
 }
 
-// find returns an argument by name or else by position, or nil if it was
+// findArgument returns an argument by name or else by position, or nil if it was
 // omitted.
-func find(args []argument, name string, place int) *argument {
+func findArgument(args []argument, name string, place int) *argument {
 	if a := findAny(args, name, place); a != nil && !a.omitted {
 		return a
 	}

@@ -21,7 +21,7 @@ sp_statistics_100 sp_table_type_columns_100 sp_tablecollations_100 sp_tablecolla
 // familyOf returns a lowercase name without its version. It returns the name itself if that has
 // no version, or may be a user's.
 func familyOf(name string, schema []byte) string {
-	if !is(schema, "SYS") && !slices.Contains(shippedVersions, name) {
+	if !equalsWord(schema, "SYS") && !slices.Contains(shippedVersions, name) {
 		return name
 	}
 	words := strings.Split(name, "_")

@@ -12,7 +12,7 @@ import (
 // or a value for ContextQuestion.
 func (st *State) Readable() bool {
 	lack := st.Settings.Unfollowed()
-	if lack&^(st.Settings.unknown&(readable|rowSuppressing|1<<ContextInfo)) != 0 {
+	if lack&^(st.Settings.unknown&(readableOptions|rowSuppressing|1<<ContextInfo)) != 0 {
 		return false
 	}
 	for i := range st.pins {
@@ -20,7 +20,7 @@ func (st *State) Readable() bool {
 		if p.OfContext() {
 			continue
 		}
-		if p.Reason != SetOption && p.endedCondition() == "" || p.asked {
+		if p.Reason != SetOption && p.endedCondition() == "" || p.probed {
 			return false
 		}
 	}
@@ -30,7 +30,7 @@ func (st *State) Readable() bool {
 // Question returns a probe query for the unknown options and the uncertain
 // pins. It returns "" if there are none, or if only context values are
 // unknown. Recall reads its result.
-func (st *State) Question() string { return st.question(readable) }
+func (st *State) Question() string { return st.question(readableOptions) }
 
 // NarrowQuestion is Question for a server that does not support all of
 // ReadBack: it selects only the unknown options. RecallNarrow reads its
@@ -125,7 +125,7 @@ func (p *Pin) endedCondition() string {
 			return "CURSOR_STATUS('global', " + quote("N'", p.Name) + ") = -3"
 		}
 	case AppLock:
-		if p.here {
+		if p.inCurrentDB {
 			return "APPLOCK_MODE('public', " + quote("N'", p.Name) + ", 'Session') = 'NoLock'"
 		}
 	case SingleUser:
@@ -140,7 +140,9 @@ func (p *Pin) endedCondition() string {
 // Recall reads the result of Question. It drops the pins that have ended and
 // sets the unknown options. Other options are unchanged, so login defaults
 // stay implicit.
-func (st *State) Recall(answer string, now time.Time) error { return st.recall(readable, answer, now) }
+func (st *State) Recall(answer string, now time.Time) error {
+	return st.recall(readableOptions, answer, now)
+}
 
 // RecallNarrow is Recall for the answer to NarrowQuestion.
 func (st *State) RecallNarrow(answer string, now time.Time) error {

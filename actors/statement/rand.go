@@ -12,13 +12,13 @@ type randSeed struct {
 func (r *reader) seedToken(t *token) {
 	if !t.is(')') || r.paren > r.seedParen {
 		r.seeded = true
-		r.random = r.random || t.kind == tokWord && (is(t.text, "NEWID") || is(t.text, "CRYPT_GEN_RANDOM"))
+		r.random = r.random || t.kind == tokWord && (equalsWord(t.text, "NEWID") || equalsWord(t.text, "CRYPT_GEN_RANDOM"))
 		return
 	}
-	r.seedDone()
+	r.endSeed()
 }
 
-func (r *reader) seedDone() {
+func (r *reader) endSeed() {
 	if r.seeded && !r.random {
 		r.event(event{kind: pinMade, reason: RandSeed})
 	}

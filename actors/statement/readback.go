@@ -33,7 +33,7 @@ type readField struct {
 }
 
 var readFields = [...]readField{
-	{followedFlags & readable, "@@OPTIONS", false, parseNumber((*Settings).setOptionBits)},
+	{followedFlags & readableOptions, "@@OPTIONS", false, parseNumber((*Settings).setOptionBits)},
 	{1 << TextSize, "@@TEXTSIZE", false, parseOption(TextSize)},
 	{1 << LockTimeout, "@@LOCK_TIMEOUT", false, parseOption(LockTimeout)},
 	{1 << DateFirst, "@@DATEFIRST", false, parseOption(DateFirst)},
@@ -87,7 +87,7 @@ func fieldsOf(o Options) (fields []*readField) {
 
 // readBackOf is ReadBack with only the fields that have one of the options.
 func readBackOf(o Options) string {
-	if o == readable {
+	if o == readableOptions {
 		return ReadBack
 	}
 	var expressions []string
@@ -105,7 +105,7 @@ func readBackOf(o Options) string {
 // DEADLOCK_PRIORITY, QUERY_GOVERNOR_COST_LIMIT, CONTEXT_INFO, SESSION_CONTEXT,
 // REMOTE_PROC_TRANSACTIONS and untracked options.
 func ParseReadBack(answer string, s Settings) (Settings, error) {
-	return parseReadBackOf(readable, answer, s)
+	return parseReadBackOf(readableOptions, answer, s)
 }
 
 func parseReadBackOf(o Options, answer string, s Settings) (Settings, error) {
@@ -123,8 +123,8 @@ func parseReadBackOf(o Options, answer string, s Settings) (Settings, error) {
 	return next, nil
 }
 
-// readable are the options that ReadBack reports.
-const readable = followedFlags&^(1<<RemoteProcTransactions|1<<ResultSetCaching) | 1<<Isolation | 1<<DateFirst | 1<<DateFormat | 1<<Language | 1<<LockTimeout | 1<<TextSize | 1<<Database
+// readableOptions are the options that ReadBack reports.
+const readableOptions = followedFlags&^(1<<RemoteProcTransactions|1<<ResultSetCaching) | 1<<Isolation | 1<<DateFirst | 1<<DateFormat | 1<<Language | 1<<LockTimeout | 1<<TextSize | 1<<Database
 
 // rowSuppressing are the options under which ReadBack returns no row. A row proves them OFF.
 const rowSuppressing Options = 1<<FmtOnly | 1<<NoExec | 1<<ParseOnly
@@ -135,14 +135,14 @@ func (s *Settings) Executes() bool { return s.noExecOptions() == 0 }
 
 // unknownReadable are the readable options whose values are not known.
 func (st *State) unknownReadable() Options {
-	lack := st.Settings.unknown & readable
+	lack := st.Settings.unknown & readableOptions
 	if lack.Has(Language) {
 		lack |= 1<<DateFirst | 1<<DateFormat
 	}
 	return lack
 }
 
-// recallOptions sets the options whose value was not known, from the answer to readBackOf(asked).
+// recallOptions sets the unknown options from the result of readBackOf(asked).
 func (st *State) recallOptions(asked Options, answer string, now time.Time) error {
 	read, err := parseReadBackOf(asked, answer, st.Settings)
 	if err != nil {

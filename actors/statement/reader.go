@@ -10,17 +10,17 @@ const (
 
 // frame is a BEGIN ... END or CASE ... END that is open.
 type frame struct {
-	isCase   bool
-	cond     bool       // its statements may not run, or not all of them
-	loop     bool       // it may run many times
-	head     bool       // it is the body of a WHILE
-	guarded  bool       // it is the body of an IF, ELSE or WHILE
-	test     statusTest // what that condition implies about a lock
-	try      int        // its number, if it is a TRY block
-	catch    bool
-	catches  int // for a CATCH block, the number of its TRY block
-	events   int // number of events when it opened
-	loosened int // its events before this index are loose
+	isCase     bool
+	cond       bool       // its statements may not run, or not all of them
+	loop       bool       // it may run many times
+	isLoopBody bool       // it is the body of a WHILE
+	guarded    bool       // it is the body of an IF, ELSE or WHILE
+	test       statusTest // what that condition implies about a lock
+	try        int        // its number, if it is a TRY block
+	catch      bool
+	catches    int // for a CATCH block, the number of its TRY block
+	events     int // number of events when it opened
+	loosened   int // its events before this index are loose
 }
 
 // reader analyzes one text, token by token.
@@ -51,7 +51,7 @@ type readerState struct {
 	lockStatus
 	tracing
 	spid          spidUse
-	loginFunction LoginValues // set if the last token named such a function
+	loginFunction LoginValues // the value that the last token names, if it is a function such as HOST_NAME
 
 	moreUnread map[Reference]bool // the elements of v.unread after the first
 
@@ -73,62 +73,61 @@ type currentStatement struct {
 	collect   bool
 	cond      bool // it may not run
 
-	prev      keyword // keyword of the previous token
-	bare      bool    // it is a call without the word EXEC
-	paren     int
-	semicolon bool   // a semicolon ends the EXEC, unless a procedure number follows: p;1
-	brace     bool   // ODBC's {call ...} is open
-	update    bool   // the next SET belongs to an UPDATE
-	rows      bool   // the INSERT's row source has been seen
-	granted   bool   // a GRANT, DENY or REVOKE is still listing permissions
-	body      bool   // the rest is a module's body, which is stored and not run
-	access    string // the database of ALTER DATABASE ... SET
-	wait      keyword
-	into      uint8 // in SELECT INTO: 1 expects a name part, 2 an optional dot
-	target    token // last part of that name
+	prev             keyword // keyword of the previous token
+	bare             bool    // it is a call without the word EXEC
+	paren            int
+	semicolon        bool   // a semicolon ends the EXEC, unless a procedure number follows: p;1
+	brace            bool   // ODBC's {call ...} is open
+	update           bool   // the next SET belongs to an UPDATE
+	rows             bool   // the INSERT's row source has been seen
+	inPermissionList bool   // a GRANT, DENY or REVOKE is still listing permissions
+	inModuleBody     bool   // the rest is a module's body, which is stored and not run
+	access           string // the database of ALTER DATABASE ... SET
+	wait             keyword
+	into             uint8 // in SELECT INTO: 1 expects a name part, 2 an optional dot
+	target           token // last part of that name
 }
 
 // controlFlow tracks which statements of a text run, and how often.
 type controlFlow struct {
-	nf         int
-	deep       int  // frames beyond maxFrames
-	guard      bool // the next statement is the body of an IF, ELSE or WHILE
-	guarded    bool // the current statement is such a body
-	loopNext   bool // the next statement may run many times
-	heads      bool // the next block is the body of a WHILE
-	loops      bool // the current statement may run many times
-	looped     bool // the whole text may run many times
-	inEndedTry bool // the code being analyzed ran inside a TRY block that has ended
-	tries      int  // TRY blocks so far
-	lastTry    int  // the number of the TRY block that has just ended, or 0
-	loosened   int  // the events before this index are loose
-	jumps      bool // there is a GOTO, perhaps backwards
-	tran       tranState
-	// transacted means that a transaction may have ended, so tran stays
-	// unclear.
+	frameCount      int
+	overflowFrames  int  // frames beyond maxFrames
+	guard           bool // the next statement is the body of an IF, ELSE or WHILE
+	guarded         bool // the current statement is such a body
+	loopNext        bool // the next statement may run many times
+	nextBlockIsLoop bool // the next block is the body of a WHILE
+	loops           bool // the current statement may run many times
+	looped          bool // the whole text may run many times
+	inEndedTry      bool // the code being analyzed ran inside a TRY block that has ended
+	tries           int  // TRY blocks so far
+	lastTry         int  // the number of the TRY block that has just ended, or 0
+	loosened        int  // the events before this index are loose
+	hasGoto         bool // there is a GOTO, perhaps backwards
+	tran            tranState
+	// transacted means that a transaction may have ended, so the transaction state stays unknown.
 	transacted    bool
 	calls         int    // calls of procedures and dynamic SQL so far
 	mayHaveExited bool   // after RETURN or GOTO, no statement is certain to run
-	exists        string // x in an unconditional IF OBJECT_ID('x') IS NOT NULL
+	guardedObject string // x in an unconditional IF OBJECT_ID('x') IS NOT NULL
 }
 
 // statementEffects summarizes what the completed statements did to the
 // session.
 type statementEffects struct {
-	statements  int     // number of completed statements
-	ran         bool    // a statement may have set @@ROWCOUNT
-	sure        bool    // a statement has certainly set @@ROWCOUNT
-	idle        bool    // the current EXEC runs a text that may not set it
-	counted     bool    // the last statement counts rows and certainly ran
-	hiddenCount bool    // the last statement calls a system procedure, whose row count may go unreported
-	inserted    bool    // a statement may have set @@IDENTITY
-	fetched     bool    // a statement has set @@FETCH_STATUS
-	opened      bool    // a statement has set @@CURSOR_ROWS
-	localCurs   bool    // a LOCAL cursor was declared
-	madeTemp    bool    // this scope, or an enclosing one that also ends, created a #table
-	assigned    bool    // a setting was assigned, perhaps to its existing value
-	datesSet    Options // DateFirst and DateFormat, if this text has set them
-	undone      Options // Database and Language, if an inner scope has set them
+	statements      int     // number of completed statements
+	maySetRowCount  bool    // a statement may have set @@ROWCOUNT
+	didSetRowCount  bool    // a statement has certainly set @@ROWCOUNT
+	mayKeepRowCount bool    // the current EXEC runs a text that may leave @@ROWCOUNT unchanged
+	counted         bool    // the last statement counts rows and certainly ran
+	hiddenCount     bool    // the last statement calls a system procedure, whose row count may go unreported
+	inserted        bool    // a statement may have set @@IDENTITY
+	fetched         bool    // a statement has set @@FETCH_STATUS
+	opened          bool    // a statement has set @@CURSOR_ROWS
+	hasLocalCursor  bool    // a LOCAL cursor was declared
+	madeTemp        bool    // this scope, or an enclosing one that also ends, created a #table
+	assigned        bool    // a setting was assigned, perhaps to its existing value
+	datesSet        Options // DateFirst and DateFormat, if this text has set them
+	undone          Options // Database and Language, if an inner scope has set them
 }
 
 // begin resets r for a new text.
@@ -143,7 +142,7 @@ func (r *reader) begin(j Judge, s Settings, nested bool, level int) {
 // run analyzes the available tokens.
 func (r *reader) run() {
 	var t token
-	for !r.body || r.n < maxTokens {
+	for !r.inModuleBody || r.n < maxTokens {
 		r.lex.next(&t)
 		if t.kind <= tokCut {
 			return
@@ -162,18 +161,18 @@ func (r *reader) end() {
 		r.wait = noKeyword
 		r.pop()
 	}
-	r.intoDone()
+	r.endInto()
 	r.endStatement()
 	r.pinForSPID()
 	if r.nested && !r.counted || r.hiddenCount {
 		r.v.Effects |= Uncounted
 	}
-	if !r.sure {
+	if !r.didSetRowCount {
 		r.v.Effects |= LeavesLast
 	}
 	r.analyzeIndirect()
-	open := r.nf > 0 || r.deep > 0 || r.paren != 0
-	if !r.fragment && (r.malformed || r.lex.unterminated || r.lex.ambiguous || open && !r.body && r.v.Effects&Cut == 0) {
+	open := r.frameCount > 0 || r.overflowFrames > 0 || r.paren != 0
+	if !r.fragment && (r.malformed || r.lex.unterminated || r.lex.ambiguous || open && !r.inModuleBody && r.v.Effects&Cut == 0) {
 		r.event(event{kind: pinMade, reason: NotUnderstood})
 	}
 	if r.v.varied.Has(ParseOnly) && r.statements > 1 {
@@ -181,22 +180,22 @@ func (r *reader) end() {
 		// run either.
 		r.event(event{kind: pinMade, reason: NotUnderstood, name: "SET PARSEONLY"})
 	}
-	if r.jumps && r.calls > 0 && r.j.Code != nil && r.v.varied.Has(Database) {
+	if r.hasGoto && r.calls > 0 && r.j.Code != nil && r.v.varied.Has(Database) {
 		r.unknownCode("USE and GOTO") // earlier calls may have run again in that database
 	}
 	r.v.reported, r.v.scoped = r.v.reported&^r.undone, r.undone
 	for i := range r.v.events {
 		e := &r.v.events[i]
-		e.uncounted = e.uncounted || r.jumps
+		e.uncounted = e.uncounted || r.hasGoto
 		if e.kind == pinWithStatus && (r.nested || r.calls > 1 || e.uncounted) {
 			e.kind = pinMade // the response's return status belongs to another call
 		}
 	}
 }
 
-// cut records that the rest of the text will not be seen.
-func (r *reader) cut() {
-	if r.body {
+// noteTruncated records that the rest of the text will not be seen.
+func (r *reader) noteTruncated() {
+	if r.inModuleBody {
 		return
 	}
 	r.v.Effects |= Cut
@@ -215,7 +214,7 @@ func (r *reader) token(t *token) {
 		if r.log != nil {
 			r.log.add(t)
 		}
-		if r.tracer != nil && r.traced(t) {
+		if r.tracer != nil && r.handleTracedToken(t) {
 			return
 		}
 		r.mention(t)
@@ -274,7 +273,7 @@ func (r *reader) punct(t *token) {
 	switch t.punct {
 	case '(':
 		r.paren++
-		if r.prev == kwRand && r.seedParen == 0 && !r.body {
+		if r.prev == kwRand && r.seedParen == 0 && !r.inModuleBody {
 			r.seedParen = r.paren
 		}
 		if r.stmt == kwUpdate && r.prev == kwUpdate {
@@ -286,7 +285,7 @@ func (r *reader) punct(t *token) {
 			r.paren, r.malformed = 0, true
 		}
 	case ';':
-		if r.paren == 0 && !r.body {
+		if r.paren == 0 && !r.inModuleBody {
 			if r.semicolon = r.stmt == kwExec; !r.semicolon {
 				r.endStatement()
 			}

@@ -10,9 +10,9 @@ import "sluice.internal/sluice.git/tds"
 // A report can show that state exists, but never that none does. Servers need
 // not report, and are not known to report everything.
 type Recovery struct {
-	bad  [4]uint64 // states that cannot be recovered, by id
-	last uint32    // SeqNo of the latest token
-	off  bool      // the server has stopped reporting, or reported unrecoverable state without an id
+	unrecoverable [4]uint64 // states that cannot be recovered, by id
+	last          uint32    // SeqNo of the latest token
+	off           bool      // the server has stopped reporting, or reported unrecoverable state without an id
 }
 
 // Apply reads a SESSIONSTATE token. A token with a lower sequence number than
@@ -29,9 +29,9 @@ func (r *Recovery) Apply(s tds.SessionState) {
 		word, bit := v.ID/64, uint64(1)<<(v.ID%64)
 		switch {
 		case !s.Recoverable:
-			r.bad[word] |= bit
+			r.unrecoverable[word] |= bit
 		case !old:
-			r.bad[word] &^= bit
+			r.unrecoverable[word] &^= bit
 		}
 	}
 }
@@ -48,4 +48,4 @@ func (r *Recovery) Reset() { *r = Recovery{off: r.off} }
 func (r *Recovery) Off() bool { return r.off }
 
 // Recoverable reports whether the server has reported no unrecoverable state.
-func (r *Recovery) Recoverable() bool { return !r.off && r.bad == [4]uint64{} }
+func (r *Recovery) Recoverable() bool { return !r.off && r.unrecoverable == [4]uint64{} }

@@ -31,17 +31,17 @@ func (v *Verdict) LeavesValue() bool {
 type identityInserts struct {
 	values      bool // the current statement has a VALUES clause
 	merging     bool // it may be a clause of a MERGE
-	generatedIn int  // 1 + the depth of the block that has such a statement; 0: there is none
+	generatedIn int  // 1 + the block depth of such an INSERT; 0 if there is none
 }
 
 // noteLastValueRead records a read of a value that an earlier statement left.
 func (r *reader) noteLastValueRead(k keyword) {
-	certain := r.ran
+	certain := r.maySetRowCount
 	switch k {
 	case kwLastRowCount:
-		r.needs(NeedsRowCount, r.ran)
+		r.noteNeedsEarlier(NeedsRowCount, r.maySetRowCount)
 	case kwLastError:
-		r.needs(NeedsError, r.ran)
+		r.noteNeedsEarlier(NeedsError, r.maySetRowCount)
 	case kwLastIdentity:
 		r.v.Effects |= ReadsRemembered
 		r.needsIdentity(NeedsIdentity, r.hasInserted(Identity))
@@ -64,8 +64,8 @@ func (r *reader) noteLastValueRead(k keyword) {
 	}
 }
 
-// needs records a read of an earlier request's value, unless this request may have set it.
-func (r *reader) needs(value Effects, set bool) {
+// noteNeedsEarlier records a read of an earlier request's value, unless this request may have set it.
+func (r *reader) noteNeedsEarlier(value Effects, set bool) {
 	if !set {
 		r.v.Effects |= value
 	}
@@ -97,7 +97,7 @@ func (r *reader) innerReads(e Effects) {
 func (r *reader) moduleReads(e Effects, trigger bool) {
 	switch {
 	case !trigger:
-		r.needs(e&(NeedsRowCount|NeedsError), r.ran)
+		r.noteNeedsEarlier(e&(NeedsRowCount|NeedsError), r.maySetRowCount)
 		r.innerReads(e)
 	case e&readsIdentity != 0 && r.v.Effects&Inserts == 0:
 		r.v.Effects |= MayNeedIdentity
@@ -118,13 +118,13 @@ func (r *reader) noteLastValuesSet() {
 	case kwSelect, kwUpdate, kwDelete:
 		r.counted = !r.cond
 	case kwExec:
-		if r.inserted = true; r.idle {
+		if r.inserted = true; r.mayKeepRowCount {
 			return
 		}
 	case kwInsert, kwMerge:
 		r.inserted, r.counted = true, !r.cond
-		if r.values && !r.merging && !r.guarded && r.deep == 0 && r.generatedIn == 0 {
-			r.generatedIn = r.nf + 1
+		if r.values && !r.merging && !r.guarded && r.overflowFrames == 0 && r.generatedIn == 0 {
+			r.generatedIn = r.frameCount + 1
 		}
 	case kwFetch:
 		r.fetched = r.fetched || !r.cond
@@ -133,11 +133,11 @@ func (r *reader) noteLastValuesSet() {
 		r.opened = r.opened || !r.cond
 		r.v.Effects |= Remembered
 	}
-	r.ran, r.sure = true, r.sure || !r.cond
+	r.maySetRowCount, r.didSetRowCount = true, r.didSetRowCount || !r.cond
 }
 
-// inserts records that rows may be inserted.
-func (r *reader) inserts() {
+// noteInsert records that rows may be inserted.
+func (r *reader) noteInsert() {
 	r.v.Effects |= Identity | Inserts | Remembered
 	if !r.nested {
 		r.v.Effects |= BatchIdentity

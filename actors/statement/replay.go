@@ -131,7 +131,7 @@ func (r *replay) language() {
 	again = again || first == 0 && (f.dateFirst != 0 || f.unknown.Has(DateFirst)) ||
 		format == 0 && (f.dateFormat != 0 || f.unknown.Has(DateFormat))
 	if again {
-		if want == "" || !verbatim(want) {
+		if want == "" || !isVerbatimSafe(want) {
 			r.ok = false
 			return
 		}
@@ -177,7 +177,7 @@ func (r *replay) database() {
 	case have:
 		return
 	}
-	r.ok = r.ok && verbatim(name)
+	r.ok = r.ok && isVerbatimSafe(name)
 	r.add("USE ", bracket(name))
 }
 

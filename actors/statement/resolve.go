@@ -9,14 +9,14 @@ import (
 // nameResolution is the context in which object names resolve.
 type nameResolution struct {
 	// in overrides the database of the settings, as for the text of db..sp_executesql.
-	in place
+	in databaseRef
 	// impersonations counts those that the text has begun and not certainly
 	// reverted.
 	impersonations int
 }
 
-// place is a database as reader.database returns it.
-type place struct {
+// databaseRef is a database as reader.database returns it.
+type databaseRef struct {
 	set, unknown bool
 	name         []byte
 }
@@ -38,12 +38,12 @@ func (r *reader) database() (name []byte, ok bool) {
 }
 
 // calleePlace returns the database in which the text of the current EXEC runs.
-func (r *reader) calleePlace() place {
+func (r *reader) calleePlace() databaseRef {
 	name, ok := r.callee.Database, !r.holeIn(r.callee.Database)
 	if len(name) == 0 {
 		name, ok = r.database()
 	}
-	return place{set: true, unknown: !ok, name: bytes.Clone(name)}
+	return databaseRef{set: true, unknown: !ok, name: bytes.Clone(name)}
 }
 
 // noteUse records a USE statement.
@@ -77,7 +77,7 @@ func (r *reader) runsHere(n ObjectName) bool {
 }
 
 // systemPrefix reports whether a name begins with sp_, which may resolve in master.
-func systemPrefix(name []byte) bool { return len(name) >= 6 && is(name[:6], "SP_") }
+func systemPrefix(name []byte) bool { return len(name) >= 6 && equalsWord(name[:6], "SP_") }
 
 // Impersonating reports whether the client may be running as another user.
 func (st *State) Impersonating() bool {

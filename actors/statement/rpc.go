@@ -20,7 +20,7 @@ type rpc struct {
 	outer reader     // collects the verdict
 	inner reader     // reads the current SQL text
 	f     partReader // feeds inner
-	call  request
+	call  rpcCall
 	param parameter
 	calls int // calls started so far
 
@@ -102,7 +102,7 @@ func (c *rpc) end(complete bool) {
 	r := &c.outer
 	if c.param.parts && c.param.text {
 		c.f.finish(&c.inner, false)
-		r.absorb(&c.inner, r.j.Lasting)
+		r.applyInnerScope(&c.inner, r.j.Lasting)
 	}
 	if !c.lost && !c.separated {
 		c.endCall()
@@ -110,13 +110,13 @@ func (c *rpc) end(complete bool) {
 	switch {
 	case c.lost:
 	case !complete:
-		r.cut()
+		r.noteTruncated()
 	case c.truncated:
 		r.event(event{kind: pinMade, reason: NotUnderstood})
 	}
 	r.end()
 	if r.v.Pins() || r.v.varied != 0 {
-		if r.v.Digest = clip(c.call.name); c.heads > 0 {
+		if r.v.Digest = truncateDigest(c.call.name); c.heads > 0 {
 			r.v.Digest = Digest(bytes.Clone(c.head[:c.heads]))
 		}
 	}

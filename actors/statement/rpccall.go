@@ -6,9 +6,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// request is the call that is being read.
-type request struct {
-	system
+// rpcCall is the call that is being read.
+type rpcCall struct {
+	systemProc
 	args [maxArgs]argument
 	n    int  // parameters seen
 	from int  // leading parameters that are not the procedure's arguments
@@ -18,17 +18,17 @@ type request struct {
 	declare []byte
 }
 
-// system describes a system procedure.
-type system struct {
+// systemProc describes a system procedure.
+type systemProc struct {
 	name      string
 	proc      procedure
 	textIndex int // position of the SQL text parameter, or -1
 	values    int // position of the text's first parameter
 }
 
-// systemNamed finds a system procedure by name, ignoring case as servers do.
-func systemNamed(name string) system {
-	s := system{name, procedureNamed(name), -1, 2}
+// systemProcNamed finds a system procedure by name, ignoring case as servers do.
+func systemProcNamed(name string) systemProc {
+	s := systemProc{name, procedureNamed(name), -1, 2}
 	if s.proc != procUser {
 		s.name = strings.ToLower(name)
 	}
@@ -47,10 +47,10 @@ func systemNamed(name string) system {
 	return s
 }
 
-// numbered are the system procedures by ProcID.
-var numbered = func() (all [tds.ProcUnprepare + 1]system) {
+// systemProcByID are the system procedures by ProcID.
+var systemProcByID = func() (all [tds.ProcUnprepare + 1]systemProc) {
 	for id := range all {
-		all[id] = systemNamed(tds.ProcID(id).String())
+		all[id] = systemProcNamed(tds.ProcID(id).String())
 	}
 	return all
 }()
@@ -58,17 +58,17 @@ var numbered = func() (all [tds.ProcUnprepare + 1]system) {
 // beginCall starts a call.
 func (c *rpc) beginCall(h *tds.RPCScan) {
 	declare := c.call.declare[:0]
-	c.call = request{}
+	c.call = rpcCall{}
 	c.call.textIndex, c.call.declare = -1, declare
 	c.calls++
 	c.outer.callee = ObjectName{}
 	switch {
 	case h.ProcID == 0:
 		c.named(h.Name)
-	case int(h.ProcID) < len(numbered):
-		c.setProcedure(numbered[h.ProcID])
+	case int(h.ProcID) < len(systemProcByID):
+		c.setProcedure(systemProcByID[h.ProcID])
 	default:
-		c.setProcedure(systemNamed(h.ProcID.String()))
+		c.setProcedure(systemProcNamed(h.ProcID.String()))
 	}
 }
 
@@ -87,39 +87,39 @@ func (c *rpc) named(text []byte) {
 	c.outer.callee = parsed.objectName()
 	switch t := parsed.last(); {
 	case t == nil:
-		c.outer.unseen("RPC")
+		c.outer.noteUnseenCode("RPC")
 	case parsed.n == 4:
-		c.outer.unseen("linked server")
+		c.outer.noteUnseenCode("linked server")
 	case numberedProcedure(toks[parsed.size:n]):
-		c.outer.unseen("a numbered procedure")
+		c.outer.noteUnseenCode("a numbered procedure")
 	case !t.isSystem():
 		c.outer.userProcedure(t)
 	default:
-		c.setProcedure(systemNamed(t.value()))
+		c.setProcedure(systemProcNamed(t.value()))
 	}
 }
 
-func (c *rpc) setProcedure(s system) {
+func (c *rpc) setProcedure(s systemProc) {
 	if s.proc == procMsdb || s.proc == procUser {
 		s.proc = c.outer.procedureCalled(s.name)
 	}
-	c.call.system = s
+	c.call.systemProc = s
 	if s.proc == procUser && !c.outer.callStored(c.outer.callee) {
-		c.outer.unseen(truncateName(s.name))
+		c.outer.noteUnseenCode(truncateName(s.name))
 	}
 }
 
 // endCall analyzes a call after its parameters have been read.
 func (c *rpc) endCall() {
 	r, q := &c.outer, &c.call
-	r.sure = r.sure || !q.idle(&c.inner)
+	r.didSetRowCount = r.didSetRowCount || !q.idle(&c.inner)
 	switch q.proc {
 	case procUser, procHarmless:
 	case procCatalog:
 		r.calleeChangesCatalog()
 	case procText:
 		if !q.read {
-			r.unseen(q.name)
+			r.noteUnseenCode(q.name)
 		} else if len(c.inner.awaiting) > 0 {
 			r.bindParams(&c.inner, q.args[:], q.declare)
 		}
@@ -145,29 +145,29 @@ func (c *rpc) endCall() {
 			r.event(event{kind: pinMade, reason: Prepared, name: preparedCursor(0)})
 		}
 	case procReset:
-		r.reset(c.calls == 1 && q.from == 0)
+		r.resetConnectionCall(c.calls == 1 && q.from == 0)
 	default:
 		n := max(q.n-q.from, 0)
 		r.call(q.name, q.args[:min(n, maxArgs)], !c.param.parts && !c.truncated && n <= maxArgs)
 	}
 	r.calls++
 	q.proc = procUser
-	r.ran, r.inserted = r.sure, true
+	r.maySetRowCount, r.inserted = r.didSetRowCount, true
 }
 
 // opens reports whether the request opens an API cursor.
-func (q *request) opens() bool { return q.proc == procCursorOpen }
+func (q *rpcCall) opens() bool { return q.proc == procCursorOpen }
 
 // idle reports whether the call may run no statement that sets @@ROWCOUNT.
 // text is the reader of its SQL text.
-func (q *request) idle(text *reader) bool {
+func (q *rpcCall) idle(text *reader) bool {
 	switch q.name {
 	case "sp_prepare", "sp_unprepare", "sp_cursorprepare", "sp_cursorunprepare":
 		return true
 	case "sp_prepexec":
-		return q.read && !text.sure
+		return q.read && !text.didSetRowCount
 	}
-	return q.proc == procText && q.read && !text.sure
+	return q.proc == procText && q.read && !text.didSetRowCount
 }
 
 // shortToken makes a token from a value that is not PLP-encoded, including any
@@ -194,7 +194,7 @@ func shortToken(t tds.TypeInfo, b []byte) token {
 		if len(b) <= 4 {
 			return null
 		}
-		return variant(b[4:])
+		return variantToken(b[4:])
 	case tds.TypeNVarChar, tds.TypeNChar, tds.TypeBigVarChar, tds.TypeBigChar, tds.TypeBigVarBinary, tds.TypeBigBinary:
 		if len(b) < 2 {
 			return token{}
@@ -212,12 +212,12 @@ func shortToken(t tds.TypeInfo, b []byte) token {
 func valueToken(t tds.TypeInfo, b []byte) token {
 	switch t.ID {
 	case tds.TypeIntN, tds.TypeInt1, tds.TypeInt2, tds.TypeInt4, tds.TypeInt8:
-		return number(b)
+		return integerToken(b)
 	case tds.TypeGUID:
-		return guid(b)
+		return guidToken(b)
 	case tds.TypeBitN, tds.TypeBit:
 		if len(b) == 1 && b[0] <= 1 {
-			return typed("bit", itoa(int64(b[0])))
+			return prefixedToken("bit", itoa(int64(b[0])))
 		}
 	case tds.TypeNVarChar, tds.TypeNChar, tds.TypeNText:
 		return token{kind: tokString, unicode: true, origin: originOf(t, len(b)), text: append([]byte(nil), b[:len(b)&^1]...)}

@@ -18,7 +18,7 @@ func (c *rpc) parameter(h *tds.ParamScan) {
 	p.typ, p.arg, p.long = h.Type, -1, p.long[:0]
 	// The SQL text is found by position, whatever its name. Later parameters
 	// belong to the text.
-	p.text = r.n == r.textIndex || r.textIndex >= 0 && r.n < r.values && (is(h.Name, "@STMT") || is(h.Name, "@STATEMENT"))
+	p.text = r.n == r.textIndex || r.textIndex >= 0 && r.n < r.values && (equalsWord(h.Name, "@STMT") || equalsWord(h.Name, "@STATEMENT"))
 	if i := r.n - r.from; i >= 0 && i < maxArgs && r.proc > procHandle && !p.text {
 		p.arg = i
 		r.args[i].omitted = h.Status&tds.ParamDefault != 0
@@ -32,7 +32,7 @@ func (c *rpc) parameter(h *tds.ParamScan) {
 	if waits && r.n >= r.values {
 		name := h.Name
 		if len(name) == 0 {
-			name = declared(r.declare, r.n-r.values)
+			name = declaredParamName(r.declare, r.n-r.values)
 		}
 		var by string
 		if p.arg, by = c.inner.awaitedParam(name); p.arg >= 0 {
@@ -47,7 +47,7 @@ func (c *rpc) parameter(h *tds.ParamScan) {
 // beginText starts a SQL text. params means that it runs with the call's
 // parameters.
 func (c *rpc) beginText(params bool) {
-	c.outer.innerOf(&c.inner)
+	c.outer.initInnerReader(&c.inner)
 	c.inner.params = params
 	c.call.read, c.begun = true, c.heads
 }
@@ -88,7 +88,7 @@ func (c *rpc) keepDeclaration(b []byte) {
 func (c *rpc) value(b []byte) {
 	switch p := &c.param; {
 	case p.text && !p.unicode():
-		c.outer.unseen(c.call.name)
+		c.outer.noteUnseenCode(c.call.name)
 	case p.text && (len(b) < 2 || b[0] == 0xFF && b[1] == 0xFF):
 		c.inner.end()
 	case p.text:
@@ -131,7 +131,7 @@ func (c *rpc) lastPart(null bool) {
 	switch p := &c.param; {
 	case p.text:
 		if c.f.finish(&c.inner, true); !null && !p.unicode() {
-			c.outer.unseen(c.call.name)
+			c.outer.noteUnseenCode(c.call.name)
 		}
 	case p.arg < 0:
 	case null:
@@ -149,7 +149,7 @@ func (c *rpc) endParam() {
 	switch {
 	case c.param.text:
 		if c.param.unicode() && r.name != "sp_prepare" && !c.callsSystem() { // sp_prepare runs nothing
-			c.outer.absorb(&c.inner, c.outer.j.Lasting)
+			c.outer.applyInnerScope(&c.inner, c.outer.j.Lasting)
 		}
 	case r.n == 0 && (r.name == "sp_execute" || r.name == "sp_cursorexecute") && c.outer.j.Prepared != nil:
 		if p := c.outer.j.Prepared.Runs(c.calls - 1); p != nil {

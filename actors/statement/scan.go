@@ -117,7 +117,7 @@ func (c *Scan) end(complete bool) *Verdict {
 		c.rpc.end(complete)
 	default:
 		c.f.finish(&c.r, complete)
-		c.r.leave()
+		c.r.leaveScope()
 		v.digest(c.head)
 	}
 	c.done = true

@@ -28,7 +28,9 @@ func (s *Scanner) Word() []byte {
 }
 
 // IsWord reports whether the token is the given bare word, ignoring case.
-func (s *Scanner) IsWord(upper string) bool { return s.tok.kind == tokWord && is(s.tok.text, upper) }
+func (s *Scanner) IsWord(upper string) bool {
+	return s.tok.kind == tokWord && equalsWord(s.tok.text, upper)
+}
 
 // Quoted returns the content of a string token, with its quotes still doubled,
 // and its offset in the text. It returns nil for other tokens.

@@ -71,7 +71,7 @@ const maxKeyName = 128
 // continuation.
 func (a *argument) contextKey() (string, bool) {
 	name, ok := a.text()
-	if !ok || len(name) > maxKeyName || !a.value.unicode && !isASCII(name) || !verbatim(name) || a.value.origin == fromUnpadded {
+	if !ok || len(name) > maxKeyName || !a.value.unicode && !isASCII(name) || !isVerbatimSafe(name) || a.value.origin == fromUnpadded {
 		return "", false
 	}
 	return name, true
@@ -157,14 +157,14 @@ func (m keyMode) reason() Reason {
 // are tracked. Other keys pin by name, so that a probe query can read their
 // values.
 func (r *reader) setSessionContext(args []argument, ok bool) {
-	key, value := find(args, "@key", 0), find(args, "@value", 1)
+	key, value := findArgument(args, "@key", 0), findArgument(args, "@value", 1)
 	if !ok || key == nil || value == nil {
 		r.event(event{kind: pinMade, reason: SessionContext})
 		return
 	}
-	mode := modeOf(find(args, "@read_only", 2))
+	mode := modeOf(findArgument(args, "@read_only", 2))
 	switch {
-	case !r.stored && r.waitFor(pending{option: SessionKeys, key: *key, value: *value, mode: mode}):
+	case !r.stored && r.deferToParams(pendingAssignment{option: SessionKeys, key: *key, value: *value, mode: mode}):
 	case r.stored || len(r.awaiting) > 0: // the key's previous value is unknown here
 		r.pinKey(key, mode)
 	default:

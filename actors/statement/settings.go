@@ -14,7 +14,7 @@ type Settings struct {
 	known, on Options // flags with an explicit value, and those that are ON
 	unknown   Options
 
-	lockTimeout, textSize, rowCount int32 // milliseconds, valid if known; bytes; rows
+	lockTimeout, textSize, rowCount int32 // in milliseconds (valid if known), bytes and rows, respectively
 	costLimit                       int32 // valid if known, because the server may have its own default
 	isolation                       uint8 // 0 means READ COMMITTED, as at login; otherwise one of the levels below
 	dateFirst                       uint8 // 0 means the language's default
@@ -51,10 +51,10 @@ func (s *Settings) Unknown() Options { return s.unknown }
 // no statement can spell exactly.
 func (s *Settings) Unfollowed() Options {
 	loose := s.unknown | s.on&unfollowedOptions
-	if !verbatim(s.database) {
+	if !isVerbatimSafe(s.database) {
 		loose |= 1 << Database
 	}
-	if !verbatim(s.language) {
+	if !isVerbatimSafe(s.language) {
 		loose |= 1 << Language
 	}
 	return loose

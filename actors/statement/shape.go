@@ -58,11 +58,11 @@ func Shape(text []byte) (shown string, id uint64) {
 	}
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(s))
-	return cut(s, shapeLength), h.Sum64()
+	return truncateChars(s, shapeLength), h.Sum64()
 }
 
-// callPart tracks the position in a procedure call, to find values that have
-// no quotes, as in EXEC p secret.
+// callPart tracks the position in a procedure call, to find unquoted values such as the argument in
+// EXEC p secret.
 type callPart uint8
 
 const (

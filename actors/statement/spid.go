@@ -61,7 +61,7 @@ type spidName struct {
 func (r *reader) followSPID(t *token) {
 	u := &r.spid
 	switch {
-	case u.found || r.body:
+	case u.found || r.inModuleBody:
 	case u.n == 0 && isSPID(t):
 		u.found = !r.showsSPID()
 	default:
@@ -78,7 +78,7 @@ func (r *reader) showsSPID() bool {
 	}
 	n := parseName(r.toks[:r.n])
 	proc := n.last()
-	return proc != nil && (is(proc.text, "SP_WHO") || is(proc.text, "SP_WHO2") || is(proc.text, "SP_LOCK"))
+	return proc != nil && (equalsWord(proc.text, "SP_WHO") || equalsWord(proc.text, "SP_WHO2") || equalsWord(proc.text, "SP_LOCK"))
 }
 
 // pinForSPID ends a text, and pins if it depends on @@SPID.
@@ -88,7 +88,7 @@ func (r *reader) pinForSPID() {
 	}
 }
 
-func isSPID(t *token) bool { return t.kind == tokVar && is(t.text, "@@SPID") }
+func isSPID(t *token) bool { return t.kind == tokVar && equalsWord(t.text, "@@SPID") }
 
 // step takes the next token. stored means that the statement does not return
 // its rows.
@@ -142,7 +142,7 @@ func (u *spidUse) inQuery(q *spidQuery, t *token) {
 	case t.is('=') && top:
 		q.stored = q.stored || q.clause == selectList && q.variable && q.cases == 0
 	case t.isName():
-		q.idColumn = q.idColumn || q.clause == selectList && (is(t.text, "SESSION_ID") || is(t.text, "SPID"))
+		q.idColumn = q.idColumn || q.clause == selectList && (equalsWord(t.text, "SESSION_ID") || equalsWord(t.text, "SPID"))
 		if t.kind == tokWord {
 			u.word(q, t, top)
 		}
@@ -152,7 +152,7 @@ func (u *spidUse) inQuery(q *spidQuery, t *token) {
 // word follows the clauses of a query. top says that t is outside any parentheses of q.
 func (u *spidUse) word(q *spidQuery, t *token, top bool) {
 	switch {
-	case is(t.text, "JOIN"), is(t.text, "APPLY"):
+	case equalsWord(t.text, "JOIN"), equalsWord(t.text, "APPLY"):
 		u.wantTable, u.name = true, spidName{}
 	case !top:
 	case t.kw == kwCase:
@@ -163,9 +163,9 @@ func (u *spidUse) word(q *spidQuery, t *token, top bool) {
 		q.stored = true
 	case t.kw == kwFrom:
 		q.clause, u.wantTable = fromClause, true
-	case is(t.text, "WHERE"), is(t.text, "GROUP"), is(t.text, "HAVING"), is(t.text, "ORDER"):
+	case equalsWord(t.text, "WHERE"), equalsWord(t.text, "GROUP"), equalsWord(t.text, "HAVING"), equalsWord(t.text, "ORDER"):
 		q.clause = laterClause
-	case is(t.text, "UNION"), is(t.text, "EXCEPT"), is(t.text, "INTERSECT"):
+	case equalsWord(t.text, "UNION"), equalsWord(t.text, "EXCEPT"), equalsWord(t.text, "INTERSECT"):
 		u.unionStored = q.stored
 	}
 }
@@ -185,8 +185,8 @@ func (u *spidUse) readName(q *spidQuery, t *token, wantTable bool) {
 		}
 		n.open, n.table = true, wantTable
 	}
-	n.dot, n.sys = false, is(t.text, "SYS")
-	n.system = n.system || is(t.text, "SYSPROCESSES") || is(t.text, "SYSLOCKINFO")
+	n.dot, n.sys = false, equalsWord(t.text, "SYS")
+	n.system = n.system || equalsWord(t.text, "SYSPROCESSES") || equalsWord(t.text, "SYSLOCKINFO")
 }
 
 func (u *spidUse) endName(q *spidQuery) {

@@ -55,7 +55,7 @@ func (st *State) Apply(v *Verdict, o Outcome) {
 	if v.Effects&Resets != 0 && !o.Errors {
 		st.Reset()
 	}
-	st.Settings = st.after(v, o)
+	st.Settings = st.settingsAfter(v, o)
 	st.useCursors(v, o)
 	failed := -1
 	if o.NoDocument {
@@ -71,13 +71,13 @@ func (st *State) Apply(v *Verdict, o Outcome) {
 	}
 	if (v.varied | v.reported).Has(Database) {
 		for i := range st.pins {
-			st.pins[i].here = false
+			st.pins[i].inCurrentDB = false
 		}
 	}
 	const unsure = Begins | Commits | Unseen
 	switch {
 	case v.Effects&unsure == 0 && o.WasOpen && !o.IsOpen && o.RolledBack:
-		st.rolledBack() // whatever the text says
+		st.rolledBack() // the response overrides the text
 	case v.Effects&(unsure|RollsBack)&^Begins != 0:
 		for i := range st.pins {
 			st.pins[i].inTran = false // that transaction may have ended, and another begun
@@ -88,8 +88,8 @@ func (st *State) Apply(v *Verdict, o Outcome) {
 	st.syncOptionPins(v.Digest, o.Now)
 }
 
-// after returns the settings after a request.
-func (st *State) after(v *Verdict, o Outcome) Settings {
+// settingsAfter returns the settings after a request.
+func (st *State) settingsAfter(v *Verdict, o Outcome) Settings {
 	s := v.Settings
 	if o.Errors {
 		varied := v.varied
@@ -121,14 +121,14 @@ func (st *State) after(v *Verdict, o Outcome) Settings {
 func (st *State) event(e *event, v *Verdict, o Outcome) {
 	switch e.kind {
 	case pinMade:
-		st.made(e, v, o)
+		st.addEventPin(e, v, o)
 	case pinTransient, keySet:
 		if o.Errors {
-			st.made(e, v, o)
+			st.addEventPin(e, v, o)
 		}
 	case pinWithStatus:
 		if o.ReturnStatus >= 0 {
-			st.made(e, v, o)
+			st.addEventPin(e, v, o)
 		}
 	case pinUndone:
 		if i := st.find(e.reason, e.name, true); i >= 0 && !o.Errors {
@@ -143,7 +143,7 @@ func (st *State) event(e *event, v *Verdict, o Outcome) {
 		}
 	case pinEnded, pinsAllEnded, pinMayHaveEnded:
 		tran := o.WasOpen || o.IsOpen || v.Effects&Transactions != 0
-		i := st.ending(e)
+		i := st.pinEndedBy(e)
 		switch {
 		case e.kind == pinMayHaveEnded || o.Errors:
 			if i >= 0 {
@@ -164,12 +164,12 @@ func (st *State) event(e *event, v *Verdict, o Outcome) {
 	}
 }
 
-// made adds the pin of an event.
-func (st *State) made(e *event, v *Verdict, o Outcome) {
+// addEventPin adds the pin of an event.
+func (st *State) addEventPin(e *event, v *Verdict, o Outcome) {
 	p := st.pin(e.reason, e.name, v.Digest, o.Now)
 	p.uncounted = p.uncounted || e.uncounted
-	p.here = e.here && (p.count == 1 || p.here)
-	p.count += e.more
+	p.inCurrentDB = e.inCurrentDB && (p.count == 1 || p.inCurrentDB)
+	p.count += e.repeats
 	p.uncertain = p.uncertain || e.cond || o.Errors
 	if !e.reason.transactional() {
 		return

@@ -13,9 +13,9 @@ func (r *reader) databaseAccess(t *token) {
 		e.name = truncateName(now)
 	}
 	switch {
-	case is(t.text, "SINGLE_USER"), is(t.text, "RESTRICTED_USER"):
+	case equalsWord(t.text, "SINGLE_USER"), equalsWord(t.text, "RESTRICTED_USER"):
 		r.event(event{kind: pinMade, reason: SingleUser, name: e.name})
-	case is(t.text, "MULTI_USER"):
-		r.ended(e)
+	case equalsWord(t.text, "MULTI_USER"):
+		r.notePinEnded(e)
 	}
 }

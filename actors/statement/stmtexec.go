@@ -11,14 +11,14 @@ func (r *reader) doExec() {
 		toks = toks[2:] // the return status
 	}
 	if len(toks) == 0 {
-		r.unseen("EXEC")
+		r.noteUnseenCode("EXEC")
 		return
 	}
 	switch t := &toks[0]; {
 	case t.kw == kwAs && len(toks) > 1:
 		r.executeAs(toks[1:])
 	case t.is('('):
-		r.dynamic(toks)
+		r.execDynamicSQL(toks)
 	case t.kind == tokString:
 		r.callee = ObjectName{Name: t.text}
 		r.callToken(t, toks[1:])
@@ -26,13 +26,13 @@ func (r *reader) doExec() {
 		n := parseName(toks)
 		last := n.last()
 		if last == nil || last.lost || n.n == 4 {
-			r.unseen("EXEC") // on another server
+			r.noteUnseenCode("EXEC") // on another server
 			return
 		}
 		r.callee = n.objectName()
 		rest := toks[n.size:]
 		if numberedProcedure(rest) {
-			r.unseen("a numbered procedure")
+			r.noteUnseenCode("a numbered procedure")
 			return
 		}
 		if len(rest) > 1 && rest[0].is(';') {
@@ -40,7 +40,7 @@ func (r *reader) doExec() {
 		}
 		r.callToken(last, rest)
 	default:
-		r.unseen("EXEC @procedure")
+		r.noteUnseenCode("EXEC @procedure")
 	}
 }
 
@@ -79,7 +79,7 @@ func (r *reader) userProcedure(proc *token) {
 	if r.j.Unseen == PinUnseen {
 		name = truncateName(proc.value())
 	}
-	r.unseen(name)
+	r.noteUnseenCode(name)
 }
 
 // arguments parses the arguments of a call. ok is false if the call was not
@@ -110,7 +110,7 @@ func arguments(args []argument, toks []token) (_ []argument, ok bool) {
 		}
 		args = append(args, a)
 		toks = toks[1:]
-		for len(toks) > 0 && toks[0].kind == tokWord && (is(toks[0].text, "OUTPUT") || is(toks[0].text, "OUT")) {
+		for len(toks) > 0 && toks[0].kind == tokWord && (equalsWord(toks[0].text, "OUTPUT") || equalsWord(toks[0].text, "OUT")) {
 			toks = toks[1:]
 		}
 		switch {
@@ -128,12 +128,12 @@ func arguments(args []argument, toks []token) (_ []argument, ok bool) {
 
 // executeAs analyzes EXECUTE AS, which REVERT ends unless it says NO REVERT.
 func (r *reader) executeAs(toks []token) {
-	if is(toks[0].text, "CALLER") {
+	if equalsWord(toks[0].text, "CALLER") {
 		return // it has no effect outside modules, including in dynamic SQL
 	}
 	name := r.scopeName()
 	for i := range toks {
-		if is(toks[i].text, "NO") {
+		if equalsWord(toks[i].text, "NO") {
 			name = "no revert"
 		}
 	}
@@ -146,7 +146,7 @@ func (r *reader) revert(e event) {
 	if r.impersonations > 0 && !r.cond {
 		r.impersonations--
 	}
-	r.ended(e)
+	r.notePinEnded(e)
 }
 
 // scopeName names an impersonation after its scope, because REVERT ends only
@@ -158,21 +158,21 @@ func (r *reader) scopeName() string {
 	return ""
 }
 
-// dynamic analyzes EXEC (...).
-func (r *reader) dynamic(toks []token) {
+// execDynamicSQL analyzes EXEC (...).
+func (r *reader) execDynamicSQL(toks []token) {
 	if len(toks) < 3 || !toks[1].isText() || !toks[2].is(')') {
-		r.unseen("EXEC (...)")
+		r.noteUnseenCode("EXEC (...)")
 		return
 	}
-	if len(toks) > 4 && is(toks[3].text, "AT") {
-		r.unseen("EXEC ... AT")
+	if len(toks) > 4 && equalsWord(toks[3].text, "AT") {
+		r.noteUnseenCode("EXEC ... AT")
 		return
 	}
-	r.scope(&toks[1])
+	r.analyzeLiteralScope(&toks[1])
 }
 
-// scope analyzes a literal text that runs in a scope of its own.
-func (r *reader) scope(text *token) {
+// analyzeLiteralScope analyzes a literal text that runs in a scope of its own.
+func (r *reader) analyzeLiteralScope(text *token) {
 	if text.lost {
 		r.v.Effects |= Unseen
 		r.event(event{kind: pinMade, reason: TooLong})
@@ -190,32 +190,32 @@ func (r *reader) scope(text *token) {
 }
 
 func (r *reader) runScope(b []byte, complete bool) {
-	n := r.inner()
+	n := r.newInnerReader()
 	n.lex.b, n.lex.final = b[:len(b)&^1], complete
 	n.text = n.lex.b
 	n.run()
 	if !complete {
-		n.cut()
+		n.noteTruncated()
 	}
 	n.end()
-	r.idle = !n.sure
-	r.absorb(n, r.j.LastingInside)
+	r.mayKeepRowCount = !n.didSetRowCount
+	r.applyInnerScope(n, r.j.LastingInside)
 }
 
-// inner returns a reader for a text in EXEC.
-func (r *reader) inner() *reader {
+// newInnerReader returns a reader for a text in EXEC.
+func (r *reader) newInnerReader() *reader {
 	n := new(reader)
-	r.innerOf(n)
+	r.initInnerReader(n)
 	n.level = r.level + 1
 	return n
 }
 
-// innerOf makes n ready for a text inside r's.
-func (r *reader) innerOf(n *reader) {
+// initInnerReader makes n ready for a text inside r's.
+func (r *reader) initInnerReader(n *reader) {
 	n.begin(r.j, r.v.Settings, true, r.level)
 	n.v.initial = r.v.initial
 	n.mayHaveExited = r.cond || r.noExecOptions() != 0
-	n.ran, n.sure, n.inserted, n.madeTemp, n.stored = r.ran, r.sure, r.inserted, r.madeTemp, r.stored
+	n.maySetRowCount, n.didSetRowCount, n.inserted, n.madeTemp, n.stored = r.maySetRowCount, r.didSetRowCount, r.inserted, r.madeTemp, r.stored
 	n.tran, n.transacted, n.looped = r.tran, r.transacted, r.loops
 	n.tracer, n.fragment = r.tracer, r.fragment
 	if n.nameResolution = r.nameResolution; len(r.callee.Database) > 0 {
@@ -223,9 +223,9 @@ func (r *reader) innerOf(n *reader) {
 	}
 }
 
-// absorb applies the effects of an inner scope. If lasts is true, its SET
+// applyInnerScope applies the effects of an inner scope. If lasts is true, its SET
 // options survive too.
-func (r *reader) absorb(n *reader, lasts bool) {
+func (r *reader) applyInnerScope(n *reader, lasts bool) {
 	r.innerReads(n.v.Effects)
 	r.v.Effects |= n.v.Effects &^ (LeavesLast | readsIdentity)
 	for _, e := range n.v.events {
@@ -234,7 +234,7 @@ func (r *reader) absorb(n *reader, lasts bool) {
 			r.record(e)
 		}
 		if e.kind == pinTransient || e.kind == pinUndone && r.inTry() {
-			r.event(event{kind: pinTransient, reason: e.reason, name: e.name, here: e.here})
+			r.event(event{kind: pinTransient, reason: e.reason, name: e.name, inCurrentDB: e.inCurrentDB})
 		}
 	}
 	for _, ref := range n.v.unread {
@@ -243,12 +243,12 @@ func (r *reader) absorb(n *reader, lasts bool) {
 	for _, database := range n.v.changed {
 		r.v.addChanged(database)
 	}
-	r.v.defines, r.v.catches, r.v.compacted = r.v.defines || n.v.defines, r.v.catches || n.v.catches || len(n.v.unread) > 0 && r.inTry(), r.v.compacted || n.v.compacted
+	r.v.defines, r.v.hidesErrors, r.v.compacted = r.v.defines || n.v.defines, r.v.hidesErrors || n.v.hidesErrors || len(n.v.unread) > 0 && r.inTry(), r.v.compacted || n.v.compacted
 	r.v.namesObjects, r.v.login = r.v.namesObjects || n.v.namesObjects, r.v.login|n.v.login
 	r.v.drops = r.v.drops || n.v.drops
 	r.v.cursor.writes = r.v.cursor.writes || n.v.cursor.writes
 	r.undone |= n.undone
-	r.tran, r.transacted, r.jumps = n.tran, n.transacted, r.jumps || n.jumps
+	r.tran, r.transacted, r.hasGoto = n.tran, n.transacted, r.hasGoto || n.hasGoto
 	if lasts {
 		r.v.varied |= n.v.varied
 		r.assign(&n.v.Settings, false)
@@ -260,8 +260,8 @@ func (r *reader) absorb(n *reader, lasts bool) {
 	r.assign(&next, false)
 }
 
-// leave ends the scope of a text, and keeps only the settings that survive it.
-func (r *reader) leave() {
+// leaveScope ends the scope of a text, and keeps only the settings that survive it.
+func (r *reader) leaveScope() {
 	if !r.nested || r.j.Lasting {
 		return
 	}
@@ -281,15 +281,15 @@ func (s *Settings) keep(inner *Settings) {
 	s.contextInfo, s.keys = inner.contextInfo, inner.keys
 }
 
-// unseen records the execution of code that this package cannot see.
-func (r *reader) unseen(name string) {
+// noteUnseenCode records the execution of code that this package cannot see.
+func (r *reader) noteUnseenCode(name string) {
 	r.v.Effects |= Unseen | Identity | Writes | Remembered
 	r.tran, r.transacted = tranUnclear, true
-	r.mayBegin(kwExec)
+	r.noteImplicitBegin(kwExec)
 	switch {
 	case r.j.Unseen == PinUnseen:
 		r.event(event{kind: pinMade, reason: UnseenCode, name: name})
 	case r.j.Code != nil:
-		r.opaque(name)
+		r.noteOpaqueCode(name)
 	}
 }

@@ -13,8 +13,8 @@ const (
 // closedByAll reports whether CLOSE ALL SYMMETRIC KEYS ends the pin of this name.
 func closedByAll(name string) bool { return strings.HasPrefix(name, symmetricKey) }
 
-// temporary reports whether a name is that of a temporary object, #x or ##x.
-func (r *reader) temporary(t *token) (reason Reason, name string, ok bool) {
+// temporaryName reports whether a name is that of a temporary object, #x or ##x.
+func (r *reader) temporaryName(t *token) (reason Reason, name string, ok bool) {
 	switch {
 	case t == nil || t.kind == tokPunct:
 		return 0, "", false
@@ -31,7 +31,7 @@ func (r *reader) temporary(t *token) (reason Reason, name string, ok bool) {
 // makeTemporary analyzes the creation of an object. A #x object ends with its
 // scope.
 func (r *reader) makeTemporary(t *token) {
-	reason, name, ok := r.temporary(t)
+	reason, name, ok := r.temporaryName(t)
 	switch {
 	case !ok:
 	case reason == TempTable && r.nested:
@@ -57,7 +57,7 @@ func (r *reader) doCreate() {
 		return
 	}
 	n := parseName(toks[1:])
-	reason, name, ok := r.temporary(n.last())
+	reason, name, ok := r.temporaryName(n.last())
 	if ok && toks[0].kw == kwProcedure { // a #procedure outlives EXEC('CREATE PROCEDURE #p ...')
 		r.event(event{kind: pinMade, reason: reason, name: name})
 		return
@@ -74,7 +74,7 @@ func otherTemporary(toks []token) (e event, ok bool) {
 		switch {
 		case !t.isName() && !t.is('.'), t.kw == kwOn, t.kw == kwAs, t.kw == kwFor, t.kw == kwFrom, t.kw == kwWith, t.kw == kwStatistics:
 			return e, false
-		case t.kind == tokWord && is(t.text, "INDEX"):
+		case t.kind == tokWord && equalsWord(t.text, "INDEX"):
 			return e, false // an index ends with its table
 		case !t.begins("#") || i == 0:
 		case toks[i-1].kw == kwKey:
@@ -91,7 +91,7 @@ func (r *reader) doDrop() {
 	toks := r.toks[:r.n]
 	if len(toks) < 2 || toks[0].kw != kwTable && toks[0].kw != kwProcedure && toks[0].kw != kwDatabase {
 		if e, ok := otherTemporary(toks); ok && e.reason == OpenKey {
-			r.ended(e)
+			r.notePinEnded(e)
 		}
 		return
 	}
@@ -110,14 +110,14 @@ func (r *reader) doDrop() {
 			return // the name may be truncated
 		}
 		if database && n.n == 1 {
-			r.ended(event{reason: SingleUser, name: truncateName(n.last().value()), exact: ifExists})
-		} else if reason, name, ok := r.temporary(n.last()); ok && (reason == GlobalTemp || !table || !r.madeTemp) {
+			r.notePinEnded(event{reason: SingleUser, name: truncateName(n.last().value()), exact: ifExists})
+		} else if reason, name, ok := r.temporaryName(n.last()); ok && (reason == GlobalTemp || !table || !r.madeTemp) {
 			cond := r.cond
-			if r.exists != "" && name == r.exists {
+			if r.guardedObject != "" && name == r.guardedObject {
 				r.cond = false // the table is gone whether or not it existed
 			}
 			// IF EXISTS raises no error for a name that differs in case.
-			r.ended(event{reason: reason, name: name, exact: ifExists})
+			r.notePinEnded(event{reason: reason, name: name, exact: ifExists})
 			r.cond = cond
 		}
 		if len(rest) == 0 || !rest[0].is(',') {
@@ -135,7 +135,7 @@ func (r *reader) doIf() {
 	}
 	what := &toks[2]
 	toks = toks[3:]
-	if toks[0].is(',') && toks[1].isText() && is(toks[1].text, "U") {
+	if toks[0].is(',') && toks[1].isText() && equalsWord(toks[1].text, "U") {
 		toks = toks[2:]
 	}
 	if len(toks) != 4 || !toks[0].is(')') || toks[1].kw != kwIs || toks[2].kw != kwNot || toks[3].kw != kwNull {
@@ -143,7 +143,7 @@ func (r *reader) doIf() {
 	}
 	// Without the database the name would be looked for in the current one.
 	if full := what.value(); len(full) > len("tempdb.") && equalFold(full[:len("tempdb.")], "tempdb.") {
-		r.exists = lastPart(full)
+		r.guardedObject = lastPart(full)
 	}
 }
 
@@ -159,11 +159,11 @@ func (r *reader) intoPart(t *token) bool {
 		r.into = 2
 		return true
 	}
-	r.intoDone()
+	r.endInto()
 	return false
 }
 
-func (r *reader) intoDone() {
+func (r *reader) endInto() {
 	if r.into != 2 {
 		r.into = 0
 		return
@@ -174,7 +174,7 @@ func (r *reader) intoDone() {
 		r.changesCatalog()
 	}
 	r.v.Effects |= Writes
-	r.inserts()
+	r.noteInsert()
 	r.inserted = true
 }
 
@@ -197,7 +197,7 @@ func (r *reader) doDeclare() {
 	}
 	for i := at + 1; i < len(toks) && toks[i].kw != kwFor; i++ {
 		if toks[i].kw == kwLocal {
-			r.localCurs = true
+			r.hasLocalCursor = true
 			return
 		}
 	}
@@ -212,10 +212,10 @@ func (r *reader) doDeallocate() {
 	if global {
 		toks = toks[1:]
 	}
-	if len(toks) != 1 || !toks[0].isName() || r.localCurs && !global {
+	if len(toks) != 1 || !toks[0].isName() || r.hasLocalCursor && !global {
 		return
 	}
-	r.ended(event{reason: Cursor, name: truncateName(toks[0].value())})
+	r.notePinEnded(event{reason: Cursor, name: truncateName(toks[0].value())})
 }
 
 // doOpen analyzes OPEN SYMMETRIC KEY and OPEN MASTER KEY. A cursor pins at its
@@ -228,12 +228,12 @@ func (r *reader) doOpen() {
 
 func (r *reader) doClose() {
 	toks := r.toks[:r.n]
-	if len(toks) == 3 && is(toks[0].text, "ALL") && is(toks[1].text, "SYMMETRIC") && is(toks[2].text, "KEYS") {
-		r.ended(event{kind: pinsAllEnded, reason: OpenKey})
+	if len(toks) == 3 && equalsWord(toks[0].text, "ALL") && equalsWord(toks[1].text, "SYMMETRIC") && equalsWord(toks[2].text, "KEYS") {
+		r.notePinEnded(event{kind: pinsAllEnded, reason: OpenKey})
 		return
 	}
 	if name, ok := r.keyName(); ok {
-		r.ended(event{reason: OpenKey, name: name, exact: true})
+		r.notePinEnded(event{reason: OpenKey, name: name, exact: true})
 	}
 }
 
@@ -242,9 +242,9 @@ func (r *reader) keyName() (string, bool) {
 	switch {
 	case len(toks) < 2 || toks[0].kind != tokWord || toks[1].kw != kwKey:
 		return "", false
-	case is(toks[0].text, "MASTER"):
+	case equalsWord(toks[0].text, "MASTER"):
 		return masterKey, true
-	case is(toks[0].text, "SYMMETRIC") && len(toks) > 2 && toks[2].isName():
+	case equalsWord(toks[0].text, "SYMMETRIC") && len(toks) > 2 && toks[2].isName():
 		return symmetricKey + truncateName(toks[2].value()), true
 	}
 	return "", false
@@ -277,14 +277,14 @@ func (r *reader) doDBCC() {
 		r.event(event{kind: pinMade, reason: TraceFlag})
 		return
 	}
-	on := is(toks[0].text, "TRACEON")
-	if !on && !is(toks[0].text, "TRACEOFF") {
+	on := equalsWord(toks[0].text, "TRACEON")
+	if !on && !equalsWord(toks[0].text, "TRACEOFF") {
 		for _, w := range harmlessDBCC {
-			if is(toks[0].text, w) {
+			if equalsWord(toks[0].text, w) {
 				return
 			}
 		}
-		if len(toks) == 4 && toks[1].is('(') && is(toks[2].text, "FREE") {
+		if len(toks) == 4 && toks[1].is('(') && equalsWord(toks[2].text, "FREE") {
 			return // DBCC dllname (FREE) unloads a library of the server
 		}
 		r.event(event{kind: pinMade, reason: TraceFlag, name: "DBCC " + truncateName(toks[0].value())})
@@ -292,7 +292,7 @@ func (r *reader) doDBCC() {
 	}
 	global := false
 	for i := 1; i+1 < len(toks); i++ {
-		global = global || toks[i].is('-') && is(toks[i+1].text, "1")
+		global = global || toks[i].is('-') && equalsWord(toks[i+1].text, "1")
 	}
 	if global {
 		return
@@ -302,7 +302,7 @@ func (r *reader) doDBCC() {
 		case t.kind == tokNumber && on:
 			r.event(event{kind: pinMade, reason: TraceFlag, name: truncateName(t.value())})
 		case t.kind == tokNumber:
-			r.ended(event{reason: TraceFlag, name: truncateName(t.value()), exact: true})
+			r.notePinEnded(event{reason: TraceFlag, name: truncateName(t.value()), exact: true})
 		case t.kind == tokVar && on:
 			r.event(event{kind: pinMade, reason: TraceFlag})
 		}

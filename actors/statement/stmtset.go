@@ -7,7 +7,7 @@ func itoa(n int64) string { return strconv.FormatInt(n, 10) }
 // optionNamed finds an ON/OFF option.
 func optionNamed(text []byte) (Option, bool) {
 	for o := Option(0); o < OtherOption; o++ {
-		if is(text, optionNames[o]) {
+		if equalsWord(text, optionNames[o]) {
 			return o, true
 		}
 	}
@@ -39,17 +39,17 @@ func (r *reader) doSet() {
 	case t.kw == kwStatistics:
 		r.setStatistics(toks[1:])
 		return
-	case is(t.text, "FIPS_FLAGGER") && len(toks) == 2 && (toks[1].isText() || toks[1].kw == kwOff):
+	case equalsWord(t.text, "FIPS_FLAGGER") && len(toks) == 2 && (toks[1].isText() || toks[1].kw == kwOff):
 		next := r.v.Settings
 		next.setFlag(FipsFlagger, toks[1].isText())
 		r.assign(&next, r.cond || r.noExecOptions() != 0)
 		return
-	case is(t.text, "IDENTITY_INSERT"):
+	case equalsWord(t.text, "IDENTITY_INSERT"):
 		r.setIdentityInsert(toks[1:])
 		return
 	}
 	for _, o := range valueNames {
-		if is(t.text, optionNames[o]) {
+		if equalsWord(t.text, optionNames[o]) {
 			r.setValue(o, toks[1:])
 			return
 		}
@@ -68,7 +68,7 @@ func (r *reader) setFlags(toks []token) {
 			bad = true
 		case ok:
 			set |= 1 << o
-		case is(toks[0].text, "ANSI_DEFAULTS"):
+		case equalsWord(toks[0].text, "ANSI_DEFAULTS"):
 			set |= ansiDefaults
 		default:
 			bad = true
@@ -98,13 +98,13 @@ func (r *reader) setStatistics(toks []token) {
 	var set Options
 	for len(toks) >= 2 && toks[0].kind == tokWord {
 		switch t := toks[0].text; {
-		case is(t, "IO"):
+		case equalsWord(t, "IO"):
 			set |= 1 << StatisticsIO
-		case is(t, "TIME"):
+		case equalsWord(t, "TIME"):
 			set |= 1 << StatisticsTime
-		case is(t, "PROFILE"):
+		case equalsWord(t, "PROFILE"):
 			set |= 1 << StatisticsProfile
-		case is(t, "XML"):
+		case equalsWord(t, "XML"):
 			set |= 1 << StatisticsXML
 		default:
 			set |= 1 << OtherOption
@@ -130,7 +130,7 @@ func (r *reader) setIsolation(toks []token) {
 			return false
 		}
 		for i, w := range want {
-			if !is(toks[i+2].text, w) {
+			if !equalsWord(toks[i+2].text, w) {
 				return false
 			}
 		}
@@ -166,7 +166,7 @@ func (r *reader) setValue(o Option, toks []token) {
 			ok = next.setNumber(o, -n)
 		}
 	case len(toks) != 1 || toks[0].lost:
-	case o == ContextInfo && r.waitFor(pending{option: o, value: argument{value: toks[0]}}):
+	case o == ContextInfo && r.deferToParams(pendingAssignment{option: o, value: argument{value: toks[0]}}):
 		return
 	case o == ContextInfo && len(r.awaiting) > 0: // the previous value is not known yet
 	case toks[0].kind == tokNumber:
@@ -221,11 +221,11 @@ func (s *Settings) setWord(o Option, t *token) bool {
 		return true
 	case DeadlockPriority:
 		switch {
-		case is(t.text, "LOW"):
+		case equalsWord(t.text, "LOW"):
 			return s.setNumber(o, -5)
-		case is(t.text, "NORMAL"):
+		case equalsWord(t.text, "NORMAL"):
 			return s.setNumber(o, 0)
-		case is(t.text, "HIGH"):
+		case equalsWord(t.text, "HIGH"):
 			return s.setNumber(o, 5)
 		}
 	}
@@ -249,7 +249,7 @@ func (r *reader) setIdentityInsert(toks []token) {
 	if rest[0].kw == kwOn {
 		r.event(event{kind: pinMade, reason: IdentityInsert, name: full})
 	} else if certain {
-		r.ended(event{reason: IdentityInsert, name: full, exact: true})
+		r.notePinEnded(event{reason: IdentityInsert, name: full, exact: true})
 	} else if r.noExecOptions() == 0 {
 		r.event(event{kind: pinMayHaveEnded, reason: IdentityInsert, name: full, exact: true})
 	}

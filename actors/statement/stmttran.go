@@ -4,15 +4,15 @@ package statement
 // levels. With a name it may only return to a savepoint.
 func (r *reader) doRollback() {
 	toks := r.toks[:r.n]
-	if len(toks) > 0 && (toks[0].kw == kwTransaction || is(toks[0].text, "WORK")) {
+	if len(toks) > 0 && (toks[0].kw == kwTransaction || equalsWord(toks[0].text, "WORK")) {
 		toks = toks[1:]
 	}
 	if len(toks) == 0 && !r.cond && r.noExecOptions() == 0 && r.tran != tranUnclear {
 		r.event(event{kind: transactionRolledBack})
 	}
-	r.v.toName = r.v.toName || len(toks) > 0
+	r.v.rollsBackToName = r.v.rollsBackToName || len(toks) > 0
 	r.tran, r.transacted = tranUnclear, true
 }
 
 // RollsBackToName reports whether a batch has a ROLLBACK that names a savepoint or a transaction.
-func (v *Verdict) RollsBackToName() bool { return v.toName }
+func (v *Verdict) RollsBackToName() bool { return v.rollsBackToName }

@@ -9,7 +9,7 @@ import (
 // are uncounted: only the server, or a reset, can end their pin.
 const maxCount = 4
 
-// overBudget names the pin that stands for state which a summary has no room for.
+// overBudget names the pin that replaces state beyond a summary's size limit.
 const overBudget = "more session state than is tracked"
 
 // stateKey identifies a piece of session state.
@@ -18,8 +18,8 @@ type stateKey struct {
 	name   string
 }
 
-// change is the net effect of some code on one piece of session state: first it
-// ends what was there before, then it makes something that stays.
+// change is the net effect of some code on one piece of session state. The code first ends existing
+// state, and then creates state that remains.
 type change struct {
 	stateKey
 	ends      int  // times it certainly ends existing state
@@ -30,7 +30,7 @@ type change struct {
 	holds     int  // upper bound on the times it is made and not ended
 	cond      bool // the holds may not exist
 	uncounted bool // there may be more holds than counted
-	elsewhere bool // a lock that APPLOCK_MODE cannot report, see lockHere
+	elsewhere bool // a lock that APPLOCK_MODE cannot report, see canProbeLock
 }
 
 // summary folds events into one change per reason and name.
@@ -63,8 +63,8 @@ func (s *summary) changeFor(k stateKey) *change {
 	return &s.changes[i]
 }
 
-// ending returns the change that an event ends; compare State.ending.
-func (s *summary) ending(e *event) *change {
+// changeEndedBy returns the change that an event ends; compare State.pinEndedBy.
+func (s *summary) changeEndedBy(e *event) *change {
 	k := stateKey{e.reason, e.name}
 	if i, ok := s.index[k]; ok && s.changes[i].holds > 0 {
 		return &s.changes[i]
@@ -82,18 +82,18 @@ func (s *summary) add(e *event) {
 	switch e.kind {
 	case pinMade, pinWithStatus:
 		c := s.changeFor(stateKey{e.reason, e.name})
-		c.holds += 1 + e.more
+		c.holds += 1 + e.repeats
 		c.cond, c.uncounted = c.cond || e.cond || e.kind == pinWithStatus, c.uncounted || e.uncounted
-		c.elsewhere = c.elsewhere || !e.here
+		c.elsewhere = c.elsewhere || !e.inCurrentDB
 	case pinTransient, keySet:
 		c := s.changeFor(stateKey{e.reason, e.name})
-		c.transient, c.elsewhere = true, c.elsewhere || !e.here
+		c.transient, c.elsewhere = true, c.elsewhere || !e.inCurrentDB
 	case pinUndone:
 		s.release(s.changeFor(stateKey{e.reason, e.name}), 1)
 	case pinEnded:
-		s.end(s.ending(e), e)
+		s.end(s.changeEndedBy(e), e)
 	case pinMayHaveEnded:
-		c := s.ending(e)
+		c := s.changeEndedBy(e)
 		c.mayEnd, c.anyCase, c.cond = true, c.anyCase || !e.exact, c.holds > 0
 	case pinsAllEnded:
 		for i := range s.changes {
@@ -138,11 +138,11 @@ func (s *summary) release(c *change, n int) {
 	}
 }
 
-// bounded returns at most about limit changes, in canonical order. Beyond the
+// limitChanges returns at most about limit changes, in canonical order. Beyond the
 // limit, lasting state is replaced by one pin with the reason overflow, and
 // transient state by one transient pin. Ends are dropped, which only keeps
 // pins longer. Both replacements absorb later additions.
-func bounded(changes []change, limit int, overflow Reason) []change {
+func limitChanges(changes []change, limit int, overflow Reason) []change {
 	over := change{stateKey: stateKey{overflow, overBudget}, elsewhere: true}
 	held := 0
 	for i := range changes {
@@ -156,7 +156,7 @@ func bounded(changes []change, limit int, overflow Reason) []change {
 		over.holds = 1
 	}
 	if over.transient = over.transient || len(changes) > limit; over.transient {
-		changes = replace(changes, over)
+		changes = replaceCovered(changes, over)
 	}
 	slices.SortFunc(changes, func(a, b change) int {
 		return cmp.Or(cmp.Compare(a.reason, b.reason), cmp.Compare(a.name, b.name))
@@ -164,10 +164,10 @@ func bounded(changes []change, limit int, overflow Reason) []change {
 	return changes
 }
 
-// replace returns changes with over substituted for those that it covers.
+// replaceCovered returns changes with over substituted for those that it covers.
 // State that survives a reset keeps its reason, so that the connection is
 // still closed.
-func replace(changes []change, over change) []change {
+func replaceCovered(changes []change, over change) []change {
 	var kept summary
 	for _, c := range changes {
 		switch {
@@ -201,9 +201,9 @@ func expand(changes []change, emit func(event)) {
 	}
 	for i := range changes {
 		c := &changes[i]
-		e := event{kind: pinTransient, reason: c.reason, name: c.name, here: !c.elsewhere, tran: tranUnclear}
+		e := event{kind: pinTransient, reason: c.reason, name: c.name, inCurrentDB: !c.elsewhere, tran: tranUnclear}
 		if c.holds > 0 {
-			e.kind, e.more, e.cond, e.uncounted = pinMade, c.holds-1, c.cond, c.uncounted
+			e.kind, e.repeats, e.cond, e.uncounted = pinMade, c.holds-1, c.cond, c.uncounted
 			e.loose = c.uncounted && c.reason.counted()
 		}
 		if c.holds > 0 || c.transient {

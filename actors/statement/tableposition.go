@@ -45,17 +45,17 @@ func (p *tablePosition) step(t *token) (table bool) {
 
 func (p *tablePosition) word(text []byte, was bool) (table bool) {
 	switch {
-	case is(text, "JOIN"):
+	case equalsWord(text, "JOIN"):
 		p.next = true
-	case is(text, "WHERE"), is(text, "GROUP"), is(text, "ORDER"):
+	case equalsWord(text, "WHERE"), equalsWord(text, "GROUP"), equalsWord(text, "ORDER"):
 		p.endClause()
-	case was && is(text, "TOP"):
+	case was && equalsWord(text, "TOP"):
 		p.top = p.depth + 1
-	case was && is(text, "PERCENT"):
+	case was && equalsWord(text, "PERCENT"):
 		p.next = true
 	default:
 		// USING and ODBC's {oj ...} are not reserved, so they may also be a table's name.
-		p.next = is(text, "USING") || was && is(text, "OJ")
+		p.next = equalsWord(text, "USING") || was && equalsWord(text, "OJ")
 		return was
 	}
 	return false

@@ -149,7 +149,7 @@ func (r *reader) analyzeCached(text []byte, p *PreparedText) {
 	}
 	if p != nil {
 		if e, ok := p.addCached(&r.j, &r.v, r.nested); ok {
-			r.sure = r.sure || e&LeavesLast == 0
+			r.didSetRowCount = r.didSetRowCount || e&LeavesLast == 0
 			return
 		}
 	}
@@ -193,5 +193,5 @@ func (r *reader) cacheable() bool {
 		NeedsEarlier | MayNeedIdentity | UsesHostName | Inserts
 	v := &r.v
 	return v.Effects&^shown == 0 && len(v.events) == 0 && len(v.unread) == 0 && !v.cursor.writes && !v.defines &&
-		!r.assigned && !r.jumps && len(r.awaiting) == 0 && !r.mentions.fired && (!r.mentions.writes || v.Effects&Writes != 0)
+		!r.assigned && !r.hasGoto && len(r.awaiting) == 0 && !r.mentions.fired && (!r.mentions.writes || v.Effects&Writes != 0)
 }

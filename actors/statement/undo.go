@@ -6,17 +6,17 @@ package statement
 // an error inside TRY. An error outside TRY shows in the response. An event
 // that can no longer be canceled out is loose.
 
-// mayLeave handles statements that may skip what follows them.
-func (r *reader) mayLeave(k keyword) {
-	r.heads = k == kwWhile
+// noteEarlyExit handles statements that may skip what follows them.
+func (r *reader) noteEarlyExit(k keyword) {
+	r.nextBlockIsLoop = k == kwWhile
 	switch {
 	case k == kwReturn, k == kwGoto, r.gapped:
 		r.loosen(&r.loosened)
 		r.gapped = false
 	case k == kwBreak, k == kwContinue:
 		from := &r.loosened
-		for i := range r.frames[:r.nf] {
-			if r.frames[i].head && r.deep == 0 {
+		for i := range r.frames[:r.frameCount] {
+			if r.frames[i].isLoopBody && r.overflowFrames == 0 {
 				from = &r.frames[i].loosened
 			}
 		}
@@ -29,7 +29,7 @@ func (r *reader) mayLeave(k keyword) {
 func (r *reader) loosen(from *int) {
 	next := len(r.v.events)
 	for i := next - 1; i >= *from; i-- {
-		if e := &r.v.events[i]; !e.loose && r.absent(e) {
+		if e := &r.v.events[i]; !e.loose && r.isKnownAbsent(e) {
 			next = i
 		} else {
 			e.loose = true
@@ -38,12 +38,12 @@ func (r *reader) loosen(from *int) {
 	*from = next
 }
 
-// absent reports whether what an event made is known not to exist at this point.
-func (r *reader) absent(e *event) bool {
+// isKnownAbsent reports whether the state that an event created is known not to exist at this point.
+func (r *reader) isKnownAbsent(e *event) bool {
 	if e.lock == 0 && e.endedIn == 0 {
 		return false
 	}
-	for i := range r.frames[:r.nf] {
+	for i := range r.frames[:r.frameCount] {
 		if f := &r.frames[i]; f.try != 0 && f.try == e.endedIn || f.test.refused(e) {
 			return true
 		}
@@ -51,11 +51,11 @@ func (r *reader) absent(e *event) bool {
 	return r.test.refused(e)
 }
 
-// leftBlock records the END of a block.
-func (r *reader) leftBlock(f *frame) {
+// endBlock records the END of a block.
+func (r *reader) endBlock(f *frame) {
 	r.lastTry, r.lastTest = f.try, f.test
-	for i := f.loosened; f.head && i < len(r.v.events); i++ {
-		if e := &r.v.events[i]; e.reason.counted() && !r.absent(e) {
+	for i := f.loosened; f.isLoopBody && i < len(r.v.events); i++ {
+		if e := &r.v.events[i]; e.reason.counted() && !r.isKnownAbsent(e) {
 			e.loose = true // one release after a loop does not undo the locks taken in it
 		}
 	}
@@ -63,7 +63,7 @@ func (r *reader) leftBlock(f *frame) {
 
 // innerTry returns the number of the innermost TRY block that is open, 0 if none is.
 func (r *reader) innerTry() int {
-	for i := r.nf - 1; i >= 0; i-- {
+	for i := r.frameCount - 1; i >= 0; i-- {
 		if r.frames[i].try != 0 {
 			return r.frames[i].try
 		}
@@ -72,22 +72,22 @@ func (r *reader) innerTry() int {
 }
 
 // inTry reports whether an error here may be caught, so that the response does not show it.
-func (r *reader) inTry() bool { return r.inEndedTry || r.deep > 0 || r.innerTry() != 0 }
+func (r *reader) inTry() bool { return r.inEndedTry || r.overflowFrames > 0 || r.innerTry() != 0 }
 
 // undo cancels state that the text itself created, if every path from its
 // creation leads here. It returns false if the pin does not end yet.
 func (r *reader) undo(e event) (undone bool) {
-	for i := len(r.v.events) - 1; i >= r.oldestOpen() && r.deep == 0; i-- {
+	for i := len(r.v.events) - 1; i >= r.oldestOpen() && r.overflowFrames == 0; i-- {
 		m := &r.v.events[i]
 		made := m.kind == pinMade || m.kind == pinWithStatus
-		if !made || m.loose || m.reason != e.reason || r.absent(m) {
+		if !made || m.loose || m.reason != e.reason || r.isKnownAbsent(m) {
 			continue
 		}
 		switch {
 		case e.kind == pinsAllEnded:
-			undone = closedByAll(m.name) && r.reaches(i) && r.undoAt(i) || undone
+			undone = closedByAll(m.name) && r.conditionsHoldSince(i) && r.undoAt(i) || undone
 		case equalFold(m.name, e.name):
-			return r.reaches(i) && r.undoAt(i)
+			return r.conditionsHoldSince(i) && r.undoAt(i)
 		}
 	}
 	return undone
@@ -96,11 +96,11 @@ func (r *reader) undo(e event) (undone bool) {
 // oldestOpen is the index of the oldest event that may still be undone.
 func (r *reader) oldestOpen() int { return max(r.loosened, len(r.v.events)-recentEvents) }
 
-// reaches reports whether the conditions entered since an event hold whenever its
+// conditionsHoldSince reports whether the conditions entered since an event hold whenever its
 // state exists.
-func (r *reader) reaches(at int) bool {
+func (r *reader) conditionsHoldSince(at int) bool {
 	e := &r.v.events[at]
-	for i := range r.frames[:r.nf] {
+	for i := range r.frames[:r.frameCount] {
 		switch f := &r.frames[i]; {
 		case f.events <= at:
 		case f.guarded && !f.test.granted(e), f.catch && (f.catches == 0 || f.catches != e.endedIn):
@@ -118,19 +118,19 @@ func (r *reader) undoAt(at int) bool {
 		return false
 	}
 	m.loose = true
-	e := event{kind: pinUndone, reason: m.reason, name: m.name, exact: true, here: m.here}
+	e := event{kind: pinUndone, reason: m.reason, name: m.name, exact: true, inCurrentDB: m.inCurrentDB}
 	r.v.events = append(r.v.events, e) // not through record, which may move the events
 	return true
 }
 
-// rethrows handles an unconditional THROW. In a CATCH block it exposes the
+// doThrow handles an unconditional THROW. In a CATCH block it exposes the
 // error that kept the TRY block from ending its state.
-func (r *reader) rethrows() {
-	if r.nf == 0 || r.deep > 0 || r.frames[r.nf-1].catches == 0 {
+func (r *reader) doThrow() {
+	if r.frameCount == 0 || r.overflowFrames > 0 || r.frames[r.frameCount-1].catches == 0 {
 		return
 	}
 	for i, from := len(r.v.events)-1, r.oldestOpen(); i >= from; i-- {
-		if e := &r.v.events[i]; !e.loose && e.endedIn == r.frames[r.nf-1].catches {
+		if e := &r.v.events[i]; !e.loose && e.endedIn == r.frames[r.frameCount-1].catches {
 			r.undoAt(i)
 		}
 	}

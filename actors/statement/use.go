@@ -39,7 +39,7 @@ func UsedDatabases(utf16 []byte, whole bool) (names []string) {
 		if r.lex.next(&t); t.kind <= tokCut {
 			return names
 		}
-		queryHint := t.kind == tokWord && (is(t.text, "HINT") || is(t.text, "PLAN"))
+		queryHint := t.kind == tokWord && (equalsWord(t.text, "HINT") || equalsWord(t.text, "PLAN"))
 		if afterUse && t.isName() && !queryHint {
 			names = append(names, t.value())
 		}

@@ -103,21 +103,21 @@ type Verdict struct {
 	// or settings.
 	Digest string
 
-	varied       Options // options that differed from their initial value at some point
-	reported     Options // Database and Language, if the response reports their values
-	scoped       Options // Database and Language, if an inner scope set them
-	events       []event
-	unread       []Reference
-	changed      []string // see ChangedDatabases
-	defines      bool
-	drops        bool // see DropsDatabase
-	toName       bool // see RollsBackToName
-	namesObjects bool
-	login        LoginValues
-	catches      bool // unread code ran inside TRY, which hides its errors
-	compacted    bool // events were replaced by their net effect
-	cursor       cursorUse
-	initial      Settings // the settings before the request
+	varied          Options // options that differed from their initial value at some point
+	reported        Options // Database and Language, if the response reports their values
+	scoped          Options // Database and Language, if an inner scope set them
+	events          []event
+	unread          []Reference
+	changed         []string // see ChangedDatabases
+	defines         bool
+	drops           bool // see DropsDatabase
+	rollsBackToName bool // see RollsBackToName
+	namesObjects    bool
+	login           LoginValues
+	hidesErrors     bool // unread code ran inside TRY, which hides its errors
+	compacted       bool // events were replaced by their net effect
+	cursor          cursorUse
+	initial         Settings // the settings before the request
 }
 
 // Harmless reports whether the request leaves settings and pins unchanged.
@@ -193,16 +193,16 @@ const (
 )
 
 type event struct {
-	kind      eventKind
-	reason    Reason
-	exact     bool // the name must match case-sensitively
-	cond      bool // it may not have run
-	loose     bool // the request may exit after it, so undo cannot cancel it
-	uncounted bool // it may have run many times
-	here      bool // a lock that APPLOCK_MODE can check; see lockHere
-	tran      tranState
-	lock      int // identifies a lock whose status is kept, see lockStatus
-	endedIn   int // the TRY block in which it ended, unless that had an error
-	more      int // times it was made beyond the first
-	name      string
+	kind        eventKind
+	reason      Reason
+	exact       bool // the name must match case-sensitively
+	cond        bool // it may not have run
+	loose       bool // the request may exit after it, so undo cannot cancel it
+	uncounted   bool // it may have run many times
+	inCurrentDB bool // a lock that APPLOCK_MODE can check; see canProbeLock
+	tran        tranState
+	lock        int // identifies a lock whose status is kept, see lockStatus
+	endedIn     int // the TRY block in which it ended, unless that had an error
+	repeats     int // how many more times than once the state was created
+	name        string
 }
