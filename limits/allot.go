@@ -31,7 +31,7 @@ func (p *pool) allot() *allotment {
 		a.held[s] = sh.held
 		a.free -= sh.held
 		if level < 0 && sh.demand > rest/(len(order)-i) {
-			level = rest / (len(order) - i) // this session and all later ones want more than that
+			level = rest / (len(order) - i) // this session and all later ones want more than an equal share of the rest
 		}
 		a.fair[s] = sh.demand
 		if level >= 0 {
@@ -75,10 +75,10 @@ func (a *allotment) grant(s Session, ahead int) int {
 	return n + stock + more
 }
 
-// owe returns how many slots s should return as they become free: its part of the
+// slotsToReturn returns how many slots s should return as they become free: its part of the
 // deficit. The deficit is what other sessions lack, plus any excess over a lowered
 // limit.
-func (a *allotment) owe(s Session) int {
+func (a *allotment) slotsToReturn(s Session) int {
 	mine := max(a.held[s]-a.fair[s], 0)
 	deficit := a.unmet - a.free
 	if deficit <= 0 || mine == 0 {
@@ -92,11 +92,11 @@ func ceil(a, b int) int { return (a + b - 1) / b }
 // maxPeers limits the length of Share.Peers.
 const maxPeers = 3
 
-// answer returns the bucket's state for s. If s has returned slots, Peers lists the
+// shareFor returns the bucket's state for s. If s has returned slots, Peers lists the
 // sessions below their fair share. Otherwise, if s lacks slots, it lists those above
 // theirs.
-func (p *pool) answer(s Session, a *allotment, returned bool) Share {
-	out := Share{Held: a.held[s], Owe: a.owe(s), Limit: p.limit, Free: a.free, Unmet: a.unmet, Conflict: p.conflict()}
+func (p *pool) shareFor(s Session, a *allotment, returned bool) Share {
+	out := Share{Held: a.held[s], Owe: a.slotsToReturn(s), Limit: p.limit, Free: a.free, Unmet: a.unmet, Conflict: p.conflict()}
 	gap := func(x Session) int { return a.held[x] - a.fair[x] } // the largest gap sorts first
 	if returned {
 		gap = func(x Session) int { return a.fair[x] - a.held[x] }

@@ -84,7 +84,7 @@ func TestOwe(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			a := poolOf(c.limit, c.wants).allot()
 			for s, n := range c.owe {
-				if got := a.owe(s); got != n {
+				if got := a.slotsToReturn(s); got != n {
 					t.Errorf("%s owes %d, want %d", s, got, n)
 				}
 			}
@@ -97,15 +97,15 @@ func TestOwe(t *testing.T) {
 func TestAnswerPeers(t *testing.T) {
 	p := poolOf(10, map[Session]want{"a": {held: 7, demand: 7}, "b": {held: 3, demand: 2}, "c": {demand: 5}, "d": {}})
 	a := p.allot()
-	if got := p.answer("c", a, false).Peers; len(got) != 1 || got[0] != "a" && got[0] != "b" {
+	if got := p.shareFor("c", a, false).Peers; len(got) != 1 || got[0] != "a" && got[0] != "b" {
 		if len(got) != 2 || got[0] != "a" {
 			t.Errorf("who lacks slots is told %v", got)
 		}
 	}
-	if got := p.answer("a", a, true).Peers; len(got) != 1 || got[0] != "c" {
+	if got := p.shareFor("a", a, true).Peers; len(got) != 1 || got[0] != "c" {
 		t.Errorf("who gave slots back is told %v", got)
 	}
-	if got := p.answer("a", a, false).Peers; got != nil {
+	if got := p.shareFor("a", a, false).Peers; got != nil {
 		t.Errorf("who lacks nothing is told %v", got)
 	}
 }

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// answered handles the result of a ledger call.
-func (n *Node) answered(a Answer) {
+// handleAnswer handles the result of a ledger call.
+func (n *Node) handleAnswer(a Answer) {
 	l := &n.ledger
-	if !l.busy || n.otherCall(a) {
+	if !l.busy || n.isStaleAnswer(a) {
 		return
 	}
 	op, sent := l.op, l.sent
@@ -30,7 +30,7 @@ func (n *Node) answered(a Answer) {
 	if l.lost {
 		n.note(NoteFound, "the ledger is reachable again")
 	}
-	l.failures, l.next, l.lost, l.heard, l.replid = 0, 0, false, n.now, a.Reply.Replid
+	l.failures, l.next, l.lost, l.lastReplyAt, l.replid = 0, 0, false, n.now, a.Reply.Replid
 	n.watching.trackRecovery(a.Reply, n.now)
 	if a.Reply.Status != Empty {
 		// Bootstrap is only for a fleet that has no ledger yet. If the ledger is missing
@@ -39,38 +39,38 @@ func (n *Node) answered(a Answer) {
 	}
 	switch a.Reply.Status {
 	case Empty, Discont:
-		n.mustRecover(a.Reply)
+		n.startRecovery(a.Reply)
 	case OtherConfig, WrongType:
 		if a.Reply.Status == WrongType {
-			n.conflictWith("the ledger's Redis key contains other data")
+			n.noteConflict("the ledger's Redis key contains other data")
 		} else {
-			n.conflictWith("the fleet is configured with %s, this node with %s", a.Reply.Config, n.p.Fingerprint())
+			n.noteConflict("the fleet is configured with %s, this node with %s", a.Reply.Config, n.p.Fingerprint())
 		}
 		l.next = n.now + n.p.Heartbeat
 		l.greeted = n.phase != outside
 	default:
-		if n.phase == inside && n.off.differ(a.Reply.Epoch, n.epoch) {
-			n.otherEpoch(op, a.Reply)
+		if n.phase == inside && n.disabledRules.differ(a.Reply.Epoch, n.epoch) {
+			n.handleOtherEpoch(op, a.Reply)
 			return
 		}
-		n.done(op, sent, a.Reply)
+		n.handleReply(op, sent, a.Reply)
 	}
 }
 
-// otherCall reports whether a answers a call other than the one in flight (R4).
-func (n *Node) otherCall(a Answer) bool {
-	return a.Call != n.ledger.call && !n.off.has(RuleReplyMatch)
+// isStaleAnswer reports whether a answers a call other than the one in flight (R4).
+func (n *Node) isStaleAnswer(a Answer) bool {
+	return a.Call != n.ledger.call && !n.disabledRules.has(RuleReplyMatch)
 }
 
-// mustRecover prepares a new epoch for a ledger that may have lost data.
-func (n *Node) mustRecover(r Reply) {
+// startRecovery prepares a new epoch for a ledger that may have lost data.
+func (n *Node) startRecovery(r Reply) {
 	l := &n.ledger
-	l.open, l.clear = false, false
+	l.open, l.eligible = false, false
 	if l.recover != nil && l.recover.Replid == r.Replid {
 		return
 	}
-	if l.without == 0 {
-		l.without = n.now
+	if l.recoveryNeededAt == 0 {
+		l.recoveryNeededAt = n.now
 	}
 	have := n.epoch
 	if n.phase == outside {
@@ -103,13 +103,13 @@ func (n *Node) limits() map[string]Limit {
 	return out
 }
 
-// otherEpoch adopts the ledger's epoch if it is higher, or recovers a ledger that is
+// handleOtherEpoch adopts the ledger's epoch if it is higher, or recovers a ledger that is
 // behind (R6).
-func (n *Node) otherEpoch(op Op, r Reply) {
+func (n *Node) handleOtherEpoch(op Op, r Reply) {
 	l := &n.ledger
 	if _, recovered := op.(Recover); !recovered && r.Epoch.N <= n.epoch.N {
 		if l.recover == nil {
-			n.mustRecover(r)
+			n.startRecovery(r)
 		}
 		return
 	}
@@ -118,7 +118,7 @@ func (n *Node) otherEpoch(op Op, r Reply) {
 
 func (n *Node) adopt(e Epoch) {
 	l := &n.ledger
-	l.recover, l.without, l.clear = nil, 0, false
+	l.recover, l.recoveryNeededAt, l.eligible = nil, 0, false
 	n.epoch, n.members.version = e, 0
 	n.sync, n.reassert = nil, nil
 	own := Counts{}
@@ -141,8 +141,8 @@ func (n *Node) adopt(e Epoch) {
 	n.note(NoteRecover, "the ledger is starting epoch %s", e)
 }
 
-// done handles a reply from a usable ledger, according to the op that it answers.
-func (n *Node) done(op Op, sent time.Duration, r Reply) {
+// handleReply handles a reply from a usable ledger, according to the op that it answers.
+func (n *Node) handleReply(op Op, sent time.Duration, r Reply) {
 	l := &n.ledger
 	if !l.open && r.Open && n.phase == inside {
 		n.note(NoteOpen, "the ledger is open in epoch %s", r.Epoch)
@@ -150,9 +150,9 @@ func (n *Node) done(op Op, sent time.Duration, r Reply) {
 	l.open = r.Open
 	switch op := op.(type) {
 	case Hello:
-		n.epoch, l.greeted, l.recover, l.without = r.Epoch, true, nil, 0
+		n.epoch, l.greeted, l.recover, l.recoveryNeededAt = r.Epoch, true, nil, 0
 	case Recover:
-		l.recover, l.without = nil, 0
+		l.recover, l.recoveryNeededAt = nil, 0
 		switch {
 		case n.phase != inside:
 			n.epoch, l.greeted = r.Epoch, true
@@ -168,7 +168,7 @@ func (n *Node) done(op Op, sent time.Duration, r Reply) {
 	case Declare:
 		if r.Status == OK {
 			n.configured.taken(op)
-			n.shares(r.Buckets, false)
+			n.applyShares(r.Buckets, false)
 		} else {
 			n.lostSession(r)
 		}
@@ -202,10 +202,10 @@ func (n *Node) lostSession(r Reply) {
 // renew extends the session's right to its slots. The hold time counts from when the
 // call was sent, because the ledger renewed the session before the reply arrived (R5).
 func (n *Node) renew(sent time.Duration) {
-	if n.off.has(RuleSendTime) {
+	if n.disabledRules.has(RuleSendTime) {
 		sent = n.now
 	}
-	n.renewed = max(n.renewed, sent+shorter(n.p.Hold))
+	n.renewed = max(n.renewed, sent+minusDrift(n.p.Hold))
 }
 
 func (n *Node) joined(op Join, sent time.Duration, r Reply) {
@@ -217,7 +217,7 @@ func (n *Node) joined(op Join, sent time.Duration, r Reply) {
 		// An earlier Join succeeded but its reply was lost, and the ledger has since begun
 		// a recovery that waits for this session. The session never held a slot, so it is
 		// simply replaced.
-		n.former = append(n.former, former{session: n.session})
+		n.former = append(n.former, formerSession{session: n.session})
 		n.newSession()
 		return
 	case r.Status != OK || op.Session != n.session:
@@ -227,7 +227,7 @@ func (n *Node) joined(op Join, sent time.Duration, r Reply) {
 	n.phase = inside
 	n.renew(sent)
 	n.members.learn(r)
-	n.shares(r.Buckets, true)
+	n.applyShares(r.Buckets, true)
 	n.ledger.nextSync, n.heartbeats.next = n.now, n.now
 	n.configured.all = !maps.Equal(op.Declared, n.configured.limits)
 	n.note(NoteJoined, "session %s joined the ledger in epoch %s", n.session, r.Epoch)
@@ -240,7 +240,7 @@ func (n *Node) reasserted(op Reassert, sent time.Duration, r Reply) {
 	switch r.Status {
 	case OK:
 		n.members.learn(r)
-		n.shares(r.Buckets, false)
+		n.applyShares(r.Buckets, false)
 		n.renew(sent)
 	case Stale: // an earlier attempt succeeded, and its reply was lost
 	case NoSession:
@@ -272,7 +272,7 @@ func (n *Node) synced(op Sync, sent time.Duration, r Reply) {
 		return
 	}
 	n.sync = nil
-	l.syncEnded, l.clear = n.now, r.Clear
+	l.syncEnded, l.eligible = n.now, r.Clear
 	if r.Clear && r.Open && !l.settled {
 		l.settled = true
 		n.note(NoteSettled, "the ledger is granting slots to session %s", n.session)
@@ -286,23 +286,23 @@ func (n *Node) synced(op Sync, sent time.Duration, r Reply) {
 	for _, name := range n.names {
 		n.buckets[name].loans.settleMoves(r.Buckets[name].Moved)
 	}
-	n.shares(r.Buckets, true)
+	n.applyShares(r.Buckets, true)
 }
 
 // ownLoan converts a borrowed loan that the ledger has moved to this session. The same
 // reply counts its slots in Held.
 func (n *Node) ownLoan(id string) {
 	for _, b := range n.buckets {
-		if slots := b.loans.becameOwn(id); slots > 0 {
-			b.owned += slots // until shares reads the bucket's Held
+		if slots := b.loans.convertToOwned(id); slots > 0 {
+			b.owned += slots // provisional, until applyShares reads the bucket's Held
 			b.urgent = true
 		}
 	}
 }
 
-// shares applies the bucket states of a reply, and sends a Nudge to the peers that they
+// applyShares applies the bucket states of a reply, and sends a Nudge to the peers that they
 // list. If held is true, each Held replaces the number of owned slots.
-func (n *Node) shares(all map[string]Share, held bool) {
+func (n *Node) applyShares(all map[string]Share, held bool) {
 	hints := map[Process][]string{}
 	for _, name := range sorted(all) {
 		b, sh := n.buckets[name], all[name]
@@ -351,7 +351,7 @@ func (n *Node) compareLimits(b *bucketState, sh Share) {
 }
 
 func (n *Node) left(op Leave) {
-	n.former = slices.DeleteFunc(n.former, func(f former) bool { return f.session == op.Session })
+	n.former = slices.DeleteFunc(n.former, func(f formerSession) bool { return f.session == op.Session })
 	if op.Session == n.session && n.quit {
 		n.phase = gone
 		n.emit(Left{})

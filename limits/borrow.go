@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// loan is the borrower's record of a loan.
-type loan struct {
+// borrowedLoan is the borrower's record of a loan.
+type borrowedLoan struct {
 	n     int
 	until time.Duration
 	from  Process
@@ -21,17 +21,17 @@ type loan struct {
 	idle    time.Duration         // when the loan became unneeded; 0 while it is needed
 }
 
-// borrowing is a pending request for a new loan.
-type borrowing struct {
+// pendingBorrow is a pending request for a new loan.
+type pendingBorrow struct {
 	loan string
 	from Process
 	sent time.Duration
-	// session is the session given to the lender; see loan.session.
+	// session is the session given to the lender; see borrowedLoan.session.
 	session Session
 }
 
-// refusal is the backoff for a peer that refused to lend or did not reply.
-type refusal struct {
+// lenderBackoff is the backoff for a peer that refused to lend or did not reply.
+type lenderBackoff struct {
 	until time.Duration
 	pause time.Duration
 }
@@ -53,7 +53,7 @@ func (l *loans) borrow(lack int, peers []Process, at sessionState) {
 		return
 	}
 	l.no++
-	w := &borrowing{loan: fmt.Sprintf("%s-%d", at.session, l.no), from: from, sent: at.now, session: at.owner()}
+	w := &pendingBorrow{loan: fmt.Sprintf("%s-%d", at.session, l.no), from: from, sent: at.now, session: at.owner()}
 	l.borrowing = w
 	if spare > 0 {
 		lack = min(lack, spare)
@@ -81,7 +81,7 @@ func (l *loans) lender(peers []Process, now time.Duration) (Process, int) {
 
 func (l *loans) refused(p Process, now time.Duration) {
 	pause := min(max(2*l.refusals[p].pause, refusedMin), refusedMax)
-	l.refusals[p] = refusal{now + pause, pause}
+	l.refusals[p] = lenderBackoff{now + pause, pause}
 }
 
 // refresh asks lenders to extend the loans whose refresh is due.
@@ -104,8 +104,8 @@ func (l *loans) refresh(at sessionState) {
 	}
 }
 
-// answered handles the reply to a loan request or a refresh.
-func (l *loans) answered(from Process, m Lend, at sessionState) {
+// handleLend handles the reply to a loan request or a refresh.
+func (l *loans) handleLend(from Process, m Lend, at sessionState) {
 	if x := l.taken[m.Loan]; x != nil {
 		sent, ok := x.sent[m.Try]
 		if !ok || m.N < x.n {
@@ -130,7 +130,7 @@ func (l *loans) answered(from Process, m Lend, at sessionState) {
 
 // take starts using the loan that w requested. It returns the loan if the reply is too
 // late or the session has changed.
-func (l *loans) take(w *borrowing, from Process, m Lend, at sessionState) {
+func (l *loans) take(w *pendingBorrow, from Process, m Lend, at sessionState) {
 	until := l.loanEnd(w.sent, m.For, at.now)
 	switch {
 	case m.N <= 0:
@@ -141,7 +141,7 @@ func (l *loans) take(w *borrowing, from Process, m Lend, at sessionState) {
 		return
 	}
 	delete(l.refusals, from)
-	l.taken[m.Loan] = &loan{n: m.N, until: until, from: from, session: w.session, sent: map[int]time.Duration{}, next: w.sent + l.p.Loan/4}
+	l.taken[m.Loan] = &borrowedLoan{n: m.N, until: until, from: from, session: w.session, sent: map[int]time.Duration{}, next: w.sent + l.p.Loan/4}
 	if s := l.spare[from]; s[l.bucket] > 0 {
 		s[l.bucket] = max(s[l.bucket]-m.N, 0)
 	}
@@ -153,7 +153,7 @@ func (l *loans) loanEnd(sent, d, now time.Duration) time.Duration {
 	if l.off.has(RuleLoanSend) {
 		sent = now
 	}
-	return sent + shorter(d)
+	return sent + minusDrift(d)
 }
 
 // usableUntil returns the earliest time at which a loan, or the session that it depends
@@ -221,9 +221,9 @@ func (l *loans) returnAll() {
 	l.returnEnded()
 }
 
-// becameOwn removes a loan that the ledger has moved to this node, and returns its
+// convertToOwned removes a loan that the ledger has moved to this node, and returns its
 // number of slots. A reply from the lender that is still in transit will be ignored.
-func (l *loans) becameOwn(id string) int {
+func (l *loans) convertToOwned(id string) int {
 	delete(l.givenUp, id)
 	if l.borrowing != nil && l.borrowing.loan == id {
 		l.borrowing = nil
@@ -237,8 +237,8 @@ func (l *loans) becameOwn(id string) int {
 	return x.n
 }
 
-// tidy forgets abandoned requests that can no longer be answered.
-func (l *loans) tidy(now time.Duration) {
+// forgetAbandoned forgets abandoned requests that can no longer be answered.
+func (l *loans) forgetAbandoned(now time.Duration) {
 	for id, at := range l.givenUp {
 		if now-at > 2*l.p.Loan {
 			delete(l.givenUp, id)

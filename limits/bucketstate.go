@@ -35,7 +35,7 @@ type bucketState struct {
 func (b *bucketState) entitled() int { return b.kept() - b.disputed + b.loans.borrowed() }
 
 // kept returns the number of owned slots that are not lent.
-func (b *bucketState) kept() int { return b.owned - b.loans.out() }
+func (b *bucketState) kept() int { return b.owned - b.loans.lentSlots() }
 
 // spare returns the number of slots that the governor has released.
 func (b *bucketState) spare() int { return b.entitled() - b.commit }

@@ -5,22 +5,22 @@ import "time"
 // ledgerView is a node's view of the ledger, and its call in flight. There is at most
 // one such call (R4).
 type ledgerView struct {
-	call     uint64 // number of the latest call
-	busy     bool
-	op       Op
-	sent     time.Duration
-	next     time.Duration // earliest time for the next call
-	failures int
-	heard    time.Duration // time of the last reply; 0 if there has been none
-	lost     bool          // NoteLost was emitted, and no reply has arrived since
+	call        uint64 // number of the latest call
+	busy        bool
+	op          Op
+	sent        time.Duration
+	next        time.Duration // earliest time for the next call
+	failures    int
+	lastReplyAt time.Duration // time of the last reply; 0 if there has been none
+	lost        bool          // NoteLost was emitted, and no reply has arrived since
 
-	greeted bool
-	open    bool
-	clear   bool // the ledger may grant slots to this session (R13)
-	settled bool // an open ledger has reported clear to this session at least once
-	replid  string
-	recover *Recover
-	without time.Duration // when the node first saw that the ledger needs recovery; 0 if it does not
+	greeted          bool
+	open             bool
+	eligible         bool // the ledger may grant slots to this session (R13)
+	settled          bool // an open ledger has made this session eligible for grants at least once
+	replid           string
+	recover          *Recover
+	recoveryNeededAt time.Duration // when the node first saw that the ledger needs recovery; 0 if it does not
 
 	nextSync  time.Duration // when the next periodic Sync is due
 	syncEnded time.Duration
@@ -28,19 +28,19 @@ type ledgerView struct {
 
 const (
 	syncGap  = 5 * time.Millisecond   // minimum interval between Syncs
-	slow     = 300 * time.Millisecond // a call that takes longer makes the node borrow instead
+	slowCall = 300 * time.Millisecond // a call that takes longer makes the node borrow instead
 	retryMin = 20 * time.Millisecond
 	busyTick = 50 * time.Millisecond // Tick interval while requests wait and the ledger cannot grant
 )
 
 // canGrant reports whether the ledger can be expected to grant slots now.
 func (l *ledgerView) canGrant(n *Node) bool {
-	return n.phase == inside && l.open && l.clear && l.failures == 0 && (!l.busy || n.now-l.sent < slow)
+	return n.phase == inside && l.open && l.eligible && l.failures == 0 && (!l.busy || n.now-l.sent < slowCall)
 }
 
 // reached reports whether the last call succeeded, within the last two heartbeats.
 func (l *ledgerView) reached(n *Node) bool {
-	return l.heard > 0 && l.failures == 0 && n.now-l.heard < 2*n.p.Heartbeat
+	return l.lastReplyAt > 0 && l.failures == 0 && n.now-l.lastReplyAt < 2*n.p.Heartbeat
 }
 
 // Wake returns the latest time for the next Tick.
@@ -70,13 +70,13 @@ func (n *Node) Wake() time.Duration {
 
 // wakeFor returns when a bucket next needs attention.
 func (n *Node) wakeFor(b *bucketState) time.Duration {
-	at := b.loans.wake()
+	at := b.loans.nextDeadline()
 	switch l := &n.ledger; {
 	case b.use.Waiting == 0:
 	case !l.canGrant(n):
 		at = min(at, n.now+busyTick)
 	case l.busy:
-		at = min(at, l.sent+slow)
+		at = min(at, l.sent+slowCall)
 	case b.need() > b.kept():
 		at = min(at, max(b.nextPoll, l.syncEnded+syncGap))
 	}
@@ -92,8 +92,8 @@ func (n *Node) urgent() bool {
 	return false
 }
 
-// drive makes the next call to the ledger if one is due.
-func (n *Node) drive() {
+// callLedgerIfDue makes the next call to the ledger if one is due.
+func (n *Node) callLedgerIfDue() {
 	l := &n.ledger
 	if l.busy || n.now < l.next || n.phase == gone {
 		return
@@ -109,13 +109,13 @@ func (n *Node) callLedger(op Op) {
 	l.busy, l.op, l.sent = true, op, n.now
 	var via Process
 	if l.failures > 0 && l.failures%2 == 0 {
-		via = n.relay()
+		via = n.pickRelay()
 	}
 	n.emit(CallLedger{l.call, op, via})
 }
 
-// relay picks a peer that can reach the ledger, or "" if none is known (R18).
-func (n *Node) relay() Process {
+// pickRelay picks a peer that can reach the ledger, or "" if none is known (R18).
+func (n *Node) pickRelay() Process {
 	var may []Process
 	for _, p := range n.peers {
 		if at, ok := n.heartbeats.fresh[p]; ok && n.now-at < 2*n.p.Heartbeat {
@@ -132,7 +132,7 @@ func (n *Node) nextOp() Op {
 	l := &n.ledger
 	switch {
 	case l.recover != nil:
-		if !l.recover.Memory && !l.recover.Open && n.now-l.without < 2*n.p.Heartbeat {
+		if !l.recover.Memory && !l.recover.Open && n.now-l.recoveryNeededAt < 2*n.p.Heartbeat {
 			return n.paced(Hello{}) // let nodes with a complete member list recover first
 		}
 		return *l.recover
@@ -161,12 +161,12 @@ func (n *Node) nextOp() Op {
 	if op := n.nextLeave(); op != nil {
 		return op
 	}
-	return n.watch()
+	return n.nextMonitorOp()
 }
 
-// watch returns the next ledger call that monitors other sessions, or nil if none is
+// nextMonitorOp returns the next ledger call that monitors other sessions, or nil if none is
 // due.
-func (n *Node) watch() Op {
+func (n *Node) nextMonitorOp() Op {
 	if n.quit {
 		return nil
 	}
@@ -201,7 +201,7 @@ func (n *Node) lastLeave() Op {
 
 // paced returns op, or nil if the ledger replied within the last quarter heartbeat.
 func (n *Node) paced(op Op) Op {
-	if n.now-n.ledger.heard < n.p.Heartbeat/4 {
+	if n.now-n.ledger.lastReplyAt < n.p.Heartbeat/4 {
 		return nil
 	}
 	return op
@@ -226,20 +226,20 @@ func (n *Node) newSync() *Sync {
 	}
 	for i, name := range names {
 		b := n.buckets[name]
-		turn := heartbeat && (len(names) <= rotation || (i-n.rotate+len(names))%len(names) < rotation)
+		turn := heartbeat && (len(names) <= rotation || (i-n.rotationStart+len(names))%len(names) < rotation)
 		if turn || b.urgent || heartbeat && b.reportedDemand != n.claim(b) || n.lacksSlots(b) || n.returnable(b) > 0 || b.owe > 0 && heartbeat {
-			s.Items = append(s.Items, n.item(b))
+			s.Items = append(s.Items, n.syncItem(b))
 		}
 	}
 	if heartbeat && len(names) > 0 {
-		n.rotate = (n.rotate + rotation) % len(names)
+		n.rotationStart = (n.rotationStart + rotation) % len(names)
 	}
 	return s
 }
 
-func (n *Node) item(b *bucketState) Item {
+func (n *Node) syncItem(b *bucketState) Item {
 	i := Item{Bucket: b.name, Return: n.returnable(b), Demand: n.claim(b), Age: b.use.Age.Milliseconds(), Ahead: int(b.growth / 4)}
-	n.giveUp(b, i.Return)
+	n.deductReturned(b, i.Return)
 	disputed := min(b.disputed, i.Return)
 	b.disputed -= disputed
 	b.owe = max(b.owe-(i.Return-disputed), 0)
@@ -250,15 +250,15 @@ func (n *Node) item(b *bucketState) Item {
 		b.pollAfter = min(max(2*b.pollAfter, pollMin), pollMax)
 		b.nextPoll = n.now + b.pollAfter
 	}
-	if n.ledger.open && n.ledger.clear {
+	if n.ledger.open && n.ledger.eligible {
 		i.Moves = b.loans.move(n.now)
 	}
 	return i
 }
 
-// giveUp deducts returned slots from owned before the ledger is told (R4).
-func (n *Node) giveUp(b *bucketState, slots int) {
-	if !n.off.has(RuleReturn) {
+// deductReturned deducts returned slots from owned before the ledger is told (R4).
+func (n *Node) deductReturned(b *bucketState, slots int) {
+	if !n.disabledRules.has(RuleReturn) {
 		b.owned -= slots
 	}
 }

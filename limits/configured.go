@@ -1,19 +1,19 @@
 package limits
 
-// configured holds this node's configured max_connections, and tracks what the ledger
+// configuredLimits holds this node's configured max_connections, and tracks what the ledger
 // has yet to receive.
 //
 // An operator's change applies only to the buckets that were edited, not to others in
 // the same file: another node may have received a newer value for those.
-type configured struct {
+type configuredLimits struct {
 	limits  Counts          // negative for a bucket that this node no longer serves
-	all     bool            // all limits must be declared to the ledger
+	all     bool            // every limit must be declared to the ledger, not only the changed ones
 	changed map[string]bool // buckets with an operator's change that the ledger has not acknowledged
 	no      uint64          // sequence number of the last Declare
 }
 
 // set applies a new configuration. buckets lists every bucket that the node knows.
-func (c *configured) set(e Configure, buckets []string) {
+func (c *configuredLimits) set(e Configure, buckets []string) {
 	c.limits, c.all = e.Declared.clone(), true
 	for _, b := range buckets {
 		if _, served := c.limits[b]; !served {
@@ -25,11 +25,11 @@ func (c *configured) set(e Configure, buckets []string) {
 	}
 }
 
-func (c *configured) pending() bool { return c.all || len(c.changed) > 0 }
+func (c *configuredLimits) pending() bool { return c.all || len(c.changed) > 0 }
 
 // declare returns the next Declare: first one with all limits, if that is due, and then
 // one with the changed limits.
-func (c *configured) declare(e Epoch, s Session) Declare {
+func (c *configuredLimits) declare(e Epoch, s Session) Declare {
 	c.no++
 	if c.all {
 		c.all = false
@@ -44,7 +44,7 @@ func (c *configured) declare(e Epoch, s Session) Declare {
 
 // taken clears the changes that the ledger has acknowledged, except for buckets that
 // have changed again since.
-func (c *configured) taken(op Declare) {
+func (c *configuredLimits) taken(op Declare) {
 	if !op.Change {
 		return
 	}

@@ -19,7 +19,7 @@ func TestDirected(t *testing.T) {
 
 // directed maps each rule to a schedule that needs it. A schedule reports whether
 // safety was violated.
-var directed = map[Rule]func(t *testing.T, off rules) bool{
+var directed = map[Rule]func(t *testing.T, off ruleSet) bool{
 	RuleEpoch:          lateReturnAfterRecovery,
 	RuleKnown:          grantToUnknown,
 	RuleComplete:       recoveryWithoutMemory,
@@ -63,10 +63,10 @@ const (
 
 // ledgerOf returns an open ledger with sessions that are clear; the first has
 // the slots.
-func ledgerOf(t *testing.T, off rules, limit int, sessions ...Session) *Ledger {
+func ledgerOf(t *testing.T, off ruleSet, limit int, sessions ...Session) *Ledger {
 	t.Helper()
 	l := NewLedger()
-	l.off = off
+	l.disabledRules = off
 	l.Do(Recover{Replid: "r1", Tag: "t", Open: true}, "r1")
 	for _, s := range sessions {
 		l.Do(Join{Epoch: l.epoch, Session: s, Declared: countsOf(limit)}, "r1")
@@ -93,7 +93,7 @@ func do(t *testing.T, l *Ledger, s Session, items ...Item) Reply {
 func forget(t *testing.T, l *Ledger, op Recover) *Ledger {
 	t.Helper()
 	e := NewLedger()
-	e.off = l.off
+	e.disabledRules = l.disabledRules
 	op.Replid, op.Tag = "r2", "t2"
 	if r := e.Do(op, "r2"); r.Status != OK {
 		t.Fatalf("recover: %s", r.Status)
@@ -104,7 +104,7 @@ func forget(t *testing.T, l *Ledger, op Recover) *Ledger {
 // lateReturnAfterRecovery: a returns 2 of 4 slots, and the call is late. The
 // ledger forgets, a cannot reach it and is booked with the 2 that it still has.
 // Then the call arrives.
-func lateReturnAfterRecovery(t *testing.T, off rules) bool {
+func lateReturnAfterRecovery(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	late := Sync{Epoch: l.epoch, Session: a1, Seq: 9, Items: []Item{{Bucket: bucketB, Return: 2}}}
 	l = forget(t, l, Recover{Have: l.epoch, Limits: map[string]Limit{bucketB: {4, 1}}})
@@ -115,7 +115,7 @@ func lateReturnAfterRecovery(t *testing.T, off rules) bool {
 
 // grantToUnknown: b gets slots before a has heard of it; then the ledger
 // forgets, and a rebuilds it from its memory.
-func grantToUnknown(t *testing.T, off rules) bool {
+func grantToUnknown(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	members, e, version := l.members(), l.epoch, l.version
 	l.Do(Join{Epoch: e, Session: b1, Declared: countsOf(4)}, "r1")
@@ -130,7 +130,7 @@ func grantToUnknown(t *testing.T, off rules) bool {
 
 // recoveryWithoutMemory: the node that rebuilds the ledger does not know that another
 // session owns slots.
-func recoveryWithoutMemory(t *testing.T, off rules) bool {
+func recoveryWithoutMemory(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	l = forget(t, l, Recover{})
 	l.Do(Join{Epoch: l.epoch, Session: b1, Declared: countsOf(4)}, "r2")
@@ -139,7 +139,7 @@ func recoveryWithoutMemory(t *testing.T, off rules) bool {
 }
 
 // lateJoin: a's Join of long ago comes while the ledger waits for what a has.
-func lateJoin(t *testing.T, off rules) bool {
+func lateJoin(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, b1, a1)
 	l = forget(t, l, Recover{Have: l.epoch, Memory: true, Members: l.members()})
 	l.Do(Join{Epoch: l.epoch, Session: a1}, "r2")
@@ -149,7 +149,7 @@ func lateJoin(t *testing.T, off rules) bool {
 
 // reapOfAnotherEpoch: a was silent in the old ledger, while it was renewed in
 // the new one as often as it had been in the old.
-func reapOfAnotherEpoch(t *testing.T, off rules) bool {
+func reapOfAnotherEpoch(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	old := l.epoch
 	l = forget(t, l, Recover{Have: old, Memory: true, Members: l.members()})
@@ -159,7 +159,7 @@ func reapOfAnotherEpoch(t *testing.T, off rules) bool {
 }
 
 // lateReap: a was renewed after it had been seen silent.
-func lateReap(t *testing.T, off rules) bool {
+func lateReap(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	seen := l.sessions[a1].renewals
 	do(t, l, a1)
@@ -169,7 +169,7 @@ func lateReap(t *testing.T, off rules) bool {
 
 // consentOfForgetful: two of three witnesses were just restarted and do not
 // know what they promised.
-func consentOfForgetful(t *testing.T, off rules) bool {
+func consentOfForgetful(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	l.Do(Sync{Epoch: l.epoch, Session: a1, Seq: l.sessions[a1].seq + 1, Pins: map[string]string{"w1": "1", "w2": "1", "w3": "1"}}, "r1")
 	l.Do(Reap{
@@ -181,7 +181,7 @@ func consentOfForgetful(t *testing.T, off rules) bool {
 
 // reapOfBooked: a is booked and kept alive by its witnesses, but the ledger does not
 // know which those are.
-func reapOfBooked(t *testing.T, off rules) bool {
+func reapOfBooked(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	l = forget(t, l, Recover{Have: l.epoch})
 	l.Do(Close{Epoch: l.epoch, Booked: map[Session]Counts{a1: countsOf(4)}}, "r2")
@@ -191,7 +191,7 @@ func reapOfBooked(t *testing.T, off rules) bool {
 
 // listThatWasLost: the answer to a's Reassert, with c in the list, is lost.
 // Then c gets slots, and a rebuilds the next ledger without c.
-func listThatWasLost(t *testing.T, off rules) bool {
+func listThatWasLost(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	l = forget(t, l, Recover{Have: l.epoch, Memory: true, Members: []Session{a1}, Limits: map[string]Limit{bucketB: {4, 1}}})
 	l.Do(Join{Epoch: l.epoch, Session: c1, Declared: countsOf(4)}, "r2")
@@ -200,7 +200,7 @@ func listThatWasLost(t *testing.T, off rules) bool {
 }
 
 // lateDeclare: the limit was lowered, and what was said before comes again.
-func lateDeclare(t *testing.T, off rules) bool {
+func lateDeclare(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	first := Declare{l.epoch, a1, 1, countsOf(8), true}
 	l.Do(first, "r1")
@@ -210,7 +210,7 @@ func lateDeclare(t *testing.T, off rules) bool {
 }
 
 // reapWithoutConsent: a is silent in the ledger, and no witness was asked.
-func reapWithoutConsent(t *testing.T, off rules) bool {
+func reapWithoutConsent(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	l.Do(Sync{Epoch: l.epoch, Session: a1, Seq: l.sessions[a1].seq + 1, Pins: map[string]string{"w1": "1", "w2": "1", "w3": "1"}}, "r1")
 	l.Do(Reap{Epoch: l.epoch, Session: a1, Renewals: l.sessions[a1].renewals, Quorum: 2}, "r1")
@@ -219,7 +219,7 @@ func reapWithoutConsent(t *testing.T, off rules) bool {
 
 // storeSetBack: a gave b two slots; then the store forgets that, and has the
 // same history as before.
-func storeSetBack(t *testing.T, off rules) bool {
+func storeSetBack(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1, b1)
 	do(t, l, b1, Item{Bucket: bucketB, Demand: 4})
 	before, seq := l.clone(), l.sessions[a1].seq

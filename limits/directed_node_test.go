@@ -6,7 +6,7 @@ import (
 )
 
 // slowAnswer: the right begins when the node asked, not when it was answered.
-func slowAnswer(t *testing.T, off rules) bool {
+func slowAnswer(t *testing.T, off ruleSet) bool {
 	r := joined(t, off, rigParams(), 4)
 	r.up = false
 	r.wait(2 * time.Second)
@@ -17,12 +17,12 @@ func slowAnswer(t *testing.T, off rules) bool {
 	sent := r.n.ledger.sent
 	r.now += 3 * time.Second
 	r.answer()
-	return asked < sent || r.n.valid() > sent+r.n.p.Hold
+	return asked < sent || r.n.rightExpiresAt() > sent+r.n.p.Hold
 }
 
 // answerToAnotherCall: the node has returned slots since the call that is
 // answered here.
-func answerToAnotherCall(t *testing.T, off rules) bool {
+func answerToAnotherCall(t *testing.T, off ruleSet) bool {
 	r := joined(t, off, rigParams(), 4)
 	r.other(b1)
 	r.wait(2 * time.Second)
@@ -46,7 +46,7 @@ func answerToAnotherCall(t *testing.T, off rules) bool {
 	return r.bucketState().owned > 2
 }
 
-func deadThatSpeak(_ *testing.T, off rules) bool {
+func deadThatSpeak(_ *testing.T, off ruleSet) bool {
 	w := testWitness(off)
 	w.consent(a1, 0)
 	ack, ok := w.heartbeat(heartbeatOf(a1, 1, Epoch{}, 1), time.Second)
@@ -54,7 +54,7 @@ func deadThatSpeak(_ *testing.T, off rules) bool {
 }
 
 // lateHeartbeat: a heartbeat with fewer slots comes after the one with more.
-func lateHeartbeat(_ *testing.T, off rules) bool {
+func lateHeartbeat(_ *testing.T, off ruleSet) bool {
 	w := testWitness(off)
 	w.heartbeat(heartbeatOf(a1, 2, Epoch{}, 4), 0)
 	w.heartbeat(heartbeatOf(a1, 1, Epoch{}, 1), time.Second)
@@ -63,7 +63,7 @@ func lateHeartbeat(_ *testing.T, off rules) bool {
 
 // promiseOfForgetful: the witness was restarted and consents to deaths as if it
 // had promised nothing, until the ledger knows of its new boot.
-func promiseOfForgetful(t *testing.T, off rules) bool {
+func promiseOfForgetful(t *testing.T, off ruleSet) bool {
 	r := joined(t, off, rigParams("w"), 4)
 	r.n.heartbeats.pinned(map[string]string{"w": "w#1"}, r.n.p)
 	r.n.heartbeats.boots["w"] = "w#1"
@@ -73,13 +73,13 @@ func promiseOfForgetful(t *testing.T, off rules) bool {
 	return r.n.heartbeats.until > 0
 }
 
-func reportOfForgetful(_ *testing.T, off rules) bool {
+func reportOfForgetful(_ *testing.T, off ruleSet) bool {
 	return testWitness(off).report(AskReport{Missing: []Session{a1}}, 5*time.Second).Old
 }
 
 // unknownAfterReport: b reaches the witness again after the witness has reported no
 // sessions.
-func unknownAfterReport(_ *testing.T, off rules) bool {
+func unknownAfterReport(_ *testing.T, off ruleSet) bool {
 	w := testWitness(off)
 	w.report(AskReport{Epoch: Epoch{2, "t"}}, 20*time.Second)
 	ack, ok := w.heartbeat(heartbeatOf(b1, 1, Epoch{1, "t"}, 4), 21*time.Second)
@@ -88,10 +88,10 @@ func unknownAfterReport(_ *testing.T, off rules) bool {
 
 // missingButPromised: b does not come to the recovering ledger, but a witness
 // has heard it.
-func missingButPromised(t *testing.T, off rules) bool {
+func missingButPromised(t *testing.T, off ruleSet) bool {
 	r := joined(t, off, rigParams("w"), 4)
 	e := r.n.epoch
-	r.n.watching.closing = &closing{epoch: e, listed: true, missing: []Session{b1}, reports: map[string]Report{
+	r.n.watching.closing = &closeAttempt{epoch: e, listed: true, missing: []Session{b1}, reports: map[string]Report{
 		"w": {Epoch: e, Witness: "w", Old: true, Missing: []Session{b1}, Promises: map[Session]Promise{b1: {3, countsOf(2)}}},
 	}}
 	r.n.watching.opening, r.n.watching.since = e, r.now-time.Minute
@@ -103,7 +103,7 @@ func missingButPromised(t *testing.T, off rules) bool {
 }
 
 // loanNearTheEnd: a loan must end before others may declare the lender dead.
-func loanNearTheEnd(t *testing.T, off rules) bool {
+func loanNearTheEnd(t *testing.T, off ruleSet) bool {
 	r := joined(t, off, rigParams(), 4)
 	r.up = false
 	r.now = r.n.fenceAt() - 600*time.Millisecond
@@ -121,7 +121,7 @@ func loanNearTheEnd(t *testing.T, off rules) bool {
 
 // slowLoan: the lender counts from when it answered, so the borrower must count
 // from when it asked.
-func slowLoan(t *testing.T, off rules) bool {
+func slowLoan(t *testing.T, off ruleSet) bool {
 	r := joined(t, off, rigParams(), 4)
 	r.up = false
 	r.step(Peers{[]Process{"b#1"}})
@@ -144,7 +144,7 @@ func slowLoan(t *testing.T, off rules) bool {
 
 // observedInAnotherEpoch: b was renewed as often in the new epoch as it had been
 // in the old one.
-func observedInAnotherEpoch(t *testing.T, off rules) bool {
+func observedInAnotherEpoch(t *testing.T, off ruleSet) bool {
 	r := joined(t, off, rigParams(), 4)
 	list := func(e Epoch) {
 		r.n.watching.sawList(Reply{Epoch: e, Sessions: map[Session]State{b1: {Renewals: 7}}}, r.n.now)
@@ -156,7 +156,7 @@ func observedInAnotherEpoch(t *testing.T, off rules) bool {
 }
 
 // lateConsent: b was renewed after the question to which this is the answer.
-func lateConsent(t *testing.T, off rules) bool {
+func lateConsent(t *testing.T, off ruleSet) bool {
 	r := joined(t, off, rigParams("w"), 4)
 	list := func(renewals uint64) {
 		r.n.watching.sawList(Reply{Epoch: r.n.epoch, Sessions: map[Session]State{b1: {Renewals: renewals, Pins: map[string]string{"w": "w#1"}}}}, r.n.now)
@@ -166,12 +166,12 @@ func lateConsent(t *testing.T, off rules) bool {
 	list(7)
 	list(8)
 	r.n.watching.consented(GiveConsent{Session: b1, Witness: "w", Given: true, Consent: Consent{"w#1", true}}, r.n.now)
-	_, reaps := r.n.watch().(Reap)
+	_, reaps := r.n.nextMonitorOp().(Reap)
 	return reaps
 }
 
 // consentWithinPromise: a was heard, though not by the one that asks.
-func consentWithinPromise(_ *testing.T, off rules) bool {
+func consentWithinPromise(_ *testing.T, off ruleSet) bool {
 	w := testWitness(off)
 	w.heartbeat(heartbeatOf(a1, 1, Epoch{}, 1), 0)
 	return w.consent(a1, 5*time.Second).Given
@@ -179,7 +179,7 @@ func consentWithinPromise(_ *testing.T, off rules) bool {
 
 // loanAfterFence: the lender was told the session that ends here, and may have
 // made the loan that session's own, so that it is freed with it.
-func loanAfterFence(t *testing.T, off rules) bool {
+func loanAfterFence(t *testing.T, off ruleSet) bool {
 	r, _ := borrowed(t, off)
 	r.now = r.n.fenceAt()
 	r.bucketState().loans.taken[sorted(r.bucketState().loans.taken)[0]].until = r.now + time.Minute // the lender is well
@@ -189,7 +189,7 @@ func loanAfterFence(t *testing.T, off rules) bool {
 
 // leaveWithLoans: a node that has lent slots crashes as the ledger is back, and
 // its guard does not wait until the loans are over.
-func leaveWithLoans(t *testing.T, off rules) bool {
+func leaveWithLoans(t *testing.T, off ruleSet) bool {
 	o := newOutage(t, off)
 	o.store.up = false
 	o.world.run(o.now + 5*time.Second)

@@ -9,7 +9,7 @@ import (
 // fleet of three with 30 slots, all of them in use by one node.
 
 // fullServer returns a fleet whose first host uses nearly all slots.
-func fullServer(t *testing.T, off rules) outage {
+func fullServer(t *testing.T, off ruleSet) outage {
 	t.Helper()
 	o := newOutage(t, off)
 	o.demands(0)
@@ -29,7 +29,7 @@ func (o outage) tooMany(hosts ...int) bool {
 
 // closedUnheard: a node closes connections whose slots others need, and the server
 // misses the closes.
-func closedUnheard(t *testing.T, off rules) bool {
+func closedUnheard(t *testing.T, off ruleSet) bool {
 	o := fullServer(t, off)
 	o.servers["b0"].silence(o.hosts[0], time.Minute)
 	return o.tooMany(1)
@@ -37,7 +37,7 @@ func closedUnheard(t *testing.T, off rules) bool {
 
 // diedUnheard: a process dies, its guard can tell the ledger immediately, and the
 // server misses the closes.
-func diedUnheard(t *testing.T, off rules) bool {
+func diedUnheard(t *testing.T, off ruleSet) bool {
 	o := fullServer(t, off)
 	o.servers["b0"].silence(o.hosts[0], time.Minute)
 	o.hosts[0].crash(true)
@@ -46,7 +46,7 @@ func diedUnheard(t *testing.T, off rules) bool {
 
 // cutOff: a node loses the fleet, and later the server. It closes its
 // connections in time, but the server does not hear of it.
-func cutOff(t *testing.T, off rules) bool {
+func cutOff(t *testing.T, off ruleSet) bool {
 	o := fullServer(t, off)
 	o.isolate(0)
 	o.world.run(o.now + 30*time.Second)
@@ -56,7 +56,7 @@ func cutOff(t *testing.T, off rules) bool {
 
 // vanishedWithLoans: the slots were borrowed, for the ledger is away. The lender
 // uses them again.
-func vanishedWithLoans(t *testing.T, off rules) bool {
+func vanishedWithLoans(t *testing.T, off ruleSet) bool {
 	o := fullServer(t, off)
 	o.store.up = false
 	o.world.run(o.now + 5*time.Second)

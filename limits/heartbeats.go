@@ -38,7 +38,7 @@ func (b *heartbeats) updateExpiry(p Params) {
 	}
 	if q > 0 && len(at) >= q {
 		slices.Sort(at)
-		b.until = at[len(at)-q] + shorter(p.Hold)
+		b.until = at[len(at)-q] + minusDrift(p.Hold)
 	}
 }
 
@@ -66,7 +66,7 @@ func (n *Node) heartbeat() {
 // forgotten its earlier promises.
 func (n *Node) acked(from Process, m HeartbeatAck) {
 	if m.Config != "" {
-		n.conflictWith("witness %s is configured with %s, and this node with %s", m.Witness, m.Config, n.p.Fingerprint())
+		n.noteConflict("witness %s is configured with %s, and this node with %s", m.Witness, m.Config, n.p.Fingerprint())
 		return
 	}
 	if m.Ledger {
@@ -80,14 +80,15 @@ func (n *Node) acked(from Process, m HeartbeatAck) {
 		return // this witness makes no more promises to the session
 	}
 	n.heartbeats.boots[m.Witness] = m.Boot
-	if n.heartbeats.promised(m, n.off) {
+	if n.heartbeats.promised(m, n.disabledRules) {
 		n.heartbeats.acked[m.Witness] = max(n.heartbeats.acked[m.Witness], sent)
 		n.heartbeats.updateExpiry(n.p)
 	}
 }
 
-// promised reports whether an acknowledgment comes from the pinned boot ID (R7).
-func (b *heartbeats) promised(m HeartbeatAck, off rules) bool {
+// promised reports whether an acknowledgment is a valid promise: it comes from the pinned boot ID
+// (R7).
+func (b *heartbeats) promised(m HeartbeatAck, off ruleSet) bool {
 	pin := b.pins[m.Witness]
 	return pin == m.Boot || pin != "" && off.has(RuleHeartbeatPin)
 }

@@ -18,22 +18,22 @@ type Ledger struct {
 	known    map[Session]bool // during recovery: sessions that may own slots
 	buckets  map[string]*pool
 
-	off rules
+	disabledRules ruleSet
 }
 
 // account is the ledger's record of a session.
 type account struct {
-	seq      uint64
-	reply    Reply // the reply to call seq, repeated on a retry
-	renewals uint64
-	ack      uint64 // latest version of the member list that the session has acknowledged
-	joined   uint64 // version of the first member list that includes the session
-	told     uint64 // sequence number of the last applied Declare
-	clear    bool   // every session has acknowledged a list that includes this one (R13)
-	booked   bool
-	forgets  bool // Forgets of the last Sync
-	pins     map[string]string
-	moved    []string // loans moved to the session, to report in its next Sync reply
+	seq         uint64
+	reply       Reply // the reply to call seq, repeated on a retry
+	renewals    uint64
+	ack         uint64 // latest version of the member list that the session has acknowledged
+	joined      uint64 // version of the first member list that includes the session
+	lastDeclare uint64 // sequence number of the last applied Declare
+	eligible    bool   // every session has acknowledged a list that includes this one (R13)
+	booked      bool
+	forgets     bool // Forgets of the last Sync
+	pins        map[string]string
+	moved       []string // loans moved to the session, to report in its next Sync reply
 }
 
 // pool is the ledger's record of a bucket: its limit and each session's share.
@@ -106,7 +106,7 @@ func (l *Ledger) Do(op Op, replid string) Reply {
 // mayHaveLostData reports whether the store's replication ID has changed since the
 // epoch began (R6).
 func (l *Ledger) mayHaveLostData(replid string) bool {
-	return l.replid != replid && !l.off.has(RuleReplid)
+	return l.replid != replid && !l.disabledRules.has(RuleReplid)
 }
 
 func (l *Ledger) reply(s Status, replid string) Reply {
@@ -144,7 +144,7 @@ func (l *Ledger) join(op Join, replid string) Reply {
 // waitsFor reports whether a recovering ledger is waiting for the session's Reassert. A
 // Join, which claims no slots, must not take its place (R14).
 func (l *Ledger) waitsFor(s Session) bool {
-	return !l.open && l.known[s] && l.sessions[s] == nil && !l.off.has(RuleJoin)
+	return !l.open && l.known[s] && l.sessions[s] == nil && !l.disabledRules.has(RuleJoin)
 }
 
 // shares returns the state of the named buckets for s, without changing anything.
@@ -155,13 +155,13 @@ func (l *Ledger) shares(s Session, names []string) map[string]Share {
 		if p == nil {
 			continue
 		}
-		out[b] = p.answer(s, p.allot(), false)
+		out[b] = p.shareFor(s, p.allot(), false)
 	}
 	return out
 }
 
 func (l *Ledger) sync(op Sync, replid string) Reply {
-	if l.off.differ(op.Epoch, l.epoch) {
+	if l.disabledRules.differ(op.Epoch, l.epoch) {
 		return l.reply(OtherEpoch, replid)
 	}
 	a := l.sessions[op.Session]
@@ -173,25 +173,25 @@ func (l *Ledger) sync(op Sync, replid string) Reply {
 		return l.reply(NoSession, replid)
 	case op.Seq < a.seq:
 		return l.reply(Stale, replid)
-	case l.done(a, op):
+	case l.isRetry(a, op):
 		a.renewals++
 		return a.reply
 	}
 	a.seq, a.pins, a.forgets = op.Seq, op.Pins, op.Forgets
 	a.renewals++
 	a.ack = max(a.ack, min(op.Ack, l.version))
-	l.settle(a)
+	l.markEligible(a)
 	out := map[string]Share{}
 	for _, i := range op.Items {
 		if p := l.buckets[i.Bucket]; p != nil {
-			out[i.Bucket] = l.item(p, op.Session, a, i)
+			out[i.Bucket] = l.applyItem(p, op.Session, a, i)
 		}
 	}
-	l.abandon(sorted(out))
+	l.removeUnusedBuckets(sorted(out))
 	r := l.reply(OK, replid)
 	r.Buckets = out
 	r.Moved, a.moved = a.moved, nil
-	r.Clear = a.clear
+	r.Clear = a.eligible
 	if op.Ack < l.version {
 		r.Members = l.members()
 	}
@@ -199,9 +199,9 @@ func (l *Ledger) sync(op Sync, replid string) Reply {
 	return r
 }
 
-// done reports whether op is a retry of the last executed Sync (R4).
-func (l *Ledger) done(a *account, op Sync) bool {
-	return op.Seq == a.seq && !l.off.has(RuleSeq)
+// isRetry reports whether op is a retry of the last executed Sync (R4).
+func (l *Ledger) isRetry(a *account, op Sync) bool {
+	return op.Seq == a.seq && !l.disabledRules.has(RuleSeq)
 }
 
 // rolledBackID replaces the recorded replication ID once a rollback is detected. No
@@ -213,13 +213,13 @@ const rolledBackID = "gone back"
 // session knows a later member list, or that its sequence number, which has no gaps,
 // skips ahead (R6).
 func (l *Ledger) rolledBack(a *account, op Sync) bool {
-	return (op.Ack > l.version || a != nil && !a.booked && op.Seq > a.seq+1) && !l.off.has(RuleWentBack)
+	return (op.Ack > l.version || a != nil && !a.booked && op.Seq > a.seq+1) && !l.disabledRules.has(RuleWentBack)
 }
 
-// settle sets a.clear once every session has acknowledged a member list that includes
+// markEligible sets a.clear once every session has acknowledged a member list that includes
 // a. Any of them can then name a in a recovery, so a may own slots (R13).
-func (l *Ledger) settle(a *account) {
-	if a.clear {
+func (l *Ledger) markEligible(a *account) {
+	if a.eligible {
 		return
 	}
 	for _, other := range l.sessions {
@@ -227,13 +227,13 @@ func (l *Ledger) settle(a *account) {
 			return
 		}
 	}
-	a.clear = true
+	a.eligible = true
 }
 
 // mayHold reports whether a session may get slots (R13).
-func (l *Ledger) mayHold(a *account) bool { return a.clear || l.off.has(RuleKnown) }
+func (l *Ledger) mayHold(a *account) bool { return a.eligible || l.disabledRules.has(RuleKnown) }
 
-func (l *Ledger) item(p *pool, s Session, a *account, i Item) Share {
+func (l *Ledger) applyItem(p *pool, s Session, a *account, i Item) Share {
 	mine := p.of(s)
 	mine.held = max(mine.held-max(i.Return, 0), 0)
 	mine.demand, mine.age = max(i.Demand, 0), i.Age
@@ -253,7 +253,7 @@ func (l *Ledger) item(p *pool, s Session, a *account, i Item) Share {
 		mine.held += al.grant(s, i.Ahead)
 		al = p.allot()
 	}
-	out := p.answer(s, al, i.Return > 0)
+	out := p.shareFor(s, al, i.Return > 0)
 	out.Moved = moved
 	return out
 }
@@ -263,7 +263,7 @@ func (l *Ledger) drop(s Session) {
 	for _, p := range l.buckets {
 		delete(p.shares, s)
 	}
-	l.abandon(sorted(l.buckets))
+	l.removeUnusedBuckets(sorted(l.buckets))
 	l.version++
 }
 
@@ -280,7 +280,7 @@ func (l *Ledger) list(replid string) Reply {
 	r := l.reply(OK, replid)
 	r.Sessions = map[Session]State{}
 	for s, a := range l.sessions {
-		st := State{Renewals: a.renewals, Booked: a.booked, Pins: maps.Clone(a.pins), Held: Counts{}, Clear: a.clear}
+		st := State{Renewals: a.renewals, Booked: a.booked, Pins: maps.Clone(a.pins), Held: Counts{}, Clear: a.eligible}
 		for b, p := range l.buckets {
 			if sh := p.shares[s]; sh != nil && sh.held > 0 {
 				st.Held[b] = sh.held

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// lent is the lender's record of a loan.
-type lent struct {
+// lentLoan is the lender's record of a loan.
+type lentLoan struct {
 	n       int
 	until   time.Duration
 	to      Process
@@ -23,8 +23,8 @@ const (
 	lentHeld                    // counted in owned, but a lost ledger may have moved it; never used here
 )
 
-// ask is a loan request that waits for the governor to release slots.
-type ask struct {
+// loanRequest is a loan request that waits for the governor to release slots.
+type loanRequest struct {
 	msg  Borrow
 	from Process
 	end  time.Duration
@@ -32,8 +32,8 @@ type ask struct {
 
 const releaseTimeout = 300 * time.Millisecond // how long a lender waits for its governor
 
-// asked returns the number of slots in waiting loan requests.
-func (l *loans) asked() int {
+// requestedSlots returns the number of slots in waiting loan requests.
+func (l *loans) requestedSlots() int {
 	n := 0
 	for _, a := range l.asks {
 		n += a.msg.N
@@ -41,11 +41,11 @@ func (l *loans) asked() int {
 	return n
 }
 
-// askedBy handles a peer's request for a new loan or an extension. spare is the number
+// handleBorrow handles a peer's request for a new loan or an extension. spare is the number
 // of slots that this node could lend.
-func (l *loans) askedBy(from Process, m Borrow, spare int, at sessionState) {
+func (l *loans) handleBorrow(from Process, m Borrow, spare int, at sessionState) {
 	if x := l.lent[m.Loan]; x != nil {
-		l.prolong(x, from, m, at)
+		l.extend(x, from, m, at)
 		return
 	}
 	if m.Again || m.N <= 0 || spare <= 0 {
@@ -58,11 +58,11 @@ func (l *loans) askedBy(from Process, m Borrow, spare int, at sessionState) {
 		}
 	}
 	m.N = min(m.N, spare)
-	l.asks = append(l.asks, &ask{m, from, at.now + releaseTimeout})
+	l.asks = append(l.asks, &loanRequest{m, from, at.now + releaseTimeout})
 }
 
-// prolong extends a loan, unless the ledger has or may have moved it to the borrower.
-func (l *loans) prolong(x *lent, from Process, m Borrow, at sessionState) {
+// extend extends a loan, unless the ledger has or may have moved it to the borrower.
+func (l *loans) extend(x *lentLoan, from Process, m Borrow, at sessionState) {
 	d := l.loanTime(at)
 	if x.state == lentHeld && at.inside && m.Epoch != nil && *m.Epoch == at.epoch {
 		x.state = lentOut // the borrower no longer accepts replies of the old epoch
@@ -94,16 +94,16 @@ func (l *loans) lend(spare int, at sessionState) {
 			l.emit(Send{a.from, Lend{Loan: a.msg.Loan, Try: a.msg.Try}})
 			continue
 		}
-		x := &lent{n: l.subtracted(k), until: l.lentFor(d, at.now), to: a.from, session: a.msg.Session}
+		x := &lentLoan{n: l.deducted(k), until: l.lentFor(d, at.now), to: a.from, session: a.msg.Session}
 		l.lent[a.msg.Loan] = x
 		spare -= x.n
 		l.emit(Send{a.from, Lend{a.msg.Loan, a.msg.Try, k, d}})
 	}
 }
 
-// subtracted returns how many of k slots are deducted locally before they are lent.
-// That is all of them, unless a test disables the rule.
-func (l *loans) subtracted(k int) int {
+// deducted returns how many of k slots are deducted locally before they are lent. That is all of them,
+// unless a test disables the rule.
+func (l *loans) deducted(k int) int {
 	if l.off.has(RuleLoanFirst) {
 		return 0
 	}
@@ -124,7 +124,7 @@ func (l *loans) loanTime(at sessionState) time.Duration {
 // until the keep-alive timeout. A live borrower returns the loan earlier, once they are
 // closed.
 func (l *loans) lentFor(d, now time.Duration) time.Duration {
-	until := now + longer(d)
+	until := now + plusDrift(d)
 	if !l.off.has(RuleLoanServer) {
 		until += l.p.KeepAlive
 	}
@@ -201,4 +201,4 @@ func (l *loans) ledgerLost() int {
 }
 
 // mayBeMoved reports whether a lost ledger may have moved the loan to the borrower.
-func (l *loans) mayBeMoved(x *lent) bool { return x.state == lentHeld && !l.off.has(RuleMoveHold) }
+func (l *loans) mayBeMoved(x *lentLoan) bool { return x.state == lentHeld && !l.off.has(RuleMoveHold) }

@@ -22,27 +22,27 @@ func (l *Ledger) declare(op Declare, replid string) Reply {
 		return l.reply(NoSession, replid)
 	}
 	if a := l.sessions[op.Session]; l.isNewer(a, op) {
-		a.told = op.No
+		a.lastDeclare = op.No
 		l.setDeclared(op.Session, op.Declared, op.Change)
 	}
 	r := l.reply(OK, replid)
 	r.Buckets = l.shares(op.Session, sorted(op.Declared))
-	l.abandon(sorted(op.Declared))
+	l.removeUnusedBuckets(sorted(op.Declared))
 	return r
 }
 
 // isNewer reports whether op is later than every Declare applied for the session.
 func (l *Ledger) isNewer(a *account, op Declare) bool {
-	return op.No > a.told || l.off.has(RuleDeclareOrder)
+	return op.No > a.lastDeclare || l.disabledRules.has(RuleDeclareOrder)
 }
 
-// abandon removes those of the buckets that no session serves or owns slots of. A
+// removeUnusedBuckets removes those of the buckets that no session serves or owns slots of. A
 // recovering ledger cannot know that, and removes none.
 //
 // When a removed bucket is added again, its limit's version restarts at 1. So a bucket
 // stays while any session could report its old limit to a later epoch, where that limit
 // would appear newer.
-func (l *Ledger) abandon(buckets []string) {
+func (l *Ledger) removeUnusedBuckets(buckets []string) {
 	for _, b := range buckets {
 		if p := l.buckets[b]; p != nil && l.open && !p.wanted() && l.allForget() {
 			delete(l.buckets, b)
@@ -68,9 +68,9 @@ func (p *pool) wanted() bool {
 	return false
 }
 
-// setDeclared records a session's configured limits. A negative value means that the
-// session no longer serves the bucket. The limit changes if the bucket is new, if an
-// operator changed it, or if all sessions agree on the new value.
+// setDeclared records a session's configured limits. A negative value means that the session no longer
+// serves the bucket. A bucket's limit changes if the bucket is new, if an operator has changed it, or
+// if all sessions agree on the new value.
 func (l *Ledger) setDeclared(s Session, declared Counts, change bool) {
 	for b, n := range declared {
 		if n < 0 && l.buckets[b] == nil {

@@ -11,12 +11,12 @@ type loans struct {
 	*lending
 	bucket string
 
-	lent map[string]*lent // loans to peers, by loan ID
-	asks []*ask
+	lent map[string]*lentLoan // loans to peers, by loan ID
+	asks []*loanRequest
 
-	taken     map[string]*loan // loans from peers, by loan ID
-	borrowing *borrowing
-	refusals  map[Process]refusal
+	taken     map[string]*borrowedLoan // loans from peers, by loan ID
+	borrowing *pendingBorrow
+	refusals  map[Process]lenderBackoff
 	givenUp   map[string]time.Duration // loan requests that timed out, and when
 	// ended maps the ID of each ended loan to its lender, until all connections that used
 	// the loan are closed.
@@ -26,7 +26,7 @@ type loans struct {
 // lending is the state shared by the loans of all buckets.
 type lending struct {
 	p     Params
-	off   rules
+	off   ruleSet
 	emit  func(Effect)
 	no    uint64             // sequence number of the last loan request
 	spare map[Process]Counts // spare slots, as each peer last reported them
@@ -38,13 +38,13 @@ func newLending(p Params, emit func(Effect)) *lending {
 
 func (c *lending) newLoans(bucket string) *loans {
 	return &loans{
-		lending: c, bucket: bucket, lent: map[string]*lent{}, taken: map[string]*loan{},
-		refusals: map[Process]refusal{}, givenUp: map[string]time.Duration{}, ended: map[string]Process{},
+		lending: c, bucket: bucket, lent: map[string]*lentLoan{}, taken: map[string]*borrowedLoan{},
+		refusals: map[Process]lenderBackoff{}, givenUp: map[string]time.Duration{}, ended: map[string]Process{},
 	}
 }
 
-// out returns the number of owned slots that are lent.
-func (l *loans) out() int {
+// lentSlots returns the number of owned slots that are lent.
+func (l *loans) lentSlots() int {
 	n := 0
 	for _, x := range l.lent {
 		if x.state != lentMoved {
@@ -106,8 +106,8 @@ func (l *loans) expire(now time.Duration, spare int) (disputed int) {
 	return disputed
 }
 
-// wake returns the earliest deadline of any loan or loan request.
-func (l *loans) wake() time.Duration {
+// nextDeadline returns the earliest deadline of any loan or loan request.
+func (l *loans) nextDeadline() time.Duration {
 	at := time.Duration(1<<63 - 1)
 	if l.borrowing != nil {
 		at = l.borrowing.sent + lendTimeout

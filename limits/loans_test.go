@@ -22,12 +22,12 @@ func TestLendTakesFromOwn(t *testing.T) {
 	r := joined(t, 0, rigParams(), 4)
 	r.up = false
 	lend(t, r, "")
-	if e := r.slots[bucketB]; e.Slots != 3 || r.bucketState().loans.out() != 1 {
-		t.Errorf("the governor may have %d, %d are out", e.Slots, r.bucketState().loans.out())
+	if e := r.slots[bucketB]; e.Slots != 3 || r.bucketState().loans.lentSlots() != 1 {
+		t.Errorf("the governor may have %d, %d are out", e.Slots, r.bucketState().loans.lentSlots())
 	}
 	r.wait(3 * time.Second)
-	if e := r.slots[bucketB]; e.Slots != 4 || r.bucketState().loans.out() != 0 {
-		t.Errorf("after the loan's time: the governor may have %d, %d are out", e.Slots, r.bucketState().loans.out())
+	if e := r.slots[bucketB]; e.Slots != 4 || r.bucketState().loans.lentSlots() != 0 {
+		t.Errorf("after the loan's time: the governor may have %d, %d are out", e.Slots, r.bucketState().loans.lentSlots())
 	}
 }
 
@@ -54,8 +54,8 @@ func TestLendTwiceIsOneLoan(t *testing.T) {
 	r.up = false
 	lend(t, r, "")
 	r.step(Received{"b#1", Borrow{Loan: "x", Bucket: bucketB, N: 1}})
-	if got := messages[Lend](r); len(got) != 1 || got[0].N != 1 || r.bucketState().loans.out() != 1 {
-		t.Errorf("answers %+v, %d out", got, r.bucketState().loans.out())
+	if got := messages[Lend](r); len(got) != 1 || got[0].N != 1 || r.bucketState().loans.lentSlots() != 1 {
+		t.Errorf("answers %+v, %d out", got, r.bucketState().loans.lentSlots())
 	}
 }
 
@@ -69,7 +69,7 @@ func TestRefreshProlongs(t *testing.T) {
 		t.Fatalf("answers %+v", got)
 	}
 	r.wait(1500 * time.Millisecond)
-	if r.bucketState().loans.out() != 1 {
+	if r.bucketState().loans.lentSlots() != 1 {
 		t.Error("the loan ended at its first time")
 	}
 	r.step(Received{"b#1", Borrow{Loan: "unknown", Try: 1, Bucket: bucketB, N: 1, Again: true}})
@@ -88,8 +88,8 @@ func TestMoveMakesLoanOwn(t *testing.T) {
 	lend(t, r, b1)
 	r.wait(2 * time.Second)
 	b := r.bucketState()
-	if b.owned != 3 || r.held(a1) != 3 || r.held(b1) != 1 || b.loans.out() != 0 {
-		t.Fatalf("own %d, ledger %d and %d, out %d", b.owned, r.held(a1), r.held(b1), b.loans.out())
+	if b.owned != 3 || r.held(a1) != 3 || r.held(b1) != 1 || b.loans.lentSlots() != 0 {
+		t.Fatalf("own %d, ledger %d and %d, out %d", b.owned, r.held(a1), r.held(b1), b.loans.lentSlots())
 	}
 	if got := r.syncOf(b1); len(got.Moved) != 1 || got.Moved[0] != "x" {
 		t.Errorf("the borrower is told %v", got.Moved)
@@ -98,7 +98,7 @@ func TestMoveMakesLoanOwn(t *testing.T) {
 
 // doubtful returns a node whose ledger was lost during the move of a loan, and that
 // ledger's epoch. The borrower may own the slot.
-func doubtful(t *testing.T, off rules) (*rig, Epoch) {
+func doubtful(t *testing.T, off ruleSet) (*rig, Epoch) {
 	t.Helper()
 	r := joined(t, off, rigParams(), 4)
 	r.other(b1)
@@ -133,7 +133,7 @@ func doubtful(t *testing.T, off rules) (*rig, Epoch) {
 
 // moveInDoubt: the lender never uses a slot again that may be the borrower's, but
 // gives it back. It reports whether the lender uses it.
-func moveInDoubt(t *testing.T, off rules) bool {
+func moveInDoubt(t *testing.T, off ruleSet) bool {
 	r, _ := doubtful(t, off)
 	r.wait(4 * time.Second)
 	if r.slots[bucketB].Slots != 3 {
@@ -172,13 +172,13 @@ func TestLoanOutlivesTheLedger(t *testing.T) {
 		}
 		r.wait(500 * time.Millisecond)
 	}
-	if b := r.bucketState(); b.disputed != 0 || b.owned != 4 || b.loans.out() != 1 {
-		t.Errorf("disputed %d, own %d, out %d", b.disputed, b.owned, b.loans.out())
+	if b := r.bucketState(); b.disputed != 0 || b.owned != 4 || b.loans.lentSlots() != 1 {
+		t.Errorf("disputed %d, own %d, out %d", b.disputed, b.owned, b.loans.lentSlots())
 	}
 }
 
 // borrowed is a node in an outage that has borrowed one slot.
-func borrowed(t *testing.T, off rules) (*rig, string) {
+func borrowed(t *testing.T, off ruleSet) (*rig, string) {
 	t.Helper()
 	r := joined(t, off, rigParams(), 4)
 	r.step(Peers{[]Process{"b#1"}})

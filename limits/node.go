@@ -10,20 +10,20 @@ import (
 // Node is a node's side of the slot protocol. Its owner passes events to Step and
 // executes the returned effects. It is not safe for concurrent use.
 type Node struct {
-	p       Params
-	self    Process
-	tag     func() string
-	now     time.Duration
-	effects []Effect
-	off     rules
+	p             Params
+	self          Process
+	tag           func() string
+	now           time.Duration
+	effects       []Effect
+	disabledRules ruleSet
 
 	phase    phase
 	session  Session
 	sessions int
 	epoch    Epoch
 	members  members
-	renewed  time.Duration // when the right that the ledger last renewed expires
-	former   []former      // ended sessions that the ledger may still list
+	renewed  time.Duration   // when the right that the ledger last renewed expires
+	former   []formerSession // ended sessions that the ledger may still list
 
 	witness    *Witness
 	nameTaken  bool // a peer has the same instance ID
@@ -34,16 +34,16 @@ type Node struct {
 	sync     *Sync     // the unanswered Sync, resent unchanged; or nil
 	reassert *Reassert // the unanswered Reassert, resent unchanged; or nil
 
-	configured configured
+	configured configuredLimits
 
-	buckets map[string]*bucketState
-	names   []string // the keys of buckets, sorted
-	rotate  int      // index in names at which the next heartbeat's rotation starts
-	lending *lending
+	buckets       map[string]*bucketState
+	names         []string // the keys of buckets, sorted
+	rotationStart int      // index in names at which the next heartbeat's rotation starts
+	lending       *lending
 
 	peers    []Process
 	needs    map[Process]map[string]Need // as each peer last reported them
-	watching watching
+	watching failureDetector
 	quit     bool
 
 	conflicts map[string]time.Duration // when each conflict, keyed by its message, was last seen
@@ -60,8 +60,8 @@ const (
 
 func (p phase) String() string { return [...]string{"outside", "inside", "fencing", "gone"}[p] }
 
-// former is a session that has ended locally, but has not yet left the ledger.
-type former struct {
+// formerSession is a session that has ended locally, but has not yet left the ledger.
+type formerSession struct {
 	session Session
 	lent    time.Duration // peers may use its slots until this time
 }
@@ -70,14 +70,14 @@ type former struct {
 // string on each call. now must come from the same clock as in later calls.
 func NewNode(self Process, p Params, tag func() string, now time.Duration) *Node {
 	n := &Node{
-		p: p, self: self, tag: tag, now: now, configured: configured{changed: map[string]bool{}}, buckets: map[string]*bucketState{},
+		p: p, self: self, tag: tag, now: now, configured: configuredLimits{changed: map[string]bool{}}, buckets: map[string]*bucketState{},
 		needs: map[Process]map[string]Need{}, conflicts: map[string]time.Duration{},
 	}
 	n.lending = newLending(p, n.emit)
 	if p.isWitness(self.Name()) {
 		n.witness = NewWitness(self.Name(), string(self), p, now)
 	}
-	n.watching = newWatching(p, n.witness != nil)
+	n.watching = newFailureDetector(p, n.witness != nil)
 	n.newSession()
 	return n
 }
@@ -89,7 +89,7 @@ func (n *Node) newSession() {
 	n.epoch, n.members = Epoch{}, members{}
 	n.seq, n.sync, n.reassert = 0, nil, nil
 	n.heartbeats = newHeartbeats()
-	n.ledger.clear, n.ledger.settled, n.ledger.greeted, n.ledger.recover = false, false, false, nil
+	n.ledger.eligible, n.ledger.settled, n.ledger.greeted, n.ledger.recover = false, false, false, nil
 	n.effects = append(n.effects, Began{n.session})
 }
 
@@ -104,11 +104,11 @@ func (n *Node) Step(now time.Duration, e Event) []Effect {
 	case Tick:
 		n.tick()
 	case Answer:
-		n.answered(e)
+		n.handleAnswer(e)
 	case Received:
 		n.received(e)
 	case Usage:
-		n.used(e)
+		n.applyUsage(e)
 	case Peers:
 		n.setPeers(e.Processes)
 	case Hint:
@@ -131,8 +131,8 @@ func (n *Node) Step(now time.Duration, e Event) []Effect {
 			n.review(n.buckets[b])
 		}
 	}
-	n.fenced()
-	n.drive()
+	n.finishFencing()
+	n.callLedgerIfDue()
 	out := n.effects
 	n.effects = nil
 	return out
@@ -147,9 +147,9 @@ func (n *Node) note(k NoteKind, format string, args ...any) {
 // conflictFor is how long a conflict is remembered after it was last seen.
 const conflictFor = 10 // heartbeats
 
-// conflictWith records a configuration conflict. It emits a Note only if the conflict
+// noteConflict records a configuration conflict. It emits a Note only if the conflict
 // is not already remembered.
-func (n *Node) conflictWith(format string, args ...any) {
+func (n *Node) noteConflict(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	if _, known := n.conflicts[text]; !known {
 		n.emit(Note{NoteConflict, text})
@@ -157,17 +157,17 @@ func (n *Node) conflictWith(format string, args ...any) {
 	n.conflicts[text] = n.now
 }
 
-// valid returns when the session's right to its slots expires. Until then, the ledger
+// rightExpiresAt returns when the session's right to its slots expires. Until then, the ledger
 // or a quorum of pinned witnesses prevents it from being declared dead.
-func (n *Node) valid() time.Duration {
+func (n *Node) rightExpiresAt() time.Duration {
 	return max(n.renewed, n.heartbeats.until)
 }
 
 // ValidUntil returns when the session's right to its slots ends, unless it is renewed.
-func (n *Node) ValidUntil() time.Duration { return n.valid() }
+func (n *Node) ValidUntil() time.Duration { return n.rightExpiresAt() }
 
 // fenceAt returns when the node must start closing connections, unless it is renewed.
-func (n *Node) fenceAt() time.Duration { return n.valid() - n.p.Guard() }
+func (n *Node) fenceAt() time.Duration { return n.rightExpiresAt() - n.p.Guard() }
 
 // Until returns the time until which a bucket's slots may be used without another Step.
 // No connection may be opened after it.
@@ -205,11 +205,11 @@ func (at sessionState) owner() Session {
 	return ""
 }
 
-// rightEnds reports whether the node must fence now (R3).
-func (n *Node) rightEnds() bool { return n.now >= n.fenceAt() && !n.off.has(RuleFence) }
+// mustFence reports whether the node must fence now (R3).
+func (n *Node) mustFence() bool { return n.now >= n.fenceAt() && !n.disabledRules.has(RuleFence) }
 
 func (n *Node) fenceIfDue() {
-	if n.phase == inside && n.rightEnds() {
+	if n.phase == inside && n.mustFence() {
 		n.fence("no contact with the ledger or a majority of witnesses for %s", n.p.Hold)
 	}
 }
@@ -222,15 +222,15 @@ func (n *Node) fence(format string, args ...any) {
 	n.note(NoteFence, format, args...)
 	n.phase = fencing
 	n.sync, n.reassert, n.watching.closing, n.ledger.recover = nil, nil, nil, nil
-	n.former = append(n.former, former{n.session, n.lentUntil()})
+	n.former = append(n.former, formerSession{n.session, n.lentUntil()})
 	for _, b := range n.buckets {
 		b.loans.sessionEnds()
 		b.owned, b.disputed, b.owe, b.surplus = 0, 0, 0, 0
 	}
 }
 
-// fenced begins a new session when the connections of the old one are closed.
-func (n *Node) fenced() {
+// finishFencing begins a new session when the connections of the old one are closed.
+func (n *Node) finishFencing() {
 	if n.phase != fencing {
 		return
 	}
@@ -244,14 +244,14 @@ func (n *Node) fenced() {
 
 func (n *Node) tick() {
 	if n.witness != nil {
-		n.witness.tidy(n.now)
+		n.witness.expire(n.now)
 	}
 	n.heartbeat()
 	if n.phase == inside && !n.quit {
 		n.watching.askWitnesses(n.toWitnesses, n.sessionState())
 	}
 	for _, b := range n.buckets {
-		b.loans.tidy(n.now)
+		b.loans.forgetAbandoned(n.now)
 	}
 	maps.DeleteFunc(n.conflicts, func(_ string, at time.Duration) bool { return n.now-at > conflictFor*n.p.Heartbeat })
 }

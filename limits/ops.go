@@ -162,10 +162,10 @@ type Reply struct {
 	Version  uint64            `json:"version"` // version of the member list
 	Config   string            `json:"config,omitempty"`
 	Clear    bool              `json:"clear,omitempty"`    // Sync: the session may get grants (R13)
-	Members  []Session         `json:"members,omitempty"`  // Join, Reassert, and Sync if the list is newer than Ack
-	Buckets  map[string]Share  `json:"buckets,omitempty"`  // Sync, Declare, Join, Reassert
+	Members  []Session         `json:"members,omitempty"`  // set for Join and Reassert, and for Sync if the list is newer than Ack
+	Buckets  map[string]Share  `json:"buckets,omitempty"`  // set for Sync, Declare, Join and Reassert
 	Moved    []string          `json:"moved,omitempty"`    // Sync: borrowed loans that the session now owns
-	Sessions map[Session]State `json:"sessions,omitempty"` // List
+	Sessions map[Session]State `json:"sessions,omitempty"` // set for List
 	Missing  []Session         `json:"missing,omitempty"`  // List: known sessions that have not reasserted in this recovery
 }
 

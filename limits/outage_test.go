@@ -21,7 +21,7 @@ func outageParams() Params {
 	return p
 }
 
-func newOutage(t *testing.T, off rules) outage {
+func newOutage(t *testing.T, off ruleSet) outage {
 	t.Helper()
 	w := newWorld(1, simSetup{hosts: 3, buckets: 1, limit: 30, witnesses: 3, p: outageParams()}, off)
 	w.calm, w.loss = true, 0

@@ -35,30 +35,30 @@ type Params struct {
 	Bootstrap bool
 }
 
-// margin allows clock rates to differ by one part in 100.
-const margin = 100
+// clockTolerance allows clock rates to differ by one part in 100.
+const clockTolerance = 100
 
-func longer(d time.Duration) time.Duration  { return d + d/margin }
-func shorter(d time.Duration) time.Duration { return d - d/margin }
+func plusDrift(d time.Duration) time.Duration  { return d + d/clockTolerance }
+func minusDrift(d time.Duration) time.Duration { return d - d/clockTolerance }
 
-// silence returns how long a session must be silent before others may use its slots
+// silenceTimeout returns how long a session must be silent before others may use its slots
 // (S). By then its right has expired, it has closed its connections, and servers that
 // missed the closes have timed them out (R10).
-func (p Params) silence(off rules) time.Duration {
+func (p Params) silenceTimeout(off ruleSet) time.Duration {
 	if off.has(RuleSilentServer) {
-		return longer(p.Hold)
+		return plusDrift(p.Hold)
 	}
-	return longer(p.Hold) + p.KeepAlive
+	return plusDrift(p.Hold) + p.KeepAlive
 }
 
 // recoveryWait returns how long a recovery waits for sessions that may own slots
 // (R12b). If none is missing, as in a new fleet, no known session could have lost the
 // fleet first and a server later, so the longer of T and K suffices.
-func (p Params) recoveryWait(missing []Session, off rules) time.Duration {
+func (p Params) recoveryWait(missing []Session, off ruleSet) time.Duration {
 	if len(missing) == 0 {
-		return longer(max(p.Hold, p.KeepAlive))
+		return plusDrift(max(p.Hold, p.KeepAlive))
 	}
-	return p.silence(off)
+	return p.silenceTimeout(off)
 }
 
 // Guard returns how long before its right expires a node starts closing connections

@@ -18,20 +18,20 @@ func (l *Ledger) reap(op Reap, replid string) Reply {
 // The functions below are the conditions of R10.
 
 func (l *Ledger) ofOtherEpoch(op Reap) bool {
-	return op.Epoch != l.epoch && !l.off.has(RuleReapEpoch)
+	return op.Epoch != l.epoch && !l.disabledRules.has(RuleReapEpoch)
 }
 
 func (l *Ledger) renewedSince(a *account, op Reap) bool {
-	return a.renewals != op.Renewals && !l.off.has(RuleRenewals)
+	return a.renewals != op.Renewals && !l.disabledRules.has(RuleRenewals)
 }
 
 func (l *Ledger) mayDie(a *account, op Reap) bool {
-	return a.deathAgreed(op, l.off) || l.off.has(RuleConsent)
+	return a.deathAgreed(op, l.disabledRules) || l.disabledRules.has(RuleConsent)
 }
 
 // deathAgreed reports whether so many witnesses consent to the session's death that the
 // rest cannot form a quorum to keep it alive.
-func (a *account) deathAgreed(op Reap, off rules) bool {
+func (a *account) deathAgreed(op Reap, off ruleSet) bool {
 	if a.onlyReported(off) {
 		old := 0
 		for _, c := range op.Consents {
@@ -55,12 +55,12 @@ func (a *account) deathAgreed(op Reap, off rules) bool {
 
 // onlyReported reports whether the session is known only from witness reports, in which
 // case its pinned witnesses are unknown.
-func (a *account) onlyReported(off rules) bool { return a.booked && !off.has(RuleBooked) }
+func (a *account) onlyReported(off ruleSet) bool { return a.booked && !off.has(RuleBooked) }
 
 // acceptsConsent reports whether c comes from a witness that the session relies on. If
 // the witness has restarted since it was pinned, its consent counts once it is Old: by
 // then all promises of the earlier process have expired.
-func (a *account) acceptsConsent(witness string, c Consent, off rules) bool {
+func (a *account) acceptsConsent(witness string, c Consent, off ruleSet) bool {
 	boot, pinned := a.pins[witness]
 	return pinned && (boot == c.Boot || c.Old) || off.has(RulePins)
 }

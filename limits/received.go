@@ -27,14 +27,14 @@ func (n *Node) received(r Received) {
 		n.watching.reported(m)
 	case Borrow:
 		if b := n.buckets[m.Bucket]; b != nil {
-			b.loans.askedBy(r.From, m, n.spareOf(b), n.sessionState())
+			b.loans.handleBorrow(r.From, m, n.spareOf(b), n.sessionState())
 		} else {
 			n.emit(Send{r.From, Lend{Loan: m.Loan, Try: m.Try}})
 		}
 	case Lend:
 		at := n.sessionState()
 		for _, b := range n.buckets {
-			b.loans.answered(r.From, m, at)
+			b.loans.handleLend(r.From, m, at)
 		}
 	case Return:
 		for _, b := range n.buckets {

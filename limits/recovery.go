@@ -18,7 +18,7 @@ func (l *Ledger) reassert(op Reassert, replid string) Reply {
 	case l.open && !a.booked:
 		return l.reply(Stale, replid)
 	}
-	if l.open { // a booked session: the witnesses' report is an upper bound
+	if l.open { // this is a booked session, so the witnesses' report is an upper bound
 		for b, n := range op.Owned {
 			if n > l.buckets[b].heldBy(op.Session) {
 				return l.reply(NoSession, replid)
@@ -61,7 +61,7 @@ func (l *Ledger) reassert(op Reassert, replid string) Reply {
 // listSent does nothing unless a test disables the rule: a member list counts as known
 // only when a Sync acknowledges it (R13).
 func (l *Ledger) listSent(a *account) {
-	if l.off.has(RuleListAck) {
+	if l.disabledRules.has(RuleListAck) {
 		a.ack = l.version
 	}
 }
@@ -81,9 +81,11 @@ func (l *Ledger) openIfAllReported() {
 }
 
 // knowsAll reports whether all sessions that may own slots are known by name.
-func (l *Ledger) knowsAll() bool { return l.complete || l.off.has(RuleComplete) }
+func (l *Ledger) knowsAll() bool { return l.complete || l.disabledRules.has(RuleComplete) }
 
-func (l *Ledger) misses(s Session) bool { return l.sessions[s] == nil && !l.off.has(RuleAllKnown) }
+func (l *Ledger) misses(s Session) bool {
+	return l.sessions[s] == nil && !l.disabledRules.has(RuleAllKnown)
+}
 
 func (l *Ledger) opened() {
 	l.open = true
@@ -94,7 +96,7 @@ func (l *Ledger) opened() {
 func (l *Ledger) recover(op Recover, replid string) Reply {
 	older := op.Have != l.epoch && l.epoch.N <= op.Have.N
 	switch {
-	case op.Replid != replid: // meant for another store
+	case op.Replid != replid: // the op is meant for another store
 		return l.reply(Discont, replid)
 	case l.replid != "" && l.replid == replid && !older:
 		return l.reply(OtherEpoch, replid) // another node has already started the recovery

@@ -9,11 +9,11 @@ func (n *Node) review(b *bucketState) {
 		b.disputed += disputed
 		b.urgent = true
 	}
-	n.measure(b)
+	n.updateSurplus(b)
 	retire := b.loans.returnIdle(b.entitled()-b.need(), b.spare(), n.now)
 	at := n.sessionState()
 	b.loans.lend(min(b.spare(), b.kept()-b.disputed), at)
-	n.retarget(b, retire)
+	n.updateEntitlement(b, retire)
 	if lack := b.need() - b.entitled(); lack > 0 && n.mayBorrow(b) {
 		b.loans.borrow(lack, n.peers, at)
 	}
@@ -32,8 +32,8 @@ func (n *Node) mayBorrow(b *bucketState) bool {
 // does not need and that are more than an equal share.
 const surplusAfter = 3
 
-// measure recomputes b.surplus.
-func (n *Node) measure(b *bucketState) {
+// updateSurplus recomputes b.surplus.
+func (n *Node) updateSurplus(b *bucketState) {
 	need := b.need()
 	b.surplus = 0
 	if n.configured.limits[b.name] < 0 { // this node no longer serves the bucket
@@ -50,11 +50,11 @@ func (n *Node) measure(b *bucketState) {
 	}
 }
 
-// retarget sends the governor a new entitlement if it has changed. retire is the number
+// updateEntitlement sends the governor a new entitlement if it has changed. retire is the number
 // of borrowed slots to free for return.
-func (n *Node) retarget(b *bucketState, retire int) {
+func (n *Node) updateEntitlement(b *bucketState, retire int) {
 	entitled := b.entitled()
-	want := max(entitled-max(b.owe, b.surplus)-retire-b.loans.asked(), 0)
+	want := max(entitled-max(b.owe, b.surplus)-retire-b.loans.requestedSlots(), 0)
 	if n.quit {
 		want = 0
 	}
@@ -68,8 +68,8 @@ func (n *Node) retarget(b *bucketState, retire int) {
 	n.emit(Entitle{b.name, b.version, want, force})
 }
 
-// used applies a governor's report.
-func (n *Node) used(u Usage) {
+// applyUsage applies a governor's report.
+func (n *Node) applyUsage(u Usage) {
 	b := n.buckets[u.Bucket]
 	if b == nil || n.quit {
 		return

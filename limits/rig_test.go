@@ -30,10 +30,10 @@ func rigParams(witnesses ...string) Params {
 }
 
 // newRig returns a node "a#1" that has not joined yet.
-func newRig(t *testing.T, off rules, p Params, limit int) *rig {
+func newRig(t *testing.T, off ruleSet, p Params, limit int) *rig {
 	t.Helper()
 	r := &rig{t: t, l: NewLedger(), replid: "r1", now: time.Hour, up: true, slots: map[string]Entitle{}}
-	r.l.off = off
+	r.l.disabledRules = off
 	tags := 0
 	r.n = NewNode("a#1", p, func() string { tags++; return fmt.Sprintf("tag%d", tags) }, r.now)
 	r.n.without(off)
@@ -42,7 +42,7 @@ func newRig(t *testing.T, off rules, p Params, limit int) *rig {
 }
 
 // joined returns a node that is inside and has all slots of bucket b.
-func joined(t *testing.T, off rules, p Params, limit int) *rig {
+func joined(t *testing.T, off ruleSet, p Params, limit int) *rig {
 	t.Helper()
 	r := newRig(t, off, p, limit)
 	r.wait(2 * p.Heartbeat)
@@ -53,8 +53,8 @@ func joined(t *testing.T, off rules, p Params, limit int) *rig {
 }
 
 // without switches rules off.
-func (n *Node) without(off rules) {
-	n.off, n.lending.off, n.watching.off = off, off, off
+func (n *Node) without(off ruleSet) {
+	n.disabledRules, n.lending.off, n.watching.off = off, off, off
 	if n.witness != nil {
 		n.witness.off = off
 	}
@@ -171,9 +171,9 @@ func (r *rig) notes() map[NoteKind]int {
 
 // lose empties the ledger.
 func (r *rig) lose(replid string) {
-	off := r.l.off
+	off := r.l.disabledRules
 	r.l, r.replid = NewLedger(), replid
-	r.l.off = off
+	r.l.disabledRules = off
 }
 
 func countsOf(n int) Counts { return maps.Clone(Counts{bucketB: n}) }

@@ -58,16 +58,16 @@ var ruleNames = [ruleCount]string{
 
 func (r Rule) String() string { return ruleNames[r] }
 
-// rules is a set of rules that are switched off.
-type rules uint64
+// ruleSet is a set of rules that are switched off.
+type ruleSet uint64
 
-func (r rules) has(x Rule) bool { return r&(1<<x) != 0 }
+func (r ruleSet) has(x Rule) bool { return r&(1<<x) != 0 }
 
 // endsWith reports whether a loan must end with session, the one that the borrower gave
 // the lender. The ledger may have moved the loan to that session, and would free the
 // slots with it.
-func (r rules) endsWith(session Session) bool { return session != "" && !r.has(RuleLoanSession) }
+func (r ruleSet) endsWith(session Session) bool { return session != "" && !r.has(RuleLoanSession) }
 
 // differ reports whether a and b are different epochs, whose slot counts must not be
 // mixed (R6).
-func (r rules) differ(a, b Epoch) bool { return a != b && !r.has(RuleEpoch) }
+func (r ruleSet) differ(a, b Epoch) bool { return a != b && !r.has(RuleEpoch) }

@@ -22,7 +22,7 @@ func (w *world) check(s *server, by *proc) {
 	for _, h := range w.hosts {
 		if p := h.proc; p != nil && p.alive {
 			b, g := p.node.buckets[bucket], p.govs[bucket]
-			text += fmt.Sprintf("\n    %s %s own %d out %d disputed %d borrowed %d commit %d; open %d (%d closing) slots %d in use %d", p.node.session, p.node.phase, b.owned, b.loans.out(), b.disputed, b.loans.borrowed(), b.commit, g.open, g.closing, g.slots, g.inUse)
+			text += fmt.Sprintf("\n    %s %s own %d out %d disputed %d borrowed %d commit %d; open %d (%d closing) slots %d in use %d", p.node.session, p.node.phase, b.owned, b.loans.lentSlots(), b.disputed, b.loans.borrowed(), b.commit, g.open, g.closing, g.slots, g.inUse)
 		}
 	}
 	defer func() { w.violations[len(w.violations)-1] += text }()
@@ -92,7 +92,7 @@ func (p *proc) believes() {
 		}
 		own := b.owned
 		if n.quit {
-			own = b.loans.out()
+			own = b.loans.lentSlots()
 		}
 		if own-moving > held {
 			w.violation("%s believes to own %d of %s (%d moving), the ledger has %d", n.session, b.owned, name, moving, held)
@@ -118,7 +118,7 @@ func (w *world) lendingHolds() {
 	}
 }
 
-func (w *world) loanHolds(h *host, name, id string, l *loan) {
+func (w *world) loanHolds(h *host, name, id string, l *borrowedLoan) {
 	for _, o := range w.hosts {
 		if o.proc == nil || !o.proc.alive || o.proc.node.self != l.from {
 			continue
@@ -182,8 +182,8 @@ func (w *world) unsettled() string {
 		open, least, most := 0, n, 0
 		for _, h := range w.hosts {
 			x, g := h.proc.node.buckets[b], h.proc.govs[b]
-			if h.proc.node.phase != inside || x.owned != g.inUse || x.loans.out() > 0 || len(x.loans.lent) > 0 || x.loans.borrowed() > 0 || x.disputed > 0 {
-				add("%s %s own %d out %d lent %d borrowed %d disputed %d in use %d", h.proc.node.session, h.proc.node.phase, x.owned, x.loans.out(), len(x.loans.lent), x.loans.borrowed(), x.disputed, g.inUse)
+			if h.proc.node.phase != inside || x.owned != g.inUse || x.loans.lentSlots() > 0 || len(x.loans.lent) > 0 || x.loans.borrowed() > 0 || x.disputed > 0 {
+				add("%s %s own %d out %d lent %d borrowed %d disputed %d in use %d", h.proc.node.session, h.proc.node.phase, x.owned, x.loans.lentSlots(), len(x.loans.lent), x.loans.borrowed(), x.disputed, g.inUse)
 			}
 			open += g.open
 			least, most = min(least, g.open), max(most, g.open)

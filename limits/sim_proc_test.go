@@ -63,7 +63,7 @@ func (p *proc) gossip() {
 			spare := Counts{}
 			for b, g := range o.proc.govs {
 				if bk := o.proc.node.buckets[b]; bk != nil {
-					spare[b] = max(bk.owned-bk.loans.out()-g.inUse, 0)
+					spare[b] = max(bk.owned-bk.loans.lentSlots()-g.inUse, 0)
 				}
 			}
 			p.step(Hint{From: o.proc.node.self, Spare: spare})
@@ -214,12 +214,12 @@ func (h *host) crash(guard bool) {
 
 // loansOut is for how long others may use slots of p.
 func (p *proc) loansOut() time.Duration {
-	if p.node.off.has(RuleLeaveLoans) {
+	if p.node.disabledRules.has(RuleLeaveLoans) {
 		return 0
 	}
 	return max(p.node.LentUntil()-p.h.clock(), 0)
 }
 
 func (p *proc) mayBeAtServers() bool {
-	return len(p.connections()) > 0 && !p.node.off.has(RuleLeaveEnds)
+	return len(p.connections()) > 0 && !p.node.disabledRules.has(RuleLeaveEnds)
 }

@@ -50,7 +50,7 @@ func setupOf(seed uint64) simSetup {
 // simulate runs one schedule and then, when all faults are over, looks whether
 // the fleet comes to use everything again. A mutant's is over with its first
 // violation.
-func simulate(seed uint64, length time.Duration, off rules, pauses bool) *world {
+func simulate(seed uint64, length time.Duration, off ruleSet, pauses bool) *world {
 	w := newWorld(seed, setupOf(seed), off)
 	w.first = *simSeed == 0
 	w.tracing()
@@ -82,7 +82,7 @@ func (w *world) tracing() {
 	}
 }
 
-func ruleNamed(name string) (rules, bool) {
+func ruleNamed(name string) (ruleSet, bool) {
 	for r := range ruleCount {
 		if r.String() == name {
 			return 1 << r, true

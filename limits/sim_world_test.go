@@ -40,7 +40,7 @@ type world struct {
 	now    time.Duration
 	events simHeap
 	count  int
-	off    rules
+	off    ruleSet
 	size   int // limit at the beginning
 	pace   time.Duration
 	kinds  []int
@@ -129,7 +129,7 @@ func simParams(witnesses int) Params {
 
 func hostName(i int) string { return fmt.Sprintf("n%d", i) }
 
-func newWorld(seed uint64, s simSetup, off rules) *world {
+func newWorld(seed uint64, s simSetup, off ruleSet) *world {
 	w := &world{
 		size: s.limit, pace: s.pace, kinds: s.kinds,
 		rnd: rand.New(rand.NewPCG(seed, 1)), off: off, p: s.p, limit: map[string]int{}, bound: map[string]int{}, cut: map[[2]int]bool{}, noStore: map[int]bool{},
@@ -154,7 +154,7 @@ func newWorld(seed uint64, s simSetup, off rules) *world {
 
 func (w *world) emptyLedger() *Ledger {
 	l := NewLedger()
-	l.off = w.off
+	l.disabledRules = w.off
 	return l
 }
 

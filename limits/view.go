@@ -47,12 +47,12 @@ type BucketView struct {
 // View returns the node's state at now.
 func (n *Node) View(now time.Duration) View {
 	v := View{
-		Session: n.session, Phase: n.phase.String(), Epoch: n.epoch.String(), ValidFor: max(n.valid()-now, 0), HeardAgo: -1,
+		Session: n.session, Phase: n.phase.String(), Epoch: n.epoch.String(), ValidFor: max(n.rightExpiresAt()-now, 0), HeardAgo: -1,
 		Settled: n.ledger.settled, Granting: n.ledger.canGrant(n), Members: len(n.members.sessions), Sessions: slices.Clone(n.members.sessions), Quorum: n.p.Quorum(), Witness: n.witness != nil, NameTaken: n.nameTaken,
 		Conflicts: sorted(n.conflicts), Ledger: n.ledger.state(),
 	}
-	if n.ledger.heard > 0 {
-		v.HeardAgo = now - n.ledger.heard
+	if n.ledger.lastReplyAt > 0 {
+		v.HeardAgo = now - n.ledger.lastReplyAt
 	}
 	for w := range n.heartbeats.pins {
 		if at, ok := n.heartbeats.acked[w]; ok && now-at < n.p.Hold {
@@ -71,7 +71,7 @@ func (n *Node) View(now time.Duration) View {
 
 func (n *Node) bucketView(b *bucketState) BucketView {
 	return BucketView{
-		Bucket: b.name, Limit: b.limit.Max, Owned: b.owned, Lent: b.loans.out(), Borrowed: b.loans.borrowed(), Entitled: max(b.entitled(), 0),
+		Bucket: b.name, Limit: b.limit.Max, Owned: b.owned, Lent: b.loans.lentSlots(), Borrowed: b.loans.borrowed(), Entitled: max(b.entitled(), 0),
 		Owes: max(b.owe, b.surplus), Open: b.use.Open, InUse: b.use.InUse, Waiting: b.use.Waiting, Oldest: b.use.Age,
 		Spare: n.spareOf(b), Tenants: b.use.Tenants, Conflict: b.conflict != "",
 	}
@@ -82,7 +82,7 @@ func (n *Node) spareOf(b *bucketState) int {
 	if n.phase != inside || n.quit || b.use.Waiting > 0 {
 		return 0
 	}
-	return max(b.kept()-b.disputed-b.use.InUse-b.loans.asked(), 0)
+	return max(b.kept()-b.disputed-b.use.InUse-b.loans.requestedSlots(), 0)
 }
 
 // Bucket returns what the node holds of one bucket.
@@ -98,7 +98,7 @@ func (l *ledgerView) state() string {
 	switch {
 	case l.lost:
 		return "unreachable"
-	case l.heard == 0:
+	case l.lastReplyAt == 0:
 		return "unknown"
 	case l.open:
 		return "open"

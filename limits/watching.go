@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// watching is a node's failure detector. It finds dead sessions, and finishes a
+// failureDetector is a node's failure detector. It finds dead sessions, and finishes a
 // recovery in which some sessions do not report. Any node may watch. A finding takes
 // effect only with the witnesses' consent, and only if the session has not been renewed
 // since.
-type watching struct {
+type failureDetector struct {
 	p     Params
-	off   rules
+	off   ruleSet
 	every time.Duration // interval between List calls
 
 	next   time.Duration
@@ -24,13 +24,13 @@ type watching struct {
 
 	opening Epoch         // epoch of the recovery in progress; zero if there is none
 	since   time.Duration // when this node first saw that recovery
-	closing *closing
+	closing *closeAttempt
 }
 
-// newWatching returns a failure detector. It polls more often on a witness, and in a
+// newFailureDetector returns a failure detector. It polls more often on a witness, and in a
 // fleet without witnesses.
-func newWatching(p Params, witness bool) watching {
-	w := watching{p: p, every: 3 * p.Heartbeat, seen: map[Session]observation{}}
+func newFailureDetector(p Params, witness bool) failureDetector {
+	w := failureDetector{p: p, every: 3 * p.Heartbeat, seen: map[Session]observation{}}
 	if witness || len(p.Witnesses) == 0 {
 		w.every = p.Heartbeat / 3
 	}
@@ -47,8 +47,8 @@ type observation struct {
 	given    time.Duration // when the oldest of consents arrived
 }
 
-// closing is an attempt to finish a recovery without the missing sessions.
-type closing struct {
+// closeAttempt is an attempt to finish a recovery without the missing sessions.
+type closeAttempt struct {
 	epoch   Epoch
 	missing []Session
 	listed  bool
@@ -57,7 +57,7 @@ type closing struct {
 }
 
 // trackRecovery records when this node first saw the current epoch recovering.
-func (w *watching) trackRecovery(r Reply, now time.Duration) {
+func (w *failureDetector) trackRecovery(r Reply, now time.Duration) {
 	switch {
 	case r.Open || r.Epoch == (Epoch{}):
 		w.opening, w.since, w.closing = Epoch{}, 0, nil
@@ -69,7 +69,7 @@ func (w *watching) trackRecovery(r Reply, now time.Duration) {
 // mayClose reports whether the recovery has lasted long enough that every live session
 // has reported to the ledger or, if it cannot reach the ledger, to the witnesses
 // (R12b).
-func (w *watching) mayClose(missing []Session, at sessionState) bool {
+func (w *failureDetector) mayClose(missing []Session, at sessionState) bool {
 	wait := w.p.recoveryWait(missing, w.off) + w.p.Lag
 	if w.off.has(RuleReportWait) {
 		wait = 0
@@ -79,7 +79,7 @@ func (w *watching) mayClose(missing []Session, at sessionState) bool {
 
 // op returns the next ledger call that monitors other sessions, or nil if none is due.
 // A Recover has only Have set: the epoch that the new one must exceed.
-func (w *watching) op(at sessionState) Op {
+func (w *failureDetector) op(at sessionState) Op {
 	if w.mayClose(nil, at) {
 		if op := w.nextClose(at); op != nil {
 			return op
@@ -99,7 +99,7 @@ func (w *watching) op(at sessionState) Op {
 	return List{}
 }
 
-func (w *watching) sawList(r Reply, now time.Duration) {
+func (w *failureDetector) sawList(r Reply, now time.Duration) {
 	w.listed = r
 	if w.countRestarted(r.Epoch) {
 		clear(w.seen)
@@ -126,25 +126,25 @@ func (w *watching) sawList(r Reply, now time.Duration) {
 
 // countRestarted reports whether renewal counts have restarted since they were observed
 // (R8).
-func (w *watching) countRestarted(e Epoch) bool {
+func (w *failureDetector) countRestarted(e Epoch) bool {
 	return w.epoch != e && !w.off.has(RuleObservedEpoch)
 }
 
 // silent reports whether a session has gone unrenewed in the ledger for long enough
 // that its slots may be reassigned (R8).
-func (w *watching) silent(g observation) bool {
-	return g.last-g.since > w.p.silence(w.off)
+func (w *failureDetector) silent(g observation) bool {
+	return g.last-g.since > w.p.silenceTimeout(w.off)
 }
 
 // consentCounts reports whether a consent to the session's death is usable. It is not
 // if it answers an earlier request and the session has been renewed since.
-func (w *watching) consentCounts(g observation) bool {
+func (w *failureDetector) consentCounts(g observation) bool {
 	return w.silent(g) || w.off.has(RuleObservedSilent)
 }
 
 // askWitnesses requests consent to the death of silent sessions, and requests reports
 // when a recovery has waited long enough for missing sessions.
-func (w *watching) askWitnesses(ask func(Msg), at sessionState) {
+func (w *failureDetector) askWitnesses(ask func(Msg), at sessionState) {
 	for _, s := range w.order {
 		g := w.seen[s]
 		if s == at.session || !w.silent(g) || g.asked > 0 && at.now-g.asked < w.p.Heartbeat {
@@ -167,7 +167,7 @@ func (w *watching) askWitnesses(ask func(Msg), at sessionState) {
 // time for which the witness remembers having given it.
 const consentFor = forgetAfter / 4
 
-func (w *watching) consented(m GiveConsent, now time.Duration) {
+func (w *failureDetector) consented(m GiveConsent, now time.Duration) {
 	g, ok := w.seen[m.Session]
 	if !ok || !m.Given || !w.p.isWitness(m.Witness) || !w.consentCounts(g) {
 		return
@@ -180,22 +180,22 @@ func (w *watching) consented(m GiveConsent, now time.Duration) {
 	w.tryReap(m.Session)
 }
 
-func (w *watching) tryReap(s Session) {
+func (w *failureDetector) tryReap(s Session) {
 	if !slices.Contains(w.reap, s) {
 		w.reap = append(w.reap, s)
 	}
 }
 
-func (w *watching) reaped(s Session) {
+func (w *failureDetector) reaped(s Session) {
 	delete(w.seen, s)
 	w.order = sorted(w.seen)
 }
 
 // nextClose returns the next call needed to finish a recovery, or nil to wait.
-func (w *watching) nextClose(at sessionState) Op {
+func (w *failureDetector) nextClose(at sessionState) Op {
 	c := w.closing
 	if c == nil || c.epoch != at.epoch {
-		w.closing = &closing{epoch: at.epoch, reports: map[string]Report{}}
+		w.closing = &closeAttempt{epoch: at.epoch, reports: map[string]Report{}}
 		return List{}
 	}
 	switch {
@@ -230,12 +230,12 @@ func (w *watching) nextClose(at sessionState) Op {
 
 // needsReport reports whether the ledger must rely on the witnesses' reports for a
 // session, because the session has not reasserted (R12b).
-func (w *watching) needsReport(s Session) bool {
+func (w *failureDetector) needsReport(s Session) bool {
 	_, came := w.listed.Sessions[s]
 	return !came && !w.off.has(RuleReportBook)
 }
 
-func (w *watching) reported(m Report) {
+func (w *failureDetector) reported(m Report) {
 	c := w.closing
 	if c == nil || m.Epoch != c.epoch || !w.p.isWitness(m.Witness) || !sameSessions(m.Missing, c.missing) || !m.Old {
 		return

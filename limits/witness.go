@@ -19,7 +19,7 @@ type Witness struct {
 	reported Epoch                     // epoch of the last recovery that it reported to
 	latest   uint64                    // the highest epoch number seen
 
-	off rules
+	off ruleSet
 }
 
 type promise struct {
@@ -49,7 +49,7 @@ func (w *Witness) heartbeat(b Heartbeat, now time.Duration) (HeartbeatAck, bool)
 	}
 	old, ok := w.promises[b.Session]
 	switch {
-	case (!ok || now > old.until) && w.missed(b.Epoch):
+	case (!ok || now > old.until) && w.wasMissedByRecovery(b.Epoch):
 		w.markDead(b.Session, now)
 		ack.Dead = true
 		return ack, true
@@ -57,7 +57,7 @@ func (w *Witness) heartbeat(b Heartbeat, now time.Duration) (HeartbeatAck, bool)
 		return ack, false
 	}
 	w.latest = max(w.latest, b.Epoch.N)
-	w.promises[b.Session] = promise{now + w.p.silence(w.off), Promise{b.Seq, b.Owned}}
+	w.promises[b.Session] = promise{now + w.p.silenceTimeout(w.off), Promise{b.Seq, b.Owned}}
 	return ack, true
 }
 
@@ -72,23 +72,23 @@ func (w *Witness) overtaken(b Heartbeat, by promise) bool {
 	return b.Seq <= by.Seq && !w.off.has(RuleHeartbeatOrder)
 }
 
-// missed reports whether a session of epoch e should have been in the last report to a
+// wasMissedByRecovery reports whether a session of epoch e should have been in the last report to a
 // recovery. That recovery may have finished without the session, because no other
 // session knew of it.
-func (w *Witness) missed(e Epoch) bool {
+func (w *Witness) wasMissedByRecovery(e Epoch) bool {
 	return w.reported.N > 0 && e != w.reported && e.N <= w.reported.N && !w.off.has(RuleReportAll)
 }
 
-// old reports whether the witness has run for longer than d, the duration of a promise,
+// hasRunFor reports whether the witness has run for longer than d, the duration of a promise,
 // so that all promises of an earlier process with its name have expired.
-func (w *Witness) old(now, d time.Duration) bool {
+func (w *Witness) hasRunFor(now, d time.Duration) bool {
 	return now-w.since > d || w.off.has(RuleReportOld)
 }
 
 // consent agrees to the death of s, unless a promise to s still holds (R9).
 func (w *Witness) consent(s Session, now time.Duration) GiveConsent {
-	out := GiveConsent{Session: s, Witness: w.name, Consent: Consent{w.boot, w.old(now, w.p.silence(w.off))}}
-	if w.bound(s, now) {
+	out := GiveConsent{Session: s, Witness: w.name, Consent: Consent{w.boot, w.hasRunFor(now, w.p.silenceTimeout(w.off))}}
+	if w.hasPromiseTo(s, now) {
 		return out
 	}
 	w.markDead(s, now)
@@ -96,8 +96,8 @@ func (w *Witness) consent(s Session, now time.Duration) GiveConsent {
 	return out
 }
 
-// bound reports whether a promise to s holds (R9).
-func (w *Witness) bound(s Session, now time.Duration) bool {
+// hasPromiseTo reports whether a promise to s holds (R9).
+func (w *Witness) hasPromiseTo(s Session, now time.Duration) bool {
 	p, promised := w.promises[s]
 	return promised && now <= p.until && !w.off.has(RulePromise)
 }
@@ -110,7 +110,7 @@ func (w *Witness) markDead(s Session, now time.Duration) {
 // report returns all promises that still hold. If the witness is old, it also marks the
 // missing sessions without one as dead.
 func (w *Witness) report(q AskReport, now time.Duration) Report {
-	out := Report{Epoch: q.Epoch, Witness: w.name, Old: w.old(now, w.p.recoveryWait(q.Missing, w.off)), Latest: w.latest, Missing: q.Missing, Promises: map[Session]Promise{}}
+	out := Report{Epoch: q.Epoch, Witness: w.name, Old: w.hasRunFor(now, w.p.recoveryWait(q.Missing, w.off)), Latest: w.latest, Missing: q.Missing, Promises: map[Session]Promise{}}
 	for s, p := range w.promises {
 		if now <= p.until {
 			out.Promises[s] = p.Promise
@@ -134,8 +134,8 @@ func (w *Witness) report(q AskReport, now time.Duration) Report {
 // any message delay.
 const forgetAfter = 100
 
-// tidy drops records that can no longer have an effect.
-func (w *Witness) tidy(now time.Duration) {
+// expire drops records that can no longer have an effect.
+func (w *Witness) expire(now time.Duration) {
 	maps.DeleteFunc(w.promises, func(_ Session, p promise) bool { return now > p.until+forgetAfter*w.p.Hold })
 	maps.DeleteFunc(w.dead, func(_ Session, at time.Duration) bool { return now-at > forgetAfter*w.p.Hold })
 }

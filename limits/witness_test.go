@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func testWitness(off rules) *Witness {
+func testWitness(off ruleSet) *Witness {
 	w := NewWitness("w", "w#1", Params{Hold: 10 * time.Second}, 0)
 	w.off = off
 	return w
@@ -95,11 +95,11 @@ func TestWitnessForgets(t *testing.T) {
 	w := testWitness(0)
 	w.heartbeat(heartbeatOf("a", 1, Epoch{}, 1), 0)
 	w.consent("b", 0)
-	w.tidy(sec)
+	w.expire(sec)
 	if len(w.promises) != 1 || len(w.dead) != 1 {
 		t.Error("forgot too early")
 	}
-	w.tidy(2 * forgetAfter * 10 * sec)
+	w.expire(2 * forgetAfter * 10 * sec)
 	if len(w.promises)+len(w.dead) != 0 {
 		t.Error("remembers for ever")
 	}
