@@ -17,7 +17,7 @@ const (
 	MaxCallTime = 15 * time.Minute
 
 	maxAnswering = 32
-	replyTime    = 30 * time.Second // timeout for writing a reply
+	replyTimeout = 30 * time.Second // timeout for writing a reply
 )
 
 // Call sends a request to a peer and returns the reply of its LinkConfig.Answer. It
@@ -69,12 +69,12 @@ func (l *Links) answer(from string, conn net.Conn) {
 		return
 	}
 	select {
-	case l.calls <- struct{}{}:
-		defer func() { <-l.calls }()
+	case l.callSlots <- struct{}{}:
+		defer func() { <-l.callSlots }()
 	default:
 		return
 	}
-	request, err := readBody(conn, MaxRequest) // under the deadline of the hello exchange
+	request, err := readBody(conn, MaxRequest) // still under the deadline of the hello exchange
 	if err != nil || conn.SetDeadline(time.Time{}) != nil {
 		return
 	}
@@ -85,7 +85,7 @@ func (l *Links) answer(from string, conn net.Conn) {
 		cancel()
 	})
 	reply := l.cfg.Answer(ctx, from, request)
-	if len(reply) <= MaxReply && conn.SetWriteDeadline(time.Now().Add(replyTime)) == nil {
+	if len(reply) <= MaxReply && conn.SetWriteDeadline(time.Now().Add(replyTimeout)) == nil {
 		_ = writeBody(conn, reply) // the caller reports a missing reply
 	}
 }

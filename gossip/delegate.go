@@ -48,7 +48,7 @@ const maxState = 16 << 20
 func (d delegate) LocalState(bool) []byte {
 	g := d.g
 	b := appendHeader(nil, g.cfg.Protocol)
-	var buf []keyed
+	var buf []keyedEntry
 	add := func(id string) {
 		o := g.store.get(id)
 		if o == nil {
@@ -79,7 +79,7 @@ func (d delegate) NotifyJoin(n *memberlist.Node) {
 	g := d.g
 	m, err := decodeMeta(n.Meta, g.cfg.Protocol)
 	if err != nil {
-		return // NotifyAlive has refused it
+		return // NotifyAlive has already rejected this member
 	}
 	if g.members.alive(n, m, time.Now()) {
 		g.offerValues()
@@ -103,10 +103,10 @@ func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	m, err := decodeMeta(n.Meta, g.cfg.Protocol)
 	switch {
 	case err != nil:
-		g.note(OtherProtocol, sanitize(n.Name), fmt.Sprintf("%s at %s sent metadata that this version cannot read", sanitize(n.Name), nodeAddr(n)))
+		g.noteProblem(OtherProtocol, sanitize(n.Name), fmt.Sprintf("%s at %s sent metadata that this version cannot read", sanitize(n.Name), nodeAddr(n)))
 		return err
 	case m.protocol != g.cfg.Protocol:
-		g.note(OtherProtocol, sanitize(n.Name), fmt.Sprintf("ignoring %s at %s: it uses protocol version %d, and this node uses %d", sanitize(n.Name), nodeAddr(n), m.protocol, g.cfg.Protocol))
+		g.noteProblem(OtherProtocol, sanitize(n.Name), fmt.Sprintf("ignoring %s at %s: it uses protocol version %d, and this node uses %d", sanitize(n.Name), nodeAddr(n), m.protocol, g.cfg.Protocol))
 		return fmt.Errorf("protocol version %d: %w", m.protocol, ErrOtherProtocol)
 	}
 	return nil
@@ -114,7 +114,7 @@ func (d delegate) NotifyAlive(n *memberlist.Node) error {
 
 // NotifyConflict implements memberlist.ConflictDelegate.
 func (d delegate) NotifyConflict(existing, other *memberlist.Node) {
-	d.g.note(IDTaken, sanitize(existing.Name), fmt.Sprintf("ID %s is used at %s and at %s", sanitize(existing.Name), nodeAddr(existing), nodeAddr(other)))
+	d.g.noteProblem(IDTaken, sanitize(existing.Name), fmt.Sprintf("ID %s is used at %s and at %s", sanitize(existing.Name), nodeAddr(existing), nodeAddr(other)))
 }
 
 // mergeValues stores the values that are newer than the local ones. Values from a

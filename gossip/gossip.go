@@ -17,16 +17,16 @@ import (
 
 // Gossip is this process's membership in a cluster. It is safe for concurrent use.
 type Gossip struct {
-	cfg      Config
-	timings  timings
-	mult     int // memberlist's RetransmitMult
-	log      *slog.Logger
-	list     *memberlist.Memberlist
-	net      *transport
-	members  *members
-	store    *store
-	queue    *queue
-	problems *problemSet
+	cfg            Config
+	timings        timings
+	retransmitMult int // memberlist's RetransmitMult
+	log            *slog.Logger
+	list           *memberlist.Memberlist
+	net            *transport
+	members        *members
+	store          *store
+	queue          *queue
+	problems       *problemSet
 
 	meta        atomic.Pointer[[]byte]
 	metaChanged chan struct{} // capacity 1: this member's metadata has changed
@@ -36,8 +36,8 @@ type Gossip struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
-	// life is held during Leave, so that Close waits for it.
-	life         sync.Mutex
+	// leaveMu is held during Leave, so that Close waits for it.
+	leaveMu      sync.Mutex
 	left, closed atomic.Bool
 	// compareAgain means that the member list has changed since the last compare.
 	compareAgain atomic.Bool
@@ -64,7 +64,7 @@ func Start(cfg Config) (*Gossip, error) {
 	cfg.SecretKey, cfg.Join = slices.Clone(cfg.SecretKey), slices.Clone(cfg.Join)
 	now := time.Now()
 	g := &Gossip{
-		cfg: cfg, timings: timings, mult: ml.RetransmitMult, log: cfg.Log,
+		cfg: cfg, timings: timings, retransmitMult: ml.RetransmitMult, log: cfg.Log,
 		members: newMembers(Member{ID: cfg.ID, Name: cfg.Name, Self: true, State: Alive, Info: cfg.Info, Joined: now, Since: now}),
 		store:   newStore(), queue: newQueue(), problems: newProblemSet(),
 		metaChanged: make(chan struct{}, 1), wake: make(chan struct{}, 1),
@@ -84,7 +84,7 @@ func Start(cfg Config) (*Gossip, error) {
 // open creates the transport and starts memberlist.
 func (g *Gossip) open(ml *memberlist.Config) error {
 	cfg := &g.cfg
-	logger := libraryLogger(g.log, g.note)
+	logger := libraryLogger(g.log, g.noteProblem)
 	inner := cfg.Transport
 	if inner == nil {
 		t, err := listenNet(cfg.BindAddr, cfg.BindPort, logger)
@@ -202,7 +202,7 @@ func (g *Gossip) Publish(key string, value []byte) error {
 // one with each Publish. age is the time since then, excluding time in transit. f must
 // not modify value. Values remain for a minute after their member has left or failed.
 func (g *Gossip) Each(f func(from, key string, version uint64, value []byte, age time.Duration)) {
-	var buf []keyed
+	var buf []keyedEntry
 	for _, o := range g.store.list() {
 		if o.id == g.cfg.ID || !g.members.known(o.id) {
 			continue
@@ -254,10 +254,10 @@ const extraTransmits = 4
 
 // transmits returns how many times each member sends a value.
 func (g *Gossip) transmits() int {
-	return g.mult*int(math.Ceil(math.Log10(float64(g.members.live.Load()+1)))) + extraTransmits
+	return g.retransmitMult*int(math.Ceil(math.Log10(float64(g.members.live.Load()+1)))) + extraTransmits
 }
 
-func (g *Gossip) note(kind Kind, subject, text string) {
+func (g *Gossip) noteProblem(kind Kind, subject, text string) {
 	if g.problems.note(kind, subject, text, time.Now()) {
 		g.changed()
 	}
@@ -276,18 +276,18 @@ func (g *Gossip) membersChanged() {
 	g.changed()
 }
 
-// leaveTime is the longest time that Leave waits, and leavePoll is its polling
+// leaveTimeout is the longest time that Leave waits, and leavePoll is its polling
 // interval.
 const (
-	leaveTime = 5 * time.Second
-	leavePoll = 20 * time.Millisecond
+	leaveTimeout = 5 * time.Second
+	leavePoll    = 20 * time.Millisecond
 )
 
 // Leave announces this member's departure, and waits until the announcement has been
 // sent. The caller must still call Close.
 func (g *Gossip) Leave(ctx context.Context) error {
-	g.life.Lock()
-	defer g.life.Unlock()
+	g.leaveMu.Lock()
+	defer g.leaveMu.Unlock()
 	if g.closed.Load() {
 		return ErrClosed
 	}
@@ -297,7 +297,7 @@ func (g *Gossip) Leave(ctx context.Context) error {
 	if g.left.Swap(true) {
 		return nil
 	}
-	limit := leaveTime
+	limit := leaveTimeout
 	if at, ok := ctx.Deadline(); ok {
 		limit = max(min(limit, time.Until(at)), time.Millisecond)
 	}
@@ -307,7 +307,7 @@ func (g *Gossip) Leave(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	g.queue.first(g.cfg.ID, byeKey, e)
+	g.queue.addFirst(g.cfg.ID, byeKey, e)
 	// Use a short timeout: memberlist would keep waiting to send its own notice even
 	// after the last other member has left. That notice travels in the same packets as
 	// the goodbye, ahead of it.
@@ -332,8 +332,8 @@ func (g *Gossip) Close() error {
 	}
 	g.cancel()
 	g.net.cancel()
-	g.life.Lock() // waits for Leave
-	defer g.life.Unlock()
+	g.leaveMu.Lock() // waits for Leave
+	defer g.leaveMu.Unlock()
 	err := g.list.Shutdown()
 	g.wg.Wait()
 	return err

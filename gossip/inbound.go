@@ -39,7 +39,7 @@ func (l *Links) accept() {
 			}
 		}
 		select {
-		case l.greets <- struct{}{}:
+		case l.helloSlots <- struct{}{}:
 		default:
 			conn.Close() // a real peer will retry
 			continue
@@ -53,11 +53,11 @@ func (l *Links) receive(raw net.Conn) {
 	end := context.AfterFunc(l.ctx, func() { raw.Close() })
 	defer end()
 	defer raw.Close()
-	conn, theirs, err := l.welcome(raw)
-	<-l.greets
+	conn, theirs, err := l.acceptHandshake(raw)
+	<-l.helloSlots
 	if err != nil {
 		if l.ctx.Err() == nil {
-			l.refuse(hostOf(raw), err)
+			l.noteMismatch(hostOf(raw), err)
 		}
 		return
 	}
@@ -90,9 +90,9 @@ func hostOf(c net.Conn) string {
 	return host
 }
 
-// welcome performs the accepting side of the handshake, and returns the dialer's hello.
+// acceptHandshake performs the accepting side of the handshake, and returns the dialer's hello.
 // It sends our hello before checking theirs, so that both sides can report a mismatch.
-func (l *Links) welcome(conn net.Conn) (_ net.Conn, _ hello, err error) {
+func (l *Links) acceptHandshake(conn net.Conn) (_ net.Conn, _ hello, err error) {
 	if err := conn.SetDeadline(time.Now().Add(greetTime)); err != nil {
 		return nil, hello{}, err
 	}
@@ -141,7 +141,7 @@ func (l *Links) read(p *peer, conn net.Conn) error {
 	r := bufio.NewReaderSize(conn, linkBuffer)
 	pong := appendFrameHeader(nil, framePong, 0)
 	for {
-		if err := conn.SetReadDeadline(time.Now().Add(silence)); err != nil {
+		if err := conn.SetReadDeadline(time.Now().Add(idleTimeout)); err != nil {
 			return err
 		}
 		kind, data, err := readFrame(r, MaxMessage)

@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	defaultPort  = 7946
-	joinAtOnce   = 4 // addresses tried concurrently
-	joinPerRound = 8 // addresses tried per round
-	firstRetry   = 500 * time.Millisecond
+	defaultPort        = 7946
+	maxConcurrentJoins = 4 // addresses tried concurrently
+	joinPerRound       = 8 // addresses tried per round
+	firstRetry         = 500 * time.Millisecond
 	// aloneRetry is the longest interval between rounds while no other member is alive.
 	aloneRetry = 10 * time.Second
 	lookupTime = 5 * time.Second
@@ -74,7 +74,7 @@ func (g *Gossip) joinMissing(failing map[string]bool) {
 	var (
 		mu   sync.Mutex
 		wg   sync.WaitGroup
-		room = make(chan struct{}, joinAtOnce)
+		room = make(chan struct{}, maxConcurrentJoins)
 	)
 	for _, a := range missing {
 		room <- struct{}{}
@@ -104,7 +104,7 @@ func (g *Gossip) joinMissing(failing map[string]bool) {
 	for a, err := range failed {
 		failing[a] = true
 		kind, text := joinProblem(a, err)
-		g.note(kind, a, text)
+		g.noteProblem(kind, a, text)
 		if kind != JoinFailed {
 			g.problems.clear(JoinFailed, a)
 		}

@@ -52,17 +52,17 @@ const (
 	// would be useless.
 	MaxWait = 10 * time.Second
 
-	dialTime     = 3 * time.Second
-	greetTime    = 5 * time.Second
-	writeTime    = 5 * time.Second
-	pingEvery    = 3 * time.Second
-	silence      = 9 * time.Second // a connection that receives nothing for this long is closed
-	firstBackoff = 50 * time.Millisecond
-	lastBackoff  = 2 * time.Second
-	forgetIdle   = time.Minute
-	maxPeers     = 8192
-	maxGreeting  = 64 // accepted connections that have not completed the hello
-	linkBuffer   = 4 << 10
+	dialTime         = 3 * time.Second
+	greetTime        = 5 * time.Second
+	writeTime        = 5 * time.Second
+	pingEvery        = 3 * time.Second
+	idleTimeout      = 9 * time.Second // a connection that receives nothing for this long is closed
+	firstBackoff     = 50 * time.Millisecond
+	lastBackoff      = 2 * time.Second
+	forgetIdle       = time.Minute
+	maxPeers         = 8192
+	maxPendingHellos = 64 // accepted connections that have not completed the hello
+	linkBuffer       = 4 << 10
 )
 
 // Links manages this process's connections to its peers. Each side dials the connection
@@ -76,11 +76,11 @@ type Links struct {
 	listener net.Listener
 	problems *problemSet
 
-	ctx    context.Context
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
-	greets chan struct{} // semaphore for hello exchanges in progress
-	calls  chan struct{} // semaphore for calls being answered
+	ctx        context.Context
+	cancel     context.CancelFunc
+	wg         sync.WaitGroup
+	helloSlots chan struct{} // semaphore for hello exchanges in progress
+	callSlots  chan struct{} // semaphore for calls being answered
 
 	mu     sync.Mutex
 	peers  map[string]*peer
@@ -94,7 +94,7 @@ func Listen(cfg LinkConfig) (*Links, error) {
 	}
 	l := &Links{
 		cfg: cfg, log: cfg.Log, hello: hello{protocol: cfg.Protocol, cluster: cfg.Cluster, id: cfg.ID},
-		problems: newProblemSet(), greets: make(chan struct{}, maxGreeting), calls: make(chan struct{}, maxAnswering), peers: map[string]*peer{},
+		problems: newProblemSet(), helloSlots: make(chan struct{}, maxPendingHellos), callSlots: make(chan struct{}, maxAnswering), peers: map[string]*peer{},
 	}
 	if l.log == nil {
 		l.log = slog.New(slog.DiscardHandler)
@@ -122,7 +122,7 @@ func Listen(cfg LinkConfig) (*Links, error) {
 		}
 	}
 	l.wg.Go(l.accept)
-	l.wg.Go(l.tidy)
+	l.wg.Go(l.maintain)
 	return l, nil
 }
 
@@ -161,7 +161,7 @@ func (l *Links) Send(to string, msg []byte) error {
 	}
 	p := l.peers[to]
 	if p == nil || p.stop == nil {
-		if err := l.dialer(to); err != nil {
+		if err := l.startSender(to); err != nil {
 			return err
 		}
 		p = l.peers[to]
@@ -169,8 +169,8 @@ func (l *Links) Send(to string, msg []byte) error {
 	return p.enqueue(msg, time.Now())
 }
 
-// dialer starts the goroutine that sends to a peer. l.mu must be held.
-func (l *Links) dialer(to string) error {
+// startSender starts the goroutine that sends to a peer. l.mu must be held.
+func (l *Links) startSender(to string) error {
 	if _, ok := l.cfg.Resolve(to); !ok || to == l.cfg.ID {
 		return fmt.Errorf("%.60q: %w", to, ErrUnknownPeer)
 	}
@@ -231,9 +231,9 @@ func (l *Links) Stats() []PeerStats {
 // Problems returns the current link problems, oldest first.
 func (l *Links) Problems() []Problem { return l.problems.list() }
 
-// refuse records err as a problem if it shows a mismatch or a foreign protocol, rather
+// noteMismatch records err as a problem if it shows a mismatch or a foreign protocol, rather
 // than just a lost connection.
-func (l *Links) refuse(subject string, err error) {
+func (l *Links) noteMismatch(subject string, err error) {
 	var kind Kind
 	switch {
 	case errors.Is(err, ErrOtherKey):
@@ -253,9 +253,9 @@ func (l *Links) refuse(subject string, err error) {
 	}
 }
 
-// tidy periodically forgets idle peers that no longer resolve, expires old problems and
+// maintain periodically forgets idle peers that no longer resolve, expires old problems and
 // reports unreachable peers.
-func (l *Links) tidy() {
+func (l *Links) maintain() {
 	tick := time.NewTicker(pingEvery)
 	defer tick.Stop()
 	for {

@@ -202,7 +202,7 @@ func TestLinkCut(t *testing.T) {
 			if r.net.Cut("10.0.0.2", "10.0.0.1"); !oneWay {
 				r.net.Cut("10.0.0.1", "10.0.0.2")
 			}
-			d := testwait.Within(t, silence+time.Second, "noticed", func() bool { return !a.of("b").Connected })
+			d := testwait.Within(t, idleTimeout+time.Second, "noticed", func() bool { return !a.of("b").Connected })
 			t.Logf("noticed after %v", d)
 			send(t, a, "b", "late")
 			<-time.After(time.Minute)

@@ -78,7 +78,7 @@ func (w *logAdapter) Write(p []byte) (int, error) {
 		level = slog.LevelDebug // NotifyAlive has recorded a problem for this
 	}
 	ctx := context.Background()
-	if w.log.Enabled(ctx, level) && (level <= slog.LevelDebug || w.room()) {
+	if w.log.Enabled(ctx, level) && (level <= slog.LevelDebug || w.withinRateLimit()) {
 		w.log.Log(ctx, level, "memberlist", "says", sanitize(line))
 	}
 	return len(p), nil
@@ -96,7 +96,7 @@ func levelOf(name string) slog.Level {
 	return slog.LevelDebug
 }
 
-func (w *logAdapter) room() bool {
+func (w *logAdapter) withinRateLimit() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()

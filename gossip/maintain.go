@@ -9,12 +9,12 @@ const (
 	sweepEvery = time.Second
 	// changeGap is the minimum interval between calls of OnChange.
 	changeGap = 20 * time.Millisecond
-	// updateTime is how long to wait for a metadata change to be sent to another member.
-	updateTime = time.Second
+	// updateTimeout is how long to wait for a metadata change to be sent to another member.
+	updateTimeout = time.Second
 )
 
-// derived lists the kinds of problems that compare finds.
-var derived = []Kind{NameTaken, OtherWitnesses, OtherConfig}
+// comparedKinds lists the kinds of problems that compare finds.
+var comparedKinds = []Kind{NameTaken, OtherWitnesses, OtherConfig}
 
 // maintain removes expired state, updates the problems and calls OnChange.
 func (g *Gossip) maintain() {
@@ -30,7 +30,7 @@ func (g *Gossip) maintain() {
 			return
 		case <-g.metaChanged:
 			// A timeout is harmless: the next exchange of full state carries the change too.
-			_ = g.list.UpdateNode(updateTime)
+			_ = g.list.UpdateNode(updateTimeout)
 			continue
 		case <-tick.C:
 			woken, look = g.sweep(time.Now()), true
@@ -39,7 +39,7 @@ func (g *Gossip) maintain() {
 		}
 		if g.compareAgain.Swap(false) || look {
 			now := time.Now()
-			woken = g.problems.replace(derived, compare(g.members.list(), g.timings.predecessor, now), now) || woken
+			woken = g.problems.replace(comparedKinds, compare(g.members.list(), g.timings.predecessor, now), now) || woken
 		}
 		for _, p := range g.problems.takeFresh() {
 			g.log.Warn("gossip: "+p.Text, "kind", string(p.Kind), "subject", p.Subject)
@@ -59,7 +59,7 @@ func (g *Gossip) maintain() {
 
 func (g *Gossip) sweep(now time.Time) (changed bool) {
 	gone := g.members.sweep(now)
-	gone = append(gone, g.store.dropStrangers(now.Add(-keepGone), g.known)...)
+	gone = append(gone, g.store.dropNonMembers(now.Add(-goneRetention), g.known)...)
 	for _, id := range gone {
 		g.store.drop(id)
 		g.queue.drop(id)

@@ -37,13 +37,13 @@ type Member struct {
 	Since  time.Time // when its state last changed
 }
 
-// keepGone is how long a member that left or failed stays listed, with its values.
-// lostFor is how long a failed member's address is retried, to heal partitions. maxLost
+// goneRetention is how long a member that left or failed stays listed, with its values.
+// lostRetryTime is how long a failed member's address is retried, to heal partitions. maxLost
 // limits the number of such addresses.
 const (
-	keepGone = time.Minute
-	lostFor  = 24 * time.Hour
-	maxLost  = 128
+	goneRetention = time.Minute
+	lostRetryTime = 24 * time.Hour
+	maxLost       = 128
 )
 
 // members is a copy of memberlist's list. The original cannot be read safely while it
@@ -134,24 +134,24 @@ func (t *members) bye(id string, now time.Time) {
 	}
 }
 
-// sweep forgets members that left or failed more than keepGone ago, and returns their
+// sweep forgets members that left or failed more than goneRetention ago, and returns their
 // IDs.
 func (t *members) sweep(now time.Time) (gone []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for id, e := range t.byID {
-		if e.State != Alive && now.Sub(e.Since) >= keepGone {
+		if e.State != Alive && now.Sub(e.Since) >= goneRetention {
 			delete(t.byID, id)
 			gone = append(gone, id)
 		}
 	}
 	for id, at := range t.byes {
-		if t.byID[id] == nil && now.Sub(at) >= keepGone {
+		if t.byID[id] == nil && now.Sub(at) >= goneRetention {
 			delete(t.byes, id)
 		}
 	}
 	for addr, at := range t.lost {
-		if now.Sub(at) >= lostFor {
+		if now.Sub(at) >= lostRetryTime {
 			delete(t.lost, addr)
 		}
 	}
@@ -232,9 +232,9 @@ func withHost(addr string, ip net.IP) string {
 	return addr
 }
 
-// differing returns the settings whose values differ between two lists. A key in only
+// differingSettings returns the settings whose values differ between two lists. A key in only
 // one list is ignored, because it belongs to another version.
-func differing(theirs, ours string) (a, b string) {
+func differingSettings(theirs, ours string) (a, b string) {
 	var as, bs []string
 	mine := strings.Fields(ours)
 	for _, t := range strings.Fields(theirs) {
@@ -269,7 +269,7 @@ func compare(all []Member, predecessor time.Duration, now time.Time) (found []Pr
 		if m.Info.Config != self.Info.Config {
 			add(OtherConfig, m.ID, sanitize(m.ID)+" has a different configuration than this node")
 		}
-		if a, b := differing(m.Info.Settings, self.Info.Settings); a != "" {
+		if a, b := differingSettings(m.Info.Settings, self.Info.Settings); a != "" {
 			add(OtherConfig, m.ID, fmt.Sprintf("%s is configured with %s, and this node with %s", sanitize(m.ID), sanitize(a), sanitize(b)))
 		}
 	}

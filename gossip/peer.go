@@ -66,7 +66,7 @@ func (p *peer) fail(err error) {
 		p.downSince = p.errAt
 	}
 	p.errMu.Unlock()
-	p.links.refuse(p.id, err)
+	p.links.noteMismatch(p.id, err)
 }
 
 // stats is called with Links.mu held.
@@ -154,7 +154,7 @@ func (l *Links) connect(ctx context.Context, id string, ours hello) (net.Conn, e
 	err = conn.SetDeadline(time.Now().Add(greetTime))
 	c := conn
 	if err == nil {
-		c, err = l.greet(ctx, conn, id, ours)
+		c, err = l.dialHandshake(ctx, conn, id, ours)
 	}
 	if err != nil {
 		conn.Close()
@@ -163,7 +163,7 @@ func (l *Links) connect(ctx context.Context, id string, ours hello) (net.Conn, e
 	return c, nil
 }
 
-func (l *Links) greet(ctx context.Context, conn net.Conn, id string, ours hello) (net.Conn, error) {
+func (l *Links) dialHandshake(ctx context.Context, conn net.Conn, id string, ours hello) (net.Conn, error) {
 	if l.tls != nil {
 		c := tls.Client(conn, l.tls)
 		if err := c.HandshakeContext(ctx); err != nil {
@@ -282,7 +282,7 @@ func flush(w *bufio.Writer) error {
 // readPongs reads pongs until the connection breaks or times out.
 func readPongs(conn net.Conn) error {
 	for {
-		if err := conn.SetReadDeadline(time.Now().Add(silence)); err != nil {
+		if err := conn.SetReadDeadline(time.Now().Add(idleTimeout)); err != nil {
 			return fmt.Errorf("read: %w", err)
 		}
 		kind, _, err := readFrame(conn, 0)

@@ -34,8 +34,8 @@ func newQueue() *queue { return &queue{items: map[register]*list.Element{}} }
 // one, the value takes over its position.
 func (q *queue) add(id, key string, e entry, tier int) { q.insert(id, key, e, tier, false) }
 
-// first puts a value at the front of the queue.
-func (q *queue) first(id, key string, e entry) { q.insert(id, key, e, 0, true) }
+// addFirst puts a value at the front of the queue.
+func (q *queue) addFirst(id, key string, e entry) { q.insert(id, key, e, 0, true) }
 
 func (q *queue) insert(id, key string, e entry, tier int, front bool) {
 	q.mu.Lock()

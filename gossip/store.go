@@ -22,8 +22,8 @@ type origin struct {
 	since time.Time
 }
 
-// maxStrangers is the number of origins at which values from non-members are refused.
-const maxStrangers = 256
+// maxNonMembers is the number of origins at which values from non-members are refused.
+const maxNonMembers = 256
 
 // store holds the values of all members. Its lock is held for only one member's values
 // at a time, so that a large snapshot does not stall the goroutine that receives
@@ -56,7 +56,7 @@ func (s *store) merge(id, key []byte, version uint64, age time.Duration, value [
 	defer s.mu.Unlock()
 	o := s.origins[string(id)]
 	if o == nil {
-		if len(s.origins) >= maxStrangers && !isMember(string(id)) {
+		if len(s.origins) >= maxNonMembers && !isMember(string(id)) {
 			return nil, "", entry{}, false
 		}
 		o = s.origin(string(id), now)
@@ -87,8 +87,8 @@ func (s *store) drop(id string) {
 	delete(s.origins, id)
 }
 
-// dropStrangers removes the values of writers that have not become members in time.
-func (s *store) dropStrangers(before time.Time, isMember func(string) bool) (dropped []string) {
+// dropNonMembers removes the values of writers that have not become members in time.
+func (s *store) dropNonMembers(before time.Time, isMember func(string) bool) (dropped []string) {
 	for _, o := range s.list() {
 		if o.since.Before(before) && !isMember(o.id) {
 			s.drop(o.id)
@@ -108,18 +108,18 @@ func (s *store) list() []*origin {
 	return all
 }
 
-// keyed is an entry with its key.
-type keyed struct {
+// keyedEntry is an entry with its key.
+type keyedEntry struct {
 	key string
 	entry
 }
 
 // appendEntries appends the values of one member to buf.
-func (s *store) appendEntries(o *origin, buf []keyed) []keyed {
+func (s *store) appendEntries(o *origin, buf []keyedEntry) []keyedEntry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for k, e := range o.entries {
-		buf = append(buf, keyed{k, e})
+		buf = append(buf, keyedEntry{k, e})
 	}
 	return buf
 }

@@ -108,7 +108,7 @@ func TestLinkGarbage(t *testing.T) {
 				_, _ = c.Write(tt.sent)
 				began := time.Now()
 				_, _ = io.Copy(io.Discard, c) // until it is closed
-				if d := time.Since(began); d > silence {
+				if d := time.Since(began); d > idleTimeout {
 					t.Errorf("closed after %v", d)
 				}
 				synctest.Wait()
@@ -153,7 +153,7 @@ func TestLinkDouble(t *testing.T) {
 			_, _ = c.Write(b)
 			conns = append(conns, c)
 		}
-		<-time.After(silence / 2)
+		<-time.After(idleTimeout / 2)
 		if most.Load() != 1 {
 			t.Errorf("%d at the same time", most.Load())
 		}

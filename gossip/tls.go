@@ -32,9 +32,9 @@ var (
 	certTime  = time.Date(2050, 1, 1, 0, 0, 0, 0, time.UTC)
 )
 
-// authority derives the CA from a key. The cluster name is not an input, so that a
+// deriveCA derives the CA from a key. The cluster name is not an input, so that a
 // wrong name can be distinguished from a wrong key.
-func authority(key []byte) (ed25519.PrivateKey, *x509.Certificate, error) {
+func deriveCA(key []byte) (ed25519.PrivateKey, *x509.Certificate, error) {
 	seed, err := hkdf.Key(sha256.New, key, nil, "sluice peer links v1", ed25519.SeedSize)
 	if err != nil {
 		return nil, nil, fmt.Errorf("derive peer link key: %w", err)
@@ -64,7 +64,7 @@ func sign(form, parent *x509.Certificate, public any, private ed25519.PrivateKey
 
 // tlsConfig returns a configuration for both dialing and accepting.
 func tlsConfig(key []byte) (*tls.Config, error) {
-	caKey, ca, err := authority(key)
+	caKey, ca, err := deriveCA(key)
 	if err != nil {
 		return nil, err
 	}

@@ -84,16 +84,16 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 	if err != nil {
 		return nil, err
 	}
-	return &dialled{conn, context.AfterFunc(t.ctx, func() { conn.Close() })}, nil
+	return &dialedConn{conn, context.AfterFunc(t.ctx, func() { conn.Close() })}, nil
 }
 
-// dialled is a connection that is closed when the transport is shut down.
-type dialled struct {
+// dialedConn is a connection that is closed when the transport is shut down.
+type dialedConn struct {
 	net.Conn
 	stop func() bool
 }
 
-func (d *dialled) Close() error {
+func (d *dialedConn) Close() error {
 	d.stop()
 	return d.Conn.Close()
 }

@@ -71,7 +71,7 @@ func FuzzEntries(f *testing.F) {
 		if n > len(b)/4 {
 			t.Errorf("%d entries in %d bytes", n, len(b))
 		}
-		if len(s.list()) > maxStrangers {
+		if len(s.list()) > maxNonMembers {
 			t.Error("too many strangers")
 		}
 		if err != nil {
@@ -166,7 +166,7 @@ func TestQueueReplace(t *testing.T) {
 	q.add("a", "k", entry{2, nil, now}, 0)
 	q.add("a", "k", entry{1, nil, now}, 0) // older
 	q.add("a", "l", entry{1, nil, now}, 3)
-	q.first("a", byeKey, entry{1, nil, now})
+	q.addFirst("a", byeKey, entry{1, nil, now})
 	if got := contents(t, q.take(1300, 4, 1, now)); fmt.Sprint(got) != "[a  1 a k 2 a l 1]" {
 		t.Errorf("%v", got)
 	}
