@@ -79,6 +79,7 @@ test-full: ## run the tests at full length, shuffled, with the race detector (ne
 	$(RACE_TEST) -skip '$(SEPARATE)' $(CONCURRENT)
 	$(TEST) -shuffle=on -skip '$(SEPARATE)' $(SEQUENTIAL)
 	$(TEST) -shuffle=on -skip Failover $(BOTH_WAYS)
+	cd scripts/dist && $(TEST) -shuffle=on .
 
 # One package at a time, because these tests start fleets and measure them.
 program: ## test the binary with Redis, HAProxy and Prometheus, and inject faults

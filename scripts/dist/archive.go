@@ -6,26 +6,20 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 )
 
 // archive writes a .tar.gz with the program, its examples and its documentation
 // in a folder of its own.
 func (r release) archive(binary, name string) (err error) {
-	files := [][2]string{{binary, "sluice"}}
-	for _, f := range []string{"LICENSE", "README.md", "CHANGELOG.md", "docker/systemd/sluice.service", "docker/systemd/sluice.socket"} {
-		files = append(files, [2]string{filepath.Join(r.root, f), f})
+	files := append([][2]string{{binary, "sluice"}}, r.manual...)
+	for _, f := range []string{"docker/systemd/sluice.service", "docker/systemd/sluice.socket"} {
+		if !slices.ContainsFunc(r.manual, func(have [2]string) bool { return have[1] == f }) {
+			files = append(files, [2]string{filepath.Join(r.root, f), f})
+		}
 	}
 	for _, f := range []string{"proxy.yaml", "buckets.yaml"} {
 		files = append(files, [2]string{filepath.Join(r.root, "configs/example", f), "configs/" + f})
-	}
-	for _, dir := range []string{"docs", "docs/reference"} {
-		pages, err := filepath.Glob(filepath.Join(r.root, dir, "*.md"))
-		if err != nil {
-			return err
-		}
-		for _, f := range pages {
-			files = append(files, [2]string{f, dir + "/" + filepath.Base(f)})
-		}
 	}
 	for _, f := range []string{"sluice.1", "sluice.bash", "_sluice", "sluice.fish"} {
 		files = append(files, [2]string{filepath.Join(r.work, f), "share/" + f})

@@ -24,7 +24,8 @@ import (
 type release struct {
 	root, to, work string
 	version        string
-	time           time.Time // of every file in it
+	time           time.Time   // of every file in it
+	manual         [][2]string // see stageManual
 }
 
 // target is what a binary runs on, as Go names it.
@@ -72,6 +73,9 @@ func run(root, to, described, targets string) error {
 		return err
 	}
 	if err := r.generate(); err != nil {
+		return err
+	}
+	if r.manual, err = r.stageManual(); err != nil {
 		return err
 	}
 	for _, t := range selected {

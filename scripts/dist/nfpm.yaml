@@ -32,11 +32,8 @@ contents:
   - { src: "${WORK}/_sluice", dst: /usr/share/zsh/site-functions/_sluice, packager: rpm, file_info: { mode: 0644 } }
   - { src: "${WORK}/sluice.fish", dst: /usr/share/fish/vendor_completions.d/sluice.fish, file_info: { mode: 0644 } }
 
+  # pack.go adds the manual.
   - { src: "${ROOT}/LICENSE", dst: /usr/share/doc/sluice/copyright, file_info: { mode: 0644 } }
-  - { src: "${ROOT}/README.md", dst: /usr/share/doc/sluice/README.md, file_info: { mode: 0644 } }
-  - { src: "${ROOT}/CHANGELOG.md", dst: /usr/share/doc/sluice/CHANGELOG.md, file_info: { mode: 0644 } }
-  - { src: "${ROOT}/docs/*.md", dst: /usr/share/doc/sluice/docs, file_info: { mode: 0644 } }
-  - { src: "${ROOT}/docs/reference/*.md", dst: /usr/share/doc/sluice/docs/reference, file_info: { mode: 0644 } }
 
 scripts:
   preinstall: ${HERE}/preinstall.sh
