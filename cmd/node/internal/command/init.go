@@ -17,7 +17,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"sluice.internal/sluice.git/cmd/node/internal/connstring"
-	"sluice.internal/sluice.git/cmd/node/internal/directory"
 )
 
 const defaultConnections = 50
@@ -106,26 +105,6 @@ func isFileName(arg string) bool {
 	}
 	extension := strings.ToLower(filepath.Ext(arg))
 	return !strings.ContainsAny(arg, "=;:") && (strings.Contains(arg, "/") || slices.Contains([]string{".txt", ".csv", ".env", ".json", ".config"}, extension))
-}
-
-// addLines adds the connection strings of a text file. Empty lines and comments are skipped.
-func (p *plan) addLines(file io.Reader, name string) error {
-	in := bufio.NewReader(directory.Text(file))
-	for number := 1; ; number++ {
-		line, err := in.ReadString('\n')
-		if errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
-			return fmt.Errorf("cannot read the connection strings: %w", err)
-		}
-		line = strings.TrimSpace(line)
-		if line == "" || strings.HasPrefix(line, "#") || strings.HasPrefix(line, "//") || strings.HasPrefix(line, "--") {
-			continue
-		}
-		if err := p.addText(line, fmt.Sprint(name, " ", number)); err != nil {
-			return err
-		}
-	}
 }
 
 func (p *plan) addText(text, source string) error {

@@ -54,6 +54,29 @@ func TestInitReadsWindowsEncodings(t *testing.T) {
 	}
 }
 
+func TestInitReadsSavedQueryResults(t *testing.T) {
+	const one = "Server=sql1;Database=app1"
+	for _, tc := range []struct{ input, hosts, note string }{
+		{"ConnectionString\r\n" + one + "\r\nNULL\r\n", "sql1", "line 3: Skipped, because the value is NULL"},
+		{"#TYPE System.Data.DataRow\n\"Verbindung\"\n\"" + one + "\"\n\"\"\n", "sql1", "line 2: Skipped as a column title"},
+		{"(No column name)\n" + one + "\n", "sql1", "column title"},
+		{"Changed database context to 'catalog'.\ncol1   \n-------\nalpha  \nNULL\n\n(2 rows affected)\n\nCompletion time: 2026-01-02T10:00:00.1+01:00\n", "alpha", "column title"},
+		{"ServerName\nalpha\nbeta\n", "alpha beta", "column title"},
+		{"alpha\nbeta\n", "alpha beta", ""},
+		{"server\n", "server", ""},
+		{"sql2\n-- and\n" + one + "\n", "sql2 sql1", ""},
+	} {
+		cfg, out, _ := initFrom(t, tc.input)
+		var hosts []string
+		for _, b := range cfg.Buckets {
+			hosts = append(hosts, b.Host)
+		}
+		if out = strings.Join(strings.Fields(out), " "); strings.Join(hosts, " ") != tc.hosts || !strings.Contains(out, tc.note) || tc.note == "" && strings.Contains(out, "Skipped") {
+			t.Errorf("%q gives the hosts %q:\n%s", tc.input, hosts, out)
+		}
+	}
+}
+
 func TestInitMergesTheStringsOfAServer(t *testing.T) {
 	cfg, out, _ := initFrom(t, `Server=sql1,1500;Database=app1;User Id=one;Password=p;Encrypt=True;Max Pool Size=9
 Server=sql2;Database=app2;User Id=all;Password=q;Encrypt=Strict;Max Pool Size=9

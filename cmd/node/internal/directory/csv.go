@@ -28,6 +28,11 @@ var (
 	contextChange = regexp.MustCompile(`^\pL.* ['"«].+['"»].*[.。]$`)
 )
 
+// IsToolMessage reports whether a line is one that sqlcmd or SSMS write around a result.
+func IsToolMessage(line string) bool {
+	return trailer.MatchString(line) || contextChange.MatchString(line)
+}
+
 // parseCSV reads a directory as Excel, SSMS, sqlcmd or PowerShell saves it.
 func parseCSV(r io.Reader, key configs.DirectoryKey, bucketIDs []string) (*Mapping, error) {
 	text, b := newTextReader(r), newBuilder(bucketIDs, "line")
