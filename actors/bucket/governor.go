@@ -255,6 +255,7 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 		g.run(c, g.state.tick(now, g.warmKey()))
 		c.After(tickEvery, tick{})
 		g.publishRefusal()
+		g.publishKeys()
 		if now.Sub(g.serverFullAt) > serverFullFor {
 			g.cfg.Metrics.Gauges.NoRoom.Store(nil)
 		}

@@ -84,6 +84,9 @@ type Gauges struct {
 	// the same login in another database, and DatabaseEvictedAt is when the last one was, in Unix
 	// nanoseconds. Neither moves if the target shares databases.
 	DatabaseEvictions, DatabaseEvictedAt atomic.Int64
+	// Keys is the number of pool keys among the connections of transaction pooling, and SharedKeys
+	// the same without regard to the database. Both are updated every second.
+	Keys, SharedKeys atomic.Int64
 	// ResetCheck is nil before the first connection; see Reset.
 	ResetCheck atomic.Pointer[ResetStatus]
 }
@@ -155,6 +158,26 @@ func (g *Governor) publishRefusal() {
 	case text != "" && (was == nil || *was != text):
 		m.Refused.Store(&text)
 	}
+}
+
+// publishKeys updates Gauges.Keys and SharedKeys. It runs at each tick.
+func (g *Governor) publishKeys() {
+	keys, shared := map[backend.Key]struct{}{}, map[backend.Key]struct{}{}
+	add := func(c *backend.Conn) {
+		if c != nil && c.Key.Transaction {
+			keys[c.Key], shared[c.Key.Neutral()] = struct{}{}, struct{}{}
+		}
+	}
+	for _, stack := range g.state.conns.idle.byKey {
+		if len(stack.conns) > 0 {
+			add(stack.conns[0])
+		}
+	}
+	for _, l := range g.state.conns.leases {
+		add(l.Conn)
+	}
+	g.cfg.Metrics.Gauges.Keys.Store(int64(len(keys)))
+	g.cfg.Metrics.Gauges.SharedKeys.Store(int64(len(shared)))
 }
 
 // publishSettings updates the gauges that only Configure changes.

@@ -14,6 +14,17 @@ type Use struct {
 	PeakAt   time.Time `json:"peak_at,omitzero"`
 	// P99 is the demand that was not exceeded while 99% of the requests ran.
 	P99 int `json:"p99"`
+	// Keys is the most pool keys that open connections have had. With fewer connections than keys,
+	// requests need server logins. SharedKeys is the same if databases share connections.
+	Keys       int `json:"pool_keys"`
+	SharedKeys int `json:"shared_pool_keys"`
+}
+
+// Sample is a bucket's state at one time.
+type Sample struct {
+	At                       time.Time
+	Demand, Keys, SharedKeys int
+	Requests                 uint64 // a counter
 }
 
 // Add merges another node's measurement. Peaks are added, as in Snapshot.Add. Since becomes the
@@ -28,6 +39,8 @@ func (u *Use) Add(o Use) {
 	u.Requests += o.Requests
 	u.Peak += o.Peak
 	u.P99 += o.P99
+	u.Keys += o.Keys
+	u.SharedKeys += o.SharedKeys
 }
 
 // Meter derives a Use from periodic samples, so that it costs requests nothing. The zero value is
@@ -39,22 +52,23 @@ type Meter struct {
 	counter uint64 // of the last sample
 }
 
-// Sample records the current demand. requests is a counter of the bucket's requests.
-func (m *Meter) Sample(now time.Time, demand int, requests uint64) {
+// Record adds a sample.
+func (m *Meter) Record(s Sample) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.use.Since.IsZero() {
-		m.use.Since, m.counter = now, requests
+		m.use.Since, m.counter = s.At, s.Requests
 	}
-	n := int64(requests - m.counter)
-	if m.counter = requests; n > 0 {
-		demand = max(demand, 1) // the requests have run between two samples
+	n := int64(s.Requests - m.counter)
+	if m.counter = s.Requests; n > 0 {
+		s.Demand = max(s.Demand, 1) // the requests have run between two samples
 		m.use.Requests += n
-		m.levels.add(demand, n)
+		m.levels.add(s.Demand, n)
 	}
-	if demand > m.use.Peak {
-		m.use.Peak, m.use.PeakAt = demand, now
+	if s.Demand > m.use.Peak {
+		m.use.Peak, m.use.PeakAt = s.Demand, s.At
 	}
+	m.use.Keys, m.use.SharedKeys = max(m.use.Keys, s.Keys), max(m.use.SharedKeys, s.SharedKeys)
 }
 
 // Reset discards the measurement. The next sample begins a new one.

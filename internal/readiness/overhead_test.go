@@ -66,18 +66,18 @@ func TestRoundTripFollowsTheLoadButNotSlowQueries(t *testing.T) {
 func TestMeter(t *testing.T) {
 	var m Meter
 	start := time.Unix(1000, 0)
-	m.Sample(start, 0, 500)
-	if m.Sample(start, 0, 510); m.Use() != (Use{Since: start, Requests: 10, Peak: 1, PeakAt: start, P99: 1}) {
+	m.Record(Sample{At: start, Demand: 0, Requests: 500})
+	if m.Record(Sample{At: start, Demand: 0, Requests: 510}); m.Use() != (Use{Since: start, Requests: 10, Peak: 1, PeakAt: start, P99: 1}) {
 		t.Errorf("requests between samples: %+v", m.Use())
 	}
 	stall := start.Add(time.Minute)
-	m.Sample(start, 6, 1500)
-	m.Sample(stall, 90, 1502)
+	m.Record(Sample{At: start, Demand: 6, Requests: 1500})
+	m.Record(Sample{At: stall, Demand: 90, Requests: 1502})
 	if m.Use() != (Use{Since: start, Requests: 1002, Peak: 90, PeakAt: stall, P99: 6}) {
 		t.Errorf("after a stall: %+v", m.Use())
 	}
 	m.Reset()
-	if m.Sample(stall, 2, 1600); m.Use() != (Use{Since: stall, Peak: 2, PeakAt: stall}) {
+	if m.Record(Sample{At: stall, Demand: 2, Requests: 1600}); m.Use() != (Use{Since: stall, Peak: 2, PeakAt: stall}) {
 		t.Errorf("after a reset: %+v", m.Use())
 	}
 }

@@ -235,6 +235,7 @@ func (n *Node) activate() {
 	n.background.Go(n.rereadDirectoryForLogins)
 	n.background.Go(func() { n.changes.Run(n.operators) })
 	n.background.Go(func() { n.status.Record(n.operators) })
+	n.background.Go(func() { n.measureUse(n.operators) })
 	n.background.Go(func() { n.status.Audit(n.operators, n.log.Logger) })
 	n.log.Info("serving", "tds", n.addrs["tds"].String(), "buckets", len(n.buckets), "node", n.sessions.Node, "version", n.status.Version,
 		"ledger", n.fleet.String())

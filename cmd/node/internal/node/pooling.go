@@ -2,6 +2,7 @@ package node
 
 import (
 	"strings"
+	"sync/atomic"
 
 	"sluice.internal/sluice.git/actors/prepared"
 	"sluice.internal/sluice.git/actors/session"
@@ -25,6 +26,8 @@ type pool struct {
 	idle       reclaim.Clients
 	texts      *statement.Texts // the node's
 	observed   readiness.Recorder
+	measured   readiness.Meter
+	measures   atomic.Bool // see report.Observation.Measures
 }
 
 func (n *Node) newPool(bucketID string, m *telemetry.BucketMetrics) *pool {
@@ -89,6 +92,7 @@ func (n *Node) poolLogins(c *configs.Config) func(*tds.Login7, *session.Bucket) 
 			continue
 		}
 		rb.pool.checks.configure(c)
+		rb.pool.measures.Store(new(reportSettings(c, b)).Measures())
 		rb.pool.code.SetStateless(c.Pool.StatelessProcedures.Names())
 		for i := -1; i < len(c.Routes); i++ {
 			if i >= 0 && (c.Routes[i].Pooling == "" && c.Routes[i].Pins == nil || !strings.EqualFold(c.Routes[i].Bucket, id)) {

@@ -10,9 +10,11 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/console"
 	"sluice.internal/sluice.git/cmd/node/internal/report"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/readiness"
 )
 
-// reportTopic names the fleet calls of the readiness report, and the version of their JSON.
+// reportTopic names the fleet calls of the readiness report. The reply has its own version,
+// report.PartVersion.
 const reportTopic = "report/1"
 
 type reportRequest struct {
@@ -59,13 +61,14 @@ func (n *Node) serveReport(_ context.Context, _ string, payload []byte) ([]byte,
 // observations returns this node's part of the report.
 func (n *Node) observations(q report.Query) report.Part {
 	cfg := n.config()
-	part := report.Part{Node: n.sessions.Node, SharesDatabases: cfg.Pool.ShareDatabases, MatchesHostName: cfg.Pool.MatchHostName}
-	observedRoutes := map[string]bool{}
-	for _, r := range cfg.Routes {
-		if r.Pooling == configs.PoolingObserve {
-			observedRoutes[configs.FoldName(r.Bucket)] = true
-		}
+	part := report.Part{
+		Version: report.PartVersion, Node: n.sessions.Node, OmitsFleet: q.Local && !n.fleet.Alone(),
+		SharesDatabases: cfg.Pool.ShareDatabases, MatchesHostName: cfg.Pool.MatchHostName,
 	}
+	if cfg.Pool.Procedures == configs.ProceduresRead {
+		part.CodeChecks = cfg.Pool.CodeChecksPerSecond
+	}
+	sessionClients := n.status.SessionClients()
 	for _, rb := range n.bucketList() {
 		b, ok := cfg.Bucket(rb.ID)
 		if !ok || q.Bucket != "" && !strings.EqualFold(q.Bucket, b.ID) {
@@ -73,14 +76,62 @@ func (n *Node) observations(q report.Query) report.Part {
 		}
 		if q.Reset {
 			rb.pool.observed.Reset()
+			rb.pool.measured.Reset()
 		}
-		g := &rb.metrics.Governor.Gauges
-		o := report.Observation{
-			ID: b.ID, Pooling: string(b.Pooling), ObservedRoutes: observedRoutes[configs.FoldName(b.ID)], HasLogin: b.Username != "",
-			MaxConnections: int(g.Limit.Load()), ResetCheckFailed: g.Reset().Failed, Snapshot: rb.pool.observed.Snapshot(),
-		}
+		rb.sampleUse(time.Now())
+		g, o := &rb.metrics.Governor.Gauges, reportSettings(cfg, b)
+		o.MaxConnections, o.ResetCheckFailed, o.SessionClients = int(g.Limit.Load()), g.Reset().Failed, sessionClients[rb.ID]
+		o.Snapshot, o.Measured = rb.pool.observed.Snapshot(), rb.pool.measured.Use()
 		o.Unobserved = max(int(g.InUse())-o.Connections, 0)
 		part.Buckets = append(part.Buckets, o)
 	}
 	return part
+}
+
+// reportSettings returns the part of an observation that comes from the configuration.
+func reportSettings(c *configs.Config, b configs.EffectiveBucket) report.Observation {
+	o := report.Observation{ID: b.ID, Pooling: string(b.Pooling), HasLogin: b.Username != "", MinIdle: b.MinIdle, Reserve: b.ReserveConnections}
+	for _, r := range c.Routes {
+		if r.Pooling != "" && strings.EqualFold(r.Bucket, b.ID) {
+			o.ObservedRoutes = o.ObservedRoutes || r.Pooling == configs.PoolingObserve
+			o.TransactionRoutes = o.TransactionRoutes || r.Pooling == configs.PoolingTransaction
+		}
+	}
+	return o
+}
+
+// sampleEvery is the interval at which the use of buckets with transaction pooling is measured.
+const sampleEvery = 100 * time.Millisecond
+
+// measureUse samples all buckets until ctx ends.
+func (n *Node) measureUse(ctx context.Context) {
+	tick := time.NewTicker(sampleEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case now := <-tick.C:
+			for _, rb := range n.bucketList() {
+				rb.sampleUse(now)
+			}
+		}
+	}
+}
+
+// sampleUse records the bucket's demand. A measurement begins when the last observed client has
+// left, because those keep session pooling.
+func (rb *runningBucket) sampleUse(now time.Time) {
+	p, g := rb.pool, &rb.metrics.Governor.Gauges
+	if !p.measures.Load() || p.observed.Connected() > 0 {
+		p.measured.Reset()
+		return
+	}
+	demand := g.InUse()
+	if g.Paused.Load() == 0 && g.Failure.Load() == nil { // otherwise, requests wait whatever the limit is
+		demand += g.Waiting.Load()
+	}
+	p.measured.Record(readiness.Sample{
+		At: now, Demand: int(demand), Keys: int(g.Keys.Load()), SharedKeys: int(g.SharedKeys.Load()), Requests: rb.Traffic.Requests.Load(),
+	})
 }

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/cmd/node/internal/remedy"
 	"sluice.internal/sluice.git/internal/readiness"
 )
 
@@ -22,17 +24,18 @@ func observation(id string, peak, needed int, findings ...readiness.Finding) Obs
 }
 
 func build(buckets ...Observation) Report {
-	return Build([]Part{{Node: "node-1", Buckets: buckets}}, now)
+	return Build([]Part{{Version: PartVersion, Node: "node-1", Buckets: buckets}}, now)
 }
 
 func TestRecommendation(t *testing.T) {
+	inserts := readiness.Overhead{Checkouts: 1000, Queries: 1000, RoundTrip: 125 * time.Millisecond, BusySeconds: 125, PeakBusy: 8}
 	for name, tc := range map[string]struct {
 		change func(*Observation)
 		status Status
 		limit  int
 		text   string
 	}{
-		"ready":       {func(*Observation) {}, Ready, 11, "max_connections: 11"},
+		"ready":       {func(*Observation) {}, Ready, 11, "later about max_connections 11"},
 		"off":         {func(o *Observation) { o.Pooling, o.Snapshot = "session", readiness.Snapshot{} }, NotObserved, 0, "Observe mode is off"},
 		"no clients":  {func(o *Observation) { o.Snapshot = readiness.Snapshot{} }, TooLittleData, 0, "No clients observed yet"},
 		"few":         {func(o *Observation) { o.Requests = 99 }, TooLittleData, 0, "too little data: 99"},
@@ -43,7 +46,12 @@ func TestRecommendation(t *testing.T) {
 		"unread":      {func(o *Observation) { o.NeededAtMost = 40 }, Ready, 51, "8 to 40"},
 		"full":        {func(o *Observation) { o.MaxConnections = 80 }, Ready, 11, "reached max_connections"},
 		"unobserved":  {func(o *Observation) { o.Unobserved = 5 }, Ready, 16, "not observed"},
-		"switched":    {func(o *Observation) { o.Pooling, o.Unobserved = "transaction", 5 }, Ready, 11, "no longer in observe mode"},
+		"switched":    {func(o *Observation) { o.Pooling, o.Unobserved = "session", 5 }, Ready, 11, "no longer in observe mode"},
+		"switching":   {func(o *Observation) { o.Pooling = "transaction" }, Switching, 0, "80 clients still have session pooling"},
+		"reserve":     {func(o *Observation) { o.Reserve = 20 }, Ready, 31, "max_connections 31"},
+		"min_idle":    {func(o *Observation) { o.MinIdle = 20 }, Ready, 20, "max_connections 20"},
+		"saves":       {func(o *Observation) { o.Overhead = inserts }, Ready, 21, "OVERHEAD"},
+		"shared":      {func(o *Observation) { o.Overhead, o.Pools = inserts, readiness.Pools{Logins: 1, Databases: 70} }, Ready, 31, "share_databases: true"},
 		"databases":   {func(o *Observation) { o.Pools = readiness.Pools{Logins: 1, Databases: 70} }, Ready, 11, "share_databases: true"},
 		"logins":      {func(o *Observation) { o.Pools = readiness.Pools{Logins: 70, Databases: 70} }, Ready, 11, "70 logins"},
 	} {
@@ -52,6 +60,77 @@ func TestRecommendation(t *testing.T) {
 		r := build(o)
 		if b := r.Buckets[0]; b.Status != tc.status || b.RecommendedConnections != tc.limit || !strings.Contains(r.Text(), tc.text) || (r.Configuration != "") != (tc.status == Ready) {
 			t.Errorf("%s: %s with %d connections:\n%s", name, b.Status, b.RecommendedConnections, r.Text())
+		}
+		if strings.Contains(r.Text()+r.Configuration, "max_connections:") {
+			t.Errorf("%s: an estimate is offered as a setting:\n%s", name, r.Text())
+		}
+	}
+}
+
+func measurement(id string) Observation {
+	return Observation{ID: id, Pooling: "transaction", MaxConnections: 100, Measured: readiness.Use{
+		Since: now.Add(-48 * time.Hour), Requests: 5000, Peak: 8, P99: 7, Keys: 1, SharedKeys: 1,
+	}}
+}
+
+func TestRecommendationFromMeasuredUse(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change func(*Part, *Observation)
+		status Status
+		limit  int
+		text   string
+	}{
+		"lower":     {func(*Part, *Observation) {}, Measured, 11, "max_connections: 11"},
+		"route":     {func(_ *Part, o *Observation) { o.Pooling, o.TransactionRoutes = "session", true }, Measured, 11, "max_connections: 11"},
+		"few":       {func(_ *Part, o *Observation) { o.Measured.Requests = 99 }, TooLittleData, 0, "too little data: 99"},
+		"short":     {func(_ *Part, o *Observation) { o.Measured.Since = now.Add(-time.Minute) }, Measured, 11, "Measured for only 1m0s"},
+		"fits":      {func(_ *Part, o *Observation) { o.MaxConnections = 12 }, Measured, 12, "keep max_connections 12"},
+		"full":      {func(_ *Part, o *Observation) { o.MaxConnections = 5 }, Measured, 5, "raise max_connections"},
+		"stall":     {func(_ *Part, o *Observation) { o.Measured.Peak = 300 }, Measured, 100, "7 connections would have served 99%"},
+		"sessions":  {func(_ *Part, o *Observation) { o.SessionClients = 6 }, Measured, 11, "session pooling, 6 at present"},
+		"databases": {func(_ *Part, o *Observation) { o.Measured.Keys = 50 }, Measured, 60, "share_databases: true"},
+		"shared":    {func(p *Part, o *Observation) { o.Measured.Keys, p.SharesDatabases = 50, true }, Measured, 11, "max_connections: 11"},
+		"local":     {func(p *Part, _ *Observation) { p.OmitsFleet = true }, TooLittleData, 0, "not every node"},
+	} {
+		p := Part{Version: PartVersion, Node: "node-1", Buckets: []Observation{measurement("b1")}}
+		tc.change(&p, &p.Buckets[0])
+		r := Build([]Part{p}, now)
+		b, lowers := r.Buckets[0], strings.Contains(r.Configuration, "max_connections")
+		if b.Status != tc.status || b.RecommendedConnections != tc.limit || !strings.Contains(r.Text(), tc.text) || lowers != (0 < tc.limit && tc.limit < b.MaxConnections) {
+			t.Errorf("%s: %s with %d connections:\n%s", name, b.Status, b.RecommendedConnections, r.Text())
+		}
+	}
+}
+
+// A fleet's limit is lowered only if every node has measured its use.
+func TestMeasuredUseOfAFleet(t *testing.T) {
+	var version1 Part
+	if err := json.Unmarshal([]byte(`{"node":"node-2","buckets":[{"id":"b1","pooling":"transaction","max_connections":100,"has_login":false,"unobserved_connections":40}]}`), &version1); err != nil {
+		t.Fatal(err)
+	}
+	part := func(node string) Part {
+		return Part{Version: PartVersion, Node: node, Buckets: []Observation{measurement("b1")}}
+	}
+	for text, other := range map[string]Part{
+		"sluice reload --fleet": part("node-2"), "node-2 has an older version": version1, "does not include node-2": {Node: "node-2", Error: "unreachable"},
+	} {
+		r, want := Build([]Part{part("node-1"), other}, now), 0
+		if other.Version == PartVersion {
+			want = 22
+		}
+		if r.Buckets[0].RecommendedConnections != want || !strings.Contains(r.Text(), text) {
+			t.Errorf("want %d connections and %q:\n%s", want, text, r.Text())
+		}
+	}
+}
+
+func TestStepsAreInTheirSafeOrder(t *testing.T) {
+	r := build(observation("b1", 80, 8, readiness.Finding{Reason: readiness.ReasonHostName}))
+	rest := r.Text()
+	for _, want := range []string{"\n1. ", "match_host_name: true", "\n2. ", "sluice reload\n", "pooling: transaction", "\n3. Restart the application", "\n4. ", "sluice report"} {
+		var found bool
+		if _, rest, found = strings.Cut(rest, want); !found {
+			t.Fatalf("%q is missing or too early:\n%s", want, r.Text())
 		}
 	}
 }
@@ -93,9 +172,9 @@ func TestMissingNodeIsNamed(t *testing.T) {
 }
 
 func TestEveryPinHasARemedy(t *testing.T) {
-	unobservable := statement.SetOf(statement.BulkLoad, statement.OLEObject, statement.OutOfStep, statement.Transaction, statement.ServerState)
+	without := statement.SetOf(statement.BulkLoad, statement.OLEObject, statement.OutOfStep, statement.Transaction, statement.ServerState, statement.NotUnderstood)
 	for r := statement.NoReason + 1; r.String() != "unknown"; r++ {
-		if !unobservable.Has(r) && remedies[r.String()] == "" {
+		if !without.Has(r) && remedy.For(r.String()) == remedy.None {
 			t.Errorf("%s has no remedy", r)
 		}
 	}

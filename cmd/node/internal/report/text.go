@@ -30,32 +30,82 @@ func (r *Report) Text() string {
 	for _, note := range r.Notes {
 		w.WriteString("\n" + wrap("", "", note))
 	}
-	observed := slices.DeleteFunc(slices.Clone(r.Buckets), func(b Bucket) bool { return b.Clients == 0 })
+	r.writeMeasured(&w)
+	r.writeObserved(&w)
+	if len(r.Steps) > 0 {
+		w.WriteString("\nRecommended configuration, in this order:\n")
+	}
+	for i, step := range r.Steps {
+		text, command, _ := strings.Cut(step.Text, "run: ")
+		if command != "" { // on a line of its own, so that it is not wrapped
+			text, command = text+"run:", "       "+command+"\n"
+		}
+		w.WriteString("\n" + wrap(strconv.Itoa(i+1)+". ", "   ", text) + command)
+		if step.Configuration != "" {
+			w.WriteString("\n" + step.Configuration)
+		}
+	}
+	return w.String()
+}
+
+// writeMeasured lists the buckets that have transaction pooling.
+func (r *Report) writeMeasured(w *strings.Builder) {
+	measured := slices.DeleteFunc(slices.Clone(r.Buckets), func(b Bucket) bool { return !b.Measures() })
+	if len(measured) == 0 {
+		return
+	}
+	rows := []string{"BUCKET\tREQUESTS\tPEAK USE\t99% USE\tRECOMMENDATION"}
+	for _, b := range measured {
+		m := b.Measured
+		rows = append(rows, fmt.Sprintf("%s\t%d\t%d\t%d\t%s", status.Printable(b.ID), m.Requests, m.Peak, m.P99, b.Summary))
+	}
+	writeTable(w, "", rows)
+	w.WriteString("\nThese buckets have transaction pooling. USE is the connections in use plus the waiting requests.\n")
+
+	measured = slices.DeleteFunc(measured, func(b Bucket) bool { return b.Status != Measured })
+	slices.SortStableFunc(measured, func(a, b Bucket) int { return b.Measured.Peak - a.Measured.Peak })
+	writeFirst(w, measured, func(b *Bucket) {
+		fmt.Fprintf(w, "\nBucket %s: measured since %s, peak at %s\n", status.Printable(b.ID), timestamp(b.Measured.Since), timestamp(b.Measured.PeakAt))
+		b.writeNotes(w)
+	})
+}
+
+// writeObserved lists the buckets for which the effect of transaction pooling is predicted.
+func (r *Report) writeObserved(w *strings.Builder) {
+	observed := slices.DeleteFunc(slices.Clone(r.Buckets), func(b Bucket) bool { return b.Clients == 0 || b.Measures() })
 	if len(observed) == 0 {
-		return w.String()
+		return
 	}
-	rows := []string{"BUCKET\t" + usageHeader + "\tRECOMMENDATION"}
+	rows := []string{"BUCKET\t" + usageHeader + "\tOVERHEAD\tRECOMMENDATION"}
 	for _, b := range observed {
-		rows = append(rows, status.Printable(b.ID)+"\t"+usageCells(b.Usage)+"\t"+status.Printable(b.Summary))
+		rows = append(rows, fmt.Sprintf("%s\t%s\t%d\t%s", status.Printable(b.ID), usageCells(b.Usage), b.OverheadConnections, status.Printable(b.Summary)))
 	}
-	writeTable(&w, "", rows)
-	w.WriteString("\nCONNECTIONS are in use now. NEEDED is what transaction pooling would have used at its peak.\n")
+	writeTable(w, "", rows)
+	w.WriteString("\nCONNECTIONS are in use now. NEEDED is what transaction pooling would have used at its peak.\n" +
+		"OVERHEAD is what Sluice's own round trips would add to that.\n")
 
 	slices.SortStableFunc(observed, func(a, b Bucket) int { return cmp.Or(b.PeakPinned-a.PeakPinned, b.NeededAtMost-a.NeededAtMost) })
 	apps := listedApps
 	if len(r.Buckets) == 1 {
 		apps = len(observed[0].Apps)
 	}
-	for _, b := range observed[:min(len(observed), detailedBuckets)] {
-		b.writeDetails(&w, apps)
+	writeFirst(w, observed, func(b *Bucket) { b.writeDetails(w, apps) })
+}
+
+// writeFirst writes the details of the first few buckets.
+func writeFirst(w *strings.Builder, buckets []Bucket, details func(*Bucket)) {
+	for i := range min(len(buckets), detailedBuckets) {
+		details(&buckets[i])
 	}
-	if more := len(observed) - detailedBuckets; more > 0 {
-		fmt.Fprintf(&w, "\nDetails of %d more buckets are not shown. Use --bucket ID or --json.\n", more)
+	if more := len(buckets) - detailedBuckets; more > 0 {
+		fmt.Fprintf(w, "\nDetails of %d more buckets are not shown. Use --bucket ID or --json.\n", more)
 	}
-	if r.Configuration != "" {
-		w.WriteString("\nRecommended configuration:\n\n" + r.Configuration)
+}
+
+func (b *Bucket) writeNotes(w *strings.Builder) {
+	for _, note := range b.Notes {
+		w.WriteString(wrap("  - ", "    ", note))
 	}
-	return w.String()
 }
 
 func (b *Bucket) writeDetails(w *strings.Builder, limit int) {
@@ -64,9 +114,7 @@ func (b *Bucket) writeDetails(w *strings.Builder, limit int) {
 		fmt.Fprintf(w, ", peak at %s", timestamp(b.NeededAt))
 	}
 	w.WriteString("\n")
-	for _, note := range b.Notes {
-		w.WriteString(wrap("  - ", "    ", note))
-	}
+	b.writeNotes(w)
 	apps := b.Apps[:min(len(b.Apps), limit)]
 	rows := []string{"APPLICATION\t" + usageHeader}
 	for _, a := range apps {

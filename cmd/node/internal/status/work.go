@@ -14,6 +14,8 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/actors/tenantstats"
 	"sluice.internal/sluice.git/actors/workload"
+	"sluice.internal/sluice.git/cmd/node/internal/remedy"
+	"sluice.internal/sluice.git/configs"
 )
 
 // The tables of this file show what connections are used for.
@@ -116,21 +118,55 @@ func showTenants(_ context.Context, n *Node, q Query) Table {
 	return t
 }
 
+// SessionClients returns, by bucket, how many clients hold a connection because they have session
+// pooling.
+func (n *Node) SessionClients() map[string]int {
+	count := map[string]int{}
+	n.work(func(d session.Doing) {
+		if d.Has && !d.Pool && d.NotPooled == "" {
+			count[d.Bucket]++
+		}
+	})
+	return count
+}
+
+// sessionReasons explain a client in session pooling by its bucket's mode.
+var sessionReasons = map[configs.PoolingMode]string{
+	configs.PoolingSession: remedy.SessionPooling, configs.PoolingObserve: remedy.Observed, configs.PoolingTransaction: remedy.EarlierLogin,
+}
+
+// poolingModes returns each bucket's mode. A bucket with an observed route counts as observed.
+func poolingModes(c *configs.Config) map[string]configs.PoolingMode {
+	modes := map[string]configs.PoolingMode{}
+	for _, b := range c.EffectiveBuckets() {
+		modes[b.ID] = b.Pooling
+	}
+	for _, r := range c.Routes {
+		if r.Pooling != configs.PoolingObserve {
+			continue
+		}
+		if b, ok := c.Bucket(r.Bucket); ok {
+			modes[b.ID] = r.Pooling
+		}
+	}
+	return modes
+}
+
 // reason is why a client has the connection that it has, and what can be done.
-func reason(d session.Doing) (why, help string) {
+func reason(d session.Doing, mode configs.PoolingMode) (why, help string) {
 	switch {
 	case d.NotPooled != "":
-		return "dedicated connection: " + strings.ReplaceAll(d.NotPooled, "_", " "), "use a SQL Server login without special login options; see pooling.md"
+		return "dedicated connection: " + strings.ReplaceAll(d.NotPooled, "_", " "), remedy.For(d.NotPooled)
 	case !d.Pool:
-		return "session pooling: a client holds its connection until it disconnects", "set pooling: transaction; use pooling: observe first to estimate the benefit"
+		return "session pooling: a client holds its connection until it disconnects", remedy.For(sessionReasons[mode])
 	case len(d.Pins) > 0:
-		return "pinned: " + d.Pins[0].Reason, "SHOW PINS shows the statement; pins.md lists remedies"
+		return "pinned: " + d.Pins[0].Reason, remedy.For(d.Pins[0].Reason) + " SHOW PINS shows the statement."
 	case d.InTx && d.Idle:
-		return "idle in a transaction", "commit sooner, or set idle_transaction_timeout"
+		return "idle in a transaction", remedy.For(remedy.IdleInTransaction)
 	case d.InTx:
 		return "running a request in a transaction", "SHOW STATEMENTS"
 	case d.Idle:
-		return "held in case the next request reads an identity value or row count", "pool.identity_hold"
+		return "held in case the next request reads an identity value or row count", remedy.For(remedy.IdentityHold)
 	}
 	return "running a request", "SHOW STATEMENTS"
 }
@@ -149,6 +185,7 @@ func showPooling(_ context.Context, n *Node, q Query) Table {
 	}
 	const apps = 4 // are named
 	all, stalls := map[key]*group{}, map[string]*stall{}
+	modes := poolingModes(n.Config())
 	n.work(func(d session.Doing) {
 		if !d.Has || q.Bucket != "" && q.Bucket != d.Bucket {
 			return
@@ -157,7 +194,7 @@ func showPooling(_ context.Context, n *Node, q Query) Table {
 			stalls[d.Bucket] = &stall{}
 		}
 		stalls[d.Bucket].add(&d)
-		why, help := reason(d)
+		why, help := reason(d, modes[d.Bucket])
 		g := all[key{d.Bucket, why}]
 		if g == nil {
 			g = &group{help: help}

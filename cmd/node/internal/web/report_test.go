@@ -25,7 +25,7 @@ func TestReportInABrowser(t *testing.T) {
 		}
 	}
 	b.eval(`document.getElementById("report-refresh").click()`)
-	for _, text := range []string{"<img src=x", "#<b>cart", "temp_table", "Drop the temporary table", "1 of 6 (17%)", "max_connections: 4"} {
+	for _, text := range []string{"<img src=x", "#<b>cart", "temp_table", "Drop the temporary table", "1 of 6 (17%)", "pooling: transaction", "Restart the application instances"} {
 		b.shows("report", text)
 	}
 	if images := b.eval(`document.querySelectorAll("#report img").length`); images != "0" {

@@ -9,7 +9,8 @@ const reportCard = (rows, columns) => rows.length > 0 && el("div", "card scroll 
   rows.length > maxReportRows && el("div", "none", count(rows.length - maxReportRows, "more row") + ": run sluice report --bucket ID."));
 
 const drawReport = (r) => {
-  const observed = r.buckets.filter((b) => b.clients > 0), bucket = ["bucket", (x) => x.bucket, "one"];
+  const measures = (b) => b.pooling !== "observe" && !b.observed_routes && (b.pooling === "transaction" || b.transaction_routes);
+  const observed = r.buckets.filter((b) => b.clients > 0 && !measures(b)), bucket = ["bucket", (x) => x.bucket, "one"];
   const apps = observed.flatMap((b) => b.applications.map((a) => ({ ...a, bucket: b.id })));
   const findings = apps.flatMap((a) => (a.findings ?? []).map((f) => ({ ...f, bucket: a.bucket, app: a })));
   const usage = [
@@ -17,15 +18,19 @@ const drawReport = (r) => {
     ["pinned clients", (x) => clientShare(x.pinned_clients, x.clients), "n"],
   ];
   const example = (e) => el("span", "name", e.object && e.object + " ", code(e.statement));
+  const id = ["bucket", (b) => b.id, "one"], measured = (title, field) => [title, (b) => (b.measured?.[field] ?? 0).toLocaleString("en"), "n"];
+  const recommendation = ["recommendation", (b) => el("span", "name", b.summary, ...(b.notes ?? []).map((note) => el("span", "name soft", note))), "w"];
+  const step = (s) => el("span", "name", s.text, s.configuration && el("pre", "", ...s.configuration.split("\n").map((line) => el("div", "", line))));
   fill("report-note", r.nodes.join(", ") + ", " + new Date(r.time).toLocaleTimeString());
   fill("report", ...(r.notes ?? []).map((note) => el("p", "soft", note)),
-    reportCard(observed, [["bucket", (b) => b.id, "one"], ...usage, ["recommendation", (b) => el("span", "name", b.summary, ...(b.notes ?? []).map((note) => el("span", "name soft", note))), "w"]]),
+    reportCard(r.buckets.filter(measures), [id, measured("requests", "requests"), measured("peak use", "peak"), measured("99% use", "p99"), recommendation]),
+    reportCard(observed, [id, ...usage, ["overhead", (b) => b.overhead_connections, "n"], recommendation]),
     reportCard(apps, [bucket, ["application", (a) => el("span", "name", appName(a)), "w"], ...usage]),
     reportCard(findings, [
       bucket, ["application", (f) => el("span", "name", appName(f.app)), "w"], ["finding", (f) => el("span", f.pins ? "hot" : "", f.reason)],
       ["clients", (f) => clientShare(f.clients, f.app.clients), "n"], ["cause", (f) => el("div", "", ...(f.examples ?? []).map(example)), "w"], ["remedy", (f) => f.remedy, "w"],
     ]),
-    r.configuration && el("div", "card scroll tall", el("pre", "", ...r.configuration.split("\n").map((line) => el("div", "", line)))));
+    reportCard((r.steps ?? []).map((s, i) => ({ ...s, number: i + 1 })), [["step", (s) => s.number, "n"], ["what to do", step, "w"]]));
 };
 
 const loadReport = async () => {

@@ -1,0 +1,111 @@
+package node_test
+
+import (
+	"database/sql"
+	"slices"
+	"testing"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
+	"sluice.internal/sluice.git/cmd/node/internal/report"
+	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/readiness"
+)
+
+// paste adds the keys of a report to the configuration of a node with one bucket, and reloads.
+func paste(t *testing.T, n *nodetest.Node, r report.Report) {
+	t.Helper()
+	var keys struct {
+		Buckets []struct {
+			Pooling configs.PoolingMode
+			Limit   int `yaml:"max_connections"`
+		}
+	}
+	if err := yaml.Unmarshal([]byte(r.Configuration), &keys); err != nil || len(keys.Buckets) != 1 {
+		t.Fatalf("%v:\n%s", err, r.Text())
+	}
+	next := *n.Config
+	if n.Next != nil {
+		next = *n.Next
+	}
+	next.Buckets = slices.Clone(next.Buckets)
+	if mode := keys.Buckets[0].Pooling; mode != "" {
+		next.Buckets[0].Pooling = mode
+	}
+	if limit := keys.Buckets[0].Limit; limit != 0 {
+		next.Buckets[0].MaxConnections = limit
+	}
+	n.ReloadWith(t, &next)
+}
+
+// No step of the report locks a client out, and the final limit covers the measured use.
+func TestReportStepsCanBeFollowed(t *testing.T) {
+	t.Parallel()
+	n, _ := observingNode(t, func(*configs.Config) {})
+	const clients, transactions = 12, 3
+	work := func() (all []*sql.DB) {
+		for range clients {
+			db := n.Open(t, "app1")
+			for range 10 {
+				nodetest.One[int](t, db, "SELECT 1")
+			}
+			all = append(all, db)
+		}
+		return all
+	}
+	observed := work()
+	paste(t, n, fetchReport(t, n, ""))
+
+	work()
+	if r := fetchReport(t, n, ""); r.Buckets[0].Status != report.Switching || r.Configuration != "" {
+		t.Fatalf("while clients have session pooling:\n%s", r.Text())
+	}
+	for _, db := range observed {
+		nodetest.Closing(t, db)
+	}
+	nodetest.Eventually(t, "the measurement begins", func() bool { return fetchReport(t, n, "").Buckets[0].Status == report.TooLittleData })
+	nodetest.Eventually(t, "the old clients have released their connections", func() bool { return n.InUse() == 0 })
+	resetReport(t, n)
+
+	for range transactions {
+		nodetest.One[int](t, nodetest.Begin(t, n.Conn(t, "app1")), "SELECT 1")
+	}
+	work()
+	var r report.Report
+	nodetest.Eventually(t, "use and pool keys are measured", func() bool {
+		r = fetchReport(t, n, "")
+		return r.Buckets[0].Status == report.Measured && r.Buckets[0].Measured.Keys > 0
+	})
+	if b := r.Buckets[0]; b.Measured.Peak < transactions || b.RecommendedConnections <= b.Measured.Peak || b.Measured.Keys != 1 {
+		t.Fatal(r.Text())
+	}
+	paste(t, n, r)
+	work()
+}
+
+func TestReportCountsOwnRoundTrips(t *testing.T) {
+	t.Parallel()
+	n, _ := observingNode(t, func(c *configs.Config) { c.Pool.IdentityHold = time.Millisecond })
+	mustRun(t, n.Conn(t, "app1"), "CREATE TABLE t (a int)")
+	for name, tc := range map[string]struct {
+		batches []string
+		want    readiness.Overhead
+	}{
+		"query":       {[]string{"SELECT 1", "SELECT 2"}, readiness.Overhead{Checkouts: 2}},
+		"options":     {[]string{"SET LOCK_TIMEOUT 5", "SELECT 1"}, readiness.Overhead{Checkouts: 2, Setups: 1}},
+		"insert":      {[]string{"INSERT t VALUES (1)"}, readiness.Overhead{Checkouts: 1, Queries: 1}},
+		"context":     {[]string{"DECLARE @v int = 1 + 1 EXEC sp_set_session_context 'k', @v"}, readiness.Overhead{Checkouts: 1, Queries: 1}},
+		"transaction": {[]string{"BEGIN TRAN SELECT 1", "SELECT 2", "COMMIT"}, readiness.Overhead{Checkouts: 1}},
+		"pinned":      {[]string{"CREATE TABLE #t (a int)", "SELECT 1"}, readiness.Overhead{Checkouts: 1}},
+	} {
+		c := n.Conn(t, "app1")
+		resetReport(t, n)
+		mustExec(t, c, tc.batches...)
+		nodetest.Eventually(t, "the round trips of "+name+" are counted", func() bool {
+			o := fetchReport(t, n, "").Buckets[0].Overhead
+			return o.RoundTrip > 0 && readiness.Overhead{Checkouts: o.Checkouts, Setups: o.Setups, Queries: o.Queries} == tc.want
+		})
+	}
+}
