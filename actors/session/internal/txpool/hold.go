@@ -85,7 +85,7 @@ func (h *hold) end(c *Client) {
 		return
 	}
 	h.stop()
-	if d.How == bucket.Known && c.shouldSave() {
+	if d.How != bucket.Broken && c.shouldSave() {
 		link := c.idleLink(idleQueryTimeout)
 		err := c.values.Save(&link.Session.Values, &link.prober, 0)
 		if link.close(); !query.Answered(err) {

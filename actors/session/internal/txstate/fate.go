@@ -17,8 +17,9 @@ const (
 	Released
 )
 
-// Fate decides what becomes of the backend, given the event that ends a response. The release itself
-// may still clean or close a backend whose session state requires that.
+// Fate decides what becomes of the backend, given the event that ends a response. A backend that is kept
+// although it is failing or suspect is closed or cleaned when it is released, unless a later response
+// has cleared it. The release also cleans or closes a backend whose session state requires that.
 func (m *Machine) Fate(e *Event) Fate {
 	unannounced := e.Unannounced
 	if e.Kind == EvAnswered { // the server has not had the request

@@ -1,6 +1,10 @@
 package txstate
 
-import "testing"
+import (
+	"testing"
+
+	"sluice.internal/sluice.git/actors/bucket"
+)
 
 // Each fact overrides those that follow it.
 func TestPrecedenceOfFates(t *testing.T) {
@@ -20,5 +24,34 @@ func TestPrecedenceOfFates(t *testing.T) {
 			t.Errorf("%q, want %q", got, Fate(want))
 		}
 		withdraw()
+	}
+}
+
+func TestKeptBackendIsReleasedAsItsLastResponseRequires(t *testing.T) {
+	for name, tt := range map[string]struct {
+		responses []Event
+		then      Kind
+		want      bucket.GiveBack
+	}{
+		"held and failing":   {[]Event{{AwaitsNext: true, Failing: true}}, EvHoldOver, bucket.Broken},
+		"held and suspect":   {[]Event{{AwaitsNext: true, Suspect: true}}, EvHoldOver, bucket.Used},
+		"pinned and suspect": {[]Event{{Pinned: true, Suspect: true}}, EvUnpinned, bucket.Used},
+		"failing, then left": {[]Event{{Pinned: true, Failing: true}}, EvLeft, bucket.Broken},
+		"cleared":            {[]Event{{AwaitsNext: true, Suspect: true}, {AwaitsNext: true}}, EvHoldOver, bucket.Known},
+		"another backend":    {[]Event{{Failing: true}, {AwaitsNext: true}}, EvHoldOver, bucket.Known},
+	} {
+		var m Machine
+		for _, response := range tt.responses {
+			if m.Step(Event{Kind: EvRequest}).Act == ActAcquire {
+				m.Step(Event{Kind: EvGranted})
+			}
+			m.Step(Event{Kind: EvReady})
+			response.Kind = EvDone
+			m.Step(response)
+			m.Step(Event{Kind: EvWritten})
+		}
+		if d := m.Step(Event{Kind: tt.then}); !d.Release || d.How != tt.want {
+			t.Errorf("%s: %+v, want a release as %v", name, d, tt.want)
+		}
 	}
 }

@@ -16,6 +16,8 @@ type Machine struct {
 	begun       bool  // the deferred transaction was begun for the current request
 	pinned      bool  // the backend holds state of the client
 	awaitsNext  bool  // the next request may read what the last one left, such as @@IDENTITY
+	suspect     bool  // after its last response, the backend must be cleaned before others get it
+	failing     bool  // after its last response, the backend must be closed
 	cancel      bool  // an attention waits for its acknowledgement
 	left        bool  // the client is gone
 	failed      uint8 // backends that could not be prepared for the current request

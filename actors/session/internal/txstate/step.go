@@ -56,12 +56,16 @@ func (m *Machine) Step(e Event) Decision {
 func (m *Machine) release(how bucket.GiveBack, then Action) Decision {
 	if m.begun {
 		m.tran, m.unannounced, m.begun, m.deferred = 0, false, false, true
-		if how == bucket.Known || how == bucket.Unused {
-			how = bucket.Used // cleaning rolls back the transaction on that backend
-		}
+		m.suspect = true // cleaning rolls back the transaction on that backend
+	}
+	switch {
+	case m.failing:
+		how = bucket.Broken
+	case m.suspect && how != bucket.Broken:
+		how = bucket.Used
 	}
 	had := m.held
-	m.held, m.awaitsNext = false, false
+	m.held, m.awaitsNext, m.suspect, m.failing = false, false, false, false
 	return Decision{Act: then, Release: had, How: how}
 }
 
@@ -196,7 +200,7 @@ func (m *Machine) done(e Event) Decision {
 	}
 	m.stage, m.pinned, m.awaitsNext, m.begun = Replying, e.Pinned, e.AwaitsNext, false
 	if e.Kind == EvDone {
-		m.unannounced = e.Unannounced
+		m.unannounced, m.suspect, m.failing = e.Unannounced, e.Suspect, e.Failing
 	}
 	if !fate.releases {
 		return Decision{}
