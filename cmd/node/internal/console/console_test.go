@@ -172,7 +172,7 @@ func TestConsolePause(t *testing.T) {
 			t.Parallel()
 			s := nodetest.Server(t, sandbox.Options{})
 			c := nodetest.ConsoleConfig(nodetest.Bucket("bucket-001", s, 3, "app1"))
-			c.Proxy.Pooling, c.Pool.IdentityHold, c.Proxy.QueueTimeout = pooling, 0, 4*time.Second
+			c.Proxy.Pooling, c.Pool.IdentityHold, c.Proxy.QueueTimeout = pooling, 0, time.Hour
 			n := nodetest.Start(t, c)
 			op := n.Console(t, configs.RoleOperator)
 			db := n.Open(t, "app1")
@@ -188,8 +188,12 @@ func TestConsolePause(t *testing.T) {
 			}
 			// The transaction goes on to its end; another client waits, and is told.
 			nodetest.One[int](t, tx, "SELECT 2")
+			impatient := *c
+			impatient.Proxy.QueueTimeout = time.Second
+			n.ReloadWith(t, &impatient)
 			err := n.Open(t, "app1", "app name", "other").PingContext(t.Context())
-			if nodetest.SQLError(err) != 50018 || !strings.Contains(err.Error(), "bucket-001") || !strings.Contains(err.Error(), "node-1") || !strings.Contains(err.Error(), "waited 4") {
+			n.ReloadWith(t, c)
+			if nodetest.SQLError(err) != 50018 || !strings.Contains(err.Error(), "bucket-001") || !strings.Contains(err.Error(), "node-1") || !strings.Contains(err.Error(), "waited 1") {
 				t.Errorf("another client: %v", err)
 			}
 			if err := tx.Commit(); err != nil {

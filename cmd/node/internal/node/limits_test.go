@@ -60,53 +60,44 @@ func TestWitness500ClientsOn20Connections(t *testing.T) {
 func TestFullQueueAndTimeoutSayWhy(t *testing.T) {
 	s := nodetest.Server(t, sandbox.Options{})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 2, "app1"))
-	c.Proxy.QueueTimeout, c.Proxy.MaxQueueSize = 600*time.Millisecond, 3
+	c.Proxy.QueueTimeout, c.Proxy.MaxQueueSize = time.Hour, 3
 	n := nodetest.Start(t, c)
 	for range 2 {
 		nodetest.One[int](t, n.Conn(t, "app1"), "SELECT 1")
 	}
-	type outcome struct {
-		err  error
-		took time.Duration
-	}
-	results := make(chan outcome, 8)
-	for range 8 {
-		go func() {
-			start := time.Now()
-			db, err := sql.Open("sqlserver", nodetest.DSN(n.TDS(), "app1"))
-			if err == nil {
-				defer nodetest.Closing(t, db)
-				ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second) // shorter than the default queue_timeout
-				defer cancel()
-				err = db.PingContext(ctx)
-			}
-			results <- outcome{err, time.Since(start)}
-		}()
-	}
-	timeouts, full := 0, 0
-	for range 8 {
-		r := <-results
-		switch nodetest.SQLError(r.err) {
-		case 50004:
-			timeouts++
-			if r.took < 600*time.Millisecond {
-				t.Errorf("timed out after %v, queue_timeout is 600ms", r.took)
-			}
-		case 50005:
-			full++
-		default:
-			t.Errorf("got %v", r.err)
-			continue
+	// refused starts logins, and awaits the first of them that fail.
+	refused := func(ctx context.Context, logins, failures int, number int32, after time.Duration) {
+		t.Helper()
+		results, start := make(chan error, logins), time.Now()
+		for range logins {
+			db := n.Open(t, "app1")
+			go func() { results <- db.PingContext(ctx) }()
 		}
-		for _, want := range []string{"bucket-001", "node-1"} {
-			if !strings.Contains(r.err.Error(), want) {
-				t.Errorf("%q does not name %s", r.err, want)
+		for range failures {
+			err := <-results
+			if nodetest.SQLError(err) != number || !strings.Contains(err.Error(), "bucket-001") || !strings.Contains(err.Error(), "node-1") {
+				t.Errorf("got %v, want error %d with the bucket and the node", err, number)
+			}
+			if took := time.Since(start); took < after {
+				t.Errorf("error %d after %v, want at least %v", number, took, after)
 			}
 		}
 	}
-	if timeouts != 3 || full != 5 {
-		t.Errorf("%d timed out and %d found the queue full; 3 and 5 were to be expected", timeouts, full)
+	queued := func(want float64) func() bool {
+		return func() bool { v, _ := n.Metric(t, `proxy_queue_length{bucket_id="bucket-001"}`); return v == want }
 	}
+	ctx, leave := context.WithCancel(t.Context())
+	refused(ctx, 8, 5, 50005, 0)
+	nodetest.Eventually(t, "the other three wait", queued(3))
+	leave()
+	nodetest.Eventually(t, "they have left", queued(0))
+
+	impatient := *c
+	impatient.Proxy.QueueTimeout = 600 * time.Millisecond
+	n.ReloadWith(t, &impatient)
+	ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second) // shorter than the default queue_timeout
+	defer cancel()
+	refused(ctx, 3, 3, 50004, impatient.Proxy.QueueTimeout)
 	if v, _ := n.Metric(t, `proxy_connections_total{bucket_id="bucket-001",status="timeout"}`); v != 3 {
 		t.Errorf("timeout counter is %v", v)
 	}

@@ -164,7 +164,7 @@ func TestEveryMetricMoves(t *testing.T) {
 		for name, f := range map[string]func(*testing.T, *account){
 			"sessions": movesOfSessions, "queue": movesOfTheQueue, "backends": movesOfBackends, "idle backends": movesOfIdleBackends,
 			"transaction pooling": movesOfTransactionPooling, "observing": movesOfObserving, "node": movesOfTheNode,
-			"fleet": movesOfTheFleet, "relaying": movesOfRelaying, "fence": movesOfAFence,
+			"fleet": movesOfTheFleet, "relaying": movesOfRelaying, "fence": movesOfAFence, "queue timeout": movesOfAQueueTimeout,
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()

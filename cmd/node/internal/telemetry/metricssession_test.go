@@ -172,7 +172,7 @@ func loadBulk(t *testing.T, db *sql.Conn) {
 func movesOfTheQueue(t *testing.T, seen *account) {
 	s := nodetest.Server(t, sandbox.Options{})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 1, "app1"))
-	c.Proxy.MaxQueueSize, c.Proxy.QueueTimeout = 1, 5*time.Second
+	c.Proxy.MaxQueueSize, c.Proxy.QueueTimeout = 1, time.Hour
 	n := nodetest.Start(t, c)
 	m := movements{t, n, seen}
 	holder := n.Open(t, "app1")
@@ -184,9 +184,10 @@ func movesOfTheQueue(t *testing.T, seen *account) {
 		go func() { done <- db.PingContext(ctx) }()
 		return done
 	}
-	before := scrape(t, n)
 	var waiter chan error
-	m.expect("one waits", func() { waiter = ping(t.Context()) }, moves{
+	ctx, leave := context.WithCancel(t.Context())
+	defer leave()
+	m.expect("one waits", func() { waiter = ping(ctx) }, moves{
 		"proxy_queue_length": "=1", "proxy_queue_oldest_wait_seconds": ">0", "proxy_queue_max": "=1", "proxy_fleet_queue_length": "=1",
 		"proxy_sessions state=login": "=1",
 	})
@@ -195,17 +196,7 @@ func movesOfTheQueue(t *testing.T, seen *account) {
 			t.Error("it was served")
 		}
 	}, moves{"proxy_connections_total status=rejected_queue_full": "+1", "proxy_connection_errors_total error_type=queue_full": "+1"})
-	if err := <-waiter; err == nil {
-		t.Error("it was served")
-	}
-	m.shows("the first has waited and got nothing", before, moves{
-		"proxy_connections_total status=timeout": "+1", "proxy_connection_errors_total error_type=queue_timeout": "+1",
-		"proxy_queue_length": "=0", "proxy_queue_oldest_wait_seconds": "=0", "proxy_queue_wait_seconds_count": "+1", "proxy_queue_wait_seconds_sum": "+",
-	})
-	m.expect("one leaves the queue", func() {
-		ctx, leave := context.WithCancel(t.Context())
-		waiter := ping(ctx)
-		nodetest.Eventually(t, "it waits", func() bool { v, _ := n.Metric(t, `proxy_queue_length{bucket_id="bucket-001"}`); return v == 1 })
+	m.expect("the first leaves the queue", func() {
 		leave()
 		if err := <-waiter; err == nil {
 			t.Error("it was served")
@@ -219,6 +210,24 @@ func movesOfTheQueue(t *testing.T, seen *account) {
 			t.Error(err)
 		}
 	}, moves{"proxy_connections_total status=acquired_after_wait": "+1"})
+}
+
+func movesOfAQueueTimeout(t *testing.T, seen *account) {
+	c := nodetest.Config(nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{}), 1, "app1"))
+	n := nodetest.Start(t, c)
+	m := movements{t, n, seen}
+	m.expect("one has the connection", func() { nodetest.One[int](t, n.Conn(t, "app1"), "SELECT 1") }, moves{"proxy_queue_wait_seconds_count": "+1"})
+	impatient := *c
+	impatient.Proxy.QueueTimeout = 200 * time.Millisecond
+	n.ReloadWith(t, &impatient)
+	m.expect("another waits until the timeout", func() {
+		if err := n.Open(t, "app1").PingContext(t.Context()); err == nil {
+			t.Error("it was served")
+		}
+	}, moves{
+		"proxy_connections_total status=timeout": "+1", "proxy_connection_errors_total error_type=queue_timeout": "+1",
+		"proxy_queue_length": "=0", "proxy_queue_oldest_wait_seconds": "=0", "proxy_queue_wait_seconds_count": "+1", "proxy_queue_wait_seconds_sum": "+",
+	})
 }
 
 func movesOfObserving(t *testing.T, seen *account) {
