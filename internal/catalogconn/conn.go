@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"sync"
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
@@ -35,7 +36,7 @@ func (c *conn) Serves(l storedcode.Login, database string) bool {
 func (c *conn) Query(ctx context.Context, query string) (rows []string, err error) {
 	b := c.backend
 	c.broken = true
-	payload, err := c.exchange(ctx, tds.SQLBatch{Text: storedcode.Batch(query)}.Append(nil, b.Version))
+	payload, err := c.exchange(ctx, storedcode.Batch(query))
 	switch {
 	case err != nil:
 		return nil, err
@@ -61,10 +62,10 @@ func (c *conn) Query(ctx context.Context, query string) (rows []string, err erro
 }
 
 // exchange runs a batch and returns its response, nil if that is too long to keep.
-func (c *conn) exchange(ctx context.Context, batch []byte) (payload []byte, err error) {
+func (c *conn) exchange(ctx context.Context, batch string) (payload []byte, err error) {
 	socket := c.backend.Net
 	stop := context.AfterFunc(ctx, func() { _ = socket.SetDeadline(time.Unix(1, 0)) })
-	if _, err = socket.Write(tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, c.backend.Answer.PacketSize, batch)); err == nil {
+	if err = c.send(batch); err == nil {
 		payload, err = readResponse(socket, storedcode.MaxResponse)
 	}
 	if !stop() {
@@ -72,6 +73,21 @@ func (c *conn) exchange(ctx context.Context, batch []byte) (payload []byte, err 
 		return nil, fmt.Errorf("the server did not answer: %w", ctx.Err())
 	}
 	return payload, err
+}
+
+// sendBuffers are reused, because encoding the long catalog queries would otherwise be a large part of
+// all that a node allocates.
+type sendBuffers struct{ payload, packets []byte }
+
+var sendBufferPool = sync.Pool{New: func() any { return new(sendBuffers) }}
+
+func (c *conn) send(batch string) error {
+	b := sendBufferPool.Get().(*sendBuffers)
+	defer sendBufferPool.Put(b)
+	b.payload = tds.SQLBatch{Text: batch}.Append(b.payload[:0], c.backend.Version)
+	b.packets = tds.AppendMessage(b.packets[:0], tds.PacketSQLBatch, 0, 0, c.backend.Answer.PacketSize, b.payload)
+	_, err := c.backend.Net.Write(b.packets)
+	return err
 }
 
 // cancel sends an attention on a connection that is about to be closed. A server that is busy with

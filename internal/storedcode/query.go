@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/roundtrip"
@@ -19,7 +20,7 @@ const MaxResponse = 8 << 20
 func Batch(query string) string {
 	const options = "SET IMPLICIT_TRANSACTIONS OFF SET XACT_ABORT OFF SET ROWCOUNT 0 SET TEXTSIZE 2147483647 SET LOCK_TIMEOUT 100 " +
 		"SET NO_BROWSETABLE OFF SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED "
-	return "EXEC sp_executesql " + literal(options+query)
+	return "EXEC sp_executesql N'" + options + escape(query) + "'"
 }
 
 // request is a query with its kind.
@@ -66,7 +67,7 @@ const recentMark = " new"
 
 // sessionDefault is true for a column default k that may depend on the backend. The server stores
 // defaults without spaces before parentheses.
-func sessionDefault() string {
+var sessionDefault = sync.OnceValue(func() string {
 	var conditions []string
 	for _, word := range backendWords() {
 		if !strings.Contains(word, " ") {
@@ -74,11 +75,13 @@ func sessionDefault() string {
 		}
 	}
 	return "(" + strings.Join(conditions, " OR ") + ")"
-}
+})
 
 func bracket(s string) string { return "[" + strings.ReplaceAll(s, "]", "]]") + "]" }
 
-func literal(s string) string { return "N'" + strings.ReplaceAll(s, "'", "''") + "'" }
+func escape(s string) string { return strings.ReplaceAll(s, "'", "''") }
+
+func literal(s string) string { return "N'" + escape(s) + "'" }
 
 func hasPermission(database, permission string) string {
 	return "HAS_PERMS_BY_NAME(" + literal(bracket(database)) + ", N'DATABASE', N'" + permission + "') = 1"
@@ -202,18 +205,24 @@ func usersQuery(database string, words []string) request {
 // searchQuery is the first usersQuery of a search. It also asks which values that are fixed at login
 // any definition mentions, and with complete it includes completeQuery.
 func searchQuery(database string, complete bool) request {
+	var last string
+	if complete {
+		last = unionAll + completeSelect(database)
+	}
+	sys := bracket(database) + ".sys."
+	from, where := loginValuesSelect()
+	text := usersQuery(database, backendWords()).text + from + sys + "sql_modules" + where + from + sys + "default_constraints" + where + last
+	return request{roundtrip.CatalogSearch, text}
+}
+
+// loginValuesSelect returns the text before and after the catalog view in a SELECT of rowLoginValues.
+var loginValuesSelect = sync.OnceValues(func() (from, where string) {
 	var calls []string
 	for _, call := range statement.LoginValueCalls {
 		calls = append(calls, "CASE WHEN "+containsAny("m.definition", call)+" THEN "+literal(" "+strings.ReplaceAll(call, " ", ""))+" END")
 	}
-	from := unionAll + "SELECT DISTINCT CONCAT(N'w', " + strings.Join(calls, ", ") + ") FROM " + bracket(database) + ".sys."
-	where := " m WHERE " + containsAny("m.definition", statement.LoginValueCalls...)
-	q := usersQuery(database, backendWords()).text + from + "sql_modules" + where + from + "default_constraints" + where
-	if complete {
-		q += unionAll + completeSelect(database)
-	}
-	return request{roundtrip.CatalogSearch, q}
-}
+	return unionAll + "SELECT DISTINCT CONCAT(N'w', " + strings.Join(calls, ", ") + ") FROM ", " m WHERE " + containsAny("m.definition", statement.LoginValueCalls...)
+})
 
 // definition is the text of one object.
 type definition struct {

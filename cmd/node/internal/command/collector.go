@@ -17,9 +17,9 @@ import (
 
 const (
 	// fullRate is the rate of allocation, in bytes a second, at which the heap grows
-	// as much as by default. The collector reads a GB a second or so, and takes some
-	// two hundredths of a processor then, as it does at lower rates.
-	fullRate = 20 << 20
+	// as much as by default. On a mostly idle node the collector scans about 400 MB per
+	// second, so it uses 2% of a core at this rate and at all lower ones.
+	fullRate = 8 << 20
 	// leastGrowth is what the heap may always grow by, in bytes.
 	leastGrowth = 4 << 20
 	// leastPercent bounds what a wrong guess costs when a calm node gets busy.

@@ -15,7 +15,7 @@ func TestHeapGrowsWithTheRateOfAllocation(t *testing.T) {
 		{"a small heap", 4 * mi, 0, 100},
 		{"many idle clients", 20 * mi, 0, 20},
 		{"very many", 1000 * mi, 0, 10},
-		{"a few of them busy", 1000 * mi, 5 * mi, 25},
+		{"a few of them busy", 1000 * mi, 2 * mi, 25},
 		{"a storm of logins", 1000 * mi, 300 * mi, 100},
 	} {
 		if got := gcPercent(tt.live, tt.perSecond); got != tt.want {
