@@ -16,7 +16,7 @@ func (c *Conn) Alive() bool {
 	if c.closer != nil && c.closer.watchdog.missedProbes() {
 		return false
 	}
-	return c.Session.Unread || !c.Readable() // an unread response hides what follows it
+	return c.Session.Unread || !c.Readable() // with a response outstanding, readable data does not indicate a disconnect
 }
 
 // Readable reports, without waiting, whether a read would return data or an error.

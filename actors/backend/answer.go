@@ -24,7 +24,8 @@ type Answer struct {
 	// Shareable means that a connection in NeutralDatabase can serve this login after a USE.
 	// It is set only with Target.ShareDatabases.
 	Shareable bool
-	// Partner is the database's mirroring partner. Clients are not told, or they would bypass the node.
+	// Partner is the database's mirroring partner. It is withheld from clients, which would otherwise
+	// bypass the node.
 	Partner string
 
 	server string // Key.Server of the neutral connections that can serve this login
@@ -168,15 +169,15 @@ func (a *Answer) Append(dst []byte, l *tds.Login7, own ...tds.Feature) []byte {
 	dst = ack.Append(dst)
 	size := strconv.Itoa(a.PacketSize)
 	dst = tds.EnvChange{Type: tds.EnvPacketSize, New: size, Old: size}.Append(dst)
-	if fs := append(a.acked(l), own...); len(fs) > 0 {
+	if fs := append(a.acknowledgedFeatures(l), own...); len(fs) > 0 {
 		dst = tds.FeatureExtAck{Features: fs}.Append(dst)
 	}
 	return tds.Done{CurCmd: 0}.Append(dst, v)
 }
 
-// acked returns the server's feature acknowledgments that this client
+// acknowledgedFeatures returns the server's feature acknowledgments that this client
 // requested. Drivers disconnect on any other.
-func (a *Answer) acked(l *tds.Login7) []tds.Feature {
+func (a *Answer) acknowledgedFeatures(l *tds.Login7) []tds.Feature {
 	var fs []tds.Feature
 	for _, f := range a.Features {
 		if f.ID == tds.FeatureSessionRecovery || f.ID == tds.FeatureEnhancedRouting {

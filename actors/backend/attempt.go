@@ -19,7 +19,7 @@ type dialer struct {
 }
 
 func (d *dialer) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	var made attempt
+	var made connectingSocket
 	defer made.forget()
 	own := d.Dialer
 	own.Control = func(network, address string, c syscall.RawConn) error {

@@ -7,11 +7,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// attempt holds a duplicate descriptor of a socket that is connecting.
-type attempt struct{ fd int } // 0 if there is none
+// connectingSocket holds a duplicate descriptor of a socket that is connecting.
+type connectingSocket struct{ fd int } // fd is 0 if there is no socket
 
 // begin is called for each socket that is tried, before it connects.
-func (a *attempt) begin(c syscall.RawConn) (err error) {
+func (a *connectingSocket) begin(c syscall.RawConn) (err error) {
 	a.forget()
 	failed := c.Control(func(socket uintptr) { a.fd, err = unix.FcntlInt(socket, unix.F_DUPFD_CLOEXEC, 1) })
 	if failed != nil {
@@ -26,7 +26,7 @@ func (a *attempt) begin(c syscall.RawConn) (err error) {
 // giveUp aborts the attempt. If the server may already have the connection, it
 // is returned with its FIN sent. The shutdown call decides between the two
 // cases atomically.
-func (a *attempt) giveUp() (made *net.TCPConn) {
+func (a *connectingSocket) giveUp() (made *net.TCPConn) {
 	if a.fd == 0 {
 		return nil
 	}
@@ -40,7 +40,7 @@ func (a *attempt) giveUp() (made *net.TCPConn) {
 }
 
 // forget closes the duplicate descriptor.
-func (a *attempt) forget() {
+func (a *connectingSocket) forget() {
 	if a.fd != 0 {
 		_ = unix.Close(a.fd)
 		a.fd = 0

@@ -7,10 +7,10 @@ import (
 	"syscall"
 )
 
-// attempt does nothing on this system. A connection that is established as its
+// connectingSocket does nothing on this system. A connection that is established as its
 // context ends is closed without waiting for the server.
-type attempt struct{}
+type connectingSocket struct{}
 
-func (*attempt) begin(syscall.RawConn) error { return nil }
-func (*attempt) giveUp() *net.TCPConn        { return nil }
-func (*attempt) forget()                     {}
+func (*connectingSocket) begin(syscall.RawConn) error { return nil }
+func (*connectingSocket) giveUp() *net.TCPConn        { return nil }
+func (*connectingSocket) forget()                     {}

@@ -31,9 +31,9 @@ const (
 
 var errBrowserResponse = errors.New("malformed response")
 
-// browse asks the SQL Server Browser at ip for the TCP port of an instance. A port of 0 stands
+// browseInstancePort asks the SQL Server Browser at ip for the TCP port of an instance. A port of 0 stands
 // for the service's standard one.
-func browse(ctx context.Context, ip string, port int, instance string) (string, error) {
+func browseInstancePort(ctx context.Context, ip string, port int, instance string) (string, error) {
 	address := net.JoinHostPort(ip, strconv.Itoa(cmp.Or(port, browserPort)))
 	found, err := queryBrowser(ctx, address, instance)
 	if err != nil {

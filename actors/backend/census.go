@@ -33,12 +33,12 @@ func (w *Wire) loggedIn(name string) {
 	w.closer.entry.LoggedIn(name, func() time.Duration { return lastData(tcp) }, time.Now())
 }
 
-// maxVisits bounds the time that one dial spends on asking other servers for their names.
-const maxVisits = 10 * time.Second
+// maxNameLookupTime limits the time that one dial spends on asking other servers for their names.
+const maxNameLookupTime = 10 * time.Second
 
-// dueVisits returns the listed servers whose names the dial that opened c must
+// serversToIdentify returns the listed servers whose names the dial that opened c must
 // look up.
-func (s *Search) dueVisits(c *Conn) []string {
+func (s *Search) serversToIdentify(c *Conn) []string {
 	t := s.target
 	if t.Census == nil || len(t.FailoverAddresses) == 0 || c.Answer == nil || c.Answer.serverName() == "" {
 		return nil
@@ -46,18 +46,18 @@ func (s *Search) dueVisits(c *Conn) []string {
 	return t.Census.DueVisits(t.Addresses(), time.Now())
 }
 
-// visit learns the names of other servers by sending them, one at a time, a
+// learnServerNames learns the names of other servers by sending them, one at a time, a
 // login that the primary has accepted. Even a refusal includes the server's
 // name.
-func visit(ctx context.Context, t *Target, l *tds.Login7, addresses []string) {
-	limit := maxVisits
+func learnServerNames(ctx context.Context, t *Target, l *tds.Login7, addresses []string) {
+	limit := maxNameLookupTime
 	if by, ok := ctx.Deadline(); ok {
 		limit = min(limit, time.Until(by)/3)
 	}
 	for _, address := range addresses {
 		s := t.Search(l)
-		s.tried = len(s.plan.addresses) // the time is already divided
-		at, login := s.at(address), *l
+		s.tried = len(s.plan.addresses) // the caller has already divided the time among the servers
+		at, login := s.targetAt(address), *l
 		login.ServerName = at.LoginName()
 		ctx, cancel := context.WithTimeout(ctx, limit/time.Duration(len(addresses)))
 		if c, err := dialOnce(ctx, at, address, &login); err == nil {

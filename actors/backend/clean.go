@@ -17,11 +17,11 @@ import (
 // leaves a wrong count. The BEGIN in EndTransaction ensures that there is
 // something to roll back, and all levels end.
 const (
-	EndTransaction = "IF @@TRANCOUNT > 0 BEGIN BEGIN TRAN ROLLBACK END"
-	setLevel       = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED" // MS-TDS 2.2.3.1.2
-	closeKeys      = "CLOSE ALL SYMMETRIC KEYS"                       // also closes the master key; needs no permission
-	reseed         = "DECLARE @seeded float SET @seeded = RAND(CHECKSUM(NEWID()))"
-	noOpBatch      = "IF 1 = 0 SELECT 1"
+	EndTransaction   = "IF @@TRANCOUNT > 0 BEGIN BEGIN TRAN ROLLBACK END"
+	setReadCommitted = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED" // MS-TDS 2.2.3.1.2
+	closeKeys        = "CLOSE ALL SYMMETRIC KEYS"                       // also closes the master key; needs no permission
+	reseed           = "DECLARE @seeded float SET @seeded = RAND(CHECKSUM(NEWID()))"
+	noOpBatch        = "IF 1 = 0 SELECT 1"
 )
 
 // zeroContext clears a CONTEXT_INFO that may be an earlier client's, and
@@ -47,7 +47,7 @@ func (a *Answer) cleanupBatch() string { return a.cleanupBatchWith(!a.Traits.Con
 func (a *Answer) cleanupBatchWith(zero bool) string {
 	var parts []string
 	if !a.Traits.OneLevel {
-		parts = append(parts, setLevel) // first: Babelfish refuses it after an expression
+		parts = append(parts, setReadCommitted) // must come first: Babelfish refuses it after an expression
 	}
 	if !a.Traits.Seedless {
 		parts = append(parts, reseed)
@@ -124,8 +124,8 @@ func (c *Conn) clean() error {
 	}
 	response, err := c.resetWith(c.Session.Transaction, c.Answer.cleanupBatch())
 	if err == nil && !c.Answer.Traits.Keeps && bytes.Contains(response, tds.AppendUTF16(nil, contextZeroed)) {
-		// The value may have come from the reset itself, as a logon trigger's does. No client's
-		// value is left now, so whatever another reset sets can stay.
+		// The value may come from the reset itself, for example from a logon trigger. No client's
+		// value is left now, so any value that another reset sets can stay.
 		_, err = c.resetWith(0, c.Answer.cleanupBatchWith(false))
 	}
 	if err != nil {
@@ -146,8 +146,8 @@ func (c *Conn) resetWith(transaction uint64, text string) ([]byte, error) {
 		return nil, err
 	}
 	err = checkReset(payload, c.Version)
-	if refused := (*tds.ServerError)(nil); errors.As(err, &refused) && c.learnt != nil {
-		c.learnt.refused(c.Answer)
+	if refused := (*tds.ServerError)(nil); errors.As(err, &refused) && c.learned != nil {
+		c.learned.noteCleanupRefused(c.Answer)
 	}
 	return payload, err
 }

@@ -148,7 +148,7 @@ func TestCleaning(t *testing.T) {
 	t.Parallel()
 	recovery := []tds.Feature{{ID: tds.FeatureSessionRecovery}}
 	const secrets = reseed + " " + closeKeys
-	const all = setLevel + " " + secrets + " " + EndTransaction // in this order: Babelfish takes no level after an expression
+	const all = setReadCommitted + " " + secrets + " " + EndTransaction // in this order: Babelfish takes no level after an expression
 	for _, tc := range []struct {
 		a    Answer
 		want string
@@ -158,7 +158,7 @@ func TestCleaning(t *testing.T) {
 		{Answer{Database: "app1", Features: recovery}, all},
 		{Answer{}, all},
 		{Answer{Database: "app1", Traits: Traits{Contextless: true}}, all + " USE [app1]"},
-		{Answer{Traits: Traits{Uncounted: true}}, setLevel + " " + secrets},
+		{Answer{Traits: Traits{Uncounted: true}}, setReadCommitted + " " + secrets},
 		{Answer{Traits: Traits{OneLevel: true, Keyless: true}}, reseed + " " + EndTransaction},
 		{Answer{Traits: Traits{Uncounted: true, OneLevel: true, Keyless: true, Seedless: true}}, noOpBatch},
 	} {
@@ -176,12 +176,12 @@ func TestAfterReset(t *testing.T) {
 		t    Traits
 		want string
 	}{
-		{Traits{}, setLevel},
-		{Traits{Keeps: true}, setLevel + " " + EndTransaction},
-		{Traits{Lasting: true}, setLevel + " " + EndTransaction},
-		{Traits{Keeps: true, Uncounted: true}, setLevel},
+		{Traits{}, setReadCommitted},
+		{Traits{Keeps: true}, setReadCommitted + " " + EndTransaction},
+		{Traits{Lasting: true}, setReadCommitted + " " + EndTransaction},
+		{Traits{Keeps: true, Uncounted: true}, setReadCommitted},
 	} {
-		if got := tc.t.AfterReset(setLevel); got != tc.want {
+		if got := tc.t.AfterReset(setReadCommitted); got != tc.want {
 			t.Errorf("%+v: %q, want %q", tc.t, got, tc.want)
 		}
 	}

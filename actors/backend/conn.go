@@ -39,7 +39,7 @@ type Conn struct {
 	Keys bool
 	// Failures belong to the session that leases the connection.
 	Failures Failures
-	// ResetCheck is what was known of the server's reset at login. It does not change.
+	// ResetCheck is the result of the reset check as of the login. It is immutable.
 	ResetCheck ResetCheck
 	// resetProven means that the check has run, and the reset alone has cleared everything.
 	resetProven bool
@@ -48,7 +48,7 @@ type Conn struct {
 	bucket       string
 	began        uint64 // the transaction that the last probe query began
 	cleanTimeout time.Duration
-	learnt       *Learnt      // shared with its target
+	learned      *Learnt      // shared with its target
 	poller       *idle.Poller // watches for a disconnect by the server; may be nil
 	ticket       idle.Ticket
 	timings      *roundtrip.Timings // nil except in a trial

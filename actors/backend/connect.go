@@ -21,8 +21,8 @@ const (
 	// maxAddresses bounds how many addresses of a name are tried, as drivers do
 	// with MultiSubnetFailover.
 	maxAddresses = 64
-	// connectAttempt bounds one TCP handshake, and allows for one lost SYN.
-	connectAttempt = 2 * time.Second
+	// connectAttemptTimeout bounds one TCP handshake, and allows for one lost SYN.
+	connectAttemptTimeout = 2 * time.Second
 )
 
 // dialFunc is net.Dialer's DialContext.
@@ -44,7 +44,7 @@ func connect(ctx context.Context, d *dialer, address string) (net.Conn, error) {
 	dial := func(ctx context.Context, network, ip string) (c net.Conn, err error) {
 		port := port
 		if named {
-			if port, err = browse(ctx, ip, d.target.BrowserPort, instance); err != nil {
+			if port, err = browseInstancePort(ctx, ip, d.target.BrowserPort, instance); err != nil {
 				return nil, err
 			}
 		}
@@ -64,7 +64,7 @@ func connect(ctx context.Context, d *dialer, address string) (net.Conn, error) {
 }
 
 // connect opens a TCP connection for t. A silent address may belong to a host
-// that has vanished, so each attempt is limited to connectAttempt. Then the
+// that has vanished, so each attempt is limited to connectAttemptTimeout. Then the
 // name is resolved again, or the search moves to the next server.
 func (t *Target) connect(ctx context.Context, address string, entry *census.Entry) (net.Conn, error) {
 	var mayBeOpen atomic.Bool // an abandoned attempt still holds the slot
@@ -74,7 +74,7 @@ func (t *Target) connect(ctx context.Context, address string, entry *census.Entr
 			mayBeOpen.Store(true)
 		}
 	}}
-	d.Timeout, d.KeepAliveConfig = connectAttempt, t.keepAliveConfig()
+	d.Timeout, d.KeepAliveConfig = connectAttemptTimeout, t.keepAliveConfig()
 	for {
 		c, err := connect(ctx, &d, address)
 		if by, bounded := ctx.Deadline(); !timedOut(err) || t.searching || mayBeOpen.Load() || !bounded || ctx.Err() != nil {

@@ -46,12 +46,12 @@ func (t *Target) NeutralServer(database string) (address string, ok bool) {
 // dialNeutral logs in to the neutral database of key.Server.
 func dialNeutral(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error) {
 	s := t.Search(l)
-	s.tried = 1 // it shares the time with the search that follows a failure
-	at := s.at(key.Server)
+	s.tried = 1 // share the timeout with the search that follows a failure
+	at := s.targetAt(key.Server)
 	c, ip, err := dialServer(ctx, at, l, key)
 	switch {
 	case err == nil:
-		t.Servers.tried(at.Address, true, time.Now())
+		t.Servers.recordAttempt(at.Address, true, time.Now())
 		c.origin = t.Servers.foundNeutral(instance{at.Address, c.Answer.serverName()}, ip)
 		return c, nil
 	case refusalOf(err) != nil || wasCanceled(ctx):
@@ -61,7 +61,8 @@ func dialNeutral(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn,
 	return nil, &searchError{err, s.failures, true}
 }
 
-// foundNeutral returns the origin of a neutral connection, which stays when a database moves.
+// foundNeutral returns the origin of a neutral connection. Such a connection is not retired when a
+// database moves.
 func (s *Servers) foundNeutral(at instance, ip string) origin {
 	if s == nil {
 		return origin{}
@@ -99,17 +100,17 @@ func RoleErrorOf(e *tds.ServerError) int32 {
 const ShareableQuery = "SELECT CASE WHEN authenticating_database_id IN (0, 1) AND CAST(SERVERPROPERTY('EngineEdition') AS int) IN (2, 3, 4, 8) " +
 	"THEN 1 ELSE 0 END FROM sys.dm_exec_sessions WHERE session_id = @@SPID"
 
-// mayShare reports whether a login is a candidate for Answer.Shareable. Read-only intent is
-// routed by database. A login that names none already shares its connections. A mirrored
-// database can move to a partner that the bucket does not list.
+// mayShare reports whether a login is a candidate for Answer.Shareable. Three kinds are not: read-only
+// intent is routed by database, a login without a database already shares its connections, and a
+// mirrored database can move to a partner that the bucket does not list.
 func (c *Conn) mayShare() bool {
 	k, a := &c.Key, c.Answer
 	return k.Transaction && a.Partner == "" && k.Database != "" && k.TypeFlags&tds.LoginReadOnlyIntent == 0 &&
 		a.Database != "" && !strings.EqualFold(a.Database, NeutralDatabase) && !a.Traits.Leaves() && !c.SingleClient()
 }
 
-// probeSharing sets Answer.Shareable for a connection that has just logged in, and leaves it as
-// the login did. After an error it must be closed.
+// probeSharing sets Answer.Shareable for a connection that has just logged in, without changing its
+// session state. After an error the connection must be closed.
 func (c *Conn) probeSharing(ctx context.Context) error {
 	if !c.mayShare() {
 		return nil

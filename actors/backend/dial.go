@@ -76,7 +76,7 @@ func open(ctx context.Context, t *Target, address string, fedAuth bool) (*Wire, 
 	if err != nil {
 		return nil, &DialError{StageConnect, address, err}
 	}
-	defer entry.Release() // each socket holds it too
+	defer entry.Release() // each socket holds its own reference to the entry
 	c, err := t.connect(ctx, address, entry)
 	if err != nil {
 		if t.Learnt != nil && !errors.Is(ctx.Err(), context.Canceled) {

@@ -33,7 +33,7 @@ const (
 // hostName is the recent history of a name's addresses.
 type hostName struct {
 	answer    []string // the latest answer, sorted
-	repeats   int      // how many answers in a row were equal to it
+	repeats   int      // number of consecutive lookups with this same answer
 	lookedUp  time.Time
 	addresses map[string]*hostAddress
 
@@ -43,8 +43,8 @@ type hostName struct {
 }
 
 type hostAddress struct {
-	cohort       *cohort   // nil if no connection was opened to it since it was last gone
-	missingSince time.Time // zero while it is in the answer
+	cohort       *cohort   // connections to the address; nil if none was opened since the address was last gone
+	missingSince time.Time // zero while the address is in the answer
 }
 
 // observe records a successful lookup. It retires and returns the addresses that are gone.
@@ -130,8 +130,8 @@ func (s *Servers) ipCohort(host, ip string) *cohort {
 	return a.cohort
 }
 
-// resolved records a lookup. One that has failed, with no addresses, changes nothing.
-func (s *Servers) resolved(host string, ips []string, now time.Time) {
+// recordLookup records a lookup. One that has failed, with no addresses, changes nothing.
+func (s *Servers) recordLookup(host string, ips []string, now time.Time) {
 	if s == nil {
 		return
 	}
@@ -211,6 +211,6 @@ func (t *Target) lookup(ctx context.Context, host string) ([]string, error) {
 		err = &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
 	}
 	ips = ips[:min(len(ips), maxAddresses)]
-	t.Servers.resolved(host, ips, time.Now())
+	t.Servers.recordLookup(host, ips, time.Now())
 	return ips, err
 }

@@ -27,7 +27,7 @@ func MayUseEnclaves(l *tds.Login7) bool {
 // secure enclaves and the client may use them.
 var ErrEnclaves = errors.New("backend: the server has secure enclaves")
 
-// Enclaves is what is known of a server's secure enclaves.
+// Enclaves caches whether a server has secure enclaves.
 type Enclaves struct{ known atomic.Int32 }
 
 const (
@@ -70,7 +70,7 @@ func dialPooled(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, 
 		return c, nil
 	}
 	closeErr := c.closeForRetry(ctx, t.Address)
-	if _, there := c.Answer.encryption(); there {
+	if _, there := c.Answer.columnEncryption(); there {
 		t.Enclaves.known.Store(enclavesPresent)
 		return nil, ErrEnclaves
 	}
@@ -84,16 +84,17 @@ func dialPooled(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, 
 // needsEnclaveField reports whether the node's requests would be malformed on this connection. None
 // may be sent: dialPooled only reads the answer to its login, and closes it.
 func (c *Conn) needsEnclaveField() bool {
-	version, _ := c.Answer.encryption()
+	version, _ := c.Answer.columnEncryption()
 	return version > plainEncryption
 }
 
-// encryption is the version of column encryption that the server has agreed to,
+// columnEncryption is the version of column encryption that the server has agreed to,
 // and whether it has named a type of enclave.
-func (a *Answer) encryption() (version byte, enclave bool) {
+func (a *Answer) columnEncryption() (version byte, enclave bool) {
 	for _, f := range a.Features {
 		if f.ID == tds.FeatureColumnEncryption && len(f.Data) > 0 {
-			// The version, then the type as B_VARCHAR, empty or absent without one.
+			// The data is the version, then the enclave type as B_VARCHAR. The type is empty or absent
+			// without an enclave.
 			return f.Data[0], len(f.Data) > 1 && f.Data[1] > 0
 		}
 	}

@@ -55,7 +55,7 @@ func TestEnclavesAreLearnt(t *testing.T) {
 				if err != nil {
 					continue
 				}
-				if v, _ := c.Answer.encryption(); v > plainEncryption {
+				if v, _ := c.Answer.columnEncryption(); v > plainEncryption {
 					t.Errorf("the connection has version %d", v)
 				}
 				c.Close()

@@ -47,10 +47,10 @@ type Ending struct {
 	released  sync.Once
 }
 
-// end sends the FIN, without waiting for anything.
-func end(tcp *net.TCPConn, keepAlive time.Duration) *Ending {
+// sendFIN sends the FIN, without waiting for anything.
+func sendFIN(tcp *net.TCPConn, keepAlive time.Duration) *Ending {
 	e := &Ending{tcp: tcp, since: time.Now(), keepAlive: keepAlive, gaveUp: make(chan struct{})}
-	_ = tcp.CloseWrite() // an error shows at the first read too
+	_ = tcp.CloseWrite() // any error also surfaces at the first read
 	return e
 }
 
@@ -79,7 +79,7 @@ func (t *Target) closer(tcp *net.TCPConn, entry *census.Entry) *closer {
 // Concurrent callers wait too.
 func (c *closer) close() {
 	c.watchdog.stop()
-	c.once.Do(func() { c.ending = end(c.tcp, c.keepAlive) })
+	c.once.Do(func() { c.ending = sendFIN(c.tcp, c.keepAlive) })
 	c.waited.Do(c.wait)
 }
 
@@ -95,7 +95,7 @@ func (c *closer) wait() {
 		c.unanswered(e)
 		return
 	default:
-		reset(e.tcp)
+		resetSocket(e.tcp)
 	}
 	c.entry.Release()
 }
@@ -108,11 +108,11 @@ func (c *closer) abort() {
 			c.ending = interrupt(c.tcp, c.keepAlive)
 			return
 		}
-		reset(c.tcp)
+		resetSocket(c.tcp)
 	})
 }
 
-func reset(tcp *net.TCPConn) {
+func resetSocket(tcp *net.TCPConn) {
 	_ = tcp.SetLinger(0)
 	_ = tcp.Close()
 }
@@ -131,11 +131,11 @@ func (e *Ending) GiveUp() {
 func interrupt(tcp *net.TCPConn, keepAlive time.Duration) *Ending {
 	own, err := dupConn(tcp)
 	if err != nil {
-		reset(tcp)
+		resetSocket(tcp)
 		return nil
 	}
-	_ = tcp.Close() // own keeps the connection open
-	return end(own, keepAlive)
+	_ = tcp.Close() // the duplicate keeps the connection open
+	return sendFIN(own, keepAlive)
 }
 
 // dupConn duplicates a socket. TCPConn.File would too, but using its result
@@ -179,14 +179,14 @@ func (e *Ending) wait(d time.Duration) bool {
 	}
 	_ = e.tcp.SetReadDeadline(time.Now().Add(d))
 	n, err := io.CopyN(io.Discard, e.tcp, maxDiscarded-e.discarded)
-	for e.discarded += n; err == nil && !ended(e.tcp); {
+	for e.discarded += n; err == nil && !peerReceivedFIN(e.tcp); {
 		n, err = io.CopyN(io.Discard, e.tcp, maxDiscarded) // our FIN is in transit or lost
 	}
 	switch silent := errors.Is(err, os.ErrDeadlineExceeded); {
-	case err == nil, silent && n > 0 && ended(e.tcp):
+	case err == nil, silent && n > 0 && peerReceivedFIN(e.tcp):
 		// The server is reachable and still sending, so each further packet gets
 		// an RST.
-		reset(e.tcp)
+		resetSocket(e.tcp)
 	case silent:
 		return false
 	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, net.ErrClosed):
@@ -206,18 +206,18 @@ func (e *Ending) Wait() {
 	answered := e.wait(max(time.Until(e.since.Add(e.keepAlive)), 0))
 	// If the server's kernel has acknowledged the FIN, its keep-alive will not
 	// expire, so the server process must close the connection.
-	for !answered && !e.unreachable && acknowledged(e.tcp) && !e.vanished() && time.Since(e.since) < MaxUnanswered {
+	for !answered && !e.unreachable && acknowledged(e.tcp) && !e.serverVanished() && time.Since(e.since) < MaxUnanswered {
 		answered = e.wait(closeLinger)
 	}
 	if answered {
 		e.entry.Answered(time.Now())
 	} else {
-		reset(e.tcp)
+		resetSocket(e.tcp)
 	}
 }
 
-// vanished reports whether the server has ignored probes for as long as its own keep-alive takes.
-func (e *Ending) vanished() bool {
+// serverVanished reports whether the server has ignored probes for as long as its own keep-alive takes.
+func (e *Ending) serverVanished() bool {
 	s, _ := silenceOf(e.tcp)
 	return s.unanswered && s.length >= e.keepAlive
 }

@@ -14,9 +14,9 @@ func acknowledged(tcp *net.TCPConn) bool {
 	return info != nil && info.Unacked == 0
 }
 
-// ended reports whether the peer has received the FIN and not sent its own.
+// peerReceivedFIN reports whether the peer has received the FIN and not sent its own.
 // Unlike acknowledged, it is false while the peer's receive window is closed.
-func ended(tcp *net.TCPConn) bool {
+func peerReceivedFIN(tcp *net.TCPConn) bool {
 	const finWait2 = 5
 	info := infoOf(tcp)
 	return info != nil && info.State == finWait2

@@ -11,8 +11,8 @@ import (
 // server's keep-alive timeout.
 func acknowledged(*net.TCPConn) bool { return false }
 
-// ended is unavailable on this system.
-func ended(*net.TCPConn) bool { return false }
+// peerReceivedFIN is unavailable on this system.
+func peerReceivedFIN(*net.TCPConn) bool { return false }
 
 // lastData is unavailable on this system.
 func lastData(*net.TCPConn) time.Duration { return -1 }

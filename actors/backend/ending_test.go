@@ -57,7 +57,7 @@ func TestEndThatIsAnswered(t *testing.T) {
 	t.Parallel()
 	for name, answer := range map[string]func(c *net.TCPConn, begun func()){
 		"closed": func(c *net.TCPConn, _ func()) { c.Close() },
-		"reset":  func(c *net.TCPConn, _ func()) { reset(c) },
+		"reset":  func(c *net.TCPConn, _ func()) { resetSocket(c) },
 		"closed after last words": func(c *net.TCPConn, _ func()) {
 			_, _ = c.Write(make([]byte, 10_000))
 			c.Close()
@@ -109,7 +109,7 @@ func TestEndOfAnUnreachableServer(t *testing.T) {
 	t.Parallel()
 	ours, _ := tdstest.Pair(t)
 	start := time.Now()
-	e := end(ours, 300*time.Millisecond)
+	e := sendFIN(ours, 300*time.Millisecond)
 	e.unreachable = true                // as after an error of the network
 	testwait.Returns(t, "Wait", e.Wait) // well before MaxUnanswered
 	if took := time.Since(start); took < 250*time.Millisecond {

@@ -4,9 +4,9 @@ package backend
 // left in a state that fails every request and survives a reset, while health
 // checks still pass.
 type Failures struct {
-	served  bool   // it has served a request; otherwise a new connection would be no better
+	served  bool   // the connection has served a request; otherwise a new one would be no better
 	client  uint64 // the client that failed last
-	number  int32  // the error number that they all got
+	number  int32  // the error number that all those clients got
 	clients int    // consecutive clients that failed
 }
 

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// retryCheck is how long a reset check that could not be completed counts as failed.
-	retryCheck = 15 * time.Second
+	// resetCheckRetry is how long a reset check that could not be completed counts as failed.
+	resetCheckRetry = 15 * time.Second
 	// maxFindings bounds the results kept for one target.
 	maxFindings = 4096
 )
@@ -23,25 +23,26 @@ type finding struct {
 	at        time.Time
 }
 
-// subject is what a finding is about: a kind of server, and one user or all.
-type subject struct {
+// findingKey identifies what a finding applies to: a kind of server, and one user or all.
+type findingKey struct {
 	serverKind
 	user     string
 	everyone bool
 }
 
-// findings makes the connections to a target share one reset check.
+// findings caches the results of reset checks, so that a target's connections share one check.
 type findings struct {
 	mu      sync.Mutex
-	known   map[subject]finding
-	running map[subject]chan struct{} // closed when the check ends
-	perUser bool                      // a result has depended on the login, so users do not wait for each other
+	known   map[findingKey]finding
+	running map[findingKey]chan struct{} // closed when the check ends
+	perUser bool                         // a result has depended on the login, so users do not wait for each other
 }
 
-// claim returns a valid finding, or else a function by which the caller must report the end
-// of its own check, with nil if it was abandoned. It waits for a check in progress.
+// claim returns a cached finding that is still valid. Otherwise the caller runs the check, and must
+// pass the result to the returned function, or nil if it abandons the check. claim waits for a check
+// in progress.
 func (fs *findings) claim(ctx context.Context, k serverKind, user string) (finding, func(*finding), error) {
-	server, login := subject{serverKind: k, everyone: true}, subject{serverKind: k, user: user}
+	server, login := findingKey{serverKind: k, everyone: true}, findingKey{serverKind: k, user: user}
 	for {
 		fs.mu.Lock()
 		turn := server
@@ -49,7 +50,7 @@ func (fs *findings) claim(ctx context.Context, k serverKind, user string) (findi
 			turn = login
 		}
 		running := fs.running[turn]
-		for _, s := range [...]subject{server, login} {
+		for _, s := range [...]findingKey{server, login} {
 			f, ok := fs.known[s]
 			// An expired failure is safe to use while it is being checked again.
 			if ok && (f.validFor == 0 || time.Since(f.at) < f.validFor || running != nil && f.Failure != "") {
@@ -59,7 +60,7 @@ func (fs *findings) claim(ctx context.Context, k serverKind, user string) (findi
 		}
 		if running == nil {
 			if fs.running == nil {
-				fs.running = map[subject]chan struct{}{}
+				fs.running = map[findingKey]chan struct{}{}
 			}
 			fs.running[turn] = make(chan struct{})
 			fs.mu.Unlock()
@@ -74,7 +75,7 @@ func (fs *findings) claim(ctx context.Context, k serverKind, user string) (findi
 	}
 }
 
-func (fs *findings) finish(turn, server, login subject, f *finding) {
+func (fs *findings) finish(turn, server, login findingKey, f *finding) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	close(fs.running[turn])
@@ -83,7 +84,7 @@ func (fs *findings) finish(turn, server, login subject, f *finding) {
 		return
 	}
 	if fs.known == nil || len(fs.known) >= maxFindings {
-		fs.known = map[subject]finding{}
+		fs.known = map[findingKey]finding{}
 	}
 	f.at, fs.perUser = time.Now(), !f.allLogins
 	if f.allLogins {
@@ -123,7 +124,7 @@ func (c *Conn) verifyReset(ctx context.Context, t *Target) bool {
 		}
 	}
 	if f.keeps { // the check has also detected the server's traits
-		c.Answer.Traits, _ = c.learnt.traitsFor(c.Answer, false)
+		c.Answer.Traits, _ = c.learned.traitsFor(c.Answer, false)
 		c.Answer.Traits.Keeps = true
 	}
 	c.ResetCheck, c.resetProven = f.ResetCheck, f.ResetCheck == ResetCheck{}

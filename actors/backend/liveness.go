@@ -41,7 +41,7 @@ func (t *Target) keepAliveConfig() net.KeepAliveConfig {
 	return net.KeepAliveConfig{Enable: true, Idle: t.probeAfter(), Interval: time.Duration(interval) * time.Second, Count: (probing + interval - 1) / interval}
 }
 
-// silence is what the operating system knows about a peer's responsiveness.
+// silence describes how long a peer has been unresponsive, according to the operating system.
 type silence struct {
 	length time.Duration // time since the peer's last packet
 	// unanswered means that several packets in a row got no acknowledgement. Silence alone proves

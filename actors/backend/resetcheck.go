@@ -76,7 +76,7 @@ type resetProbe struct {
 }
 
 // run sends a batch. A server that does not respond leaves time for another login.
-func (p *resetProbe) run(status tds.Status, text string) (r reply) {
+func (p *resetProbe) run(status tds.Status, text string) (r probeReply) {
 	if p.err != nil {
 		return r
 	}
@@ -95,8 +95,8 @@ func (p *resetProbe) run(status tds.Status, text string) (r reply) {
 
 // afterReset resets the session and runs a test. It then ends a transaction that has survived,
 // in which the server would refuse later requests.
-func (p *resetProbe) afterReset(test string) reply {
-	if strings.Contains(test, "@@TRANCOUNT") { // not every server has it
+func (p *resetProbe) afterReset(test string) probeReply {
+	if strings.Contains(test, "@@TRANCOUNT") { // not every server has @@TRANCOUNT
 		test += " " + EndTransaction
 	}
 	r := p.run(tds.StatusReset, test)
@@ -151,8 +151,8 @@ const (
 	errNoProcedure  = 2812
 )
 
-// cleans reports whether the cleaning batch removes state that a reset keeps.
-func (p *resetProbe) cleans(s sessionState) bool {
+// isCleanable reports whether the cleaning batch removes state that a reset keeps.
+func (p *resetProbe) isCleanable(s sessionState) bool {
 	return s.cleanable && !p.run(tds.StatusReset, s.create).refused && p.clean() && p.run(0, s.ifPresent()).empty()
 }
 
@@ -174,7 +174,7 @@ func (c *Conn) checkIsolation(ctx context.Context) finding {
 	if p.err == nil && len(p.kept) > 0 { // the cleaning batch depends on the server's traits
 		var traits Traits
 		if p.err = c.probeTraits(&traits); p.err == nil {
-			c.learnt.learn(c.Answer, traits)
+			c.learned.learn(c.Answer, traits)
 		}
 		c.Answer.Traits = traits
 		c.Answer.Traits.Keeps = true
@@ -182,7 +182,7 @@ func (c *Conn) checkIsolation(ctx context.Context) finding {
 	}
 	var cleaned, kept []string
 	for _, s := range p.kept {
-		if p.cleans(s) && p.err == nil {
+		if p.isCleanable(s) && p.err == nil {
 			cleaned = append(cleaned, s.name)
 		} else {
 			kept = append(kept, s.name)
@@ -191,11 +191,11 @@ func (c *Conn) checkIsolation(ctx context.Context) finding {
 	f := finding{ResetCheck: ResetCheck{Cleaned: strings.Join(cleaned, ", ")}, keeps: len(p.kept) > 0}
 	switch {
 	case p.err != nil:
-		f.Failure, f.validFor = "the connection failed or timed out during the reset check", retryCheck
+		f.Failure, f.validFor = "the connection failed or timed out during the reset check", resetCheckRetry
 	case len(kept) > 0:
 		f.Failure, f.validFor, f.allLogins = "a reset does not clear "+strings.Join(kept, ", "), recheckAfter, true
 	case len(p.untested) > 0:
-		f.Failure, f.validFor = "cannot test whether a reset clears "+strings.Join(p.untested, ", "), retryCheck
+		f.Failure, f.validFor = "cannot test whether a reset clears "+strings.Join(p.untested, ", "), resetCheckRetry
 	case p.denied:
 		f.validFor = recheckAfter
 	default:

@@ -244,7 +244,7 @@ func TestIncompleteResetCheckFailsAndIsRepeated(t *testing.T) {
 	}
 	e.hangs.Store(false)
 	for s, f := range to.Learnt.resets.known {
-		f.at = f.at.Add(-retryCheck)
+		f.at = f.at.Add(-resetCheckRetry)
 		to.Learnt.resets.known[s] = f
 	}
 	if c := dialShared(t, to, "u"); c.SingleClient() {

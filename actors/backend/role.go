@@ -13,8 +13,8 @@ import (
 const errorReadOnly = 3906
 
 // A database that is read-only on purpose returns the same error as a demoted primary. Only a new
-// login can tell them apart, so a database's connections are replaced, at growing intervals for
-// as long as that does not help.
+// login can distinguish them. So a database's connections are replaced after such an error, at growing
+// intervals while that does not help.
 const (
 	firstRetirement = 10 * time.Second
 	lastRetirement  = 10 * time.Minute
@@ -22,7 +22,7 @@ const (
 
 // demotion is a database's history of role errors.
 type demotion struct {
-	instance instance // that reported the last one; zero once the database was found elsewhere
+	instance instance // the instance that reported the last error; zero once the database was found elsewhere
 	at       time.Time
 	interval time.Duration
 }
@@ -43,11 +43,11 @@ func (d *demotion) confirm() { *d = demotion{} }
 // database is the one that the client logged in to.
 func (c *Conn) ReportRoleError(number int32, database string) {
 	if o := &c.origin; o.servers != nil && !c.Retired() && !(o.key.readOnly && number == errorReadOnly) {
-		o.servers.demoted(placementOf(database, c.Key.User, o.key.readOnly), o.instance, time.Now())
+		o.servers.recordRoleError(placementOf(database, c.Key.User, o.key.readOnly), o.instance, time.Now())
 	}
 }
 
-func (s *Servers) demoted(key placementKey, by instance, now time.Time) {
+func (s *Servers) recordRoleError(key placementKey, by instance, now time.Time) {
 	s.mu.Lock()
 	p := getOrAdd(s.placements, key)
 	retire := p.demotion.report(by, now)
@@ -68,14 +68,15 @@ func readOnlyCondition(database string) string {
 	return "CAST(DATABASEPROPERTYEX(" + database + ", 'Updateability') AS nvarchar(20)) = N'READ_ONLY'"
 }
 
-// isReadOnly asks whether the database of a new connection is read-only, as on a readable
-// secondary. A server that does not know the question counts as writable.
+// isReadOnly queries whether the database of a new connection is read-only, as on a readable
+// secondary. A server that rejects the query counts as writable.
 func (c *Conn) isReadOnly(ctx context.Context) (bool, error) {
 	r, err := c.ask(ctx, roundtrip.ReadOnly, updateabilityQuery)
 	return r.yes(), err
 }
 
-// serverName is @@SERVERNAME, which every message carries; "" if the login brought none.
+// serverName returns @@SERVERNAME, which every server message carries, or "" if the login response had
+// no message.
 func (a *Answer) serverName() string {
 	if len(a.Infos) == 0 {
 		return ""

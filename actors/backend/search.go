@@ -29,10 +29,10 @@ const (
 type Search struct {
 	target    *Target
 	login     *tds.Login7
-	plan      plan
+	plan      loginPlan
 	tried     int
 	mayBeOpen *atomic.Bool // a server may still count an earlier attempt
-	// verifies means that a login succeeds only where its database is writable.
+	// verifies means that a login counts as successful only if its database is writable.
 	verifies bool
 
 	failures []failure
@@ -54,12 +54,12 @@ func (s *Search) Next() *Target {
 		return nil
 	}
 	s.tried++
-	return s.at(s.plan.addresses[s.tried-1])
+	return s.targetAt(s.plan.addresses[s.tried-1])
 }
 
-// mayContinue reports whether another server may be tried. Credentials that the primary has
-// rejected are not: a secondary could still have an old password. A primary that is merely full is
-// passed over only by a login that would prove another server to be primary.
+// mayContinue reports whether another server may be tried. Credentials that the primary has rejected
+// are not tried elsewhere, because a secondary could still have an old password. A full primary is
+// skipped only by a login that can prove another server to be primary.
 func (s *Search) mayContinue() bool {
 	return !s.mayBeOpen.Load() && !slices.ContainsFunc(s.failures, func(f failure) bool {
 		return f.address == s.plan.home && (rejectsCredentials(f.err) || !s.verifies && isFull(f))
@@ -73,8 +73,8 @@ func (s *Search) mayBeWritable() bool {
 	return slices.ContainsFunc(s.failures, func(f failure) bool { return isFull(f) || s.plan.wasWritable && errors.Is(f.err, census.ErrSilent) })
 }
 
-// at returns the search's target with one of its addresses.
-func (s *Search) at(address string) *Target {
+// targetAt returns the search's target with one of its addresses.
+func (s *Search) targetAt(address string) *Target {
 	t := *s.target
 	if address != t.Address {
 		t.Address, t.ServerName, t.alternate = address, "", true
@@ -94,7 +94,7 @@ func (s *Search) at(address string) *Target {
 func (s *Search) Failed(at *Target, err error) {
 	s.failures = append(s.failures, failure{at.Address, err})
 	if !errors.Is(err, census.ErrFull) {
-		s.target.Servers.tried(at.Address, !unreachable(err, at.Address), time.Now())
+		s.target.Servers.recordAttempt(at.Address, !isUnreachable(err, at.Address), time.Now())
 	}
 }
 
@@ -113,10 +113,10 @@ func (s *Search) Relayed(at *Target, payload []byte, v tds.Version) {
 	}
 }
 
-func (s *Search) found(at *Target, ip string, a *Answer, can access) origin {
+func (s *Search) found(at *Target, ip string, a *Answer, can databaseAccess) origin {
 	now := time.Now()
-	s.target.Servers.tried(at.Address, true, now)
-	return s.target.Servers.found(s.target, s.login, at.Address, ip, a, can, now)
+	s.target.Servers.recordAttempt(at.Address, true, now)
+	return s.target.Servers.recordPrimary(s.target, s.login, at.Address, ip, a, can, now)
 }
 
 // errReadOnly is the failure of an attempt that has reached a readable secondary.
@@ -132,14 +132,14 @@ func dial(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error)
 	if err != nil {
 		return nil, err
 	}
-	others := s.dueVisits(c)
+	others := s.serversToIdentify(c)
 	if len(others) == 0 {
 		return c, nil
 	}
 	if err := c.closeForRetry(ctx, c.origin.instance.address); err != nil {
 		return nil, err
 	}
-	visit(ctx, t, l, others)
+	learnServerNames(ctx, t, l, others)
 	return t.Search(l).run(ctx, key)
 }
 
@@ -164,8 +164,8 @@ func (s *Search) run(ctx context.Context, key Key) (*Conn, error) {
 			return nil, s.Err()
 		}
 	}
-	if f := s.first(func(f failure) bool { return errors.Is(f.err, errReadOnly) }); f != nil && s.mayContinue() && !s.mayBeWritable() && !(s.plan.wasWritable && s.lostWithin(readOnlyGrace)) {
-		return s.attempt(ctx, s.at(f.address), key, accessReadOnly)
+	if f := s.firstFailure(func(f failure) bool { return errors.Is(f.err, errReadOnly) }); f != nil && s.mayContinue() && !s.mayBeWritable() && !(s.plan.wasWritable && s.lostWithin(readOnlyGrace)) {
+		return s.attempt(ctx, s.targetAt(f.address), key, accessReadOnly)
 	}
 	return nil, s.Err()
 }
@@ -177,7 +177,7 @@ func wasCanceled(ctx context.Context) bool {
 }
 
 // attempt logs in at one server. With accessWritable it fails if the database is read-only there.
-func (s *Search) attempt(ctx context.Context, at *Target, key Key, can access) (*Conn, error) {
+func (s *Search) attempt(ctx context.Context, at *Target, key Key, can databaseAccess) (*Conn, error) {
 	c, ip, err := dialServer(ctx, at, s.login, key)
 	if err != nil {
 		return nil, err
@@ -202,13 +202,13 @@ func (s *Search) attempt(ctx context.Context, at *Target, key Key, can access) (
 	return c, nil
 }
 
-// lostWithin reports whether the database was first missed less than grace ago.
+// lostWithin reports whether logins have found no primary for less than grace.
 func (s *Search) lostWithin(grace time.Duration) bool {
-	return s.target.Servers.lost(s.login, time.Now()) < grace
+	return s.target.Servers.recordNoPrimary(s.login, time.Now()) < grace
 }
 
-// first returns a failure that matches, if possible that of the expected server.
-func (s *Search) first(matches func(failure) bool) (found *failure) {
+// firstFailure returns a matching failure, preferably that of the expected server.
+func (s *Search) firstFailure(matches func(failure) bool) (found *failure) {
 	for i, f := range s.failures {
 		if matches(f) && (found == nil || f.address == s.plan.home) {
 			found = &s.failures[i]
@@ -220,12 +220,12 @@ func (s *Search) first(matches func(failure) bool) (found *failure) {
 // Err returns the error of a search that has failed.
 func (s *Search) Err() error {
 	var (
-		credentials = s.first(func(f failure) bool { return rejectsCredentials(f.err) })
-		refused     = s.first(func(f failure) bool { return refusalOf(f.err) != nil })
-		failed      = s.first(func(f failure) bool { return refusalOf(f.err) == nil })
-		answered    = s.first(func(f failure) bool { return !unreachable(f.err, f.address) })
-		demoted     = s.first(func(f failure) bool { return hasRoleError(f.err) })
-		full        = s.first(isFull)
+		credentials = s.firstFailure(func(f failure) bool { return rejectsCredentials(f.err) })
+		refused     = s.firstFailure(func(f failure) bool { return refusalOf(f.err) != nil })
+		failed      = s.firstFailure(func(f failure) bool { return refusalOf(f.err) == nil })
+		answered    = s.firstFailure(func(f failure) bool { return !isUnreachable(f.err, f.address) })
+		demoted     = s.firstFailure(func(f failure) bool { return hasRoleError(f.err) })
+		full        = s.firstFailure(isFull)
 	)
 	switch {
 	case credentials != nil:
@@ -287,8 +287,8 @@ func hasRoleError(err error) bool {
 	return refused != nil && slices.ContainsFunc(refused.Errors, (*tds.ServerError).NotPrimary)
 }
 
-// unreachable reports whether the server at address did not get as far as a login.
-func unreachable(err error, address string) bool {
+// isUnreachable reports whether the attempt at address failed before the login.
+func isUnreachable(err error, address string) bool {
 	var failed *DialError
 	return errors.As(err, &failed) && failed.Stage != StageLogin && failed.Address == address
 }

@@ -166,8 +166,8 @@ func (s *Servers) userBit(l *tds.Login7) uint64 {
 	return 1 << (maphash.String(s.seed, strings.ToLower(l.UserName)) % 64)
 }
 
-// plan is where to try a login.
-type plan struct {
+// loginPlan is where to try a login.
+type loginPlan struct {
 	addresses   []string // in the order to try them
 	home        string   // where the login is expected to succeed
 	served      bool     // the login has succeeded before
@@ -176,10 +176,10 @@ type plan struct {
 	readOnly    bool     // a recent search has found no server that can write to it
 }
 
-func (s *Servers) plan(t *Target, l *tds.Login7, now time.Time) plan {
+func (s *Servers) plan(t *Target, l *tds.Login7, now time.Time) loginPlan {
 	configured := t.Addresses()
 	if s == nil {
-		return plan{addresses: configured, home: t.Address}
+		return loginPlan{addresses: configured, home: t.Address}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -187,7 +187,7 @@ func (s *Servers) plan(t *Target, l *tds.Login7, now time.Time) plan {
 	if !ok {
 		p = &placement{}
 	}
-	r := plan{home: cmp.Or(s.latest, t.Address), served: p.users&s.userBit(l) != 0}
+	r := loginPlan{home: cmp.Or(s.latest, t.Address), served: p.users&s.userBit(l) != 0}
 	r.wasWritable, r.readOnly = p.address != "" && p.readOnlyAt.IsZero(), now.Sub(p.readOnlyAt) < readOnlyGrace && p.cohort != nil
 	if r.everywhere = p.everywhere || strings.EqualFold(l.Database, NeutralDatabase); !p.everywhere {
 		r.home = cmp.Or(p.address, r.home)
@@ -203,7 +203,7 @@ func (s *Servers) plan(t *Target, l *tds.Login7, now time.Time) plan {
 			r.addresses = append(r.addresses, address)
 		}
 	}
-	// The one that failed last comes last, so a server that hangs cannot hide the others.
+	// The server that failed most recently is tried last, so one that hangs cannot hide the others.
 	slices.SortStableFunc(unreachable, func(a, b string) int {
 		x, _ := s.failedAt.Peek(a)
 		y, _ := s.failedAt.Peek(b)
@@ -221,8 +221,8 @@ func (s *Servers) isUnreachable(address string, now time.Time) bool {
 	return now.Sub(at) < unreachableFor
 }
 
-// tried records whether a server could be reached.
-func (s *Servers) tried(address string, reached bool, now time.Time) {
+// recordAttempt records whether a server could be reached.
+func (s *Servers) recordAttempt(address string, reached bool, now time.Time) {
 	if s == nil {
 		return
 	}
@@ -244,9 +244,8 @@ func (s *Servers) anyReachable(now time.Time) bool {
 	return slices.ContainsFunc(s.failedAt.Keys(), func(a string) bool { return !s.isUnreachable(a, now) })
 }
 
-// lost records that a login has found no primary, and returns how long that
-// has been so.
-func (s *Servers) lost(l *tds.Login7, now time.Time) time.Duration {
+// recordNoPrimary records that a login has found no primary, and returns how long the database has had none.
+func (s *Servers) recordNoPrimary(l *tds.Login7, now time.Time) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := getOrAdd(s.placements, placementOf(l.Database, l.UserName, l.ReadOnly()))
@@ -265,18 +264,18 @@ func (s *Servers) skip(l *tds.Login7, address string) {
 	getOrAdd(s.placements, placementOf(l.Database, l.UserName, l.ReadOnly())).skipped = address
 }
 
-// access is what a login has shown about writing to its database.
-type access int
+// databaseAccess is whether a login has found its database writable.
+type databaseAccess int
 
 const (
-	accessUnknown access = iota
+	accessUnknown databaseAccess = iota
 	accessWritable
 	accessReadOnly // read-only on every server
 )
 
-// found records the server that accepted a login, and retires the connections that this shows to
-// be misplaced. ip is the address that the host name led to, "" if it is not to be watched.
-func (s *Servers) found(t *Target, l *tds.Login7, address, ip string, a *Answer, can access, now time.Time) origin {
+// recordPrimary records the server that accepted a login, and retires the database's connections to other
+// servers. ip is the address that the host name resolved to, or "" if DNS is not to be watched.
+func (s *Servers) recordPrimary(t *Target, l *tds.Login7, address, ip string, a *Answer, can databaseAccess, now time.Time) origin {
 	if s == nil {
 		return origin{}
 	}

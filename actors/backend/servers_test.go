@@ -21,11 +21,11 @@ func newWorld(failover ...string) *world {
 
 func (w *world) login(database, address, server, partner string) *Conn {
 	a := &Answer{Database: database, Partner: partner, Infos: []*tds.ServerError{{Server: server}}}
-	return &Conn{origin: w.found(w.target, &tds.Login7{Database: database}, address, "", a, accessUnknown, w.now)}
+	return &Conn{origin: w.recordPrimary(w.target, &tds.Login7{Database: database}, address, "", a, accessUnknown, w.now)}
 }
 
 func (w *world) roleError(c *Conn, database string) {
-	w.demoted(placementOf(database, "", false), c.origin.instance, w.now)
+	w.recordRoleError(placementOf(database, "", false), c.origin.instance, w.now)
 }
 
 func (w *world) order(database string) []string {
@@ -58,8 +58,8 @@ func TestSearchOrder(t *testing.T) {
 			t.Errorf("%s does not follow the last primary: %v", database, got)
 		}
 	}
-	w.tried("a:1", false, w.now.Add(-time.Second))
-	w.tried("c:1", false, w.now)
+	w.recordAttempt("a:1", false, w.now.Add(-time.Second))
+	w.recordAttempt("c:1", false, w.now)
 	if got := w.order("sales"); !slices.Equal(got, []string{"b:1", "a:1", "c:1"}) {
 		t.Errorf("unreachable servers are not last: %v", got)
 	}

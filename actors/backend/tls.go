@@ -83,15 +83,15 @@ func (t *Target) explainTLS(err error) error {
 		advice = "the server supports no allowed TLS version: update the server, or lower backend_tls.min_version"
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET), strings.Contains(text, "handshake failure"),
 		strings.Contains(text, "signature algorithm"):
-		advice = "TLS negotiation failed." + t.oldTLS()
+		advice = "TLS negotiation failed." + t.oldTLSAdvice()
 	default:
 		return err
 	}
 	return fmt.Errorf("%w (%s)", err, advice)
 }
 
-// oldTLS suggests the settings for old servers that are not enabled yet.
-func (t *Target) oldTLS() string {
+// oldTLSAdvice suggests the settings for old servers that are not enabled yet.
+func (t *Target) oldTLSAdvice() string {
 	text := " "
 	if !t.SHA1 {
 		text += "If the server's certificate is signed with SHA-1, like the self-signed certificates of SQL Server 2016 and earlier, replace it or set backend_tls.allow_sha1. "

@@ -97,9 +97,9 @@ func (l *Learnt) learn(a *Answer, t Traits) {
 	l.traits[a.kind()] = detectedTraits{t, time.Now()}
 }
 
-// refused records that a server rejected the cleanup batch, so that the next
+// noteCleanupRefused records that a server rejected the cleanup batch, so that the next
 // login probes its traits.
-func (l *Learnt) refused(a *Answer) {
+func (l *Learnt) noteCleanupRefused(a *Answer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.uncleanable = true
@@ -112,10 +112,10 @@ func (l *Learnt) refused(a *Answer) {
 // necessary. It returns false if the connection is unusable afterwards. The
 // next connection then uses the cached result.
 func (c *Conn) detectTraits(ctx context.Context, t *Target) bool {
-	if c.learnt = t.Learnt; c.learnt == nil {
-		c.learnt = &Learnt{}
+	if c.learned = t.Learnt; c.learned == nil {
+		c.learned = &Learnt{}
 	}
-	traits, ask := c.learnt.traitsFor(c.Answer, c.Key.Transaction)
+	traits, ask := c.learned.traitsFor(c.Answer, c.Key.Transaction)
 	c.Answer.Traits = traits
 	if !ask {
 		return true
@@ -127,7 +127,7 @@ func (c *Conn) detectTraits(ctx context.Context, t *Target) bool {
 		return false
 	}
 	c.Answer.Traits = traits
-	c.learnt.learn(c.Answer, traits)
+	c.learned.learn(c.Answer, traits)
 	return err == nil && c.Clean(ctx) == nil
 }
 
@@ -135,13 +135,13 @@ func (c *Conn) detectTraits(ctx context.Context, t *Target) bool {
 // context keys. No server can list them, but a server that keeps CONTEXT_INFO
 // keeps them too. It probes for that if no login has yet.
 func (c *Conn) verifyKeysCleared() error {
-	traits, ask := c.learnt.traitsFor(c.Answer, true)
+	traits, ask := c.learned.traitsFor(c.Answer, true)
 	if ask {
 		if err := c.probeTraits(&traits); err != nil {
 			return err
 		}
 		c.Answer.Traits = traits
-		c.learnt.learn(c.Answer, traits)
+		c.learned.learn(c.Answer, traits)
 		if err := c.clean(); err != nil {
 			return err
 		}
@@ -175,19 +175,19 @@ const (
 func (c *Conn) probeTraits(t *Traits) error {
 	*t = Traits{Silent: true, Keeps: true}
 	var failed error
-	send := func(typ tds.PacketType, status tds.Status, body []byte) reply {
+	send := func(typ tds.PacketType, status tds.Status, body []byte) probeReply {
 		if failed != nil {
-			return reply{}
+			return probeReply{}
 		}
 		r, err := c.query(roundtrip.Traits, typ, status, body)
 		failed = err
 		return r
 	}
-	ask := func(text string, status tds.Status) reply {
+	ask := func(text string, status tds.Status) probeReply {
 		return send(tds.PacketSQLBatch, status, tds.SQLBatch{Text: text}.Append(nil, c.Version))
 	}
 	t.Uncounted = ask(askCount, 0).refused
-	t.OneLevel = ask(setLevel, 0).refused
+	t.OneLevel = ask(setReadCommitted, 0).refused
 	t.Keyless, t.Seedless = ask(closeKeys, 0).refused, ask(reseed, 0).refused
 	if !ask(setInside, 0).refused {
 		t.LastingInside = len(ask(askRows, 0).rows) == 1
@@ -207,28 +207,28 @@ func (c *Conn) probeTraits(t *Traits) error {
 	return failed // Clean ends the transaction
 }
 
-// reply is the response to a probe query.
-type reply struct {
-	refused     bool             // it has an error
-	began       bool             // it announces a new transaction
+// probeReply is the response to a probe query.
+type probeReply struct {
+	refused     bool             // the response has an error
+	began       bool             // the response announces a new transaction
 	transaction uint64           // that transaction's descriptor
 	rows        []string         // the values of its single column
-	results     bool             // it has a result set
-	first       *tds.ServerError // its first error
+	results     bool             // the response has a result set
+	first       *tds.ServerError // the first error
 }
 
 // empty reports whether the request succeeded without a result set.
-func (r reply) empty() bool { return !r.refused && !r.results }
+func (r probeReply) empty() bool { return !r.refused && !r.results }
 
 // yes reports whether the only value is 1.
-func (r reply) yes() bool { return len(r.rows) == 1 && r.rows[0] == "1" }
+func (r probeReply) yes() bool { return len(r.rows) == 1 && r.rows[0] == "1" }
 
 // ask runs a batch until ctx ends.
-func (c *Conn) ask(ctx context.Context, kind roundtrip.Kind, text string) (reply, error) {
+func (c *Conn) ask(ctx context.Context, kind roundtrip.Kind, text string) (probeReply, error) {
 	stop := context.AfterFunc(ctx, func() { _ = c.Net.SetDeadline(time.Unix(1, 0)) })
 	r, err := c.query(kind, tds.PacketSQLBatch, 0, tds.SQLBatch{Text: text}.Append(nil, c.Version))
 	if !stop() {
-		return reply{}, context.Cause(ctx)
+		return probeReply{}, context.Cause(ctx)
 	}
 	return r, err
 }
@@ -243,12 +243,12 @@ func executeSQL(text string, v tds.Version) []byte {
 }
 
 // query runs a request on the connection.
-func (c *Conn) query(kind roundtrip.Kind, typ tds.PacketType, status tds.Status, body []byte) (r reply, err error) {
+func (c *Conn) query(kind roundtrip.Kind, typ tds.PacketType, status tds.Status, body []byte) (r probeReply, err error) {
 	payload, err := c.exchange(kind, typ, status, body)
 	if err != nil {
 		return r, err
 	}
-	version, _ := c.Answer.encryption()
+	version, _ := c.Answer.columnEncryption()
 	r.rows, err = tds.Texts(payload, c.Version, version > 0)
 	errors.As(err, &r.first)
 	w := tds.Walker{Handler: &r, ColumnEncryption: version > 0}
@@ -261,7 +261,7 @@ func (c *Conn) query(kind roundtrip.Kind, typ tds.PacketType, status tds.Status,
 }
 
 // Token implements tds.Handler.
-func (r *reply) Token(t tds.Token, body []byte, _ int) error {
+func (r *probeReply) Token(t tds.Token, body []byte, _ int) error {
 	switch {
 	case t == tds.TokenError:
 		r.refused = true

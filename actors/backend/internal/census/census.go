@@ -34,18 +34,18 @@ type Census struct {
 
 	mu        sync.Mutex
 	limit     int
-	servers   map[string]*server // by address
+	servers   map[string]*server // keyed by address
 	entries   map[*Entry]struct{}
 	troubleAt time.Time // when a server last stopped being responsive
 }
 
-// server is what is known about one address.
+// server is the state of one server address.
 type server struct {
 	name      string // the name that its logins report; "" if there was none, or more than one
 	ambiguous bool
-	state     atomic.Int32 // a State
-	heardAt   time.Time    // its latest response of any kind
-	provenAt  time.Time    // its latest response on a connection whose login was answered
+	state     atomic.Int32 // holds a State
+	heardAt   time.Time    // time of the latest response of any kind
+	provenAt  time.Time    // time of the latest response on a connection whose login was answered
 	visits    visits
 	probe     *probe // nil if none is running
 }
@@ -62,7 +62,7 @@ type Entry struct {
 	greeted      bool                 // PRELOGIN was answered, so a login may have been sent
 	loggedIn     bool                 // its login was answered
 	unansweredAt time.Time            // when its close was found unanswered; zero until then
-	lastData     func() time.Duration // the time since it received data; negative if unknown
+	lastData     func() time.Duration // returns the time since the connection received data; negative if unknown
 }
 
 func (e *Entry) closed() bool { return !e.unansweredAt.IsZero() }

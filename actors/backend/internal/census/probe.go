@@ -24,7 +24,7 @@ func (c *Census) AwaitTurn(ctx context.Context, address string) (end func(timedO
 		s := c.server(address)
 		running := s.probe
 		switch {
-		case time.Since(s.heardAt) < heardWithin || s.is(Silent): // Admit refuses without a wait
+		case time.Since(s.heardAt) < heardWithin || s.is(Silent): // no wait is needed: the server responds, or Admit refuses immediately
 			c.mu.Unlock()
 			return func(bool) {}, nil
 		case running == nil:

@@ -2,7 +2,8 @@ package census
 
 import "time"
 
-// A server that is down is asked for its name again at intervals that double between these.
+// A server that is down is asked for its name again, with a back-off that doubles between these
+// limits.
 const (
 	firstVisit = time.Minute
 	lastVisit  = 16 * time.Minute
@@ -14,9 +15,9 @@ type visits struct {
 	interval time.Duration
 }
 
-// DueVisits returns those of the addresses whose servers have never answered a login, and that
-// the caller is to try now. A name must be known before it is needed: a login at a second
-// address of a full server would already exceed the limit.
+// DueVisits returns the addresses whose servers have never answered a login and are due for another
+// attempt. A name must be known in advance, because a login at a second address of a full server would
+// already exceed the limit.
 func (c *Census) DueVisits(addresses []string, now time.Time) (due []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
