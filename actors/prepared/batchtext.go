@@ -20,7 +20,7 @@ func DecideText(text []byte, h *Handles, pinned *Cache, v tds.Version) Verdict {
 	if !uses {
 		return Verdict{}
 	}
-	drops, ok := unprepares(text)
+	drops, ok := parseUnprepareBatch(text)
 	if !ok {
 		var d Verdict
 		if without := dropAmongOthers(text, h); without != nil {
@@ -62,22 +62,22 @@ func markFinal(answer []byte, v tds.Version) []byte {
 	return answer
 }
 
-// drop is one EXEC of sp_unprepare or sp_cursorunprepare, at text[from:to].
-type drop struct {
+// unprepareCall is one EXEC of sp_unprepare or sp_cursorunprepare, at text[from:to].
+type unprepareCall struct {
 	proc     tds.ProcID
 	handle   int32
 	from, to int
 }
 
-// unprepares parses a batch that consists only of EXEC sp_unprepare and EXEC
+// parseUnprepareBatch parses a batch that consists only of EXEC sp_unprepare and EXEC
 // sp_cursorunprepare statements, each with one number.
-func unprepares(text []byte) (drops []drop, ok bool) {
+func parseUnprepareBatch(text []byte) (drops []unprepareCall, ok bool) {
 	s := statement.NewScanner(text)
 	for s.Next() {
 		if s.Is(';') {
 			continue
 		}
-		x, ok := dropAt(&s)
+		x, ok := parseUnprepare(&s)
 		if !ok {
 			return nil, false
 		}
@@ -86,9 +86,9 @@ func unprepares(text []byte) (drops []drop, ok bool) {
 	return drops, len(drops) > 0 && len(text)%2 == 0 && s.Clear()
 }
 
-// dropAt parses one such EXEC statement. The scanner must be at its first word, and is
+// parseUnprepare parses one such EXEC statement. The scanner must be at its first word, and is
 // left at the number.
-func dropAt(s *statement.Scanner) (x drop, ok bool) {
+func parseUnprepare(s *statement.Scanner) (x unprepareCall, ok bool) {
 	if !isExec(s) {
 		return x, false
 	}
@@ -103,21 +103,21 @@ func dropAt(s *statement.Scanner) (x drop, ok bool) {
 	if x.proc != tds.ProcUnprepare && x.proc != tds.ProcCursorUnprepare {
 		return x, false
 	}
-	x.handle, ok = number(s.Word())
+	x.handle, ok = parsePositiveInt(s.Word())
 	x.to = s.At()
 	return x, ok
 }
 
 func isExec(s *statement.Scanner) bool { return s.IsWord("EXEC") || s.IsWord("EXECUTE") }
 
-// number reads a positive decimal number.
-func number(word []byte) (int32, bool) {
+// parsePositiveInt reads a positive decimal number.
+func parsePositiveInt(word []byte) (int32, bool) {
 	if len(word) == 0 || len(word) > 2*10 {
 		return 0, false
 	}
 	n := int64(0)
 	for i := range len(word) / 2 {
-		ch := lower(word, i)
+		ch := lowerAt(word, i)
 		if ch < '0' || ch > '9' {
 			return 0, false
 		}
@@ -160,11 +160,11 @@ func mentionsHandles(text []byte) bool {
 		}
 		at += n
 		i := at / 2
-		if at%2 != 0 || i < 2 || 2*i+1 >= len(text) || lower(text, i-1) != 'p' || lower(text, i-2) != 's' {
+		if at%2 != 0 || i < 2 || 2*i+1 >= len(text) || lowerAt(text, i-1) != 'p' || lowerAt(text, i-2) != 's' {
 			continue
 		}
 		end := i + 1
-		for end < len(text)/2 && isNameChar(lower(text, end)) {
+		for end < len(text)/2 && isNameChar(lowerAt(text, end)) {
 			end++
 		}
 		if p := procOf(text[2*(i-2) : 2*end]); p != 0 && p != tds.ProcExecuteSQL {
@@ -177,12 +177,12 @@ func mentionsHandles(text []byte) bool {
 // batch with other statements. It returns the text with each of them replaced by a
 // no-op that has the same response, or nil if it freed none.
 func dropAmongOthers(text []byte, h *Handles) (without []byte) {
-	var drops []drop
+	var drops []unprepareCall
 	s := statement.NewScanner(text)
 	for more := s.Next(); more; {
 		// EXEC is a reserved word, so it always starts a statement.
 		after := s
-		x, ok := dropAt(&after)
+		x, ok := parseUnprepare(&after)
 		if !ok {
 			more = s.Next()
 			continue

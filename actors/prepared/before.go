@@ -7,8 +7,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// freeAlong is the most evicted handles that a Before message frees.
-const freeAlong = 8
+// maxFreedPerBefore is the maximum number of evicted handles that a Before message frees.
+const maxFreedPerBefore = 8
 
 // maxKept limits the bytes of tokens kept from the response to Before.
 const maxKept = 64 << 10
@@ -22,7 +22,7 @@ func (p *Plan) buildBefore(transaction uint64) {
 		b = appendPrepare(appendSeparator(b, i == 0, p.version), m.key, p.version)
 	}
 	if transaction == 0 {
-		p.freed = p.cache.takeGarbage(freeAlong)
+		p.freed = p.cache.takeGarbage(maxFreedPerBefore)
 		b = appendUnprepares(appendSeparator(b, len(p.freed) == 0, p.version), p.freed, p.version)
 	}
 	p.before = b

@@ -45,9 +45,9 @@ func TestHandleIsBoundToItsContext(t *testing.T) {
 					t.Errorf("errors %v, want %v; ran %q", a.errors, want, one.ran)
 				}
 			}
-			run(&tc.now, tc.refused, invalidHandle)
+			run(&tc.now, tc.refused, errInvalidHandle)
 			c.tran = 7 // the server answers, which does not know the handle
-			run(&tc.now, tc.refused, unknownHandle)
+			run(&tc.now, tc.refused, errUnknownHandle)
 			run(&initial, false, 0)
 			c.tran = 0
 			c.handles.Bind(&tc.now, &login)

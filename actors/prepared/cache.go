@@ -28,11 +28,11 @@ type entry struct {
 	used uint64 // the value of Cache.request when it was last used
 }
 
-// Evicted handles are freed in batches. Cleanup frees up to freeAtOnce of them, and Due
-// reports true once there are dueAt.
+// Evicted handles are freed in batches. Cleanup frees up to cleanupBatchSize of them, and Due reports
+// true once there are cleanupThreshold.
 const (
-	freeAtOnce = 64
-	dueAt      = 32
+	cleanupBatchSize = 64
+	cleanupThreshold = 32
 )
 
 // Cache records the statements prepared on one connection. Only the connection's
@@ -140,14 +140,14 @@ func (c *Cache) discard(k key, real int32) {
 // sent when the connection is next released.
 func (c *Cache) Due() bool {
 	c.trim(0)
-	return len(c.garbage) >= dueAt
+	return len(c.garbage) >= cleanupThreshold
 }
 
 // Cleanup appends the payload of an RPC message that frees evicted handles, or returns
 // nil if there are none. Send it outside a transaction and read its whole response;
 // errors in the response do not matter. The handles count as freed immediately.
 func (c *Cache) Cleanup(dst []byte, v tds.Version) []byte {
-	free := c.takeGarbage(freeAtOnce)
+	free := c.takeGarbage(cleanupBatchSize)
 	if len(free) == 0 {
 		return nil
 	}

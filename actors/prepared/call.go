@@ -2,7 +2,7 @@ package prepared
 
 import "sluice.internal/sluice.git/tds"
 
-// Request is what Inspect found in an RPC message.
+// Request is a parsed RPC message, as Inspect returns it.
 type Request struct {
 	// First is the first call, and More holds those after batch separators.
 	First Call
@@ -57,7 +57,7 @@ type Call struct {
 	// Cut means that the call may continue beyond the inspected bytes.
 	Cut bool
 
-	unusual   bool // a parameter above has a type or name that drivers do not send
+	unusual   bool // one of the parameters above has a type or name that drivers do not send
 	foreign   bool // Handle may be a server handle of the pinned connection
 	handleOut bool // Handle is an output parameter
 	act       action

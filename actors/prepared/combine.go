@@ -27,7 +27,7 @@ type combinedCall struct {
 func (p *Plan) PrepareCombined(payload []byte, r *Request, h *Handles, c *Cache, scope Scope, transaction uint64) {
 	p.plan(payload, r, h, c, scope)
 	// Only Before frees evicted handles while a client keeps its connection.
-	if transaction == 0 && len(c.garbage) >= freeAlong || !p.combine(payload, r) {
+	if transaction == 0 && len(c.garbage) >= maxFreedPerBefore || !p.combine(payload, r) {
 		p.finish(payload, r, transaction)
 	}
 }
@@ -47,11 +47,11 @@ func (p *Plan) combine(payload []byte, r *Request) bool {
 	size := len(payload)
 	for i := range r.Len() {
 		c := r.At(i)
-		if c.act != actRun || c.stmt.call && !drops(c.Proc) {
+		if c.act != actRun || c.stmt.call && !isUnprepare(c.Proc) {
 			continue
 		}
 		k := p.keyOf(c)
-		if _, ok := p.cache.use(k); ok && !drops(c.Proc) {
+		if _, ok := p.cache.use(k); ok && !isUnprepare(c.Proc) {
 			continue
 		}
 		size += c.stmt.size()

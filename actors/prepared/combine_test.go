@@ -74,7 +74,7 @@ func TestCombinedEviction(t *testing.T) {
 	c.combines = true
 	handles := []int32{oneHandle(t, c.do(one, prepare("a"))), oneHandle(t, c.do(one, prepare("b")))}
 	for i := range 100 {
-		if a := c.do(one, execute(handles[i%2])); len(a.errors) > 0 || len(one.handles) > 1+freeAlong {
+		if a := c.do(one, execute(handles[i%2])); len(a.errors) > 0 || len(one.handles) > 1+maxFreedPerBefore {
 			t.Fatalf("%+v, %d handles on the server", a, len(one.handles))
 		}
 	}

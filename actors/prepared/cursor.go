@@ -16,14 +16,14 @@ func isCursor(p tds.ProcID) bool { return p >= tds.ProcCursor && p <= tds.ProcCu
 
 // cursorCall tracks a request that consists of a single cursor call.
 type cursorCall struct {
-	proc    tds.ProcID
-	handle  int32       // the cursor or prepared cursor that the call uses
-	columns tds.Columns // column metadata from the response
-	opened  int32       // handle of a cursor, from the response
-	made    int32       // handle of a prepared cursor, from the response
-	given   bool        // made is one of the node's handles
-	direct  bool        // the text ran without a cursor
-	outputs uint16      // output parameters seen so far
+	proc         tds.ProcID
+	handle       int32       // the cursor or prepared cursor that the call uses
+	columns      tds.Columns // column metadata from the response
+	opened       int32       // handle of a cursor, from the response
+	prepared     int32       // handle of a prepared cursor, from the response
+	isNodeHandle bool        // the prepared cursor's handle is one of the node's
+	direct       bool        // the text ran without a cursor
+	outputs      uint16      // output parameters seen so far
 }
 
 func (p *Plan) cursorOf(c *Call) {
@@ -39,14 +39,14 @@ func (c *cursorCall) expect(h *Handles, w *tds.Walker) {
 	}
 }
 
-// learns reports whether the response may contain column metadata or a new handle.
-func (c *cursorCall) learns() bool {
+// expectsMetadata reports whether the response may contain column metadata or a new handle.
+func (c *cursorCall) expectsMetadata() bool {
 	return c.proc >= tds.ProcCursorOpen && c.proc <= tds.ProcCursorPrepExec
 }
 
-// fed is called after each part of the response has been walked.
-func (c *cursorCall) fed(w *tds.Walker) {
-	if c.learns() && !c.columns.Known() {
+// afterWalk is called after each part of the response has been walked.
+func (c *cursorCall) afterWalk(w *tds.Walker) {
+	if c.expectsMetadata() && !c.columns.Known() {
 		c.columns = w.Columns()
 	}
 }
@@ -72,13 +72,13 @@ func (c *cursorCall) output(rv tds.ReturnValue, v tds.Version) {
 	}
 	switch place := rv.Ordinal; {
 	case c.prepares() && place == 0:
-		c.made = n
+		c.prepared = n
 	case c.opens() && (place == 1 || c.proc == tds.ProcCursorOpen && place == 0):
 		c.opened = n
 	}
 }
 
-func (c *cursorCall) opens() bool { return c.learns() && c.proc != tds.ProcCursorPrepare }
+func (c *cursorCall) opens() bool { return c.expectsMetadata() && c.proc != tds.ProcCursorPrepare }
 
 func (c *cursorCall) prepares() bool {
 	return c.proc == tds.ProcCursorPrepare || c.proc == tds.ProcCursorPrepExec
@@ -93,10 +93,10 @@ func (p *Plan) Cursor() (handle int32, ok bool) { return p.cursor.opened, p.curs
 // told is false if it received no handle. ok is false if the request does not prepare a
 // cursor.
 func (p *Plan) PreparedCursor() (handle int32, told, ok bool) {
-	if handle = p.cursor.made; p.cursor.given {
+	if handle = p.cursor.prepared; p.cursor.isNodeHandle {
 		handle = 0
 	}
-	return handle, p.cursor.made != 0, p.cursor.prepares()
+	return handle, p.cursor.prepared != 0, p.cursor.prepares()
 }
 
 // end stores or removes the cursor's columns after the response.
@@ -104,10 +104,10 @@ func (c *cursorCall) end(h *Handles) {
 	switch {
 	case c.proc == tds.ProcCursorClose || c.proc == tds.ProcCursorUnprepare:
 		delete(h.cursors, c.handle)
-	case c.learns() && c.columns.Known():
+	case c.expectsMetadata() && c.columns.Known():
 		// Drivers keep prepared cursors for long, so half of the limit is reserved for open
 		// ones.
-		for i, n := range [...]int32{c.opened, c.made} {
+		for i, n := range [...]int32{c.opened, c.prepared} {
 			if n == 0 || len(h.cursors) >= maxCursors>>i {
 				continue
 			}

@@ -70,11 +70,11 @@ func Decide(r *Request, h *Handles, pinned *Cache) Verdict {
 		}
 		// A cursor opened by a single call is tracked from its response, and pins until it
 		// is closed. Cursors in a message with several calls are not tracked (see
-		// long.begin).
+		// streamedRequest.begin).
 		if isCursor(c.Proc) && r.Len() > 1 {
 			d.pin(PinCursor)
 		}
-		local = local && (c.act == actUnknown && !open || c.act == actRun && drops(c.Proc))
+		local = local && (c.act == actUnknown && !open || c.act == actRun && isUnprepare(c.Proc))
 	}
 	if local {
 		d.Answer = answerLocally(r, h)
@@ -87,7 +87,7 @@ func (c *Call) decideRun(h *Handles, pinned *Cache) Pin {
 	case c.unusual:
 		return PinNotUnderstood
 	case c.Handle.Kind != HandleInt:
-		return "" // the handle is yet to come, or the server will report the error
+		return "" // the handle is still to come, or the server will report the error
 	}
 	if c.stmt = h.usedBy(c); c.stmt != nil {
 		c.act = actRun
@@ -102,8 +102,8 @@ func (c *Call) decideRun(h *Handles, pinned *Cache) Pin {
 // executes reports whether a call runs a prepared statement.
 func (c *Call) executes() bool { return c.Proc == tds.ProcExecute || c.Proc == tds.ProcCursorExecute }
 
-// drops reports whether a procedure does nothing but free a prepared statement.
-func drops(p tds.ProcID) bool { return p == tds.ProcUnprepare || p == tds.ProcCursorUnprepare }
+// isUnprepare reports whether a procedure does nothing but free a prepared statement.
+func isUnprepare(p tds.ProcID) bool { return p == tds.ProcUnprepare || p == tds.ProcCursorUnprepare }
 
 // decideCursor handles calls for prepared cursors. A handle that is not the node's is a
 // server handle, and the session stays pinned while the client holds it.

@@ -103,8 +103,8 @@ func (c *Call) param(w *tds.RPCWalker) {
 }
 
 // take records parameter p, whose value is at offset at of the payload.
-func (c *Call) take(r role, p *tds.ParamScan, value []byte, at int) {
-	if !r.named(p.Name) {
+func (c *Call) take(r paramRole, p *tds.ParamScan, value []byte, at int) {
+	if !r.acceptsName(p.Name) {
 		c.unusual = true
 		return
 	}

@@ -8,17 +8,17 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// long rewrites a request that is streamed because it does not fit in memory: the rest
+// streamedRequest rewrites a request that is streamed because it does not fit in memory: the rest
 // of the last call that Inspect saw, and all later calls. A handle is translated if the
 // connection has its statement. It is too late to prepare a missing statement, so such
 // a call runs the SQL text instead.
-type long struct {
-	plan   *Plan
-	pinned *Cache
-	call   Call // the current call; offsets are relative to out
-	calls  int
-	by     int // ordinal shift of the current call
-	err    error
+type streamedRequest struct {
+	plan         *Plan
+	pinned       *Cache
+	call         Call // the current call; offsets are relative to out
+	calls        int
+	ordinalShift int // ordinal shift of the current call
+	err          error
 
 	out   []byte // the rewritten request bytes
 	ready int    // length of the prefix of out that Ready has returned
@@ -26,17 +26,17 @@ type long struct {
 	begun int    // offset of the current call while its handle is pending; otherwise -1
 }
 
-func newLong(p *Plan, r *Request) *long {
+func newStreamedRequest(p *Plan, r *Request) *streamedRequest {
 	last := r.Len() - 1
-	l := &long{plan: p, pinned: r.pinned, call: *r.At(last), calls: r.Len(), begun: -1}
-	if c := &l.call; c.Cut && c.Handle.Kind == HandleNone && l.handles() {
+	l := &streamedRequest{plan: p, pinned: r.pinned, call: *r.At(last), calls: r.Len(), begun: -1}
+	if c := &l.call; c.Cut && c.Handle.Kind == HandleNone && l.takesHandle() {
 		l.begun = c.start()
 	}
 	return l
 }
 
-// handles reports whether the call begins with a handle of a statement.
-func (l *long) handles() bool {
+// takesHandle reports whether the call begins with a handle of a statement.
+func (l *streamedRequest) takesHandle() bool {
 	roles := rolesOf(l.call.Proc)
 	return len(roles) > 0 && roles[0] == roleHandle
 }
@@ -73,7 +73,7 @@ func (p *Plan) Take(w *tds.RPCWalker) {
 	case tds.RPCParam:
 		l.param(w, l.base+w.At)
 		if w.Param.Status&tds.ParamByRef != 0 { // only calls with output parameters need a shift
-			p.shift(l.calls-1, l.by)
+			p.shift(l.calls-1, l.ordinalShift)
 		}
 	case tds.RPCSeparator:
 		l.begun = -1
@@ -114,11 +114,11 @@ func (p *Plan) OneCall() bool {
 }
 
 // begin starts a call whose header is at offset at of out.
-func (l *long) begin(h *tds.RPCScan, at int) {
+func (l *streamedRequest) begin(h *tds.RPCScan, at int) {
 	l.end()
 	l.calls++
 	cursor := isCursor(l.call.Proc)
-	l.call, l.by = Call{Cut: true}, 0
+	l.call, l.ordinalShift = Call{Cut: true}, 0
 	c := &l.call
 	c.begin(h, at)
 	if c.Proc == 0 { // a function returns a value even without an output parameter
@@ -126,7 +126,7 @@ func (l *long) begin(h *tds.RPCScan, at int) {
 	}
 	c.Name = nil // it aliases the walker's buffer
 	clearOptions(l.out, c)
-	if l.begun = -1; l.handles() {
+	if l.begun = -1; l.takesHandle() {
 		l.begun = at
 	}
 	switch {
@@ -139,20 +139,20 @@ func (l *long) begin(h *tds.RPCScan, at int) {
 
 // end finishes the current call. If it prepared a text that was never completely in
 // memory, the client receives the server handle, and so must be pinned.
-func (l *long) end() {
+func (l *streamedRequest) end() {
 	if c := &l.call; (c.Proc == tds.ProcPrepare || c.Proc == tds.ProcPrepExec) && !c.Stmt.Present {
 		l.pin(PinTooLong)
 	}
 }
 
-func (l *long) pin(p Pin) {
+func (l *streamedRequest) pin(p Pin) {
 	if l.plan.pin == "" {
 		l.plan.pin = p
 	}
 }
 
 // param handles a parameter at offset at of out.
-func (l *long) param(w *tds.RPCWalker, at int) {
+func (l *streamedRequest) param(w *tds.RPCWalker, at int) {
 	c := &l.call
 	roles := rolesOf(c.Proc)
 	if w.Index >= len(roles) {
@@ -176,7 +176,7 @@ func (l *long) param(w *tds.RPCWalker, at int) {
 }
 
 // handle translates the call's first parameter, a handle, which ends at offset end.
-func (l *long) handle(end int) {
+func (l *streamedRequest) handle(end int) {
 	c, p, from := &l.call, l.plan, l.begun
 	l.begun = -1
 	if c.unusual {
@@ -195,7 +195,7 @@ func (l *long) handle(end int) {
 		}
 	case tds.ProcExecute, tds.ProcUnprepare, tds.ProcCursorExecute, tds.ProcCursorUnprepare:
 		switch {
-		case c.stmt != nil && drops(c.Proc):
+		case c.stmt != nil && isUnprepare(c.Proc):
 			p.drop(c.Handle.Value)
 			l.runText(from, end, noOp)
 		case c.stmt != nil:
@@ -207,7 +207,7 @@ func (l *long) handle(end int) {
 }
 
 // run rewrites a call that executes one of the node's handles.
-func (l *long) run(from, end int) {
+func (l *streamedRequest) run(from, end int) {
 	c, p := &l.call, l.plan
 	k := p.keyOf(c)
 	real, ok := p.cache.use(k)
@@ -229,15 +229,15 @@ func (l *long) run(from, end int) {
 
 // runText replaces out[from:end], the call's header and handle, with a call that runs
 // the statement's text.
-func (l *long) runText(from, end int, st *Statement) {
+func (l *streamedRequest) runText(from, end int, st *Statement) {
 	c, v := &l.call, l.plan.version
 	options := c.sentOptions()
 	var b []byte
-	l.by = -1
+	l.ordinalShift = -1
 	if name, ok := tds.ODBCCall(st.Text); ok && st.call {
 		b = binary.LittleEndian.AppendUint16(nil, uint16(len(name)/2))
 		b = binary.LittleEndian.AppendUint16(append(b, name...), options)
-		l.by = 1
+		l.ordinalShift = 1
 	} else {
 		b = tds.RPCHeader{ProcID: tds.ProcExecuteSQL, Options: options}.Append(nil)
 		b = appendTextParam(b, st.Text, false, v)

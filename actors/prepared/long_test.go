@@ -118,7 +118,7 @@ func testLongBatchOfSeveralStatements(t *testing.T, v tds.Version) {
 		}
 		a := readAnswer(t, c.sendLong(two, payload, window, 16+window%90), c.v)
 		two.wantRan("@a int|a[1]", "@a int|b[2]", "@a int|a[4]", "@a int|c[5]", "@a int|b[6]")
-		if !slices.Equal(a.errors, []int32{unknownHandle}) || len(a.handles) != 1 || a.handles[0] <= h3 || c.pin != "" || c.handles.Len() != 2 {
+		if !slices.Equal(a.errors, []int32{errUnknownHandle}) || len(a.handles) != 1 || a.handles[0] <= h3 || c.pin != "" || c.handles.Len() != 2 {
 			t.Fatalf("window %d: answer %+v, pin %q, %d handles", window, a, c.pin, c.handles.Len())
 		}
 		two.ran = nil

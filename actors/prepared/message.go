@@ -93,21 +93,21 @@ func appendCallEnd(dst []byte, status tds.DoneStatus, v tds.Version) []byte {
 	return tds.Done{Kind: tds.TokenDoneProc, Status: status, CurCmd: tds.CurCmdExecute}.Append(dst, v)
 }
 
-// unknownHandle is SQL Server's error number for an unknown handle. Drivers respond by
+// errUnknownHandle is SQL Server's error number for an unknown handle. Drivers respond by
 // preparing again.
-const unknownHandle = 8179
+const errUnknownHandle = 8179
 
 // appendUnknown appends the response to a call with a handle that is not known.
 func appendUnknown(dst []byte, handle int32, server string, status tds.DoneStatus, v tds.Version) []byte {
 	text := fmt.Sprintf("Could not find prepared statement with handle %d.", handle)
-	return appendFailure(dst, tds.ServerError{Number: unknownHandle, State: 2, Server: server, Text: text}, status, v)
+	return appendFailure(dst, tds.ServerError{Number: errUnknownHandle, State: 2, Server: server, Text: text}, status, v)
 }
 
 // appendInvalid appends the response to a call with a handle that is bound to another context.
 func appendInvalid(dst []byte, handle int32, server string, status tds.DoneStatus, v tds.Version) []byte {
 	text := fmt.Sprintf("The prepared statement handle %d is not valid in this context.  Please verify that current database, "+
 		"user default schema, and ANSI_NULLS and QUOTED_IDENTIFIER set options are not changed since the handle is prepared.", handle)
-	return appendFailure(dst, tds.ServerError{Number: invalidHandle, State: 1, Server: server, Text: text}, status, v)
+	return appendFailure(dst, tds.ServerError{Number: errInvalidHandle, State: 1, Server: server, Text: text}, status, v)
 }
 
 // appendFailure appends the response to a call that failed. Its return status is the error number.

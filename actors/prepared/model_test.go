@@ -109,12 +109,12 @@ func (s *server) one(c seen) (out []byte, failed bool) {
 	case tds.ProcExecute:
 		text, ok := s.handles[*c.handle]
 		if !ok {
-			return s.failure(unknownHandle), true
+			return s.failure(errUnknownHandle), true
 		}
 		return append(s.run(text, c.values), returnStatus...), false
 	case tds.ProcUnprepare:
 		if _, ok := s.handles[*c.handle]; !ok {
-			return s.failure(unknownHandle), true
+			return s.failure(errUnknownHandle), true
 		}
 		delete(s.handles, *c.handle)
 		return returnStatus, false

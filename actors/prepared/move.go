@@ -11,7 +11,7 @@ func (h *Handles) MoveTo(to *Store, r *Request) bool {
 	copies := make(map[*Statement]*Statement, len(h.held))
 	for _, held := range h.held {
 		old := held.stmt
-		st := to.intern(Text{UTF16: old.Params, Null: old.noParams}, Text{UTF16: old.Text}, old.form)
+		st := to.intern(Text{UTF16: old.Params, Null: old.noParams}, Text{UTF16: old.Text}, old.prepareForm)
 		if st == nil {
 			for _, m := range moved {
 				to.release(m.stmt)

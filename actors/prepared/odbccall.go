@@ -14,14 +14,14 @@ import (
 
 // noOp is a placeholder statement for a call that frees a handle among other calls,
 // where the original statement cannot be prepared or run.
-var noOp = &Statement{PreparedText: statement.PreparedText{Text: tds.AppendUTF16(nil, "RETURN")}, form: form{noParams: true}}
+var noOp = &Statement{PreparedText: statement.PreparedText{Text: tds.AppendUTF16(nil, "RETURN")}, prepareForm: prepareForm{noParams: true}}
 
-// maxNamed limits the bytes of a request that is rewritten as a call by name.
-const maxNamed = 64 << 10
+// maxNamedCallBytes limits the bytes of a request that is rewritten as a call by name.
+const maxNamedCallBytes = 64 << 10
 
-// byName rewrites the request as a direct call of the procedure. It returns false if
+// rewriteAsNamedCall rewrites the request as a direct call of the procedure. It returns false if
 // the result would be too long.
-func (p *Plan) byName(payload []byte, r *Request) bool {
+func (p *Plan) rewriteAsNamedCall(payload []byte, r *Request) bool {
 	c := &r.First
 	name, _ := tds.ODBCCall(c.stmt.Text) // Decide has checked that it parses
 	b := append(make([]byte, 0, len(payload)+len(name)), payload[:r.Headers.Size]...)
@@ -29,7 +29,7 @@ func (p *Plan) byName(payload []byte, r *Request) bool {
 	b = append(b, name...)
 	at := len(b)
 	b = binary.LittleEndian.AppendUint16(b, c.Options)
-	if b = append(b, payload[c.ValuesAt:]...); len(b) > maxNamed {
+	if b = append(b, payload[c.ValuesAt:]...); len(b) > maxNamedCallBytes {
 		return false
 	}
 	p.instead = b

@@ -94,7 +94,7 @@ func TestODBCCallOnAnotherConnection(t *testing.T) {
 	if _, a := run(two, message(c.v, 0, unprepare(h))); len(a.errors) > 0 {
 		t.Errorf("to drop it: %+v", a)
 	}
-	if _, a := run(one, again(h)); len(a.errors) != 1 || a.errors[0] != unknownHandle {
+	if _, a := run(one, again(h)); len(a.errors) != 1 || a.errors[0] != errUnknownHandle {
 		t.Errorf("after it was dropped: %+v", a)
 	}
 	_, first = run(one, prepExecRPC("dbo.twice")) // as Microsoft's driver has it

@@ -17,26 +17,26 @@ type Plan struct {
 	version tds.Version
 	pin     Pin
 
-	missing   []missing // statements to prepare before the request
+	missing   []missingStatement // statements to prepare before the request
 	before    []byte
 	freed     []int32 // handles whose sp_unprepare is part of before
 	answered  int     // calls in before that have completed
 	kept      []byte  // errors and transaction changes from the response to before
 	changed   bool    // the response to before began or ended a transaction
-	learns    []learn
-	pending   int // learns whose handle has not arrived
+	learns    []expectedHandle
+	pending   int // number of learn calls whose handle has not arrived
 	used      key // the statement that a single-call request executes
 	moreUsed  []key
 	drops     []int32 // client handles to free when the request ends, sorted
-	replaced  replaced
+	replaced  replacedHandle
 	single    bool // the request is complete and has exactly one call
 	began     bool // the response has begun
 	stale     bool // the server rejected a handle with error 8179 or 586
 	call      int  // index of the call whose response is being read
 	encrypted bool
-	long      *long
+	long      *streamedRequest
 	cursor    cursorCall
-	instead   []byte  // replaces the client's payload; see byName
+	instead   []byte  // replaces the client's payload; see rewriteAsNamedCall
 	shifts    []shift // sorted by call
 
 	combined         []byte         // see combine.go
@@ -49,8 +49,8 @@ type Plan struct {
 	gathered      int
 }
 
-// missing is a statement that the connection lacks.
-type missing struct {
+// missingStatement is a statement that the connection lacks.
+type missingStatement struct {
 	key  key
 	real int32
 	got  bool
@@ -60,17 +60,17 @@ type missing struct {
 	at   int
 }
 
-// learn is a call whose response returns a new handle. The plan owns a reference to the
+// expectedHandle is a call whose response returns a new handle. The plan owns a reference to the
 // statement until done is set.
-type learn struct {
+type expectedHandle struct {
 	key  key
 	call int
 	done bool
 }
 
-// replaced is a server handle that an sp_prepexec asks the server to free in exchange
+// replacedHandle is a server handle that an sp_prepexec asks the server to free in exchange
 // for the new one.
-type replaced struct {
+type replacedHandle struct {
 	key  key
 	real int32
 }
@@ -126,7 +126,7 @@ func (p *Plan) plan(payload []byte, r *Request, h *Handles, c *Cache, scope Scop
 		c.trim(len(p.learns) + len(p.missing))
 	}
 	if !r.Whole {
-		p.long = newLong(p, r)
+		p.long = newStreamedRequest(p, r)
 	}
 }
 
@@ -149,16 +149,16 @@ func (p *Plan) learn(c *Call, i int) {
 		p.pin = PinTooMany
 		return
 	}
-	f := form{call: c.Proc == tds.ProcPrepExecRPC}
+	f := prepareForm{call: c.Proc == tds.ProcPrepExecRPC}
 	if isCursor(c.Proc) {
-		f = form{cursor: true, scroll: c.Scroll, concur: c.Concur}
+		f = prepareForm{cursor: true, scroll: c.Scroll, concur: c.Concur}
 	}
 	st := p.handles.store.intern(c.Params, c.Stmt, f)
 	if st == nil {
 		p.pin = PinStoreFull
 		return
 	}
-	p.learns = append(p.learns, learn{key: key{st, p.scope, f.cursor}, call: i})
+	p.learns = append(p.learns, expectedHandle{key: key{st, p.scope, f.cursor}, call: i})
 	p.pending++
 }
 
@@ -176,14 +176,14 @@ func (p *Plan) keyOf(c *Call) key { return key{c.stmt, p.scope, c.stmt.cursor &&
 // run plans a call that uses one of the node's handles.
 func (p *Plan) run(payload []byte, r *Request, c *Call) {
 	k := p.keyOf(c)
-	if drops(c.Proc) {
+	if isUnprepare(c.Proc) {
 		// Other calls may still use the cached server handle, so prepare a separate one for
 		// this call to free.
 		p.drop(c.Handle.Value)
 		if k.stmt.call {
 			k.stmt = noOp
 		}
-		p.missing = append(p.missing, missing{key: k, once: true, at: c.Handle.At})
+		p.missing = append(p.missing, missingStatement{key: k, once: true, at: c.Handle.At})
 		return
 	}
 	if p.single {
@@ -196,7 +196,7 @@ func (p *Plan) run(payload []byte, r *Request, c *Call) {
 		return
 	}
 	if k.stmt.call {
-		if !p.single || !p.byName(payload, r) {
+		if !p.single || !p.rewriteAsNamedCall(payload, r) {
 			setHandle(payload, c.Handle, firstHandle) // never issued, so the client prepares again
 		}
 		return
@@ -207,7 +207,7 @@ func (p *Plan) run(payload []byte, r *Request, c *Call) {
 		}
 	}
 	p.cache.store.misses.Add(1)
-	p.missing = append(p.missing, missing{key: k})
+	p.missing = append(p.missing, missingStatement{key: k})
 }
 
 // writeHandles writes the server handles into the calls that execute, and reports
@@ -216,7 +216,7 @@ func (p *Plan) writeHandles(payload []byte, r *Request) bool {
 	all := true
 	for i := range r.Len() {
 		c := r.At(i)
-		if c.act != actRun || drops(c.Proc) {
+		if c.act != actRun || isUnprepare(c.Proc) {
 			continue
 		}
 		real, ok := p.cache.use(p.keyOf(c))
@@ -248,7 +248,7 @@ func (p *Plan) oldHandle(payload []byte, c *Call) {
 	if p.single && c.act == actLearn && len(p.learns) == 1 && c.Proc == tds.ProcPrepExec {
 		k := p.learns[0].key
 		if real, ok := p.cache.remove(k); ok {
-			p.replaced, now = replaced{k, real}, real
+			p.replaced, now = replacedHandle{k, real}, real
 		}
 	}
 	if old > 0 || now > 0 {

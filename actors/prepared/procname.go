@@ -7,11 +7,11 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// role is the meaning of a parameter, given by its position.
-type role byte
+// paramRole is the meaning of a parameter, given by its position.
+type paramRole byte
 
 const (
-	roleOther role = iota
+	roleOther paramRole = iota
 	roleHandle
 	roleParams
 	roleStmt
@@ -22,16 +22,16 @@ const (
 
 // Roles of the leading parameters of the well-known procedures.
 var (
-	prepareRoles        = []role{roleHandle, roleParams, roleStmt, roleOptions}
+	prepareRoles        = []paramRole{roleHandle, roleParams, roleStmt, roleOptions}
 	prepExecRoles       = prepareRoles[:3]
 	handleRoles         = prepareRoles[:1]
-	prepExecRPCRoles    = []role{roleHandle, roleStmt}
-	executeSQLRoles     = []role{roleStmt, roleParams}
-	cursorPrepareRoles  = []role{roleHandle, roleParams, roleStmt, roleOptions, roleScroll, roleConcur}
-	cursorPrepExecRoles = []role{roleHandle, roleOther, roleParams, roleStmt, roleScroll, roleConcur}
+	prepExecRPCRoles    = []paramRole{roleHandle, roleStmt}
+	executeSQLRoles     = []paramRole{roleStmt, roleParams}
+	cursorPrepareRoles  = []paramRole{roleHandle, roleParams, roleStmt, roleOptions, roleScroll, roleConcur}
+	cursorPrepExecRoles = []paramRole{roleHandle, roleOther, roleParams, roleStmt, roleScroll, roleConcur}
 )
 
-func rolesOf(p tds.ProcID) []role {
+func rolesOf(p tds.ProcID) []paramRole {
 	switch p {
 	case tds.ProcPrepare:
 		return prepareRoles
@@ -53,9 +53,9 @@ func rolesOf(p tds.ProcID) []role {
 	return nil
 }
 
-// named reports whether name is acceptable for this role: empty, or the name that
+// acceptsName reports whether name is acceptable for this role: empty, or the name that
 // drivers use. Whether a server binds other names by position or by name is unknown.
-func (r role) named(name []byte) bool {
+func (r paramRole) acceptsName(name []byte) bool {
 	if len(name) == 0 {
 		return true
 	}
@@ -98,7 +98,7 @@ func lastPart(name []byte) []byte {
 	from, to := 0, len(name)/2
 	var quote byte
 	for i := range to {
-		switch ch := lower(name, i); {
+		switch ch := lowerAt(name, i); {
 		case quote != 0:
 			if ch == quote {
 				quote = 0
@@ -130,9 +130,9 @@ func outside(name []byte, i int) bool {
 	return tds.IsSpace(ch) || ch == '[' || ch == ']' || ch == '"'
 }
 
-// lower returns character i of UTF-16LE text in lower case. Non-ASCII characters give
+// lowerAt returns character i of UTF-16LE text in lower case. Non-ASCII characters give
 // 0x7F, which occurs in no relevant name.
-func lower(utf16 []byte, i int) byte {
+func lowerAt(utf16 []byte, i int) byte {
 	if utf16[2*i+1] != 0 || utf16[2*i] >= 0x7F {
 		return 0x7F
 	}

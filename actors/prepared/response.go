@@ -7,12 +7,12 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// invalidHandle is SQL Server's error number for a handle that was prepared under
+// errInvalidHandle is SQL Server's error number for a handle that was prepared under
 // another database or other settings.
-const invalidHandle = 586
+const errInvalidHandle = 586
 
-// ranDirectly is the number of the message that a statement ran without a cursor.
-const ranDirectly = 16954
+// msgRanWithoutCursor is the number of the message that a statement ran without a cursor.
+const msgRanWithoutCursor = 16954
 
 // Walk feeds the payload of the next response packet to the walker. hold means that a
 // RETURNVALUE that Token may change or omit begins in this packet. The caller must then
@@ -22,9 +22,9 @@ func (p *Plan) Walk(w *tds.Walker, payload []byte) (hold bool, err error) {
 		p.began, p.encrypted = true, w.ColumnEncryption
 		p.cursor.expect(p.handles, w)
 	}
-	if !p.edits() {
+	if !p.mayRewrite() {
 		err = w.Walk(payload)
-		p.cursor.fed(w)
+		p.cursor.afterWalk(w)
 		return false, err
 	}
 	p.gathered = 0
@@ -33,9 +33,9 @@ func (p *Plan) Walk(w *tds.Walker, payload []byte) (hold bool, err error) {
 	}
 	p.current = payload
 	err = w.Walk(payload)
-	p.cursor.fed(w)
+	p.cursor.afterWalk(w)
 	p.current, p.held = nil, nil
-	if !p.edits() || err != nil {
+	if !p.mayRewrite() || err != nil {
 		return false, err
 	}
 	if t, n, ok := w.Gathering(); ok && t == tds.TokenReturnValue && (n > 0 || len(p.hidden) > 0) {
@@ -50,10 +50,10 @@ func (p *Plan) Walk(w *tds.Walker, payload []byte) (hold bool, err error) {
 func (p *Plan) Token(t tds.Token, body []byte, at int) error {
 	switch t {
 	case tds.TokenReturnValue:
-		if p.edits() {
+		if p.mayRewrite() {
 			return p.returnValue(body, at)
 		}
-		if p.cursor.learns() {
+		if p.cursor.expectsMetadata() {
 			rv, err := tds.DecodeReturnValue(body, p.version, p.encrypted)
 			if err != nil {
 				return err
@@ -65,20 +65,20 @@ func (p *Plan) Token(t tds.Token, body []byte, at int) error {
 			p.call++
 		}
 	case tds.TokenInfo:
-		if len(body) >= 4 && binary.LittleEndian.Uint32(body) == ranDirectly {
+		if len(body) >= 4 && binary.LittleEndian.Uint32(body) == msgRanWithoutCursor {
 			p.cursor.direct = true
 		}
 	case tds.TokenError:
 		if len(body) >= 4 {
 			n := binary.LittleEndian.Uint32(body)
-			p.stale = p.stale || n == unknownHandle || n == invalidHandle
+			p.stale = p.stale || n == errUnknownHandle || n == errInvalidHandle
 		}
 	}
 	return nil
 }
 
-// edits reports whether the rest of the response may need rewriting.
-func (p *Plan) edits() bool { return p.pending > 0 || len(p.shifts) > 0 }
+// mayRewrite reports whether the rest of the response may need rewriting.
+func (p *Plan) mayRewrite() bool { return p.pending > 0 || len(p.shifts) > 0 }
 
 // returnValue translates a RETURNVALUE. A call's handle is the output parameter with
 // ordinal 0, which need not arrive first.
@@ -93,7 +93,7 @@ func (p *Plan) returnValue(body []byte, at int) error {
 	if err != nil {
 		return err
 	}
-	if p.cursor.learns() {
+	if p.cursor.expectsMetadata() {
 		p.cursor.output(rv, p.version)
 	}
 	real, ok := rv.Int()
@@ -112,7 +112,7 @@ func (p *Plan) returnValue(body []byte, at int) error {
 		p.pending--
 		number := p.handles.add(l.key.stmt)
 		if p.cursor.proc != 0 {
-			p.cursor.made, p.cursor.given = number, true
+			p.cursor.prepared, p.cursor.isNodeHandle = number, true
 		}
 		return p.overwrite(body, rv.ValueAt+1, at, binary.LittleEndian.AppendUint32(nil, uint32(number)))
 	}

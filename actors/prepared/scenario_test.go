@@ -68,7 +68,7 @@ func TestUnprepareIsAnsweredHere(t *testing.T) {
 		t.Errorf("answer %+v", a)
 	}
 	for _, call := range []callSpec{unprepare(h), execute(h), execute(1), execute(-1), unprepare(0)} {
-		if a := c.do(one, call); !slices.Equal(a.errors, []int32{unknownHandle}) || !slices.Equal(a.dones, []tds.DoneStatus{tds.DoneError}) {
+		if a := c.do(one, call); !slices.Equal(a.errors, []int32{errUnknownHandle}) || !slices.Equal(a.dones, []tds.DoneStatus{tds.DoneError}) {
 			t.Errorf("%+v: answer %+v", call, a)
 		}
 	}
@@ -136,7 +136,7 @@ func TestHandleLostByServer(t *testing.T) {
 	c := newClient(t, s)
 	h := oneHandle(t, c.do(one, prepare("SELECT 1")))
 	one.handles = map[int32]string{}
-	if a := c.do(one, execute(h)); !slices.Equal(a.errors, []int32{unknownHandle}) {
+	if a := c.do(one, execute(h)); !slices.Equal(a.errors, []int32{errUnknownHandle}) {
 		t.Errorf("answer %+v", a)
 	}
 	if a := c.do(one, execute(h, 1)); len(a.errors) != 0 {
@@ -154,7 +154,7 @@ func TestBatches(t *testing.T) {
 	ha, hb := a.handles[0], a.handles[1]
 	one.wantRan("@a int|SELECT x[5]", "@a int|SELECT b[1]")
 	a = c.do(two, execute(ha, 1), execute(hb, 2), execute(ha, 3), execute(99), prepExec("SELECT c", &hb, 4))
-	if len(a.dones) != 5 || !slices.Equal(a.errors, []int32{unknownHandle}) || len(a.handles) != 1 {
+	if len(a.dones) != 5 || !slices.Equal(a.errors, []int32{errUnknownHandle}) || len(a.handles) != 1 {
 		t.Errorf("answer %+v", a)
 	}
 	two.wantRan("@a int|SELECT a[1]", "@a int|SELECT b[2]", "@a int|SELECT a[3]", "@a int|SELECT c[4]")
@@ -357,13 +357,13 @@ func TestUnknownHandleInTransaction(t *testing.T) {
 	oneHandle(t, other.do(one, prepare("SELECT other")))
 	calls := one.calls
 	for _, h := range []int32{1, firstHandle + 77} {
-		if a := c.do(one, execute(h)); !slices.Equal(a.errors, []int32{unknownHandle}) || one.calls != calls {
+		if a := c.do(one, execute(h)); !slices.Equal(a.errors, []int32{errUnknownHandle}) || one.calls != calls {
 			t.Errorf("outside: %+v, %d calls", a, one.calls-calls)
 		}
 	}
 	c.tran = 0x77
 	for i, h := range []int32{1, firstHandle + 77} {
-		if a := c.do(one, execute(h)); !slices.Equal(a.errors, []int32{unknownHandle}) || one.calls != calls+i+1 {
+		if a := c.do(one, execute(h)); !slices.Equal(a.errors, []int32{errUnknownHandle}) || one.calls != calls+i+1 {
 			t.Errorf("inside: %+v, %d calls", a, one.calls-calls)
 		}
 	}

@@ -41,32 +41,32 @@ func (l Limits) withDefaults() Limits {
 	return l
 }
 
-// overhead approximates a statement's size in bytes, excluding its text.
-const overhead = 160
+// statementOverhead approximates a statement's size in bytes, excluding its text.
+const statementOverhead = 160
 
 // Statement is the text of a prepared statement, held once for all sessions
 // and connections of a Store.
 type Statement struct {
 	statement.PreparedText // Params and Text share one allocation
-	form
+	prepareForm
 
 	hash uint64
 	refs int        // guarded by Store.mu
 	next *Statement // the next statement with the same hash
 }
 
-// form is how a statement is prepared, apart from its texts.
-type form struct {
+// prepareForm is how a statement is prepared, apart from its texts.
+type prepareForm struct {
 	noParams       bool  // the declaration was NULL, not empty
 	call           bool  // Text is an ODBC call, prepared by sp_prepexecrpc
 	cursor         bool  // prepared by a cursor procedure
 	scroll, concur int32 // the cursor's scrollopt and ccopt
 }
 
-func (s *Statement) size() int { return len(s.Params) + len(s.Text) + overhead }
+func (s *Statement) size() int { return len(s.Params) + len(s.Text) + statementOverhead }
 
-func (s *Statement) is(params, stmt Text, f form) bool {
-	return s.form == f && bytes.Equal(s.Params, params.UTF16) && bytes.Equal(s.Text, stmt.UTF16)
+func (s *Statement) is(params, stmt Text, f prepareForm) bool {
+	return s.prepareForm == f && bytes.Equal(s.Params, params.UTF16) && bytes.Equal(s.Text, stmt.UTF16)
 }
 
 // Store holds the statements of a bucket's sessions and connections. It is safe for
@@ -88,7 +88,7 @@ func NewStore(l Limits) *Store {
 	return &Store{limits: l.withDefaults(), seed: maphash.MakeSeed(), byKey: map[uint64]*Statement{}}
 }
 
-// StoreStats is what a Store holds.
+// StoreStats describes the contents of a Store.
 type StoreStats struct {
 	Statements int `json:"statements"`
 	Bytes      int `json:"bytes"`
@@ -108,7 +108,7 @@ func (s *Store) Counts() (hits, misses, evicted uint64) {
 
 // intern returns the matching statement with a new reference, which the caller must
 // release. It returns nil if a new statement does not fit.
-func (s *Store) intern(params, stmt Text, f form) *Statement {
+func (s *Store) intern(params, stmt Text, f prepareForm) *Statement {
 	f.noParams = params.Null
 	key := s.hash(params, stmt)
 	s.mu.Lock()
@@ -122,7 +122,7 @@ func (s *Store) intern(params, stmt Text, f form) *Statement {
 	both := make([]byte, 0, len(params.UTF16)+len(stmt.UTF16))
 	both = append(append(both, params.UTF16...), stmt.UTF16...)
 	n := len(params.UTF16)
-	st := &Statement{PreparedText: statement.PreparedText{Params: both[:n:n], Text: both[n:]}, form: f, hash: key, refs: 1, next: s.byKey[key]}
+	st := &Statement{PreparedText: statement.PreparedText{Params: both[:n:n], Text: both[n:]}, prepareForm: f, hash: key, refs: 1, next: s.byKey[key]}
 	if s.bytes+st.size() > s.limits.Bytes {
 		return nil
 	}

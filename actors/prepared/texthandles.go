@@ -20,7 +20,7 @@ type TextHandle struct {
 // translated, and so is unknown to the server.
 func TextHandles(text []byte) (all []TextHandle) {
 	for c := range statement.ExecutedCalls(text) {
-		if n, ok := number(text[c.From:c.To]); ok && procOf(c.Name) == tds.ProcExecute {
+		if n, ok := parsePositiveInt(text[c.From:c.To]); ok && procOf(c.Name) == tds.ProcExecute {
 			all = append(all, TextHandle{n, c.From, c.To})
 		}
 	}
