@@ -20,12 +20,12 @@ func (wakeUp[R]) queueMsg() {}
 
 // Queue is the actor around a State.
 type Queue[R any] struct {
-	state  *State[R]
-	tell   func() error
-	timer  *actor.Timer
-	wakeAt time.Time
-	told   time.Time // the deadline of which the governor was last notified
-	unsent bool      // the last notification failed, because the governor's mailbox was full
+	state            *State[R]
+	tell             func() error
+	timer            *actor.Timer
+	wakeAt           time.Time
+	notifiedDeadline time.Time // the deadline of which the governor was last notified
+	unsent           bool      // the last notification failed, because the governor's mailbox was full
 }
 
 // wakeSlack delays the timer so that close deadlines expire together. It is also the
@@ -47,7 +47,7 @@ func (q *Queue[R]) Receive(c *actor.Context[Msg[R]], m Msg[R]) {
 		q.timer = nil
 		if q.state.due(time.Now()) {
 			if q.unsent = q.tell() != nil; !q.unsent {
-				q.told = q.state.earliest
+				q.notifiedDeadline = q.state.earliest
 			}
 		}
 	}
@@ -58,7 +58,7 @@ func (q *Queue[R]) Receive(c *actor.Context[Msg[R]], m Msg[R]) {
 // notified of it.
 func (q *Queue[R]) arm(c *actor.Context[Msg[R]]) {
 	at := q.state.earliest
-	if at.IsZero() || at.Equal(q.told) || q.timer != nil && !at.Before(q.wakeAt) {
+	if at.IsZero() || at.Equal(q.notifiedDeadline) || q.timer != nil && !at.Before(q.wakeAt) {
 		return
 	}
 	if q.timer != nil {
@@ -68,7 +68,7 @@ func (q *Queue[R]) arm(c *actor.Context[Msg[R]]) {
 	q.timer = c.After(max(time.Until(at), 0)+wakeSlack, wakeUp[R]{})
 }
 
-// Info is what Inspect returns.
+// Info is the result of Inspect.
 type Info struct {
 	Waiting int           `json:"waiting"`
 	Limit   int           `json:"limit"`

@@ -34,9 +34,9 @@ type Reason int
 
 // The reasons.
 const (
-	TimedOut Reason = iota // its deadline has passed
+	TimedOut Reason = iota // the request's deadline has passed
 	Full                   // the queue is at its limit
-	Twice                  // its session is already waiting
+	Twice                  // the session already has a request in the queue
 )
 
 func (r Reason) Error() string { return [...]string{"timeout", "queue_full", "twice"}[r] }
