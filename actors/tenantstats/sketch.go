@@ -2,15 +2,15 @@ package tenantstats
 
 import "container/heap"
 
-// sketch finds the heaviest keys of a stream in bounded memory, using the weighted
+// topSketch finds the heaviest keys of a stream in bounded memory, using the weighted
 // Space-Saving algorithm of Metwally, Agrawal and El Abbadi. It always contains every
 // key whose true weight exceeds total/capacity. When it is full, a new key replaces the
 // lightest one and inherits its weight, which is recorded as excess.
-type sketch struct {
+type topSketch struct {
 	capacity int
 	total    float64
 	byKey    map[Tenant]*cell
-	lightest cells // min-heap by weight
+	lightest cellHeap // min-heap by weight
 }
 
 type cell struct {
@@ -20,15 +20,15 @@ type cell struct {
 	at     int     // index in the heap
 }
 
-func newSketch(capacity int) *sketch {
-	return &sketch{capacity: capacity, byKey: map[Tenant]*cell{}}
+func newSketch(capacity int) *topSketch {
+	return &topSketch{capacity: capacity, byKey: map[Tenant]*cell{}}
 }
 
 // add adds a non-negative weight to a tenant.
-func (s *sketch) add(t Tenant, weight float64) { s.merge(t, weight, 0) }
+func (s *topSketch) add(t Tenant, weight float64) { s.merge(t, weight, 0) }
 
 // merge adds a weight that is itself overestimated by up to excess.
-func (s *sketch) merge(t Tenant, weight, excess float64) {
+func (s *topSketch) merge(t Tenant, weight, excess float64) {
 	if weight <= 0 {
 		return
 	}
@@ -53,25 +53,25 @@ func (s *sketch) merge(t Tenant, weight, excess float64) {
 	}
 }
 
-// cells implements heap.Interface, the lightest first.
-type cells []*cell
+// cellHeap implements heap.Interface, the lightest first.
+type cellHeap []*cell
 
-func (c cells) Len() int           { return len(c) }
-func (c cells) Less(i, j int) bool { return c[i].weight < c[j].weight }
-func (c cells) Swap(i, j int) {
+func (c cellHeap) Len() int           { return len(c) }
+func (c cellHeap) Less(i, j int) bool { return c[i].weight < c[j].weight }
+func (c cellHeap) Swap(i, j int) {
 	c[i], c[j] = c[j], c[i]
 	c[i].at, c[j].at = i, j
 }
 
 // Push implements heap.Interface.
-func (c *cells) Push(x any) {
+func (c *cellHeap) Push(x any) {
 	n := x.(*cell)
 	n.at = len(*c)
 	*c = append(*c, n)
 }
 
 // Pop implements heap.Interface.
-func (c *cells) Pop() any {
+func (c *cellHeap) Pop() any {
 	old := *c
 	last := old[len(old)-1]
 	*c = old[:len(old)-1]

@@ -49,7 +49,7 @@ type Table struct {
 	mu       sync.Mutex
 	began    time.Time // start of the current window
 	before   time.Time // start of the previous window
-	now, old [measures]*sketch
+	now, old [measures]*topSketch
 }
 
 // NewTable returns an empty table.
@@ -131,10 +131,10 @@ func (t *Table) Top(by Measure, n int, live func(yield func(Live))) Ranking {
 	t.mu.Lock()
 	t.rotate()
 	since := t.before
-	var sum [measures]*sketch
+	var sum [measures]*topSketch
 	for m := range sum {
 		sum[m] = newSketch(2 * capacity)
-		for _, s := range []*sketch{t.old[m], t.now[m]} {
+		for _, s := range []*topSketch{t.old[m], t.now[m]} {
 			for _, c := range s.lightest {
 				sum[m].merge(c.tenant, c.weight, c.excess)
 			}
