@@ -17,10 +17,10 @@ func roughHash(text []byte) (h uint64, ok bool) {
 	h = offset
 	name := false // inside an identifier, where digits are not a literal
 	for i := 0; i+1 < len(text); i += 2 {
-		c := unit(text, i)
+		c := utf16At(text, i)
 		switch {
 		case c == '\'' || c == '"':
-			for i = closingMark(text, i, c); unit(text, i+2) == c; { // a doubled quote is an escape
+			for i = closingMark(text, i, c); utf16At(text, i+2) == c; { // a doubled quote is an escape
 				i = closingMark(text, i+2, c)
 			}
 			if i+1 >= len(text) { // unterminated
@@ -31,7 +31,7 @@ func roughHash(text []byte) (h uint64, ok bool) {
 		case c == '[':
 			end := closingMark(text, i, ']')
 			for ; i < end; i += 2 {
-				h = (h ^ uint64(unit(text, i))) * prime
+				h = (h ^ uint64(utf16At(text, i))) * prime
 			}
 			if i+1 >= len(text) { // unterminated
 				return 0, false
@@ -40,15 +40,15 @@ func roughHash(text []byte) (h uint64, ok bool) {
 		case c == ']': // an escaped bracket, as in "[a]]b]"
 			return 0, false
 		case c >= '0' && c <= '9' && !name:
-			for i+3 < len(text) && unit(text, i+2) >= '0' && unit(text, i+2) <= '9' {
+			for i+3 < len(text) && utf16At(text, i+2) >= '0' && utf16At(text, i+2) <= '9' {
 				i += 2
 			}
-			if unit(text, i+2)|0x20 == 'x' { // 0x1F is one literal, but 00x1F is a literal and a name
+			if utf16At(text, i+2)|0x20 == 'x' { // 0x1F is one literal, but 00x1F is a literal and a name
 				return 0, false
 			}
 			h = (h ^ number) * prime
 			continue
-		case c == '-' && unit(text, i+2) == '-', c == '/' && unit(text, i+2) == '*':
+		case c == '-' && utf16At(text, i+2) == '-', c == '/' && utf16At(text, i+2) == '*':
 			if i = commentEnd(text, i); i < 0 {
 				return 0, false
 			}
@@ -62,8 +62,8 @@ func roughHash(text []byte) (h uint64, ok bool) {
 	return h, true
 }
 
-// unit returns the UTF-16 code unit at byte offset i, or 0 past the end.
-func unit(text []byte, i int) uint16 {
+// utf16At returns the UTF-16 code unit at byte offset i, or 0 past the end.
+func utf16At(text []byte, i int) uint16 {
 	if i+1 >= len(text) {
 		return 0
 	}
@@ -72,7 +72,7 @@ func unit(text []byte, i int) uint16 {
 
 // closingMark returns the offset of the first mark after i, or the end of the text.
 func closingMark(text []byte, i int, mark uint16) int {
-	for i += 2; i+1 < len(text) && unit(text, i) != mark; {
+	for i += 2; i+1 < len(text) && utf16At(text, i) != mark; {
 		i += 2
 	}
 	return i
@@ -82,9 +82,9 @@ func closingMark(text []byte, i int, mark uint16) int {
 // It returns -1 if the comment is nested, unterminated or contains a lone carriage
 // return.
 func commentEnd(text []byte, i int) int {
-	line := unit(text, i) == '-'
+	line := utf16At(text, i) == '-'
 	for i += 4; i+1 < len(text); i += 2 {
-		switch c, next := unit(text, i), unit(text, i+2); {
+		switch c, next := utf16At(text, i), utf16At(text, i+2); {
 		case line && c == '\n':
 			return i
 		case !line && c == '*' && next == '/':

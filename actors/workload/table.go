@@ -38,20 +38,20 @@ const (
 	// window is the length of a counting period. Results cover the current and the
 	// previous period.
 	window = 10 * time.Minute
-	// callers is the number of callers tracked per statement.
-	callers = 4
+	// maxCallers is the number of callers tracked per statement.
+	maxCallers = 4
 )
 
 // Table holds a node's statement statistics. It is safe for concurrent use.
 type Table struct {
 	seed  maphash.Seed
-	texts [shards]texts
-	cells [shards]cells
+	texts [shards]shapeCacheShard
+	cells [shards]statsShard
 	began time.Time
 }
 
-// texts is one shard of the shape cache, keyed by a text's exact or rough hash.
-type texts struct {
+// shapeCacheShard is one shard of the shape cache, keyed by a text's exact or rough hash.
+type shapeCacheShard struct {
 	mu sync.RWMutex
 	by map[uint64]*Shape
 	_  [64]byte // padding against false sharing
@@ -128,11 +128,11 @@ type cellKey struct {
 	id     uint64
 }
 
-// cells is one shard of the statistics. As in actors/tenantstats, it uses the
+// statsShard is one shard of the statistics. As in actors/tenantstats, it uses the
 // Space-Saving algorithm, weighted by the time that a statement holds a connection.
 // When it is full, a new statement replaces the lightest one and inherits its weight.
 // So any statement with more than 1/capacity of the total weight is present.
-type cells struct {
+type statsShard struct {
 	mu            sync.Mutex
 	capacity      int
 	began, before time.Time // start of the current and of the previous window
@@ -143,7 +143,7 @@ type cell struct {
 	text   string
 	weight time.Duration // includes the weight inherited from an evicted statement
 	sum    Sum
-	who    [callers]caller
+	who    [maxCallers]caller
 }
 
 type caller struct {
@@ -193,7 +193,7 @@ func (t *Table) Add(now time.Time, bucket string, s *Shape, by Who, sum Sum) {
 }
 
 // at returns the cell for p, evicting the lightest one if necessary. mu must be held.
-func (c *cells) at(p cellKey, text string) *cell {
+func (c *statsShard) at(p cellKey, text string) *cell {
 	if x := c.now[p]; x != nil {
 		return x
 	}
@@ -216,7 +216,7 @@ func (c *cells) at(p cellKey, text string) *cell {
 }
 
 // rotate starts a new window if one is due.
-func (c *cells) rotate(now time.Time) {
+func (c *statsShard) rotate(now time.Time) {
 	age := now.Sub(c.began)
 	if age < window {
 		return

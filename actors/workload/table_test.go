@@ -72,7 +72,7 @@ func TestTableIsBounded(t *testing.T) {
 		table.Add(now, "b1", heavy, Who{"u", fmt.Sprint("app", i%7)}, one(Cost{Served: time.Millisecond}))
 	}
 	top, _, _ := table.Top("", 1000, nobody)
-	if len(top) > 64 || top[0].ID != heavy.ID || top[0].Calls != 20_000 || len(top[0].Who) != callers {
+	if len(top) > 64 || top[0].ID != heavy.ID || top[0].Calls != 20_000 || len(top[0].Who) != maxCallers {
 		t.Errorf("%d statements, first %+v", len(top), top[0])
 	}
 	for i := range table.texts {

@@ -65,7 +65,7 @@ func (t *Table) Top(bucket string, n int, each func(yield func(Live))) (top []Ro
 		default:
 			r.Keeping++
 		}
-		if len(r.Who) < callers && !slices.Contains(r.Who, l.Who) {
+		if len(r.Who) < maxCallers && !slices.Contains(r.Who, l.Who) {
 			r.Who = append(r.Who, l.Who)
 		}
 	}
@@ -79,7 +79,7 @@ func (t *Table) Top(bucket string, n int, each func(yield func(Live))) (top []Ro
 	return top[:min(n, len(top))], holds, since
 }
 
-func (c *cells) addTo(all map[cellKey]*Row, bucket string, now time.Time) {
+func (c *statsShard) addTo(all map[cellKey]*Row, bucket string, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.rotate(now)
@@ -103,7 +103,7 @@ func (r *Row) add(x *cell) {
 	who := x.who
 	slices.SortStableFunc(who[:], func(a, b caller) int { return cmp.Compare(b.calls, a.calls) })
 	for _, w := range who {
-		if w.calls > 0 && len(r.Who) < callers && !slices.Contains(r.Who, w.Who) {
+		if w.calls > 0 && len(r.Who) < maxCallers && !slices.Contains(r.Who, w.Who) {
 			r.Who = append(r.Who, w.Who)
 		}
 	}
