@@ -25,7 +25,7 @@ import (
 type Session struct {
 	key  recovery.Key
 	sent *statement.Settings // nil: those of the login
-	seq  uint32              // of the last SESSIONSTATE
+	seq  uint32              // SeqNo of the last SESSIONSTATE token
 	tied bool                // the client was told that its session cannot be recovered now
 	// Drivers differ in what a recovered session goes back to at a reset, so the settings are
 	// sent again after one.
@@ -41,11 +41,11 @@ type Login struct {
 	Login7   *tds.Login7
 	Keys     recovery.Bound
 	Answer   *backend.Answer
-	Defaults *statement.Settings // of a new session of this login
+	Defaults *statement.Settings // the settings of a new session with this login
 }
 
-// Begin starts recovery for a login. If the client brings a session, its settings are put into
-// state. It returns the answer to the login, and the feature to acknowledge.
+// Begin starts recovery for a login. If the client is recovering a session, its settings are restored
+// into state. Begin returns the login response and the feature to acknowledge.
 func Begin(l Login, state *statement.State) (*Session, *backend.Answer, tds.Feature, error) {
 	s, answer := &Session{key: l.Keys[0], pending: driver.PendingResetOf(l.Login7)}, l.Answer
 	if data, _ := l.Login7.Feature(tds.FeatureSessionRecovery); len(data) > 0 {
