@@ -29,7 +29,7 @@ type Operator interface {
 	Run(batch string) Answer
 }
 
-// Answer is what came of a batch: results in order, then perhaps an error.
+// Answer is the outcome of a batch: its results in order, and possibly an error.
 type Answer struct {
 	Results []Result
 	Err     *refusal.Error

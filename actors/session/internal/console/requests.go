@@ -30,7 +30,7 @@ func (p *service) Receive(m client.Message) bool {
 		case err != nil:
 			p.conn.Close(bucket.Unused, client.ClientLost(err))
 			return false
-		case next.Type == tds.PacketAttention: // in the middle of a message, which it takes back
+		case next.Type == tds.PacketAttention: // an attention in the middle of a message cancels that message
 			typ, status, p.reading = next.Type, 0, p.reading[:0]
 		case next.Type != typ:
 			p.conn.Close(bucket.Unused, tds.ErrMixedMessage)
@@ -68,7 +68,7 @@ func (p *service) answer(typ tds.PacketType, status tds.Status) (body []byte, af
 		return tds.Done{Status: tds.DoneError}.Append(p.conn.Wire.AppendRefusal(body, err), v)
 	}
 	switch {
-	case typ == tds.PacketAttention: // what it was meant for has been answered
+	case typ == tds.PacketAttention: // the request that it was meant for has already been answered
 		return tds.Done{Status: tds.DoneAttention, CurCmd: tds.CurCmdNone}.Append(nil, v), nil
 	case status&tds.StatusIgnore != 0:
 		return tds.Done{Status: tds.DoneError}.Append(nil, v), nil
