@@ -18,7 +18,7 @@ const (
 	EndAndNext               // a server ends the transaction, and the node begins the next
 )
 
-// State is what the Action depends on.
+// State holds the inputs that determine the Action.
 type State struct {
 	Deferred bool // the client has a transaction that no server has begun
 	Open     bool // a transaction is open on a server

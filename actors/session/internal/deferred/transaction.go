@@ -110,7 +110,7 @@ func (t *Transaction) Translate(tokens []byte) []byte {
 	if t.client == 0 || t.server == 0 {
 		return tokens
 	}
-	ended := func(d uint64) []byte { // what follows the type of an ENVCHANGE
+	ended := func(d uint64) []byte { // the ENVCHANGE data after its type byte
 		return append([]byte{0, 8}, tds.TransactionBytes(d)...)
 	}
 	return bytes.ReplaceAll(tokens, ended(t.server), ended(t.client))
