@@ -22,7 +22,7 @@ const (
 	recheck = 250 * time.Millisecond
 )
 
-// State is what a drain needs to remember of one client. It is not safe for concurrent use.
+// State is the drain state of one client. It is not safe for concurrent use.
 type State struct {
 	order       *order        // nil: the client is not being drained
 	bytesBefore uint64        // sent to the client before its last request
@@ -42,7 +42,7 @@ type order struct {
 // Session is the session state that the connection knows of.
 type Session struct {
 	Pinned           bool
-	EmptyTransaction bool // one is open, and nothing has run in it
+	EmptyTransaction bool // a transaction is open, and nothing has run in it
 }
 
 // Idle describes a client that is idle outside a transaction.
