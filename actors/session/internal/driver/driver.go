@@ -67,7 +67,7 @@ func (s DrainStyle) Pause() time.Duration {
 }
 
 const (
-	dbLibrary = "DB-Library" // which pymssql uses, among others
+	dbLibrary = "DB-Library" // used by pymssql, among others
 	freeTDS   = 0xf8f28306   // the ClientProgVer of every FreeTDS version
 )
 
@@ -89,7 +89,7 @@ func For(l *tds.Login7) Quirks {
 	return q
 }
 
-// PendingReset is what a recovery login shows of a reset that the driver's pool has not sent yet.
+// PendingReset is whether a recovery login reveals a reset that the driver's pool has not sent yet.
 // Drivers forget that reset when they recover a session.
 type PendingReset byte
 
@@ -117,7 +117,7 @@ func PendingResetOf(l *tds.Login7) PendingReset {
 // IsValidationQuery reports whether a packet is the whole query by which Java's pools validate
 // a connection at checkout.
 func IsValidationQuery(h tds.Header, packet []byte, v tds.Version) bool {
-	const longest = 80 // with all headers
+	const longest = 80 // bytes, including all headers
 	if h.Type != tds.PacketSQLBatch || !h.EOM() || len(packet) > longest {
 		return false
 	}
