@@ -23,7 +23,7 @@ const unlisted = "\x00"
 // systemDatabases exist on every server, so they never move.
 var systemDatabases = []string{"master", "tempdb", "msdb", "model"}
 
-// Evidence is what shows that a database is on one server only.
+// Evidence indicates that a database exists on one server only.
 type Evidence struct {
 	Recorded bool // the fleet has recorded its move
 	Placed   bool // the directory assigns it, or a reload has changed its bucket
@@ -50,8 +50,8 @@ type Home struct {
 // Homes returns the recorded home of the database or user that a pause would select.
 type Homes func(Pause) (Home, bool)
 
-// Holds reports whether a bucket leads to the tenant's data. current is the home's bucket as the
-// node has it now, which may have another id or address, or the zero Home if there is none.
+// Holds reports whether a bucket leads to the tenant's data. current is the node's present version of
+// the home bucket, which may have another ID or address, or the zero Home if there is none.
 func (h Home) Holds(bucket, current Home) bool {
 	if current.Bucket != "" {
 		h = current

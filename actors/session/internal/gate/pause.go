@@ -60,8 +60,8 @@ func SameName(a, b string) bool {
 type Client struct {
 	User, App string
 	Address   netip.Addr
-	Database  string  // that its login names
-	Others    []Place // its login's default database, and those that it has entered by USE
+	Database  string  // the database that the login names
+	Others    []Place // the login's default database, and those that the client has entered with USE
 }
 
 // Tenants returns the databases and the user of a client, as pauses would name them.
