@@ -13,7 +13,7 @@ import (
 type Info struct {
 	Reason    string        `json:"reason"`
 	Name      string        `json:"name,omitempty"`
-	Statement string        `json:"statement,omitempty"` // its first 60 characters, literals as ?
+	Statement string        `json:"statement,omitempty"` // the statement's first 60 characters, with literals replaced by ?
 	For       time.Duration `json:"for_ns"`
 	since     time.Time
 }
