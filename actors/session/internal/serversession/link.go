@@ -29,7 +29,7 @@ type Wire interface {
 	Buffered() []byte
 }
 
-// Supervisor decides how long the node's queries may take, and is told their results.
+// Supervisor limits the duration of the node's queries, and receives their results.
 type Supervisor interface {
 	// Begin is called before a query is sent, or before the response to one that was sent ahead is
 	// read. It sets the Wire's read deadline. An error prevents the query.

@@ -40,8 +40,8 @@ type Owner struct {
 	Values   *lastvalues.Client
 }
 
-// Session is what is known of one server session. It belongs to the connection's holder. Except
-// for Of, Claim and the methods of backend.SessionState, everything needs an owner.
+// Session is the known state of one server session. It belongs to the connection's holder. All methods
+// except Of, Claim and those of backend.SessionState require an owner.
 type Session struct {
 	Prepared *prepared.Cache
 	Values   lastvalues.Backend
@@ -54,7 +54,7 @@ type Session struct {
 	settings      statement.Settings // as of the last response, before any reset that is due
 	needsReset    bool               // the next message must carry the reset bit
 	needsCleaning bool               // the bucket must run backend.Conn.Clean when it gets the connection
-	neutral       bool               // it has not logged in to its owner's database
+	neutral       bool               // the connection logged in to another database than its owner's
 	owedLevel     uint8              // an isolation level that is still to be set on the server; 0: none
 	spare         deferred.Spare     // see spare.go
 	ahead         setupAhead         // valid while conn.Session.Unread is set
