@@ -29,7 +29,8 @@ type changeWatch struct {
 	pending atomic.Pointer[changes]
 }
 
-// changes are those that a client has not completed. They are allocated at its first DDL.
+// changes lists a client's DDL changes that are not complete yet. It is allocated at the client's
+// first DDL.
 type changes struct {
 	mu        sync.Mutex
 	databases []string

@@ -9,7 +9,7 @@ type ddlWords struct {
 	sign  byte // the previous byte, if it may begin a comment
 }
 
-// ddlVerb is what the previous words have begun.
+// ddlVerb is the kind of statement that the previous words have begun.
 type ddlVerb uint8
 
 const (

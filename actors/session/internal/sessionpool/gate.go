@@ -46,7 +46,7 @@ func (p *Pool) checkGate(m *client.Message) (*client.Verdict, *refusal.Error) {
 	if e := p.conn.Pass.LocateInTransaction(current, next); e != nil {
 		return nil, e
 	}
-	if h.Type == tds.PacketBulkLoad { // which names no transaction
+	if h.Type == tds.PacketBulkLoad { // bulk load data has no transaction header
 		return nil, nil
 	}
 	return nil, p.conn.Pass.CheckTransaction(headers.Transaction, h.Status&tds.StatusReset != 0)
@@ -140,7 +140,7 @@ func (p *Pool) stopAtGate(m client.Message, v *client.Verdict, why *refusal.Erro
 	p.mu.Unlock()
 	p.held.Store(r)
 	defer func() {
-		if p.held.Load() == r { // else the second goroutine may already serve another request
+		if p.held.Load() == r { // otherwise the second goroutine may already be serving another request
 			p.releaseHeld()
 		}
 	}()

@@ -30,7 +30,7 @@ type observedRequest struct {
 	proc      tds.ProcID                // the procedure of its first call
 	runs      []*statement.PreparedText // the prepared statement that each call runs
 	prepares  *statement.PreparedText
-	returned  []int32 // its first output parameters, which are the handles
+	returned  []int32 // the first output parameters, which are the handles
 }
 
 // Runs implements statement.Statements.

@@ -19,7 +19,7 @@ import (
 // Login is the client's login, as far as Start needs it.
 type Login struct {
 	Login7  *tds.Login7
-	Timeout time.Duration // for each server message of a relayed login
+	Timeout time.Duration // timeout for each server message of a relayed login
 	// Recovery means that the client may get the server's own session recovery.
 	Recovery bool
 	// Observing counts what transaction pooling would pin; nil: nothing is counted.

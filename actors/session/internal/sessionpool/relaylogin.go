@@ -191,7 +191,7 @@ func (r *loginRelay) exchange(conn *backend.Conn) (*tds.Routing, error) {
 		if err != nil {
 			return nil, r.relayFailed(err)
 		}
-		_ = conn.Net.SetReadDeadline(time.Time{}) // the last leg may be followed by anything at once
+		_ = conn.Net.SetReadDeadline(time.Time{}) // other data may follow the last leg immediately
 		o, err := readOutcome(m.Payload, r.conn.Version())
 		switch {
 		case err != nil:

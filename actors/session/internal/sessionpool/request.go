@@ -32,8 +32,8 @@ func (p *Pool) Receive(m client.Message) bool {
 // request forwards a request that has passed the gate.
 func (p *Pool) request(m client.Message) bool {
 	h := m.Header
-	// Some drivers send their next request right behind an attention. The protocol allows
-	// pipelining in general: the server queues the requests.
+	// Some drivers send their next request right after an attention. The protocol allows pipelining in
+	// general: the server queues the requests.
 	prior := priorStateOf(h, m.Packet[tds.HeaderSize:], p.format.Version, p.conn.Transaction())
 	p.mu.Lock()
 	p.received(m)
@@ -107,7 +107,7 @@ func (p *Pool) inspect(m client.Message) {
 		return
 	}
 	onlyBegins := false
-	if v.AtLeast(tds.V72) { // else requests do not name their transaction
+	if v.AtLeast(tds.V72) { // older versions have no transaction header
 		var during client.Transaction
 		during, onlyBegins = transactionOf(h, payload, headers, v, c.Quirks().BeginsByText)
 		c.SetTransaction(during)

@@ -22,7 +22,7 @@ type follower struct {
 	summary response.Summary
 	handle  int32 // the handle that the server returned for a prepared statement; 0: none
 	began   bool  // the current message has begun a transaction
-	changed bool  // it has begun or ended one
+	changed bool  // the response has begun or ended a transaction
 
 	rolledBack bool // the exchange has rolled one back
 }
