@@ -9,9 +9,9 @@ import (
 
 // Limits are how long a client may take. 0 means no timeout.
 type Limits struct {
-	IdleTransaction time.Duration // with a transaction open, until the next request
+	IdleTransaction time.Duration // maximum wait for the next request while a transaction is open
 	ClientIdle      time.Duration // without one, until the next request
-	Query           time.Duration // that the server works on a request
+	Query           time.Duration // maximum time that the server may work on a request
 	Transaction     time.Duration // from the beginning of a transaction to its end
 	Session         time.Duration // from the connect on; the session ends outside a transaction
 }
@@ -36,7 +36,7 @@ type Client struct {
 	Elapsed
 	Busy      bool // an exchange is in progress
 	Cancelled bool // a timeout has cancelled its request
-	Enforced  bool // its session has expired, or it was interrupted during a request
+	Enforced  bool // the session has expired, or was interrupted during a request
 }
 
 // Action is what an expired timeout does.
@@ -55,7 +55,7 @@ const (
 type Decision struct {
 	Action Action
 	Cause  refusal.Cause
-	Detail string // for the client's error
+	Detail string // text for the client's error
 }
 
 // Decide returns what to do with a client. grace is how long a cancel may take.
