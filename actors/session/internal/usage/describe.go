@@ -20,7 +20,7 @@ var (
 	shapePrepared = workload.Named("(a prepared statement from before it was watched)")
 )
 
-// Statement is what a request runs.
+// Statement identifies the SQL that a request runs.
 type Statement struct {
 	Shape    *workload.Shape // nil: not counted
 	Handle   int32           // set for sp_execute; the service may know a better Shape for it

@@ -9,7 +9,7 @@ import (
 // Backend describes the backend that a client has.
 type Backend struct {
 	SPID   uint16
-	Warm   bool          // it came from the pool
+	Warm   bool          // the backend was reused from the pool
 	Waited time.Duration // how long the client waited for it
 	Held   time.Duration // how long the client has had it
 }

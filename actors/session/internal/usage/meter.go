@@ -66,9 +66,9 @@ func (m *Meter) Close(now time.Duration, pinned bool) {
 
 // Reading is the state of a Meter at one moment.
 type Reading struct {
-	Waits Waits // that have ended
+	Waits Waits // completed waits
 
-	Waiting    bool          // for a backend or, with Paused, for the end of a pause
+	Waiting    bool          // the client waits for a backend or, if Paused is set, for the end of a pause
 	Paused     bool          // the client waits at the gate
 	WaitingFor time.Duration // 0 unless Waiting
 

@@ -38,7 +38,7 @@ type pendingSum struct {
 // pendingSums has those of parked clients, which would otherwise allocate one for each request.
 var pendingSums = sync.Pool{New: func() any { return new(pendingSum) }}
 
-// Update is what Publish must add to the Account.
+// Update holds the costs that Publish must add to the Account.
 type Update struct {
 	at       time.Duration
 	answered bool
@@ -168,7 +168,7 @@ func (s *lastStatement) release(now time.Duration) {
 	}
 }
 
-// flush takes what has been collected.
+// flush returns and clears the collected costs.
 func (s *lastStatement) flush(now time.Duration) Update {
 	if s.pending == nil || s.pending.Sum == (workload.Sum{}) {
 		return Update{}

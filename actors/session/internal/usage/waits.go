@@ -10,8 +10,8 @@ import (
 
 // Waits sums up a client's waits for backends.
 type Waits struct {
-	Queued     time.Duration // in the bucket's queue, or at the gate
-	Connecting time.Duration // for logins to the server
+	Queued     time.Duration // time in the bucket's queue, or at the gate
+	Connecting time.Duration // time spent on logins to the server
 	Longest    time.Duration // the longest single wait in the queue
 	Count      uint32        // the number of waits in the queue
 }
