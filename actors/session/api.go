@@ -37,19 +37,20 @@ type (
 	BucketMetrics = client.BucketMetrics
 	// PinMetrics count pinned sessions.
 	PinMetrics = pins.Metrics
-	// Counter is what sessions need of a counter.
+	// Counter is the counter metric that sessions use.
 	Counter = client.Counter
-	// Summary is what sessions need of a histogram.
+	// Summary is the histogram metric that sessions use.
 	Summary = client.Summary
 
 	// TransactionSettings configure transaction pooling.
 	TransactionSettings = txpool.Settings
 	// Announcing is how to treat a server that may not announce transactions.
 	Announcing = txpool.Announcing
-	// Observing counts, in session pooling, what transaction pooling would pin.
+	// Observing configures observe mode, which counts in session pooling what transaction pooling
+	// would pin.
 	Observing = sessionpool.Observing
 
-	// CodeChanges learns of the DDL of session-pooled clients.
+	// CodeChanges is notified of DDL from session-pooled clients.
 	CodeChanges = client.CodeChanges
 
 	// Credentials digests passwords.

@@ -9,7 +9,8 @@ func (s *Server) Held(database string) bool {
 	return st.serving != nil || st.hold(&gate.Client{Database: database}) != ""
 }
 
-// Left reports whether logins that name only a database are known to go to another server than a bucket's.
+// Left reports whether logins that name only this database are known to be routed to a server other
+// than b's.
 func (r *Routing) Left(database string, b *Bucket) bool {
 	l := routedLogin(Client{Database: database})
 	to := r.Buckets[r.Route(l)]

@@ -5,7 +5,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Directory is the tenant directory, of which a Routing has the state at one time.
+// Directory is the tenant directory. A Routing holds a snapshot of it.
 type Directory interface {
 	// Reread returns nil if the login can be routed now. Otherwise it returns a function that must
 	// be called, and that waits a bounded time for a newer Routing.
@@ -16,7 +16,8 @@ type Directory interface {
 	BucketOf(database string) string
 }
 
-// awaitDirectory makes a login wait, once, if it may be that of a new tenant. It is routed afterwards.
+// awaitDirectory delays a login, at most once, if it may belong to a new tenant. The login is routed
+// afterwards.
 func (s *Session) awaitDirectory(r *Routing, m *loggedIn) bool {
 	if r.Directory == nil || m.reread {
 		return false
@@ -39,9 +40,9 @@ func (s *Session) noteAccepted() {
 	}
 }
 
-// misplaced returns the bucket of a database that a client creates, if that bucket has another
-// server than the client's. The directory counts first, because a route may have chosen the
-// server for the client that provisions tenants.
+// misplaced returns the bucket of a database that a client creates, if that bucket has another server
+// than the client's. The directory takes precedence, because a route may have chosen the server for
+// the client that provisions tenants.
 func (s *Server) misplaced(c *client.Profile, database string) (bucket string) {
 	who := c.Client()
 	who.Database = database

@@ -30,7 +30,7 @@ type gateState struct {
 }
 
 type gateStates struct {
-	mu      sync.Mutex // for writers
+	mu      sync.Mutex // serializes writers
 	current atomic.Pointer[gateState]
 }
 
@@ -44,7 +44,7 @@ func (g *serverGate) state() *gateState {
 	return g.advance(nil)
 }
 
-// advance begins an epoch if the routing has changed, or with a change of the pauses.
+// advance starts a new epoch if the routing has changed, or if change is given to modify the pauses.
 func (g *serverGate) advance(change func(*gateState)) *gateState {
 	g.gate.mu.Lock()
 	defer g.gate.mu.Unlock()
@@ -118,7 +118,7 @@ func (g *serverGate) Check(c *client.Profile, subject gate.Client, hasBackend bo
 	case v.Pause != "", st.serving == nil:
 	case st.serving() || hasBackend:
 		v.Pause = inDoubt
-	default: // the bucket's queue deals with a node without slots, and the client is checked again
+	default: // if the node has no slots, the request waits in the bucket's queue and the client is checked again
 		v.Epoch = 0
 	}
 	if v.Pause != "" {
@@ -152,7 +152,7 @@ func (g *serverGate) CheckPlace(c *client.Profile, place gate.Place) (v client.V
 	return v
 }
 
-// elsewhere describes where a database is, if it is on another server than that of some bucket.
+// elsewhere describes the location of a database if it is not on the given server.
 func (st *gateState) elsewhere(place gate.Place, who Client, bucket, server string) string {
 	r, l := st.routing, routedLogin(who)
 	l.Database = place.Name

@@ -13,8 +13,8 @@ import (
 	"sluice.internal/sluice.git/actors/session/mars"
 )
 
-// greet reads the client up to its LOGIN7, and hands that to the actor. Another goroutine reads
-// the client from then on, because the TLS handshake has grown this one's stack.
+// greet reads from the client up to its LOGIN7, and passes that to the actor. A new goroutine takes
+// over from then on, because the TLS handshake has grown this one's stack.
 func (s *Session) greet(socket net.Conn) {
 	srv, conn := s.srv, s.conn
 	offer := login.Offer{

@@ -32,7 +32,7 @@ func (s *Server) WatchMembership(lapsed func() bool) {
 	(*serverGate)(s).advance(func(st *gateState) { st.lapsed = lapsed })
 }
 
-// HoldOf returns why the requests of a login must wait now, "" if they need not.
+// HoldOf returns why a login's requests must wait now, or "" if they need not.
 func (s *Server) HoldOf(who Client) string {
 	st, _ := (*serverGate)(s).checked()
 	if why := st.hold(&gate.Client{User: who.User, App: who.App, Database: who.Database}); why != "" || st.serving == nil {
@@ -48,7 +48,7 @@ func (st *gateState) home(tenant Pause) (Home, bool) {
 	return st.homes(tenant)
 }
 
-// hold returns why a client must wait, "" if it need not.
+// hold returns why a client must wait, or "" if it need not.
 func (st *gateState) hold(c *gate.Client) string {
 	if p, paused := st.pauses.Match(c); paused {
 		return "an operator has paused " + p.String()
@@ -63,7 +63,7 @@ func (st *gateState) hold(c *gate.Client) string {
 	return ""
 }
 
-// LoginOf returns the login that has nothing but what a pause names.
+// LoginOf returns a login that has only the attribute that p selects.
 func LoginOf(p Pause) (who Client) {
 	switch p.Kind {
 	case PauseDatabase:

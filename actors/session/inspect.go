@@ -108,9 +108,9 @@ func rank(s report.Status, order Order, bucket string) (r ranked, ok bool) {
 	return r, (bucket == "" || s.Tenant.Bucket == bucket) && (order != ByPinned || pinned)
 }
 
-// States returns the values of Standing.State: login lasts until the login is answered, waiting
-// is a request without a backend, busy one that the server works on, and closing a session whose
-// client is about to be gone.
+// States returns the values of Standing.State. "login" lasts until the login is answered, "waiting" is
+// a request without a backend, "busy" is a request that the server is running, and "closing" is a
+// session that is disconnecting.
 func States() []string {
 	return []string{"login", "idle", "idle_in_transaction", "waiting", "busy", "closing"}
 }

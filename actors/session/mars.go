@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// marsClient is a Session as package mars knows it.
+// marsClient adapts a Session to mars.Client.
 type marsClient Session
 
 // Go implements mars.Client.
@@ -95,8 +95,8 @@ func (b *branch) Receive(c *actor.Context[Msg], m Msg) {
 	}
 }
 
-// Stopped implements actor.Stopper. If the branch has not answered its request, only the end of
-// the client's connection can tell the client.
+// Stopped implements actor.Stopper. If the branch has not answered its request, the client is
+// disconnected, because it would otherwise wait forever.
 func (b *branch) Stopped(reason error) {
 	b.conn.Abandon(reason)
 	b.of.srv.branches.remove(b.id)

@@ -33,7 +33,7 @@ func (o *owner) Closed(how bucket.GiveBack, err error) { o.tell(connEnded{how, e
 
 func (o *owner) RolledBack(how bucket.GiveBack, why error) { o.tell(rolledBack{how}, why) }
 
-// tell stops the actor if it cannot take a message. The bucket then takes its lease back.
+// tell sends m, and stops the actor if its mailbox is full. The bucket then reclaims the lease.
 func (o *owner) tell(m Msg, reason error) {
 	if o.ref.Tell(m) != nil {
 		o.ref.Stop(reason)

@@ -29,8 +29,8 @@ type pendingLogin struct {
 	unpooled    string // why no pooling mode can share this login's connection; "": it can
 	// serverRecovery means that the client may get the server's own session recovery.
 	serverRecovery bool
-	recoveryKeys   recovery.Bound // for the node's recovery in transaction pooling; nil: none
-	password       string         // in case the client needs a dedicated connection after all
+	recoveryKeys   recovery.Bound // keys for the node's own session recovery in transaction pooling; may be nil
+	password       string         // kept in case the client turns out to need a dedicated connection
 	key            backend.Key
 	digest         bucket.Digest
 }
@@ -97,7 +97,7 @@ func (s *Session) route(r *Routing) (b *Bucket, err *refusal.Error) {
 func (s *Session) requestBackend(r *Routing, b *Bucket) *refusal.Error {
 	p, l := s.pending, s.pending.login7
 	if p.transaction, p.observing = b.Transaction, b.Observing; r.Pooling != nil {
-		p.transaction, p.observing = r.Pooling(l, b) // by the client's own name, which a mapping changes
+		p.transaction, p.observing = r.Pooling(l, b) // must precede the mapping, which changes the user name
 	}
 	var resumes bool
 	p.serverRecovery, resumes = s.serverRecovery(l)
@@ -143,8 +143,8 @@ func asksRecovery(l *tds.Login7) bool {
 	return asked && err == nil && v.AtLeast(tds.V74)
 }
 
-// serverRecovery reports whether the client may get the server's own session recovery, and
-// whether it brings a session of a server. State that a node has sealed means nothing to a server.
+// serverRecovery reports whether the client may get the server's own session recovery, and whether it
+// is resuming a server's session. State that a node has sealed is meaningless to a server.
 func (s *Session) serverRecovery(l *tds.Login7) (allowed, resumes bool) {
 	if !asksRecovery(l) || s.srv.Recovery == nil || s.conn.Lane() != nil {
 		return false, false
@@ -191,8 +191,8 @@ func (s *Session) ask(req *bucket.Request) *refusal.Error {
 	return nil
 }
 
-// answered gives the client its service when the bucket has answered. It returns false if the
-// client turns out to need a dedicated connection, which it has then asked for.
+// answered starts the client's service after the bucket has replied. It returns false if the client
+// turns out to need a dedicated connection, which it then requests.
 func (s *Session) answered(c *actor.Context[Msg], g *granted) bool {
 	p := s.pending
 	s.conn.Usage.EndWait(g.Grant, time.Now())

@@ -22,7 +22,7 @@ type Routing struct {
 	Placed func(*tds.Login7) bool
 	// Timeouts returns a client's timeouts, which it may share with others; nil: no client has any.
 	Timeouts        func(Client) *Timeouts
-	ShortestTimeout time.Duration // the shortest that Timeouts can return
+	ShortestTimeout time.Duration // the shortest timeout that Timeouts can return
 	// Terms returns a client's limits; nil: all clients are unlimited.
 	Terms        func(Client) Terms
 	Generation   uint64        // differs for each Routing
@@ -52,7 +52,7 @@ type Bucket struct {
 	Pins PinMetrics
 	// Observing counts what transaction pooling would pin; nil: not counted.
 	Observing *Observing
-	// CodeChanges learns of the DDL of session-pooled clients; it may be nil.
+	// CodeChanges is notified of DDL from session-pooled clients; it may be nil.
 	CodeChanges *CodeChanges
 	// Server is the address of the bucket's server; "": it is not known.
 	Server string

@@ -30,7 +30,7 @@ type Server struct {
 	// Routing is replaced as a whole by a reload.
 	Routing atomic.Pointer[Routing]
 
-	Encryption   tds.Offer // what clients of TDS 7.x are offered
+	Encryption   tds.Offer // the encryption that is offered to TDS 7.x clients
 	Strict       bool      // accept clients of TDS 8.0
 	LoginTimeout time.Duration
 	// MaxHandshakes limits concurrent TLS handshakes; 0 means unlimited. Set it before SetTLS.
@@ -41,7 +41,7 @@ type Server struct {
 	Product       tds.ProductVersion // the version in PRELOGIN responses
 	Recovery      *recovery.Keys     // seals the state for session recovery; nil disables recovery
 	Balancers     []netip.Prefix     // the peers that may send a PROXY protocol header
-	// AddressAsHost replaces the host name that clients log in with by their address.
+	// AddressAsHost replaces the host name in a client's login with the client's address.
 	AddressAsHost bool
 	// MARS limits the memory for results that clients leave unread while they send other requests.
 	MARS mars.Memory
@@ -142,8 +142,8 @@ func (s *Server) Look(id actor.ID) (i Info, ok bool) {
 	return Info{}, false
 }
 
-// Kill immediately ends the session that has the id, or whose branch has it. ok is false if there
-// is none.
+// Kill immediately ends the session with the given ID, or the session that owns the branch with that
+// ID. ok is false if there is none.
 func (s *Server) Kill(id actor.ID, cause refusal.Cause) (ok bool) {
 	m, ok := s.sessions.get(id)
 	if !ok {

@@ -85,8 +85,8 @@ type Session struct {
 	rejection *refusal.Error // the error that the login gets; nil: the login is routed as usual
 }
 
-// options are shared by all sessions. The mailbox is small: a session that gets
-// more messages than this at once has a broken peer.
+// options are shared by all sessions. The mailbox is small, because only a broken peer causes more
+// messages at a time.
 var options = actor.With(actor.Mailbox(16))
 
 // Started implements actor.Starter.

@@ -15,7 +15,7 @@ type state struct {
 	transaction bool // transaction pooling: backends are taken request by request
 	draining    bool
 	console     bool          // the node itself serves the client
-	drainFor    refusal.Cause // 0 is a drain of the node
+	drainFor    refusal.Cause // the cause of the drain; 0 means that the node is draining
 }
 
 type stage uint8
@@ -31,7 +31,7 @@ func (s stage) String() string {
 	return [...]string{"login", "acquiring", "serving", "ended"}[s]
 }
 
-// effect is something the actor has to do.
+// effect is an action that the actor must perform.
 type effect interface{ effect() }
 
 type (
@@ -46,7 +46,7 @@ type (
 	}
 	doEndConn     struct{ cause error }         // close the client now
 	doDrainConn   struct{ cause refusal.Cause } // close the client when it is idle
-	doBackendDied struct{ lease *bucket.Lease } // the service knows if it still matters
+	doBackendDied struct{ lease *bucket.Lease } // the service decides whether the lease is still in use
 	doStop        struct{ reason error }
 )
 

@@ -100,11 +100,12 @@ func (s *Server) setTimeouts(c *client.Conn) {
 
 const (
 	maxSweepInterval = time.Second           // the longest interval between two sweeps
-	minSweepInterval = 20 * time.Millisecond // the shortest
-	sweepsPerTimeout = 20                    // between those, sweeps per shortest timeout
+	minSweepInterval = 20 * time.Millisecond // the shortest interval between two sweeps
+	sweepsPerTimeout = 20                    // within those limits, the number of sweeps per shortest timeout
 )
 
-// sweepInterval returns the interval for the shortest timeout of all, which is 0 without any.
+// sweepInterval returns the sweep interval for the shortest configured timeout, which is 0 if there is
+// none.
 func sweepInterval(shortest time.Duration) time.Duration {
 	if shortest == 0 {
 		return maxSweepInterval
