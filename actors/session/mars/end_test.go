@@ -36,7 +36,7 @@ func (c *client) Refusal(tds.PacketType) []byte {
 	return tds.Done{Status: tds.DoneError}.Append(nil, tds.V74)
 }
 
-// framing returns a client's connection after login.
+// framing returns a MARS connection that is past its login.
 func framing(conn net.Conn) (*Conn, *client) {
 	c := &client{conn: conn}
 	m := New(conn, c, &Memory{Limit: 1 << 20}).mars
@@ -98,11 +98,11 @@ func TestFramesWithoutDataAreBounded(t *testing.T) {
 	}
 }
 
-// However many requests a client sends at once, those that wait take little memory.
+// Queued requests use bounded memory, however many a client sends.
 func TestRequestsThatWaitAreBounded(t *testing.T) {
 	conn, _ := tdstest.Pair(t)
 	m, c := framing(conn)
-	m.main.stream = new(stream) // which has its turn, and keeps it
+	m.main.stream = new(stream) // this stream has the turn and keeps it
 	packet := make([]byte, tds.MaxPacketSize)
 	packet[0] = byte(tds.PacketSQLBatch)
 	rowCount := bytes.Clone(packet)
