@@ -30,7 +30,7 @@ func TestLedgerIsReachedByWayOfAnother(t *testing.T) {
 		a.shared.Register("b", ga.ref)
 		b.shared.Register("b", gb.ref)
 		r.eventually(5*time.Second, "both have slots", func() bool { return ga.last().Slots == 5 && gb.last().Slots == 5 })
-		r.advance(3 * time.Second) // heartbeats reach the witness, and it says that it reaches the ledger
+		r.advance(3 * time.Second) // the witness gets heartbeats, and replies that it can reach the ledger
 
 		a.ledger.down.Store(true)
 		r.advance(10 * p.Hold)
@@ -43,7 +43,7 @@ func TestLedgerIsReachedByWayOfAnother(t *testing.T) {
 		r.uses(ga, use{open: 5, inUse: 5, waiting: 4})
 		r.eventually(5*time.Second, "slots are granted by way of the other node", func() bool { return ga.last().Slots >= 9 })
 
-		b.ledger.down.Store(true) // now nobody reaches it
+		b.ledger.down.Store(true) // now no node can reach the ledger
 		r.eventually(10*time.Second, "the ledger counts as lost", func() bool { return r.view(a).Ledger == "unreachable" })
 		a.ledger.down.Store(false)
 		r.eventually(5*time.Second, "and as found", func() bool { return r.view(a).Ledger == "open" })
@@ -111,7 +111,7 @@ func TestGarbageChangesNothing(t *testing.T) {
 	})
 }
 
-// still returns a keeper that owns slots but has no running goroutine, and its clock.
+// still returns a keeper that owns slots but has no running goroutine.
 func still(t testing.TB) *Keeper {
 	t.Helper()
 	now := time.Hour

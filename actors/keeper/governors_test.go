@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// At a reload a bucket may come back while its old governor waits for clients.
+// A reload may add a bucket again while its old governor still waits for clients.
 func TestSuccessorOfAGovernorWaitsForItsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
@@ -21,7 +21,7 @@ func TestSuccessorOfAGovernorWaitsForItsEnd(t *testing.T) {
 		next, never := r.govern(n, 10), r.govern(n, 10)
 		n.shared.Register("b", never.ref)
 		n.shared.Register("b", next.ref)
-		n.shared.Unregister("b", never.ref) // gone again before its turn came
+		n.shared.Unregister("b", never.ref) // unregistered before it took over
 		r.uses(next, use{waiting: 3})
 		r.advance(2 * time.Second)
 		if e := next.last(); e.Slots >= 0 {
@@ -52,7 +52,7 @@ func TestSlotsOfARemovedBucketGoBack(t *testing.T) {
 		r.declare(b, 10)
 		r.eventually(5*time.Second, "both have slots", func() bool { return ga.last().Slots > 0 && gb.last().Slots > 0 })
 		r.uses(ga, use{open: 5, inUse: 5})
-		a.shared.Unregister("b", ga.ref) // it has closed all
+		a.shared.Unregister("b", ga.ref) // the governor has closed all its connections
 		r.uses(gb, use{open: gb.last().Slots, inUse: gb.last().Slots, waiting: 10})
 		r.eventually(5*time.Second, "the other node has all slots", func() bool { return gb.last().Slots == 10 })
 	})

@@ -80,7 +80,7 @@ func TestFullMailboxGetsTheLastWordWithItsNextReport(t *testing.T) {
 			t.Fatal(err)
 		}
 		<-g.held
-		if err := g.ref.Tell(look{}); err != nil { // and now it is full
+		if err := g.ref.Tell(look{}); err != nil { // this fills the mailbox
 			t.Fatal(err)
 		}
 		n.shared.Register("b", g.ref)
@@ -91,7 +91,7 @@ func TestFullMailboxGetsTheLastWordWithItsNextReport(t *testing.T) {
 			t.Fatalf("told %+v although its mailbox was full", g.last())
 		}
 		close(gate)
-		synctest.Wait() // it reports, is told, and reports that
+		synctest.Wait() // the governor reports, gets its entitlement, and acknowledges it
 		if g.last().Slots != 10 {
 			t.Errorf("the governor was told %+v", g.last())
 		}
@@ -134,7 +134,7 @@ func TestReportsAreCoalesced(t *testing.T) {
 	}
 }
 
-// The right ends by the clock alone: a keeper that does not run cannot end it.
+// The right to the slots expires by the clock, even if the keeper is not running.
 func TestRightEndsThoughTheKeeperStandsStill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)

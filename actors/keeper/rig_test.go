@@ -29,7 +29,7 @@ type rig struct {
 	log    *lockedBuffer
 }
 
-// testNode is one keeper, with what a test may do to it.
+// testNode is one keeper with its test controls.
 type testNode struct {
 	self   limits.Process
 	ref    Ref
@@ -37,7 +37,7 @@ type testNode struct {
 	ledger *scripted
 
 	mu   sync.Mutex
-	told []string // what it did that others could see, in order
+	told []string // the node's externally visible actions, in order
 }
 
 var errDown = errors.New("down")
@@ -97,7 +97,7 @@ func (r *rig) clock() time.Duration { return time.Hour + time.Since(r.start) }
 
 var testParams = limits.Params{Hold: 6 * time.Second, Heartbeat: time.Second, Loan: 2 * time.Second, Bootstrap: true}
 
-// spawn starts a keeper; change may alter what it is made from.
+// spawn starts a keeper; change may modify its configuration.
 func (r *rig) spawn(name string, p limits.Params, change func(*testNode, *Config)) *testNode {
 	n := &testNode{self: limits.NewProcess(name, uint64(len(r.nodes)+1)), ledger: &scripted{Ledger: r.ledger}}
 	r.nodes[n.self] = n
@@ -119,7 +119,7 @@ func (r *rig) spawn(name string, p limits.Params, change func(*testNode, *Config
 	return n
 }
 
-// meet tells all keepers of each other.
+// meet makes all keepers peers of each other.
 func (r *rig) meet() {
 	for _, n := range r.nodes {
 		var others []limits.Process
@@ -145,13 +145,13 @@ func (r *rig) declare(n *testNode, limit int) {
 	r.tell(n, Configure{Declared: limits.Counts{"b": limit}})
 }
 
-// advance lets d pass on the fake clock and all actors come to rest.
+// advance moves the fake clock by d, and waits until all actors are idle.
 func (r *rig) advance(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
 }
 
-// eventually lets time pass, at most d, until f holds, and returns how long it took.
+// eventually advances the clock by at most d until f is true, and returns the elapsed time.
 func (r *rig) eventually(d time.Duration, what string, f func() bool) time.Duration {
 	r.t.Helper()
 	start := time.Now()
@@ -183,20 +183,20 @@ type governor struct {
 	mu       sync.Mutex
 	entitled []bucket.Entitle
 	usage    bucket.Usage
-	stubborn bool // what is open stays open
+	stubborn bool // the governor closes no connections
 	held     chan struct{}
 }
 
-// use is what a test wants a governor to report.
+// use is the usage that a test makes a governor report.
 type use struct{ open, inUse, waiting int }
 
-// hold makes a governor stand still until gate is closed.
+// hold blocks a governor until gate is closed.
 type hold struct {
 	bucket.Msg
 	gate chan struct{}
 }
 
-// look makes it report.
+// look makes a governor report its usage.
 type look struct {
 	bucket.Msg
 	use use
@@ -227,7 +227,7 @@ func (g *governor) Receive(_ *actor.Context[bucket.Msg], m bucket.Msg) {
 	g.report(u)
 }
 
-// last is what the governor was told last.
+// last returns the governor's latest entitlement.
 func (g *governor) last() bucket.Entitle {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -251,7 +251,7 @@ func (r *rig) uses(g *governor, u use) {
 	synctest.Wait()
 }
 
-// view is what the keeper of a node says when asked.
+// view returns the keeper's current view.
 func (r *rig) view(n *testNode) limits.View {
 	r.t.Helper()
 	v, err := r.system.Inspect(context.Background(), n.ref.ID())
@@ -261,7 +261,7 @@ func (r *rig) view(n *testNode) limits.View {
 	return v.(limits.View)
 }
 
-// held is what the ledger counts for a process.
+// held returns the sessions and slots that the ledger records for a process.
 func (r *rig) held(n *testNode) (sessions, slots int) {
 	r.t.Helper()
 	reply, err := r.ledger.Do(context.Background(), limits.List{})
