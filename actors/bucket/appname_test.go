@@ -9,8 +9,8 @@ import (
 	"sluice.internal/sluice.git/actors/actor"
 )
 
-// askAs asks for a connection of an application; other means that one of another
-// application will do where there is no room.
+// askAs requests a connection for an application. If other is set, a full pool may grant a connection
+// of another application.
 func (s *sess) askAs(app string, other bool) {
 	s.rig.t.Helper()
 	req := request(s.ref.ID(), "a", "db", "right")
@@ -26,9 +26,8 @@ func (s *sess) askAs(app string, other bool) {
 	}
 }
 
-// TestOtherApplicationsConnections: a connection of another name is taken where
-// there is no room for a new one, the one with its own name comes first, and no
-// password gets a connection that the server has not seen with this name.
+// A full pool grants a connection with another application name, but prefers the request's own. It
+// never does so for a password that the server has not accepted with the request's name.
 func TestOtherApplicationsConnections(t *testing.T) {
 	for _, other := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {

@@ -16,16 +16,15 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// BenchmarkGrantLocalSlot measures from a request to its grant where a slot is
-// free: with a warm connection, and with a login that takes no time. The time
-// of an operation holds the give-back too; p50-ns and p99-ns do not.
+// BenchmarkGrantLocalSlot measures the time from a request to its grant when a slot is free, with a
+// warm connection and with an instant login. ns/op includes the release; p50-ns and p99-ns do not.
 func BenchmarkGrantLocalSlot(b *testing.B) {
 	b.Run("warm", func(b *testing.B) { benchmarkGrant(b, Unused) })
 	b.Run("slot", func(b *testing.B) { benchmarkGrant(b, Broken) })
 }
 
-// BenchmarkGrantContended measures a request and its give-back where many more clients
-// ask than there are connections: nearly all of them wait in the queue.
+// BenchmarkGrantContended measures a request and its release with far more clients than connections,
+// so that nearly all requests are queued.
 func BenchmarkGrantContended(b *testing.B) {
 	const limit, clients = 8, 64
 	sys, gov, end := benchmarkBucket(b, limit)
@@ -50,7 +49,7 @@ func BenchmarkGrantContended(b *testing.B) {
 					b.Error(g.Err)
 					return
 				}
-				runtime.Gosched() // others come meanwhile
+				runtime.Gosched() // let other clients arrive
 				if err := gov.TellHere(Release{Session: s.ID(), Lease: g.Lease, How: Unused}); err != nil {
 					b.Error(err)
 				}
@@ -70,10 +69,10 @@ func askFor(s actor.Ref[sessionMsg]) (Acquire, chan Grant) {
 	}, grants
 }
 
-// slots are enough for connections to be closed while others are opened.
+// slots is large enough that opening a connection never waits for a close.
 const slots = 1 << 20
 
-// benchmarkBucket is a bucket whose server takes no time.
+// benchmarkBucket returns a bucket whose server responds instantly.
 func benchmarkBucket(b *testing.B, slots int) (sys *actor.System, gov Ref, end func()) {
 	var workers sync.WaitGroup
 	sys = actor.NewSystem()

@@ -15,7 +15,7 @@ func TestServedSoonAfterAnOutage(t *testing.T) {
 			r := newRig(t, Settings{Limit: clients + 1, MaxParallelLogins: 8}, QueueSettings{Timeout: time.Hour})
 			defer r.end()
 			first := r.session(4)
-			first.login(t) // only a server that has answered before is waited for
+			first.login(t) // requests wait only for a server that has responded before
 			first.release(Broken)
 			var away error = errAway
 			r.srv.refuse.Store(&away)

@@ -18,20 +18,19 @@ func refusedWith(numbers ...int32) *backend.LoginError {
 	return e
 }
 
-// A password is known to be right for the login it was accepted for, in all that
-// the server judges by.
+// A cached password applies only to the exact login that the server accepted it for.
 func TestPasswordIsBoundToItsLogin(t *testing.T) {
 	base := backend.Key{User: "app", Database: "tenant1"}
 	for name, other := range map[string]backend.Key{
 		"database":    {User: "app", Database: "tenant2"},
 		"no database": {User: "app"},
 		"read-only":   {User: "app", Database: "tenant1", TypeFlags: 0x20},
-		"application": {User: "app", Database: "tenant1", AppName: "other"}, // a logon trigger may look at it
+		"application": {User: "app", Database: "tenant1", AppName: "other"}, // a logon trigger may check the application name
 		"host":        {User: "app", Database: "tenant1", HostName: "other"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newState(Settings{Limit: 5, MaxParallelLogins: 8, ReverifyAfter: time.Hour})
-			// Both have a warm connection; the password of the second is another one.
+			// Both logins have a warm connection, with different passwords.
 			for i, l := range []logins.ID{{Key: base, Digest: Digest{1}}, {Key: other, Digest: Digest{2}}} {
 				s.conns.open++
 				s.conns.idle.put(newConn(l.Key, epoch))
@@ -47,7 +46,7 @@ func TestPasswordIsBoundToItsLogin(t *testing.T) {
 	}
 }
 
-// What min_idle opens follows a client of the configured database, and no other.
+// min_idle connections copy the login shape only from clients of the configured database.
 func TestMinIdleStaysInItsDatabase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		warm := request(0, "ann", "db", "p")

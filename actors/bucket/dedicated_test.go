@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// TestDedicated: the session gets the right to dial, and where to.
+// A dedicated lease gives the session the right to dial, and the target.
 func TestDedicated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Settings{Limit: 1}, QueueSettings{Timeout: time.Minute})
@@ -36,8 +36,7 @@ func TestDedicated(t *testing.T) {
 	})
 }
 
-// A session that crashes may leave the socket that it opened within a dedicated
-// lease open for a moment: its slot is not free before Freed says so.
+// A crashed session's dedicated socket may stay open briefly, so its slot is not free until Freed.
 func TestCrashedDedicatedSessionKeepsItsSlotUntilFreed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Settings{Limit: 2}, QueueSettings{Timeout: time.Minute})
@@ -53,12 +52,12 @@ func TestCrashedDedicatedSessionKeepsItsSlotUntilFreed(t *testing.T) {
 			t.Fatal(err)
 		}
 		dialled.ref.Stop(errors.New("crash"))
-		idle.ref.Stop(errors.New("crash")) // had not begun to dial
+		idle.ref.Stop(errors.New("crash")) // this session had not begun to dial
 		if i := r.info(); i.Open != 1 {
 			t.Errorf("%d slots are taken, one socket may be open: %+v", i.Open, i)
 		}
 		dialled.lease.Freed()
-		dialled.lease.Freed() // once more does no harm
+		dialled.lease.Freed() // a second call is harmless
 		if i := r.info(); i.Open != 0 {
 			t.Errorf("%+v", i)
 		}
@@ -66,8 +65,7 @@ func TestCrashedDedicatedSessionKeepsItsSlotUntilFreed(t *testing.T) {
 	})
 }
 
-// TestForceDedicated: sessions that opened their sockets themselves, are about
-// to, or have not begun.
+// Force revokes dedicated leases whose sockets are open, being opened or not yet dialed.
 func TestForceDedicated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, l := governed(t, Settings{Limit: 20})
@@ -121,7 +119,7 @@ func TestForceDedicated(t *testing.T) {
 	})
 }
 
-// TestBeginAfterItsSessionDied: the slot has gone to somebody else.
+// Begin fails after the session has stopped, because its slot has been reassigned.
 func TestBeginAfterItsSessionDied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Settings{Limit: 1}, QueueSettings{})
@@ -140,7 +138,7 @@ func TestBeginAfterItsSessionDied(t *testing.T) {
 	})
 }
 
-// TestGovernorFailsWithOwnSockets: nobody counts them any more.
+// A failed governor aborts dedicated sockets, because nothing counts them any more.
 func TestGovernorFailsWithOwnSockets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Settings{Limit: 1}, QueueSettings{})

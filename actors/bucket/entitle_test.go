@@ -93,7 +93,7 @@ func TestEntitleUpAndDown(t *testing.T) {
 	})
 }
 
-// TestForce takes everything away at once, and it takes no time.
+// Force revokes all slots immediately.
 func TestForce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, l := governed(t, Settings{Limit: 20})
@@ -128,7 +128,7 @@ func TestForce(t *testing.T) {
 		if u, _ := l.last(); u.Open != 0 || r.srv.open.Load() != 0 || !time.Now().Equal(now) {
 			t.Errorf("%+v, %d open, after %v", u, r.srv.open.Load(), time.Since(now))
 		}
-		a.release(Broken) // has no effect any more
+		a.release(Broken) // has no effect, because the lease was revoked
 		b.ref.Stop(errors.New("crash"))
 		if i := r.info(); i.Open != 0 || i.Leased != 0 {
 			t.Errorf("%+v", i)
@@ -140,8 +140,7 @@ func TestForce(t *testing.T) {
 	})
 }
 
-// TestForceMeetsAnUnreadGrant: a lease is lost before its session's mailbox had
-// room for it.
+// A lease is revoked while its grant still waits for room in the session's mailbox.
 func TestForceMeetsAnUnreadGrant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := governed(t, Settings{Limit: 1})
@@ -167,7 +166,7 @@ func TestForceMeetsAnUnreadGrant(t *testing.T) {
 	})
 }
 
-// TestForceDuringShut: what a Shut waits for is taken away as well.
+// Force also revokes the leases that a Shut is waiting for.
 func TestForceDuringShut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, l := governed(t, Settings{Limit: 2})
@@ -186,7 +185,7 @@ func TestForceDuringShut(t *testing.T) {
 	})
 }
 
-// TestNoRightToDial: the slots are there, the right to them is not.
+// The bucket has slots, but the node's right to them has expired.
 func TestNoRightToDial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := governed(t, Settings{Limit: 2, MinIdle: 1}, func(c *Config) {
@@ -246,13 +245,13 @@ func TestWhyNoSlotCameFree(t *testing.T) {
 	})
 }
 
-// TestGrantsAreNotReported one by one.
+// Individual grants cause no reports.
 func TestGrantsAreNotReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, l := governed(t, Settings{Limit: 4})
 		r.entitle(1, 4, false)
 		_, before := l.last()
-		for range 1000 { // 2 s, in which each third connection is dialled again
+		for range 1000 { // 2 s, during which every third connection is reopened
 			s := r.session(16)
 			s.ask("ann", "p")
 			s.wait()

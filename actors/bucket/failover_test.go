@@ -39,7 +39,7 @@ func TestSessionsWaitForADatabaseAfterAnOutage(t *testing.T) {
 	}
 }
 
-// The old primary's address may go silent while the login that probes the database is there.
+// The old primary may stop responding while the database's probe login is connected to it.
 func TestStalledProbeDoesNotBlockTheNewPrimary(t *testing.T) {
 	now, key := time.Unix(1e9, 0), &backend.Key{Database: "sales"}
 	resolving := &backend.LoginError{Errors: []*tds.ServerError{{Number: 983}}}

@@ -18,9 +18,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Of 300 clients that share 50 connections nobody waits out of proportion: the
-// longest time that a request takes, its wait included, is less than five times
-// the median.
+// With 300 clients on 50 connections, the longest request, including its wait, takes less than five
+// times the median.
 func TestWaitsAreAlike(t *testing.T) {
 	const (
 		clients, limit, each = 300, 50, 30
@@ -28,10 +27,10 @@ func TestWaitsAreAlike(t *testing.T) {
 	)
 	for _, load := range []struct {
 		name  string
-		think time.Duration // between requests, at most
-		hold  time.Duration // of every fourth request's connection, by its client
-		long  time.Duration // what one request in 50 takes on top, as a transaction does
-		fails int           // one in that many requests loses its connection; 0: none
+		think time.Duration // maximum time between requests
+		hold  time.Duration // how long every fourth request holds its connection
+		long  time.Duration // extra time for one request in 50, as for a transaction
+		fails int           // one in this many requests loses its connection; 0 means none
 	}{
 		{name: "busy"},
 		{name: "busy, connections fail", fails: 200},
@@ -98,8 +97,8 @@ func TestWaitsAreAlike(t *testing.T) {
 	}
 }
 
-// share asks for a shared connection, as a session that has logged in does. Where
-// tenants are told apart, tenant is whose it is.
+// share requests a shared connection for a session that has logged in. tenant is its fair-queuing
+// group.
 func (s *sess) share(login, tenant string) {
 	s.rig.t.Helper()
 	req := request(s.ref.ID(), login, "db", "p")
@@ -120,7 +119,7 @@ func (s *sess) share(login, tenant string) {
 	}
 }
 
-// sharedLogin makes it known that a login was accepted by the server before.
+// sharedLogin records that the server has accepted a login.
 func (r *rig) sharedLogin(login string) {
 	req := request(0, login, "db", "p")
 	req.Key.Transaction, req.Login.Version = true, tds.V74

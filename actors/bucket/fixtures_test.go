@@ -10,7 +10,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// epoch is where the clocks of these tests begin.
+// epoch is the start time of these tests' clocks.
 var epoch = time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC)
 
 var (
@@ -24,7 +24,7 @@ var (
 	}}
 )
 
-// request is a request of a session for a user's connection to a database.
+// request returns a session's request for a connection as a user to a database.
 func request(id actor.ID, user, database, password string) *Request {
 	r := &Request{
 		Session: id,
@@ -36,7 +36,7 @@ func request(id actor.ID, user, database, password string) *Request {
 	return r
 }
 
-// deadSocket is a connection of which nobody reads or writes.
+// deadSocket is a connection that is never read or written.
 type deadSocket struct{ net.Conn }
 
 func (deadSocket) Close() error { return nil }

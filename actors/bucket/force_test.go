@@ -11,9 +11,8 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// TestForceUnderLoad: many sessions come and go while the number of slots
-// rises and falls, by force every other time. The server never sees more
-// connections than the slots allowed, and everybody is answered.
+// Many sessions come and go while the number of slots changes, every other time with Force. The server
+// never has more connections than the slots allow, and every request gets a reply.
 func TestForceUnderLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, l := governed(t, Settings{Limit: 20, MinIdle: 2, MaxIdleTime: time.Second})
@@ -65,7 +64,7 @@ func TestForceUnderLoad(t *testing.T) {
 	})
 }
 
-// own uses a slot with a socket of its own for a while.
+// own opens a dedicated socket in a slot for a while.
 func own(srv *server, s *sess, d time.Duration) {
 	defer s.release(Gone)
 	ctx, err := s.lease.Begin(context.Background())

@@ -28,7 +28,7 @@ func TestManySessionsShareFewSlots(t *testing.T) {
 				switch i % 10 {
 				case 0: // crashes with its lease
 					s.ref.Stop(errors.New("crash"))
-				case 1: // stops right after it has given back
+				case 1: // stops right after its release
 					s.release(Used)
 					s.ref.Stop(nil)
 				default:
@@ -47,7 +47,7 @@ func TestManySessionsShareFewSlots(t *testing.T) {
 	})
 }
 
-// A session of whose end nobody has told leaves its connection when an audit does.
+// If a session's end was never reported, an audit's Ended message reclaims its connection.
 func TestEndedIsToldAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Settings{Limit: 1}, QueueSettings{Timeout: time.Minute})
@@ -97,8 +97,7 @@ func TestCrashGivesItsSlotBack(t *testing.T) {
 	})
 }
 
-// TestReleaseRacesStop: the death of a session is heard of before what it sent
-// last, which must still count.
+// A session's Down overtakes its last Release, which must still take effect.
 func TestReleaseRacesStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Settings{Limit: 1}, QueueSettings{Timeout: time.Minute})
@@ -203,7 +202,7 @@ func heldAndWaiting(t *testing.T) (r *rig, a, b *sess) {
 	return r, a, b
 }
 
-// TestQueueFails: those who waited wait on, in their order.
+// Waiters keep their order when the queue fails.
 func TestQueueFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, a, b := heldAndWaiting(t)
@@ -224,7 +223,7 @@ func TestQueueFails(t *testing.T) {
 	})
 }
 
-// TestGovernorFails: nobody waits for an answer of a governor that is gone.
+// No request is left waiting for a governor that has stopped.
 func TestGovernorFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _, b := heldAndWaiting(t)
@@ -236,8 +235,7 @@ func TestGovernorFails(t *testing.T) {
 	})
 }
 
-// TestUnreadRequests: a request that a governor stopped without reading is
-// answered as well.
+// A request that is still in the mailbox of a stopped governor gets a reply too.
 func TestUnreadRequests(t *testing.T) {
 	var got error
 	Acquire{Reply: func(g Grant) error { got = g.Err; return nil }}.Discarded()
@@ -246,8 +244,7 @@ func TestUnreadRequests(t *testing.T) {
 	}
 }
 
-// TestFullSession: an answer that finds no room in its session's mailbox comes
-// when there is.
+// A reply that does not fit into the session's mailbox is delivered once there is room.
 func TestFullSession(t *testing.T) {
 	for _, password := range []string{"p", "wrong"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -272,7 +269,7 @@ func TestFullSession(t *testing.T) {
 	}
 }
 
-// TestFullSessionStops: what could not be handed over is not lost either.
+// A grant that could not be delivered is reclaimed when the session stops.
 func TestFullSessionStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Settings{Limit: 1}, QueueSettings{Timeout: time.Minute})
@@ -325,8 +322,7 @@ func TestMinIdleAndChecks(t *testing.T) {
 	})
 }
 
-// TestTargetChanges while one connection is leased and another is being
-// dialled: neither comes to rest.
+// The target changes while one connection is leased and another is being dialed. Neither becomes idle.
 func TestTargetChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Settings{Limit: 4}, QueueSettings{Timeout: time.Minute})
@@ -354,7 +350,7 @@ func TestTargetChanges(t *testing.T) {
 	})
 }
 
-// TestBackendDies in the hands of a session and at rest.
+// The server closes a leased connection and an idle one.
 func TestBackendDies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Settings{Limit: 1}, QueueSettings{Timeout: time.Minute})

@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// Of many idle connections a session gets its own, if that is among the latest
-// or it asks for what it left there.
+// A session gets its previous connection if that is among the most recent, or if it needs values that
+// it left there.
 func TestTakeOwn(t *testing.T) {
 	key := backend.Key{User: "u", Transaction: true}
 	const n = 3 * maxFitCandidates

@@ -9,14 +9,13 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// TestLoginsAreAnsweredInTime: a client that logs in is told why before its
-// driver gives up, whether it waits for a slot or for the server.
+// A login gets an error before its driver times out, whether it waits for a slot or for the server.
 func TestLoginsAreAnsweredInTime(t *testing.T) {
 	const wait = 12 * time.Second
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Settings{Limit: 1}, QueueSettings{Timeout: 30 * time.Second, LoginWait: wait, MaxSize: 9})
 		defer r.end()
-		r.srv.login = time.Minute // it accepts connections and says nothing
+		r.srv.login = time.Minute // the server accepts connections and never responds
 		start := time.Now()
 		opening, queued := r.session(4), r.session(4)
 		opening.ask("a", "right")
@@ -32,7 +31,7 @@ func TestLoginsAreAnsweredInTime(t *testing.T) {
 				t.Errorf("who waited %s is told %v", name, refused.Cause)
 			}
 		}
-		<-time.After(time.Minute) // the connection is there after all, for the next one
+		<-time.After(time.Minute) // the dial completes after all, and serves the next login
 		next := r.session(4)
 		next.ask("a", "right")
 		if g := next.wait(); g.Err != nil || !g.Lease.Warm || r.srv.logins.Load() != 1 {
@@ -42,7 +41,7 @@ func TestLoginsAreAnsweredInTime(t *testing.T) {
 	})
 }
 
-// Requests of clients that have logged in wait for as long as is configured.
+// Requests of logged-in clients wait for the whole queue timeout.
 func TestRequestsArePatient(t *testing.T) {
 	now := time.Now()
 	q := QueueSettings{Timeout: 30 * time.Second, LoginWait: 12 * time.Second}

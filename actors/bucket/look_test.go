@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// An inspection says who waits, since when, and why; and who holds, since when.
+// An inspection lists the waiters with their wait times and reasons, and the leases with their ages.
 func TestLook(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Settings{Limit: 2, MaxParallelLogins: 1}, QueueSettings{Timeout: time.Minute})
@@ -54,8 +54,7 @@ func TestLook(t *testing.T) {
 	})
 }
 
-// A request that waits for its own tenant or user shows that, not that all connections are
-// taken.
+// A request that waits for its tenant's or user's limit reports that limit, not a full pool.
 func TestLookAtATenantWithItsShare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Settings{Limit: 3}, QueueSettings{Timeout: time.Minute})
@@ -103,7 +102,7 @@ func TestLookAtATenantWithItsShare(t *testing.T) {
 	})
 }
 
-// Of many leases the oldest are told, in order.
+// With many leases, the oldest are listed, in order.
 func TestLookAtManyLeases(t *testing.T) {
 	s := newState(Settings{})
 	for id := range uint64(1000) {
@@ -120,7 +119,7 @@ func TestLookAtManyLeases(t *testing.T) {
 	}
 }
 
-// An error that ends a wait names it, whatever the error is.
+// Every error that ends a wait includes the wait's duration.
 func TestRefusalNamesTheWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Settings{Limit: 1}, QueueSettings{Timeout: time.Minute})

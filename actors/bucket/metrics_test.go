@@ -6,13 +6,13 @@ import (
 	"testing"
 )
 
-// closeReasons are all that Metrics.Closed is ever called with.
+// closeReasons lists every argument of Metrics.Closed.
 var closeReasons = []string{
 	"broken", "clean_failed", "database_released", "died_while_idle", "evicted", "fits_no_client", "max_idle_time", "max_lifetime",
 	"over_the_limit", "paused", "reset_unsafe", "shutting_down", "slot_lost", "target_changed",
 }
 
-// Operators look up there why connections were closed.
+// The reference must list every reason for closing a connection.
 func TestReferenceHasTheReasonsToClose(t *testing.T) {
 	data, err := os.ReadFile("../../docs/reference/metrics.md")
 	if err != nil {

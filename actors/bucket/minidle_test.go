@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// A login for min_idle that is refused must not lock its account: of five wrong
-// passwords within half an hour many policies make a lock.
+// A refused min_idle login must not lock its account. Many policies lock after five wrong passwords in
+// 30 minutes.
 func TestRefusedMinIdleBacksOff(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
@@ -33,7 +33,7 @@ func TestRefusedMinIdleBacksOff(t *testing.T) {
 				if i := r.info(); !strings.Contains(i.MinIdle, `user "ann"`) || r.metrics.Gauges.Refused.Load() == nil {
 					t.Errorf("shown: %q", i.MinIdle)
 				}
-				// The password is right again: a client shows it.
+				// A client's login shows that the password is valid again.
 				r.srv.refuse.Store(nil)
 				s := r.session(16)
 				s.ask("ann", "p")

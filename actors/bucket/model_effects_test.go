@@ -12,7 +12,7 @@ import (
 
 var errBroken = errors.New("broken")
 
-// step carries out the effects of one message, and then looks at everything.
+// step performs the effects of one message, and then checks all invariants.
 func (m *model) step(effects []effect) {
 	m.lookAtQueue()
 	m.carryOut(effects)
@@ -90,8 +90,7 @@ func (m *model) do(e effect) []effect {
 	return nil
 }
 
-// leave takes a connection out of where it rests. One that is idle is known to
-// be so from the last check, one that was given back from this step.
+// leave moves a connection that is idle, or that was released during this step.
 func (m *model) leave(c *backend.Conn, to place) { m.move(c, to, placeIdle, placeHeld) }
 
 func (m *model) answered(c *client) {
@@ -133,8 +132,8 @@ func (m *model) grant(e doGrant) []effect {
 	return nil
 }
 
-// warm checks that a connection is given without a login only to requests that
-// have proven that they could have logged in, and to the first of them.
+// warm checks that a connection is granted without a login only to a request with proven credentials,
+// and to the first such request.
 func (m *model) warm(c *client, l *Lease) {
 	if !c.req.Trusted && !m.proven(c.req) {
 		m.fail("session %d got a warm connection with an unproven password", c.req.Session)
@@ -168,7 +167,7 @@ func (m *model) waits(c *client) bool {
 	return c.queued && !c.req.gone && c.req.deadline.After(m.now)
 }
 
-// outage has the server, or a database of it, go away or come back.
+// outage makes the server or one of its databases unavailable, or available again.
 func (m *model) outage() {
 	if m.rng.IntN(2) == 0 {
 		m.away = !m.away
@@ -291,7 +290,7 @@ func (m *model) pause(on bool) {
 	}
 }
 
-// check compares the state's counts with where things are.
+// check compares the state's counts with the model's.
 func (m *model) check() {
 	st := m.st
 	for c, p := range m.places {

@@ -6,24 +6,23 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// fleet is what the model knows of the slots that a bucket was told to use, and
-// of what it has reported.
+// fleet is the model's record of a bucket's entitlements and reports.
 type fleet struct {
-	on      bool // Entitles come
+	on      bool // the bucket gets Entitle messages in this run
 	version uint64
 	pending bool // an Entitle has not been acknowledged
-	forced  bool // the step under way is one with Force
+	forced  bool // the current step is an Entitle with Force
 
-	forcedTo int // to what a Force brought the number of open connections, -1 if to nothing
-	ownCut   int // sockets of dedicated leases that are being cut
+	forcedTo int // the number of open connections that a Force has demanded, or -1
+	ownCut   int // dedicated sockets that are being aborted
 	offDials map[*dial]bool
-	aborted  map[*backend.Conn]bool // while being cleaned
-	cuts     int                    // in this step
+	aborted  map[*backend.Conn]bool // connections that were aborted while being cleaned
+	cuts     int                    // number of aborts in this step
 
 	told    Usage
-	ceiling int  // of Open, by the last acknowledgement and what was open since
-	acked   bool // an Entitle was acknowledged and none seen since
-	ticked  bool // the step under way is a tick
+	ceiling int  // upper bound on Open, from the last acknowledgement and the connections open since
+	acked   bool // the latest Entitle has been acknowledged
+	ticked  bool // the current step is a tick
 }
 
 func newFleet(m *model) fleet {
@@ -34,7 +33,7 @@ func newFleet(m *model) fleet {
 	return f
 }
 
-// repeat tells the bucket something old.
+// repeat sends the bucket an outdated Entitle.
 func (m *model) repeat() {
 	if f := &m.fleet; f.version > 0 {
 		if out := m.st.entitle(Entitle{Version: f.version - 1, Slots: m.rng.IntN(7), Force: true}); len(out) > 0 {
@@ -52,7 +51,7 @@ func (m *model) entitleAny() {
 	}
 }
 
-// entitle tells the bucket a number of slots.
+// entitle sends the bucket a new number of slots.
 func (m *model) entitle(slots int, force bool) {
 	f := &m.fleet
 	f.version += uint64(1 + m.rng.IntN(3))
@@ -68,7 +67,7 @@ func (m *model) entitle(slots int, force bool) {
 	f.forced = false
 }
 
-// cut takes something away from whoever uses it.
+// cut performs an effect that aborts a lease, a cleaning or a dial.
 func (m *model) cut(e effect) {
 	f := &m.fleet
 	f.cuts++
@@ -105,8 +104,8 @@ func (m *model) cut(e effect) {
 	}
 }
 
-// dialEnds is the end of a dial: by being called off, for want of the right to
-// dial, or by the server's answer, which may come in spite of being called off.
+// dialEnds completes a dial. It may be canceled, lack the right to dial, or get the server's response,
+// which can arrive despite a cancellation.
 func (m *model) dialEnds(d *dial, k backend.Key, password string, began time.Time) (*backend.Conn, error) {
 	m.dials--
 	m.dialsTo[d.to]--
@@ -122,8 +121,8 @@ func (m *model) dialEnds(d *dial, k backend.Key, password string, began time.Tim
 	return m.login(k, password, began)
 }
 
-// reports checks, after every step, that what must be reported is, and nothing
-// else, and that it is true; and what an acknowledgement promises.
+// reports checks after every step that a report is due exactly when it must be, that it is accurate,
+// and that an acknowledgement's promise holds.
 func (m *model) reports() {
 	st, f := m.st, &m.fleet
 	kept := m.dials - len(f.offDials) + m.own - f.ownCut
@@ -160,7 +159,7 @@ func (m *model) reports() {
 	}
 }
 
-// believe compares a report with the facts.
+// believe checks a report against the model.
 func (m *model) believe(u Usage) {
 	f := &m.fleet
 	var oldest time.Time

@@ -7,9 +7,9 @@ import (
 	"sluice.internal/sluice.git/actors/bucket/internal/logins"
 )
 
-// settle lets sessions go one by one until nothing is left to do.
+// settle releases the leases one by one until no work is left.
 func (m *model) settle() {
-	m.pause(false) // requests would have to wait for ever, as with no slots
+	m.pause(false) // otherwise requests would wait forever, as they would without slots
 	if m.limit == 0 {
 		m.entitle(1, false)
 	}
@@ -21,7 +21,7 @@ func (m *model) settle() {
 			continue
 		}
 		if m.st.queue.waitsFor(func(r *Request) bool { return !r.deadline.After(m.now) }) {
-			m.step(m.st.timedOut(m.now)) // as the queue has it called
+			m.step(m.st.timedOut(m.now)) // the queue triggers this call in a real bucket
 			continue
 		}
 		if m.hasLockedOutWaiter() { // the last connection that it could use has closed
@@ -70,7 +70,7 @@ func (m *model) anyLeaseBack() bool {
 	return false
 }
 
-// servable reports whether one of those who wait could be served.
+// servable reports whether any waiter could be served.
 func (m *model) servable() bool {
 	st := m.st
 	slot := !st.rateLimited() && (st.conns.open < m.limit || st.conns.idle.spare() > 0)
@@ -79,7 +79,7 @@ func (m *model) servable() bool {
 	})
 }
 
-// rested checks that with nothing under way nobody waits for what is there.
+// rested checks that, with no work in progress, no request waits for capacity that is available.
 func (m *model) rested() {
 	st := m.st
 	free := !m.paused && (st.conns.open < m.limit || st.conns.open == m.limit && st.conns.idle.len() > 0)

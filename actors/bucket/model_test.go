@@ -11,11 +11,11 @@ import (
 	"sluice.internal/sluice.git/actors/queue"
 )
 
-// place is where the model knows a connection to be.
+// place is the state of a connection in the model.
 type place string
 
 const (
-	placeHeld    place = "held" // returned by a step that is not over yet
+	placeHeld    place = "held" // released during the current step
 	placeIdle    place = "idle"
 	placeLeased  place = "leased"
 	placeBusy    place = "busy"
@@ -31,8 +31,8 @@ type client struct {
 	answers   int
 	lease     *Lease
 	returned  bool // its lease has been sent back
-	rests     bool // its lease
-	cut       bool // its lease was taken away
+	rests     bool // its lease is resting
+	cut       bool // its lease was revoked
 	stopped   bool
 	queued    bool      // it is in the queue
 	waited    bool      // it has been in the queue
@@ -40,9 +40,8 @@ type client struct {
 	started   bool      // got a slot, or a dial, or a connection
 }
 
-// model surrounds a state with a queue, a server and sessions that behave at
-// random, and checks after every step what must always hold. What the state does not
-// do itself happens in any order.
+// model surrounds a state with a queue, a server and sessions that behave randomly, and checks the
+// invariants after every step. External events happen in any order.
 type model struct {
 	background bool // some requests are the node's own
 
@@ -50,33 +49,33 @@ type model struct {
 	st    *state
 	q     *queue.State[*Request]
 	now   time.Time
-	works []func() // dials, cleans, closes, releases, deaths: each done once, in any order
+	works []func() // pending dials, cleanings, closes, releases and stops; each runs once, in any order
 
-	limit     int // what was configured, or entitled
+	limit     int // the configured or entitled limit
 	fleet     fleet
 	clients   map[actor.ID]*client
 	places    map[*backend.Conn]place
 	dials     int
 	dialsTo   map[destination]int
-	yielded   map[*dial]bool    // logins given up for others
+	yielded   map[*dial]bool    // logins that were canceled in favor of other requests
 	own       int               // dedicated connections
-	passwords map[string]string // the server's truth, by user and database
+	passwords map[string]string // the valid passwords, by user and database
 	proofs    map[backend.Key]proof
 	steady    bool // credentials neither expire nor change in this run
 	paused    bool
-	away      bool                 // nobody can reach the server
+	away      bool                 // the server is unreachable
 	awayDB    map[string]bool      // databases that do not answer
-	vacates   bool                 // in this run databases are let go of, which leaves little idle
-	vacant    map[string]time.Time // databases that were let go of, until when
-	broken    bool                 // the governor was told that the server is away
-	reached   bool                 // and before that it has answered once
+	vacates   bool                 // this run vacates databases, which leaves few idle connections
+	vacant    map[string]time.Time // the end of each database's vacancy
+	broken    bool                 // the governor has seen that the server is unreachable
+	reached   bool                 // the server had responded at least once before that
 	noQueue   bool                 // the queue's actor has failed
-	deaf      func() bool          // nil, or whether a question does not reach the queue
+	deaf      func() bool          // reports whether to drop a call to the queue; may be nil
 	lastOpen  int
 	replaced  time.Time // when a connection was last replaced avoidably
 	timeout   time.Duration
 	crowded   bool // in this run connected clients with two pool keys wait long
-	tenants   bool // in this run requests have some
+	tenants   bool // requests have tenants in this run
 
 	// mutate, where a test sets it, breaks something on purpose. It returns
 	// the effects to carry out in place of e.
@@ -95,7 +94,7 @@ func newModel(seed uint64) *model {
 	m := &model{
 		rng: rng, now: epoch, limit: 1 + rng.IntN(6), q: queue.NewState[*Request](rng.IntN(3) * 10),
 		clients: map[actor.ID]*client{}, places: map[*backend.Conn]place{},
-		// ann is another user in each database.
+		// ann is a different user in each database.
 		passwords: map[string]string{"ann/db1": "p", "ann/db2": "q", "bob/db1": "p", "bob/db2": "p", "eve/db1": "p", "eve/db2": "p"},
 		proofs:    map[backend.Key]proof{}, awayDB: map[string]bool{}, vacant: map[string]time.Time{}, dialsTo: map[destination]int{}, yielded: map[*dial]bool{},
 		steady: rng.IntN(2) == 0, timeout: time.Duration(1+rng.IntN(20)) * 100 * time.Millisecond,
@@ -122,7 +121,7 @@ func newModel(seed uint64) *model {
 	return m
 }
 
-// run plays a schedule of n steps, then lets everything come to rest.
+// run plays a schedule of n steps, and then lets all pending work finish.
 func (m *model) run(n int) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
@@ -171,7 +170,7 @@ func (m *model) run(n int) (err error) {
 	}
 	m.away = false
 	clear(m.awayDB)
-	switch m.rng.IntN(6) { // an end while everything is in use
+	switch m.rng.IntN(6) { // shut down while connections are in use
 	case 0:
 		m.noQueue = m.rng.IntN(2) == 0
 		m.step(m.st.shut())
@@ -180,7 +179,7 @@ func (m *model) run(n int) (err error) {
 	return nil
 }
 
-// progress does one of the things that are under way.
+// progress completes one random piece of pending work.
 func (m *model) progress() bool {
 	if len(m.works) == 0 {
 		return false
@@ -195,7 +194,7 @@ func (m *model) progress() bool {
 
 func (m *model) later(f func()) { m.works = append(m.works, f) }
 
-// arrive is a new session that asks.
+// arrive starts a new session, which sends a request.
 func (m *model) arrive() {
 	id := actor.ID(len(m.clients) + 1)
 	user := []string{"ann", "bob", "eve"}[m.rng.IntN(3)]
@@ -224,7 +223,7 @@ func (m *model) arrive() {
 	m.step(m.st.acquire(r, m.now))
 }
 
-// stop ends a session. The governor hears of it after what the session sent.
+// stop ends a session. The governor is notified after the session's earlier messages.
 func (m *model) stop(c *client) {
 	if !c.stopped {
 		c.stopped = true
@@ -242,7 +241,7 @@ func (m *model) down(c *client) {
 	m.step(m.st.down(c.req.Session, m.now))
 }
 
-// giveBack ends a lease in order.
+// giveBack releases a lease normally, or lets it rest.
 func (m *model) giveBack(c *client) {
 	if c.stopped || c.returned {
 		return
@@ -258,7 +257,7 @@ func (m *model) giveBack(c *client) {
 		return
 	}
 	c.returned = true
-	if c.cut { // it does not know yet
+	if c.cut { // the session has not noticed the revocation yet
 		if out := m.st.release(c.req.Session, l.ID, Used, m.now); len(out) > 0 {
 			m.fail("a lost lease came back and had the effects %v", out)
 		}
@@ -270,7 +269,7 @@ func (m *model) giveBack(c *client) {
 	}
 	m.backFrom(c)
 	m.step(m.st.release(c.req.Session, l.ID, how, m.now))
-	if m.rng.IntN(4) == 0 { // a second time must change nothing
+	if m.rng.IntN(4) == 0 { // a second release must change nothing
 		m.step(m.st.release(c.req.Session, l.ID, Broken, m.now))
 	}
 	if m.rng.IntN(2) == 0 {
@@ -312,7 +311,7 @@ func (m *model) configure() {
 	m.step(m.st.configure(set))
 }
 
-// breakIdle has the server hang up on some connection.
+// breakIdle makes the server close a random idle connection.
 func (m *model) breakIdle() {
 	for _, c := range m.st.conns.idle.oldestFirst() {
 		if m.rng.IntN(2) == 0 {
@@ -323,7 +322,7 @@ func (m *model) breakIdle() {
 	}
 }
 
-// ask is how the state asks the queue.
+// ask runs the state's calls to the queue.
 func (m *model) ask(f func(*queue.State[*Request])) {
 	if m.noQueue || m.deaf != nil && m.deaf() {
 		return
@@ -332,8 +331,8 @@ func (m *model) ask(f func(*queue.State[*Request])) {
 	m.lookAtQueue()
 }
 
-// lookAtQueue notes which requests wait. Where the queue has failed, the state knows
-// which ones are to wait in the next one.
+// lookAtQueue records which requests wait. If the queue has failed, it uses the state's record of
+// those that the next queue will get.
 func (m *model) lookAtQueue() {
 	for _, c := range m.clients {
 		c.queued = m.noQueue && c.req.queued
@@ -346,8 +345,8 @@ func (m *model) lookAtQueue() {
 	}
 }
 
-// renewQueue is the end of the queue's actor in a bucket that goes on. Requests may have
-// come, or gone, before the governor hears of it.
+// renewQueue fails the queue's actor and replaces it. Requests may arrive or leave before the governor
+// is notified.
 func (m *model) renewQueue() {
 	m.noQueue = true
 	for range m.rng.IntN(3) {

@@ -2,8 +2,7 @@ package bucket
 
 import "testing"
 
-// tenantOf gives the requests of some runs a tenant, whose connections and turns may
-// be bounded.
+// tenantOf assigns a tenant, possibly with a connection limit, in runs that use tenants.
 func (m *model) tenantOf(r *Request) {
 	if !m.tenants {
 		return
@@ -14,7 +13,7 @@ func (m *model) tenantOf(r *Request) {
 	}
 }
 
-// checkTurns compares what tenants are said to use with what they do.
+// checkTurns compares the tenants' accounts with their actual usage.
 func (m *model) checkTurns() {
 	st, busy, line := m.st, map[*tenant]int{}, map[*tenant]int{}
 	count := func(r *charge) {
@@ -61,7 +60,7 @@ func (m *model) checkTurns() {
 	}
 }
 
-// TestModelNoticesTurns breaks what keeps tenants within their bounds.
+// TestModelNoticesTurns breaks the enforcement of tenant limits, which the model must detect.
 func TestModelNoticesTurns(t *testing.T) {
 	for name, wrong := range map[string]func(*model, effect){
 		"bounds forgotten": func(m *model, _ effect) {

@@ -2,7 +2,8 @@ package bucket
 
 import "testing"
 
-// A resource limit of an Azure database or elastic pool passes, and says nothing about the login.
+// A resource limit of an Azure database or elastic pool is temporary, and does not indicate a bad
+// login.
 func TestAzureLimitsAreTransient(t *testing.T) {
 	for _, number := range []int32{10928, 10929, 10936} {
 		if err := refusedWith(number); outcomeOf(err, "") != destinationUnavailable || !isServerFull(err) {

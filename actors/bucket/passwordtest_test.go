@@ -14,7 +14,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// containedFleet is some governors whose tenants all have one user and password. A database that
+// containedFleet is a set of governors whose tenants all have one user and password. A database that
 // refuses the password also fails the checks of its connections, but does not close them.
 type containedFleet struct {
 	t        *testing.T

@@ -57,7 +57,7 @@ func TestPauseAndResume(t *testing.T) {
 	})
 }
 
-// With no time to wait the answer comes at once, and says why.
+// With a queue timeout of 0, the error is immediate and names the pause.
 func TestPausedWithoutAQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Settings{Limit: 3}, QueueSettings{})

@@ -2,7 +2,6 @@
 
 package bucket
 
-// raceEnabled leaves out or shortens tests of the governor's decisions, which run
-// on one goroutine and take ten times as long with the race detector: `make test-full`
-// runs this package without it as well.
+// raceEnabled skips or shortens single-goroutine tests, which take ten times as long with the race
+// detector. `make test-full` also runs this package without it.
 const raceEnabled = true

@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/actors/actor"
 )
 
-// TestRandomSchedules plays many random lives of a bucket.
+// TestRandomSchedules checks the invariants under many random schedules.
 func TestRandomSchedules(t *testing.T) {
 	seeds, steps := uint64(3000), 300
 	if testing.Short() || raceEnabled {
@@ -41,8 +41,8 @@ func TestRareSchedules(t *testing.T) {
 	}
 }
 
-// TestModelNotices breaks the governor in ways that the model must notice:
-// otherwise its silence in TestRandomSchedules would mean nothing.
+// TestModelNotices injects faults that the model must detect. Otherwise a pass of TestRandomSchedules
+// would prove nothing.
 func TestModelNotices(t *testing.T) {
 	if testing.Short() {
 		t.Skip("tests the model; TestRandomSchedules tests the bucket")
@@ -55,7 +55,7 @@ func TestModelNotices(t *testing.T) {
 	}
 	tests := []struct {
 		name  string
-		says  string // part of what the model must say
+		says  string // substring of the expected violation
 		wrong func() func(m *model, e effect) []effect
 	}{
 		{"one slot too many", "limit", once(func(m *model, e effect) []effect {

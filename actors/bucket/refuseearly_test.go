@@ -8,8 +8,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// A request that would not be served in time is refused at once, if that is wanted, and
-// no other is.
+// With RefuseEarly, exactly the requests that would time out are refused immediately.
 func TestLongWaitsAreRefusedEarly(t *testing.T) {
 	for _, early := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -22,11 +21,11 @@ func TestLongWaitsAreRefusedEarly(t *testing.T) {
 					s.release(Unused)
 				}
 			}
-			for i := range 150 { // 10 a second are served, 10 come
+			for i := range 150 { // 10 requests arrive and 10 are served per second
 				go serve()
 				<-time.After(100 * time.Millisecond)
 				if i == 0 {
-					go serve() // so that there is always one who waits
+					go serve() // keeps the queue from becoming empty
 				}
 			}
 			for range 40 {
@@ -50,8 +49,8 @@ func TestLongWaitsAreRefusedEarly(t *testing.T) {
 	}
 }
 
-// A bucket with little to do shows nothing of what it can do: nobody is refused for
-// that in the next burst.
+// Low throughput under light load does not show the bucket's capacity, so the next burst is not
+// refused.
 func TestBurstAfterQuietTimesIsServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Settings{Limit: 1, RefuseEarly: true}, QueueSettings{Timeout: time.Second})
@@ -78,7 +77,7 @@ func TestBurstAfterQuietTimesIsServed(t *testing.T) {
 	})
 }
 
-// Logins begin at the pace that is set, and all of them do.
+// Logins start at the configured rate, and none is dropped.
 func TestLoginRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Settings{Limit: 50, LoginRate: 10}, QueueSettings{Timeout: time.Minute})

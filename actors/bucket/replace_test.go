@@ -21,7 +21,7 @@ type traffic struct {
 	now    time.Time
 	events events
 
-	login, query time.Duration // what the server takes; a query takes that on average
+	login, query time.Duration // server time per login, and mean time per query
 	stalledUntil time.Time
 
 	sessions actor.ID
@@ -74,7 +74,7 @@ func newTraffic(t *testing.T, limit int, login, query time.Duration) *traffic {
 
 func (x *traffic) after(d time.Duration, f func()) { heap.Push(&x.events, event{x.now.Add(d), f}) }
 
-// onServer is after for work that a stall delays.
+// onServer schedules server work, which a stall delays.
 func (x *traffic) onServer(d time.Duration, f func()) {
 	x.after(max(x.stalledUntil.Sub(x.now), 0)+d, f)
 }

@@ -11,8 +11,8 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// A governor that panics is replaced. Its connections are cut; until the last is
-// closed nothing is granted, the fault is shown, and requests wait.
+// A governor that panics is replaced, and its connections are aborted. Until the last one is closed,
+// the fault is reported and requests wait.
 func TestGovernorPanics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const limit = 3
@@ -46,7 +46,7 @@ func TestGovernorPanics(t *testing.T) {
 		if l := <-user.died; l != user.lease {
 			t.Error("the session with a connection is not told")
 		}
-		<-time.After(2 * time.Second) // its successor is there
+		<-time.After(2 * time.Second) // the replacement has started
 		if r.metrics.Gauges.Fault.Load() == nil {
 			t.Error("the fault is not shown")
 		}
@@ -59,7 +59,7 @@ func TestGovernorPanics(t *testing.T) {
 		if i := r.info(); i.Open < 2 || i.Waiting != 1 || i.Why == "" {
 			t.Errorf("%+v", i)
 		}
-		user.release(Broken) // of a lease that is gone
+		user.release(Broken) // this lease no longer exists
 		if g := next.wait(); g.Err != nil {
 			t.Fatal(g.Err)
 		}
@@ -73,7 +73,7 @@ func TestGovernorPanics(t *testing.T) {
 	})
 }
 
-// failingQueue has the queue panic when the governor asks it, while fail says so.
+// failingQueue makes the queue panic in the governor's calls while fail returns true.
 func (r *rig) failingQueue(fail func() bool) {
 	synctest.Wait()
 	s := r.governor.state
@@ -88,7 +88,7 @@ func (r *rig) failingQueue(fail func() bool) {
 	}
 }
 
-// A queue that panics costs nobody a connection or a place in the line, whatever it was asked.
+// A panic in any call to the queue loses no connection and no waiter's position.
 func TestQueuePanics(t *testing.T) {
 	const questions = 3 // at least
 	for at, reached := 0, true; reached; at++ {
@@ -121,8 +121,8 @@ func TestQueuePanics(t *testing.T) {
 	}
 }
 
-// One that panics again and again may do so for the governor's sake, and can answer nobody:
-// then there is a new governor.
+// Repeated queue panics may be the governor's fault, and leave all requests unanswered, so the
+// governor is replaced.
 func TestQueuePanicsAgainAndAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, user, next := heldAndWaiting(t)
@@ -144,8 +144,7 @@ func TestQueuePanicsAgainAndAgain(t *testing.T) {
 	})
 }
 
-// What it was told stays: a paused bucket does not begin to serve, nor does one
-// have more slots than before.
+// A replacement governor keeps the pause and the entitlement.
 func TestSuccessorKeepsItsOrders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var fail atomic.Bool
@@ -175,9 +174,8 @@ func TestSuccessorKeepsItsOrders(t *testing.T) {
 	})
 }
 
-// Clients come and go while governors fail, one also while the connections of the
-// one before are closing. The server never has more than the limit, everybody gets
-// an answer, and in the end the bucket serves.
+// Clients come and go while governors fail, one of them while its predecessor's connections are still
+// closing. The server never exceeds the limit, every request gets a reply, and the bucket recovers.
 func TestGovernorsPanicUnderClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const limit, clients = 4, 24
@@ -248,8 +246,8 @@ func TestGovernorsPanicUnderClients(t *testing.T) {
 	})
 }
 
-// Where not even the connections of a governor that failed can be cut, nobody
-// knows what is open: the bucket grants nothing, and says why.
+// If aborting a failed governor's connections fails too, their number is unknown. The bucket then
+// grants nothing, and reports why.
 func TestGovernorWhoseEndFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var fail atomic.Bool

@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// login has a session log in, and use its connection as one that shares from then on.
+// login logs a session in, and switches it to shared connections.
 func (s *sess) login(t *testing.T) {
 	t.Helper()
 	s.ask("ann", "p")
@@ -26,15 +26,14 @@ func (s *sess) login(t *testing.T) {
 	}
 }
 
-// A connection that its session has done with is the session's until somebody
-// else asks, and counts as idle.
+// A resting lease stays with its session until another request needs it, and counts as idle.
 func TestLeaseRestsUntilSomebodyAsks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Settings{Limit: 1}, QueueSettings{Timeout: time.Minute})
 		a, b := r.session(16), r.session(16)
 		rest := func(s *sess) {
 			t.Helper()
-			synctest.Wait() // while the governor is at work it may want connections
+			synctest.Wait() // a busy governor may forbid resting
 			if !s.lease.Rest(time.Now()) {
 				t.Fatal("a connection that nobody wants has to be released")
 			}
@@ -69,13 +68,13 @@ func TestLeaseRestsUntilSomebodyAsks(t *testing.T) {
 	})
 }
 
-// Whoever is first gets a connection that rests, and nobody else.
+// A resting connection goes either to its session or to the governor, never to both.
 func TestRestingConnectionsHaveOneUser(t *testing.T) {
 	r := newRig(t, Settings{Limit: 2}, QueueSettings{Timeout: time.Minute})
 	first := r.session(16)
 	first.login(t)
 	first.release(Known)
-	var users sync.Map // of connections
+	var users sync.Map // keyed by connection
 	var all sync.WaitGroup
 	for range 6 {
 		s := r.session(16)
@@ -110,7 +109,7 @@ func TestRestingConnectionsHaveOneUser(t *testing.T) {
 	r.end()
 }
 
-// A connection that was in use when it became too old does not rest afterwards.
+// A connection that exceeds its lifetime while in use cannot rest afterwards.
 func TestLeaseInUseLearnsOfItsClaim(t *testing.T) {
 	for name, want := range map[string]Claim{"new target": Revoking, "max_lifetime": Wanted} {
 		synctest.Test(t, func(t *testing.T) {

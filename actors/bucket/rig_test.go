@@ -24,11 +24,10 @@ type counter struct{ n atomic.Int64 }
 func (c *counter) Inc()           { c.n.Add(1) }
 func (c *counter) Update(float64) { c.n.Add(1) }
 
-// server stands in for a SQL Server: it counts what is open and says if that
-// was ever more than the limit.
+// server is a fake SQL Server. It counts open connections and records any excess over the limit.
 type server struct {
 	login, cleaning, closing time.Duration
-	lingering                time.Duration // for that long it has a connection that was closed here
+	lingering                time.Duration // how long the server keeps a connection after the node has closed it
 	refuse                   atomic.Pointer[error]
 	open, most, logins       atomic.Int64
 }
@@ -38,7 +37,7 @@ type serverSocket struct {
 	net.Conn
 	server *server
 	once   sync.Once
-	gone   chan struct{} // closed with it
+	gone   chan struct{} // closed when the socket is
 }
 
 func (s *serverSocket) Close() error {
@@ -93,19 +92,19 @@ func (s *server) clean(ctx context.Context, c *backend.Conn) error {
 func (s *server) close(c *backend.Conn) {
 	select {
 	case <-time.After(s.closing):
-	case <-c.Net.(*serverSocket).gone: // it was cut
+	case <-c.Net.(*serverSocket).gone: // the connection was aborted
 	}
 	c.Close()
 	<-c.Net.(*serverSocket).gone
 }
 
-// rig is a governor with a server behind it and room for sessions.
+// rig is a governor with a fake server and test sessions.
 type rig struct {
 	t   *testing.T
 	sys *actor.System
 	srv *server
 	gov Ref
-	// governor is for what is set once and never changed.
+	// governor may be used only to read fields that never change.
 	governor *Governor
 	metrics  *Metrics
 	workers  sync.WaitGroup
@@ -153,7 +152,7 @@ func (r *rig) end() {
 
 type sessionMsg any
 
-// session is a client session that does what a test tells it.
+// session is a client session that a test controls.
 type session struct{ grants chan Grant }
 
 func (s *session) Receive(_ *actor.Context[sessionMsg], m sessionMsg) {
@@ -172,15 +171,15 @@ type sess struct {
 	lease  *Lease
 	tenant Tenant
 	user   Tenant
-	// dedicated makes it ask for a slot only.
+	// dedicated makes the session request only a slot.
 	dedicated bool
-	// trusted makes it one that has logged in before.
+	// trusted marks the session as already logged in.
 	trusted bool
-	// transaction makes it a client of transaction pooling.
+	// transaction makes the session use transaction pooling.
 	transaction bool
-	// background makes it the node's own work.
+	// background makes the session send background requests.
 	background bool
-	// unwatched makes it one whose end nobody tells.
+	// unwatched means that the governor is not notified when the session stops.
 	unwatched bool
 	died      chan *Lease
 }

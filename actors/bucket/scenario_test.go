@@ -23,8 +23,8 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the expected effects in testdata")
 
-// TestScenarios replays testdata/*.txt: a line "> message" is given to a
-// state, the lines below it are the effects and the counts that come of it.
+// TestScenarios replays testdata/*.txt. A line "> message" is passed to a state, and the lines below
+// it are the expected effects and counts.
 func TestScenarios(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
@@ -108,15 +108,15 @@ func replay(t *testing.T, file []byte) []byte {
 type script struct {
 	state    *state
 	now      time.Time
-	requests map[string]*Request // the last one of each session
+	requests map[string]*Request // each session's latest request
 	conns    map[string]*backend.Conn
-	names    map[any]string // of requests and connections
+	names    map[any]string // display names of requests and connections
 	then     map[string]*Request
-	reports  bool // are shown
+	reports  bool // include usage reports in the output
 	waiting  []*Request
 }
 
-// enqueued tells who waits now and did not before the last message.
+// enqueued lists the requests that the last message has queued.
 func (s *script) enqueued() (out []string) {
 	before := s.waiting
 	s.waiting = s.state.queuedRequests()
@@ -135,8 +135,7 @@ var errWords = map[string]error{
 
 var giveBacks = map[string]GiveBack{"unused": Unused, "used": Used, "broken": Broken, "gone": Gone, "known": Known}
 
-// message gives one message to the state. args are its name, what it is about,
-// and options as name=value.
+// message passes one message to the state. args are its name, its subject, and options as name=value.
 func (s *script) message(args []string) ([]effect, error) {
 	opt := map[string]string{}
 	var words []string
@@ -302,7 +301,7 @@ func (s *script) ofRequest(words []string, r *Request, opt map[string]string, er
 	return nil, fmt.Errorf("unknown message")
 }
 
-// dialOf is the oldest dial under way for r.
+// dialOf returns the oldest dial in progress for r.
 func (s *script) dialOf(r *Request) *dial {
 	for _, d := range s.state.conns.dials {
 		if d.req == r {

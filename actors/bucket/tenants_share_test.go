@@ -1,6 +1,6 @@
 //go:build !race
 
-// See fairness_test.go for why not.
+// See fairness_test.go for why this file is excluded under the race detector.
 
 package bucket
 
@@ -13,16 +13,16 @@ import (
 	"time"
 )
 
-// One tenant with 500 busy clients, and ten with one each, share 20 connections.
-// Each of the ten could use one connection all the time, which is less than its
-// part; it gets at least 0.8 of that. Without turns it gets next to nothing.
+// One tenant with 500 busy clients shares 20 connections with ten tenants of one client each. Each
+// small tenant could use one connection continuously, which is less than its share, and must get at
+// least 80% of that. Without fair queuing it gets almost nothing.
 func TestTenantsGetTheirShare(t *testing.T) {
 	const want = 0.8
 	for _, load := range []struct {
 		name string
-		own  bool          // each tenant has a login of its own, so that connections do not fit others
-		turn bool          // tenants are told apart
-		hold time.Duration // of a connection, by a request
+		own  bool          // each tenant has its own login, so tenants cannot share connections
+		turn bool          // fair queuing is on
+		hold time.Duration // how long a request holds its connection
 
 		limit, many, few int // connections, clients of the large tenant, and others with one each
 	}{
@@ -30,9 +30,9 @@ func TestTenantsGetTheirShare(t *testing.T) {
 		{name: "in turn", turn: true, hold: 10 * time.Millisecond},
 		{name: "in turn, own logins", turn: true, own: true, hold: 10 * time.Millisecond},
 		{name: "in turn, own logins, long", turn: true, own: true, hold: 200 * time.Millisecond},
-		// What a balancer leads to one of three nodes, which has a third of the slots.
+		// The load that a balancer sends to one of three nodes, which has a third of the slots.
 		{name: "in turn, one node of three", turn: true, own: true, hold: 10 * time.Millisecond, limit: 6, many: 167, few: 4},
-		// The next connection to come back takes long here.
+		// Releases are rare in this case.
 		{name: "in turn, few connections", turn: true, hold: 200 * time.Millisecond, limit: 3, many: 167, few: 1},
 	} {
 		t.Run(load.name, func(t *testing.T) {
@@ -53,7 +53,7 @@ func TestTenantsGetTheirShare(t *testing.T) {
 				busy := make([]time.Duration, 1+load.few)
 				requests := make([]int, 1+load.few)
 				for i := range load.many + load.few {
-					tenant := max(0, i-load.many+1) // the first are all of one
+					tenant := max(0, i-load.many+1) // the first clients all belong to one tenant
 					login, turn := "ann", ""
 					if load.own {
 						login = fmt.Sprint("tenant", tenant)
@@ -70,7 +70,7 @@ func TestTenantsGetTheirShare(t *testing.T) {
 						var mine time.Duration
 						n := 0
 						for time.Since(begin) < warmUp+span {
-							<-time.After(time.Millisecond) // until the client's next request is here
+							<-time.After(time.Millisecond) // the client's round trip before its next request
 							s.share(login, turn)
 							if g := s.wait(); g.Err != nil {
 								t.Error(g.Err)

@@ -22,7 +22,7 @@ func (g *turnsRig) wait(of Tenant) {
 	g.s.enqueue(&Request{Session: actor.ID(g.order), order: g.order, Tenant: of, deadline: epoch.Add(1e6 * time.Hour)}, false)
 }
 
-// serveNext serves whose turn it is, and returns its name.
+// serveNext serves the tenant whose turn it is, and returns its name.
 func (g *turnsRig) serveNext(took time.Duration) string {
 	r := g.s.dequeue(func(*Request) bool { return true })
 	if r == nil {
@@ -68,8 +68,7 @@ func TestTurns(t *testing.T) {
 	}
 }
 
-// Whoever was away has no more turns for it than others, and whoever was alone does
-// not pay for that.
+// An idle tenant builds up no credit, and a tenant that ran alone builds up no debt.
 func TestTurnsAreNotSaved(t *testing.T) {
 	g := newTurnsRig()
 	for range 100 {
@@ -101,8 +100,8 @@ func TestTurnsAreNotSaved(t *testing.T) {
 	}
 }
 
-// Tenants that always have requests waiting get time by their weights, however long
-// their requests take, and however many clients they have.
+// Tenants with a backlog get connection time in proportion to their weights, regardless of request
+// duration and number of clients.
 func TestTurnsByWeight(t *testing.T) {
 	if raceEnabled {
 		t.Skip("has one goroutine: see raceEnabled")
@@ -127,7 +126,7 @@ func TestTurnsByWeight(t *testing.T) {
 		}
 		for range 20_000 {
 			of := g.s.nextInTurn().Tenant
-			g.wait(of) // the next client is there before this one has left
+			g.wait(of) // the next client arrives before this one releases
 			g.serveNext(takes[of.Name])
 		}
 		total := g.s.now.Sub(epoch).Seconds()

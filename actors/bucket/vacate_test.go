@@ -6,8 +6,7 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// Whoever needs a database alone waits also for connections that were being closed before
-// it asked.
+// Vacate also waits for connections that were already closing.
 func TestVacateWaitsForWhatIsClosingAlready(t *testing.T) {
 	v, c := newVacancies(), &backend.Conn{Key: backend.Key{Database: "app1"}}
 	v.markClosing(c)
@@ -22,7 +21,7 @@ func TestVacateWaitsForWhatIsClosingAlready(t *testing.T) {
 	}
 }
 
-// It waits also for a login that nobody needs any more, and not for one of a client.
+// Vacate waits for an unclaimed login, but not for a client's.
 func TestVacateWaitsForLoginsForNobody(t *testing.T) {
 	v, d := newVacancies(), &dial{req: &Request{}, to: destination{database: "App1"}}
 	cs := &connections{dials: []*dial{d}}
