@@ -67,7 +67,7 @@ func BenchmarkRPC(b *testing.B) {
 	}
 }
 
-// BenchmarkAgain judges what was judged before.
+// BenchmarkAgain analyzes a text that is already cached.
 func BenchmarkAgain(b *testing.B) {
 	j := Judge{Texts: NewTexts()}
 	p := &PreparedText{Text: u16(typical)}

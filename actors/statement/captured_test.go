@@ -56,8 +56,7 @@ func TestDriverBatches(t *testing.T) {
 	}, batch)
 }
 
-// TestCaptured judges every request that drivers were seen to send: none pins
-// but bulk load.
+// Of all requests captured from drivers, only bulk load pins.
 func TestCaptured(t *testing.T) {
 	files, err := filepath.Glob("../../tds/testdata/captured/*.bin")
 	if err != nil || len(files) == 0 {

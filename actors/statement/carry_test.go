@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// carriedTexts leave settings of all kinds behind.
+// carriedTexts set every kind of setting.
 var carriedTexts = []string{
 	"",
 	"USE app2",
@@ -44,7 +44,7 @@ func TestCarriedSettingsComeBack(t *testing.T) {
 	}
 }
 
-// What a node of an earlier release has written must be read by all later ones.
+// Every release must read the settings that earlier releases have serialized.
 func TestCarriedFormStays(t *testing.T) {
 	for text, written := range map[string]string{
 		"USE app2; SET LANGUAGE Deutsch; SET DATEFIRST 3; SET DATEFORMAT ydm; SET TRANSACTION ISOLATION LEVEL SERIALIZABLE":                                           "010000000000040304000000000000000000000000000000000004006170703207004465757473636800000000",

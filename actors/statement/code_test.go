@@ -29,7 +29,7 @@ func (s *shelf) Triggers(n ObjectName) (all *Module) {
 	return all
 }
 
-// stock judges definitions, each of which may use those before it.
+// stock analyzes definitions, each of which may call those before it.
 func stock(definitions ...[2]string) *shelf {
 	s := &shelf{map[string]*Module{}, NewNames(nil, nil)}
 	var tables []string
@@ -43,7 +43,7 @@ func stock(definitions ...[2]string) *shelf {
 	return s
 }
 
-// What a procedure leaves behind pins whoever calls it, and nothing else does.
+// A procedure pins its caller exactly if it leaves session state.
 func TestModules(t *testing.T) {
 	const head = "CREATE PROCEDURE dbo.p @a int = 1, @b AS nvarchar(20) OUTPUT WITH EXECUTE AS OWNER AS\n"
 	for _, c := range []struct{ definition, want string }{
@@ -92,7 +92,7 @@ CLOSE c DEALLOCATE c`, ""},
 	}
 }
 
-// A text is judged by the stored code that it runs, in the order in which it does.
+// The analysis of a text includes the stored code that it runs, in execution order.
 func TestTextsWithStoredCode(t *testing.T) {
 	s := stock(
 		[2]string{"OpenKeys", "CREATE PROC OpenKeys AS OPEN SYMMETRIC KEY k DECRYPTION BY CERTIFICATE c"},
@@ -116,7 +116,7 @@ func TestTextsWithStoredCode(t *testing.T) {
 		{"SELECT * FROM marked", ""},
 		{"INSERT t VALUES (1)", ""},
 		{"INSERT marked VALUES (1)", "unknown CONTEXT_INFO"},
-		{"INSERT INTO app.dbo.[Marked] (a) VALUES (1)", "unseen_code Marked"}, // another spelling is asked for again
+		{"INSERT INTO app.dbo.[Marked] (a) VALUES (1)", "unseen_code Marked"}, // another spelling needs another lookup
 		{"DELETE x FROM dbo.marked AS x", "unknown CONTEXT_INFO"},
 		{"WITH c AS (SELECT * FROM marked) UPDATE c SET a = 1", "unknown CONTEXT_INFO"},
 		{"EXEC writer", "unknown CONTEXT_INFO"},
@@ -131,7 +131,7 @@ func TestTextsWithStoredCode(t *testing.T) {
 	}
 }
 
-// Triggers of DDL are not read, and the statements that may fire them are marked.
+// DDL triggers are not read, and statements that may fire them are marked.
 func TestTriggersOfDDL(t *testing.T) {
 	j := Judge{Code: stock()}
 	for text, want := range map[string]bool{

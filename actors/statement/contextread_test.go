@@ -10,7 +10,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Context that no text shows pins its client until the server has told it.
+// A context value that the text does not show pins the client until a probe query has read it.
 func TestContextIsAskedFor(t *testing.T) {
 	const tenant, info = "SELECT SESSION_CONTEXT(N'tenant')", "SELECT CONTEXT_INFO()"
 	variant := func(id tds.TypeID, props []byte, value ...byte) tds.Value {
@@ -39,7 +39,7 @@ func TestContextIsAskedFor(t *testing.T) {
 	for _, c := range []struct {
 		name, text, asks string // a text with 1/0 fails
 		values           []tds.Value
-		replay           string // "": the client stays bound
+		replay           string // "" means that the client stays pinned
 	}{
 		{"key, by a procedure", "EXEC tenant 5", tenant, []tds.Value{five}, "EXEC sys.sp_set_session_context N'tenant', 5"},
 		{"key that had a value", "EXEC sp_set_session_context N'tenant', 4 EXEC tenant 5", tenant, []tds.Value{five}, "EXEC sys.sp_set_session_context N'tenant', 5"},

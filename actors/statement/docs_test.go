@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The table of docs/reference/pins.md has every reason, and says which can be silenced.
+// The table in docs/reference/pins.md lists every reason, and whether it can be silenced.
 func TestReferenceNamesEveryReason(t *testing.T) {
 	data, err := os.ReadFile("../../docs/reference/pins.md")
 	if err != nil {

@@ -44,7 +44,7 @@ var dynamicCases = []row{
 	{"SET @q = 'SELECT 1' EXEC sys.sp_executesql;1 @statement = @q", ""},
 	{"SET @p = '' IF @n = 1 BEGIN SET @p += 'SELECT 1' EXEC (@p) END", ""},
 	{"DECLARE @a varchar(99) = '' SET @a = 'SELECT * FROM ' EXEC (@a + @p)", ""},
-	// A statement that comes from elsewhere is not known.
+	// A statement from outside the text is unknown.
 	{"IF @n = 1 SET @p = 'SELECT 1' EXEC (@p)", unknownText},
 	{"IF @n = 1 BEGIN SET @p = 'SELECT 1' BEGIN TRAN END EXEC (@p)", unknownText},
 	{"IF @n = 1 BEGIN SET @p = 'SELECT 1' END ELSE BEGIN EXEC (@p) END", unknownText},
@@ -92,13 +92,13 @@ var dynamicCases = []row{
 	{"EXEC ('DELETE marked ' + @p)", "unknown CONTEXT_INFO"},
 	{"EXEC ('DELETE plain ' + @p)", ""},
 	{"EXEC ('INSERT #t' + @p + ' VALUES (1)')", ""},
-	// A table whose name is not known may be any.
+	// A table with an unknown name may be any table.
 	{"EXEC ('UPDATE ' + QUOTENAME(@p) + ' SET a = 1')", "unknown CONTEXT_INFO"},
 	{"EXEC ('INSERT dbo.mar' + @p + ' VALUES (1)')", "unknown CONTEXT_INFO"},
 	{"EXEC ('DELETE tenant' + @p + '.marked')", "unknown CONTEXT_INFO"},
 	{"EXEC ('DELETE tenant' + @p + '.plain')", ""},
 	{"EXEC ('DELETE ' + QUOTENAME(@p) + '.dbo.t')", "unseen_code triggers of tables that are not known"},
-	// A name that is not known in full can be neither ended nor asked for.
+	// State with a partly unknown name can be neither ended nor probed.
 	{"EXEC ('SELECT 1 a INTO ##report' + @p)", "global_temp"},
 	{"EXEC ('SELECT 1 a INTO [' + @p + ']')", "global_temp"},
 	{"SET @q = FORMATMESSAGE('CREATE TABLE %s (a int)', @p) EXEC (@q)", "global_temp"},
@@ -108,8 +108,8 @@ var dynamicCases = []row{
 	{"EXEC ('EXEC sp_getapplock ''' + @p + ''', ''Shared'', ''Session''')", "app_lock"},
 }
 
-// Dynamic SQL is judged by what can flow into it: in a module, in a batch, and in a
-// batch that is analyzed while it passes.
+// Dynamic SQL is analyzed from the values that can flow into it: in a module, in a batch, and in a
+// streamed batch.
 func TestDynamicSQL(t *testing.T) {
 	s := dynamicStock()
 	j := Judge{Code: s}
@@ -124,7 +124,7 @@ func TestDynamicSQL(t *testing.T) {
 		} {
 			var got []string
 			for _, pin := range strings.Split(told(&v, 0), " | ") {
-				pin, _, _ = strings.Cut(pin, " *") // how often does not matter
+				pin, _, _ = strings.Cut(pin, " *") // the count does not matter
 				got = append(got, pin)
 			}
 			if strings.Join(got, " | ") != c.want {
@@ -134,7 +134,7 @@ func TestDynamicSQL(t *testing.T) {
 	}
 }
 
-// Past its limits the tracing of a long request pins, and keeps nothing.
+// A request that exceeds the tracing limits pins, and its log is dropped.
 func TestDynamicSQLOfLongRequests(t *testing.T) {
 	j := Judge{Code: dynamicStock()}
 	const begin, run = "DECLARE @q nvarchar(max) = 'SELECT 1' ", " EXEC (@q)"
@@ -158,7 +158,7 @@ func TestDynamicSQLOfLongRequests(t *testing.T) {
 	}
 }
 
-// Variables that double each other are not written out without limit.
+// Variables that double each other are expanded only up to a limit.
 func TestDynamicSQLThatDoubles(t *testing.T) {
 	text := "DECLARE @v0 nvarchar(max) = ' EXEC OpenKeys '"
 	for i := range int64(60) {
@@ -170,7 +170,7 @@ func TestDynamicSQLThatDoubles(t *testing.T) {
 	}
 }
 
-// sameInParts checks that a text in parts is judged like the whole.
+// sameInParts checks that a streamed text gets the same analysis as the whole text.
 func sameInParts(t *testing.T, j Judge, text string) {
 	t.Helper()
 	whole := j.Batch(u16(text), true, Settings{})

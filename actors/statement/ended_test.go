@@ -18,7 +18,7 @@ func play(t *testing.T, st *State, steps []step) {
 	}
 }
 
-// What ended with a transaction, or by a count, pins nobody.
+// State that a transaction or a matching release has ended does not pin.
 func TestWhatEndedBindsNobody(t *testing.T) {
 	began, open := Outcome{IsOpen: true}, Outcome{WasOpen: true, IsOpen: true}
 	rolledBack := Outcome{WasOpen: true, RolledBack: true}
@@ -83,7 +83,7 @@ func TestWhatEndedBindsNobody(t *testing.T) {
 		"a database for itself": {
 			{"ALTER DATABASE [a] SET SINGLE_USER WITH ROLLBACK IMMEDIATE", Outcome{}, "single_user a"},
 			{"ALTER DATABASE b SET MULTI_USER", Outcome{}, "single_user a"},
-			{"DROP DATABASE IF EXISTS A", Outcome{}, "single_user a"}, // whose case a server may not ignore
+			{"DROP DATABASE IF EXISTS A", Outcome{}, "single_user a"}, // the server may be case-sensitive
 			{"DROP DATABASE a", Outcome{}, ""},
 			{"ALTER DATABASE c SET READ_ONLY, RESTRICTED_USER", Outcome{}, "single_user c"},
 			{"USE c", Outcome{Wire: true, Database: "c"}, "single_user c"},
@@ -94,7 +94,7 @@ func TestWhatEndedBindsNobody(t *testing.T) {
 	}
 }
 
-// Where a text does not tell whether something ended, the server is asked.
+// If the text does not show whether state has ended, a probe query checks it.
 func TestServerIsAskedWhatEnded(t *testing.T) {
 	for _, tt := range []struct{ text, asks string }{
 		{"BEGIN TRY CREATE TABLE #t (a int) DROP TABLE #t END TRY BEGIN CATCH END CATCH", "OBJECT_ID(N'tempdb..[#t]') IS NULL"},
@@ -147,8 +147,7 @@ func TestServerIsAskedWhatEnded(t *testing.T) {
 	}
 }
 
-// After an error the server is asked too; that of a document which could not be
-// prepared says enough.
+// A probe query also follows an error, except one that shows that no XML document was prepared.
 func TestFailedAttemptsBindNobody(t *testing.T) {
 	failed, noDocument := Outcome{Errors: true}, Outcome{Errors: true, NoDocument: true}
 	const prepare, remove = "EXEC sp_xml_preparedocument @h OUTPUT, @x ", "EXEC sp_xml_removedocument @h "
@@ -158,9 +157,9 @@ func TestFailedAttemptsBindNobody(t *testing.T) {
 		{prepare, Outcome{}, "xml_document"},
 		{prepare + "SELECT 1 " + remove, noDocument, "xml_document"},
 		{remove, Outcome{}, ""},
-		{prepare + "EXEC dbo.p", noDocument, "xml_document"}, // which may have failed in there
+		{prepare + "EXEC dbo.p", noDocument, "xml_document"}, // the failure may have been inside the procedure
 		{remove, Outcome{}, ""},
-		{prepare + prepare, noDocument, "xml_document"}, // one of them
+		{prepare + prepare, noDocument, "xml_document"}, // only one of the calls may have failed
 	})
 	for _, text := range []string{"SET IDENTITY_INSERT t ON", "SET IDENTITY_INSERT t ON INSERT t (a) VALUES (1) SET IDENTITY_INSERT t OFF", prepare + remove} {
 		var st State
@@ -180,8 +179,7 @@ func TestFailedAttemptsBindNobody(t *testing.T) {
 	}
 }
 
-// A lock of another database, or of another principal, looks as if it had ended
-// to whoever asks here.
+// A lock in another database, or of another principal, would appear released to a probe query here.
 func TestServerIsNotAskedOfLocksElsewhere(t *testing.T) {
 	const release = " IF @x = 1 EXEC sp_releaseapplock 'a', 'Session'"
 	for _, steps := range [][]string{
@@ -193,7 +191,7 @@ func TestServerIsNotAskedOfLocksElsewhere(t *testing.T) {
 		{"EXEC b.sys.sp_executesql N'EXEC sp_getapplock ''a'', ''Shared'', ''Session'''" + release},
 		{"EXEC sp_getapplock 'a', 'Shared', 'Session', 0, 'somebody'" + release},
 		{"EXEC sp_getapplock 'a', 'Shared', 'Session', @DbPrincipal = 'somebody'" + release},
-		{"EXEC sp_getapplock 'ä', 'Shared', 'Session' IF @x = 1 EXEC sp_releaseapplock 'ä', 'Session'"}, // as the collation has it
+		{"EXEC sp_getapplock 'ä', 'Shared', 'Session' IF @x = 1 EXEC sp_releaseapplock 'ä', 'Session'"}, // depends on the collation
 	} {
 		var st State
 		for _, text := range steps {
@@ -230,7 +228,7 @@ func TestTransactionManager(t *testing.T) {
 	manager(tds.TransMgr{Type: tds.TMPropagate, Payload: []byte{0, 0}}, Outcome{}, "temp_table #t")
 }
 
-// A lasting value that one client left is shown to no other.
+// A lasting value that one client left is never visible to another.
 func TestOthersValuesAreNotShown(t *testing.T) {
 	left := func(text string) Effects { v := batch(text); return v.Effects.Left() }
 	params := func(text string) Effects { v := scoped(text); return v.Effects.Left() }
@@ -245,7 +243,7 @@ func TestOthersValuesAreNotShown(t *testing.T) {
 		{left("INSERT t VALUES (1)"), "IF 1 = 0 INSERT t VALUES (1); SELECT @@IDENTITY", false, false, true},
 		{left("INSERT t VALUES (1)"), "SELECT SCOPE_IDENTITY()", true, false, false},
 		{left("INSERT t VALUES (1)"), "SELECT @@IDENTITY", true, false, true},
-		{left("INSERT t VALUES (1)"), "BEGIN TRAN", false, false, true}, // which may ask later
+		{left("INSERT t VALUES (1)"), "BEGIN TRAN", false, false, true}, // the client may read the value later
 		{left("INSERT t VALUES (1)"), "SELECT 1", false, true, false},
 		{params("INSERT t VALUES (1)"), "SELECT SCOPE_IDENTITY()", false, false, false},
 		{params("INSERT t VALUES (1)"), "SELECT @@IDENTITY", false, false, true},

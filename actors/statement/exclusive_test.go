@@ -73,7 +73,7 @@ func TestWanted(t *testing.T) {
 		if got := strings.Join(Wanted(payload), " "); got != tt.want && !(tt.want == "my ]db two" && slices.Equal(Wanted(payload), []string{"my ]db", "two"})) {
 			t.Errorf("%s: %q", tt.text, got)
 		}
-		// In a call the text may begin at an odd place.
+		// In an RPC, the text may begin at an odd offset.
 		if got := strings.Join(Wanted(append([]byte{7}, payload...)), " "); got != tt.want {
 			t.Errorf("%s, in a call: %q", tt.text, got)
 		}

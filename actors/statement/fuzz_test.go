@@ -45,7 +45,7 @@ func FuzzLexer(f *testing.F) {
 	})
 }
 
-// FuzzJudge: no panic, and a text in parts is judged like the whole.
+// No text causes a panic, and a streamed text gets the same analysis as the whole.
 func FuzzJudge(f *testing.F) {
 	addTexts(f)
 	f.Fuzz(func(t *testing.T, b []byte, seed uint64) {
@@ -80,7 +80,7 @@ func FuzzJudge(f *testing.F) {
 	})
 }
 
-// FuzzRPC: no panic, and a body in parts is judged like the whole.
+// No RPC body causes a panic, and a streamed body gets the same analysis as the whole.
 func FuzzRPC(f *testing.F) {
 	for _, tc := range rpcBodies() {
 		f.Add(tc.body, uint64(1))

@@ -6,8 +6,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Where what a text in a scope of its own sets holds after its end, it is one of
-// the client's settings; else it is gone.
+// On servers where a SET outlives its scope, it becomes one of the client's settings. Elsewhere it is
+// undone.
 func TestLastingSettings(t *testing.T) {
 	for _, text := range []string{
 		"EXEC sp_executesql N'SET ROWCOUNT 2'", "EXEC (N'SET ROWCOUNT 2')", "EXEC sp_executesql N'EXEC (N''SET ROWCOUNT 2'')'",

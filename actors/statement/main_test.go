@@ -14,8 +14,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func u16(s string) []byte { return tds.AppendUTF16(nil, s) }
 
-// told spells a verdict: the settings as a replay from the login's, unknown
-// options, pins that are left, effects that matter to the tables.
+// told formats a verdict: its settings as a replay from the login's, its unknown options, its
+// remaining pins, and the selected effects.
 func told(v *Verdict, effects Effects) string {
 	var out []string
 	known := v.Settings

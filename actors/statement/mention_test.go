@@ -71,7 +71,7 @@ func TestTablesNamedLikeKeywords(t *testing.T) {
 	}
 }
 
-// A write whose database cannot be told pins.
+// A write to an unknown database pins.
 func TestWritesInUnknownDatabases(t *testing.T) {
 	for text, want := range map[string]bool{
 		"IF @a = 1 USE o DELETE a":                         true,
@@ -109,7 +109,7 @@ func TestTablesOfDynamicSQL(t *testing.T) {
 	}
 }
 
-// A write is not remembered as harmless while the trigger names are not known.
+// A write is not cached as harmless while the trigger names are unknown.
 func TestWritesOfColdDatabasesAreNotRemembered(t *testing.T) {
 	code := &shelf{}
 	j := Judge{Code: code, Texts: NewTexts()}

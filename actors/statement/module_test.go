@@ -12,7 +12,7 @@ import (
 // node is a statement of a random program, which can be written out and run.
 type node struct {
 	op         string
-	n          int // the name that it uses
+	n          int // index of the name that the statement uses
 	body, more []node
 }
 
@@ -61,7 +61,7 @@ func programText(list []node) (text string) {
 type machine struct {
 	rnd        *rand.Rand
 	procedures [][]node
-	held       map[string]int // by the names of pins
+	held       map[string]int // keyed by pin name
 	calls      int
 }
 
@@ -125,8 +125,8 @@ func (m *machine) step(s node) (how int) {
 	return how
 }
 
-// Summaries of procedures that call each other in cycles converge, stay small, and
-// pin whatever a run of the procedures leaves.
+// Summaries of mutually recursive procedures converge, stay small, and pin for any state that a run
+// leaves.
 func TestCyclicCallGraphs(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(29, 1))
 	for range 300 {
@@ -152,7 +152,7 @@ func TestCyclicCallGraphs(t *testing.T) {
 				s.modules[name], changed = next, changed || !next.Same(before)
 			}
 		}
-		for i, p := range m.procedures { // one more round gives back what Join has lost
+		for i, p := range m.procedures { // one more round restores the precision that Join has lost
 			s.modules[fmt.Sprint("p", i)] = j.Module("CREATE PROC p AS " + programText(p))
 		}
 		for range 5 {
@@ -181,7 +181,7 @@ func repeated(n int, format string) string {
 	return b.String()
 }
 
-// Past its budget a module has one pin for all, and none if all was ended.
+// A module over its budget has a single pin for all its state, and none if it ends all of it.
 func TestModuleBudget(t *testing.T) {
 	for body, want := range map[string]string{
 		repeated(500, "SELECT 1 a INTO ##t%d"):                                               "unseen_code " + overBudget,

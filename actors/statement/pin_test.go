@@ -84,7 +84,7 @@ func TestPins(t *testing.T) {
 		{";EXEC [master].[sys].[sp_getapplock] 'r', 'Shared', 'Session'", "app_lock r"},
 		{"EXEC ('EXEC sp_getapplock ''r'', ''Shared'', ''Session''')", "app_lock r"},
 
-		// The user it runs as.
+		// Impersonation.
 		{"EXECUTE AS USER = 'x'", "execute_as"},
 		{"EXEC AS LOGIN = 'x' SELECT 1 REVERT", ""},
 		{"EXECUTE AS USER = 'x' EXECUTE AS USER = 'y' REVERT", "execute_as"},
@@ -95,7 +95,7 @@ func TestPins(t *testing.T) {
 		{"EXEC sp_setapprole 'r', 'p'", "app_role"},
 		{"EXEC sp_unsetapprole @c", ""},
 
-		// The rest.
+		// Other state.
 		{"INSERT BULK t (a int)", "bulk_load"},
 		{"BULK INSERT t FROM 'f'", ""},
 		{"WRITETEXT BULK t.c @p", "bulk_load"},
@@ -129,7 +129,7 @@ func TestPins(t *testing.T) {
 		{"EXEC sp_prepare @h OUTPUT, N'', N'SELECT 1'", "prepared_statement sp_prepare"},
 		{"EXEC sp_unprepare 5; EXEC sp_cursorunprepare 6", ""},
 
-		// Not as the server must read it: pins if there was no error.
+		// Text that the server may read differently pins, unless it caused an error.
 		{"SELECT 'abc", "not_understood"},
 		{"SELECT /* x", "not_understood"},
 		{"SELECT [x", "not_understood"},

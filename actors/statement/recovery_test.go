@@ -14,7 +14,7 @@ func TestRecovery(t *testing.T) {
 		}
 		return s
 	}
-	reset := tds.SessionState{SeqNo: 1 << 30} // stands for one
+	reset := tds.SessionState{SeqNo: 1 << 30} // a marker for a reset
 	tests := []struct {
 		name   string
 		tokens []tds.SessionState

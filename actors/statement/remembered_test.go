@@ -2,7 +2,7 @@ package statement
 
 import "testing"
 
-// What a text leaves in @@ROWCOUNT is taken from the response only where that tells it.
+// @@ROWCOUNT is taken from the response only if the response determines it.
 func TestUncounted(t *testing.T) {
 	for _, tc := range []struct {
 		text            string
@@ -27,7 +27,7 @@ func TestUncounted(t *testing.T) {
 	}
 }
 
-// A text without a statement that sets @@ROWCOUNT leaves what others have left there.
+// A text in which no statement sets @@ROWCOUNT leaves its previous value.
 func TestLeavesLast(t *testing.T) {
 	j := Judge{Texts: NewTexts()}
 	for text, want := range map[string]bool{
@@ -35,7 +35,7 @@ func TestLeavesLast(t *testing.T) {
 		"IF 1 = 0 SELECT 1": true, "SELECT 1 IF 1 = 0 SELECT 2": false,
 		"SELECT 1": false, "DECLARE @a int SELECT 1": false, "EXEC sp_executesql N'SELECT 1'": false, "EXEC p": false, "SET NOCOUNT ON": false,
 	} {
-		for range 3 { // in the end it is remembered
+		for range 3 { // the last round uses the cache
 			if got := j.Batch(u16(text), true, Settings{}).Effects&LeavesLast != 0; got != want {
 				t.Errorf("%q: %v", text, got)
 			}

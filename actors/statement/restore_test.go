@@ -72,7 +72,7 @@ func TestParametersAreRestoredExactly(t *testing.T) {
 	}
 }
 
-// A later statement that sets the value from before the text wins over a parameter.
+// A later statement that restores the original value overrides a parameter.
 func TestParameterIsOverwritten(t *testing.T) {
 	v := Judge{Version: tds.V74}.RPC(withParam("EXEC sp_set_session_context N'k', @id EXEC sp_set_session_context N'k', NULL"), true, Settings{})
 	if got := told(&v, 0); !strings.HasSuffix(got, "session_context k") {
@@ -120,7 +120,7 @@ func TestReadOnlyKey(t *testing.T) {
 	}
 }
 
-// What version 1 has no place for is refused, not dropped.
+// Settings that format version 1 cannot represent are rejected, not dropped.
 func TestRestoredButNotCarried(t *testing.T) {
 	for _, text := range []string{"SET NO_BROWSETABLE ON", "SET STATISTICS TIME ON", "EXEC sp_set_session_context 'k', 1, 1"} {
 		s := batch(text).Settings
@@ -128,7 +128,7 @@ func TestRestoredButNotCarried(t *testing.T) {
 			t.Errorf("%s: %v, unfollowed %b", text, err, s.Unfollowed())
 		}
 	}
-	// Earlier releases follow keys that differ in trailing spaces.
+	// Earlier releases track keys that differ only in trailing spaces.
 	old := Settings{keys: "k" + keyEnd + "1" + valueEnd + "k " + keyEnd + "2"}
 	b, err := old.AppendCarried(nil)
 	if got, err2 := ParseCarried(b); err != nil || err2 != nil || got != old {

@@ -109,7 +109,7 @@ func TestRPC(t *testing.T) {
 	}
 }
 
-// A body in parts is judged like the whole.
+// A streamed body gets the same analysis as the whole.
 func TestRPCInParts(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	sc := Judge{}.NewScan(RPCBody, Settings{})
@@ -129,7 +129,7 @@ func TestRPCInParts(t *testing.T) {
 	}
 }
 
-// What is missing pins, unless there is nothing that could follow.
+// A truncated request pins, unless nothing could follow the cut.
 func TestRPCCut(t *testing.T) {
 	for _, tc := range rpcBodies() {
 		for cut := range min(len(tc.body), 200) {
@@ -141,8 +141,7 @@ func TestRPCCut(t *testing.T) {
 	}
 }
 
-// From TDS 7.2 on the byte that separated requests before is the length of the
-// longest name that a parameter may have.
+// From TDS 7.2 on, the byte that used to separate calls is the length of the longest parameter name.
 func TestLongestNameOfAParameter(t *testing.T) {
 	name := "@" + strings.Repeat("n", 127)
 	body := intParam(nvarchar(nvarchar(tds.RPCHeader{ProcID: tds.ProcExecuteSQL}.Append(nil), "", "SELECT 1"), "", name+" int"), name, 5)
@@ -153,7 +152,7 @@ func TestLongestNameOfAParameter(t *testing.T) {
 	judged(t, "7.1", Judge{Version: tds.V71}.RPC(both, true, Settings{}), "SET CONTEXT_INFO 0x05")
 }
 
-// Servers find their procedures by names in any case, so what these run is judged.
+// Servers ignore case in procedure names, so the analysis does too.
 func TestProceduresInAnyCase(t *testing.T) {
 	const text, want = "EXEC sp_set_session_context N'k', 7", "EXEC sys.sp_set_session_context N'k', 7"
 	judged(t, "sp_execute", executed(nil, u16(text), intParam(byName("SP_Execute"), "", 5)), want)

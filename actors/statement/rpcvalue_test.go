@@ -14,12 +14,12 @@ func value(dst []byte, name string, typ tds.TypeID, b ...byte) []byte {
 	return append(append(dst, byte(len(b))), b...)
 }
 
-// prepared has what calls of sp_execute run.
+// prepared supplies the statements that calls of sp_execute run.
 type prepared func(i int) *PreparedText
 
 func (f prepared) Runs(i int) *PreparedText { return f(i) }
 
-// executed judges a call of sp_execute that runs a text.
+// executed analyzes a call of sp_execute that runs a text.
 func executed(params, text, body []byte) Verdict {
 	p := &PreparedText{Params: params, Text: text}
 	return Judge{Prepared: prepared(func(int) *PreparedText { return p })}.RPC(body, true, Settings{})
@@ -32,7 +32,7 @@ func judged(t *testing.T, what string, v Verdict, want string) {
 	}
 }
 
-// A lock of the session is found wherever its owner is said.
+// A session-owned lock is recognized wherever the owner argument appears.
 func TestLockOwnerAnywhere(t *testing.T) {
 	params := [][2]string{{"@Resource", "r"}, {"@LockMode", "Exclusive"}, {"@LockOwner", "Session"}, {"@LockTimeout", "0"}, {"@DbPrincipal", "public"}}
 	call := byName("sp_getapplock")
@@ -66,7 +66,7 @@ func TestLockOwnerAnywhere(t *testing.T) {
 	judged(t, "DEFAULT", batch("EXEC sp_getapplock 'r', 'Shared', DEFAULT, 0"), "")
 }
 
-// Session context is brought along with the type of its value.
+// Session context is restored with the type of its value.
 func TestSessionContextKeepsItsType(t *testing.T) {
 	for _, tt := range []struct {
 		declared string
@@ -139,7 +139,7 @@ func TestSessionContextKeepsItsType(t *testing.T) {
 	judged(t, "key and value", Judge{}.RPC(nvarchar(nvarchar(both, "", "Tenant"), "", "a"), true, Settings{}), "EXEC sys.sp_set_session_context N'Tenant', N'a'")
 }
 
-// The first value behind a handle is not a declaration, though it is text like one.
+// The first value after a handle is not a parameter declaration, even if it is text.
 func TestExecutedWithText(t *testing.T) {
 	text := u16("EXEC sp_set_session_context N'k', @t")
 	run := intParam(tds.RPCHeader{ProcID: tds.ProcExecute}.Append(nil), "", 5)
@@ -149,7 +149,7 @@ func TestExecutedWithText(t *testing.T) {
 	judged(t, "nvarchar(max) in one chunk", executed(u16("@t nvarchar(max)"), text, nvarcharMax(slices.Clone(run), "", "it's", 99)), want)
 }
 
-// Each call of a request is judged, by the statement that it runs.
+// Each call of a request is analyzed by the statement that it runs.
 func TestSeveralCallsOfPreparedStatements(t *testing.T) {
 	texts := map[int][2]string{
 		1: {"@t int", "EXEC sp_set_session_context N'tenant', @t"},
@@ -177,7 +177,7 @@ func TestSeveralCallsOfPreparedStatements(t *testing.T) {
 	judged(t, "context twice", Judge{Prepared: runs}.RPC(run(b, 9), true, Settings{}), "EXEC sys.sp_set_session_context N'tenant', 7; EXEC sys.sp_set_session_context N'user', 9 | global_temp ##g")
 }
 
-// A procedure that ODBC calls by {call p(?)} is judged by the values that come along.
+// A procedure that ODBC calls as {call p(?)} is analyzed with the call's parameter values.
 func TestODBCCallsOfSystemProcedures(t *testing.T) {
 	prepExecRPC := func(text string) []byte {
 		b := intParam(tds.RPCHeader{ProcID: tds.ProcPrepExecRPC}.Append(nil), "", 0)

@@ -10,14 +10,14 @@ import (
 	"sluice.internal/sluice.git/internal/testwait"
 )
 
-// inParts judges a text in parts of random sizes up to size.
+// inParts streams a text in random parts of up to size bytes, and returns its analysis.
 func inParts(sc *Scan, k Kind, b []byte, size int, rnd *rand.Rand) Verdict {
 	sc.Restart(k, Settings{})
 	for len(b) > 0 {
 		n := min(len(b), 1+rnd.IntN(size))
 		part := append([]byte(nil), b[:n]...)
 		sc.Add(part)
-		for i := range part { // parts are not kept
+		for i := range part { // the scan must not retain a part
 			part[i] = 0xEE
 		}
 		b = b[n:]
@@ -31,7 +31,7 @@ func sameVerdict(a, b *Verdict) bool {
 	return reflect.DeepEqual(x, y)
 }
 
-// A text in parts is judged like the whole.
+// A streamed text gets the same analysis as the whole.
 func TestScanInParts(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 4))
 	sc := Judge{}.NewScan(BatchText, Settings{})
@@ -129,8 +129,8 @@ DATEFIRST DATEFORMAT dmy LOCK_TIMEOUT ROWCOUNT TEXTSIZE TRANSACTION ISOLATION LE
 DROP EXISTS DECLARE c CURSOR LOCAL GLOBAL FOR DEALLOCATE OPEN CLOSE SYMMETRIC KEY DBCC TRACEON TRACEOFF 1204 -1 GRANT ON TO WITH NO TRAN COMMIT ROLLBACK SAVE NOEXEC FMTONLY
 ANSI_DEFAULTS IDENTITY_INSERT t OBJECT_ID 'tempdb..#t' IS NOT { call } ? BULK DATABASE MERGE 'SET CONTEXT_INFO 0x02' CONVERSATION DISTRIBUTED DEADLOCK_PRIORITY LOW`)
 
-// Whatever words follow each other: parts are judged like the whole, what is
-// unknown pins, and a replay leads where it should.
+// For any sequence of words, streaming gives the same analysis, unknown state pins, and a replay
+// produces the right settings.
 func TestSoup(t *testing.T) {
 	rounds := 4_000
 	if testing.Short() {

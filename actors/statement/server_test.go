@@ -119,8 +119,8 @@ func randomBatch(rnd *rand.Rand) string {
 	return b.String()
 }
 
-// What is believed of a session agrees with what the server says, whatever a
-// client sends, and the replay of one session's settings gives another the same.
+// The tracked settings agree with the server's for any client input, and replaying them gives another
+// session the same settings.
 func TestAgainstServer(t *testing.T) {
 	rounds := 300
 	if testing.Short() {
@@ -148,7 +148,7 @@ func TestAgainstServer(t *testing.T) {
 					t.Fatalf("%q: unknown options do not pin", text)
 				}
 			}
-			// Everything that is believed must be so.
+			// Every tracked setting must match the server.
 			believed := st.Settings
 			for o := Option(0); o < optionCount; o++ {
 				if believed.unknown.Has(o) {
@@ -203,7 +203,7 @@ func TestAgainstServer(t *testing.T) {
 	}
 }
 
-// merge takes one option over.
+// merge copies one option.
 func merge(s, from Settings, o Option) Settings {
 	keep := s.Forget(1 << o)
 	rest := from.Forget(allOptions &^ (1 << o))
@@ -224,8 +224,7 @@ func merge(s, from Settings, o Option) Settings {
 	return keep
 }
 
-// A client that has a temporary table is pinned, whatever happened to it on the
-// way there.
+// A client that has a temporary table is pinned, whatever statements led to that.
 func TestTablesAgainstServer(t *testing.T) {
 	rounds := 500
 	if testing.Short() {

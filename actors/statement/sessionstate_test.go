@@ -34,8 +34,8 @@ func stateLines(t testing.TB) []stateLine {
 	return all
 }
 
-// Every entry of the reference that says something of sessions is judged as the
-// table says, and what takes it back frees the client.
+// Every entry of the T-SQL reference that concerns session state is analyzed as the table specifies,
+// and its undo statement unpins the client.
 func TestSessionState(t *testing.T) {
 	base := LoginDefaults(true)
 	base.language, base.database = "us_english", "app1"

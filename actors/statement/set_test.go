@@ -83,7 +83,7 @@ func TestSet(t *testing.T) {
 	}, batch)
 }
 
-// What may or may not have run is not known.
+// An option that is set conditionally becomes unknown.
 func TestConditionalSet(t *testing.T) {
 	table(t, 0, []row{
 		{"IF 1 = 1 SET NOCOUNT ON", "unknown NOCOUNT"},
@@ -114,7 +114,7 @@ func TestConditionalSet(t *testing.T) {
 	}, batch)
 }
 
-// What a scope of its own sets is undone at its end, but for the context.
+// Options that an inner scope sets are undone at its end, except for the context.
 func TestScopedSet(t *testing.T) {
 	table(t, 0, []row{
 		{"SET NOCOUNT ON", ""},

@@ -41,7 +41,7 @@ func TestShape(t *testing.T) {
 	}
 }
 
-// However a text is written or cut off, nothing that is quoted in it is shown.
+// No quoted text appears in a shape, however the input is written or truncated.
 func FuzzShape(f *testing.F) {
 	for _, s := range []string{"SELECT %", "EXEC p @a = %, %", "INSERT t VALUES (%, %), (%, %)", "/* % */ x %", "SELECT 'a' % [b", "\"%"} {
 		f.Add(s, 100)
@@ -49,7 +49,7 @@ func FuzzShape(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string, most int) {
 		const secret = "hUnTeR2"
 		if strings.ContainsAny(text, "'\"[]/-") || strings.Contains(strings.ToLower(text), "hunter") {
-			return // its own marks decide what is quoted
+			return // the input's own quotes change what is quoted
 		}
 		b := tds.AppendUTF16(nil, strings.ReplaceAll(text, "%", " '"+secret+"' "))
 		if most >= 0 {

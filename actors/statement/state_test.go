@@ -116,7 +116,7 @@ func TestState(t *testing.T) {
 	}
 }
 
-// Pins are bounded, and what is beyond is not forgotten.
+// The number of pins is limited, and pins beyond the limit still pin the client.
 func TestPinsAreBounded(t *testing.T) {
 	var st State
 	for i := range 2 * maxPins {
@@ -216,14 +216,14 @@ func TestDigest(t *testing.T) {
 	}
 }
 
-// What cannot be read back is not asked for.
+// No probe query is sent for state that cannot be read back.
 func TestReadable(t *testing.T) {
 	failed := Outcome{Errors: true}
 	for text, want := range map[string]bool{
 		"SELECT 1":                                  false,
 		"SET NOCOUNT ON SELECT 1/0":                 true,
 		"SET DATEFIRST 3; USE x; SET LANGUAGE y":    true,
-		"SET NOCOUNT ON SET ROWCOUNT 5 SELECT 1/0":  false, // no function tells ROWCOUNT
+		"SET NOCOUNT ON SET ROWCOUNT 5 SELECT 1/0":  false, // no function reports ROWCOUNT
 		"SET NOCOUNT ON SET NOEXEC ON SELECT 1/0":   true,  // a row in the answer proves NOEXEC OFF
 		"SET SHOWPLAN_XML ON SELECT 1/0":            false,
 		"SET NOCOUNT ON CREATE TABLE #t (a int)":    true, // the table may not be there
@@ -269,7 +269,7 @@ func TestParseOnlyComesFirst(t *testing.T) {
 	}
 }
 
-// A text of any length may have failed to parse a document: it is looked through once.
+// Finding the XML document that failed to parse takes one pass, for a text of any length.
 func TestManyDocuments(t *testing.T) {
 	v := Verdict{events: slices.Repeat([]event{{reason: XMLDocument}}, 500_000)} // quadratic work would take minutes
 	var st State

@@ -9,18 +9,18 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// database is a Code that knows no procedures, and which tables have triggers.
+// database is a Code that knows which tables have triggers, and no procedures.
 type database struct {
 	Unread
 	names    *Names
-	triggers *Module // what they all do
+	triggers *Module // the summary of all its triggers
 }
 
 func (d database) Names() *Names               { return d.names }
 func (d database) Triggers(ObjectName) *Module { return d.triggers }
 
-// What a text was judged as holds for whoever runs it next, unless the settings of that
-// one, or what is known of stored code, make a difference.
+// A cached analysis applies to the next client, unless its settings or the known stored code make a
+// difference.
 func TestTextsAgain(t *testing.T) {
 	texts := append(append([]string{}, piecesOfText...), tediousLogin, typical, inserts, efCore, efCore8, "SET CONTEXT_INFO 0x01", "SET NOCOUNT ON SELECT 1",
 		"EXEC sp_set_session_context N'k', 1", "CREATE TABLE t (a int)", "SELECT @@ROWCOUNT", "SELECT @@IDENTITY", "SELECT SCOPE_IDENTITY()", "BEGIN TRAN", "EXEC p",
@@ -70,7 +70,7 @@ func TestTextsAgain(t *testing.T) {
 	}
 }
 
-// Texts that come once find no place, and many do not take more.
+// Texts that occur once are not cached, and the cache does not grow.
 func TestTextsBound(t *testing.T) {
 	all := NewTexts()
 	held := func() (n int) {
@@ -111,7 +111,7 @@ func TestTextsBound(t *testing.T) {
 	}
 }
 
-// The same of whatever words follow each other.
+// The cache gives the same analysis for any sequence of words.
 func TestSoupAgain(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(7, 8))
 	settings := []Settings{{}, Settings{}.Forget(allOptions), Settings{}.Forget(1 << Database)}

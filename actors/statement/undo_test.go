@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// State that every path ends again pins nobody, even if its name is not known.
+// State that is ended on every path does not pin, even if its name is unknown.
 func TestStateEndedOnAllPaths(t *testing.T) {
 	words := strings.NewReplacer(
 		"TAKE", "EXEC @r = sp_getapplock @name, 'Exclusive', 'Session', 0", "GIVE", "EXEC sp_releaseapplock @name, 'Session'",
@@ -79,7 +79,7 @@ func TestStateEndedOnAllPaths(t *testing.T) {
 	}
 }
 
-// The server is asked about a procedure's lock only if that is in the session's database.
+// A procedure's lock is probed only if it is in the session's database.
 func TestLocksOfProceduresAreAskedFor(t *testing.T) {
 	const body = "CREATE PROC p AS EXEC sp_getapplock 'job', 'Shared', 'Session' IF @x = 1 EXEC sp_releaseapplock 'job', 'Session'"
 	j := Judge{Code: stock([2]string{"p", body}, [2]string{"sp_p", body}, [2]string{"far", "CREATE PROC far AS EXEC other.dbo.p"})}
