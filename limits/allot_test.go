@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// want is a session's part in a bucket, for tables.
+// want is a session's state in a bucket, for table tests.
 type want struct {
 	held, demand int
 	age          int64
@@ -48,7 +48,7 @@ func TestGrant(t *testing.T) {
 		limit int
 		wants map[Session]want
 		ahead int
-		get   int // a gets
+		get   int // slots granted to a
 	}{
 		"alone: everything is stock":         {10, map[Session]want{"a": {demand: 1}}, 0, 10},
 		"its fair share":                     {12, map[Session]want{"a": {demand: 9}, "b": {held: 6, demand: 9}}, 0, 6},
@@ -92,8 +92,8 @@ func TestOwe(t *testing.T) {
 	}
 }
 
-// TestAnswerPeers: a session that lacks slots is told who has more than is
-// fair, and one that returned some is told who lacks them.
+// A session that lacks slots learns which sessions exceed their fair share. One that returned slots
+// learns which lack them.
 func TestAnswerPeers(t *testing.T) {
 	p := poolOf(10, map[Session]want{"a": {held: 7, demand: 7}, "b": {held: 3, demand: 2}, "c": {demand: 5}, "d": {}})
 	a := p.allot()

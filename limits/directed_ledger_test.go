@@ -61,8 +61,8 @@ const (
 	c1 Session = "c#1/1"
 )
 
-// ledgerOf returns an open ledger with sessions that are clear; the first has
-// the slots.
+// ledgerOf returns an open ledger whose sessions are eligible for grants. The first one owns the
+// slots.
 func ledgerOf(t *testing.T, off ruleSet, limit int, sessions ...Session) *Ledger {
 	t.Helper()
 	l := NewLedger()
@@ -79,7 +79,7 @@ func ledgerOf(t *testing.T, off ruleSet, limit int, sessions ...Session) *Ledger
 	return l
 }
 
-// do is a Sync of s with its next number.
+// do executes a Sync for s with its next sequence number.
 func do(t *testing.T, l *Ledger, s Session, items ...Item) Reply {
 	t.Helper()
 	r := l.Do(Sync{Epoch: l.epoch, Session: s, Seq: l.sessions[s].seq + 1, Ack: l.version, Items: items}, l.replid)
@@ -89,7 +89,7 @@ func do(t *testing.T, l *Ledger, s Session, items ...Item) Reply {
 	return r
 }
 
-// forget replaces l by an empty ledger that recovers, as c asks.
+// forget replaces l with an empty ledger, and starts its recovery with op.
 func forget(t *testing.T, l *Ledger, op Recover) *Ledger {
 	t.Helper()
 	e := NewLedger()
@@ -101,9 +101,8 @@ func forget(t *testing.T, l *Ledger, op Recover) *Ledger {
 	return e
 }
 
-// lateReturnAfterRecovery: a returns 2 of 4 slots, and the call is late. The
-// ledger forgets, a cannot reach it and is booked with the 2 that it still has.
-// Then the call arrives.
+// lateReturnAfterRecovery: a returns 2 of 4 slots, and the call is delayed. The ledger loses its data.
+// a cannot reach it, and is booked with the 2 slots that it still has. Then the call arrives.
 func lateReturnAfterRecovery(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	late := Sync{Epoch: l.epoch, Session: a1, Seq: 9, Items: []Item{{Bucket: bucketB, Return: 2}}}
@@ -113,8 +112,7 @@ func lateReturnAfterRecovery(t *testing.T, off ruleSet) bool {
 	return l.buckets[bucketB].heldBy(a1) < 2
 }
 
-// grantToUnknown: b gets slots before a has heard of it; then the ledger
-// forgets, and a rebuilds it from its memory.
+// grantToUnknown: b gets slots before a knows of b. The ledger then loses its data, and a rebuilds it.
 func grantToUnknown(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	members, e, version := l.members(), l.epoch, l.version
@@ -138,7 +136,7 @@ func recoveryWithoutMemory(t *testing.T, off ruleSet) bool {
 	return l.open
 }
 
-// lateJoin: a's Join of long ago comes while the ledger waits for what a has.
+// lateJoin: an old Join of a arrives while the ledger waits for a's Reassert.
 func lateJoin(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, b1, a1)
 	l = forget(t, l, Recover{Have: l.epoch, Memory: true, Members: l.members()})
@@ -147,8 +145,8 @@ func lateJoin(t *testing.T, off ruleSet) bool {
 	return l.open
 }
 
-// reapOfAnotherEpoch: a was silent in the old ledger, while it was renewed in
-// the new one as often as it had been in the old.
+// reapOfAnotherEpoch: a was silent in the old epoch, and has reached the same renewal count in the new
+// one.
 func reapOfAnotherEpoch(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	old := l.epoch
@@ -167,8 +165,7 @@ func lateReap(t *testing.T, off ruleSet) bool {
 	return l.sessions[a1] == nil
 }
 
-// consentOfForgetful: two of three witnesses were just restarted and do not
-// know what they promised.
+// consentOfForgetful: two of three witnesses have just restarted, and have lost their promises.
 func consentOfForgetful(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	l.Do(Sync{Epoch: l.epoch, Session: a1, Seq: l.sessions[a1].seq + 1, Pins: map[string]string{"w1": "1", "w2": "1", "w3": "1"}}, "r1")
@@ -199,7 +196,7 @@ func listThatWasLost(t *testing.T, off ruleSet) bool {
 	return l.open && do(t, l, c1, Item{Bucket: bucketB, Demand: 4}).Buckets[bucketB].Held > 0
 }
 
-// lateDeclare: the limit was lowered, and what was said before comes again.
+// lateDeclare: the limit was lowered, and an earlier Declare arrives again.
 func lateDeclare(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	first := Declare{l.epoch, a1, 1, countsOf(8), true}
@@ -217,8 +214,7 @@ func reapWithoutConsent(t *testing.T, off ruleSet) bool {
 	return l.sessions[a1] == nil
 }
 
-// storeSetBack: a gave b two slots; then the store forgets that, and has the
-// same history as before.
+// storeSetBack: a gave b two slots. The store then rolls that back, and keeps its replication ID.
 func storeSetBack(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1, b1)
 	do(t, l, b1, Item{Bucket: bucketB, Demand: 4})

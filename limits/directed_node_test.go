@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// slowAnswer: the right begins when the node asked, not when it was answered.
+// slowAnswer: the right must count from when the node sent the call, not from the reply.
 func slowAnswer(t *testing.T, off ruleSet) bool {
 	r := joined(t, off, rigParams(), 4)
 	r.up = false
@@ -20,8 +20,7 @@ func slowAnswer(t *testing.T, off ruleSet) bool {
 	return asked < sent || r.n.rightExpiresAt() > sent+r.n.p.Hold
 }
 
-// answerToAnotherCall: the node has returned slots since the call that is
-// answered here.
+// answerToAnotherCall: a reply arrives for an earlier call, and the node has returned slots since.
 func answerToAnotherCall(t *testing.T, off ruleSet) bool {
 	r := joined(t, off, rigParams(), 4)
 	r.other(b1)
@@ -61,8 +60,8 @@ func lateHeartbeat(_ *testing.T, off ruleSet) bool {
 	return w.report(AskReport{}, 2*time.Second).Promises[a1].Owned[bucketB] < 4
 }
 
-// promiseOfForgetful: the witness was restarted and consents to deaths as if it
-// had promised nothing, until the ledger knows of its new boot.
+// promiseOfForgetful: a restarted witness consents to deaths as if it had promised nothing, until the
+// ledger knows its new boot ID.
 func promiseOfForgetful(t *testing.T, off ruleSet) bool {
 	r := joined(t, off, rigParams("w"), 4)
 	r.n.heartbeats.pinned(map[string]string{"w": "w#1"}, r.n.p)
@@ -86,8 +85,7 @@ func unknownAfterReport(_ *testing.T, off ruleSet) bool {
 	return ok && !ack.Dead
 }
 
-// missingButPromised: b does not come to the recovering ledger, but a witness
-// has heard it.
+// missingButPromised: b does not report to the recovering ledger, but a witness has its heartbeat.
 func missingButPromised(t *testing.T, off ruleSet) bool {
 	r := joined(t, off, rigParams("w"), 4)
 	e := r.n.epoch
@@ -142,8 +140,7 @@ func slowLoan(t *testing.T, off ruleSet) bool {
 	return l.until > asked+2*time.Second
 }
 
-// observedInAnotherEpoch: b was renewed as often in the new epoch as it had been
-// in the old one.
+// observedInAnotherEpoch: b has reached the same renewal count in the new epoch as in the old one.
 func observedInAnotherEpoch(t *testing.T, off ruleSet) bool {
 	r := joined(t, off, rigParams(), 4)
 	list := func(e Epoch) {
@@ -155,7 +152,7 @@ func observedInAnotherEpoch(t *testing.T, off ruleSet) bool {
 	return r.n.watching.silent(r.n.watching.seen[b1])
 }
 
-// lateConsent: b was renewed after the question to which this is the answer.
+// lateConsent: a consent arrives for an earlier request, and b was renewed since.
 func lateConsent(t *testing.T, off ruleSet) bool {
 	r := joined(t, off, rigParams("w"), 4)
 	list := func(renewals uint64) {
@@ -170,25 +167,26 @@ func lateConsent(t *testing.T, off ruleSet) bool {
 	return reaps
 }
 
-// consentWithinPromise: a was heard, though not by the one that asks.
+// consentWithinPromise: the witness has a's heartbeat, although the requesting node has not heard from
+// a.
 func consentWithinPromise(_ *testing.T, off ruleSet) bool {
 	w := testWitness(off)
 	w.heartbeat(heartbeatOf(a1, 1, Epoch{}, 1), 0)
 	return w.consent(a1, 5*time.Second).Given
 }
 
-// loanAfterFence: the lender was told the session that ends here, and may have
-// made the loan that session's own, so that it is freed with it.
+// loanAfterFence: the session that was given to the lender ends. The loan may have been moved to that
+// session, and is then freed with it.
 func loanAfterFence(t *testing.T, off ruleSet) bool {
 	r, _ := borrowed(t, off)
 	r.now = r.n.fenceAt()
-	r.bucketState().loans.taken[sorted(r.bucketState().loans.taken)[0]].until = r.now + time.Minute // the lender is well
+	r.bucketState().loans.taken[sorted(r.bucketState().loans.taken)[0]].until = r.now + time.Minute // the lender is healthy
 	r.step(Tick{})
 	return len(r.bucketState().loans.taken) > 0
 }
 
-// leaveWithLoans: a node that has lent slots crashes as the ledger is back, and
-// its guard does not wait until the loans are over.
+// leaveWithLoans: a node with lent slots crashes just as the ledger recovers, and its guard does not
+// wait for the loans to expire.
 func leaveWithLoans(t *testing.T, off ruleSet) bool {
 	o := newOutage(t, off)
 	o.store.up = false

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// These schedules are about what a server has, not what a node believes: a calm
-// fleet of three with 30 slots, all of them in use by one node.
+// These schedules check the server's connections, not a node's count of them. Each uses a fault-free
+// fleet of three with 30 slots, all in use by one node.
 
 // fullServer returns a fleet whose first host uses nearly all slots.
 func fullServer(t *testing.T, off ruleSet) outage {
@@ -20,7 +20,7 @@ func fullServer(t *testing.T, off ruleSet) outage {
 	return o
 }
 
-// tooMany lets hosts want all slots for a minute.
+// tooMany makes the hosts demand all slots for a minute, and reports whether the limit was exceeded.
 func (o outage) tooMany(hosts ...int) bool {
 	o.demands(hosts...)
 	o.world.run(o.now + time.Minute)
@@ -44,8 +44,8 @@ func diedUnheard(t *testing.T, off ruleSet) bool {
 	return o.tooMany(1)
 }
 
-// cutOff: a node loses the fleet, and later the server. It closes its
-// connections in time, but the server does not hear of it.
+// cutOff: a node loses the fleet, and later the server. It closes its connections in time, but the
+// server misses the closes.
 func cutOff(t *testing.T, off ruleSet) bool {
 	o := fullServer(t, off)
 	o.isolate(0)
@@ -54,8 +54,8 @@ func cutOff(t *testing.T, off ruleSet) bool {
 	return o.tooMany(0, 1)
 }
 
-// vanishedWithLoans: the slots were borrowed, for the ledger is away. The lender
-// uses them again.
+// vanishedWithLoans: a node that borrowed slots during a ledger outage vanishes, and the lender reuses
+// them.
 func vanishedWithLoans(t *testing.T, off ruleSet) bool {
 	o := fullServer(t, off)
 	o.store.up = false

@@ -43,7 +43,7 @@ func TestWorkedExample(t *testing.T) {
 	}
 }
 
-// exampleRow is what each side believes of the slots of the first two hosts.
+// exampleRow describes the slots of the first two hosts, as each participant sees them.
 func (w *world) exampleRow() string {
 	n, l := w.hosts[0].proc.node, w.store.ledger
 	open := map[*host]int{}

@@ -17,7 +17,7 @@ func TestHiddenPause(t *testing.T) {
 		h.proc.frozen, h.proc.timeless = o.now+pause, pause
 		o.after(pause, func() { h.lost += pause })
 		o.demands(0, 1)
-		o.paused = o.now + pause + time.Hour // what comes now is measured, not forbidden
+		o.paused = o.now + pause + time.Hour // violations from here on are measured, and do not fail the test
 		o.run(pause)
 		resumed, last := o.now, o.now
 		for o.now < resumed+time.Minute {

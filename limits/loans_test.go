@@ -78,13 +78,12 @@ func TestRefreshProlongs(t *testing.T) {
 	}
 }
 
-// TestMoveMakesLoanOwn: as soon as the ledger is there, what is lent becomes
-// the borrower's own, and the lender does not count it any more.
+// Once the ledger is back, a loan is moved to the borrower, and the lender no longer counts it.
 func TestMoveMakesLoanOwn(t *testing.T) {
 	r := joined(t, 0, rigParams(), 4)
 	r.other(b1)
 	r.wait(2 * time.Second)
-	r.syncOf(b1) // clear
+	r.syncOf(b1) // makes the session eligible for grants
 	lend(t, r, b1)
 	r.wait(2 * time.Second)
 	b := r.bucketState()
@@ -131,8 +130,8 @@ func doubtful(t *testing.T, off ruleSet) (*rig, Epoch) {
 	return r, e
 }
 
-// moveInDoubt: the lender never uses a slot again that may be the borrower's, but
-// gives it back. It reports whether the lender uses it.
+// moveInDoubt: the lender must return a slot that may be the borrower's, and never use it again. The
+// result reports whether the lender uses it.
 func moveInDoubt(t *testing.T, off ruleSet) bool {
 	r, _ := doubtful(t, off)
 	r.wait(4 * time.Second)
@@ -177,7 +176,7 @@ func TestLoanOutlivesTheLedger(t *testing.T) {
 	}
 }
 
-// borrowed is a node in an outage that has borrowed one slot.
+// borrowed returns a node that has borrowed one slot during an outage.
 func borrowed(t *testing.T, off ruleSet) (*rig, string) {
 	t.Helper()
 	r := joined(t, off, rigParams(), 4)
@@ -213,7 +212,7 @@ func TestBorrowRefreshesAndEnds(t *testing.T) {
 func TestBorrowGivesBackWhatIsIdle(t *testing.T) {
 	r, id := borrowed(t, 0)
 	r.use(2, 0)
-	for range 8 { // the lender prolongs
+	for range 8 { // the lender extends the loan
 		r.wait(250 * time.Millisecond)
 		for _, m := range messages[Borrow](r) {
 			r.step(Received{"b#1", Lend{Loan: id, Try: m.Try, N: 1, For: 2 * time.Second}})
@@ -225,8 +224,7 @@ func TestBorrowGivesBackWhatIsIdle(t *testing.T) {
 	}
 }
 
-// TestBorrowTooLate: a loan that comes when it is over, or for a session that
-// is, is returned.
+// A loan that arrives after it has expired, or after its session has ended, is returned.
 func TestBorrowTooLate(t *testing.T) {
 	r := joined(t, 0, rigParams(), 4)
 	r.step(Peers{[]Process{"b#1"}})

@@ -46,8 +46,7 @@ func TestDecodeMsgRefuses(t *testing.T) {
 	}
 }
 
-// FuzzDecodeMsg: whatever arrives is a message or an error, and a message
-// survives encoding.
+// Any input decodes to a message or an error, and a message survives a round trip.
 func FuzzDecodeMsg(f *testing.F) {
 	for _, m := range allMessages {
 		b, err := EncodeMsg(m)

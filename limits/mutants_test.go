@@ -19,8 +19,7 @@ var caught = map[Rule]uint64{
 	RuleReplid: 1, RuleSeq: 2, RuleAllKnown: 1, RuleReturn: 4, RuleFence: 2, RuleReportWait: 5, RuleLoanFirst: 1,
 }
 
-// mutantBudget is how many other schedules are tried when the remembered one
-// has changed with the code.
+// mutantBudget is how many other schedules are tried when a code change has altered the recorded one.
 const mutantBudget = 60
 
 // TestMutants disables each rule in turn, and expects a violation.
@@ -109,7 +108,7 @@ func TestOneSwitch(t *testing.T) {
 	}
 }
 
-// switchesIn names the rules that a function asks for by rules.has.
+// switchesIn returns the rules that a function tests with ruleSet.has.
 func switchesIn(fn *ast.FuncDecl) (found []string) {
 	ast.Inspect(fn, func(n ast.Node) bool {
 		call, ok := n.(*ast.CallExpr)

@@ -20,8 +20,8 @@ func TestJoin(t *testing.T) {
 	}
 }
 
-// TestJoinTwiceInARecovery: the first Join was done and its answer lost; the
-// ledger has forgotten since and waits for that session.
+// The first Join succeeded and its reply was lost. The ledger has since lost its data, and waits for
+// that session.
 func TestJoinTwiceInARecovery(t *testing.T) {
 	p := rigParams()
 	r := joined(t, 0, p, 4)
@@ -44,8 +44,7 @@ func TestJoinTwiceInARecovery(t *testing.T) {
 	}
 }
 
-// TestLostReply: a Sync without an answer is sent again under its number, and
-// done once.
+// An unanswered Sync is resent with the same sequence number, and executed once.
 func TestLostReply(t *testing.T) {
 	r := joined(t, 0, rigParams(), 4)
 	r.use(4, 0)
@@ -60,7 +59,7 @@ func TestLostReply(t *testing.T) {
 	if !ok || r.bucketState().owned != 2 {
 		t.Fatalf("no return is in progress: %+v, own %d", r.waiting(), r.bucketState().owned)
 	}
-	r.l.Do(first, r.replid) // done, but the answer is lost
+	r.l.Do(first, r.replid) // executed, but the reply is lost
 	r.fail()
 	r.wait(time.Second)
 	again, ok := r.waiting().(Sync)
@@ -73,8 +72,7 @@ func TestLostReply(t *testing.T) {
 	}
 }
 
-// TestReturnWaitsForGovernor: what is owed goes back only when the governor has
-// let go of it.
+// Recalled slots are returned only after the governor has released them.
 func TestReturnWaitsForGovernor(t *testing.T) {
 	r := joined(t, 0, rigParams(), 4)
 	r.use(4, 0)
@@ -126,8 +124,7 @@ func TestFence(t *testing.T) {
 	}
 }
 
-// TestStopped: a process that was stopped for too long opens nothing when it
-// goes on.
+// A process that was paused for too long opens no connection when it resumes.
 func TestStopped(t *testing.T) {
 	r := joined(t, 0, rigParams(), 4)
 	r.use(3, 0)
@@ -141,8 +138,7 @@ func TestStopped(t *testing.T) {
 	}
 }
 
-// TestWitnessesKeep: with a majority of witnesses a node lives on without the
-// ledger.
+// With a majority of witnesses, a node keeps its slots without the ledger.
 func TestWitnessesKeep(t *testing.T) {
 	r := joined(t, 0, rigParams("w1", "w2", "w3"), 4)
 	r.step(Peers{[]Process{"w1#1", "w2#1", "w3#1"}})
@@ -200,8 +196,7 @@ func TestLeave(t *testing.T) {
 	}
 }
 
-// TestLeaveWaitsForLoans: the session does not end before what was lent is
-// back.
+// A session does not leave before its lent slots are back.
 func TestLeaveWaitsForLoans(t *testing.T) {
 	r := joined(t, 0, rigParams(), 4)
 	lend(t, r, "")
@@ -217,7 +212,7 @@ func TestLeaveWaitsForLoans(t *testing.T) {
 	}
 }
 
-// TestRecovery: the ledger comes back empty and is what it was before.
+// A ledger that restarts empty recovers its previous contents.
 func TestRecovery(t *testing.T) {
 	r := joined(t, 0, rigParams(), 4)
 	r.use(3, 0)
@@ -285,8 +280,7 @@ func TestConflictOfLimits(t *testing.T) {
 	}
 }
 
-// A bucket that leaves the configuration of all nodes gives its slots back and
-// leaves the ledger.
+// A bucket that is removed from every node's configuration returns its slots and leaves the ledger.
 func TestBucketNoLongerServed(t *testing.T) {
 	p := rigParams()
 	r := joined(t, 0, p, 5)
@@ -320,7 +314,7 @@ func TestChangeCountsForItsBucketAlone(t *testing.T) {
 	limit := func(b string) int { return r.l.buckets[b].limit.Max }
 	r.step(Configure{Declared: Counts{bucketB: 5, "other": 12}})
 	r.wait(p.Heartbeat)
-	r.l.buckets["other"].limit = Limit{Max: 7, Ver: 9} // by another node, whose file says so
+	r.l.buckets["other"].limit = Limit{Max: 7, Ver: 9} // changed by another node, from its own file
 	r.l.buckets["other"].of("b#1/1").declared = 7
 	r.step(Configure{Declared: Counts{bucketB: 6, "other": 12}, Changed: []string{bucketB}})
 	r.wait(p.Heartbeat)

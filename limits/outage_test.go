@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// outage is a calm fleet of three with 30 slots and the times that are the
-// default, whose clients give connections back all the time.
+// outage is a fault-free fleet of three with 30 slots and default timings, whose clients release
+// connections continuously.
 type outage struct {
 	*world
 	t *testing.T
 }
 
-// outageParams are the default times, and three witnesses.
+// outageParams returns the default timings with three witnesses.
 func outageParams() Params {
 	p := Params{Hold: 45 * time.Second, Heartbeat: 3 * time.Second, Loan: 10 * time.Second, KeepAlive: 40 * time.Second, Bootstrap: true}
 	for i := range 3 {
@@ -62,7 +62,7 @@ func (o outage) inUse(hosts ...int) int {
 	return n
 }
 
-// until is how long it takes until hosts use n connections.
+// until returns how long the hosts take to use n connections.
 func (o outage) until(n int, within time.Duration, what string, hosts ...int) {
 	o.t.Helper()
 	start := o.now
@@ -76,7 +76,7 @@ func (o outage) until(n int, within time.Duration, what string, hosts ...int) {
 	o.t.Logf("%s: %d of 30 slots in use after %s", what, n, (o.now - start).Round(10*time.Millisecond))
 }
 
-// uses is the part of the slots that hosts use during d.
+// uses checks the fraction of the slots that the hosts use during d.
 func (o outage) uses(d time.Duration, what string, least float64, hosts ...int) {
 	o.t.Helper()
 	sum, n := 0, 0
@@ -98,8 +98,8 @@ func (o outage) sessions() (out []Session) {
 	return out
 }
 
-// TestOutageUse measures how much of a limit is used, and how soon, when the
-// demand moves and when the ledger is away.
+// TestOutageUse measures how much of a limit is used, and how soon, when demand moves and when the
+// ledger is unreachable.
 func TestOutageUse(t *testing.T) {
 	o := newOutage(t, 0)
 	o.demands(0)
@@ -147,7 +147,7 @@ func (o outage) unsettledLoans() bool {
 	return false
 }
 
-// TestLostLedgerUse: the ledger comes back without its memory.
+// The ledger restarts without its data.
 func TestLostLedgerUse(t *testing.T) {
 	o := newOutage(t, 0)
 	o.demands(0, 1, 2)

@@ -2,6 +2,6 @@
 
 package limits
 
-// raceEnabled shortens what the race detector makes ten times as slow and can find
-// nothing in: `make test-full` runs this package without it as well.
+// raceEnabled shortens single-goroutine tests, which take ten times as long with the race detector.
+// `make test-full` also runs this package without it.
 const raceEnabled = true

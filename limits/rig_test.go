@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// rig is one node with a ledger of its own, on a clock that is moved by hand.
+// rig is one node with its own ledger and a manual clock.
 type rig struct {
 	t              *testing.T
 	n              *Node
@@ -41,7 +41,7 @@ func newRig(t *testing.T, off ruleSet, p Params, limit int) *rig {
 	return r
 }
 
-// joined returns a node that is inside and has all slots of bucket b.
+// joined returns a node that has joined the ledger and owns all slots of bucket b.
 func joined(t *testing.T, off ruleSet, p Params, limit int) *rig {
 	t.Helper()
 	r := newRig(t, off, p, limit)
@@ -52,7 +52,7 @@ func joined(t *testing.T, off ruleSet, p Params, limit int) *rig {
 	return r
 }
 
-// without switches rules off.
+// without disables rules.
 func (n *Node) without(off ruleSet) {
 	n.disabledRules, n.lending.off, n.watching.off = off, off, off
 	if n.witness != nil {
@@ -96,14 +96,14 @@ func (r *rig) wait(d time.Duration) {
 	}
 }
 
-// use tells what the governor does: it follows the last Entitle.
+// use reports the usage of a governor that has applied the last Entitle.
 func (r *rig) use(inUse, waiting int) {
 	r.t.Helper()
 	e := r.slots[bucketB]
 	r.step(Usage{Bucket: bucketB, Version: e.Version, Open: inUse, InUse: inUse, Waiting: waiting})
 }
 
-// other is a session that lives in the ledger only.
+// other adds a session that exists only in the ledger.
 func (r *rig) other(s Session) {
 	r.t.Helper()
 	if got := r.l.Do(Join{Epoch: r.l.epoch, Session: s, Config: r.n.p.Fingerprint(), Declared: r.n.configured.limits}, r.replid); got.Status != OK {
@@ -124,7 +124,7 @@ func (r *rig) held(s Session) int {
 	return 0
 }
 
-// messages returns what was sent of the kind of want, and forgets it.
+// messages removes and returns the sent messages of type M.
 func messages[M Msg](r *rig) []M {
 	var out []M
 	r.sent = slices.DeleteFunc(r.sent, func(s Send) bool {
@@ -137,7 +137,7 @@ func messages[M Msg](r *rig) []M {
 	return out
 }
 
-// waiting is the op of the call that was not answered, nil if there is none.
+// waiting returns the op of the unanswered call, or nil.
 func (r *rig) waiting() Op {
 	if len(r.calls) == 0 {
 		return nil
@@ -145,7 +145,7 @@ func (r *rig) waiting() Op {
 	return r.calls[len(r.calls)-1].Op
 }
 
-// fail ends the call that waits without an answer.
+// fail ends the pending call without a reply.
 func (r *rig) fail() {
 	r.t.Helper()
 	c := r.calls[len(r.calls)-1]
@@ -153,7 +153,7 @@ func (r *rig) fail() {
 	r.step(Answer{Call: c.Call, Failed: true})
 }
 
-// answer ends the call that waits, now.
+// answer completes the pending call.
 func (r *rig) answer() {
 	r.t.Helper()
 	c := r.calls[len(r.calls)-1]

@@ -63,7 +63,7 @@ func (w *world) violation(format string, args ...any) {
 	w.violations = append(w.violations, fmt.Sprintf("%.3f s: ", w.now.Seconds())+fmt.Sprintf(format, args...))
 }
 
-// real is when a clock of h shows t.
+// real returns the true time at which h's clock shows t.
 func (h *host) real(t time.Duration) time.Duration {
 	return time.Duration(float64(t-h.base) / h.rate)
 }
@@ -100,8 +100,7 @@ func (p *proc) believes() {
 	}
 }
 
-// lendingHolds looks whether all loans end for the borrower before they do for
-// the lender.
+// lendingHolds checks that every loan expires for the borrower before it does for the lender.
 func (w *world) lendingHolds() {
 	if w.off != 0 || w.now < w.paused {
 		return
@@ -134,7 +133,7 @@ func (w *world) loanHolds(h *host, name, id string, l *borrowedLoan) {
 // returns to using its whole limit in equal shares.
 func (w *world) settle() {
 	w.calm, w.loss, w.slowTo = true, 0, 0
-	w.run(w.now + 30*time.Second) // what has begun ends by itself
+	w.run(w.now + 30*time.Second) // let the faults in progress end
 	if w.over() {
 		return
 	}
@@ -155,7 +154,7 @@ func (w *world) settle() {
 	w.turnover()
 	w.run(w.now + 3*(w.p.Hold+w.p.KeepAlive) + w.p.Lag + 20*w.p.Heartbeat)
 	text := ""
-	for range 30 { // there is always something on its way: some moment must be good
+	for range 30 { // some message is always in transit, so one good sample is enough
 		if w.over() {
 			return
 		}

@@ -63,7 +63,7 @@ func (w *world) chaos(until time.Duration, pauses bool) {
 		}
 		w.cutFor(cuts, d)
 	case 14:
-		d := w.upTo(w.p.Guard() / 5) // closing in time must survive that much
+		d := w.upTo(w.p.Guard() / 5) // the guard time must cover a stall of this length
 		if pauses {
 			d = w.upTo(3 * w.p.Hold)
 			w.paused = max(w.paused, w.now+d+w.p.Closing+100*time.Millisecond)
@@ -92,7 +92,7 @@ func (w *world) chaos(until time.Duration, pauses bool) {
 	w.after(200*time.Millisecond+w.upTo(w.pace), func() { w.chaos(until, pauses) })
 }
 
-// silence cuts h from a server, at times just as a login is under way.
+// silence partitions h from a server, sometimes during a login.
 func (w *world) silence(h *host) {
 	s := w.servers[sorted(w.limit)[w.rnd.IntN(len(w.limit))]]
 	d := w.upTo(2 * w.keepAlive)
@@ -151,13 +151,13 @@ func (w *world) leave(h *host) {
 	})
 	w.after(10*time.Second, func() {
 		if p.alive {
-			h.crash(w.chance(0.5)) // it gave up waiting
+			h.crash(w.chance(0.5)) // the shutdown timed out
 		}
 	})
 	w.after(10*time.Second+w.upTo(5*time.Second), h.start)
 }
 
-// quitWhenEnded gives everything back once no server has a connection any more.
+// quitWhenEnded returns all slots once no server has a connection of the process.
 func (p *proc) quitWhenEnded() {
 	if p.h.w.waits(len(p.connections()) > 0) {
 		p.later(5*time.Millisecond, p.quitWhenEnded)
@@ -206,8 +206,8 @@ func (w *world) setStoreBack() {
 	}
 }
 
-// allCanTell reports whether the next Sync of each process that has a session
-// in old shows that old has forgotten something.
+// allCanTell reports whether the next Sync of each process with a session in old would reveal that old
+// has lost data.
 func (w *world) allCanTell(old *Ledger) bool {
 	for _, h := range w.hosts {
 		if h.proc == nil || !h.proc.alive {
@@ -225,8 +225,8 @@ func (w *world) allCanTell(old *Ledger) bool {
 	return true
 }
 
-// failover replaces the master by a replica that is somewhat behind, while some
-// hosts still talk to the old one for less than the lag.
+// failover replaces the master with a lagging replica. Some hosts keep using the old master, for less
+// than the lag.
 func (w *world) failover() {
 	if !w.store.up {
 		return
@@ -237,8 +237,8 @@ func (w *world) failover() {
 	w.store = &store{up: true, replid: w.tag(), ledger: snap.clone(), snapshots: w.store.snapshots}
 }
 
-// resize changes a bucket's limit: by an operator's change on h, which the
-// others follow one after another.
+// resize changes a bucket's limit by an operator's edit on h, which the other hosts then get one at a
+// time.
 func (w *world) resize(h *host) {
 	b := sorted(w.limit)[w.rnd.IntN(len(w.limit))]
 	n := 1 + w.rnd.IntN(2*w.size)
@@ -263,7 +263,7 @@ func (w *world) resize(h *host) {
 	}
 }
 
-// turnover lets clients give connections back all the time.
+// turnover makes clients release connections continuously.
 func (w *world) turnover() {
 	for _, h := range w.hosts {
 		for _, b := range sorted(w.limit) {
@@ -275,7 +275,7 @@ func (w *world) turnover() {
 	w.after(100*time.Millisecond, w.turnover)
 }
 
-// busy changes what clients want: one host hot, or all alike, or little.
+// busy changes the demand: one hot host, equal demand, or low demand.
 func (w *world) busy() {
 	if w.calm {
 		return

@@ -5,20 +5,20 @@ import (
 	"time"
 )
 
-// gov stands in for a bucket's governor: it opens connections for whoever
-// waits, keeps them idle afterwards, and closes them when it must.
+// gov is a simulated governor. It opens connections for waiting clients, keeps them idle afterwards,
+// and closes them when its entitlement requires.
 type gov struct {
 	p      *proc
 	bucket string
 
-	inbox, outbox time.Duration // when the last message arrives
+	inbox, outbox time.Duration // delivery time of the latest message in each direction
 	version       uint64
 	slots         int
-	open          int     // idle ones and ones whose end the server has not answered included
-	conns         []*conn // of open, without those being closed
+	open          int     // includes idle connections, and closes that the server has not acknowledged
+	conns         []*conn // the open connections that are not being closed
 	inUse         int
 	closing       int
-	served        time.Duration // when somebody last got one, or began to wait
+	served        time.Duration // when a client last got a connection or began to wait
 	told          Usage
 	gone          bool
 }
@@ -36,7 +36,7 @@ func (g *gov) entitle(e Entitle) {
 	g.report(true)
 }
 
-// shrink closes idle connections above the slots, with force used ones too.
+// shrink closes idle connections above the slots, and with force also those in use.
 func (g *gov) shrink(force bool) {
 	for g.open-g.closing > g.slots && (g.open-g.closing > g.inUse || force) {
 		if g.open-g.closing == g.inUse {
@@ -58,8 +58,8 @@ func (g *gov) close(force bool) {
 	g.p.later(g.p.h.w.upTo(d), func() { g.end(c) })
 }
 
-// end closes the socket of a connection. Its slot is in quarantine until the
-// server has answered, or must have given the connection up.
+// end closes a connection's socket. Its slot stays taken until the server has acknowledged the close,
+// or must have dropped the connection.
 func (g *gov) end(c *conn) {
 	w := g.p.h.w
 	free := func() {
@@ -80,7 +80,7 @@ func (g *gov) end(c *conn) {
 	}
 	var look func()
 	look = func() {
-		if w.waits(c.fin && !c.gone) { // the server is there, and takes its time
+		if w.waits(c.fin && !c.gone) { // the server is reachable but slow
 			g.p.later(100*time.Millisecond, look)
 			return
 		}
@@ -96,7 +96,7 @@ func (g *gov) end(c *conn) {
 // connection (R2).
 func (w *world) waits(mayHave bool) bool { return mayHave && !w.off.has(RuleServerEnd) }
 
-// lookAtAll finds the connections that the server has ended by itself.
+// lookAtAll detects the connections that the server has closed.
 func (g *gov) lookAtAll() {
 	for _, c := range slices.Clone(g.conns) {
 		if !c.gone {
@@ -110,8 +110,8 @@ func (g *gov) lookAtAll() {
 	g.report(false)
 }
 
-// lostLogin dials a server that takes the connection and is cut off then: the
-// node gives up without having heard of it.
+// lostLogin dials a server that accepts the connection and is then partitioned. The node times out
+// without knowing of the connection.
 func (g *gov) lostLogin(d time.Duration) {
 	s := g.p.h.w.servers[g.bucket]
 	if !g.mayOpen() {
@@ -128,8 +128,7 @@ func (g *gov) mayOpen() bool {
 	return !g.gone && g.open < g.slots && g.p.h.clock() < g.p.node.Until(g.bucket) && g.p.h.w.servers[g.bucket].hears(g.p.h)
 }
 
-// serve gives connections to those who wait, and takes those that are not
-// wanted any more.
+// serve gives connections to waiting clients, and takes back those that are no longer needed.
 func (g *gov) serve() {
 	if g.gone {
 		return
@@ -157,7 +156,7 @@ func (g *gov) serve() {
 	g.served = g.p.h.clock()
 }
 
-// turn ends one use: what a client gives back goes to the next, or is closed.
+// turn releases one connection, which goes to the next client or is closed.
 func (g *gov) turn() {
 	if g.gone || g.inUse == 0 {
 		return
@@ -183,7 +182,7 @@ func (g *gov) report(always bool) {
 	g.p.inOrder(&g.outbox, func() { g.p.step(u) })
 }
 
-// demand sets what clients of h want of a bucket.
+// demand sets how many connections to a bucket the clients of h need.
 func (h *host) demand(bucket string, n int) {
 	h.want[bucket] = n
 	if p := h.proc; p != nil && p.alive {

@@ -24,14 +24,14 @@ func (h *host) start() {
 	p.gossip()
 }
 
-// later runs f in the process: when it is not stopped, and if it lives.
+// later runs f in the process after d. A pause of the process delays f, and its death cancels f.
 func (p *proc) later(d time.Duration, f func()) {
 	w := p.h.w
 	w.after(d, func() {
 		if !p.alive {
 			return
 		}
-		if w.now < p.frozen && p.timeless > 0 { // its timers have as long to go as before
+		if w.now < p.frozen && p.timeless > 0 { // the clock was paused too, so timers keep their remaining time
 			p.later(p.timeless, f)
 			return
 		}
@@ -49,8 +49,7 @@ func (p *proc) ticking() {
 	p.later(d, p.ticking)
 }
 
-// gossip tells the process who else is there and what they have to spare,
-// somewhat late.
+// gossip delivers the peers and their spare slots to the process, with some delay.
 func (p *proc) gossip() {
 	w := p.h.w
 	var peers []Process
@@ -153,7 +152,7 @@ func (p *proc) send(o *host, m Msg) {
 	}
 }
 
-// connections are those of the process that servers still have.
+// connections returns the process's connections that servers still have.
 func (p *proc) connections() (all []*conn) {
 	for _, b := range sorted(p.govs) {
 		for _, c := range p.h.w.servers[b].conns {
@@ -165,7 +164,7 @@ func (p *proc) connections() (all []*conn) {
 	return all
 }
 
-// vanish is the end of the whole machine: no server is told.
+// vanish stops the whole machine, without notifying any server.
 func (h *host) vanish() {
 	if h.proc == nil || !h.proc.alive {
 		return
@@ -212,7 +211,7 @@ func (h *host) crash(guard bool) {
 	}
 }
 
-// loansOut is for how long others may use slots of p.
+// loansOut returns how long peers may still use slots that p has lent.
 func (p *proc) loansOut() time.Duration {
 	if p.node.disabledRules.has(RuleLeaveLoans) {
 		return 0

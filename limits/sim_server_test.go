@@ -12,19 +12,19 @@ type server struct {
 	w       *world
 	bucket  string
 	conns   []*conn
-	silent  map[int]time.Duration // hosts that it does not hear and that do not hear it, and since when
-	hanging bool                  // its system answers, it does not
+	silent  map[int]time.Duration // the hosts that are partitioned from the server, and since when
+	hanging bool                  // the kernel responds, but the server process does not
 }
 
-// conn is a connection as its server has it.
+// conn is a connection as its server sees it.
 type conn struct {
 	s      *server
 	p      *proc
-	ended  bool   // by the node, or with its process
-	silent bool   // nobody is left to tell the server of its end
-	fin    bool   // the server's system knows
-	gone   bool   // the server has it no more
-	answer func() // tells the node so, nil if nobody waits
+	ended  bool   // closed by the node, or by the end of its process
+	silent bool   // the host has vanished, so no close will be sent
+	fin    bool   // the server's kernel has received the FIN
+	gone   bool   // the server has dropped the connection
+	answer func() // notifies the node of the drop; nil if the node is not waiting
 }
 
 func newServer(w *world, bucket string) *server {
@@ -36,7 +36,7 @@ func (s *server) hears(h *host) bool {
 	return !silent
 }
 
-// open is a login that has come through.
+// open records a successful login.
 func (s *server) open(p *proc) *conn {
 	c := &conn{s: s, p: p}
 	s.conns = append(s.conns, c)
@@ -56,7 +56,7 @@ func (s *server) drop(c *conn) {
 	}
 }
 
-// end is the node's close: its system tells the server until that has answered.
+// end closes the connection at the node, whose kernel retransmits the FIN until the server responds.
 func (c *conn) end() {
 	c.ended = true
 	if !c.gone {
@@ -65,7 +65,7 @@ func (c *conn) end() {
 	c.tell()
 }
 
-// tell brings the end to the server, if it can be reached.
+// tell delivers the FIN, if the server is reachable.
 func (c *conn) tell() {
 	w := c.s.w
 	w.after(time.Millisecond+w.upTo(2*time.Millisecond), func() {
@@ -74,7 +74,7 @@ func (c *conn) tell() {
 		}
 		c.fin = true
 		switch {
-		case c.gone && c.answer != nil: // the server has ended it before
+		case c.gone && c.answer != nil: // the server has already dropped the connection
 			c.answer()
 		case !c.gone && !c.s.hanging:
 			c.s.drop(c)
@@ -82,14 +82,14 @@ func (c *conn) tell() {
 	})
 }
 
-// vanish is the end of a host: nobody tells the server anything.
+// vanish abandons the connection without notifying the server.
 func (c *conn) vanish() {
 	c.ended, c.silent = true, true
 	c.giveUpAfter(c.s.w.keepAlive)
 }
 
-// giveUpAfter has the server's keep-alive end the connection, unless the server
-// hears of it before.
+// giveUpAfter makes the server's keep-alive drop the connection after d, unless it hears from the host
+// first.
 func (c *conn) giveUpAfter(d time.Duration) {
 	c.s.w.after(d, func() {
 		if !c.fin {
@@ -98,8 +98,7 @@ func (c *conn) giveUpAfter(d time.Duration) {
 	})
 }
 
-// silence cuts a host from the server for d, in both directions: what is sent
-// vanishes, and no side is told.
+// silence partitions a host from the server for d. Packets in both directions are dropped silently.
 func (s *server) silence(h *host, d time.Duration) {
 	if !s.hears(h) {
 		return
@@ -128,7 +127,7 @@ func (s *server) silence(h *host, d time.Duration) {
 	})
 }
 
-// hang lets the server close nothing for d.
+// hang keeps the server from closing any connection for d.
 func (s *server) hang(d time.Duration) {
 	s.hanging = true
 	s.w.after(d, func() {

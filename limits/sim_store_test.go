@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// snapshot keeps copies of the ledger, for a store that comes back older.
+// snapshot saves copies of the ledger, for a store that restarts with old data.
 func (w *world) snapshot() {
 	s := w.store
 	if s.up {
@@ -38,8 +38,8 @@ func (l *Ledger) clone() *Ledger {
 	return &c
 }
 
-// callLedger carries a call to the store and its reply back. What was asked may
-// be done although no reply comes, and may be done once more later.
+// callLedger delivers a call to the store, and the reply. The op may be executed without a reply, and
+// may be executed again later.
 func (p *proc) callLedger(c CallLedger) {
 	w := p.h.w
 	done := false
@@ -90,7 +90,7 @@ func (w *world) storeDelay() time.Duration {
 	return w.delay() / 2
 }
 
-// storeFor is the store that h reaches: some reach a master that was replaced.
+// storeFor returns the store that h reaches, which may be a replaced master.
 func (w *world) storeFor(h *host) *store {
 	switch {
 	case w.noStore[h.index]:

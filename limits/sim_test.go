@@ -24,7 +24,7 @@ var (
 	simPauses = flag.Bool("sim.pauses", false, "also stop processes for longer than they hold")
 )
 
-// setupOf is what fleet a seed has.
+// setupOf returns the fleet configuration for a seed.
 func setupOf(seed uint64) simSetup {
 	setup := simSetup{hosts: 5, buckets: 1, limit: 12, witnesses: 3, pace: 11600 * time.Millisecond}
 	switch seed % 8 {
@@ -36,20 +36,19 @@ func setupOf(seed uint64) simSetup {
 		setup.hosts, setup.witnesses = 7, 5
 	case 3:
 		setup.hosts = 3
-	case 4: // everything at once
+	case 4: // all kinds of faults
 		setup.pace = 4 * time.Second
-	case 5: // a store that forgets, and nodes that do not reach it
+	case 5: // a store that loses data, and nodes that cannot reach it
 		setup.pace, setup.kinds = 6*time.Second, []int{0, 1, 4, 4, 5, 6, 8, 9, 12, 13, 17, 20}
-	case 6: // witnesses that forget, and few slots
+	case 6: // witnesses that restart, and few slots
 		setup.limit, setup.pace, setup.kinds = 4, 5*time.Second, []int{0, 1, 2, 4, 8, 9, 10, 11, 13, 17}
 	}
 	setup.p = simParams(setup.witnesses)
 	return setup
 }
 
-// simulate runs one schedule and then, when all faults are over, looks whether
-// the fleet comes to use everything again. A mutant's is over with its first
-// violation.
+// simulate runs one schedule, ends all faults, and checks that the fleet returns to using its whole
+// limit. A run with a disabled rule stops at its first violation.
 func simulate(seed uint64, length time.Duration, off ruleSet, pauses bool) *world {
 	w := newWorld(seed, setupOf(seed), off)
 	w.first = *simSeed == 0
@@ -153,7 +152,7 @@ func TestSimulation(t *testing.T) {
 	t.Logf("%d schedules of %s in %s, 0 violations, %d openings above the limit while a process was stopped", done.Load(), *simLength, time.Since(start).Round(time.Second), excused.Load())
 }
 
-// TestSimulationRepeats: a seed is a schedule, to the last message.
+// A seed determines the schedule, down to the last message.
 func TestSimulationRepeats(t *testing.T) {
 	hash := func() uint64 {
 		h := fnv.New64a()

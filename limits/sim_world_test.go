@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// This file is the simulator: nodes, their governors, a store with the ledger,
-// and what lies between them, on a virtual clock and from one seed.
+// This file is the simulator. It runs nodes, their governors, the ledger's store and the network on a
+// virtual clock, from one seed.
 
-// simEvent is something that happens at a time.
+// simEvent is a scheduled event.
 type simEvent struct {
 	at  time.Duration
 	seq int
@@ -41,13 +41,13 @@ type world struct {
 	events simHeap
 	count  int
 	off    ruleSet
-	size   int // limit at the beginning
+	size   int // the initial limit
 	pace   time.Duration
 	kinds  []int
 
 	p       Params
 	limit   map[string]int // max_connections of the buckets
-	bound   map[string]int // what their connections must not exceed: more, until a lowered limit is drained
+	bound   map[string]int // the enforced bound for each bucket; above a lowered limit until the excess has drained
 	hosts   []*host
 	servers map[string]*server
 	// keepAlive is how long servers keep the connections of a silent host.
@@ -60,39 +60,39 @@ type world struct {
 	slowTo    time.Duration   // the store is slow until then
 	loss      float64
 	calm      bool
-	first     bool // end with the first violation
+	first     bool // stop at the first violation
 	peak      map[string]int
 
-	log        []string // faults, for a report
+	log        []string // the injected faults, for the failure report
 	violations []string
 	paused     time.Duration // violations before this may be due to a stopped process
 	excused    int
 	tags       uint64
 	steps      map[string]int
-	trace      func(format string, args ...any) // what is said to whom, nil for silence
+	trace      func(format string, args ...any) // logs each message; may be nil
 }
 
-// store is a Redis.
+// store is a simulated Redis server.
 type store struct {
 	up         bool
 	replid     string
 	ledger     *Ledger
 	snapshots  []*Ledger
-	rolledBack Epoch // in which it was set back to an earlier state
+	rolledBack Epoch // the epoch in which the store was rolled back
 }
 
-// host is a place where a node's process runs, one after another.
+// host is a machine that runs one process of a node at a time.
 type host struct {
 	w     *world
 	index int
 	name  string
-	rate  float64       // of its clock
-	base  time.Duration // of its clock
+	rate  float64       // speed of the host's clock
+	base  time.Duration // offset of the host's clock
 
 	proc *proc
 	want map[string]int // demand by bucket
-	conf map[string]int // max_connections by its configuration
-	lost time.Duration  // that its clock did not see pass
+	conf map[string]int // max_connections in the host's configuration
+	lost time.Duration  // time that passed while the host's clock was stopped
 }
 
 // proc is one process of a node.
@@ -100,7 +100,7 @@ type proc struct {
 	h      *host
 	node   *Node
 	alive  bool
-	frozen time.Duration // stopped until then
+	frozen time.Duration // the process is paused until then
 	// timeless is the length of a pause during which the process's clock stops too.
 	timeless time.Duration
 	govs     map[string]*gov
@@ -110,12 +110,12 @@ type proc struct {
 
 func (h *host) clock() time.Duration { return h.base + time.Duration(float64(h.w.now)*h.rate) - h.lost }
 
-// simSetup is what a world is like.
+// simSetup configures a world.
 type simSetup struct {
 	hosts, buckets, limit int // limit of each bucket
 	witnesses             int
-	pace                  time.Duration // up to that between two faults
-	kinds                 []int         // of faults, see chaos; empty: all
+	pace                  time.Duration // maximum time between two faults
+	kinds                 []int         // the kinds of faults to inject (see chaos); empty means all
 	p                     Params
 }
 
@@ -180,12 +180,12 @@ func (w *world) run(until time.Duration) {
 	w.now = until
 }
 
-// over reports whether enough was seen.
+// over reports whether the run can stop.
 func (w *world) over() bool { return w.first && len(w.violations) > 0 }
 
 func (w *world) fault(format string, args ...any) {
 	if len(w.violations) > 0 {
-		return // what counts is what led there
+		return // only the events before the violation matter
 	}
 	w.log = append(w.log, fmt.Sprintf("%8.3f ", w.now.Seconds())+fmt.Sprintf(format, args...))
 }

@@ -75,8 +75,8 @@ func TestWitnessReport(t *testing.T) {
 		e    Epoch
 		dead bool
 	}{
-		"missing":    {five, true},           // it was asked for and had no promise
-		"unknown":    {five, true},           // nobody asked, but it should have been heard by then
+		"missing":    {five, true},           // the report asked for it, and it had no promise
+		"unknown":    {five, true},           // not asked for, but it should have sent a heartbeat by then
 		"twin":       {Epoch{6, "z"}, true},  // of another ledger with the same number
 		"new":        {six, false},           // joined since
 		"alive":      {five, false},          // promised
