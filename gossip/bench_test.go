@@ -42,8 +42,7 @@ func BenchmarkLink(b *testing.B) {
 	}
 }
 
-// BenchmarkLinkMemory reports what a connection costs at both its ends
-// together.
+// BenchmarkLinkMemory reports the memory of a connection at both ends together.
 func BenchmarkLinkMemory(b *testing.B) {
 	for _, key := range []string{"", string(testKey)} {
 		b.Run(fmt.Sprintf("key=%t", key != ""), func(b *testing.B) {

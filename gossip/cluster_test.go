@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/internal/testwait"
 )
 
-// cluster is some members on a network in memory. It lives in a bubble.
+// cluster is a set of members on an in-memory network, in a synctest bubble.
 type cluster struct {
 	t   *testing.T
 	net *gossiptest.Network
@@ -118,7 +118,7 @@ func noProblems(t *testing.T, all ...*Gossip) {
 	}
 }
 
-// publish panics where a test's own values do not fit.
+// publish publishes a test value, and panics if it is too large.
 func publish(g *Gossip, key, value string) {
 	if err := g.Publish(key, []byte(value)); err != nil {
 		panic(err)
@@ -169,8 +169,7 @@ func TestConvergence(t *testing.T) {
 	}
 }
 
-// TestOrder: of two versions the newer stays, whatever comes last, and ages
-// grow while nothing is published.
+// The newer of two versions wins in any arrival order, and ages grow while nothing is published.
 func TestOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
@@ -191,7 +190,7 @@ func TestOrder(t *testing.T) {
 				t.Errorf("age %v", age)
 			}
 		}
-		// A member that comes now hears the true age too.
+		// A member that joins now gets the true age too.
 		late := c.start(9)
 		testwait.Within(t, 20*time.Second, "value at the newcomer", func() bool { v, _ := value(late, "node-0#1", "k"); return v == "49" })
 		if _, age := value(late, "node-0#1", "k"); age < 55*time.Second {
@@ -206,7 +205,7 @@ func TestPartition(t *testing.T) {
 		all := c.startAll(6)
 		c.converge(6, all...)
 		publish(all[0], "k", "before")
-		// No member that was configured to start with is on the second side.
+		// The second side has no seed member.
 		c.net.Partition([]string{ip(0), ip(1), ip(2)}, []string{ip(3), ip(4), ip(5)})
 		c.converge(3, all...)
 		if s := stateOf(all[0], "node-4#1"); s != Failed {

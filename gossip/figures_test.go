@@ -93,7 +93,7 @@ func measure(t *testing.T, n int) {
 	}
 	rate("at rest", 3*time.Minute, func() {})
 
-	// One value changes, all else at rest.
+	// One value changes in an otherwise idle cluster.
 	var took []time.Duration
 	for i := range 20 {
 		from := i * 7 % n
@@ -118,7 +118,7 @@ func measure(t *testing.T, n int) {
 			for range 30 * 10 {
 				for i := range all {
 					for k := range u {
-						// A tenth of a second's share in each tenth.
+						// Spread the updates evenly over the tenths of a second.
 						if (k+i)%10 == next%10 {
 							put(i, (next/10*u+k)%buckets)
 						}

@@ -135,7 +135,7 @@ func TestJoinByName(t *testing.T) {
 			p, _ := problem(all[0], JoinFailed)
 			return p.Subject == ip(9)+":7946"
 		})
-		// The one that was missing comes and is found without its own doing.
+		// The missing member starts without seeds, and the others find it.
 		c.start(9, func(c *Config) { c.Join = nil })
 		c.converge(4, all...)
 		<-time.After(time.Minute)

@@ -61,7 +61,7 @@ func newLinkRig(t *testing.T) *linkRig {
 	return &linkRig{t: t, net: gossiptest.New(), dir: &directory{m: map[string]string{}}}
 }
 
-// listen starts a peer on a host of the network in memory.
+// listen starts a peer on a host of the in-memory network.
 func (r *linkRig) listen(id, ip string, change ...func(*LinkConfig)) *node {
 	r.t.Helper()
 	h := r.net.Host(ip)
@@ -158,7 +158,7 @@ func TestLinkOrder(t *testing.T) {
 		if !s.Connected || !s.Inbound || s.Sent != count+2 || s.Received != count/3 || in.Received != count+2 || in.BytesReceived != s.BytesSent || s.LastError != "" {
 			t.Errorf("%+v\n%+v", s, in)
 		}
-		// Idle, it stays up.
+		// An idle link stays up.
 		<-time.After(5 * time.Minute)
 		if s := a.of("b"); !s.Connected || s.LastError != "" {
 			t.Errorf("after a while: %+v", s)
@@ -172,7 +172,7 @@ func TestLinkRestart(t *testing.T) {
 		send(t, a, "b", "1")
 		testwait.Within(t, time.Second, "1", func() bool { return len(b.received()) == 1 })
 		_ = b.Close()
-		send(t, a, "b", "lost or late") // its address answers with a refusal
+		send(t, a, "b", "lost or late") // the peer's address refuses connections
 		b = r.listen("b", "10.0.0.3", key)
 		d := testwait.Within(t, 5*time.Second, "a message at the new address", func() bool {
 			_ = a.Send("b", []byte("2"))
@@ -228,7 +228,7 @@ func TestLinkFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newLinkRig(t)
 		a := r.listen("a", "10.0.0.1")
-		r.dir.set("b", "10.0.0.9:1") // nobody answers there
+		r.dir.set("b", "10.0.0.9:1") // nothing responds at this address
 		full := 0
 		for range QueueMessages + 100 {
 			if err := a.Send("b", []byte("m")); errors.Is(err, ErrFull) {

@@ -16,15 +16,14 @@ import (
 	"sluice.internal/sluice.git/internal/testwait"
 )
 
-// TestLinkStrangers: a node that does not belong here is told apart, on both
-// sides where both can know, and changes nothing.
+// A foreign node is detected, on both sides if both can know, and changes nothing.
 func TestLinkStrangers(t *testing.T) {
 	otherKey := strings.Repeat("k", 32)
 	for _, tt := range []struct {
 		name         string
 		ours, theirs func(*LinkConfig)
-		at           Kind // at the one who is dialled
-		dialler      Kind // at the one who dials
+		at           Kind // the problem that the accepting side reports
+		dialler      Kind // the problem that the dialing side reports
 	}{
 		{"other key", withKey(string(testKey)), withKey(otherKey), OtherKey, OtherKey},
 		{"we have a key, it has none", withKey(string(testKey)), withKey(""), OtherKey, ""},
@@ -58,7 +57,7 @@ func TestLinkStrangers(t *testing.T) {
 	}
 }
 
-// TestLinkOtherPeer: a successor answers where the peer was.
+// A new process responds at the peer's old address.
 func TestLinkOtherPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newLinkRig(t)

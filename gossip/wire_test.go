@@ -46,7 +46,7 @@ func FuzzMeta(f *testing.F) {
 		}
 		again, err := m.encode()
 		if err != nil {
-			return // longer than what may be sent
+			return // exceeds the size that may be sent
 		}
 		if m2, err := decodeMeta(again, 1); err != nil || m2 != m {
 			t.Errorf("%+v became %+v: %v", m, m2, err)
@@ -77,7 +77,7 @@ func FuzzEntries(f *testing.F) {
 		if err != nil {
 			return
 		}
-		// What was stored is read again as it was.
+		// The stored entries survive a round trip.
 		again := appendHeader(nil, 1)
 		for _, o := range s.list() {
 			entries := s.appendEntries(o, nil)
@@ -123,8 +123,8 @@ func TestQueueTransmits(t *testing.T) {
 	}
 }
 
-// TestQueueFair: a value that changes before every packet does not keep out one
-// that changed once, and no packet is above its limit.
+// A value that changes before every packet does not starve one that changed once, and no packet
+// exceeds its limit.
 func TestQueueFair(t *testing.T) {
 	now := time.Now()
 	q := newQueue()
