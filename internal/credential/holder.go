@@ -1,0 +1,105 @@
+package credential
+
+import (
+	"runtime"
+	"sync"
+	"time"
+	"weak"
+)
+
+// Digest identifies a credential without revealing it.
+type Digest = [32]byte
+
+// Holder stands for one identity at one bucket. Its address is part of the pool key, so the identity
+// shares connections with no other, and with no SQL login of the same name. It holds the credential
+// that opens connections for the identity's connected clients. It is safe for concurrent use.
+type Holder struct {
+	identity Identity
+
+	mu         sync.Mutex
+	credential Credential // nil until one was accepted
+	digest     Digest
+	refused    bool
+}
+
+// Fixed returns a Holder that belongs to no client, for a login of the node itself.
+func Fixed(id Identity, c Credential) *Holder { return &Holder{identity: id, credential: c} }
+
+// Identity returns the identity. It has not necessarily been verified yet.
+func (h *Holder) Identity() Identity { return h.identity }
+
+// String keeps the credential out of formatted pool keys.
+func (h *Holder) String() string { return h.identity.Name }
+
+// Keep stores a credential that has been verified, unless the current one lasts longer and still works.
+func (h *Holder) Keep(c Credential, d Digest) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.credential == nil || h.refused || !Outlasts(h.credential.Expires(), c.Expires()) {
+		h.credential, h.digest, h.refused = c, d, false
+	}
+}
+
+// Outlasts reports whether expiry a is later than b. The zero time means never.
+func Outlasts(a, b time.Time) bool { return !b.IsZero() && (a.IsZero() || a.After(b)) }
+
+// Refused records that a server has rejected a credential. If that is the current one, the next
+// verified credential replaces it, however soon that expires.
+func (h *Holder) Refused(d Digest) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.refused = h.refused || h.digest == d
+}
+
+// Newest returns the current credential, or nil if there is none or it has expired.
+func (h *Holder) Newest(now time.Time) (Credential, Digest) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.credential != nil && Expired(h.credential, now) {
+		h.credential = nil
+	}
+	return h.credential, h.digest
+}
+
+// Holders gives all clients of an identity the same Holder. A Holder is dropped, with its credential,
+// when no client, connection or cached login refers to it. The zero value is ready, and it is safe for
+// concurrent use.
+type Holders struct {
+	mu   sync.Mutex
+	live map[holderKey]weak.Pointer[Holder]
+}
+
+type holderKey struct{ bucket, name, key string }
+
+// Of returns the Holder of an identity at a bucket. Buckets do not share Holders, so that what one
+// server accepts has no effect on the logins to another.
+func (hs *Holders) Of(bucket string, id Identity) *Holder {
+	key := holderKey{bucket, id.Name, id.Key}
+	hs.mu.Lock()
+	defer hs.mu.Unlock()
+	if h := hs.live[key].Value(); h != nil {
+		return h
+	}
+	if hs.live == nil {
+		hs.live = map[holderKey]weak.Pointer[Holder]{}
+	}
+	h := &Holder{identity: id}
+	hs.live[key] = weak.Make(h)
+	runtime.AddCleanup(h, hs.drop, key)
+	return h
+}
+
+func (hs *Holders) drop(key holderKey) {
+	hs.mu.Lock()
+	defer hs.mu.Unlock()
+	if hs.live[key].Value() == nil { // else the identity has a new Holder
+		delete(hs.live, key)
+	}
+}
+
+// Len returns the number of Holders, including unreferenced ones that have not been collected yet.
+func (hs *Holders) Len() int {
+	hs.mu.Lock()
+	defer hs.mu.Unlock()
+	return len(hs.live)
+}
