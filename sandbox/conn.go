@@ -2,6 +2,7 @@ package sandbox
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -22,6 +23,8 @@ type conn struct {
 	// encrypted: the whole session is inside TLS.
 	encrypted bool
 	mars      bool // after the login all is in frames
+
+	tlsState *tls.ConnectionState // nil if not even the login is encrypted
 }
 
 // fault looks up a fault that this connection has.

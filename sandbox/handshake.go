@@ -28,7 +28,13 @@ func newHandshake(o Options, cert *tls.Certificate) tds.ServerHandshake {
 // handshake brings a new connection to its LOGIN7: TLS first or PRELOGIN first,
 // encryption as negotiated.
 func (c *conn) handshake() (*tds.Login7, *packetReader, error) {
-	client, err := c.srv.handshake.Greet(c.raw)
+	h := c.srv.handshake
+	h.Shake = func(sec *tls.Conn) error {
+		err := sec.Handshake()
+		c.tlsState = new(sec.ConnectionState())
+		return err
+	}
+	client, err := h.Greet(c.raw)
 	if err != nil {
 		return nil, nil, err
 	}

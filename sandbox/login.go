@@ -105,6 +105,10 @@ func (c *conn) authenticate(a *loginAnswer, r *packetReader) (user string, accou
 	if s == nil {
 		return "", account, a.fail(18452, 14, "Login failed. The login is from an untrusted domain and cannot be used with Integrated authentication.")
 	}
+	if s.Verify != nil {
+		user, err = c.verifyToken(a, s)
+		return user, Login{Database: s.Database}, err
+	}
 	if err := c.send(0, tds.AppendSSPI(nil, s.Challenge)); err != nil {
 		return "", account, err
 	}
@@ -119,6 +123,18 @@ func (c *conn) authenticate(a *loginAnswer, r *packetReader) (user string, accou
 		return "", account, a.failUser(s.User)
 	}
 	return s.User, Login{Database: s.Database}, nil
+}
+
+// verifyToken authenticates a client with SSPI.Verify.
+func (c *conn) verifyToken(a *loginAnswer, s *SSPI) (user string, err error) {
+	user, reply, err := s.Verify(a.login.SSPI, c.tlsState)
+	if err != nil {
+		return "", a.fail(18452, 14, fmt.Sprintf("Login failed. The SSPI handshake failed: %v.", err))
+	}
+	if len(reply) > 0 {
+		err = c.send(0, tds.AppendSSPI(nil, reply))
+	}
+	return user, err
 }
 
 // open makes the session and answers the login.

@@ -2,6 +2,7 @@ package sandbox
 
 import (
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -261,6 +262,32 @@ func TestSSPI(t *testing.T) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if !slices.Contains(e.log, `login CORP\app master`) {
+		t.Errorf("log %q", e.log)
+	}
+}
+
+func TestSSPIVerify(t *testing.T) {
+	s, e := startFake(t, Options{SSPI: &SSPI{Verify: func(token []byte, _ *tls.ConnectionState) (string, []byte, error) {
+		if string(token) != "ticket" {
+			return "", nil, errors.New("bad ticket")
+		}
+		return `CORP\alice`, []byte("proof"), nil
+	}}})
+	login := func(ticket string) (*client, []token) {
+		c := dial(t, s)
+		c.preLogin(tds.EncryptNotSupported)
+		return c, c.login(tds.Login7{UserName: "bob", OptionFlags2: tds.LoginIntegratedSecurity, SSPI: []byte(ticket)})
+	}
+	if _, ts := login("forged"); find(ts, tds.TokenError) == nil {
+		t.Errorf("a forged token got %v", ts)
+	}
+	c, ts := login("ticket")
+	if len(ts) != 1 || string(ts[0].body) != "proof" || find(c.answer(), tds.TokenLoginAck) == nil {
+		t.Fatalf("tokens %v", ts)
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if !slices.Contains(e.log, `login CORP\alice master`) {
 		t.Errorf("log %q", e.log)
 	}
 }

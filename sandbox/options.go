@@ -86,6 +86,9 @@ type SSPI struct {
 	Database  string
 	Challenge []byte
 	Reply     []byte
+	// Verify, if not nil, replaces that exchange, as Kerberos needs only the token in
+	// LOGIN7. state is nil without TLS. A reply is sent in a message of its own.
+	Verify func(token []byte, state *tls.ConnectionState) (user string, reply []byte, err error)
 }
 
 // Options configure a Server. The zero value is a server on a free port of
