@@ -99,6 +99,7 @@ lint: $(LINT) ## run golangci-lint with go vet, and check comments and links
 
 typecheck: ## check the typed Python and JavaScript files; needs mypy, and npm ci in scripts/drivers/tedious
 	cd scripts/drivers && MYPYPATH=pylib mypy --strict --allow-untyped-calls --ignore-missing-imports --follow-imports=silent --cache-dir=/dev/null odbc/odbctrips.py
+	mypy --strict --ignore-missing-imports --cache-dir=/dev/null internal/realmtest/gss.py
 	cd scripts/drivers/tedious && node_modules/.bin/tsc --noEmit --strict --allowJs --checkJs --skipLibCheck --module node16 --target es2022 trips.js
 
 $(LINT):

@@ -84,10 +84,11 @@ var layers = []layer{
 
 // importers are the only folders that may import a folder directly.
 var importers = map[string][]string{
-	"sandbox":           {"cmd", "sandbox", "scripts/rig", "scripts/mission", "scripts/tenants"},
-	"cmd":               {"cmd"},
-	"internal/testwait": {"cmd/node/internal/nodetest"},
-	"scripts":           {"cmd/loadgen", "scripts"},
+	"sandbox":            {"cmd", "sandbox", "scripts/rig", "scripts/mission", "scripts/tenants"},
+	"cmd":                {"cmd"},
+	"internal/testwait":  {"cmd/node/internal/nodetest", "internal/realmtest"},
+	"internal/realmtest": {}, // only tests
+	"scripts":            {"cmd/loadgen", "scripts"},
 }
 
 type listed struct {
