@@ -45,7 +45,7 @@ func (s *Session) greet(socket net.Conn) {
 		hello.Login.HostName, _, _ = net.SplitHostPort(from.String())
 	}
 	conn.Greeted(greeting)
-	if s.ref.Tell(loggedIn{login: hello.Login, certificate: hello.Certificate}) != nil {
+	if s.ref.Tell(loggedIn{login: hello.Login, claimed: hello.Claimed, certificate: hello.Certificate}) != nil {
 		conn.Close(bucket.Unused, errors.New("the node is shutting down"))
 		return
 	}

@@ -49,7 +49,7 @@ func (s *Session) acquire(c *actor.Context[Msg], m *loggedIn) {
 	default:
 		s.pending = &pendingLogin{login7: l, certificate: m.certificate}
 		var b *Bucket
-		if b, err = s.route(r); err == nil {
+		if b, err = s.route(r, m.claimed); err == nil {
 			err = s.requestBackend(r, b)
 		}
 	}
@@ -77,8 +77,9 @@ func (s *Session) openConsole(con Console, l *tds.Login7) *refusal.Error {
 	return nil
 }
 
-// route finds the login's bucket, and admits the client there.
-func (s *Session) route(r *Routing) (b *Bucket, err *refusal.Error) {
+// route finds the login's bucket, and admits the client there. A claimed name is unverified, so it
+// can only deny access.
+func (s *Session) route(r *Routing, claimed string) (b *Bucket, err *refusal.Error) {
 	l := s.pending.login7
 	if b = r.Buckets[r.Route(l)]; b == nil {
 		return nil, &refusal.Error{Cause: refusal.NoRoute, Detail: fmt.Sprintf("database %q, server %q, user %q", l.Database, l.ServerName, l.UserName)}
@@ -89,6 +90,13 @@ func (s *Session) route(r *Routing) (b *Bucket, err *refusal.Error) {
 		return nil, &refusal.Error{Cause: refusal.Paused, Detail: "an operator has disabled the bucket for new clients"}
 	}
 	who := login.Applicant{User: l.UserName, Database: l.Database, Address: s.conn.IP(), Certificate: s.pending.certificate}
+	if claimed != "" && r.Terms != nil {
+		as, claimant := s.conn.Client(), who
+		as.User, claimant.User = claimed, claimed
+		if err := claimant.Check(new(r.Terms(as))); err != nil {
+			return nil, err
+		}
+	}
 	s.ticket, s.pending.charge, err = s.srv.admission.Admit(who, s.conn.Terms(), time.Now())
 	return b, err
 }

@@ -28,6 +28,7 @@ type (
 	// loggedIn comes from the connection: the client's LOGIN7.
 	loggedIn struct {
 		login       *tds.Login7
+		claimed     string // see login.Hello.Claimed
 		certificate *login.Certificate
 		reread      bool // the login has already waited for the directory
 	}

@@ -29,19 +29,28 @@ type Applicant struct {
 	Certificate             *Certificate
 }
 
+// Check returns an error if t denies the applicant its bucket or database, or needs another certificate.
+func (who Applicant) Check(t *client.Terms) *refusal.Error {
+	switch {
+	case t.Forbidden:
+		return &refusal.Error{Cause: refusal.BucketForbidden, Detail: fmt.Sprintf("user %q, database %q", who.User, who.Database)}
+	case !who.Certificate.isFor(t.Certificate, who.User):
+		return who.Certificate.refusal(who.User)
+	}
+	return nil
+}
+
 // Ticket lists the users and addresses that an admitted client counts for.
 type Ticket []string
 
 // Admit admits a client within the limits t, which may be nil. The ticket must be passed to Leave, and
 // the charge to Settle.
 func (a *Admission) Admit(who Applicant, t *client.Terms, now time.Time) (Ticket, *Charge, *refusal.Error) {
-	switch {
-	case t == nil:
+	if t == nil {
 		return nil, nil, nil
-	case t.Forbidden:
-		return nil, nil, &refusal.Error{Cause: refusal.BucketForbidden, Detail: fmt.Sprintf("user %q, database %q", who.User, who.Database)}
-	case !who.Certificate.isFor(t.Certificate, who.User):
-		return nil, nil, who.Certificate.refusal(who.User)
+	}
+	if err := who.Check(t); err != nil {
+		return nil, nil, err
 	}
 	user, address := fmt.Sprintf("user %q", t.User.Name), "address "+who.Address
 	a.mu.Lock()

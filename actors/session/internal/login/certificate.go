@@ -33,7 +33,7 @@ func (c *Certificate) isFor(rule, user string) bool {
 		return true
 	}
 	name := strings.ReplaceAll(rule, "{user}", user)
-	return c != nil && name != "" &&
+	return c != nil && (user != "" || name == rule) &&
 		(slices.Contains(c.uris, name) || slices.ContainsFunc(c.names, func(n string) bool { return strings.EqualFold(n, name) }))
 }
 

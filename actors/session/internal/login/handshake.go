@@ -39,7 +39,8 @@ type Offer struct {
 
 // Hello is what a client has sent up to its login.
 type Hello struct {
-	Login       *tds.Login7
+	Login       *tds.Login7  // has a user name only if its password authenticates it
+	Claimed     string       // the user name that came with SSPI or a token
 	From        *net.TCPAddr // the client's address from a PROXY protocol header, or nil
 	Conn        net.Conn     // carries the traffic after the login: the socket, or TLS over it
 	Encrypted   bool         // Conn is TLS
@@ -76,6 +77,7 @@ func (o *Offer) Handshake(socket net.Conn, deadline time.Time) (hello Hello, err
 	if hello.Login, err = readLogin(greeted.Login, deadline); err != nil {
 		return hello, err
 	}
+	hello.Claimed = dropUnverifiedName(hello.Login)
 	hello.Conn, hello.Encrypted, hello.MARS = greeted.Conn, greeted.Encrypted, greeted.MARS
 	_ = socket.SetDeadline(time.Time{})
 	return hello, nil
