@@ -69,6 +69,7 @@ var layers = []layer{
 	{folder: "actors/statement", only: []string{"tds", "internal/utf16word", "actors/statement"}},
 	{folder: "internal/utf16word", only: []string{"internal/utf16word"}, stdOnly: true},
 	{folder: "internal/credential", only: []string{"tds", "internal/credential"}, stdOnly: true},
+	{folder: "internal/kerberos", only: []string{"tds", "internal/credential", "internal/kerberos"}},
 	{folder: "actors/rawio", only: []string{"actors/rawio"}, stdOnly: true},
 	{folder: "actors/tenantstats", only: []string{"actors/tenantstats"}, stdOnly: true},
 	{folder: "limits", never: []string{"actors", "cmd", "sandbox", "configs"}},
@@ -84,11 +85,12 @@ var layers = []layer{
 
 // importers are the only folders that may import a folder directly.
 var importers = map[string][]string{
-	"sandbox":            {"cmd", "sandbox", "scripts/rig", "scripts/mission", "scripts/tenants"},
-	"cmd":                {"cmd"},
-	"internal/testwait":  {"cmd/node/internal/nodetest", "internal/realmtest"},
-	"internal/realmtest": {}, // only tests
-	"scripts":            {"cmd/loadgen", "scripts"},
+	"sandbox":                        {"cmd", "sandbox", "scripts/rig", "scripts/mission", "scripts/tenants"},
+	"cmd":                            {"cmd"},
+	"internal/testwait":              {"cmd/node/internal/nodetest", "internal/realmtest"},
+	"internal/realmtest":             {}, // only tests
+	"internal/kerberos/kerberostest": {},
+	"scripts":                        {"cmd/loadgen", "scripts"},
 }
 
 type listed struct {

@@ -1,0 +1,152 @@
+package kerberos
+
+import (
+	"context"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/golang-lru/v2/simplelru"
+)
+
+const (
+	maxKDCWait = 30 * time.Second
+	tgtAge     = 10 * time.Minute // after which the account logs in to the KDC again
+	cacheSize  = 4096             // identities, and tickets
+)
+
+// Options configure an Account.
+type Options struct {
+	Keytab *Keytab
+	KDCs   []string // host or host:port; empty: the realm's SRV records
+	// ReverifyAfter is how long tickets for servers are reused. A KDC issues none for a disabled account.
+	ReverifyAfter time.Duration
+	Network       Network // nil: the system's
+}
+
+// Account obtains and caches tickets with a keytab. It is safe for concurrent use, and has no goroutine.
+type Account struct {
+	settings  atomic.Pointer[settings]
+	lastStamp atomic.Int64 // Unix microseconds
+
+	mu         sync.Mutex
+	lastPeriod uint64
+	periods    *simplelru.LRU[string, period] // by identity
+	tickets    *simplelru.LRU[ticketKey, *cachedTicket]
+}
+
+// settings is the part of an Account that Update replaces.
+type settings struct {
+	Options
+	kdcs *kdcs
+	tgt  *cachedTicket
+}
+
+// period is a time of at most ReverifyAfter in which the KDC's approval of an identity is reused.
+type period struct {
+	id    uint64
+	start time.Time
+}
+
+type ticketKey struct {
+	period uint64
+	spn    string
+}
+
+// NewAccount returns an Account. It does not contact the KDC.
+func NewAccount(o Options) *Account {
+	a := &Account{}
+	a.periods, _ = simplelru.NewLRU[string, period](cacheSize, nil) // fails only for a size of 0
+	a.tickets, _ = simplelru.NewLRU[ticketKey, *cachedTicket](cacheSize, nil)
+	a.Update(o)
+	return a
+}
+
+// Update replaces the options, also for credentials that already exist. The account logs in to the
+// KDC again when it next needs a ticket, even if its key was just rejected.
+func (a *Account) Update(o Options) {
+	if o.Network == nil {
+		o.Network = systemNetwork{&net.Dialer{}, net.DefaultResolver}
+	}
+	a.settings.Store(&settings{o, &kdcs{network: o.Network, realm: o.Keytab.account.realm, configured: slices.Clone(o.KDCs)}, newCachedTicket(true)})
+}
+
+// Keytab returns the current keytab.
+func (a *Account) Keytab() *Keytab { return a.settings.Load().Keytab }
+
+// SPN returns the service principal name of the SQL Server instance at a host and port.
+func SPN(host string, port int) string { return "MSSQLSvc/" + host + ":" + strconv.Itoa(port) }
+
+// period returns the ID of the current period of user, or of the account itself if user is nil.
+func (a *Account) period(user *Client) uint64 {
+	s, now := a.settings.Load(), time.Now()
+	identity := s.Keytab.Principal()
+	if user != nil {
+		identity += " " + user.Key
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	p, ok := a.periods.Get(identity)
+	if !ok || now.Sub(p.start) >= s.ReverifyAfter {
+		a.lastPeriod++
+		p = period{a.lastPeriod, now}
+		a.periods.Add(identity, p)
+	}
+	return p.id
+}
+
+func (a *Account) cached(spn string, user *Client) *cachedTicket {
+	key := ticketKey{a.period(user), spn}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	c, ok := a.tickets.Get(key)
+	if !ok {
+		c = newCachedTicket(false)
+		a.tickets.Add(key, c)
+	}
+	return c
+}
+
+// request asks the KDC for a ticket to spn, for user or, if user is nil, for the account itself.
+func (a *Account) request(ctx context.Context, spn string, user *Client) (*ticket, error) {
+	if user != nil && !time.Now().Before(user.Expires) {
+		return nil, expiredError(user.principal, user.Expires)
+	}
+	s := a.settings.Load()
+	tgt, err := s.logIn(ctx, tgtAge)
+	if err != nil {
+		return nil, err
+	}
+	t, err := requestTicket(ctx, s.kdcs, tgt, spn, user, a.stamp())
+	return t, explainRequest(err, s.Keytab, spn, user)
+}
+
+func (s *settings) logIn(ctx context.Context, maxAge time.Duration) (*ticket, error) {
+	return s.tgt.get(ctx, maxAge, func(ctx context.Context) (*ticket, error) { return logIn(ctx, s.kdcs, s.Keytab) })
+}
+
+// stamp returns the time for an authenticator. Servers take two equal times for a replay.
+func (a *Account) stamp() time.Time {
+	for {
+		last, now := a.lastStamp.Load(), time.Now().UnixMicro()
+		if now <= last && last-now < time.Second.Microseconds() { // a larger gap means that the clock was set back
+			now = last + 1
+		}
+		if a.lastStamp.CompareAndSwap(last, now) {
+			return time.UnixMicro(now)
+		}
+	}
+}
+
+// withKDCTimeout allows half of ctx's remaining time, so that the KDC, and not the server, is
+// reported as the cause.
+func withKDCTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	wait := maxKDCWait
+	if deadline, ok := ctx.Deadline(); ok {
+		wait = min(wait, time.Until(deadline)/2)
+	}
+	return context.WithTimeout(ctx, wait)
+}
