@@ -21,7 +21,9 @@ func reportCommand() *cobra.Command {
 		Short: "Predict the effect of transaction pooling from observe mode",
 		Long: `Print the readiness report of a running node and the other nodes of its fleet.
 For each bucket and application, it shows how many connections transaction
-pooling would need, what would pin clients, and the recommended configuration.
+pooling would need, what would pin clients, and the steps to enable it.
+For a bucket that has transaction pooling, it recommends max_connections from
+measured use.
 
 The nodes must have run with "pooling: observe". If they have an admin.token,
 set SLUICE_ADMIN_TOKEN to it.`,

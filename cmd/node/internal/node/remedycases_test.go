@@ -166,19 +166,22 @@ func gotError(cause refusal.Cause) func(*trial) bool {
 	}
 }
 
-// occupy makes another client take the connection that the trial's client has released, if it has.
-func (r *trial) occupy() {
+// interject runs a batch of another client.
+func (r *trial) interject(text string) {
 	other := r.node.Dial(r.t)
 	if err := r.connect(other); err != nil {
 		r.t.Fatal(err)
 	}
-	r.mustQuery(other, "BEGIN TRAN SELECT 1")
+	r.mustQuery(other, text)
 }
 
 // findings are the problems that do not pin.
 func findings() []problem {
 	call := batches("EXEC p").with(pooling(configs.PoolingObserve))
 	inTransaction := attempt{batches: []string{"BEGIN TRAN SELECT 1"}, then: func(r *trial) { r.last = r.query(r.Client, "SELECT HOST_NAME()") }}
+	// The other client must not find a second connection.
+	noCatalog := func(c *configs.Config) { c.Pool.Procedures = configs.ProceduresTrust }
+	oneConnection := func(c *configs.Config) { c.Buckets[0].MaxConnections = 1 }
 	const failing = "RAISERROR ('failed', 16, 1) "
 	return []problem{
 		{
@@ -191,24 +194,24 @@ func findings() []problem {
 			symptom: gotError(refusal.WrongHostName),
 		},
 		{
-			reason: readiness.ReasonSPIDReturned,
+			reason: readiness.ReasonSPIDReturned, cause: attempt{config: noCatalog},
 			fixes: fixes{"Give the application a route with pooling: session, if it relies on a constant @@SPID.": {config: func(c *configs.Config) {
 				c.Routes = []configs.Route{{AppName: "shop", Bucket: "b1", Pooling: configs.PoolingSession}}
 			}}},
 			symptom: func(r *trial) bool {
 				before := r.mustQuery(r.Client, "SELECT @@SPID")
-				r.occupy()
+				r.interject("BEGIN TRAN SELECT 1") // takes the connection, if the client has released it
 				return !bytes.Equal(before.Message.Payload, r.mustQuery(r.Client, "SELECT @@SPID").Message.Payload)
 			},
 		},
 		{
-			reason: readiness.ReasonEarlierValue, cause: attempt{then: func(r *trial) {
+			reason: readiness.ReasonEarlierValue, cause: attempt{config: oneConnection, then: func(r *trial) {
 				r.query(r.Client, failing)
-				r.occupy()
+				r.interject("SELECT 1")
 				r.last = r.query(r.Client, "SELECT @@ERROR")
 			}},
-			fixes: fixes{"Read @@ERROR and @@ROWCOUNT in the batch that sets them, to avoid error 50035.": {then: func(r *trial) {
-				r.occupy()
+			fixes: fixes{"Read @@ERROR and @@ROWCOUNT in the batch that sets them, to avoid error 50035.": {config: oneConnection, then: func(r *trial) {
+				r.interject("SELECT 1")
 				r.last = r.query(r.Client, failing+"SELECT @@ERROR")
 			}}},
 			symptom: gotError(refusal.ValueLost),

@@ -12,6 +12,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/report"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/readiness"
+	"sluice.internal/sluice.git/sandbox"
 )
 
 // paste adds the keys of a report to the configuration of a node with one bucket, and reloads.
@@ -78,11 +79,32 @@ func TestReportStepsCanBeFollowed(t *testing.T) {
 		r = fetchReport(t, n, "")
 		return r.Buckets[0].Status == report.Measured && r.Buckets[0].Measured.Keys > 0
 	})
-	if b := r.Buckets[0]; b.Measured.Peak < transactions || b.RecommendedConnections <= b.Measured.Peak || b.Measured.Keys != 1 {
+	if b := r.Buckets[0]; b.Measured.Peak < transactions || b.RecommendedConnections <= b.Measured.Peak {
 		t.Fatal(r.Text())
 	}
 	paste(t, n, r)
 	work()
+}
+
+// With a database per tenant, a limit near the peak would cost a server login for most requests.
+func TestMeasuredLimitAllowsForDatabases(t *testing.T) {
+	t.Parallel()
+	databases := []string{"t1", "t2", "t3", "t4", "t5", "t6"}
+	c := nodetest.Config(nodetest.Bucket("b1", nodetest.Server(t, sandbox.Options{Databases: databases}), 100, databases...))
+	c.Proxy.Pooling, c.Pool.Procedures = configs.PoolingTransaction, configs.ProceduresTrust
+	n := nodetest.Start(t, c)
+	resetReport(t, n)
+	for _, database := range databases {
+		conn := n.Conn(t, database)
+		for range 20 {
+			mustRun(t, conn, "SELECT 1")
+		}
+	}
+	nodetest.Eventually(t, "the limit has a connection for each database", func() bool {
+		r := fetchReport(t, n, "")
+		b := r.Buckets[0]
+		return b.Measured.Keys == len(databases) && b.Measured.SharedKeys == 1 && b.RecommendedConnections > len(databases) && b.RecommendedConnections < 100
+	})
 }
 
 func TestReportCountsOwnRoundTrips(t *testing.T) {
