@@ -2,7 +2,6 @@ package configs
 
 import (
 	"fmt"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -30,22 +29,19 @@ const envFileSuffix = "_FILE"
 
 // envValue returns what the environment has for a key by the variable name: its
 // text, or that of the file in name_FILE. source is "" if there is neither.
-func envValue(name string, names map[string]bool, key string, ps *problems) (text, source string) {
-	text = os.Getenv(name)
+func envValue(env environment, name string, names map[string]bool, key string, ps *problems) (text, source string) {
+	text, source = env.get(name)
 	file := name + envFileSuffix
-	path := os.Getenv(file)
+	path, fileSource := env.get(file)
 	if path == "" || names[file] { // or it has a key of its own, as those of secrets do
-		if text != "" {
-			source = name
-		}
 		return text, source
 	}
 	names[file] = true
-	p := Problem{Source: file, Key: key, Value: path}
+	p := Problem{Source: fileSource, Key: key, Value: path}
 	if text != "" {
 		p.Want = "cannot be used together with " + name + "; remove one of them"
 		ps.add(p)
-		return text, name
+		return text, source
 	}
 	text, err := readValueFile(path)
 	if err != nil {
@@ -53,12 +49,12 @@ func envValue(name string, names map[string]bool, key string, ps *problems) (tex
 		ps.add(p)
 		return "", ""
 	}
-	return text, file
+	return text, fileSource
 }
 
 // bindEnv makes v read the variables of all keys outside lists and returns
 // the names it listens to and the origins of those that are set.
-func bindEnv(v *viper.Viper, ps *problems) (names map[string]bool, given origins, err error) {
+func bindEnv(v *viper.Viper, env environment, ps *problems) (names map[string]bool, given origins, err error) {
 	names, given = map[string]bool{}, origins{}
 	for _, k := range Keys() {
 		if !k.InList() {
@@ -81,12 +77,12 @@ func bindEnv(v *viper.Viper, ps *problems) (names map[string]bool, given origins
 		}
 		for _, name := range slices.Backward(bound) { // the first one wins
 			names[name] = true
-			text, source := envValue(name, names, k.Path, ps)
+			text, source := envValue(env, name, names, k.Path, ps)
 			if source == "" {
 				continue
 			}
 			given[k.Path] = origin{source: source, text: text}
-			if source != name {
+			if source != name { // viper reads only the process's variables
 				setPath(fromFiles, strings.Split(k.Path, "."), text)
 			}
 		}
@@ -101,7 +97,7 @@ func bindEnv(v *viper.Viper, ps *problems) (names map[string]bool, given origins
 // SLUICE_AUTH_USERS_<USER>_PASSWORD and SLUICE_ADMIN_USERS_<USER>_PASSWORD, into
 // the lists of m, in which viper has no keys. It adds their names to names and
 // their origins to given.
-func listEnv(m map[string]any, names map[string]bool, given origins, ps *problems) {
+func listEnv(m map[string]any, env environment, names map[string]bool, given origins, ps *problems) {
 	auth, _ := m["auth"].(map[string]any)
 	admin, _ := m["admin"].(map[string]any)
 	lists := []struct {
@@ -117,7 +113,7 @@ func listEnv(m map[string]any, names map[string]bool, given origins, ps *problem
 	for _, l := range lists {
 		entries, _ := l.entries.([]any)
 		prefix := envName(l.path) + "_"
-		if !slices.ContainsFunc(os.Environ(), func(pair string) bool { return strings.HasPrefix(pair, prefix) }) {
+		if !slices.ContainsFunc(env.names(), func(name string) bool { return strings.HasPrefix(name, prefix) }) {
 			continue
 		}
 		for i, e := range entries {
@@ -133,11 +129,11 @@ func listEnv(m map[string]any, names map[string]bool, given origins, ps *problem
 				}
 				variable := prefix + envWord(id) + "_" + envWord(name)
 				key := fmt.Sprintf("%s[%d].%s", l.path, i, name)
-				text, source := "", variable
+				var text, source string
 				if k.Secret { // whose files have keys of their own
-					text = os.Getenv(variable)
+					text, source = env.get(variable)
 				} else {
-					text, source = envValue(variable, names, key, ps)
+					text, source = envValue(env, variable, names, key, ps)
 				}
 				if text == "" {
 					continue
@@ -171,11 +167,11 @@ var serviceLink = regexp.MustCompile(`_SERVICE_(HOST|PORT)(_[A-Z0-9_]+)?$|_PORT_
 
 // unknownEnv warns of variables that begin like those of this program, but are none. They are
 // no error, since other programs on the machine may use them.
-func unknownEnv(names map[string]bool) []string {
+func unknownEnv(env environment, names map[string]bool) []string {
 	keys := Keys()
 	var warnings []string
-	for _, pair := range os.Environ() {
-		name, value, _ := strings.Cut(pair, "=")
+	for _, name := range env.names() {
+		value, _ := env.get(name)
 		if !strings.HasPrefix(name, envPrefix) || names[name] || serviceLink.MatchString(name) ||
 			(strings.HasSuffix(name, "_PORT") && strings.Contains(value, "://")) {
 			continue

@@ -19,14 +19,29 @@ type Sources struct {
 	// Lenient takes values as they stand that look as if they were copied wrongly,
 	// with a warning: a node that runs with one starts again.
 	Lenient bool
+	// EnvFile names a file of variables in the format of systemd's EnvironmentFile, which the
+	// process's own override. It need not exist, and causes only a warning if it is unreadable.
+	EnvFile string
 }
 
 // Load reads, merges and validates the configuration. An error is an [*Error]
 // with every problem found; the Config is nil then.
 func Load(src Sources) (*Config, error) {
-	var files []file
 	ps := problems{lenient: src.Lenient}
-	for _, path := range src.Files {
+	env, err := readEnvironment(src.EnvFile)
+	if err != nil {
+		ps.warnings = append(ps.warnings, "the service's environment variables were not read: "+err.Error())
+	}
+	c, err := loadWith(readFiles(src.Files, &ps), env, src.Flags, &ps)
+	if err != nil && src.Lenient && !errors.Is(err, errTooLarge) {
+		src.Lenient = false
+		return Load(src) // what looks wrong may be the cause
+	}
+	return c, err
+}
+
+func readFiles(paths []string, ps *problems) (files []file) {
+	for _, path := range paths {
 		data, err := readConfigFile(path)
 		if err != nil {
 			ps.add(Problem{Source: path, Want: "must be a readable file: " + err.Error(), Err: err})
@@ -35,12 +50,7 @@ func Load(src Sources) (*Config, error) {
 		}
 		files = append(files, file{name: path, data: data})
 	}
-	c, err := load(files, src.Flags, &ps)
-	if err != nil && src.Lenient && !errors.Is(err, errTooLarge) {
-		src.Lenient = false
-		return Load(src) // what looks wrong may be the cause
-	}
-	return c, err
+	return files
 }
 
 type file struct {
@@ -48,13 +58,28 @@ type file struct {
 	data []byte
 }
 
-// load has viper lay the sources over each other: groups key by key, anything
+// loadWith merges the sources, reads the files that they name, and validates the result.
+func loadWith(files []file, env environment, flags *pflag.FlagSet, ps *problems) (*Config, error) {
+	c, warnings := merge(files, env, flags, ps)
+	given := c.origins
+	secretFiles{given: given, rank: rankOf(files), problems: ps}.read(reflect.ValueOf(c).Elem(), "")
+	c.resolve()
+	c.validate(ps)
+	c.checkFiles(ps)
+	c.origins = given.withoutTexts()
+	if err := ps.err(); err != nil {
+		return nil, err
+	}
+	c.Warnings = slices.Concat(ps.warnings, warnings, c.findWarnings())
+	return c, nil
+}
+
+// merge has viper lay the sources over each other: groups key by key, anything
 // else as a whole. Beside it stands what viper does not know: where each value
 // is from (origins), and the variables of entries in lists (listEnv).
-func load(files []file, flags *pflag.FlagSet, ps *problems) (*Config, error) {
+func merge(files []file, env environment, flags *pflag.FlagSet, ps *problems) (c *Config, warnings []string) {
 	v, keys := viper.New(), schema()
 	given := origins{}
-	var warnings []string
 	for _, f := range files {
 		doc, err := parseDocument(f.name, f.data, ps)
 		if err != nil {
@@ -82,7 +107,7 @@ func load(files []file, flags *pflag.FlagSet, ps *problems) (*Config, error) {
 			ps.add(Problem{Source: f.name, Want: "must be mergeable: " + err.Error(), Err: err})
 		}
 	}
-	names, fromEnv, err := bindEnv(v, ps)
+	names, fromEnv, err := bindEnv(v, env, ps)
 	if err != nil {
 		ps.add(Problem{Want: err.Error(), Err: err})
 	}
@@ -94,20 +119,11 @@ func load(files []file, flags *pflag.FlagSet, ps *problems) (*Config, error) {
 	given.overlay(fromFlags)
 
 	merged := v.AllSettings()
-	listEnv(merged, names, given, ps)
-	c := base()
+	listEnv(merged, env, names, given, ps)
+	c = base()
 	decode(merged, c, given, ps)
 	c.origins = given
-	secretFiles{given: given, rank: rankOf(files), problems: ps}.read(reflect.ValueOf(c).Elem(), "")
-	c.resolve()
-	c.validate(ps)
-	c.checkFiles(ps)
-	c.origins = given.withoutTexts()
-	if err := ps.err(); err != nil {
-		return nil, err
-	}
-	c.Warnings = slices.Concat(ps.warnings, warnings, unknownEnv(names), c.findWarnings())
-	return c, nil
+	return c, append(warnings, unknownEnv(env, names)...)
 }
 
 // rankOf returns which of two places counts where two keys exclude each other:

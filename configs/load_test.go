@@ -344,3 +344,8 @@ func TestDetectsHostName(t *testing.T) {
 		}
 	}
 }
+
+// load is Load for texts, without an environment file.
+func load(files []file, flags *pflag.FlagSet, ps *problems) (*Config, error) {
+	return loadWith(files, environment{}, flags, ps)
+}

@@ -1,0 +1,52 @@
+package configs
+
+import (
+	"net"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Access is what a program needs to reach the HTTP ports of a node.
+type Access struct {
+	HealthAddr string // host:port on which the node serves /health
+	DebugAddr  string // the same for /debug
+	Token      Secret // admin.token
+	TokenFrom  string // the file or variable that has Token
+	TokenErr   error  // why the token may be missing
+}
+
+// LoadAccess reads only the keys of Access, so that a node stays reachable while the rest of its
+// configuration is invalid. It fails if the addresses cannot be determined.
+func LoadAccess(src Sources) (Access, error) {
+	ps := problems{lenient: true}
+	env, envErr := readEnvironment(src.EnvFile)
+	files := readFiles(src.Files, &ps)
+	c, _ := merge(files, env, src.Flags, &ps)
+	if err := ps.about("", "proxy", "proxy.admin_addr", "proxy.health_check_port", "admin", "admin.debug_addr"); err != nil {
+		return Access{}, err
+	}
+	secretFiles{given: c.origins, rank: rankOf(files), problems: &ps}.read(reflect.ValueOf(&c.Admin).Elem(), "admin")
+	a := Access{HealthAddr: net.JoinHostPort(c.Proxy.AdminAddr, strconv.Itoa(c.Proxy.HealthCheckPort)), DebugAddr: c.Admin.DebugAddr}
+	if a.DebugAddr == "" {
+		a.DebugAddr = a.HealthAddr
+	}
+	if a.TokenErr = ps.about("admin.token", "admin.token_file"); a.TokenErr != nil {
+		return a, nil
+	}
+	from, _ := c.origins.find("admin.token")
+	if a.Token, a.TokenFrom = c.Admin.Token, c.Admin.TokenFile; a.TokenFrom == "" {
+		a.TokenFrom = from.String()
+	}
+	if a.Token == "" {
+		a.TokenFrom, a.TokenErr = "", envErr
+	}
+	return a, nil
+}
+
+// about returns the problems with these keys as an error, or nil. "" stands for a whole file.
+func (ps *problems) about(keys ...string) error {
+	some := problems{list: slices.DeleteFunc(slices.Clone(ps.list), func(p Problem) bool { return !slices.Contains(keys, strings.ToLower(p.Key)) })}
+	return some.err()
+}
