@@ -35,6 +35,8 @@ type Answer struct {
 	Err     *refusal.Error
 	// After is called when the answer is on its way, if not nil.
 	After func()
+	// Nodes is what each node made of a FLEET command that ended in Err. SQL clients do not get it.
+	Nodes *Result
 }
 
 // Result is a result set, a message, or both.

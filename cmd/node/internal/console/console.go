@@ -22,8 +22,8 @@ import (
 
 // Node is what the console changes.
 type Node interface {
-	// Reload reads the configuration again.
-	Reload() error
+	// ReloadAndDescribe reads the configuration again.
+	ReloadAndDescribe() (Reloaded, error)
 	// ConfirmRemovals lets names that the directory lacks go to another server, and counts them.
 	ConfirmRemovals(directory.Confirmation) (int, error)
 	// Vacate closes idle connections in a database of a bucket's server, "" for all
@@ -218,7 +218,7 @@ func (o *operator) execute(st piece, a *session.ConsoleAnswer) (t status.Table, 
 	case o.pausesClients(st):
 		t, err = o.pauseClients(st)
 	case st.fleet:
-		t, err = o.onAllNodes(st)
+		t, err = o.onAllNodes(st, a)
 	case st.verb == "SHOW":
 		t, err = o.show(st)
 	default:

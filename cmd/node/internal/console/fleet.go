@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cmd/node/internal/fleet"
 	"sluice.internal/sluice.git/cmd/node/internal/status"
 	"sluice.internal/sluice.git/tds"
@@ -32,7 +33,7 @@ type outcome struct {
 }
 
 // onAllNodes runs a command on every node and merges the results.
-func (o *operator) onAllNodes(st piece) (status.Table, *refusal.Error) {
+func (o *operator) onAllNodes(st piece, a *session.ConsoleAnswer) (status.Table, *refusal.Error) {
 	if err := checkFleet(st); err != nil {
 		return status.Table{}, err
 	}
@@ -55,7 +56,12 @@ func (o *operator) onAllNodes(st piece) (status.Table, *refusal.Error) {
 			return status.Table{}, badCommand("unknown node %s; FLEET SHOW VERSION lists the nodes", name)
 		}
 	}
-	return merge(st, outcomes(results))
+	all := outcomes(results)
+	t, failure := merge(st, all)
+	if failure != nil {
+		a.Nodes = new(session.ConsoleResult(mergeRows(all, true)))
+	}
+	return t, failure
 }
 
 // checkFleet refuses commands that have no safe meaning on all nodes.

@@ -2,7 +2,6 @@ package console
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,7 +10,6 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session"
-	"sluice.internal/sluice.git/cmd/node/internal/directory"
 	"sluice.internal/sluice.git/cmd/node/internal/status"
 )
 
@@ -58,12 +56,7 @@ func (o *operator) order(st piece, a *session.ConsoleAnswer) (status.Table, *ref
 	case "CONFIRM":
 		return o.local(o.confirm(st.args))
 	case "RELOAD":
-		if err := o.node.Reload(); errors.Is(err, directory.ErrStale) {
-			return status.Table{}, badCommand("RELOAD incomplete: %v", err)
-		} else if err != nil {
-			return status.Table{}, badCommand("RELOAD failed, keeping the current configuration: %s", strings.TrimSpace(err.Error()))
-		}
-		return o.local(said("reloaded; the log lists any changes that require a restart"+o.missingNames()), nil)
+		return o.local(o.reload())
 	}
 	if len(st.args) > 0 && !wordIn(st.args[0], []string{"WAIT_FOR_CLIENTS", "WAIT_FOR_SERVERS"}) {
 		return status.Table{}, badCommand("SHUTDOWN accepts only WAIT_FOR_CLIENTS; it always waits for clients, for up to shutdown_timeout")

@@ -108,6 +108,10 @@ func (o *operator) serve(r request) (status.Table, *refusal.Error) {
 	if name, ok := st.where.Value("node"); ok && !strings.EqualFold(name, o.status.Name()) {
 		return status.Table{}, nil
 	}
+	if o.rank == 0 && o.user == status.ByHTTP {
+		o.log.Warn("console command denied", "command", st.verb, "user", o.user, "from", o.from)
+		return status.Table{}, &refusal.Error{Cause: refusal.NotAllowed, Detail: "its admin.token differs from that of the node that received the command; give all nodes the same token"}
+	}
 	st.where = st.where.Without("node")
 	return o.execute(st, new(session.ConsoleAnswer))
 }

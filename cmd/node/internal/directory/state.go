@@ -130,6 +130,14 @@ func (s *State) Commit(previous *State, log *slog.Logger) {
 	}
 }
 
+// ChangesSince counts what the read that made s changed. previous is the state before it.
+func (s *State) ChangesSince(previous *State) Changes {
+	if s == nil || previous != nil && s.Mapping == previous.Mapping {
+		return Changes{}
+	}
+	return s.changes
+}
+
 // Lookup returns the function that routing uses, or nil if there is no directory.
 func (s *State) Lookup() configs.DirectoryLookup {
 	if s == nil {

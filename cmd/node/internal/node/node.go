@@ -237,8 +237,28 @@ func (n *Node) activate() {
 	n.background.Go(func() { n.status.Record(n.operators) })
 	n.background.Go(func() { n.measureUse(n.operators) })
 	n.background.Go(func() { n.status.Audit(n.operators, n.log.Logger) })
-	n.log.Info("serving", "tds", n.addrs["tds"].String(), "buckets", len(n.buckets), "node", n.sessions.Node, "version", n.status.Version,
-		"ledger", n.fleet.String())
+	n.logStart()
+}
+
+// logStart logs "serving" as soon as the node is ready for clients.
+func (n *Node) logStart() {
+	log := n.log.With("tds", n.addrs["tds"].String(), "buckets", len(n.shownBuckets()), "node", n.sessions.Node, "version", n.status.Version, "ledger", n.fleet.String())
+	why := n.unready()
+	if why == "" {
+		log.Info("serving")
+		return
+	}
+	log.Info("started; not ready for clients yet", "why", why)
+	n.background.Go(func() {
+		for n.unready() != "" {
+			select {
+			case <-n.operators.Done():
+				return
+			case <-time.After(portCheck):
+			}
+		}
+		log.Info("serving")
+	})
 }
 
 // Addr is where the node listens: for clients with "tds", for HTTP with "health",

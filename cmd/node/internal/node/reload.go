@@ -3,6 +3,8 @@ package node
 import (
 	"errors"
 	"fmt"
+	"reflect"
+	"slices"
 
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cmd/node/internal/console"
@@ -18,8 +20,14 @@ var ErrNoFiles = errors.New("this node has no configuration files")
 // It returns once the directory has been read again and is in force, or with
 // [directory.ErrStale] if everything else was applied.
 func (n *Node) Reload() error {
+	_, err := n.ReloadAndDescribe()
+	return err
+}
+
+// ReloadAndDescribe is Reload, and also returns what changed.
+func (n *Node) ReloadAndDescribe() (r console.Reloaded, _ error) {
 	if n.read == nil {
-		return ErrNoFiles
+		return r, ErrNoFiles
 	}
 	n.upgrade.reloads.Add(1)
 	n.lockForOperator()
@@ -39,31 +47,42 @@ func (n *Node) Reload() error {
 	n.metrics.Reloaded(err)
 	if err != nil {
 		n.log.Error("reload failed; keeping the current configuration", "err", err)
-		return err
+		return r, err
 	}
+	certificate, names := n.certificate.Load(), dir.ChangesSince(n.directory)
 	useTLS()
 	dir.Commit(n.directory, n.log.Logger)
-	n.apply(cfg, dir)
+	r = n.apply(cfg, dir)
+	if now := n.certificate.Load(); now != nil && certificate != nil && !reflect.DeepEqual(now.Certificate, certificate.Certificate) {
+		r.Changed = append(r.Changed, "TLS certificate replaced")
+	}
+	if names != (directory.Changes{}) {
+		r.Changed = append(r.Changed, fmt.Sprintf("directory: %d added, %d moved, %d removed", names.Added, names.Moved, names.Removed))
+	}
 	select {
 	case n.reloaded <- struct{}{}:
 	default:
 	}
 	if dir != nil && dir.Err != nil {
-		return fmt.Errorf("%w: %w", directory.ErrStale, dir.Err)
+		return r, fmt.Errorf("%w: %w", directory.ErrStale, dir.Err)
 	}
-	return nil
+	return r, nil
 }
 
 // apply puts a new configuration into use. Connections of buckets that did not change
 // stay as they are.
-func (n *Node) apply(cfg *configs.Config, dir *directory.State) {
+func (n *Node) apply(cfg *configs.Config, dir *directory.State) console.Reloaded {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	cfg.Follow(n.cfg)
 	changes := configs.Compare(n.cfg, cfg)
 	cfg = cfg.Running(n.cfg)
+	r := console.Reloaded{Changed: describeChanges(n.cfg, cfg, changes), NeedsRestart: changes.Restart}
 	for _, w := range append(changes.Renamed(), cfg.Warnings...) {
 		n.log.Warn(w)
+		if !slices.Contains(n.cfg.Warnings, w) {
+			r.Warnings = append(r.Warnings, w)
+		}
 	}
 	for _, key := range changes.Restart {
 		n.log.Warn("changed setting requires a restart", "key", key)
@@ -72,6 +91,7 @@ func (n *Node) apply(cfg *configs.Config, dir *directory.State) {
 	for _, b := range changes.Added {
 		if err := n.addBucket(cfg, b); err != nil {
 			n.log.Error("failed to add bucket", "bucket", b.ID, "err", err)
+			r.Warnings = append(r.Warnings, fmt.Sprintf("failed to add bucket %s: %v", b.ID, err))
 		}
 	}
 	for _, ch := range changes.Changed {
@@ -84,6 +104,7 @@ func (n *Node) apply(cfg *configs.Config, dir *directory.State) {
 	n.cfg, n.directory = cfg, dir
 	n.publishRouting()
 	n.log.Info("reloaded", "added", len(changes.Added), "changed", len(changes.Changed), "removed", len(changes.Removed), "buckets", len(n.buckets))
+	return r
 }
 
 // publishRouting makes sessions see the current configuration.

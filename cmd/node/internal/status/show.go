@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,7 +26,7 @@ func Views() map[string]View {
 		"databases": showDatabases, "users": showUsers, "servers": showBackends, "sockets": showSockets,
 		"stats": showStats, "statements": showStatements, "tenants": showTenants, "pooling": showPooling, "client": showClient,
 		"route": showRoute, "removals": showRemovals,
-		"pauses": showPauses, "moves": showMoves,
+		"health": showHealth, "pauses": showPauses, "moves": showMoves,
 	}
 }
 
@@ -227,6 +228,15 @@ func nodesTable(rep *fleet.Report, q Query) Table {
 			}
 			m := members[s.Process]
 			t.Add(b.Bucket, s.Node, m.State, s.Owned, ledger, difference, s.Lent, s.Borrowed, s.InUse, s.Open, s.Waiting, s.OldestMS, ms(s.Age), b.Limit, m.Version)
+		}
+		for _, m := range rep.Nodes { // a node reports a bucket only once it has had slots in it
+			if m.State == "alive" && !slices.ContainsFunc(b.Nodes, func(s fleet.ShareReport) bool { return s.Node == m.Node }) {
+				var ledger any
+				if b.Ledger >= 0 {
+					ledger = 0
+				}
+				t.Add(b.Bucket, m.Node, m.State, 0, ledger, ledger, 0, 0, 0, 0, 0, 0, nil, b.Limit, m.Version)
+			}
 		}
 	}
 	return t

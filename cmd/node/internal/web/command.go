@@ -36,6 +36,10 @@ func (p *Pages) command(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
+	if q := r.URL.Query(); q.Get("format") == "json" && q.Has("envelope") {
+		writeJSON(w, code, status.NewAnswer(a))
+		return
+	}
 	if r.URL.Query().Get("format") == "json" && a.Err == nil {
 		all := make([]status.Table, len(a.Results))
 		for i, t := range a.Results {

@@ -1,0 +1,111 @@
+package node
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"sluice.internal/sluice.git/configs"
+)
+
+// describeChanges lists what a reload from old to now applies, in a few words each. Buckets with
+// the same change share an entry. It shows no secrets.
+func describeChanges(old, now *configs.Config, d configs.Diff) (lines []string) {
+	if len(d.Live) > 0 {
+		before, after := valuesByKey(old), valuesByKey(now)
+		for _, key := range d.Live {
+			lines = append(lines, transition(key, before[key], after[key]))
+		}
+	}
+	var order []string
+	buckets := map[string][]string{} // by change
+	add := func(id, change string) {
+		if buckets[change] == nil {
+			order = append(order, change)
+		}
+		buckets[change] = append(buckets[change], id)
+	}
+	for _, b := range d.Added {
+		add(b.ID, "added")
+	}
+	for _, b := range d.Removed {
+		add(b.ID, "removed")
+	}
+	for _, ch := range d.Changed {
+		for _, change := range bucketChanges(ch) {
+			add(ch.New.ID, change)
+		}
+	}
+	for _, change := range order {
+		lines = append(lines, bucketList(buckets[change])+": "+change)
+	}
+	return lines
+}
+
+func valuesByKey(c *configs.Config) map[string]string {
+	values := map[string]string{}
+	for _, v := range c.ShortValues() {
+		values[v.Key] = v.Value
+	}
+	return values
+}
+
+// transition describes a changed value. Masked secrets and lists of entries have equal texts.
+func transition(key string, before, after any) string {
+	from, to := fmt.Sprint(before), fmt.Sprint(after)
+	if from == to || len(from)+len(to) > 120 {
+		return key + " changed"
+	}
+	return fmt.Sprintf("%s %s -> %s", key, cmp.Or(from, `""`), cmp.Or(to, `""`))
+}
+
+func bucketChanges(ch configs.BucketChange) (changes []string) {
+	o, n := ch.Old, ch.New
+	for _, v := range []struct {
+		key           string
+		before, after any
+	}{
+		{"id", o.ID, n.ID},
+		{"server", o.Addr(), n.Addr()},
+		{"failover_hosts", o.FailoverHosts, n.FailoverHosts},
+		{"username", o.Username, n.Username},
+		{"max_connections", o.MaxConnections, n.MaxConnections},
+		{"reserve_connections", o.ReserveConnections, n.ReserveConnections},
+		{"pooling", o.Pooling, n.Pooling},
+		{"min_idle", o.MinIdle, n.MinIdle},
+		{"max_idle_time", o.MaxIdleTime, n.MaxIdleTime},
+		{"max_lifetime", o.MaxLifetime, n.MaxLifetime},
+		{"connection_timeout", o.ConnectionTimeout, n.ConnectionTimeout},
+		{"queue_timeout", o.QueueTimeout, n.QueueTimeout},
+		{"login_wait", o.LoginWait, n.LoginWait},
+		{"max_queue_size", o.MaxQueueSize, n.MaxQueueSize},
+		{"login rate", o.LoginRate, n.LoginRate},
+		{"databases", o.Databases, n.Databases},
+	} {
+		if fmt.Sprint(v.before) != fmt.Sprint(v.after) {
+			changes = append(changes, transition(v.key, v.before, v.after))
+		}
+	}
+	for key, changed := range map[string]bool{
+		"password": o.Password != n.Password, "backend_tls": ch.TLS, "pins": !reflect.DeepEqual(o.Pins, n.Pins), "client timeouts": o.Timeouts != n.Timeouts,
+	} {
+		if changed {
+			changes = append(changes, key+" changed")
+		}
+	}
+	slices.Sort(changes)
+	return changes
+}
+
+func bucketList(ids []string) string {
+	const named = 3
+	switch {
+	case len(ids) == 1:
+		return "bucket " + ids[0]
+	case len(ids) <= named:
+		return "buckets " + strings.Join(ids, ", ")
+	}
+	return fmt.Sprintf("buckets %s and %d more", strings.Join(ids[:named], ", "), len(ids)-named)
+}

@@ -1,0 +1,110 @@
+package status
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+
+	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/tds"
+)
+
+// Answer is the response of POST /debug/console?format=json&envelope=1. Unlike plain rows it has
+// the columns of empty results, messages, and the results that precede an error.
+type Answer struct {
+	Results []Result `json:"results"`
+	Error   string   `json:"error,omitempty"`
+	// Nodes has each node's rows or node_error, if the error is that of a FLEET command.
+	Nodes *Result `json:"nodes,omitempty"`
+}
+
+// Result is a table of an Answer.
+type Result struct {
+	Columns []string        `json:"columns"`
+	Rows    json.RawMessage `json:"rows"` // as Table.MarshalJSON writes them
+	Message string          `json:"message,omitempty"`
+}
+
+// NewAnswer converts the console's answer.
+func NewAnswer(a session.ConsoleAnswer) Answer {
+	out := Answer{Results: []Result{}}
+	for _, r := range a.Results {
+		out.Results = append(out.Results, newResult(Table(r)))
+	}
+	if a.Err != nil {
+		out.Error = a.Err.Detail
+	}
+	if a.Nodes != nil {
+		out.Nodes = new(newResult(Table(*a.Nodes)))
+	}
+	return out
+}
+
+func newResult(t Table) Result {
+	r := Result{Columns: []string{}, Message: t.Message}
+	for _, c := range t.Columns {
+		r.Columns = append(r.Columns, c.Name)
+	}
+	var err error
+	if r.Rows, err = t.MarshalJSON(); err != nil {
+		r.Rows, r.Message = nil, "the rows cannot be written as JSON: "+err.Error()
+	}
+	return r
+}
+
+// Table decodes the result. Without Columns, the keys of the first row are the columns. A column is
+// numeric if its values are; numbers have the type json.Number.
+func (r Result) Table() (Table, error) {
+	var rows []json.RawMessage
+	if err := json.Unmarshal(r.Rows, &rows); err != nil {
+		return Table{}, err
+	}
+	t, names := Table{Message: r.Message}, r.Columns
+	if len(names) == 0 && len(rows) > 0 {
+		var err error
+		if names, err = keysInOrder(rows[0]); err != nil {
+			return Table{}, err
+		}
+	}
+	for _, name := range names {
+		t.Columns = append(t.Columns, tds.ResultColumn{Name: name})
+	}
+	for _, raw := range rows {
+		var values map[string]any
+		d := json.NewDecoder(bytes.NewReader(raw))
+		d.UseNumber()
+		if err := d.Decode(&values); err != nil {
+			return Table{}, err
+		}
+		row := make([]any, len(names))
+		for i, name := range names {
+			switch row[i] = values[name]; row[i].(type) {
+			case json.Number:
+				t.Columns[i].Kind = tds.ResultFloat
+			case nil, string, bool:
+			default:
+				return Table{}, fmt.Errorf("column %q has a nested value", name)
+			}
+		}
+		t.Rows = append(t.Rows, row)
+	}
+	return t, nil
+}
+
+func keysInOrder(object json.RawMessage) (keys []string, err error) {
+	d := json.NewDecoder(bytes.NewReader(object))
+	if start, err := d.Token(); err != nil || start != json.Delim('{') {
+		return nil, fmt.Errorf("a row is not an object: %.40q", object)
+	}
+	for d.More() {
+		key, err := d.Token()
+		if err == nil {
+			err = d.Decode(new(json.RawMessage))
+		}
+		if err != nil {
+			return nil, err
+		}
+		keys = append(keys, fmt.Sprint(key))
+	}
+	return keys, nil
+}

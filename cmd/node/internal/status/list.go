@@ -1,0 +1,30 @@
+package status
+
+import (
+	"fmt"
+	"strings"
+)
+
+// listSeparator is between the entries of a list in one cell. Messages contain commas and semicolons.
+const listSeparator = " | "
+
+// JoinList makes one cell of the first entries of a list, and counts the rest.
+func JoinList(entries []string) string {
+	const most = 30
+	var kept []string
+	for _, e := range entries[:min(len(entries), most)] {
+		kept = append(kept, strings.ReplaceAll(e, listSeparator, " / "))
+	}
+	if more := len(entries) - most; more > 0 {
+		kept = append(kept, fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(kept, listSeparator)
+}
+
+// SplitList reverses JoinList.
+func SplitList(cell string) []string {
+	if cell == "" {
+		return nil
+	}
+	return strings.Split(cell, listSeparator)
+}
