@@ -23,7 +23,8 @@ func checkCommand() *cobra.Command {
 		Short: "Validate the configuration",
 		Long: `Read the configuration as serve does. Print errors first, then warnings, then
 the settings that differ from the defaults, with secrets masked. Without
---config and --buckets, check reads the files in /etc/sluice.`,
+--config and --buckets, check reads the files in /etc/sluice. It also reads
+sluice.env beside the first file, as the service does.`,
 		Example: `  sluice check --config proxy.yaml --buckets buckets.yaml
   sluice check --connect`,
 	}

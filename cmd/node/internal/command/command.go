@@ -37,13 +37,20 @@ func Main(built string) {
 	err := run(ctx, os.Args[1:], os.Stdout, os.Stderr)
 	stop()
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "sluice:", err)
+		reportError(os.Stderr, err)
 		os.Exit(exitStatus(err))
 	}
 }
 
+// reportError prints the error that ends the program, unless the output has shown it.
+func reportError(w io.Writer, err error) {
+	if !errors.Is(err, errDegraded) {
+		fmt.Fprintln(w, "sluice:", err)
+	}
+}
+
 func exitStatus(err error) int {
-	if errors.Is(err, errChecksFailed) {
+	if errors.Is(err, errChecksFailed) || errors.Is(err, errDegraded) {
 		return 2
 	}
 	return 1
@@ -83,7 +90,8 @@ to it as if it were SQL Server, and share a limited number of connections.`,
 		SilenceUsage:  true,
 	}
 	root.SetFlagErrorFunc(suggestFlag)
-	addHelpFlag(root)
+	addHelpFlags(root)
+	root.SetUsageFunc(writeOverview)
 	add := func(group string, commands ...*cobra.Command) {
 		for _, c := range commands {
 			c.GroupID, c.Hidden = group, group == ""
@@ -99,7 +107,7 @@ to it as if it were SQL Server, and share a limited number of connections.`,
 	help := helpCommand()
 	root.SetHelpCommand(help)
 	group("Configuration commands", initCommand(), checkCommand())
-	group("Node commands", serveCommand(rawArgs), healthCommand(), upgradeCommand())
+	group("Node commands", serveCommand(rawArgs), statusCommand(), consoleCommand(), reloadCommand(), upgradeCommand(), healthCommand())
 	group("Evaluation commands", verifyCommand(), reportCommand(), demoCommand(), sandboxCommand())
 	group("Other commands", completionCommand(), versionCommand(), help)
 	add("", guardCommand(), takeoverCommand(), manCommand(), configDocCommand())

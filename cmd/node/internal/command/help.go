@@ -41,21 +41,28 @@ func helpCommand() *cobra.Command {
 	}
 }
 
-// addHelpFlag gives all commands a --help that stops parsing, so that it works
-// whatever follows it. Cobra's own flag would first report errors in the rest.
-func addHelpFlag(root *cobra.Command) {
-	root.PersistentFlags().VarPF(helpValue{}, "help", "h", "show help").NoOptDefVal = "true"
+// addHelpFlags gives all commands a --help and a --help-all that stop parsing, so that they work
+// whatever follows them. Cobra's own flag would first report errors in the rest.
+func addHelpFlags(root *cobra.Command) {
+	root.PersistentFlags().VarPF(new(helpValue), "help", "h", "show help").NoOptDefVal = "true"
+	root.PersistentFlags().VarPF(new(helpValue), helpAll, "", "show help with all flags").NoOptDefVal = "true"
 }
 
-type helpValue struct{}
+const helpAll = "help-all"
 
-func (helpValue) Set(string) error { return pflag.ErrHelp }
-func (helpValue) String() string   { return "false" }
-func (helpValue) Type() string     { return "bool" }
+// helpValue records that its flag was given.
+type helpValue struct{ given bool }
+
+func (v *helpValue) Set(string) error { v.given = true; return pflag.ErrHelp }
+func (*helpValue) String() string     { return "false" }
+func (*helpValue) Type() string       { return "bool" }
 
 // sectionAnnotation is the flag annotation with the heading of the flag's section
-// in the help.
+// in the help. Only --help-all lists such flags.
 const sectionAnnotation = "section"
+
+// mainSection is the heading of the other flags.
+const mainSection = "Flags"
 
 // sectionTitles describe the sections of the configuration, by the prefix of their keys.
 var sectionTitles = map[string]string{
@@ -95,7 +102,7 @@ type flagSection struct {
 // flagSections returns the flags of c by section, in the order of their definition.
 func flagSections(c *cobra.Command) (sections []flagSection) {
 	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		title := "Flags"
+		title := mainSection
 		if a := f.Annotations[sectionAnnotation]; a != nil {
 			title = a[0]
 		}
@@ -117,23 +124,59 @@ func describeFlag(f *pflag.Flag) (synopsis, description string) {
 	return synopsis, strings.TrimSpace(description)
 }
 
-// writeUsage writes the usage of a subcommand. Each description goes below its
-// flag, because the names of configuration keys leave no room for a second column.
+// writeOverview writes the list of commands.
+func writeOverview(root *cobra.Command) error {
+	var b strings.Builder
+	for _, g := range root.Groups() {
+		b.WriteString(g.Title + "\n")
+		for _, c := range root.Commands() {
+			if c.GroupID == g.ID {
+				fmt.Fprintf(&b, "  %-11s %s\n", c.Name(), c.Short)
+			}
+		}
+	}
+	b.WriteString("\nRun \"sluice COMMAND --help\" for the flags of a command.\n")
+	_, err := fmt.Fprint(root.OutOrStderr(), b.String())
+	return err
+}
+
+// writeUsage writes the usage of a subcommand.
 func writeUsage(c *cobra.Command) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Usage:\n  %s\n", useLine(c))
 	if c.HasExample() {
 		fmt.Fprintf(&b, "\nExamples:\n%s\n", c.Example)
 	}
+	all, omitted := c.Root().PersistentFlags().Lookup(helpAll).Value.(*helpValue).given, 0
 	for _, s := range flagSections(c) {
+		if s.title != mainSection && !all {
+			omitted += len(s.flags)
+			continue
+		}
 		fmt.Fprintf(&b, "\n%s:\n", s.title)
 		for _, f := range s.flags {
-			synopsis, description := describeFlag(f)
-			fmt.Fprintf(&b, "  %s\n%s", synopsis, wrap(description, "        "))
+			b.WriteString(flagHelp(f))
 		}
+	}
+	if omitted > 0 {
+		fmt.Fprintf(&b, "\nRun \"%s --%s\" for %d more flags.\n", c.CommandPath(), helpAll, omitted)
 	}
 	_, err := fmt.Fprint(c.OutOrStderr(), b.String())
 	return err
+}
+
+// flagHelp puts the description beside a short flag, and below a long one such as a configuration key.
+func flagHelp(f *pflag.Flag) string {
+	const column = 23
+	synopsis, description := describeFlag(f)
+	if f.Annotations[sectionAnnotation] == nil {
+		synopsis = strings.TrimSuffix(synopsis, "[=true|false]")
+	}
+	synopsis = "  " + synopsis
+	if len(synopsis)+2 > column || strings.Contains(f.Name, ".") {
+		return synopsis + "\n" + wrap(description, "        ")
+	}
+	return synopsis + wrap(description, strings.Repeat(" ", column))[len(synopsis):]
 }
 
 // useLine returns the synopsis of c, with "[flags]" only if it has any besides --help.

@@ -7,6 +7,9 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
+// maxHelpLines is one screen.
+const maxHelpLines = 40
+
 func TestHelpListsCommandsAndFitsTheTerminal(t *testing.T) {
 	overview := output(t, "help")
 	all := overview
@@ -18,7 +21,12 @@ func TestHelpListsCommandsAndFitsTheTerminal(t *testing.T) {
 		if !c.DisableFlagParsing && help != output(t, c.Name(), "--help") {
 			t.Errorf("help %[1]s differs from %[1]s --help", c.Name())
 		}
-		all += help
+		if lines := strings.Count(help, "\n"); lines > maxHelpLines {
+			t.Errorf("the help of %s has %d lines; move flags to a section", c.Name(), lines)
+		}
+		if all += help; !c.DisableFlagParsing {
+			all += output(t, c.Name(), "--help-all")
+		}
 	}
 	for line := range strings.SplitSeq(all, "\n") {
 		if len(line) > helpWidth {
@@ -29,7 +37,7 @@ func TestHelpListsCommandsAndFitsTheTerminal(t *testing.T) {
 
 func TestHelpListsEachKeyInItsSection(t *testing.T) {
 	sections := map[string]string{}
-	for paragraph := range strings.SplitSeq(output(t, "serve", "--help"), "\n\n") {
+	for paragraph := range strings.SplitSeq(output(t, "serve", "--help-all"), "\n\n") {
 		title, flags, _ := strings.Cut(paragraph, ":\n")
 		sections[title] = flags
 	}

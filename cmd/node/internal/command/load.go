@@ -1,15 +1,13 @@
 package command
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"sluice.internal/sluice.git/cmd/node/internal/adminclient"
 	"sluice.internal/sluice.git/configs"
 )
 
@@ -31,23 +29,19 @@ func addConfigFlags(c *cobra.Command) {
 type strictness int
 
 const (
-	strict  strictness = iota // report an error
+	strict  strictness = iota // report an error; for check, which runs outside the service
 	lenient                   // warn, so that a node that has run with it can restart
 )
 
 // load reads the configuration that the flags of c specify. It also returns a
 // function that reads it again.
 func load(c *cobra.Command, mode strictness) (cfg *configs.Config, read func() (*configs.Config, error), err error) {
-	src := configs.Sources{Flags: c.Flags(), Lenient: mode == lenient}
-	for _, flag := range []string{"config", "buckets"} {
-		for _, file := range c.Flag(flag).Value.(pflag.SliceValue).GetSlice() {
-			if file != "" {
-				src.Files = append(src.Files, file)
-			}
-		}
-	}
+	src := configs.Sources{Files: namedFiles(c), Flags: c.Flags(), Lenient: mode == lenient}
 	stray := rejectArguments(c, c.Flags().Args())
 	read = func() (*configs.Config, error) {
+		if mode == strict { // a node gets these variables from its service manager
+			src.EnvFile = adminclient.EnvFile(src.Files)
+		}
 		cfg, err := configs.Load(src)
 		switch {
 		case stray == nil:
@@ -63,7 +57,7 @@ func load(c *cobra.Command, mode strictness) (cfg *configs.Config, read func() (
 		if mode == strict && stray != nil {
 			return nil, nil, stray // "check my.yaml" must not validate other files instead
 		}
-		if src.Files = configured(packageDir); src.Files == nil {
+		if src.Files = adminclient.Installed(packageDir); src.Files == nil {
 			return nil, nil, fmt.Errorf("%w; neither --config nor --buckets was given, and %s does not exist: run sluice init to create it", err, filepath.Join(packageDir, "buckets.yaml"))
 		}
 		cfg, err = read()
@@ -74,16 +68,13 @@ func load(c *cobra.Command, mode strictness) (cfg *configs.Config, read func() (
 // packageDir is where the packages keep the configuration of the service.
 const packageDir = "/etc/sluice"
 
-// configured returns the configuration files of a folder, nil if it names no
-// servers. Those that may not be read are among them: the error says so.
-func configured(dir string) []string {
-	var files []string
-	for _, name := range []string{"proxy.yaml", "buckets.yaml"} {
-		file := filepath.Join(dir, name)
-		if _, err := os.Stat(file); !errors.Is(err, fs.ErrNotExist) {
-			files = append(files, file)
-		} else if name == "buckets.yaml" {
-			return nil
+// namedFiles returns the files of --config and --buckets, in the order in which they are read.
+func namedFiles(c *cobra.Command) (files []string) {
+	for _, flag := range []string{"config", "buckets"} {
+		for _, file := range c.Flag(flag).Value.(pflag.SliceValue).GetSlice() {
+			if file != "" {
+				files = append(files, file)
+			}
 		}
 	}
 	return files

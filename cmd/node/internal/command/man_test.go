@@ -55,7 +55,7 @@ type manFlag struct{ Synopsis, Description string }
 func ownFlags(c *cobra.Command) (flags []manFlag) {
 	for _, s := range flagSections(c) {
 		for _, f := range s.flags {
-			if f.Annotations[sectionAnnotation] == nil {
+			if s.title == mainSection || s.title == connectionSection {
 				synopsis, description := describeFlag(f)
 				flags = append(flags, manFlag{synopsis, description})
 			}

@@ -1,0 +1,139 @@
+// Package adminclient finds a node and its credentials, and calls its HTTP interface.
+package adminclient
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"sluice.internal/sluice.git/configs"
+)
+
+const (
+	// DefaultAddress is that of a node whose configuration is unknown.
+	DefaultAddress = "127.0.0.1:8080"
+	// TokenVariable holds a token for whichever node is called.
+	TokenVariable = "SLUICE_ADMIN_TOKEN"
+)
+
+// Options are what the user has specified.
+type Options struct {
+	Sources configs.Sources
+	// Chosen means that the user named Sources, so DefaultAddress is no substitute for them.
+	Chosen bool
+
+	Address, HealthAddress string
+	TokenFile              string
+	User                   string
+	Password               configs.Secret
+}
+
+// Installed returns the configuration files of a directory, nil if it names no servers. It includes
+// files that cannot be read, so that the error names them.
+func Installed(dir string) []string {
+	var files []string
+	for _, name := range []string{"proxy.yaml", "buckets.yaml"} {
+		file := filepath.Join(dir, name)
+		if _, err := os.Stat(file); !errors.Is(err, fs.ErrNotExist) {
+			files = append(files, file)
+		} else if name == "buckets.yaml" {
+			return nil
+		}
+	}
+	return files
+}
+
+// EnvFile returns the path of the service's environment file for these configuration files.
+func EnvFile(files []string) string {
+	if len(files) == 0 {
+		return ""
+	}
+	return filepath.Join(filepath.Dir(files[0]), "sluice.env")
+}
+
+// New returns a client for the node that o leads to. A token from the configuration is used only if
+// the node's address is the one in that configuration.
+func New(o Options) (*Client, error) {
+	access, unread := configs.LoadAccess(o.Sources)
+	if unread != nil && o.Chosen && o.Address == "" {
+		return nil, unread
+	}
+	c := &Client{user: o.User, password: o.Password, addressFrom: "start the node, or set --address or --dir"}
+	var err error
+	if c.debug, err = chooseAddress(o.Address, access.DebugAddr); err != nil {
+		return nil, err
+	}
+	isConfigured := unread == nil && c.debug == url.URL{Scheme: "http", Host: dialable(access.DebugAddr)}
+	if c.health, err = chooseAddress(cmp.Or(o.HealthAddress, o.Address), access.HealthAddr); err != nil {
+		return nil, err
+	}
+	if o.Address == "" && unread != nil {
+		c.addressFrom = fmt.Sprintf("this is the default address, because the configuration cannot be read: %v", unread)
+	} else if o.Address == "" && len(o.Sources.Files) > 0 {
+		c.addressFrom = "the address is from the configuration in " + filepath.Dir(o.Sources.Files[0]) + "; " + c.addressFrom
+	}
+	const remedy = "set " + TokenVariable + " to the node's admin.token, or use --token-file or --user"
+	switch given := os.Getenv(TokenVariable); {
+	case o.User != "":
+		c.ifDenied = "check the password and the roles of user " + o.User
+	case o.TokenFile != "":
+		c.ifDenied = "the token is from " + o.TokenFile
+		c.token, err = ReadSecret(o.TokenFile)
+	case given != "":
+		c.token, c.ifDenied = configs.Secret(given), "the token is from "+TokenVariable
+	case unread != nil || access.TokenErr != nil:
+		c.ifDenied = fmt.Sprintf("no token was sent: %v; ", cmp.Or(unread, access.TokenErr))
+		if errors.Is(cmp.Or(unread, access.TokenErr), fs.ErrPermission) {
+			c.ifDenied += "run the command as root or in the service's group, or "
+		}
+		c.ifDenied += remedy
+	case access.Token == "":
+		c.ifDenied = "no token was found: name the configuration with --dir, " + remedy
+	case !isConfigured:
+		c.ifDenied = fmt.Sprintf("the token in %s is sent only to %s; %s", access.TokenFrom, dialable(access.DebugAddr), remedy)
+	default:
+		c.token = access.Token
+		c.ifDenied = "the token is from " + access.TokenFrom + "; if it has changed since the last reload, run systemctl reload sluice or send SIGHUP"
+	}
+	return c, err
+}
+
+// chooseAddress returns the address that the user gave, or else the one that the node listens on.
+func chooseAddress(given, listening string) (url.URL, error) {
+	if given == "" {
+		return url.URL{Scheme: "http", Host: dialable(cmp.Or(listening, DefaultAddress))}, nil
+	}
+	if !strings.Contains(given, "://") {
+		return url.URL{Scheme: "http", Host: given}, checkHost(given)
+	}
+	u, err := url.Parse(given)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
+		return url.URL{}, errAddress // without the text, which may contain a password
+	}
+	return url.URL{Scheme: u.Scheme, Host: u.Host}, nil
+}
+
+var errAddress = errors.New("the address must be host:port, or an http or https URL without credentials")
+
+func checkHost(host string) error {
+	u := url.URL{Scheme: "http", Host: host}
+	if _, err := url.Parse(u.String()); err != nil || strings.ContainsAny(host, "@/,") {
+		return errAddress
+	}
+	return nil
+}
+
+// dialable replaces "all interfaces" in a listen address by loopback.
+func dialable(address string) string {
+	host, port, err := net.SplitHostPort(address)
+	if err == nil && (host == "" || net.ParseIP(host).IsUnspecified()) {
+		return net.JoinHostPort("127.0.0.1", port)
+	}
+	return address
+}
