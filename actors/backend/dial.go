@@ -150,6 +150,9 @@ func (w *Wire) Conn(v tds.Version) *Conn {
 	return &Conn{Net: rawio.Unwrap(w.server.Conn), tcp: w.tcp, closer: w.closer, Version: v, Born: time.Now()}
 }
 
+// RemoteAddr returns the IP address and port of the server.
+func (w *Wire) RemoteAddr() net.Addr { return w.tcp.RemoteAddr() }
+
 // Close closes the connection gracefully, like Conn.Close.
 func (w *Wire) Close() { w.closer.close() }
 

@@ -21,6 +21,7 @@ type finding struct {
 	allLogins bool          // otherwise it applies only to the login that ran the check
 	validFor  time.Duration // 0 means until the server is unreachable
 	at        time.Time
+	err       error // why the check could not be completed
 }
 
 // findingKey identifies what a finding applies to: a kind of server, and one user or all.

@@ -188,7 +188,7 @@ func (c *Conn) checkIsolation(ctx context.Context) finding {
 			kept = append(kept, s.name)
 		}
 	}
-	f := finding{ResetCheck: ResetCheck{Cleaned: strings.Join(cleaned, ", ")}, keeps: len(p.kept) > 0}
+	f := finding{ResetCheck: ResetCheck{Cleaned: strings.Join(cleaned, ", ")}, keeps: len(p.kept) > 0, err: p.err}
 	switch {
 	case p.err != nil:
 		f.Failure, f.validFor = "the connection failed or timed out during the reset check", resetCheckRetry

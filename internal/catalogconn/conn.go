@@ -61,6 +61,11 @@ func (c *conn) Query(ctx context.Context, query string) (rows []string, err erro
 	return rows, err
 }
 
+// Query runs a catalog query on a connection that no bucket owns, as storedcode.Conn does.
+func Query(ctx context.Context, b *backend.Conn, query string) (rows []string, err error) {
+	return (&conn{backend: b}).Query(ctx, query)
+}
+
 // exchange runs a batch and returns its response, nil if that is too long to keep.
 func (c *conn) exchange(ctx context.Context, batch string) (payload []byte, err error) {
 	socket := c.backend.Net

@@ -41,12 +41,19 @@ func (s source) inventory() (wanted []want) {
 	if err != nil || len(rows) > maxInventory+1 { // the code is then read on first use
 		return nil
 	}
-	for _, row := range rows {
-		if kindAndSchema, name, ok := strings.Cut(row, "\x01"); ok && kindAndSchema != "" {
-			for _, schema := range []string{"", kindAndSchema[1:]} {
-				wanted = append(wanted, want{view, statement.Reference{Triggers: row[0] != rowProcedure, Schema: schema, Name: name}})
-			}
-		}
+	for _, ref := range parseInventory(rows) {
+		unqualified := ref
+		unqualified.Schema = ""
+		wanted = append(wanted, want{view, unqualified}, want{view, ref})
 	}
 	return wanted
+}
+
+func parseInventory(rows []string) (refs []statement.Reference) {
+	for _, row := range rows {
+		if kindAndSchema, name, ok := strings.Cut(row, "\x01"); ok && kindAndSchema != "" {
+			refs = append(refs, statement.Reference{Triggers: row[0] != rowProcedure, Schema: kindAndSchema[1:], Name: name})
+		}
+	}
+	return refs
 }

@@ -1,0 +1,93 @@
+package backend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"sluice.internal/sluice.git/internal/roundtrip"
+)
+
+// Try sends the requests of one kind on a new connection, for sluice verify, and describes what a
+// node concludes from them. The connection must be closed afterwards.
+func (c *Conn) Try(ctx context.Context, kind roundtrip.Kind, timings *roundtrip.Timings) (finding string, err error) {
+	c.timings = timings
+	switch kind {
+	case roundtrip.Cleanup:
+		return "", c.tryCleanup(ctx)
+	case roundtrip.ResetCheck:
+		return c.tryResetCheck(ctx)
+	case roundtrip.Traits:
+		var t Traits
+		err := c.probeTraits(&t)
+		return t.describe(), err
+	case roundtrip.ReadOnly:
+		return c.tryQuestion(ctx, kind, updateabilityQuery, "the database is read-only", "the database is writable")
+	case roundtrip.Sharing:
+		return c.tryQuestion(ctx, kind, ShareableQuery, "pool.share_databases applies to this login", "pool.share_databases does not apply to this login")
+	}
+	return "", roundtrip.ErrNoTrial
+}
+
+// tryCleanup follows a node, which adapts the batch to the server's traits once it has been refused.
+func (c *Conn) tryCleanup(ctx context.Context) error {
+	err := c.Clean(ctx)
+	if _, ask := c.learned.traitsFor(c.Answer, false); err == nil || !ask {
+		return err
+	}
+	if err := c.probeTraits(&c.Answer.Traits); err != nil {
+		return err
+	}
+	return c.Clean(ctx)
+}
+
+func (c *Conn) tryResetCheck(ctx context.Context) (string, error) {
+	switch f := c.checkIsolation(ctx); {
+	case f.err != nil:
+		return "", f.err
+	case f.Failure != "":
+		return "", errors.New(f.Failure)
+	case f.Cleaned != "":
+		return "Sluice's cleanup clears what a reset keeps: " + f.Cleaned, nil
+	}
+	return "", nil
+}
+
+// tryQuestion runs a query that must return 0 or 1.
+func (c *Conn) tryQuestion(ctx context.Context, kind roundtrip.Kind, text, ifYes, ifNo string) (string, error) {
+	switch r, err := c.ask(ctx, kind, text); {
+	case err != nil:
+		return "", err
+	case r.first != nil:
+		return "", r.first
+	case r.yes():
+		return ifYes, nil
+	case len(r.rows) != 1 || r.rows[0] != "0":
+		return "", fmt.Errorf("got %q, expected 0 or 1", r.rows)
+	}
+	return ifNo, nil
+}
+
+func (t Traits) describe() string {
+	var found []string
+	for _, d := range []struct {
+		has  bool
+		text string
+	}{
+		{t.Silent, "transactions are not announced"},
+		{t.Uncounted, "no @@TRANCOUNT"},
+		{t.OneLevel, "one isolation level"},
+		{t.Contextless, "no CONTEXT_INFO"},
+		{t.Keyless, "no symmetric keys"},
+		{t.Seedless, "RAND cannot be seeded"},
+		{t.Keeps, "a reset keeps CONTEXT_INFO"},
+		{t.Lasting, "SET outlasts an RPC"},
+		{t.LastingInside, "SET outlasts dynamic SQL"},
+	} {
+		if d.has {
+			found = append(found, d.text)
+		}
+	}
+	return strings.Join(found, "; ")
+}

@@ -1,0 +1,137 @@
+package trial
+
+import (
+	"bytes"
+	"fmt"
+
+	"sluice.internal/sluice.git/actors/session/internal/deferred"
+	"sluice.internal/sluice.git/actors/session/internal/serversession"
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/tds"
+)
+
+const readTranCount = "SELECT @@TRANCOUNT"
+
+// deferBegin answers a driver's BEGIN as a node does.
+func (t *trial) deferBegin(m tds.TransMgr) *deferred.Transaction {
+	tran := deferred.Requested(&m)
+	tran.Announce(nil, t.conn.Version)
+	return &tran
+}
+
+// eachEnd lets a driver commit one transaction that begin has begun, and roll back another.
+func (t *trial) eachEnd(begin func() *deferred.Transaction) {
+	for _, end := range []struct {
+		name string
+		typ  tds.TransMgrType
+	}{{"the driver's commit", tds.TMCommit}, {"the driver's rollback", tds.TMRollback}} {
+		tran := begin()
+		_, t.transaction = tran.Descriptors()
+		t.expectOpen("after the BEGIN", 1)
+		t.during(end.name, func() {
+			r := t.send(tds.PacketTransMgr, tds.TransMgr{Headers: tds.AllHeaders{Transaction: t.transaction}, Type: end.typ}.Append(nil, t.conn.Version))
+			t.must(r.Err())
+			t.require(t.transaction == 0, "no ENVCHANGE announced the end of the transaction")
+			t.require(!bytes.Equal(tran.Translate(r.Payload), r.Payload), "the ENVCHANGE does not name the transaction")
+			t.expectOpen("afterwards", 0)
+		})
+	}
+}
+
+func (t *trial) expectOpen(when string, transactions int) {
+	if !t.login.Traits.Uncounted {
+		t.expect(when, readTranCount, fmt.Sprint(transactions))
+	}
+}
+
+func (t *trial) needSpares() {
+	t.sentOnlyIf(t.login.BeginsSpares(), "Sluice begins no transactions by T-SQL on this server")
+}
+
+func (t *trial) adopt(tran *deferred.Transaction) *deferred.Transaction {
+	t.require(tran.Fits(t.session.Spare()), "the server did not announce the transaction")
+	tran.Adopt(t.session.TakeSpare())
+	return tran
+}
+
+// beginInSetup sends a reset, the client's settings and a BEGIN in one batch.
+func (t *trial) beginInSetup() {
+	t.session.RequireReset()
+	t.must(t.link.Apply(t.session.Plan(&t.state.Settings, 0), &t.state.Settings, true))
+}
+
+func (t *trial) setupBegin() {
+	t.needSpares()
+	t.run(setOptions)
+	t.eachEnd(func() *deferred.Transaction {
+		tran := t.deferBegin(tds.TransMgr{})
+		t.beginInSetup()
+		return t.adopt(tran)
+	})
+}
+
+func (t *trial) beginAhead() {
+	t.needSpares()
+	t.claim(t.conn.Key.Database) // a client that resumes its session is expected to do so again
+	t.eachEnd(func() *deferred.Transaction {
+		tran := t.deferBegin(tds.TransMgr{})
+		if t.err == nil {
+			t.must(t.link.SendAhead(serversession.Departure{Settings: &t.state.Settings, Idle: true, Begins: func(*statement.Settings) bool { return true }}))
+		}
+		t.must(t.link.ReadAhead(&t.state.Settings))
+		return t.adopt(tran)
+	})
+}
+
+func (t *trial) rollBackSpare() {
+	t.needSpares()
+	t.beginInSetup()
+	t.during("in a setup batch with a reset", t.beginInSetup)
+	t.must(t.link.DropSpare())
+	t.expectOpen("after the rollback", 0)
+}
+
+func (t *trial) beginDeferred(m tds.TransMgr) *deferred.Transaction {
+	tran := t.deferBegin(m)
+	_, err := tran.Begin(t.link, t.conn.Version)
+	t.must(err)
+	return tran
+}
+
+func (t *trial) begin() {
+	t.eachEnd(func() *deferred.Transaction { return t.beginDeferred(tds.TransMgr{}) })
+	if !t.login.Traits.OneLevel {
+		t.eachEnd(func() *deferred.Transaction { return t.beginDeferred(tds.TransMgr{Isolation: serializable}) })
+	}
+}
+
+func (t *trial) beginNested() {
+	_, t.transaction = t.beginDeferred(tds.TransMgr{}).Descriptors()
+	t.must(t.deferBegin(tds.TransMgr{}).Nest(t.link, t.transaction, t.conn.Version))
+	t.expectOpen("after the second BEGIN", 2)
+}
+
+func (t *trial) beginByBatch() {
+	t.beginDeferred(tds.TransMgr{})
+	t.expectOpen("after the BEGIN", 1)
+	t.run("COMMIT TRANSACTION")
+	t.expectOpen("after the COMMIT", 0)
+}
+
+func (t *trial) tranCount(keepRowCount bool) {
+	t.sentOnlyIf(!t.login.Traits.Uncounted, "the server has no @@TRANCOUNT")
+	t.sentOnlyIf(!keepRowCount || !t.login.Traits.Leaves(), "Sluice does not preserve @@ROWCOUNT on this server")
+	ask := func(want bool) {
+		open, _, err := t.link.Prober().InTransaction(keepRowCount)
+		t.must(err)
+		t.require(open == want, "the query reports an open transaction: %v, expected %v", open, want)
+	}
+	ask(false)
+	if t.run("BEGIN TRANSACTION"); t.transaction != 0 {
+		return // a node does not ask about a transaction that was announced
+	}
+	t.run(selectTwoRows)
+	if ask(true); keepRowCount {
+		t.expect("after the query", readRowCount, "2")
+	}
+}
