@@ -135,7 +135,7 @@ func (f *findings) checkServers(ctx context.Context, cfg *configs.Config, verbos
 	var passed []string
 	logins := 0
 	for i, b := range buckets {
-		result := "connected; the login was not tested, because the bucket has no username and password"
+		result := "connected; the login was not tested, nor the reset, because the bucket has no username and password"
 		switch {
 		case errs[i] != nil:
 			f.errors = append(f.errors, fmt.Sprintf("bucket %s: %s: %v", b.ID, b.Addr(), errs[i]))
@@ -146,11 +146,15 @@ func (f *findings) checkServers(ctx context.Context, cfg *configs.Config, verbos
 				result += fmt.Sprintf(" to the first %d of %d databases", node.TriedDatabases, len(b.Databases))
 			}
 		}
+		if why := tried[i].ResetFailure; why != "" {
+			f.warnings = append(f.warnings, fmt.Sprintf("bucket %s: the reset check failed, so connections are not shared between clients: %s; run sluice verify", b.ID, why))
+		}
 		for _, err := range tried[i].Unreachable {
 			f.warnings = append(f.warnings, fmt.Sprintf("bucket %s: a server is unreachable, so a failover to it would fail: %v", b.ID, err))
 		}
 		passed = append(passed, fmt.Sprintf("bucket %s: ok: %s: %s", b.ID, tried[i].Address, result))
 	}
+	f.warnings = append(f.warnings, node.SameServers(buckets, tried)...)
 	failed := len(buckets) - len(passed)
 	if len(passed) > listedBuckets && !verbose {
 		passed = []string{fmt.Sprintf("buckets: ok: connected to %d of %d servers, and logged in to the %d that have a username", len(passed), len(buckets), logins)}

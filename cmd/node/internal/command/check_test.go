@@ -91,6 +91,40 @@ func TestCheckTriesFailoverHosts(t *testing.T) {
 	}
 }
 
+func TestCheckReportsAFailedResetCheck(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ resets, enabled, warns bool }{{true, true, false}, {false, true, true}, {false, false, false}} {
+		s := nodetest.Server(t, sandbox.Options{})
+		if !c.resets {
+			s.SetFault(sandbox.Fault{Kind: sandbox.RejectReset})
+		}
+		b := nodetest.Bucket("b", s, 5)
+		b.Username, b.Password = nodetest.User, nodetest.Password
+		cfg := nodetest.Config(b)
+		cfg.Pool.ResetCheck, cfg.Pool.CleanTimeout, cfg.Buckets[0].ConnectionTimeout = c.enabled, time.Hour, new(time.Hour)
+		var f findings
+		if err := f.checkServers(t.Context(), cfg, false); err != nil || strings.Contains(fmt.Sprint(f.warnings), "reset check failed") != c.warns {
+			t.Errorf("%+v: %v, %v", c, err, f)
+		}
+	}
+}
+
+func TestCheckFindsOneServerUnderTwoNames(t *testing.T) {
+	t.Parallel()
+	s := nodetest.Server(t, sandbox.Options{})
+	for _, user := range []string{"", nodetest.User} {
+		byAddress, byName := nodetest.Bucket("a", s, 5), nodetest.Bucket("b", s, 5)
+		byName.Host, byName.Username, byName.Password = "localhost", user, nodetest.Password
+		cfg := nodetest.Config(byAddress, byName, nodetest.Bucket("c", nodetest.Server(t, sandbox.Options{}), 5))
+		cfg.Pool.ResetCheck = false
+		var f findings
+		err := f.checkServers(t.Context(), cfg, false)
+		if err != nil || len(f.warnings) != 1 || !strings.HasPrefix(f.warnings[0], "buckets a and b are the same server") {
+			t.Errorf("user %q: %v, %v", user, err, f)
+		}
+	}
+}
+
 func TestCheckOfManyBucketsIsShort(t *testing.T) {
 	t.Parallel()
 	s, c := nodetest.Server(t, sandbox.Options{}), nodetest.Config()
@@ -106,7 +140,8 @@ func TestCheckOfManyBucketsIsShort(t *testing.T) {
 	var short, long strings.Builder
 	err := check(t.Context(), c, true, false, &short)
 	if text := short.String(); err == nil || !strings.Contains(err.Error(), "20 of 120") || !strings.HasPrefix(text, "error: bucket b100:") ||
-		strings.Count(text, "\n") > 15 || !strings.Contains(text, "another warning") || !strings.Contains(text, "connected to 100 of 120") {
+		strings.Count(text, "\n") > 15 || !strings.Contains(text, "another warning") || !strings.Contains(text, "connected to 100 of 120") ||
+		strings.Contains(text, "is valid") {
 		t.Errorf("%v\n%s", err, text)
 	}
 	if err := check(t.Context(), c, false, true, &long); err != nil || strings.Count(long.String(), "unwise") != 120 || !strings.Contains(long.String(), "id: b119") {

@@ -37,7 +37,9 @@ func (f *findings) text(cfg *configs.Config, verbose bool) string {
 		write("", f.passed)
 		write("setting: ", abridge(changedSettings(cfg), func(line string) string { return line }))
 	}
-	fmt.Fprintf(&w, "configuration is valid: %s, %s\n", plural(len(cfg.Buckets), "bucket"), plural(len(f.warnings), "warning"))
+	if len(f.errors) == 0 { // otherwise the command's error is the last line
+		fmt.Fprintf(&w, "configuration is valid: %s, %s\n", plural(len(cfg.Buckets), "bucket"), plural(len(f.warnings), "warning"))
+	}
 	return w.String()
 }
 

@@ -18,10 +18,14 @@ type Trial struct {
 	LoggedIn bool
 	// Unreachable has an error for each of the bucket's other servers that did not answer.
 	Unreachable []error
+	// ResetFailure is why the server has failed the reset check, which needs a login.
+	ResetFailure string
+
+	server serverIdentity
 }
 
 // TryServer connects to each of a bucket's servers. If the bucket has credentials, it also logs in
-// to its first databases as a node does.
+// to its first databases as a node does, and runs the reset check.
 func TryServer(ctx context.Context, c *configs.Config, b configs.EffectiveBucket) (tried Trial, err error) {
 	t, err := target(c, b)
 	if err != nil {
@@ -37,8 +41,8 @@ func TryServer(ctx context.Context, c *configs.Config, b configs.EffectiveBucket
 	if len(databases) == 0 {
 		databases = []string{""}
 	}
-	t.Servers = backend.NewServers(nil)
-	for _, database := range databases {
+	t.Servers, t.Learnt = backend.NewServers(nil), new(backend.Learnt)
+	for i, database := range databases {
 		l := bucketLogin(b)
 		l.Database = database
 		login, key := backend.Request(l, matching(c))
@@ -49,6 +53,14 @@ func TryServer(ctx context.Context, c *configs.Config, b configs.EffectiveBucket
 			}
 			return tried, err
 		}
+		if i == 0 {
+			name := ""
+			if infos := conn.Answer.Infos; len(infos) > 0 {
+				name = infos[0].Server
+			}
+			tried.server = identify(conn.Net.RemoteAddr(), name)
+		}
+		tried.ResetFailure = cmp.Or(tried.ResetFailure, conn.ResetCheck.Failure)
 		conn.Close()
 	}
 	tried.Address, tried.LoggedIn = t.Current(), true
@@ -67,8 +79,10 @@ func reach(ctx context.Context, t *backend.Target, b configs.EffectiveBucket) (t
 			tried.Unreachable = append(tried.Unreachable, fmt.Errorf("%s: %w", at.Address, err))
 			continue
 		}
+		if tried.Address == "" {
+			tried.Address, tried.server = at.Address, identify(w.RemoteAddr(), "")
+		}
 		w.Close()
-		tried.Address = cmp.Or(tried.Address, at.Address)
 	}
 	if tried.Address == "" {
 		return Trial{}, search.Err()
