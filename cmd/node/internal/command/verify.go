@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"sluice.internal/sluice.git/cmd/node/internal/terminal"
 	"sluice.internal/sluice.git/cmd/node/internal/verify"
 	"sluice.internal/sluice.git/configs"
 )
@@ -21,9 +22,9 @@ import (
 var errChecksFailed = errors.New("the server failed verification")
 
 type verifyOptions struct {
-	json, allowSHA1, allowRSA bool
-	scratchDatabase           string
-	timeout                   time.Duration
+	json, verbose, allowSHA1, allowRSA bool
+	scratchDatabase                    string
+	timeout                            time.Duration
 }
 
 func verifyCommand() *cobra.Command {
@@ -31,8 +32,9 @@ func verifyCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "verify CONNECTION-STRING",
 		Short: "Test whether a SQL Server behaves as pooling requires",
-		Long: `Test the server behavior that pooling relies on. Then run multi-client
-scenarios directly and through a temporary node, and compare the results.
+		Long: `Test the server behavior that pooling relies on, and every kind of query that
+Sluice sends. Compare multi-client scenarios run directly and through a
+temporary node. Then print which pooling modes are safe, and settings to use.
 
 The command needs an ordinary SQL login. It opens at most three connections at
 a time. If the connection string has no password, the environment variable
@@ -44,7 +46,7 @@ sluice_verify_* in that database and drops them again. Two of these checks can
 write to the server's error log.
 
 The exit status is 0 if no check failed, 2 if a check failed, and 1 if the
-checks could not be run.`,
+checks could not be run or were inconclusive.`,
 		Example: `  sluice verify 'Server=sql1,1433;Database=app1;User Id=app'
   sluice verify --json 'sqlserver://app@sql1?database=app1&encrypt=true'`,
 		Args: func(_ *cobra.Command, args []string) error {
@@ -66,6 +68,7 @@ checks could not be run.`,
 	})
 	fs := c.Flags()
 	fs.BoolVar(&o.json, "json", false, "print the report as JSON, and progress to standard error")
+	fs.BoolVar(&o.verbose, "verbose", false, "list every check, and the duration of every kind of query")
 	fs.StringVar(&o.scratchDatabase, "scratch-database", "", "also run the checks that create permanent objects, in this existing `database`")
 	fs.DurationVar(&o.timeout, "timeout", 10*time.Second, "maximum time to wait for each response")
 	fs.BoolVar(&o.allowSHA1, "allow-sha1", false, "accept a server that signs with SHA-1, like backend_tls.allow_sha1")
@@ -93,21 +96,24 @@ func runVerify(ctx context.Context, connectionString string, o verifyOptions, ou
 		progress = errs
 	}
 	fmt.Fprintf(progress, "Verifying %s, port %d (backend_tls.mode: %s)\n", server.Host, server.Port, server.TLS.Mode)
+	printer := verify.Printer{Out: progress, Screen: terminal.Detect(progress), Verbose: o.verbose}
 	report, err := verify.Run(ctx, server, verify.Options{
 		Timeout: o.timeout, Version: programVersion(), ScratchDatabase: o.scratchDatabase,
-		Progress: func(r verify.Result, n, total int) { fmt.Fprintf(progress, "[%2d/%d] %s\n", n, total, r) },
+		RetryPause: time.Second, Progress: printer.Progress,
 	})
+	printer.Summary(report)
 	if o.json {
 		encoder := json.NewEncoder(out)
 		encoder.SetIndent("", "  ")
 		err = errors.Join(err, encoder.Encode(report))
 	}
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
-	}
-	fmt.Fprintf(progress, "\nServer version %s: %d passed, %d failed, %d skipped\n", report.Server, report.Passed, report.Failed, report.Skipped)
-	if report.Failed > 0 {
+	case report.Failed > 0:
 		return errChecksFailed
+	case report.Inconclusive > 0:
+		return fmt.Errorf("the run is incomplete: %s met transient failures in every attempt", plural(report.Inconclusive, "check"))
 	}
 	return nil
 }

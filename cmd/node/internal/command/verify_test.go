@@ -17,11 +17,11 @@ func TestVerifyPrintsJSON(t *testing.T) {
 	s := nodetest.Server(t, sandbox.Options{})
 	t.Setenv("SQLCMDPASSWORD", nodetest.Password)
 	var out, errs bytes.Buffer
-	if err := run(t.Context(), []string{"verify", "--json", "--scratch-database", "app1", fmt.Sprintf("sqlserver://sa@%s?database=app1", s.Addr())}, &out, &errs); err != nil {
+	if err := run(t.Context(), []string{"verify", "--json", "--verbose", "--timeout", "2m", "--scratch-database", "app1", fmt.Sprintf("sqlserver://sa@%s?database=app1", s.Addr())}, &out, &errs); err != nil {
 		t.Fatalf("%v\n%s", err, &errs)
 	}
 	var report verify.Report
-	if err := json.Unmarshal(out.Bytes(), &report); err != nil || report.Passed == 0 || report.Passed+report.Skipped != len(report.Results) {
+	if err := json.Unmarshal(out.Bytes(), &report); err != nil || report.Passed == 0 || report.Verdict.Transaction.Safety != verify.Safe || report.Passed+report.Skipped != len(report.Results) {
 		t.Errorf("%v\n%s", err, &out)
 	}
 	if !strings.Contains(errs.String(), "PASS    SET ends with a procedure") || strings.Contains(out.String()+errs.String(), nodetest.Password) {
@@ -33,11 +33,11 @@ func TestVerifyExitsWith2OnFailure(t *testing.T) {
 	s := nodetest.Server(t, sandbox.Options{})
 	s.SetFault(sandbox.Fault{Kind: sandbox.RejectReset, Connections: 2}) // the first login and the first check
 	var out bytes.Buffer
-	err := run(t.Context(), []string{"verify", fmt.Sprintf("sqlserver://sa:%s@%s", nodetest.Password, s.Addr())}, &out, io.Discard)
+	err := run(t.Context(), []string{"verify", "--timeout", "2m", fmt.Sprintf("sqlserver://sa:%s@%s", nodetest.Password, s.Addr())}, &out, io.Discard)
 	if err == nil || exitStatus(err) != 2 {
 		t.Errorf("error %v", err)
 	}
-	for _, want := range []string{"FAIL", "[reset-acknowledged]", "Consequence:", "Remedy:", "needs --scratch-database", "1 failed"} {
+	for _, want := range []string{"FAIL", "[reset-acknowledged]", "Consequence:", "Remedy:", "needs --scratch-database", "1 failed", "Session pooling:     not safe"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is missing from:\n%s", want, &out)
 		}

@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"strings"
 
 	"sluice.internal/sluice.git/actors/backend"
@@ -14,7 +15,7 @@ func shareDatabases() check {
 	return check{
 		id: "share-databases", title: "A login to master and USE equal a login to the database",
 		consequence: "With pool.share_databases, requests can run with other permissions or settings than on a direct connection.",
-		remedy:      "Leave pool.share_databases off.",
+		remedy:      separateDatabases,
 		run: func(p *probe) {
 			own := p.setup(p.batch(readDatabase)).String()
 			if strings.EqualFold(own, backend.NeutralDatabase) {
@@ -27,14 +28,20 @@ func shareDatabases() check {
 				return
 			}
 			neutral, err := p.dial(backend.NeutralDatabase)
+			if transient(err) {
+				p.err = err
+			}
 			if err != nil {
 				p.decide(Skipped, "the login to master failed, so Sluice would not share: %q", err)
 				return
 			}
 			defer neutral.close()
-			r := p.setup(neutral.reset("USE [" + strings.ReplaceAll(own, "]", "]]") + "]"))
+			r := neutral.reset("USE [" + strings.ReplaceAll(own, "]", "]]") + "]")
+			got := neutral.batch(readPrincipal)
+			p.err = cmp.Or(p.err, neutral.err)
+			p.setup(r)
 			p.require(r.announced(tds.EnvDatabase), "the USE was answered without ENVCHANGE 1")
-			p.expect("after the USE", neutral.batch(readPrincipal), want)
+			p.expect("after the USE", got, want)
 		},
 	}
 }

@@ -28,13 +28,14 @@ func requestChecks() []check {
 			id: "cancel-acknowledged", title: "A cancel is acknowledged and leaves the connection usable",
 			consequence: "A cancelled or timed-out request keeps running, or costs its connection.", remedy: noPooling,
 			run: func(p *probe) {
+				p.batch(readDatabase) // a server that answers nothing says nothing about cancels
 				p.cancel()
 				p.expect("the request after the cancel", p.batch("SELECT 1"), "1")
 			},
 		},
 		{
 			id: "session-state", title: "SET is reported by SESSIONSTATE, also after a reset",
-			consequence: "An isolation level that Sluice's analyzer misses can reach the next client of the same login.", remedy: sessionPooling,
+			consequence: "An isolation level that Sluice's analyzer misses can reach the next client of the same login.", remedy: featureInSessionPooling,
 			run: func(p *probe) {
 				if !p.conn.Answer.Recovers() {
 					p.decide(Skipped, "the server does not support session recovery (SQL Server 2014 and later do)")
@@ -49,7 +50,7 @@ func requestChecks() []check {
 		{
 			id: "session-state-withdrawn", title: "State that is reported as unrecoverable is withdrawn when it ends",
 			consequence: "In transaction pooling, a client stays pinned after it has dropped its temporary table.",
-			remedy:      "Add server_state to buckets[].pins.silence.",
+			remedy:      silenceServerState,
 			run: func(p *probe) {
 				states := p.setup(p.batch(createTemp)).states
 				ids := unrecoverable(states)
@@ -63,7 +64,7 @@ func requestChecks() []check {
 		},
 		{
 			id: "identity-restore", title: "Identity values can be restored on another connection",
-			consequence: "SCOPE_IDENTITY() and @@IDENTITY cannot be carried to a later batch.", remedy: sessionPooling,
+			consequence: "SCOPE_IDENTITY() and @@IDENTITY cannot be carried to a later batch.", remedy: featureInSessionPooling,
 			run: func(p *probe) {
 				p.expect("the restore", p.reset(setIdentity+" EXEC ('DECLARE @i TABLE (n numeric(38,0) IDENTITY(9,1)) INSERT @i DEFAULT VALUES')"), "")
 				p.expect("SCOPE_IDENTITY() and @@IDENTITY", p.batch(readIdentity), "7, 9")
@@ -90,7 +91,7 @@ func transaction(id, title, begin, end string) check {
 	return check{
 		id: id, title: title,
 		consequence: "Transaction pooling cannot see from responses when a connection is in a transaction.",
-		remedy:      "Set pool.ask_transactions to always.",
+		remedy:      askTransactions,
 		run: func(p *probe) {
 			began := p.batch(begin)
 			began.errors = slices.DeleteFunc(began.errors, func(e *tds.ServerError) bool { return e.Number == errTranCount })
@@ -110,7 +111,7 @@ func transaction(id, title, begin, end string) check {
 func scoped(id, title, query string, request func(*probe) response) check {
 	return check{
 		id: id, title: title,
-		consequence: "In transaction pooling, a client can lose this state between requests.", remedy: sessionPooling,
+		consequence: "In transaction pooling, a client can lose this state between requests.", remedy: featureInSessionPooling,
 		run: func(p *probe) {
 			before := p.setup(p.batch(query)).String()
 			p.setup(request(p))

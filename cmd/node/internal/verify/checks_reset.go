@@ -8,12 +8,6 @@ import (
 )
 
 const (
-	noSharing      = "No setting compensates for this. Give applications that use this feature their own login, or connect them directly."
-	cleanedUp      = "Leave pool.reset_check on: Sluice then detects this and adds a statement that clears it."
-	notReused      = "Leave pool.reset_check on: Sluice then detects this and closes connections instead of sharing them."
-	noPooling      = "Do not use Sluice with this server."
-	sessionPooling = "Set buckets[].pooling to session for this server."
-
 	createTemp    = "CREATE TABLE #sluice_verify (n int)"
 	tempExists    = "SELECT CASE WHEN OBJECT_ID('tempdb..#sluice_verify') IS NULL THEN 0 ELSE 1 END"
 	setOptions    = "SET DATEFIRST 3 SET LOCK_TIMEOUT 4321 SET XACT_ABORT ON"
@@ -42,7 +36,7 @@ func resetChecks() []check {
 	createKey := "CREATE SYMMETRIC KEY #sluice_verify WITH ALGORITHM = AES_256 ENCRYPTION BY PASSWORD = " + password
 	openKey := "OPEN SYMMETRIC KEY #sluice_verify DECRYPTION BY PASSWORD = " + password
 	tds71 := cleared("reset-tds71", "temporary tables and SET options with TDS 7.1", createTemp+" "+setOptions, tempExists+" "+readOptions)
-	tds71.tds71, tds71.remedy = true, "Connect TDS 7.1 drivers, such as jTDS, directly."
+	tds71.tds71, tds71.remedy = true, directTDS71
 	return []check{
 		{
 			id: "reset-acknowledged", title: "A reset is acknowledged before any output",
@@ -73,7 +67,7 @@ func resetChecks() []check {
 		cleared("reset-identity", "@@IDENTITY and SCOPE_IDENTITY()", setIdentity, readIdentity),
 		{
 			id: "reset-prepared", title: "A reset frees prepared statement handles",
-			consequence: "Prepared statements accumulate on the server for as long as a connection lives.", remedy: "Lower pool.max_lifetime.",
+			consequence: "Prepared statements accumulate on the server for as long as a connection lives.", remedy: shorterLifetime,
 			run: func(p *probe) {
 				handle := p.setup(p.prepare("SELECT @p", 1)).handle
 				p.setup(p.execute(handle, 2))
@@ -93,7 +87,7 @@ func resetChecks() []check {
 		},
 		{
 			id: "reset-rpc", title: "An RPC of sp_reset_connection resets the session",
-			consequence: "A driver that resets by this RPC keeps state that Sluice considers cleared.", remedy: sessionPooling,
+			consequence: "A driver that resets by this RPC keeps state that Sluice considers cleared.", remedy: featureInSessionPooling,
 			run: func(p *probe) {
 				query := tempExists + " " + readOptions
 				before := p.change(createTemp+" "+setOptions, query)
@@ -139,8 +133,8 @@ func cleared(id, state, set, query string) check {
 	}
 }
 
-func (c check) withRemedy(remedy string) check {
-	c.remedy = remedy
+func (c check) withRemedy(r remedy) check {
+	c.remedy = r
 	return c
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -21,8 +22,8 @@ const (
 )
 
 // client is a TDS connection that exposes the tokens that drivers hide. After the first
-// I/O or protocol error it sends nothing more and returns empty responses, so callers
-// check err once, at the end.
+// I/O, protocol or transient error it sends nothing more and returns empty responses, so
+// callers check err once, at the end.
 type client struct {
 	ctx         context.Context
 	conn        *backend.Conn
@@ -33,6 +34,11 @@ type client struct {
 
 // dial logs in with the features that a node requests in transaction pooling.
 func dial(ctx context.Context, s Server, version tds.Version, timeout time.Duration) (*client, error) {
+	return dialAs(ctx, s, version, timeout, false)
+}
+
+// dialAs is dial. With asNode, it also detects the server's traits if a node would.
+func dialAs(ctx context.Context, s Server, version tds.Version, timeout time.Duration, asNode bool) (*client, error) {
 	cfg := s.config(1)
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -53,8 +59,11 @@ func dial(ctx context.Context, s Server, version tds.Version, timeout time.Durat
 	host, _ := os.Hostname() // informational only
 	login, key := backend.Request(&l, backend.Match{AppName: true, NodeName: host})
 	backend.ForTransactionPooling(&login, &key)
-	// With the zero key, Dial neither probes the session nor compensates for the server.
-	conn, err := backend.Dial(ctx, target, &login, backend.Key{})
+	target.Learnt, target.SkipResetCheck, target.CleanTimeout = new(backend.Learnt), true, timeout
+	if !asNode {
+		key = backend.Key{} // Dial then neither probes the session nor compensates for the server
+	}
+	conn, err := backend.Dial(ctx, target, &login, key)
 	if err != nil {
 		return nil, err
 	}
@@ -139,12 +148,23 @@ func (c *client) reset(sql string) response {
 func (c *client) cancel() response { return c.cancelWith(0) }
 
 func (c *client) cancelWith(status tds.Status) response {
-	return c.exchange(tds.AppendAttention(c.batchMessage(status, "WAITFOR DELAY '00:01:00'")), true)
+	responsive := c.err == nil
+	r := c.exchange(tds.AppendAttention(c.batchMessage(status, "WAITFOR DELAY '00:01:00'")), true)
+	if responsive && errors.Is(c.err, errTimeout) {
+		c.err = fmt.Errorf("%w: %w", errCancelIgnored, c.err)
+	}
+	return r
 }
 
 // call runs a procedure by an RPC without parameters.
 func (c *client) call(procedure string) response {
 	return c.exchange(c.message(tds.PacketRPC, 0, tds.RPCHeader{Name: procedure}.Append(nil)), false)
+}
+
+// manage sends a transaction manager request, as a driver's API for transactions does.
+func (c *client) manage(m tds.TransMgr) response {
+	m.Headers.Transaction = c.transaction
+	return c.exchange(tds.AppendMessage(nil, tds.PacketTransMgr, 0, 0, c.conn.Answer.PacketSize, m.Append(nil, c.conn.Version)), false)
 }
 
 // bulkRows sends the rows that INSERT BULK announced for the int column n.
@@ -212,15 +232,15 @@ func (c *client) exchange(request []byte, untilAttention bool) response {
 	if c.err != nil {
 		return r
 	}
-	ctx, cancel := context.WithTimeoutCause(c.ctx, c.timeout, fmt.Errorf("no response within %v (--timeout)", c.timeout))
-	defer cancel()
-	stop := context.AfterFunc(ctx, c.conn.Abort)
-	_, c.err = c.conn.Net.Write(request)
-	for more := true; more && c.err == nil; more = untilAttention && !r.attention {
-		c.err = c.read(&r)
-	}
-	if !stop() {
-		c.err = context.Cause(ctx)
+	c.err = c.within(func(context.Context) error {
+		_, err := c.conn.Net.Write(request)
+		for more := true; more && err == nil; more = untilAttention && !r.attention {
+			err = c.read(&r)
+		}
+		return err
+	})
+	if i := slices.IndexFunc(r.errors, transientMessage); i >= 0 {
+		c.err = r.errors[i]
 	}
 	for _, e := range r.envs {
 		switch e.Type {
@@ -231,6 +251,18 @@ func (c *client) exchange(request []byte, untilAttention bool) response {
 		}
 	}
 	return r
+}
+
+// within calls use, and aborts the connection if that outlasts the timeout or the run.
+func (c *client) within(use func(context.Context) error) error {
+	ctx, cancel := limited(c.ctx, c.timeout)
+	defer cancel()
+	stop := context.AfterFunc(ctx, c.conn.Abort)
+	err := use(ctx)
+	if stop(); ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
 }
 
 // read replaces r with the next message. ENVCHANGE tokens accumulate.

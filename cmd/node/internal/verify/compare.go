@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -20,13 +21,17 @@ type transcript struct {
 	err       error // why the next step got no response
 }
 
-// playDirectly plays the scenario without a node. A skipError becomes the transcript's error.
+// playDirectly plays the scenario without a node. A skipError, or a transient failure that
+// persists, becomes the transcript's error.
 func (sc scenario) playDirectly(ctx context.Context, s Server, o Options) (t transcript, err error) {
-	err = withObjects(ctx, s, o, sc.objects, func(s Server) error {
-		t, err = sc.play(ctx, s, o)
-		return err
+	o.retry(ctx, func() bool {
+		err = withObjects(ctx, s, o, sc.objects, func(s Server) error {
+			t, err = sc.play(ctx, s, o)
+			return err
+		})
+		return transient(cmp.Or(err, t.err))
 	})
-	if errors.As(err, new(skipError)) {
+	if errors.As(err, new(skipError)) || transient(err) {
 		return transcript{err: err}, nil
 	}
 	return t, err
@@ -72,10 +77,10 @@ func (sc scenario) play(ctx context.Context, s Server, o Options) (transcript, e
 func (sc scenario) compare(ctx context.Context, s Server, o Options, mode configs.PoolingMode, direct transcript) (Result, error) {
 	r := Result{
 		ID: fmt.Sprintf("%s-pooling-%s", mode, sc.id), Title: fmt.Sprintf("%s: same results in %s pooling", sc.title, mode),
-		Consequence: "Applications that use this feature get different results through Sluice.", Remedy: noSharing,
+		Consequence: "Applications that use this feature get different results through Sluice.", remedy: noSharing,
 	}
 	if mode == configs.PoolingTransaction {
-		r.Remedy = sessionPooling
+		r.remedy = featureInSessionPooling
 	}
 	for _, response := range direct.responses {
 		if len(response.errors) > 0 {
@@ -86,7 +91,9 @@ func (sc scenario) compare(ctx context.Context, s Server, o Options, mode config
 		return r.orSkipped(direct.err)
 	}
 	if direct.err != nil {
-		return r.with(Failed, "the direct run did not complete: "+direct.err.Error()), nil
+		r = r.incomplete("the direct run", direct.err)
+		r.again = false // playDirectly has retried it
+		return r, nil
 	}
 	// Every run gets new objects, so that it starts from the same data.
 	err := withObjects(ctx, s, o, sc.objects, func(s Server) (err error) {
@@ -114,13 +121,49 @@ func (sc scenario) playPooled(ctx context.Context, s Server, o Options, mode con
 	for i, st := range sc.steps {
 		where := fmt.Sprintf("step %d (client %d: %s)", i+1, st.client+1, st.label)
 		if i == len(pooled.responses) {
-			if limit < sc.clients {
-				where += ", which may have waited for a pinned client's connection,"
+			if limit < sc.clients && errors.Is(pooled.err, errTimeout) { // the server has answered this step directly
+				r.again, r.Consequence = true, "Clients that use this feature keep their connection."
+				return r.with(Failed, fmt.Sprintf("%s probably waited for a pinned client's connection: %v", where, pooled.err)), nil
 			}
-			return r.with(Failed, fmt.Sprintf("%s did not complete: %q", where, pooled.err)), nil
+			return r.incomplete(where, pooled.err), nil
 		}
 		if got, want := pooled.responses[i].String(), direct.responses[i].String(); got != want {
+			if len(pooled.responses[i].errors) == 0 { // an application would not notice
+				r.remedy = wrongResults(mode)
+			}
 			return r.with(Failed, fmt.Sprintf("%s: got %q through Sluice, %q directly", where, got, want)), nil
+		}
+	}
+	return r.with(Passed, ""), nil
+}
+
+// wrongResults returns the remedy for a pooling mode that returns wrong results without an error.
+func wrongResults(mode configs.PoolingMode) remedy {
+	if mode == configs.PoolingTransaction {
+		return sessionPooling
+	}
+	return wrongInSessionPooling
+}
+
+const resetCheckOff = "reset-check-off"
+
+// compareWithoutResetCheck tests whether a server that fails the reset check can share connections all
+// the same. Errors and pins are acceptable, as they are for the verdict; wrong results are not.
+func compareWithoutResetCheck(ctx context.Context, s Server, o Options, scenarios []scenario, direct []transcript) (Result, error) {
+	r := Result{
+		ID: resetCheckOff, Title: "With pool.reset_check: false, the scenarios return no wrong results",
+		Consequence: "Without the reset check, a client can inherit another client's session state.", remedy: keepResetCheck,
+	}
+	o.skipResetCheck = true
+	for i, sc := range scenarios {
+		for _, mode := range modes() {
+			switch got, err := sc.compare(ctx, s, o, mode, direct[i]); {
+			case err != nil:
+				return r, err
+			case got.Status == Inconclusive, got.remedy == wrongResults(mode):
+				r.again = got.again
+				return r.with(got.Status, got.ID+": "+got.Detail), nil
+			}
 		}
 	}
 	return r.with(Passed, ""), nil
@@ -135,6 +178,7 @@ func startNode(s Server, o Options, mode configs.PoolingMode, maxConnections int
 	c.Proxy.ListenAddr, c.Proxy.AdminAddr = loopback, loopback
 	c.Proxy.ListenPort, c.Proxy.HealthCheckPort, c.Proxy.MetricsPort = 0, 0, 0
 	c.Admin.Token = configs.Secret(rand.Text()) // without one, /debug is open on loopback
+	c.Pool.ResetCheck = !o.skipResetCheck
 	c.ShutdownDelay, c.ShutdownTimeout = 0, o.Timeout
 	if err := c.Validate(); err != nil {
 		return nil, s, err

@@ -3,6 +3,7 @@ package verify
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/tds"
@@ -10,11 +11,13 @@ import (
 
 // check tests one assumption on a new direct connection.
 type check struct {
-	id, title           string
-	consequence, remedy string // reported on failure
-	tds71               bool
-	objects             []object // in the scratch database
-	run                 func(*probe)
+	id, title   string
+	consequence string // reported on failure
+	remedy      remedy
+	asNode      bool // the connection adapts to the server, as a node's does
+	tds71       bool
+	objects     []object // in the scratch database
+	run         func(*probe)
 }
 
 // probe is a client with a verdict. The first verdict stands, so a check can be written
@@ -23,6 +26,10 @@ type probe struct {
 	*client
 	status Status
 	detail string
+	// The rest of the Result of a kind of query.
+	millis        float64
+	warning       string
+	warningRemedy remedy
 	// dial opens another connection, with the same login, to a database.
 	dial func(database string) (*client, error)
 }
@@ -74,7 +81,7 @@ func (p *probe) note(condition bool, ifTrue, ifFalse string) {
 
 // execute returns an error only if the run cannot continue, as after a failed login.
 func (c check) execute(ctx context.Context, s Server, o Options) (Result, error) {
-	r := Result{ID: c.id, Title: c.title, Consequence: c.consequence, Remedy: c.remedy}
+	r := Result{ID: c.id, Title: c.title, Consequence: c.consequence, remedy: c.remedy}
 	err := withObjects(ctx, s, o, c.objects, func(s Server) (err error) {
 		r, err = c.probe(ctx, s, o, r)
 		return err
@@ -90,9 +97,10 @@ func (c check) probe(ctx context.Context, s Server, o Options, r Result) (Result
 			return r.with(Skipped, "TDS 7.1 cannot be used with Encrypt=strict"), nil
 		}
 	}
-	conn, err := dial(ctx, s, version, o.Timeout)
+	conn, err := dialAs(ctx, s, version, o.Timeout, c.asNode)
 	switch {
 	case err != nil && c.tds71:
+		r.again = transient(err)
 		return r.with(Skipped, fmt.Sprintf("the TDS 7.1 login failed: %q", err)), nil
 	case err != nil:
 		return r, err
@@ -105,7 +113,11 @@ func (c check) probe(ctx context.Context, s Server, o Options, r Result) (Result
 	}}
 	c.run(&p)
 	if p.decide(Passed, ""); p.status == "" {
-		return r.with(Failed, "the check did not complete: "+p.err.Error()), nil
+		return r.incomplete("the check", p.err), nil
+	}
+	if r.Millis = p.millis; p.status == Passed {
+		r.Warning = strings.TrimSpace(p.warning)
+		r.remedy, r.Remedy = p.warningRemedy, p.warningRemedy.advice().text
 	}
 	return r.with(p.status, p.detail), nil
 }

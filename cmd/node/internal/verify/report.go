@@ -1,37 +1,52 @@
 package verify
 
-import (
-	"errors"
-	"fmt"
-	"strings"
-)
+import "errors"
 
 // Status is the outcome of a check.
 type Status string
 
-// A check is skipped if the server or the login lacks the feature that it tests.
+// The outcomes.
 const (
-	Passed  Status = "pass"
-	Failed  Status = "fail"
-	Skipped Status = "skipped"
+	Passed       Status = "pass"
+	Failed       Status = "fail"
+	Skipped      Status = "skipped"      // the server or the login lacks the feature
+	Inconclusive Status = "inconclusive" // every attempt met a transient failure
 )
 
-// Result is the outcome of one check. Consequence and Remedy are set only if it failed.
+// Result is the outcome of one check. Consequence is set only if it failed, and Remedy only if it
+// failed or has a warning.
 type Result struct {
-	ID          string `json:"id"`
-	Title       string `json:"title"`
-	Status      Status `json:"status"`
-	Detail      string `json:"detail,omitempty"`
-	Consequence string `json:"consequence,omitempty"`
-	Remedy      string `json:"remedy,omitempty"`
+	ID          string  `json:"id"`
+	Title       string  `json:"title"`
+	Status      Status  `json:"status"`
+	Detail      string  `json:"detail,omitempty"`
+	Warning     string  `json:"warning,omitempty"`
+	Consequence string  `json:"consequence,omitempty"`
+	Remedy      string  `json:"remedy,omitempty"`
+	Millis      float64 `json:"duration_ms,omitempty"` // of the longest round trip of a kind of query
+	Retries     int     `json:"retries,omitempty"`
+
+	remedy remedy
+	again  bool // the outcome counts only if it repeats
 }
 
 func (r Result) with(status Status, detail string) Result {
 	r.Status, r.Detail = status, detail
-	if status != Failed {
-		r.Consequence, r.Remedy = "", ""
+	if status == Failed {
+		r.Remedy = r.remedy.advice().text
+	} else {
+		r.Consequence = ""
 	}
 	return r
+}
+
+// incomplete returns the result of a check that err has interrupted.
+func (r Result) incomplete(what string, err error) Result {
+	status := Failed
+	if r.again = transient(err); r.again && !errors.Is(err, errCancelIgnored) {
+		status = Inconclusive
+	}
+	return r.with(status, what+" did not complete: "+err.Error())
 }
 
 // orSkipped turns a skipError into the result.
@@ -42,27 +57,17 @@ func (r Result) orSkipped(err error) (Result, error) {
 	return r, err
 }
 
-// String formats the result for a terminal.
-func (r Result) String() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "%-7s %s [%s]", strings.ToUpper(string(r.Status)), r.Title, r.ID)
-	for _, line := range [][2]string{{"Found", r.Detail}, {"Consequence", r.Consequence}, {"Remedy", r.Remedy}} {
-		if line[1] != "" {
-			fmt.Fprintf(&b, "\n%16s%s: %s", "", line[0], line[1])
-		}
-	}
-	return b.String()
-}
-
 // Report is the outcome of a run.
 type Report struct {
-	Sluice  string   `json:"sluice_version"`
-	Server  string   `json:"server_version,omitempty"`
-	Passed  int      `json:"passed"`
-	Failed  int      `json:"failed"`
-	Skipped int      `json:"skipped"`
-	Error   string   `json:"error,omitempty"` // why the run stopped early
-	Results []Result `json:"checks"`
+	Sluice       string   `json:"sluice_version"`
+	Server       string   `json:"server_version,omitempty"`
+	Passed       int      `json:"passed"`
+	Failed       int      `json:"failed"`
+	Skipped      int      `json:"skipped"`
+	Inconclusive int      `json:"inconclusive"`
+	Error        string   `json:"error,omitempty"`   // why the run stopped early
+	Verdict      *Verdict `json:"verdict,omitempty"` // nil if it did
+	Results      []Result `json:"checks"`
 }
 
 func (r *Report) add(result Result) {
@@ -74,5 +79,7 @@ func (r *Report) add(result Result) {
 		r.Failed++
 	case Skipped:
 		r.Skipped++
+	case Inconclusive:
+		r.Inconclusive++
 	}
 }

@@ -1,6 +1,10 @@
 package verify
 
-import "slices"
+import (
+	"slices"
+
+	"sluice.internal/sluice.git/tds"
+)
 
 // scenario is a fixed interleaving of requests from several clients. Its responses must
 // not depend on time, session IDs or other sessions.
@@ -33,6 +37,10 @@ func batch(client int, sql string) step {
 
 func reset(client int, sql string) step {
 	return step{client, "reset, then " + sql, func(p *player) response { return p.reset(sql) }}
+}
+
+func manage(client int, label string, m tds.TransMgr) step {
+	return step{client, "the driver's " + label, func(p *player) response { return p.manage(m) }}
 }
 
 func reconnect(client int) step { return step{client, "reconnect", nil} }
@@ -119,6 +127,12 @@ func sessionScenarios() []scenario {
 			batch(1, createTemp), batch(1, "BEGIN TRAN INSERT #sluice_verify VALUES (1) COMMIT"),
 			batch(1, "BEGIN TRAN INSERT #sluice_verify VALUES (2)"), batch(2, readTranCount), batch(1, sum), batch(1, "ROLLBACK"), batch(1, sum),
 			batch(2, "BEGIN TRAN"), reconnect(2), batch(0, readTranCount), batch(2, readTranCount),
+		}},
+		{id: "driver-transaction", title: "Transactions that a driver begins", clients: 3, shared: 2, steps: []step{
+			batch(0, setOptions), batch(1, readTranCount), batch(2, readTranCount),
+			manage(0, "begin", tds.TransMgr{Type: tds.TMBegin}), batch(1, readTranCount), batch(0, readTranCount+" "+readOptions),
+			manage(0, "commit and begin", tds.TransMgr{Type: tds.TMCommit, BeginNext: true}), batch(2, readTranCount), batch(0, readTranCount),
+			manage(0, "rollback", tds.TransMgr{Type: tds.TMRollback}), batch(1, readTranCount), batch(0, readTranCount),
 		}},
 		{id: "prepared", title: "Prepared statements", clients: 2, shared: 1, steps: []step{
 			prepare(0, "SELECT @p + 100"), prepare(1, "SELECT @p + 200"), execute(0, 2), execute(1, 3), execute(0, 4), batch(1, readTranCount),

@@ -92,7 +92,12 @@ func withObjects(ctx context.Context, s Server, o Options, objects []object, use
 	if err = cmp.Or(c.err, err); err == nil {
 		err = use(s)
 	}
-	if cause := dropObjects(c.ctx, s, o, objects); cause != nil {
+	var cause error
+	o.retry(c.ctx, func() bool {
+		cause = dropObjects(c.ctx, s, o, objects)
+		return transient(cause)
+	})
+	if cause != nil {
 		return &leftoverError{s.Database, objects, cause}
 	}
 	return err

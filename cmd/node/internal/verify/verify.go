@@ -1,7 +1,7 @@
 // Package verify tests a SQL Server for the behavior that pooling relies on. Checks test
-// single assumptions on direct connections. Scenarios run several clients directly and
-// through a temporary node, and compare the responses. Both create permanent objects
-// only in a scratch database, if one is named.
+// single assumptions, and each kind of query that a node sends, on direct connections.
+// Scenarios run several clients directly and through a temporary node, and compare the
+// responses. Both create permanent objects only in a scratch database, if one is named.
 package verify
 
 import (
@@ -12,22 +12,26 @@ import (
 	"slices"
 	"time"
 
+	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/tds"
 )
 
 // Options control a run.
 type Options struct {
-	Timeout time.Duration // per request
-	Version string        // of Sluice
+	Timeout    time.Duration // per request
+	RetryPause time.Duration // before the first retry after a transient failure
+	Version    string        // of Sluice
 	// ScratchDatabase is where permanent objects may be created. Without it, the checks
 	// and scenarios that need them are skipped.
 	ScratchDatabase string
 	// Progress is called with each result, its position from 1, and the number of checks.
 	Progress func(r Result, n, total int)
+
+	skipResetCheck bool // in the temporary node
 }
 
-// Run runs all checks and scenarios. It stops at the first direct login that fails, so
+// Run runs all checks and scenarios. It stops at the first direct login that is rejected, so
 // that it cannot lock the account, and then returns the results so far with the error.
 func Run(ctx context.Context, s Server, o Options) (Report, error) {
 	report := Report{Sluice: o.Version, Results: []Result{}}
@@ -42,50 +46,89 @@ func Run(ctx context.Context, s Server, o Options) (Report, error) {
 	return report, nil
 }
 
+// maxInconclusive is how many checks in a row may be inconclusive before a run gives up on the server.
+const maxInconclusive = 5
+
 func run(ctx context.Context, s Server, o Options, report *Report) error {
-	c, err := dial(ctx, s, tds.V74, o.Timeout)
+	ack, err := logIn(ctx, s, o)
 	if err != nil {
 		return fmt.Errorf("cannot log in: %w", err)
 	}
-	ack := c.conn.Answer.Ack
-	c.close()
 	v := ack.ProgVersion
 	report.Server = fmt.Sprintf("%d.%d.%d", v[0], v[1], int(v[2])<<8|int(v[3]))
 	if o.ScratchDatabase != "" {
-		if c, err = dial(ctx, s.scratch(o), tds.V74, o.Timeout); err != nil {
+		if _, err := logIn(ctx, s.scratch(o), o); err != nil {
 			return fmt.Errorf("cannot log in to the scratch database: %w", err)
 		}
-		c.close()
 	}
 
 	checks, scenarios := allChecks(), scenarios()
-	modes := []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction}
-	record := func(r Result, err error) error {
+	total, inconclusive := len(checks)+len(modes())*len(scenarios), 0
+	record := func(execute func() (Result, error)) error {
+		r, err := o.settle(ctx, execute)
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return fmt.Errorf("%s: %w", r.ID, err)
 		}
 		r.Detail = s.redact(r.Detail)
 		report.add(r)
-		o.Progress(r, len(report.Results), len(checks)+len(modes)*len(scenarios))
+		o.Progress(r, len(report.Results), total)
+		if inconclusive++; r.Status != Inconclusive {
+			inconclusive = 0
+		}
+		if inconclusive == maxInconclusive {
+			return fmt.Errorf("%d checks in a row were inconclusive; run the command again when the server is available", inconclusive)
+		}
 		return nil
 	}
 	for _, c := range checks {
-		if err := record(c.execute(ctx, s, o)); err != nil {
+		if err := record(func() (Result, error) { return c.execute(ctx, s, o) }); err != nil {
 			return err
 		}
 	}
-	for _, sc := range scenarios {
-		direct, err := sc.playDirectly(ctx, s, o)
-		if err != nil {
+	unshared := slices.ContainsFunc(report.Results, func(r Result) bool { return r.ID == resetCheckID && r.Status == Failed })
+	if unshared {
+		total++
+	}
+	direct := make([]transcript, len(scenarios))
+	for i, sc := range scenarios {
+		if direct[i], err = sc.playDirectly(ctx, s, o); err != nil {
 			return fmt.Errorf("scenario %s: %w", sc.id, err)
 		}
-		for _, mode := range modes {
-			if err := record(sc.compare(ctx, s, o, mode, direct)); err != nil {
+		for _, mode := range modes() {
+			if err := record(func() (Result, error) { return sc.compare(ctx, s, o, mode, direct[i]) }); err != nil {
 				return err
 			}
 		}
 	}
+	if unshared {
+		if err := record(func() (Result, error) { return compareWithoutResetCheck(ctx, s, o, scenarios, direct) }); err != nil {
+			return err
+		}
+	}
+	report.Verdict = verdictOn(report.Results)
 	return nil
 }
 
-func allChecks() []check { return slices.Concat(resetChecks(), requestChecks(), scratchChecks()) }
+// logIn tests a login. An address that accepts no connection is not retried: it is probably wrong.
+func logIn(ctx context.Context, s Server, o Options) (ack tds.LoginAck, err error) {
+	o.retry(ctx, func() bool {
+		var c *client
+		if c, err = dial(ctx, s, tds.V74, o.Timeout); err == nil {
+			ack = c.conn.Answer.Ack
+			c.close()
+		}
+		e, ok := errors.AsType[*backend.DialError](err)
+		return transient(err) && (!ok || e.Stage != backend.StageConnect)
+	})
+	return ack, err
+}
+
+func modes() []configs.PoolingMode {
+	return []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction}
+}
+
+func allChecks() []check {
+	return slices.Concat(behaviorChecks(), queryChecks())
+}
+
+func behaviorChecks() []check { return slices.Concat(resetChecks(), requestChecks(), scratchChecks()) }

@@ -28,7 +28,7 @@ func embedded(t *testing.T, o sandbox.Options) (*sandbox.Server, Server) {
 }
 
 func options() Options {
-	return Options{Timeout: 30 * time.Second, ScratchDatabase: "app2", Progress: func(Result, int, int) {}}
+	return Options{Timeout: 2 * time.Minute, ScratchDatabase: "app2", Progress: func(Result, int, int) {}}
 }
 
 func TestEmbeddedServerPasses(t *testing.T) {
@@ -41,12 +41,18 @@ func TestEmbeddedServerPasses(t *testing.T) {
 		if r.Status == Skipped && slices.Contains([]string{"reset-temp-keys", "cleanup-open-keys", "cleanup-rand-seed"}, r.ID) {
 			r, err = find(t, r.ID).execute(t.Context(), relay(t, s, violation{request: keysAndSeed}), options())
 		}
+		if r.ID == "query-catalog-text-changes" && r.Status == Skipped {
+			r, err = find(t, r.ID).execute(t.Context(), relay(t, s, violation{request: onBabelfish}), options())
+		}
 		if err != nil || r.Status != Passed {
 			t.Error(r, err)
 		}
 	}
 	if want := len(allChecks()) + 2*len(scenarios()); report.Passed+report.Skipped != want {
 		t.Errorf("%d passed and %d skipped, want %d in all", report.Passed, report.Skipped, want)
+	}
+	if v := report.Verdict; v.Session.Safety != Safe || v.Transaction.Safety != Safe || len(v.Settings) > 0 {
+		t.Errorf("verdict %+v", v)
 	}
 	if names := leftovers(t, s); names != "" {
 		t.Errorf("left in the scratch database: %s", names)
@@ -125,7 +131,7 @@ func TestEveryCheckFailsOnViolation(t *testing.T) {
 		"identity-restore":           {{violation{request: replaceBatch("IDENTITY(9,1)", setIdentity)}, `got "7, 7"`}},
 	}
 	_, s := embedded(t, sandbox.Options{})
-	for _, c := range allChecks() {
+	for _, c := range behaviorChecks() {
 		t.Run(c.id, func(t *testing.T) {
 			if len(failures[c.id]) == 0 {
 				t.Fatal("no violation is defined for this check")
@@ -154,8 +160,13 @@ func find(t *testing.T, id string) check {
 func TestUnacknowledgedCancelTimesOut(t *testing.T) {
 	server, s := embedded(t, sandbox.Options{})
 	server.SetFault(sandbox.Fault{Kind: sandbox.DropAttention})
-	r, err := find(t, "cancel-acknowledged").execute(t.Context(), s, Options{Timeout: 50 * time.Millisecond})
-	if err != nil || r.Status != Failed || !strings.Contains(r.Detail, "no response within") {
+	c := find(t, "cancel-acknowledged")
+	c.run = func(p *probe) { // only the cancel may time out
+		p.timeout = 50 * time.Millisecond
+		p.cancel()
+	}
+	r, err := c.execute(t.Context(), s, options())
+	if err != nil || r.Status != Failed || !r.again || !strings.Contains(r.Detail, "no response within") {
 		t.Errorf("error %v and\n%v", err, r)
 	}
 }
@@ -179,17 +190,18 @@ func TestMissingFeatureIsSkipped(t *testing.T) {
 func TestEveryScenarioFailsOnDifference(t *testing.T) {
 	const noop = "IF 1 = 0 SELECT 1"
 	requests := map[string]func(*tds.Message, tds.Version){
-		"set-options":     replaceBatch("4321", noop),
-		"context-info":    replaceBatch(setContext, noop),
-		"session-context": replaceBatch("sp_set_session_context", noop),
-		"temp-table":      replaceBatch(createTemp, noop),
-		"database":        replaceBatch("USE tempdb", noop),
-		"isolation-level": replaceBatch("SERIALIZABLE", noop),
-		"transaction":     replaceBatch("VALUES (2)", "BEGIN TRAN"),
-		"prepared":        unscoped("SELECT 0"),
-		"next-batch":      replaceBatch(setIdentity, noop),
-		"cancel":          replaceBatch("4321", noop),
-		"bulk-load-temp":  loseBulkRow, "bulk-load": loseBulkRow,
+		"set-options":        replaceBatch("4321", noop),
+		"context-info":       replaceBatch(setContext, noop),
+		"session-context":    replaceBatch("sp_set_session_context", noop),
+		"temp-table":         replaceBatch(createTemp, noop),
+		"database":           replaceBatch("USE tempdb", noop),
+		"isolation-level":    replaceBatch("SERIALIZABLE", noop),
+		"transaction":        replaceBatch("VALUES (2)", "BEGIN TRAN"),
+		"driver-transaction": rewrite("DATEFIRST 3", "DATEFIRST 5"),
+		"prepared":           unscoped("SELECT 0"),
+		"next-batch":         replaceBatch(setIdentity, noop),
+		"cancel":             replaceBatch("4321", noop),
+		"bulk-load-temp":     loseBulkRow, "bulk-load": loseBulkRow,
 		"procedure": func(m *tds.Message, _ tds.Version) {
 			m.Payload = bytes.Replace(m.Payload, tds.AppendUTF16(nil, setContext), tds.AppendUTF16(nil, "SET CONTEXT_INFO 0x52"), 1)
 		},

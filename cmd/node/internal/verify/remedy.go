@@ -1,0 +1,63 @@
+package verify
+
+// remedy is what to do about a failed check. It also determines the check's part in the verdict.
+type remedy uint8
+
+const (
+	noPooling remedy = iota + 1
+	sessionPooling
+	wrongInSessionPooling
+	noSharing
+	featureInSessionPooling
+	cleanedUp
+	notReused
+	keepResetCheck
+	notShared
+	directTDS71
+	shorterLifetime
+	askTransactions
+	separateDatabases
+	silenceServerState
+	noFailoverHosts
+	listProcedures
+	grantDefinitions
+)
+
+// advice describes a remedy.
+type advice struct {
+	text string
+	// session and transaction are how safe the pooling modes are after the failure, with the setting.
+	session, transaction Safety
+	key, value           string // of a setting to recommend; may be empty
+}
+
+func (r remedy) advice() advice {
+	return map[remedy]advice{
+		noPooling:             {"Do not use Sluice with this server.", Unsafe, Unsafe, "", ""},
+		sessionPooling:        {"Set buckets[].pooling to session for this server.", Safe, Unsafe, "buckets[].pooling", "session"},
+		wrongInSessionPooling: {"No setting compensates for this. Connect applications that use this feature directly.", Unsafe, Safe, "", ""},
+		noSharing: {
+			"No setting compensates for this. Give applications that use this feature their own login, or connect them directly.",
+			Limited, Limited, "", "",
+		},
+		featureInSessionPooling: {"Give applications that use this feature a route with pooling: session.", Safe, Limited, "", ""},
+		cleanedUp:               {"With pool.reset_check on, Sluice detects this and adds a statement that clears it.", Safe, Safe, "", ""},
+		notReused:               {"With pool.reset_check on, Sluice detects this and closes connections instead of sharing them.", Safe, Safe, "", ""},
+		keepResetCheck:          {"Leave pool.reset_check on.", Safe, Safe, "", ""},
+		notShared:               {"See the check reset-check-off, which tests sharing without the reset check.", Limited, Limited, "", ""},
+		directTDS71:             {"Connect TDS 7.1 drivers, such as jTDS, directly.", Limited, Limited, "", ""},
+		shorterLifetime:         {"Lower pool.max_lifetime.", Safe, Safe, "", ""},
+		askTransactions:         {"Set pool.ask_transactions to always.", Safe, Safe, "pool.ask_transactions", "always"},
+		separateDatabases:       {"Leave pool.share_databases off.", Safe, Safe, "pool.share_databases", "false"},
+		silenceServerState:      {"Add server_state to buckets[].pins.silence.", Safe, Safe, "buckets[].pins.silence", "[server_state]"},
+		noFailoverHosts:         {"Connect to a listener instead of setting buckets[].failover_hosts.", Safe, Safe, "buckets[].failover_hosts", "[]"},
+		listProcedures: {
+			"List procedures that leave no session state in pool.stateless_procedures. Use session pooling if triggers set session state.",
+			Safe, Limited, "", "",
+		},
+		grantDefinitions: {
+			"GRANT VIEW DEFINITION to the login, or give the bucket a username that has it.",
+			Safe, Safe, "buckets[].username", "a login with VIEW DEFINITION",
+		},
+	}[r]
+}

@@ -1,0 +1,77 @@
+package verify
+
+import "slices"
+
+// Safety is how safe a pooling mode is on a server.
+type Safety string
+
+// The levels of safety.
+const (
+	Safe    Safety = "safe"
+	Limited Safety = "limited" // safe except for the features of the failed checks
+	Unknown Safety = "unknown" // a check that matters was inconclusive
+	Unsafe  Safety = "unsafe"
+)
+
+func (s Safety) rank() int { return slices.Index([]Safety{Safe, Limited, Unknown, Unsafe}, s) }
+
+// Verdict is the conclusion of a complete run.
+type Verdict struct {
+	Session     ModeVerdict `json:"session_pooling"`
+	Transaction ModeVerdict `json:"transaction_pooling"`
+	Settings    []Setting   `json:"settings"`
+}
+
+// ModeVerdict is the verdict on one pooling mode.
+type ModeVerdict struct {
+	Safety  Safety   `json:"safety"`
+	Because []string `json:"checks,omitempty"` // IDs of the checks that determine Safety
+}
+
+// Setting is a recommended configuration value.
+type Setting struct {
+	Key   string `json:"key"`
+	Value string `json:"value"`
+	Note  string `json:"note,omitempty"`
+}
+
+func (m *ModeVerdict) lower(to Safety, r Result) {
+	if to == Safe {
+		return
+	}
+	if r.Status == Inconclusive {
+		to = Unknown
+	}
+	if to.rank() > m.Safety.rank() {
+		*m = ModeVerdict{Safety: to}
+	}
+	if to == m.Safety {
+		m.Because = append(m.Because, r.ID)
+	}
+}
+
+// verdictOn derives the verdict from the remedies of the checks that have not passed.
+func verdictOn(results []Result) *Verdict {
+	v := &Verdict{Session: ModeVerdict{Safety: Safe}, Transaction: ModeVerdict{Safety: Safe}, Settings: []Setting{}}
+	for _, r := range results {
+		a := r.remedy.advice()
+		if r.Status == Failed || r.Status == Inconclusive {
+			v.Session.lower(a.session, r)
+			v.Transaction.lower(a.transaction, r)
+		}
+		s := Setting{Key: a.key, Value: a.value}
+		switch {
+		case r.ID == resetCheckOff && r.Status == Passed:
+			s = Setting{"pool.reset_check", "false", "to share connections, if your applications leave none of the state that " + resetCheckID + " names"}
+		case r.Remedy == "" || s.Key == "":
+			continue
+		}
+		if !slices.Contains(v.Settings, s) {
+			v.Settings = append(v.Settings, s)
+		}
+	}
+	if v.Session.Safety == Unsafe && v.Transaction.Safety == Unsafe {
+		v.Settings = v.Settings[:0] // none helps
+	}
+	return v
+}
