@@ -33,7 +33,7 @@ type Session struct {
 	pending           driver.PendingReset
 }
 
-// ErrNotTheUsers means that a session may belong to the previous user of a pooled connection.
+// nil means the login's settings
 var ErrNotTheUsers = errors.New("recovery: the session state may belong to the pooled connection's previous user")
 
 // Login is a client's login, and what the node answers without recovery.
@@ -150,7 +150,7 @@ func (s *Session) seal(settings statement.Settings, defaults *statement.Settings
 }
 
 func (s *Session) record(settings *statement.Settings) {
-	if s.sent = nil; *settings != (statement.Settings{}) { // most clients have only their login's
+	if s.sent = nil; *settings != (statement.Settings{}) { // most clients keep their login's settings
 		sent := *settings
 		s.sent = &sent
 	}
