@@ -16,8 +16,8 @@ import (
 type Console interface {
 	// Serves reports whether a login is for the console.
 	Serves(l *tds.Login7) bool
-	// Open checks the login of the session with that id, whose client is at the
-	// address from. It returns nil if it is not to be let in.
+	// Open authenticates the login of the session with that ID, whose client is at the address from.
+	// It returns nil to reject the login.
 	Open(l *tds.Login7, id actor.ID, from string) Operator
 }
 
@@ -33,7 +33,7 @@ type Operator interface {
 type Answer struct {
 	Results []Result
 	Err     *refusal.Error
-	// After is called when the answer is on its way, if not nil.
+	// After, if not nil, is called once the answer is being sent.
 	After func()
 	// Nodes is what each node made of a FLEET command that ended in Err. SQL clients do not get it.
 	Nodes *Result

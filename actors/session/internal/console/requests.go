@@ -135,7 +135,7 @@ func (p *service) runBatch(dst []byte, text string, done tds.Token) ([]byte, fun
 		for _, row := range r.Rows {
 			var err error
 			if dst, err = tds.AppendResultRow(dst, r.Columns, row); err != nil {
-				a.Err = p.badRequest(err.Error()) // the node's fault; the rows that fit are there
+				a.Err = p.badRequest(err.Error()) // an internal error; the rows that fit have been appended
 			}
 		}
 		inform(r.Message)
@@ -222,7 +222,7 @@ func (p *service) statement(call *prepared.Call) (text string, known bool) {
 	if text = callName(call); text == "sp_reset_connection" {
 		text = ""
 	}
-	return text, true // drivers take a batch of one word for a procedure's name
+	return text, true // drivers send a one-word batch as a procedure name
 }
 
 // transaction answers a request to the transaction manager as a server
