@@ -44,7 +44,7 @@ func (t *Transaction) Decide(s State, m *tds.TransMgr, guarded bool) Action {
 	case !s.Named, begins && (!s.MayDefer || !valid):
 		return Forward
 	case m.Type == tds.TMBegin:
-		if s.Deferred || s.Open { // nested
+		if s.Deferred || s.Open { // a nested transaction
 			return Forward
 		}
 		return Begin

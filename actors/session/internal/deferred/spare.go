@@ -13,7 +13,7 @@ var issued = func() *atomic.Uint64 {
 	return n
 }()
 
-// Mark is a moment in the order of the clients' BEGINs.
+// Mark is a position in the sequence of the clients' BEGINs.
 type Mark uint64
 
 // Now returns the Mark to take before a BEGIN is sent to a server.

@@ -10,7 +10,7 @@ import (
 // Translator replaces the server's descriptor with the client's while a response is relayed. The zero
 // value changes nothing.
 type Translator struct {
-	client, server uint64 // client 0: there is nothing to change
+	client, server uint64 // client is 0 if nothing needs to be translated
 	payload        []byte // payload of the current packet
 	gathered       int    // bytes of the current token that came in earlier packets
 }
