@@ -25,8 +25,8 @@ const (
 // State is the drain state of one client. It is not safe for concurrent use.
 type State struct {
 	order       *order        // nil: the client is not being drained
-	bytesBefore uint64        // sent to the client before its last request
-	holdUntil   time.Duration // until when its backend waits for its next request
+	bytesBefore uint64        // bytes sent to the client before its last request
+	holdUntil   time.Duration // when the hold on the client's backend ends
 	stateful    bool          // the service has reported state that a reconnect would lose
 	last        Step
 }
@@ -35,8 +35,8 @@ type State struct {
 type order struct {
 	cause    refusal.Cause
 	timerSet bool          // the client will be checked again
-	deadline time.Duration // when the node wants all clients gone; 0: there is none
-	by       time.Duration // when a client without state must go, however short its pauses; 0: not set yet
+	deadline time.Duration // when all clients must be disconnected; 0 means no deadline
+	by       time.Duration // when a client without state is disconnected, however short its pauses; 0 until set
 }
 
 // Session is the session state that the connection knows of.
@@ -50,7 +50,7 @@ type Idle struct {
 	Session
 	Driver     driver.DrainStyle
 	Since      time.Duration
-	BytesOut   uint64 // sent to it so far
+	BytesOut   uint64 // bytes sent to the client so far
 	PacketSize int
 	HasBackend bool
 	InTransit  bool // data to or from the client has not been read yet
@@ -94,7 +94,8 @@ func (s *State) Stateful(c Session) bool {
 	return s.stateful || c.Pinned || s.last == stepBegin && c.EmptyTransaction
 }
 
-// limit is when the client must go, however short its pauses; 0: not known yet.
+// limit returns when the client is disconnected, however short its pauses, or 0 if that is not known
+// yet.
 func (s *State) limit(c Session) time.Duration {
 	if s.order.deadline != 0 && s.Stateful(c) {
 		return max(s.order.deadline-lastChance, 1)
@@ -157,7 +158,7 @@ func (o *order) patience(d driver.DrainStyle, now time.Duration) time.Duration {
 	if o.deadline == 0 {
 		return maxPatience
 	}
-	left := (o.deadline - now) * 9 / 10 // between two requests is better than in one
+	left := (o.deadline - now) * 9 / 10 // disconnecting between two requests is better than during one
 	if d == driver.DrainLate {
 		return left
 	}
