@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Quirks is how a driver differs from others. The zero value fits most drivers.
+// Quirks describes how a driver differs from others. The zero value fits most drivers.
 type Quirks struct {
 	// BeginsByText means that the driver sends no transaction manager requests: with autocommit
 	// off, it begins each transaction with SQL text. From other drivers, such text is the
@@ -99,7 +99,7 @@ const (
 	// PendingInLoginDatabase is for SqlClient and JDBC, which then name the login's database
 	// again. A login that names another one has no reset pending.
 	PendingInLoginDatabase
-	// PendingUnseen is for drivers of which that is not known.
+	// PendingUnseen is for drivers whose login does not show whether a reset is pending.
 	PendingUnseen
 )
 
