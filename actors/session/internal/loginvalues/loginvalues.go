@@ -23,7 +23,7 @@ type Own struct {
 	host    string
 	process uint32
 	first   bool                  // a shared backend that is opened for the client logs in with host
-	detect  statement.LoginValues // the client gets backends with these once it needs them
+	detect  statement.LoginValues // the values that the client gets in its backends once it uses them
 }
 
 // Of returns the values of a login whose pool key was made with the matching rules m.
