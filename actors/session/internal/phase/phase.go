@@ -25,8 +25,8 @@ func (p Phase) String() string {
 // Serving reports whether the login has been accepted and the connection has not ended.
 func (p Phase) Serving() bool { return p == Idle || p == Busy }
 
-// Times is where a client's time went after its login. The times overlap: a client in a
-// transaction is also idle or busy.
+// Times breaks down a client's time after its login. The times overlap: a client in a transaction is
+// also idle or busy.
 type Times struct {
 	Idle, Busy, InTransaction, Pinned time.Duration
 }
