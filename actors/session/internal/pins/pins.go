@@ -34,9 +34,9 @@ type List struct {
 // Snapshot is a List at one moment. It never changes.
 type Snapshot struct {
 	pins      []Info
-	metrics   Metrics // has counted pins; nil: they were not counted
+	metrics   Metrics // the Metrics that counted pins; nil if they were not counted
 	dedicated *Info   // why the client has a dedicated connection; nil: it has none
-	closed    bool    // pins stays empty
+	closed    bool    // the List is closed, so pins stays empty
 }
 
 // Snapshots that lists share, so that a client without pins allocates none.
