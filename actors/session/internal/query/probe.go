@@ -51,8 +51,8 @@ func (p Prober) valueIn(kind roundtrip.Kind, transaction uint64, text string) (s
 	return tds.ScalarText(r.Payload, p.Format.Version, p.Format.ColumnEncryption)
 }
 
-// Answered reports whether the backend can be used after a probe that returned err. An error
-// message or an unexpected result is an answer too.
+// Answered reports whether the backend is still usable after a probe that returned err. It is after a
+// server error or an unexpected result.
 func Answered(err error) bool {
 	return err == nil || IsServerError(err) || errors.Is(err, tds.ErrNotScalar) || errors.Is(err, statement.ErrReadBack) || errors.Is(err, ErrCancelled)
 }

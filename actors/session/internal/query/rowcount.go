@@ -36,7 +36,7 @@ func (p Prober) RowCount() (RowCount, error) {
 // and transaction. ok is false if the server has refused.
 func (p Prober) SetRowCount(n RowCount, s *statement.Settings, transaction uint64) (ok bool, err error) {
 	text := n.Batch()
-	if s.MayBe(statement.ImplicitTransactions, false) { // the count outlives the scope, the option does not
+	if s.MayBe(statement.ImplicitTransactions, false) { // @@ROWCOUNT outlives the inner scope, but the option does not
 		text = "EXEC sp_executesql N'SET IMPLICIT_TRANSACTIONS OFF " + text + "'"
 	}
 	r, err := p.Server.Run(p.batchIn(roundtrip.RestoreRowCount, transaction, text, 0))
