@@ -36,9 +36,9 @@ func (a setupAhead) kind() roundtrip.Kind {
 
 // checkouts is the recent ownership history of a session, from which guess predicts the next owner.
 type checkouts struct {
-	arrival  uint64 // fingerprint of the settings of the last client that took it over from another
+	arrival  uint64 // settings fingerprint of the last client that took the session over from another
 	repeated bool   // the client before that had the same settings, and no reset was sent ahead since
-	resumed  bool   // the current owner also had it last
+	resumed  bool   // the current owner was also the previous one
 }
 
 // handOver records that a client with some settings has taken the session over.
@@ -46,8 +46,8 @@ func (c *checkouts) handOver(settings uint64) {
 	*c = checkouts{arrival: settings, repeated: settings == c.arrival}
 }
 
-// Print returns a fingerprint of settings, and of whether the client needs a BEGIN. The bucket uses it
-// only to prefer connections, so collisions are harmless.
+// Print returns a fingerprint of the settings and of whether the client needs a BEGIN. The bucket uses
+// it only to prefer connections, so collisions are harmless.
 func Print(settings *statement.Settings, begins bool) uint64 {
 	if begins {
 		return settings.Fingerprint() + 1

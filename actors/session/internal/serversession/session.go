@@ -40,8 +40,8 @@ type Owner struct {
 	Values   *lastvalues.Client
 }
 
-// Session is the known state of one server session. It belongs to the connection's holder. All methods
-// except Of, Claim and those of backend.SessionState require an owner.
+// Session is the known state of one server session. It belongs to the connection's holder. Everything
+// except Of, Claim and the methods of backend.SessionState requires an owner.
 type Session struct {
 	Prepared *prepared.Cache
 	Values   lastvalues.Backend

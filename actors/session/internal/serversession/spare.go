@@ -30,7 +30,7 @@ func (l *Login) BeginsSpares() bool {
 // Spare returns the spare transaction. Its descriptor is 0 if there is none.
 func (s *Session) Spare() deferred.Spare { return s.spare }
 
-// TakeSpare returns the spare transaction, which is the owner's from now on.
+// TakeSpare returns the spare transaction, and transfers it to the owner.
 func (s *Session) TakeSpare() (spare deferred.Spare) {
 	spare, s.spare = s.spare, deferred.Spare{}
 	return spare
