@@ -21,7 +21,7 @@ type Cache struct {
 type cacheKey struct {
 	login     uint64
 	id        byte
-	value     uint64 // hash
+	value     uint64 // hash of the reported value
 	predicted statement.Settings
 }
 
@@ -31,7 +31,8 @@ func NewCache() *Cache {
 	return &Cache{maphash.MakeSeed(), known}
 }
 
-// Lesson lists the reports for which Tracker.Check found no cache entry.
+// Lesson lists the reports for which Tracker.Check found no cache entry, to be cached after the
+// read-back.
 type Lesson struct{ keys []cacheKey }
 
 // Learn stores the settings that were read back directly after the Check.

@@ -69,7 +69,7 @@ func NewTracker(features []tds.Feature) Tracker {
 	var t Tracker
 	for _, f := range features {
 		if f.ID == tds.FeatureSessionRecovery {
-			t.login, _ = tds.DecodeSessionStates(f.Data) // without them every change is read back
+			t.login, _ = tds.DecodeSessionStates(f.Data) // if they cannot be decoded, every change is read back
 		}
 	}
 	return t
