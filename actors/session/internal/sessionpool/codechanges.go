@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// maxChanged is how many databases of one transaction are remembered. More count as all.
+	// maxChanged limits the changed databases that are tracked per transaction. Beyond it, all
+	// databases count as changed.
 	maxChanged = 32
 	// rollbackTime is how long the server is given to end the work of a client that has left.
 	rollbackTime = time.Second
@@ -37,7 +38,7 @@ type changes struct {
 	running   bool // a request with DDL has not been answered
 }
 
-// passed takes whole packets of a request, before they are sent.
+// passed scans whole packets of a request, before they are sent.
 func (w *changeWatch) passed(c *client.Conn, packets []byte) {
 	if to := c.Bucket().CodeChanges; to == nil || !to.Wanted.Load() {
 		return
@@ -78,7 +79,7 @@ func (p *changes) add(database string) {
 	}
 }
 
-// entered takes a change of database that the server reports.
+// entered records a change of database that the server reports.
 func (w *changeWatch) entered(database string) {
 	if p := w.pending.Load(); p != nil {
 		p.mu.Lock()

@@ -36,7 +36,7 @@ func packAll(words ...string) map[uint64]bool {
 	return set
 }
 
-// seconds are the words that complete a match after each verb.
+// seconds lists, for each verb, the second words that complete a match.
 var seconds = [...]map[uint64]bool{
 	definition: packAll("proc", "procedure", "trigger", "function", "view", "synonym", "schema", "assembly", "user", "role", "authorization"),
 	switching:  packAll("trigger"),
@@ -51,7 +51,7 @@ var (
 	wordRename, wordRoleMember      = pack("sp_rename"), pack("rolemember")
 )
 
-// scan takes the next bytes of a request, and reports whether they complete a match.
+// scan reads the next bytes of a request, and reports whether they complete a match.
 func (d *ddlWords) scan(b []byte) bool {
 	word := d.word
 	for _, c := range b {
@@ -107,7 +107,7 @@ func verbOf(word uint64) ddlVerb {
 	return noVerb
 }
 
-// separator takes a byte other than a letter that follows a verb. A comment counts as a match.
+// separator handles a non-letter byte after a verb. A comment counts as a match.
 func (d *ddlWords) separator(c byte) bool {
 	sign := d.sign
 	switch d.sign = 0; {

@@ -56,10 +56,10 @@ func (p *Pool) checkGate(m *client.Message) (*client.Verdict, *refusal.Error) {
 type heldRequest struct {
 	client.Input
 	packets []byte
-	whole   bool // packets has all of the request
+	whole   bool // packets holds the whole request
 
 	cancelled atomic.Bool
-	wake      chan struct{} // closed with cancelled
+	wake      chan struct{} // closed when cancelled is set
 	done      chan struct{} // closed when the request was sent or dropped
 }
 
@@ -92,7 +92,7 @@ func (r *heldRequest) Take(n int) {
 	}
 }
 
-// read takes the packets of a request of some type, as far as there is room.
+// read buffers the packets of a request of type typ, up to maxHeld bytes.
 func (r *heldRequest) read(typ tds.PacketType) error {
 	for !r.whole {
 		h, packet, err := r.Input.Next()
@@ -113,7 +113,8 @@ func (p *Pool) input() client.Input {
 	return p.conn.Wire.Input()
 }
 
-// awaitHeld makes the second goroutine wait until no request is held. cancel gives that up.
+// awaitHeld makes the second goroutine wait until no request is held. If cancel is set, the held
+// request is canceled.
 func (p *Pool) awaitHeld(cancel bool) {
 	r := p.held.Load()
 	if r == nil {

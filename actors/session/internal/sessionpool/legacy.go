@@ -83,7 +83,7 @@ func (t *legacyTransaction) failed(e *tds.ServerError) {
 	}
 }
 
-// legacyRequest takes the first packet of a TDS 7.1 request.
+// legacyRequest inspects the first packet of a TDS 7.1 request.
 func (p *Pool) legacyRequest(h tds.Header, payload []byte) {
 	var v statement.Verdict
 	judge, guarded, executes := statement.Judge{Version: tds.V71}, false, false
@@ -109,7 +109,7 @@ func (p *Pool) legacyRequest(h tds.Header, payload []byte) {
 	})
 }
 
-// legacyToken takes a token of a TDS 7.1 response.
+// legacyToken inspects a token of a TDS 7.1 response.
 func (p *Pool) legacyToken(token tds.Token, body []byte) error {
 	switch token {
 	case tds.TokenDone, tds.TokenDoneProc, tds.TokenDoneInProc:

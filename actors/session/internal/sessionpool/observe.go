@@ -105,7 +105,7 @@ func (w *observer) close() {
 	w.record.Close()
 }
 
-// answered takes the end of the response to the client's last request.
+// answered handles the end of the response to the client's last request.
 func (w *observer) answered(s *response.Summary, rolledBack bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -131,7 +131,7 @@ func (w *observer) conclude(o statement.Outcome) {
 		w.noteCode(&r.verdict, o)
 		inserted = inserted || r.verdict.LeavesValue()
 		if pinsFor(&r.verdict, statement.SessionContext) || pinsFor(&r.verdict, statement.SetOption) {
-			r.cost.Queries++ // reads the state back
+			r.cost.Queries++ // for the query that reads the state back
 		}
 	case r.manager != nil:
 		w.state.ApplyManager(r.manager, o)
@@ -146,7 +146,7 @@ func (w *observer) conclude(o statement.Outcome) {
 		w.startHold(o.Now)
 	}
 	if !w.heldUntil.IsZero() {
-		r.cost.Queries++ // saves the values
+		r.cost.Queries++ // for the query that saves the values
 	}
 	r.cost.Took = o.Now.Sub(r.began)
 	w.record.Answered(r.cost)
@@ -160,7 +160,7 @@ func (w *observer) inTransaction() bool {
 	return w.conn.Transaction() == client.OpenTransaction && !w.onlyBegun
 }
 
-// apply follows a verdict, and notes the findings that do not pin.
+// apply applies a verdict, and records the findings that do not pin.
 func (w *observer) apply(v *statement.Verdict, o statement.Outcome) {
 	w.state.Assume(v, o)
 	w.state.Silence(w.by.Silenced)

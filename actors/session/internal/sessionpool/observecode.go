@@ -58,7 +58,7 @@ func (w *observer) prefetch() {
 	}
 }
 
-// noteCode takes the stored code that a finished request has run or changed.
+// noteCode records the stored code that a finished request has run or changed.
 func (w *observer) noteCode(v *statement.Verdict, o statement.Outcome) {
 	k := &w.code
 	for _, ref := range v.Unread() {

@@ -15,9 +15,9 @@ import (
 // observedRequest is the request whose response has not ended yet.
 type observedRequest struct {
 	typ      tds.PacketType
-	wasOpen  bool            // a transaction was open before it
-	scan     *statement.Scan // while a request of several packets is being read
-	skip     int             // bytes of ALL_HEADERS that have yet to pass
+	wasOpen  bool            // a transaction was open before the request
+	scan     *statement.Scan // set while a request of several packets is being read
+	skip     int             // bytes of ALL_HEADERS that are still to be skipped
 	verdict  statement.Verdict
 	analyzed bool
 	manager  *tds.TransMgr
@@ -123,7 +123,7 @@ func (r *observedRequest) describe(text []byte) {
 	r.digest, r.namesSPID = statement.Digest(text), statement.NamesSPID(text)
 }
 
-// passed takes whole packets of the request that is being read.
+// passed analyzes whole packets of the request that is being read.
 func (w *observer) passed(packets []byte) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -218,7 +218,7 @@ func (w *observer) readCalls(payload, body []byte, whole bool, v tds.Version) {
 	}
 }
 
-// returned takes an output parameter of the response.
+// returned records an output parameter of the response.
 func (w *observer) returned(n int32) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

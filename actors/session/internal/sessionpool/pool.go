@@ -63,7 +63,7 @@ type Pool struct {
 	busy       bool               // the login or an exchange is in progress, and its reader notices a dead server
 	sent       bool               // the server has the whole request that began the exchange
 	onlyBegins bool               // the last request does nothing but begin a transaction
-	unsure     bool               // an attention met several requests, and it is not known which it cancelled
+	unsure     bool               // an attention was sent with several requests outstanding, so it is unknown which it cancelled
 	dead       bool               // the bucket has reported that the server closed the connection
 	discard    bool               // the client is gone: the rest of the response is read and dropped
 	used       bool               // something was sent to the backend
@@ -103,8 +103,8 @@ func (p *Pool) Start(bucket.Grant) {
 		p.conn.Refuse(p.conn.Loss(p.lease, nil))
 		return
 	}
-	// A pooled connection is as good as a new one for session recovery: its reset has invalidated the
-	// state that former clients received.
+	// A pooled connection is as good as a new one for session recovery, because its reset has
+	// invalidated the state that earlier clients received.
 	var recovery []tds.Feature
 	if i := slices.IndexFunc(c.Answer.Features, func(f tds.Feature) bool { return f.ID == tds.FeatureSessionRecovery }); i >= 0 && login.Recovery {
 		recovery = c.Answer.Features[i : i+1]
@@ -149,8 +149,8 @@ func (p *Pool) accept(login *Login, features []tds.Feature, a client.Acceptance)
 	}
 }
 
-// BackendLost implements client.Service. The reader of a response notices by itself. An idle
-// client is disconnected, or its driver's pool would take the connection for a good one.
+// BackendLost implements client.Service. A goroutine that reads a response notices the loss by itself.
+// An idle client is disconnected, or its driver's pool would consider the connection healthy.
 func (p *Pool) BackendLost(*bucket.Lease) {
 	p.mu.Lock()
 	p.dead = true

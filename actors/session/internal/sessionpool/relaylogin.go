@@ -34,7 +34,7 @@ type loginRelay struct {
 	search     *backend.Search
 	target     *backend.Target // the server that is being tried
 	wire       *backend.Wire
-	challenged bool        // the client has got an SSPI message, and its security context is that server's
+	challenged bool        // the client has received an SSPI message, which binds its security context to that server
 	remembered bool        // the login goes where an earlier one was redirected
 	last       tds.Message // the response with the redirect
 }
@@ -152,7 +152,7 @@ func (r *loginRelay) open(ctx context.Context, address string, by time.Time) (co
 		w.Abort()
 		w.Close()
 	}
-	if !l.Opened(abort) { // lost meanwhile; what is sent from here on fails
+	if !l.Opened(abort) { // the slot was lost meanwhile, so later writes fail
 		w.Abort()
 		l.Freed()
 	}
@@ -210,7 +210,7 @@ func (r *loginRelay) exchange(conn *backend.Conn) (*tds.Routing, error) {
 		case o.refused != nil && r.advance(o.refused):
 			return nil, errNextServer
 		}
-		if token := r.savedToken(); o.asksToken && token != nil { // at a second server
+		if token := r.savedToken(); o.asksToken && token != nil { // a second server asks for the token after a redirect
 			if _, err := conn.Net.Write(token); err != nil {
 				return nil, r.relayFailed(err)
 			}

@@ -42,7 +42,7 @@ func (w *wordWatch) begin(status tds.Status) {
 	}
 }
 
-// passed takes whole packets of a request.
+// passed scans whole packets of a request.
 func (w *wordWatch) passed(packets []byte) {
 	for len(packets) >= tds.HeaderSize {
 		n := int(binary.BigEndian.Uint16(packets[2:]))
