@@ -10,10 +10,10 @@ import (
 // Limits are how long a client may take. 0 means no timeout.
 type Limits struct {
 	IdleTransaction time.Duration // maximum wait for the next request while a transaction is open
-	ClientIdle      time.Duration // without one, until the next request
+	ClientIdle      time.Duration // maximum wait for the next request outside a transaction
 	Query           time.Duration // maximum time that the server may work on a request
-	Transaction     time.Duration // from the beginning of a transaction to its end
-	Session         time.Duration // from the connect on; the session ends outside a transaction
+	Transaction     time.Duration // maximum duration of a transaction
+	Session         time.Duration // maximum age of the connection; enforced outside a transaction
 }
 
 // LogsStatement reports whether one of the limits is logged with the client's last statement.
@@ -25,10 +25,10 @@ func LogsStatement(l *Limits) bool {
 // Elapsed is how long a client has been in each state. What does not apply is 0.
 type Elapsed struct {
 	Idle        time.Duration
-	Running     time.Duration // since the server has had the whole request
+	Running     time.Duration // time since the server received the whole request
 	Transaction time.Duration // counts only a transaction in which something has run
 	Age         time.Duration
-	Stalled     time.Duration // since the last data of an unfinished request
+	Stalled     time.Duration // time since the last data of an unfinished request
 }
 
 // Client is the state of a client that has logged in.
@@ -68,7 +68,7 @@ func Decide(l *Limits, c Client, grace time.Duration) Decision {
 	return Decision{Action: action, Cause: cause}
 }
 
-// action decides what a timeout does that expired some time ago.
+// action returns the action for a timeout that has been exceeded by the duration by.
 func (c *Client) action(cause refusal.Cause, by, grace time.Duration) Action {
 	switch {
 	case cause == 0, cause == refusal.SessionExpired && c.Enforced:
