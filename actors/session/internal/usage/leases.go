@@ -20,7 +20,7 @@ type backend struct {
 	waited time.Duration
 
 	owed      leaseCost     // not yet added to the Account
-	flushedAt time.Duration // when that was last done; 0: never
+	flushedAt time.Duration // when owed was last flushed; 0 means never
 
 	spid     uint16
 	leases   uint8 // how many leases owed includes; at most flushCount
@@ -85,7 +85,8 @@ func (m *Meter) Detach(at time.Time) {
 // ChargeLease charges a lease that ends now, and that Detach does not charge.
 func (m *Meter) ChargeLease(l *bucket.Lease) { m.account.AddLeases(l.Waited, time.Since(l.Granted)) }
 
-// flush takes the cost that the Account does not have yet; ok is false if there is none.
+// flush returns and clears the cost that has not been added to the Account; ok is false if there is
+// none.
 func (b *backend) flush(now time.Duration) (owed leaseCost, ok bool) {
 	owed, ok = b.owed, b.leases > 0
 	b.owed, b.leases, b.flushedAt = leaseCost{}, 0, now

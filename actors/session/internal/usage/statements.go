@@ -42,9 +42,9 @@ var pendingSums = sync.Pool{New: func() any { return new(pendingSum) }}
 type Update struct {
 	at       time.Duration
 	answered bool
-	cost     workload.Cost // valid with answered
+	cost     workload.Cost // valid if answered is set
 	shape    *workload.Shape
-	sum      workload.Sum // valid with shape
+	sum      workload.Sum // valid if shape is set
 }
 
 // Publish adds an update to the Account. The caller should hold no lock.
