@@ -17,7 +17,7 @@ type State struct {
 	since    time.Duration // when the wait for the response began; valid with awaiting
 	awaiting bool          // a response is awaited and no goroutine reads the client
 	running  bool          // the watcher reads the client
-	timed    bool          // the Timer has the client
+	timed    bool          // the client is registered with the Timer
 }
 
 // Running reports whether the watcher reads the client, and so owns the client's buffer.
@@ -36,7 +36,7 @@ func (s *State) Schedule() (add bool) {
 	return add
 }
 
-// Scheduled reports whether the Timer has the client.
+// Scheduled reports whether the client is registered with the Timer.
 func (s *State) Scheduled() bool { return s.timed }
 
 // Expire is called for the Timer. It returns false if the Timer must check the client again.
@@ -86,7 +86,7 @@ type Timer struct {
 	checking []Client // owned by fire
 }
 
-// Add makes the timer check a client until it declines.
+// Add makes the timer check a client until CheckWatch returns false.
 func (t *Timer) Add(c Client) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
