@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// question is what the actors of these tests are asked.
+// question is the message that these tests pass to Ask.
 type question struct {
 	add    int
 	answer *int
@@ -21,7 +21,7 @@ func TestAsk(t *testing.T) {
 		*q.answer = sum
 	})
 	var wg sync.WaitGroup
-	for range 8 { // some find it busy
+	for range 8 { // some callers find the actor busy
 		wg.Go(func() {
 			last := 0
 			for range 1000 {
@@ -89,7 +89,7 @@ func TestAskABusyActor(t *testing.T) {
 	}
 }
 
-// A panic is the end of the actor, not of the asker whose goroutine it is on.
+// A panic stops the actor, not the asker whose goroutine it runs on.
 func TestAskPanics(t *testing.T) {
 	s := NewSystem()
 	ref := spawn(s, func(*Context[int], int) { panic("bad") })

@@ -17,7 +17,7 @@ type sink struct{ n atomic.Int64 }
 
 func (s *sink) Receive(*Context[benchMsg], benchMsg) { s.n.Add(1) }
 
-// flood tells n ticks to refs in turn, yielding while a mailbox is full.
+// flood sends n ticks to refs in rotation, and yields while a mailbox is full.
 func flood(n int, refs []Ref[benchMsg]) {
 	for i := range n {
 		for refs[i%len(refs)].Tell(tick{}) != nil {

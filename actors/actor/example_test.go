@@ -10,7 +10,7 @@ import (
 // Msg is the sealed set of messages a counter understands.
 type Msg interface{ counterMsg() }
 
-// Add is told by anybody.
+// Add adds N to the sum.
 type Add struct{ N int }
 
 // Get asks for the sum.
@@ -26,7 +26,7 @@ func (k *counter) Receive(_ *actor.Context[Msg], m Msg) {
 	case Add:
 		k.sum += m.N
 	case Get:
-		_ = m.Reply(k.sum) // nobody waits any more: nothing is lost
+		_ = m.Reply(k.sum) // an error only means that the asker has stopped waiting
 	}
 }
 

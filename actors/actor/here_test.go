@@ -10,7 +10,7 @@ import (
 
 func TestTellHereHandlesBeforeItReturns(t *testing.T) {
 	s := NewSystem()
-	got := 0 // no lock: nobody else works for the actor
+	got := 0 // no lock is needed: only this goroutine runs the actor
 	ref := spawn(s, func(_ *Context[int], m int) { got += m })
 	for range 3 {
 		if err := ref.TellHere(2); err != nil {
@@ -51,7 +51,7 @@ func TestTellHereDoesNotWaitForABusyActor(t *testing.T) {
 	shutdown(t, s)
 }
 
-// A caller is not kept by an actor that never runs out of work.
+// TellHere returns even if the actor never runs out of work.
 func TestTellHereEnds(t *testing.T) {
 	s := NewSystem()
 	var turns atomic.Int64
@@ -63,7 +63,7 @@ func TestTellHereEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx := within(t)
-	for turns.Load() <= inlineBurst && ctx.Err() == nil { // goes on without the caller
+	for turns.Load() <= inlineBurst && ctx.Err() == nil { // the actor continues on another goroutine
 		runtime.Gosched()
 	}
 	if turns.Load() <= inlineBurst {
@@ -72,11 +72,11 @@ func TestTellHereEnds(t *testing.T) {
 	shutdown(t, s)
 }
 
-// Two actors that tell each other so take turns on one goroutine.
+// Two actors that call TellHere on each other take turns on one goroutine.
 func TestTellHereInsideReceive(t *testing.T) {
 	s := NewSystem()
 	var a, b Ref[int]
-	count := 0 // no lock: nobody else works for either
+	count := 0 // no lock is needed: only this goroutine runs the actors
 	a = spawn(s, func(_ *Context[int], m int) {
 		if m > 0 {
 			_ = b.TellHere(m)
@@ -106,7 +106,7 @@ func TestTellHereSurvivesAPanic(t *testing.T) {
 	shutdown(t, s)
 }
 
-// TestTellHereTakesTurns mixes callers that work for the actor with ones that do not.
+// TestTellHereTakesTurns mixes calls of TellHere and Tell.
 func TestTellHereTakesTurns(t *testing.T) {
 	const senders, each = 8, 3000
 	type msg struct{ from, n int }

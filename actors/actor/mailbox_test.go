@@ -79,8 +79,8 @@ func TestZeroRefIsAStoppedActor(t *testing.T) {
 	gone(t, ref)
 }
 
-// TestOrderAndExclusion has several senders, half of them waiting for room, flood one
-// small mailbox: each one's messages arrive in order, one at a time, none lost.
+// Several senders flood a small mailbox, half of them with Send. Each sender's messages arrive in
+// order and one at a time, and none is lost.
 func TestOrderAndExclusion(t *testing.T) {
 	const senders, each = 8, 3000
 	type msg struct{ from, n int }

@@ -30,8 +30,7 @@ func TestReplyTo(t *testing.T) {
 	})
 }
 
-// governor hands out permits to waiters in order, as a real one would: a grant nobody
-// takes goes to the next waiter.
+// governor grants permits to waiters in FIFO order. An undelivered grant goes to the next waiter.
 type governor struct {
 	free    int
 	waiting []Reply[int]
@@ -65,7 +64,7 @@ func (g *governor) Receive(_ *Context[governorMsg], m governorMsg) {
 	}
 }
 
-// permit is a grant as a client gets it. One that the client does not read goes back.
+// permit is a grant to a client. It is returned if the client stops without reading it.
 type permit struct{ unread func() }
 
 func (p permit) Discarded() { p.unread() }
@@ -104,7 +103,7 @@ func TestNoGrantIsLost(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	// The mailbox is in order: when this is answered, all that came before is settled.
+	// The mailbox is FIFO, so this reply proves that all earlier messages were handled.
 	last := make(chan int, 1)
 	tell(acquire{func(n int) error { last <- n; return nil }})
 	select {

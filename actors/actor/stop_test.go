@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// recorder is an actor that writes down what happens to it and does what it is told.
+// recorder is an actor that logs its events and obeys test commands.
 type recorder struct {
 	log  *[]string
 	name string
@@ -48,7 +48,7 @@ func TestEndsOfAnActor(t *testing.T) {
 		name    string
 		options []Option
 		tell    []string
-		wait    time.Duration // fake
+		wait    time.Duration // on the fake clock
 		log     []string
 		down    string // reason, if the actor stopped
 	}{
@@ -201,8 +201,7 @@ func TestStopEndsTheBackoff(t *testing.T) {
 	})
 }
 
-// TestStopsRace: whoever stops it and whatever it is doing, the hook runs once, as the
-// last call.
+// The Stopped hook runs once, as the last call, however the actor is stopped.
 func TestStopsRace(t *testing.T) {
 	for range 500 {
 		s := NewSystem()

@@ -112,8 +112,8 @@ func TestInspect(t *testing.T) {
 	}
 }
 
-// TestInspectOfABusyActor: it overtakes the mailbox, waits for the message in hand, and
-// gives up with its context or the actor.
+// Inspect overtakes the mailbox, waits for the current message, and fails when its context ends or the
+// actor stops.
 func TestInspectOfABusyActor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewSystem()

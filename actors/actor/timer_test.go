@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// clocked arms timers as told: a positive message arms one of that many seconds.
+// clocked arms a timer of n seconds for each positive message n.
 type clocked struct {
 	got    *[]int
 	timers []*Timer
@@ -129,8 +129,8 @@ func TestTimerFindsPlaceInAFullMailbox(t *testing.T) {
 	})
 }
 
-// TestTimerStopIsTrue has timers go off while they are stopped, on real time: a message
-// is received exactly if Stop said so.
+// Timers fire while they are being stopped, in real time. A message is received exactly if Stop
+// returned false.
 func TestTimerStopIsTrue(t *testing.T) {
 	const timers = 5000
 	s := NewSystem()

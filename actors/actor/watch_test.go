@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// observer watches what it is told to and records every Down.
+// observer watches actors on command and records every Down.
 type observer struct {
 	downs   []Down
 	cancels []func()
@@ -65,7 +65,7 @@ func TestWatch(t *testing.T) {
 		name  string
 		act   func(w world)
 		downs int
-		want  error // reason of the first
+		want  error // reason of the first Down
 	}{
 		{"target stops later", func(w world) {
 			_ = w.obs.Tell(look{w.target})
@@ -287,8 +287,7 @@ func TestWatchRacesTheStop(t *testing.T) {
 	}
 }
 
-// TestCrashedHoldersGiveBack is the use the death watch is for: a governor gets back
-// the permit of every holder that dies, whatever it died of.
+// A governor uses the death watch to reclaim the permit of every holder that stops, for any reason.
 func TestCrashedHoldersGiveBack(t *testing.T) {
 	const holders = 1000
 	synctest.Test(t, func(t *testing.T) {
