@@ -10,7 +10,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// serverAnswer is what a scripted server says to l, with more before the DONE.
+// serverAnswer returns a scripted server's response to l, with more inserted before the DONE.
 func serverAnswer(l tds.Login7, more ...[]byte) []byte {
 	b := tdstest.LoginTokens(l)
 	for _, m := range more {
@@ -161,7 +161,7 @@ func TestParseAnswerRefusals(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
 		payload []byte
-		numbers []int32 // of a *LoginError
+		numbers []int32 // error numbers of the expected *LoginError
 		is      error
 	}{
 		{"refused", slices.Concat(e, failed), []int32{18456}, nil},

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A dial is called off, or out of time, as the system has just made its
-// connection. The server has one more then, whose end has to be waited for.
+// A dial is canceled or times out just as the kernel establishes the connection. The server then has
+// that connection, so its close must be awaited.
 func TestConnectionMadeAsTheDialEnds(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -23,7 +23,7 @@ func TestConnectionMadeAsTheDialEnds(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	left := make(chan *net.TCPConn, 1)
 	d := dialer{end: func(c *net.TCPConn) { left <- c }}
-	// Behind the last look at the context before the system connects.
+	// Cancel after the last check of the context, and before the kernel connects.
 	d.Control = func(string, string, syscall.RawConn) error { cancel(); return nil }
 	if _, err := connect(ctx, &d, l.Addr().String()); !errors.Is(err, context.Canceled) {
 		t.Fatalf("the dial ended with %v", err)
@@ -44,7 +44,7 @@ func TestConnectionMadeAsTheDialEnds(t *testing.T) {
 	}
 }
 
-// One that the server never had leaves nothing to wait for.
+// A connection that the server never accepted leaves nothing to wait for.
 func TestDialWithoutAnswerLeavesNothing(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
@@ -56,7 +56,7 @@ func TestDialWithoutAnswerLeavesNothing(t *testing.T) {
 	}
 }
 
-// fullListener returns the address of a system that answers no further SYN.
+// fullListener returns an address whose backlog is full, so that it ignores further SYNs.
 func fullListener(t *testing.T) string {
 	t.Helper()
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
@@ -72,7 +72,7 @@ func fullListener(t *testing.T) string {
 		t.Fatal(err)
 	}
 	address := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: at.(*unix.SockaddrInet4).Port}
-	first, err := net.DialTCP("tcp", nil, address) // all that it holds for its program
+	first, err := net.DialTCP("tcp", nil, address) // this connection fills the backlog
 	if err != nil {
 		t.Fatal(err)
 	}

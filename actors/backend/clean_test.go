@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// dialed returns a connection to a server that goes on with steps after login.
+// dialed returns a connection to a server that runs steps after the login.
 func dialed(t *testing.T, steps ...tdstest.Step) (*Conn, *tdstest.Server) {
 	t.Helper()
 	s := tdstest.NewServer(t, append(tdstest.Script{plain(), tdstest.LoginOK()}, steps...))
@@ -48,7 +48,7 @@ func TestClean(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		steps tdstest.Script
-		is    error // nil with ok
+		is    error // nil if success is expected
 		text  string
 		ok    bool
 	}{
@@ -143,12 +143,12 @@ func TestCleanLeavesNoDeadline(t *testing.T) {
 	}
 }
 
-// What comes with a reset is what the server needs and takes.
+// The cleanup batch contains exactly the statements that the server needs and accepts.
 func TestCleaning(t *testing.T) {
 	t.Parallel()
 	recovery := []tds.Feature{{ID: tds.FeatureSessionRecovery}}
 	const secrets = reseed + " " + closeKeys
-	const all = setReadCommitted + " " + secrets + " " + EndTransaction // in this order: Babelfish takes no level after an expression
+	const all = setReadCommitted + " " + secrets + " " + EndTransaction // the order matters: Babelfish refuses an isolation level after an expression
 	for _, tc := range []struct {
 		a    Answer
 		want string
@@ -168,8 +168,8 @@ func TestCleaning(t *testing.T) {
 	}
 }
 
-// On servers whose reset may leave a transaction, it ends after what sets the
-// session up, an isolation level for one.
+// On servers whose reset may leave a transaction open, the transaction is ended after the setup
+// statements.
 func TestAfterReset(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -187,7 +187,7 @@ func TestAfterReset(t *testing.T) {
 	}
 }
 
-// Nobody else gets a session with something in it that outlives resets.
+// A session with state that survives resets is never reused.
 func TestCleanRefusesWhatIsKept(t *testing.T) {
 	t.Parallel()
 	c, s := dialed(t, tdstest.WaitFor(never))

@@ -90,8 +90,8 @@ func TestCloseGivesUpOnASilentServer(t *testing.T) {
 	}
 }
 
-// Abort waits for nobody: not for the server, nor for a writer that the server
-// keeps waiting, though TLS would like to say goodbye behind it.
+// Abort waits neither for the server nor for a blocked writer, behind which a TLS close_notify would
+// queue.
 func TestAbort(t *testing.T) {
 	t.Parallel()
 	certificate := tdstest.Certificate(t, 0)

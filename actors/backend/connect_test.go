@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Addresses of one name: those that do not answer must not use up the time.
+// Unresponsive addresses of a name must not use up the timeout.
 func TestDialBeside(t *testing.T) {
 	t.Parallel()
 	type host struct {
@@ -22,7 +22,7 @@ func TestDialBeside(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		hosts []host
-		won   string // "" if nobody answers
+		won   string // "" if no address responds
 		took  time.Duration
 	}{
 		{"one", []host{{time.Millisecond, nil}}, "0", time.Millisecond},

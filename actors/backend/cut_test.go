@@ -33,8 +33,7 @@ func TestLoginAnswerCutAtEveryByte(t *testing.T) {
 	c.Close()
 }
 
-// A redirect closes one connection and opens the next, in one slot: not before the
-// server has let go of the first.
+// A redirect uses one slot, so the next connection opens only after the server has closed the first.
 func TestDialWaitsForTheConnectionBefore(t *testing.T) {
 	t.Parallel()
 	next := tdstest.NewServer(t, tdstest.Script{plain(), tdstest.LoginOK(), serveBatches()})

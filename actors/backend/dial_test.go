@@ -63,7 +63,7 @@ func TestDialEncryption(t *testing.T) {
 		tls       *tls.Config
 		server    tdstest.Handshake
 		encrypted bool  // after the login
-		stage     Stage // of the failure, "" if it works
+		stage     Stage // stage of the expected failure; "" for success
 		text      string
 	}{
 		{"off", EncryptOff, nil, tdstest.Handshake{Encryption: tds.EncryptNotSupported}, false, "", ""},
@@ -303,7 +303,7 @@ func TestDialNobodyListens(t *testing.T) {
 	}
 }
 
-// A governor that ends cuts its dials short.
+// A governor that stops cancels its dials.
 func TestDialCancelled(t *testing.T) {
 	t.Parallel()
 	s := tdstest.NewServer(t, tdstest.Script{preLoginOnly(tds.EncryptNotSupported), tdstest.WaitFor(never)})

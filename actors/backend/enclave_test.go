@@ -9,8 +9,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// TestEnclavesAreLearnt: a pooled connection never has a version of column
-// encryption that adds fields to requests, whatever server and client speak.
+// A pooled connection never negotiates a version of column encryption that adds fields to requests,
+// whatever the server and the client support.
 func TestEnclavesAreLearnt(t *testing.T) {
 	t.Parallel()
 	vbs := []byte{3, 3, 'V', 0, 'B', 0, 'S', 0}
@@ -18,7 +18,7 @@ func TestEnclavesAreLearnt(t *testing.T) {
 		name   string
 		ack    []byte // nil: none
 		learns bool
-		asked  []byte // versions, by login, for two connections
+		asked  []byte // the version requested by each login, for two connections
 		err    error
 	}{
 		{"no column encryption", nil, true, []byte{3, 1}, nil},
@@ -94,8 +94,8 @@ func TestVersionsOfColumnEncryptionShareAKey(t *testing.T) {
 	}
 }
 
-// The login that finds out about enclaves carries no request of the node, which would be malformed
-// there. SqlClient's login is such a one, and may be a bucket's first.
+// The login that detects enclaves runs no query of the node, which would be malformed on it. SqlClient
+// sends such a login, and it may be a bucket's first.
 func TestNoProbeOnTheEnclaveLogin(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*Target){

@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// What a server sends does not show that it hears anything. One that has not got
-// the end of a connection has the session, and an RST would not reach it either.
+// Data from a server does not prove that it receives anything. A server that missed the FIN still has
+// the session, and would miss an RST too.
 func TestEndThatTheServerDoesNotHear(t *testing.T) {
 	t.Parallel()
 	c, theirs, told := unanswered(t, 2*time.Second)
@@ -32,8 +32,8 @@ func TestEndThatTheServerDoesNotHear(t *testing.T) {
 	}
 }
 
-// A socket that blocks, if only for a moment, can keep whoever reads it just then
-// until the server speaks, also when the connection is aborted.
+// A socket that is briefly in blocking mode can block a concurrent reader until the server sends data,
+// even after an abort.
 func TestSecondHandleNeverMakesTheSocketBlock(t *testing.T) {
 	t.Parallel()
 	ours, _ := tdstest.Pair(t)

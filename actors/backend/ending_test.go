@@ -12,8 +12,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// unanswered returns a connection whose server does not answer its end at once,
-// and what the target is told of it.
+// unanswered returns a connection whose server does not acknowledge its close promptly, and the
+// target's notifications of that.
 func unanswered(t *testing.T, keepAlive time.Duration) (*Conn, *net.TCPConn, chan *Ending) {
 	t.Helper()
 	ours, theirs := tdstest.Pair(t)
@@ -21,14 +21,13 @@ func unanswered(t *testing.T, keepAlive time.Duration) (*Conn, *net.TCPConn, cha
 	return &Conn{Net: ours, tcp: ours, closer: &closer{tcp: ours, keepAlive: keepAlive, unanswered: func(e *Ending) { told <- e }}}, theirs, told
 }
 
-// The end of a connection is the server's: as long as it has not closed its
-// side, it may still have the session.
+// Until the server has closed its side, it may still have the session.
 func TestEndThatTheServerTakesItsTimeFor(t *testing.T) {
 	t.Parallel()
 	for name, stop := range map[string]func(*Conn){"closed": func(*Conn) {}, "aborted": (*Conn).Abort} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c, theirs, told := unanswered(t, 100*time.Millisecond) // its system answers, so this is not the end
+			c, theirs, told := unanswered(t, 100*time.Millisecond) // the server's kernel responds, so the keep-alive does not end the wait
 			stop(c)
 			c.Close()
 			var e *Ending
@@ -89,7 +88,7 @@ func TestEndThatIsAnswered(t *testing.T) {
 	}
 }
 
-// Whoever reads a connection that is aborted gets an error at once.
+// A reader of an aborted connection gets an error immediately.
 func TestAbortWakesTheReader(t *testing.T) {
 	t.Parallel()
 	c, _, _ := unanswered(t, time.Minute)
@@ -104,7 +103,7 @@ func TestAbortWakesTheReader(t *testing.T) {
 	}
 }
 
-// A server that cannot be reached has ended the connection by its keep-alive.
+// An unreachable server has dropped the connection once its keep-alive expires.
 func TestEndOfAnUnreachableServer(t *testing.T) {
 	t.Parallel()
 	ours, _ := tdstest.Pair(t)
@@ -117,8 +116,8 @@ func TestEndOfAnUnreachableServer(t *testing.T) {
 	}
 }
 
-// A session that ends and a bucket that takes its slot away may close a
-// connection at the same time: both return when it is closed, told once.
+// A session and its bucket may close a connection concurrently. Both calls return once it is closed,
+// and the target is notified once.
 func TestClosedTwiceAtATime(t *testing.T) {
 	t.Parallel()
 	c, theirs, told := unanswered(t, time.Minute)

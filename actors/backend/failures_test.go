@@ -5,7 +5,7 @@ import "testing"
 func TestFailures(t *testing.T) {
 	t.Parallel()
 	type step struct {
-		client uint64 // 0: somebody is served
+		client uint64 // 0 stands for a successful request
 		number int32
 		want   Soundness
 	}

@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// What a server answers to a login is an answer or an error.
+// Any login response parses to an Answer or an error.
 func FuzzParseAnswer(f *testing.F) {
 	for _, v := range []tds.Version{tds.V71, tds.V74} {
 		l := *login()

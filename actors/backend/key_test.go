@@ -74,8 +74,7 @@ func base() tds.Login7 {
 	}
 }
 
-// What the server fixes at login must tell two keys apart, and what it does
-// not must let clients share.
+// Keys differ in everything that the server fixes at login, and in nothing else.
 func TestKeyAgreement(t *testing.T) {
 	t.Parallel()
 	match := Match{NodeName: "node"}
@@ -91,7 +90,7 @@ func TestKeyAgreement(t *testing.T) {
 		{"connection id", func(l *tds.Login7) { l.ConnectionID = 99 }, match, true},
 		{"MAC address", func(l *tds.Login7) { l.ClientID = [6]byte{1} }, match, true},
 		{"program version", func(l *tds.Login7) { l.ClientProgVer = 9 }, match, true},
-		{"password", func(l *tds.Login7) { l.Password = "other" }, match, true}, // checked apart
+		{"password", func(l *tds.Login7) { l.Password = "other" }, match, true}, // verified separately
 		{"app, not told apart", func(l *tds.Login7) { l.AppName = "other" }, match, true},
 		{"host, not told apart", func(l *tds.Login7) { l.HostName = "other" }, match, true},
 		{"TDS 8.0 or 7.4", func(l *tds.Login7) { l.Version = tds.V80 }, match, true},

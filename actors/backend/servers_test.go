@@ -82,7 +82,8 @@ func TestReadOnlyDatabaseDoesNotChurnThePool(t *testing.T) {
 	}
 }
 
-// Behind one address, a role error and then another server's name prove a failover. Neither does alone.
+// At a single address, a role error followed by a new server name proves a failover. Neither does
+// alone.
 func TestFailoverBehindOneAddressRetiresTheOldServer(t *testing.T) {
 	t.Parallel()
 	w := newWorld()

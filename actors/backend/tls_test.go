@@ -30,8 +30,8 @@ func TestTLSConfig(t *testing.T) {
 	}
 }
 
-// tlsServer is a step that answers PRELOGIN and does the handshake with cfg.
-// What follows is read by then, decrypted record by record.
+// tlsServer is a step that answers PRELOGIN and performs the handshake with cfg. The function then
+// reads the rest, one decrypted record at a time.
 func tlsServer(cfg *tls.Config, then func(*tdstest.ServerConn, *tls.Conn) error) tdstest.Step {
 	return func(c *tdstest.ServerConn) error {
 		if err := preLoginOnly(tds.EncryptOn)(c); err != nil {
@@ -118,7 +118,7 @@ func TestOnePacketARecord(t *testing.T) {
 	}
 }
 
-// rsaCertificate is as SQL Server makes them for itself.
+// rsaCertificate returns a certificate like the self-signed one that SQL Server generates.
 func rsaCertificate(t *testing.T, serial int64) tls.Certificate {
 	t.Helper()
 	c, err := testcert.SQLServer(serial)
@@ -128,8 +128,8 @@ func rsaCertificate(t *testing.T, serial int64) tls.Certificate {
 	return c
 }
 
-// Old servers are refused with the setting that would let them in, and served
-// with it.
+// An old server is refused with an error that names the required setting, and is accepted with that
+// setting.
 func TestOldServers(t *testing.T) {
 	plain := rsaCertificate(t, 0x7F)
 	negate := func(c tls.Certificate) tls.Certificate {
@@ -145,7 +145,7 @@ func TestOldServers(t *testing.T) {
 		server  *tls.Config
 		godebug string
 		change  func(*Target)
-		advice  []string // in the error; none if it works
+		advice  []string // expected in the error; empty for success
 	}{
 		{"ordinary", &tls.Config{Certificates: []tls.Certificate{plain}}, "", nil, nil},
 		{"negative serial number", &tls.Config{Certificates: []tls.Certificate{negative}}, "", nil, nil},
@@ -190,8 +190,8 @@ func TestOldServers(t *testing.T) {
 	}
 }
 
-// A redirect goes to another machine, whose certificate has its name; an
-// instance may stand behind it. It may also have the name that was configured.
+// After a redirect, the certificate may have the new host's name, without any instance suffix, or the
+// configured name.
 func TestRedirectsAreVerified(t *testing.T) {
 	t.Parallel()
 	cert, foreign := tdstest.Certificate(t, 0), tdstest.Certificate(t, 0)

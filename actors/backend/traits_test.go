@@ -9,12 +9,12 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// habits make a scripted server do what some servers do.
+// habits are the quirks of a scripted server.
 type habits struct {
 	announces, keeps, lasting, inside bool
 	guid                              bool     // CONTEXT_INFO() is never NULL
 	unknown                           []string // parts of texts that are refused
-	hangsUp                           string   // on this text
+	hangsUp                           string   // the server disconnects when it receives this text
 }
 
 // serve answers as a session with these habits does.
@@ -90,8 +90,8 @@ func (h *habits) start(t *testing.T) *tdstest.Server {
 	return tdstest.NewServer(t, tdstest.Script{plain(), tdstest.LoginOK([]byte{}), h.serve}) // acknowledges no session recovery
 }
 
-// What a server does is found out at the first login to it, whatever version of
-// the protocol that speaks, and not what it calls itself.
+// A server's traits are probed at the first login, for any TDS version, and are not inferred from its
+// product name.
 func TestTraitsAreLearnt(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -142,8 +142,8 @@ func TestTraitsAreLearnt(t *testing.T) {
 	}
 }
 
-// In session pooling nothing is asked of servers that can be cleaned as SQL
-// Server can. Of one that cannot, the first login after that finds out why.
+// Session pooling does not probe a server that accepts the usual cleanup. After a refused cleanup, the
+// next login probes it.
 func TestTraitsAfterARefusedCleaning(t *testing.T) {
 	t.Parallel()
 	h := habits{unknown: []string{"@@TRANCOUNT", "ISOLATION"}}
@@ -168,8 +168,8 @@ func TestTraitsAfterARefusedCleaning(t *testing.T) {
 	}
 }
 
-// Where a client may have set keys of the session context, a connection can be
-// cleaned only if the server does not keep them. One login's lesson holds for all.
+// If a client may have set session context keys, a connection can be cleaned only if the server's
+// reset clears them. The result of one probe applies to all logins.
 func TestCleanAfterKeysOfTheSessionContext(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -202,7 +202,7 @@ func TestCleanAfterKeysOfTheSessionContext(t *testing.T) {
 	}
 }
 
-// A server that does not survive the questions is taken for the worst, and used.
+// A server that disconnects during the probes is assumed to have the worst traits, and is still used.
 func TestTraitsOfAServerThatHangsUp(t *testing.T) {
 	t.Parallel()
 	h := habits{hangsUp: "sp_executesql"}

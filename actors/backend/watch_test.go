@@ -22,7 +22,7 @@ func watcher(t *testing.T) *idle.Poller {
 	return w
 }
 
-// flush waits until w has dealt with everything that happened before.
+// flush waits until w has handled all earlier events.
 func flush(t *testing.T, w *idle.Poller) {
 	t.Helper()
 	ours, theirs := tdstest.Pair(t)
