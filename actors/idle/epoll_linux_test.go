@@ -12,7 +12,7 @@ func TestEpollSet(t *testing.T) {
 		t.Fatal(err)
 	}
 	const pipes = 5
-	events := make([]syscall.EpollEvent, 2) // fewer than there are
+	events := make([]syscall.EpollEvent, 2) // fewer slots than pending events
 	seen := make(chan int32)
 	over := make(chan struct{})
 	go func() {

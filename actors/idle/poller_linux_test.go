@@ -17,7 +17,7 @@ func TestOwnersAreToldOnce(t *testing.T) {
 	}
 	conn, other := tdstest.Pair(t)
 	told := make(owner)
-	for range 3 { // the same connection, time and again
+	for range 3 { // add the same connection repeatedly
 		ticket, ok := p.Add(conn, Readable, told)
 		if !ok || p.Len() != 1 {
 			t.Fatalf("%v, %d are waited for", ok, p.Len())
@@ -35,7 +35,7 @@ func TestOwnersAreToldOnce(t *testing.T) {
 		t.Fatal("not added")
 	}
 	_ = other.Close()
-	<-told // of the end as well
+	<-told // the close is reported too
 	p.Close()
 	if _, ok := p.Add(conn, Readable, told); ok {
 		t.Error("a closed Poller takes a connection")
