@@ -22,7 +22,7 @@ func TestGarbageSurvivesFailure(t *testing.T) {
 		t.Errorf("answer %+v, garbage %d", a, two.cache.Garbage())
 	}
 	st.Text = good
-	c.tran = 5 // where nothing may fail
+	c.tran = 5 // inside a transaction, where no call may fail
 	c.do(two, execute(h))
 	if two.cache.Garbage() != 1 {
 		t.Error("freed in a transaction")

@@ -13,7 +13,7 @@ import (
 func (c *client) walkOmitting(response []byte) []byte {
 	c.t.Helper()
 	var omitted [][2]int
-	begin, sent := 0, 0 // of the packet being walked; bytes that are no longer held
+	begin, sent := 0, 0 // offset of the current packet, and bytes that are no longer held
 	c.walker.Handler = handlerFunc(func(t tds.Token, body []byte, at int) error {
 		err := c.plan.Token(t, body, at)
 		if from, to, ok := c.plan.Omit(); ok {

@@ -32,7 +32,7 @@ func TestInspectCaptured(t *testing.T) {
 		proc         tds.ProcID
 		handle       HandleKind
 		value        int32
-		params, stmt string // how they begin
+		params, stmt string // expected prefixes
 	}{
 		{"tedious-rpc-prepare", tds.ProcPrepare, HandleNull, 0, "@a int", "SELECT @a AS r"},
 		{"tedious-rpc-unprepare", tds.ProcUnprepare, HandleInt, 1, "", ""},

@@ -60,7 +60,7 @@ func (c *client) sendLong(b *backend, payload []byte, window, packet int) []byte
 		for w.Feed(p, len(rest) == 0); w.Next(); {
 			c.plan.Take(&w)
 		}
-		clear(p) // it is the reader's
+		clear(p) // the plan must not retain the reader's buffer
 	}
 	if p := c.plan.Pin(); p != "" {
 		c.pin = p

@@ -20,7 +20,7 @@ type server struct {
 	keepsOld bool
 	// aborts: the first error ends a batch, as with XACT_ABORT.
 	aborts bool
-	// trans are the descriptors that came.
+	// trans are the transaction descriptors received.
 	trans []uint64
 	calls int
 }
@@ -144,7 +144,7 @@ type client struct {
 	tran     uint64
 	pinned   bool
 	combines bool // it prepares by PrepareCombined
-	pin      Pin  // of the last request
+	pin      Pin  // the pin of the last request
 	packet   int  // size of response packets; 0 is all in one
 	walker   tds.Walker
 }
@@ -245,7 +245,7 @@ func (c *client) feed(response []byte, feed func(*tds.Walker, []byte) (bool, err
 type answer struct {
 	handles []int32 // output parameters
 	errors  []int32
-	dones   []tds.DoneStatus // of DONEPROC
+	dones   []tds.DoneStatus // statuses of the DONEPROC tokens
 }
 
 func readAnswer(t testing.TB, response []byte, v tds.Version) (a answer) {

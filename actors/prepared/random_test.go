@@ -43,7 +43,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 
 func pick[T any](w *world, s []T) T { return s[w.rnd.IntN(len(s))] }
 
-// handle returns a number that a client could send: a live one mostly.
+// handle returns a number that a client could send, usually a valid handle.
 func (w *world) handle(s *modelled) int32 {
 	live := make([]int32, 0, len(s.known))
 	for h := range s.known {
@@ -66,11 +66,11 @@ func (s *modelled) drop(h int32) {
 	}
 }
 
-// expected is what a call must lead to.
+// expected is the expected result of a call.
 type expected struct {
 	ran    string // what the server runs
-	drops  int32  // the handle that ends
-	learns string // the statement whose handle it brings
+	drops  int32  // the handle that the call frees
+	learns string // the statement whose handle the call returns
 }
 
 // call invents a call.
@@ -137,7 +137,7 @@ func (w *world) request() {
 	}
 	b.ran = nil
 	var a answer
-	if payload := message(s.v, s.tran, calls...); w.rnd.IntN(4) == 0 { // as one too long to be held
+	if payload := message(s.v, s.tran, calls...); w.rnd.IntN(4) == 0 { // send it as a streamed request
 		const least = 28 // headers and the head of a call
 		a = readAnswer(w.t, s.sendLong(b, payload, least+w.rnd.IntN(len(payload)-least), 8+w.rnd.IntN(100)), s.v)
 	} else {

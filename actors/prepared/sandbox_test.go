@@ -9,13 +9,13 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// connection is one to an embedded server.
+// connection is a connection to an embedded server.
 type connection struct {
 	*tdstest.Client
 	cache *Cache
 }
 
-// connections returns a function that opens them.
+// connections returns a function that opens such connections.
 func connections(t *testing.T, s *Store) (connect func() connection) {
 	srv, err := sandbox.Start(sandbox.Options{})
 	if err != nil {
@@ -48,7 +48,7 @@ func (on connection) exchange(t *testing.T, payload []byte) []byte {
 	return r.Message.Payload
 }
 
-// run has a session's request run on the connection.
+// run executes a session's request on the connection.
 func (on connection) run(t *testing.T, c *client, payload []byte) answer {
 	t.Helper()
 	r, err := Inspect(payload, true, c.v)
@@ -202,7 +202,7 @@ func TestPreparedCursorsOnSandbox(t *testing.T) {
 		t.Errorf("%d handles are left, and columns of %d", c.handles.Len(), len(c.handles.cursors))
 	}
 	for _, on := range []connection{one, two} {
-		on.cache.request++ // the last one has ended
+		on.cache.request++ // the previous request has ended
 		if on.cache.trim(1); on.cache.Garbage() == 0 {
 			t.Error("nothing is left to be freed")
 		}

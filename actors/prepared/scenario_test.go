@@ -99,7 +99,7 @@ func TestPrepExecOldHandle(t *testing.T) {
 	other.do(one, execute(x, 1))
 	c.do(one, execute(h2, 2))
 	one.wantRan("@a int|SELECT x[1]", "@a int|SELECT 2[2]")
-	// The same statement again: the connection's handle goes for the new one.
+	// Preparing the same statement again frees the connection's old handle.
 	before := len(one.handles)
 	h3 := oneHandle(t, other.do(one, prepExec("SELECT 2", ptr(int32(-1)))))
 	if len(one.handles) != before || one.cache.Garbage() != 0 {
@@ -115,7 +115,7 @@ func TestPrepExecOldHandle(t *testing.T) {
 	one.wantRan("@a int|SELECT 2[3]", "@a int|SELECT 2[4]")
 }
 
-// A statement that cannot be prepared any more fails with what the server says.
+// A statement that can no longer be prepared fails with the server's error.
 func TestPrepareFails(t *testing.T) {
 	s, one, two := rig(t, Limits{})
 	c := newClient(t, s)
@@ -224,7 +224,7 @@ func TestPins(t *testing.T) {
 	if real >= firstHandle || c.pin != PinTooMany {
 		t.Errorf("handle %d, pin %q", real, c.pin)
 	}
-	// Pinned, it uses handles of both kinds.
+	// A pinned session uses both the node's handles and the server's.
 	c.pinned = true
 	one.ran = nil
 	c.do(one, execute(real, 1))
@@ -321,7 +321,7 @@ func TestOptionsAreCleared(t *testing.T) {
 	}
 }
 
-// Without a declaration it is NULL again where the statement is prepared.
+// A NULL declaration is sent as NULL again when the statement is prepared elsewhere.
 func TestNoParameters(t *testing.T) {
 	s, one, two := rig(t, Limits{})
 	c := newClient(t, s)
