@@ -20,11 +20,11 @@ type governor struct {
 	sys   *actor.System
 	queue actor.Ref[Msg[int]]
 	began time.Time
-	full  atomic.Bool // its mailbox
-	deaf  atomic.Bool // it does nothing when it is told
+	full  atomic.Bool // its mailbox is full
+	deaf  atomic.Bool // it ignores notifications
 	told  atomic.Int64
 
-	late  []int // those that left because of a deadline
+	late  []int // the requests that have timed out
 	times []time.Duration
 }
 

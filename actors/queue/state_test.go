@@ -13,10 +13,10 @@ import (
 
 var epoch = time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// at is a moment of these tests, in seconds.
+// at returns a test time, in seconds after the epoch.
 func at(seconds int) time.Time { return epoch.Add(time.Duration(seconds) * time.Second) }
 
-// waiter is one that may wait from second `from` to second `to`.
+// waiter returns a waiter with the given arrival time and deadline, in seconds.
 func waiter(id int, from, to int) Waiter[int] {
 	return Waiter[int]{ID: actor.ID(id), Order: uint64(id), Arrived: at(from), Deadline: at(to), Request: id}
 }
@@ -139,7 +139,7 @@ func TestStateRandom(t *testing.T) {
 		var waiting, taken []Waiter[int]
 		paid := map[string]float64{}
 		now, last := 0, 0
-		next := func() (at int) { // by what a tenant has paid, then in order
+		next := func() (at int) { // order by the tenant's paid total, then by arrival
 			at = -1
 			for i, w := range waiting {
 				if w.Deadline.After(epoch.Add(time.Duration(now)*time.Second)) && (at < 0 || paid[w.Tenant] < paid[waiting[at].Tenant]) {
