@@ -40,7 +40,7 @@ func TestCausesAreDistinct(t *testing.T) {
 	}
 }
 
-// A new cause is in All, and so in the tests that go over all of them, once Describe has it.
+// All lists every cause that Describe knows, so a new cause is covered by the other tests.
 func TestAllHasEveryCause(t *testing.T) {
 	source, err := os.ReadFile("refusal.go")
 	if err != nil {
@@ -128,7 +128,7 @@ func TestTokens(t *testing.T) {
 	}
 }
 
-// TestOwnNumberIsAlwaysSent: whatever goes before it, our number comes last.
+// Sluice's own error number is always sent, and comes last.
 func TestOwnNumberIsAlwaysSent(t *testing.T) {
 	for _, c := range All() {
 		for _, style := range []Style{StyleSluice, StyleDrivers} {
