@@ -82,7 +82,7 @@ func TestTableIsBounded(t *testing.T) {
 	}
 }
 
-// What a request costs: a text that is known is hashed; one with new values takes a pass over it.
+// A cached text costs one hash. A text with new literals costs one more pass.
 func BenchmarkRequest(b *testing.B) {
 	who := Who{"sa", "shop"}
 	text := "SELECT o.id, o.total, c.name FROM orders o JOIN customers c ON c.id = o.customer WHERE o.placed > @p1 AND c.region = @p2 ORDER BY o.placed DESC"
@@ -98,7 +98,7 @@ func BenchmarkRequest(b *testing.B) {
 		})
 	})
 	b.Run("new values", func(b *testing.B) {
-		table, texts := NewTable(500), make([][]byte, 1<<14) // more than are remembered
+		table, texts := NewTable(500), make([][]byte, 1<<14) // more texts than the cache holds
 		for i := range texts {
 			texts[i] = utf16(strings.Replace(text, "@p1", fmt.Sprint(i), 1))
 		}
