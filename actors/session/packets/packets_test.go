@@ -82,7 +82,7 @@ func TestEndOfTheStream(t *testing.T) {
 
 func TestMalformedHeader(t *testing.T) {
 	c, other := pair(t)
-	if _, err := other.Write(make([]byte, tds.HeaderSize)); err != nil { // of length 0
+	if _, err := other.Write(make([]byte, tds.HeaderSize)); err != nil { // a packet of length 0
 		t.Fatal(err)
 	}
 	if _, _, err := c.Next(); !errors.Is(err, ErrMalformed) {
@@ -112,11 +112,11 @@ func TestAsk(t *testing.T) {
 	}
 	c.Take(h.Length)
 
-	// Unasked words: nothing is sent, and they can still be read.
+	// If the peer has sent unsolicited data, Ask sends nothing, and the data can still be read.
 	if _, err := other.Write(answer); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.fill(); err != nil { // they have come
+	if err := c.fill(); err != nil { // wait until the data has arrived
 		t.Fatal(err)
 	}
 	c.release()
@@ -135,7 +135,7 @@ func TestAsk(t *testing.T) {
 	}
 }
 
-// A message for which there is no room at once goes out whole.
+// A message that exceeds the send buffer is still sent completely.
 func TestAskALot(t *testing.T) {
 	c, other := pair(t)
 	question := bytes.Repeat(message("question"), 1<<20)

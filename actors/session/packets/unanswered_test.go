@@ -5,9 +5,8 @@ import (
 	"testing"
 )
 
-// A server is played that answers in order and acknowledges attentions in a
-// message of their own or in the one they cut short. What it was sent and has
-// answered must always be known.
+// A simulated server answers in order, and acknowledges an attention separately or in the response
+// that it aborts. Unanswered must always match its state.
 func TestUnanswered(t *testing.T) {
 	for seed := range uint64(2000) {
 		r := rand.New(rand.NewPCG(seed, 4))
@@ -15,7 +14,7 @@ func TestUnanswered(t *testing.T) {
 		var sent []bool // true for an attention
 		for range 50 {
 			switch k := r.IntN(3); {
-			case k == 0 && u.Requests() == 0: // one request at a time, but for those behind an attention
+			case k == 0 && u.Requests() == 0: // one request at a time, except after an attention
 				if !u.Add(false) {
 					t.Fatal("no room")
 				}
