@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// Pauses without a reset make the node wait longer; a client that was wrongly
-// taken for one that resets ends it.
+// Pauses without a reset raise the idle threshold. One miss ends reclaiming for the application.
 func TestHabits(t *testing.T) {
 	h := new(Habit)
 	is := func(want time.Duration, known bool) {
@@ -30,8 +29,7 @@ func TestHabits(t *testing.T) {
 	is(2*time.Minute, false)
 }
 
-// More applications than are remembered make room for each other, but for those
-// of which it was found out that their clients must be left alone.
+// When the table is full, applications evict each other, except those that have had a miss.
 func TestManyApplications(t *testing.T) {
 	var c Clients
 	named := func(n int) Application { return Application{"app", strconv.Itoa(n)} }
@@ -52,13 +50,13 @@ func TestManyApplications(t *testing.T) {
 	}
 }
 
-// gives notes when it was told to give its connection back.
+// gives records each call of GiveWay.
 type gives struct{ since []time.Time }
 
 func (g *gives) GiveWay(since time.Time) { g.since = append(g.since, since) }
 
-// The client that has been idle longest comes first, and none before it was idle for
-// long enough or after it has come back.
+// The longest-idle client is reclaimed first. No client is reclaimed before its threshold, or after it
+// has become active again.
 func TestReclaim(t *testing.T) {
 	var c Clients
 	h, now := c.HabitOf(Application{"u", "app"}), time.Now()
