@@ -77,7 +77,7 @@ func TestSessionsOfAllLengths(t *testing.T) {
 		} else if err != nil {
 			t.Fatal(err)
 		}
-		// A shorter session leaves parts of the one before behind.
+		// A shorter session leaves stale parts of the previous one.
 		d := tds.RecoveryData{Initial: long.Initial, Current: tds.RecoveryRecord{States: states}}
 		if got, err := b.Open(d); err != nil || !bytes.Equal(got, want) {
 			t.Fatalf("%d bytes became %d, %v", n, len(got), err)
@@ -123,7 +123,7 @@ func TestSeqGoesOn(t *testing.T) {
 	}
 }
 
-// FuzzOpen opens what clients may send: only a session that was sealed is one.
+// FuzzOpen checks that Open accepts only sealed sessions.
 func FuzzOpen(f *testing.F) {
 	b := keys(f, "east", "one", "two").Bind(alice)
 	f.Add(carried(f, b, []byte("state")).Append(nil))
