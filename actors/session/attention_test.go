@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// interruptible answers batches but "slow", which only an attention ends, in
-// the way that end says.
+// interruptible answers every batch except "slow", which runs until an attention. end sends that
+// response.
 func interruptible(end func(c *tdstest.ServerConn) error) handler {
 	return func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		switch {
@@ -28,7 +28,7 @@ func reply(status tds.DoneStatus) func(*tdstest.ServerConn) error {
 	return func(c *tdstest.ServerConn) error { return c.Reply(tds.Done{Status: status}.Append(nil, c.Version)) }
 }
 
-// inTwo is how SQL Server ends a request that was cancelled.
+// inTwo ends a canceled request in two messages, as SQL Server does.
 func inTwo(c *tdstest.ServerConn) error {
 	if err := reply(tds.DoneError)(c); err != nil {
 		return err
@@ -45,7 +45,7 @@ func startSlow(t *testing.T, s *tdstest.Server, c *tdstest.Client) {
 	s.WaitReceived(tds.PacketSQLBatch, before+1)
 }
 
-// statuses reads n messages and returns what their last tokens say.
+// statuses reads n messages and returns the statuses of their final DONE tokens.
 func statuses(t *testing.T, c *tdstest.Client, n int) (all []tds.DoneStatus) {
 	t.Helper()
 	for range n {
@@ -174,8 +174,8 @@ func TestAttentionRacesTheResponse(t *testing.T) {
 	}
 }
 
-// With two requests on their way nobody can tell which one an attention cut
-// short: the session ends and the backend is not used again.
+// With two requests in flight, it is unknown which one an attention has canceled. The session ends,
+// and the backend is not reused.
 func TestAttentionOfPipelinedRequests(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, sqlServer(interruptible(inTwo)))
@@ -224,14 +224,14 @@ func unfinished(typ tds.PacketType, payload []byte) []byte {
 	return append(h.Append(nil), payload...)
 }
 
-// poolings are what a test runs in that is to hold in each.
+// poolings runs f in each pooling mode.
 func poolings(t *testing.T, f func(t *testing.T, change func(*setup))) {
 	t.Run("session", func(t *testing.T) { f(t, nil) })
 	t.Run("transaction", func(t *testing.T) { f(t, transactionPooled(1)) })
 }
 
-// A client whose source fails in the middle of a message takes the message back
-// by an attention; one acknowledgement answers both.
+// A client whose data source fails in the middle of a message cancels it with an attention. One
+// acknowledgement answers both.
 func TestAttentionAmidAMessage(t *testing.T) {
 	t.Parallel()
 	batch := tds.SQLBatch{Text: "INSERT t VALUES ('" + strings.Repeat("x", 1000)}.Append(nil, tds.V74)
@@ -276,7 +276,7 @@ func TestAttentionAmidAMessage(t *testing.T) {
 	})
 }
 
-// So it is with a long message that gets no connection, whose end nobody has waited for.
+// The same applies to a long message that is refused before its end has arrived.
 func TestAttentionAmidAMessageThatIsRefused(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, newServer(t, sqlServer(answerAll)).Addr(), transactionPooled(1))
@@ -306,8 +306,7 @@ func unended(msg []byte) []byte {
 	return msg
 }
 
-// A request that its application takes back before its first byte is an empty
-// message with the IGNORE bit.
+// A request that is canceled before its first byte is an empty message with the IGNORE bit.
 func TestRequestTakenBackEmpty(t *testing.T) {
 	t.Parallel()
 	poolings(t, func(t *testing.T, change func(*setup)) {
@@ -343,8 +342,7 @@ func TestRequestTakenBackEmpty(t *testing.T) {
 	})
 }
 
-// The next request may come right behind an attention, and so may the next
-// attention.
+// The next request, or the next attention, may immediately follow an attention.
 func TestRequestBehindAnAttention(t *testing.T) {
 	t.Parallel()
 	poolings(t, func(t *testing.T, change func(*setup)) {

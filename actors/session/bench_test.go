@@ -68,7 +68,7 @@ func TestRelayAllocates(t *testing.T) {
 			}
 		})
 		t.Logf("encrypted %v: %v allocations a round trip", encrypted, allocs)
-		// crypto/tls has its own, on the client's side as well.
+		// crypto/tls allocates, also on the client's side.
 		if most := 1.0; !encrypted && allocs > most {
 			t.Errorf("%v allocations a round trip", allocs)
 		}
@@ -114,9 +114,8 @@ func BenchmarkRoundTrip(b *testing.B) {
 	}
 }
 
-// BenchmarkIdleSession reports what a session that waits for its client costs
-// in heap and stack, its backend connection and its share of the governor
-// included: all of the process, less the same number of clients without a node.
+// BenchmarkIdleSession reports the heap and stack of an idle session, including its backend and its
+// share of the governor. It subtracts the memory of as many clients without a node.
 func BenchmarkIdleSession(b *testing.B) {
 	const sessions = 1000
 	request, response := sampleExchange()
@@ -132,7 +131,7 @@ func BenchmarkIdleSession(b *testing.B) {
 		if err := roundTrip(c.Conn(), request, make([]byte, len(response))); err != nil {
 			b.Fatal(err)
 		}
-		return raw // what the client has of TLS is left to the collector
+		return raw // the client's TLS state is left to the garbage collector
 	}
 	grown := func(addr string, cfg tdstest.ClientConfig) (total, stacks float64) {
 		conns := make([]net.Conn, sessions)

@@ -39,7 +39,7 @@ func (l *logBook) lines() []string {
 	return strings.Split(strings.TrimSpace(l.b.String()), "\n")
 }
 
-// logged makes a node log at info, one in that number of clients.
+// logged makes a node log at info level, sampling one in sample clients.
 func (n *node) logged(sample int, slow time.Duration) *logBook {
 	l := &logBook{}
 	n.log.to(l)
@@ -59,7 +59,7 @@ func value(t *testing.T, line, name string) string {
 	return v
 }
 
-// The line of a client that has ended says where its time went.
+// The log line of a disconnected client breaks down its time.
 func TestClientLine(t *testing.T) {
 	t.Parallel()
 	for _, pooling := range []string{"session", "transaction"} {
@@ -126,8 +126,7 @@ func TestClientLine(t *testing.T) {
 	}
 }
 
-// Of many clients as many are logged as was asked for, and all that failed or
-// waited long.
+// Clients are logged at the sample rate, and always if they failed or waited long.
 func TestClientSample(t *testing.T) {
 	t.Parallel()
 	var out logBook
@@ -169,7 +168,7 @@ func TestUnsampledClientsCostNothing(t *testing.T) {
 	}
 }
 
-// A client that gives up while it waits has waited all the same, and for what.
+// A wait that the client abandons is still logged, with its cause.
 func TestAWaitThatTheClientBreaksOff(t *testing.T) {
 	t.Parallel()
 	for _, pooling := range []string{"session", "transaction"} {
@@ -177,7 +176,7 @@ func TestAWaitThatTheClientBreaksOff(t *testing.T) {
 			var dialing sync.WaitGroup
 			tx := &txServer{slow: untilAttention}
 			server := newServer(t, tx.script(), tx.script(), tx.script()).Addr()
-			if opening { // nobody answers there
+			if opening { // the server does not respond
 				l, err := net.Listen("tcp", "127.0.0.1:0")
 				if err != nil {
 					t.Fatal(err)
@@ -201,7 +200,7 @@ func TestAWaitThatTheClientBreaksOff(t *testing.T) {
 			conn := c.Conn()
 			dialing.Go(func() {
 				cfg := credentials()
-				cfg.Login.UserName = "other" // whose login needs a connection in either pooling
+				cfg.Login.UserName = "other" // a new user, whose login needs a connection in either pooling mode
 				_ = c.Connect(cfg)
 			})
 			g := &n.governor.Gauges
@@ -233,8 +232,7 @@ func TestAWaitThatTheClientBreaksOff(t *testing.T) {
 	}
 }
 
-// A storm of clients that are turned away for one reason has one line a second, which
-// counts the others.
+// Mass rejections for one reason are logged once per second, with the number of suppressed lines.
 func TestStormsAreLoggedOnceASecond(t *testing.T) {
 	t.Parallel()
 	for name, err := range map[string]error{

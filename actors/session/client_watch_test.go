@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// A connection that rests is not the client's while the rest of its request is on the way.
+// A client holds no connection while the rest of its request is still arriving.
 func TestSlowRequestHoldsNoConnection(t *testing.T) {
 	t.Parallel()
 	n, _ := startTransactionPooling(t, &txServer{}, transactionPooled(2))

@@ -49,17 +49,16 @@ func busyServer(login time.Duration, resets *atomic.Int64) tdstest.Script {
 	}}
 }
 
-// BenchmarkTransactionManyClients has 300 clients ask all the time for one of 50 backends.
-// It tells how long a request takes, the wait included, as the longest of the
-// clients has it and in the median.
+// BenchmarkTransactionManyClients runs 300 busy clients on 50 backends. It reports the longest and the
+// median request time, including the wait.
 func BenchmarkTransactionManyClients(b *testing.B) {
 	const clients, backends = 300, 50
 	for _, kind := range []struct {
 		name  string
 		hold  time.Duration
 		login time.Duration
-		cold  bool          // the start counts too
-		think time.Duration // of a client between its requests
+		cold  bool          // include the cold start
+		think time.Duration // a client's pause between requests
 		text  func(client, n int) string
 	}{
 		{"reads", 0, 0, false, 0, func(int, int) string { return "SELECT a FROM t" }},

@@ -114,7 +114,7 @@ func TestClientVanishesBetweenRequests(t *testing.T) {
 	}
 }
 
-// Half a request has reached the server: nothing but closing helps.
+// If half a request has reached the server, the connection must be closed.
 func TestClientVanishesMidRequest(t *testing.T) {
 	t.Parallel()
 	for name, leave := range endings {
@@ -139,8 +139,7 @@ func TestClientVanishesMidRequest(t *testing.T) {
 	}
 }
 
-// A part of a packet has not reached the server: the connection is as good as
-// it was.
+// If a partial packet has not reached the server, the connection stays usable.
 func TestClientVanishesMidHeader(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
@@ -153,8 +152,8 @@ func TestClientVanishesMidHeader(t *testing.T) {
 	n.gauges(1, 1, 0)
 }
 
-// The server dies: the client reads why if it has seen nothing of a response
-// yet, and is cut off if it has.
+// When the server dies, the client gets an error if no response has begun, and is disconnected
+// otherwise.
 func TestBackendDies(t *testing.T) {
 	t.Parallel()
 	part := tds.AppendMessage(nil, tds.PacketReply, 0, 51, 4096, make([]byte, 5000))[:4096] // a first packet
@@ -177,7 +176,7 @@ func TestBackendDies(t *testing.T) {
 						return err
 					}
 					if !tc.told {
-						<-read // an RST would take it back
+						<-read // an RST would discard the unread data
 					}
 					end(c.Conn())
 					return io.EOF
@@ -206,8 +205,8 @@ func TestBackendDies(t *testing.T) {
 	}
 }
 
-// A client whose server has gone while both were idle must learn it before its
-// driver's pool gives the connection to somebody.
+// If the server disconnects while both are idle, the client must notice before its driver's pool
+// reuses the connection.
 func TestBackendDiesWhileIdle(t *testing.T) {
 	t.Parallel()
 	for name, end := range endings {
@@ -248,8 +247,8 @@ func TestBackendDiesInThePool(t *testing.T) {
 	n.gauges(1, 0, 1)
 }
 
-// A request too large for the sockets' buffers, and a server that dies without
-// reading it: the client gets to write all of it and then reads why.
+// The server dies without reading a request that exceeds the socket buffers. The client can finish
+// writing, and then reads the error.
 func TestBackendDiesMidRequest(t *testing.T) {
 	t.Parallel()
 	for name, end := range endings {
@@ -277,8 +276,8 @@ func TestBackendDiesMidRequest(t *testing.T) {
 	}
 }
 
-// A server that does not react to the attention for a client that is gone is
-// given up, and its slot freed.
+// If a server ignores the attention for a disconnected client, the connection is closed and its slot
+// freed.
 func TestStalledDrain(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, sqlServer(interruptible(func(*tdstest.ServerConn) error { return nil })))

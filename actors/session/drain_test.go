@@ -11,8 +11,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// Clients that can go on elsewhere are let go first, a few at a time. What they
-// find is the end of the connection and nothing before it.
+// Clients with session recovery are disconnected first, a few at a time, and without any message.
 func TestDrainBeginsWithClientsThatCanGoOn(t *testing.T) {
 	t.Parallel()
 	s := &txServer{}
@@ -45,8 +44,8 @@ func TestDrainBeginsWithClientsThatCanGoOn(t *testing.T) {
 	})
 }
 
-// Java's pools ask before they hand out a connection, but not one that was used a moment
-// ago: its client is let go later, or when the pool asks.
+// Java pools validate a connection before reuse, unless it was just used. Such a client is
+// disconnected later, or at its validation query.
 func TestDrainLetsJavasPoolsAsk(t *testing.T) {
 	t.Parallel()
 	s := &txServer{}
@@ -80,8 +79,7 @@ func TestDrainLetsJavasPoolsAsk(t *testing.T) {
 	eventually(t, "the client that pauses has gone", func() bool { return n.srv.Connections() == 0 })
 }
 
-// What an INSERT has left can be asked for as long as its backend waits for that: no
-// other node knows it.
+// A drain waits for the identity hold, because no other node could return the identity value.
 func TestDrainWaitsForTheQuestionAfterAnInsert(t *testing.T) {
 	t.Parallel()
 	s := &txServer{}

@@ -10,7 +10,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// transactional answers BEGIN and COMMIT in text and as requests of their own.
+// transactional answers BEGIN and COMMIT, as SQL text and as transaction manager requests.
 func transactional(gate <-chan struct{}) handler {
 	return func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		env := func(typ tds.EnvType) error {
@@ -92,8 +92,8 @@ func TestDrain(t *testing.T) {
 	n.gauges(5, 5, 0)
 }
 
-// A client that sends its next request with the answer to the last one, while
-// the session leaves: the backend must not go back with that request on it.
+// A client sends its next request just as its session is drained. The backend must not be released
+// with that request on it.
 func TestDrainRacesRequests(t *testing.T) {
 	t.Parallel()
 	arrived := make(chan struct{}, 100)
@@ -195,8 +195,8 @@ func TestSessionTimeout(t *testing.T) {
 	n.gauges(2, 2, 0)
 }
 
-// The actor stops without having been told that its client is gone: the
-// backend must not stay leased, nor open without a slot.
+// The actor stops without a notification that its client is gone. The backend must not stay leased, or
+// open without a slot.
 func TestActorStops(t *testing.T) {
 	t.Parallel()
 	for name, attach := range map[string]string{"pooled": "", "dedicated": "x.mdf"} {

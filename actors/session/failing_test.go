@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// A session that fails for one client after another, though it can be reset, is
-// closed, in both poolings.
+// A server session that fails for several clients in a row is closed in both pooling modes, even if it
+// can be reset.
 func TestBackendThatFailsForEverybody(t *testing.T) {
 	t.Parallel()
 	poolings(t, func(t *testing.T, change func(*setup)) {

@@ -6,8 +6,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// A client that hangs up at any byte of its login costs nobody else anything, and the
-// server hears nothing of it.
+// A client that disconnects at any byte of its login affects no other client, and causes no server
+// traffic.
 func TestLoginCutAtEveryByte(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))

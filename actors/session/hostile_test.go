@@ -134,7 +134,7 @@ func TestHostileClients(t *testing.T) {
 	}
 }
 
-// One byte at a time does not hold the login's deadline off.
+// Sending one byte at a time does not extend the login deadline.
 func TestSlowClientIsDropped(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "127.0.0.1:1", func(o *setup) { o.loginTimeout = 150 * time.Millisecond })
@@ -164,7 +164,7 @@ func TestLoginTimeoutEndsWithTheLogin(t *testing.T) {
 			return err
 		}
 		silent := n.dial()
-		closed(t, silent) // which takes as long as the time-out
+		closed(t, silent) // this takes as long as the timeout
 		query(t, c, "SELECT n")
 		return nil
 	})

@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// registered is a Server with that number of sessions, of which each hundredth waits for
-// a backend and each thousandth is pinned.
+// registered returns a Server with n sessions. One in 100 waits for a backend, and one in 1,000 is
+// pinned.
 func registered(n int) *Server {
 	var testRef Ref
 	srv := &Server{Node: "n1"}
@@ -35,7 +35,7 @@ func registered(n int) *Server {
 	return srv
 }
 
-// The first of many are found, in order, and no more are kept than asked for.
+// Find returns the first sessions in order, and keeps no more than requested.
 func TestFind(t *testing.T) {
 	t.Parallel()
 	srv := registered(5000)
@@ -69,7 +69,7 @@ func TestFind(t *testing.T) {
 	}
 }
 
-// A look at 300,000 sessions.
+// BenchmarkFind searches 300,000 sessions.
 func BenchmarkFind(b *testing.B) {
 	srv := registered(300_000)
 	b.ReportAllocs()

@@ -45,7 +45,7 @@ func TestAbandonedBulkLoad(t *testing.T) {
 	}
 }
 
-// What a server reports in a cancelled response pins only if its next response upholds it.
+// State that a server reports in a canceled response pins only if its next response confirms it.
 func TestCancelPinsOnlyForLastingState(t *testing.T) {
 	t.Parallel()
 	for withdrawn, want := range map[bool]string{true: "", false: "server_state"} {

@@ -97,7 +97,7 @@ func TestWarmReuse(t *testing.T) {
 	var answers [][]byte
 	for i := range 4 {
 		cfg := credentials()
-		cfg.Login.ClientPID = uint32(i) // another process all the same
+		cfg.Login.ClientPID = uint32(i) // a different process shares the connection anyway
 		c := n.connect(cfg)
 		answers = append(answers, c.Login.Message.Payload)
 		if i%2 == 0 {
@@ -259,7 +259,7 @@ func TestQueueing(t *testing.T) {
 	}
 	leaves, stays := start(), start()
 	waiting(2)
-	// The queue is full: the next is told so.
+	// The queue is full, so the next login gets an error.
 	c := n.dial()
 	if err := c.Connect(credentials()); err == nil || !slices.Equal(numbers(c.Login), []int32{50005}) {
 		t.Errorf("got %v, %v", err, numbers(c.Login))
@@ -331,7 +331,7 @@ func TestServerRefusesWithBackendTLSOff(t *testing.T) {
 	_ = s.Wait(1)
 }
 
-// A client that was told to encrypt and logs in in clear is told once more.
+// A client that logs in unencrypted although encryption is required gets an error message.
 func TestClearLoginIsToldToEncrypt(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
@@ -386,8 +386,7 @@ func TestLoginWithoutPreLogin(t *testing.T) {
 	}
 }
 
-// Drivers that ask for MARS work without it if told so, and say by themselves
-// that there can be no second open result.
+// Drivers work without MARS if it is declined, and themselves reject a second open result.
 func TestMARSIsDeclined(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, resettingServer(answerAll))

@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/client"
 )
 
-// A session whose client has gone, and that was not told, is found and ended.
+// A session that missed its client's disconnect is found and stopped.
 func TestLostSession(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, newServer(t, sqlServer(answerAll)).Addr(), nil)

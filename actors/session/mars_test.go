@@ -56,7 +56,7 @@ func (n *node) multiplexed() *smp.Mux {
 	return m
 }
 
-// promisedMARS logs a client in that sends frames from then on.
+// promisedMARS logs in a client that sends SMP frames from then on.
 func (n *node) promisedMARS() net.Conn {
 	n.t.Helper()
 	c := n.dial()
@@ -75,7 +75,7 @@ func (n *node) promisedMARS() net.Conn {
 	}
 	conn := g.Conn
 	if secure, ok := conn.(*tds.PacketConn); ok {
-		conn = secure.Conn // which takes frames
+		conn = secure.Conn // the frames are sent over TLS
 	}
 	return conn
 }

@@ -21,7 +21,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// inUse is the memory that is reachable, and that of stacks, in bytes.
+// inUse returns the reachable memory and the stack memory, in bytes.
 func inUse() (total, stacks int64) {
 	runtime.GC()
 	runtime.GC() // pools keep what they hold over one collection
@@ -30,8 +30,7 @@ func inUse() (total, stacks int64) {
 	return int64(m.HeapAlloc + m.StackInuse), int64(m.StackInuse)
 }
 
-// unread is how many bytes the connections of a listening port have received
-// and nobody has read.
+// unread returns how many received bytes are unread on the connections of a listening port.
 func unread(t testing.TB, port int) int {
 	t.Helper()
 	f, err := os.Open("/proc/net/tcp")
@@ -158,9 +157,9 @@ func TestMemoryOfClientsBeforeLogin(t *testing.T) {
 	}
 }
 
-// Memory is given out in certain sizes, above 512 bytes with a header of 8, and
-// there can be 300,000 of these. A field that does not fit costs each client 64
-// bytes or more: first see whether another order of the fields has room for it.
+// Memory is allocated in size classes, with an 8-byte header above 512 bytes, and there can be 300,000
+// clients. A field that crosses a class costs each client 64 bytes or more, so try reordering the
+// fields first.
 func TestClientsFitTheirMemory(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ is, most uintptr }{

@@ -76,16 +76,16 @@ func (c *counts) total() (sum int) {
 	return sum
 }
 
-// node is all of a node that sessions need: one bucket behind one port.
+// node is the part of a node that sessions need: one bucket and one port.
 type node struct {
-	log      logOutput // of the sessions
+	log      logOutput // the sessions' log
 	t        testing.TB
 	srv      *Server
 	bucket   bucket.Config
 	governor *bucket.Metrics
 	dropped  counts
 	errors   counts
-	trips    counts // the node's own, by purpose
+	trips    counts // the node's own round trips, by purpose
 	queries  count
 	failing  count
 	logins   count
@@ -105,7 +105,7 @@ func (l *logOutput) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// setup is what a test may change of a node.
+// setup is the node configuration that a test may change.
 type setup struct {
 	limit        int
 	queue        bucket.QueueSettings
@@ -343,7 +343,7 @@ func (n *node) clientTLS() *tls.Config {
 	return &tls.Config{RootCAs: tdstest.Roots(n.cert), ServerName: "localhost"}
 }
 
-// dial connects a client that has said nothing yet.
+// dial connects a client without sending anything.
 func (n *node) dial() *tdstest.Client {
 	n.t.Helper()
 	return dial(n.t, n.addr())
@@ -420,7 +420,7 @@ func asTimeout(err error, ne *net.Error) bool {
 	return errors.As(err, ne) && (*ne).Timeout()
 }
 
-// numbers are those of a response's errors.
+// numbers returns the error numbers of a response.
 func numbers(r tdstest.Response) (all []int32) {
 	for _, e := range r.Errors() {
 		all = append(all, e.Number)

@@ -53,7 +53,7 @@ func TestIdleSessionsAreParked(t *testing.T) {
 				clients = append(clients, c)
 			}
 			eventually(t, "all are parked", func() bool { return n.parkedSessions() == 6 })
-			for range 3 { // they serve, and are parked again
+			for range 3 { // the sessions serve requests, and are parked again
 				for _, c := range clients {
 					query(t, c, "SELECT n")
 				}
@@ -110,8 +110,8 @@ func TestParkingRacesRequests(t *testing.T) {
 	}
 }
 
-// A client whose request was just read is neither parked nor let go, however long it was
-// idle before: the rest of the request is still to be read.
+// A client whose request has begun to arrive is neither parked nor drained, however long it was idle
+// before.
 func TestWhoseRequestHasComeIsNotIdle(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, newServer(t, (&txServer{}).script()).Addr(), transactionPooled(1))

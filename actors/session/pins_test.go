@@ -38,8 +38,8 @@ func (p *pinCounts) get(reason string) int {
 	return p.now[reason]
 }
 
-// dotnet is a login as Microsoft's .NET driver sends it: it names the highest
-// version of column encryption that it speaks.
+// dotnet returns a login like Microsoft.Data.SqlClient's, which offers its highest version of column
+// encryption.
 func dotnet() tdstest.ClientConfig {
 	cfg := credentials()
 	cfg.Login.Features = []tds.Feature{{ID: tds.FeatureSessionRecovery}, {ID: tds.FeatureColumnEncryption, Data: []byte{3}}}
@@ -86,7 +86,7 @@ func TestDotnetIsPooled(t *testing.T) {
 						t.Errorf("%d are still counted", got)
 					}
 				}
-				want := 2 // the first finds out
+				want := 2 // the first login detects the enclave
 				if enclave {
 					want = 1 + clients
 				}
@@ -98,7 +98,7 @@ func TestDotnetIsPooled(t *testing.T) {
 	}
 }
 
-// With pooling: observe clients that are not pooled at all are counted by why.
+// In observe mode, clients that cannot be pooled are counted by reason.
 func TestObserveCountsTheUnpooled(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// There is one place that makes tokens of a refusal, so that all name the node and the bucket.
+// Only one function encodes refusals, so that all of them name the node and the bucket.
 func TestRefusalsAreToldInOnePlace(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("internal/*/*.go")

@@ -17,12 +17,11 @@ func plainBegin() tdstest.Step {
 	return tdstest.Begin(tdstest.Handshake{Encryption: tds.EncryptNotSupported})
 }
 
-// handler answers one request, or does not. Resets are answered before it is
-// asked, and an empty text stands for what is not a batch.
+// handler may answer one request. Resets are answered before it is called. text is empty unless the
+// request is a batch.
 type handler func(c *tdstest.ServerConn, m tds.Message, text string) error
 
-// sqlServer is a script for a server that lets everybody in and answers
-// requests with h.
+// sqlServer is a script for a server that accepts every login and answers requests with h.
 func sqlServer(h handler) tdstest.Script {
 	return tdstest.Script{plainBegin(), tdstest.LoginOK(), loop(h)}
 }
@@ -74,7 +73,7 @@ func loopAll(h handler) tdstest.Step {
 	}
 }
 
-// hangup makes the end of a connection the ordinary end of a script.
+// hangup treats a closed connection as the normal end of a script.
 func hangup(err error) error {
 	for _, h := range []error{io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, syscall.ECONNRESET, syscall.EPIPE} {
 		if errors.Is(err, h) {

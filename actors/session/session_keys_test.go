@@ -39,9 +39,8 @@ func keeper(keeps bool) tdstest.Script {
 	}}
 }
 
-// In session pooling no key of the session context reaches the next client, though
-// some servers keep them at a reset. Others serve the next client with the same
-// connection, and are asked about it once.
+// In session pooling, no session context key reaches the next client, although some servers keep keys
+// at a reset. Other servers are probed once, and their connections are reused.
 func TestKeysOfTheSessionContextStayWithTheirClient(t *testing.T) {
 	t.Parallel()
 	for _, keeps := range []bool{true, false} {

@@ -141,7 +141,7 @@ func TestRelayedLoginFails(t *testing.T) {
 	}
 }
 
-// A login that goes back and forth without end is ended.
+// A login with unlimited round trips is terminated.
 func TestRelayedLoginIsBounded(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, tdstest.Script{plainBegin(), func(c *tdstest.ServerConn) error {
@@ -185,7 +185,7 @@ func TestRelayedLoginClientVanishes(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		script tdstest.Script
-		wait   tds.PacketType // that the server has when the client goes
+		wait   tds.PacketType // the last message that the server has received when the client disconnects
 	}{
 		{"while dialling", tdstest.Script{tdstest.Expect(tds.PacketPreLogin, nil), stall}, tds.PacketPreLogin},
 		{"while the server thinks", tdstest.Script{plainBegin(), stall}, tds.PacketLogin7},
@@ -231,7 +231,7 @@ func TestRelayedLoginKilled(t *testing.T) {
 	n.gauges(0, 0, 0)
 }
 
-// A drain that comes while the login is under way takes effect after it.
+// A drain during a login takes effect after the login.
 func TestRelayedLoginDrained(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, tdstest.Script{plainBegin(), leg("challenge"), tdstest.Expect(tds.PacketSSPI, nil), tdstest.LoginOK(), loop(answerAll)})

@@ -73,9 +73,8 @@ func inPieces(r *rand.Rand, w io.Writer, b []byte) error {
 	return nil
 }
 
-// Whatever the sizes of packets and the pieces that they come in, both sides
-// see the very bytes that the other has sent, but for the status bits that
-// mean nothing to clients.
+// For any packet sizes and fragmentation, each side receives exactly the bytes that the other sent,
+// except for status bits that clients ignore.
 func TestRelayIsByteIdentical(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []string{"plain", "wrapped TLS", "strict"} {
@@ -192,7 +191,7 @@ func TestPipelining(t *testing.T) {
 			t.Fatalf("response %d has %d rows, %v", i, r.Rows, err)
 		}
 	}
-	// All is answered: the connection is as good as any.
+	// All requests are answered, so the connection can be reused.
 	_ = c.Close()
 	n.gauges(1, 1, 0)
 	if n.governor.CleanFailed.(*count).get() != 0 {
@@ -200,7 +199,7 @@ func TestPipelining(t *testing.T) {
 	}
 }
 
-// What a server says beyond its answer belongs to nobody.
+// Unsolicited data after a response ends the session.
 func TestUnsolicitedBytesEndTheSession(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, _ string) error {
@@ -254,8 +253,8 @@ func TestPacketsThatMakeNoSense(t *testing.T) {
 	}
 }
 
-// A request that comes in pieces slower than a client is watched after, many
-// times in a row, so that watching begins and ends at odd moments.
+// Many requests arrive in pieces, more slowly than watch.After, so that watching starts and stops at
+// arbitrary points.
 func TestManySlowRequests(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {

@@ -16,8 +16,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// sockets counts the connections of this process to a server's port that are
-// established, by the word of the kernel.
+// sockets returns the kernel's count of this process's established connections to a server's port.
 func sockets(t *testing.T, s *tdstest.Server) int {
 	t.Helper()
 	file, err := os.ReadFile("/proc/self/net/tcp")
@@ -38,8 +37,8 @@ func sockets(t *testing.T, s *tdstest.Server) int {
 	return n
 }
 
-// governed serves a bucket with that number of slots, and checks at each report
-// that what it counts as closed is closed.
+// governed serves a bucket with that many slots, and checks at each report that connections counted as
+// closed are closed.
 func governed(t *testing.T, s *tdstest.Server, slots int, change func(*setup)) *node {
 	t.Helper()
 	n := startNode(t, s.Addr(), func(o *setup) {
@@ -70,9 +69,9 @@ func (n *node) entitle(version uint64, slots int, force bool) {
 	}
 }
 
-// forceWithin bounds how long it takes until no slot is in use, whatever
-// clients and server do. It is less than a second on an idle machine, and less
-// than [limits.Params.Guard] must bear. What the machine runs besides does not count.
+// forceWithin limits the time until no slot is in use, whatever clients and server do. That takes less
+// than a second on an idle machine, and must fit within [limits.Params.Guard]. Other load on the
+// machine is not counted.
 const forceWithin = 5 * time.Second
 
 // force takes all slots away, and waits until none is in use.
@@ -95,7 +94,7 @@ func pooledLogin() tds.Login7 {
 	return l
 }
 
-// told checks that the client reads that the slot was lost, and no more.
+// told checks that the client receives the slot-lost error and nothing else.
 func told(t *testing.T, c *tdstest.Client) {
 	t.Helper()
 	if r, err := c.Read(); err != nil || !slices.Equal(numbers(r), []int32{50016}) {
@@ -104,8 +103,8 @@ func told(t *testing.T, c *tdstest.Client) {
 	closed(t, c)
 }
 
-// A client that waits for an answer is told why there is none; an idle one is
-// closed, and so is one that has begun to read an answer.
+// A client that awaits a response gets an error. An idle client, and one whose response has begun, is
+// disconnected.
 func TestSlotLost(t *testing.T) {
 	t.Parallel()
 	part := tds.AppendMessage(nil, tds.PacketReply, 0, 51, 4096, make([]byte, 5000))[:4096]
@@ -156,8 +155,8 @@ func TestSlotLost(t *testing.T) {
 	}
 }
 
-// A request too large for the sockets' buffers, of which the server reads
-// nothing: the client gets to write all of it and then reads why.
+// The server reads nothing of a request that exceeds the socket buffers. The client can finish
+// writing, and then reads the error.
 func TestSlotLostMidRequest(t *testing.T) {
 	t.Parallel()
 	stall := make(chan struct{})
@@ -181,7 +180,7 @@ func TestSlotLostMidRequest(t *testing.T) {
 	told(t, c)
 }
 
-// A login for which a connection is being opened is called off.
+// A login whose connection is being opened is canceled.
 func TestSlotLostWhileDialling(t *testing.T) {
 	t.Parallel()
 	for name, begin := range map[string]tdstest.Step{
@@ -223,7 +222,7 @@ func TestSlotLostWhileDialling(t *testing.T) {
 	}
 }
 
-// A session that opened its connection itself loses it in each phase.
+// A dedicated connection is revoked in every phase.
 func TestSlotLostWithAnOwnConnection(t *testing.T) {
 	t.Parallel()
 	relayed := func(t *testing.T, n *node) *tdstest.Client {
@@ -321,7 +320,7 @@ func TestSlotLostWithAClientThatDoesNotRead(t *testing.T) {
 	}
 }
 
-// Without the right to dial nothing is opened, for nobody.
+// No connection is opened without the right to dial.
 func TestNoRightToDial(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))

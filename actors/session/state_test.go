@@ -60,7 +60,7 @@ func TestStep(t *testing.T) {
 		{"acquiring", acquiring, Kill{refusal.Killed}, []effect{killed}, stageAcquiring, nil},
 		{"acquiring, draining", drainingAcquiring, grant(pooled), []effect{doServe{pooled}, doDrainConn{}}, stageServing, pooled},
 		{"acquiring, killed", dyingAcquiring, Kill{refusal.Killed}, nil, stageAcquiring, nil},
-		{"acquiring, killed", dyingAcquiring, grant(pooled), []effect{doServe{pooled}}, stageServing, pooled}, // the client's connection gives it back
+		{"acquiring, killed", dyingAcquiring, grant(pooled), []effect{doServe{pooled}}, stageServing, pooled}, // the client's connection releases the lease
 
 		{"serving", serving, in, nil, stageServing, pooled},
 		{"serving", serving, grant(other), []effect{doRelease{other, bucket.Unused}, doStop{}}, stageServing, pooled},

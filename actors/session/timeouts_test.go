@@ -14,7 +14,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// Whoever keeps time after a reload also meets clients that have not logged in yet.
+// The timeout sweep after a reload also visits clients that have not logged in yet.
 func TestTimekeepingMeetsClientsBeforeTheirLogin(t *testing.T) {
 	t.Parallel()
 	srv := new(Server)
@@ -78,8 +78,8 @@ func bothPoolings(t *testing.T, f func(t *testing.T, pooled bool)) {
 	}
 }
 
-// isTold reads a response that must end in the error alone, behind which the node
-// closes the connection.
+// isTold reads a response that must end with only the error, after which the node closes the
+// connection.
 func isTold(t *testing.T, c *tdstest.Client, want refusal.Cause) {
 	t.Helper()
 	r, err := c.Read()
@@ -120,7 +120,7 @@ func TestIdleTransactionTimeout(t *testing.T) {
 				t.Fatal(err)
 			}
 			isTold(t, c, cause)
-			query(t, other, "SELECT n") // was in none
+			query(t, other, "SELECT n") // this client had no transaction
 			if slices.Contains(tx.texts(), "UPDATE the second half") {
 				t.Error("the second half has run")
 			}
@@ -155,8 +155,7 @@ func TestClientIdleTimeout(t *testing.T) {
 	})
 }
 
-// A request that runs for too long is cancelled at the server, whose connection
-// lives on.
+// A request that runs too long is canceled at the server, and its connection is reused.
 func TestQueryTimeout(t *testing.T) {
 	t.Parallel()
 	for name, slow := range map[string]func(*tdstest.ServerConn, []byte) error{
@@ -192,8 +191,7 @@ func TestQueryTimeout(t *testing.T) {
 	}
 }
 
-// A server that does not answer the attention loses the connection, and the client
-// is told all the same.
+// If the server ignores the attention, its connection is closed, and the client still gets the error.
 func TestQueryTimeoutOfDeafServer(t *testing.T) {
 	t.Parallel()
 	bothPoolings(t, func(t *testing.T, pooled bool) {
@@ -214,7 +212,7 @@ func TestQueryTimeoutOfDeafServer(t *testing.T) {
 	})
 }
 
-// A reload holds for clients that are connected.
+// A reload applies to clients that are already connected.
 func TestTimeoutsAfterReload(t *testing.T) {
 	t.Parallel()
 	n, _, _ := lateRig(t, false, Timeouts{Session: time.Hour}, nil)
@@ -232,8 +230,7 @@ func TestTimeoutsAfterReload(t *testing.T) {
 	closed(t, c)
 }
 
-// An operator who sets a time limit in an emergency learns what the clients did that are
-// over it already.
+// When a timeout is set by a reload, the statements of clients that already exceed it are reported.
 func TestStatementFromBeforeTheTimeout(t *testing.T) {
 	t.Parallel()
 	bothPoolings(t, func(t *testing.T, pooled bool) {

@@ -121,7 +121,7 @@ func TestSetupIsSentAhead(t *testing.T) {
 		play(t, c, "SELECT 1")
 		s.expect(t, "SELECT 1", "!"+arithAbort)
 	}
-	// A client that gets its own connection again keeps it as it is.
+	// A client that gets its previous connection again needs no reset.
 	play(t, a, "SELECT 2", "SELECT 3")
 	s.expect(t, "SELECT 2", "SELECT 3")
 	play(t, b, "SELECT 4")
@@ -272,7 +272,7 @@ func TestCancelBehindSetupAhead(t *testing.T) {
 	s.expect(t, "!cleaning", arithAbort, "EXEC p")
 }
 
-// Clients that mostly need the same setup, so that it is sent ahead, see what they see alone.
+// With setups sent ahead, clients get the same results as on a dedicated connection.
 func TestSetupAheadRandom(t *testing.T) {
 	t.Parallel()
 	const state = "SELECT CONCAT(@@ROWCOUNT, '|', @@TRANCOUNT, '|', @@OPTIONS, '|', @@LOCK_TIMEOUT, '|', DB_NAME(), '|', @@IDENTITY, '|', SESSION_CONTEXT(N'k'), '|', " +

@@ -27,7 +27,7 @@ func manage(t testing.TB, c *tdstest.Client, m tds.TransMgr) tdstest.Response {
 	return r
 }
 
-// begins begins a transaction, which must be all that the client is told.
+// begins begins a transaction, and checks that the response has nothing else.
 func begins(t testing.TB, c *tdstest.Client) {
 	t.Helper()
 	if r := manage(t, c, tds.TransMgr{Type: tds.TMBegin}); r.Err() != nil || c.Transaction == 0 {
@@ -46,7 +46,7 @@ func commits(t testing.TB, c *tdstest.Client) {
 	}
 }
 
-// Clients with autocommit off have a backend while they do something.
+// Clients with autocommit off hold a backend only once their transaction has run a statement.
 func TestIdleTransactionsHoldNothing(t *testing.T) {
 	t.Parallel()
 	n, srv, _ := startPrepared(t, 5)
@@ -81,7 +81,7 @@ func TestIdleTransactionsHoldNothing(t *testing.T) {
 	}
 }
 
-// beginner is a server that counts begins and does to each what the test says.
+// beginner is a server that counts BEGIN requests and answers them as the test directs.
 type beginner struct {
 	mu    sync.Mutex
 	count int
@@ -120,8 +120,8 @@ func (b *beginner) script() tdstest.Script {
 	})
 }
 
-// What the server says against a begin is the answer to the first request, and
-// the client knows that there is no transaction.
+// If the server refuses a deferred BEGIN, the first request gets that error, and the client learns
+// that it has no transaction.
 func TestBeginIsRefused(t *testing.T) {
 	t.Parallel()
 	s := &beginner{do: func(c *tdstest.ServerConn, n int) (bool, error) {
@@ -144,7 +144,7 @@ func TestBeginIsRefused(t *testing.T) {
 	n.gauges(1, 0, 1)
 }
 
-// A server that goes while nothing has run in a transaction costs its client nothing.
+// Losing the server does not affect a client whose transaction is empty.
 func TestServerGoesBeforeTheBegin(t *testing.T) {
 	t.Parallel()
 	s := &beginner{do: func(_ *tdstest.ServerConn, n int) (bool, error) { return n%2 == 1, io.EOF }}
@@ -161,8 +161,7 @@ func TestServerGoesBeforeTheBegin(t *testing.T) {
 	n.gauges(1, 1, 0)
 }
 
-// A request that is refused or given up while it waits leaves the transaction as
-// it was: empty, and open.
+// A request that is refused or canceled in the queue leaves the transaction open and empty.
 func TestEmptyTransactionOutlivesRequests(t *testing.T) {
 	t.Parallel()
 	n, _, _ := startPrepared(t, 1)
@@ -228,7 +227,7 @@ func TestDescriptorsInPieces(t *testing.T) {
 	}
 }
 
-// The isolation level comes with the begin, and stays with the client.
+// The isolation level of a BEGIN stays with the client.
 func TestIsolationComesWithTheBegin(t *testing.T) {
 	t.Parallel()
 	const level = "SELECT 1 WHERE @@TRANCOUNT = %d AND 4 = (SELECT transaction_isolation_level FROM sys.dm_exec_sessions WHERE session_id = @@SPID)"
@@ -252,7 +251,7 @@ func TestIsolationComesWithTheBegin(t *testing.T) {
 	}
 }
 
-// A request names a transaction that the node has begun and that is over.
+// A request names a deferred transaction that has already ended.
 func TestStrayEmptyTransaction(t *testing.T) {
 	t.Parallel()
 	n, _, _ := startPrepared(t, 2)
@@ -267,8 +266,8 @@ func TestStrayEmptyTransaction(t *testing.T) {
 	n.gauges(1, 1, 0)
 }
 
-// A client whose transaction is empty is idle: it is drained, in both poolings,
-// and the end of session_timeout ends it.
+// A client with an empty transaction counts as idle for drains and session_timeout, in both pooling
+// modes.
 func TestEmptyTransactionIsIdle(t *testing.T) {
 	t.Parallel()
 	for _, pooled := range []bool{true, false} {
@@ -322,7 +321,7 @@ func TestEmptyTransactionIsIdle(t *testing.T) {
 	}
 }
 
-// One in which something has run is not.
+// A client whose transaction has run a statement is not idle.
 func TestUsedTransactionIsNotIdle(t *testing.T) {
 	t.Parallel()
 	for _, pooled := range []bool{true, false} {
@@ -337,7 +336,7 @@ func TestUsedTransactionIsNotIdle(t *testing.T) {
 			begins(t, c)
 			query(t, c, "SELECT 1")
 			n.srv.Drain()
-			query(t, c, "SELECT 1") // DrainAll has come to the session, or comes now: it stays
+			query(t, c, "SELECT 1") // the session stays, whether the drain has reached it yet or not
 			if i := n.srv.sessions.conns()[0].Info(); !i.InTx || i.EmptyTx {
 				t.Errorf("%+v", i)
 			}
@@ -350,8 +349,7 @@ func TestUsedTransactionIsNotIdle(t *testing.T) {
 	}
 }
 
-// The queue is short: a client that gets no backend is told so, and is still in
-// its transaction.
+// A client that gets no backend receives an error, and stays in its transaction.
 func TestEmptyTransactionInTheQueue(t *testing.T) {
 	t.Parallel()
 	s := &txServer{}
@@ -369,7 +367,7 @@ func TestEmptyTransactionInTheQueue(t *testing.T) {
 	n.gauges(1, 0, 1)
 }
 
-// What an INSERT leaves can be asked for after the commit too.
+// The identity value of an INSERT can be read after the commit too.
 func TestIdentityAfterCommit(t *testing.T) {
 	t.Parallel()
 	_, srv, _ := startPrepared(t, 1)
@@ -391,8 +389,8 @@ func TestIdentityAfterCommit(t *testing.T) {
 	}
 }
 
-// An INSERT that makes no identity value shows none of another client's, whatever
-// has had the client keep its connection before.
+// An INSERT that generates no identity value never exposes another client's, whatever the reason why
+// the connection was kept.
 func TestIdentityOfOthersInAKeptConnection(t *testing.T) {
 	t.Parallel()
 	for name, keep := range map[string]func(*testing.T, *tdstest.Client){
@@ -423,9 +421,8 @@ func TestIdentityOfOthersInAKeptConnection(t *testing.T) {
 	}
 }
 
-// The isolation level that a begin asks for stays with the client, whether
-// anything has run in the transaction, whatever backend it has, and in versions
-// whose transactions are begun by text.
+// The isolation level of a BEGIN stays with the client: for empty transactions, on any backend, and in
+// TDS versions that begin transactions by SQL text.
 func TestLevelOfATransactionBegunLate(t *testing.T) {
 	t.Parallel()
 	const serializable = 4
@@ -463,8 +460,8 @@ func TestLevelOfATransactionBegunLate(t *testing.T) {
 	}
 }
 
-// A cancel can come while the server begins the client's transaction: it is the
-// client's all the same, and ends when the client ends it.
+// If a cancel arrives while the server begins the transaction, the transaction still belongs to the
+// client, and ends when the client ends it.
 func TestCancelWhileATransactionIsBegun(t *testing.T) {
 	t.Parallel()
 	n, _, _ := startPrepared(t, 2)

@@ -34,9 +34,9 @@ func BenchmarkTransactionRoundTrip(b *testing.B) {
 	}
 }
 
-// BenchmarkTransactionAdded compares what a node adds to a round trip by session and
-// by transaction, in blocks that take turns: what else the machine does meets
-// all alike. The server echoes, which shows the node's part at its largest.
+// BenchmarkTransactionAdded compares the latency that a node adds in session and transaction pooling.
+// Alternating blocks spread the machine's noise evenly. The server only echoes, which maximizes the
+// node's share.
 func BenchmarkTransactionAdded(b *testing.B) {
 	const block = 200
 	request, response := sampleExchange()
@@ -86,8 +86,8 @@ func BenchmarkTransactionAdded(b *testing.B) {
 	b.ReportMetric(transaction/session, "ratio")
 }
 
-// BenchmarkTransactionQueue has 32 clients ask all the time for one of 4 backends that
-// answer at once: an operation is a request that has waited in the queue.
+// BenchmarkTransactionQueue runs 32 busy clients on 4 backends that respond instantly. An operation is
+// one queued request.
 func BenchmarkTransactionQueue(b *testing.B) {
 	const clients = 32
 	request, response := sampleExchange()
@@ -112,8 +112,8 @@ func BenchmarkTransactionQueue(b *testing.B) {
 	})
 }
 
-// BenchmarkTransactionIdleSession is what a client costs that has run a request and
-// has no backend, once its session has given up its goroutine.
+// BenchmarkTransactionIdleSession reports the memory of a parked client that has run a request and
+// holds no backend.
 func BenchmarkTransactionIdleSession(b *testing.B) {
 	const sessions = 2000
 	request, response := sampleExchange()
@@ -146,7 +146,7 @@ func BenchmarkTransactionIdleSession(b *testing.B) {
 			runtime.KeepAlive(conns)
 			return float64(after-before) / sessions
 		}
-		all := grown(n.addr()) // what the client's side weighs is in it
+		all := grown(n.addr()) // includes the memory of the client's side
 		n.gone()
 		n.srv.StopParking()
 		b.ReportMetric(all, "B/session")

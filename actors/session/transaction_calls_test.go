@@ -14,8 +14,7 @@ func prepExecRPC(text string) []byte {
 	return textParam(append(tds.ParamHeader{Status: tds.ParamByRef, Type: intN}.Append(nil), 0), "", text)
 }
 
-// Clients that call procedures as ODBC does share one backend, whether there is
-// such a procedure or not.
+// Clients that call procedures as ODBC does share one backend, whether or not the procedure exists.
 func TestTransactionODBCCalls(t *testing.T) {
 	t.Parallel()
 	n, _, pins := startPrepared(t, 1)
@@ -72,8 +71,8 @@ func TestTransactionCursorEnds(t *testing.T) {
 	}
 }
 
-// A cursor whose opening was cancelled does not keep the connection: the client has no
-// handle for it, and what there may be of it is gone before the next request.
+// A cursor whose open was canceled does not pin. The client has no handle for it, and any remains are
+// cleared before the next request.
 func TestCursorThatWasCancelled(t *testing.T) {
 	t.Parallel()
 	for _, proc := range []tds.ProcID{tds.ProcCursorOpen, tds.ProcCursorExecute, tds.ProcCursorPrepExec, tds.ProcCursorPrepare} {

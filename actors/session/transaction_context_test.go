@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// After a request that gives a key of the session context a value that no text
-// shows, the server is asked for it. Clients that it does not tell stay where they are.
+// A session context key whose value the text does not show is read back from the server. If that
+// fails, the client stays pinned.
 func TestContextIsReadBack(t *testing.T) {
 	t.Parallel()
 	const ask = "SELECT SESSION_CONTEXT(N'tenant') PRINT ''"
@@ -21,8 +21,8 @@ func TestContextIsReadBack(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		answer func(c *tdstest.ServerConn) []byte
-		want   string // pins
-		asked  int    // in two such batches
+		want   string // the expected pins
+		asked  int    // probe queries in two such batches
 	}{
 		{"told", textAnswer("a"), "", 2},
 		{"not known", unknown, "session_context", 1},

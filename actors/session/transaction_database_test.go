@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// A client whose database is gone is told so, keeps its connection, and can go on in
-// another one. Nothing of it runs in the login's database instead.
+// A client whose database is gone gets an error, stays connected, and can switch to another database.
+// None of its requests runs in the login's database instead.
 func TestTransactionClosedDatabase(t *testing.T) {
 	t.Parallel()
 	for _, begun := range []bool{false, true} {
@@ -44,7 +44,7 @@ func TestTransactionClosedDatabase(t *testing.T) {
 				t.Errorf("a call in a database that is gone: error %d", got)
 			}
 		}
-		if !begun { // else the transaction is open at the server, in a database that is not the client's
+		if !begun { // otherwise the transaction is open at the server, in a database other than the client's
 			if got := errorOf(c.Query("USE neither")); got != 911 {
 				t.Errorf("USE of another that is not there: error %d", got)
 			}

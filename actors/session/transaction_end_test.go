@@ -6,7 +6,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// A reset that leaves the transaction open leaves the client its backend.
+// If a reset leaves the transaction open, the client keeps its backend.
 func TestTransactionResetKeepsTransaction(t *testing.T) {
 	t.Parallel()
 	s := &txServer{}
@@ -37,8 +37,8 @@ func TestTransactionResetKeepsTransaction(t *testing.T) {
 	n.gauges(1, 1, 0)
 }
 
-// After an error that ends the connection nobody gets it, and the client is
-// hung up on as the server would do.
+// After a fatal error the connection is not reused, and the client is disconnected as the server would
+// do.
 func TestTransactionFatalError(t *testing.T) {
 	t.Parallel()
 	s := &txServer{}
@@ -52,8 +52,7 @@ func TestTransactionFatalError(t *testing.T) {
 	n.gauges(1, 1, 0)
 }
 
-// A backend that is kept for a client dies in the moment in which the client's
-// next request comes. The race detector looks on.
+// A client's backend dies just as its next request arrives. This test relies on the race detector.
 func TestTransactionBackendDiesAsRequestComes(t *testing.T) {
 	t.Parallel()
 	s := &txServer{}
@@ -71,7 +70,7 @@ func TestTransactionBackendDiesAsRequestComes(t *testing.T) {
 	n.gauges(0, 0, 0)
 }
 
-// Nobody gets the answer of a server that did not do the node's reset.
+// A response is not forwarded if the server did not perform the node's reset.
 func TestAnswerWithoutResetIsNotPassedOn(t *testing.T) {
 	t.Parallel()
 	s := &txServer{deaf: true}

@@ -12,12 +12,12 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// killer is a server that ends a session, once, instead of answering what
-// contains a word.
+// killer is a server that kills a session once, instead of answering a request that contains a given
+// word.
 type killer struct {
 	mu    sync.Mutex
 	word  string
-	heard []string // words of the node's and the clients', in order
+	heard []string // the words received from the node and the clients, in order
 }
 
 func (k *killer) script() tdstest.Script {
@@ -43,7 +43,7 @@ func (k *killer) script() tdstest.Script {
 			if err := c.Reply(tds.Done{Status: tds.DoneError}.Append(e.Append(nil, c.Version), c.Version)); err != nil {
 				return err
 			}
-			_, err := c.Receive() // a server closes, but not at once
+			_, err := c.Receive() // a real server closes the connection, but not immediately
 			return err
 		case m.Type == tds.PacketTransMgr:
 			return c.Reply(tds.Done{}.Append(tds.EnvChange{Type: tds.EnvBeginTransaction, NewBytes: tds.TransactionBytes(9)}.Append(nil), c.Version))
@@ -52,7 +52,7 @@ func (k *killer) script() tdstest.Script {
 	})
 }
 
-// kill ends the session that hears this next.
+// kill kills the next session that receives word.
 func (k *killer) kill(word string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -65,8 +65,8 @@ func (k *killer) all() []string {
 	return slices.Clone(k.heard)
 }
 
-// A session that the server ends while the node makes it ready has answered
-// nothing: the request is made ready for again, on another one.
+// If the server kills a session while the node prepares it, the request has not run, and is retried on
+// another connection.
 func TestEndedWhilePreparing(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -123,7 +123,7 @@ func TestEndedInACatalogQuery(t *testing.T) {
 	}
 }
 
-// A client whose backend is lost with something of its own in it is told so.
+// A client that loses a backend with its session state gets an error.
 func TestEndedWithStateWhilePreparing(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"INSERT t VALUES (1)", longText("INSERT t VALUES (1)")} {
@@ -142,7 +142,7 @@ func TestEndedWithStateWhilePreparing(t *testing.T) {
 	}
 }
 
-// What is over pins nobody, though no text says that it is over; what is not does.
+// State that has ended does not pin, even if no text shows that it ended. State that remains does.
 func TestTransactionAsksWhatErrorsLeft(t *testing.T) {
 	t.Parallel()
 	n, _, _ := startPrepared(t, 1)
@@ -207,8 +207,7 @@ func TestProcedureLateInALongBatch(t *testing.T) {
 	}
 }
 
-// Nor does anybody know what triggers a long batch sets off, unless it is asked first which
-// tables have some.
+// The triggers that a long batch fires are unknown until the tables with triggers have been read.
 func TestTriggerLateInALongBatch(t *testing.T) {
 	t.Parallel()
 	n, srv, _ := startPrepared(t, 2)

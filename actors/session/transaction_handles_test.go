@@ -13,7 +13,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// tokensOf spells the tokens of a response.
+// tokensOf formats the tokens of a response.
 func tokensOf(r tdstest.Response) string {
 	var all strings.Builder
 	fmt.Fprintln(&all, r.Rows, "rows")

@@ -15,8 +15,7 @@ import (
 	"sluice.internal/sluice.git/internal/testwait"
 )
 
-// A request that comes as the hold for an identity ends finds the bucket
-// informed: it is served, whoever was first.
+// A request that arrives just as the identity hold ends is served, whichever comes first.
 func TestTransactionHoldEndsAsARequestComes(t *testing.T) {
 	t.Parallel()
 	const hold = 300 * time.Microsecond

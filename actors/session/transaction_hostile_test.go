@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// A response that nobody can follow is passed on, and pins the client to a
-// connection that nobody gets after it.
+// A response that cannot be parsed is forwarded, and pins the client to a connection that is not
+// reused afterwards.
 func TestTransactionUnreadableResponse(t *testing.T) {
 	t.Parallel()
 	garbage := append([]byte{0x42}, "this is no token"...)
@@ -37,14 +37,14 @@ func TestTransactionUnreadableResponse(t *testing.T) {
 		t.Errorf("pinned by %q", got)
 	}
 	n.gauges(1, 0, 1)
-	query(t, c, "SELECT 1") // its own goes on
+	query(t, c, "SELECT 1") // the client's own session continues
 	n.gauges(1, 0, 1)
 	query(t, n.connect(credentials()), "SELECT 1")
 	_ = c.Close()
 	eventually(t, "the connection is closed", func() bool { return srv.Open() == 1 })
 }
 
-// What cannot be read is not a reason to tell the client of the server's state.
+// An unparsable response does not cause the server's session state to be forwarded.
 func TestTransactionUnreadableThenState(t *testing.T) {
 	t.Parallel()
 	srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
@@ -72,8 +72,8 @@ func TestTransactionUnreadableThenState(t *testing.T) {
 	}
 }
 
-// A server that answers twice is out of step: what it said goes to nobody else,
-// and the client, which has its answer, is closed with the connection.
+// A server that answers twice is out of sync. The extra response reaches no other client, and the
+// client is disconnected with the connection.
 func TestTransactionServerAnswersTwice(t *testing.T) {
 	t.Parallel()
 	srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
@@ -138,7 +138,7 @@ func TestTransactionServerSpeaksUnasked(t *testing.T) {
 	}
 }
 
-// A handle of another client is unknown, whoever had the connection.
+// Another client's handle is unknown, whichever client used the connection last.
 func TestTransactionForeignHandle(t *testing.T) {
 	t.Parallel()
 	ran := make(chan tds.Message, 10)
@@ -204,7 +204,7 @@ func TestTransactionForeignHandle(t *testing.T) {
 	}
 }
 
-// A descriptor that is nobody's, or another client's, takes no backend.
+// A request with an unknown transaction descriptor, or another client's, gets no backend.
 func TestTransactionStrayDescriptors(t *testing.T) {
 	t.Parallel()
 	s := &txServer{}

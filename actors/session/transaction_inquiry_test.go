@@ -11,8 +11,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// stuckServer answers everything but what stuck says: that gets an answer when
-// an attention comes, or never if the server is deaf.
+// stuckServer answers every request except those that stuck selects. Those are answered at an
+// attention, or never if deaf is set.
 func stuckServer(deaf *atomic.Bool, stuck func(c *tdstest.ServerConn, m tds.Message, text string) bool) tdstest.Script {
 	return resettingServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		switch {
@@ -39,15 +39,14 @@ func preparedAs(c *tdstest.ServerConn, handle int32) []byte {
 	return tds.Done{Kind: tds.TokenDoneProc, CurCmd: tds.CurCmdExecute}.Append(b, c.Version)
 }
 
-// A client may cancel its request while the node makes a backend ready for it,
-// and is answered at once, whatever the server does. It keeps the backend that
-// can still be used.
+// A cancel while the node prepares a backend is answered immediately, whatever the server does. A
+// backend that is still usable is kept.
 func TestCancelWhilePreparing(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name string
 		deaf bool
-		open int64 // backends that are left
+		open int64 // expected number of open backends
 	}{{"acknowledged", false, 2}, {"the server is deaf", true, 1}} {
 		t.Run(tt.name, func(t *testing.T) {
 			var deaf atomic.Bool
@@ -84,8 +83,8 @@ func TestCancelWhilePreparing(t *testing.T) {
 	}
 }
 
-// What a request needs, such as a schema lock, may take as long as the client waits for it,
-// and no longer.
+// Preparing a backend may block, for example on a schema lock, for as long as the client waits and no
+// longer.
 func TestPreparationWaitsAsTheClientDoes(t *testing.T) {
 	t.Parallel()
 	var deaf, locked atomic.Bool
@@ -141,8 +140,8 @@ func TestPreparationWaitsAsTheClientDoes(t *testing.T) {
 	n.gauges(2, 2, 0)
 }
 
-// A client that leaves frees the backend that is being made ready for it, also
-// with a request of which it has not sent all.
+// A client that disconnects frees the backend that is being prepared for it, even if its request is
+// incomplete.
 func TestLeavingWhilePreparing(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"SELECT 1", "SELECT 1 --" + strings.Repeat("x", maxJudged/2)} {

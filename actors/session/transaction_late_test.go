@@ -11,8 +11,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// learned is what a client learns from a response of its transaction, errors
-// and rows.
+// learned formats a response's transaction changes, errors and rows.
 func learned(r tdstest.Response) string {
 	var b strings.Builder
 	payload := string(r.Message.Payload)
@@ -29,12 +28,12 @@ func learned(r tdstest.Response) string {
 	return b.String()
 }
 
-// A client whose transactions the node begins late, and one that is alone with
-// the server, learn the same, whatever they do in whatever order.
+// A client with deferred transactions gets the same responses as a directly connected one, for any
+// sequence of requests.
 func TestLateBeginRandom(t *testing.T) {
 	t.Parallel()
 	n, _, _ := startPrepared(t, 2)
-	_, other, _ := startPrepared(t, 3) // a server of its own: writers wait for each other
+	_, other, _ := startPrepared(t, 3) // a separate server, because writers would block each other
 	texts := []string{
 		"SELECT @@TRANCOUNT", "SELECT @@TRANCOUNT", "SELECT COUNT(*) FROM %s", "INSERT %s VALUES (1)", "INSERT %s VALUES (1)", "DELETE %s",
 		"SELECT transaction_isolation_level FROM sys.dm_exec_sessions WHERE session_id = @@SPID", "SELECT 1/0", "SELECT * FROM nothing",

@@ -62,7 +62,7 @@ func TestTransactionGivenUpBeforeSent(t *testing.T) {
 	}
 }
 
-// A probe that leaves a transaction open costs the connection: nobody else may run in it.
+// A connection on which a probe query leaves a transaction open is closed.
 func TestProbeLeavesATransactionOpen(t *testing.T) {
 	t.Parallel()
 	srv := newServer(t, optionsServer(func(c *tdstest.ServerConn) []byte {
@@ -81,8 +81,8 @@ func TestProbeLeavesATransactionOpen(t *testing.T) {
 	}
 }
 
-// What a backend remembers of an earlier client is not shown to the next one, whatever that has
-// run there before, and however long the request that asks is.
+// An earlier client's identity values are never visible to the next client, whatever it has run before
+// and however long its request is.
 func TestTransactionIdentityOfOthers(t *testing.T) {
 	t.Parallel()
 	for _, read := range []string{"SCOPE_IDENTITY()", "@@IDENTITY"} {
@@ -99,8 +99,7 @@ func TestTransactionIdentityOfOthers(t *testing.T) {
 	}
 }
 
-// A server's numbers of prepared statements, named in a text, are found only by
-// the client that has them from that server.
+// A server handle in batch text works only for the client that received it from that server.
 func TestTransactionHandlesOfOthersInText(t *testing.T) {
 	t.Parallel()
 	batch := func(text string) func(*testing.T, *tdstest.Client) {
@@ -121,9 +120,9 @@ func TestTransactionHandlesOfOthersInText(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n, srv, _ := startPrepared(t, 1, func(o *setup) { o.transaction.StoredCode = nil }) // whose reading resets too
+			n, srv, _ := startPrepared(t, 1, func(o *setup) { o.transaction.StoredCode = nil }) // catalog queries would cause resets too
 			a, b := n.connect(credentials()), n.connect(credentials())
-			before := srv.Stats().Resets // of the reset check
+			before := srv.Stats().Resets // resets caused by the reset check
 			rpc(t, a, tds.ProcPrepare, append(prepareParams("", "SELECT 41"), intParam(nil, 1)...))
 			query(t, b, "SELECT 1")
 			ask(t, b)
@@ -137,8 +136,7 @@ func TestTransactionHandlesOfOthersInText(t *testing.T) {
 	}
 }
 
-// Not every server leaves the isolation level alone when it resets: it is
-// stated again.
+// The isolation level is set again after a reset, because some servers reset it.
 func TestTransactionIsolationAfterReset(t *testing.T) {
 	t.Parallel()
 	const level = "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE"
@@ -167,8 +165,8 @@ func TestTransactionIsolationAfterReset(t *testing.T) {
 	}
 }
 
-// A database that cannot be opened, of which servers say that the login failed
-// too, does not make the logins of the same user's other clients unknown.
+// An unavailable database, for which servers also report a failed login, does not invalidate the
+// stored logins of the user's other clients.
 func TestTransactionUnknownDatabaseOfOneClient(t *testing.T) {
 	t.Parallel()
 	n, _, _ := startPrepared(t, 2)
@@ -185,7 +183,7 @@ func TestTransactionUnknownDatabaseOfOneClient(t *testing.T) {
 	query(t, b, "SELECT 1") // on a backend that is opened for it
 }
 
-// A session that stops before it has read that its login is kept says so too.
+// A session that stops before it has read its grant still releases its stored login.
 func TestTransactionLoginOfStoppedSession(t *testing.T) {
 	t.Parallel()
 	n, _, _ := startPrepared(t, 1)

@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// A client that has a database to itself has the connection to itself too. It is
-// closed when the client leaves: a reset would not give the database back.
+// A client with exclusive access to a database is pinned. Its connection is closed when it
+// disconnects, because a reset would not end that access.
 func TestTransactionSingleUser(t *testing.T) {
 	t.Parallel()
 	srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
@@ -40,5 +40,5 @@ func TestTransactionSingleUser(t *testing.T) {
 		t.Error("the migration lost its connection")
 	}
 	_ = migration.Close()
-	n.gauges(1, 1, 0) // that of the other client
+	n.gauges(1, 1, 0) // only the other client's connection remains
 }

@@ -92,7 +92,7 @@ func TestTransactionTransactions(t *testing.T) {
 	}
 }
 
-// A request of a transaction that is over goes to no server.
+// A request that names an ended transaction is not sent to a server.
 func TestTransactionStrayTransaction(t *testing.T) {
 	t.Parallel()
 	s := &txServer{}
@@ -211,7 +211,7 @@ func TestTransactionAttention(t *testing.T) {
 		}
 	}
 	query(t, c, "SELECT 1")
-	for range 3 { // at rest, the backend is not its own
+	for range 3 { // a resting backend does not count as the client's
 		attention(c)
 		if got := statuses(t, c, 1); got[0] != tds.DoneAttention {
 			t.Errorf("at rest: %v", got)
@@ -321,8 +321,7 @@ func TestTransactionPipelining(t *testing.T) {
 	}
 }
 
-// The login of a client whose credentials are proven takes no backend, though
-// all are busy.
+// A login with proven credentials needs no backend, so it succeeds while all are busy.
 func TestTransactionLoginWithoutBackend(t *testing.T) {
 	t.Parallel()
 	s := &txServer{}
@@ -343,8 +342,7 @@ func TestTransactionLoginWithoutBackend(t *testing.T) {
 	}
 }
 
-// A backend that the server closes while it is idle is not the clients' matter;
-// one with a transaction is.
+// The loss of an idle backend affects no client. The loss of one with a transaction does.
 func TestTransactionBackendDies(t *testing.T) {
 	t.Parallel()
 	s := &txServer{}

@@ -34,7 +34,8 @@ func (p *pinsSeen) get() string {
 	return strings.Join(p.reasons, ",")
 }
 
-// startPrepared is a node in transaction pooling before a server that prepares.
+// startPrepared starts a node in transaction pooling, in front of a server that supports prepared
+// statements.
 func startPrepared(t testing.TB, limit int, change ...func(*setup)) (*node, *sandbox.Server, *pinsSeen) {
 	t.Helper()
 	srv, err := sandbox.Start(sandbox.Options{Databases: []string{"db"}, Logins: map[string]sandbox.Login{"u": {Password: "p"}}})
@@ -76,7 +77,7 @@ func textParam(b []byte, name, text string) []byte {
 	return append(binary.LittleEndian.AppendUint16(b, uint16(len(u))), u...)
 }
 
-// prepareParams are those of sp_prepare and, with a value behind, sp_prepexec.
+// prepareParams returns the parameters of sp_prepare, which sp_prepexec extends with values.
 func prepareParams(declared, text string) []byte {
 	b := append(tds.ParamHeader{Status: tds.ParamByRef, Type: intN}.Append(nil), 0)
 	return textParam(textParam(b, "", declared), "", text)
@@ -110,7 +111,7 @@ func handleOf(t *testing.T, c *tdstest.Client) (handle int32) {
 	return handle
 }
 
-// What took too long is told by its text, however it was run.
+// A timeout reports the statement's text, however the statement was run.
 func TestPreparedStatementThatTookTooLong(t *testing.T) {
 	t.Parallel()
 	n, _, _ := startPrepared(t, 1, func(o *setup) { o.timeouts.IdleTransaction = 100 * time.Millisecond })
@@ -160,8 +161,7 @@ func TestTransactionPreparedAcrossResets(t *testing.T) {
 	}
 }
 
-// What is prepared may itself show what another client left: then it is not
-// there any more.
+// A prepared statement cannot read state that another client left.
 func TestTransactionPreparedReadsNothingOfAnother(t *testing.T) {
 	t.Parallel()
 	n, srv, _ := startPrepared(t, 1)
@@ -174,8 +174,7 @@ func TestTransactionPreparedReadsNothingOfAnother(t *testing.T) {
 	}
 }
 
-// A message of which only the beginning was seen when a backend was taken is
-// judged by all of its calls, not by the prepared statement that comes first.
+// A streamed message is analyzed by all of its calls, not only by the prepared statement at its start.
 func TestTransactionLongCallBeforeAnother(t *testing.T) {
 	t.Parallel()
 	for _, more := range []bool{false, true} {
@@ -200,8 +199,8 @@ func TestTransactionLongCallBeforeAnother(t *testing.T) {
 	}
 }
 
-// A batch of several prepared statements that is longer than what is looked at first is
-// answered as by the server itself, on a backend that has none of them.
+// A batch of prepared statements that exceeds the inspected prefix gets the same response as from the
+// server itself, on a backend that has none of them.
 func TestTransactionLongBatchOfStatements(t *testing.T) {
 	t.Parallel()
 	n, srv, pins := startPrepared(t, 2)
@@ -216,7 +215,7 @@ func TestTransactionLongBatchOfStatements(t *testing.T) {
 		} {
 			handles = append(handles, rpc(t, c, tds.ProcPrepare, prepareParams(text[0], text[1])))
 		}
-		if c != direct { // what has them is in use
+		if c != direct { // the backend that has the statements is in use
 			other := n.connect(credentials())
 			query(t, other, "BEGIN TRAN")
 			query(t, other, "SELECT 1 AS one")
@@ -275,8 +274,8 @@ func TestTransactionLongBatchOfStatements(t *testing.T) {
 	}
 }
 
-// A cursor that is prepared has its number changed in all calls of a long batch. One that a
-// long request opens alone ties its client until it is closed, like others.
+// A prepared cursor's handle is translated in all calls of a long batch. A cursor that a long request
+// opens in its only call pins until it is closed, like any other.
 func TestTransactionLongCursorRequests(t *testing.T) {
 	t.Parallel()
 	n, _, _ := startPrepared(t, 1)
@@ -289,7 +288,7 @@ func TestTransactionLongCursorRequests(t *testing.T) {
 		if got := pinned(n); got != "" {
 			t.Fatalf("prepared: pinned by %q", got)
 		}
-		query(t, n.connect(credentials()), "EXEC sp_executesql N'SELECT 1 AS one'") // after a reset, by which it is lost
+		query(t, n.connect(credentials()), "EXEC sp_executesql N'SELECT 1 AS one'") // a reset discards the prepared cursor
 		var b []byte
 		for i := range calls {
 			if i > 0 {
@@ -323,8 +322,8 @@ func TestTransactionLongCursorRequests(t *testing.T) {
 	}
 }
 
-// In the text of a batch a client's handle becomes the backend's where the text runs it,
-// and stays as it is where it is a value.
+// In batch text, a client's handle is translated where it is executed, and unchanged where it is a
+// value.
 func TestTransactionHandlesInTexts(t *testing.T) {
 	t.Parallel()
 	n, _, _ := startPrepared(t, 1)

@@ -11,8 +11,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// A transaction that the server does not announce is found by asking, where
-// there is a doubt, and pins the client until it ends.
+// A transaction that the server does not announce is detected by a probe query when in doubt, and pins
+// the client until it ends.
 func TestSilentTransactions(t *testing.T) {
 	t.Parallel()
 	const asked = " | SELECT @@TRANCOUNT"
@@ -71,8 +71,8 @@ func TestSilentTransactions(t *testing.T) {
 	}
 }
 
-// A server that may keep CONTEXT_INFO and the session context at a reset shows
-// them to nobody else.
+// If a server may keep CONTEXT_INFO and the session context at a reset, they still reach no other
+// client.
 func TestContextOutlivesReset(t *testing.T) {
 	t.Parallel()
 	recovers := tds.FeatureExtAck{Features: []tds.Feature{{ID: tds.FeatureSessionRecovery}}}.Append(nil)
@@ -95,7 +95,7 @@ func TestContextOutlivesReset(t *testing.T) {
 		}
 		_ = c.Close()
 		n.gone()
-		n.gauges(0, 0, 0) // not handed on
+		n.gauges(0, 0, 0) // the connection is closed, not reused
 	}
 	n := startQuiet(t, &quietServer{ack: recovers}, AskWhereDoubtful)
 	c := n.connect(credentials())
@@ -106,7 +106,7 @@ func TestContextOutlivesReset(t *testing.T) {
 	n.gauges(1, 1, 0)
 }
 
-// What nobody says is taken for the worst.
+// If the probe query gets no answer, a transaction is assumed to be open.
 func TestSilentTransactionsUntold(t *testing.T) {
 	t.Parallel()
 	s := &quietServer{}
@@ -132,7 +132,7 @@ func TestAnnouncingModes(t *testing.T) {
 		name string
 		ack  []byte
 		mode Announcing
-		want []string // questions after a procedure, a BEGIN, a procedure; and the pins
+		want []string // probe queries after a procedure, a BEGIN and another procedure, and the pins
 	}{
 		{"looks like SQL Server", recovers, AskWhereDoubtful, []string{"0", "0", "1", "transaction"}},
 		{"does not", nil, AskWhereDoubtful, []string{"1", "0", "1", "transaction"}},
@@ -156,11 +156,11 @@ func TestAnnouncingModes(t *testing.T) {
 	}
 }
 
-// An attention, or the client's end, while the server is asked.
+// An attention or a disconnect arrives during a probe query.
 func TestAskingIsInterrupted(t *testing.T) {
 	t.Parallel()
 	asked, answer := make(chan struct{}, 1), make(chan struct{})
-	var known atomic.Bool // what the node asks at the first login
+	var known atomic.Bool // the node's probes at the first login
 	srv := newServer(t, tdstest.Script{plainBegin(), tdstest.LoginOK([]byte{}), loop(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		switch {
 		case m.Type == tds.PacketAttention:
@@ -202,7 +202,7 @@ func TestAskingIsInterrupted(t *testing.T) {
 	n.gauges(1, 1, 0)
 }
 
-// optionsServer answers a batch with an error if it says so, and ReadBack.
+// optionsServer answers ReadBack, and fails a batch that asks for an error.
 func optionsServer(answer func(c *tdstest.ServerConn) []byte) tdstest.Script {
 	return sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		var b []byte
@@ -243,9 +243,9 @@ func TestOptionsAreReadBack(t *testing.T) {
 		name   string
 		answer func(c *tdstest.ServerConn) []byte
 		text   string
-		want   string // pins
-		asked  int    // in two such batches
-		replay string // on another backend
+		want   string // the expected pins
+		asked  int    // probe queries in two such batches
+		replay string // expected setup on another backend
 	}{
 		{"told", textAnswer(nocount), "SET NOCOUNT ON SELECT 1/0", "", 1, "SET NOCOUNT ON"}, // the second time it holds already
 		{"not set", textAnswer("0|2147483647|-1|7|mdy|2|us_english|app"), "SET NOCOUNT ON SELECT 1/0", "", 2, "SET NOCOUNT OFF"},
@@ -300,8 +300,7 @@ func TestOptionsAreReadBack(t *testing.T) {
 	}
 }
 
-// Between INSERT BULK and the rows nothing is asked: the server would not take
-// the rows any more.
+// No probe query runs between INSERT BULK and its rows, which the server would then reject.
 func TestNothingIsAskedInABulkLoad(t *testing.T) {
 	t.Parallel()
 	s := &quietServer{}

@@ -9,15 +9,14 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// quietServer is a scripted server that announces no transactions of T-SQL but
-// by the commands of DONE tokens, as Babelfish does, and not even so inside
-// procedures. The requests of all its connections are kept.
+// quietServer is a scripted server that reveals T-SQL transactions only in DONE tokens, as Babelfish
+// does, and not at all inside procedures. It records the requests of all its connections.
 type quietServer struct {
 	mu   sync.Mutex
 	ran  []string
-	deny bool   // @@TRANCOUNT is not told
+	deny bool   // the query for @@TRANCOUNT is refused
 	ack  []byte // more tokens in the login's answer
-	keep bool   // CONTEXT_INFO, at a reset
+	keep bool   // a reset keeps CONTEXT_INFO
 }
 
 func (s *quietServer) texts() string {
@@ -77,7 +76,7 @@ func (s *quietServer) script() tdstest.Script {
 	}}
 }
 
-// connect logs a client in, with what the node asks about the server forgotten.
+// connect logs a client in, and drops the node's probe queries from the record.
 func (s *quietServer) connect(n *node) *tdstest.Client {
 	n.t.Helper()
 	c := n.connect(credentials())

@@ -13,8 +13,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// startUnreadable is a node with that number of backends, whose server does not show what
-// the procedure "sealed" does.
+// startUnreadable starts a node with limit backends, whose server hides the definition of the
+// procedure "sealed".
 func startUnreadable(t *testing.T, limit int, o sandbox.Options) *node {
 	t.Helper()
 	o.Databases, o.Logins = []string{"db"}, map[string]sandbox.Login{"u": {Password: "p"}}
@@ -36,8 +36,7 @@ func startUnreadable(t *testing.T, limit int, o sandbox.Options) *node {
 	return n
 }
 
-// again sends a request as the first of whoever gets the connection from the pool
-// of a driver.
+// again sends a request with a reset, as a driver's pool does when it reuses a connection.
 func again(t *testing.T, c *tdstest.Client, text string) tdstest.Response {
 	t.Helper()
 	sendReset(t, c, tds.PacketSQLBatch, 0, batchOf(text, 0))
@@ -48,7 +47,7 @@ func again(t *testing.T, c *tdstest.Client, text string) tdstest.Response {
 	return r
 }
 
-// habitual makes it known that the clients reset their connections.
+// habitual teaches the node that the clients reset their connections.
 func habitual(t *testing.T, n *node) {
 	t.Helper()
 	c := n.connect(credentials())
@@ -60,8 +59,7 @@ func habitual(t *testing.T, n *node) {
 	}
 }
 
-// Clients that call code which cannot be read share connections all the same, if
-// their driver resets them before the next user has them.
+// Clients that call unreadable code still share connections if their driver resets them before reuse.
 func TestReclaimFromClientsThatReset(t *testing.T) {
 	t.Parallel()
 	const see = "SELECT 1 WHERE SESSION_CONTEXT(N'tenant') IS NOT NULL"
@@ -84,8 +82,8 @@ func TestReclaimFromClientsThatReset(t *testing.T) {
 	}
 }
 
-// A client that comes back without a reset after all is told that its state is
-// gone, and does not go on without it. It happens to an application once.
+// A client that returns without a reset gets an error that its state is lost. That happens at most
+// once per application.
 func TestReclaimedStateIsNotMissedInSilence(t *testing.T) {
 	t.Parallel()
 	n := startUnreadable(t, 1, sandbox.Options{})
@@ -128,8 +126,8 @@ func TestReclaimedBeforeABeginWithReset(t *testing.T) {
 	query(t, b, "SELECT 1")
 }
 
-// Nothing is reclaimed that a client is known to need, or may need as its driver
-// resets nothing.
+// A connection is not reclaimed if its client is known to need its state, or if its driver sends no
+// resets.
 func TestNotReclaimed(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// What the last user of a client's connection leaves, and how the next one would
-// see it: each query has a row then.
+// leavings lists state that a client's previous user can leave, each with a query that returns a row
+// if the state is visible.
 var leavings = []struct{ name, leave, see string }{
 	{"session context", "EXEC sp_set_session_context N'tenant', N'first'", "SELECT 1 WHERE SESSION_CONTEXT(N'tenant') IS NOT NULL"},
 	{"CONTEXT_INFO", "SET CONTEXT_INFO 0x01", "SELECT 1 WHERE CONTEXT_INFO() = 0x01"},
@@ -21,8 +21,8 @@ var leavings = []struct{ name, leave, see string }{
 	{"a number of rows", "SELECT 1 AS a", "SELECT 1 WHERE @@ROWCOUNT > 0"},
 }
 
-// sendReset sends a request with a reset as drivers' pools do for the next user:
-// outside of whatever transaction the last one was in.
+// sendReset sends a request with a reset, as a driver's pool does for the next user: outside any
+// transaction of the previous one.
 func sendReset(t *testing.T, c *tdstest.Client, typ tds.PacketType, extra tds.Status, body []byte) {
 	t.Helper()
 	if err := c.Send(typ, tds.StatusReset|extra, body); err != nil {
@@ -35,8 +35,8 @@ func batchOf(text string, tran uint64) []byte {
 	return tds.SQLBatch{Headers: tds.AllHeaders{Transaction: tran}, Text: text}.Append(nil, tds.V74)
 }
 
-// A reset comes once. The request that brings it may reach no server, in any of
-// these ways; the next one finds nothing of the last user's all the same.
+// A driver sends a reset only once. If that request reaches no server, in any of these ways, the next
+// request must still see none of the previous user's state.
 func TestResetThatReachesNoServer(t *testing.T) {
 	t.Parallel()
 	read := func(t *testing.T, c *tdstest.Client) {
@@ -45,7 +45,7 @@ func TestResetThatReachesNoServer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// begin begins a long request, of which a server gets the beginning.
+	// begin starts a long request, whose first part reaches a server.
 	begin := func(t *testing.T, c *tdstest.Client, n *node) {
 		t.Helper()
 		b := tds.AppendMessage(nil, tds.PacketSQLBatch, tds.StatusReset, 0, 4096, batchOf(longText("SELECT 1"), 0))
@@ -59,7 +59,7 @@ func TestResetThatReachesNoServer(t *testing.T) {
 	}
 	for _, way := range []struct {
 		name  string
-		taken bool // others have all the connections that are free
+		taken bool // other clients hold all free connections
 		lose  func(t *testing.T, n *node, c *tdstest.Client)
 	}{
 		{"refused in the queue", true, func(t *testing.T, n *node, c *tdstest.Client) {

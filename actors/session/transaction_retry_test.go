@@ -17,8 +17,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// A killed query ends without a word of why, and the server hangs up a moment
-// later: whoever waits for the backend gets another one.
+// A killed query ends without an error, and the server disconnects shortly afterwards. A client that
+// waits for that backend gets another one.
 func TestKilledQueryCostsNobodyElse(t *testing.T) {
 	t.Parallel()
 	killed := make(chan struct{})
@@ -30,7 +30,7 @@ func TestKilledQueryCostsNobodyElse(t *testing.T) {
 		if err := reply(tds.DoneError)(c); err != nil {
 			return err
 		}
-		if _, err := c.Receive(); err != nil { // what comes now is not looked at any more
+		if _, err := c.Receive(); err != nil { // the server ignores further requests
 			return err
 		}
 		return net.ErrClosed
@@ -112,7 +112,7 @@ func TestUnresettableBackend(t *testing.T) {
 			func(c *tdstest.Client) error { return c.Batch("SELECT 1", 0) },
 			func(c *tdstest.Client) error { return c.Batch("SET LOCK_TIMEOUT 7 SELECT 1", 0) },
 			func(c *tdstest.Client) error { return c.Batch(longText("SELECT 1"), 0) },
-			func(c *tdstest.Client) error { return c.Batch("SELECT 1", tds.StatusReset) }, // its driver's pool asks for one
+			func(c *tdstest.Client) error { return c.Batch("SELECT 1", tds.StatusReset) }, // the driver's pool requests a reset
 			func(c *tdstest.Client) error {
 				return c.RPC(tds.RPCHeader{ProcID: tds.ProcPrepExec}, intParam(prepareParams("@a int", "SELECT @a"), 7), 0)
 			},
@@ -129,8 +129,8 @@ func TestUnresettableBackend(t *testing.T) {
 	}
 }
 
-// After the loss of its backend a client is told so in a way that makes its
-// driver's pool drop the connection: the next call has a new one.
+// The error for a lost backend makes the driver's pool drop the connection, so the next call gets a
+// new one.
 func TestDriverDropsALostConnection(t *testing.T) {
 	t.Parallel()
 	poolings(t, func(t *testing.T, change func(*setup)) {

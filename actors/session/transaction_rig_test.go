@@ -23,7 +23,7 @@ func transactionSettings() *TransactionSettings {
 	}
 }
 
-// transactionPooled makes a node pool by transaction, on that number of backends.
+// transactionPooled configures transaction pooling with limit backends.
 func transactionPooled(limit int) func(*setup) {
 	return func(o *setup) { o.limit, o.transaction = limit, transactionSettings() }
 }
@@ -33,10 +33,10 @@ func transactionPooled(limit int) func(*setup) {
 // everything else with a row, and "slow" when its gate opens or an attention comes.
 type txServer struct {
 	mu     sync.Mutex
-	last   uint64 // descriptor given out
+	last   uint64 // the last descriptor issued
 	resets int
 	ran    []string
-	deaf   bool // to resets
+	deaf   bool // the server ignores resets
 	slow   func(c *tdstest.ServerConn, head []byte) error
 }
 
@@ -117,7 +117,7 @@ func (s *txServer) script() tdstest.Script {
 				if err := c.Reply(tds.Done{Status: tds.DoneError}.Append(e.Append(body, c.Version), c.Version)); err != nil {
 					return hangup(err)
 				}
-				_, err := c.Receive() // a server closes, but not at once
+				_, err := c.Receive() // a real server closes the connection, but not immediately
 				return hangup(err)
 			case "hangup":
 				return nil

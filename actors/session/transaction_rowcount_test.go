@@ -20,8 +20,8 @@ func answerTo(t *testing.T, c *tdstest.Client, text string) string {
 	return got[0]
 }
 
-// Clients that use one backend in turns are told how many rows their own last request had,
-// as on a connection of their own.
+// Clients that share one backend each read the @@ROWCOUNT of their own last request, as on a dedicated
+// connection.
 func TestRowCountOfTheLastRequest(t *testing.T) {
 	t.Parallel()
 	n, srv, pins := startPrepared(t, 1)
@@ -36,7 +36,7 @@ func TestRowCountOfTheLastRequest(t *testing.T) {
 		for _, by := range []string{"a batch", "sp_executesql"} {
 			for _, read := range []string{"SELECT @@ROWCOUNT AS n", "SELECT @@ERROR AS n", "IF @@ROWCOUNT = 0 SELECT 'none' AS n ELSE SELECT 'some' AS n"} {
 				var answers []string
-				for _, c := range []*tdstest.Client{direct, n.connect(credentials())} { // which reads such values for the first time
+				for _, c := range []*tdstest.Client{direct, n.connect(credentials())} { // the pooled client reads such values for the first time
 					query(t, direct, "DELETE t INSERT t VALUES (1), (2), (3)")
 					if by == "a batch" {
 						query(t, c, text)
@@ -63,8 +63,7 @@ func TestRowCountOfTheLastRequest(t *testing.T) {
 	}
 }
 
-// What the node asks a backend for itself, and resets, change nothing of what the client reads
-// there of its last request.
+// The node's probe queries and resets do not change the @@ROWCOUNT that a client reads.
 func TestRowCountBehindQuestions(t *testing.T) {
 	t.Parallel()
 	n, srv, _ := startPrepared(t, 1)
@@ -72,7 +71,7 @@ func TestRowCountBehindQuestions(t *testing.T) {
 	query(t, direct, "CREATE TABLE t (a int) INSERT t VALUES (1), (2), (3)")
 	c, other := n.connect(credentials()), n.connect(credentials())
 	for i, before := range []string{"SELECT a FROM t", "SELECT a FROM t SET NOCOUNT ON", "SELECT a FROM t", "SET NOCOUNT ON SELECT a FROM t", "SELECT 1 / 0 AS a"} {
-		p := "p" + strconv.Itoa(i) // which nobody has read
+		p := "p" + strconv.Itoa(i) // a procedure that has not been read yet
 		query(t, direct, "CREATE PROCEDURE "+p+" AS DELETE t WHERE 1 = 0")
 		want, read := "3", "SELECT @@ROWCOUNT AS n EXEC "+p
 		switch {
@@ -98,8 +97,8 @@ func TestRowCountBehindQuestions(t *testing.T) {
 	}
 }
 
-// Nor does what is asked of a server that does not announce transactions while one is open. Its
-// clients of TDS 7.1 are told shorter counts.
+// Probes for unannounced transactions do not change @@ROWCOUNT either. TDS 7.1 clients get shorter
+// count fields.
 func TestRowCountInATransaction(t *testing.T) {
 	t.Parallel()
 	for _, v := range []tds.Version{tds.V71, tds.V74} {
@@ -125,8 +124,8 @@ func TestRowCountInATransaction(t *testing.T) {
 	}
 }
 
-// Nor does a question to the backend that a client keeps after it. Where the number is not known,
-// the client gets none that the answer had.
+// A probe query on a backend that the client keeps does not change @@ROWCOUNT. If the count is
+// unknown, the client never gets the probe's.
 func TestRowCountBehindAQuestionToItsOwn(t *testing.T) {
 	t.Parallel()
 	n, srv, _ := startPrepared(t, 1)
@@ -145,8 +144,8 @@ func TestRowCountBehindAQuestionToItsOwn(t *testing.T) {
 	}
 }
 
-// A request that runs no statement leaves @@ROWCOUNT and @@ERROR as another client's has set them:
-// the next one, or a transaction that begins with it, does not show them.
+// A request that runs no statement leaves another client's @@ROWCOUNT and @@ERROR on the backend.
+// Neither the next request nor its transaction sees them.
 func TestRowCountOfOthersBehindARequestWithoutStatements(t *testing.T) {
 	t.Parallel()
 	n, _, _ := startPrepared(t, 1)
@@ -175,7 +174,7 @@ func TestRowCountOfOthersBehindARequestWithoutStatements(t *testing.T) {
 	}
 }
 
-// A batch of which only the beginning was seen when a backend was taken is told the same.
+// A streamed batch reads the same @@ROWCOUNT.
 func TestRowCountInLongBatches(t *testing.T) {
 	t.Parallel()
 	n, srv, _ := startPrepared(t, 1)
@@ -190,8 +189,7 @@ func TestRowCountInLongBatches(t *testing.T) {
 	}
 }
 
-// A statement that could not even be prepared has had no rows: the number of an earlier request
-// is not the last one's.
+// After a statement that failed to prepare, @@ROWCOUNT is not that of an earlier request.
 func TestRowCountOfWhatWasNotRun(t *testing.T) {
 	t.Parallel()
 	prepared := 0
@@ -209,7 +207,7 @@ func TestRowCountOfWhatWasNotRun(t *testing.T) {
 	n := startNode(t, srv.Addr(), transactionPooled(1))
 	a, b := n.connect(credentials()), n.connect(credentials())
 	h := rpc(t, a, tds.ProcPrepare, prepareParams("", "SELECT a FROM t"))
-	query(t, b, "EXEC p") // a reset comes behind it
+	query(t, b, "EXEC p") // a reset follows this request
 	query(t, a, "SELECT 1")
 	if err := a.RPC(tds.RPCHeader{ProcID: tds.ProcExecute}, intParam(nil, h), 0); err != nil {
 		t.Fatal(err)
@@ -225,7 +223,7 @@ func TestRowCountOfWhatWasNotRun(t *testing.T) {
 	}
 }
 
-// A server that does not understand the batch which leaves a number does not get the request.
+// If the server refuses the batch that restores @@ROWCOUNT, the request is not sent.
 func TestRowCountThatAServerRefuses(t *testing.T) {
 	t.Parallel()
 	srv := newServer(t, resettingServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {

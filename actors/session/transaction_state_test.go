@@ -31,14 +31,14 @@ func inPackets(c *tdstest.ServerConn, payload []byte, size int) error {
 	return err
 }
 
-// What the server says of its session reaches no client, however it comes in
-// packets, and all the rest does.
+// SESSIONSTATE tokens are removed from a response at any packet boundaries, and everything else is
+// forwarded.
 func TestSessionStateIsLeftOut(t *testing.T) {
 	t.Parallel()
 	for _, value := range []int{0, 1, 300} {
 		t.Run(fmt.Sprint(value, " bytes"), func(t *testing.T) {
 			rows := tdstest.IntRows(1, 2)(&tdstest.ServerConn{Version: tds.V74}, tds.Message{})
-			at := len(rows) - 13 // of the DONE
+			at := len(rows) - 13 // offset of the DONE token
 			want := string(rows)
 			whole := append(append(rows[:at:at], stateToken(1, true, 70, value)...), rows[at:]...)
 			size := 1
@@ -85,8 +85,8 @@ func TestSessionStateIsLeftOut(t *testing.T) {
 	}
 }
 
-// A session that keeps its backend asks for nothing and is told nothing: what
-// it relays must not depend on who had the backend before.
+// Session pooling does not request session recovery, so relayed responses do not depend on the
+// backend's previous client.
 func TestSessionPoolingAsksForNoRecovery(t *testing.T) {
 	t.Parallel()
 	srv := newServer(t, sqlServer(answerAll))
@@ -104,9 +104,8 @@ func TestSessionPoolingAsksForNoRecovery(t *testing.T) {
 	}
 }
 
-// tellingServer adds to the answer what the first word of a batch says: BAD and
-// GOOD tell of a state, TRANBAD begins a transaction and does as well, COMMIT
-// ends it.
+// tellingServer extends its response by the first word of a batch. BAD and GOOD report a session
+// state, TRANBAD also begins a transaction, and COMMIT ends it.
 func tellingServer() tdstest.Script {
 	return sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		if m.Type == tds.PacketAttention {
@@ -133,8 +132,7 @@ func tellingServer() tdstest.Script {
 	})
 }
 
-// A server whose session could not be made again, by its own word, pins the
-// client to it until it says otherwise.
+// A client is pinned while its server reports that the session is unrecoverable.
 func TestServerStatePins(t *testing.T) {
 	t.Parallel()
 	srv := newServer(t, tellingServer())
@@ -150,9 +148,9 @@ func TestServerStatePins(t *testing.T) {
 	step("SELECT 'BAD'", "server_state")
 	step("SELECT 1", "server_state")
 	step("CREATE TABLE #t (a int)", "server_state temp_table")
-	step("SELECT 'GOOD'", "temp_table") // evidence against, never for
+	step("SELECT 'GOOD'", "temp_table") // a report can add a pin, but never removes the analyzer's
 	step("DROP TABLE #t", "")
-	step("BEGIN TRAN", "") // held as it is
+	step("BEGIN TRAN", "") // the transaction holds the backend anyway
 	n.gauges(1, 0, 1)
 	step("COMMIT", "")
 	n.gauges(1, 1, 0)
@@ -163,7 +161,7 @@ func TestServerStatePins(t *testing.T) {
 	step("CREATE TABLE #t (a int)", "temp_table")
 	step("SELECT 'BAD'", "temp_table")
 	step("DROP TABLE #t", "server_state")
-	if err := c.Batch("SELECT 1", tds.StatusReset); err != nil { // the client's own
+	if err := c.Batch("SELECT 1", tds.StatusReset); err != nil { // the client's own reset
 		t.Fatal(err)
 	}
 	if r, err := c.Read(); err != nil || len(r.EnvChanges(tds.EnvResetConnection)) != 1 {
@@ -172,14 +170,14 @@ func TestServerStatePins(t *testing.T) {
 	if got := pinned(n); got != "" {
 		t.Errorf("after a reset: pinned by %q", got)
 	}
-	step("SELECT 'OFF'", "server_state") // no word of this server counts any more
+	step("SELECT 'OFF'", "server_state") // the server's reports are no longer trusted
 	step("SELECT 'GOOD'", "server_state")
 	_ = c.Close()
 	n.gone()
-	n.gauges(0, 0, 0) // nor would anybody learn of what the next client leaves
+	n.gauges(0, 0, 0) // the connection is closed, because the next client's state would go unreported
 }
 
-// Silenced reasons do not pin, but a reset comes before anybody else.
+// Silenced reasons do not pin, but the connection is reset before the next client.
 func TestSilencedReasons(t *testing.T) {
 	t.Parallel()
 	srv := newServer(t, tellingServer())
@@ -191,7 +189,7 @@ func TestSilencedReasons(t *testing.T) {
 	for i, text := range []string{"SELECT 'BAD'", "CREATE TABLE #t (a int)"} {
 		query(t, a, text)
 		n.gauges(1, 1, 0)
-		query(t, a, "SELECT 1") // the same client, and nobody in between
+		query(t, a, "SELECT 1") // the same client, with no other in between
 		if got := resetsSeen(srv); got != 2*i {
 			t.Errorf("%s: %d resets before the client's own request", text, got)
 		}
@@ -216,7 +214,7 @@ func resetsSeen(srv *tdstest.Server) (n int) {
 	return n
 }
 
-// pinned is what the node's sessions are pinned by, as Inspect tells.
+// pinned returns the pin reasons of the node's sessions, as Inspect reports them.
 func pinned(n *node) string {
 	var all []string
 	for _, p := range n.srv.sessions.conns() {

@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// The table of statements has batches, calls with a text and prepared statements by
-// what they run, in both kinds of pooling, and no values.
+// In both pooling modes, the statement table lists batches, calls with SQL text and prepared
+// statements by their normalized text.
 func TestStatementsAreCounted(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*setup){"session pooling": nil, "transaction pooling": transactionPooled(2)} {
@@ -31,7 +31,7 @@ func TestStatementsAreCounted(t *testing.T) {
 			want := map[string][2]uint64{ // calls and rows
 				"SELECT ? AS one UNION ALL SELECT ?": {2, 4}, "SELECT ? AS text": {1, 1}, "SELECT @a * ? AS r": {3, 3},
 			}
-			// A client has its answer a moment before that is counted.
+			// A response is counted shortly after the client has received it.
 			eventually(t, "all answers are counted", func() bool {
 				running := false
 				n.srv.Work(func(d Doing) { running = running || d.Running })
