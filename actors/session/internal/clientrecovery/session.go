@@ -24,7 +24,7 @@ import (
 // Session is the recovery state that a client has been sent.
 type Session struct {
 	key  recovery.Key
-	sent *statement.Settings // nil: those of the login
+	sent *statement.Settings // nil means the login's settings
 	seq  uint32              // SeqNo of the last SESSIONSTATE token
 	tied bool                // the client was told that its session cannot be recovered now
 	// Drivers differ in what a recovered session goes back to at a reset, so the settings are
@@ -33,7 +33,7 @@ type Session struct {
 	pending           driver.PendingReset
 }
 
-// nil means the login's settings
+// ErrNotTheUsers means that a session may belong to the previous user of a pooled connection.
 var ErrNotTheUsers = errors.New("recovery: the session state may belong to the pooled connection's previous user")
 
 // Login is a client's login, and what the node answers without recovery.
