@@ -16,7 +16,7 @@ func (t *trial) prepare() {
 	reset := func() { t.must(t.link.ApplyAfterReset(&t.state.Settings)) }
 	statement := t.prepareStatement(&handles)
 	reset()
-	r, _ := t.call(&handles, tds.ProcExecute, integer(statement), integer(2))
+	r, _ := t.call(&handles, tds.ProcExecute, integer(statement), argument(2))
 	got, err := t.scalar(r)
 	t.must(err)
 	t.require(got == "102", "the statement returned %q, expected 102", got)
@@ -37,7 +37,7 @@ func (t *trial) prepare() {
 func (t *trial) unprepare() {
 	handles := t.store.NewHandles()
 	t.prepareStatement(&handles)
-	t.call(&handles, tds.ProcPrepExec, output(), t.text("@p int"), t.text("SELECT @p + 200"), integer(1))
+	t.call(&handles, tds.ProcPrepExec, output(), t.text("@p int"), t.text("SELECT @p + 200"), argument(1))
 	t.session.Prepared.Due()
 	body := t.session.Prepared.Cleanup(nil, t.conn.Version)
 	t.require(body != nil, "the server returned no handle")
@@ -46,8 +46,10 @@ func (t *trial) unprepare() {
 }
 
 func (t *trial) prepareStatement(handles *prepared.Handles) int32 {
-	r, handle := t.call(handles, tds.ProcPrepExec, output(), t.text("@p int"), t.text("SELECT @p + 100"), integer(1))
-	t.sentOnlyIf(r.Error == nil, "the server rejects sp_prepexec")
+	r, handle := t.call(handles, tds.ProcPrepExec, output(), t.text("@p int"), t.text("SELECT @p + 100"), argument(1))
+	if r.Error != nil {
+		t.must(roundtrip.NotSent("the server rejects sp_prepexec: " + r.Error.Error()))
+	}
 	t.require(handle != 0, "%w", prepared.ErrNoHandle)
 	return handle
 }
@@ -110,8 +112,13 @@ func (t *trial) text(s string) []byte {
 	return append(binary.LittleEndian.AppendUint16(tds.ParamHeader{Type: typ}.Append(nil), uint16(len(u))), u...)
 }
 
-func integer(n int32) []byte {
-	return binary.LittleEndian.AppendUint32(append(tds.ParamHeader{Type: tds.TypeInfo{ID: tds.TypeIntN, Size: 4}}.Append(nil), 4), uint32(n))
+func integer(n int32) []byte { return namedInteger("", n) }
+
+// argument encodes the parameter @p of a statement. Babelfish needs its name.
+func argument(n int32) []byte { return namedInteger("@p", n) }
+
+func namedInteger(name string, n int32) []byte {
+	return binary.LittleEndian.AppendUint32(append(tds.ParamHeader{Name: name, Type: tds.TypeInfo{ID: tds.TypeIntN, Size: 4}}.Append(nil), 4), uint32(n))
 }
 
 // output encodes an int output parameter that is NULL.

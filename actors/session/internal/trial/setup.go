@@ -21,7 +21,8 @@ const (
 	setKey         = "EXEC sp_set_session_context N'sluice_verify', 7"
 	setReadOnlyKey = "EXEC sp_set_session_context N'sluice_verify_fixed', N'x', 1"
 
-	serializable = 4
+	// otherLevel is READ UNCOMMITTED. Babelfish refuses the stricter levels by default.
+	otherLevel = 1
 )
 
 // setup restores every form of setting after a reset.
@@ -29,7 +30,7 @@ func (t *trial) setup() {
 	statements := []string{
 		"SET LANGUAGE Deutsch", "SET DATEFORMAT ydm", "SET NOCOUNT ON", "SET XACT_ABORT ON", "SET ANSI_WARNINGS OFF", "SET ANSI_PADDING OFF",
 		"SET STATISTICS IO ON", "SET TEXTSIZE 4321", "SET ROWCOUNT 70", "SET DEADLOCK_PRIORITY LOW", "SET QUERY_GOVERNOR_COST_LIMIT 1000",
-		"SET TRANSACTION ISOLATION LEVEL SERIALIZABLE",
+		"SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED",
 	}
 	if !t.login.Traits.Keeps { // otherwise these pin the client
 		statements = append(statements, setContextInfo, setKey, setReadOnlyKey)
@@ -57,9 +58,9 @@ func (t *trial) enterDatabase() {
 
 func (t *trial) isolationLevel() {
 	t.sentOnlyIf(!t.login.Traits.OneLevel, "the server has only one isolation level")
-	t.session.OweLevel(serializable)
+	t.session.OweLevel(otherLevel)
 	t.must(t.link.RestoreLevel(0))
-	t.expect("after the batch", readLevel, "4")
+	t.expect("after the batch", readLevel, "1")
 }
 
 func (t *trial) emptyBatch() {

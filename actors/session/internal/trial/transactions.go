@@ -45,7 +45,7 @@ func (t *trial) expectOpen(when string, transactions int) {
 }
 
 func (t *trial) needSpares() {
-	t.sentOnlyIf(t.login.BeginsSpares(), "Sluice begins no transactions by T-SQL on this server")
+	t.sentOnlyIf(t.login.BeginsSpares(), "it is not known to announce transactions")
 }
 
 func (t *trial) adopt(tran *deferred.Transaction) *deferred.Transaction {
@@ -101,7 +101,7 @@ func (t *trial) beginDeferred(m tds.TransMgr) *deferred.Transaction {
 func (t *trial) begin() {
 	t.eachEnd(func() *deferred.Transaction { return t.beginDeferred(tds.TransMgr{}) })
 	if !t.login.Traits.OneLevel {
-		t.eachEnd(func() *deferred.Transaction { return t.beginDeferred(tds.TransMgr{Isolation: serializable}) })
+		t.eachEnd(func() *deferred.Transaction { return t.beginDeferred(tds.TransMgr{Isolation: otherLevel}) })
 	}
 }
 
@@ -120,7 +120,7 @@ func (t *trial) beginByBatch() {
 
 func (t *trial) tranCount(keepRowCount bool) {
 	t.sentOnlyIf(!t.login.Traits.Uncounted, "the server has no @@TRANCOUNT")
-	t.sentOnlyIf(!keepRowCount || !t.login.Traits.Leaves(), "Sluice does not preserve @@ROWCOUNT on this server")
+	t.sentOnlyIf(!keepRowCount || !t.login.Traits.Leaves(), "its reset or its scopes keep session state")
 	ask := func(want bool) {
 		open, _, err := t.link.Prober().InTransaction(keepRowCount)
 		t.must(err)

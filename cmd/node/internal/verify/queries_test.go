@@ -73,7 +73,7 @@ func TestEveryKindOfQueryIsChecked(t *testing.T) {
 		roundtrip.BeginNested:         {refuseManager(tds.TMBegin, true)},
 		roundtrip.BeginBatch:          both("BEGIN TRANSACTION"),
 		roundtrip.EnterDatabase:       both("Updateability"),
-		roundtrip.IsolationLevel:      both("SERIALIZABLE"),
+		roundtrip.IsolationLevel:      both("UNCOMMITTED"),
 		roundtrip.EmptyBatch:          both("IF 1 = 0"),
 		roundtrip.Attention:           both("SELECT 1"),
 		roundtrip.PrepareStatements:   {refuseCall(tds.ProcPrepare), refuseCall(tds.ProcCursorPrepare)},
