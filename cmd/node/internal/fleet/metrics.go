@@ -12,9 +12,9 @@ var ledgerStates = map[string]int{"unknown": 0, "open": 1, "recovering": 2, "unr
 
 // WriteMetrics writes what is known of the fleet, in the format of Prometheus.
 func (f *Fleet) WriteMetrics(w io.Writer) {
-	v := f.slots.View()
-	one := func(name string, value any) { fmt.Fprintf(w, "%s %v\n", name, value) }
 	others := f.heardOf()
+	v := f.currentView(others)
+	one := func(name string, value any) { fmt.Fprintf(w, "%s %v\n", name, value) }
 	for _, b := range v.Buckets {
 		all := f.bucketReport(b, others, nil)
 		each := func(name string, value int) { fmt.Fprintf(w, "%s{bucket_id=%q} %d\n", name, all.Bucket, value) }

@@ -58,6 +58,14 @@ func (n *slotNames) id(name string) string {
 	return name
 }
 
+// configured reports whether this node has the bucket with this name in the ledger.
+func (n *slotNames) configured(name string) bool {
+	n.mu.RLock()
+	defer n.mu.RUnlock()
+	_, known := n.byName[name]
+	return known
+}
+
 // shown returns v with this node's ids.
 func (n *slotNames) shown(v limits.View) limits.View {
 	v.Buckets = slices.Clone(v.Buckets)

@@ -179,3 +179,46 @@ func fleetPage(t *testing.T, r *nodetest.Fleet) {
 		}
 	}
 }
+
+func TestRemovedBucketLeavesTheFleetViews(t *testing.T) {
+	t.Parallel()
+	r := nodetest.NewFleet(t, 6)
+	for _, name := range nodetest.Names(2) {
+		c := r.Config(name)
+		c.Buckets = append(c.Buckets, nodetest.Bucket("gone", r.SQL, 4))
+		c.Routes = []configs.Route{{AppName: "old", Bucket: "gone"}, {Bucket: "bucket-001"}}
+		r.Start(c)
+	}
+	r.Granting()
+	first, second := r.Nodes[0], r.Nodes[1]
+	remove := func(n *nodetest.Node) {
+		c := *n.Config
+		c.Buckets, c.Routes = c.Buckets[:1], c.Routes[1:]
+		n.ReloadWith(t, &c)
+	}
+	listed := func(n *nodetest.Node) (views int) {
+		var page struct{ Fleet json.RawMessage } // the statements of the last minutes stay
+		if _, body := n.Get(t, "health", "/debug/actors"); json.Unmarshal([]byte(body), &page) != nil {
+			t.Fatal(body)
+		}
+		_, nodes := n.Get(t, "health", "/debug/actors?show=nodes")
+		var metrics strings.Builder
+		n.Fleet().WriteMetrics(&metrics)
+		for _, text := range []string{string(page.Fleet), nodes, metrics.String()} {
+			if strings.Contains(text, `"gone"`) {
+				views++
+			}
+		}
+		return views
+	}
+	client := second.Open(t, "app1", "app name", "old")
+	nodetest.One[int](t, client, "SELECT 1")
+	remove(first)
+	nodetest.Eventually(t, "the bucket is listed for the node that still uses it", func() bool { return first.Fleet().Buckets()["gone"].InUse == 1 && listed(first) == 3 })
+	nodetest.Closing(t, client)
+	remove(second)
+	nodetest.Eventually(t, "no view lists the bucket", func() bool { return listed(first)+listed(second) == 0 })
+	if kept := first.Fleet().Report(t.Context()).Buckets; len(kept) != 1 || kept[0].Bucket != "bucket-001" {
+		t.Errorf("the remaining buckets are %+v", kept)
+	}
+}

@@ -23,7 +23,24 @@ type Health struct {
 }
 
 // View is how the node and its slots stand.
-func (f *Fleet) View() limits.View { return f.names.shown(f.slots.View()) }
+func (f *Fleet) View() limits.View { return f.names.shown(f.currentView(nil)) }
+
+// currentView returns the node's slots without the buckets that were removed, which the slot
+// protocol never forgets. A removed bucket stays in view while this node or one of others has
+// connections or waiting requests in it.
+func (f *Fleet) currentView(others map[limits.Process]map[string]heard) limits.View {
+	used := func(s keeper.Status) bool { return s.Open+s.Waiting > 0 }
+	v := f.slots.View()
+	v.Buckets = slices.DeleteFunc(slices.Clone(v.Buckets), func(b limits.BucketView) bool {
+		for _, buckets := range others {
+			if used(buckets[b.Bucket].status) {
+				return false
+			}
+		}
+		return !f.names.configured(b.Bucket) && !used(keeper.StatusOf(b))
+	})
+	return v
+}
 
 // Health returns what /health shows.
 func (f *Fleet) Health() *Health {
@@ -143,7 +160,8 @@ type ShareReport struct {
 
 // Report asks the ledger, and returns all that is known of the fleet.
 func (f *Fleet) Report(ctx context.Context) *Report {
-	v := f.slots.View()
+	others := f.heardOf()
+	v := f.currentView(others)
 	r := &Report{View: f.names.shown(v), Problems: f.problems()}
 	if g := f.gossip.Load(); g != nil {
 		for _, m := range g.Members() {
@@ -154,7 +172,6 @@ func (f *Fleet) Report(ctx context.Context) *Report {
 	if err != nil {
 		r.LedgerError = err.Error()
 	}
-	others := f.heardOf()
 	for _, b := range v.Buckets {
 		r.Buckets = append(r.Buckets, f.bucketReport(b, others, held))
 	}
@@ -168,7 +185,7 @@ func (f *Fleet) Buckets() map[string]BucketReport {
 		return nil
 	}
 	out, others := map[string]BucketReport{}, f.heardOf()
-	for _, b := range f.slots.View().Buckets {
+	for _, b := range f.currentView(others).Buckets {
 		out[f.names.id(b.Bucket)] = f.bucketReport(b, others, nil)
 	}
 	return out
