@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"sluice.internal/sluice.git/configs"
@@ -75,34 +77,69 @@ func (f *Fleet) Handle(topic string, h Handler) { f.handlers.Store(topic, h) }
 // sees and those that may still hold slots. Nothing is retried. ctx bounds the
 // wait, up to gossip.MaxCallTime; the payload may have up to gossip.MaxRequest bytes.
 func (f *Fleet) CallAll(ctx context.Context, topic string, payload []byte) []Result {
-	if _, bounded := ctx.Deadline(); !bounded {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, DefaultCallTime)
-		defer cancel()
+	var results []Result
+	f.callEach(ctx, topic, payload, func(i int, r Result) bool {
+		results = append(results, make([]Result, max(i+1-len(results), 0))...)
+		results[i] = r
+		return true
+	})
+	return results
+}
+
+// CallEach is CallAll, but yields each result as it arrives. Ending the loop cancels the other calls.
+func (f *Fleet) CallEach(ctx context.Context, topic string, payload []byte) iter.Seq[Result] {
+	return func(yield func(Result) bool) {
+		f.callEach(ctx, topic, payload, func(_ int, r Result) bool { return yield(r) })
 	}
+}
+
+// callEach yields each result with its index among the callees.
+func (f *Fleet) callEach(ctx context.Context, topic string, payload []byte, yield func(int, Result) bool) {
+	deadline, bounded := ctx.Deadline()
+	if !bounded {
+		deadline = time.Now().Add(DefaultCallTime)
+	}
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	release := func() {}
 	select {
 	case f.calling <- struct{}{}:
-		defer func() { <-f.calling }()
+		release = func() { <-f.calling }
 	case <-ctx.Done():
 	}
-	results := f.callees(ctx)
-	var calls sync.WaitGroup
+	results := f.callees(ctx) // never empty: it includes this node
+	done := make(chan int, len(results))
+	var ended atomic.Int64
 	for i := range results {
-		r := &results[i]
-		switch {
-		case r.Err != nil:
-		case ctx.Err() != nil:
-			r.Err = ErrNoAnswer
-		case r.Self:
-			calls.Go(func() { r.Reply, r.Err = f.handle(ctx, f.self, topic, payload) })
-		case r.via != "":
-			calls.Go(func() { r.Reply, r.Err = f.callThrough(ctx, r.via, r.Process, topic, payload) })
-		default:
-			calls.Go(func() { r.Reply, r.Err = f.call(ctx, r.Process, topic, payload) })
+		calls.Go(func() {
+			f.callOne(ctx, &results[i], topic, payload)
+			if ended.Add(1) == int64(len(results)) {
+				release() // here, so that a slow consumer does not hold up other calls
+			}
+			done <- i
+		})
+	}
+	for range results {
+		if i := <-done; !yield(i, results[i]) {
+			return
 		}
 	}
-	calls.Wait()
-	return results
+}
+
+func (f *Fleet) callOne(ctx context.Context, r *Result, topic string, payload []byte) {
+	switch {
+	case r.Err != nil:
+	case ctx.Err() != nil:
+		r.Err = ErrNoAnswer
+	case r.Self:
+		r.Reply, r.Err = f.handle(ctx, f.self, topic, payload)
+	case r.via != "":
+		r.Reply, r.Err = f.callThrough(ctx, r.via, r.Process, topic, payload)
+	default:
+		r.Reply, r.Err = f.call(ctx, r.Process, topic, payload)
+	}
 }
 
 // Failures describes the results that have no reply, as "node-2: unreachable; ...".

@@ -183,6 +183,7 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 	n.status.Tables["help"], n.status.Pauses = console.Help, &n.pauses
 	console.ServeFleet(n, n.status, n.log.Logger)
 	n.fleet.Handle(reportTopic, n.serveReport)
+	n.fleet.Handle(pageTopic, n.servePage)
 	n.fleet.Handle(topicRevoked, n.answerRevoked)
 	n.fleet.Handle(topicRevokedV2, n.answerRevoked)
 	n.metrics.Watch(n.status)

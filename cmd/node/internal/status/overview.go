@@ -32,6 +32,7 @@ type Overview struct {
 	Held      Table          `json:"held_for"`
 	Work      Table          `json:"statements"`
 	History   History        `json:"history"`
+	pauses    Table
 	madeSince time.Time
 }
 
@@ -80,6 +81,7 @@ func (n *Node) newOverview(ctx context.Context) *Overview {
 	o.Backends.longest(overviewRows, "held_ms")
 	o.Pins, o.Nodes = showPins(ctx, n, Query{Rows: overviewRows}), NewTable("none")
 	o.Held, o.Work, o.History = showPooling(ctx, n, Query{}), showStatements(ctx, n, Query{Rows: overviewRows}), n.History()
+	o.pauses = showPauses(ctx, n, Query{})
 	o.Held.longest(2*overviewRows, "backends")
 	if !n.Fleet.Alone() {
 		o.Fleet = n.Fleet.Report(ctx)

@@ -174,10 +174,15 @@ func showPins(_ context.Context, n *Node, q Query) Table {
 }
 
 func showClients(ctx context.Context, n *Node, q Query) Table {
+	found, more := n.clients(ctx, q)
+	t := clientsTable(found)
+	t.LeftOut = more
+	return t
+}
+
+func clientsTable(found []session.Info) Table {
 	t := NewTable("client:i", "bucket", "waits_for", "wait_ms:i", "position:i", "why", "phase", "in_transaction:b", "pins", "requests:i", "age_ms:i", "spid:i",
 		"user", "database", "app", "host", "address")
-	found, more := n.clients(ctx, q)
-	t.LeftOut = more
 	for _, c := range found {
 		var spid, at any
 		if c.BackendPID != 0 {

@@ -59,10 +59,10 @@ func TestDebugPageInABrowser(t *testing.T) {
 	}
 }
 
-// pictures writes the top of the page to docs/images.
-func (b *chromium) pictures() {
+// pictures writes the top of the page to a directory.
+func (b *chromium) pictures(dir string) {
 	b.size(390, true, "dark")
-	b.screenshot("../../../../docs/images/debug-actors-phone.png", 390, 1000)
+	b.screenshot(dir+"/debug-actors-phone.png", 390, 1120)
 	b.size(1240, false, "light")
-	b.screenshot("../../../../docs/images/debug-actors.png", 1240, 1215)
+	b.screenshot(dir+"/debug-actors.png", 1240, 1328)
 }

@@ -147,9 +147,15 @@ func TestFleetPageInABrowser(t *testing.T) {
 	b.shows("buckets", "disabled on node-1")
 	b.becomes(`document.activeElement.textContent + " " + document.querySelectorAll("tr.details").length`, "bucket-077 1")
 
-	for _, step := range [][2]string{{"CHECKOUT", "1 client "}, {"app1", "3 clients"}, {"no such name", "0 clients"}, {spid, "1 client "}, {"sa", "3 clients"}, {hostileName, "1 client "}} {
+	for _, step := range [][2]string{{"CHECKOUT", "1 client "}, {"app1", "3 clients"}, {"no such name", "0 clients"}, {"HECKOU", "1 client "}} {
 		b.search(step[0], step[1])
 	}
+	b.eval(`document.getElementById("field").value = "user"`)
+	b.search("sa", "3 clients")
+	b.eval(`document.getElementById("field").value = "spid"`) // the machine's name may contain the number
+	b.search(spid, "1 client ")
+	b.eval(`document.getElementById("field").value = ""`)
+	b.search(hostileName, "1 client ")
 	b.shows("found", strings.ReplaceAll(hostileName, "\u202e", `\u202e`))
 	b.shows("found", "node-2")
 	b.enter("#found button", "Kill")
@@ -166,10 +172,6 @@ func TestFleetPageInABrowser(t *testing.T) {
 	b.search("127.0.0.0/8", "3 clients") // with the console session
 	b.shows("found", "report of sales")
 	b.shows("found", "checkout")
-	if *docs {
-		b.search("app1", "2 clients")
-		b.pictures()
-	}
 	b.typeInto("bucket-filter", "Disabled")
 	b.becomes(firstBuckets, "bucket-002 bucket-110")
 

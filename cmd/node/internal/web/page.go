@@ -20,6 +20,12 @@ var (
 	clientsScript template.JS
 	//go:embed page/buckets.js
 	bucketsScript template.JS
+	//go:embed page/fleet.js
+	fleetScript template.JS
+	//go:embed page/health.js
+	healthScript template.JS
+	//go:embed page/pauses.js
+	pausesScript template.JS
 	//go:embed page/report.js
 	reportScript template.JS
 	//go:embed page/main.js
@@ -28,7 +34,7 @@ var (
 	debugPage = template.Must(template.New("debug").Parse(pageHTML))
 )
 
-// page answers with the page, which fetches its data from /debug/actors and /debug/console.
+// page answers with the page, which fetches its data from /debug/actors and /debug/fleet.
 // Its address may contain the token, so browsers are told not to send it to other sites.
 func (p *Pages) page(w http.ResponseWriter, r *http.Request) {
 	nonce := rand.Text()
@@ -41,7 +47,7 @@ func (p *Pages) page(w http.ResponseWriter, r *http.Request) {
 		MayKill     bool
 		Style       template.CSS
 		Script      template.JS
-	}{p.Node.Name(), nonce, callerOf(r).has(configs.RoleOperator), pageStyle, domScript + clientsScript + bucketsScript + reportScript + mainScript})
+	}{p.Node.Name(), nonce, callerOf(r).has(configs.RoleOperator), pageStyle, domScript + clientsScript + bucketsScript + fleetScript + healthScript + pausesScript + reportScript + mainScript})
 	if err != nil {
 		p.Log.Debug("failed to send status page", "err", err)
 	}

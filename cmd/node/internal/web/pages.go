@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"iter"
 	"log/slog"
 	"net/http"
 
@@ -30,6 +31,8 @@ type Pages struct {
 	Command func(who, role, from, text string) session.ConsoleAnswer
 	// Report collects the readiness report for a user with a role.
 	Report func(ctx context.Context, who, role string, q report.Query) report.Report
+	// AskNodes yields each node's summary, or its result of a search, as it arrives.
+	AskNodes func(ctx context.Context, who, role string, search *status.Search) iter.Seq[status.NodeAnswer]
 	// Reload reads the configuration again.
 	Reload func() error
 	// Upgrade replaces the running version by the installed one.

@@ -57,6 +57,7 @@ func (p *Pages) debugRoutes() []route {
 		{"GET /debug/{$}", roleNone, redirectToPage},
 		{"GET /debug/actors", configs.RoleStats, compressed(p.actors)},
 		{"DELETE /debug/actors", configs.RoleOperator, p.killSession},
+		{"GET /debug/fleet", configs.RoleStats, p.fleet},
 		{"GET /debug/tenants", configs.RoleStats, p.tenants},
 		{"GET /debug/report", configs.RoleStats, compressed(p.report)},
 		{"DELETE /debug/report", configs.RoleOperator, p.report},

@@ -1,26 +1,30 @@
 // The table of buckets: one row for each, summed over all nodes.
 
 // severity orders states; an unknown one counts as a failure.
-const severity = (status) => ({ ok: 0, waiting: 1, paused: 2, disabled: 2 })[status] ?? 3;
+const severity = (status) => ({ ok: 0, removed: 0, waiting: 1, paused: 2, disabled: 2 })[status] ?? 3;
 const pill = (status, label) => el("span", "pill " + ["", "warn", "warn", "bad"][severity(status)], label ?? status);
 
 // mergeBuckets returns each bucket with one share per node. A share has the node's own answer
 // (a row of SHOW BUCKETS) if there is one, and otherwise what gossip last reported.
 const mergeBuckets = (report, answers) => {
-  const buckets = new Map(), alive = new Set((report?.nodes ?? []).filter((n) => n.state === "alive").map((n) => n.process));
+  const buckets = new Map();
   for (const b of report?.buckets ?? []) {
     const shares = b.nodes.map((s) => ({ ...s, held: s.owned, oldest_wait_ms: s.oldest_wait_ms ?? 0 }));
-    shares.sort((x, y) => alive.has(y.process) - alive.has(x.process)); // a restarted node is listed twice
     buckets.set(b.bucket, { bucket: b.bucket, limit: b.limit, shares });
   }
   for (const a of answers) {
     if (!buckets.has(a.bucket)) buckets.set(a.bucket, { bucket: a.bucket, limit: a.limit, shares: [] });
-    const b = buckets.get(a.bucket), share = b.shares.find((s) => s.node === a.node);
+    const b = buckets.get(a.bucket), share = b.shares.find((s) => s.process === a.process);
     b.server ??= a.server;
     if (share) Object.assign(share, a);
     else b.shares.push(a);
   }
-  return [...buckets.values()].map(summarize);
+  const answered = new Set(answers.map((a) => a.process));
+  for (const b of buckets.values()) {
+    for (const s of b.shares) if (!s.status && answered.has(s.process)) s.status = "removed";
+    b.shares = b.shares.filter((s) => s.status !== "removed" || s.open > 0);
+  }
+  return [...buckets.values()].filter((b) => b.shares.length > 0).map(summarize);
 };
 
 const summarize = (b) => {
@@ -29,6 +33,7 @@ const summarize = (b) => {
   b.oldest_wait_ms = Math.max(0, ...b.shares.map((s) => (s.waiting > 0 ? s.oldest_wait_ms : 0)));
   const known = b.shares.filter((s) => s.status);
   b.status = known.reduce((worst, s) => (severity(s.status) > severity(worst) ? s.status : worst), b.waiting > 0 ? "waiting" : "ok");
+  if (b.shares.every((s) => s.status === "removed")) Object.assign(b, { status: "removed", limit: 0 });
   const affected = known.filter((s) => s.status === b.status);
   b.label = b.status;
   if (severity(b.status) > 1 && affected.length < b.shares.length) b.label += " on " + (affected.length === 1 ? affected[0].node : count(affected.length, "node"));
@@ -51,25 +56,26 @@ const toggleDetails = (b) => {
 };
 
 // The fourth item of a column is its order.
-const numberColumn = (title, key, cell = (n) => n) => [title, (b) => cell(b[key]), "n", mostFirst((b) => b[key])];
+const numberColumn = (title, key, cell = (n) => n, cls = "n") => [title, (b) => cell(b[key]), cls, mostFirst((b) => b[key])];
 const bucketColumns = () => [
   ["bucket", (b) => button("expand", b.bucket, { "aria-expanded": bucketView.expanded.has(b.bucket) }, () => toggleDetails(b)), "one", (x, y) => byName(x.bucket, y.bucket)],
   ["status", (b) => pill(b.status, b.label), "one", (x, y) => severity(y.status) - severity(x.status) || y.waiting - x.waiting],
-  numberColumn("waiting", "waiting", hot), numberColumn("longest wait", "oldest_wait_ms", (ms) => ms > 0 && el("span", "hot", time(ms))),
-  numberColumn("in use", "in_use"), numberColumn("open", "open"), numberColumn("limit", "limit"),
-  ["usage", usageBar, "", mostFirst((b) => b.in_use / (b.limit || 1))],
-  bucketView.fleet && numberColumn("ledger difference", "difference", hot),
-  ["server", (b) => b.server, "one soft", (x, y) => byName(x.server ?? "", y.server ?? "")],
+  numberColumn("waiting", "waiting", hot), numberColumn("longest wait", "oldest_wait_ms", (ms) => ms > 0 && el("span", "hot", time(ms)), "n wide"),
+  numberColumn("in use", "in_use"), numberColumn("open", "open", undefined, "n wide"), numberColumn("limit", "limit"),
+  ["usage", usageBar, "wide", mostFirst((b) => b.in_use / (b.limit || 1))],
+  bucketView.fleet && numberColumn("ledger difference", "difference", hot, "n wide"),
+  ["server", (b) => b.server, "one soft wide", (x, y) => byName(x.server ?? "", y.server ?? "")],
 ].filter(Boolean);
 
 const bucketDetails = (b, width) => {
   const fleet = bucketView.fleet, shares = [...b.shares].sort((x, y) => byName(x.node, y.node));
-  const cell = el("td", "", ...shares.filter((s) => s.error).map((s) => el("p", "bad", s.node + ": " + s.error)), table(shares, [
-    ["node", (s) => s.node, "one"], ["status", (s) => (s.status ? pill(s.status) : "no answer"), "one"], ["waiting", (s) => hot(s.waiting), "n"],
+  const cell = el("td", "", el("div", "contained", el("p", "narrow soft", b.server), ...shares.filter((s) => s.error).map((s) => el("p", "bad", s.node + ": " + s.error)), table(shares, [
+    ["node", (s) => (fleet ? nodeButton(s.node) : s.node), "one"], ["status", (s) => (s.status ? pill(s.status) : "no answer"), "one"], ["waiting", (s) => hot(s.waiting), "n"],
+    ["longest wait", (s) => s.waiting > 0 && time(s.oldest_wait_ms), "n narrow"],
     ["in use", (s) => s.in_use, "n"], ["idle", (s) => s.idle, "n"], ["opening", (s) => s.opening, "n"], ["resetting", (s) => s.cleaning, "n"], ["open", (s) => s.open, "n"], ["slots", (s) => s.held, "n"],
     fleet && ["owned: gossip", (s) => s.owned, "n"], fleet && ["owned: ledger", (s) => (s.ledger < 0 ? "?" : s.ledger), "n"], fleet && ["lent", (s) => s.lent, "n"], fleet && ["borrowed", (s) => s.borrowed, "n"],
     fleet && ["gossip age", (s) => s.age_ns >= 0 && time(Math.round(s.age_ns / 1e6)), "n"],
-  ], "", { plain: true }), button("", "List clients", {}, () => searchFor("bucket", b.bucket)));
+  ], "", { plain: true })), el("div", "actions", button("", "List clients", {}, () => searchFor("bucket", b.bucket)), ...(mayKill && b.status !== "removed" ? pauseButtons(b) : [])));
   return withAttributes(el("tr", "details", withAttributes(cell, { colspan: width })), { "data-key": "details " + b.bucket });
 };
 

@@ -44,14 +44,13 @@ const fieldsFor = (value) => ["database", "user", "app", "host",
 let found = null, searches = 0;
 
 const drawFound = () => {
-  const { clients, silent, errors, truncated, killed, at } = found;
-  fill("search-note", el("p", "soft", count(clients.length, "client") + " at " + at.toLocaleTimeString() + ". ",
-    truncated && "More match: each node returns " + rowsPerNode + " per field. Use FLEET SHOW CLIENTS with LIMIT for more. ",
-    clients.length === 0 && "Names must match in full; case is ignored."),
+  const { clients, silent, errors, truncated, killed, at, done } = found;
+  fill("search-note", el("p", "soft", count(clients.length, "client") + " at " + at.toLocaleTimeString() + ". ", !done && "Searching… ",
+    truncated && "More match: each node returns " + rowsPerNode + ". Type more of the name, or choose a field."),
   silent.length > 0 && el("p", "bad", noAnswer(silent) + " Clients there are not listed."), ...errors.map((e) => el("p", "bad", e)));
   $("found").hidden = clients.length === 0;
   fill("found", table(clients, [
-    ["node", nodeOf, "one"], ["client", clientLink, "n"], ["bucket", (c) => c.bucket, "one"], ["SPID", (c) => c.spid && String(c.spid), "n"], ["who", who, "w"],
+    ["node", (c) => (bucketView.fleet ? nodeButton(nodeOf(c)) : nodeOf(c)), "one"], ["client", clientLink, "n"], ["bucket", (c) => c.bucket, "one"], ["SPID", (c) => c.spid && String(c.spid), "n"], ["who", who, "w"],
     ["state", (c) => activity(c) + (c.why ? ": " + c.why : ""), "w"], ["connected", (c) => time(c.age_ms), "n"],
     killColumn && ["action", (c) => (killed.has(clientKey(c)) ? "killed" : killColumn[1](c)), "act"],
   ], "", { key: clientKey }));
@@ -64,17 +63,33 @@ const search = async () => {
   fill("found");
   fill("search-note", value && el("p", "soft", "Searching…"));
   if (!value) return;
-  const results = await Promise.allSettled((field ? [field] : fieldsFor(value)).map((key) =>
-    command("FLEET SHOW CLIENTS " + where({ [key]: value }) + " LIMIT " + rowsPerNode)));
-  if (mine !== searches) return;
-  const answers = results.filter((r) => r.value).map((r) => r.value);
-  const errors = [...new Set(results.filter((r) => r.reason).map((r) => "Search failed: " + r.reason.message))];
-  if (answers.length === 0) return fill("search-note", ...errors.map((e) => el("p", "bad", e)));
-  found = {
-    clients: [...new Map(answers.flatMap((a) => a.rows).map((c) => [clientKey(c), c])).values()],
-    silent: answers.flatMap((a) => a.silent), truncated: answers.some((a) => a.truncated), errors, killed: new Set(), at: new Date(),
+  const result = { clients: [], silent: [], errors: [], truncated: false, killed: new Set(), at: new Date(), done: false }, older = new Set();
+  const add = (rows, truncated) => {
+    result.clients = [...new Map([...result.clients, ...rows].map((c) => [clientKey(c), c])).values()].sort((x, y) => byName(x.node, y.node));
+    result.truncated ||= truncated;
+    if (mine !== searches) return;
+    found = result;
+    drawFound();
   };
-  drawFound();
+  try {
+    await askNodes({ search: value, field }, (a) => {
+      if (a.older_version) older.add(a.node);
+      else if (a.error) result.silent.push([a.node, a.error]);
+      add((a.data?.clients ?? []).map((c) => ({ ...c, node: a.node })), a.data?.left_out > 0);
+    });
+    if (older.size > 0) {
+      result.errors.push("Only whole names match on nodes that run an older version: " + [...older].join(", ") + ".");
+      await Promise.all((field ? [field] : fieldsFor(value)).map(async (key) => {
+        const a = await command("FLEET SHOW CLIENTS " + where({ [key]: value }) + " LIMIT " + rowsPerNode);
+        result.silent.push(...a.silent.filter(([node]) => older.has(node)));
+        add(a.rows.filter((c) => older.has(c.node)), a.truncated);
+      }));
+    }
+  } catch (e) {
+    result.errors.push("Search failed: " + e.message);
+  }
+  result.done = true;
+  add([], false);
 };
 $("search").onsubmit = (e) => { e.preventDefault(); search(); };
 $("query").oninput = () => $("query").value || search();

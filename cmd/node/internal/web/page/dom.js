@@ -89,12 +89,13 @@ const get = async (query) => (await request(link(query))).json();
 
 // command runs one console command with the viewer's role. Under the page's own referrer policy
 // some browsers send "Origin: null", which the node would refuse as cross-site.
-const command = async (body) => {
-  const response = await request(link({ format: "json" }, "console"), { method: "POST", body, referrerPolicy: "strict-origin" });
+const command = async (body, options) => {
+  const response = await request(link({ format: "json" }, "console"), { method: "POST", body, referrerPolicy: "strict-origin", ...options });
   const [all] = await response.json();
   return {
     rows: all.filter((r) => !r.node_error),
     silent: all.filter((r) => r.node_error).map((r) => [r.node, r.node_error]),
+    message: response.headers.get("Sluice-Message"),
     truncated: /Rows left out/.test(response.headers.get("Sluice-Message")),
   };
 };

@@ -1,0 +1,85 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"sluice.internal/sluice.git/actors/session"
+)
+
+// Search finds clients for the status page. Unlike a Filter it also matches parts of names, so it
+// never selects the clients of a command.
+type Search struct {
+	Text  string `json:"text"`
+	Field string `json:"field,omitempty"` // one of searchFields, or "" for all but bucket
+}
+
+var searchFields = []string{"database", "user", "app", "host", "address", "spid", "client", "bucket"}
+
+const (
+	searchRows    = 50 // per node
+	maxSearchText = 4096
+)
+
+// Found is one node's result of a Search.
+type Found struct {
+	Clients Table `json:"clients"` // as in SHOW CLIENTS
+	LeftOut int   `json:"left_out"`
+}
+
+// Check returns why the search is invalid, or nil.
+func (s Search) Check() error {
+	switch {
+	case s.Text == "" || len(s.Text) > maxSearchText:
+		return fmt.Errorf("search must have 1 to %d bytes", maxSearchText)
+	case s.Field != "" && !slices.Contains(searchFields, s.Field):
+		return fmt.Errorf("field must be one of %s", strings.Join(searchFields, ", "))
+	case s.Field == "spid" || s.Field == "client":
+		_, err := NewTerm(s.Field, s.Text)
+		return err
+	}
+	return nil
+}
+
+func (s Search) covers(field string) bool {
+	return s.Field == field || s.Field == "" && field != "bucket"
+}
+
+// matchers returns the tests for a field that equals the text, and for one that contains it.
+// Numbers, bucket ids and complete addresses match only in full.
+func (s Search) matchers() (whole, part func(session.Info) bool) {
+	var filters []Filter
+	for _, field := range searchFields {
+		if term, err := NewTerm(field, s.Text); err == nil && s.covers(field) {
+			filters = append(filters, Filter{term})
+		}
+	}
+	text := strings.ToLower(s.Text)
+	in := func(field, value string) bool {
+		return s.covers(field) && (strings.Contains(strings.ToLower(value), text) || strings.Contains(strings.ToLower(Printable(value)), text))
+	}
+	_, _, isAddress := parseAddress(text)
+	partOfAddress := !isAddress && (s.Field == "address" || strings.ContainsAny(text, ".:"))
+	whole = func(c session.Info) bool {
+		return slices.ContainsFunc(filters, func(f Filter) bool { return f.MatchesClient(c) })
+	}
+	part = func(c session.Info) bool {
+		return in("database", c.Database) || in("user", c.User) || in("app", c.App) || in("host", c.Host) || partOfAddress && in("address", c.Client)
+	}
+	return whole, part
+}
+
+// Search returns the first clients that match. Whole matches come first, so that the names which
+// contain a SPID cannot crowd out the client that has it.
+func (n *Node) Search(ctx context.Context, s Search) Found {
+	whole, part := s.matchers()
+	q := Query{Rows: searchRows}
+	first, moreWhole := n.find(q, session.ByWait, whole)
+	rest, moreParts := n.find(q, session.ByWait, func(c session.Info) bool { return part(c) && !whole(c) })
+	all := slices.Concat(first, rest)
+	shown := all[:min(len(all), searchRows)]
+	n.explainWaits(ctx, shown)
+	return Found{clientsTable(shown), moreWhole + moreParts + len(all) - len(shown)}
+}

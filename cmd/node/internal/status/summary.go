@@ -1,0 +1,40 @@
+package status
+
+import (
+	"context"
+	"encoding/json"
+)
+
+// Summary is one node's part of the status page. Its lists are those of the Overview, so their
+// size and cost are bounded in the same way.
+type Summary struct {
+	Status     string           `json:"status"` // as in Health
+	Clients    int              `json:"clients"`
+	Pooling    string           `json:"pooling"`
+	Directory  *DirectoryHealth `json:"directory,omitempty"`
+	Buckets    Table            `json:"buckets"`
+	Pauses     Table            `json:"pauses"`
+	Waiters    Table            `json:"waiters"`
+	Backends   Table            `json:"backends"`
+	Pins       Table            `json:"pins"`
+	Held       Table            `json:"held_for"`
+	Statements Table            `json:"statements"`
+}
+
+// NodeAnswer is one line of /debug/fleet.
+type NodeAnswer struct {
+	Node    string          `json:"node"`
+	Process string          `json:"process"`        // a node has two during an upgrade
+	Data    json.RawMessage `json:"data,omitempty"` // a Summary, or Found for a search
+	Error   string          `json:"error,omitempty"`
+	Older   bool            `json:"older_version,omitempty"` // the node does not know this request
+}
+
+// Summary returns the node's part of the status page.
+func (n *Node) Summary(ctx context.Context) Summary {
+	o, h := n.Overview(ctx), n.Health()
+	return Summary{
+		Status: h.Status, Clients: h.Clients, Pooling: o.Pooling, Directory: h.Directory, Buckets: showBuckets(ctx, n, Query{}), Pauses: o.pauses,
+		Waiters: o.Waiters, Backends: o.Backends, Pins: o.Pins, Held: o.Held, Statements: o.Work,
+	}
+}
