@@ -31,7 +31,7 @@ func TestDebugPageInABrowser(t *testing.T) {
 		"holding": {"nightly job", "pinned: app_lock", "busy"}, "pins": {"temp_table #items", "VALUES (?", "cart"},
 		"nodes": {"node-2", "alive"}, "charts": {"requests per second", "waiting"},
 		"statements": {"WAITFOR DELAY ?", "CREATE TABLE #items", "checkout"}, "pooling": {"pinned: temp_table", "running a request"}, "actors": {"session", "queue"}, "tiles": {"clients"},
-		"report": {"Observe mode is off"},
+		"report": {"bucket-001", "reports"},
 	} {
 		for _, text := range texts {
 			b.shows(id, text)
