@@ -45,6 +45,8 @@ func impactOf(kind roundtrip.Kind) (consequence string, r remedy) {
 		return "In transaction pooling, a driver's commit can fail while a nested transaction is open.", featureInSessionPooling
 	case roundtrip.BeginBatch, roundtrip.TranCountKept:
 		return "In transaction pooling, transactions of TDS 7.1 drivers, such as jTDS, can fail.", featureInSessionPooling
+	case roundtrip.PrepareStatements:
+		return "In transaction pooling, executing a prepared statement or cursor again can fail with this error.", featureInSessionPooling
 	case roundtrip.UnprepareStatements:
 		return "Prepared statements accumulate on the server for as long as a connection lives.", shorterLifetime
 	case roundtrip.ReadBack, roundtrip.ReadBackNarrow, roundtrip.ReadContext:
