@@ -24,7 +24,7 @@ import (
 // Session is the recovery state that a client has been sent.
 type Session struct {
 	key  recovery.Key
-	sent *statement.Settings // nil: those of the login
+	sent *statement.Settings // nil means the login's settings
 	seq  uint32              // SeqNo of the last SESSIONSTATE token
 	tied bool                // the client was told that its session cannot be recovered now
 	// Drivers differ in what a recovered session goes back to at a reset, so the settings are
@@ -150,7 +150,7 @@ func (s *Session) seal(settings statement.Settings, defaults *statement.Settings
 }
 
 func (s *Session) record(settings *statement.Settings) {
-	if s.sent = nil; *settings != (statement.Settings{}) { // most clients have only their login's
+	if s.sent = nil; *settings != (statement.Settings{}) { // most clients keep their login's settings
 		sent := *settings
 		s.sent = &sent
 	}

@@ -31,7 +31,7 @@ func TestDebugPageInABrowser(t *testing.T) {
 		"holding": {"nightly job", "pinned: app_lock", "busy"}, "pins": {"temp_table #items", "VALUES (?", "cart"},
 		"nodes": {"node-2", "alive"}, "charts": {"requests per second", "waiting"},
 		"statements": {"WAITFOR DELAY ?", "CREATE TABLE #items", "checkout"}, "pooling": {"pinned: temp_table", "running a request"}, "actors": {"session", "queue"}, "tiles": {"clients"},
-		"report": {"Observe mode is off"},
+		"report": {"bucket-001", "reports"},
 	} {
 		for _, text := range texts {
 			b.shows(id, text)
@@ -59,10 +59,10 @@ func TestDebugPageInABrowser(t *testing.T) {
 	}
 }
 
-// pictures writes the top of the page to docs/images.
-func (b *chromium) pictures() {
+// pictures writes the top of the page to a directory.
+func (b *chromium) pictures(dir string) {
 	b.size(390, true, "dark")
-	b.screenshot("../../../../docs/images/debug-actors-phone.png", 390, 1000)
+	b.screenshot(dir+"/debug-actors-phone.png", 390, 1120)
 	b.size(1240, false, "light")
-	b.screenshot("../../../../docs/images/debug-actors.png", 1240, 1215)
+	b.screenshot(dir+"/debug-actors.png", 1240, 1328)
 }
