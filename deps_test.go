@@ -68,6 +68,7 @@ var layers = []layer{
 	{folder: "internal/catalogconn", never: []string{"actors/session", "cmd", "sandbox", "configs"}},
 	{folder: "actors/statement", only: []string{"tds", "internal/utf16word", "actors/statement"}},
 	{folder: "internal/utf16word", only: []string{"internal/utf16word"}, stdOnly: true},
+	{folder: "internal/entra", only: []string{"tds", "internal/credential", "internal/entra"}, stdOnly: true},
 	{folder: "internal/credential", only: []string{"tds", "internal/credential"}, stdOnly: true},
 	{folder: "internal/kerberos", only: []string{"tds", "internal/credential", "internal/kerberos"}},
 	{folder: "actors/rawio", only: []string{"actors/rawio"}, stdOnly: true},

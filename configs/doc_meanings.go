@@ -61,6 +61,7 @@ var meanings = map[string]string{
 
 	"auth.mode":                          "`passthrough`: the client's own, which SQL Server verifies. `mapped`: Sluice verifies the client against `auth.users` (error 50010 on failure) and logs in to SQL Server with other credentials.",
 	"auth.reverify_after":                "Until then, a changed password or a disabled login still works on that login's pooled backends.",
+	"auth.pool_entra_id":                 "Clients must encrypt the whole connection, and the bucket needs `backend_tls.mode` `verify-full` or `strict`; otherwise the login gets error 50008. See [Entra ID](../security.md#microsoft-entra-id).",
 	"auth.users[].user":                  "User name that the client logs in with.",
 	"auth.users[].password":              "Password that the client logs in with.",
 	"auth.users[].password_file":         "File that contains `password`.",

@@ -55,6 +55,7 @@ backend_tls:
 auth:
   mode: passthrough
   reverify_after: 10m           # verify a cached password with SQL Server again after this long
+  pool_entra_id: false          # pool Entra ID logins; needs backend_tls.mode verify-full or strict
   # users:
   #   - user: app1
   #     password: ""            # or SLUICE_AUTH_USERS_APP1_PASSWORD

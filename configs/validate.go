@@ -229,6 +229,7 @@ func (v *checker) auth() {
 	a := v.c.Auth
 	oneOf(v, "auth.mode", a.Mode, AuthPassthrough, AuthMapped)
 	v.notNegative("auth.reverify_after", a.ReverifyAfter, "at each login")
+	v.fail(!a.PoolEntraID || a.Mode != AuthMapped, "auth.pool_entra_id", a.PoolEntraID, "requires auth.mode passthrough")
 	if a.Mode == AuthMapped {
 		v.fail(len(a.Users) > 0, "auth.users", a.Users, "must list at least one user when auth.mode is mapped")
 	}

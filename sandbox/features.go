@@ -36,6 +36,8 @@ func (a *loginAnswer) features() []tds.Feature {
 			fs = append(fs, tds.Feature{ID: f.ID, Data: []byte{min(asked, encryptionVersion)}})
 		case f.ID == tds.FeatureDataClassification && asked > 0:
 			fs = append(fs, tds.Feature{ID: f.ID, Data: []byte{min(asked, classificationVersion), 1}})
+		case f.ID == tds.FeatureFedAuth:
+			fs = append(fs, tds.Feature{ID: f.ID})
 		case f.ID == tds.FeatureUTF8Support:
 			fs = append(fs, tds.Feature{ID: f.ID, Data: []byte{1}})
 		}

@@ -56,9 +56,6 @@ func (c *conn) login(l *tds.Login7, r *packetReader) (*session, error) {
 		return nil, err
 	}
 	a := loginAnswer{conn: c, login: l, version: v}
-	if _, ok := l.Feature(tds.FeatureFedAuth); ok {
-		return nil, a.fail(18456, 14, fmt.Sprintf("Login failed for user '%s'. Reason: This server has no federated authentication.", l.UserName))
-	}
 	user, account, err := c.authenticate(&a, r)
 	if err != nil {
 		return nil, err
@@ -81,6 +78,10 @@ func (c *conn) login(l *tds.Login7, r *packetReader) (*session, error) {
 // authenticate finds out who logs in; a refusal has been sent when it fails.
 func (c *conn) authenticate(a *loginAnswer, r *packetReader) (user string, account Login, err error) {
 	l := a.login
+	if feature, ok := l.Feature(tds.FeatureFedAuth); ok {
+		user, err = c.authenticateToken(a, r, feature)
+		return user, account, err
+	}
 	if !l.Integrated() {
 		var change *string
 		if l.OptionFlags3&tds.LoginChangePassword != 0 {

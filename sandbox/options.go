@@ -119,6 +119,8 @@ type Options struct {
 
 	// SSPI allows integrated logins; nil refuses them with error 18452.
 	SSPI *SSPI
+	// Entra allows logins with an access token; nil refuses them with error 18456.
+	Entra *Entra
 	// ReadOnlyRouting (host:port) is where logins with read-only intent are
 	// sent by ENVCHANGE 20; empty sends none.
 	ReadOnlyRouting string

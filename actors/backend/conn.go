@@ -44,6 +44,8 @@ type Conn struct {
 	// resetProven means that the check has run, and the reset alone has cleared everything.
 	resetProven bool
 
+	expires, retireAt time.Time // zero unless its credential expires
+
 	origin       origin
 	bucket       string
 	began        uint64 // the transaction that the last probe query began

@@ -54,7 +54,7 @@ func dialNeutral(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn,
 		t.Servers.recordAttempt(at.Address, true, time.Now())
 		c.origin = t.Servers.foundNeutral(instance{at.Address, c.Answer.serverName()}, ip)
 		return c, nil
-	case refusalOf(err) != nil || wasCanceled(ctx):
+	case refusalOf(err) != nil || wasCanceled(ctx) || failsCredential(err):
 		return nil, err
 	}
 	s.Failed(at, err)

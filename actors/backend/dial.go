@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/rawio"
+	"sluice.internal/sluice.git/internal/credential"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -179,7 +180,15 @@ func wasCut(ctx context.Context) bool { return errors.Is(context.Cause(ctx), Err
 // refusal, ErrEnclaves, or a *DialError for anything else. Dial gives up after
 // t.ConnectTimeout. Closing a connection that has sent its login may take one
 // more second; see Close.
+//
+// A credential in ctx or in key replaces the password. Its own errors are returned as they are,
+// except that a rejection becomes a *LoginError.
 func Dial(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error) {
+	with, err := credentialFor(ctx, &key)
+	if err != nil {
+		return nil, err
+	}
+	ctx = credential.NewContext(ctx, with)
 	if t.ConnectTimeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, t.ConnectTimeout, errConnectTimeout)
@@ -276,46 +285,31 @@ var (
 )
 
 func dialOnce(ctx context.Context, t *Target, address string, l *tds.Login7) (*Conn, error) {
-	w, err := Open(ctx, t, address, false)
+	with := credential.FromContext(ctx)
+	if with == nil {
+		with = credential.Password{}
+	}
+	w, err := Open(ctx, t, address, with.Federated())
 	if err != nil {
 		return nil, err
 	}
-	stop := context.AfterFunc(ctx, func() { _ = w.tcp.SetDeadline(time.Unix(1, 0)) })
-	a, spid, err := w.login(l)
-	refused := refusalOf(err)
+	a, m, err := w.login(ctx, *l, with)
 	if err == nil {
 		w.loggedIn(a.serverName())
-	} else if refused != nil {
+		c := &Conn{Net: rawio.Unwrap(w.server.Conn), tcp: w.tcp, closer: w.closer, Answer: a, Version: l.Version.Tokens(), SPID: m.SPID, Born: time.Now()}
+		c.expireWith(with)
+		return c, nil
+	}
+	refused := refusalOf(err)
+	if refused != nil {
 		w.loggedIn(refused.Errors[0].Server)
 	}
-	if !stop() && err == nil {
-		err = context.Cause(ctx)
+	w.end(ctx)
+	switch {
+	case refused != nil:
+		return nil, refused
+	case failsCredential(err):
+		return nil, asServerRefusal(err)
 	}
-	if err != nil {
-		w.end(ctx)
-		if refused != nil {
-			return nil, refused
-		}
-		return nil, &DialError{StageLogin, address, contextCauseOr(ctx, err)}
-	}
-	return &Conn{Net: rawio.Unwrap(w.server.Conn), tcp: w.tcp, closer: w.closer, Answer: a, Version: l.Version.Tokens(), SPID: spid, Born: time.Now()}, nil
-}
-
-func (w *Wire) login(l *tds.Login7) (*Answer, uint16, error) {
-	if err := w.SendLogin(l); err != nil {
-		return nil, 0, err
-	}
-	m, err := tds.ReadMessage(w.server.Conn, nil, maxLoginResponse)
-	if err != nil && len(m.Payload) == 0 {
-		return nil, 0, err
-	}
-	if m.Type != tds.PacketReply {
-		return nil, 0, fmt.Errorf("unexpected %v packet in response to the login", m.Type)
-	}
-	// After a refusal the server may disconnect without sending a final packet.
-	a, perr := parseAnswer(m.Payload, l.Version, l.PacketSize)
-	if refused := (*LoginError)(nil); err != nil && !errors.As(perr, &refused) {
-		return nil, 0, err
-	}
-	return a, m.SPID, perr
+	return nil, &DialError{StageLogin, address, contextCauseOr(ctx, err)}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"sluice.internal/sluice.git/internal/credential"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -32,6 +33,9 @@ type Key struct {
 	// Server is the address of a neutral connection in a bucket with failover hosts, whose
 	// databases can have different primaries. Other connections follow their own database.
 	Server string
+	// Holder is the identity of a login without a password, and nil for a SQL login. User is then
+	// only its name.
+	Holder *credential.Holder
 }
 
 // Login returns k without the fields that differ between drivers and
@@ -41,7 +45,7 @@ func (k Key) Login() Key {
 	if !k.Transaction { // the bucket's own login uses only its own connections
 		return k
 	}
-	return Key{User: k.User, Database: k.Database, TypeFlags: k.TypeFlags & tds.LoginReadOnlyIntent, Transaction: true, Server: k.Server}
+	return Key{User: k.User, Database: k.Database, TypeFlags: k.TypeFlags & tds.LoginReadOnlyIntent, Transaction: true, Server: k.Server, Holder: k.Holder}
 }
 
 // Match selects the login names that clients must have in common to share

@@ -157,7 +157,7 @@ func (s *Search) run(ctx context.Context, key Key) (*Conn, error) {
 		if err == nil {
 			return c, nil
 		}
-		if wasCanceled(ctx) {
+		if wasCanceled(ctx) || failsCredential(err) {
 			return nil, err
 		}
 		if s.Failed(at, err); ctx.Err() != nil {

@@ -128,7 +128,7 @@ type origin struct {
 // It may finish its current use, and must then be closed.
 func (c *Conn) Retired() bool {
 	o := &c.origin
-	return o.database.isRetired() || o.server.isRetired() || o.ip.isRetired() || c.closer != nil && c.closer.entry.Silent()
+	return o.database.isRetired() || o.server.isRetired() || o.ip.isRetired() || c.closer != nil && c.closer.entry.Silent() || c.expiresSoon()
 }
 
 // instance is a server, by the address at which it was reached and the name that it gave.

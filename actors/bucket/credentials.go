@@ -6,6 +6,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket/internal/logins"
+	"sluice.internal/sluice.git/internal/credential"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -39,17 +40,34 @@ func (doAnnounceRevoked) effect() {}
 
 // credentials returns the login with which a connection would be opened for r. For a connected
 // client that is the newest one of its pool key, whose connections the client shares anyway.
-func (s *state) credentials(r *Request) logins.ID {
-	id := r.loginID()
-	if r.Trusted {
+func (s *state) credentials(r *Request) (logins.ID, credential.Credential) {
+	id, c := r.loginID(), r.Credential
+	switch {
+	case !r.Trusted:
+	case r.Key.Holder != nil:
+		c, id.Digest = r.Key.Holder.Newest(s.now)
+	default:
 		id.Digest = s.logins.Newest(id)
 	}
 	id.Key.Database = r.Key.Database
-	return id
+	return id, c
+}
+
+// keepCredential makes the credential of a client whose login succeeds available to the connected
+// clients of its identity. Session pooling has no use for it.
+func (r *Request) keepCredential() {
+	if r.Credential != nil && !r.Trusted && r.Key.Transaction {
+		r.Key.Holder.Keep(r.Credential, r.Digest)
+	}
+}
+
+// expiresTooSoon reports whether the credential that opened c does not last long enough for r.
+func (r *Request) expiresTooSoon(c *backend.Conn) bool {
+	return !c.Expires().IsZero() && (c.Retired() || r.Outlast && credential.Outlasts(r.Credential.Expires(), c.Expires()))
 }
 
 func (s *state) permission(r *Request) (logins.Permission, Digest) {
-	id := s.credentials(r)
+	id, _ := s.credentials(r)
 	if r.Trusted {
 		return s.lockout.ForNode(id, s.now), id.Digest
 	}
@@ -101,13 +119,16 @@ func (s *state) outlivesPassword(r *Request, err error) bool {
 func (s *state) loginRefused(r *Request, err error) (out []effect) {
 	id := r.loginID()
 	everywhere := s.lockout.Tested(id.Digest, r.Key.Database)
+	if logins.BadCredentials(err) && id.Key.Holder != nil {
+		id.Key.Holder.Refused(id.Digest)
+	}
 	if logins.BadCredentials(err) && s.proven(r, s.now) && s.lockout.Revoke(id.Digest, r.Key.Database, everywhere, s.now) {
 		out = s.checkIdleForPasswordTest(id.Key.User, id.Digest)
 		login := r.Login
 		if login == nil {
 			login = s.logins.Load(id)
 		}
-		if login != nil {
+		if login != nil && id.Key.Holder == nil { // only a password can lock an account
 			out = append(out, doAnnounceRevoked{Revoked{User: id.Key.User, Database: r.Key.Database, Hint: logins.Hint(id.Key.User, login.Password), Everywhere: everywhere}})
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket/internal/logins"
 	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/credential"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -29,7 +30,8 @@ func (g *Governor) dialDone(c *actor.Context[Msg], m dialed, now time.Time) {
 		if r != nil {
 			g.adoptLoginShape(c, r)
 		}
-	case errors.Is(m.err, errSlotLost), errors.Is(m.err, errLoginUnknown), errors.Is(m.err, errNoAnswer), errors.Is(m.err, backend.ErrEnclaves):
+	case errors.Is(m.err, errSlotLost), errors.Is(m.err, errLoginUnknown), errors.Is(m.err, errNoAnswer), errors.Is(m.err, backend.ErrEnclaves),
+		errors.Is(m.err, credential.ErrProbed), errors.Is(m.err, credential.ErrExpired):
 		// The dial was canceled or never started.
 		inc(g.cfg.Metrics.Dials.CalledOff)
 	default:
@@ -100,6 +102,14 @@ func (g *Governor) dialFailed(m dialed, now time.Time) {
 			text := refused.Error()
 			g.cfg.Metrics.Gauges.NoRoom.Store(&text)
 		}
+	} else if backend.CredentialRefusal(m.err) != nil {
+		what = "cannot use a credential to log in to the server"
+		inc(g.cfg.Metrics.Dials.CalledOff)
+		if now.Sub(g.credentialLogged) < logRepeatInterval {
+			level = slog.LevelDebug
+		} else {
+			g.credentialLogged = now
+		}
 	} else {
 		inc(g.cfg.Metrics.Dials.Unreachable)
 		text := underlyingError(m.err).Error()
@@ -153,6 +163,9 @@ func (g *Governor) dial(d *dial) {
 	// cancels the dials.
 	ctx, cancel := context.WithCancelCause(context.Background())
 	d.cancel = cancel
+	if r != nil && r.Credential != nil {
+		ctx = credential.NewContext(ctx, r.Credential)
+	}
 	g.goAndReport(func() Msg {
 		defer cancel(nil)
 		if login == nil {
@@ -180,11 +193,14 @@ func (g *Governor) dial(d *dial) {
 
 // dialError converts a dial's error to the error that the client gets.
 func (g *Governor) dialError(ctx context.Context, err error) error {
-	if refused := (*backend.LoginError)(nil); errors.As(err, &refused) || errors.Is(err, backend.ErrEnclaves) {
+	if refused := (*backend.LoginError)(nil); errors.As(err, &refused) || errors.Is(err, backend.ErrEnclaves) || errors.Is(err, credential.ErrProbed) {
 		return err
 	}
 	if errors.Is(context.Cause(ctx), backend.ErrCut) {
 		return errSlotLost
+	}
+	if own := backend.CredentialRefusal(err); own != nil {
+		return own.At(g.cfg.Node, g.cfg.ID)
 	}
 	return &refusal.Error{Cause: refusal.BackendUnavailable, Bucket: g.cfg.ID, Node: g.cfg.Node, Err: err, Detail: stageOf(err)}
 }

@@ -117,8 +117,12 @@ func (g *Governor) grant(c *actor.Context[Msg], e doGrant) []effect {
 		g.lastDeath = now
 		return g.state.deadOnGrant(e.req, l, now)
 	}
+	if l.Warm && e.req.expiresTooSoon(l.Conn) {
+		return g.state.regrant(e.req, l, "retired", now)
+	}
 	kept := uint64(0)
 	if e.req.Login != nil {
+		e.req.keepCredential()
 		kept = g.state.logins.Retain(e.req.loginID(), e.req.Login)
 	}
 	err := e.req.reply(Grant{Lease: l, Kept: kept})
@@ -137,7 +141,7 @@ func (g *Governor) grant(c *actor.Context[Msg], e doGrant) []effect {
 		e.req.cancel()
 		return g.state.release(l.session, l.ID, how, now)
 	}
-	e.req.Login = nil // it holds the password, which is no longer needed
+	e.req.Login, e.req.Credential = nil, nil // the secrets are no longer needed
 	waited := now.Sub(e.req.arrived)
 	if l.Waited > 0 {
 		m.AcquiredAfterWait.Inc()
@@ -166,6 +170,7 @@ func (g *Governor) mayBeDead(c *backend.Conn, now time.Time) bool {
 // answerLogin answers a login that takes no connection.
 func (g *Governor) answerLogin(c *actor.Context[Msg], e doAnswer) {
 	e.req.cancel()
+	e.req.keepCredential()
 	kept := g.state.logins.Retain(e.req.loginID(), e.req.Login)
 	if err := e.req.reply(Grant{Answer: e.answer, Kept: kept}); err != nil {
 		g.state.logins.Release(e.req.loginID(), kept)
@@ -174,7 +179,7 @@ func (g *Governor) answerLogin(c *actor.Context[Msg], e doAnswer) {
 			return
 		}
 	}
-	e.req.Login = nil
+	e.req.Login, e.req.Credential = nil, nil
 	g.cfg.Metrics.Acquired.Inc()
 	g.cfg.Metrics.Released.Inc()
 	g.cfg.Metrics.QueueWait.Update(0)

@@ -37,6 +37,8 @@ type Governor struct {
 	serverFullAt     time.Time // when the server last refused a login because it was full
 	serverFullLogged time.Time
 
+	credentialLogged time.Time // when the failure of a credential was last logged
+
 	resetLogged string // the finding of the reset check that was logged last
 
 	queueFailures int // consecutive failures, each within a minute of the previous one

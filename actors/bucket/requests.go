@@ -115,7 +115,8 @@ func (s *state) useSlot(r *Request) []effect {
 	if r.Dedicated {
 		return s.grant(r, nil, false)
 	}
-	r.Digest = s.credentials(r).Digest
+	id, c := s.credentials(r)
+	r.Digest, r.Credential = id.Digest, c
 	s.reach.route(r) // its database may have moved while it waited
 	return s.dialFor(r)
 }
@@ -132,9 +133,14 @@ func (s *state) grant(r *Request, c *backend.Conn, warm bool) []effect {
 // deadOnGrant takes back a warm connection that turned out to be dead before
 // the client had seen it, and serves the request again.
 func (s *state) deadOnGrant(r *Request, l *Lease, now time.Time) []effect {
+	return s.regrant(r, l, "died while idle", now)
+}
+
+// regrant closes a warm connection that the client has not seen, and serves the request again.
+func (s *state) regrant(r *Request, l *Lease, why string, now time.Time) []effect {
 	s.conns.ungrant(l)
 	s.accounts.done(&l.charge, now)
-	out := []effect{s.close(l.Conn, "died while idle")}
+	out := []effect{s.close(l.Conn, why)}
 	s.pending[r.Session] = r
 	if s.queue.waiting == 0 || s.hasIdleFor(r, now) { // a free slot belongs to the first waiter
 		if more, ok := s.serve(r, now, false); ok {

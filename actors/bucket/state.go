@@ -8,6 +8,7 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket/internal/logins"
 	"sluice.internal/sluice.git/actors/queue"
+	"sluice.internal/sluice.git/internal/credential"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -16,11 +17,16 @@ type Digest = logins.Digest
 
 // Request is a session's request for a backend connection.
 type Request struct {
-	Session   actor.ID
-	Key       backend.Key
-	Digest    Digest
-	Login     *tds.Login7 // sent if a new connection is needed
-	Dedicated bool        // the session needs only a slot, and dials itself
+	Session actor.ID
+	Key     backend.Key
+	Digest  Digest
+	Login   *tds.Login7 // sent if a new connection is needed
+	// Credential is the client's own, if Key has a Holder. A Trusted request has none: it gets the
+	// Holder's newest when it needs a connection opened.
+	Credential credential.Credential
+	// Outlast means that the connection must not expire before Credential does.
+	Outlast   bool
+	Dedicated bool // the session needs only a slot, and dials itself
 	// AnswerOnly means that the session needs only a login response. With
 	// proven credentials it gets Grant.Answer instead of a connection.
 	AnswerOnly bool

@@ -63,6 +63,9 @@ const (
 	WrongHostName   Cause = 50038 // a request calls HOST_NAME(), APP_NAME() or HOST_ID() on a shared backend that it cannot leave
 	NodeUnavailable Cause = 50039 // the node cannot serve, and proxy.keep_port_open is set
 	CodeUnread      Cause = 50040 // it is still unknown whether stored code has left state on a released backend
+
+	CredentialRejected Cause = 50041 // a ticket or an access token is not acceptable
+	CredentialExpired  Cause = 50042 // a ticket or an access token has expired
 )
 
 // Numbers that SQL Server itself uses and drivers know.
@@ -175,6 +178,10 @@ func (c Cause) Describe() Info {
 		return Info{"node_unavailable", 20, unavailable, "this node cannot serve clients; connect to another node or retry later", true}
 	case CodeUnread:
 		return Info{"code_unread", 16, serviceBusy, "the request was not run, because a procedure or trigger that this client ran earlier has not been read yet, and may have left session state", false}
+	case CredentialRejected:
+		return Info{"credential_rejected", 14, 0, "login failed, because the ticket or access token was rejected", true}
+	case CredentialExpired:
+		return Info{"credential_expired", 20, unavailable, "the client's ticket or access token has expired", true}
 	case UnreadResults:
 		return Info{"unread_results", 16, 0, "the command was not run, because unread results on this MARS connection exceed the buffer limit", false}
 	}
@@ -260,8 +267,8 @@ func (e *Error) Error() string {
 }
 
 // Tokens appends the ERROR tokens that report e to a client. For NoRoute, BucketForbidden,
-// LoginRejected, TooManyFailedLogins, WrongCertificate and NotRecovered the number that SQL Server
-// would have used comes first, because drivers and tools know it.
+// LoginRejected, TooManyFailedLogins, WrongCertificate, CredentialRejected and NotRecovered the number
+// that SQL Server would have used comes first, because drivers and tools know it.
 func (e *Error) Tokens(dst []byte, v tds.Version, style Style) []byte {
 	info := e.Cause.Describe()
 	if e.Fatal {
@@ -272,7 +279,7 @@ func (e *Error) Tokens(dst []byte, v tds.Version, style Style) []byte {
 	switch {
 	case e.Cause == NoRoute, e.Cause == BucketForbidden:
 		first.Number, first.Class = CannotOpenDatabase, 11
-	case e.Cause == LoginRejected, e.Cause == TooManyFailedLogins, e.Cause == WrongCertificate:
+	case e.Cause == LoginRejected, e.Cause == TooManyFailedLogins, e.Cause == WrongCertificate, e.Cause == CredentialRejected:
 		first.Number, first.Class = LoginFailed, 14
 	case e.Cause == NotRecovered:
 		first.Number = sessionNotRestored

@@ -16,7 +16,7 @@ func (c Cause) remedy() string {
 		return "Retry later, or raise max_connections or queue_timeout (login_wait for a login)."
 	case QueueFull:
 		return "Retry later, or raise max_connections or max_queue_size."
-	case Draining, SessionExpired, BucketRemoved, SlotLost, ClientIdleTimeout, NotRecovered, Moved:
+	case Draining, SessionExpired, BucketRemoved, SlotLost, ClientIdleTimeout, NotRecovered, Moved, CredentialExpired:
 		return "Open a new connection."
 	case BackendLost:
 		return "Open a new connection. A request in progress may or may not have completed."

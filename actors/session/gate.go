@@ -191,6 +191,19 @@ func (g *serverGate) Destination(c *client.Conn, id string, stored *tds.Login7) 
 			return cannot("the user is not allowed to access that bucket")
 		}
 	}
+	if own := g.identified.of(c); own != nil {
+		if r.Mapping.On {
+			return cannot("the user is not allowed to access that bucket")
+		}
+		from := own.holder.Load()
+		if to.Credential, to.Digest = from.Newest(time.Now()); to.Credential == nil {
+			return txpool.Destination{}, &refusal.Error{Cause: refusal.CredentialExpired}
+		}
+		if to.Holder = g.holders.Of(id, from.Identity()); g.Recovery != nil {
+			to.Recovery = (*Server)(g).identityRecovery(id, from.Identity(), who.Database)
+		}
+		return to, nil
+	}
 	// A reload may have turned auth.mode mapped off, and the stored login is then not the client's own.
 	if !r.Mapping.On && stored.UserName != who.User || !login.Remap(&r.Mapping, who.User, stored, login.Target{Bucket: id, Username: b.Username, Password: b.Password}) {
 		return cannot("the user is not allowed to access that bucket")
@@ -203,7 +216,12 @@ func (g *serverGate) Destination(c *client.Conn, id string, stored *tds.Login7) 
 }
 
 // Moved implements txpool.Router.
-func (g *serverGate) Moved(c *client.Conn) { (*Server)(g).setTimeouts(c) }
+func (g *serverGate) Moved(c *client.Conn) {
+	(*Server)(g).setTimeouts(c)
+	if own := g.identified.of(c); own != nil {
+		own.holder.Store(g.holders.Of(c.Bucket().ID, own.holder.Load().Identity()))
+	}
+}
 
 // holdLogin makes a login wait if a pause applies to it. It is routed afterwards.
 func (s *Session) holdLogin(m *loggedIn) bool {

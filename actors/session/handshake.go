@@ -31,6 +31,14 @@ func (s *Session) greet(socket net.Conn) {
 		conn.Close(bucket.Unused, err)
 		return
 	}
+	identified, err := s.authenticate(&hello)
+	refused := refusalOfLogin(err)
+	if err != nil && refused == nil {
+		conn.Greeted(greeting)
+		srv.Metrics.Dropped(login.FailureReason(err)).Inc()
+		conn.Close(bucket.Unused, err)
+		return
+	}
 	if hello.MARS {
 		greeting.Lane = mars.New(rawio.Unwrap(hello.Conn), (*marsClient)(s), &srv.MARS)
 		greeting.Stream = greeting.Lane
@@ -45,7 +53,7 @@ func (s *Session) greet(socket net.Conn) {
 		hello.Login.HostName, _, _ = net.SplitHostPort(from.String())
 	}
 	conn.Greeted(greeting)
-	if s.ref.Tell(loggedIn{login: hello.Login, claimed: hello.Claimed, certificate: hello.Certificate}) != nil {
+	if s.ref.Tell(loggedIn{login: hello.Login, claimed: hello.Claimed, certificate: hello.Certificate, identified: identified, refused: refused}) != nil {
 		conn.Close(bucket.Unused, errors.New("the node is shutting down"))
 		return
 	}

@@ -11,6 +11,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/login"
+	"sluice.internal/sluice.git/internal/credential"
 )
 
 // logEnd logs the end of a session if it failed, waited long for a backend or is in the sample,
@@ -42,6 +43,9 @@ func (s *Session) writeEnd(level slog.Level, err error, suppressed int) {
 	attrs := s.conn.Status(s.conn.Now()).LogAttrs(s.conn.Owner().ID(), s.conn.Address().String(), endReason(err))
 	if err != nil {
 		attrs = append(attrs, slog.Any("err", err))
+	}
+	if e, ok := errors.AsType[*credential.Error](err); ok && e.Err != nil {
+		attrs = append(attrs, slog.Any("cause", e.Err))
 	}
 	if suppressed > 0 {
 		attrs = append(attrs, slog.Int("others_before", suppressed))

@@ -16,6 +16,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/sessionpool"
 	"sluice.internal/sluice.git/actors/session/internal/txpool"
 	"sluice.internal/sluice.git/actors/session/recovery"
+	"sluice.internal/sluice.git/internal/credential"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -23,6 +24,7 @@ import (
 type pendingLogin struct {
 	login7      *tds.Login7
 	certificate *login.Certificate
+	identified  *credential.Login // nil for a SQL login or a relayed one
 	charge      *login.Charge
 	transaction *TransactionSettings // nil: session pooling
 	observing   *Observing
@@ -47,7 +49,7 @@ func (s *Session) acquire(c *actor.Context[Msg], m *loggedIn) {
 		err = &refusal.Error{Cause: refusal.NodeUnavailable, Detail: *unavailable}
 	case s.awaitDirectory(r, m), s.holdLogin(m):
 	default:
-		s.pending = &pendingLogin{login7: l, certificate: m.certificate}
+		s.pending = &pendingLogin{login7: l, certificate: m.certificate, identified: m.identified}
 		var b *Bucket
 		if b, err = s.route(r, m.claimed); err == nil {
 			err = s.requestBackend(r, b)
@@ -82,7 +84,7 @@ func (s *Session) openConsole(con Console, l *tds.Login7) *refusal.Error {
 func (s *Session) route(r *Routing, claimed string) (b *Bucket, err *refusal.Error) {
 	l := s.pending.login7
 	if b = r.Buckets[r.Route(l)]; b == nil {
-		return nil, &refusal.Error{Cause: refusal.NoRoute, Detail: fmt.Sprintf("database %q, server %q, user %q", l.Database, l.ServerName, l.UserName)}
+		return nil, noRoute(l)
 	}
 	s.conn.Route(b.forClients())
 	s.srv.setTimeouts(s.conn)
@@ -101,6 +103,10 @@ func (s *Session) route(r *Routing, claimed string) (b *Bucket, err *refusal.Err
 	return b, err
 }
 
+func noRoute(l *tds.Login7) *refusal.Error {
+	return &refusal.Error{Cause: refusal.NoRoute, Detail: fmt.Sprintf("database %q, server %q, user %q", l.Database, l.ServerName, l.UserName)}
+}
+
 // requestBackend chooses the pooling mode, maps the credentials, and asks the bucket.
 func (s *Session) requestBackend(r *Routing, b *Bucket) *refusal.Error {
 	p, l := s.pending, s.pending.login7
@@ -111,14 +117,22 @@ func (s *Session) requestBackend(r *Routing, b *Bucket) *refusal.Error {
 	p.serverRecovery, resumes = s.serverRecovery(l)
 	passesRecovery := p.transaction == nil && !r.Mapping.On
 	unpooled := backend.Unpooled(l)
+	if p.identified != nil {
+		unpooled = login.Unpooled(*l)
+	}
 	switch {
+	case p.identified != nil && r.Mapping.On:
+		return &refusal.Error{Cause: refusal.LoginNotSupported, Detail: "a login without a password with auth.mode mapped"}
 	case unpooled != "" && r.Mapping.On:
 		return &refusal.Error{Cause: refusal.LoginNotSupported, Detail: strings.ReplaceAll(unpooled, "_", " ") + " with auth.mode mapped"}
 	case unpooled != "":
 		return s.askDedicated(unpooled)
 	case resumes && passesRecovery:
 		return s.askDedicated(backend.UnpooledRecovery)
-	case p.transaction != nil && s.srv.Recovery != nil && asksRecovery(l):
+	case p.transaction == nil || s.srv.Recovery == nil || !asksRecovery(l):
+	case p.identified != nil:
+		p.recoveryKeys = s.srv.identityRecovery(b.ID, p.identified.Identity, l.Database)
+	default:
 		p.recoveryKeys = s.srv.Recovery.Bind(recovery.Login{Bucket: b.ID, User: l.UserName, Password: l.Password, Database: l.Database})
 	}
 	if err := login.Map(&r.Mapping, s.srv.Credentials, l, login.Target{Bucket: b.ID, Username: b.Username, Password: b.Password}, p.certificate); err != nil {
@@ -130,6 +144,10 @@ func (s *Session) requestBackend(r *Routing, b *Bucket) *refusal.Error {
 	}
 	send, key := backend.Request(l, match)
 	req := &bucket.Request{Key: key, Login: &send, Digest: s.srv.Credentials.Digest(b.ID, send.UserName, send.Password), From: s.conn.IP()}
+	if p.identified != nil {
+		s.srv.identify(req, b.ID, p.identified)
+		req.Outlast = p.transaction == nil && p.identified.EndsSessions
+	}
 	if backend.MayUseEnclaves(l) {
 		p.password = l.Password
 	}
@@ -215,8 +233,14 @@ func (s *Session) answered(c *actor.Context[Msg], g *granted) bool {
 	case p.transaction != nil:
 		l := &txpool.Login{Login7: p.login7, Key: p.key, Digest: p.digest, Match: s.srv.Match, Kept: g.Kept, Recovery: p.recoveryKeys}
 		s.conn.Serve(txpool.New(s.conn, p.transaction, l))
+		if s.state.identified = p.identified != nil; s.state.identified {
+			s.srv.identified.add(member{s.ref, s.conn}, p.key.Holder)
+		}
 	default:
 		l := &sessionpool.Login{Login7: p.login7, Timeout: s.srv.LoginTimeout, Recovery: p.serverRecovery, Observing: p.observing, Unpooled: p.unpooled}
+		if p.identified != nil {
+			l.Credential = p.identified.Credential
+		}
 		s.conn.Serve(sessionpool.New(s.conn, g.Lease, l))
 	}
 	if g.Err == nil {

@@ -8,6 +8,7 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/workload"
+	"sluice.internal/sluice.git/internal/credential"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -16,6 +17,8 @@ type Routing struct {
 	// Route returns the id of the bucket that serves a login, "" if none does.
 	Route   func(*tds.Login7) string
 	Mapping Mapping
+	// Authenticators give clients without a SQL login an identity. A login that none handles is relayed.
+	Authenticators []credential.Authenticator
 	// Placed reports whether a login's database is known to be only where Route sends it: the
 	// directory assigns it, or its bucket has changed. Other names may exist on several servers.
 	// nil: none is.

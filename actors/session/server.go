@@ -16,6 +16,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/login"
 	"sluice.internal/sluice.git/actors/session/mars"
 	"sluice.internal/sluice.git/actors/session/recovery"
+	"sluice.internal/sluice.git/internal/credential"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -56,6 +57,8 @@ type Server struct {
 	Serving        sync.WaitGroup // goroutines that serve clients
 	sessions       registry
 	branches       registry // the actors of concurrent MARS requests
+	identified     identifiedClients
+	holders        credential.Holders
 	admission      login.Admission
 	gate           gateStates
 	tls            login.TLS

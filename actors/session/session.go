@@ -11,6 +11,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/login"
+	"sluice.internal/sluice.git/internal/credential"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -30,7 +31,9 @@ type (
 		login       *tds.Login7
 		claimed     string // see login.Hello.Claimed
 		certificate *login.Certificate
-		reread      bool // the login has already waited for the directory
+		identified  *credential.Login // nil for a SQL login or a relayed one
+		refused     error             // why its authentication failed
+		reread      bool              // the login has already waited for the directory
 	}
 	// loginResumed ends the wait of a login at the gate. Without an error, the login is routed now.
 	loginResumed struct {
@@ -117,6 +120,9 @@ func (s *Session) Receive(c *actor.Context[Msg], m Msg) {
 func (s *Session) Stopped(reason error) {
 	s.conn.Abandon(reason)
 	s.srv.sessions.remove(s.id)
+	if s.state.identified {
+		s.srv.identified.remove(s.id)
+	}
 	s.srv.admission.Leave(s.ticket)
 	if !s.state.console {
 		s.srv.countClient(-1)

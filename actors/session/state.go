@@ -13,6 +13,7 @@ type state struct {
 	lease       *bucket.Lease
 	ending      bool // the connection has been interrupted or closed
 	transaction bool // transaction pooling: backends are taken request by request
+	identified  bool // the client is listed in Server.identified
 	draining    bool
 	console     bool          // the node itself serves the client
 	drainFor    refusal.Cause // the cause of the drain; 0 means that the node is draining
@@ -71,6 +72,9 @@ func (s *state) step(m Msg) []effect {
 			return nil
 		}
 		s.stage = stageAcquiring
+		if m.refused != nil {
+			return s.granted(granted{Grant: bucket.Grant{Err: m.refused}})
+		}
 		return []effect{doAcquire{&m}}
 	case loginResumed:
 		switch {

@@ -60,10 +60,11 @@ func (s *Server) StartParking(after time.Duration) {
 // StopParking undoes StartParking. Parked sessions stay parked.
 func (s *Server) StopParking() { stopSweeper(&s.parkingSweeper) }
 
-// KeepTime enforces the clients' Timeouts until Close.
+// KeepTime enforces the clients' Timeouts and the expiry of their credentials until Close.
 func (s *Server) KeepTime() {
 	var last *Routing
-	startSweeper(&s.timeoutSweeper, func(time.Time) time.Duration {
+	startSweeper(&s.timeoutSweeper, func(now time.Time) time.Duration {
+		s.identified.drainExpired(now)
 		r := s.Routing.Load()
 		if r.Timeouts != nil || last != nil && last.Timeouts != nil {
 			enforce := func(m member) {

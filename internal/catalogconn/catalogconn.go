@@ -124,7 +124,7 @@ func classify(err error, stored bool) error {
 	var refused *backend.LoginError
 	var unavailable *refusal.Error // the server or the database is temporarily unavailable
 	switch {
-	case stored && errors.As(err, &unavailable) && unavailable.Cause == refusal.LoginRefused:
+	case stored && errors.As(err, &unavailable) && (unavailable.Cause == refusal.LoginRefused || unavailable.Cause == refusal.CredentialExpired):
 		return storedcode.ErrLoginGone
 	case errors.As(err, &unavailable) || !errors.As(err, &refused) || len(refused.Errors) == 0:
 		return err

@@ -40,6 +40,8 @@ type Server struct {
 	TLS *tls.ConnectionState
 	// Encrypted means that TLS covers the whole connection, not only the first packet of the login.
 	Encrypted bool
+	// Verified means that the server's certificate was validated.
+	Verified bool
 }
 
 // Exchange is the rest of one login.

@@ -1,7 +1,10 @@
 package credential
 
 import (
+	"cmp"
+	"crypto/rand"
 	"runtime"
+	"strings"
 	"sync"
 	"time"
 	"weak"
@@ -22,14 +25,25 @@ type Holder struct {
 	refused    bool
 }
 
-// Fixed returns a Holder that belongs to no client, for a login of the node itself.
-func Fixed(id Identity, c Credential) *Holder { return &Holder{identity: id, credential: c} }
+// Fixed returns a Holder that belongs to no client, for a login of the node itself. Its digest is
+// random.
+func Fixed(id Identity, c Credential) *Holder {
+	h := &Holder{identity: id, credential: c}
+	_, _ = rand.Read(h.digest[:]) // never fails
+	return h
+}
 
 // Identity returns the identity. It has not necessarily been verified yet.
 func (h *Holder) Identity() Identity { return h.identity }
 
-// String keeps the credential out of formatted pool keys.
-func (h *Holder) String() string { return h.identity.Name }
+// maxUserName is the length of the longest user name in a LOGIN7.
+const maxUserName = 128
+
+// String returns the user of the identity's pool keys, which is never empty for a client.
+func (h *Holder) String() string {
+	name := cmp.Or(h.identity.Name, h.identity.Key)
+	return strings.ToValidUTF8(name[:min(len(name), maxUserName)], "")
+}
 
 // Keep stores a credential that has been verified, unless the current one lasts longer and still works.
 func (h *Holder) Keep(c Credential, d Digest) {

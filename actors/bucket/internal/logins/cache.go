@@ -11,15 +11,15 @@ import (
 
 // Cache remembers three things about logins that the server accepted:
 //
-//   - the digest of the last accepted password of each pool key, which proves later
-//     logins (Accepted, Proven);
+//   - the digest of the last accepted password of each pool key, or of each accepted
+//     credential of an identity, which proves later logins (Accepted, Proven);
 //   - the server's response, with which a proven login is answered without a
 //     connection (answers.go);
 //   - the encrypted LOGIN7 message, with which connections are opened for sessions
 //     that hold none (sealed.go).
 type Cache struct {
 	maxAge  time.Duration
-	proofs  map[backend.Key]proof
+	proofs  map[ID]proof
 	answers map[backend.Key]*backend.Answer
 	sealed  sealedLogins
 }
@@ -37,7 +37,7 @@ const maxProofs = 16 << 10
 
 // NewCache returns an empty cache, which proves nothing until SetMaxAge is called.
 func NewCache() *Cache {
-	return &Cache{proofs: map[backend.Key]proof{}, answers: map[backend.Key]*backend.Answer{}, sealed: newSealedLogins()}
+	return &Cache{proofs: map[ID]proof{}, answers: map[backend.Key]*backend.Answer{}, sealed: newSealedLogins()}
 }
 
 // SetMaxAge sets how long an accepted login stays proven.
@@ -45,13 +45,13 @@ func (c *Cache) SetMaxAge(maxAge time.Duration) { c.maxAge = maxAge }
 
 // Accepted records that the server accepted a login.
 func (c *Cache) Accepted(id ID, now time.Time) {
-	putBounded(c.proofs, maxProofs, id.Key, proof{id.Digest, now})
+	putBounded(c.proofs, maxProofs, id.proofKey(), proof{id.Digest, now})
 }
 
 // Proven reports whether the server accepted this exact login less than the
 // maximum age ago. Digests are compared in constant time.
 func (c *Cache) Proven(id ID, now time.Time) bool {
-	p, ok := c.proofs[id.Key]
+	p, ok := c.proofs[id.proofKey()]
 	return ok && p.matches(&id.Digest) && now.Sub(p.acceptedAt) < c.maxAge
 }
 
@@ -68,20 +68,20 @@ func (c *Cache) Refused(id ID, err error) {
 	if !BadCredentials(err) {
 		return
 	}
-	stored := c.sealed.byID.Remove(id)
-	p, ok := c.proofs[id.Key]
+	stored := id.Key.Holder != nil || c.sealed.byID.Remove(id) // an identity's LOGIN7 also serves its other credentials
+	p, ok := c.proofs[id.proofKey()]
 	switch {
 	case refused.Errors[0].Number != wrongPassword:
 		c.Reverify(id.Key.User)
 	case stored || ok && p.matches(&id.Digest): // the password has changed, probably for all pool keys
-		maps.DeleteFunc(c.proofs, func(_ backend.Key, p proof) bool { return p.matches(&id.Digest) })
+		maps.DeleteFunc(c.proofs, func(_ ID, p proof) bool { return p.matches(&id.Digest) })
 	}
 }
 
 // Reverify drops the proofs of a user, so that the server verifies the user's next logins.
 func (c *Cache) Reverify(user string) {
 	user = FoldName(user)
-	maps.DeleteFunc(c.proofs, func(k backend.Key, _ proof) bool { return FoldName(k.User) == user })
+	maps.DeleteFunc(c.proofs, func(id ID, _ proof) bool { return FoldName(id.Key.User) == user })
 }
 
 // ForgetUser drops the proofs and stored logins of a user whose password has changed.
@@ -89,7 +89,7 @@ func (c *Cache) ForgetUser(user string) {
 	c.Reverify(user)
 	user = FoldName(user)
 	for _, s := range c.sealed.byID.Values() {
-		if FoldName(s.id.Key.User) == user {
+		if s.id.Key.Holder == nil && FoldName(s.id.Key.User) == user {
 			c.sealed.byID.Remove(s.id)
 		}
 	}
@@ -105,6 +105,6 @@ func (c *Cache) ForgetServer() {
 // Expire drops proofs that have reached the maximum age, and stored logins that no
 // session has used since the previous call. Call it periodically.
 func (c *Cache) Expire(now time.Time) {
-	maps.DeleteFunc(c.proofs, func(_ backend.Key, p proof) bool { return now.Sub(p.acceptedAt) >= c.maxAge })
+	maps.DeleteFunc(c.proofs, func(_ ID, p proof) bool { return now.Sub(p.acceptedAt) >= c.maxAge })
 	c.sealed.sweep()
 }

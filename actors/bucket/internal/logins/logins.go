@@ -32,6 +32,24 @@ type ID struct {
 	Digest Digest
 }
 
+// proofKey is where a login's proof is cached. A SQL login has one password, so a new proof replaces
+// the old one. An identity can have many valid credentials.
+func (id ID) proofKey() ID {
+	if id.Key.Holder == nil {
+		id.Digest = Digest{}
+	}
+	return id
+}
+
+// storeKey is where a login's LOGIN7 is stored. That of an identity contains no credential, so all its
+// clients share it.
+func (id ID) storeKey() ID {
+	if id.Key.Holder != nil {
+		id.Digest = Digest{}
+	}
+	return id
+}
+
 // FoldName returns the canonical form of a name. SQL Server's usual collations
 // ignore case and trailing spaces, so a limit that compared the exact text could
 // be bypassed with another spelling.
@@ -63,7 +81,7 @@ func RejectsLogin(number int32) bool {
 const wrongPassword = 18456
 
 // putBounded sets m[k], first evicting an arbitrary entry if a new key would exceed limit.
-func putBounded[V any](m map[backend.Key]V, limit int, k backend.Key, v V) {
+func putBounded[K comparable, V any](m map[K]V, limit int, k K, v V) {
 	if _, ok := m[k]; !ok && len(m) >= limit {
 		for victim := range m {
 			delete(m, victim)

@@ -68,7 +68,7 @@ func (c *Cache) Retain(id ID, login *tds.Login7) (ref uint64) {
 // Release ends a Retain. It ignores a reference to a login that was dropped in the
 // meantime, even if the same login has been stored again.
 func (c *Cache) Release(id ID, ref uint64) {
-	if s, ok := c.sealed.byID.Peek(id); ok && s.ref == ref && s.sessions > 0 {
+	if s, ok := c.sealed.byID.Peek(id.storeKey()); ok && s.ref == ref && s.sessions > 0 {
 		s.sessions--
 		c.sealed.needsSweep = c.sealed.needsSweep || s.sessions == 0
 	}
@@ -76,7 +76,7 @@ func (c *Cache) Release(id ID, ref uint64) {
 
 // Load decrypts a stored login. It returns nil if there is none.
 func (c *Cache) Load(id ID) *tds.Login7 {
-	s, ok := c.sealed.byID.Get(id)
+	s, ok := c.sealed.byID.Get(id.storeKey())
 	if !ok {
 		return nil
 	}
@@ -111,7 +111,7 @@ func (c *Cache) Matching(user string, hint uint32) (found []Digest) {
 	user = FoldName(user)
 	seen := map[Digest]bool{}
 	for _, s := range c.sealed.byID.Values() {
-		if seen[s.id.Digest] || FoldName(s.id.Key.User) != user {
+		if seen[s.id.Digest] || s.id.Key.Holder != nil || FoldName(s.id.Key.User) != user {
 			continue
 		}
 		seen[s.id.Digest] = true
@@ -126,6 +126,7 @@ func (l *sealedLogins) store(id ID, login *tds.Login7) *sealedLogin {
 	if !id.Key.Transaction {
 		return nil
 	}
+	id = id.storeKey()
 	if s, ok := l.byID.Get(id); ok {
 		s.stale, l.newest[id.Key] = false, id.Digest
 		return s

@@ -13,13 +13,16 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/response"
 	"sluice.internal/sluice.git/actors/session/packets"
+	"sluice.internal/sluice.git/internal/credential"
 	"sluice.internal/sluice.git/tds"
 )
 
 // Login is the client's login, as far as Start needs it.
 type Login struct {
-	Login7  *tds.Login7
-	Timeout time.Duration // timeout for each server message of a relayed login
+	Login7 *tds.Login7
+	// Credential, if set, opens a dedicated connection instead of the client's own messages.
+	Credential credential.Credential
+	Timeout    time.Duration // timeout for each server message of a relayed login
 	// Recovery means that the client may get the server's own session recovery.
 	Recovery bool
 	// Observing counts what transaction pooling would pin; nil: nothing is counted.

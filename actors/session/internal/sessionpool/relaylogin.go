@@ -34,9 +34,10 @@ type loginRelay struct {
 	search     *backend.Search
 	target     *backend.Target // the server that is being tried
 	wire       *backend.Wire
-	challenged bool        // the client has received an SSPI message, which binds its security context to that server
-	remembered bool        // the login goes where an earlier one was redirected
-	last       tds.Message // the response with the redirect
+	challenged bool         // the client has received an SSPI message, which binds its security context to that server
+	remembered bool         // the login goes where an earlier one was redirected
+	last       tds.Message  // the response with the redirect
+	unread     *tds.Message // the response to a login with from.Credential
 }
 
 func (p *Pool) relayLogin(from *Login) {
@@ -156,19 +157,44 @@ func (r *loginRelay) open(ctx context.Context, address string, by time.Time) (co
 		w.Abort()
 		l.Freed()
 	}
-	echoFedAuth(&r.login7, w.PreLogin)
-	conn = w.Conn(r.conn.Version())
-	if err = w.SendLogin(&r.login7); err != nil {
+	if err = r.sendLogin(ctx, w); err != nil {
 		err = r.relayFailed(err)
-	} else if r.attach(conn) {
+	} else if conn = w.Conn(r.conn.Version()); r.attach(conn) {
 		r.wire = w
 		r.openingDone() // from here on, Finish closes the connection
-		r.conn.RelayLogin()
+		if r.from.Credential == nil {
+			r.conn.RelayLogin()
+		}
 		return conn, nil
 	}
 	w.Close()
 	l.Freed()
 	return nil, err
+}
+
+// sendLogin sends the client's own LOGIN7, or completes the login with its credential.
+func (r *loginRelay) sendLogin(ctx context.Context, w *backend.Wire) error {
+	if r.from.Credential == nil {
+		echoFedAuth(&r.login7, w.PreLogin)
+		return w.SendLogin(&r.login7)
+	}
+	m, err := w.LogIn(ctx, r.login7, r.from.Credential)
+	r.unread = &m
+	return err
+}
+
+// read returns the server's next message.
+func (r *loginRelay) read(conn *backend.Conn, timeout time.Duration) (tds.Message, error) {
+	if m := r.unread; m != nil {
+		r.unread = nil
+		return *m, nil
+	}
+	_ = conn.Net.SetReadDeadline(time.Now().Add(timeout))
+	m, err := tds.ReadMessage(conn.Net, nil, tds.MaxLogin7Payload)
+	if err == nil { // after an error, the deadline may be that of a close
+		_ = conn.Net.SetReadDeadline(time.Time{}) // other data may follow the last leg immediately
+	}
+	return m, err
 }
 
 // reopen takes the connection back from the session. It returns false if that has ended.
@@ -186,12 +212,10 @@ func (p *Pool) reopen() bool {
 func (r *loginRelay) exchange(conn *backend.Conn) (*tds.Routing, error) {
 	timeout := r.from.Timeout
 	for range maxLoginLegs {
-		_ = conn.Net.SetReadDeadline(time.Now().Add(timeout))
-		m, err := tds.ReadMessage(conn.Net, nil, tds.MaxLogin7Payload)
+		m, err := r.read(conn, timeout)
 		if err != nil {
 			return nil, r.relayFailed(err)
 		}
-		_ = conn.Net.SetReadDeadline(time.Time{}) // other data may follow the last leg immediately
 		o, err := readOutcome(m.Payload, r.conn.Version())
 		switch {
 		case err != nil:
@@ -305,6 +329,9 @@ func (p *Pool) openingDone() {
 
 // relayFailed returns the client's error for a failure on the server's side of a relayed login.
 func (p *Pool) relayFailed(err error) error {
+	if own := backend.CredentialRefusal(err); own != nil {
+		return own
+	}
 	cause := refusal.BackendUnavailable
 	if p.lease.Lost() {
 		cause = refusal.SlotLost

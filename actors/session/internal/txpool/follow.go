@@ -11,6 +11,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/recovery"
+	"sluice.internal/sluice.git/internal/credential"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -32,7 +33,10 @@ type Destination struct {
 	Bucket   *client.Bucket
 	Settings *Settings
 	Digest   bucket.Digest
-	Recovery recovery.Bound // nil: the client's recovery state cannot be sealed for this bucket
+	// Holder and Credential are nil for a SQL login.
+	Holder     *credential.Holder
+	Credential credential.Credential
+	Recovery   recovery.Bound // nil: the client's recovery state cannot be sealed for this bucket
 }
 
 // promises returns a checksum of the login response fields that a client relies on.
@@ -136,10 +140,10 @@ func (w checkout) exportLogin() (*tds.Login7, error) {
 func (w checkout) logIn(to *Destination, stored *tds.Login7) (*backendLogin, string, error) {
 	c := w.c
 	login, hello := *c.login, *stored
-	login.governor = to.Bucket.Governor
+	login.governor, login.key.Holder = to.Bucket.Governor, to.Holder
 	login.key.User, login.digest, hello.Password = stored.UserName, to.Digest, ""
 	c.conn.Usage.BeginWait(nil)
-	g := w.send(&bucket.Request{Session: c.conn.Owner().ID(), Key: login.key, Digest: login.digest, Login: stored, AnswerOnly: true, From: c.conn.IP()})
+	g := w.send(&bucket.Request{Session: c.conn.Owner().ID(), Key: login.key, Digest: login.digest, Login: stored, Credential: to.Credential, AnswerOnly: true, From: c.conn.IP()})
 	c.conn.Usage.EndWait(g, c.conn.Now())
 	if refused := (*backend.LoginError)(nil); errors.As(g.Err, &refused) {
 		return nil, "", obstacle("the new server rejected the login: " + strings.TrimSuffix(refused.Errors[0].Text, "."))

@@ -123,6 +123,7 @@ func (n *Node) publishRouting() {
 	if before := n.sessions.Routing.Load(); before != nil {
 		r.Generation = before.Generation + 1
 	}
-	r.Terms, r.Placed = terms(n.router), n.placed(n.directory.Lookup())
+	r.Authenticators = n.authenticators()
+	r.Terms, r.Placed = terms(n.router, len(r.Authenticators) > 0), n.placed(n.directory.Lookup())
 	n.sessions.Routing.Store(r)
 }

@@ -1,14 +1,17 @@
 package node
 
 import (
+	"slices"
+	"strings"
+
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/configs"
 )
 
 // terms returns the function that gives a session its client's limits; nil if the
-// configuration has none.
-func terms(r *configs.Router) func(session.Client) session.Terms {
+// configuration has none. verifiesNames means that users also applies to Windows or Entra ID accounts.
+func terms(r *configs.Router, verifiesNames bool) func(session.Client) session.Terms {
 	c := r.Config()
 	bounded := c.Fairness.Tenant != configs.TenantOff || c.Clients.MaxPerAddress > 0 || c.Clients.LoginsPerAddress > 0
 	for _, u := range c.Users {
@@ -16,6 +19,10 @@ func terms(r *configs.Router) func(session.Client) session.Terms {
 	}
 	if !bounded {
 		return nil
+	}
+	var accounts []configs.UserRule
+	if verifiesNames {
+		accounts = accountRules(r)
 	}
 	return func(who session.Client) session.Terms {
 		t := session.Terms{AddressClients: c.Clients.MaxPerAddress, AddressLogins: c.Clients.LoginsPerAddress}
@@ -30,8 +37,23 @@ func terms(r *configs.Router) func(session.Client) session.Terms {
 			t.UserClients, t.UserLogins = u.MaxClients, u.LoginsPerSecond
 			t.User = bucket.Tenant{Name: bucket.FoldName(who.User), Most: u.MaxConnections}
 		}
+		if who.User == "" { // it could be any of these accounts, such as one that has chosen NTLM
+			t.Forbidden = t.Forbidden || slices.ContainsFunc(accounts, func(u configs.UserRule) bool {
+				return !u.MayUse(who.Bucket, who.Database) || u.Certificate != "" && u.Certificate != t.Certificate
+			})
+		}
 		return t
 	}
+}
+
+// accountRules returns the entries of users, before the one for everyone, that can match the name of a
+// Windows or Entra ID account.
+func accountRules(r *configs.Router) []configs.UserRule {
+	rules := r.Config().Users
+	if everyone := r.MatchUser(""); everyone >= 0 {
+		rules = rules[:everyone]
+	}
+	return slices.DeleteFunc(slices.Clone(rules), func(u configs.UserRule) bool { return !strings.ContainsAny(u.User, `@\*?`) })
 }
 
 // tenant returns the name of a client's tenant; ok is false if there are no tenants.

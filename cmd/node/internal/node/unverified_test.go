@@ -78,3 +78,13 @@ func TestUnverifiedNameGrantsNothing(t *testing.T) {
 		})
 	}
 }
+
+func TestLoginIsRelayedWhenOnlyTheServerLoginIsEncrypted(t *testing.T) {
+	t.Parallel()
+	server := nodetest.Server(t, sandbox.Options{SSPI: &sandbox.SSPI{User: `CORP\intern`, Challenge: []byte("challenge")}})
+	c := nodetest.Config(nodetest.Bucket("b", server, 5))
+	c.BackendTLS.Mode = configs.BackendTLSLogin
+	if got := relayedLogin(t, nodetest.Start(t, c), false, "", "app1"); got != nil {
+		t.Errorf("errors %v", got)
+	}
+}

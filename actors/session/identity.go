@@ -1,0 +1,134 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"sluice.internal/sluice.git/actors/actor"
+	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/actors/session/internal/client"
+	"sluice.internal/sluice.git/actors/session/internal/login"
+	"sluice.internal/sluice.git/actors/session/recovery"
+	"sluice.internal/sluice.git/internal/credential"
+)
+
+// This file handles clients that have an identity from an authenticator, instead of a SQL login.
+
+// authenticate runs the authenticators on the client's goroutine. Without a result or an error, the
+// login has a password or is relayed.
+func (s *Session) authenticate(hello *login.Hello) (*credential.Login, error) {
+	r := s.srv.Routing.Load()
+	if len(r.Authenticators) == 0 || hello.Login.UserName != "" || s.rejection != nil || r.Console != nil && r.Console.Serves(hello.Login) {
+		return nil, nil
+	}
+	return hello.Authenticate(r.Authenticators, s.conn.Born().Add(s.srv.LoginTimeout), func() (credential.Destination, error) {
+		b := r.Buckets[r.Route(hello.Login)]
+		if b == nil {
+			return credential.Destination{}, noRoute(hello.Login)
+		}
+		return credential.Destination{Bucket: b.ID, Server: b.Server, Probe: func(ctx context.Context, c credential.Credential) error {
+			return s.probe(ctx, b, hello, c)
+		}}, nil
+	})
+}
+
+// probe has a bucket begin a login with c. After an error the session must end, which withdraws a
+// request that is still pending.
+func (s *Session) probe(ctx context.Context, b *Bucket, hello *login.Hello, c credential.Credential) error {
+	send, key := backend.Request(hello.Login, s.srv.Match)
+	send.Features = nil // with secure enclaves, the bucket would not dial
+	key.Holder = credential.Fixed(credential.Identity{}, c)
+	req := &bucket.Request{Session: s.ID(), Key: key, Login: &send, Credential: c}
+	_, req.Digest = key.Holder.Newest(time.Now())
+	answer := make(chan error, 1)
+	reply := func(g bucket.Grant) error {
+		answer <- g.Err
+		return nil
+	}
+	if err := b.Governor.Tell(bucket.Acquire{Request: req, Watch: s.owner.Watch, Reply: reply, Died: func(*bucket.Lease) {}}); err != nil {
+		return s.conn.Unreachable(err)
+	}
+	select {
+	case err := <-answer:
+		switch {
+		case errors.Is(err, credential.ErrProbed):
+			return nil
+		case err == nil:
+			return &refusal.Error{Cause: refusal.Internal, Detail: "the server accepted a login without a credential"}
+		}
+		return err
+	case <-ctx.Done():
+		return &refusal.Error{Cause: refusal.BackendUnavailable, Bucket: b.ID, Detail: "the server has not responded to the login yet"}
+	}
+}
+
+// refusalOfLogin returns the error to send to a client whose authentication failed, or nil if its
+// connection has failed.
+func refusalOfLogin(err error) error {
+	if own, ok := errors.AsType[*refusal.Error](err); ok {
+		return own
+	} else if refused, ok := errors.AsType[*backend.LoginError](err); ok {
+		return refused
+	} else if own := backend.CredentialRefusal(err); own != nil {
+		return own
+	}
+	return nil
+}
+
+// identityUser is an identity in place of a user name, in digests and recovery keys. It is not valid
+// UTF-8, so no LOGIN7 can have it.
+func identityUser(id credential.Identity) string { return "\xff" + id.Name + "\xff" + id.Key }
+
+// identify makes a request that of an identity.
+func (s *Server) identify(req *bucket.Request, bucketID string, l *credential.Login) {
+	h := s.holders.Of(bucketID, l.Identity)
+	req.Key.Holder, req.Key.User, req.Login.UserName = h, h.String(), h.String()
+	req.Credential, req.Digest = l.Credential, s.Credentials.Digest("", identityUser(l.Identity), l.Proof)
+}
+
+// identityRecovery returns the keys that seal an identity's sessions. They do not depend on the
+// credential, because a client reconnects with a new one.
+func (s *Server) identityRecovery(bucketID string, id credential.Identity, database string) recovery.Bound {
+	return s.Recovery.Bind(recovery.Login{Bucket: bucketID, User: identityUser(id), Database: database})
+}
+
+// identifiedClient is a client in transaction pooling whose connections are opened with the newest
+// credential of its identity.
+type identifiedClient struct {
+	member
+	holder atomic.Pointer[credential.Holder] // changes when the client moves
+}
+
+// identifiedClients is separate from the registry of sessions, so that SQL logins do not pay for it.
+type identifiedClients struct{ byID sync.Map }
+
+func (cs *identifiedClients) add(m member, h *credential.Holder) {
+	c := &identifiedClient{member: m}
+	c.holder.Store(h)
+	cs.byID.Store(m.ref.ID(), c)
+}
+
+func (cs *identifiedClients) remove(id actor.ID) { cs.byID.Delete(id) }
+
+// of returns nil for a client that is not listed.
+func (cs *identifiedClients) of(conn *client.Conn) *identifiedClient {
+	v, _ := cs.byID.Load(conn.Owner().ID())
+	c, _ := v.(*identifiedClient)
+	return c
+}
+
+// drainExpired disconnects the clients for which no connection can be opened any more, so that they
+// log in again. A client that still has a backend can go on with it.
+func (cs *identifiedClients) drainExpired(now time.Time) {
+	for _, v := range cs.byID.Range {
+		c := v.(*identifiedClient)
+		if valid, _ := c.holder.Load().Newest(now); valid == nil && !c.conn.Usage.Attached() {
+			_ = c.ref.Tell(Drain{refusal.CredentialExpired}) // the next sweep repeats it
+		}
+	}
+}

@@ -1,0 +1,14 @@
+package node
+
+import (
+	"sluice.internal/sluice.git/internal/credential"
+	"sluice.internal/sluice.git/internal/entra"
+)
+
+// authenticators returns an authenticator for each scheme whose logins the configuration pools.
+func (n *Node) authenticators() (all []credential.Authenticator) {
+	if n.cfg.Auth.PoolEntraID {
+		all = append(all, entra.New())
+	}
+	return all
+}
