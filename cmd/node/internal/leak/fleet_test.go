@@ -14,6 +14,7 @@ import (
 
 // start brings up the nodes, the server behind them and those for one client.
 func (x *trial) start(t *testing.T) *nodetest.Fleet {
+	x.t = t
 	var b configs.Bucket
 	if *flagExternal {
 		x.server = nodetest.External(t)
@@ -28,6 +29,9 @@ func (x *trial) start(t *testing.T) *nodetest.Fleet {
 		o := sandbox.Options{Databases: []string{"app1", "app2"}, Logins: map[string]sandbox.Login{}, Contained: namesakes}
 		for _, u := range x.users {
 			o.Logins[u.name] = sandbox.Login{Password: u.password}
+		}
+		if x.tenant != nil {
+			o.Entra = x.tenant.Entra()
 		}
 		x.behind = nodetest.Server(t, o)
 		for range 1 + x.clients/32 {
@@ -65,6 +69,9 @@ func (x *trial) config(f *nodetest.Fleet, name string) *configs.Config {
 	names := true // else APP_NAME() may be another client's where backends are few
 	c.Pool.MatchAppName = &names
 	c.BackendTLS.Mode = configs.BackendTLSOff
+	if x.tenant != nil {
+		nodetest.PoolEntraID(x.t, c, x.behind)
+	}
 	if x.every > 0 {
 		c.ShutdownTimeout = patience
 	}

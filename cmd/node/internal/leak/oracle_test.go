@@ -44,9 +44,11 @@ type trial struct {
 	server                   *url.URL // one running server for both sides; nil if there are two
 	oneWriter                bool     // that server allows only one writing transaction at a time
 
-	legacy          bool // all clients use TDS 7.1
-	acrossDatabases bool // with pool.share_databases, and clients in both databases
+	legacy          bool             // all clients use TDS 7.1
+	acrossDatabases bool             // with pool.share_databases, and clients in both databases
+	tenant          *nodetest.Tenant // issues tokens for most clients; nil: all have SQL logins
 
+	t      *testing.T
 	tag    string // ends the names of tables
 	users  []account
 	ops    []op
@@ -106,6 +108,14 @@ func TestLeakOracleWithFaults(t *testing.T) {
 	if x.struck.Load() == 0 {
 		t.Error("no client met a fault")
 	}
+}
+
+// Clients of several Entra ID identities and a SQL login never see each other's connections.
+func TestLeakOracleWithIdentities(t *testing.T) {
+	variant(t)
+	needsEmbedded(t, "the server must accept made-up tokens")
+	x := trial{clients: 16, backends: 6, steps: 100, seed: *flagSeed, tenant: new(nodetest.Tenant)}
+	x.run(t)
 }
 
 // variant marks a further run of the oracle, which only the full tests include.

@@ -2,6 +2,7 @@ package leak
 
 import (
 	"bytes"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -44,10 +46,11 @@ type player struct {
 
 // side is one of a player's two connections.
 type side struct {
-	addr     string
-	client   *tdstest.Client
-	heard    *hearing
-	recovery *tdstest.Recovery // nil: the client knows of none
+	addr      string
+	encrypted bool
+	client    *tdstest.Client
+	heard     *hearing
+	recovery  *tdstest.Recovery // nil: the client knows of none
 }
 
 // hearing keeps what came since the last request, for answers that break off.
@@ -96,6 +99,12 @@ func newPlayer(x *trial, who int) *player {
 		p.login.Version = tds.V71
 	}
 	p.login.UserName, p.login.Password = u.name, u.password
+	if kind := who / 2 % 4; x.tenant != nil && kind > 0 && p.login.Version == tds.V74 {
+		// Two of the three identities differ only in their groups. Each client has its own token.
+		g := nodetest.Grant{User: fmt.Sprintf("user%d@sluice.test", kind/2), Groups: []string{fmt.Sprint(kind)}, Shown: fmt.Sprint("identity", kind)}
+		p.login.UserName, p.login.Password, p.login.Features = "", "", []tds.Feature{nodetest.TokenFeature(x.tenant.Issue(g))}
+		p.sides[0].encrypted = true
+	}
 	if x.acrossDatabases && who/2%2 == 1 { // each node has clients of both
 		p.login.Database = "app2"
 	}
@@ -238,6 +247,9 @@ func (s *side) connect(login tds.Login7) error {
 		return err
 	}
 	_ = raw.SetDeadline(time.Now().Add(patience))
+	if s.encrypted { // TDS 8.0, whose TLS is below what the client hears
+		raw = tls.Client(raw, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"tds/8.0"}})
+	}
 	s.heard = &hearing{Conn: raw}
 	s.client = tdstest.NewClient(s.heard)
 	s.client.Recovery = s.recovery

@@ -209,6 +209,7 @@ func (p *player) namesake() error {
 	}
 	who, other := any1(p.r, namesakes...), any1(p.r, namesakes...)
 	login := p.login
+	login.Features = nil // such as a token
 	login.Database, login.UserName, login.Password = who.Database, who.Name, other.Password
 	p.note(fmt.Sprintf("login as %s of %s, with the password %s", who.Name, who.Database, other.Password))
 	p.leave() // who keeps a backend while it waits for another may wait for ever
