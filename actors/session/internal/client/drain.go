@@ -39,6 +39,11 @@ func (c *Conn) ResumeDrain() {
 		c.phase == phase.Idle && !c.tran.open() && !otherStreams && !c.postponeDrain(inTransit || undelivered)
 	reset := due && c.phase == phase.Idle && byReset && !undelivered
 	cause := c.drain.Cause()
+	// A driver that does not reconnect unnoticed reads the reason as the response to its next request.
+	if due && cause == refusal.CredentialExpired && !c.movable && !byReset && hello.lane == nil {
+		c.dismiss(c.Error(cause, nil, ""))
+		due = false
+	}
 	c.mu.Unlock()
 	if s, ok := c.socket.(interface{ SetLinger(sec int) error }); ok && reset {
 		_ = s.SetLinger(0)
@@ -46,6 +51,19 @@ func (c *Conn) ResumeDrain() {
 	if due {
 		c.Interrupt(&refusal.Error{Cause: cause, Node: c.host.Node})
 	}
+}
+
+// dismiss sends an idle client an error and disconnects it. No request can begin meanwhile. It needs mu.
+func (c *Conn) dismiss(why *refusal.Error) {
+	if c.cause != nil {
+		return
+	}
+	c.cause = why
+	c.rollBack(why)
+	c.Go(func() {
+		c.Wire.Fatal(why)
+		c.Interrupt(why)
+	})
 }
 
 // postponeDrain reports whether an idle client must be left alone for now, and sets a timer to

@@ -18,6 +18,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/testwait"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/smp"
@@ -273,14 +274,13 @@ func TestUsersApplyToIdentities(t *testing.T) {
 
 // shortLived logs in with a token that expires within seconds. It tries longer lifetimes if the
 // machine is too slow for that.
-func (w *entraWorld) shortLived(g nodetest.Grant, then func(*tdstest.Client)) (*tdstest.Client, string) {
+func (w *entraWorld) shortLived(g nodetest.Grant) (*tdstest.Client, string) {
 	w.t.Helper()
 	for lifetime := 2 * time.Second; ; lifetime *= 2 {
 		g.Expires = time.Now().Add(lifetime)
 		token := w.Issue(g)
 		c, err := w.connect(token)
 		if err == nil {
-			then(c)
 			return c, token
 		} else if time.Now().Unix() < g.Expires.Unix() {
 			w.t.Fatal(err)
@@ -291,7 +291,8 @@ func (w *entraWorld) shortLived(g nodetest.Grant, then func(*tdstest.Client)) (*
 func TestClientIsDisconnectedWhenNoTokenRemains(t *testing.T) {
 	t.Parallel()
 	w := startEntra(t, configs.PoolingTransaction)
-	c, token := w.shortLived(nodetest.Grant{User: alice}, func(*tdstest.Client) {})
+	c, token := w.shortLived(nodetest.Grant{User: alice})
+	wantRefusal(t, c, refusal.CredentialExpired, "has expired")
 	if _, err := c.Read(); err == nil {
 		t.Fatal("the client is still connected")
 	}
@@ -301,11 +302,33 @@ func TestClientIsDisconnectedWhenNoTokenRemains(t *testing.T) {
 	w.wantRefused(token, int32(refusal.CredentialExpired)) // although it was verified recently
 }
 
+func TestTransactionOutlivesItsToken(t *testing.T) {
+	t.Parallel()
+	w := startEntra(t, configs.PoolingTransaction)
+	testwait.Lengthen(t, 2*time.Second, func(lifetime time.Duration) error {
+		token := w.Issue(nodetest.Grant{User: alice, Expires: time.Now().Add(lifetime)})
+		c, err := w.connect(token)
+		if err != nil {
+			return err
+		}
+		if r, err := c.Query("BEGIN TRAN SELECT COUNT(*) FROM sys.objects"); errors.Join(err, r.Err()) != nil {
+			return errors.Join(err, r.Err())
+		}
+		// The second client is disconnected by a sweep that has also seen the first.
+		idle, _ := w.shortLived(nodetest.Grant{User: alice})
+		wantRefusal(t, idle, refusal.CredentialExpired, "has expired")
+		wantUser(t, c, alice)
+		run(t, c, "COMMIT")
+		wantRefusal(t, c, refusal.CredentialExpired, "has expired")
+		return nil
+	})
+}
+
 func TestClientOutlivesItsTokenWithANewerOne(t *testing.T) {
 	t.Parallel()
 	w := startEntra(t, configs.PoolingTransaction)
 	w.client(w.Issue(nodetest.Grant{User: alice, Shown: "newer"}))
-	c, token := w.shortLived(nodetest.Grant{User: alice, Shown: "older"}, func(*tdstest.Client) {})
+	c, token := w.shortLived(nodetest.Grant{User: alice, Shown: "older"})
 	nodetest.Eventually(t, "the token has expired", func() bool { return w.Entra().Verify(token) == "" })
 	wantUser(t, c, "newer")
 	w.server.KillAll()
