@@ -75,7 +75,8 @@ var layers = []layer{
 	{folder: "actors/tenantstats", only: []string{"actors/tenantstats"}, stdOnly: true},
 	{folder: "limits", never: []string{"actors", "cmd", "sandbox", "configs"}},
 	{folder: "sandbox", never: []string{"actors", "cmd", "configs"}},
-	{folder: "cmd/node/internal/directory", only: []string{"configs"}},
+	{folder: "cmd/node/internal/directory", never: []string{"actors/session", "actors/bucket", "gossip", "limits", "cmd/node/internal/node"}},
+	{folder: "cmd/node/internal/keytabs", only: []string{"configs", "tds", "internal/credential", "internal/kerberos"}},
 	{folder: "cmd/node/internal/fleet", never: []string{"cmd/node/internal/status", "cmd/node/internal/telemetry", "cmd/node/internal/web", "cmd/node/internal/console"}},
 	{folder: "cmd/node/internal/pause", never: []string{"cmd/node/internal/status", "cmd/node/internal/telemetry", "cmd/node/internal/web", "cmd/node/internal/console"}},
 	{folder: "cmd/node/internal/status", never: []string{"cmd/node/internal/telemetry", "cmd/node/internal/web", "cmd/node/internal/console"}},
@@ -90,7 +91,7 @@ var importers = map[string][]string{
 	"cmd":                            {"cmd"},
 	"internal/testwait":              {"cmd/node/internal/nodetest", "internal/realmtest"},
 	"internal/realmtest":             {}, // only tests
-	"internal/kerberos/kerberostest": {},
+	"internal/kerberos/kerberostest": {"cmd/node/internal/nodetest"},
 	"scripts":                        {"cmd/loadgen", "scripts"},
 }
 

@@ -21,6 +21,7 @@ type Bucket struct {
 	Username           string         `mapstructure:"username"`
 	Password           Secret         `mapstructure:"password"`
 	PasswordFile       string         `mapstructure:"password_file"`
+	KeytabFile         string         `mapstructure:"keytab_file"`
 	MaxConnections     int            `mapstructure:"max_connections" default:"required"`
 	ReserveConnections *int           `mapstructure:"reserve_connections" default:"pool.reserve_connections"`
 	MinIdle            *int           `mapstructure:"min_idle" default:"pool.min_idle"`
@@ -49,6 +50,7 @@ type EffectiveBucket struct {
 	Databases     []string // database and databases together, in that order
 	Username      string
 	Password      Secret
+	KeytabFile    string // instead of Password; Username is then the principal, or empty
 
 	MaxConnections     int           // backend connections open at a time, idle ones included
 	ReserveConnections int           // of MaxConnections, those that are used only while no request completes
@@ -110,7 +112,7 @@ func (c *Config) Effective(b Bucket) EffectiveBucket {
 	e := EffectiveBucket{
 		ID: b.ID, SlotsID: cmp.Or(b.FormerID, b.ID),
 		Databases: databases(b),
-		Username:  b.Username, Password: b.Password,
+		Username:  b.Username, Password: b.Password, KeytabFile: b.KeytabFile,
 		MaxConnections:     b.MaxConnections,
 		MinIdle:            or(b.MinIdle, min(c.Pool.MinIdle, b.MaxConnections)),
 		MaxIdleTime:        or(b.MaxIdleTime, c.maxIdleTime()),

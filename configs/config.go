@@ -14,6 +14,7 @@ type Config struct {
 	TLS             TLS           `mapstructure:"tls"`
 	BackendTLS      BackendTLS    `mapstructure:"backend_tls"`
 	Auth            Auth          `mapstructure:"auth"`
+	Kerberos        Kerberos      `mapstructure:"kerberos" live:"true"`
 	Routes          []Route       `mapstructure:"routes" live:"true"`
 	Users           []UserRule    `mapstructure:"users" live:"true"`
 	DefaultBucket   string        `mapstructure:"default_bucket" live:"true" usage:"ID of the bucket for logins that match no route or database"`
@@ -110,9 +111,12 @@ type User struct {
 	User                string   `mapstructure:"user"`
 	Password            Secret   `mapstructure:"password"`
 	PasswordFile        string   `mapstructure:"password_file"`
+	Principal           string   `mapstructure:"principal"`    // instead of User and Password
+	Group               string   `mapstructure:"group"`        // the same, as a SID
 	BackendUser         string   `mapstructure:"backend_user"` // empty: the bucket's username and password
 	BackendPassword     Secret   `mapstructure:"backend_password"`
 	BackendPasswordFile string   `mapstructure:"backend_password_file"`
+	BackendKeytabFile   string   `mapstructure:"backend_keytab_file"`
 	Certificate         string   `mapstructure:"certificate"` // name in that of the client; empty: any
 	Buckets             []string `mapstructure:"buckets"`     // empty: every bucket
 }

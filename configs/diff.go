@@ -25,7 +25,7 @@ type BucketChange struct {
 	Old, New EffectiveBucket
 
 	Address   bool // host, port or failover_hosts: open backends go to the wrong server
-	Login     bool // username or password
+	Login     bool // username, password or keytab_file
 	TLS       bool // backend_tls: open backends keep what they were opened with
 	Databases bool // the names it answers for
 	Limit     bool // max_connections
@@ -94,7 +94,7 @@ func bucketChange(was, b EffectiveBucket) BucketChange {
 	return BucketChange{
 		Old: was, New: b,
 		Address:   was.Addr() != b.Addr() || !slices.Equal(was.FailoverHosts, b.FailoverHosts),
-		Login:     was.Username != b.Username || was.Password != b.Password,
+		Login:     was.Username != b.Username || was.Password != b.Password || was.KeytabFile != b.KeytabFile,
 		TLS:       was.BackendTLS != b.BackendTLS,
 		Databases: !slices.Equal(was.Databases, b.Databases),
 		Limit:     was.MaxConnections != b.MaxConnections,

@@ -40,6 +40,7 @@ func (c *Config) validate(ps *problems) {
 	v.fleet()
 	v.buckets()
 	v.auth()
+	v.kerberos()
 	v.routes()
 	v.directory()
 	v.timeouts()
@@ -235,8 +236,12 @@ func (v *checker) auth() {
 	}
 	seen := map[string]int{}
 	for i, u := range a.Users {
-		v.fail(u.User != "", userKey(i, "user"), u.User, "must be the name that the client logs in with")
-		v.fail(u.Password != "" || u.Certificate != "", userKey(i, "password"), u.Password, "must be the password that the client logs in with")
+		if u.Principal != "" || u.Group != "" {
+			v.windowsUser(i, u)
+		} else {
+			v.fail(u.User != "", userKey(i, "user"), u.User, "must be the name that the client logs in with")
+			v.fail(u.Password != "" || u.Certificate != "", userKey(i, "password"), u.Password, "must be the password that the client logs in with")
+		}
 		v.certificateName(userKey(i, "certificate"), u.Certificate)
 		first, twice := seen[strings.ToLower(u.User)]
 		v.fail(!twice || u.User == "", userKey(i, "user"), u.User, fmt.Sprintf("must be unique, but auth.users[%d] has the same name", first))
@@ -244,10 +249,11 @@ func (v *checker) auth() {
 			seen[strings.ToLower(u.User)] = i
 		}
 		v.fail(u.BackendUser != "" || u.BackendPassword == "", userKey(i, "backend_user"), u.BackendUser, "is required when backend_password is set")
+		v.fail(u.BackendKeytabFile == "" || u.BackendPassword == "", userKey(i, "backend_keytab_file"), u.BackendKeytabFile, "cannot be used together with backend_password; remove one of them")
 		for j, id := range u.Buckets {
 			v.bucketID(fmt.Sprintf("%s[%d]", userKey(i, "buckets"), j), id)
 		}
-		if a.Mode == AuthMapped && u.BackendUser == "" {
+		if a.Mode == AuthMapped && u.BackendUser == "" && u.BackendKeytabFile == "" {
 			v.fail(v.everyBucketLogsIn(u), userKey(i, "backend_user"), u.BackendUser, "is required unless every bucket of this user has a username and password")
 		}
 	}
@@ -261,7 +267,7 @@ func (v *checker) certificateName(key, name string) {
 
 func (v *checker) everyBucketLogsIn(u User) bool {
 	for _, b := range v.c.Buckets {
-		if (len(u.Buckets) == 0 || containsFold(u.Buckets, b.ID)) && b.Username == "" {
+		if (len(u.Buckets) == 0 || containsFold(u.Buckets, b.ID)) && b.Username == "" && b.KeytabFile == "" {
 			return false
 		}
 	}

@@ -49,6 +49,7 @@ func (c *Config) findWarnings() []string {
 	w = append(w, c.poolingWarnings()...)
 	w = append(w, c.timeoutWarnings(router)...)
 	w = append(w, c.fairnessWarnings()...)
+	w = append(w, c.kerberosWarnings()...)
 	return slices.Concat(w, c.bucketWarnings(), router.sharedDatabaseWarnings())
 }
 
@@ -73,7 +74,7 @@ func (c *Config) bucketWarnings() []string {
 		if b.BackendTLS.Mode == BackendTLSOff {
 			w = append(w, fmt.Sprintf("bucket %s: backend_tls.mode off sends passwords to the server unencrypted", b.ID))
 		}
-		if b.MinIdle > 0 && b.Username == "" {
+		if b.MinIdle > 0 && !b.HasLogin() {
 			w = append(w, fmt.Sprintf("bucket %s: min_idle has no effect without a username and password; set both in the bucket", b.ID))
 		}
 		addr := strings.ToLower(b.Addr())

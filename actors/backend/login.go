@@ -141,7 +141,7 @@ func CredentialRefusal(err error) *refusal.Error {
 	if !ok {
 		return nil
 	}
-	cause := refusal.BackendUnavailable
+	cause := refusal.CredentialUnusable
 	switch e.Kind {
 	case credential.Rejected:
 		cause = refusal.CredentialRejected

@@ -203,7 +203,7 @@ func (g *Governor) refuse(c *actor.Context[Msg], e doRefuse) {
 	case errors.Is(e.err, errLoginUnknown):
 		e.err = &refusal.Error{Cause: refusal.LoginRefused, Bucket: g.cfg.ID, Node: g.cfg.Node, Err: e.err}
 		g.cfg.Metrics.DialFailed.Inc()
-	case isRefusal(e.err), causedBy(e.err, refusal.BackendUnavailable):
+	case isRefusal(e.err), causedBy(e.err, refusal.BackendUnavailable), causedBy(e.err, refusal.CredentialUnusable):
 		g.cfg.Metrics.DialFailed.Inc()
 	}
 	if refused := (*refusal.Error)(nil); e.req.waited > 0 && errors.As(e.err, &refused) {

@@ -66,6 +66,7 @@ const (
 
 	CredentialRejected Cause = 50041 // a ticket or an access token is not acceptable
 	CredentialExpired  Cause = 50042 // a ticket or an access token has expired
+	CredentialUnusable Cause = 50043 // the KDC or the Kerberos setup prevents a server login
 )
 
 // Numbers that SQL Server itself uses and drivers know.
@@ -180,6 +181,8 @@ func (c Cause) Describe() Info {
 		return Info{"code_unread", 16, serviceBusy, "the request was not run, because a procedure or trigger that this client ran earlier has not been read yet, and may have left session state", false}
 	case CredentialRejected:
 		return Info{"credential_rejected", 14, 0, "login failed, because the ticket or access token was rejected", true}
+	case CredentialUnusable:
+		return Info{"credential_unusable", 20, unavailable, "the server login failed", true}
 	case CredentialExpired:
 		return Info{"credential_expired", 20, unavailable, "the client's ticket or access token has expired", true}
 	case UnreadResults:

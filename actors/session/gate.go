@@ -13,6 +13,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/login"
 	"sluice.internal/sluice.git/actors/session/internal/txpool"
 	"sluice.internal/sluice.git/actors/session/recovery"
+	"sluice.internal/sluice.git/internal/credential"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -191,7 +192,10 @@ func (g *serverGate) Destination(c *client.Conn, id string, stored *tds.Login7) 
 			return cannot("the user is not allowed to access that bucket")
 		}
 	}
-	if own := g.identified.of(c); own != nil {
+	var mapped *credential.Identity
+	if own := g.identified.of(c); own != nil && own.mapped != nil {
+		mapped = own.mapped
+	} else if own != nil {
 		if r.Mapping.On {
 			return cannot("the user is not allowed to access that bucket")
 		}
@@ -204,12 +208,20 @@ func (g *serverGate) Destination(c *client.Conn, id string, stored *tds.Login7) 
 		}
 		return to, nil
 	}
+	configured, allowed := login.Remap(&r.Mapping, who.User, mapped, stored, b.target())
 	// A reload may have turned auth.mode mapped off, and the stored login is then not the client's own.
-	if !r.Mapping.On && stored.UserName != who.User || !login.Remap(&r.Mapping, who.User, stored, login.Target{Bucket: id, Username: b.Username, Password: b.Password}) {
+	if !allowed || !r.Mapping.On && (stored.UserName != who.User || mapped != nil) {
 		return cannot("the user is not allowed to access that bucket")
 	}
 	to.Digest = g.Credentials.Digest(id, stored.UserName, stored.Password)
-	if g.Recovery != nil && !r.Mapping.On { // a mapped client's own password is not kept
+	if to.Holder = configured; configured != nil {
+		to.Credential, to.Digest = configured.Newest(time.Now())
+	}
+	switch {
+	case g.Recovery == nil:
+	case mapped != nil:
+		to.Recovery = (*Server)(g).identityRecovery(id, *mapped, who.Database)
+	case !r.Mapping.On: // a mapped client's own password is not kept
 		to.Recovery = g.Recovery.Bind(recovery.Login{Bucket: id, User: who.User, Password: stored.Password, Database: who.Database})
 	}
 	return to, nil
@@ -218,7 +230,7 @@ func (g *serverGate) Destination(c *client.Conn, id string, stored *tds.Login7) 
 // Moved implements txpool.Router.
 func (g *serverGate) Moved(c *client.Conn) {
 	(*Server)(g).setTimeouts(c)
-	if own := g.identified.of(c); own != nil {
+	if own := g.identified.of(c); own != nil && own.mapped == nil {
 		own.holder.Store(g.holders.Of(c.Bucket().ID, own.holder.Load().Identity()))
 	}
 }

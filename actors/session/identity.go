@@ -97,19 +97,24 @@ func (s *Server) identityRecovery(bucketID string, id credential.Identity, datab
 	return s.Recovery.Bind(recovery.Login{Bucket: bucketID, User: identityUser(id), Database: database})
 }
 
-// identifiedClient is a client in transaction pooling whose connections are opened with the newest
-// credential of its identity.
+// identifiedClient is a client in transaction pooling that has an identity. Unless it is mapped, its
+// connections are opened with the newest credential of that identity.
 type identifiedClient struct {
 	member
 	holder atomic.Pointer[credential.Holder] // changes when the client moves
+	mapped *credential.Identity              // set instead of holder
 }
 
 // identifiedClients is separate from the registry of sessions, so that SQL logins do not pay for it.
 type identifiedClients struct{ byID sync.Map }
 
-func (cs *identifiedClients) add(m member, h *credential.Holder) {
+func (cs *identifiedClients) add(m member, p *pendingLogin) {
 	c := &identifiedClient{member: m}
-	c.holder.Store(h)
+	if p.mapped {
+		c.mapped = new(p.identified.Identity)
+	} else {
+		c.holder.Store(p.key.Holder)
+	}
 	cs.byID.Store(m.ref.ID(), c)
 }
 
@@ -127,6 +132,9 @@ func (cs *identifiedClients) of(conn *client.Conn) *identifiedClient {
 func (cs *identifiedClients) drainExpired(now time.Time) {
 	for _, v := range cs.byID.Range {
 		c := v.(*identifiedClient)
+		if c.mapped != nil {
+			continue
+		}
 		if valid, _ := c.holder.Load().Newest(now); valid == nil && !c.conn.Usage.Attached() {
 			_ = c.ref.Tell(Drain{refusal.CredentialExpired}) // the next sweep repeats it
 		}

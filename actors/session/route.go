@@ -24,7 +24,9 @@ import (
 type pendingLogin struct {
 	login7      *tds.Login7
 	certificate *login.Certificate
-	identified  *credential.Login // nil for a SQL login or a relayed one
+	identified  *credential.Login     // nil for a SQL login or a relayed one
+	mapped      bool                  // the server gets a configured login instead of the client's
+	credential  credential.Credential // opens a dedicated connection; nil: the LOGIN7 does
 	charge      *login.Charge
 	transaction *TransactionSettings // nil: session pooling
 	observing   *Observing
@@ -119,10 +121,11 @@ func (s *Session) requestBackend(r *Routing, b *Bucket) *refusal.Error {
 	unpooled := backend.Unpooled(l)
 	if p.identified != nil {
 		unpooled = login.Unpooled(*l)
+		if !r.Mapping.On {
+			p.credential = p.identified.Credential
+		}
 	}
 	switch {
-	case p.identified != nil && r.Mapping.On:
-		return &refusal.Error{Cause: refusal.LoginNotSupported, Detail: "a login without a password with auth.mode mapped"}
 	case unpooled != "" && r.Mapping.On:
 		return &refusal.Error{Cause: refusal.LoginNotSupported, Detail: strings.ReplaceAll(unpooled, "_", " ") + " with auth.mode mapped"}
 	case unpooled != "":
@@ -135,7 +138,8 @@ func (s *Session) requestBackend(r *Routing, b *Bucket) *refusal.Error {
 	default:
 		p.recoveryKeys = s.srv.Recovery.Bind(recovery.Login{Bucket: b.ID, User: l.UserName, Password: l.Password, Database: l.Database})
 	}
-	if err := login.Map(&r.Mapping, s.srv.Credentials, l, login.Target{Bucket: b.ID, Username: b.Username, Password: b.Password}, p.certificate); err != nil {
+	configured, err := login.Map(&r.Mapping, s.srv.Credentials, l, p.identified, b.target(), p.certificate)
+	if err != nil {
 		return err
 	}
 	match := s.srv.Match
@@ -144,7 +148,11 @@ func (s *Session) requestBackend(r *Routing, b *Bucket) *refusal.Error {
 	}
 	send, key := backend.Request(l, match)
 	req := &bucket.Request{Key: key, Login: &send, Digest: s.srv.Credentials.Digest(b.ID, send.UserName, send.Password), From: s.conn.IP()}
-	if p.identified != nil {
+	if p.mapped = r.Mapping.On; configured != nil {
+		req.Key.Holder = configured
+		req.Credential, req.Digest = configured.Newest(time.Now())
+		p.credential = req.Credential
+	} else if p.identified != nil && !p.mapped {
 		s.srv.identify(req, b.ID, p.identified)
 		req.Outlast = p.transaction == nil && p.identified.EndsSessions
 	}
@@ -234,13 +242,11 @@ func (s *Session) answered(c *actor.Context[Msg], g *granted) bool {
 		l := &txpool.Login{Login7: p.login7, Key: p.key, Digest: p.digest, Match: s.srv.Match, Kept: g.Kept, Recovery: p.recoveryKeys}
 		s.conn.Serve(txpool.New(s.conn, p.transaction, l))
 		if s.state.identified = p.identified != nil; s.state.identified {
-			s.srv.identified.add(member{s.ref, s.conn}, p.key.Holder)
+			s.srv.identified.add(member{s.ref, s.conn}, p)
 		}
 	default:
 		l := &sessionpool.Login{Login7: p.login7, Timeout: s.srv.LoginTimeout, Recovery: p.serverRecovery, Observing: p.observing, Unpooled: p.unpooled}
-		if p.identified != nil {
-			l.Credential = p.identified.Credential
-		}
+		l.Credential = p.credential
 		s.conn.Serve(sessionpool.New(s.conn, g.Lease, l))
 	}
 	if g.Err == nil {

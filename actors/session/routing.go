@@ -7,6 +7,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/client"
+	"sluice.internal/sluice.git/actors/session/internal/login"
 	"sluice.internal/sluice.git/actors/workload"
 	"sluice.internal/sluice.git/internal/credential"
 	"sluice.internal/sluice.git/tds"
@@ -43,7 +44,8 @@ type Routing struct {
 type Bucket struct {
 	ID                 string
 	Governor           bucket.Ref
-	Username, Password string // for mapped logins without credentials of their own
+	Username, Password string             // for mapped logins without credentials of their own
+	Holder             *credential.Holder // if set, it replaces Username and Password
 	Metrics            *BucketMetrics
 	// Traffic adds up the cost of requests; nil: not counted.
 	Traffic *workload.Traffic
@@ -68,4 +70,8 @@ type Bucket struct {
 // forClients returns the bucket as its clients' connections see it.
 func (b *Bucket) forClients() *client.Bucket {
 	return &client.Bucket{ID: b.ID, Server: unique.Make(b.Server), Governor: b.Governor, Metrics: b.Metrics, Traffic: b.Traffic, Pins: b.Pins, CodeChanges: b.CodeChanges}
+}
+
+func (b *Bucket) target() login.Target {
+	return login.Target{Bucket: b.ID, Username: b.Username, Password: b.Password, Holder: b.Holder}
 }

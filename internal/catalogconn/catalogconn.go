@@ -12,6 +12,7 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/credential"
 	"sluice.internal/sluice.git/internal/storedcode"
 	"sluice.internal/sluice.git/tds"
 )
@@ -31,6 +32,7 @@ type Login interface {
 type BucketLogin struct {
 	Governor bucket.Ref
 	Login    tds.Login7
+	Holder   *credential.Holder // nil if Login has a password
 	Digest   bucket.Digest
 	Node     string // the host name that the server is shown
 }
@@ -41,7 +43,9 @@ func (b *BucketLogin) User() string { return b.Login.UserName }
 func (b *BucketLogin) request(database string) (tds.Login7, backend.Key) {
 	l := b.Login
 	l.Database, l.AppName = database, AppName
-	return backend.Request(&l, backend.Match{AppName: true, NodeName: b.Node})
+	send, key := backend.Request(&l, backend.Match{AppName: true, NodeName: b.Node})
+	key.Holder = b.Holder
+	return send, key
 }
 
 // Key implements Login.

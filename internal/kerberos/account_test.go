@@ -41,7 +41,10 @@ func inRealm(t *testing.T, test func(t *testing.T, r *rig)) {
 	})
 }
 
-func advance(d time.Duration) { <-time.After(d) }
+func advance(d time.Duration) {
+	<-time.After(d)
+	synctest.Wait()
+}
 
 type recorder struct {
 	net.Conn

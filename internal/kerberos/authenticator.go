@@ -35,7 +35,7 @@ type Authenticator struct {
 
 // Authenticate implements credential.Authenticator. It leaves NTLM, and tickets for other accounts, to be relayed.
 func (a *Authenticator) Authenticate(ctx context.Context, c *credential.Client) (*credential.Login, error) {
-	if !c.Login.Integrated() {
+	if _, federated := c.Login.Feature(tds.FeatureFedAuth); federated || !c.Login.Integrated() {
 		return nil, nil
 	}
 	user, reply, err := a.Acceptor.Accept(a.Account.Keytab(), c.Login.SSPI, Channel{c.TLS, a.RequireBinding}, time.Now())

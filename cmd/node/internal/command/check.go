@@ -13,6 +13,7 @@ import (
 
 	"sluice.internal/sluice.git/cmd/node/internal/directory"
 	"sluice.internal/sluice.git/cmd/node/internal/fleet"
+	"sluice.internal/sluice.git/cmd/node/internal/keytabs"
 	"sluice.internal/sluice.git/cmd/node/internal/node"
 	"sluice.internal/sluice.git/configs"
 )
@@ -28,7 +29,7 @@ sluice.env beside the first file, as the service does.`,
 		Example: `  sluice check --config proxy.yaml --buckets buckets.yaml
   sluice check --connect`,
 	}
-	connect := c.Flags().Bool("connect", false, "also test the connection to each SQL Server instance and the permissions in Redis")
+	connect := c.Flags().Bool("connect", false, "also test the connection to each SQL Server instance, the permissions in Redis, and Kerberos")
 	verbose := c.Flags().Bool("verbose", false, "print repeated messages, every bucket, and all effective settings")
 	addConfigFlags(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -46,6 +47,10 @@ func check(ctx context.Context, cfg *configs.Config, connect, verbose bool, out 
 	if err := directory.CheckSettings(cfg.Directory); err != nil {
 		return err
 	}
+	accounts, err := keytabs.Load(cfg, nil)
+	if err != nil {
+		return err
+	}
 	f := findings{warnings: slices.Concat(cfg.Warnings, node.CertificateWarnings(cfg))}
 	failure := f.checkDirectory(ctx, cfg, connect, verbose)
 	if failure != nil && cfg.Directory.File != "" {
@@ -55,9 +60,9 @@ func check(ctx context.Context, cfg *configs.Config, connect, verbose bool, out 
 		f.errors = append(f.errors, failure.Error())
 	}
 	if connect {
-		failure = errors.Join(failure, f.checkRedis(ctx, cfg), f.checkServers(ctx, cfg, verbose))
+		failure = errors.Join(failure, f.checkRedis(ctx, cfg), f.checkKerberos(ctx, cfg, accounts), f.checkServers(ctx, cfg, accounts, verbose))
 	}
-	_, err := io.WriteString(out, f.text(cfg, verbose))
+	_, err = io.WriteString(out, f.text(cfg, verbose))
 	return errors.Join(failure, err)
 }
 
@@ -119,7 +124,7 @@ func (f *findings) checkRedis(ctx context.Context, cfg *configs.Config) error {
 const concurrentTests = 32
 
 // checkServers tests the connection to each bucket's server.
-func (f *findings) checkServers(ctx context.Context, cfg *configs.Config, verbose bool) error {
+func (f *findings) checkServers(ctx context.Context, cfg *configs.Config, accounts *keytabs.Set, verbose bool) error {
 	buckets := cfg.EffectiveBuckets()
 	tried, errs := make([]node.Trial, len(buckets)), make([]error, len(buckets))
 	var all sync.WaitGroup
@@ -128,7 +133,7 @@ func (f *findings) checkServers(ctx context.Context, cfg *configs.Config, verbos
 		running <- struct{}{}
 		all.Go(func() {
 			defer func() { <-running }()
-			tried[i], errs[i] = node.TryServer(ctx, cfg, b)
+			tried[i], errs[i] = node.TryServer(ctx, cfg, b, accounts.Bucket(b))
 		})
 	}
 	all.Wait()
@@ -142,6 +147,9 @@ func (f *findings) checkServers(ctx context.Context, cfg *configs.Config, verbos
 			continue
 		case tried[i].LoggedIn:
 			logins++
+			if keytab := accounts.Bucket(b); keytab != nil {
+				b.Username = keytab.String()
+			}
 			if result = "logged in as " + b.Username; len(b.Databases) > node.TriedDatabases {
 				result += fmt.Sprintf(" to the first %d of %d databases", node.TriedDatabases, len(b.Databases))
 			}

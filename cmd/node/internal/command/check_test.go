@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/cmd/node/internal/keytabs"
 	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/testwait"
@@ -35,7 +36,7 @@ func TestCheckOfAnOldServer(t *testing.T) {
 		for _, password := range []configs.Secret{"", nodetest.Password} {
 			c.Buckets[0].Username, c.Buckets[0].Password = nodetest.User, password
 			var f findings
-			if err := f.checkServers(t.Context(), c, false); (err == nil) != allowed || strings.Contains(fmt.Sprint(f), "allow_sha1") == allowed {
+			if err := f.checkServers(t.Context(), c, new(keytabs.Set), false); (err == nil) != allowed || strings.Contains(fmt.Sprint(f), "allow_sha1") == allowed {
 				t.Errorf("password %q, allow_sha1 %v: %v\n%v", password.Reveal(), allowed, err, f)
 			}
 		}
@@ -74,7 +75,7 @@ func TestCheckOfSilentServers(t *testing.T) {
 	}()
 	var f findings
 	var err error
-	testwait.Returns(t, "the check", func() { err = f.checkServers(t.Context(), c, false) })
+	testwait.Returns(t, "the check", func() { err = f.checkServers(t.Context(), c, new(keytabs.Set), false) })
 	if err == nil || len(f.errors) != len(c.Buckets) || len(f.passed) > 0 {
 		t.Errorf("%v\n%v", err, f)
 	}
@@ -86,7 +87,7 @@ func TestCheckTriesFailoverHosts(t *testing.T) {
 	b := nodetest.Bucket("b", s, 5)
 	b.Port, b.FailoverHosts = nodetest.Port(t), []string{s.Addr().String()}
 	var f findings
-	if err := f.checkServers(t.Context(), nodetest.Config(b), false); err != nil {
+	if err := f.checkServers(t.Context(), nodetest.Config(b), new(keytabs.Set), false); err != nil {
 		t.Error(err, f.errors)
 	}
 }
@@ -103,7 +104,7 @@ func TestCheckReportsAFailedResetCheck(t *testing.T) {
 		cfg := nodetest.Config(b)
 		cfg.Pool.ResetCheck, cfg.Pool.CleanTimeout, cfg.Buckets[0].ConnectionTimeout = c.enabled, time.Hour, new(time.Hour)
 		var f findings
-		if err := f.checkServers(t.Context(), cfg, false); err != nil || strings.Contains(fmt.Sprint(f.warnings), "reset check failed") != c.warns {
+		if err := f.checkServers(t.Context(), cfg, new(keytabs.Set), false); err != nil || strings.Contains(fmt.Sprint(f.warnings), "reset check failed") != c.warns {
 			t.Errorf("%+v: %v, %v", c, err, f)
 		}
 	}
@@ -118,7 +119,7 @@ func TestCheckFindsOneServerUnderTwoNames(t *testing.T) {
 		cfg := nodetest.Config(byAddress, byName, nodetest.Bucket("c", nodetest.Server(t, sandbox.Options{}), 5))
 		cfg.Pool.ResetCheck = false
 		var f findings
-		err := f.checkServers(t.Context(), cfg, false)
+		err := f.checkServers(t.Context(), cfg, new(keytabs.Set), false)
 		if err != nil || len(f.warnings) != 1 || !strings.HasPrefix(f.warnings[0], "buckets a and b are the same server") {
 			t.Errorf("user %q: %v, %v", user, err, f)
 		}

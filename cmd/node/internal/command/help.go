@@ -70,6 +70,7 @@ var sectionTitles = map[string]string{
 	"tls":         "Client encryption",
 	"backend_tls": "SQL Server encryption",
 	"auth":        "Authentication",
+	"kerberos":    "Windows Authentication",
 	"directory":   "Tenant directory",
 	"fairness":    "Fair queuing of tenants",
 	"clients":     "Client limits",

@@ -181,7 +181,7 @@ func (s settings) notes(c Connection) (notes []string) {
 		applies bool
 		text    string
 	}{
-		{s.windowsLogin(), "Windows Authentication: Sluice relays these logins but cannot pool their connections, and cannot use them as the bucket's login."},
+		{s.windowsLogin(), "Windows Authentication: Sluice relays these logins. To pool them, set kerberos.keytab_file; for the bucket's own login, set its keytab_file."},
 		{s.entraLogin(), "Entra ID authentication: Sluice relays these logins but cannot pool their connections, and cannot use them as the bucket's login."},
 		{s.is("applicationintent", "readonly"), "ApplicationIntent is ignored. Keep it in the application. To send read-only clients to another bucket, add a route with read_only: true."},
 		{s.isTrue("multisubnetfailover"), "MultiSubnetFailover is ignored. See docs/failover.md for how Sluice connects to a listener."},

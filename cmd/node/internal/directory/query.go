@@ -47,18 +47,24 @@ func (d closingDialer) DialContext(ctx context.Context, network, address string)
 	return conn, err
 }
 
-func readQuery(ctx context.Context, d configs.Directory, bucketIDs []string) (*Mapping, error) {
-	settings, err := parseConnectionString(d.ConnectionString)
+func readQuery(ctx context.Context, c *configs.Config) (*Mapping, error) {
+	settings, err := parseConnectionString(c.Directory.ConnectionString)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
+	var dialer mssql.Dialer = closingDialer{ctx}
+	if UsesKeytab(settings) {
+		if dialer, settings, err = windowsLogin(ctx, c, settings); err != nil {
+			return nil, err
+		}
+	}
 	connector := mssql.NewConnectorConfig(settings)
-	connector.Dialer = closingDialer{ctx}
+	connector.Dialer = dialer
 	db := sql.OpenDB(connector)
 	defer func() { _ = db.Close() }()
-	m, err := runQuery(ctx, db, d, bucketIDs)
+	m, err := runQuery(ctx, db, c.Directory, bucketIDs(c))
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return nil, fmt.Errorf("the query did not complete within %s", queryTimeout)
 	}

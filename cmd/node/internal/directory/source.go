@@ -17,7 +17,7 @@ func Read(ctx context.Context, c *configs.Config) (m *Mapping, err error) {
 	if d := c.Directory; d.File != "" {
 		m, err = readFile(ctx, d.File, d.Key, bucketIDs(c))
 	} else {
-		m, err = readQuery(ctx, d, bucketIDs(c))
+		m, err = readQuery(ctx, c)
 	}
 	if err != nil {
 		return nil, sourceError(c.Directory, err)

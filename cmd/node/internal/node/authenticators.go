@@ -10,5 +10,8 @@ func (n *Node) authenticators() (all []credential.Authenticator) {
 	if n.cfg.Auth.PoolEntraID {
 		all = append(all, entra.New())
 	}
+	if kerberos := n.keytabs.Authenticator(n.log.Logger); kerberos != nil {
+		all = append(all, kerberos)
+	}
 	return all
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
@@ -48,11 +49,11 @@ func (n *Node) addBucket(cfg *configs.Config, b configs.EffectiveBucket) error {
 	m := n.metrics.Bucket(b.ID)
 	gc := bucket.Config{
 		ID: b.ID, Node: cfg.Proxy.InstanceID, Settings: settings(cfg, b), Queue: queueSettings(b),
-		Target: t, Warm: n.warm(cfg, b), Metrics: m.Governor, Log: n.log.Logger,
+		Target: t, Warm: n.warm(b), Metrics: m.Governor, Log: n.log.Logger,
 		Revoked: func(r bucket.Revoked) { n.announceRevoked(revocation{r, b.ID}) },
 	}
 	rb := &runningBucket{metrics: m, target: t, pool: n.newPool(b.ID, m), Bucket: session.Bucket{
-		ID: b.ID, Username: b.Username, Password: b.Password.Reveal(), Metrics: m.Session, Pins: m.Pins, Disabled: new(atomic.Bool), Traffic: new(workload.Traffic),
+		ID: b.ID, Username: b.Username, Password: b.Password.Reveal(), Holder: n.keytabs.Bucket(b), Metrics: m.Session, Pins: m.Pins, Disabled: new(atomic.Bool), Traffic: new(workload.Traffic),
 	}}
 	rb.CodeChanges = &rb.pool.changes
 	rb.locate(b)
@@ -80,9 +81,10 @@ func (n *Node) changeBucket(now *configs.Config, ch configs.BucketChange) {
 	t.Connecting = n.fleet.Connecting
 	changed := *rb
 	changed.target, changed.Username, changed.Password = t, ch.New.Username, ch.New.Password.Reveal()
+	changed.Holder = n.keytabs.Bucket(ch.New)
 	changed.locate(ch.New)
 	n.buckets[ch.New.ID] = &changed
-	_ = rb.Governor.Tell(bucket.Configure{Settings: settings(now, ch.New), Target: t, Queue: queueSettings(ch.New), Warm: n.warm(now, ch.New), Recycle: ch.Reconnect()})
+	_ = rb.Governor.Tell(bucket.Configure{Settings: settings(now, ch.New), Target: t, Queue: queueSettings(ch.New), Warm: n.warm(ch.New), Recycle: ch.Reconnect()})
 	if ch.Reconnect() {
 		n.setCatalogLogin(rb, ch.New)
 	}
@@ -102,8 +104,9 @@ func (n *Node) removeBucket(id string) {
 
 // warm is the login for a bucket's min_idle connections, nil if it has no
 // credentials of its own.
-func (n *Node) warm(cfg *configs.Config, b configs.EffectiveBucket) *bucket.Warm {
-	l := warmLogin(cfg, b)
+func (n *Node) warm(b configs.EffectiveBucket) *bucket.Warm {
+	keytab := n.keytabs.Bucket(b)
+	l := warmLogin(b, keytab)
 	if l == nil {
 		return nil
 	}
@@ -111,7 +114,11 @@ func (n *Node) warm(cfg *configs.Config, b configs.EffectiveBucket) *bucket.Warm
 	if b.Pooling == configs.PoolingTransaction {
 		backend.ForTransactionPooling(&login, &key)
 	}
-	return &bucket.Warm{Login: &login, Key: key, Digest: n.sessions.Credentials.Digest(b.ID, login.UserName, login.Password), Guess: true}
+	w := &bucket.Warm{Login: &login, Key: key, Digest: n.sessions.Credentials.Digest(b.ID, login.UserName, login.Password), Guess: true}
+	if w.Key.Holder = keytab; keytab != nil {
+		_, w.Digest = keytab.Newest(time.Now())
+	}
+	return w
 }
 
 // bucketList returns the buckets in the order of their ids.

@@ -44,13 +44,14 @@ func (p *pool) library() *storedcode.Library {
 
 // setCatalogLogin makes a bucket read stored code with its own login, if it has one.
 func (n *Node) setCatalogLogin(rb *runningBucket, b configs.EffectiveBucket) {
-	if rb.pool.failures.reset(); b.Username == "" {
+	if rb.pool.failures.reset(); !b.HasLogin() {
 		rb.pool.code.SetLogin(nil)
 		return
 	}
-	login := bucketLogin(b)
+	keytab := n.keytabs.Bucket(b)
+	login := bucketLogin(b, keytab)
 	rb.pool.code.SetLogin(&catalogconn.BucketLogin{
-		Governor: rb.Governor, Login: *login, Node: n.sessions.Node,
+		Governor: rb.Governor, Login: *login, Holder: keytab, Node: n.sessions.Node,
 		// Not the digest of min_idle, whose connections would take the shape of this login.
 		Digest: n.sessions.Credentials.Digest(b.ID+"/"+catalogconn.AppName, login.UserName, login.Password),
 	})

@@ -10,6 +10,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/directory"
 	"sluice.internal/sluice.git/cmd/node/internal/status"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/credential"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -109,6 +110,9 @@ func (n *Node) ConfirmRemovals(c directory.Confirmation) (int, error) {
 }
 
 func (n *Node) readDirectory(ctx context.Context) {
+	if a := n.keytabs.Node(); a != nil { // its cache keeps an outdated keytab from locking the account
+		ctx = credential.NewContext(ctx, a.Credential())
+	}
 	old := n.directory
 	state, err := old.Next(ctx, n.cfg)
 	if err != nil { // a relative path, or a file in the connection string, no longer resolves

@@ -181,7 +181,7 @@ func TestOperatorsSeeWhichServerAnswers(t *testing.T) {
 	b := r.config.EffectiveBuckets()[0]
 	for _, b.Username = range []string{"", nodetest.User} {
 		b.Password = nodetest.Password
-		tried, err := node.TryServer(t.Context(), r.config, b)
+		tried, err := node.TryServer(t.Context(), r.config, b, nil)
 		if err != nil || tried.Address != two || len(tried.Unreachable) != 1 || !strings.Contains(tried.Unreachable[0].Error(), one) {
 			t.Errorf("username %q: %+v, %v", b.Username, tried, err)
 		}

@@ -27,6 +27,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/console"
 	"sluice.internal/sluice.git/cmd/node/internal/directory"
 	"sluice.internal/sluice.git/cmd/node/internal/fleet"
+	"sluice.internal/sluice.git/cmd/node/internal/keytabs"
 	"sluice.internal/sluice.git/cmd/node/internal/pause"
 	"sluice.internal/sluice.git/cmd/node/internal/sockets"
 	"sluice.internal/sluice.git/cmd/node/internal/status"
@@ -58,6 +59,7 @@ type Node struct {
 	firstRouter *configs.Router  // of the configuration at the start
 	directory   *directory.State // nil if there is none; writers also hold reloading
 	buckets     map[string]*runningBucket
+	keytabs     *keytabs.Set  // changes with both reloading and mu held
 	firstStart  time.Duration // how long the ledger of a new fleet may take to recover
 	announcing  atomic.Int32  // revocations that are being sent to other nodes
 	reloaded    chan struct{} // wakes the directory's refresh loop
@@ -164,6 +166,9 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 	}
 	if t != nil {
 		n.sessions.SetTLS(t)
+	}
+	if n.keytabs, err = keytabs.Load(n.cfg, nil); err != nil {
+		return err
 	}
 	n.fleet, err = fleet.New(n.cfg, fleet.Options{
 		System: n.sessions.System, Workers: &n.workers, Log: n.log.Logger, Version: version, Observe: n.metrics.Redis, Vacate: n.vacateHere,

@@ -9,6 +9,7 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cmd/node/internal/console"
 	"sluice.internal/sluice.git/cmd/node/internal/directory"
+	"sluice.internal/sluice.git/cmd/node/internal/keytabs"
 	"sluice.internal/sluice.git/configs"
 )
 
@@ -40,6 +41,10 @@ func (n *Node) ReloadAndDescribe() (r console.Reloaded, _ error) {
 	if err == nil {
 		useTLS, err = n.reloadTLS(cfg)
 	}
+	var accounts *keytabs.Set
+	if err == nil {
+		accounts, err = keytabs.Load(cfg.Running(n.cfg), n.keytabs)
+	}
 	var dir *directory.State
 	if err == nil {
 		dir, err = n.directoryFor(cfg)
@@ -52,7 +57,11 @@ func (n *Node) ReloadAndDescribe() (r console.Reloaded, _ error) {
 	certificate, names := n.certificate.Load(), dir.ChangesSince(n.directory)
 	useTLS()
 	dir.Commit(n.directory, n.log.Logger)
-	r = n.apply(cfg, dir)
+	replaced := accounts.Commit()
+	r = n.apply(cfg, dir, accounts)
+	for _, k := range replaced {
+		r.Changed = append(r.Changed, fmt.Sprintf("keytab of %s replaced (key version %d)", k.Principal(), k.Version()))
+	}
 	if now := n.certificate.Load(); now != nil && certificate != nil && !reflect.DeepEqual(now.Certificate, certificate.Certificate) {
 		r.Changed = append(r.Changed, "TLS certificate replaced")
 	}
@@ -71,9 +80,10 @@ func (n *Node) ReloadAndDescribe() (r console.Reloaded, _ error) {
 
 // apply puts a new configuration into use. Connections of buckets that did not change
 // stay as they are.
-func (n *Node) apply(cfg *configs.Config, dir *directory.State) console.Reloaded {
+func (n *Node) apply(cfg *configs.Config, dir *directory.State, accounts *keytabs.Set) console.Reloaded {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	n.keytabs = accounts
 	cfg.Follow(n.cfg)
 	changes := configs.Compare(n.cfg, cfg)
 	cfg = cfg.Running(n.cfg)
@@ -100,6 +110,11 @@ func (n *Node) apply(cfg *configs.Config, dir *directory.State) console.Reloaded
 	for _, b := range changes.Removed {
 		n.removeBucket(b.ID)
 	}
+	for _, b := range cfg.EffectiveBuckets() { // the same file may now have another account's keys
+		if rb := n.buckets[b.ID]; rb != nil && rb.Holder != accounts.Bucket(b) {
+			n.changeBucket(cfg, configs.BucketChange{Old: b, New: b, Login: true})
+		}
+	}
 	n.fleet.Reload(cfg, changes)
 	n.cfg, n.directory = cfg, dir
 	n.publishRouting()
@@ -111,7 +126,7 @@ func (n *Node) apply(cfg *configs.Config, dir *directory.State) console.Reloaded
 func (n *Node) publishRouting() {
 	n.router = configs.NewRouter(n.cfg)
 	r := &session.Routing{
-		Route: routeLogin(n.router, n.directory.Lookup()), Mapping: mapping(n.cfg, n.sessions.Credentials),
+		Route: routeLogin(n.router, n.directory.Lookup()), Mapping: mapping(n.cfg, n.sessions.Credentials, n.keytabs),
 		Console:      console.New(n.operators, n.cfg, n, n.status, n.log.Logger),
 		ClientSample: n.cfg.Log.ClientSample, ClientSlow: n.cfg.Log.ClientSlow,
 		Pooling: n.poolLogins(n.cfg), Directory: n.sessionDirectory(), Buckets: map[string]*session.Bucket{},

@@ -11,7 +11,9 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/keytabs"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/credential"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -98,19 +100,22 @@ func matching(c *configs.Config) backend.Match {
 // warmLogin is the login for min_idle connections, if the bucket has
 // credentials of its own. It has that shape until a client with the same
 // credentials has shown its own.
-func warmLogin(c *configs.Config, b configs.EffectiveBucket) *tds.Login7 {
-	if b.Username == "" || b.MinIdle == 0 {
+func warmLogin(b configs.EffectiveBucket, keytab *credential.Holder) *tds.Login7 {
+	if !b.HasLogin() || b.MinIdle == 0 {
 		return nil
 	}
-	l := bucketLogin(b)
+	l := bucketLogin(b, keytab)
 	if len(b.Databases) > 0 {
 		l.Database = b.Databases[0]
 	}
 	return l
 }
 
-// bucketLogin is a login with the bucket's credentials.
-func bucketLogin(b configs.EffectiveBucket) *tds.Login7 {
+// bucketLogin is a login with the bucket's credentials. keytab is nil if they are a password.
+func bucketLogin(b configs.EffectiveBucket, keytab *credential.Holder) *tds.Login7 {
+	if keytab != nil {
+		b.Username = keytab.String()
+	}
 	return &tds.Login7{
 		Version: tds.V74, UserName: b.Username, Password: b.Password.Reveal(), AppName: "Sluice", ServerName: b.Host,
 		OptionFlags2: tds.LoginODBC,
@@ -162,14 +167,20 @@ func serverHost(s string) string {
 }
 
 // mapping keeps the digests of configured passwords, not the passwords.
-func mapping(c *configs.Config, creds *session.Credentials) session.Mapping {
+func mapping(c *configs.Config, creds *session.Credentials, k *keytabs.Set) session.Mapping {
 	m := session.Mapping{On: c.Auth.Mode == configs.AuthMapped, Accounts: map[string]session.Account{}}
 	for _, u := range c.Auth.Users {
 		name := strings.ToLower(u.User)
-		m.Accounts[name] = session.Account{
+		a := session.Account{
 			Password:    creds.Digest("", name, u.Password.Reveal()),
 			BackendUser: u.BackendUser, BackendPassword: u.BackendPassword.Reveal(), Buckets: u.Buckets,
 			Certificate: u.Certificate, NoPassword: u.Password == "",
+			Principal: u.Principal, Group: u.Group, BackendHolder: k.Backend(u),
+		}
+		if u.Principal != "" || u.Group != "" {
+			m.Identities = append(m.Identities, a)
+		} else {
+			m.Accounts[name] = a
 		}
 	}
 	return m

@@ -7,6 +7,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/credential"
 )
 
 // TriedDatabases is how many of a bucket's databases TryServer logs in to.
@@ -25,13 +26,13 @@ type Trial struct {
 }
 
 // TryServer connects to each of a bucket's servers. If the bucket has credentials, it also logs in
-// to its first databases as a node does, and runs the reset check.
-func TryServer(ctx context.Context, c *configs.Config, b configs.EffectiveBucket) (tried Trial, err error) {
+// to its first databases as a node does, and runs the reset check. keytab is its login, if it has a keytab.
+func TryServer(ctx context.Context, c *configs.Config, b configs.EffectiveBucket, keytab *credential.Holder) (tried Trial, err error) {
 	t, err := target(c, b)
 	if err != nil {
 		return tried, err
 	}
-	hasLogin := b.Username != "" && b.Password != ""
+	hasLogin := b.Username != "" && b.Password != "" || keytab != nil
 	if !hasLogin || len(t.FailoverAddresses) > 0 {
 		if tried, err = reach(ctx, t, b); err != nil || !hasLogin {
 			return tried, err
@@ -43,9 +44,10 @@ func TryServer(ctx context.Context, c *configs.Config, b configs.EffectiveBucket
 	}
 	t.Servers, t.Learnt = backend.NewServers(nil), new(backend.Learnt)
 	for i, database := range databases {
-		l := bucketLogin(b)
+		l := bucketLogin(b, keytab)
 		l.Database = database
 		login, key := backend.Request(l, matching(c))
+		key.Holder = keytab
 		conn, err := backend.Dial(ctx, t, &login, key)
 		if err != nil {
 			if database != "" {
@@ -69,7 +71,7 @@ func TryServer(ctx context.Context, c *configs.Config, b configs.EffectiveBucket
 
 // reach opens a connection to each server without logging in. It fails only if none answers.
 func reach(ctx context.Context, t *backend.Target, b configs.EffectiveBucket) (tried Trial, err error) {
-	search := t.Search(bucketLogin(b))
+	search := t.Search(bucketLogin(b, nil))
 	for at := search.Next(); at != nil; at = search.Next() {
 		ctx, cancel := context.WithTimeout(ctx, b.ConnectionTimeout)
 		w, err := backend.Open(ctx, at, at.Address, false)

@@ -1,0 +1,118 @@
+package login
+
+import (
+	"crypto/hmac"
+	"fmt"
+	"slices"
+	"strings"
+
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/credential"
+	"sluice.internal/sluice.git/tds"
+)
+
+// Account is a client login that the node checks by itself and maps to a login
+// at the server.
+type Account struct {
+	Password                     bucket.Digest // equals Digest("", user, password)
+	Certificate                  string        // the name that the client's certificate must have; {user} stands for the login
+	NoPassword                   bool          // the certificate alone authenticates the client
+	BackendUser, BackendPassword string        // if empty, the bucket's credentials are used
+	Buckets                      []string      // the buckets that the account may use; empty means all
+
+	Principal, Group string             // one of them selects an identity, instead of a user name and Password
+	BackendHolder    *credential.Holder // if set, it replaces BackendUser and BackendPassword
+}
+
+// Mapping replaces clients' credentials with server credentials. The zero Mapping passes them through.
+type Mapping struct {
+	On         bool
+	Accounts   map[string]Account // by user in lower case
+	Identities []Account          // the first match applies
+}
+
+// Target is the bucket that a mapped login goes to, with its own credentials.
+type Target struct {
+	Bucket, Username, Password string
+	Holder                     *credential.Holder // if set, it replaces Username and Password
+}
+
+// Map verifies a login by a Mapping, and replaces its credentials by those for the server. It returns
+// their Holder if they are not a password. identified is nil for a login with a password.
+func Map(m *Mapping, c *Credentials, l *tds.Login7, identified *credential.Login, to Target, shown *Certificate) (*credential.Holder, *refusal.Error) {
+	var a Account
+	var ok bool
+	switch {
+	case !m.On:
+		return nil, nil
+	case identified == nil:
+		a, ok = m.byPassword(c, l)
+	case identified.Proof != "": // only a server could verify it
+		return nil, &refusal.Error{Cause: refusal.LoginNotSupported, Detail: "an access token with auth.mode mapped"}
+	default:
+		if a, ok = m.byIdentity(&identified.Identity); !ok || !a.mayUse(to.Bucket) {
+			return nil, &refusal.Error{Cause: refusal.CredentialRejected, Detail: fmt.Sprintf("auth.users does not allow %q or its groups to use this bucket", l.UserName)}
+		}
+	}
+	if !ok || !a.mayUse(to.Bucket) {
+		return nil, &refusal.Error{Cause: refusal.LoginRejected, Detail: fmt.Sprintf("user %q", l.UserName)}
+	}
+	if !shown.isFor(a.Certificate, l.UserName) {
+		return nil, shown.refusal(l.UserName)
+	}
+	return a.apply(l, to), nil
+}
+
+// Remap gives a login the credentials for another bucket, as Map does. user is the client's own name, and id its
+// identity or nil; Map has verified them. ok is false if the client may not use that bucket.
+func Remap(m *Mapping, user string, id *credential.Identity, l *tds.Login7, to Target) (h *credential.Holder, ok bool) {
+	if !m.On {
+		return nil, true
+	}
+	a, ok := m.Accounts[strings.ToLower(user)]
+	if id != nil {
+		a, ok = m.byIdentity(id)
+	}
+	if !ok || !a.mayUse(to.Bucket) {
+		return nil, false
+	}
+	return a.apply(l, to), true
+}
+
+func (m *Mapping) byPassword(c *Credentials, l *tds.Login7) (Account, bool) {
+	a, known := m.Accounts[strings.ToLower(l.UserName)]
+	sum := c.Digest("", strings.ToLower(l.UserName), l.Password)
+	// Compare even for an unknown user, so that timing does not reveal which users exist.
+	right := hmac.Equal(sum[:], a.Password[:])
+	return a, known && (right || a.NoPassword && a.Certificate != "")
+}
+
+func (m *Mapping) byIdentity(id *credential.Identity) (Account, bool) {
+	for _, a := range m.Identities {
+		// Equal lengths keep other letters that fold to ASCII, such as the Kelvin sign, from matching.
+		if a.Principal != "" && len(a.Principal) == len(id.Name) && strings.EqualFold(a.Principal, id.Name) || slices.Contains(id.Groups, a.Group) {
+			return a, true
+		}
+	}
+	return Account{}, false
+}
+
+func (a *Account) apply(l *tds.Login7, to Target) *credential.Holder {
+	if a.BackendUser != "" || a.BackendHolder != nil {
+		to.Username, to.Password, to.Holder = a.BackendUser, a.BackendPassword, a.BackendHolder
+	}
+	if l.UserName, l.Password = to.Username, to.Password; to.Holder != nil {
+		l.UserName, l.Password = to.Holder.String(), ""
+	}
+	return to.Holder
+}
+
+func (a *Account) mayUse(bucketID string) bool {
+	for _, b := range a.Buckets {
+		if strings.EqualFold(b, bucketID) {
+			return true
+		}
+	}
+	return len(a.Buckets) == 0
+}
