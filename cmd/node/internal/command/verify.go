@@ -23,7 +23,8 @@ var errChecksFailed = errors.New("the server failed verification")
 
 type verifyOptions struct {
 	json, verbose, allowSHA1, allowRSA bool
-	scratchDatabase                    string
+	scratchDatabase, spn               string
+	kerberos                           configs.Kerberos
 	timeout                            time.Duration
 }
 
@@ -36,9 +37,10 @@ func verifyCommand() *cobra.Command {
 Sluice sends. Compare multi-client scenarios run directly and through a
 temporary node. Then print which pooling modes are safe, and settings to use.
 
-The command needs an ordinary SQL login. It opens at most three connections at
-a time. If the connection string has no password, the environment variable
-SQLCMDPASSWORD is used.
+The command needs an ordinary SQL login, or Integrated Security=true and
+--keytab. It opens at most three connections at a time. If a SQL login has no
+password in the connection string, the environment variable SQLCMDPASSWORD is
+used.
 
 By default it creates only temporary objects. With --scratch-database it also
 tests procedures, triggers and IDENTITY_INSERT. It creates objects named
@@ -73,7 +75,33 @@ checks could not be run or were inconclusive.`,
 	fs.DurationVar(&o.timeout, "timeout", 10*time.Second, "maximum time to wait for each response")
 	fs.BoolVar(&o.allowSHA1, "allow-sha1", false, "accept a server that signs with SHA-1, like backend_tls.allow_sha1")
 	fs.BoolVar(&o.allowRSA, "allow-rsa-key-exchange", false, "accept a server that supports only RSA key exchange")
+	fs.StringVar(&o.kerberos.KeytabFile, "keytab", "", "also test Kerberos with this keytab `file`, like kerberos.keytab_file")
+	fs.StringVar(&o.kerberos.Principal, "principal", "", "`name` of the account, if the keytab has several")
+	fs.StringSliceVar(&o.kerberos.KDCs, "kdc", nil, "`address` of a domain controller, instead of those in DNS")
+	fs.StringVar(&o.spn, "spn", "", "also test delegation, and Sluice's own `SPN`, such as MSSQLSvc/sluice.example.com:1433")
+	for _, name := range []string{"principal", "kdc", "spn"} {
+		_ = fs.SetAnnotation(name, sectionAnnotation, []string{"Kerberos"}) // the flags exist
+	}
 	return c
+}
+
+// completeLogin adds the keytab and the password, which the connection string does not have to contain.
+func (o verifyOptions) completeLogin(s *verify.Server) (err error) {
+	switch {
+	case o.kerberos.KeytabFile != "":
+		if s.Kerberos, err = verify.NewKerberos(o.kerberos, o.spn); err != nil || s.User == "" {
+			return err
+		}
+	case s.User == "" || o.spn != "" || o.kerberos.Principal != "" || len(o.kerberos.KDCs) > 0:
+		return errors.New("--keytab is required with Integrated Security, --spn, --principal or --kdc")
+	}
+	if s.Password == "" {
+		s.Password = configs.Secret(os.Getenv("SQLCMDPASSWORD"))
+	}
+	if s.Password == "" {
+		return errors.New("no password: add Password to the connection string, or set SQLCMDPASSWORD")
+	}
+	return nil
 }
 
 func runVerify(ctx context.Context, connectionString string, o verifyOptions, out, errs io.Writer) error {
@@ -84,11 +112,8 @@ func runVerify(ctx context.Context, connectionString string, o verifyOptions, ou
 	if err != nil {
 		return err
 	}
-	if server.Password == "" {
-		server.Password = configs.Secret(os.Getenv("SQLCMDPASSWORD"))
-	}
-	if server.Password == "" {
-		return errors.New("no password: add Password to the connection string, or set SQLCMDPASSWORD")
+	if err := o.completeLogin(&server); err != nil {
+		return err
 	}
 	server.TLS.AllowSHA1, server.TLS.AllowRSAKeyExchange = o.allowSHA1, o.allowRSA
 	progress := out

@@ -13,6 +13,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/cmd/node/internal/node"
+	"sluice.internal/sluice.git/internal/credential"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -63,7 +64,11 @@ func dialAs(ctx context.Context, s Server, version tds.Version, timeout time.Dur
 	if !asNode {
 		key = backend.Key{} // Dial then neither probes the session nor compensates for the server
 	}
-	conn, err := backend.Dial(ctx, target, &login, key)
+	as := ctx
+	if s.User == "" {
+		as = credential.NewContext(ctx, s.Kerberos.account.Credential())
+	}
+	conn, err := backend.Dial(as, target, &login, key)
 	if err != nil {
 		return nil, err
 	}

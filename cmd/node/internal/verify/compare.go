@@ -180,6 +180,12 @@ func startNode(s Server, o Options, mode configs.PoolingMode, maxConnections int
 	c.Admin.Token = configs.Secret(rand.Text()) // without one, /debug is open on loopback
 	c.Pool.ResetCheck = !o.skipResetCheck
 	c.ShutdownDelay, c.ShutdownTimeout = 0, o.Timeout
+	if s.User == "" { // the temporary node has no SPN, so its clients get a password that maps to the keytab
+		k := s.Kerberos.settings
+		s.User, s.Password = "verify", configs.Secret(rand.Text())
+		c.Auth.Mode, c.Kerberos.KDCs = configs.AuthMapped, k.KDCs
+		c.Auth.Users = []configs.User{{User: s.User, Password: s.Password, BackendUser: k.Principal, BackendKeytabFile: k.KeytabFile}}
+	}
 	if err := c.Validate(); err != nil {
 		return nil, s, err
 	}

@@ -21,6 +21,7 @@ const (
 	noFailoverHosts
 	listProcedures
 	grantDefinitions
+	setUpKerberos
 )
 
 // advice describes a remedy.
@@ -51,6 +52,7 @@ func (r remedy) advice() advice {
 		separateDatabases:       {"Leave pool.share_databases off.", Safe, Safe, "pool.share_databases", "false"},
 		silenceServerState:      {"Add server_state to buckets[].pins.silence.", Safe, Safe, "buckets[].pins.silence", "[server_state]"},
 		noFailoverHosts:         {"Connect to a listener instead of setting buckets[].failover_hosts.", Safe, Safe, "buckets[].failover_hosts", "[]"},
+		setUpKerberos:           {"Correct the setup as the finding says. SQL logins are not affected.", Safe, Safe, "", ""},
 		listProcedures: {
 			"List procedures that leave no session state in pool.stateless_procedures. Use session pooling if triggers set session state.",
 			Safe, Limited, "", "",

@@ -6,6 +6,7 @@ import (
 
 	"github.com/microsoft/go-mssqldb/msdsn"
 
+	"sluice.internal/sluice.git/cmd/node/internal/directory"
 	"sluice.internal/sluice.git/configs"
 )
 
@@ -18,6 +19,7 @@ type Server struct {
 	Password configs.Secret
 	ReadOnly bool // ApplicationIntent=ReadOnly
 	TLS      configs.BackendTLS
+	Kerberos *Kerberos // nil: Kerberos is not tested
 }
 
 // Errors never quote the connection string: after a typing mistake, any part of it
@@ -26,7 +28,7 @@ var (
 	errSyntax   = errors.New("invalid connection string: check its syntax, the values of Port, Encrypt and TrustServerCertificate, and that its certificate file is readable")
 	errNoServer = errors.New(`the connection string must name a host, as in "Server=sql1,1433;User Id=app;Password=..." or "sqlserver://app:...@sql1:1433"`)
 	errInstance = errors.New(`named instances are not resolved: write HOST,PORT instead of HOST\INSTANCE`)
-	errNoLogin  = errors.New("the connection string must contain a SQL login (User Id); Windows and Entra ID logins are never pooled")
+	errNoLogin  = errors.New("the connection string must contain a SQL login (User Id), or Integrated Security=true for the account of --keytab")
 	errPinned   = errors.New("ServerCertificate is not supported: use Certificate to name a PEM file with the certificates to trust")
 )
 
@@ -41,7 +43,7 @@ func ParseServer(connectionString string) (Server, error) {
 		return Server{}, errNoServer
 	case c.Instance != "" && c.Port == 0:
 		return Server{}, errInstance
-	case c.User == "" || strings.Contains(c.User, `\`) || c.Parameters["fedauth"] != "":
+	case c.User == "" && !directory.UsesKeytab(c) || strings.Contains(c.User, `\`) || c.Parameters["fedauth"] != "":
 		return Server{}, errNoLogin
 	case c.Parameters[msdsn.ServerCertificate] != "":
 		return Server{}, errPinned

@@ -40,7 +40,7 @@ func TestParseServerRejects(t *testing.T) {
 		"sqlserver://app:sec%ret@sql1":                errSyntax,
 		"Server=sql1;User Id=app;Encrypt=true secret": errSyntax,
 		`Server=sql1\prod;User Id=app`:                errInstance,
-		"Server=sql1;Integrated Security=true":        errNoLogin,
+		"Server=sql1;Integrated Security=false":       errNoLogin,
 		`Server=sql1;User Id=CORP\app`:                errNoLogin,
 	} {
 		if _, err := ParseServer(text); !errors.Is(err, want) {

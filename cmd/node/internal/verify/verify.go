@@ -63,7 +63,7 @@ func run(ctx context.Context, s Server, o Options, report *Report) error {
 	}
 
 	checks, scenarios := allChecks(), scenarios()
-	total, inconclusive := len(checks)+len(modes())*len(scenarios), 0
+	total, inconclusive := len(s.kerberosChecks())+len(checks)+len(modes())*len(scenarios), 0
 	record := func(execute func() (Result, error)) error {
 		r, err := o.settle(ctx, execute)
 		if err := cmp.Or(err, ctx.Err()); err != nil {
@@ -79,6 +79,11 @@ func run(ctx context.Context, s Server, o Options, report *Report) error {
 			return fmt.Errorf("%d checks in a row were inconclusive; run the command again when the server is available", inconclusive)
 		}
 		return nil
+	}
+	for _, c := range s.kerberosChecks() {
+		if err := record(func() (Result, error) { return c.execute(ctx, o) }); err != nil {
+			return err
+		}
 	}
 	for _, c := range checks {
 		if err := record(func() (Result, error) { return c.execute(ctx, s, o) }); err != nil {
