@@ -118,7 +118,7 @@ func (s *state) outlivesPassword(r *Request, err error) bool {
 // loginRefused records that the login for r failed.
 func (s *state) loginRefused(r *Request, err error) (out []effect) {
 	id := r.loginID()
-	everywhere := s.lockout.Tested(id.Digest, r.Key.Database)
+	everywhere := s.lockout.Tested(id.Digest, r.Key.Database) && id.Key.Holder == nil // only passwords are tested in a working database
 	if logins.BadCredentials(err) && id.Key.Holder != nil {
 		id.Key.Holder.Refused(id.Digest)
 	}

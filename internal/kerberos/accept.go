@@ -130,8 +130,12 @@ func openTicket(k *Keytab, t messages.Ticket, now time.Time) (c *Client, session
 		Name: who.String(), Expires: part.EndTime, principal: who, forwardable: hasFlag(part.Flags, flags.Forwardable),
 		evidence: encryptedOnly(t),
 	}
-	if c.SID, c.Groups, err = membership(part.AuthorizationData, serviceKey); err != nil {
+	var account string
+	if account, c.SID, c.Groups, err = membership(part.AuthorizationData, serviceKey); err != nil {
 		return nil, sessionKey, fail(InvalidToken, "the PAC in the ticket of %s is invalid: %v", who, err)
+	}
+	if account != "" { // the ticket's own name may be an alias that the client chose, such as a UPN
+		c.Name = principal{types.PrincipalName{NameString: []string{account}}, part.CRealm}.String()
 	}
 	name := c.Name
 	if c.SID != "" { // Active Directory spells a name as the user typed it

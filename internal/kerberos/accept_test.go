@@ -115,7 +115,7 @@ func TestAcceptRefusals(t *testing.T) {
 	)
 	required := Channel{encrypted.TLS, true}
 	clientKey := types.EncryptionKey{KeyType: etypeID.AES256_CTS_HMAC_SHA1_96, KeyValue: make([]byte, 32)}
-	forged := kerberostest.PAC(500, []uint32{512}, clientKey)
+	forged := kerberostest.PAC("admin", 500, []uint32{512}, clientKey)
 	for name, c := range map[string]struct {
 		login
 		channel *Channel
@@ -304,4 +304,18 @@ func TestKeytabSelectsOneAccount(t *testing.T) {
 	token, _ := r.Token(login{User: "alice", SPN: sql1SPN})
 	_, _, err := NewAcceptor().Accept(k, token, encrypted, time.Now())
 	wantCause(t, err, ForeignTicket)
+}
+
+func TestNameIsThatOfTheAccount(t *testing.T) {
+	t.Parallel()
+	r, k := newRealm(t)
+	alias := types.PrincipalName{NameString: []string{"bob"}}
+	c := accept(t, r, k, login{
+		User:          "alice",
+		Ticket:        func(p *messages.EncTicketPart) { p.CName = alias },
+		Authenticator: func(a *types.Authenticator) { a.CName = alias },
+	})
+	if c.Name != "alice@SLUICE.TEST" {
+		t.Errorf("alice's ticket under an alias is accepted as %s", c.Name)
+	}
 }

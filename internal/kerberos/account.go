@@ -34,7 +34,7 @@ type Account struct {
 
 	mu         sync.Mutex
 	lastPeriod uint64
-	periods    *simplelru.LRU[string, period] // by identity
+	periods    *simplelru.LRU[string, *period] // by identity
 	tickets    *simplelru.LRU[ticketKey, *cachedTicket]
 }
 
@@ -47,8 +47,9 @@ type settings struct {
 
 // period is a time of at most ReverifyAfter in which the KDC's approval of an identity is reused.
 type period struct {
-	id    uint64
-	start time.Time
+	id       uint64
+	start    time.Time
+	approved atomic.Bool // the KDC has issued a ticket
 }
 
 type ticketKey struct {
@@ -59,7 +60,7 @@ type ticketKey struct {
 // NewAccount returns an Account. It does not contact the KDC.
 func NewAccount(o Options) *Account {
 	a := &Account{}
-	a.periods, _ = simplelru.NewLRU[string, period](cacheSize, nil) // fails only for a size of 0
+	a.periods, _ = simplelru.NewLRU[string, *period](cacheSize, nil) // fails only for a size of 0
 	a.tickets, _ = simplelru.NewLRU[ticketKey, *cachedTicket](cacheSize, nil)
 	a.Update(o)
 	return a
@@ -80,8 +81,8 @@ func (a *Account) Keytab() *Keytab { return a.settings.Load().Keytab }
 // SPN returns the service principal name of the SQL Server instance at a host and port.
 func SPN(host string, port int) string { return "MSSQLSvc/" + host + ":" + strconv.Itoa(port) }
 
-// period returns the ID of the current period of user, or of the account itself if user is nil.
-func (a *Account) period(user *Client) uint64 {
+// period returns the current period of user, or of the account itself if user is nil.
+func (a *Account) period(user *Client) *period {
 	s, now := a.settings.Load(), time.Now()
 	identity := s.Keytab.Principal()
 	if user != nil {
@@ -92,14 +93,29 @@ func (a *Account) period(user *Client) uint64 {
 	p, ok := a.periods.Get(identity)
 	if !ok || now.Sub(p.start) >= s.ReverifyAfter {
 		a.lastPeriod++
-		p = period{a.lastPeriod, now}
+		p = &period{id: a.lastPeriod, start: now}
 		a.periods.Add(identity, p)
 	}
-	return p.id
+	return p
 }
 
-func (a *Account) cached(spn string, user *Client) *cachedTicket {
-	key := ticketKey{a.period(user), spn}
+// refuseDuringOutage returns an error if a login in p needs a KDC, and none is reachable. The login
+// would otherwise wait for the KDC in a slot, for which an open connection may have been closed.
+func (a *Account) refuseDuringOutage(ctx context.Context, p *period) error {
+	s := a.settings.Load()
+	if p.approved.Load() || !s.kdcs.failing.Load() {
+		return nil
+	}
+	ctx, cancel := withKDCTimeout(ctx)
+	defer cancel()
+	if _, err := s.logIn(ctx, retryAfter); CauseOf(err) == KDCUnreachable {
+		return err
+	}
+	return nil
+}
+
+func (a *Account) cached(spn string, p *period) *cachedTicket {
+	key := ticketKey{p.id, spn}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	c, ok := a.tickets.Get(key)

@@ -187,12 +187,16 @@ func TestFailuresNameCauseAndRemedy(t *testing.T) {
 		cause Cause
 		text  string
 	}{
-		"KDC down":           {func(r *rig) { r.SetFaults(kerberostest.Faults{Down: true}) }, "sql1", KDCUnreachable, "kerberos.kdcs"},
-		"clock skew":         {func(r *rig) { r.SetFaults(kerberostest.Faults{Clock: time.Hour}) }, "sql1", ClockSkew, "1h0m0s"},
-		"wrong SPN":          {func(*rig) {}, "unknown", WrongSPN, "setspn -S MSSQLSvc/unknown:1433"},
-		"no delegation":      {func(*rig) {}, "other", NoDelegation, "msDS-AllowedToDelegateTo"},
-		"outdated keytab":    {func(r *rig) { r.Change("node", (*account).ChangePassword) }, "sql1", OutdatedKeytab, "reload"},
-		"node disabled":      {func(r *rig) { r.Change("node", func(a *account) { a.Disabled = true }) }, "sql1", ServiceDisabled, "node@SLUICE.TEST"},
+		"KDC down":        {func(r *rig) { r.SetFaults(kerberostest.Faults{Down: true}) }, "sql1", KDCUnreachable, "kerberos.kdcs"},
+		"clock skew":      {func(r *rig) { r.SetFaults(kerberostest.Faults{Clock: time.Hour}) }, "sql1", ClockSkew, "1h0m0s"},
+		"wrong SPN":       {func(*rig) {}, "unknown", WrongSPN, "setspn -S MSSQLSvc/unknown:1433"},
+		"no delegation":   {func(*rig) {}, "other", NoDelegation, "msDS-AllowedToDelegateTo"},
+		"outdated keytab": {func(r *rig) { r.Change("node", (*account).ChangePassword) }, "sql1", OutdatedKeytab, "reload"},
+		"node disabled":   {func(r *rig) { r.Change("node", func(a *account) { a.Disabled = true }) }, "sql1", ServiceDisabled, "node@SLUICE.TEST"},
+		"node disabled after its login": {func(r *rig) {
+			r.wantUser(r.logIn("bob").Credential, "sql1", "bob")
+			r.Change("node", func(a *account) { a.Disabled = true })
+		}, "sql1", ServiceDisabled, "node@SLUICE.TEST"},
 		"replayed reply":     {reply(func(k *messages.KDCRepFields) { k.DecryptedEncPart.Nonce++ }), "sql1", KDCFailure, "another request"},
 		"delegation ignored": {reply(func(k *messages.KDCRepFields) { k.CName.NameString = []string{"node"} }), "sql1", KDCFailure, "another user"},
 		"referral":           {reply(func(k *messages.KDCRepFields) { k.DecryptedEncPart.SName.NameString = []string{"krbtgt", "B"} }), "sql1", KDCFailure, "another domain"},
@@ -215,6 +219,9 @@ func TestCachedTicketsServeWhileTheKDCIsDown(t *testing.T) {
 		advance(time.Minute)
 		r.wantUser(r.logIn("alice").Credential, "sql1", "alice")
 		r.wantFailure(r.logIn("bob").Credential, "sql1", KDCUnreachable, credential.Unavailable)
+		_, _, err := r.authenticate(r.token("bob", nodeSPN)) // from now on, before the login takes a slot
+		wantCause(r.t, err, KDCUnreachable)
+		r.wantUser(r.logIn("alice").Credential, "sql1", "alice")
 		r.SetFaults(kerberostest.Faults{})
 		advance(retryAfter)
 		r.wantUser(r.logIn("bob").Credential, "sql1", "bob")

@@ -39,11 +39,14 @@ func (a *Authenticator) Authenticate(ctx context.Context, c *credential.Client) 
 		return nil, nil
 	}
 	user, reply, err := a.Acceptor.Accept(a.Account.Keytab(), c.Login.SSPI, Channel{c.TLS, a.RequireBinding}, time.Now())
+	var p *period
 	switch cause := CauseOf(err); {
 	case cause == NotKerberos, cause == ForeignTicket:
 		return nil, a.decline(ctx, c.Login, err)
 	case err == nil && !a.Mapped:
-		err = user.Delegable()
+		if p, err = a.Account.period(user), user.Delegable(); err == nil {
+			err = a.Account.refuseDuringOutage(ctx, p)
+		}
 	}
 	if err != nil {
 		return nil, forLogin(err)
@@ -61,7 +64,7 @@ func (a *Authenticator) Authenticate(ctx context.Context, c *credential.Client) 
 	if !a.Mapped {
 		// Each period needs a server login, and so a delegation in that period. Otherwise the ages of the
 		// cached ticket and of the cached login would add up.
-		login.Proof = strconv.FormatUint(a.Account.period(user), 10)
+		login.Proof = strconv.FormatUint(p.id, 10)
 	}
 	return login, nil
 }

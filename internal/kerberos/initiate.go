@@ -52,7 +52,8 @@ func (i initiator) Begin(ctx context.Context, to credential.Server, l *tds.Login
 	ctx, cancel := withKDCTimeout(ctx)
 	defer cancel()
 	spn := SPN(strings.TrimSuffix(to.Host, "."), to.Port)
-	cached := i.account.cached(spn, i.user)
+	p := i.account.period(i.user)
+	cached := i.account.cached(spn, p)
 	t, err := cached.get(ctx, math.MaxInt64, func(ctx context.Context) (*ticket, error) {
 		t, err := i.account.request(ctx, spn, i.user)
 		return t, i.account.explainDelegation(ctx, spn, i.user, err)
@@ -60,6 +61,7 @@ func (i initiator) Begin(ctx context.Context, to credential.Server, l *tds.Login
 	if err != nil {
 		return nil, forLogin(err)
 	}
+	p.approved.Store(true)
 	stamp := i.account.stamp()
 	sum := gssChecksum(uniqueBinding(to.TLS), gssMutual|gssReplay|gssSequence)
 	req, err := t.apReq(sum, stamp, keyusage.AP_REQ_AUTHENTICATOR, bits(flags.APOptionMutualRequired))

@@ -38,6 +38,7 @@ type kdcs struct {
 	realm      string
 	configured []string
 	preferred  atomic.Value // string: the KDC that answered last
+	failing    atomic.Bool  // no KDC answered the last request
 }
 
 func (k *kdcs) addresses(ctx context.Context) ([]string, error) {
@@ -96,6 +97,7 @@ func (k *kdcs) send(ctx context.Context, request []byte) ([]byte, error) {
 		case r := <-results:
 			if r.err == nil {
 				k.preferred.Store(r.address)
+				k.failing.Store(false)
 				return r.reply, nil
 			}
 			if failed++; failed == len(addresses) {
@@ -133,5 +135,6 @@ func (k *kdcs) sendTo(ctx context.Context, address string, request []byte) ([]by
 }
 
 func (k *kdcs) unreachable(err error) *Error {
+	k.failing.Store(true)
 	return fail(KDCUnreachable, "no KDC of %s is reachable (%s); check the domain controllers and kerberos.kdcs", k.realm, strings.ReplaceAll(err.Error(), "\n", ": "))
 }

@@ -22,20 +22,20 @@ const (
 	pacKDCSignature    = 7
 )
 
-// membership returns the user's SID and sorted group SIDs from a ticket's authorization data.
-// Both are empty if the KDC issues no groups, as MIT's does not.
-func membership(data types.AuthorizationData, serviceKey types.EncryptionKey) (user string, groups []string, err error) {
+// membership returns the user's account name, SID and sorted group SIDs from a ticket's authorization
+// data. All are empty if the KDC issues no groups, as MIT's does not.
+func membership(data types.AuthorizationData, serviceKey types.EncryptionKey) (name, user string, groups []string, err error) {
 	raw, err := findPAC(data)
 	if raw == nil || err != nil {
-		return "", nil, err
+		return "", "", nil, err
 	}
 	logon, err := verifyPAC(raw, serviceKey)
 	if logon == nil || err != nil {
-		return "", nil, err
+		return "", "", nil, err
 	}
 	var info pac.KerbValidationInfo
 	if err := decode(info.Unmarshal, logon); err != nil {
-		return "", nil, err
+		return "", "", nil, err
 	}
 	domain := info.LogonDomainID.String()
 	user = fmt.Sprintf("%s-%d", domain, info.UserID)
@@ -53,7 +53,7 @@ func membership(data types.AuthorizationData, serviceKey types.EncryptionKey) (u
 		user = info.ExtraSIDs[0].SID.String()
 	}
 	slices.Sort(groups)
-	return user, slices.Compact(groups), nil
+	return info.EffectiveName.Value, user, slices.Compact(groups), nil
 }
 
 func findPAC(data types.AuthorizationData) (raw []byte, err error) {

@@ -150,6 +150,9 @@ func (r *Realm) grant(req *messages.TGSReq) ([]byte, int32) {
 	if service == nil || len(service.SPNs) == 0 {
 		return nil, errorcode.KDC_ERR_S_PRINCIPAL_UNKNOWN
 	}
+	if user.Disabled {
+		return nil, errorcode.KDC_ERR_CLIENT_REVOKED
+	}
 	if req.ReqBody.KDCOptions.At(14) == 1 {
 		evidence := &req.ReqBody.AdditionalTickets[0]
 		if len(evidence.DecryptedEncPart.Key.KeyValue) > 0 {

@@ -24,14 +24,25 @@ func words(dst []byte, values ...uint32) []byte {
 	return dst
 }
 
-// logonInfo encodes a KERB_VALIDATION_INFO (MS-PAC 2.5) that has only SIDs.
-func logonInfo(user uint32, groups []uint32) []byte {
+// logonInfo encodes a KERB_VALIDATION_INFO (MS-PAC 2.5) that has only SIDs and an ASCII account name.
+func logonInfo(name string, user uint32, groups []uint32) []byte {
 	const pointer = 0x20000
 	groups = append([]uint32{DomainUsers}, groups...)
 	b := append(words(nil, pointer), make([]byte, 100)...) // times, names and counters
+	if name != "" {
+		copy(b[4+48:], words(nil, uint32(2*len(name))*0x10001, pointer+12)) // length, capacity and address
+	}
 	b = words(b, user, DomainUsers, uint32(len(groups)), pointer+4)
 	b = words(append(b, make([]byte, 36)...), pointer+8) // flags, key and names; the domain's SID
-	b = words(append(b, make([]byte, 60)...), uint32(len(groups)))
+	b = append(b, make([]byte, 60)...)
+	if name != "" {
+		b = words(b, uint32(len(name)), 0, uint32(len(name)))
+		for _, c := range []byte(name) {
+			b = append(b, c, 0)
+		}
+		b = append(b, make([]byte, -len(b)&3)...)
+	}
+	b = words(b, uint32(len(groups)))
 	for _, g := range groups {
 		b = words(b, g, 7)
 	}
@@ -41,9 +52,9 @@ func logonInfo(user uint32, groups []uint32) []byte {
 }
 
 // PAC returns authorization data with a PAC that is signed with key.
-func PAC(user uint32, groups []uint32, key types.EncryptionKey) types.AuthorizationData {
+func PAC(name string, user uint32, groups []uint32, key types.EncryptionKey) types.AuthorizationData {
 	const headers, signature = 8 + 2*16, 16
-	e, logon := must(crypto.GetEtype(key.KeyType)), logonInfo(user, groups)
+	e, logon := must(crypto.GetEtype(key.KeyType)), logonInfo(name, user, groups)
 	b := words(nil, 2, 0, 6, signature, headers, 0, 1, uint32(len(logon)), headers+signature, 0)
 	b = append(words(b, uint32(e.GetHashID()), 0, 0, 0), logon...)
 	copy(b[headers+4:], must(e.GetChecksumHash(key.KeyValue, b, keyusage.KERB_NON_KERB_CKSUM_SALT)))

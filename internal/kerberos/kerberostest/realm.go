@@ -130,7 +130,7 @@ func newTicket(user, service *Account, now time.Time) messages.EncTicketPart {
 		types.SetFlag(&part.Flags, flags.Forwardable)
 	}
 	if user.RID != 0 {
-		part.AuthorizationData = PAC(user.RID, user.Groups, service.key)
+		part.AuthorizationData = PAC(user.Name, user.RID, user.Groups, service.key)
 	}
 	return part
 }
