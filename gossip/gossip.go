@@ -162,6 +162,10 @@ func (g *Gossip) Addr() string { return g.net.addr.Load().String() }
 // left or failed within the last minute.
 func (g *Gossip) Members() []Member { return g.members.list() }
 
+// Missing returns the names of the members that failed within the last 15 minutes, unless a member
+// with that name has been alive since.
+func (g *Gossip) Missing() []string { return g.members.missingNames() }
+
 // Resolve returns the address of a member's Links. A failed member still resolves for a
 // minute, because it may in fact be alive.
 func (g *Gossip) Resolve(id string) (addr string, ok bool) {

@@ -3,6 +3,7 @@ package gossip
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -39,11 +40,13 @@ type Member struct {
 
 // goneRetention is how long a member that left or failed stays listed, with its values.
 // lostRetryTime is how long a failed member's address is retried, to heal partitions. maxLost
-// limits the number of such addresses.
+// limits the number of such addresses, and of missing names. missingRetention is how long a name
+// is missing after its member failed.
 const (
-	goneRetention = time.Minute
-	lostRetryTime = 24 * time.Hour
-	maxLost       = 128
+	missingRetention = 15 * time.Minute
+	goneRetention    = time.Minute
+	lostRetryTime    = 24 * time.Hour
+	maxLost          = 128
 )
 
 // members is a copy of memberlist's list. The original cannot be read safely while it
@@ -56,11 +59,13 @@ type members struct {
 	// notification may arrive before or after that.
 	byes map[string]time.Time
 	lost map[string]time.Time // addresses of failed members
-	live atomic.Int32         // number of live members, including this one
+	// missing has the time of failure for each name that no member has had since.
+	missing map[string]time.Time
+	live    atomic.Int32 // number of live members, including this one
 }
 
 func newMembers(self Member) *members {
-	t := &members{self: self, byID: map[string]*Member{}, byes: map[string]time.Time{}, lost: map[string]time.Time{}}
+	t := &members{self: self, byID: map[string]*Member{}, byes: map[string]time.Time{}, lost: map[string]time.Time{}, missing: map[string]time.Time{}}
 	t.live.Store(1)
 	return t
 }
@@ -73,6 +78,28 @@ func (t *members) setState(m *Member, s State, now time.Time) {
 		t.live.Add(-1)
 	}
 	m.State, m.Since = s, now
+	switch {
+	case s != Failed:
+		delete(t.missing, m.Name)
+	case len(t.missing) < maxLost && !t.hasAlive(m.Name):
+		t.missing[m.Name] = now
+	}
+}
+
+// hasAlive reports whether a live member has the name. It requires t.mu.
+func (t *members) hasAlive(name string) bool {
+	for _, m := range t.byID {
+		if m.Name == name && m.State == Alive {
+			return true
+		}
+	}
+	return name == t.self.Name
+}
+
+func (t *members) missingNames() []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Sorted(maps.Keys(t.missing))
 }
 
 func nodeAddr(n *memberlist.Node) string {
@@ -155,6 +182,7 @@ func (t *members) sweep(now time.Time) (gone []string) {
 			delete(t.lost, addr)
 		}
 	}
+	maps.DeleteFunc(t.missing, func(_ string, at time.Time) bool { return now.Sub(at) >= missingRetention })
 	return gone
 }
 

@@ -65,6 +65,14 @@ func (f *Fleet) Members() int {
 	return n
 }
 
+// Missing returns the names of the nodes that have recently failed and not returned.
+func (f *Fleet) Missing() []string {
+	if g := f.gossip.Load(); g != nil {
+		return g.Missing()
+	}
+	return nil
+}
+
 // problems lists what an operator should know of the fleet.
 func (f *Fleet) problems() []string {
 	v := f.slots.View()

@@ -54,7 +54,7 @@ func TestOneScreenWithProblemsFirst(t *testing.T) {
 	s := summarize(a, time.Time{})
 	s.addHolder([]row{{"state": "idle"}, {"state": "in use", "bucket": "bucket-090", "node": "node-2", "spid": "60", "held_ms": "61000", "phase": "idle", "in_transaction": "true"}})
 	expect(t, s.Text(terminal.Screen{Width: 80}, 23), "DEGRADED", "bucket-117 on node-2: unreachable: connection refused", "bucket-090: 41 clients waiting for up to 7s",
-		`41 of app (\x1b[2J), up to 7s: all 10 connections are in use`, "spid 60 on node-2", "1m01s, idle in a transaction", "node-3", "bucket-117 unreachable", "bucket-090 ok")
+		`bucket-090 on node-3: 41 of app (\x1b[2J), up to 7s: all 10 connections are in use`, "spid 60 on node-2", "1m01s, idle in a transaction", "node-3", "bucket-117 unreachable", "bucket-090 ok")
 
 	for _, r := range a.buckets {
 		r["status"], r["error"], r["bucket"] = "unreachable", strings.Repeat("a long error ", 40), r["bucket"]+strings.Repeat("界", 40)
@@ -88,6 +88,9 @@ func TestWhatIsAProblem(t *testing.T) {
 		},
 		"node-4: no status: unreachable NODE STATUS VERSION UPTIME CLIENTS IN USE WAITING node-4 unknown": func(a *answers) {
 			a.versions, a.buckets = append(a.versions, row{"node": "node-4", "node_error": "unreachable"}), append(a.buckets, row{"node": "node-4", "node_error": "timed out"})
+		},
+		"node-4: the node has failed or cannot be reached, and did not shut down gracefully NODE": func(a *answers) {
+			a.health[0]["failed_nodes"], a.health[1]["failed_nodes"] = "node-4", status.JoinList([]string{"node-3", "node-4"})
 		},
 		"node-2: the node is draining": func(a *answers) { a.versions[1]["draining"] = "true" },
 		"all nodes: the ledger is unreachable all nodes: no route": func(a *answers) {

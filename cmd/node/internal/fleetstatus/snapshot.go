@@ -46,9 +46,10 @@ type Bucket struct {
 	OldestWaitMS int64  `json:"oldest_wait_ms"`
 }
 
-// Waiters are the queued clients that have a bucket, an identity and a reason in common.
+// Waiters are the queued clients that have a bucket, a node, an identity and a reason in common.
 type Waiters struct {
 	Bucket       string `json:"bucket"`
+	Node         string `json:"node"`
 	User         string `json:"user"`
 	Database     string `json:"database"`
 	App          string `json:"app"`

@@ -27,6 +27,7 @@ func summarize(a answers, now time.Time) Snapshot {
 		nodes:    map[string]*Node{}, problems: map[[2]string]int{},
 	}
 	s.addNodes(a)
+	s.addFailedNodes(a.health)
 	s.addBuckets(s.answered(a.buckets), a.asked)
 	s.addPauses(s.answered(a.pauses))
 	s.addWaiters(s.answered(a.queue))
@@ -127,6 +128,17 @@ func (s *summary) addNodes(a answers) {
 	}
 }
 
+// addFailedNodes adds the nodes that FLEET commands no longer ask, because they hold no slots.
+func (s *summary) addFailedNodes(health []adminclient.Row) {
+	for _, r := range health {
+		for _, name := range status.SplitList(r["failed_nodes"]) {
+			if s.nodes[name] == nil {
+				s.problem(s.node(name).Name, "", "the node has failed or cannot be reached, and did not shut down gracefully")
+			}
+		}
+	}
+}
+
 func (s *summary) setHealth(node, state string, problems []string) {
 	s.node(node).Status = state
 	for i, text := range problems {
@@ -198,7 +210,7 @@ func (s *summary) addPauses(rows []adminclient.Row) {
 func (s *summary) addWaiters(rows []adminclient.Row) {
 	at := map[Waiters]int{}
 	for _, r := range rows {
-		key := Waiters{Bucket: r["bucket"], User: r["user"], Database: r["database"], App: r["app"], Why: r["why"]}
+		key := Waiters{Bucket: r["bucket"], Node: r["node"], User: r["user"], Database: r["database"], App: r["app"], Why: r["why"]}
 		if _, known := at[key]; !known {
 			at[key], s.Waiters = len(s.Waiters), append(s.Waiters, key)
 		}

@@ -127,7 +127,7 @@ func (v view) problems(s Snapshot) *section {
 func (v view) waiters(s Snapshot) *section {
 	var texts []string
 	for _, w := range s.Waiters {
-		texts = append(texts, fmt.Sprintf("%s: %d of %s, up to %s: %s", w.Bucket, w.Clients, identity(w.User, w.Database, w.App), age(w.OldestWaitMS), w.Why))
+		texts = append(texts, fmt.Sprintf("%s on %s: %d of %s, up to %s: %s", w.Bucket, w.Node, w.Clients, identity(w.User, w.Database, w.App), age(w.OldestWaitMS), w.Why))
 	}
 	return v.sentences("WAITING", terminal.Yellow, texts)
 }

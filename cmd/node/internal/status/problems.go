@@ -38,12 +38,12 @@ func (h Health) Problems() (all []string) {
 
 // showHealth is /health in one row.
 func showHealth(_ context.Context, n *Node, _ Query) Table {
-	t, h := NewTable("node", "status", "version", "uptime_s:i", "clients:i", "ledger", "problems"), n.Health()
+	t, h := NewTable("node", "status", "version", "uptime_s:i", "clients:i", "ledger", "problems", "failed_nodes"), n.Health()
 	problems := h.Problems()
 	if failing := len(slices.DeleteFunc(h.Buckets, func(b BucketHealth) bool { return b.Error == "" })); failing > 0 {
 		problems = append(problems, fmt.Sprint(FailingBuckets, failing))
 	}
-	t.Add(h.Node, h.Status, h.Version, int64(time.Since(h.Started).Seconds()), h.Clients, h.Ledger, JoinList(problems))
+	t.Add(h.Node, h.Status, h.Version, int64(time.Since(h.Started).Seconds()), h.Clients, h.Ledger, JoinList(problems), JoinList(n.Fleet.Missing()))
 	return t
 }
 
