@@ -1,7 +1,9 @@
 package session
 
 import (
+	"cmp"
 	"slices"
+	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/session/internal/gate"
@@ -71,14 +73,23 @@ func (s *Server) eachPaused(pauses []Pause, f func(member, Pause, report.Activit
 }
 
 // Quiesce counts the clients of a pause that is in force, and takes their requests out of the
-// buckets' queues.
+// buckets' queues. Its Example is the client with the oldest transaction, which the others are most
+// likely to wait for.
 func (s *Server) Quiesce(p Pause) (n PausedClients) {
+	var oldest time.Time
+	var blocker actor.ID
 	s.eachPaused([]Pause{p}, func(m member, _ Pause, a report.Activity) {
 		n.add(m.ref.ID(), a)
+		if st := m.conn.Status(m.conn.Now()); st.Transaction > 0 {
+			if began := st.At.Add(-st.Transaction); blocker == 0 || began.Before(oldest) {
+				blocker, oldest = m.ref.ID(), began
+			}
+		}
 		if pool, ok := m.conn.Service().(*txpool.Client); ok && a.Active {
 			pool.Requeue()
 		}
 	})
+	n.Example = cmp.Or(blocker, n.Example)
 	return n
 }
 

@@ -381,3 +381,20 @@ func TestPausedRequestTimesOut(t *testing.T) {
 		run(t, pinned, "SELECT n FROM #t")
 	})
 }
+
+func TestPauseNamesTheOldestTransaction(t *testing.T) {
+	t.Parallel()
+	w := startTwoServers(t, configs.PoolingTransaction, sandbox.Options{}, nil)
+	for _, app := range []string{"blocker", "second", "third", "fourth"} {
+		tx := nodetest.Begin(t, w.Conn(t, "app1", "app name", app))
+		t.Cleanup(func() { _ = tx.Rollback() })
+		nodetest.One[int](t, tx, "SELECT 1")
+	}
+	w.pause(pauseApp1)
+	named := w.Status().Sessions.Quiesce(pauseApp1).Example
+	for _, c := range w.Sessions(t, "old") {
+		if (c.ID == named) != (c.App == "blocker") {
+			t.Errorf("the pause names client %d, and %s is client %d", named, c.App, c.ID)
+		}
+	}
+}
