@@ -62,7 +62,7 @@ func EnvFile(files []string) string {
 func New(o Options) (*Client, error) {
 	access, unread := configs.LoadAccess(o.Sources)
 	if unread != nil && o.Chosen && o.Address == "" {
-		return nil, unread
+		return nil, fmt.Errorf("%w\nto reach the node without its configuration, use --address and --token-file", unread)
 	}
 	c := &Client{user: o.User, password: o.Password, addressFrom: "start the node, or set --address or --dir"}
 	var err error

@@ -30,8 +30,18 @@ sluice.env beside the first file, as the service does.`,
 	}
 	connect := c.Flags().Bool("connect", false, "also test the connection to each SQL Server instance and the permissions in Redis")
 	verbose := c.Flags().Bool("verbose", false, "print repeated messages, every bucket, and all effective settings")
+	dir := c.Flags().String("dir", "", "configuration `directory` (default "+packageDir+")")
 	addConfigFlags(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
+		files, err := filesInDir(c, *dir)
+		if err != nil {
+			return err
+		}
+		for _, file := range files {
+			if err := c.Flags().Set("config", file); err != nil {
+				return err
+			}
+		}
 		cfg, _, err := load(c, strict)
 		if err != nil {
 			return err

@@ -3,8 +3,6 @@ package command
 import (
 	"context"
 	"errors"
-	"fmt"
-	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -55,16 +53,13 @@ func inSection(flags *pflag.FlagSet, title string, names ...string) {
 
 // client finds the node and the credentials.
 func (n *connection) client(c *cobra.Command) (*adminclient.Client, error) {
-	files := namedFiles(c)
-	switch n.Chosen = len(files) > 0 || n.dir != ""; {
-	case !n.Chosen:
+	files, err := filesInDir(c, n.dir)
+	if err != nil {
+		return nil, err
+	}
+	files = append(files, namedFiles(c)...)
+	if n.Chosen = len(files) > 0; !n.Chosen {
 		files = adminclient.Installed(packageDir)
-	case len(files) > 0 && n.dir != "":
-		return nil, errors.New("--dir cannot be used together with --config or --buckets")
-	case n.dir != "":
-		if files = adminclient.Installed(n.dir); files == nil {
-			return nil, fmt.Errorf("%s does not exist", filepath.Join(n.dir, "buckets.yaml"))
-		}
 	}
 	n.Sources = configs.Sources{Files: files, EnvFile: adminclient.EnvFile(files)}
 	if err := n.readPassword(c); err != nil {

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 
@@ -78,4 +79,18 @@ func namedFiles(c *cobra.Command) (files []string) {
 		}
 	}
 	return files
+}
+
+// filesInDir returns the configuration files of --dir, or nil if dir is empty.
+func filesInDir(c *cobra.Command, dir string) ([]string, error) {
+	if dir == "" {
+		return nil, nil
+	}
+	if len(namedFiles(c)) > 0 {
+		return nil, errors.New("--dir cannot be used together with --config or --buckets")
+	}
+	if files := adminclient.Installed(dir); files != nil {
+		return files, nil
+	}
+	return nil, fmt.Errorf("%s does not exist", filepath.Join(dir, "buckets.yaml"))
 }

@@ -200,6 +200,7 @@ func TestAllCommandsReadTheInstallation(t *testing.T) {
 		t.Error(err)
 	}
 	expectText(t, "the output of check", out.String(), "SLUICE_BUCKETS_B1_PASSWORD in "+filepath.Join(o.dir, "sluice.env"))
+	o.expect(0, []string{"check"}, "configuration is valid: 1 bucket")
 	o.write("buckets.yaml", "buckets: [{id: b1, max_connections: many}]") // being edited
 	o.expect(0, []string{"health", "--ready"}, "ok")
 	o.do(0, []string{"report"})

@@ -27,6 +27,11 @@ func (o *operator) kill(st piece) (status.Table, *refusal.Error) {
 	}
 	_, byID := st.where.Value("client")
 	ended := o.status.Sessions.TerminateAll(func(c session.Info) bool { return (byID || !c.Console) && st.where.MatchesClient(c) })
+	if id, named := st.where.Value("bucket"); named && ended == 0 { // a removed bucket may still have clients
+		if _, err := o.bucket(token{text: id}); err != nil {
+			return status.Table{}, err
+		}
+	}
 	t := status.NewTable("clients:i", "result")
 	t.Add(ended, fmt.Sprintf("clients killed: %d", ended))
 	return t, nil

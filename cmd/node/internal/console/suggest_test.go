@@ -50,11 +50,12 @@ func TestConsoleSuggests(t *testing.T) {
 	n := nodetest.Start(t, nodetest.ConsoleConfig(nodetest.Bucket("bucket-001", s, 2, "app1")))
 	op := n.Console(t, configs.RoleOperator)
 	for command, want := range map[string]string{
-		"SHWO STATS":       "did you mean SHOW?",
-		"SHOW STAT":        "did you mean STATS?",
-		"SHOW DATABASE":    "did you mean DATABASES?",
-		"PAUSE app1":       "database app1 is in bucket bucket-001",
-		"PAUSE bucket-01":  "did you mean bucket-001?",
+		"SHWO STATS":      "did you mean SHOW?",
+		"SHOW STAT":       "did you mean STATS?",
+		"SHOW DATABASE":   "did you mean DATABASES?",
+		"PAUSE app1":      "database app1 is in bucket bucket-001",
+		"PAUSE bucket-01": "did you mean bucket-001?",
+		"KILL WHERE bucket = 'bucket-01' AND spid = 52": "did you mean bucket-001?",
 		"RESUME elsewhere": "SHOW BUCKETS lists them",
 		"FLY":              "unknown command FLY; SHOW HELP",
 	} {

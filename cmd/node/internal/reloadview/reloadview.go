@@ -38,21 +38,20 @@ func Reload(ctx context.Context, c *adminclient.Client, fleet bool, w io.Writer)
 	if _, err := io.WriteString(w, text); err != nil {
 		return err
 	}
-	if failed > 0 {
-		return fmt.Errorf("%d of %d nodes did not confirm the reload; nothing was undone", failed, len(rows))
+	if failed {
+		return errors.New("not all nodes confirmed the reload; nothing was undone")
 	}
 	return err
 }
 
 // describe prints nodes with the same outcome together, and failures last, next to the prompt.
-func describe(rows []adminclient.Row, screen terminal.Screen) (text string, failed int) {
+func describe(rows []adminclient.Row, screen terminal.Screen) (text string, failed bool) {
 	var good, bad []string
 	nodes := map[string][]string{} // by outcome
 	for _, r := range rows {
 		outcome, list := success(r, screen), &good
 		if why := r[adminclient.NodeError]; why != "" {
 			outcome, list = screen.Paint(terminal.Red, "failed")+"\n  "+strings.ReplaceAll(adminclient.PrintableLines(why), "\n", "\n  ")+"\n", &bad
-			failed++
 		}
 		if nodes[outcome] == nil {
 			*list = append(*list, outcome)
@@ -62,7 +61,7 @@ func describe(rows []adminclient.Row, screen terminal.Screen) (text string, fail
 	for _, outcome := range slices.Concat(good, bad) {
 		text += strings.TrimPrefix(strings.Join(nodes[outcome], ", ")+": "+outcome, ": ")
 	}
-	return text, failed
+	return text, len(bad) > 0
 }
 
 func success(r adminclient.Row, screen terminal.Screen) string {
