@@ -149,7 +149,7 @@ func TestReloadAFleet(t *testing.T) {
 	}
 	edit(1) // node-2 has nothing to read
 	o.do(1, []string{"reload", "--fleet"}, "node-1: reloaded\n", "  bucket bucket-001: max_connections 4 -> 6\n", "  log.level debug -> info\n",
-		"  admin.metrics_token \"\" -> ********\n", "  needs a restart: proxy.mars_memory\n", "node-2: failed\n  RELOAD failed", "1 of 2 nodes")
+		"  admin.metrics_token \"\" -> ********\n", "  needs a restart: proxy.mars_memory\n", "node-2: failed\n  RELOAD failed", "not all nodes confirmed")
 	edit(2)
 	o.do(0, []string{"reload", "--fleet"}, "node-2: reloaded\n", "max_connections 4 -> 6")
 	f.Nodes[0].Next = config(1)
@@ -200,6 +200,7 @@ func TestAllCommandsReadTheInstallation(t *testing.T) {
 		t.Error(err)
 	}
 	expectText(t, "the output of check", out.String(), "SLUICE_BUCKETS_B1_PASSWORD in "+filepath.Join(o.dir, "sluice.env"))
+	o.expect(0, []string{"check"}, "configuration is valid: 1 bucket")
 	o.write("buckets.yaml", "buckets: [{id: b1, max_connections: many}]") // being edited
 	o.expect(0, []string{"health", "--ready"}, "ok")
 	o.do(0, []string{"report"})
