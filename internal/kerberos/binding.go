@@ -1,7 +1,7 @@
 package kerberos
 
 import (
-	"crypto/md5" //nolint:gosec // RFC 4121 4.1.1.2 prescribes MD5
+	"crypto/md5" // RFC 4121 4.1.1.2 prescribes MD5
 	"crypto/tls"
 	"encoding/binary"
 
@@ -15,7 +15,7 @@ type binding [md5.Size]byte
 // hashBinding hashes a binding that has no addresses (RFC 4121 4.1.1.2).
 func hashBinding(prefix string, data []byte) binding {
 	b := binary.LittleEndian.AppendUint32(make([]byte, 16), uint32(len(prefix)+len(data)))
-	return md5.Sum(append(append(b, prefix...), data...)) //nolint:gosec // see the import
+	return md5.Sum(append(append(b, prefix...), data...))
 }
 
 // uniqueBinding returns the binding that SQL Server's Extended Protection uses. TLS 1.3 has none.

@@ -2,7 +2,7 @@ package kerberostest
 
 import (
 	"bytes"
-	"crypto/md5" //nolint:gosec // RFC 4121 4.1.1.2 prescribes MD5
+	"crypto/md5" // RFC 4121 4.1.1.2 prescribes MD5
 	"errors"
 	"time"
 
@@ -48,7 +48,7 @@ func hashBinding(data string) []byte {
 	if data == "" {
 		return make([]byte, md5.Size)
 	}
-	sum := md5.Sum(append(words(nil, 0, 0, 0, 0, uint32(len(data))), data...)) //nolint:gosec // see the import
+	sum := md5.Sum(append(words(nil, 0, 0, 0, 0, uint32(len(data))), data...))
 	return sum[:]
 }
 

@@ -169,9 +169,18 @@ func TestRemedies(t *testing.T) {
 	}
 }
 
+// followedElsewhere has the tests of the remedies that need more than an attempt can set up.
+var followedElsewhere = map[[2]string]func(*testing.T){
+	{"integrated_security", "Set kerberos.keytab_file, and let the clients use Kerberos."}: TestKerberosClientsShareConnections,
+	{"federated_authentication", "Set auth.pool_entra_id: true."}:                          TestEntraClientsSharePoolsByIdentity,
+}
+
 func TestEveryRemedyHasACase(t *testing.T) {
 	t.Parallel()
 	cases := map[[2]string]bool{}
+	for c := range followedElsewhere {
+		cases[c] = true
+	}
 	for _, p := range problems() {
 		for text := range p.fixes {
 			cases[[2]string{p.reason, text}] = true

@@ -58,8 +58,8 @@ var remedies = map[string][]string{
 	"rand_seed":   {"Call RAND() without a seed.", "Seed it with CHECKSUM(NEWID())."},
 	"spid":        {"Use SESSION_CONTEXT instead of storing @@SPID.", "Add spid to pins.silence, if the value is only logged."},
 
-	"integrated_security":      {useSQLLogin},
-	"federated_authentication": {useSQLLogin},
+	"integrated_security":      {"Set kerberos.keytab_file, and let the clients use Kerberos.", useSQLLogin},
+	"federated_authentication": {"Set auth.pool_entra_id: true.", useSQLLogin},
 	"password_change":          {"Reconnect after the password has been changed."},
 	"user_instance":            {"Remove User Instance from the connection string."},
 	"attached_database_file":   {"Attach the database on the server, and remove AttachDBFilename from the connection string."},
