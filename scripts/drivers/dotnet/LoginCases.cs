@@ -43,11 +43,33 @@ static class LoginCases
         yield return new("login/packet-size-32767", e => LogIn(e, b => b.PacketSize = 32767));
         yield return new("login/read-only-intent", e => LogIn(e, b => b.ApplicationIntent = ApplicationIntent.ReadOnly));
         yield return new("login/multi-subnet-failover", e => LogIn(e, b => b.MultiSubnetFailover = true));
+        yield return new("login/kerberos", Kerberos);
         yield return new("login/server-version", async e =>
         {
             await using var c = await e.Open();
             return $"{c.ServerVersion} packets of {c.PacketSize}";
         });
+    }
+
+    /// <summary>Logs in TDS_KERBEROS times with the tickets in KRB5CCNAME, and returns the login names.</summary>
+    static async Task<string> Kerberos(Endpoint e)
+    {
+        if (!int.TryParse(Endpoint.Env("TDS_KERBEROS"), out var logins))
+        {
+            throw new Skip("TDS_KERBEROS is not set");
+        }
+        var names = new List<string>();
+        while (names.Count < logins)
+        {
+            await using var c = await Endpoint.Open(e.Connection(b =>
+            {
+                b.Remove("User ID");
+                b.Remove("Password");
+                (b.IntegratedSecurity, b.Pooling, b.ConnectTimeout, b.CommandTimeout) = (true, false, 180, 180);
+            }));
+            names.Add(await c.Scalar<string>("SELECT SUSER_SNAME()"));
+        }
+        return string.Join(" ", names);
     }
 
     /// <summary>Logs in, sends a request of several packets and asks where that went.</summary>

@@ -8,7 +8,7 @@ import time
 from pathlib import Path
 
 from client import batch, connection
-from endpoint import FREETDS_ENCRYPTION, KNOWN_MODES
+from endpoint import FREETDS_ENCRYPTION, KNOWN_MODES, Endpoint
 from suite import Case, Skip
 
 TIMEOUT = 60  # seconds
@@ -41,6 +41,21 @@ def login_mode(mode):
 def wrong_password(endpoint):
     text = tsql(endpoint, "SELECT 1\nGO\n", password="not-" + endpoint.password)
     return text.replace(endpoint.host, "HOST")
+
+
+def kerberos(endpoint: Endpoint) -> str:
+    """Logs in TDS_KERBEROS times with the tickets in KRB5CCNAME, and returns the login names."""
+    logins = int(os.environ.get("TDS_KERBEROS") or 0)
+    if not logins:
+        raise Skip("TDS_KERBEROS is not set")
+    names: list[str] = []
+    for _ in range(logins):
+        done = subprocess.run(["tsql", "-S", endpoint.main_mode, "-D", endpoint.database, "-o", "fhq"],
+                              input="SELECT SUSER_SNAME()\nGO\n", text=True, capture_output=True, check=False)
+        if done.returncode:
+            raise AssertionError(f"tsql: {done.stderr}")
+        names.append(done.stdout.strip())
+    return " ".join(names)
 
 
 MESSAGES = """PRINT 'hello'
@@ -99,6 +114,7 @@ def freebcp(endpoint):
 
 CASES = [
     *(login_mode(mode) for mode in KNOWN_MODES),
+    Case("login/kerberos", kerberos),
     Case("tsql/wrong-password", wrong_password),
     Case("tsql/messages", lambda e: tsql(e, MESSAGES)),
     Case("tsql/interrupted", interrupted, ["waitfor"]),

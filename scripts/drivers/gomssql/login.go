@@ -27,6 +27,7 @@ func loginCases() []testCase {
 	}
 	return append(cases,
 		testCase{name: "login/second-user", run: loginSecondUser},
+		testCase{name: "login/kerberos", run: loginKerberos},
 		testCase{name: "login/no-database", run: func(ctx context.Context, e endpoint) (string, error) {
 			return withConn(ctx, e.dsn(func(_ *url.URL, q url.Values) { q.Del("database") }), func(c *sql.Conn) (string, error) {
 				return report(ctx, c, "SELECT 1 AS one")

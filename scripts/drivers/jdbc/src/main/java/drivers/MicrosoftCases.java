@@ -11,6 +11,10 @@ import java.sql.SQLException;
 import java.sql.Statement;
 import java.sql.Types;
 import java.util.List;
+import java.util.Map;
+import java.util.StringJoiner;
+import javax.security.auth.login.AppConfigurationEntry;
+import javax.security.auth.login.Configuration;
 
 /** What Microsoft's driver has beyond JDBC: bulk copies, table-valued parameters, ways to prepare. */
 final class MicrosoftCases {
@@ -22,6 +26,7 @@ final class MicrosoftCases {
 
     static List<Case> all() {
         return List.of(
+                Case.of("login/kerberos", MicrosoftCases::kerberos),
                 Case.on(DRIVER, "bulk/copy", c -> copy(c, false), "bulk"),
                 Case.on(DRIVER, "bulk/copy-rolled-back", c -> copy(c, true), "bulk"),
                 Case.on(DRIVER, "bulk/duplicate-key", MicrosoftCases::duplicateKey, "bulk"),
@@ -37,6 +42,32 @@ final class MicrosoftCases {
                         return prepareOften(c);
                     }
                 }));
+    }
+
+    /** Logs in TDS_KERBEROS times with the tickets in KRB5CCNAME, and returns the login names. */
+    private static String kerberos(Endpoint e) throws Case.Skip, SQLException {
+        int logins = Integer.parseInt(Endpoint.env("TDS_KERBEROS", "0"));
+        if (logins == 0) {
+            throw new Case.Skip("TDS_KERBEROS is not set");
+        }
+        System.setProperty("java.security.krb5.conf", System.getenv("KRB5_CONFIG"));
+        Configuration.setConfiguration(new Configuration() {
+            @Override
+            public AppConfigurationEntry[] getAppConfigurationEntry(String name) {
+                return new AppConfigurationEntry[] {new AppConfigurationEntry("com.sun.security.auth.module.Krb5LoginModule",
+                        AppConfigurationEntry.LoginModuleControlFlag.REQUIRED, Map.of("useTicketCache", "true", "doNotPrompt", "true"))};
+            }
+        });
+        var names = new StringJoiner(" ");
+        for (int i = 0; i < logins; i++) {
+            try (Connection c = DRIVER.connect(e.as("", "", e.database()),
+                    "integratedSecurity", "true", "authenticationScheme", "JavaKerberos", "loginTimeout", "180");
+                    ResultSet r = c.createStatement().executeQuery("SELECT SUSER_SNAME()")) {
+                r.next();
+                names.add(r.getString(1));
+            }
+        }
+        return names.toString();
     }
 
     private static Case prepared(String method) {
