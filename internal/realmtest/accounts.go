@@ -47,12 +47,6 @@ func (r *Realm) AddService(t testing.TB, account string, spns ...string) {
 	r.apply(t, newAccount(account), change(account, "replace", "servicePrincipalName", spns...))
 }
 
-// AddSPN gives an account another SPN.
-func (r *Realm) AddSPN(t testing.TB, account, spn string) {
-	t.Helper()
-	r.apply(t, change(account, "add", "servicePrincipalName", spn))
-}
-
 // AllowDelegation adds SPNs to those that a service may delegate to. This is
 // constrained delegation without protocol transition ("Kerberos only").
 func (r *Realm) AllowDelegation(t testing.TB, account string, spns ...string) {

@@ -1,7 +1,6 @@
 package realmtest
 
 import (
-	"fmt"
 	"testing"
 	"time"
 )
@@ -17,21 +16,8 @@ type Client struct {
 // Login gets a ticket-granting ticket for 10 hours, in a new credential cache.
 func (r *Realm) Login(t testing.TB, account string) *Client {
 	t.Helper()
-	return r.kinit(t, account)
-}
-
-// ShortTicket gets only a ticket for one service, which expires after lifetime (in
-// whole seconds), and returns a time by which it has expired.
-func (r *Realm) ShortTicket(t testing.TB, account, spn string, lifetime time.Duration) (c *Client, expired time.Time) {
-	t.Helper()
-	c = r.kinit(t, account, "-S", spn, "-l", fmt.Sprintf("%ds", lifetime/time.Second))
-	return c, time.Now().Add(lifetime + time.Second)
-}
-
-func (r *Realm) kinit(t testing.TB, account string, flags ...string) *Client {
-	t.Helper()
 	c := &Client{Cache: r.newPath(".ccache"), realm: r}
-	r.run(t, Password+"\n", append(append([]string{"kinit", "-c", "FILE:" + c.Cache}, flags...), Principal(account))...)
+	r.run(t, Password+"\n", "kinit", "-c", "FILE:"+c.Cache, Principal(account))
 	return c
 }
 
@@ -43,11 +29,16 @@ type TokenOptions struct {
 	SPNEGO  bool   // wrap the token, as SqlClient does
 	Mutual  bool   // ask for an AP-REP, as JDBC does
 	Binding []byte // application data of the channel binding; see Binding
+	// Lifetime, in whole seconds, limits the service ticket if none is cached. A short
+	// ticket-granting ticket would not do: Samba refuses one in its last two minutes.
+	Lifetime time.Duration
 }
 
 // Token returns the SSPI field of a LOGIN7, made by MIT's GSS-API. The service ticket
 // is cached, so only the first call for an SPN needs the KDC.
 func (c *Client) Token(spn string, o TokenOptions) ([]byte, error) {
-	response, err := c.realm.gss.call(gssRequest{Cache: c.Cache, SPN: spn + "@" + Name, SPNEGO: o.SPNEGO, Mutual: o.Mutual, Binding: o.Binding})
+	response, err := c.realm.gss.call(gssRequest{
+		Cache: c.Cache, SPN: spn + "@" + Name, SPNEGO: o.SPNEGO, Mutual: o.Mutual, Binding: o.Binding, Seconds: int(o.Lifetime / time.Second),
+	})
 	return response.Token, err
 }

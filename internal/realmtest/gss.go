@@ -20,6 +20,7 @@ type gssRequest struct {
 	SPN     string `json:"spn,omitempty"`
 	SPNEGO  bool   `json:"spnego"`
 	Mutual  bool   `json:"mutual"`
+	Seconds int    `json:"seconds,omitempty"`
 	Keytab  string `json:"keytab,omitempty"`
 	Token   []byte `json:"token,omitempty"`
 	Binding []byte `json:"binding,omitempty"`

@@ -21,6 +21,7 @@ class Request(TypedDict, total=False):
     spn: str
     spnego: bool
     mutual: bool
+    seconds: int
     keytab: str
     token: str
     binding: str
@@ -46,6 +47,7 @@ def initiate(request: Request) -> Response:
         raw.import_name(request["spn"].encode(), raw.NameType.kerberos_principal),
         creds=raw.acquire_cred_from(store, mechs=[mechanism], usage="initiate").creds,
         mech=mechanism,
+        lifetime=request.get("seconds"),
         flags=INTEGRITY | (MUTUAL if request["mutual"] else 0),
         channel_bindings=binding(request),
     )

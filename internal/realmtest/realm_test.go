@@ -5,9 +5,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"time"
-
-	"sluice.internal/sluice.git/internal/testwait"
 )
 
 // Other tests rely on the realm's refusals, so this one shows that they happen.
@@ -47,16 +44,11 @@ func TestProgramsOfTheRealm(t *testing.T) {
 	refused("wrong binding", err, "channel bindings")
 
 	v.RequireBinding = false
-	short, _ := r.ShortTicket(t, "alice", spn, time.Hour)
-	once := token(short, TokenOptions{})
+	once := token(alice, TokenOptions{})
 	_, _, err = v.Verify(once, nil)
 	check(t, err)
 	_, _, err = v.Verify(once, nil)
 	refused("replay", err, "replay")
-	short, expired := r.ShortTicket(t, "alice", spn, 2*time.Second)
-	testwait.Until(t, "the ticket expires", func() bool { return time.Now().After(expired) })
-	_, err = short.Token(spn, TokenOptions{})
-	refused("expired ticket", err, "Matching credential not found")
 
 	if user, group := r.SID(t, "alice"), r.SID(t, "staff"); user == group {
 		t.Errorf("both SIDs are %s", user)
