@@ -1,0 +1,162 @@
+package kerberos
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"sluice.internal/sluice.git/internal/realmtest"
+	"sluice.internal/sluice.git/tds"
+	"sluice.internal/sluice.git/tds/tdstest"
+)
+
+// patience only turns a hang into a failure.
+const patience = 3 * time.Minute
+
+// user is an account with tickets.
+type user struct {
+	account string
+	tickets *realmtest.Client
+}
+
+// newUser creates an account that has a ticket for the site's node.
+func (s *site) newUser(t *testing.T, groups ...string) user {
+	t.Helper()
+	account := s.name("user")
+	s.AddUser(t, account, groups...)
+	return s.withNewTickets(t, account)
+}
+
+func (s *site) withNewTickets(t *testing.T, account string) user {
+	t.Helper()
+	u := user{account, s.Login(t, account)}
+	_, err := u.tickets.Token(s.spn, realmtest.TokenOptions{}) // caches the ticket
+	check(t, err)
+	return u
+}
+
+// withShortTicket returns an account with a short-lived ticket for the site's node. The
+// ticket expires between the two times. On a slow machine, it may do so before it is used.
+func (s *site) withShortTicket(t *testing.T, account string, lifetime time.Duration) (u user, validUntil, expiredBy time.Time, err error) {
+	t.Helper()
+	u = user{account, s.Login(t, account)}
+	validUntil = time.Now().Add(lifetime - time.Second) // tickets have whole seconds
+	_, err = u.tickets.Token(s.spn, realmtest.TokenOptions{Lifetime: lifetime})
+	return u, validUntil, time.Now().Add(lifetime + time.Second), err
+}
+
+func (u user) loginName() string { return realmtest.LoginName(u.account) }
+
+// client is a scripted client. Unlike a driver, it never reconnects or retries.
+type client struct{ *tdstest.Client }
+
+// connect logs in as a Windows client does: with SPNEGO, mutual authentication and a
+// channel binding.
+func (s *site) connect(u user) (client, error) {
+	return s.connectWith(func(binding []byte) ([]byte, error) {
+		return u.tickets.Token(s.spn, realmtest.TokenOptions{SPNEGO: true, Mutual: true, Binding: binding})
+	})
+}
+
+// connectWith logs in with the token that a function makes for the TLS connection.
+func (s *site) connectWith(token func(binding []byte) ([]byte, error)) (client, error) {
+	raw, err := tdstest.Dial(s.Addr(s.Ports.TDS))
+	if err != nil {
+		return client{}, err
+	}
+	c := client{raw}
+	if err := c.logIn(token); err != nil {
+		c.close()
+		return client{}, err
+	}
+	return c, nil
+}
+
+func (c client) logIn(token func(binding []byte) ([]byte, error)) error {
+	_ = c.Conn().SetDeadline(time.Now().Add(patience))
+	hello := tds.PreLogin{Encryption: tds.EncryptOn}
+	hello.Set(tds.OptVersion, tds.OptEncryption)
+	if _, err := c.PreLogin(hello); err != nil {
+		return err
+	}
+	if err := c.StartTLS(&tls.Config{InsecureSkipVerify: true}); err != nil {
+		return err
+	}
+	sspi, err := token(realmtest.Binding(new(c.Conn().(*tls.Conn).ConnectionState())))
+	if err != nil {
+		return err
+	}
+	r, err := c.SendLogin(tds.Login7{
+		Version: tds.V74, ServerName: nodeHost, Database: database, PacketSize: tds.DefaultPacketSize,
+		OptionFlags2: tds.LoginIntegratedSecurity | tds.LoginODBC, SSPI: sspi,
+	})
+	if err == nil && len(r.Tokens) == 1 && r.Tokens[0].Kind == tds.TokenSSPI {
+		r, err = c.Read()
+	}
+	if err := errors.Join(err, r.Err()); err != nil {
+		return err
+	}
+	if _, ok := r.LoginAck(); !ok {
+		return tdstest.ErrNoLoginAck
+	}
+	return nil
+}
+
+func (c client) close() {
+	if c.Client != nil {
+		_ = c.Close() // the node may have disconnected it
+	}
+}
+
+// errWrongSession means that a request ran, but as another login or on another server.
+var errWrongSession = errors.New("wrong session")
+
+// runsAs sends a request, and checks the login name and the server that it reports.
+func (c client) runsAs(login, server string) error {
+	_ = c.Conn().SetDeadline(time.Now().Add(patience))
+	r, err := c.Query("PRINT CONCAT(SUSER_SNAME(), ' on ', @@SERVERNAME)")
+	if err := errors.Join(err, r.Err()); err != nil {
+		return err
+	}
+	want := login + " on " + server
+	if infos := r.Infos(); len(infos) != 1 || infos[0].Text != want {
+		return fmt.Errorf("%w: got %v, want %s", errWrongSession, infos, want)
+	}
+	return nil
+}
+
+// visit logs in, checks the login name of a request on the primary, and disconnects.
+func (s *site) visit(u user, login string) error {
+	c, err := s.connect(u)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	return c.runsAs(login, "primary")
+}
+
+// wantRefusal checks that a login got an error message that contains text.
+func wantRefusal(t *testing.T, what string, err error, text string) {
+	t.Helper()
+	if e, ok := errors.AsType[*tds.ServerError](err); !ok || !strings.Contains(e.Text, text) {
+		t.Errorf("%s: got %v, want an error message with %q", what, err, text)
+	}
+}
+
+// whileValid calls attempt with ever longer lifetimes for its tickets, until it returns
+// while they are still valid.
+func whileValid(t *testing.T, lifetime time.Duration, attempt func(lifetime time.Duration) (validUntil time.Time, err error)) {
+	t.Helper()
+	for ; lifetime < patience; lifetime *= 2 {
+		validUntil, err := attempt(lifetime)
+		if errors.Is(err, errWrongSession) || time.Now().Before(validUntil) {
+			check(t, err)
+			return
+		}
+		t.Logf("this machine is too slow for tickets of %v: %v", lifetime, err)
+	}
+	t.Fatal("the tickets always expired first")
+}

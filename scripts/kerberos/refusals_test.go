@@ -1,0 +1,119 @@
+package kerberos
+
+import (
+	"testing"
+	"time"
+
+	"sluice.internal/sluice.git/internal/realmtest"
+	"sluice.internal/sluice.git/internal/testwait"
+	"sluice.internal/sluice.git/scripts/rig"
+)
+
+const reverifyAfter = time.Second
+
+// present logs in with a token that was made in advance, and disconnects.
+func (s *site) present(token []byte) error {
+	c, err := s.connectWith(func([]byte) ([]byte, error) { return token, nil })
+	c.close()
+	return err
+}
+
+func (s *site) token(t *testing.T, u user, o realmtest.TokenOptions) []byte {
+	t.Helper()
+	token, err := u.tickets.Token(s.spn, o)
+	check(t, err)
+	return token
+}
+
+// Bad tokens are refused although their account has a pooled connection.
+func testBadTokens(t *testing.T, d *domain, mode string) {
+	s := d.poolingSite(t, mode)
+	s.start(t)
+	u := s.newUser(t)
+	token := s.token(t, u, realmtest.TokenOptions{})
+	check(t, s.present(token))
+	wantRefusal(t, "a replay", s.present(token), "already used")
+
+	token = s.token(t, u, realmtest.TokenOptions{Binding: []byte("tls-unique:another connection")})
+	wantRefusal(t, "a wrong binding", s.present(token), "bound to another TLS connection")
+
+	var expired time.Time
+	whileValid(t, 4*time.Second, func(lifetime time.Duration) (time.Time, error) {
+		short, validUntil, expiredBy, err := s.withShortTicket(t, u.account, lifetime)
+		if expired = expiredBy; err == nil {
+			token, err = short.tickets.Token(s.spn, realmtest.TokenOptions{})
+		}
+		return validUntil, err
+	})
+	testwait.Pause(t.Context(), time.Until(expired))
+	wantRefusal(t, "an expired ticket", s.present(token), "expired")
+
+	check(t, s.visit(u, u.loginName()))
+}
+
+func testRequiredBinding(t *testing.T, d *domain, mode string) {
+	s := d.poolingSite(t, mode)
+	s.Settings["kerberos.require_channel_binding"] = true
+	s.start(t)
+	u := s.newUser(t)
+	check(t, s.visit(u, u.loginName()))
+	wantRefusal(t, "no binding", s.present(s.token(t, u, realmtest.TokenOptions{})), "kerberos.require_channel_binding")
+}
+
+func testRefusedAccounts(t *testing.T, d *domain, mode string) {
+	s := d.poolingSite(t, mode)
+	s.Settings["auth.reverify_after"] = reverifyAfter.String()
+	s.start(t)
+	disabled, sensitive, other := s.newUser(t), s.newUser(t), s.newUser(t)
+	for _, u := range []user{disabled, sensitive, other} {
+		check(t, s.visit(u, u.loginName()))
+	}
+
+	d.Disable(t, disabled.account)
+	d.MarkSensitive(t, sensitive.account)
+	testwait.Pause(t.Context(), reverifyAfter)
+	wantRefusal(t, "a disabled account's valid ticket", s.visit(disabled, disabled.loginName()), "disabled")
+	sensitive = s.withNewTickets(t, sensitive.account)
+	wantRefusal(t, "a sensitive account", s.visit(sensitive, sensitive.loginName()), "sensitive")
+	check(t, s.visit(other, other.loginName()))
+}
+
+// A server session keeps the groups of its login, so a user who has lost a group must
+// not get a connection that is older than the change.
+func testLostGroup(t *testing.T, d *domain, mode string) {
+	s := d.poolingSite(t, mode)
+	s.start(t)
+	group := d.name("group")
+	d.AddGroup(t, group)
+	u := s.newUser(t, group)
+	check(t, s.visit(u, u.loginName()))
+
+	d.RemoveFromGroup(t, u.account, group)
+	const suffix = " after the change"
+	s.suffix.Store(new(suffix))
+	u = s.withNewTickets(t, u.account)
+	for range 3 {
+		check(t, s.visit(u, u.loginName()+suffix))
+	}
+	if sessionsOf(s.primary, u.account) == 0 {
+		t.Error("no older connection was in the pool, so the test proves nothing")
+	}
+}
+
+// In mapped mode, the group is what grants access to the server login.
+func testLostMappedGroup(t *testing.T, d *domain, mode string) {
+	s := d.poolingSite(t, mode)
+	group, app := d.name("group"), realmtest.LoginName(mappedAccount)
+	d.AddGroup(t, group)
+	s.Settings.Add(rig.Settings{
+		"auth.mode": "mapped", "auth.users": []rig.Settings{{"group": d.SID(t, group), "backend_keytab_file": d.mappedKeytab}},
+	})
+	s.start(t)
+	leaving, staying := s.newUser(t, group), s.newUser(t, group)
+	check(t, s.visit(leaving, app))
+
+	d.RemoveFromGroup(t, leaving.account, group)
+	leaving = s.withNewTickets(t, leaving.account)
+	wantRefusal(t, "a former member", s.visit(leaving, app), "auth.users")
+	check(t, s.visit(staying, app))
+}

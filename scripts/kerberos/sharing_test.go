@@ -1,0 +1,157 @@
+package kerberos
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"sluice.internal/sluice.git/internal/testwait"
+)
+
+// clientsPerAccount is half of the clients that share a site's 10 connections.
+const clientsPerAccount = 100
+
+// crowd is the clients of one account. In transaction pooling they stay connected. In
+// session pooling only successive clients share, so they disconnect after each round.
+type crowd struct {
+	user
+	site    *site
+	stay    bool
+	clients [clientsPerAccount]client
+}
+
+// request sends three requests from one client, which logs in first if necessary.
+func (c *crowd) request(i int, server string) (err error) {
+	if c.clients[i].Client == nil {
+		if c.clients[i], err = c.site.connect(c.user); err != nil {
+			return fmt.Errorf("login of %s: %w", c.account, err)
+		}
+	}
+	for n := 0; n < 3 && err == nil; n++ {
+		err = c.clients[i].runsAs(c.loginName(), server)
+	}
+	if !c.stay {
+		c.disconnect(i)
+	}
+	return err
+}
+
+func (c *crowd) disconnect(i int) {
+	c.clients[i].close()
+	c.clients[i] = client{}
+}
+
+func (c *crowd) disconnectAll() {
+	for i := range c.clients {
+		c.disconnect(i)
+	}
+}
+
+// round lets all clients send requests concurrently, and returns the distinct errors.
+func round(server string, crowds ...*crowd) error {
+	var wg sync.WaitGroup
+	var distinct sync.Map
+	for i := range clientsPerAccount {
+		for _, c := range crowds {
+			wg.Go(func() {
+				if err := c.request(i, server); err != nil {
+					distinct.Store(err.Error(), err)
+				}
+			})
+		}
+	}
+	wg.Wait()
+	var all error
+	for _, err := range distinct.Range {
+		all = errors.Join(all, err.(error))
+	}
+	return all
+}
+
+// 200 clients of two accounts share 10 connections, and each request runs as its own account.
+func testManyClients(t *testing.T, d *domain, mode string) {
+	s := d.poolingSite(t, mode)
+	s.start(t)
+	renewing, lapsing := &crowd{site: s, stay: mode == transaction}, &crowd{site: s, stay: mode == transaction}
+	defer renewing.disconnectAll()
+	defer lapsing.disconnectAll()
+
+	// All clients log in with short-lived tickets. Then one more client of the first
+	// account logs in with a new ticket.
+	var expired time.Time
+	whileValid(t, 15*time.Second, func(lifetime time.Duration) (time.Time, error) {
+		renewing.disconnectAll()
+		lapsing.disconnectAll()
+		renewed, other := s.newUser(t), s.newUser(t) // the node remembers the tickets of an earlier attempt
+		first, validUntil, _, err1 := s.withShortTicket(t, renewed.account, lifetime)
+		second, _, expiredBy, err2 := s.withShortTicket(t, other.account, lifetime)
+		renewing.user, lapsing.user, expired = first, second, expiredBy
+		err := errors.Join(err1, err2, round("primary", renewing, lapsing))
+		renewing.user = renewed
+		return validUntil, errors.Join(err, s.visit(renewed, renewed.loginName()))
+	})
+	testwait.Pause(t.Context(), time.Until(expired))
+
+	testwait.Within(t, patience, "no connection outlives the ticket that opened it", func() bool {
+		return sessionsOf(s.primary, lapsing.account) == 0
+	})
+	if lapsing.stay {
+		// As in a drain, idle clients get no message, so that drivers reconnect by themselves.
+		for _, c := range lapsing.clients {
+			_ = c.Conn().SetDeadline(time.Now().Add(patience))
+			if _, err := c.Read(); !errors.Is(err, io.EOF) {
+				t.Fatalf("an idle client without a valid ticket was not disconnected: %v", err)
+			}
+		}
+		testwait.Within(t, patience, "the log has the reason", func() bool { return strings.Contains(s.log(), "credential_expired") })
+		lapsing.disconnectAll()
+	}
+	lapsing.user = s.withNewTickets(t, lapsing.account)
+	before := s.primary.TotalLogins()
+	check(t, round("primary", renewing, lapsing))
+
+	s.failOver(t)
+	check(t, round("replica", renewing, lapsing))
+
+	logins := s.primary.TotalLogins() - before + s.replica.TotalLogins()
+	t.Logf("%d server logins in the last two rounds", logins)
+	if logins >= 2*clientsPerAccount {
+		t.Errorf("%d server logins in two rounds: the clients did not share connections", logins)
+	}
+	if peak := max(s.primary.PeakSessions(), s.replica.PeakSessions()); peak > 10 {
+		t.Errorf("a server had %d sessions, but max_connections is 10", peak)
+	}
+}
+
+// Connected clients are served while the KDC is down, also after auth.reverify_after.
+func testKDCOutage(t *testing.T, d *domain, mode string) {
+	s := d.poolingSite(t, mode)
+	s.Settings["auth.reverify_after"] = reverifyAfter.String()
+	s.start(t)
+	connected, newcomer := s.newUser(t), s.newUser(t)
+	c, err := s.connect(connected)
+	check(t, err)
+	defer c.close()
+	check(t, c.runsAs(connected.loginName(), "primary"))
+
+	d.StopKDC()
+	defer d.StartKDC(t) // for the next scenario, if this one fails
+	testwait.Pause(t.Context(), reverifyAfter)
+	for range 10 { // more failures than it takes to open a circuit breaker
+		wantRefusal(t, "a login while the KDC is down", s.visit(newcomer, newcomer.loginName()), "no KDC of SLUICE.TEST is reachable")
+		check(t, c.runsAs(connected.loginName(), "primary"))
+	}
+	// Another login of the same account cannot be verified, and must not cost it its connections.
+	wantRefusal(t, "a second login while the KDC is down", s.visit(connected, connected.loginName()), "no KDC of SLUICE.TEST is reachable")
+	check(t, c.runsAs(connected.loginName(), "primary"))
+
+	d.StartKDC(t)
+	testwait.Within(t, patience, "logins work again", func() bool {
+		testwait.Pause(t.Context(), 100*time.Millisecond) // paces the attempts
+		return s.visit(newcomer, newcomer.loginName()) == nil
+	})
+}
