@@ -109,15 +109,29 @@ func (s *state) refuseLockedOut() (out []effect) {
 	return out
 }
 
-// outlivesPassword reports whether r, whose login has failed with err, can wait for a connection that
-// is already open. SQL Server keeps existing sessions when a password changes.
-func (s *state) outlivesPassword(r *Request, err error) bool {
-	return r.Trusted && !r.gone && r.deadline.After(s.now) && logins.BadCredentials(err) && !s.lockedOut(r, s.conns.hasKey())
+// outlivesCredential reports whether r, whose login has failed with err, can wait for a connection that
+// is already open. SQL Server keeps existing sessions when a password changes or a KDC is down.
+func (s *state) outlivesCredential(r *Request, err error) bool {
+	switch {
+	case !r.Trusted || r.gone || !r.deadline.After(s.now):
+		return false
+	case credentialUnavailable(err):
+		return s.conns.hasKey()(r.Key)
+	}
+	return logins.BadCredentials(err) && !s.lockedOut(r, s.conns.hasKey())
+}
+
+func credentialUnavailable(err error) bool {
+	e, ok := errors.AsType[*credential.Error](err)
+	return ok && e.Kind == credential.Unavailable
 }
 
 // loginRefused records that the login for r failed.
 func (s *state) loginRefused(r *Request, err error) (out []effect) {
 	id := r.loginID()
+	if credentialUnavailable(err) && r.Trusted && s.conns.hasKey()(r.Key) {
+		s.lockout.Suspect(id.Key.User) // the requests that wait try again at the next tick
+	}
 	everywhere := s.lockout.Tested(id.Digest, r.Key.Database) && id.Key.Holder == nil // only passwords are tested in a working database
 	if logins.BadCredentials(err) && id.Key.Holder != nil {
 		id.Key.Holder.Refused(id.Digest)

@@ -1,12 +1,15 @@
 package bucket
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket/internal/logins"
+	"sluice.internal/sluice.git/internal/credential"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -69,4 +72,47 @@ func TestMinIdleStaysInItsDatabase(t *testing.T) {
 		}
 		r.end()
 	})
+}
+
+// While no connection can be opened, as when a KDC is down, a connected client waits for
+// a busy connection of its pool. Without one, it gets the cause.
+func TestRequestsOutliveAnUnavailableCredential(t *testing.T) {
+	s := newState(Settings{Limit: 5, MaxParallelLogins: 8})
+	unavailable := &credential.Error{Kind: credential.Unavailable, Text: "no KDC"}
+	ask := func(id actor.ID, user string) *dial {
+		r := request(id, user, "db", "p")
+		r.Trusted, r.deadline = true, epoch.Add(time.Hour)
+		return only[doDial](t, s.acquire(r, epoch)).dial
+	}
+	first := ask(1, "ann")
+	busy := only[doGrant](t, s.dialed(first, newConn(first.req.Key, epoch), nil, epoch)).lease
+
+	if got := only[doRefuse](t, s.dialed(ask(2, "bob"), nil, unavailable, epoch)); !errors.Is(got.err, unavailable) {
+		t.Errorf("a request without an open connection got %v", got.err)
+	}
+	second := ask(3, "ann")
+	s.dialed(second, nil, unavailable, epoch)
+	if s.queue.waiting != 1 || len(s.conns.dials) != 0 {
+		t.Fatalf("%d requests wait and %d logins run, want 1 and 0", s.queue.waiting, len(s.conns.dials))
+	}
+	later := epoch.Add(time.Second)
+	s.dialed(only[doDial](t, s.tick(later, nil)).dial, nil, unavailable, later)
+	if got := only[doGrant](t, s.release(1, busy.ID, Unused, later)); got.req != second.req {
+		t.Errorf("session %v got the connection", got.req.Session)
+	}
+}
+
+// only returns the one effect of a type.
+func only[E effect](t *testing.T, effects []effect) E {
+	t.Helper()
+	var found []E
+	for _, e := range effects {
+		if e, ok := e.(E); ok {
+			found = append(found, e)
+		}
+	}
+	if len(found) != 1 {
+		t.Fatalf("want one %T in %#v", *new(E), effects)
+	}
+	return found[0]
 }

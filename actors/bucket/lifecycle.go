@@ -20,7 +20,7 @@ func (s *state) dialed(d *dial, c *backend.Conn, err error, now time.Time) []eff
 	out := s.dialEnded(d, err, now)
 	if err != nil {
 		out = append(out, s.loginFailed(r, err, now)...)
-		if !d.canceled && !s.closed && (s.reach.shouldRetry(r, err, now) || s.outlivesPassword(r, err)) {
+		if !d.canceled && !s.closed && (s.reach.shouldRetry(r, err, now) || s.outlivesCredential(r, err)) {
 			r.leaveServer()
 			out = append(out, s.requeue(r)...)
 			if isServerFull(err) && s.conns.closing == 0 && s.conns.idle.spare() > 0 {
