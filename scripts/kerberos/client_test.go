@@ -115,9 +115,12 @@ func (c client) close() {
 var errWrongSession = errors.New("wrong session")
 
 // runsAs sends a request, and checks the login name and the server that it reports.
-func (c client) runsAs(login, server string) error {
+func (c client) runsAs(login, server string) error { return c.runsAfter("", login, server) }
+
+// runsAfter is runsAs for a request that begins with other statements.
+func (c client) runsAfter(statements, login, server string) error {
 	_ = c.Conn().SetDeadline(time.Now().Add(patience))
-	r, err := c.Query("PRINT CONCAT(SUSER_SNAME(), ' on ', @@SERVERNAME)")
+	r, err := c.Query(statements + "\nPRINT CONCAT(SUSER_SNAME(), ' on ', @@SERVERNAME)")
 	if err := errors.Join(err, r.Err()); err != nil {
 		return err
 	}

@@ -131,23 +131,41 @@ func testManyClients(t *testing.T, d *domain, mode string) {
 func testKDCOutage(t *testing.T, d *domain, mode string) {
 	s := d.poolingSite(t, mode)
 	s.Settings["auth.reverify_after"] = reverifyAfter.String()
+	s.Buckets[0]["max_connections"] = 20 // no login has to close another account's idle connection
 	s.start(t)
 	connected, newcomer := s.newUser(t), s.newUser(t)
-	c, err := s.connect(connected)
-	check(t, err)
-	defer c.close()
-	check(t, c.runsAs(connected.loginName(), "primary"))
+	// The clients log in one at a time. In transaction pooling, they then outnumber the
+	// open connections, and the node can open no more although it is below its limit.
+	clients := make([]client, 8)
+	for i := range clients {
+		var err error
+		clients[i], err = s.connect(connected)
+		check(t, err)
+		defer clients[i].close()
+		check(t, clients[i].runsAs(connected.loginName(), "primary"))
+	}
+	allAreServed := func() {
+		t.Helper()
+		errs := make([]error, len(clients))
+		var wg sync.WaitGroup
+		for i, c := range clients {
+			wg.Go(func() { errs[i] = c.runsAfter("WAITFOR DELAY '00:00:00.010'", connected.loginName(), "primary") })
+		}
+		wg.Wait()
+		check(t, errors.Join(errs...))
+	}
 
 	d.StopKDC()
 	defer d.StartKDC(t) // for the next scenario, if this one fails
 	testwait.Pause(t.Context(), reverifyAfter)
+	const cause = "no KDC of SLUICE.TEST is reachable"
 	for range 10 { // more failures than it takes to open a circuit breaker
-		wantRefusal(t, "a login while the KDC is down", s.visit(newcomer, newcomer.loginName()), "no KDC of SLUICE.TEST is reachable")
-		check(t, c.runsAs(connected.loginName(), "primary"))
+		wantRefusal(t, "a login while the KDC is down", s.visit(newcomer, newcomer.loginName()), cause)
+		allAreServed()
 	}
 	// Another login of the same account cannot be verified, and must not cost it its connections.
-	wantRefusal(t, "a second login while the KDC is down", s.visit(connected, connected.loginName()), "no KDC of SLUICE.TEST is reachable")
-	check(t, c.runsAs(connected.loginName(), "primary"))
+	wantRefusal(t, "a second login while the KDC is down", s.visit(connected, connected.loginName()), cause)
+	allAreServed()
 
 	d.StartKDC(t)
 	testwait.Within(t, patience, "logins work again", func() bool {
