@@ -3,8 +3,6 @@ package kerberos
 import (
 	"errors"
 	"fmt"
-	"io"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -100,14 +98,12 @@ func testManyClients(t *testing.T, d *domain, mode string) {
 		return sessionsOf(s.primary, lapsing.account) == 0
 	})
 	if lapsing.stay {
-		// As in a drain, idle clients get no message, so that drivers reconnect by themselves.
 		for _, c := range lapsing.clients {
 			_ = c.Conn().SetDeadline(time.Now().Add(patience))
-			if _, err := c.Read(); !errors.Is(err, io.EOF) {
-				t.Fatalf("an idle client without a valid ticket was not disconnected: %v", err)
-			}
+			r, err := c.Read()
+			check(t, err)
+			wantRefusal(t, "an idle client without a valid ticket", r.Err(), "expired")
 		}
-		testwait.Within(t, patience, "the log has the reason", func() bool { return strings.Contains(s.log(), "credential_expired") })
 		lapsing.disconnectAll()
 	}
 	lapsing.user = s.withNewTickets(t, lapsing.account)
