@@ -41,8 +41,9 @@ type Account struct {
 // settings is the part of an Account that Update replaces.
 type settings struct {
 	Options
-	kdcs *kdcs
-	tgt  *cachedTicket
+	kdcs    *kdcs
+	tgt     *cachedTicket
+	problem *lastProblem
 }
 
 // period is a time of at most ReverifyAfter in which the KDC's approval of an identity is reused.
@@ -72,7 +73,7 @@ func (a *Account) Update(o Options) {
 	if o.Network == nil {
 		o.Network = systemNetwork{&net.Dialer{}, net.DefaultResolver}
 	}
-	a.settings.Store(&settings{o, &kdcs{network: o.Network, realm: o.Keytab.account.realm, configured: slices.Clone(o.KDCs)}, newCachedTicket(true)})
+	a.settings.Store(&settings{o, &kdcs{network: o.Network, realm: o.Keytab.account.realm, configured: slices.Clone(o.KDCs)}, newCachedTicket(true), new(lastProblem)})
 }
 
 // Keytab returns the current keytab.
@@ -109,6 +110,7 @@ func (a *Account) refuseDuringOutage(ctx context.Context, p *period) error {
 	ctx, cancel := withKDCTimeout(ctx)
 	defer cancel()
 	if _, err := s.logIn(ctx, retryAfter); CauseOf(err) == KDCUnreachable {
+		s.problem.renew()
 		return err
 	}
 	return nil

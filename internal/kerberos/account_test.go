@@ -206,6 +206,12 @@ func TestFailuresNameCauseAndRemedy(t *testing.T) {
 				l := r.logIn("alice")
 				c.fault(r)
 				r.wantFailure(l.Credential, c.host, c.cause, credential.Unavailable, c.text)
+				if p := r.auth.Account.Problem(); !strings.Contains(p, "MSSQLSvc/"+c.host) || strings.Contains(p, "alice") {
+					t.Errorf("the problem is %q", p)
+				}
+				if advance(problemLasts); r.auth.Account.Problem() != "" {
+					t.Error("the problem is reported for too long")
+				}
 			})
 		})
 	}
@@ -225,6 +231,9 @@ func TestCachedTicketsServeWhileTheKDCIsDown(t *testing.T) {
 		r.SetFaults(kerberostest.Faults{})
 		advance(retryAfter)
 		r.wantUser(r.logIn("bob").Credential, "sql1", "bob")
+		if p := r.auth.Account.Problem(); p != "" {
+			t.Errorf("after the outage: %s", p)
+		}
 	})
 }
 

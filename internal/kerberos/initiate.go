@@ -56,7 +56,10 @@ func (i initiator) Begin(ctx context.Context, to credential.Server, l *tds.Login
 	cached := i.account.cached(spn, p)
 	t, err := cached.get(ctx, math.MaxInt64, func(ctx context.Context) (*ticket, error) {
 		t, err := i.account.request(ctx, spn, i.user)
-		return t, i.account.explainDelegation(ctx, spn, i.user, err)
+		if err = i.account.explainDelegation(ctx, spn, i.user, err); !errors.Is(ctx.Err(), context.Canceled) {
+			i.account.settings.Load().problem.record(spn, err)
+		}
+		return t, err
 	})
 	if err != nil {
 		return nil, forLogin(err)

@@ -61,7 +61,7 @@ func check(ctx context.Context, cfg *configs.Config, connect, verbose bool, out 
 	if err != nil {
 		return err
 	}
-	f := findings{warnings: slices.Concat(cfg.Warnings, node.CertificateWarnings(cfg))}
+	f := findings{warnings: slices.Concat(cfg.Warnings, accounts.Warnings(), node.CertificateWarnings(cfg))}
 	failure := f.checkDirectory(ctx, cfg, connect, verbose)
 	if failure != nil && cfg.Directory.File != "" {
 		return failure

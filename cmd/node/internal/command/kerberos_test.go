@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -48,6 +49,21 @@ func TestCheckTestsKerberos(t *testing.T) {
 	}
 }
 
+func TestCheckWarnsOfAReadableKeytab(t *testing.T) {
+	t.Parallel()
+	keytab := nodetest.NewDomain(t).Kerberos.KeytabFile
+	o := operator{t, t.TempDir()}
+	o.write("buckets.yaml", fmt.Sprintf("kerberos: {keytab_file: %q}\nbuckets: [{id: b, host: 127.0.0.1, max_connections: 5}]", keytab))
+	for mode, want := range map[os.FileMode]bool{0o640: false, 0o644: true} {
+		if err := os.Chmod(keytab, mode); err != nil {
+			t.Fatal(err)
+		}
+		if out, exit := o.try("check"); exit != 0 || strings.Contains(out, "can read the keytab") != want {
+			t.Errorf("mode %o: exit status %d\n%s", mode, exit, out)
+		}
+	}
+}
+
 func TestVerifyWithOnlyAKeytab(t *testing.T) {
 	t.Parallel()
 	d := nodetest.NewDomain(t)
@@ -60,7 +76,8 @@ func TestVerifyWithOnlyAKeytab(t *testing.T) {
 	var out bytes.Buffer
 	err := run(t.Context(), append(args, "--keytab", d.Kerberos.KeytabFile, "--kdc", d.Kerberos.KDCs[0], "--spn", nodetest.NodeSPN), &out, io.Discard)
 	var report verify.Report
-	if exitStatus(err) != 2 || json.Unmarshal(out.Bytes(), &report) != nil || report.Failed != 1 || report.Verdict.Transaction.Safety != verify.Safe {
+	if exitStatus(err) != 2 || json.Unmarshal(out.Bytes(), &report) != nil || report.Failed != 1 || report.Verdict.Transaction.Safety != verify.Safe ||
+		!slices.Equal(report.Verdict.Kerberos, []string{"kerberos-delegation"}) {
 		t.Fatalf("%v\n%s", err, &out)
 	}
 	var got []string

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -99,6 +100,27 @@ func (s *Set) All() (all []*kerberos.Account) {
 		all = append(all, s.byName[name].Account)
 	}
 	return all
+}
+
+// Problems describes the accounts' recent failures.
+func (s *Set) Problems() (all []string) {
+	for _, a := range s.All() {
+		if p := a.Problem(); p != "" {
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+// Warnings names the keytab files that every local account can read.
+func (s *Set) Warnings() (all []string) {
+	for from := range s.bySource {
+		if info, err := os.Stat(from.file); err == nil && info.Mode().Perm()&0o004 != 0 {
+			all = append(all, fmt.Sprintf("every local account can read the keytab %s; run chmod o-r on it", from.file))
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // Node returns the account of kerberos.keytab_file, or nil if there is none.

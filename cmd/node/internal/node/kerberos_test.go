@@ -130,6 +130,9 @@ func TestKerberosRefusals(t *testing.T) {
 	w.domain.SetFaults(kerberostest.Faults{Down: true})
 	w.wantRefused(w.token("bob"), "no KDC of SLUICE.TEST is reachable")
 	wantServerLogin(t, alice, `SLUICE\alice`)
+	if _, h := w.Health(t); h.Status != "degraded" || !strings.Contains(strings.Join(h.Problems(), " "), "kdc unreachable") {
+		t.Errorf("without a KDC, the health is %+v", h)
+	}
 
 	w.domain.SetFaults(kerberostest.Faults{})
 	w.domain.Change("alice", func(a *kerberostest.Account) { a.Disabled = true })

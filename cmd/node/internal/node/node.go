@@ -184,6 +184,11 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 	n.status = &status.Node{
 		Sessions: n.sessions, Fleet: n.fleet, Version: version, Started: time.Now(), Buckets: n.shownBuckets, Config: n.config,
 		Condition: n.condition, Unready: n.unready, Tables: status.Views(), Revocations: n.revocations.Load, Routes: n.routes,
+		Kerberos: func() []string {
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			return n.keytabs.Problems()
+		},
 	}
 	n.status.Tables["help"], n.status.Pauses = console.Help, &n.pauses
 	console.ServeFleet(n, n.status, n.log.Logger)

@@ -27,6 +27,7 @@ type Health struct {
 	Directory *DirectoryHealth  `json:"directory,omitempty"`
 	Pauses    []pause.Status    `json:"pauses,omitempty"`
 	Moves     pause.MovesHealth `json:"moves,omitzero"`
+	Kerberos  []string          `json:"kerberos_problems,omitempty"`
 }
 
 // BucketHealth is how one bucket of the node is.
@@ -63,6 +64,9 @@ func (n *Node) Health() Health {
 		}
 	}
 	if h.Directory = directoryHealth(n.Routes().Directory); h.Directory != nil && h.Directory.Error+h.Directory.SaveError+h.Directory.Warning != "" {
+		h.Status = "degraded"
+	}
+	if h.Kerberos = n.Kerberos(); len(h.Kerberos) > 0 {
 		h.Status = "degraded"
 	}
 	inForce := map[string]int64{}

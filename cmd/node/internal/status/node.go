@@ -36,6 +36,8 @@ type Node struct {
 	Unready func() string
 	// Revocations are the lists by which clients' certificates are judged, nil for none.
 	Revocations func() *configs.Revocations
+	// Kerberos returns the recent failures to obtain tickets.
+	Kerberos func() []string
 	// Tables are what SHOW answers, by name.
 	Tables map[string]View
 

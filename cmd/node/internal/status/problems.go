@@ -26,6 +26,9 @@ func (h Health) Problems() (all []string) {
 		add("the directory cannot be saved: ", d.SaveError)
 		add("directory: ", d.Warning)
 	}
+	for _, p := range h.Kerberos {
+		add("Kerberos: ", p)
+	}
 	if h.Moves.Held > 0 {
 		add("", fmt.Sprintf("moved tenants that are held because the mapping differs: %d; see SHOW MOVES", h.Moves.Held))
 	}

@@ -52,6 +52,9 @@ func (p Printer) Summary(report Report) {
 	fmt.Fprintf(p.Out, "\n%s\n", p.Screen.Paint(terminal.Bold, "Server version "+report.Server+": "+counts))
 	p.mode("Session pooling:     ", v.Session)
 	p.mode("Transaction pooling: ", v.Transaction)
+	if len(v.Kerberos) > 0 {
+		p.line("Kerberos:            ", terminal.Red, "not ready; see "+listed(v.Kerberos))
+	}
 	label := "Settings:            "
 	if len(v.Settings) == 0 && v.Session.Safety != Unsafe {
 		p.line(label, terminal.Plain, "no changes")

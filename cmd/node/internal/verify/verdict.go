@@ -20,6 +20,8 @@ type Verdict struct {
 	Session     ModeVerdict `json:"session_pooling"`
 	Transaction ModeVerdict `json:"transaction_pooling"`
 	Settings    []Setting   `json:"settings"`
+	// Kerberos has the IDs of the failed or inconclusive checks that pooling Kerberos logins depends on.
+	Kerberos []string `json:"kerberos_failures,omitempty"`
 }
 
 // ModeVerdict is the verdict on one pooling mode.
@@ -58,6 +60,9 @@ func verdictOn(results []Result) *Verdict {
 		if r.Status == Failed || r.Status == Inconclusive {
 			v.Session.lower(a.session, r)
 			v.Transaction.lower(a.transaction, r)
+			if r.remedy == setUpKerberos {
+				v.Kerberos = append(v.Kerberos, r.ID)
+			}
 		}
 		s := Setting{Key: a.key, Value: a.value}
 		switch {

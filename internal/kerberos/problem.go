@@ -1,0 +1,50 @@
+package kerberos
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+// problemLasts is how long a failure is reported if nothing asks for that ticket again.
+const problemLasts = 5 * time.Minute
+
+// lastProblem is the latest failure to obtain a ticket that was not the user's fault.
+type lastProblem struct{ atomic.Pointer[problem] }
+
+type problem struct {
+	cause Cause
+	spn   string
+	at    time.Time
+}
+
+// record notes the result of a request for a ticket to spn.
+func (l *lastProblem) record(spn string, err error) {
+	switch cause := CauseOf(err); cause {
+	case "":
+		if p := l.Load(); p != nil && p.spn == spn {
+			l.CompareAndSwap(p, nil)
+		}
+	case Disabled, Sensitive, Expired:
+	default:
+		l.Store(&problem{cause, spn, time.Now()})
+	}
+}
+
+// renew notes that the latest failure persists.
+func (l *lastProblem) renew() {
+	if p := l.Load(); p != nil {
+		l.CompareAndSwap(p, &problem{p.cause, p.spn, time.Now()})
+	}
+}
+
+// Problem describes a recent failure of the KDC or of the setup, or returns "". It names no user.
+func (a *Account) Problem() string {
+	s := a.settings.Load()
+	p := s.problem.Load()
+	if p == nil || time.Since(p.at) >= problemLasts {
+		return ""
+	}
+	return fmt.Sprintf("%s got no ticket for %s (%s); run sluice check --connect", s.Keytab, p.spn, strings.ReplaceAll(string(p.cause), "_", " "))
+}
