@@ -143,8 +143,8 @@ func (w *conclusion) recordState(o statement.Outcome) {
 	c.state.Release(statement.BulkLoad, "") // any message ends the server's wait for rows
 	switch {
 	case r.analysis.known:
-		if r.callsReset() && c.leavesResidue() {
-			w.s.RequireCleaning()
+		if r.callsReset() {
+			c.noteResidue()
 		}
 		c.state.Apply(v, o)
 		c.usedLoginValues(v.LoginValues())

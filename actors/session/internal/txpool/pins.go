@@ -26,9 +26,7 @@ func (c *Client) mustKeep(digest string, unannounced bool, now time.Time) bool {
 	case !c.state.Pinned():
 		c.state.Pin(statement.ServerState, "", digest, now)
 	}
-	if c.leavesResidueOf(c.settings.Silenced &^ statement.SetOf(statement.UnseenCode)) {
-		s.RequireCleaning()
-	}
+	c.noteResidueOf(c.settings.Silenced &^ statement.SetOf(statement.UnseenCode))
 	c.state.Silence(c.settings.Silenced)
 	if !c.state.Pinned() {
 		c.learned.unanswered = 0
@@ -36,18 +34,28 @@ func (c *Client) mustKeep(digest string, unannounced bool, now time.Time) bool {
 	return c.state.Pinned()
 }
 
-// leavesResidue reports whether the client's pins may stand for state that a reset is not known
-// to clear. On SQL Server, that is open keys and the seed of RAND, which backend.Conn.Clean clears.
-// A server whose reset is known to keep some state may keep any, and the backend must be closed.
-func (c *Client) leavesResidue() bool { return c.leavesResidueOf(^statement.ReasonSet(0)) }
+// noteResidue has the backend cleaned if the client's pins may stand for state that a reset is not
+// known to clear. On SQL Server, that is open keys and the seed of RAND, which backend.Conn.Clean
+// clears. A server whose reset keeps some state may keep any, so its backend is closed unless the
+// reset check has passed and covers that state.
+func (c *Client) noteResidue() { c.noteResidueOf(^statement.ReasonSet(0)) }
 
-func (c *Client) leavesResidueOf(among statement.ReasonSet) bool {
-	if c.login.Traits.Keeps {
+func (c *Client) noteResidueOf(among statement.ReasonSet) {
+	keeps := c.login.Traits.Keeps
+	if keeps {
 		among &^= statement.SetOf(statement.Transaction, statement.BulkLoad)
 	} else {
 		among &= statement.SetOf(statement.OpenKey, statement.RandSeed, statement.UnseenCode, statement.TooLong, statement.NotUnderstood)
 	}
-	return among != 0 && slices.ContainsFunc(c.state.Pins(), func(pin statement.Pin) bool { return among.Has(pin.Reason) })
+	for _, pin := range c.state.Pins() {
+		if !among.Has(pin.Reason) {
+			continue
+		}
+		c.session().RequireCleaning()
+		if keeps && statement.SetOf(statement.IdentityInsert, statement.TraceFlag, statement.XMLDocument).Has(pin.Reason) {
+			c.lease.Conn.Kept = true // the reset check cannot test these
+		}
+	}
 }
 
 // pinnedBy reports whether one of some reasons pins a client.

@@ -55,8 +55,8 @@ func (c *Client) detach(how bucket.GiveBack, now time.Time) (*bucket.Lease, buck
 // release the backend: how, or Used (clean it) or Broken (close it) if the remaining session state
 // requires that.
 func (c *Client) leaveSession(how bucket.GiveBack) bucket.GiveBack {
-	if how == bucket.Used && c.leavesResidue() {
-		c.session().RequireCleaning()
+	if how == bucket.Used {
+		c.noteResidue()
 	}
 	if how == bucket.Used && (c.outOfStep || c.state.Lasting()) {
 		how = bucket.Broken // a reset would not restore the login state

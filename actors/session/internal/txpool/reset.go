@@ -57,8 +57,8 @@ func (c *Client) noteUndone(keepsTransaction bool) {
 
 // resetState applies the client's reset to what is known of its session.
 func (c *Client) resetState() {
-	if c.lease != nil && c.leavesResidue() {
-		c.session().RequireCleaning()
+	if c.lease != nil {
+		c.noteResidue()
 	}
 	c.state.Settings = c.settings.afterOwnReset(c.state.Settings)
 	c.state.Reset()

@@ -113,17 +113,22 @@ func TestKeptIdentityInsertReachesNoOtherClient(t *testing.T) {
 		pooling configs.PoolingMode
 		silence []string
 		resets  bool
+		checked bool // the reset check passes, but the probe for CONTEXT_INFO is refused
 	}{
-		"session pooling": {pooling: configs.PoolingSession},
-		"client leaves":   {pooling: configs.PoolingTransaction},
-		"client resets":   {pooling: configs.PoolingTransaction, resets: true},
-		"pin is silenced": {pooling: configs.PoolingTransaction, silence: []string{"identity_insert"}},
+		"check has passed": {pooling: configs.PoolingTransaction, checked: true},
+		"session pooling":  {pooling: configs.PoolingSession},
+		"client leaves":    {pooling: configs.PoolingTransaction},
+		"client resets":    {pooling: configs.PoolingTransaction, resets: true},
+		"pin is silenced":  {pooling: configs.PoolingTransaction, silence: []string{"identity_insert"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			e := &alteredEngine{keeps: keptByBabelfish}
+			if tc.checked {
+				e = &alteredEngine{keeps: regexp.MustCompile(`SET IDENTITY_INSERT orders \w+`), lacks: "SELECT CASE WHEN SUBSTRING(CONTEXT_INFO()"}
+			}
 			n := e.start(t, func(c *configs.Config) {
-				c.Proxy.Pooling, c.Pool.ResetCheck = tc.pooling, false
+				c.Proxy.Pooling, c.Pool.ResetCheck = tc.pooling, tc.checked
 				if tc.silence != nil {
 					c.Routes = []configs.Route{{Database: "app1", Bucket: "bucket-001", Pins: &configs.Pins{Silence: tc.silence}}}
 				}
