@@ -2,6 +2,7 @@ package rig
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"os/exec"
@@ -27,13 +28,16 @@ var flagName = regexp.MustCompile(`--([a-z_]+\.[a-z_]+)`)
 // AskCapabilities reads them from the help of the program: every key that is no
 // secret has a flag.
 func AskCapabilities(sluice string) (Capabilities, error) {
-	out, err := exec.Command(sluice, "serve", "--help").CombinedOutput()
+	out, err := exec.Command(sluice, "serve", "--help-all").CombinedOutput()
+	if err != nil { // before 0.4.0, --help listed all flags
+		out, err = exec.Command(sluice, "serve", "--help").CombinedOutput()
+	}
 	found := Capabilities{}
 	for _, m := range flagName.FindAllStringSubmatch(string(out), -1) {
 		found[m[1]] = true
 	}
-	if len(found) == 0 {
-		return nil, fmt.Errorf("%s serve --help names no keys: %w", sluice, err)
+	if !found["proxy.health_check_port"] { // a node would listen on the default addresses
+		return nil, errors.Join(fmt.Errorf("the help of %s serve does not list the configuration keys", sluice), err)
 	}
 	return found, nil
 }

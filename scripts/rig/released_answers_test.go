@@ -360,21 +360,21 @@ func sameFlags(t *testing.T, p programs) {
 		}
 		return string(out)
 	}
-	of := func(program string) forms {
+	of := func(program, allFlags string) forms {
 		f := forms{}
 		for _, m := range regexp.MustCompile(`(?m)^  ([a-z]+)  `).FindAllStringSubmatch(help(program, "help"), -1) {
 			f[m[1]] = "a command"
-			for _, flag := range regexp.MustCompile(`(?m)^ +--(\S+)`).FindAllStringSubmatch(help(program, m[1], "--help"), -1) {
+			for _, flag := range regexp.MustCompile(`(?m)^ +--(\S+)`).FindAllStringSubmatch(help(program, m[1], allFlags), -1) {
 				f[m[1]+" --"+flag[1]] = "a flag"
 			}
 		}
 		return f
 	}
-	old := of(p.old)
+	old := of(p.old, "--help")
 	if len(old) < 50 {
 		t.Errorf("the release has %v", old)
 	}
-	if missing := old.missing(of(p.now)); len(missing) > 0 {
+	if missing := old.missing(of(p.now, "--help-all")); len(missing) > 0 {
 		t.Error(strings.Join(missing, "\n"))
 	}
 }
