@@ -364,7 +364,7 @@ func sameFlags(t *testing.T, p programs) {
 		f := forms{}
 		for _, m := range regexp.MustCompile(`(?m)^  ([a-z]+)  `).FindAllStringSubmatch(help(program, "help"), -1) {
 			f[m[1]] = "a command"
-			for _, flag := range regexp.MustCompile(`(?m)^ +--(\S+)`).FindAllStringSubmatch(help(program, m[1], allFlags), -1) {
+			for _, flag := range regexp.MustCompile(`(?m)^ +--([^\s[]+)`).FindAllStringSubmatch(help(program, m[1], allFlags), -1) {
 				f[m[1]+" --"+flag[1]] = "a flag"
 			}
 		}
