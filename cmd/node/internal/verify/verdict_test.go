@@ -27,8 +27,9 @@ func TestVerdict(t *testing.T) {
 		"{{unsafe [reset-acknowledged]} {unsafe [reset-acknowledged]} []}":            {failed("reset-acknowledged"), failed("transaction-commit")},
 		"{{limited [reset-database]} {limited [reset-database identity-restore]} []}": {failed("reset-database"), failed("identity-restore")},
 	} {
-		if got := fmt.Sprint(*verdictOn(results)); got != want {
-			t.Errorf("got %s, want %s", got, want)
+		v := verdictOn(results)
+		if got := fmt.Sprintf("{%v %v %v}", v.Session, v.Transaction, v.Settings); got != want || v.Kerberos != nil {
+			t.Errorf("got %v, want %s", v, want)
 		}
 	}
 }
