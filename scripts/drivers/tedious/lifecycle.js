@@ -135,7 +135,8 @@ function leakCases(leak) {
     for (const sql of leak.clean ?? []) {
       await batch(connection, sql);
     }
-    return text;
+    // sp_getapplock returns 1 instead of 0 if the server has not yet noticed the last disconnect.
+    return leak.name === 'app-lock' ? text.replace(/^status\(1\)/, 'status(0)') : text;
   };
   const set = async (connection) => {
     for (const sql of leak.set) {
