@@ -319,6 +319,13 @@ func (n *Node) applyShares(all map[string]Share, held bool) {
 			b.owned = sh.Held
 		}
 		b.limit, b.owe = sh.Limit, sh.Owe
+		// The ledger looks for agreement only in a declaration, and the last session that disagreed
+		// may have ended since. A limit that was in effect before has been replaced on purpose.
+		if mine := n.configured.limits[name]; mine == sh.Limit.Max {
+			b.applied = mine
+		} else if sh.Conflict && mine > 0 && mine != b.applied {
+			n.configured.repeat(n.now, n.p.Heartbeat)
+		}
 		n.compareLimits(b, sh)
 		for _, s := range sh.Peers {
 			if p := s.Process(); p != n.self {

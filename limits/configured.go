@@ -1,5 +1,7 @@
 package limits
 
+import "time"
+
 // configuredLimits holds this node's configured max_connections, and tracks what the ledger
 // has yet to receive.
 //
@@ -10,6 +12,8 @@ type configuredLimits struct {
 	all     bool            // every limit must be declared to the ledger, not only the changed ones
 	changed map[string]bool // buckets with an operator's change that the ledger has not acknowledged
 	no      uint64          // sequence number of the last Declare
+
+	nextRepeat time.Duration
 }
 
 // set applies a new configuration. buckets lists every bucket that the node knows.
@@ -22,6 +26,13 @@ func (c *configuredLimits) set(e Configure, buckets []string) {
 	}
 	for _, b := range e.Changed {
 		c.changed[b] = true
+	}
+}
+
+// repeat declares the limits again, at most once per interval.
+func (c *configuredLimits) repeat(now, interval time.Duration) {
+	if now >= c.nextRepeat {
+		c.all, c.nextRepeat = true, now+interval
 	}
 }
 

@@ -280,6 +280,39 @@ func TestConflictOfLimits(t *testing.T) {
 	}
 }
 
+// In a rolling restart, the last node with the old limit can leave after the last new one has joined.
+func TestLimitAppliesWhenTheLastOtherValueIsGone(t *testing.T) {
+	for _, limit := range []int{2, 6} {
+		r := joined(t, 0, rigParams(), 4)
+		r.other("z#1")
+		r.step(Configure{Declared: countsOf(limit)})
+		before := r.n.configured.no
+		for range 100 {
+			r.use(1, 9)
+			r.wait(r.n.p.Heartbeat / 25)
+		}
+		if got, calls := r.bucketState().limit.Max, r.n.configured.no-before; got != 4 || calls > 5 {
+			t.Errorf("while z#1 disagrees, the limit is %d, after %d declarations in 4 heartbeats", got, calls)
+		}
+		r.l.Do(Leave{"z#1"}, r.replid)
+		r.wait(2 * r.n.p.Heartbeat)
+		if v := r.n.View(r.now); r.bucketState().limit.Max != limit || len(v.Conflicts) > 0 {
+			t.Errorf("the limit is %d, want %d; conflicts: %q", r.bucketState().limit.Max, limit, v.Conflicts)
+		}
+	}
+}
+
+func TestReloadedLimitOutlivesItsNode(t *testing.T) {
+	r := joined(t, 0, rigParams(), 4)
+	r.other("z#1")
+	r.l.Do(Declare{Epoch: r.l.epoch, Session: "z#1", No: 1, Declared: countsOf(2), Change: true}, r.replid)
+	r.l.Do(Leave{"z#1"}, r.replid)
+	r.wait(3 * r.n.p.Heartbeat)
+	if got := r.bucketState().limit.Max; got != 2 {
+		t.Errorf("the limit is %d, want 2", got)
+	}
+}
+
 // A bucket that is removed from every node's configuration returns its slots and leaves the ledger.
 func TestBucketNoLongerServed(t *testing.T) {
 	p := rigParams()
