@@ -32,6 +32,7 @@ func TestSuiteResult(t *testing.T) {
 		parent = "TestDriversOnExternalServer"
 		suite  = parent + "/jdbc"
 		good   = " output     drivers_test.go:1: drivers: 7 passed, 0 failed, 1 skipped\n"
+		none   = " output     drivers_test.go:1: drivers: 0 passed, 0 failed, 3 skipped\n"
 	)
 	exit := &exec.ExitError{}
 	session := []string{suite + "/session" + good, suite + "/session pass"}
@@ -52,6 +53,11 @@ func TestSuiteResult(t *testing.T) {
 			events(t, nil, suite+" output     drivers_test.go:1: needs java\n", suite+" output --- SKIP: "+suite+" (0.00s)\n", suite+" skip", parent+" pass"),
 			skipped, "needs java", "",
 		},
+		"no case": {
+			events(t, nil, suite+"/session"+none, suite+"/session pass", suite+"/transaction"+none, suite+"/transaction pass", suite+" pass", parent+" pass"),
+			skipped, "no case ran", "",
+		},
+		"no counts":     {events(t, nil, append(session, suite+" pass", parent+" pass")...), failed, "both pooling modes", ""},
 		"no Python":     {events(t, nil, parent+" output     a_test.go:1: python3 does not run\n", parent+" skip"), skipped, "python3 does not run", ""},
 		"no such test":  {events(t, nil, parent+" pass"), failed, "did not run", ""},
 		"build failure": {events(t, exit, " build-output undefined: x\n"), failed, "", "undefined: x"},
@@ -77,6 +83,12 @@ func TestOracleFailsWithAnyVariant(t *testing.T) {
 		t.Errorf("got %+v", res)
 	}
 	contains(t, fmt.Sprint(res), "failures in TestLeakOracleWithTDS71", "client 3, seed 1", "TestLeakOracle: 300 responses compared")
+}
+
+func TestOracleFailsWithoutComparisons(t *testing.T) {
+	if res := oracleResult(events(t, nil, "TestLeakOracle pass")); res.Status != failed {
+		t.Errorf("got %+v", res)
+	}
 }
 
 func TestVerifyFailures(t *testing.T) {

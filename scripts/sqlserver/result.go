@@ -15,7 +15,7 @@ type status string
 const (
 	passed  status = "passed"
 	failed  status = "FAILED"
-	skipped status = "skipped" // a prerequisite is not installed
+	skipped status = "skipped" // a prerequisite is not installed, or no case applies
 	notRun  status = "not run"
 )
 
@@ -97,7 +97,11 @@ func oracleResult(run *testRun) result {
 		}
 		fmt.Fprintln(&list)
 	}
-	if res.Status == passed {
+	switch {
+	case res.Status != passed:
+	case total == 0:
+		res.Status, res.Summary = failed, "the test reported no compared responses"
+	default:
 		res.Summary = fmt.Sprintf("%d responses compared, no difference", total)
 	}
 	res.attach("all tests", list.String())
@@ -117,6 +121,13 @@ func suiteResult(suite string, run *testRun) result {
 	}
 	if len(modes) == 2 { // otherwise the summary says why the suite did not finish
 		res.Summary = strings.Join(modes, "; ")
+	}
+	switch {
+	case res.Status != passed:
+	case len(modes) != 2:
+		res.Status, res.Summary = failed, "the test did not report its cases in both pooling modes"
+	case strings.Count(res.Summary, ": 0 passed") == 2:
+		res.Status, res.Summary = skipped, "no case ran; "+res.Summary
 	}
 	return res
 }
