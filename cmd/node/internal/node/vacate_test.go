@@ -100,10 +100,17 @@ func TestDatabaseIsLetGoByAllNodes(t *testing.T) {
 	const count = "SELECT COUNT(*) FROM sys.dm_exec_sessions WHERE database_id = DB_ID('app1')"
 	// A connection on a borrowed slot closes when the loan ends.
 	nodetest.Eventually(t, "each node has a connection", func() bool {
+		open := 1
 		for _, n := range r.Nodes[1:] {
 			leave(t, n.TDS(), "app1")
 		}
-		return nodetest.One[int](t, c, count) >= 3
+		for _, n := range r.Nodes[1:] {
+			idle, _ := n.Metric(t, `proxy_connections_idle{bucket_id="bucket-001"}`)
+			if open += int(idle); idle == 0 {
+				return false
+			}
+		}
+		return nodetest.One[int](t, c, count) == open
 	})
 	if got := nodetest.One[int](t, c, count+notReached("DROP DATABASE app1")); got != 1 {
 		t.Errorf("%d connections are in the way, the client's own among them", got)

@@ -22,6 +22,11 @@ func TestDebugLists(t *testing.T) {
 	n := nodetest.Start(t, c)
 	first := n.Conn(t, "app1", "app name", "first")
 	nodetest.One[int](t, first, "SELECT 1")
+	nodetest.Eventually(t, "the first client is idle, before the second", func() bool {
+		_, body := n.Get(t, "health", "/debug/actors?state=1&kind=session")
+		active, _ := n.Metric(t, `proxy_connections_active{bucket_id="bucket-001"}`)
+		return active == 0 && strings.Contains(strings.Join(strings.Fields(body), ""), `"for":"client"`)
+	})
 	pinned := n.Conn(t, "app1", "app name", "pinned")
 	nodetest.One[int](t, pinned, "CREATE TABLE #t (a int) SELECT 1")
 	holder := n.Conn(t, "app1", "app name", "holder")
@@ -69,7 +74,7 @@ func TestDebugLists(t *testing.T) {
 		"kind=session&sort=age":                        "[first pinned holder waiter] 0",
 		"kind=session&sort=age&n=2":                    "[first pinned] 2",
 		"kind=session&sort=id&n=1&bucket=bucket-001":   "[first] 3",
-		"kind=session&sort=wait&n=2":                   "[waiter holder] 2",
+		"kind=session&sort=wait&n=3":                   "[waiter holder first] 1",
 		"kind=session&sort=pinned":                     "[pinned] 0",
 		"kind=session&sort=wait&bucket=bucket-002":     "[] 0",
 		"kind=session&bucket=bucket-002":               "[] 0",
