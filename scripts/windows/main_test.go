@@ -32,6 +32,8 @@ func TestProgramUnderWine(t *testing.T) {
 		"upgrade":           testUpgrade,
 		"pfx":               testCertificateFromPFX,
 		"service":           testServiceLifecycle,
+		"forced stop":       testServiceStopsAtTheTimeout,
+		"state file":        testStateFile,
 		"bad configuration": testServiceWithBadConfiguration,
 		"install page":      testInstallPage,
 		"connection limit":  testConnectionLimit,

@@ -56,7 +56,7 @@ func testServiceLifecycle(t *testing.T, m *machine) {
 	stopped := make(chan error, 1)
 	go func() {
 		out, status, err := s.try(t.Context(), binary, "service", "stop", "--name", s.name)
-		if status != 0 {
+		if status != 0 || strings.Contains(out, "warning") {
 			err = errors.Join(err, fmt.Errorf("service stop: exit status %d\n%s", status, out))
 		}
 		stopped <- err
@@ -83,6 +83,17 @@ func testServiceLifecycle(t *testing.T, m *machine) {
 		t.Error("the node runs after service uninstall")
 	}
 	checkContains(t, s.sluiceFails(t, "service", "start", "--name", s.name), "not installed")
+}
+
+func testServiceStopsAtTheTimeout(t *testing.T, m *machine) {
+	s := m.installedService(t, "Impatient")
+	s.set(t, rig.Settings{"shutdown_timeout": "1s"})
+	s.control(t, "start")
+	s.connect(t, "shop").exec(t, "CREATE TABLE orders (n int); BEGIN TRANSACTION; INSERT orders VALUES (42)")
+	checkContains(t, s.sluice(t, "service", "uninstall", "--name", s.name), "warning: the service did not stop cleanly", "disconnected 1 client;", "Uninstalled")
+	if got := connect(t, dsn(s.server.Addr().String(), nil)).number(t, "SELECT COUNT(*) FROM orders"); got != 0 {
+		t.Errorf("%d rows of the open transaction remain", got)
+	}
 }
 
 func containsMessage(log, message string) bool { return strings.Contains(log, " msg="+message) }

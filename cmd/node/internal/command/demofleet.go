@@ -88,7 +88,7 @@ func demoNodes(base *configs.Config, count int, out, errs io.Writer) (*demoFleet
 func (d *demoFleet) close() {
 	var all sync.WaitGroup
 	for _, n := range d.nodes {
-		all.Go(n.Drain)
+		all.Go(func() { n.Drain() })
 	}
 	all.Wait()
 	if d.redis != nil {

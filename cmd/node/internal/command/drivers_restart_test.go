@@ -75,7 +75,7 @@ func (r *restarted) during(cmd *exec.Cmd) (out string, err error) {
 	for {
 		select {
 		case back := <-r.asked:
-			r.node.End(r.node.Drain)
+			r.node.End(func() { r.node.Drain() })
 			r.start()
 			close(back)
 		case <-ended:

@@ -52,7 +52,7 @@ func TestHealthCommand(t *testing.T) {
 	tx := nodetest.Begin(t, n.Open(t, "app1")) // the node waits for its end
 	nodetest.One[int](t, tx, "SELECT 1")
 	drained := make(chan struct{})
-	go func() { n.End(n.Drain); close(drained) }()
+	go func() { n.End(func() { n.Drain() }); close(drained) }()
 	nodetest.Eventually(t, "the node drains", func() bool { return n.Status().Condition() == status.Draining })
 	good("--address", node) // it lives as long as it drains
 	bad("draining", "--address", node, "--ready")

@@ -24,6 +24,8 @@ type process struct {
 	log     *slog.Logger
 	node    *node.Node
 
+	interrupted int // clients that were still busy when the drain ended
+
 	isMain     bool
 	main       *handover.Lifeline   // nil in a main process before its first upgrade
 	supervisor *handover.Supervisor // likewise, and in other processes
@@ -40,7 +42,7 @@ func (p *process) run(ctx context.Context) error {
 	case upgraded && !stopping:
 		return p.restart(ctx)
 	}
-	p.node.Drain()
+	p.interrupted = p.node.Drain()
 	return p.stopped()
 }
 

@@ -62,9 +62,13 @@ func controlService(c *cobra.Command, args []string, name, dir string) error {
 		}
 		return err
 	}
+	failure := installed.WatchFailure()
 	wasRunning, err := installed.Stop(c.Context(), func() {
 		fmt.Fprintln(out, "Draining the node. Clients that are still busy after shutdown_timeout are disconnected, and their transactions roll back.")
 	})
+	if why := failure(); why != "" {
+		fmt.Fprintln(out, "warning: the service did not stop cleanly:", why)
+	}
 	switch {
 	case err != nil:
 		return err
@@ -168,10 +172,12 @@ func loadService(s winservice.Service) (*configs.Config, readConfig, error) {
 
 func runService(s winservice.Service) error {
 	return s.Run(programVersion(), func(ctx context.Context, log io.Writer, serving func(winservice.Node)) error {
-		return serve(ctx, nil, host{
+		served := &process{}
+		err := serve(ctx, nil, host{
 			log:  log,
 			load: func() (*configs.Config, readConfig, error) { return loadService(s) },
 			serving: func(p *process) {
+				served = p
 				config := p.node.Status().Config
 				serving(winservice.Node{
 					Stopping:  p.node.Stopping(),
@@ -185,6 +191,10 @@ func runService(s winservice.Service) error {
 				})
 			},
 		})
+		if err == nil && served.interrupted > 0 {
+			return fmt.Errorf("shutdown_timeout was reached, so the node disconnected %s; open transactions roll back", plural(served.interrupted, "client"))
+		}
+		return err
 	})
 }
 

@@ -52,10 +52,10 @@ var commands = []struct {
 	{"REREAD", "REREAD DATABASE name", configs.RoleOperator, "the same for a database, in whichever bucket it is"},
 	{"KILL", "KILL client ...", configs.RoleOperator, "disconnect clients of this node, by their ids in SHOW CLIENTS (not SPIDs)"},
 	{"KILL", "KILL WHERE filter", configs.RoleOperator, "disconnect the clients of this node that match the filter"},
-	{"RELOAD", "RELOAD", configs.RoleAdmin, "reload this node's configuration, like SIGHUP"},
+	{"RELOAD", "RELOAD", configs.RoleAdmin, "reload this node's configuration"},
 	{"CONFIRM", "CONFIRM REMOVAL name", configs.RoleAdmin, "on this node, let a name in SHOW REMOVALS go to another server"},
 	{"CONFIRM", "CONFIRM REMOVALS count", configs.RoleAdmin, "the same for all names in SHOW REMOVALS, if there are that many"},
-	{"DRAIN", "DRAIN", configs.RoleAdmin, "shut this node down gracefully, like SIGTERM"},
+	{"DRAIN", "DRAIN", configs.RoleAdmin, "shut this node down gracefully"},
 	{"SHUTDOWN", "SHUTDOWN", configs.RoleAdmin, "alias of DRAIN"},
 }
 

@@ -234,7 +234,7 @@ func TestConsoleKillsReloadsAndDrains(t *testing.T) {
 		defer close(ended)
 		select {
 		case <-n.Stopping():
-			n.End(n.Drain)
+			n.End(func() { n.Drain() })
 		case <-t.Context().Done():
 		}
 	}()

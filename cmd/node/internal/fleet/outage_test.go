@@ -85,7 +85,7 @@ func leaveUnderLoad(t *testing.T, r *nodetest.Fleet, l *nodetest.Traffic) {
 	go stopFirst() // its clients stay away, as a load balancer would have it
 	start := time.Now()
 	done := make(chan struct{})
-	go func() { defer close(done); first.End(first.Drain) }()
+	go func() { defer close(done); first.End(func() { first.Drain() }) }()
 	nodetest.Eventually(t, "the other node has all slots", func() bool { return second.InUse() >= 19 })
 	t.Logf("slots of a node that left are in use elsewhere after %v", time.Since(start))
 	select {

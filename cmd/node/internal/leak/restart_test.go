@@ -60,7 +60,7 @@ func (x *trial) restarts(t *testing.T, f *nodetest.Fleet, done <-chan struct{}) 
 		n++
 		a := x.places[int(n)%len(x.places)]
 		a.leaving.Store(true)
-		a.node.End(a.node.Drain)
+		a.node.End(func() { a.node.Drain() })
 		f.Nodes = slices.DeleteFunc(f.Nodes, func(n *nodetest.Node) bool { return n == a.node })
 		f.Join = f.Nodes[0].Fleet().Addr()
 		a.start(f, x)

@@ -28,8 +28,8 @@ func (n *Node) Stopping() <-chan struct{} { return n.stop }
 // Drain lets sessions end. First the node says that it wants no more clients,
 // for shutdown_delay. Then new ones are turned away, idle ones are closed, the
 // others go on until they are idle outside a transaction or shutdown_timeout
-// ends. Then the node ends.
-func (n *Node) Drain() {
+// ends. Then the node ends. Drain returns the number of clients that were still busy.
+func (n *Node) Drain() (interrupted int) {
 	n.leaving.Store(true) // the health check fails from now on
 	if old := n.upgrade.predecessor; old != nil {
 		_ = step(old, stepStopping, nil) // it has usually ended long ago
@@ -39,12 +39,12 @@ func (n *Node) Drain() {
 		time.Sleep(delay)
 	}
 	// After an upgrade the HTTP ports, and with them the console, stay until both versions have drained.
-	n.drain(func() bool { return n.sessions.Connections() > 0 || n.fleet.Overlapping() }, func() bool { return false })
+	return n.drain(func() bool { return n.sessions.Connections() > 0 || n.fleet.Overlapping() }, func() bool { return false })
 }
 
 // drain closes the client port, waits while busy returns true, and closes the node. It stops
 // waiting when abort returns true.
-func (n *Node) drain(busy, abort func() bool) {
+func (n *Node) drain(busy, abort func() bool) (interrupted int) {
 	timeout := n.config().ShutdownTimeout
 	n.log.Info("draining", "timeout", timeout, "clients", n.sessions.Connections())
 	n.draining.Store(true)
@@ -58,9 +58,10 @@ func (n *Node) drain(busy, abort func() bool) {
 		n.sessions.Drain()
 		time.Sleep(drainPoll)
 	}
-	if left := n.sessions.Connections(); left > 0 && !abort() {
-		n.log.Warn("shutdown_timeout reached; disconnecting remaining clients", "clients", left)
+	if interrupted = n.sessions.Connections(); interrupted > 0 && !abort() {
+		n.log.Warn("shutdown_timeout reached; disconnecting remaining clients", "clients", interrupted)
 	}
 	n.Close()
 	n.log.Info("stopped")
+	return interrupted
 }

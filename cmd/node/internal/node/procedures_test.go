@@ -55,7 +55,7 @@ func TestCutOverAndRollBack(t *testing.T) {
 	}
 	nodetest.Closing(t, moved)
 	nodetest.Eventually(t, "the console lists no instance", func() bool { return clients() == 0 })
-	n.End(n.Drain)
+	n.End(func() { n.Drain() })
 	nodetest.Eventually(t, "only direct connections remain", func() bool { return s.Sessions() == 2 })
 	if got := nodetest.One[int](t, back, "SELECT SUM(id) FROM orders"); got != 15 {
 		t.Errorf("the sum after the rollback is %d, want 15", got)

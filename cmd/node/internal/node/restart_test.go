@@ -31,7 +31,7 @@ func TestTheGoPoolGoesOnAfterARestart(t *testing.T) {
 				db.SetMaxIdleConns(5)
 				for range 3 {
 					fill(t, db, 5)
-					n.End(n.Drain)
+					n.End(func() { n.Drain() })
 					n = start()
 					for i := range 10 { // more than there are connections that the node has closed
 						var got int

@@ -45,7 +45,7 @@ func movesOfTheNode(t *testing.T, seen *account) {
 	tx := nodetest.Begin(t, db)
 	nodetest.One[int](t, tx, "SELECT 1") // an empty transaction would not keep the node from ending
 	drained := make(chan struct{})
-	m.expect("the node drains", func() { go func() { n.End(n.Drain); close(drained) }() }, moves{"proxy_node_draining": "=1", "proxy_node_ready": "=0"})
+	m.expect("the node drains", func() { go func() { n.End(func() { n.Drain() }); close(drained) }() }, moves{"proxy_node_draining": "=1", "proxy_node_ready": "=0"})
 	if err := tx.Rollback(); err != nil {
 		t.Error(err)
 	}

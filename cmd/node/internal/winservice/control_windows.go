@@ -64,7 +64,7 @@ func (i *Installed) Close() { _ = i.handle.Close() }
 
 // Start starts the service unless it is running, and waits until its node accepts clients.
 func (i *Installed) Start(ctx context.Context) (wasRunning bool, err error) {
-	failure := i.watchFailure()
+	failure := i.WatchFailure()
 	status, err := i.await(ctx, func(s svc.Status) bool { return s.State != svc.StopPending })
 	if err != nil || status.State == svc.Running {
 		return err == nil, err

@@ -21,9 +21,9 @@ func (s Service) recordFailure(failure error) (text string) {
 // forgetFailure removes the saved error, which no longer applies. The logs still have it.
 func (s Service) forgetFailure() { _ = os.Remove(s.errorFile()) }
 
-// watchFailure returns a function that describes a failure of the service since this call, or
+// WatchFailure returns a function that describes a failure of the service since this call, or
 // returns "" if the service has recorded none.
-func (s Service) watchFailure() func() string {
+func (s Service) WatchFailure() func() string {
 	errorChanged, crashChanged := watch(s.errorFile()), watch(s.crashFile())
 	return func() string {
 		if text, err := os.ReadFile(s.errorFile()); err == nil && errorChanged() {

@@ -64,11 +64,15 @@ func (h handler) Execute(_ []string, changes <-chan svc.ChangeRequest, status ch
 			h.event((*eventlog.Log).Info, eventStarted, fmt.Sprintf("Sluice %s started. Its log is %s.", h.version, h.LogFile()))
 		})
 	}, translate(changes, done), func(p progress) { status <- p.status() })
-	if err != nil {
+	switch {
+	case err == nil:
+		h.event((*eventlog.Log).Info, eventStopped, "Sluice stopped.")
+	case stopped:
+		fmt.Fprintln(log, "sluice:", err)
+		h.event((*eventlog.Log).Warning, eventStopped, "Sluice did not stop cleanly: "+h.recordFailure(err))
+	default:
 		fmt.Fprintln(log, "sluice:", err)
 		h.event((*eventlog.Log).Error, eventFailed, "Sluice failed: "+h.recordFailure(err))
-	} else {
-		h.event((*eventlog.Log).Info, eventStopped, "Sluice stopped.")
 	}
 	select {
 	case <-log.Close():

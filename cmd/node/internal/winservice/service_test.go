@@ -56,7 +56,7 @@ func TestFailedStartIsExplained(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.recordFailure(errors.New("earlier"))
-	failure := s.watchFailure()
+	failure := s.WatchFailure()
 	crash, openErr := s.openCrashFile()
 	if openErr != nil {
 		t.Fatal(openErr)
@@ -88,7 +88,7 @@ func TestSuccessfulStartRemovesTheSavedError(t *testing.T) {
 	if err := os.Mkdir(s.LogDir(), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	failure := s.watchFailure()
+	failure := s.WatchFailure()
 	if s.recordFailure(errors.New("earlier")); failure() != "earlier" {
 		t.Fatalf("the saved error is %q", failure())
 	}
