@@ -1,7 +1,6 @@
 package storedcode
 
 import (
-	"slices"
 	"time"
 
 	"sluice.internal/sluice.git/actors/statement"
@@ -13,24 +12,14 @@ const MaxWait = 2 * time.Second
 // Client is stored code as the requests of one client see it, and implements statement.Code. It
 // belongs to one goroutine at a time. The zero value is ready for Begin.
 type Client struct {
-	view      *View
-	event     uint64 // the last one before the current request
-	version   uint64 // of the catalog when that request was analyzed
-	announced bool   // it has changed a database since AwaitAnnounced
-	counted   bool   // in view.clients
-	changes   *changes
+	view    *View
+	event   uint64 // the last one before the current request
+	version uint64 // of the catalog when that request was analyzed
+	counted bool   // in view.clients
+	ddl
 	// Unread is the code that the client has run before it was read.
 	Unread Unread
 }
-
-// changes are those of a client's open transaction.
-type changes struct {
-	databases []string
-	defines   bool // code is among them, which others may not see as the client does
-}
-
-// maxChanged is how many databases of one transaction are remembered. More count as all.
-const maxChanged = 32
 
 // Begin prepares the analysis of a request. With a login, routine checks cover the place until the
 // client leaves it. An observer passes neither a login nor a user.
@@ -66,16 +55,11 @@ func (k *Client) Close() {
 	k.leave()
 }
 
-// rollbackTime is how long the server is given to roll back a transaction that nobody waits for.
-const rollbackTime = time.Second
-
 // Reset is called when the client's session state is discarded, perhaps with its transaction.
 func (k *Client) Reset(endsTransaction bool) {
 	k.Unread.Discard()
-	if c := k.changes; c != nil && endsTransaction {
-		l := k.view.lib
-		k.TransactionEnded(false)
-		time.AfterFunc(rollbackTime, func() { c.announce(l) })
+	if endsTransaction {
+		k.abandon()
 	}
 }
 
@@ -92,8 +76,6 @@ func (k *Client) get(triggers bool, n statement.ObjectName) *statement.Module {
 	}
 	return m
 }
-
-func (k *Client) uncommittedCode() bool { return k.changes != nil && k.changes.defines }
 
 // Names implements statement.Code. It returns nil before the first Begin.
 func (k *Client) Names() *statement.Names {
@@ -187,7 +169,7 @@ func (k *Client) Ran(v *statement.Verdict, failed bool) (pin string) {
 	if k.view == nil {
 		return ""
 	}
-	k.changed(v.ChangedDatabases(), v.Defines())
+	k.record(k.view, v)
 	for _, ref := range v.Unread() {
 		if !k.Unread.add(k.view, ref, failed || v.HidesErrors()) {
 			pin = "too many unread modules"
@@ -200,69 +182,10 @@ func (k *Client) Ran(v *statement.Verdict, failed bool) (pin string) {
 	return pin
 }
 
-// changed announces changes of databases, in which "" is the current one.
-func (k *Client) changed(databases []string, defines bool) {
-	if len(databases) == 0 {
-		return
-	}
-	if k.changes == nil {
-		k.changes = new(changes)
-	}
-	c := k.changes
-	k.announced = true
-	c.defines = c.defines || defines
-	for _, name := range databases {
-		if name == "" {
-			name = k.view.place.Database
-		}
-		k.view.lib.ChangedByClient(name)
-		if len(c.databases) == maxChanged {
-			c.databases = []string{AnyDatabase}
-		}
-		if !slices.Contains(c.databases, name) {
-			c.databases = append(c.databases, name)
-		}
-	}
-}
-
-func (c *changes) announce(l *Library) {
-	for _, name := range c.databases {
-		l.ChangedByClient(name)
-	}
-}
-
-// TransactionEnded announces the changes of a transaction again, now that others can see them or
-// they are undone. If another transaction is open, it may still be the same one.
-func (k *Client) TransactionEnded(open bool) {
-	if k.changes != nil {
-		k.announced = true
-		k.changes.announce(k.view.lib)
-	}
-	k.Concluded(open)
-}
-
-// AwaitAnnounced waits briefly until other nodes know of the client's committed changes. Its next
-// request may go to one of them.
-func (k *Client) AwaitAnnounced() {
-	if !k.announced || k.changes != nil {
-		return
-	}
-	if k.announced = false; k.view.lib.AwaitAnnounced != nil {
-		k.view.lib.AwaitAnnounced()
-	}
-}
-
 // RolledBack is called before TransactionEnded if the transaction was rolled back.
 func (k *Client) RolledBack() {
 	if k.uncommittedCode() {
 		k.Unread.undone()
-	}
-}
-
-// Concluded is called after each response that has not ended a transaction.
-func (k *Client) Concluded(open bool) {
-	if !open {
-		k.changes = nil
 	}
 }
 

@@ -3,22 +3,12 @@ package sessionpool
 import (
 	"cmp"
 	"encoding/binary"
-	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/internal/storedcode"
 	"sluice.internal/sluice.git/tds"
-)
-
-const (
-	// maxChanged limits the changed databases that are tracked per transaction. Beyond it, all
-	// databases count as changed.
-	maxChanged = 32
-	// rollbackTime is how long the server is given to end the work of a client that has left.
-	rollbackTime = time.Second
 )
 
 // changeWatch reports a client's DDL to the bucket's cache of stored code, on which other clients
@@ -34,7 +24,7 @@ type changeWatch struct {
 // first DDL.
 type changes struct {
 	mu        sync.Mutex
-	databases []string
+	databases storedcode.ChangeSet
 	running   bool // a request with DDL has not been answered
 }
 
@@ -66,17 +56,7 @@ func (w *changeWatch) passed(c *client.Conn, packets []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.running = true
-	p.add(cmp.Or(c.Pass.CurrentDatabase(), storedcode.AnyDatabase))
-}
-
-func (p *changes) add(database string) {
-	switch {
-	case slices.Contains(p.databases, database):
-	case len(p.databases) == maxChanged:
-		p.databases = []string{storedcode.AnyDatabase}
-	default:
-		p.databases = append(p.databases, database)
-	}
+	p.databases.Add(cmp.Or(c.Pass.CurrentDatabase(), storedcode.AnyDatabase))
 }
 
 // entered records a change of database that the server reports.
@@ -85,7 +65,7 @@ func (w *changeWatch) entered(database string) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if p.running {
-			p.add(database)
+			p.databases.Add(database)
 		}
 	}
 }
@@ -106,8 +86,8 @@ func (w *changeWatch) answered(c *client.Conn, last, changed, ended bool) {
 		p.databases = nil
 	}
 	p.mu.Unlock()
-	if ran || changed || ended || !open {
-		announce(c.Bucket().CodeChanges, databases)
+	if len(databases) > 0 && (ran || changed || ended || !open) {
+		databases.Announce(c.Bucket().CodeChanges.Changed)
 	}
 }
 
@@ -121,14 +101,7 @@ func (w *changeWatch) close(c *client.Conn) {
 	databases := p.databases
 	p.databases = nil
 	p.mu.Unlock()
-	if to := c.Bucket().CodeChanges; len(databases) > 0 {
-		announce(to, databases)
-		time.AfterFunc(rollbackTime, func() { announce(to, databases) })
-	}
-}
-
-func announce(to *client.CodeChanges, databases []string) {
-	for _, database := range databases {
-		to.Changed(database)
+	if len(databases) > 0 {
+		databases.Abandon(c.Bucket().CodeChanges.Changed)
 	}
 }

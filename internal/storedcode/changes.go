@@ -1,0 +1,108 @@
+package storedcode
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"sluice.internal/sluice.git/actors/statement"
+)
+
+const (
+	// maxChanged is how many databases a ChangeSet lists. More count as all.
+	maxChanged = 32
+	// rollbackTime is how long the server is given to roll back the work of a client that has left.
+	rollbackTime = time.Second
+)
+
+// ChangeSet lists the databases whose code a client's request or transaction may have changed.
+type ChangeSet []string
+
+// Add adds a database.
+func (s *ChangeSet) Add(database string) {
+	switch {
+	case slices.Contains(*s, database):
+	case len(*s) == maxChanged:
+		*s = ChangeSet{AnyDatabase}
+	default:
+		*s = append(*s, database)
+	}
+}
+
+// Announce calls changed for each database.
+func (s ChangeSet) Announce(changed func(database string)) {
+	for _, database := range s {
+		changed(database)
+	}
+}
+
+// Abandon is Announce for work whose end Sluice will not see. It repeats the announcement when the
+// server has had time to roll back.
+func (s ChangeSet) Abandon(changed func(database string)) {
+	s.Announce(changed)
+	time.AfterFunc(rollbackTime, func() { s.Announce(changed) })
+}
+
+// ddl announces the DDL of one Client: after each request, and again when the transaction ends.
+type ddl struct {
+	pending *pendingDDL // nil for most clients
+}
+
+// pendingDDL is DDL that is uncommitted, or that other nodes may not know of yet.
+type pendingDDL struct {
+	lib         *Library
+	uncommitted ChangeSet
+	defines     bool // uncommitted includes code, which others may not see as the client does
+}
+
+// record announces the changes of a request that has run in a view.
+func (d *ddl) record(in *View, v *statement.Verdict) {
+	for _, name := range v.ChangedDatabases() {
+		if d.pending == nil {
+			d.pending = new(pendingDDL)
+		}
+		p, name := d.pending, cmp.Or(name, in.place.Database)
+		p.lib, p.defines = in.lib, p.defines || v.Defines()
+		p.uncommitted.Add(name)
+		p.lib.ChangedByClient(name)
+	}
+}
+
+func (d *ddl) uncommittedCode() bool { return d.pending != nil && d.pending.defines }
+
+// abandon is called when the client's transaction is discarded.
+func (d *ddl) abandon() {
+	if p := d.pending; p != nil && len(p.uncommitted) > 0 {
+		p.uncommitted.Abandon(p.lib.ChangedByClient)
+		d.Concluded(false)
+	}
+}
+
+// TransactionEnded announces the changes of a transaction again, now that others can see them or
+// they are undone. If another transaction is open, it may still be the same one.
+func (d *ddl) TransactionEnded(open bool) {
+	if p := d.pending; p != nil {
+		p.uncommitted.Announce(p.lib.ChangedByClient)
+	}
+	d.Concluded(open)
+}
+
+// Concluded is called after each response that has not ended a transaction.
+func (d *ddl) Concluded(open bool) {
+	if p := d.pending; p != nil && !open {
+		p.uncommitted, p.defines = nil, false
+	}
+}
+
+// AwaitAnnounced waits briefly until other nodes know of the client's committed changes. Its next
+// request may go to one of them.
+func (d *ddl) AwaitAnnounced() {
+	p := d.pending
+	if p == nil || len(p.uncommitted) > 0 {
+		return
+	}
+	d.pending = nil
+	if p.lib.AwaitAnnounced != nil {
+		p.lib.AwaitAnnounced()
+	}
+}
