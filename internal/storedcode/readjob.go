@@ -34,10 +34,7 @@ func (j *readJob) run(ctx context.Context, w *worker) error {
 				return err
 			}
 		}
-		inventory := s.inventory()
-		if hidden, err = s.read(c.lookupsFor(slices.Collect(maps.Keys(wanted)))); err == nil && len(inventory) > 0 {
-			_, err = s.read(c.lookupsFor(inventory))
-		}
+		hidden, err = s.read(c.lookupsFor(slices.Collect(maps.Keys(wanted))))
 		return err
 	})
 	if err == nil && w.asked == asked && w.problem == nil {

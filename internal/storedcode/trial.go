@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"sluice.internal/sluice.git/actors/statement"
@@ -113,7 +115,7 @@ func (t trial) definitions() error {
 		return err
 	}
 	for _, ref := range parseInventory(rows) {
-		if l := newLookup(ref, ""); l.inCatalog() && len(lookups) < absent+maxSamples {
+		if l := newLookup(ref, ""); l.inCatalog() {
 			lookups = append(lookups, l)
 		}
 	}
@@ -149,4 +151,24 @@ func (t trial) lookUp(database string, lookups ...lookup) ([][]definition, error
 		return nil, fmt.Errorf("%w: its rows are malformed", ErrNoResult)
 	}
 	return found, nil
+}
+
+// inventoryQuery lists a few procedures and tables with triggers. A row is rowProcedure or rowTable, the
+// schema, a character 1, and the name.
+func inventoryQuery(database string) request {
+	sys := bracket(database) + ".sys"
+	text := "SELECT TOP " + strconv.Itoa(maxSamples) + " CONCAT(CASE WHEN o.type = 'P' THEN N'p' ELSE N't' END, s.name" + binary + ", NCHAR(1), o.name" + binary + ")" +
+		" FROM " + sys + ".objects o JOIN " + sys + ".schemas s ON s.schema_id = o.schema_id" +
+		" WHERE o.type = 'P' OR o.object_id IN (SELECT parent_object_id FROM " + sys + ".objects WHERE type = 'TR')" +
+		unionAll + "SELECT N'.'"
+	return request{roundtrip.CatalogInventory, text}
+}
+
+func parseInventory(rows []string) (refs []statement.Reference) {
+	for _, row := range rows {
+		if kindAndSchema, name, ok := strings.Cut(row, "\x01"); ok && kindAndSchema != "" {
+			refs = append(refs, statement.Reference{Triggers: row[0] != rowProcedure, Schema: kindAndSchema[1:], Name: name})
+		}
+	}
+	return refs
 }
