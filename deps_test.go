@@ -43,6 +43,7 @@ var layers = []layer{
 	{folder: "actors/session/internal/client", never: sessionServices},
 	{folder: "actors/session/internal/txpool", never: []string{"actors/session/internal/sessionpool"}},
 	{folder: "actors/session/internal/clientrecovery", never: sessionIO},
+	{folder: "actors/session/internal/clientstate", never: sessionIO},
 	{folder: "actors/session/internal/deferred", never: sessionIO},
 	{folder: "actors/session/internal/drain", never: sessionIO},
 	{folder: "actors/session/internal/driver", only: []string{"tds"}},

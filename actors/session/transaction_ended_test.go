@@ -107,13 +107,14 @@ func TestEndedWhilePreparing(t *testing.T) {
 func TestEndedInACatalogQuery(t *testing.T) {
 	t.Parallel()
 	for _, first := range []string{"SELECT 1", "CREATE TABLE #t (a int)"} {
-		k := &killer{}
+		k, code := &killer{}, new(storedcode.Library)
 		n := startNode(t, newServer(t, k.script()).Addr(), func(o *setup) {
 			transactionPooled(2)(o)
-			o.transaction.StoredCode = new(storedcode.Library)
+			o.transaction.StoredCode = code
 		})
 		a := n.connect(credentials())
 		query(t, a, first)
+		code.Clear()
 		k.kill("sys.objects")
 		query(t, a, "INSERT t VALUES (1)")
 		testwait.Until(t, "the catalog is read again", func() bool {

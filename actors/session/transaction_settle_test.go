@@ -68,7 +68,7 @@ func TestSettledAtTheCommit(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n, srv, _ := startPrepared(t, 2, func(o *setup) { o.transaction.IdentityHold = time.Millisecond })
+			n, srv, _ := startPrepared(t, 1, func(o *setup) { o.transaction.IdentityHold = time.Millisecond })
 			direct := connectDirectly(t, srv)
 			for _, text := range []string{
 				"CREATE TABLE t (a int) CREATE TABLE audited (a int) INSERT t VALUES (1), (2), (3)",
@@ -80,8 +80,9 @@ func TestSettledAtTheCommit(t *testing.T) {
 			}
 			c, other := n.connect(credentials()), n.connect(credentials())
 			play(t, c, tt.steps...)
-			unpinned(t, n)
-			query(t, n.connect(credentials()), "CREATE TABLE #takes_one (a int)")
+			if got := pinned(n); got != "" {
+				t.Fatalf("pinned by %q", got)
+			}
 			holds(t, other, "SESSION_CONTEXT(N'tenant') IS NULL")
 			holds(t, c, tt.holds)
 		})

@@ -36,7 +36,11 @@ func (p *Pin) AwaitsCode() bool { return p.unread != nil }
 // the result is independent of both. State that the code may create pins,
 // state that it may end stays pinned, and a probe query checks both where
 // possible.
-func (st *State) Learn(ref Reference, m *Module, now time.Time) {
+func (st *State) Learn(ref Reference, m *Module, now time.Time) { st.LearnCall(ref, m, false, now) }
+
+// LearnCall is Learn for code that may have no placeholder pin. failed means that an error may have
+// interrupted it.
+func (st *State) LearnCall(ref Reference, m *Module, failed bool, now time.Time) {
 	var was Pin
 	st.drop(func(p *Pin) bool {
 		if p.awaits(ref) {
@@ -44,7 +48,7 @@ func (st *State) Learn(ref Reference, m *Module, now time.Time) {
 		}
 		return p.awaits(ref)
 	})
-	was.Digest = truncateDigest(ref.Name)
+	was.Digest, was.uncertain = truncateDigest(ref.Name), was.uncertain || failed
 	st.learnCursor(ref, m)
 	st.mayHaveRun(m, was, now)
 	for i := range m.unread {
@@ -80,4 +84,14 @@ func (st *State) markUncertain(r Reason) {
 			p.uncertain = true
 		}
 	}
+}
+
+// Unseen returns the name of the UnseenCode pin that the module leaves, or "".
+func (m *Module) Unseen() string {
+	for i := range m.changes {
+		if c := &m.changes[i]; c.reason == UnseenCode && c.name != overBudget {
+			return c.name
+		}
+	}
+	return ""
 }

@@ -230,7 +230,6 @@ func (c *catalog) store(version uint64, nodes []*node, now time.Time) {
 			e.failures = min(e.failures+1, maxDoublings)
 		} else {
 			e.module, size = cache.intern(n.module)
-			c.lib.precedents.record(c, n.lookup, e.module)
 		}
 		if e.provisional = n.provisional; e.provisional && c.recheck.IsZero() {
 			c.recheck = now.Add(permissionsLast)
@@ -238,4 +237,11 @@ func (c *catalog) store(version uint64, nodes []*node, now time.Time) {
 		cache.put(&e.slot, e, int(unsafe.Sizeof(*e))+len(key)+size)
 	}
 	c.account()
+}
+
+// searchedAt reports whether the names have all login values that the code used at an event. Otherwise
+// a request needs a connection with its client's own values. Most requests call it.
+func (c *catalog) searchedAt(event uint64) bool {
+	defer c.lib.lock()()
+	return c.validAt(event) && !c.searchDue
 }

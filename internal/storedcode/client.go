@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/tds"
 )
 
 // MaxWait is how long after its start a shared lookup may still delay requests.
@@ -12,13 +13,14 @@ const MaxWait = 2 * time.Second
 // Client is stored code as the requests of one client see it, and implements statement.Code. It
 // belongs to one goroutine at a time. The zero value is ready for Begin.
 type Client struct {
-	view    *View
-	event   uint64 // the last one before the current request
-	version uint64 // of the catalog when that request was analyzed
-	counted bool   // in view.clients
+	view     *View
+	event    uint64 // the last one before the current request
+	version  uint64 // of the catalog when that request was analyzed
+	counted  bool   // in view.clients
+	occupies bool   // see Occupy
 	ddl
-	// Unread is the code that the client has run before it was read.
-	Unread Unread
+	holder *holder // nil unless it keeps its connection for code
+	hidden *[]Call // that the current request runs; nil for most
 }
 
 // Begin prepares the analysis of a request. With a login, routine checks cover the place until the
@@ -39,6 +41,7 @@ func (k *Client) Begin(l *Library, at Place, login Login) {
 		k.counted = true
 		k.view.clients.Add(1)
 	}
+	k.hidden = nil
 	k.event, k.version = l.events.Load(), k.view.current.Load().version.Load()
 }
 
@@ -57,7 +60,7 @@ func (k *Client) Close() {
 
 // Reset is called when the client's session state is discarded, perhaps with its transaction.
 func (k *Client) Reset(endsTransaction bool) {
-	k.Unread.Discard()
+	k.Unfollow()
 	if endsTransaction {
 		k.abandon()
 	}
@@ -70,12 +73,19 @@ func (k *Client) Procedure(n statement.ObjectName) *statement.Module { return k.
 func (k *Client) Triggers(n statement.ObjectName) *statement.Module { return k.get(true, n) }
 
 func (k *Client) get(triggers bool, n statement.ObjectName) *statement.Module {
-	m := k.view.get(triggers, n, k.event)
+	m, hidden := k.view.summary(triggers, n, k.event)
 	if k.uncommittedCode() && (!triggers || m != nothing) {
 		return nil
 	}
+	if hidden {
+		ref := statement.Reference{Triggers: triggers, Database: tds.DecodeUTF16(n.Database), Schema: tds.DecodeUTF16(n.Schema), Name: tds.DecodeUTF16(n.Name)}
+		k.noteHidden(Call{ref, m, k.view, k.event})
+	}
 	return m
 }
+
+// UncommittedCode reports whether the client's transaction has changed code, which others cannot read yet.
+func (k *Client) UncommittedCode() bool { return k.uncommittedCode() }
 
 // Names implements statement.Code. It returns nil before the first Begin.
 func (k *Client) Names() *statement.Names {
@@ -111,8 +121,7 @@ func (k *Client) Stale() bool {
 // nothing to wait for.
 func (k *Client) Request(v *statement.Verdict, transacts bool) *Lookup {
 	refs := v.Unread()
-	depends := transacts || v.NamesObjects() || v.Effects&(statement.Writes|statement.Unseen) != 0
-	if k.view == nil || len(refs) == 0 && (!depends || len(v.ChangedDatabases()) > 0) {
+	if !k.depends(v, transacts) {
 		return nil
 	}
 	if c := k.view.current.Load(); len(refs) == 0 && c.validAt(k.event) && !c.searching.Load() {
@@ -123,6 +132,33 @@ func (k *Client) Request(v *statement.Verdict, transacts bool) *Lookup {
 		return nil
 	}
 	return l
+}
+
+// depends reports whether stored code matters to a request.
+func (k *Client) depends(v *statement.Verdict, transacts bool) bool {
+	mayRun := transacts || v.NamesObjects() || v.Effects&(statement.Writes|statement.Unseen) != 0
+	return k.view != nil && (len(v.Unread()) > 0 || mayRun && len(v.ChangedDatabases()) == 0)
+}
+
+// Doubt is what a request's verdict may lack, because a lookup or a search is late.
+type Doubt struct {
+	Unread     bool                  // the request runs unread code
+	Unsearched bool                  // it is not known which login values the code of its databases uses
+	Used       statement.LoginValues // by any code in the databases of the unread code
+}
+
+// Doubt has the arguments of Request.
+func (k *Client) Doubt(v *statement.Verdict, transacts bool) (d Doubt) {
+	if !k.depends(v, transacts) || k.pending != nil { // no lookup can see the client's own DDL
+		return d
+	}
+	d.Unsearched = !k.view.current.Load().searchedAt(k.event)
+	for _, ref := range v.Unread() {
+		in := k.view.other(ref.Database)
+		d.Unread, d.Unsearched = true, d.Unsearched || !in.current.Load().searchedAt(k.event)
+		d.Used |= in.names(k.event).LoginValues()
+	}
+	return d
 }
 
 // Lookup is the reading that one request waits for. Other requests may share it.
@@ -137,6 +173,14 @@ type Lookup struct {
 func (l *Lookup) advance() bool {
 	l.pending = l.view.request(l.refs, l.event, requested).or(l.view.searchProgress())
 	return l.pending.done != nil
+}
+
+// Done returns a channel that is closed at the end of the current stage. l may be nil.
+func (l *Lookup) Done() <-chan struct{} {
+	if l == nil {
+		return nil
+	}
+	return l.pending.done
 }
 
 // Wait returns when the lookup has succeeded or failed, at the deadline, or once one of its stages
@@ -158,54 +202,4 @@ func (l *Lookup) Wait(deadline time.Time, stop <-chan struct{}) bool {
 		}
 	}
 	return true
-}
-
-// OwnCode names the pin for code that the client's own changes keep from being analyzed.
-const OwnCode = "a procedure that the transaction may have created"
-
-// Ran records a request that has run. It returns the name of an unseen_code pin if the request
-// needs one beyond those of its verdict, and else "".
-func (k *Client) Ran(v *statement.Verdict, failed bool) (pin string) {
-	if k.view == nil {
-		return ""
-	}
-	k.record(k.view, v)
-	for _, ref := range v.Unread() {
-		if !k.Unread.add(k.view, ref, failed || v.HidesErrors()) {
-			pin = "too many unread modules"
-		}
-	}
-	if v.DropsDatabase() {
-		k.Unread.databaseDropped()
-	}
-	k.Unread.changedSince(v.Defines() || k.uncommittedCode())
-	return pin
-}
-
-// RolledBack is called before TransactionEnded if the transaction was rolled back.
-func (k *Client) RolledBack() {
-	if k.uncommittedCode() {
-		k.Unread.undone()
-	}
-}
-
-// Resolve calls learn for the unread code that has been read meanwhile.
-func (k *Client) Resolve(silenced statement.ReasonSet, learn func(statement.Reference, *statement.Module)) {
-	if !k.uncommittedCode() {
-		k.Unread.resolve(silenced, learn)
-	}
-}
-
-// Attempt is Unread.attempt, for a client that does not wait for code to become readable.
-func (k *Client) Attempt(start func(func()), done func(dropAttempted func(func(statement.Reference)))) {
-	if !k.uncommittedCode() {
-		k.Unread.attempt(start, done)
-	}
-}
-
-// Watch is Unread.watch. Code that the client's open transaction has changed is read only afterwards.
-func (k *Client) Watch(start func(func()), wake func(giveWay bool)) {
-	if !k.uncommittedCode() {
-		k.Unread.watch(start, wake)
-	}
 }

@@ -1,64 +1,139 @@
 package storedcode
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 )
 
-// starvedAfter is how long a worker may wait for a connection of a full pool before a hold gives way.
-const starvedAfter = time.Second
+// holders are the clients that keep a connection until some code is read, and the workers that wait
+// for a connection. Where one waits for the other, the holder lends its connection (loan.go).
+type holders struct {
+	unread atomic.Int32 // members of all that have unread code
 
-// holds counts the connections that clients keep only because they have run unread code. They may
-// take half of the pool, and one gives way if the code cannot be read for lack of a connection.
-type holds struct {
-	taken atomic.Int32
-
-	mu      sync.Mutex
-	waiting int       // workers that wait for a connection
-	since   time.Time // when one last got a connection, began to wait alone, or a hold gave way
+	mu    sync.Mutex // may be taken under the library's lock
+	all   []*holder
+	loans []*Loan
 }
 
-func maxHolds(poolSize int) int { return poolSize / 2 }
+// holder is one such client. holders.mu guards it.
+type holder struct {
+	view      *View
+	databases []string        // that contain its code
+	unread    bool            // false if all of that code is hidden, which may never change
+	awaits    <-chan struct{} // the attempt to read it
+	wake      func()          // nil until its request has run
+}
 
-// take reports whether another connection of a pool may be held.
-func (h *holds) take(poolSize int) bool {
-	for {
-		n := h.taken.Load()
-		if int(n) >= maxHolds(poolSize) {
-			return false
-		}
-		if h.taken.CompareAndSwap(n, n+1) {
-			return true
-		}
+// set adds or updates a holder. mu is held.
+func (h *holders) set(k *Client, to holder) {
+	switch {
+	case k.holder == nil:
+		k.holder = new(holder)
+		h.all = append(h.all, k.holder)
+	case k.holder.unread:
+		h.unread.Add(-1)
 	}
+	if to.unread {
+		h.unread.Add(1)
+	}
+	*k.holder = to
 }
 
-func (h *holds) release() { h.taken.Add(-1) }
-
-// connecting records that a worker waits for a connection, until it calls done.
-func (h *holds) connecting() (done func()) {
+func (h *holders) remove(member *holder) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.waiting++; h.waiting == 1 {
-		h.since = time.Now()
-	}
-	return func() {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		h.waiting--
-		h.since = time.Now()
+	h.all = slices.DeleteFunc(h.all, func(o *holder) bool { return o == member })
+	if member.unread {
+		h.unread.Add(-1)
 	}
 }
 
-// mustGiveWay reports whether the caller must end its hold. It tells one caller at a time.
-func (h *holds) mustGiveWay(poolSize, inUse int) bool {
+// attemptEnded wakes the holders whose attempt is over.
+func (h *holders) attemptEnded() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	starved, excess := h.waiting > 0 && inUse >= poolSize, int(h.taken.Load()) > maxHolds(poolSize)
-	if now := time.Now(); excess && now.Sub(h.since) >= firstRetry || starved && now.Sub(h.since) >= starvedAfter {
-		h.since = now
+	for _, member := range h.all {
+		member.wakeIfDone()
+	}
+}
+
+func (h *holder) wakeIfDone() {
+	select {
+	case <-h.awaits:
+		h.awaits = nil
+		h.wake()
+	default:
+	}
+}
+
+// Pressure is how much of a pool is taken by clients that have run unread code, or are about to.
+type Pressure struct {
+	Pool     int // connections
+	Holds    int // such clients
+	Database int // those of them that use the caller's database
+}
+
+// Admit asks a rule whether a request may run. If it may and has unread code, its client counts as
+// a holder until the next Follow.
+func (k *Client) Admit(unread bool, rule func(unread bool, p Pressure) bool) bool {
+	if k.view == nil || k.holder != nil || !unread && k.view.lib.holders.unread.Load() == 0 {
 		return true
 	}
-	return false
+	h := &k.view.lib.holders
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	p := Pressure{Holds: int(h.unread.Load())}
+	p.Pool, _ = k.view.lib.pool()
+	for _, o := range h.all {
+		if o.unread && o.view.place.Database == k.view.place.Database {
+			p.Database++
+		}
+	}
+	admitted := rule(unread, p)
+	if admitted && unread {
+		h.set(k, holder{view: k.view, unread: true})
+	}
+	return admitted
+}
+
+// Follow has the code of calls read, and makes the client a holder until Unfollow. It reports whether
+// an attempt is in progress. wake is called when that ends, and when a Loan is urgent. It must not
+// block. The caller repeats Follow until it knows all the code.
+func (k *Client) Follow(calls []Call, wake func()) (reading bool) {
+	next := holder{view: k.view, wake: wake}
+	observes := k.view.place.User == ""
+	for _, c := range calls {
+		how := requested
+		if c.Hidden == nil && !observes {
+			how, next.unread = blocking, true
+		}
+		if !k.UncommittedCode() { // others cannot see it yet
+			next.awaits = c.request(how).or(progress{done: next.awaits}).done
+		}
+		next.databases = append(next.databases, c.view.place.Database, c.Ref.Database)
+	}
+	if k.holder != nil && k.holder.view.lib != k.view.lib {
+		k.Unfollow()
+	}
+	h := &k.view.lib.holders
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.set(k, next)
+	k.holder.wakeIfDone()
+	return next.awaits != nil
+}
+
+// Unfollow records that the client is not a holder.
+func (k *Client) Unfollow() {
+	if k.holder != nil {
+		k.holder.view.lib.holders.remove(k.holder)
+		k.holder = nil
+	}
+}
+
+// Exhausted reports whether all connections are held for unread code, so that only a Loan can read it.
+func (l *Library) Exhausted() bool {
+	size, _ := l.pool()
+	return int(l.holders.unread.Load()) >= max(size, 1)
 }

@@ -38,17 +38,17 @@ type Library struct {
 	events    atomic.Uint64 // number of the latest change in any database
 	login     atomic.Pointer[bucketLogin]
 	stateless atomic.Pointer[[]string]
-	holds     holds
+	holders   holders
+	room      room
 
 	// Guarded by the cache's mu.
-	views      map[Place]*View
-	catalogs   map[catalogKey]*catalog
-	affected   map[string][]*catalog // by a change of the database with this lower-case name
-	popular    popular
-	precedents precedents
-	scheduler  scheduler
-	rotation   rotation
-	work       background
+	views     map[Place]*View
+	catalogs  map[catalogKey]*catalog
+	affected  map[string][]*catalog // by a change of the database with this lower-case name
+	popular   popular
+	scheduler scheduler
+	rotation  rotation
+	work      background
 }
 
 // Place is a database as one login sees it. Names may mean other objects to another login, and not

@@ -78,10 +78,7 @@ func (s *schedule) run() {
 	s.set(faults{})
 	pass(searchTimeout + 2*lastRetry)
 	for _, k := range clients {
-		if k.Unread.Pending() || k.Unread.Owed() {
-			s.equal("unread code is read", k.Unread.Await(lastRetry, nil), true)
-			k.learn()
-		}
+		s.equal("unread code is read", k.hold(lastRetry, nil), true)
 		for _, text := range []string{"EXEC p", "EXEC caller"} {
 			s.equal("unread in the end", s.request(k, text).Unread(), "[]")
 		}
@@ -123,11 +120,8 @@ func (s *schedule) use(k *client, random *rand.Rand, end time.Time) {
 			k.Close()
 			k.place.Database = s.names[random.IntN(len(s.names))]
 		}
-		k.Ran(s.request(k, []string{"EXEC p", "EXEC caller"}[random.IntN(2)]), false)
-		if k.learn(); k.Unread.Pending() && !k.Unread.Hold() {
-			k.Unread.GiveUp(func(statement.Reference, *statement.Module) {})
-		}
-		k.watch()
+		k.calls = append(k.calls, k.Ran(s.request(k, []string{"EXEC p", "EXEC caller"}[random.IntN(2)]))...)
+		k.hold(0, nil)
 	}
 }
 

@@ -83,6 +83,8 @@ func (c *catalog) withReader(ctx context.Context, w *worker, f func(reader, aske
 				limited = append(limited, r)
 			case errors.Is(err, ErrPermission):
 				w.fail(r, c.key.Database, err)
+			case errors.Is(err, errStarved) && len(limited) == 0: // a holder may read it with its own login
+				bucket = nil
 			case rejected(err), failedToConnect(err) && r.bucket == nil && !errors.Is(err, context.DeadlineExceeded):
 			case transient(err):
 				return true

@@ -87,6 +87,7 @@ type client struct {
 	rig   *rig
 	place Place
 	login Login
+	calls []Call
 }
 
 func (r *rig) client(a *account, database string) *client {
@@ -123,7 +124,7 @@ func (k *client) prepare(text string) *statement.Verdict {
 }
 
 // run prepares and runs a request.
-func (k *client) run(text string) { k.Ran(k.prepare(text), false) }
+func (k *client) run(text string) { k.calls = append(k.calls, k.Ran(k.prepare(text))...) }
 
 // pins returns why a text pins, or "unread" if some of its code could not be read.
 func (k *client) pins(text string) string {

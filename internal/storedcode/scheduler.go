@@ -49,7 +49,6 @@ type task struct {
 	since    time.Time     // when that was submitted
 	failures int           // in a row
 	retryAt  time.Time
-	starved  time.Time // when an attempt last timed out before it had a connection
 }
 
 func (t *task) progress() progress { return progress{t.done, t.since} }
@@ -90,7 +89,7 @@ func (l *Library) submit(t *task, p priority) progress {
 	}
 	s := &l.scheduler
 	s.enqueue(t)
-	if size, _ := l.pool(); s.workers < maxWorkers(size) && s.workers-s.busy < s.runnable(maxWorkers(size)) {
+	if size, _ := l.pool(); s.workers < s.allowed(size) && s.workers-s.busy < s.runnable(maxWorkers(size)) {
 		s.workers++
 		l.work.start((&worker{lib: l}).run)
 	}
@@ -118,6 +117,11 @@ func (s *scheduler) dequeue(t *task) {
 	}
 }
 
+// allowed returns how many workers may run. Lookups never queue behind a slow task.
+func (s *scheduler) allowed(poolSize int) int {
+	return max(maxWorkers(poolSize), min(s.slowWorkers+1, poolSize))
+}
+
 func (s *scheduler) slowRoom(workers int) int { return max(max(workers/2, 1)-s.slowWorkers, 0) }
 
 // runnable returns how many queued tasks could start now.
@@ -137,10 +141,10 @@ func (s *scheduler) queued() (n int) {
 	return n
 }
 
-// next starts the next task for a worker, given the allowed number of workers. It returns nil if the
+// next starts the next task for a worker, given the size of the pool. It returns nil if the
 // worker must exit. With several workers, one serves the slow lane first, so that it always advances.
-func (s *scheduler) next(workers int) (t *task, slow bool) {
-	if s.workers > workers || s.runnable(workers) == 0 {
+func (s *scheduler) next(poolSize int) (t *task, slow bool) {
+	if s.workers > s.allowed(poolSize) || s.runnable(maxWorkers(poolSize)) == 0 {
 		s.workers--
 		return nil, false
 	}
@@ -164,10 +168,10 @@ func (l *Library) finish(t *task, slow bool, err error) {
 		s.slowWorkers--
 	}
 	again, p := t.again, t.priority
-	if t.hung = errors.Is(err, context.DeadlineExceeded); t.hung && failedToConnect(err) {
-		t.starved = time.Now()
-	}
-	if t.end(); err != nil {
+	t.hung = errors.Is(err, context.DeadlineExceeded) && !failedToConnect(err)
+	t.end()
+	l.holders.attemptEnded()
+	if err != nil {
 		if at := time.Now().Add(backoff(firstRetry, t.failures, lastRetry)); at.After(t.retryAt) {
 			t.retryAt = at
 		}

@@ -48,7 +48,7 @@ func (l *Library) Status() Status {
 	s := &l.scheduler
 	return Status{
 		Cached: len(l.catalogs), Checked: l.rotation.catalogs.Len(), Delay: l.checkDelay(),
-		Queued: s.queued(), Holds: int(l.holds.taken.Load()),
+		Queued: s.queued(), Holds: int(l.holders.unread.Load()),
 	}
 }
 

@@ -19,6 +19,7 @@ type View struct {
 	current atomic.Pointer[catalog] // never nil
 	schema  atomic.Pointer[string]  // nil until the server was asked; "": it did not tell
 	clients atomic.Int32            // whose last request ran in this place
+	access  atomic.Pointer[access]  // see Client.ReadsAlone
 	told    atomic.Bool             // Library.Hidden was called
 
 	// The rest is guarded by the lock.
@@ -136,33 +137,35 @@ func (v *View) names(event uint64) *statement.Names {
 	}
 }
 
-// get returns a summary for a request that began after an event, nil if there is none.
-func (v *View) get(triggers bool, name statement.ObjectName, event uint64) *statement.Module {
+// summary returns a summary for a request that began after an event, nil if there is none. hidden means
+// that it pins for a reason that may end, such as a missing permission.
+func (v *View) summary(triggers bool, name statement.ObjectName, event uint64) (m *statement.Module, hidden bool) {
 	if len(name.Database) > 0 {
 		v = v.other(tds.DecodeUTF16(name.Database))
 	}
 	c := v.current.Load()
 	if !c.validAt(event) {
-		return nil
+		return nil, false
 	}
 	n := c.names.Load()
 	if n == nil { // it was evicted just now
-		return nil
+		return nil, false
 	}
 	if triggers && !n.current.Has(name.Name) {
-		return nothing
+		return nothing, false
 	}
 	schema, ok := v.defaultSchema(n)
 	if !ok && len(name.Schema) == 0 {
-		return nil
+		return nil, false
 	}
 	var room [160]byte
-	m, _ := c.get(appendKeyOf(room[:0], triggers, name, schema))
-	return m
+	m, provisional := c.get(appendKeyOf(room[:0], triggers, name, schema))
+	return m, provisional && m != nil && m.Unseen() != ""
 }
 
 func (v *View) known(ref statement.Reference, event uint64) *statement.Module {
-	return v.get(ref.Triggers, statement.ObjectName{Database: utf16Of(ref.Database), Schema: utf16Of(ref.Schema), Name: utf16Of(ref.Name)}, event)
+	m, _ := v.summary(ref.Triggers, objectName(ref), event)
+	return m
 }
 
 // resolve returns the lookup that a reference needs, if any. Where that depends on the default
@@ -241,12 +244,6 @@ func (v *View) requestOwn(refs []statement.Reference, event uint64, how priority
 	return p
 }
 
-// starvedSince reports whether an attempt to read the view's code has got no connection since t.
-func (v *View) starvedSince(t time.Time) bool {
-	defer v.lib.lock()()
-	return v.current.Load().read.starved.After(t) || v.askSchema.starved.After(t)
-}
-
 // searchProgress returns the search that a request should wait for, if there is one.
 func (v *View) searchProgress() progress {
 	c := v.current.Load()
@@ -274,7 +271,7 @@ func (j *schemaJob) run(ctx context.Context, w *worker) error {
 	unlock()
 	var rows []string
 	if login != nil {
-		err := w.with(ctx, reader{login: login}, v.place.Database, func(ask asker) (err error) {
+		err := w.with(ctx, reader{login: login, view: v}, v.place.Database, func(ask asker) (err error) {
 			rows, err = ask(schemaQuery(v.place.Database))
 			return err
 		})

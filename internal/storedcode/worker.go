@@ -45,15 +45,17 @@ type asker func(request) (rows []string, err error)
 
 // worker runs tasks until none is left. It keeps its connection from one to the next where it can.
 type worker struct {
-	lib     *Library
-	conn    Conn
-	leased  time.Time
-	awaited bool          // a request has asked for the current task
-	timeout time.Duration // of its queries
-	then    func()        // submits a task that follows the current one, under the lock; may be nil
-	problem *Problem      // its latest failure
-	spent   time.Duration // in queries, by all tasks
-	asked   int           // queries, by all tasks
+	lib      *Library
+	conn     Conn
+	leased   time.Time
+	awaited  bool          // a request has asked for the current task
+	timeout  time.Duration // of its queries
+	then     func()        // submits a task that follows the current one, under the lock; may be nil
+	problem  *Problem      // its latest failure
+	starved  bool          // its last wait for a connection was ended by a holder
+	borrowed bool          // a holder has run a query of the current task
+	spent    time.Duration // in queries, by all tasks
+	asked    int           // queries, by all tasks
 }
 
 func (w *worker) run(ctx context.Context) {
@@ -62,12 +64,12 @@ func (w *worker) run(ctx context.Context) {
 	unlock := l.lock()
 	for {
 		size, _ := l.pool()
-		t, slow := l.scheduler.next(maxWorkers(size))
+		t, slow := l.scheduler.next(size)
 		if t == nil {
 			unlock()
 			return
 		}
-		w.awaited, w.timeout, w.problem = t.priority != routine, queryTimeout, nil
+		w.awaited, w.timeout, w.problem, w.starved, w.borrowed = t.priority != routine, queryTimeout, nil, false, false
 		if t.hung {
 			w.timeout = retryTimeout
 		}
@@ -90,43 +92,66 @@ func (w *worker) run(ctx context.Context) {
 // with calls f with a connection of a reader. database is the one that f reads.
 func (w *worker) with(ctx context.Context, r reader, database string, f func(asker) error) error {
 	return f(func(query request) ([]string, error) {
-		rows, err := w.ask(ctx, r, query.text)
-		if err != nil && ctx.Err() == nil && !errors.Is(err, ErrLoginGone) {
+		rows, err := w.ask(ctx, r, database, query)
+		if err != nil && ctx.Err() == nil && !errors.Is(err, ErrLoginGone) && !errors.Is(err, errStarved) {
 			w.fail(r, database, err)
 		}
 		return rows, err
 	})
 }
 
-func (w *worker) ask(ctx context.Context, r reader, query string) ([]string, error) {
+func (w *worker) ask(ctx context.Context, r reader, database string, query request) ([]string, error) {
 	if w.conn != nil && (!w.conn.Serves(r.login, r.database) || time.Since(w.leased) > maxLease) {
 		w.release()
 	}
 	if w.conn == nil {
-		if err := w.connect(ctx, r); err != nil {
+		loan := &Loan{Kind: query.kind, Query: query.text, Timeout: w.timeout, view: r.view, database: database, lastWay: w.borrowed}
+		switch err := w.connectOrBorrow(ctx, r, loan); {
+		case w.starved:
+			w.asked++
+			w.borrowed = w.borrowed || !errors.Is(loan.err, errStarved)
+			return loan.rows, loan.err
+		case err != nil:
 			return nil, connectError{err}
 		}
 	}
-	if w.asked++; w.lib.Queried != nil {
+	w.asked++
+	if w.lib.Queried != nil {
 		w.lib.Queried(w.awaited)
 	}
 	ctx, cancel := context.WithTimeout(ctx, w.timeout)
 	defer cancel()
 	begun := time.Now()
 	defer func() { w.spent += time.Since(begun) }()
-	return w.conn.Query(ctx, query)
+	return w.conn.Query(ctx, query.text)
 }
 
-func (w *worker) connect(ctx context.Context, r reader) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-	defer cancel()
-	defer w.lib.holds.connecting()()
+// connectOrBorrow waits for a connection. If a holder takes the loan first, it sets w.starved and
+// waits for the loan's result.
+func (w *worker) connectOrBorrow(ctx context.Context, r reader, loan *Loan) (err error) {
+	ctx, loan.taken = context.WithTimeout(ctx, queryTimeout)
+	loan.done = make(chan struct{})
+	if !w.starved && !w.lib.Exhausted() {
+		loan.due = time.Now().Add(loanAfter)
+	}
+	fits := w.lib.holders.post(loan)
+	w.lib.room.notify()
 	if r.bucket != nil {
 		w.conn, err = r.bucket.connect(ctx, r.database)
 	} else {
 		w.conn, err = r.login.Connect(ctx, "")
 	}
 	w.leased = time.Now()
+	if err != nil && fits { // a session outlasts the password with which it logged in
+		select {
+		case <-ctx.Done():
+		case <-time.After(2 * loanAfter):
+		}
+	}
+	w.starved = !w.lib.holders.withdraw(loan)
+	if w.starved {
+		<-loan.done
+	}
 	return err
 }
 

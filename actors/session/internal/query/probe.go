@@ -51,6 +51,20 @@ func (p Prober) valueIn(kind roundtrip.Kind, transaction uint64, text string) (s
 	return tds.ScalarText(r.Payload, p.Format.Version, p.Format.ColumnEncryption)
 }
 
+// Texts runs a batch that selects one column of text, outside a transaction. ok is false if the
+// response has more than limit bytes.
+func (p Prober) Texts(kind roundtrip.Kind, text string, limit int) (rows []string, ok bool, err error) {
+	r, err := p.run(kind, text, limit)
+	if err == nil {
+		err = r.Err()
+	}
+	if err != nil || r.Truncated {
+		return nil, false, err
+	}
+	rows, err = tds.Texts(r.Payload, p.Format.Version, p.Format.ColumnEncryption)
+	return rows, true, err
+}
+
 // Answered reports whether the backend is still usable after a probe that returned err. It is after a
 // server error or an unexpected result.
 func Answered(err error) bool {

@@ -133,6 +133,13 @@ func (l *Link) Cancel() (query.Result, error) {
 	return l.in.Result, err
 }
 
+// WithdrawCancelReport sends an empty batch. SQL Server 2022 calls a session unrecoverable in a
+// cancelled response, and withdraws that in the next one.
+func (l *Link) WithdrawCancelReport() error {
+	_, err := l.Run(query.Batch(roundtrip.EmptyBatch, EmptyBatch, l.version()))
+	return err
+}
+
 // read reads a response. Once an attention has been sent, it reads on to the acknowledgement, which
 // may come in a message of its own.
 func (l *Link) read(cancelled bool) error {

@@ -18,6 +18,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/lastvalues"
 	"sluice.internal/sluice.git/actors/session/internal/response"
 	"sluice.internal/sluice.git/actors/session/internal/serverstate"
+	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/tds"
 )
@@ -47,6 +48,7 @@ type Session struct {
 	Values   lastvalues.Backend
 	Reports  serverstate.Tracker
 	Recovery statement.Recovery
+	Wire     packets.Conn    // its holder's buffers
 	Raw      syscall.RawConn // the connection's socket; nil until it is first attached
 
 	conn          *backend.Conn
@@ -126,6 +128,15 @@ func (s *Session) RequireReset() {
 // RequireCleaning makes the bucket clean the session before another client gets it. That clears
 // state which a reset alone may keep.
 func (s *Session) RequireCleaning() { s.needsCleaning = true }
+
+// RequireClosing records that the session has state which no cleaning clears.
+func (s *Session) RequireClosing() { s.conn.Kept = true }
+
+// NeedsClosing reports whether it has.
+func (s *Session) NeedsClosing() bool { return s.conn.Kept }
+
+// Key returns the pool key with which the connection has logged in.
+func (s *Session) Key() *backend.Key { return &s.conn.Key }
 
 // ResetAcknowledged records that the server has reset the session.
 func (s *Session) ResetAcknowledged() {

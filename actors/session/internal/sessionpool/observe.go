@@ -2,12 +2,14 @@ package sessionpool
 
 import (
 	"cmp"
+	"math"
 	"strings"
 	"sync"
 	"time"
 
 	"sluice.internal/sluice.git/actors/modules" //nolint:staticcheck // for the deprecated field
 	"sluice.internal/sluice.git/actors/session/internal/client"
+	"sluice.internal/sluice.git/actors/session/internal/clientstate"
 	"sluice.internal/sluice.git/actors/session/internal/response"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/readiness"
@@ -41,8 +43,6 @@ type Observing struct {
 	MayRead func() bool
 }
 
-func (o *Observing) identityHold() time.Duration { return cmp.Or(o.IdentityHold, o.Linger) }
-
 func (o *Observing) library() *storedcode.Library {
 	if o.StoredCode != nil {
 		return o.StoredCode
@@ -60,7 +60,7 @@ type observer struct {
 
 	mu       sync.Mutex
 	record   *readiness.Client
-	state    statement.State
+	state    clientstate.Observed
 	counted  statement.ReasonSet // the reasons of the current pins that have been counted
 	current  observedRequest
 	code     observedCode
@@ -69,15 +69,15 @@ type observer struct {
 	// onlyBegun is client.EmptyTransaction for TDS 7.1, where the connection does not track that.
 	onlyBegun bool
 	closed    bool
-
-	inserted  bool      // the last request has inserted rows
-	readsLast bool      // the client has read a value of an earlier request
-	heldUntil time.Time // see Observing.IdentityHold
-	hold      *time.Timer
+	timer     *time.Timer // calls wake
 }
 
 func newObserver(conn *client.Conn, l *Login) *observer {
-	return &observer{by: l.Observing, conn: conn, app: l.Login7.AppName, unpooled: l.Unpooled}
+	w := &observer{by: l.Observing, conn: conn, app: l.Login7.AppName, unpooled: l.Unpooled}
+	policy := &clientstate.Policy{Silenced: w.by.Silenced, IdentityHold: cmp.Or(w.by.IdentityHold, w.by.Linger)}
+	w.state = clientstate.Observe(policy, &w.code, w.noteFindings)
+	w.timer = time.AfterFunc(math.MaxInt64, w.wake)
+	return w
 }
 
 // connected records an accepted login.
@@ -98,10 +98,9 @@ func (w *observer) connected(l *Login) {
 func (w *observer) close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.closed = true; w.hold != nil {
-		w.hold.Stop()
-	}
+	w.closed = true
 	w.code.Close()
+	w.timer.Stop()
 	w.record.Close()
 }
 
@@ -122,36 +121,40 @@ func (w *observer) conclude(o statement.Outcome) {
 	}
 	r := &w.current
 	o.Now, o.WasOpen, o.IsOpen = time.Now(), r.wasOpen, w.inTransaction()
-	w.state.Release(statement.BulkLoad, "")
-	inserted := w.inserted && r.commits
-	switch {
-	case r.analyzed:
-		w.apply(&r.verdict, o)
-		w.concludeHandles()
-		w.noteCode(&r.verdict, o)
-		inserted = inserted || r.verdict.LeavesValue()
+	x := clientstate.Exchange{Outcome: o, Manager: r.manager, Commits: r.commits}
+	if r.analyzed {
+		x.Verdict, x.Cursor = &r.verdict, w.concludeHandles()
 		if pinsFor(&r.verdict, statement.SessionContext) || pinsFor(&r.verdict, statement.SetOption) {
 			r.cost.Queries++ // for the query that reads the state back
 		}
-	case r.manager != nil:
-		w.state.ApplyManager(r.manager, o)
 	}
-	if o.WasOpen && (!o.IsOpen || r.commits) {
-		w.code.TransactionEnded(o.IsOpen)
-	}
-	w.code.Concluded(o.IsOpen)
-	w.readCode()
-	w.inserted, w.heldUntil = inserted && !o.Errors, time.Time{}
-	if (w.inserted || w.readsLast && r.analyzed) && !o.IsOpen {
-		w.startHold(o.Now)
-	}
-	if !w.heldUntil.IsZero() {
+	if w.state.Apply(&x) {
 		r.cost.Queries++ // for the query that saves the values
+	}
+	if r.analyzed {
+		w.noteCode(&r.verdict)
 	}
 	r.cost.Took = o.Now.Sub(r.began)
 	w.record.Answered(r.cost)
 	w.current, w.running = observedRequest{}, false
 	w.publish()
+}
+
+// wake is called at the end of the identity hold, and of a lookup.
+func (w *observer) wake() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.publish()
+}
+
+// noteFindings records what is worth reporting although it does not pin.
+func (w *observer) noteFindings(v *statement.Verdict) {
+	if v.LoginValues()&statement.LoginHostName != 0 {
+		w.record.Note(readiness.Cause{Reason: readiness.ReasonHostName, Statement: v.Digest})
+	}
+	if v.Effects&(statement.NeedsError|statement.NeedsRowCount) != 0 {
+		w.record.Note(readiness.Cause{Reason: readiness.ReasonEarlierValue, Statement: v.Digest})
+	}
 }
 
 // inTransaction reports whether a transaction would hold a connection. Transaction pooling defers
@@ -160,63 +163,33 @@ func (w *observer) inTransaction() bool {
 	return w.conn.Transaction() == client.OpenTransaction && !w.onlyBegun
 }
 
-// apply applies a verdict, and records the findings that do not pin.
-func (w *observer) apply(v *statement.Verdict, o statement.Outcome) {
-	w.state.Assume(v, o)
-	w.state.Silence(w.by.Silenced)
-	if o.NotCompiled {
-		return
-	}
-	if v.LoginValues()&statement.LoginHostName != 0 {
-		w.record.Note(readiness.Cause{Reason: readiness.ReasonHostName, Statement: v.Digest})
-	}
-	if v.Effects&(statement.NeedsError|statement.NeedsRowCount) != 0 {
-		w.record.Note(readiness.Cause{Reason: readiness.ReasonEarlierValue, Statement: v.Digest})
-	}
-	w.readsLast = w.readsLast || v.Effects&statement.NeedsEarlier != 0
-}
-
-func (w *observer) startHold(now time.Time) {
-	hold := w.by.identityHold()
-	if hold <= 0 || w.closed {
-		return
-	}
-	if w.heldUntil = now.Add(hold); w.hold != nil {
-		w.hold.Reset(hold)
-		return
-	}
-	w.hold = time.AfterFunc(hold, func() {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		w.publish()
-	})
-}
-
 // publish counts new pins, and records whether the client would hold a connection now.
 func (w *observer) publish() {
-	if w.running {
+	if w.running || w.closed {
 		return
 	}
+	if hold, _ := w.state.Rest(w.conn.Age()); hold.Wakes { // first, because a lookup may need the timer sooner
+		w.timer.Reset(hold.After)
+	}
+	w.readCode()
+	rest, pins := w.state.Rest(w.conn.Age())
 	var reasons statement.ReasonSet
 	var causes []readiness.Cause
-	busy := w.inTransaction() || !w.heldUntil.IsZero() && time.Now().Before(w.heldUntil)
-	for _, p := range w.state.AssumedPins() {
+	for _, p := range pins {
 		if !(w.counted | reasons).Has(p.Reason) {
 			w.by.Pins(w.app, p.Reason).Inc()
 		}
 		reasons |= statement.SetOf(p.Reason)
-		if p.Reason == statement.BulkLoad {
-			busy = true
-		} else {
+		if p.Reason != statement.BulkLoad {
 			causes = append(causes, readiness.Cause{Reason: p.Reason.String(), Object: objectOf(p), Statement: p.Digest, Pins: true})
 		}
 	}
 	w.counted = reasons
 	// State that begins and ends inside a transaction costs no connection.
 	switch {
-	case len(causes) > 0 && !w.inTransaction():
+	case len(causes) > 0 && rest.Reason == clientstate.Pinned:
 		w.record.Set(readiness.Pinned, causes)
-	case busy:
+	case rest.Reason != clientstate.NotKept:
 		w.record.Set(readiness.Busy, nil)
 	case w.code.unsure:
 		w.record.Set(readiness.Unsure, nil)

@@ -44,7 +44,8 @@ func (w *observer) judge(v tds.Version) statement.Judge {
 // selectDatabase reports whether the code of the current database can be read.
 func (w *observer) selectDatabase() bool {
 	k, library := &w.code, w.by.library()
-	database := cmp.Or(w.state.Settings.Database(), k.home)
+	settings := w.state.Settings()
+	database := cmp.Or(settings.Database(), k.home)
 	if k.reads = library != nil && library.HasLogin() && database != ""; k.reads {
 		k.Begin(library, storedcode.Place{Database: database}, nil)
 	}
@@ -59,7 +60,7 @@ func (w *observer) prefetch() {
 }
 
 // noteCode records the stored code that a finished request has run or changed.
-func (w *observer) noteCode(v *statement.Verdict, o statement.Outcome) {
+func (w *observer) noteCode(v *statement.Verdict) {
 	k := &w.code
 	for _, ref := range v.Unread() {
 		if k.called = k.called || !ref.Triggers; !k.reads {
@@ -70,11 +71,7 @@ func (w *observer) noteCode(v *statement.Verdict, o statement.Outcome) {
 		k.counted = true
 		w.by.Calls(w.app).Inc()
 	}
-	if !k.reads {
-		return
-	}
-	k.Ran(v, o.Errors)
-	if w.by.MayRead() {
+	if k.reads && w.by.MayRead() {
 		k.Request(v, false)
 	}
 }
@@ -82,32 +79,15 @@ func (w *observer) noteCode(v *statement.Verdict, o statement.Outcome) {
 // readCode applies the code that has been read, and requests the rest if the bucket can spare a
 // connection. What is not known after one attempt stays unread.
 func (w *observer) readCode() {
-	k := &w.code
-	if w.learn(); !k.Unread.Pending() {
+	unread := w.state.CodeRead(time.Now())
+	if len(unread) > 0 && w.by.MayRead() && (w.code.Follow(unread, func() { w.timer.Reset(0) }) || w.code.UncommittedCode()) {
 		return
 	}
-	if !w.by.MayRead() {
-		k.Unread.Drop(w.stayedUnread)
-		return
+	w.code.Unfollow()
+	for _, call := range w.state.CodeRead(time.Now()) {
+		w.stayedUnread(call.Ref)
+		w.state.ForgetCalls()
 	}
-	k.Attempt(w.conn.Go, func(dropAttempted func(func(statement.Reference))) {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		if !w.closed {
-			w.learn()
-			dropAttempted(w.stayedUnread)
-			w.readCode()
-			w.publish()
-		}
-	})
-}
-
-// learn applies the unread code that has been read meanwhile.
-func (w *observer) learn() {
-	w.code.Resolve(w.by.Silenced, func(ref statement.Reference, m *statement.Module) {
-		v, open := statement.Judge{}.Run(ref, m, w.state.Settings), w.inTransaction()
-		w.apply(&v, statement.Outcome{Now: time.Now(), WasOpen: open, IsOpen: open})
-	})
 }
 
 // stayedUnread notes code that could not be read. Triggers that cannot be read never pin.

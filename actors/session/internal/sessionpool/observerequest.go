@@ -50,10 +50,9 @@ func (w *observer) request(h tds.Header, packet []byte, v tds.Version) {
 		return
 	}
 	w.conclude(statement.Outcome{}) // this request is pipelined behind another
-	w.learn()
+	w.state.CodeRead(time.Now())
 	if h.Status&resetBits != 0 {
 		w.state.Reset()
-		w.code.Unread.Discard()
 		w.code.unsure, w.prepared, w.counted = false, observedStatements{}, 0
 	}
 	r := &w.current
@@ -86,11 +85,11 @@ func (w *observer) request(h tds.Header, packet []byte, v tds.Version) {
 	}
 	switch {
 	case !h.EOM():
-		r.scan, r.skip = judge.NewScan(kind, w.state.Settings), headers.Size
+		r.scan, r.skip = judge.NewScan(kind, w.state.Settings()), headers.Size
 	case kind == statement.RPCBody:
-		w.analyzed(judge.RPC(body, true, w.state.Settings))
+		w.analyzed(judge.RPC(body, true, w.state.Settings()))
 	default:
-		w.analyzed(judge.Batch(body, true, w.state.Settings))
+		w.analyzed(judge.Batch(body, true, w.state.Settings()))
 	}
 }
 
@@ -100,7 +99,7 @@ func (w *observer) checkoutCost(controls bool) readiness.Cost {
 	deferredBegin := w.onlyBegun || w.conn.Transaction() == client.EmptyTransaction
 	return readiness.Cost{
 		Checkout: !controls && !w.inTransaction() && w.counted == 0,
-		Setup:    deferredBegin || w.state.Settings != statement.Settings{},
+		Setup:    deferredBegin || w.state.Settings() != statement.Settings{},
 	}
 }
 
@@ -227,8 +226,8 @@ func (w *observer) returned(n int32) {
 	}
 }
 
-// concludeHandles gives prepared statements and cursors the handles that the server returned.
-func (w *observer) concludeHandles() {
+// concludeHandles gives a prepared statement the handle that the server returned, and returns a cursor's.
+func (w *observer) concludeHandles() (cursor int32) {
 	r := &w.current
 	var handles [2]int32
 	copy(handles[:], r.returned)
@@ -236,9 +235,7 @@ func (w *observer) concludeHandles() {
 		w.prepared.add(handles[0], r.prepares)
 	}
 	if r.proc == tds.ProcCursorPrepExec {
-		w.state.NameCursor(handles[1])
-	} else {
-		w.state.NameCursor(handles[0])
+		return handles[1]
 	}
-	w.state.NamePreparedCursor(0) // transaction pooling prepares it again on any connection
+	return handles[0]
 }

@@ -10,7 +10,6 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
-	"sluice.internal/sluice.git/actors/session/internal/serversession"
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
 	"sluice.internal/sluice.git/actors/statement"
 )
@@ -29,7 +28,7 @@ func (w checkout) acquire() txstate.Decision {
 	if r.err = w.passGate(); r.err != nil {
 		return w.refused()
 	}
-	if r.run.lookedUp, r.err = w.awaitCode(); r.err != nil {
+	if r.err = w.awaitCode(); r.err != nil {
 		return w.refused()
 	}
 	now := r.msg.start
@@ -47,14 +46,14 @@ func (w checkout) acquire() txstate.Decision {
 		c.conn.Usage.BeginWait(nil)
 		for again := true; again; {
 			req := &bucket.Request{Print: c.setupPrint(&r.analysis.want), SameConn: r.effects()&(statement.ReadsLast|statement.NeedsEarlier) != 0}
-			g = w.ask(req)
+			g = w.ask(req, r.run.assumed)
 			again = g.Err != nil && w.sharingRefused(req, g.Err)
 		}
 		now = c.conn.Now()
 		c.conn.Usage.EndWait(g, now)
-		c.decideNeeds(r) // other clients may have shown meanwhile that this one needs its own login values
+		r.decideNeeds() // other clients may have shown meanwhile that this one needs its own login values
 	}
-	c.watchClient(r, now)
+	r.watchClient(now)
 	if g.Lease == nil {
 		r.err = g.Err
 		return w.refused()
@@ -62,12 +61,15 @@ func (w checkout) acquire() txstate.Decision {
 	return w.attach(g.Lease)
 }
 
-// ask sends the bucket a request for a backend, and waits for the answer.
-func (w checkout) ask(req *bucket.Request) bucket.Grant {
+// ask sends the bucket a request for a backend, and waits for the answer. assumed are login values
+// that only this request needs.
+func (w checkout) ask(req *bucket.Request, assumed statement.LoginValues) bucket.Grant {
 	c := w.c
-	req.Session, req.Key, req.Digest, req.Trusted = c.conn.Owner().ID(), c.login.key, c.login.digest, true
-	c.login.own.Request(req, c.ownValues)
-	w.nameDatabase(req)
+	req.Session, req.Key, req.Digest, req.Trusted = c.conn.Owner().ID(), c.login.Key, c.login.digest, true
+	c.login.Own.Request(req, c.state.OwnValues()|c.login.Own.Detected(assumed))
+	if assumed&statement.LoginDatabase == 0 {
+		w.nameDatabase(req)
+	}
 	return w.send(req)
 }
 
@@ -113,7 +115,7 @@ func (w checkout) await(a *acquisition) bool {
 			return true
 		}
 		if r != nil && a.long.Load() {
-			c.watchClient(r, r.msg.start)
+			r.watchClient(r.msg.start)
 		}
 		if !a.woken.Swap(false) {
 			continue
@@ -127,9 +129,9 @@ func (w checkout) await(a *acquisition) bool {
 
 // watchClient lets a second goroutine read the client, so that an attention or a disconnect is
 // noticed. It does nothing while a part of the request is still unread.
-func (c *Client) watchClient(r *request, since time.Time) {
+func (r *request) watchClient(since time.Time) {
 	if r.msg.complete {
-		c.conn.Watch(since)
+		r.client.conn.Watch(since)
 	}
 }
 
@@ -146,11 +148,9 @@ func (w checkout) attach(l *bucket.Lease) txstate.Decision {
 		return d
 	}
 	c.lease = l
-	c.values.Acquired()
 	s := c.session()
-	s.Claim(serversession.Owner{
-		ID: uint64(c.conn.Owner().ID()), User: c.resets.count, Database: c.login.key.Database, Login: &c.login.Login, Values: &c.values,
-	}, &r.analysis.want)
+	c.state.Attach(s, uint64(c.conn.Owner().ID()), c.resets.count, &r.analysis.want)
+	c.server = &s.Wire
 	s.Raw = c.server.Reattach(l.Conn.Net, s.Raw)
 	l.SetUser(c.conn)
 	c.conn.Usage.Attach(l)

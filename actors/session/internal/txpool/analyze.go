@@ -2,6 +2,7 @@ package txpool
 
 import (
 	"sluice.internal/sluice.git/actors/prepared"
+	"sluice.internal/sluice.git/actors/session/internal/clientstate"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/tds"
 )
@@ -12,15 +13,18 @@ func (c *Client) analyze(r *request) (answer []byte) {
 	if r.msg.reset {
 		c.handles.Reset()
 	}
-	r.analysis.want = c.state.Settings
+	r.analysis.want = *c.state.Settings()
 	if r.msg.reset {
-		r.analysis.want = c.settings.afterOwnReset(r.analysis.want)
+		r.analysis.want = c.login.Policy.AfterReset(r.analysis.want)
 	}
 	if r.msg.ignored {
 		return nil
 	}
 	c.handles.Bind(&r.analysis.want, &c.login.Base)
-	pinned := c.pinnedCache()
+	var pinned *prepared.Cache // of a backend that the client cannot leave
+	if c.state.Pinned() && c.lease != nil {
+		pinned = c.session().Prepared
+	}
 	body := r.msg.body()
 	switch r.msg.typ {
 	case tds.PacketSQLBatch:
@@ -89,15 +93,6 @@ func (r *request) analyzeBeginning(j statement.Judge) {
 	r.beginScan(j, statement.BatchText)
 	r.scan.Add(r.msg.body())
 	r.analysis.scans = true
-}
-
-// pinnedCache returns the prepared statements of the client's backend, or nil if the client is not
-// pinned.
-func (c *Client) pinnedCache() *prepared.Cache {
-	if !c.state.Pinned() || c.lease == nil {
-		return nil
-	}
-	return c.session().Prepared
 }
 
 // One pass over an RPC request serves both the analyzer and package prepared. The buffered part is
@@ -172,3 +167,12 @@ func (r *request) known() *statement.Verdict {
 
 // effects returns the effects in that verdict.
 func (r *request) effects() statement.Effects { return r.known().Effects }
+
+// decideNeeds sets r.needs. Later steps skip the mechanisms that are not in it.
+func (r *request) decideNeeds() {
+	a := &r.analysis
+	r.needs = r.client.state.Plan(clientstate.Request{Verdict: r.known(), Type: r.msg.typ, Analyzed: a.known && !a.scans, Complete: r.msg.complete, Reset: r.msg.reset})
+	if a.handles || a.inText {
+		r.needs |= clientstate.NeedsHandles
+	}
+}

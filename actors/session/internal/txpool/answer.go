@@ -29,7 +29,7 @@ func (c *Client) refuse(r *request, err error) bool {
 			err = fatal
 		}
 	}
-	c.values.Refused()
+	c.state.Values().Refused()
 	if c.answerError(r, err) {
 		c.conn.Close(bucket.Broken, err)
 		return false
@@ -44,7 +44,7 @@ func (c *Client) answerError(r *request, err error) (fatal bool) {
 	if done := client.FailedDone(r.msg.typ); fatal {
 		if own, ok := errors.AsType[*refusal.Error](err); ok && own.Fatal && c.recovery != nil {
 			// The driver must not resume the session on a new connection.
-			tokens = append(c.recovery.AppendUpdate(nil, true, &c.state.Settings, &c.login.Base), tokens...)
+			tokens = append(c.recovery.AppendUpdate(nil, true, c.state.Settings(), &c.login.Base), tokens...)
 		}
 		c.replied(c.conn.Wire.ReplyFatal(tokens, done.Kind))
 	} else {

@@ -2,7 +2,6 @@ package txpool
 
 import (
 	"errors"
-	"time"
 
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/deferred"
@@ -33,12 +32,12 @@ func (c *Client) mayDefer(want *statement.Settings, isolation byte) bool {
 	switch {
 	case !want.Executes() && want.WithIsolation(isolation) != *want:
 		return false // a SET could not give the client's backend the level
-	case want.MayBe(statement.ImplicitTransactions, false), c.outOfStep, c.machine.Unannounced() && neverAsks:
+	case want.MayBe(statement.ImplicitTransactions, false), c.state.OutOfStep(), c.machine.Unannounced() && neverAsks:
 		return false // the BEGIN may be a nested one
 	case !c.conn.Version().AtLeast(tds.V72) && neverAsks:
 		return false // the node would not detect the end of the transaction
 	}
-	return !pinnedBy(&c.state, statement.DTC, statement.OutOfStep)
+	return !c.state.PinnedBy(statement.DTC, statement.OutOfStep)
 }
 
 // transactionState returns the input for deferred.Transaction.Decide.
@@ -101,7 +100,7 @@ func (c *Client) answerTransaction(r *request) (answer []byte) {
 // deferBegin makes t the client's transaction, and appends the token that tells the client.
 func (c *Client) deferBegin(dst []byte, t deferred.Transaction) []byte {
 	c.on(txstate.EvDeferred)
-	c.setIsolation(t.Isolation())
+	c.state.SetIsolation(t.Isolation(), c.conn.Now())
 	c.tran = t
 	return c.tran.Announce(dst, c.conn.Version())
 }
@@ -128,27 +127,13 @@ func (c *Client) nameTransaction(r *request) {
 	}
 }
 
-// setIsolation records the isolation level of the client's BEGIN; 0 means unchanged. The level
-// outlasts the transaction, even an empty one, so it must also be set later on a backend that the
-// client holds.
-func (c *Client) setIsolation(level byte) {
-	if level == 0 {
-		return
-	}
-	c.state.Settle(c.state.Settings.WithIsolation(level), time.Now())
-	if c.lease != nil {
-		c.session().OweLevel(level)
-	}
-}
-
 // takesSpare reports whether the client has a deferred transaction that a plain BEGIN can start in
 // a session with some settings. The server must announce it, or its descriptor would not be known.
 func (c *Client) takesSpare(settings *statement.Settings) bool {
 	if !c.machine.Deferred() || !c.tran.Unnamed() {
 		return false
 	}
-	announces := c.login.BeginsSpares() && c.settings.Transactions != AskAlways && !c.learned.unannounced
-	return announces && settings.Executes() && settings.WithIsolation(c.tran.Isolation()) == *settings
+	return c.state.Announces() && settings.Executes() && settings.WithIsolation(c.tran.Isolation()) == *settings
 }
 
 // setupPrint returns the fingerprint of the setup that a request with these settings needs.

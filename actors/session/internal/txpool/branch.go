@@ -4,6 +4,7 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
+	"sluice.internal/sluice.git/actors/session/internal/clientstate"
 	"sluice.internal/sluice.git/actors/session/mars"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/tds"
@@ -23,12 +24,7 @@ func (r *request) allowsBranches() bool {
 	if !j.known || !j.verdict.Harmless() || j.verdict.Effects&(unclear|changesData) != 0 || j.verdict.Defines() || j.pin != "" || r.run.outsideDatabase {
 		return false
 	}
-	return c.stateless() || r.msg.reset && !r.msg.keepsTransaction() && !outlivesReset(&c.state) && !c.outOfStep
-}
-
-// stateless reports whether settings are all the state that the client has.
-func (c *Client) stateless() bool {
-	return !c.machine.Open() && !c.machine.Deferred() && !c.machine.Pinned() && !c.state.Pinned() && !c.outOfStep
+	return c.state.Stateless() || r.msg.reset && !r.msg.keepsTransaction() && !c.state.OutlivesReset()
 }
 
 // sharedState is what a branch copies from the main Client.
@@ -67,7 +63,7 @@ func (c *Client) Branch(conn *client.Conn, message []byte) mars.Branch {
 	login := *shared.login
 	login.kept = 0 // the client's own session tells the bucket of its end
 	b := newClient(conn, shared.settings, &login)
-	b.state.Settings = shared.session
+	b.state.Adopt(statement.State{Settings: shared.session})
 	r := newRequest(b, conn.Now())
 	defer r.free()
 	if !r.msg.take(message, conn.Version()) || b.analyze(r) != nil || !r.fitsBranch(conn.Lane().Writes()) {
@@ -76,15 +72,16 @@ func (c *Client) Branch(conn *client.Conn, message []byte) mars.Branch {
 		return nil
 	}
 	conn.Serve(b)
-	return branch{b, b.setupPrint(&r.analysis.want)}
+	return branch{b, b.setupPrint(&r.analysis.want), clientstate.Assumed(r.doubt())}
 }
 
 // StopWaiting refuses the client's request if it waits for others to release a backend.
 func (c *Client) StopWaiting(why *refusal.Error) { c.control.stopWaiting(why) }
 
 type branch struct {
-	client *Client
-	print  uint64 // fingerprint of the setup that the request needs
+	client  *Client
+	print   uint64 // fingerprint of the setup that the request needs
+	assumed statement.LoginValues
 }
 
 // Acquire implements mars.Branch. It does not wait for other clients. Nor does it wait at the
@@ -94,7 +91,7 @@ func (b branch) Acquire() *bucket.Lease {
 	if c.conn.Pass.Check() != nil {
 		return nil
 	}
-	l := checkout{c: c}.ask(&bucket.Request{Print: b.print, AtOnce: true}).Lease
+	l := checkout{c: c}.ask(&bucket.Request{Print: b.print, AtOnce: true}, b.assumed).Lease
 	if l != nil && c.conn.Pass.Check() != nil {
 		c.released(c.conn.Bucket().Governor.TellHere(c.releaseOf(l, bucket.Unused)))
 		return nil

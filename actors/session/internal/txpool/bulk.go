@@ -1,8 +1,6 @@
 package txpool
 
 import (
-	"time"
-
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
 	"sluice.internal/sluice.git/actors/statement"
@@ -14,31 +12,20 @@ import (
 
 // answerAttention answers an attention that arrived while no request was running.
 func (c *Client) answerAttention() {
-	if c.lease == nil || !pinnedBy(&c.state, statement.BulkLoad) {
+	if c.lease == nil || !c.state.PinnedBy(statement.BulkLoad) {
 		c.acknowledge()
 		return
 	}
-	// An attention creates no state, so what the server reports after it must not pin.
-	c.state.Release(statement.BulkLoad, "")
-	c.mustKeep("", c.machine.Unannounced(), time.Now())
+	c.state.LoadAbandoned(c.conn.Now())
 	ended, err := c.cancelLoad()
 	if err != nil {
 		c.conn.Close(bucket.Broken, c.conn.Loss(c.lease, err))
 		return
 	}
 	done := tds.Done{Status: tds.DoneAttention | tds.DoneError, CurCmd: tds.CurCmdNone}
-	c.conn.Pins.Set(c.state.Pins(), c.settings.Pins)
+	c.showPins()
 	c.replied(c.conn.Wire.Reply(done.Append(ended, c.conn.Version())))
-	c.owner.submit(func() {
-		if c.state.Pinned() {
-			return
-		}
-		if d := c.on(txstate.EvUnpinned); d.Release {
-			c.releaseIdle(bucket.Used)
-		} else {
-			c.hold.start(c)
-		}
-	})
+	c.owner.submit(idler{c}.due)
 }
 
 // cancelLoad sends the server an attention and reads its acknowledgement. If that has ended the
@@ -46,16 +33,16 @@ func (c *Client) answerAttention() {
 func (c *Client) cancelLoad() (ended []byte, err error) {
 	link := c.idleLink(c.conn.Host().Grace)
 	in, err := link.Cancel()
-	if link.close(); err != nil {
+	link.close()
+	if err != nil {
 		return nil, err
 	}
-	c.learned.tranUnknown = c.learned.tranUnknown || c.machine.Unannounced()
 	if id := c.machine.Transaction(); id != 0 && in.Transaction.Changed && !in.Transaction.Opened() {
 		if ours, servers := c.tran.Descriptors(); id == servers {
 			id = ours
 		}
 		ended = tds.EnvChange{Type: tds.EnvRollbackTransaction, OldBytes: tds.TransactionBytes(id)}.Append(nil)
-		c.state.TransactionDone(true, false)
+		c.state.RolledBack(c.conn.Now())
 		c.on(txstate.EvEnded)
 	}
 	return ended, nil

@@ -14,6 +14,7 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/prepared"
 	"sluice.internal/sluice.git/actors/session/internal/client"
+	"sluice.internal/sluice.git/actors/session/internal/clientstate"
 	"sluice.internal/sluice.git/actors/session/internal/response"
 	"sluice.internal/sluice.git/actors/session/internal/serversession"
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
@@ -41,7 +42,7 @@ func aboutToSend(t *testing.T) (c *Client, r *request, clientEnd, serverEnd net.
 	conn := client.New(&client.Host{Log: slog.New(slog.DiscardHandler), Metrics: new(client.Metrics), Grace: time.Minute, Serving: new(sync.WaitGroup)}, quietOwner{}, toClient)
 	conn.Greeted(client.Greeting{Login: &tds.Login7{Version: tds.V74}})
 	conn.Route(&client.Bucket{Metrics: &client.BucketMetrics{QuerySeconds: noMetric{}, ServerPackets: noMetric{}}})
-	c = newClient(conn, &Settings{Statements: prepared.NewStore(prepared.Limits{})}, &backendLogin{Login: serversession.Login{Format: response.Format{Version: tds.V74}}})
+	c = newClient(conn, &Settings{Statements: prepared.NewStore(prepared.Limits{})}, &backendLogin{Login: clientstate.Login{Login: serversession.Login{Format: response.Format{Version: tds.V74}}}})
 	r = newRequest(c, time.Now())
 	if !r.msg.take(tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, tds.DefaultPacketSize, tds.SQLBatch{Text: "SELECT 2"}.Append(nil, tds.V74)), tds.V74) {
 		t.Fatal("the request was not taken")

@@ -10,34 +10,35 @@ import (
 	"sluice.internal/sluice.git/internal/storedcode"
 )
 
-// A backendLogin is the catalogconn.Login of its client. Catalog queries use it on connections of
+// catalogLogin is the catalogconn.Login of a client. Catalog queries use it on connections of
 // their own, from other goroutines, and also after the client has gone.
+type catalogLogin struct{ client *backendLogin }
 
 // User implements storedcode.Login.
-func (l *backendLogin) User() string { return l.key.User }
+func (l catalogLogin) User() string { return l.client.Key.User }
 
 // Key implements catalogconn.Login.
-func (l *backendLogin) Key(string) backend.Key {
-	if l.shareable {
-		return l.key.Neutral()
+func (l catalogLogin) Key(string) backend.Key {
+	if l.client.shareable {
+		return l.client.Key.Neutral()
 	}
-	return l.key
+	return l.client.Key
 }
 
 // Connect implements storedcode.Login.
-func (l *backendLogin) Connect(ctx context.Context, _ string) (storedcode.Conn, error) {
+func (l catalogLogin) Connect(ctx context.Context, _ string) (storedcode.Conn, error) {
 	request := func() *bucket.Request {
-		r := &bucket.Request{Key: l.key, Digest: l.digest, Trusted: true}
-		l.own.Request(r, 0)
+		r := &bucket.Request{Key: l.client.Key, Digest: l.client.digest, Trusted: true}
+		l.client.Own.Request(r, 0)
 		return r
 	}
-	if l.shareable {
+	if l.client.shareable {
 		r := request()
-		r.LoginDatabase, r.Key = l.key.Database, l.key.Neutral()
-		conn, err := catalogconn.Lease(ctx, l.governor, r)
+		r.LoginDatabase, r.Key = l.client.Key.Database, l.client.Key.Neutral()
+		conn, err := catalogconn.Lease(ctx, l.client.governor, r)
 		if _, refused := errors.AsType[*backend.LoginError](err); !refused { // a logon trigger may refuse a neutral login
 			return conn, err
 		}
 	}
-	return catalogconn.Lease(ctx, l.governor, request())
+	return catalogconn.Lease(ctx, l.client.governor, request())
 }

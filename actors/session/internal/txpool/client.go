@@ -2,19 +2,20 @@ package txpool
 
 import (
 	"math/rand/v2"
+	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/prepared"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/clientrecovery"
+	"sluice.internal/sluice.git/actors/session/internal/clientstate"
 	"sluice.internal/sluice.git/actors/session/internal/deferred"
-	"sluice.internal/sluice.git/actors/session/internal/lastvalues"
 	"sluice.internal/sluice.git/actors/session/internal/loginvalues"
 	"sluice.internal/sluice.git/actors/session/internal/serversession"
-	"sluice.internal/sluice.git/actors/session/internal/serverstate"
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
 	"sluice.internal/sluice.git/actors/session/packets"
+	"sluice.internal/sluice.git/actors/session/reclaim"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/storedcode"
 	"sluice.internal/sluice.git/tds"
@@ -33,37 +34,36 @@ type Client struct {
 
 	// Only the goroutine that holds owner may use the remaining fields.
 	machine    txstate.Machine // copy of control.machine as of the owner's last step
-	pending    *Login          // nil after Start
 	lease      *bucket.Lease   // nil without a backend
-	server     packets.Conn    // the leased connection
+	server     *packets.Conn   // the leased connection
 	resting    *bucket.Lease   // released, but can be resumed until another client needs it
-	hold       hold
-	state      statement.State         // the client's settings and pins
+	state      clientstate.State
+	timer      *time.Timer             // wakes the idler; nil until it is first needed
+	habit      *reclaim.Habit          // the reset history of its application; nil: its backend is never reclaimed
+	code       storedcode.Client       // its view of the bucket's stored code
 	recovery   *clientrecovery.Session // nil: the client has no session recovery
 	handles    prepared.Handles
 	tran       deferred.Transaction
 	resets     resets
-	learned    observations
-	outOfStep  bool                  // a response could not be parsed
-	ownValues  statement.LoginValues // login values in which its backends must match the client
-	inferred   serverstate.Inferred
 	sharesFrom uint32 // connection age in seconds from which it may share again; see stopSharing
-	values     lastvalues.Client
-	code       storedcode.Client
-
-	reclaiming reclaiming
+	listed     bool   // it is in Settings.Idle
 }
 
 // New returns the service of a client whose login the bucket has verified.
 func New(conn *client.Conn, settings *Settings, login *Login) *Client {
-	c := newClient(conn, settings, &backendLogin{governor: conn.Bucket().Governor, key: login.Key, digest: login.Digest, kept: login.Kept, own: loginvalues.Of(login.Login7, &login.Key, &login.Match)})
-	c.pending = login
+	l := &backendLogin{governor: conn.Bucket().Governor, digest: login.Digest, kept: login.Kept}
+	l.Key, l.Own = login.Key, loginvalues.Of(login.Login7, &login.Key, &login.Match)
+	c := newClient(conn, settings, l)
+	c.login.pending = login
 	c.handles.BeginAt(rand.Int32N(prepared.Elsewhere))
 	return c
 }
 
 func newClient(conn *client.Conn, settings *Settings, login *backendLogin) *Client {
-	return &Client{conn: conn, settings: settings, login: login, values: lastvalues.New(), died: conn.Owner().BackendDied, handles: settings.Statements.NewHandles()}
+	c := &Client{conn: conn, settings: settings, login: login, died: conn.Owner().BackendDied, handles: settings.Statements.NewHandles()}
+	login.Policy = settings.policyFor(conn)
+	c.state = clientstate.New(&login.Login, &c.machine, &c.code)
+	return c
 }
 
 // Traits implements client.Service.
@@ -75,8 +75,8 @@ func (*Client) Traits() client.Traits {
 func (c *Client) Start(g bucket.Grant) {
 	c.owner.acquire()
 	defer c.owner.release()
-	login, answer := c.pending, g.Answer
-	c.pending = nil
+	login, answer := c.login.pending, g.Answer
+	c.login.pending = nil
 	c.login.learn(answer, login.Login7, c.conn.Version())
 	c.conn.Pass.SetHome(answer.Database)
 	if len(answer.Infos) > 0 {
@@ -85,11 +85,13 @@ func (c *Client) Start(g bucket.Grant) {
 	var features []tds.Feature
 	if login.Recovery != nil {
 		l := clientrecovery.Login{Login7: login.Login7, Keys: login.Recovery, Answer: answer, Defaults: &c.login.Base}
-		session, resumed, feature, err := clientrecovery.Begin(l, &c.state)
+		var state statement.State
+		session, resumed, feature, err := clientrecovery.Begin(l, &state)
 		if err != nil {
 			c.conn.Refuse(c.conn.Error(refusal.NotRecovered, err, ""))
 			return
 		}
+		c.state.Adopt(state)
 		c.recovery, answer, features = session, resumed, []tds.Feature{feature}
 	}
 	c.conn.Accept(client.Acceptance{Tokens: answer.Append(nil, login.Login7, features...), PacketSize: answer.PacketSize, Movable: c.recovery != nil})
@@ -100,12 +102,15 @@ func (c *Client) session() *serversession.Session {
 	return serversession.Of(c.lease.Conn, c.settings.Statements)
 }
 
+// showPins publishes the pins to operators and metrics.
+func (c *Client) showPins() { c.conn.Pins.Set(c.state.Pins(), c.settings.Pins) }
+
 // step applies an event to the state machine.
 func (c *Client) step(e txstate.Event) (d txstate.Decision) {
 	d, c.machine = c.control.step(e)
 	switch {
 	case c.machine.Stage() == txstate.Over: // keep the last value: after a timeout, the connection outlives its transaction
-	case c.machine.Open() || c.outOfStep:
+	case c.machine.Open() || c.state.OutOfStep():
 		c.conn.SetTransaction(client.OpenTransaction)
 	case c.machine.Deferred():
 		c.conn.SetTransaction(client.EmptyTransaction)
@@ -147,8 +152,7 @@ func (c *Client) Close(how bucket.GiveBack) bucket.GiveBack {
 	}
 	c.owner.submit(func() {
 		c.on(txstate.EvClosed)
-		c.reclaiming.withdraw(c)
-		c.hold.stop()
+		idler{c}.stop()
 		c.handles.Close()
 		c.code.Close()
 		if how == bucket.Unused { // a backend that is still held cannot be unused

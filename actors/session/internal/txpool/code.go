@@ -1,11 +1,12 @@
 package txpool
 
 import (
-	"slices"
+	"errors"
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/actors/session/internal/clientstate"
 	"sluice.internal/sluice.git/actors/session/internal/query"
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
 	"sluice.internal/sluice.git/actors/statement"
@@ -13,10 +14,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// This file connects package storedcode to requests. A request may wait for a lookup only before it
-// acquires a backend. Code is "unread" if the node does not have its definition yet. Running unread
-// code pins the client until the definition is read. If the backend must be released earlier, the code
-// is "owed", and the client's next request waits for the definition.
+// This file connects package storedcode to requests. Code is "unread" if the node does not have its
+// definition yet. A request waits for definitions before it acquires a backend. If they are late it may
+// run without them, and its client then keeps the backend until they are read (idle.go).
 
 // analyzer returns the analyzer for a request that runs with settings s.
 func (c *Client) analyzer(s *statement.Settings) statement.Judge {
@@ -25,7 +25,7 @@ func (c *Client) analyzer(s *statement.Settings) statement.Judge {
 	if library == nil || j.Unseen == statement.PinUnseen {
 		return j
 	}
-	at := storedcode.Place{User: c.login.key.User, Home: c.login.key.Database, Database: s.Database()}
+	at := storedcode.Place{User: c.login.Key.User, Home: c.login.Key.Database, Database: s.Database()}
 	if at.Database == "" {
 		at.Database = c.login.Base.Database()
 	}
@@ -33,14 +33,15 @@ func (c *Client) analyzer(s *statement.Settings) statement.Judge {
 		j.Unseen = statement.PinUnseen // the current database is unknown
 		return j
 	}
-	c.code.Begin(library, at, c.login)
+	c.code.Begin(library, at, catalogLogin{c.login})
 	j.Code, j.Impersonating = &c.code, c.state.Impersonating()
 	return j
 }
 
 // analyzeAgain analyzes the request with what is known of stored code now. A request that has
 // waited for a lookup need not see the changes that were announced meanwhile.
-func (c *Client) analyzeAgain(r *request, afterLookup bool) {
+func (r *request) analyzeAgain(afterLookup bool) {
+	c := r.client
 	event := c.code.Event()
 	j := c.analyzer(&r.analysis.want)
 	if afterLookup {
@@ -52,189 +53,168 @@ func (c *Client) analyzeAgain(r *request, afterLookup bool) {
 	case r.analysis.known:
 		r.analyzeWhole(j)
 	}
-	c.decideNeeds(r)
+	r.decideNeeds()
 }
 
-// transacts reports whether a request with effects e runs in a transaction, or may begin one.
-func (c *Client) transacts(r *request, e statement.Effects) bool {
-	return r.msg.typ == tds.PacketTransMgr || c.machine.Deferred() || c.machine.Open() || e&(statement.Begins|statement.Implicit) != 0
+func (r *request) mayRunCode() bool {
+	return r.client.settings.library() != nil && !r.msg.ignored && r.msg.typ != tds.PacketBulkLoad
+}
+
+// binds reports whether the client may be unable to change backends before it runs more than v shows.
+func (r *request) binds(v *statement.Verdict) bool {
+	return r.needs.Any(clientstate.NeedsTransaction) || !r.msg.complete || v.Pins()
 }
 
 // lookUp starts to read the code that the request needs. It returns nil if nothing is in progress.
-func (c *Client) lookUp(r *request) *storedcode.Lookup {
-	if c.settings.library() == nil || r.msg.ignored || r.msg.typ == tds.PacketBulkLoad {
+func (r *request) lookUp() *storedcode.Lookup {
+	if !r.mayRunCode() {
 		return nil
 	}
 	v := r.known()
-	return c.code.Request(v, c.transacts(r, v.Effects) || !r.msg.complete)
+	return r.client.code.Request(v, r.binds(v))
 }
 
-// awaitCode waits, without a backend, for the definitions of owed code and of the code that the
-// request runs.
-func (w checkout) awaitCode() (waited bool, err error) {
-	c, r := w.c, w.r
-	if c.conn.Lane().IsBranch() {
-		return false, nil
+// doubt returns what is not known of the request's code.
+func (r *request) doubt() storedcode.Doubt {
+	if !r.mayRunCode() {
+		return storedcode.Doubt{}
 	}
-	if c.code.Unread.Owed() || c.code.Unread.Lost() != "" {
-		if waited, err = true, w.awaitOwedCode(); err != nil {
-			return waited, err
-		}
-		c.analyzeAgain(r, false)
-	}
-	if r.effects()&(statement.NeedsError|statement.NeedsRowCount) != 0 {
-		return waited, nil // the lookup could reset the backend that has these values
-	}
-	deadline := time.Now().Add(storedcode.MaxWait)
+	v := r.known()
+	return r.client.code.Doubt(v, r.binds(v))
+}
+
+// awaitLookup waits for the request's code until a deadline.
+func (r *request) awaitLookup(deadline time.Time) error {
 	for range 2 { // the first definitions may reveal more references
-		lookup := c.lookUp(r)
+		lookup := r.lookUp()
 		if lookup == nil {
 			break
 		}
-		if waited, err = true, w.awaitWithoutBackend(func(stop <-chan struct{}) { lookup.Wait(deadline, stop) }); err != nil {
-			return waited, err
-		}
-		c.analyzeAgain(r, true)
-	}
-	return waited, nil
-}
-
-// awaitOwedCode waits for the definitions of code that ran on a released backend. It returns an error
-// on timeout, or if that code left session state which is now lost.
-func (w checkout) awaitOwedCode() error {
-	c, r := w.c, w.r
-	unread, deadline := &c.code.Unread, r.msg.start.Add(max(c.settings.QueueTimeout, storedcode.MaxWait))
-	for c.learnCode(); unread.Owed() && unread.Lost() == ""; c.learnCode() {
-		if !time.Now().Before(deadline) {
-			e := c.conn.Error(refusal.CodeUnread, nil, "")
-			e.Waited = time.Since(r.msg.start)
-			return e
-		}
-		if err := w.awaitWithoutBackend(func(stop <-chan struct{}) { unread.Await(time.Until(deadline), stop) }); err != nil {
+		r.run.lookedUp = true
+		if err := r.await(func(stop <-chan struct{}) { lookup.Wait(deadline, stop) }); err != nil {
 			return err
 		}
-	}
-	if unread.Lost() != "" {
-		return c.codeStateLost()
+		r.analyzeAgain(true)
 	}
 	return nil
 }
 
-// codeStateLost returns the error for a client whose unread code has turned out to leave state.
-func (c *Client) codeStateLost() *refusal.Error {
-	return c.conn.Error(refusal.StateLost, nil, "the definition of "+c.code.Unread.Lost()+" could not be read in time, and it leaves session state")
-}
-
-// awaitWithoutBackend calls wait. An attention or a disconnect signals stop, as for a queued request.
-func (w checkout) awaitWithoutBackend(wait func(stop <-chan struct{})) error {
-	c, r := w.c, w.r
+// await calls wait. An attention or a disconnect signals stop, as for a queued request.
+func (r *request) await(wait func(stop <-chan struct{})) error {
+	c := r.client
 	a := &acquisition{request: new(bucket.Request), signal: make(chan struct{}, 1)}
-	if !c.control.beginWait(a) {
-		return bucket.ErrWithdrawn
+	if c.control.beginWait(a) {
+		r.watchClient(c.conn.Now())
+		wait(a.signal)
+		if refused := c.control.endWait(); refused != nil {
+			return refused
+		}
+		if !a.woken.Load() {
+			return nil
+		}
 	}
-	c.watchClient(r, c.conn.Now())
-	wait(a.signal)
-	if refused := c.control.endWait(); refused != nil {
-		return refused
+	if m := c.control.current(); m.Wanted() { // no other goroutine has recorded the disconnect
+		c.on(txstate.EvLeft)
 	}
-	if a.woken.Load() {
-		return bucket.ErrWithdrawn
+	return bucket.ErrWithdrawn
+}
+
+// admissionInterval is how often a request that may not run yet asks again.
+const admissionInterval = 250 * time.Millisecond
+
+// awaitCode waits, without a backend, until the request's code is known or may run unread.
+func (w checkout) awaitCode() error {
+	c, r := w.c, w.r
+	if c.conn.Lane().IsBranch() || !r.mayRunCode() || r.effects()&(statement.NeedsError|statement.NeedsRowCount) != 0 {
+		return nil // a lookup could reset the backend that has these values
 	}
+	begun := c.conn.Now()
+	if err := r.awaitLookup(begun.Add(storedcode.MaxWait)); err != nil {
+		return err
+	}
+	for !w.admitted() {
+		if time.Since(begun) >= max(c.settings.QueueTimeout, storedcode.MaxWait) {
+			e := c.conn.Error(refusal.CodeUnread, nil, "")
+			e.Waited = time.Since(begun)
+			return e
+		}
+		r.run.lookedUp = true
+		err := r.await(func(stop <-chan struct{}) {
+			select {
+			case <-r.lookUp().Done():
+			case <-time.After(admissionInterval):
+			case <-stop:
+			}
+		})
+		if err != nil {
+			return err
+		}
+		r.analyzeAgain(true)
+	}
+	r.run.assumed |= clientstate.Assumed(r.doubt())
 	return nil
 }
+
+func (w checkout) admitted() bool {
+	unread := len(w.r.known().Unread()) > 0
+	if !unread && !w.r.needs.Any(clientstate.NeedsTransaction) || w.c.settings.Silenced.Has(statement.UnseenCode) {
+		return true
+	}
+	return w.c.code.Admit(unread, clientstate.Admits)
+}
+
+// waitWithBackend is how long a request that has a backend waits for a lookup, unless it would
+// otherwise be refused. The lookup may need that very connection.
+const waitWithBackend = 250 * time.Millisecond
 
 // updateAnalysis brings the analysis of a request up to date once it has a backend.
-func (c *Client) updateAnalysis(r *request) {
+func (w preparation) updateAnalysis() error {
+	c, r := w.c, w.r
 	if c.settings.library() != nil && (c.code.Stale() || len(r.known().Unread()) > 0) {
-		c.learnCode()
-		c.analyzeAgain(r, r.run.lookedUp && time.Since(r.msg.start) < storedcode.MaxWait)
-		c.lookUp(r) // so that the code is likely to be known when the response ends
+		c.state.CodeRead(c.conn.Now())
+		r.analyzeAgain(r.run.lookedUp && time.Since(r.msg.start) < storedcode.MaxWait)
+		r.lookUp() // so that the code is likely to be known when the response ends
 	}
+	r.run.doubt = r.doubt()
+	if r.run.assumed != 0 || !c.state.AwaitsLookup(r.run.doubt) {
+		return nil
+	}
+	wait := waitWithBackend
+	if !c.machine.Free() && c.state.Lacks(r.run.doubt.Used) != 0 {
+		wait = storedcode.MaxWait
+	}
+	if r.awaitLookup(time.Now().Add(wait)) != nil {
+		return query.ErrCancelled
+	}
+	r.run.doubt = r.doubt()
+	return nil
 }
 
-// learnCode applies the effects of unread code whose definitions have arrived.
-func (c *Client) learnCode() {
-	c.code.Resolve(c.settings.Silenced, func(ref statement.Reference, m *statement.Module) {
-		c.usedLoginValues(m.LoginValues())
-		c.state.Learn(ref, m, time.Now())
+// leaveRoom delays a request that would bind the last connection of the pool, unless its client could
+// read stored code on that connection. It returns errPostponed if a lookup needs the connection.
+func (w preparation) leaveRoom() error {
+	c, r, v := w.c, w.r, w.r.known()
+	if !r.mayRunCode() || !r.binds(v) || c.code.Occupy(!w.mayMove(v) || c.settings.Silenced.Has(statement.UnseenCode)) {
+		return nil
+	}
+	var broken error
+	lends := c.state.RunsCatalogQueries() && c.code.ReadsAlone(func(q *storedcode.Loan) (rows []string, err error) {
+		rows, _, broken = r.prober().Texts(q.Kind, storedcode.Batch(q.Query), storedcode.MaxResponse)
+		return rows, broken
 	})
-}
-
-// holdForCode decides whether the client keeps its backend only because of unread code. open means
-// that a transaction is open.
-func (c *Client) holdForCode(open bool) {
-	unread := &c.code.Unread
-	switch {
-	case !unread.Pending():
-	case c.settings.Silenced.Has(statement.UnseenCode):
-		unread.Discard()
-	case open || slices.ContainsFunc(c.state.Pins(), func(pin statement.Pin) bool { return !pin.AwaitsCode() && !c.settings.Silenced.Has(pin.Reason) }):
-		unread.EndHold()
-	case !unread.Hold():
-		c.giveUpForCode()
+	if errors.Is(broken, query.ErrCancelled) || !query.Answered(broken) {
+		return broken
 	}
-}
-
-// giveUpForCode replaces the pins of unread code with what that code is assumed to leave. The
-// backend's next cleaning undoes whatever else it has left.
-func (c *Client) giveUpForCode() {
-	c.session().RequireCleaning()
-	c.code.Unread.GiveUp(func(ref statement.Reference, m *statement.Module) { c.state.Learn(ref, m, time.Now()) })
-}
-
-// watchCode starts reading the definitions of an idle client's unread code, and calls codeArrived
-// afterwards.
-func (c *Client) watchCode() {
-	if !c.code.Unread.Pending() && !c.code.Unread.Owed() {
-		return
+	if c.code.Occupy(lends) {
+		return nil
 	}
-	c.code.Watch(c.conn.Go, func(giveWay bool) { c.owner.submit(func() { c.codeArrived(giveWay) }) })
-}
-
-// codeArrived updates an idle client's pins after watchCode. giveWay means that the client must stop
-// holding its backend for code that is still unread.
-func (c *Client) codeArrived(giveWay bool) {
-	if c.machine.Stage() != txstate.Idle {
-		return
+	var needed bool
+	if r.await(func(stop <-chan struct{}) { needed = c.code.AwaitRoom(!r.run.yielded, stop) }) != nil {
+		return query.ErrCancelled
 	}
-	c.code.Unread.Woken()
-	held := c.code.Unread.Held()
-	if c.learnCode(); giveWay && c.code.Unread.Held() {
-		c.giveUpForCode()
+	if needed {
+		r.run.yielded = true
+		return w.moveToOtherBackend()
 	}
-	switch {
-	case c.lease == nil || !c.machine.Pinned():
-	case c.machine.Open() || held && c.code.Unread.Held():
-		c.conn.Pins.Set(c.state.Pins(), c.settings.Pins)
-	default:
-		c.settleIdle()
-	}
-	c.watchCode()
-}
-
-// settleIdle reads back an idle client's uncertain state, and releases its backend unless a pin
-// remains.
-func (c *Client) settleIdle() {
-	s := c.session()
-	if c.stateUnsettled() && !pinnedBy(&c.state, statement.BulkLoad) && (!c.values.IsReader() || c.values.SurvivesQuery()) {
-		link := c.idleLink(idleQueryTimeout)
-		defer link.close()
-		if err := c.readBack(&link.prober); !query.Answered(err) {
-			c.conn.BackendFailed(c.conn.Loss(c.lease, err), false)
-			return
-		}
-		c.state.Settle(c.state.Settings.Relative(c.login.Base), time.Now())
-	}
-	const context = 1<<statement.ContextInfo | 1<<statement.SessionKeys // all that stored code can change
-	had := s.Settings()
-	s.SetSettings(c.state.Settings.Forget(had.Unknown() &^ context))
-	pinned := c.mustKeep("", false, time.Now())
-	c.conn.Pins.Set(c.state.Pins(), c.settings.Pins)
-	if pinned {
-		c.reclaiming.offer(c, c.conn.Born().Add(c.reclaiming.idleSince))
-	} else if d := c.on(txstate.EvUnpinned); d.Release {
-		c.releaseIdle(d.How)
-	} else {
-		c.hold.start(c)
-	}
+	return nil
 }

@@ -38,7 +38,8 @@ const never = math.MaxUint32
 
 // shares reports whether the client uses neutral backends. A branch does not, because it could not
 // fall back to another backend.
-func (c *Client) shares() bool {
+func (w checkout) shares() bool {
+	c := w.c
 	return c.login.shareable && !c.conn.Lane().IsBranch() && (c.sharesFrom == 0 || c.conn.Age() >= time.Duration(c.sharesFrom)*time.Second)
 }
 
@@ -46,13 +47,13 @@ func (c *Client) shares() bool {
 func (c *Client) stopSharing(while time.Duration, why error) {
 	c.sharesFrom = uint32((c.conn.Age() + while) / time.Second)
 	c.conn.Host().Log.Debug("database cannot use a shared connection; logging in to it directly",
-		"bucket", c.conn.Bucket().ID, "user", c.login.key.User, "database", c.login.key.Database, "err", why)
+		"bucket", c.conn.Bucket().ID, "user", c.login.Key.User, "database", c.login.Key.Database, "err", why)
 }
 
 // reportRoleError handles a server that may no longer be primary. Neutral backends serve many
 // databases, so they are retired only if a login to the client's own reaches another server.
 func (c *Client) reportRoleError(s *serversession.Session, number int32) {
-	c.lease.Conn.ReportRoleError(number, c.login.key.Database)
+	c.lease.Conn.ReportRoleError(number, c.login.Key.Database)
 	switch why := fmt.Errorf("error %d", number); {
 	case s.Routed():
 		c.stopSharing(unsharedAfterMove, why)
@@ -63,8 +64,7 @@ func (c *Client) reportRoleError(s *serversession.Session, number int32) {
 
 // nameDatabase makes a request ask for a neutral backend, if the client uses those.
 func (w checkout) nameDatabase(req *bucket.Request) {
-	c := w.c
-	if c.shares() {
+	if w.shares() {
 		req.LoginDatabase, req.Key = req.Key.Database, req.Key.Neutral()
 	}
 }
@@ -146,7 +146,7 @@ func (w preparation) finishReset() {
 		c.tran = deferred.Transaction{}
 		r.msg.setTransaction(0)
 	}
-	c.applyClientReset(r, c.conn.Now())
+	c.state.Reset(r.msg.keepsTransaction(), c.conn.Now())
 	c.recovery.Reset()
 	w.s.SetUser(c.resets.count)
 	r.msg.reset, r.run.resetAhead, r.response.prefixed = false, true, true

@@ -58,7 +58,7 @@ func promises(a *backend.Answer) uint32 {
 // newer ones take its place.
 func (l *backendLogin) leave(b *client.Bucket) {
 	if l.kept != 0 {
-		_ = b.Governor.Tell(bucket.Left{Key: l.key, Digest: l.digest, Kept: l.kept})
+		_ = b.Governor.Tell(bucket.Left{Key: l.Key, Digest: l.digest, Kept: l.kept})
 	}
 }
 
@@ -114,9 +114,10 @@ func (w checkout) move(id string) error {
 	}
 	c.login.leave(from)
 	c.login, c.settings, c.handles.Server = login, to.Settings, server
-	c.reclaiming.habit = nil
+	login.Policy, c.habit = to.Settings.policyFor(c.conn), nil
+	c.state.Moved(&login.Login)
 	c.recovery.Rekey(to.Recovery)
-	c.analyzeAgain(r, false)
+	r.analyzeAgain(false)
 	router.Moved(c.conn)
 	return nil
 }
@@ -125,7 +126,7 @@ func (w checkout) move(id string) error {
 func (w checkout) exportLogin() (*tds.Login7, error) {
 	c := w.c
 	reply := make(chan *tds.Login7, 1)
-	err := c.conn.Bucket().Governor.Tell(bucket.Export{Key: c.login.key, Digest: c.login.digest, Reply: func(l *tds.Login7) { reply <- l }})
+	err := c.conn.Bucket().Governor.Tell(bucket.Export{Key: c.login.Key, Digest: c.login.digest, Reply: func(l *tds.Login7) { reply <- l }})
 	if err == nil {
 		if l := <-reply; l != nil {
 			return l, nil
@@ -140,10 +141,10 @@ func (w checkout) exportLogin() (*tds.Login7, error) {
 func (w checkout) logIn(to *Destination, stored *tds.Login7) (*backendLogin, string, error) {
 	c := w.c
 	login, hello := *c.login, *stored
-	login.governor, login.key.Holder = to.Bucket.Governor, to.Holder
-	login.key.User, login.digest, hello.Password = stored.UserName, to.Digest, ""
+	login.governor, login.Key.Holder = to.Bucket.Governor, to.Holder
+	login.Key.User, login.digest, hello.Password = stored.UserName, to.Digest, ""
 	c.conn.Usage.BeginWait(nil)
-	g := w.send(&bucket.Request{Session: c.conn.Owner().ID(), Key: login.key, Digest: login.digest, Login: stored, Credential: to.Credential, AnswerOnly: true, From: c.conn.IP()})
+	g := w.send(&bucket.Request{Session: c.conn.Owner().ID(), Key: login.Key, Digest: login.digest, Login: stored, Credential: to.Credential, AnswerOnly: true, From: c.conn.IP()})
 	c.conn.Usage.EndWait(g, c.conn.Now())
 	if refused := (*backend.LoginError)(nil); errors.As(g.Err, &refused) {
 		return nil, "", obstacle("the new server rejected the login: " + strings.TrimSuffix(refused.Errors[0].Text, "."))

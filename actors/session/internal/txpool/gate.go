@@ -73,7 +73,7 @@ func (w checkout) awaitResume(v *client.Verdict) (*client.Verdict, error) {
 	c, r := w.c, w.r
 	a := &acquisition{request: new(bucket.Request), signal: make(chan struct{}, 1)}
 	if c.control.beginWait(a) {
-		c.watchClient(r, c.conn.Now())
+		r.watchClient(c.conn.Now())
 		next, err := c.conn.AwaitResume(v, r.msg.start, a.signal)
 		refused := c.control.endWait()
 		if !errors.Is(err, client.ErrWoken) {
@@ -114,7 +114,7 @@ func (w preparation) recheckGate() error {
 	switch {
 	case v == nil:
 		return nil
-	case c.machine.Free() && !c.outOfStep && r.msg.typ != tds.PacketBulkLoad:
+	case c.machine.Free() && !c.state.OutOfStep() && r.msg.typ != tds.PacketBulkLoad:
 		return w.moveToOtherBackend()
 	case v.Pause != "":
 		var err error

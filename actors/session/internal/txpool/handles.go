@@ -113,7 +113,7 @@ func (w preparation) realHandle(number int32) (real int32, ok bool, err error) {
 func (w preparation) planHandles() {
 	c, r := w.c, w.r
 	prepare := r.plan.PrepareCombined
-	if c.outOfStep {
+	if c.state.OutOfStep() {
 		prepare = r.plan.Prepare
 	}
 	prepare(r.msg.payload(), &r.rpc, &c.handles, w.s.Prepared, r.scope(), c.machine.Transaction())
@@ -154,4 +154,18 @@ func (l *longRequest) sendRewritten(payload []byte, last bool) error {
 			return err
 		}
 	}
+}
+
+// prepares reports whether the request is an RPC that prepares statements.
+func (r *request) prepares() bool {
+	if !r.analysis.handles {
+		return false
+	}
+	for i := range r.rpc.Len() {
+		switch r.rpc.At(i).Proc {
+		case tds.ProcPrepare, tds.ProcPrepExec, tds.ProcCursorPrepare, tds.ProcCursorPrepExec:
+			return true
+		}
+	}
+	return false
 }

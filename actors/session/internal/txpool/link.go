@@ -2,6 +2,7 @@ package txpool
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"sync"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
 	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/internal/roundtrip"
+	"sluice.internal/sluice.git/internal/storedcode"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -22,7 +24,7 @@ import (
 // openLink points a link at the client's backend.
 func (c *Client) openLink(l *serversession.Link, walker *tds.Walker, by serversession.Supervisor) {
 	m := c.conn.Bucket().Metrics
-	l.Session, l.Wire, l.PacketSize, l.Walker, l.Supervisor = c.session(), &c.server, c.conn.PacketSize(), walker, by
+	l.Session, l.Wire, l.PacketSize, l.Walker, l.Supervisor = c.session(), c.server, c.conn.PacketSize(), walker, by
 	l.Meters = serversession.Meters{Resets: m.Resets, Replays: m.Replays, RoundTrips: m.RoundTrips}
 }
 
@@ -60,7 +62,7 @@ func (s *requestSupervisor) Begin(sends bool) error {
 		if err := r.checkAlive(); err != nil {
 			return err
 		}
-		c.watchClient(r, c.conn.Now())
+		r.watchClient(c.conn.Now())
 	}
 	if !c.control.beginQuery(s.pollAt()) {
 		return query.ErrCancelled
@@ -106,6 +108,7 @@ type idleLink struct {
 	serversession.Link
 	client  *Client
 	timeout time.Duration
+	lent    bool // it runs a catalog query
 	walker  tds.Walker
 	prober  query.Prober
 }
@@ -121,7 +124,7 @@ func (c *Client) idleLink(timeout time.Duration) *idleLink {
 }
 
 func (l *idleLink) close() {
-	l.Link, l.client = serversession.Link{}, nil
+	l.Link, l.client, l.lent = serversession.Link{}, nil, false
 	idleLinks.Put(l)
 }
 
@@ -131,12 +134,50 @@ func (l *idleLink) Begin(bool) error {
 }
 
 // Overdue implements serversession.Supervisor.
-func (l *idleLink) Overdue(bool) (cancel bool, err error) { return false, errIdleTimeout }
+func (l *idleLink) Overdue(cancelled bool) (cancel bool, err error) {
+	if cancelled || !l.lent {
+		return false, errIdleTimeout
+	}
+	return true, l.client.lease.Conn.Net.SetReadDeadline(time.Now().Add(lentCancelTimeout))
+}
 
 // End implements serversession.Supervisor.
 func (l *idleLink) End(kind roundtrip.Kind, result *query.Result, resets bool, err error) {
 	_ = l.client.lease.Conn.Net.SetReadDeadline(time.Time{})
-	l.client.reportQuery(kind.Purpose(), result, resets, err)
+	if !l.lent { // the library reports its own failures
+		l.client.reportQuery(kind.Purpose(), result, resets, err)
+	}
+}
+
+// lentCancelTimeout is how long a server may take to acknowledge that a catalog query was cancelled.
+// Giving up costs the client its session.
+const lentCancelTimeout = time.Minute
+
+var errOddResult = errors.New("session: the client's options have changed the result of a catalog query")
+
+// lend runs a catalog query in the client's session, and closes the link. The query's options end with
+// its scope, it generates no identity value, and @@ROWCOUNT is saved for a request that reads it.
+func (l *idleLink) lend(loan *storedcode.Loan) error {
+	defer l.close()
+	l.lent = true
+	if err := l.client.state.Values().SaveRowCount(&l.Session.Values, &l.prober); !query.Answered(err) {
+		loan.Return(nil, err)
+		return err
+	}
+	rows, whole, err := l.prober.Texts(loan.Kind, storedcode.Batch(loan.Query), storedcode.MaxResponse)
+	switch {
+	case errors.Is(err, query.ErrCancelled):
+		loan.Return(nil, context.DeadlineExceeded)
+		l.timeout = idleQueryTimeout
+		return l.WithdrawCancelReport()
+	case errors.Is(err, tds.ErrNotScalar):
+		loan.Return(nil, errOddResult)
+	case err == nil && !whole:
+		loan.Return(nil, storedcode.ErrTooLong)
+	default:
+		loan.Return(rows, err)
+	}
+	return err
 }
 
 var errNoMessage = errors.New("the server reported a failure without a message")
@@ -158,14 +199,14 @@ func (c *Client) reportQuery(why roundtrip.Purpose, result *query.Result, resets
 	default:
 		return
 	}
-	database := cmp.Or(c.state.Settings.Database(), c.conn.Pass.CurrentDatabase())
-	c.conn.Bucket().Metrics.Failures.Report(roundtrip.Failure{Purpose: why, Database: database, User: c.login.key.User, Err: err})
+	database := cmp.Or(c.state.Settings().Database(), c.conn.Pass.CurrentDatabase())
+	c.conn.Bucket().Metrics.Failures.Report(roundtrip.Failure{Purpose: why, Database: database, User: c.login.Key.User, Err: err})
 }
 
 // reportRefusedReset tells the bucket if the server has refused a reset, because the login may
 // have been disabled or its password changed.
 func (c *Client) reportRefusedReset(found *response.Summary) {
 	if found.RefusedReset(c.conn.Version()) {
-		_ = c.conn.Bucket().Governor.Tell(bucket.ResetRefused{User: c.login.key.User, Number: found.Number()})
+		_ = c.conn.Bucket().Governor.Tell(bucket.ResetRefused{User: c.login.Key.User, Number: found.Number()})
 	}
 }

@@ -3,9 +3,8 @@ package txpool
 import (
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/actors/session/internal/loginvalues"
+	"sluice.internal/sluice.git/actors/session/internal/clientstate"
 	"sluice.internal/sluice.git/actors/session/internal/response"
-	"sluice.internal/sluice.git/actors/session/internal/serversession"
 	"sluice.internal/sluice.git/actors/session/recovery"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/tds"
@@ -26,20 +25,18 @@ type Login struct {
 // backendLogin holds the credentials with which the client requests backends, and describes their new
 // sessions. It is immutable after Start, and is replaced when the client moves to another bucket.
 type backendLogin struct {
-	serversession.Login
+	clientstate.Login
+	pending   *Login // nil after Start
 	governor  bucket.Ref
-	key       backend.Key
 	digest    bucket.Digest
 	kept      uint64
 	told      uint32 // checksum of the login response; see promises
-	own       loginvalues.Own
-	recovers  bool // the server reports state that a new login would not have
-	shareable bool // neutral backends can serve it
+	shareable bool   // neutral backends can serve it
 }
 
 // learn records what the server's answer to the login says about its sessions.
 func (l *backendLogin) learn(a *backend.Answer, hello *tds.Login7, v tds.Version) {
-	l.Traits, l.recovers, l.Format = a.Traits, a.Recovers(), response.FormatOf(v, hello, a.Features)
+	l.Traits, l.Recovers, l.Format = a.Traits, a.Recovers(), response.FormatOf(v, hello, a.Features)
 	l.told = promises(a)
 	l.shareable = a.Shareable
 	odbc := hello.OptionFlags2&tds.LoginODBC != 0 || hello.TypeFlags&tds.LoginOLEDB != 0

@@ -83,7 +83,7 @@ func (r *request) checkRest() {
 	if r.err, r.run.fatal = why, why.Fatal; !why.Fatal {
 		r.run.refusal, _ = c.conn.Wire.ReportError(why)
 	}
-	c.values.Refused()
+	c.state.Values().Refused()
 	r.discarded()
 }
 

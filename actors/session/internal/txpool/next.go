@@ -45,8 +45,8 @@ func (w *conclusion) nestNext() error {
 	c, next := w.c, &w.r.next.tran
 	err := next.Nest(w.r.link(), c.machine.Transaction(), c.conn.Version())
 	if err == nil {
-		w.s.SetSettings(next.ApplyIsolation(w.s.Settings(), c.conn.Version()))
-		c.setIsolation(next.Isolation())
+		c.session().SetSettings(next.ApplyIsolation(c.session().Settings(), c.conn.Version()))
+		c.state.SetIsolation(next.Isolation(), w.Now)
 	}
 	return err
 }

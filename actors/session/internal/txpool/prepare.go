@@ -5,12 +5,14 @@ import (
 
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
+	"sluice.internal/sluice.git/actors/session/internal/clientstate"
 	"sluice.internal/sluice.git/actors/session/internal/lastvalues"
 	"sluice.internal/sluice.git/actors/session/internal/query"
 	"sluice.internal/sluice.git/actors/session/internal/serversession"
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
 	"sluice.internal/sluice.git/actors/session/packets"
 	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/storedcode"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -20,18 +22,17 @@ import (
 func (c *Client) prepare(r *request) txstate.Decision {
 	r.run.fresh = !c.machine.Kept()
 	r.run.unchecked = r.run.fresh
-	c.updateAnalysis(r)
 	w := preparation{c, r, c.session(), r.link()}
 	answer, rolledBack, err := w.makeReady()
 	if err == nil && answer == nil && w.s.Neutral() && !w.inDatabase() {
 		err = serversession.ErrNotEntered
 	}
 	if stopped, ok := errors.AsType[gateError](err); ok {
-		return c.refusePrepared(r, stopped.why)
+		return w.refuse(stopped.why)
 	}
 	if lost, ok := errors.AsType[lastvalues.Lost](err); ok {
 		r.plan.NotRun()
-		return c.refusePrepared(r, r.lostValueError(lost, r.known()))
+		return w.refuse(r.lostValueError(lost, r.known()))
 	}
 	switch {
 	case errors.Is(err, packets.ErrNotSilent):
@@ -42,14 +43,15 @@ func (c *Client) prepare(r *request) txstate.Decision {
 	case errors.Is(err, query.ErrCancelled):
 		return c.step(txstate.Event{Kind: txstate.EvReady, Interrupted: true})
 	case err != nil:
-		// The next backend then gets a BEGIN of its own, which every server announces.
-		c.learned.unannounced = c.learned.unannounced || errors.Is(err, serversession.ErrSpareUnknown)
+		if errors.Is(err, serversession.ErrSpareUnknown) {
+			c.state.NotAnnounced() // the next backend gets a BEGIN of its own, which every server announces
+		}
 		r.err = c.conn.Error(refusal.BackendLost, err, "failed to prepare the connection for this client")
 		c.conn.Host().Log.Warn("closing backend: failed to prepare it for a client", "bucket", c.conn.Bucket().ID, "err", err)
 		// Other backends would refuse the same settings.
 		return c.step(txstate.Event{Kind: txstate.EvUnready, Stale: r.stale() && !query.IsServerError(err)})
 	case answer != nil:
-		return c.answerEarly(r, answer, rolledBack)
+		return w.answerEarly(answer, rolledBack)
 	}
 	if r.run.resetsFirst = w.s.NeedsReset(); r.ourReset() {
 		client.Inc(c.conn.Bucket().Metrics.Resets)
@@ -72,8 +74,14 @@ type preparation struct {
 // rolledBack means that the client's transaction has ended with it.
 func (w preparation) makeReady() (answer []byte, rolledBack bool, err error) {
 	r := w.r
-	if answer, err = w.restoreSession(); err == nil && answer == nil && r.needs.any(needsLoginValues) {
+	if err = w.updateAnalysis(); err == nil {
+		answer, err = w.restoreSession()
+	}
+	if err == nil && answer == nil && (r.needs.Any(clientstate.NeedsLoginValues) || r.run.doubt != storedcode.Doubt{}) {
 		err = w.requireLoginValues()
+	}
+	if err == nil && answer == nil {
+		err = w.leaveRoom()
 	}
 	if err == nil && answer == nil && w.c.machine.Deferred() {
 		answer, err = w.beginTransaction()
@@ -86,13 +94,13 @@ func (w preparation) makeReady() (answer []byte, rolledBack bool, err error) {
 		return answer, rolledBack, err
 	}
 	err = w.link.DropSpare()
-	if err == nil && r.needs.any(needsEarlierValues) {
+	if err == nil && r.needs.Any(clientstate.NeedsEarlierValues) {
 		err = w.restoreIdentity()
 	}
-	if err == nil && r.needs.any(needsHandles) {
+	if err == nil && r.needs.Any(clientstate.NeedsHandles) {
 		answer, rolledBack, err = w.prepareStatements()
 	}
-	if err == nil && answer == nil && r.needs.any(needsEarlierValues) {
+	if err == nil && answer == nil && r.needs.Any(clientstate.NeedsEarlierValues) {
 		err = w.restoreRowCount() // last, because the steps above may change it
 	}
 	return answer, rolledBack, err
@@ -127,7 +135,7 @@ func (w preparation) restoreSession() (answer []byte, err error) {
 // the batch also begins the client's deferred transaction where possible.
 func (w preparation) restoreSettings() error {
 	c, r, s, want := w.c, w.r, w.s, &w.r.analysis.want
-	if c.values.Outdated(&s.Values) {
+	if c.state.Values().Outdated(&s.Values) {
 		s.RequireReset()
 	}
 	begins := w.beginsDeferred()
@@ -188,22 +196,28 @@ func (w preparation) needsResetAlone() bool {
 // requireLoginValues returns errPostponed if the request must move to a backend with the client's own
 // login values, and a lastvalues.Lost if it must but cannot.
 func (w preparation) requireLoginValues() error {
-	c, v := w.c, w.r.known()
+	c, run, v := w.c, &w.r.run, w.r.known()
 	needsDatabase := w.s.Neutral() && v.UsesLoginDatabase()
+	assumed := clientstate.Assumed(run.doubt)
 	switch {
 	case needsDatabase && !c.machine.Free():
 		return lostLoginDatabase
 	case needsDatabase:
 		c.sharesFrom = never
-	case c.lacks(c.ownValues) == 0:
-		return nil
-	case c.machine.Free() && !c.conn.Lane().IsBranch():
-	case c.lacks(v.LoginValues()) != 0 && w.r.analysis.want.Executes():
+	case (c.state.Lacks(assumed) != 0 || w.s.Neutral() && assumed&statement.LoginDatabase != 0) && w.mayMove(v):
+		run.assumed |= assumed
+	case c.state.Lacks(c.state.OwnValues()) != 0 && c.machine.Free() && !c.conn.Lane().IsBranch():
+	case c.state.Lacks(v.LoginValues()|run.doubt.Used) != 0 && w.r.analysis.want.Executes():
 		return lostHostName
 	default:
 		return nil
 	}
 	return w.moveToOtherBackend()
+}
+
+// mayMove reports whether a request with verdict v would lose nothing on another backend.
+func (w preparation) mayMove(v *statement.Verdict) bool {
+	return w.c.machine.Free() && !w.c.conn.Lane().IsBranch() && !w.queryWouldInterfere(v)
 }
 
 // beginTransaction begins the client's deferred transaction, if the request needs it.
@@ -220,13 +234,12 @@ func (w preparation) beginTransaction() (answer []byte, err error) {
 func (r *request) stale() bool { return r.client.lease.Conn.Born.Before(r.msg.start) }
 
 // answerEarly answers a request that has failed while its backend was prepared.
-func (c *Client) answerEarly(r *request, answer []byte, rolledBack bool) txstate.Decision {
-	c.values.Failed()
+func (w preparation) answerEarly(answer []byte, rolledBack bool) txstate.Decision {
+	c, r := w.c, w.r
+	c.state.Values().Failed()
 	if rolledBack {
-		c.state.TransactionDone(true, false)
+		c.state.RolledBack(c.conn.Now())
 		c.on(txstate.EvEnded)
-		step := c.newConclusion(r)
-		step.checkReports()
 	}
 	d := c.step(txstate.Event{Kind: txstate.EvAnswered, Pinned: c.state.Pinned()})
 	if d.Act == txstate.ActEnd {

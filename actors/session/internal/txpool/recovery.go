@@ -7,13 +7,13 @@ import "sluice.internal/sluice.git/tds"
 // isTied reports whether the client's session would be lost with its connection.
 func (c *Client) isTied(r *request) bool {
 	m := &c.machine
-	return m.Open() || m.Deferred() || m.Pinned() || c.outOfStep || c.state.Settings.Unfollowed() != 0 || c.withholdsContext() ||
+	return m.Open() || m.Deferred() || m.Pinned() || c.state.OutOfStep() || c.state.Settings().Unfollowed() != 0 || c.withholdsContext() ||
 		r.msg.reset && !r.response.found.Reset // settleReset applies this reset after the response
 }
 
 // withholdsContext reports whether only the client's context values prevent session recovery.
 func (c *Client) withholdsContext() bool {
-	return c.recovery.Withholds(&c.state.Settings, c.login.Base.Database())
+	return c.recovery.Withholds(c.state.Settings(), c.login.Base.Database())
 }
 
 // recoveryOutdated reports whether the response to r must update the client's recovery state.
@@ -24,7 +24,7 @@ func (c *Client) recoveryOutdated(r *request) bool {
 	if r.msg.reset && r.response.found.Reset {
 		c.recovery.Reset()
 	}
-	return c.recovery.Outdated(c.isTied(r), &c.state.Settings)
+	return c.recovery.Outdated(c.isTied(r), c.state.Settings())
 }
 
 // withRecoveryState inserts the recovery update, if one is due, before the DONE that ends a response.
@@ -37,7 +37,7 @@ func (c *Client) withRecoveryState(r *request, tokens []byte) []byte {
 	}
 	at := len(tokens) - tds.MaxDone
 	done := [tds.MaxDone]byte(tokens[at:])
-	return append(c.recovery.AppendUpdate(tokens[:at], c.isTied(r), &c.state.Settings, &c.login.Base), done[:]...)
+	return append(c.recovery.AppendUpdate(tokens[:at], c.isTied(r), c.state.Settings(), &c.login.Base), done[:]...)
 }
 
 // holdsEnd reports whether a packet that is not the last of its message may have a part of the

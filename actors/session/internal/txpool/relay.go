@@ -20,7 +20,7 @@ import (
 func (c *Client) relay(r *request) (next txstate.Decision, ended bool) {
 	f := &r.response
 	r.run.sent = c.conn.Now()
-	f.start, f.lost, r.run.long = r.run.sent, c.outOfStep, !r.msg.complete
+	f.start, f.lost, r.run.long = r.run.sent, c.state.OutOfStep(), !r.msg.complete
 	f.translator = c.tran.Translator(c.machine.Transaction())
 	c.session().SetUser(c.resets.count) // a pinned client may have asked for a reset
 	c.offerBranches(r)
@@ -38,7 +38,7 @@ func (c *Client) relay(r *request) (next txstate.Decision, ended bool) {
 		c.conn.BackendFailed(c.conn.Loss(c.lease, serverErr), true)
 		return next, true
 	}
-	again := relay.Run(&c.server, f, &f.message, c.conn.Bucket().Metrics.ServerPackets)
+	again := relay.Run(c.server, f, &f.message, c.conn.Bucket().Metrics.ServerPackets)
 	return f.after, !again
 }
 
@@ -79,7 +79,7 @@ func (r *request) transmit() (clientErr, serverErr error) {
 
 // ask sends a request that is fully buffered.
 func (r *request) ask(b []byte) error {
-	server := &r.client.server
+	server := r.client.server
 	if !server.Asks() { // else Ask checks the backend without another system call
 		if err := r.checkAlive(); err != nil {
 			return err

@@ -13,18 +13,13 @@ import (
 // release returns the backend to the bucket, if the client has one. A backend in a known state usually
 // only rests: the client can resume it without asking the bucket, until another client needs it.
 func (c *Client) release(how bucket.GiveBack, now time.Time) {
-	if l, how := c.detach(how, now); l != nil && !c.rest(l, how, now) {
+	switch l, how := c.detach(how, now); {
+	case l == nil:
+	case how == bucket.Known && !serversession.WasResetAhead(l.Conn) && !c.conn.Lane().IsBranch() && !c.machine.Left() && l.Rest(now):
+		c.resting = l
+	default:
 		c.released(c.conn.Bucket().Governor.TellHere(c.releaseOf(l, how)))
 	}
-}
-
-// rest lets a detached lease rest, and reports whether it does.
-func (c *Client) rest(l *bucket.Lease, how bucket.GiveBack, now time.Time) bool {
-	if how != bucket.Known || serversession.WasResetAhead(l.Conn) || c.conn.Lane().IsBranch() || c.machine.Left() || !l.Rest(now) {
-		return false
-	}
-	c.resting = l
-	return true
 }
 
 // releaseIdle is release for timers and for other clients' goroutines. It only queues a message, so
@@ -42,8 +37,8 @@ func (c *Client) detach(how bucket.GiveBack, now time.Time) (*bucket.Lease, buck
 		return nil, how
 	}
 	how = c.leaveSession(how)
-	c.lease = nil
 	c.server.Detach()
+	c.lease, c.server = nil, nil
 	c.conn.Usage.Detach(now)
 	if broken := c.control.setBackend(nil); broken {
 		return l, bucket.Broken
@@ -55,11 +50,9 @@ func (c *Client) detach(how bucket.GiveBack, now time.Time) (*bucket.Lease, buck
 // release the backend: how, or Used (clean it) or Broken (close it) if the remaining session state
 // requires that.
 func (c *Client) leaveSession(how bucket.GiveBack) bucket.GiveBack {
-	if how == bucket.Used {
-		c.noteResidue()
-	}
-	if how == bucket.Used && (c.outOfStep || c.state.Lasting()) {
-		how = bucket.Broken // a reset would not restore the login state
+	c.code.Vacate()
+	if !c.state.Detach(how == bucket.Used) {
+		how = bucket.Broken
 	}
 	if how = c.session().Detach(how); how != bucket.Known {
 		return how
@@ -67,7 +60,7 @@ func (c *Client) leaveSession(how bucket.GiveBack) bucket.GiveBack {
 	var link serversession.Link
 	c.openLink(&link, nil, nil)
 	idle := !c.lease.InDemand() && !c.conn.Lane().IsBranch()
-	if err := link.SendAhead(serversession.Departure{Settings: &c.state.Settings, Begins: c.takesSpare, Idle: idle}); err != nil {
+	if err := link.SendAhead(serversession.Departure{Settings: c.state.Settings(), Begins: c.takesSpare, Idle: idle}); err != nil {
 		c.reportQuery(roundtrip.Setup, new(query.Result), false, err)
 		return bucket.Broken
 	}

@@ -5,11 +5,13 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/prepared"
+	"sluice.internal/sluice.git/actors/session/internal/clientstate"
 	"sluice.internal/sluice.git/actors/session/internal/deferred"
 	"sluice.internal/sluice.git/actors/session/internal/query"
 	"sluice.internal/sluice.git/actors/session/internal/response"
 	"sluice.internal/sluice.git/actors/session/internal/serversession"
 	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/storedcode"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -19,7 +21,7 @@ type request struct {
 	err    error // why it cannot be served
 
 	msg      message
-	needs    needs
+	needs    clientstate.Needs
 	analysis analysis
 	run      backendRun
 
@@ -60,6 +62,10 @@ type backendRun struct {
 	refusal         []byte       // error tokens for a long request that the server was told to ignore
 	sent            time.Time    // when the server had all of it
 	prober          query.Prober // see request.prober
+
+	doubt   storedcode.Doubt      // when it got its backend
+	assumed statement.LoginValues // see clientstate.Assumed
+	yielded bool                  // it has given a backend to a lookup
 }
 
 var (

@@ -1,12 +1,9 @@
 package txpool
 
 import (
-	"time"
-
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/response"
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
-	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -25,14 +22,14 @@ type resets struct {
 // cleaning. It returns false, and does nothing, if the reset must be sent to the client's backend.
 func (c *Client) resetWithoutServer(r *request) bool {
 	keeps := r.msg.keepsTransaction()
-	if c.machine.Held() && (outlivesReset(&c.state) || c.outOfStep || keeps && c.machine.Open()) {
+	if c.machine.Held() && (c.state.OutlivesReset() || keeps && c.machine.Open()) {
 		return false
 	}
 	c.noteUndone(keeps)
 	c.handles.Reset()
-	c.resetState()
+	c.state.Reset(false, c.conn.Now())
 	c.code.Reset(!keeps)
-	c.conn.Pins.Set(c.state.Pins(), c.settings.Pins)
+	c.showPins()
 	r.msg.reset = false
 	late := c.machine.Deferred() && keeps
 	d := c.on(txstate.EvReset)
@@ -53,35 +50,6 @@ func (c *Client) noteUndone(keepsTransaction bool) {
 	case c.machine.Transaction() != 0:
 		c.resets.undone = c.machine.Transaction()
 	}
-}
-
-// resetState applies the client's reset to what is known of its session.
-func (c *Client) resetState() {
-	if c.lease != nil {
-		c.noteResidue()
-	}
-	c.state.Settings = c.settings.afterOwnReset(c.state.Settings)
-	c.state.Reset()
-	c.code.Unread.Discard()
-}
-
-// applyClientReset updates the client's state once the server has had the request's reset.
-func (c *Client) applyClientReset(r *request, now time.Time) {
-	// Servers do not announce every transaction, for example to TDS 7.1 clients.
-	unannounced := r.msg.keepsTransaction() && c.machine.Transaction() == 0 && c.state.Pinned()
-	c.resetState()
-	switch {
-	case unannounced && c.machine.Unannounced():
-		c.state.Pin(statement.Transaction, "", "", now)
-	case unannounced:
-		c.state.Pin(statement.OutOfStep, "transaction not announced", "", now)
-	}
-}
-
-// outlivesReset reports whether there is state that a reset does not end.
-func outlivesReset(st *statement.State) bool {
-	s := st.Settings.AfterReset()
-	return s.Unfollowed() != 0 || pinnedBy(st, statement.ExecuteAs, statement.AppRole, statement.DTC)
 }
 
 // appendUndone appends the rollback token for a transaction that a reset has ended. Drivers keep

@@ -44,13 +44,14 @@ func (c *Client) serve(r *request) bool {
 		c.acknowledge()
 		return true
 	}
-	if c.stateLost(r) {
+	if !c.state.Arrived(r.msg.reset) {
+		idler{c}.refuseReclaimed(r)
 		return false
 	}
 	answer := c.analyze(r)
 	if answer == nil {
 		if answer = c.answerTransaction(r); answer != nil {
-			c.values.TransactionAnswered()
+			c.state.Values().TransactionAnswered()
 		}
 	}
 	switch {
@@ -60,10 +61,10 @@ func (c *Client) serve(r *request) bool {
 	case r.asksForLost(c.conn.Lane().Lost()):
 		return c.refuse(r, c.conn.Error(refusal.UnreadResults, nil, ""))
 	}
-	c.decideNeeds(r)
-	c.hold.admit(c, r)
+	r.decideNeeds()
+	idler{c}.admit(r)
 	c.conn.Running(r.describe(), r.msg.start)
-	c.conn.BeforeDatabaseChange(c.state.Settings.Database(), r.msg.typ, r.msg.payload(), r.msg.complete, false)
+	c.conn.BeforeDatabaseChange(c.state.Settings().Database(), r.msg.typ, r.msg.payload(), r.msg.complete, false)
 	return c.carryOut(r, c.step(txstate.Event{
 		Kind: txstate.EvRequest, Transaction: r.msg.headers.Transaction, Bulk: r.msg.typ == tds.PacketBulkLoad, Ignored: r.msg.ignored,
 	}))
@@ -127,10 +128,10 @@ func (c *Client) carryOut(r *request, d txstate.Decision) bool {
 // finish concludes a response, and releases the backend unless the client keeps it. Only then does it
 // send the last packets, because the client may be slow to read them.
 func (c *Client) finish(r *request) txstate.Decision {
-	step := c.newConclusion(r)
+	step := r.newConclusion()
 	d := step.conclude()
 	if d.Release && d.Act == txstate.ActNone {
-		c.release(d.How, step.now)
+		c.release(d.How, step.Now)
 	}
 	c.code.AwaitAnnounced()
 	r.response.sendLast()
@@ -157,10 +158,8 @@ func (c *Client) endRequest(r *request) bool {
 	if found.Database != "" {
 		c.conn.Pass.Locate(found.Database, nil, true)
 	}
-	c.watchCode()
-	c.reclaiming.offer(c, at)
-	result := client.Result{At: at, Rows: found.Rows, Failed: found.Failed || r.err != nil, Hold: c.hold.start(c), Stateful: c.withholdsContext()}
-	result.AwaitsRows = pinnedBy(&c.state, statement.BulkLoad)
+	result := client.Result{At: at, Rows: found.Rows, Failed: found.Failed || r.err != nil, Hold: idler{c}.begin(at), Stateful: c.withholdsContext()}
+	result.AwaitsRows = c.state.PinnedBy(statement.BulkLoad)
 	return c.conn.EndRequest(result) == client.NextRead
 }
 
@@ -168,20 +167,19 @@ func (c *Client) endRequest(r *request) bool {
 // reset, and translates its transaction descriptor.
 func (c *Client) readRequest(r *request, m client.Message) error {
 	h, lane := m.Header, c.conn.Lane()
-	c.reclaiming.withdraw(c)
+	idler{c}.stop()
 	if ran, wrote := lane.BranchRan(); ran {
 		rows := query.RowCount(lane.BranchRowCount())
-		c.values.RanElsewhere(wrote)
-		c.values.CountedElsewhere(rows)
+		c.state.Values().RanElsewhere(wrote)
+		c.state.Values().CountedElsewhere(rows)
 		lane.Lost().Add(wrote, wrote && rows == 0)
 	}
 	r.msg.typ, r.msg.status, r.msg.spid, r.msg.pause = h.Type, h.Status, h.SPID, m.Pause
 	if c.resets.take(r); r.msg.reset {
-		c.values.Reset()
-		c.code.Unread.ForgetGivenUp()
+		c.state.Values().Reset()
 		lane.Lost().Reset()
 	}
-	c.reclaiming.note(c, r, c.conn.Wire.CountRequest(h.Type) == 1)
+	idler{c}.noteHabit(r, c.conn.Wire.CountRequest(h.Type) == 1)
 	if err := r.msg.read(c.conn); err != nil {
 		return err
 	}

@@ -2,13 +2,14 @@ package txpool
 
 import (
 	"cmp"
-	"sync/atomic"
+	"sync"
 	"time"
 
+	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/modules" //nolint:staticcheck // for the deprecated field
 	"sluice.internal/sluice.git/actors/prepared"
 	"sluice.internal/sluice.git/actors/session/internal/client"
-	"sluice.internal/sluice.git/actors/session/internal/loginvalues"
+	"sluice.internal/sluice.git/actors/session/internal/clientstate"
 	"sluice.internal/sluice.git/actors/session/reclaim"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/storedcode"
@@ -25,10 +26,10 @@ type Settings struct {
 	//
 	// Deprecated: set StoredCode.
 	Code *modules.Library
-	// QueueTimeout is how long a request waits for the definitions of code that its client has run.
+	// QueueTimeout is how long a request waits for the definitions of code that it may not run unread.
 	QueueTimeout time.Duration
 	// IdentityHold is how long a backend waits for the client's next request after an INSERT, in case
-	// that reads the identity value (pool.identity_hold, see hold). With 0 it does not wait, and
+	// that reads the identity value (pool.identity_hold). With 0 it does not wait, and
 	// identity values are not saved.
 	IdentityHold time.Duration
 	// Linger is used if IdentityHold is 0.
@@ -43,14 +44,36 @@ type Settings struct {
 	Silenced, Raised statement.ReasonSet
 	Idle             *reclaim.Clients // idle clients whose backends may be reclaimed; nil: none
 
-	readBacks    readBacks
-	levelAtReset atomic.Int32 // see reports.go
-
-	narrowReadBack atomic.Bool // see query.Prober.ReadBack
-	valueUsers     loginvalues.Users
+	once   sync.Once
+	policy clientstate.Policy
 }
 
-func (s *Settings) identityHold() time.Duration { return cmp.Or(s.IdentityHold, s.Linger) }
+// Announcing is how to treat a server that may not announce the transactions which T-SQL
+// begins (ENVCHANGE 8 to 10). Babelfish does not, and no server does to clients of TDS 7.1.
+type Announcing uint8
+
+const (
+	// AskWhereDoubtful queries @@TRANCOUNT after a request that may have begun or ended a transaction,
+	// if the server does not look like SQL Server or has failed to announce one before.
+	AskWhereDoubtful Announcing = iota
+	AskAlways                   // treats every server as one that does not announce them
+	AskNever                    // an unannounced transaction pins the client permanently
+)
+
+// policyFor returns the rules for the state of the bucket's clients, of which conn is one.
+func (s *Settings) policyFor(conn *client.Conn) *clientstate.Policy {
+	s.once.Do(func() {
+		log := conn.Host().Log.With("bucket", conn.Bucket().ID)
+		s.policy = clientstate.Policy{
+			Silenced: s.Silenced, Raised: s.Raised, IdentityHold: cmp.Or(s.IdentityHold, s.Linger),
+			AlwaysAsks: s.Transactions == AskAlways, NeverAsks: s.Transactions == AskNever, PinsUnseen: s.Judge.Unseen == statement.PinUnseen,
+			Warn: func(text string, k *backend.Key) {
+				log.Warn(text, "user", k.User, "database", k.Database, "app", k.AppName)
+			},
+		}
+	})
+	return &s.policy
+}
 
 func (s *Settings) library() *storedcode.Library {
 	if s.StoredCode != nil {

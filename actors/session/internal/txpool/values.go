@@ -46,31 +46,25 @@ func (r *request) left() lastvalues.Outcome {
 // queryWouldInterfere reports whether a query of the node would destroy a value that the request reads.
 func (w preparation) queryWouldInterfere(v *statement.Verdict) bool {
 	reads := w.r.reads(v)
-	return w.c.values.QueryWouldInterfere(&w.s.Values, &reads)
+	return w.c.state.Values().QueryWouldInterfere(&w.s.Values, &reads)
 }
 
 func (w preparation) restoreIdentity() error {
 	reads := w.r.reads(w.r.known())
-	return w.c.values.RestoreIdentity(&w.s.Values, &reads, w.r.prober())
+	return w.c.state.Values().RestoreIdentity(&w.s.Values, &reads, w.r.prober())
 }
 
 func (w preparation) restoreRowCount() (err error) {
 	reads := w.r.reads(w.r.known())
-	w.r.run.hasRowCount, err = w.c.values.RestoreRowCount(&w.s.Values, &reads, w.r.prober())
+	w.r.run.hasRowCount, err = w.c.state.Values().RestoreRowCount(&w.s.Values, &reads, w.r.prober())
 	return err
-}
-
-// shouldSave reports whether to read values from the backend before it is released.
-func (c *Client) shouldSave() bool {
-	return c.settings.identityHold() > 0 && !c.outOfStep && !c.conn.Lane().IsBranch() && c.state.Settings.Executes() &&
-		c.values.ShouldSave(&c.session().Values)
 }
 
 // moveToOtherBackend saves the client's values, and returns errPostponed.
 func (w preparation) moveToOtherBackend() error {
 	c := w.c
-	if !w.r.msg.reset && !w.s.NeedsReset() && c.shouldSave() {
-		if err := c.values.Save(&w.s.Values, w.r.prober(), c.machine.Transaction()); errors.Is(err, query.ErrCancelled) || !query.Answered(err) {
+	if !w.r.msg.reset && !w.s.NeedsReset() && c.state.ShouldSave() {
+		if err := c.state.Values().Save(&w.s.Values, w.r.prober(), c.machine.Transaction()); errors.Is(err, query.ErrCancelled) || !query.Answered(err) {
 			return err
 		}
 	}
@@ -84,24 +78,24 @@ func (r *request) lostInRest(v *statement.Verdict) lastvalues.Lost {
 	switch {
 	case !r.analysis.want.Executes():
 		return ""
-	case c.lacks(v.LoginValues()) != 0:
+	case c.state.Lacks(v.LoginValues()) != 0:
 		return lostHostName
 	case s.Neutral() && v.UsesLoginDatabase():
 		return lostLoginDatabase
 	}
 	reads := r.reads(v)
-	return c.values.Missing(&s.Values, &reads, r.run.hasRowCount)
+	return c.state.Values().Missing(&s.Values, &reads, r.run.hasRowCount)
 }
 
 // lostValueError returns the error for a request that reads a lost value. It also records the read, so
 // that the value is available next time.
 func (r *request) lostValueError(v lastvalues.Lost, verdict *statement.Verdict) *refusal.Error {
 	c, e := r.client, verdict.Effects
-	c.values.Missed(e)
+	c.state.Values().Missed(e)
 	var why *refusal.Error
 	switch v {
 	case lostHostName:
-		c.usedLoginValues(verdict.LoginValues())
+		c.state.UsedLoginValues(verdict.LoginValues() | r.run.doubt.Used)
 		why = c.conn.Error(refusal.WrongHostName, nil, "retry after the transaction ends or on a new connection, or set pool.match_host_name or pool.match_app_name")
 	case lostLoginDatabase:
 		c.sharesFrom = never
@@ -117,7 +111,7 @@ func (r *request) lostValueError(v lastvalues.Lost, verdict *statement.Verdict) 
 // @@ERROR after a failure, the error ends the session: tools such as sqlcmd continue after other
 // errors, and would run the step that the check guards.
 func (r *request) fatalIfGuard(why *refusal.Error, e statement.Effects) *refusal.Error {
-	if why.Closes() || r.msg.reset || !r.client.values.ReadsFailure(statement.NeedsError) {
+	if why.Closes() || r.msg.reset || !r.client.state.Values().ReadsFailure(statement.NeedsError) {
 		return why
 	}
 	if !r.msg.complete && r.analysis.scans && r.msg.typ == tds.PacketSQLBatch { // the check may be in the rest
@@ -133,13 +127,14 @@ func (r *request) fatalIfGuard(why *refusal.Error, e statement.Effects) *refusal
 	return &fatal
 }
 
-// refusePrepared answers a request with an error of the node during the prepare step.
-func (c *Client) refusePrepared(r *request, why *refusal.Error) txstate.Decision {
+// refuse answers a request with an error of the node during the prepare step.
+func (w preparation) refuse(why *refusal.Error) txstate.Decision {
+	c, r := w.c, w.r
 	why = r.fatalIfGuard(why, r.effects())
 	r.err = why
 	if !why.Closes() && r.msg.typ != tds.PacketBulkLoad { // after a refused bulk load, the server would keep waiting for rows
 		tokens, _ := c.conn.Wire.ReportError(why)
-		return c.answerEarly(r, client.FailedDone(r.msg.typ).Append(tokens, c.conn.Version()), false)
+		return w.answerEarly(client.FailedDone(r.msg.typ).Append(tokens, c.conn.Version()), false)
 	}
 	c.answerError(r, why)
 	c.conn.Close(bucket.Broken, why)

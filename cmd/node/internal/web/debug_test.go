@@ -25,7 +25,7 @@ func TestDebugLists(t *testing.T) {
 	nodetest.Eventually(t, "the first client is idle, before the second", func() bool {
 		_, body := n.Get(t, "health", "/debug/actors?state=1&kind=session")
 		active, _ := n.Metric(t, `proxy_connections_active{bucket_id="bucket-001"}`)
-		return active == 0 && strings.Contains(strings.Join(strings.Fields(body), ""), `"for":"client"`)
+		return active == 0 && strings.Contains(body, "client: its next request")
 	})
 	pinned := n.Conn(t, "app1", "app name", "pinned")
 	nodetest.One[int](t, pinned, "CREATE TABLE #t (a int) SELECT 1")

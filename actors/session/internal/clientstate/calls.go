@@ -1,0 +1,163 @@
+package clientstate
+
+import (
+	"slices"
+	"time"
+
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/storedcode"
+)
+
+// Code is the client's view of the cache of stored code. storedcode.Client implements it.
+type Code interface {
+	Ran(*statement.Verdict) []storedcode.Call
+	Summary(storedcode.Call) (m *statement.Module, hidden bool)
+	Defined(storedcode.Call)
+	UncommittedCode() bool
+	TransactionEnded(open bool)
+	Concluded(open bool)
+	Names() *statement.Names
+}
+
+// calls is the code that has run in the client's session, and whose effect is not known. Each call
+// stays in the list, and keeps its pin, until its code is read.
+type calls struct {
+	code Code
+	made *[]call // nil for most clients
+}
+
+func (c *calls) list() []call {
+	if c.made == nil {
+		return nil
+	}
+	return *c.made
+}
+
+func (c *calls) add(o call) { c.made = new(append(c.list(), o)) }
+
+func (c *calls) forget() { c.made = nil }
+
+type call struct {
+	storedcode.Call
+	failed  bool // it may have been interrupted by an error, or may not exist
+	changed bool // the client has changed code before or after it, so it may have been dropped
+	undone  bool // that change was rolled back, so the code that has run can no longer be read
+}
+
+// maxCalls bounds the list.
+const maxCalls = 256
+
+// ownCode names the pin for code that the client's own changes keep from being analyzed.
+const ownCode = "a procedure that the transaction may have created"
+
+// ran records a request, and reports whether the list had room for its calls.
+func (c *calls) ran(v *statement.Verdict, failed bool) (complete bool) {
+	complete, failed = true, failed || v.HidesErrors()
+	for _, made := range c.code.Ran(v) {
+		switch i := slices.IndexFunc(c.list(), func(o call) bool { return o.Repeats(made) }); {
+		case i >= 0:
+			c.list()[i].Call, c.list()[i].failed = made, c.list()[i].failed || failed
+		case len(c.list()) == maxCalls:
+			complete = false
+		default:
+			c.add(call{Call: made, failed: failed})
+		}
+	}
+	for i := range c.list() {
+		c.list()[i].changed = c.list()[i].changed || v.Defines() || v.DropsDatabase() || c.code.UncommittedCode()
+	}
+	return complete
+}
+
+// transactionEnded records the end of a transaction. open means that another has begun.
+func (c *calls) transactionEnded(rolledBack, open bool) {
+	if rolledBack && c.code.UncommittedCode() {
+		for i := range c.list() {
+			c.list()[i].undone = c.list()[i].changed
+		}
+	}
+	c.code.TransactionEnded(open)
+}
+
+// unread reports whether there is a call for which no attempt to read has had a result.
+func (c *calls) unread() bool {
+	return slices.ContainsFunc(c.list(), func(o call) bool { return o.Hidden == nil })
+}
+
+func (c *calls) all() (list []storedcode.Call) {
+	for _, o := range c.list() {
+		list = append(list, o.Call)
+	}
+	return list
+}
+
+// reading is what has become known of a call.
+type reading struct {
+	call
+	summary *statement.Module // nil: nothing new
+	hidden  bool
+}
+
+func (c *calls) read(o call) reading {
+	m, hidden := c.code.Summary(o.Call)
+	switch {
+	case m == nil:
+	case o.changed && m.CallsMissing(), o.undone && (!o.Ref.Triggers || !m.Same(statement.Nothing())):
+		m, hidden = statement.Unreadable(ownCode), false
+	// Code that has run and is missing now may be back when its database is.
+	case o.Hidden != nil && (m.Same(o.Hidden) || !o.failed && m.Same(statement.Missing())):
+		m = nil
+	}
+	return reading{o, m, hidden}
+}
+
+// resolve replaces the pins of calls whose code has been read. learn applies a summary.
+func (c *calls) resolve(session *statement.State, learn func(reading)) {
+	if len(c.list()) == 0 || c.code.UncommittedCode() {
+		return
+	}
+	readings := make([]reading, len(c.list()))
+	// A pin stands for a name, which may have run in several databases: it must outlast them all.
+	waiting := map[statement.Reference]bool{}
+	for i, o := range c.list() {
+		readings[i] = c.read(o)
+		waiting[o.Ref] = waiting[o.Ref] || o.Hidden == nil && readings[i].summary == nil
+	}
+	c.forget()
+	readings = slices.DeleteFunc(readings, func(r reading) bool {
+		stays := r.summary == nil || waiting[r.Ref]
+		if stays {
+			c.add(r.call)
+		}
+		return stays
+	})
+	for _, r := range readings {
+		samePin := func(o call) bool { return o.Hidden != nil && o.Hidden.Unseen() == r.Hidden.Unseen() }
+		if r.Hidden != nil && !slices.ContainsFunc(c.list(), samePin) {
+			session.Release(statement.UnseenCode, r.Hidden.Unseen())
+		}
+	}
+	for _, r := range readings {
+		if r.summary.Defines() {
+			c.code.Defined(r.Call)
+		}
+		learn(r)
+		if r.hidden {
+			r.Hidden = r.summary
+			c.add(r.call)
+		}
+	}
+}
+
+// Calls returns the code that must be read before the client's backend can be released.
+func (s *State) Calls() []storedcode.Call { return s.calls.all() }
+
+// CodeRead applies the code that has been read since it ran, and reports whether any is still unread.
+func (s *State) CodeRead(now time.Time) (unread bool) {
+	s.calls.resolve(&s.session, func(r reading) {
+		s.UsedLoginValues(r.summary.LoginValues())
+		s.session.LearnCall(r.Ref, r.summary, r.failed, now)
+		s.revision = revised
+	})
+	return s.calls.unread()
+}

@@ -1,0 +1,245 @@
+package clientstate
+
+import (
+	"time"
+
+	"sluice.internal/sluice.git/actors/prepared"
+	"sluice.internal/sluice.git/actors/session/internal/lastvalues"
+	"sluice.internal/sluice.git/actors/session/internal/serverstate"
+	"sluice.internal/sluice.git/actors/session/internal/txstate"
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/tds"
+)
+
+// Conclusion follows a request from the end of its response until the fate of its backend is decided.
+// The caller sets the exported fields, and calls State.Apply, Questions and Decide in that order.
+type Conclusion struct {
+	lastvalues.Outcome
+	Verdict *statement.Verdict
+	Manager *tds.TransMgr
+	Plan    *prepared.Plan
+	Pin     prepared.Pin // that prepared statements require, if any
+	Needs   Needs
+	Now     time.Time
+
+	Reset, KeepsTransaction bool  // what the client has asked for
+	NodeReset               bool  // the request has carried a reset of the node
+	Dropped                 bool  // the server has discarded the request with its reset
+	OutsideDatabase         bool  // it is a USE that has run although the client's database is unavailable
+	Commits                 bool  // it commits a transaction whose last request left a value
+	Prepares                bool  // it prepares statements
+	Branch                  bool  // the backend has served one MARS request, so no value is saved
+	KeptLevel               uint8 // the isolation level before the client's reset, unless the request may set one
+
+	// Event has the facts from which the fate follows. The caller sets those about the backend's health.
+	Event txstate.Event
+
+	state       *State
+	diverged    statement.Options  // options in which the backend may differ from the client
+	testedLevel uint8              // the isolation level before a reset whose effect is read back; 0: none
+	lesson      serverstate.Lesson // cache entries to fill once the options are read back
+}
+
+// Apply applies a request's analysis and the server's reports. It returns whether the request may have written.
+func (s *State) Apply(c *Conclusion) (wrote bool) {
+	found, e := c.Response, &c.Event
+	c.state, e.Kind = s, txstate.EvDone
+	c.recordReset()
+	e.Unannounced = s.machine.Unannounced() && (!found.Reset || c.KeepsTransaction)
+	o := c.outcome()
+	inWrongDatabase := c.OutsideDatabase && found.Database == "" // its USE has failed
+	if inWrongDatabase {
+		c.diverged |= 1 << statement.Database
+		e.OutOfSync = e.OutOfSync || o.IsOpen
+	}
+	level := s.session.Settings.Level()
+	if c.Needs.Any(NeedsStateUpdate | NeedsHandles | NeedsLoginValues) {
+		c.recordState(o)
+	}
+	c.recordResponsePins(o)
+	wrote = s.values.Record(&s.server.Values, &c.Outcome)
+	c.recordChanges(o.IsOpen)
+	if found.Reset && level != 0 && level == s.session.Settings.Level() {
+		c.diverged |= 1 << statement.Isolation // see LeftByReset
+	}
+	s.server.SetSettings(s.session.Settings.Forget(c.diverged))
+	c.doubtEnvChanges()
+	if !o.IsOpen {
+		c.checkReports()
+	}
+	leavesValue := !o.Errors && (c.Commits || c.Analyzed && c.Verdict.LeavesValue())
+	e.AwaitsNext = !inWrongDatabase && (c.Dropped || s.login.Policy.IdentityHold > 0 && s.values.Holds(leavesValue))
+	return wrote
+}
+
+// Failed reports whether a part of the request may not have run.
+func (c *Conclusion) Failed() bool {
+	return c.Response.Failed || c.Response.Cancelled || c.Ignored || c.Unparsed
+}
+
+// Open reports whether a transaction is open, once the state machine knows what the response has announced.
+func (c *Conclusion) Open() bool { return c.state.machine.Transaction() != 0 || c.Event.Unannounced }
+
+// CallsReset reports whether the request is an RPC of sp_reset_connection.
+func (c *Conclusion) CallsReset() bool { return c.Analyzed && c.Effects&statement.Resets != 0 }
+
+// outcome returns what the response reports about the client's session.
+func (c *Conclusion) outcome() statement.Outcome {
+	found := c.Response
+	o := statement.Outcome{
+		Errors: c.Failed(), Wire: !c.Unparsed, Database: found.Database, Language: found.Language,
+		WasOpen: c.state.machine.Open() && (!c.Reset || c.KeepsTransaction), IsOpen: c.Open(),
+		RolledBack: found.Transaction.RolledBack, ReturnStatus: found.ReturnStatus, NoDocument: found.NoDocument,
+		NotCompiled: found.NotCompiled(c.Type) && !c.Unparsed, Now: c.Now,
+	}
+	if found.Transaction.Changed {
+		o.IsOpen = found.Transaction.Descriptor != 0
+	}
+	return o
+}
+
+func (c *Conclusion) pin(reason statement.Reason, name string) {
+	c.state.session.Pin(reason, name, c.Verdict.Digest, c.Now)
+}
+
+// recordReset notes what a reset has done to the client's session and to the server's.
+func (c *Conclusion) recordReset() {
+	s := c.state
+	if (c.Response.Reset || c.CallsReset()) && s.server.ResetLeavesDatabase() {
+		c.diverged |= 1 << statement.Database
+	}
+	if c.Response.Reset {
+		s.server.ResetAcknowledged()
+	}
+	if c.Reset {
+		s.Reset(c.KeepsTransaction, c.Now)
+	}
+	if c.CallsReset() {
+		s.noteResidue(anyReason)
+		if !c.Failed() {
+			s.server.Recovery.Reset()
+			s.calls.forget()
+		}
+	}
+}
+
+// recordState applies what the request was predicted to do to the client's session.
+func (c *Conclusion) recordState(o statement.Outcome) {
+	s := c.state
+	before := s.session.Settings
+	s.session.Release(statement.BulkLoad, "") // any message ends the server's wait for rows
+	switch {
+	case c.Analyzed:
+		s.session.Apply(c.Verdict, o)
+		s.UsedLoginValues(c.Verdict.LoginValues())
+		if !s.calls.ran(c.Verdict, o.Errors) {
+			c.pin(statement.UnseenCode, "too many unread modules")
+		}
+		c.nameCursors()
+	case c.Type == tds.PacketTransMgr:
+		s.session.ApplyManager(c.Manager, o)
+	case c.Type != tds.PacketBulkLoad:
+		c.pin(statement.NotUnderstood, "")
+	}
+	c.pinPrepared(c.Plan.Pin())
+	c.Plan.End()
+	if c.CallsReset() { // a reset frees the server's prepared handles
+		s.server.Prepared.Forget()
+	}
+	if s.session.Settings != before {
+		s.inferred.Changed(&before, &s.session.Settings)
+		s.session.Settle(s.session.Settings.Relative(s.login.Base), c.Now)
+	}
+}
+
+func (c *Conclusion) pinPrepared(pin prepared.Pin) {
+	reason := statement.Prepared
+	switch pin {
+	case "":
+		return
+	case prepared.PinNotUnderstood:
+		reason = statement.NotUnderstood
+	case prepared.PinTooLong:
+		reason = statement.TooLong
+	case prepared.PinCursor:
+		reason = statement.Cursor
+	}
+	c.pin(reason, string(pin))
+}
+
+// nameCursors records the handles of the cursors that the request has opened or prepared. The client
+// closes the cursors by these handles.
+func (c *Conclusion) nameCursors() {
+	s := c.state
+	cursor, opens := c.Plan.Cursor()
+	if opens && (cursor != 0 || !c.Unparsed) {
+		s.session.NameCursor(cursor)
+	}
+	handle, told, prepares := c.Plan.PreparedCursor()
+	if prepares && (told || !c.Unparsed) {
+		s.session.NamePreparedCursor(handle)
+	}
+	if c.Response.Cancelled && (opens && cursor == 0 || prepares && !told) {
+		s.server.RequireCleaning() // the cursor may exist although its handle never arrived
+	}
+}
+
+// recordResponsePins adds the pins that do not come from the SQL text: those for prepared statements,
+// and those that the response calls for.
+func (c *Conclusion) recordResponsePins(o statement.Outcome) {
+	s := c.state
+	c.pinPrepared(c.Pin)
+	switch {
+	case !c.Response.Transaction.Distributed:
+	case c.Analyzed:
+		c.pin(statement.DTC, statement.DistributedTransaction)
+	default:
+		c.pin(statement.DTC, "")
+	}
+	if c.Unparsed {
+		c.pin(statement.OutOfStep, "")
+	}
+	if s.announces.observe(&c.Outcome, o.WasOpen) && (s.login.Policy.NeverAsks || s.login.Traits.Uncounted) {
+		c.pin(statement.OutOfStep, notAnnounced)
+	}
+	if c.Response.Reset && !c.Reset && !c.NodeReset && (!c.CallsReset() || o.Errors) {
+		c.pin(statement.NotUnderstood, "reset")
+		s.server.Prepared.Forget()
+	}
+}
+
+// recordChanges announces the client's changes of stored code again if the response has ended their
+// transaction, and applies the unread code that is known by now.
+func (c *Conclusion) recordChanges(open bool) {
+	s, t := c.state, &c.Response.Transaction
+	open = open || t.Depth > 0 && !t.Changed // without an announcement
+	if rolledBack := t.RolledBack || t.Aborted; rolledBack || s.machine.Open() && !open || t.Changed || t.Ended {
+		s.calls.transactionEnded(rolledBack, open)
+	} else {
+		s.calls.code.Concluded(open)
+	}
+	s.CodeRead(c.Now)
+}
+
+// raisedPin is the name of pins that only the configuration asks for.
+const raisedPin = "pins.raise"
+
+// Decide completes Event with the pins and the identity hold.
+func (c *Conclusion) Decide() {
+	s, e, policy := c.state, &c.Event, c.state.login.Policy
+	s.outOfStep, s.revision = c.Unparsed, settled
+	if policy.Raised.Has(statement.SetOption) && s.session.Settings != (statement.Settings{}) {
+		c.pin(statement.SetOption, raisedPin)
+	}
+	if policy.Raised.Has(statement.Prepared) && c.Prepares {
+		c.pin(statement.Prepared, raisedPin)
+	}
+	e.Pinned = s.updatePins(c.Verdict.Digest, c.Open(), c.Now)
+	switch {
+	case e.AwaitsNext:
+		s.idle.grantHold(s.values.HoldTime(policy.IdentityHold))
+	case !c.Open() && !e.Pinned && !e.Suspect && !e.Failing && !c.Branch && s.ShouldSave():
+		e.AwaitsNext = true
+		s.idle.grantHold(0) // the values are saved as soon as the client has its response
+	}
+}

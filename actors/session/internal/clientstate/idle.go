@@ -1,0 +1,193 @@
+package clientstate
+
+import (
+	"slices"
+	"time"
+
+	"sluice.internal/sluice.git/actors/session/internal/txstate"
+	"sluice.internal/sluice.git/actors/statement"
+)
+
+// Reason is why an idle client keeps its backend, or why it releases it.
+type Reason string
+
+// The reasons to keep a backend, in the order of their precedence, and those to release it.
+const (
+	NotKept        Reason = ""
+	InTransaction  Reason = "a transaction is open"
+	UnreadCode     Reason = "the client has run code that is not read yet"
+	Pinned         Reason = "the client is pinned"
+	AwaitsNextRead Reason = "the next request may read a value of the last one"
+
+	Unpinned  Reason = "the last pin has ended"
+	HoldEnded Reason = "no request has read a value of the last one"
+	Reclaimed Reason = "other clients wait, and the driver resets its connections"
+)
+
+// A client asks again for code at these intervals, because lookups pause after a failure.
+const (
+	unreadInterval = 250 * time.Millisecond
+	hiddenInterval = time.Second
+)
+
+// Clock is a moment, also as the age of the client's connection, which is cheaper to store.
+type Clock struct {
+	Now time.Time
+	Age time.Duration
+}
+
+// idle is the state of the time between two requests.
+type idle struct {
+	// holdEnd is the age at which the identity hold ends. Before the hold has started, it is the negated length.
+	holdEnd time.Duration
+	since   time.Duration // age at the end of the last request
+}
+
+// revision is the progress of reconsidering the pins after code has been read.
+type revision uint8
+
+const (
+	settled revision = iota
+	revised
+	probed
+)
+
+// grantHold allows one identity hold. Only a server's response does, so requests that the node answers
+// itself cannot extend it.
+func (i *idle) grantHold(length time.Duration) { i.holdEnd = -length }
+
+// holdLeft starts or continues the identity hold, and returns the time that remains.
+func (i *idle) holdLeft(age time.Duration) time.Duration {
+	age = max(age, 1)
+	if i.holdEnd <= 0 {
+		i.holdEnd = age - i.holdEnd
+	}
+	return max(i.holdEnd-age, 0)
+}
+
+// Arrived records the arrival of a request. It returns false if the client's state was lost, because
+// its backend was reclaimed and the request has no reset.
+func (s *State) Arrived(reset bool) (intact bool) {
+	intact, s.reclaimed = reset || !s.reclaimed, false
+	return intact
+}
+
+// Finished records that the client has the whole response.
+func (s *State) Finished(age time.Duration) { s.idle.since = age }
+
+// Reason returns why the client keeps its backend.
+func (s *State) Reason() Reason {
+	switch m := s.machine; {
+	case !m.Held():
+		return NotKept
+	case m.Open():
+		return InTransaction
+	case s.calls.unread():
+		return UnreadCode
+	case m.Pinned():
+		return Pinned
+	}
+	return AwaitsNextRead
+}
+
+// Rest is what an idle client waits for.
+type Rest struct {
+	Reason Reason
+	Since  time.Duration // the age at which it became idle
+	Wakes  bool          // Wake is due, in After
+	After  time.Duration
+	// Lends means that a catalog query would leave the session as it is.
+	Lends bool
+	// Reclaimable means that only unreadable code pins the client. Such code may have taken a
+	// session-owned lock that others rely on, so the server must be one that would report the lock.
+	Reclaimable bool
+}
+
+// Rest is called whenever the client is idle after a request or a Wake.
+func (s *State) Rest(age time.Duration) Rest {
+	r := Rest{Reason: s.Reason(), Since: s.idle.since}
+	switch {
+	case r.Reason == NotKept:
+		return r
+	case r.Reason == AwaitsNextRead:
+		r.Wakes, r.After = s.machine.AwaitsNext(), s.idle.holdLeft(age)
+		return r
+	case r.Reason != InTransaction && (s.revision != settled || !s.Pinned()):
+		r.Wakes = true
+	case s.calls.unread():
+		r.Wakes, r.After = true, unreadInterval
+	case len(s.calls.list()) > 0:
+		r.Wakes, r.After = true, hiddenInterval
+	}
+	// No query can preserve @@ERROR. A client that only waits for a lookup keeps it as long as a client
+	// without a pin would.
+	waitsOnly := r.Reason == UnreadCode && age-r.Since >= s.values.HoldTime(s.login.Policy.IdentityHold)
+	r.Lends = r.Reason != InTransaction && s.RunsCatalogQueries() && (s.values.SurvivesQuery() || waitsOnly)
+	r.Reclaimable = r.Reason == Pinned && !s.machine.Deferred() && !s.login.Policy.PinsUnseen && s.login.Recovers && s.server.Recovery.Recoverable() &&
+		!slices.ContainsFunc(s.Pins(), func(pin statement.Pin) bool { return pin.Reason != statement.UnseenCode })
+	return r
+}
+
+// RunsCatalogQueries reports whether a catalog query would run with the login's permissions, return
+// its rows, and take its SET options with it.
+func (s *State) RunsCatalogQueries() bool {
+	return !s.outOfStep && !s.login.Traits.Leaves() && s.session.Settings.Executes() &&
+		!s.PinnedBy(statement.BulkLoad, statement.ExecuteAs, statement.AppRole, statement.DTC, statement.OutOfStep)
+}
+
+// Cause is why an idle client wakes.
+type Cause uint8
+
+// The causes.
+const (
+	Due       Cause = iota // the time of Rest has come, or a lookup has ended
+	Displaced              // a request has arrived that the identity hold may not serve
+	Pressure               // other clients wait, and the driver is known to reset its connections
+)
+
+// Step is what an idle client does next. The zero value means to Rest.
+type Step struct {
+	ReadBack bool         // call State.ReadBack
+	Reason   Reason       // if set, pass Event to the state machine
+	Event    txstate.Kind // it may release the backend
+}
+
+// Wake returns the next step. The caller performs it, and calls Wake again until there is none.
+func (s *State) Wake(cause Cause, at Clock) Step {
+	s.CodeRead(at.Now)
+	switch reason := s.Reason(); {
+	case reason == NotKept, reason == InTransaction:
+	case reason == AwaitsNextRead:
+		if s.machine.AwaitsNext() && (cause == Displaced || s.idle.holdLeft(at.Age) == 0) {
+			return Step{Reason: HoldEnded, Event: txstate.EvHoldOver}
+		}
+	case s.revision == revised && s.unsettled() && !s.PinnedBy(statement.BulkLoad) && (!s.values.IsReader() || s.values.SurvivesQuery()):
+		s.revision = probed
+		return Step{ReadBack: true}
+	case !s.reconsider(at.Now):
+		return Step{Reason: Unpinned, Event: txstate.EvUnpinned}
+	case cause == Pressure && s.Rest(at.Age).Reclaimable:
+		s.reclaimed = true
+		s.calls.forget()
+		return Step{Reason: Reclaimed, Event: txstate.EvReset}
+	}
+	return Step{}
+}
+
+// reconsider updates the pins after code has been read, and reports whether one remains.
+func (s *State) reconsider(now time.Time) bool {
+	if s.revision == settled {
+		return s.Pinned()
+	}
+	s.revision = settled
+	const context = 1<<statement.ContextInfo | 1<<statement.SessionKeys // all that stored code can change
+	had := s.server.Settings()
+	s.session.Settle(s.session.Settings.Relative(s.login.Base), now)
+	s.server.SetSettings(s.session.Settings.Forget(had.Unknown() &^ context))
+	return s.updatePins("", false, now)
+}
+
+// ShouldSave reports whether to read values from the backend before it is released.
+func (s *State) ShouldSave() bool {
+	return s.login.Policy.IdentityHold > 0 && !s.outOfStep && s.session.Settings.Executes() && s.values.ShouldSave(&s.server.Values)
+}

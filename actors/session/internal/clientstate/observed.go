@@ -1,0 +1,114 @@
+package clientstate
+
+import (
+	"time"
+
+	"sluice.internal/sluice.git/actors/session/internal/lastvalues"
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/storedcode"
+	"sluice.internal/sluice.git/tds"
+)
+
+// Observed is the state that a client in session pooling would have in transaction pooling. It has
+// the rules of State for stored code and the identity hold. Nothing may be sent on its connection, so
+// it assumes the most likely answers to probes, and that unread code leaves nothing.
+type Observed struct {
+	policy *Policy
+	// applied is told of each request and each piece of stored code.
+	applied func(*statement.Verdict)
+
+	session         statement.State
+	values          lastvalues.Client
+	calls           calls
+	idle            idle
+	open, leftValue bool
+}
+
+// Observe returns the state of a client that has just logged in.
+func Observe(policy *Policy, code Code, applied func(*statement.Verdict)) Observed {
+	return Observed{policy: policy, applied: applied, calls: calls{code: code}, values: lastvalues.New()}
+}
+
+// Settings returns the client's settings.
+func (s *Observed) Settings() statement.Settings { return s.session.Settings }
+
+// Reset applies a reset that the client has asked for.
+func (s *Observed) Reset() {
+	s.session.Reset()
+	s.calls.forget()
+}
+
+// Exchange is an observed request with its response.
+type Exchange struct {
+	statement.Outcome
+	Verdict *statement.Verdict // nil if it was not analyzed
+	Manager *tds.TransMgr      // nil for other requests
+	Cursor  int32              // the handle that the server has returned
+	Commits bool
+}
+
+// Apply applies a request, and reports whether an identity hold follows it.
+func (s *Observed) Apply(x *Exchange) (holds bool) {
+	s.session.Release(statement.BulkLoad, "")
+	switch {
+	case x.Verdict != nil:
+		s.assume(x.Verdict, x.Outcome)
+		s.session.NameCursor(x.Cursor)
+		s.session.NamePreparedCursor(0) // transaction pooling prepares it again on any connection
+		s.calls.ran(x.Verdict, x.Errors)
+	case x.Manager != nil:
+		s.session.ApplyManager(x.Manager, x.Outcome)
+	}
+	if x.WasOpen && (!x.IsOpen || x.Commits) {
+		s.calls.transactionEnded(x.RolledBack, x.IsOpen)
+	}
+	s.calls.code.Concluded(x.IsOpen)
+	s.open, s.leftValue = x.IsOpen, !x.Errors && (s.leftValue && x.Commits || x.Verdict != nil && x.Verdict.LeavesValue())
+	holds = !s.open && s.policy.IdentityHold > 0 && (s.leftValue || x.Verdict != nil) && s.values.Holds(s.leftValue)
+	s.idle.grantHold(0)
+	if holds {
+		s.idle.grantHold(s.values.HoldTime(s.policy.IdentityHold))
+	}
+	return holds
+}
+
+func (s *Observed) assume(v *statement.Verdict, o statement.Outcome) {
+	s.session.Assume(v, o)
+	s.session.Silence(s.policy.Silenced)
+	if !o.NotCompiled {
+		s.values.Missed(v.Effects)
+		s.applied(v)
+	}
+}
+
+// CodeRead applies the code that has been read since it ran, and returns the calls that are still unread.
+func (s *Observed) CodeRead(now time.Time) (unread []storedcode.Call) {
+	s.calls.resolve(&s.session, func(r reading) {
+		v := statement.Judge{}.Run(r.Ref, r.summary, s.session.Settings)
+		s.assume(&v, statement.Outcome{Now: now, WasOpen: s.open, IsOpen: s.open})
+	})
+	for _, c := range s.calls.list() {
+		if c.Hidden == nil {
+			unread = append(unread, c.Call)
+		}
+	}
+	return unread
+}
+
+// ForgetCalls gives up on the code that could not be read.
+func (s *Observed) ForgetCalls() { s.calls.forget() }
+
+// Rest returns why transaction pooling would keep a backend, and the pins that would remain after probes.
+func (s *Observed) Rest(age time.Duration) (Rest, []statement.Pin) {
+	pins, left := s.session.AssumedPins(), s.idle.holdLeft(age)
+	r := Rest{Wakes: left > 0, After: left}
+	switch {
+	case s.open:
+		r.Reason = InTransaction
+	case len(pins) > 0:
+		r.Reason = Pinned
+	case left > 0:
+		r.Reason = AwaitsNextRead
+	}
+	return r, pins
+}

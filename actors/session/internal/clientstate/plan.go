@@ -1,0 +1,116 @@
+package clientstate
+
+import (
+	"sluice.internal/sluice.git/actors/session/internal/txstate"
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/storedcode"
+	"sluice.internal/sluice.git/tds"
+)
+
+// Request describes a request that has been analyzed.
+type Request struct {
+	Verdict  *statement.Verdict // of the part that has been read
+	Type     tds.PacketType
+	Analyzed bool // Verdict covers all of it
+	Complete bool // the client has sent all of it
+	Reset    bool // it asks for a reset
+}
+
+// Needs is the set of optional mechanisms that a request requires, beyond a backend with the client's
+// settings and transaction. A plain request from a client without pins needs none.
+type Needs uint8
+
+// The mechanisms.
+const (
+	NeedsLoginValues   Needs = 1 << iota // the client's own host name, application name, process id or login database
+	NeedsEarlierValues                   // identity values, @@ROWCOUNT or @@ERROR may have to be restored
+	NeedsHandles                         // prepared statements
+	NeedsStateUpdate                     // the client's settings or pins may change
+	NeedsTransaction                     // it runs in a transaction, or may begin one
+)
+
+// Any reports whether one of some mechanisms is needed.
+func (n Needs) Any(of Needs) bool { return n&of != 0 }
+
+// Plan returns what a request needs, apart from prepared statements. It is called after each analysis,
+// and after a wait in the queue.
+func (s *State) Plan(r Request) (n Needs) {
+	v, m := r.Verdict, s.machine
+	if r.Type == tds.PacketTransMgr || m.Deferred() || m.Open() || v.Effects&(statement.Begins|statement.Implicit) != 0 {
+		n |= NeedsTransaction
+	}
+	// A client that cannot change backends later needs the values that any code in its database uses.
+	used := v.LoginValues() | s.login.Policy.valueUsers.Of(&s.login.Key)
+	awaitsLookup := len(v.Unread()) > 0 && m.Stage() != txstate.Preparing // which may show that the code does not pin
+	if n.Any(NeedsTransaction) || v.Pins() && !awaitsLookup {
+		used |= s.calls.code.Names().LoginValues()
+	}
+	s.ownValues |= s.login.Own.Detected(used)
+	if s.ownValues != 0 || v.LoginValues() != 0 {
+		n |= NeedsLoginValues
+	}
+	const readsValues = statement.NeedsEarlier | statement.MayNeedIdentity | statement.Identity | statement.Unseen
+	if v.Effects&readsValues != 0 || !r.Complete || v.RunsUnknownCode() {
+		n |= NeedsEarlierValues
+	}
+	if !r.Analyzed || !v.Harmless() || len(v.ChangedDatabases()) > 0 || r.Reset || s.Pinned() {
+		n |= NeedsStateUpdate
+	}
+	return n
+}
+
+// Admits decides whether a client without a backend may start a request that runs unread code, or
+// else a transaction, which may run some later. Otherwise the request waits before it runs.
+//
+// Such requests leave a quarter of the pool to lookups, and one database gets at most half of the
+// rest. Transactions wait only once their own database has most of the pool.
+func Admits(unread bool, p storedcode.Pressure) bool {
+	if unread {
+		return p.Holds+p.Database < max(p.Pool-max(p.Pool/4, 1), 1)
+	}
+	return p.Database <= p.Pool/2
+}
+
+// OwnValues returns the login values in which the client's backends must match it.
+func (s *State) OwnValues() statement.LoginValues { return s.ownValues }
+
+// Lacks returns the values among used in which the backend's login differs from the client's.
+func (s *State) Lacks(used statement.LoginValues) statement.LoginValues {
+	if s.server == nil {
+		return 0
+	}
+	return s.login.Own.Lacking(used, &s.login.Key, s.server.Key())
+}
+
+// UsedLoginValues records that the client has run or sent code that uses these values. If its backend
+// lacked one, all clients with the same pool key get their own from now on.
+func (s *State) UsedLoginValues(used statement.LoginValues) {
+	l := s.login
+	s.ownValues |= l.Own.Detected(used)
+	for _, warning := range l.Policy.valueUsers.Add(&l.Key, s.Lacks(used)) {
+		l.Policy.Warn(warning, &l.Key)
+	}
+}
+
+// clientValues are the login values that identify a client.
+const clientValues = statement.LoginNames | statement.LoginProcessID
+
+// Assumed returns the login values that a request must be given because it is not known whether it uses them.
+func Assumed(d storedcode.Doubt) statement.LoginValues {
+	switch {
+	case d.Unread:
+		return clientValues | statement.LoginDatabase
+	case d.Unsearched:
+		return clientValues
+	}
+	return 0
+}
+
+// AwaitsLookup reports whether a request that has a backend should wait for its lookup. That may spare
+// it a move to another backend or, if it cannot move, a wrong login value.
+func (s *State) AwaitsLookup(d storedcode.Doubt) bool {
+	if s.machine.Free() || d.Unread && d.Unsearched && !s.calls.unread() {
+		return s.Lacks(Assumed(d)) != 0
+	}
+	return s.Lacks(d.Used) != 0
+}

@@ -1,0 +1,53 @@
+package clientstate
+
+import (
+	"hash/maphash"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/actors/session/internal/loginvalues"
+	"sluice.internal/sluice.git/actors/session/internal/serversession"
+	"sluice.internal/sluice.git/actors/session/internal/serverstate"
+	"sluice.internal/sluice.git/actors/statement"
+)
+
+// Login is a client's identity, and what the server's answer says about its sessions.
+type Login struct {
+	serversession.Login
+	Policy   *Policy
+	Key      backend.Key
+	Own      loginvalues.Own
+	Recovers bool // the server reports state that a new login would not have
+}
+
+// Policy is the configuration that the clients of a bucket share, and what they have learned together.
+type Policy struct {
+	// Silenced are reasons that do not pin. Raised are kinds of requests that pin although their
+	// state could be restored.
+	Silenced, Raised statement.ReasonSet
+	IdentityHold     time.Duration
+	// AlwaysAsks and NeverAsks override the detection of servers that do not announce transactions.
+	AlwaysAsks, NeverAsks bool
+	PinsUnseen            bool // the operator wants unreadable code to pin, so no backend is reclaimed
+	// Warn reports that a client has lacked one of its login values.
+	Warn func(text string, key *backend.Key)
+
+	readBacks      readBacks
+	levelAtReset   atomic.Int32 // see reports.go
+	narrowReadBack atomic.Bool  // see query.Prober.ReadBack
+	valueUsers     loginvalues.Users
+}
+
+// readBacks is the serverstate.Cache of a bucket, made on first use.
+type readBacks struct {
+	once  sync.Once
+	seed  maphash.Seed
+	cache *serverstate.Cache
+}
+
+func (b *readBacks) get() *serverstate.Cache {
+	b.once.Do(func() { b.seed, b.cache = maphash.MakeSeed(), serverstate.NewCache() })
+	return b.cache
+}

@@ -1,0 +1,184 @@
+package clientstate
+
+import (
+	"errors"
+	"hash/crc32"
+
+	"sluice.internal/sluice.git/actors/session/internal/lastvalues"
+	"sluice.internal/sluice.git/actors/session/internal/query"
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/tds"
+)
+
+// An idle client outside a transaction keeps its connection only for state that exists. State
+// that is merely uncertain is settled by probe queries, before the client gets the end of the
+// response that leaves it outside a transaction.
+
+// Question is a set of follow-up queries.
+type Question uint8
+
+// The follow-up queries.
+const (
+	AskState     Question = 1 << iota // Conclusion.Settle: what unread code did, and state that may have changed or ended
+	AskTranCount                      // Conclusion.AskTransaction
+)
+
+// notAnnounced names the pin of a transaction whose end would go unnoticed.
+const notAnnounced = "transaction not announced"
+
+// announcements is whether the client's servers announce the transactions that T-SQL begins.
+type announcements struct {
+	seen    bool // one was announced
+	missed  bool // one was not
+	unknown bool // the last @@TRANCOUNT query was cancelled
+}
+
+// observe records a response. was means that a transaction was open before. It returns true if a
+// transaction began without an announcement.
+func (a *announcements) observe(o *lastvalues.Outcome, was bool) (unannounced bool) {
+	switch t := &o.Response.Transaction; {
+	case o.Type != tds.PacketTransMgr && t.Changed && t.Descriptor != 0:
+		a.seen = true
+	case t.Depth > 0 && !t.Changed && !was:
+		a.missed = true
+		return true
+	}
+	return false
+}
+
+// Announces reports whether a transaction that a setup batch begins would be announced.
+func (s *State) Announces() bool {
+	return s.login.BeginsSpares() && !s.login.Policy.AlwaysAsks && !s.announces.missed
+}
+
+// NotAnnounced records that such a transaction was not.
+func (s *State) NotAnnounced() { s.announces.missed = true }
+
+// Questions returns the queries that are needed to determine the session state.
+func (c *Conclusion) Questions() (q Question) {
+	s, e, found := c.state, &c.Event, c.Response
+	if e.OutOfSync || c.Unparsed || s.machine.Left() || s.machine.Transaction() != 0 {
+		return 0
+	}
+	if s.PinnedBy(statement.BulkLoad) {
+		return 0 // a server that waits for bulk rows accepts no query
+	}
+	if c.tranDoubtful() || c.Type == tds.PacketTransMgr && !s.login.Format.Version.AtLeast(tds.V72) {
+		const ends = statement.Commits | statement.RollsBack | statement.Unseen
+		if found.Transaction.Depth > 0 && !found.Failed && !found.Cancelled && c.Analyzed && c.Effects&ends == 0 {
+			// On Babelfish, a query between BEGIN and SET TRANSACTION ISOLATION LEVEL aborts the
+			// transaction. So the node asks only once the transaction may have ended.
+			c.pin(statement.Transaction, "")
+			e.Unannounced = true
+			return 0
+		}
+		q |= AskTranCount
+	}
+	if !e.Unannounced && (s.calls.unread() || c.unsettled() || c.MarkedByCancel()) {
+		q |= AskState
+	}
+	return q
+}
+
+// tranDoubtful reports whether a transaction may have begun or ended without an announcement.
+func (c *Conclusion) tranDoubtful() bool {
+	a, login, found, unannounced := &c.state.announces, c.state.login, c.Response, c.Event.Unannounced
+	switch {
+	case login.Policy.NeverAsks, login.Traits.Uncounted:
+		return false
+	case a.unknown:
+		return true
+	case login.Policy.AlwaysAsks, a.missed:
+	case a.seen || !login.Traits.Silent:
+		return false
+	}
+	switch c.Type {
+	case tds.PacketTransMgr:
+		return unannounced
+	case tds.PacketBulkLoad:
+		return true // nothing was asked after INSERT BULK
+	}
+	may := statement.Begins | statement.Implicit | statement.Unseen | statement.Handles
+	if unannounced {
+		may = statement.Transactions | statement.Unseen | statement.Handles
+	}
+	return found.Transaction.Depth > 0 || unannounced && (found.Transaction.Ended || found.Failed || found.Cancelled) || !c.Analyzed || c.Effects&may != 0
+}
+
+// AskTransaction asks whether an unannounced transaction is open. If the query fails, it assumes so.
+func (c *Conclusion) AskTransaction(server *query.Prober) (err error) {
+	s, e := c.state, &c.Event
+	var open bool
+	s.values.Probe(&s.server.Values, func() (kept bool) {
+		open, kept, err = server.InTransaction(!s.login.Format.Version.AtLeast(tds.V72) && !s.login.Traits.Leaves())
+		return kept
+	})
+	s.announces.unknown = errors.Is(err, query.ErrCancelled)
+	if err != nil || open {
+		if !e.Unannounced {
+			c.pin(statement.Transaction, "")
+		}
+		e.Unannounced = true
+		return err
+	}
+	e.Unannounced = false
+	maybeRolledBack := c.Response.Failed || c.Response.Transaction.Aborted
+	s.calls.transactionEnded(maybeRolledBack, false)
+	s.CodeRead(c.Now)
+	s.session.Release(statement.Transaction, "")
+	s.session.TransactionDone(maybeRolledBack, false)
+	c.checkReports()
+	return nil
+}
+
+// MarkedByCancel reports whether only the server's report after a cancel would pin the client.
+func (c *Conclusion) MarkedByCancel() bool {
+	recovery := &c.state.server.Recovery
+	return c.Response.Cancelled && !c.state.Pinned() && !recovery.Recoverable() && !recovery.Off()
+}
+
+// Settle runs the probes that could remove the client's pins. No transaction is open.
+func (c *Conclusion) Settle(server *query.Prober) (err error) {
+	s := c.state
+	if c.unsettled() {
+		err = s.ReadBack(server)
+		c.lesson.Learn(s.session.Settings, s.login.Policy.readBacks.get())
+	}
+	c.adoptSettings(s.session.Settings)
+	return err
+}
+
+func (c *Conclusion) unsettled() bool {
+	if found := c.Response; c.state.values.IsReader() && (found.Failed || found.Raised || found.Rows > query.MaxRows) {
+		return false // a probe would destroy an @@ERROR or @@ROWCOUNT that cannot be restored
+	}
+	return c.state.unsettled()
+}
+
+// unsettled reports whether probe queries could remove the client's pins.
+func (s *State) unsettled() bool {
+	// The pins of unread code end by themselves. But with this option unknown, the client's next BEGIN
+	// could not be deferred, and that transaction would then keep the backend.
+	beforeBegin := s.calls.unread() && s.session.Settings.Unknown().Has(statement.ImplicitTransactions)
+	return (beforeBegin || s.session.Readable()) && (s.failed == 0 || s.failed != questionOf(&s.session))
+}
+
+// questionOf returns a checksum of the queries that a read-back would send. It is never 0.
+func questionOf(s *statement.State) uint32 {
+	return max(crc32.ChecksumIEEE([]byte(s.ContextQuestion()+s.NarrowQuestion())), 1)
+}
+
+// ReadBack reads the uncertain state from the server.
+func (s *State) ReadBack(server *query.Prober) error {
+	if s.values.IsReader() { // the probes overwrite @@ROWCOUNT, which this client may read next
+		if err := s.values.SaveRowCount(&s.server.Values, server); err != nil {
+			return err
+		}
+	}
+	err := server.ReadBack(&s.session, &s.login.Policy.narrowReadBack)
+	// Under FMTONLY and similar options a probe returns nothing. Other failures would repeat.
+	if err != nil && !errors.Is(err, query.ErrCancelled) && s.session.Settings.Executes() {
+		s.failed = questionOf(&s.session)
+	}
+	return err
+}

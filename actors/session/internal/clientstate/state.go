@@ -1,0 +1,206 @@
+// Package clientstate owns what a client has left in its server session, and decides whether the
+// client must keep its backend for that. It has no sockets, goroutines or timers: events go in, and
+// decisions with reasons come out. Transaction pooling performs them, and observe mode counts them.
+//
+//	Plan    before a request    what it needs from its backend (plan.go)
+//	Apply   after the response  what to ask the server, and whether to keep the backend (conclusion.go)
+//	Rest    after the request   why the backend is kept, and when to wake (idle.go)
+//	Wake    while idle          the next step after a timer, a lookup or pool pressure (idle.go)
+//
+// State is never dropped on a guess. A client that has run unread code keeps its backend until the
+// code is read (calls.go), so whatever protects the pool is decided before a request runs (Admits).
+// The node's own queries go through a query.Prober that the caller provides.
+package clientstate
+
+import (
+	"slices"
+	"time"
+
+	"sluice.internal/sluice.git/actors/session/internal/lastvalues"
+	"sluice.internal/sluice.git/actors/session/internal/serversession"
+	"sluice.internal/sluice.git/actors/session/internal/serverstate"
+	"sluice.internal/sluice.git/actors/session/internal/txstate"
+	"sluice.internal/sluice.git/actors/statement"
+)
+
+// State is the session state of one client. It belongs to one goroutine at a time.
+type State struct {
+	login   *Login
+	machine *txstate.Machine       // only read here
+	server  *serversession.Session // nil without a backend
+
+	session   statement.State
+	values    lastvalues.Client
+	calls     calls
+	idle      idle
+	announces announcements
+	revision  revision
+	failed    uint32 // checksum of the read-back that has failed since the client was pinned; 0: none
+	inferred  serverstate.Inferred
+	ownValues statement.LoginValues // in which its backends must match the client
+	outOfStep bool                  // a response could not be parsed
+	reclaimed bool                  // the backend was released, possibly with session state
+}
+
+// New returns the state of a client that has just logged in.
+func New(login *Login, machine *txstate.Machine, code Code) State {
+	return State{login: login, machine: machine, calls: calls{code: code}, values: lastvalues.New()}
+}
+
+// Adopt sets the state that the client brings along, from session recovery or from its main MARS stream.
+func (s *State) Adopt(session statement.State) { s.session = session }
+
+// Moved records that the client has another bucket. It has no backend.
+func (s *State) Moved(login *Login) { s.login = login }
+
+// Settings returns the client's settings. The caller must not change them.
+func (s *State) Settings() *statement.Settings { return &s.session.Settings }
+
+// Pins returns the pins, which are valid until the next event.
+func (s *State) Pins() []statement.Pin { return s.session.Pins() }
+
+// Pinned reports whether the client has a pin.
+func (s *State) Pinned() bool { return s.session.Pinned() }
+
+// PinnedBy reports whether one of some reasons pins the client.
+func (s *State) PinnedBy(reasons ...statement.Reason) bool {
+	return slices.ContainsFunc(s.Pins(), func(pin statement.Pin) bool { return slices.Contains(reasons, pin.Reason) })
+}
+
+// Impersonating reports whether the session runs as another user.
+func (s *State) Impersonating() bool { return s.session.Impersonating() }
+
+// OutOfStep reports whether a response could not be parsed, so that nothing about the session is certain.
+func (s *State) OutOfStep() bool { return s.outOfStep }
+
+// Values returns the values that earlier requests have left, which keep their own invariants.
+func (s *State) Values() *lastvalues.Client { return &s.values }
+
+// Stateless reports whether settings are all the state that the client has.
+func (s *State) Stateless() bool {
+	m := s.machine
+	return !m.Open() && !m.Deferred() && !m.Pinned() && !s.Pinned() && !s.outOfStep
+}
+
+// Attach makes the client the owner of a server session, for a request that needs the settings in want.
+func (s *State) Attach(server *serversession.Session, id uint64, resets uint32, want *statement.Settings) {
+	s.server = server
+	s.values.Acquired()
+	server.Claim(serversession.Owner{ID: id, User: resets, Database: s.login.Key.Database, Login: &s.login.Login, Values: &s.values}, want)
+}
+
+// Detach records the release of the backend. abandoned means that the client's state is still in it.
+// The result is false if a reset would not restore the login state.
+func (s *State) Detach(abandoned bool) (reusable bool) {
+	if abandoned {
+		s.noteResidue(anyReason)
+	}
+	s.server = nil
+	return !abandoned || !s.outOfStep && !s.session.Lasting()
+}
+
+// SetIsolation records the isolation level of the client's BEGIN; 0 means unchanged. The level
+// outlasts the transaction, even an empty one, so it must also be set later on a backend that the
+// client holds.
+func (s *State) SetIsolation(level byte, now time.Time) {
+	if level == 0 {
+		return
+	}
+	s.session.Settle(s.session.Settings.WithIsolation(level), now)
+	if s.server != nil {
+		s.server.OweLevel(level)
+	}
+}
+
+// RolledBack records that the transaction was rolled back although no request has run.
+func (s *State) RolledBack(now time.Time) {
+	s.session.TransactionDone(true, false)
+	s.calls.transactionEnded(true, false)
+	c := Conclusion{state: s, Now: now}
+	c.checkReports()
+}
+
+// LoadAbandoned records that the client sends an attention instead of the rows of a bulk load. An
+// attention creates no state, so what the server reports after it does not pin.
+func (s *State) LoadAbandoned(now time.Time) {
+	s.session.Release(statement.BulkLoad, "")
+	s.announces.unknown = s.announces.unknown || s.machine.Unannounced()
+	if !s.updatePins("", s.machine.Open(), now) && !s.machine.Open() {
+		s.server.RequireCleaning()
+	}
+}
+
+// OutlivesReset reports whether there may be state that a reset does not end.
+func (s *State) OutlivesReset() bool {
+	left := s.session.Settings.AfterReset()
+	return s.outOfStep || left.Unfollowed() != 0 || s.PinnedBy(statement.ExecuteAs, statement.AppRole, statement.DTC)
+}
+
+// Reset applies a reset that the client has asked for. keepsTransaction means that the server has had
+// it, and was asked to leave the transaction open.
+func (s *State) Reset(keepsTransaction bool, now time.Time) {
+	// Servers do not announce every transaction, for example to TDS 7.1 clients.
+	unannounced := keepsTransaction && s.machine.Transaction() == 0 && s.Pinned()
+	if s.server != nil {
+		s.noteResidue(anyReason)
+	}
+	s.session.Settings = s.login.Policy.AfterReset(s.session.Settings)
+	s.session.Reset()
+	s.calls.forget()
+	switch {
+	case unannounced && s.machine.Unannounced():
+		s.session.Pin(statement.Transaction, "", "", now)
+	case unannounced:
+		s.session.Pin(statement.OutOfStep, notAnnounced, "", now)
+	}
+}
+
+// updatePins applies the server's reports and the configuration, and returns whether a pin remains.
+func (s *State) updatePins(digest string, open bool, now time.Time) bool {
+	// Babelfish keeps CONTEXT_INFO and the session context at a reset: a client that
+	// sets them stays with the backend, which is closed when the client leaves.
+	if s.login.Traits.Keeps && (s.session.Settings.Context() || s.PinnedBy(statement.SessionContext)) {
+		s.server.RequireClosing()
+	}
+	// An open transaction is not recoverable either, and held anyway.
+	switch doubtful := s.server.NeedsClosing() || !s.server.Recovery.Recoverable() && !open; {
+	case !doubtful:
+		s.session.Release(statement.ServerState, "")
+	case !s.Pinned():
+		s.session.Pin(statement.ServerState, "", digest, now)
+	}
+	silenced := s.login.Policy.Silenced
+	s.noteResidue(silenced &^ statement.SetOf(statement.UnseenCode))
+	s.session.Silence(silenced)
+	if !s.Pinned() {
+		s.failed = 0
+	}
+	if !s.PinnedBy(statement.UnseenCode) {
+		s.calls.forget()
+	}
+	return s.Pinned()
+}
+
+const anyReason = ^statement.ReasonSet(0)
+
+// noteResidue has the backend cleaned if pins with some reasons may stand for state that a reset is
+// not known to clear. On SQL Server, that is open keys and the seed of RAND, which backend.Conn.Clean
+// clears. A server whose reset keeps some state may keep any, so its backend is closed unless the
+// reset check has passed and covers that state.
+func (s *State) noteResidue(among statement.ReasonSet) {
+	keeps := s.login.Traits.Keeps
+	if keeps {
+		among &^= statement.SetOf(statement.Transaction, statement.BulkLoad)
+	} else {
+		among &= statement.SetOf(statement.OpenKey, statement.RandSeed, statement.UnseenCode, statement.TooLong, statement.NotUnderstood)
+	}
+	for _, pin := range s.Pins() {
+		if !among.Has(pin.Reason) {
+			continue
+		}
+		s.server.RequireCleaning()
+		if keeps && statement.SetOf(statement.IdentityInsert, statement.TraceFlag, statement.XMLDocument).Has(pin.Reason) {
+			s.server.RequireClosing() // the reset check cannot test these
+		}
+	}
+}

@@ -1,0 +1,295 @@
+package clientstate
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/prepared"
+	"sluice.internal/sluice.git/actors/session/internal/lastvalues"
+	"sluice.internal/sluice.git/actors/session/internal/loginvalues"
+	"sluice.internal/sluice.git/actors/session/internal/response"
+	"sluice.internal/sluice.git/actors/session/internal/serversession"
+	"sluice.internal/sluice.git/actors/session/internal/txstate"
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/storedcode"
+	"sluice.internal/sluice.git/tds"
+)
+
+// library is a Code whose summaries the test controls.
+type library struct {
+	summaries map[string]*statement.Module // nil: unread
+	hidden    []storedcode.Call
+}
+
+func (l *library) Procedure(n statement.ObjectName) *statement.Module {
+	call := storedcode.Call{Ref: statement.Reference{Name: tds.DecodeUTF16(n.Name)}}
+	m, hidden := l.Summary(call)
+	if hidden {
+		call.Hidden = m
+		l.hidden = append(l.hidden, call)
+	}
+	return m
+}
+
+func (l *library) Ran(v *statement.Verdict) (calls []storedcode.Call) {
+	calls, l.hidden = l.hidden, nil
+	for _, ref := range v.Unread() {
+		calls = append(calls, storedcode.Call{Ref: ref})
+	}
+	return calls
+}
+
+func (l *library) Summary(c storedcode.Call) (*statement.Module, bool) {
+	m := l.summaries[c.Ref.Name]
+	return m, m != nil && strings.HasPrefix(m.Unseen(), "hidden")
+}
+
+func (*library) Triggers(statement.ObjectName) *statement.Module { return statement.Nothing() }
+func (*library) Names() *statement.Names                         { return statement.NewNames(nil, nil) }
+func (*library) Defined(storedcode.Call)                         {}
+func (*library) UncommittedCode() bool                           { return false }
+func (*library) TransactionEnded(bool)                           {}
+func (*library) Concluded(bool)                                  {}
+
+func module(body string) *statement.Module {
+	return statement.Judge{Code: new(library)}.Module("CREATE PROCEDURE p AS " + body)
+}
+
+const (
+	opensKey     = "OPEN SYMMETRIC KEY k DECRYPTION BY CERTIFICATE c"
+	identityHold = 10 * time.Millisecond
+)
+
+// shell performs the decisions of a State, with a server that only reports transactions.
+type shell struct {
+	State
+	library
+	fsm txstate.Machine
+	age time.Duration
+}
+
+func newShell() *shell {
+	s := &shell{library: library{summaries: map[string]*statement.Module{}}}
+	login := &Login{Policy: &Policy{IdentityHold: identityHold}, Recovers: true}
+	login.Format.Version = tds.V74
+	login.Own = loginvalues.Of(&tds.Login7{HostName: "web1"}, &login.Key, &backend.Match{DetectHost: true})
+	s.State = New(login, &s.fsm, &s.library)
+	return s
+}
+
+func (s *shell) step(e txstate.Event) txstate.Decision {
+	d := s.fsm.Step(e)
+	if d.Release {
+		s.Detach(d.How == bucket.Used)
+	}
+	return d
+}
+
+func (s *shell) run(text string, failed bool) {
+	v := statement.Judge{Code: &s.library}.Batch(tds.AppendUTF16(nil, text), true, *s.Settings())
+	c := Conclusion{Verdict: &v, Plan: new(prepared.Plan), Needs: s.Plan(Request{Verdict: &v, Type: tds.PacketSQLBatch, Analyzed: true, Complete: true})}
+	c.Outcome = lastvalues.Outcome{Response: &response.Summary{Failed: failed}, Effects: v.Effects, Type: tds.PacketSQLBatch, Analyzed: true}
+	if s.step(txstate.Event{Kind: txstate.EvRequest}).Act == txstate.ActAcquire {
+		s.step(txstate.Event{Kind: txstate.EvGranted})
+		s.Attach(serversession.Of(&backend.Conn{Answer: new(backend.Answer)}, prepared.NewStore(prepared.Limits{})), 1, 0, s.Settings())
+	}
+	s.step(txstate.Event{Kind: txstate.EvReady})
+	change, changes := map[string]txstate.Event{"BEGIN TRAN": {Kind: txstate.EvBegan, Transaction: 1}, "COMMIT": {Kind: txstate.EvEnded}}[text]
+	c.Response.Transaction.Changed, c.Response.Transaction.Descriptor = changes, change.Transaction
+	s.Apply(&c)
+	if changes {
+		s.step(change)
+	}
+	c.Decide()
+	s.step(c.Event)
+	s.step(txstate.Event{Kind: txstate.EvWritten})
+	s.Finished(s.age)
+}
+
+func (s *shell) wake(cause Cause) {
+	for step := s.Wake(cause, Clock{Age: s.age}); step != (Step{}); step = s.Wake(cause, Clock{Age: s.age}) {
+		if step.Reason != "" {
+			s.step(txstate.Event{Kind: step.Event})
+		}
+	}
+}
+
+// stayIdle lets time pass. The client wakes only when it has asked to.
+func (s *shell) stayIdle(d time.Duration) {
+	end := s.age + d
+	for rest := s.Rest(s.age); rest.Wakes && s.age+rest.After <= end; rest = s.Rest(s.age) {
+		s.age += rest.After
+		s.wake(Due)
+	}
+	s.age = end
+}
+
+// In any order of requests, lookups, lost permissions and wake-ups, state is never dropped, and no pin
+// outlasts the reading of harmless code.
+func TestRandomSchedules(t *testing.T) {
+	names := []string{"plain", "other", "brief", "lasting"}
+	truth := map[string]*statement.Module{
+		"plain": module("RETURN"), "other": module("SELECT 1"), "lasting": module(opensKey),
+		"brief": module(opensKey + " SELECT 1 / a FROM t CLOSE SYMMETRIC KEY k"),
+	}
+	ends := map[Reason]int{}
+	for seed := range uint64(2000) {
+		s, random := newShell(), rand.New(rand.NewPCG(seed, 0))
+		hasState, unknown := false, map[string]bool{}
+		stateful := names[2+seed%2] // one of them, because "brief" would close the key of "lasting"
+		for range 25 {
+			name := []string{"plain", "other", "plain", "other", stateful}[random.IntN(5)]
+			switch random.IntN(9) {
+			case 0, 1, 2:
+				failed := hasState || random.IntN(4) == 0
+				s.run("EXEC "+name, failed)
+				hasState = hasState || name == "lasting" || name == "brief" && failed
+				unknown[name] = s.summaries[name] != truth[name]
+			case 3:
+				s.run([]string{"BEGIN TRAN", "COMMIT", "COMMIT", "SELECT 1"}[random.IntN(4)], false)
+			case 4:
+				s.summaries[name], unknown[name] = truth[name], false
+			case 5: // several procedures may call the same hidden one
+				s.summaries[name] = []*statement.Module{nil, statement.Unreadable("hidden a"), statement.Unreadable("hidden b")}[random.IntN(3)]
+			case 6:
+				s.wake(Displaced)
+			default:
+				s.stayIdle(time.Duration(random.IntN(1500)) * time.Millisecond)
+			}
+			mustKeep := hasState || s.fsm.Open() || slices.Contains(slices.Collect(maps.Values(unknown)), true)
+			switch rest := s.Rest(s.age); {
+			case mustKeep && (rest.Reason == NotKept || rest.Reason == AwaitsNextRead):
+				t.Fatalf("seed %d: the backend is not kept; state %v, unknown code %v", seed, hasState, unknown)
+			case rest.Lends && s.fsm.Open(), rest.Reclaimable && (s.fsm.Open() || s.calls.unread()):
+				t.Fatalf("seed %d: %+v", seed, rest)
+			case rest.Reason == UnreadCode && !s.Rest(s.age+time.Second).Lends:
+				t.Fatalf("seed %d: a lookup cannot get the holder's connection", seed)
+			}
+		}
+		s.run("COMMIT", false)
+		s.summaries = truth
+		s.stayIdle(hiddenInterval + identityHold)
+		if s.fsm.Held() != hasState || s.PinnedBy(statement.UnseenCode) || s.Rest(s.age).Wakes {
+			t.Fatalf("seed %d: state %v, but %+v with pins %v", seed, hasState, s.Rest(s.age), s.Pins())
+		}
+		ends[s.Reason()]++
+	}
+	if ends[NotKept] < 200 || ends[Pinned] < 200 {
+		t.Errorf("the schedules ended with %v", ends)
+	}
+}
+
+// Code that is missing now may have left state while it existed.
+func TestCodeThatHasGoneKeepsItsPin(t *testing.T) {
+	for name, before := range map[string]func(*shell){
+		"the client has dropped it": func(s *shell) {
+			s.run("EXEC p", false)
+			s.run("DROP PROCEDURE p", false)
+		},
+		"its database is offline": func(s *shell) {
+			s.summaries["p"] = statement.Unreadable("hidden")
+			s.run("EXEC p", false)
+		},
+	} {
+		s := newShell()
+		before(s)
+		s.summaries["p"] = statement.Missing()
+		s.stayIdle(time.Minute)
+		if s.Reason() != Pinned {
+			t.Errorf("%s: %q", name, s.Reason())
+		}
+	}
+}
+
+func TestCallsAreBounded(t *testing.T) {
+	s := newShell()
+	for i := range 2 * maxCalls {
+		s.summaries[fmt.Sprint("p", i)] = statement.Unreadable("hidden")
+		s.run(fmt.Sprint("EXEC p", i), false)
+	}
+	if len(s.Calls()) != maxCalls {
+		t.Errorf("%d calls", len(s.Calls()))
+	}
+	for _, c := range s.Calls() {
+		s.summaries[c.Ref.Name] = statement.Nothing()
+	}
+	s.stayIdle(time.Minute)
+	if s.Reason() != Pinned {
+		t.Error("the calls beyond the limit were forgotten")
+	}
+}
+
+func TestPressureReclaimsOnlyHiddenCode(t *testing.T) {
+	for want, summary := range map[Reason]*statement.Module{UnreadCode: nil, Pinned: module(opensKey), NotKept: statement.Unreadable("hidden")} {
+		s := newShell()
+		s.summaries["p"] = summary
+		s.run("EXEC p", false)
+		s.wake(Pressure)
+		if got, intact := s.Reason(), s.Arrived(false); got != want || intact != (want != NotKept) {
+			t.Errorf("got %q, want %q; intact: %v", got, want, intact)
+		}
+	}
+}
+
+func TestLendsOnlyASessionThatStaysAsItIs(t *testing.T) {
+	for text, want := range map[string]bool{"SELECT 1": true, "BEGIN TRAN": false, "SET NOEXEC ON": false, "EXECUTE AS USER = 'u'": false, "INSERT BULK t (a int)": false} {
+		for _, failed := range []bool{false, true} {
+			s := newShell()
+			s.run("EXEC p", false)
+			s.run(text, failed)
+			if got := s.Rest(s.age).Lends; got != (want && !failed) {
+				t.Errorf("%s, failed %v: lends %v", text, failed, got)
+			}
+		}
+	}
+}
+
+func TestAdmissionLeavesRoom(t *testing.T) {
+	for pool := 1; pool <= 200; pool++ {
+		random := rand.New(rand.NewPCG(uint64(pool), 0))
+		holds, total := make([]int, 1+random.IntN(pool)), 0
+		for range 10 * pool {
+			own := &holds[random.IntN(len(holds))]
+			p := storedcode.Pressure{Pool: pool, Holds: total, Database: *own}
+			if pool > 1 && !Admits(false, p) {
+				t.Fatalf("unread calls alone have stopped transactions: %+v", p)
+			}
+			if Admits(true, p) {
+				*own, total = *own+1, total+1
+			}
+		}
+		if total == 0 || pool > 1 && (total >= pool || slices.Max(holds) > pool/2) {
+			t.Errorf("pool of %d: holds %v", pool, holds)
+		}
+		full := storedcode.Pressure{Pool: pool, Holds: pool, Database: pool}
+		if Admits(false, full) || !Admits(false, storedcode.Pressure{Pool: pool, Holds: pool}) {
+			t.Errorf("pool of %d: only the holders' database must wait to begin transactions", pool)
+		}
+	}
+}
+
+func TestLateLookupsNeedTheClientsOwnValues(t *testing.T) {
+	s := newShell()
+	s.run("BEGIN TRAN", false)
+	for _, c := range []struct {
+		doubt        storedcode.Doubt
+		lacks, waits bool
+	}{
+		{storedcode.Doubt{}, false, false},
+		{storedcode.Doubt{Unsearched: true}, true, false},
+		{storedcode.Doubt{Unread: true}, true, false},
+		{storedcode.Doubt{Unread: true, Unsearched: true}, true, true},
+		{storedcode.Doubt{Unread: true, Used: statement.LoginHostName}, true, true},
+	} {
+		if lacks, waits := s.Lacks(Assumed(c.doubt)) != 0, s.AwaitsLookup(c.doubt); lacks != c.lacks || waits != c.waits {
+			t.Errorf("%+v: lacks %v, waits %v", c, lacks, waits)
+		}
+	}
+}

@@ -1,0 +1,196 @@
+package txpool
+
+import (
+	"time"
+
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/actors/session/internal/clientstate"
+	"sluice.internal/sluice.git/actors/session/internal/query"
+	"sluice.internal/sluice.git/actors/session/internal/txstate"
+	"sluice.internal/sluice.git/actors/session/reclaim"
+	"sluice.internal/sluice.git/actors/statement"
+)
+
+// idler performs what package clientstate decides for a client between its requests. The identity
+// hold, lookups and pool pressure all reach it through wake.
+type idler struct{ c *Client }
+
+// rest arranges for the next wake.
+func (w idler) rest() clientstate.Rest {
+	c := w.c
+	if c.lease == nil {
+		c.code.Unfollow()
+		return clientstate.Rest{}
+	}
+	rest := c.state.Rest(c.conn.Age())
+	if rest.Wakes {
+		w.wakeIn(rest.After)
+	}
+	if calls := c.state.Calls(); len(calls) > 0 {
+		timer := w.c.timer
+		c.code.Follow(calls, func() { timer.Reset(0) })
+	} else {
+		c.code.Unfollow()
+	}
+	if rest.Reclaimable && w.c.habit != nil {
+		w.c.listed = true
+		c.settings.Idle.Add(w, w.c.habit, c.conn.Born().Add(rest.Since))
+	}
+	return rest
+}
+
+// begin makes the client idle after a request. It returns what is left of the identity hold.
+func (w idler) begin(at time.Time) (hold time.Duration) {
+	c := w.c
+	c.state.Finished(at.Sub(c.conn.Born()))
+	rest := w.rest()
+	if rest.Wakes && rest.After == 0 || rest.Lends && c.code.LoanDue() { // before its next request can start
+		c.owner.submit(w.due)
+	}
+	if rest.Reason != clientstate.AwaitsNextRead {
+		return 0
+	}
+	return rest.After
+}
+
+func (w idler) wakeIn(d time.Duration) {
+	if w.c.timer != nil {
+		w.c.timer.Reset(d)
+		return
+	}
+	w.c.timer = time.AfterFunc(d, func() {
+		growStack(false)
+		w.c.owner.submit(w.due)
+	})
+}
+
+func (w idler) due() {
+	if w.wake(clientstate.Due) && w.lend() {
+		w.rest()
+	}
+}
+
+// wake performs the steps that follow from a cause. It returns false if the session has ended.
+func (w idler) wake(cause clientstate.Cause) bool {
+	c := w.c
+	for c.lease != nil {
+		if m := c.control.current(); m.Stage() != txstate.Idle {
+			return false
+		}
+		step := c.state.Wake(cause, clientstate.Clock{Now: c.conn.Now(), Age: c.conn.Age()})
+		if step.ReadBack {
+			if !w.survives(w.query(c.state.ReadBack)) {
+				return false
+			}
+			continue
+		}
+		c.showPins()
+		if step.Reason == "" {
+			break
+		}
+		if d := c.on(step.Event); d.Release {
+			w.release(d.How)
+		}
+	}
+	return true
+}
+
+func (w idler) query(run func(*query.Prober) error) error {
+	link := w.c.idleLink(idleQueryTimeout)
+	defer link.close()
+	return run(&link.prober)
+}
+
+// survives ends the session if a query has lost the backend that holds its state.
+func (w idler) survives(err error) bool {
+	if !query.Answered(err) {
+		w.c.conn.BackendFailed(w.c.conn.Loss(w.c.lease, err), false)
+	}
+	return query.Answered(err)
+}
+
+// release saves the client's values and releases the backend.
+func (w idler) release(how bucket.GiveBack) {
+	c := w.c
+	w.stop()
+	c.conn.Pins.Set(nil, c.settings.Pins)
+	if how != bucket.Broken && !c.state.Pinned() && !c.conn.Lane().IsBranch() && c.state.ShouldSave() {
+		err := w.query(func(server *query.Prober) error { return c.state.Values().Save(&c.session().Values, server, 0) })
+		if !query.Answered(err) {
+			c.conn.Host().Log.Warn("failed to save identity values; closing the backend", "bucket", c.conn.Bucket().ID, "err", err)
+			how = bucket.Broken
+		}
+	}
+	c.releaseIdle(how)
+}
+
+// lend runs a catalog query that can get no other connection. It returns false if the session has ended.
+func (w idler) lend() bool {
+	c := w.c
+	if !c.state.Rest(c.conn.Age()).Lends {
+		return true
+	}
+	loan := c.code.TakeLoan()
+	return loan == nil || w.survives(c.idleLink(loan.Timeout).lend(loan))
+}
+
+// stop cancels what rest has arranged, except for lookups.
+func (w idler) stop() {
+	if w.c.timer != nil {
+		w.c.timer.Stop()
+	}
+	if w.c.listed {
+		w.c.listed = false
+		w.c.settings.Idle.Remove(w)
+	}
+}
+
+// GiveWay implements reclaim.Client.
+func (w idler) GiveWay(since time.Time) {
+	c := w.c
+	c.owner.submit(func() {
+		if w.c.listed && c.state.Rest(c.conn.Age()).Since == since.Sub(c.conn.Born()) && w.wake(clientstate.Pressure) {
+			w.rest()
+		}
+	})
+}
+
+// noteHabit records whether a request carries a reset. A connection's first request counts only if it does.
+func (w idler) noteHabit(r *request, first bool) {
+	idle := w.c.settings.Idle
+	if w.c.habit == nil && idle != nil {
+		who := w.c.conn.Client()
+		w.c.habit = idle.HabitOf(reclaim.Application{User: who.User, Name: who.App})
+	}
+	if w.c.habit != nil && (r.msg.reset || !first) {
+		w.c.habit.Note(r.msg.pause, r.msg.reset)
+	}
+}
+
+// refuseReclaimed ends the session of a client that has come back without a reset after its backend
+// was reclaimed.
+func (w idler) refuseReclaimed(r *request) {
+	c := w.c
+	if who := c.conn.Client(); w.c.habit.Miss() {
+		c.conn.Host().Log.Warn("client reused a reclaimed session without a reset; this application's clients now stay pinned",
+			"bucket", who.Bucket, "user", who.User, "app", who.App, "idle", r.msg.pause, "remedy", "GRANT VIEW DEFINITION")
+	}
+	e := c.conn.Error(refusal.StateLost, nil, "")
+	c.answerError(r, e)
+	c.conn.Close(bucket.Used, e)
+}
+
+// admit ends the identity hold unless it may serve a request that has just arrived.
+func (w idler) admit(r *request) {
+	c := w.c
+	if c.state.Reason() != clientstate.AwaitsNextRead {
+		return
+	}
+	reads := r.reads(r.known())
+	// A request waits for stored code without a backend, unless it reads an earlier value.
+	awaitsCode := reads.Effects&statement.NeedsEarlier == 0 && (r.lookUp() != nil || !checkout{c, r}.admitted())
+	if awaitsCode || !c.state.Values().Serves(&c.session().Values, &reads, c.lease.Claim(r.msg.start)) {
+		w.wake(clientstate.Displaced)
+	}
+}

@@ -1,0 +1,73 @@
+package storedcode
+
+import (
+	"slices"
+
+	"sluice.internal/sluice.git/actors/statement"
+)
+
+// Call is code that a client has run without knowing what it leaves in the session.
+type Call struct {
+	Ref statement.Reference
+	// Hidden is the summary that applies while some of the code cannot be read. It is nil if the code
+	// is unread: no attempt to read it has had a result.
+	Hidden *statement.Module
+
+	view  *View
+	event uint64 // the last one before it ran
+}
+
+// Repeats reports whether two calls have run the same code.
+func (c Call) Repeats(o Call) bool {
+	return c.Ref == o.Ref && c.view == o.view && (c.Hidden == nil) == (o.Hidden == nil) && (c.Hidden == nil || c.Hidden.Same(o.Hidden))
+}
+
+func (c Call) request(how priority) progress {
+	if c.Hidden != nil { // any later change may have made it readable
+		c.event = c.view.lib.events.Load()
+	}
+	return c.view.request([]statement.Reference{c.Ref}, c.event, how)
+}
+
+// maxHidden bounds the hidden code that one request can have reconsidered.
+const maxHidden = 256
+
+// noteHidden records that the request which is being analyzed runs hidden code.
+func (k *Client) noteHidden(c Call) {
+	if k.hidden == nil {
+		k.hidden = new([]Call)
+	}
+	if len(*k.hidden) <= maxHidden && !slices.ContainsFunc(*k.hidden, c.Repeats) {
+		*k.hidden = append(*k.hidden, c)
+	}
+}
+
+// Ran records a request that has run, and returns its calls of unread and hidden code.
+func (k *Client) Ran(v *statement.Verdict) (calls []Call) {
+	if k.view == nil {
+		return nil
+	}
+	k.record(k.view, v)
+	if k.hidden != nil {
+		calls, k.hidden = *k.hidden, nil
+	}
+	for _, ref := range v.Unread() {
+		calls = append(calls, Call{Ref: ref, view: k.view, event: k.view.lib.events.Load()})
+	}
+	return calls
+}
+
+// Summary returns what is known of a call's code now, or nil. hidden means that a later summary may
+// know more.
+func (k *Client) Summary(c Call) (m *statement.Module, hidden bool) {
+	return c.view.summary(c.Ref.Triggers, objectName(c.Ref), c.event)
+}
+
+// Defined announces that a call has turned out to run DDL.
+func (k *Client) Defined(c Call) {
+	c.view.lib.ChangedByClient(c.view.other(c.Ref.Database).place.Database)
+}
+
+func objectName(ref statement.Reference) statement.ObjectName {
+	return statement.ObjectName{Database: utf16Of(ref.Database), Schema: utf16Of(ref.Schema), Name: utf16Of(ref.Name)}
+}

@@ -1,0 +1,187 @@
+package storedcode
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+)
+
+var locked = faults{fails: func(query) error { return serverError(errorLockTimeout) }}
+
+// hold follows the client's calls for some time, as an idle session does, and reports whether all were
+// read. It lends own, unless that is nil.
+func (k *client) hold(limit time.Duration, own Conn) bool {
+	woken, end := time.NewTimer(0), time.Now().Add(limit)
+	for {
+		k.calls = slices.DeleteFunc(k.calls, func(c Call) bool {
+			m, hidden := k.Summary(c)
+			return m != nil && !hidden
+		})
+		if len(k.calls) == 0 {
+			k.Unfollow()
+			return true
+		}
+		woken.Reset(250 * ms)
+		k.Follow(k.calls, func() { woken.Reset(0) })
+		if !time.Now().Before(end) {
+			return false
+		}
+		<-woken.C
+		if own == nil {
+			continue
+		}
+		if loan := k.TakeLoan(); loan != nil {
+			loan.Return(own.Query(context.Background(), loan.Query))
+		}
+	}
+}
+
+func TestHoldsLastUntilTheCodeIsRead(t *testing.T) {
+	for _, size := range []int{1, 2, 7} {
+		simulate(t, func(r *rig) {
+			r.lib.Pool = func() (int, int) { return size, 0 }
+			r.set(locked)
+			var all sync.WaitGroup
+			for range size {
+				k := r.app("db")
+				k.run("EXEC p")
+				all.Go(func() { r.equal("read", k.hold(time.Minute+2*lastRetry, nil), true) })
+			}
+			pass(time.Minute)
+			r.equal("holds", r.lib.Status().Holds, size)
+			r.between("queries", r.count(""), 1, 25)
+			r.set(faults{})
+			all.Wait()
+			r.equal("holds afterwards", r.lib.Status().Holds, 0)
+		}, proc("p", opensKey))
+	}
+}
+
+func TestEveryEndOfAHoldReleasesIt(t *testing.T) {
+	for name, end := range map[string]func(*client){
+		"close":    (*client).Close,
+		"reset":    func(k *client) { k.Reset(false) },
+		"unfollow": (*client).Unfollow,
+	} {
+		simulate(t, func(r *rig) {
+			r.set(locked)
+			k := r.app("db")
+			k.run("EXEC p")
+			k.hold(0, nil)
+			r.equal(name+": holds before", r.lib.Status().Holds, 1)
+			end(k)
+			end(k)
+			r.equal(name+": holds and holders", []int{r.lib.Status().Holds, len(r.lib.holders.all)}, "[0 0]")
+		})
+	}
+}
+
+// starved is a login that gets no connection. Without an error, it waits in the queue.
+type starved struct {
+	Login
+	err error
+}
+
+func (s starved) Connect(ctx context.Context, _ string) (Conn, error) {
+	if s.err != nil {
+		return nil, s.err
+	}
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func TestLookupBorrowsAHoldersConnection(t *testing.T) {
+	for name, c := range map[string]struct {
+		pool              int
+		err               error
+		bucket, neighbors bool
+	}{
+		"pool of one":                   {pool: 1},
+		"others keep the rest":          {pool: 8},
+		"the password has changed":      {pool: 8, err: ErrLoginGone},
+		"the bucket's login waits":      {pool: 1, bucket: true},
+		"other databases' lookups wait": {pool: 2, neighbors: true},
+	} {
+		simulate(t, func(r *rig) {
+			r.lib.Pool = func() (int, int) { return c.pool, c.pool }
+			if c.bucket {
+				r.lib.SetLogin(starved{Login: r.owner("sluice")})
+			}
+			if c.neighbors {
+				for _, database := range r.tenants("t", 20) {
+					o := r.app(database)
+					o.Begin(r.lib, o.place, starved{Login: r.owner("other")})
+					o.Request(o.judge("EXEC p"), false)
+				}
+			}
+			k := r.app("db")
+			own, _ := k.login.Connect(context.Background(), "")
+			defer own.Release()
+			k.login = starved{k.login, c.err}
+			k.run("EXEC p")
+			r.equal(name+": read", k.hold(queryTimeout/2, own), true)
+			r.equal(name+": pins", k.judge("EXEC p").Reasons(), "[open_key]")
+		}, proc("p", opensKey))
+	}
+}
+
+// A holder that cannot read the code stays one, and the code does not count as hidden from the bucket.
+func TestHolderWithoutPermissionWaitsForTheBucketsLogin(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.lib.Pool = func() (int, int) { return 1, 1 }
+		r.lib.SetLogin(starved{Login: r.owner("sluice")})
+		login := r.owner("app")
+		login.blind = []string{"db"}
+		k := r.client(login, "db")
+		own, _ := login.Connect(context.Background(), "")
+		defer own.Release()
+		k.login = starved{Login: login}
+		k.run("EXEC p")
+		r.equal("read, holds and problems", []any{k.hold(time.Minute, own), r.lib.Status().Holds, r.causes()}, "[false 1 db:connection]")
+		r.between("queries", r.count(""), 1, 30)
+		r.lib.SetLogin(r.owner("sluice"))
+		r.equal("read with a connection", k.hold(3*queryTimeout, own), true)
+	}, proc("p", opensKey))
+}
+
+func TestAdmissionCountsHoldsByDatabase(t *testing.T) {
+	simulate(t, func(r *rig) {
+		var seen []Pressure
+		for _, database := range []string{"db", "other", "db", "db", "other"} {
+			k := r.app(database)
+			k.Begin(r.lib, k.place, k.login)
+			k.Admit(true, func(_ bool, p Pressure) bool {
+				seen = append(seen, p)
+				return p.Database < 2
+			})
+		}
+		r.equal("pressure", seen, "[{8 0 0} {8 1 0} {8 2 1} {8 3 2} {8 3 1}]")
+	})
+}
+
+func TestLastConnectionLeavesRoom(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.lib.Pool = func() (int, int) { return 2, 2 }
+		first, last := r.app("db"), r.app("db")
+		first.login = starved{Login: first.login}
+		last.Begin(r.lib, last.place, last.login)
+		first.Begin(r.lib, first.place, first.login)
+		wait := func(k *client, meanwhile func()) string {
+			begun := time.Now()
+			time.AfterFunc(10*ms, meanwhile)
+			return fmt.Sprint(k.AwaitRoom(true, nil), time.Since(begun))
+		}
+		r.equal("occupied", []bool{first.Occupy(false), last.Occupy(false)}, "[true false]")
+		r.equal("until another transaction ends", wait(last, first.Vacate), "false 10ms")
+		r.equal("if none ends", wait(first, func() {}), "false 1s")
+		first.Vacate()
+		r.equal("the next time", wait(first, func() {}), "false 0s")
+		first.Vacate()
+		last.Vacate()
+		first.Occupy(false)
+		r.equal("if a lookup needs it", wait(last, func() { first.Request(first.judge("EXEC p"), true) }), "true 10ms")
+	})
+}

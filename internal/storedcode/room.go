@@ -1,0 +1,128 @@
+package storedcode
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Any transaction may call unread code. If all connections did, and no client could read the code on
+// its own connection, none would ever be released. So the last connection of a pool waits before it
+// begins such a transaction, and gives way to lookups meanwhile.
+
+// roomWait is how long it waits for another transaction to end. The others may be waiting for this one.
+const roomWait = time.Second
+
+// room counts the connections that clients cannot release at will.
+type room struct {
+	taken   atomic.Int32
+	waived  atomic.Bool // a wait has timed out, and no connection has become free since
+	waiting atomic.Bool
+
+	mu      sync.Mutex
+	changed chan struct{}
+}
+
+func (r *room) watch() <-chan struct{} {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.waiting.Swap(true) {
+		r.changed = make(chan struct{})
+	}
+	return r.changed
+}
+
+func (r *room) notify() {
+	if !r.waiting.Load() {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.waiting.Swap(false) {
+		close(r.changed)
+	}
+}
+
+// Occupy records that the client keeps its connection until Vacate. Unless force is set, it returns
+// false instead if that would leave no connection for lookups.
+func (k *Client) Occupy(force bool) bool {
+	if k.occupies || k.view == nil {
+		return true
+	}
+	r := &k.view.lib.room
+	size, _ := k.view.lib.pool()
+	for {
+		n := r.taken.Load()
+		if !force && size > 1 && int(n) >= size-1 && !r.waived.Load() {
+			return false
+		}
+		if r.taken.CompareAndSwap(n, n+1) {
+			k.occupies = true
+			return true
+		}
+	}
+}
+
+// Vacate is called when the client releases its connection.
+func (k *Client) Vacate() {
+	if !k.occupies {
+		return
+	}
+	k.occupies = false
+	r := &k.view.lib.room
+	size, _ := k.view.lib.pool()
+	if int(r.taken.Add(-1)) < size-1 {
+		r.waived.Store(false)
+	}
+	r.notify()
+}
+
+// AwaitRoom waits until Occupy succeeds or stop has a value. If yields is set, it returns true as soon
+// as a lookup needs the client's connection.
+func (k *Client) AwaitRoom(yields bool, stop <-chan struct{}) (needed bool) {
+	lib := k.view.lib
+	timeout := time.NewTimer(roomWait)
+	defer timeout.Stop()
+	for changed := lib.room.watch(); !k.Occupy(false); changed = lib.room.watch() {
+		lib.holders.mu.Lock()
+		needed = yields && len(lib.holders.loans) > 0
+		lib.holders.mu.Unlock()
+		if needed {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-timeout.C:
+			lib.room.waived.Store(true)
+			k.Occupy(true)
+		case <-stop:
+			return false
+		}
+	}
+	return false
+}
+
+// access is whether a login could read definitions at some time.
+type access struct {
+	reads bool
+	at    time.Time
+}
+
+// ReadsAlone reports whether the client's own login can read the code that it may call. If that is
+// not known, ask runs a query in the client's session.
+func (k *Client) ReadsAlone(ask func(*Loan) ([]string, error)) bool {
+	v := k.view
+	if !v.lib.HasLogin() { // no other login could do better
+		return true
+	}
+	if a := v.access.Load(); a != nil && time.Since(a.at) < permissionsLast {
+		return a.reads
+	}
+	q := completeQuery(v.place.Database)
+	rows, err := ask(&Loan{Kind: q.kind, Query: q.text, Timeout: queryTimeout})
+	answer, _ := tagged(rows, rowLogin)
+	if err == nil {
+		v.access.Store(&access{answer == "1", time.Now()})
+	}
+	return answer == "1"
+}
