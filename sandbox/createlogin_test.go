@@ -6,6 +6,17 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
+func TestDefaultLanguage(t *testing.T) {
+	s := start(t, Options{})
+	connect(t, s, tds.Login7{}).batch("CREATE LOGIN joe WITH PASSWORD = 'p' ALTER LOGIN joe WITH DEFAULT_LANGUAGE = German")
+	for requested, want := range map[string]string{"": "[Deutsch]", "British": "[British]"} {
+		c := connect(t, s, tds.Login7{UserName: "joe", Password: "p", Language: requested})
+		if got := rows(c.batch("SELECT @@LANGUAGE")); got != want {
+			t.Errorf("language %q: %s, want %s", requested, got, want)
+		}
+	}
+}
+
 func TestCreateLogin(t *testing.T) {
 	s := start(t, Options{Databases: []string{"app1", "app2"}, Logins: map[string]Login{"sa": {}, "app": {Password: "p"}}})
 	admin := connect(t, s, tds.Login7{})

@@ -63,6 +63,9 @@ func (c *conn) login(l *tds.Login7, r *packetReader) (*session, error) {
 	if l.Database == "" {
 		l.Database = c.srv.opts.defaultDatabase(account)
 	}
+	if e, ok := c.srv.engine.(interface{ DefaultLanguage(user string) string }); ok && l.Language == "" {
+		l.Language = e.DefaultLanguage(user)
+	}
 	if !c.srv.engine.HasDatabase(l.Database) {
 		return nil, a.noDatabase(user)
 	}

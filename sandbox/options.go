@@ -129,6 +129,8 @@ type Options struct {
 	NoSessionRecovery bool
 	// NoMARS is a server that declines MARS, as Azure Synapse does.
 	NoMARS bool
+	// SchemaLocks makes uncommitted DDL lock definitions; see tsql.Options.
+	SchemaLocks bool
 
 	// KeepEvents is the number of latest events that Events returns; 0 keeps none.
 	KeepEvents int

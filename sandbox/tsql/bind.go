@@ -215,6 +215,9 @@ func (c *compiler) bindColumn(x *colExpr, sc *scope) (*bexpr, error) {
 	e := c.newLeaf(col.sql, col.t, col.nullable)
 	e.leaves[0].col = col.index
 	e.name, e.identity, e.version, e.node = col.name, col.identity, col.version, col.node
+	if src.definitions != nil && col.name == "definition" {
+		return c.lockedDefinition(src, e), nil
+	}
 	return e, nil
 }
 

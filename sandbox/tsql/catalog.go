@@ -23,12 +23,16 @@ type database struct {
 	name       string
 	id         int
 	created    time.Time
-	single     atomic.Bool // SINGLE_USER
-	aliases    atomic.Bool // it has, or had, types of CREATE TYPE ... FROM
+	state      atomic.Int64 // stateOnline and so on
+	single     atomic.Bool  // SINGLE_USER
+	aliases    atomic.Bool  // it has, or had, types of CREATE TYPE ... FROM
 	accounts   []*account
 	properties []property
 	schemas    map[string]int
 	objects    map[string]any // *table, *view, *proc or *trigger, by objectKey
+
+	// viewDefinition is true after GRANT and false after DENY or REVOKE, by lower-case login name.
+	viewDefinition map[string]bool
 }
 
 // table is a base table, a temporary table or a table variable.
@@ -191,23 +195,28 @@ func objectKey(schema, name string) string {
 func newCatalog(names []string, now time.Time) *catalog {
 	c := &catalog{dbs: map[string]*database{}, nextID: 1000}
 	for _, n := range append([]string{"master", "tempdb", "model", "msdb"}, names...) {
-		c.addDB(n, now)
+		c.addDB(n, now, stateOnline)
 	}
 	return c
 }
 
 // addDB creates a database unless it exists.
-func (c *catalog) addDB(name string, now time.Time) (*database, bool) {
+func (c *catalog) addDB(name string, now time.Time, state int64) (*database, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	key := strings.ToLower(name)
 	if d := c.dbs[key]; d != nil {
 		return d, false
 	}
+	id := 1
+	if n := len(c.order); n > 0 {
+		id = c.order[n-1].id + 1
+	}
 	d := &database{
-		name: name, id: len(c.order) + 1, created: now, objects: map[string]any{},
+		name: name, id: id, created: now, viewDefinition: map[string]bool{}, objects: map[string]any{},
 		schemas: map[string]int{"dbo": 1, "guest": 2, "information_schema": 3, "sys": 4},
 	}
+	d.state.Store(state)
 	c.dbs[key] = d
 	c.order = append(c.order, d)
 	return d, true

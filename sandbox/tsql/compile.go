@@ -171,6 +171,8 @@ type source struct {
 	sql   string // SQLite alias
 	cols  []scol
 	table *table // base tables only
+
+	definitions *definitionSource // nil if schema locks do not apply
 }
 
 // scol is a column of a source.

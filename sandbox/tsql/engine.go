@@ -35,6 +35,9 @@ type Options struct {
 	// Kill ends a session that somebody wants out of a database. It must not call
 	// the engine, which waits for it.
 	Kill func(spid int)
+	// SchemaLocks makes a transaction that defines a procedure, trigger or column default lock
+	// that definition instead of blocking all writers.
+	SchemaLocks bool
 }
 
 // SessionInfo is a row of sys.dm_exec_sessions.
@@ -70,6 +73,10 @@ type Engine struct {
 	locks   appLocks
 	plans   planCache
 	started time.Time
+
+	backups        sync.Map      // device name -> *database
+	schemaLocks    sync.Map      // lockedObject -> *schemaLock
+	schemaReleases atomic.Uint64 // counts released schema locks
 
 	catalogHook atomic.Pointer[CatalogHook]
 
@@ -164,8 +171,11 @@ func (e *Engine) Close() error {
 	return errors.Join(e.keep.Close(), os.RemoveAll(e.dir))
 }
 
-// HasDatabase reports whether a database exists.
-func (e *Engine) HasDatabase(name string) bool { return e.cat.db(name) != nil }
+// HasDatabase reports whether a database exists and is online.
+func (e *Engine) HasDatabase(name string) bool {
+	d := e.cat.db(name)
+	return d != nil && d.checkOnline() == nil
+}
 
 // NewSession begins a session; an empty database is master. The session must
 // be used by one goroutine at a time and be closed.
@@ -190,8 +200,11 @@ func (e *Engine) NewSession(spid int, o LoginOptions) (*Session, error) {
 	s.top = &frame{s: s}
 	s.publish(false) // before other sessions can list it
 	e.mu.Lock()
+	defer e.mu.Unlock()
+	if err := d.checkOnline(); err != nil { // closeDatabase may have missed this session
+		return nil, exported(err)
+	}
 	e.sessions[s] = struct{}{}
-	e.mu.Unlock()
 	return s, nil
 }
 

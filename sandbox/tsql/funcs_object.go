@@ -54,6 +54,9 @@ func objectFuncs(m map[string]scalarFunc) {
 	}}
 	typeFuncs(m)
 	m["OBJECT_DEFINITION"] = scalarFunc{1, 1, "b", fixed(tNVarCharMax), false, false, false, func(x *ectx, v []Value, _ []typ) (Value, error) {
+		if err := x.s.awaitSchema(x.ctx, lockedObject{x.s.db, num(v[0])}); err != nil {
+			return nil, err
+		}
 		for _, row := range moduleRows(x.s) {
 			if v[0] != nil && num(row[0]) == num(v[0]) {
 				return row[1], nil

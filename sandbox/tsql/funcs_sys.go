@@ -171,7 +171,7 @@ func systemFuncs(m map[string]scalarFunc) {
 		if x.s.readOnly(d) && strings.EqualFold(str(v[1]), "updateability") {
 			return "READ_ONLY", nil
 		}
-		return map[string]Value{"status": "ONLINE", "collation": "SQL_Latin1_General_CP1_CI_AS", "updateability": "READ_WRITE", "recovery": "SIMPLE", "useraccess": "MULTI_USER", "version": "957", "isautoclose": "0", "isautocreatestatistics": "1", "isautoupdatestatistics": "1", "comparisonstyle": "196609", "lcid": "1033", "sqlsortorder": "52"}[strings.ToLower(str(v[1]))], nil
+		return map[string]Value{"status": stateNames[d.state.Load()], "collation": "SQL_Latin1_General_CP1_CI_AS", "updateability": "READ_WRITE", "recovery": "SIMPLE", "useraccess": "MULTI_USER", "version": "957", "isautoclose": "0", "isautocreatestatistics": "1", "isautoupdatestatistics": "1", "comparisonstyle": "196609", "lcid": "1033", "sqlsortorder": "52"}[strings.ToLower(str(v[1]))], nil
 	}}
 	yes := scalarFunc{1, 3, "a", fixed(tInt), true, false, false, func(*ectx, []Value, []typ) (Value, error) { return int64(1), nil }}
 	m["IS_SRVROLEMEMBER"], m["IS_MEMBER"], m["IS_ROLEMEMBER"] = yes, yes, yes

@@ -1,17 +1,21 @@
 package tsql
 
-import "crypto/subtle"
+import (
+	"crypto/subtle"
+	"strings"
+)
 
 // credentials are what a login of CREATE LOGIN connects with.
 type credentials struct {
-	password, database string
-	disabled           bool
+	password, database, language string
+	disabled                     bool
 }
 
 // loginOptions are the options of CREATE LOGIN or ALTER LOGIN that have an effect here.
 type loginOptions struct {
 	password *string
 	database string
+	language string
 	disabled *bool
 }
 
@@ -28,6 +32,12 @@ func parseLoginOptions(toks []token) (o loginOptions, err error) {
 			o.password = &toks[i+2].text
 		case t.upper == "DEFAULT_DATABASE" && assigned:
 			o.database = toks[i+2].text
+		case t.upper == "DEFAULT_LANGUAGE" && assigned:
+			l, ok := languages[strings.ToLower(toks[i+2].text)]
+			if !ok {
+				return o, errUnsupported("the language " + toks[i+2].text)
+			}
+			o.language = l.name
 		case t.upper == "DISABLE" || t.upper == "ENABLE":
 			disabled := t.upper == "DISABLE"
 			o.disabled = &disabled
@@ -42,6 +52,9 @@ func (c *credentials) apply(o loginOptions) {
 	}
 	if o.database != "" {
 		c.database = o.database
+	}
+	if o.language != "" {
+		c.language = o.language
 	}
 	if o.disabled != nil {
 		c.disabled = *o.disabled
@@ -66,4 +79,14 @@ func (e *Engine) Authenticate(user, password string, newPassword *string) (datab
 		return "master", true
 	}
 	return l.database, true
+}
+
+// DefaultLanguage returns the DEFAULT_LANGUAGE of a login, or "" if it has none.
+func (e *Engine) DefaultLanguage(user string) string {
+	e.cat.mu.RLock()
+	defer e.cat.mu.RUnlock()
+	if at := find(e.cat.logins, user); at >= 0 {
+		return e.cat.logins[at].language
+	}
+	return ""
 }

@@ -127,6 +127,9 @@ func (p *parser) simpleStatement(t *token) (s stmt, known bool, err error) {
 		p.advance()
 		return &nopStmt{at}, true, nil
 	case "GRANT", "REVOKE", "DENY", "RECONFIGURE":
+		if s, ok := p.viewDefinition(at); ok {
+			return s, true, nil
+		}
 		for p.cur().kind != tokEOF && !p.isOp(";") {
 			p.advance()
 		}
@@ -151,7 +154,10 @@ func (p *parser) simpleStatement(t *token) (s stmt, known bool, err error) {
 		return &asStmt{stmtPos: at, back: true}, true, nil
 	case "SETUSER":
 		return p.setUser(), true, nil
-	case "BACKUP", "RESTORE", "BULK", "SHUTDOWN", "READTEXT", "WRITETEXT", "UPDATETEXT", "SEND", "RECEIVE":
+	case "BACKUP", "RESTORE":
+		s, err := p.backup(at)
+		return s, true, err
+	case "BULK", "SHUTDOWN", "READTEXT", "WRITETEXT", "UPDATETEXT", "SEND", "RECEIVE":
 		return nil, true, errUnsupported(t.upper).line(t.line)
 	}
 	return nil, false, nil

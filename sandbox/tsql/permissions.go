@@ -27,7 +27,7 @@ func (s *Session) checkAccess(d *database) error {
 	if s.access(d) == MasterDenied {
 		return abortf(916, `The server principal "%s" is not able to access the database "%s" under the current security context.`, s.login.User, d.name).class(14)
 	}
-	return nil
+	return d.checkOnline()
 }
 
 // checkReference refuses a name in a database that the session cannot reach.
@@ -45,7 +45,7 @@ func (s *Session) checkReference(n tableName) error {
 }
 
 func (s *Session) seesDefinitions(d *database) bool {
-	return !s.login.ExecuteOnly && s.access(d) == MasterFull
+	return s.hasViewDefinition(d) && s.access(d) == MasterFull
 }
 
 // eachVisible calls f for the objects of the current database that catalog views list.
@@ -69,7 +69,7 @@ func hasDBAccess(x *ectx, v []Value, _ []typ) (Value, error) {
 	switch {
 	case d == nil:
 		return nil, nil
-	case x.s.access(d) == MasterDenied:
+	case x.s.checkAccess(d) != nil:
 		return int64(0), nil
 	}
 	return int64(1), nil
@@ -83,8 +83,42 @@ func hasPermsByName(x *ectx, v []Value, _ []typ) (Value, error) {
 		}
 	}
 	limited := x.s.login.ExecuteOnly || x.s.login.HideTables
-	if x.s.access(d) != MasterFull || limited && !strings.EqualFold(str(v[2]), "EXECUTE") {
+	if strings.EqualFold(str(v[2]), "VIEW DEFINITION") {
+		limited = !x.s.hasViewDefinition(d) || x.s.login.HideTables
+	}
+	if x.s.access(d) != MasterFull || d.checkOnline() != nil || limited && !strings.EqualFold(str(v[2]), "EXECUTE") {
 		return int64(0), nil
 	}
 	return int64(1), nil
+}
+
+// viewDefinitionStmt is GRANT, DENY or REVOKE VIEW DEFINITION on the current database.
+type viewDefinitionStmt struct {
+	stmtPos
+	login   string
+	granted bool
+}
+
+// viewDefinition parses a viewDefinitionStmt for one login. After any other form, the parser is
+// still within the statement.
+func (p *parser) viewDefinition(at stmtPos) (stmt, bool) {
+	granted := p.advance().upper == "GRANT"
+	if !p.word("VIEW", "DEFINITION", "TO") && !p.word("VIEW", "DEFINITION", "FROM") {
+		return nil, false
+	}
+	login, err := p.ident()
+	return &viewDefinitionStmt{at, login, granted}, err == nil && !p.isOp(",") && !p.is("WITH") && !p.is("CASCADE") && !p.is("AS")
+}
+
+func (r *runner) setViewDefinition(x *viewDefinitionStmt) {
+	r.s.eng.cat.mu.Lock()
+	defer r.s.eng.cat.mu.Unlock()
+	r.s.db.viewDefinition[strings.ToLower(x.login)] = x.granted
+}
+
+func (s *Session) hasViewDefinition(d *database) bool {
+	s.eng.cat.mu.RLock()
+	defer s.eng.cat.mu.RUnlock()
+	granted, set := d.viewDefinition[strings.ToLower(s.login.User)]
+	return granted || !set && !s.login.ExecuteOnly
 }

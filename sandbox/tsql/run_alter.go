@@ -18,6 +18,15 @@ func (r *runner) alterTable(x *alterTableStmt) error {
 		return nil
 	}
 	n := t.clone()
+	if !t.session && len(x.add) == 0 && len(x.addCons) == 1 && x.addCons[0].kind == "DEFAULT" {
+		return r.s.define(r.ctx, lockedObject{t.db, t.id}, func(*store) error {
+			err := r.addConstraint(n, x.addCons[0])
+			if err == nil {
+				r.replace(t, n)
+			}
+			return err
+		})
+	}
 	return r.s.write(r.ctx, !t.session, func(st *store) error {
 		st.forget()
 		var err error

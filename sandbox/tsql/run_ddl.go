@@ -37,9 +37,15 @@ func (r *runner) ddl(st stmt) error {
 	case *createSequenceStmt:
 		err = r.createSequence(x)
 	case *createDatabaseStmt:
-		if _, ok := r.s.eng.cat.addDB(x.name, time.Now().UTC()); !ok {
-			err = errf(1801, "Database '%s' already exists. Choose a different database name.", x.name).state(3)
+		if _, ok := r.s.eng.cat.addDB(x.name, time.Now().UTC(), stateOnline); !ok {
+			err = errDatabaseExists(x.name)
 		}
+	case *alterDatabaseStmt:
+		err = r.alterDatabase(x)
+	case *backupStmt:
+		err = r.backupOrRestore(x)
+	case *viewDefinitionStmt:
+		r.setViewDefinition(x)
 	case *createTypeStmt:
 		err = r.createType(x)
 	case *enableStmt:
@@ -270,7 +276,7 @@ func (r *runner) createProc(x *createProcStmt) error {
 	if old, ok := r.s.eng.cat.get(d, p.schema, p.name).(*proc); ok { // altered
 		p.id, p.dates = old.id, old.dates
 	}
-	return r.s.write(r.ctx, true, func(*store) error {
+	return r.s.define(r.ctx, lockedObject{d, p.id}, func(*store) error {
 		r.s.onRollback(r.s.eng.cat.put(d, p.schema, p.name, p))
 		return nil
 	})

@@ -42,13 +42,23 @@ func (r *runner) dropDatabase(name string, exists bool) error {
 	case d == r.s.db || !r.emptied(d, leavesWithin):
 		return errf(3702, `Cannot drop database "%s" because it is currently in use.`, name).state(3)
 	}
+	if err := r.dropRows(d); err != nil {
+		return err
+	}
+	d.state.Store(stateOffline) // for a login in progress
+	r.s.eng.cat.dropDB(name)
+	return nil
+}
+
+// dropRows drops the SQLite tables of a database.
+func (r *runner) dropRows(d *database) error {
 	var tables []*table
 	r.s.eng.cat.each(d, func(o any) {
 		if t, ok := o.(*table); ok {
 			tables = append(tables, t)
 		}
 	})
-	err := r.s.write(r.ctx, true, func(st *store) error {
+	return r.s.write(r.ctx, true, func(st *store) error {
 		st.forget()
 		for _, t := range tables { // or one would keep the other
 			if len(t.foreign) > 0 {
@@ -66,10 +76,6 @@ func (r *runner) dropDatabase(name string, exists bool) error {
 		}
 		return nil
 	})
-	if err == nil {
-		r.s.eng.cat.dropDB(name)
-	}
-	return err
 }
 
 func (r *runner) dropObject(x *dropStmt, n tableName) error {

@@ -134,6 +134,11 @@ func (r *runner) call(name tableName, args []procArg) (int64, error) {
 		return 0, err
 	}
 	if p, _ := r.findProc(name); p != nil {
+		if err := r.s.awaitSchema(r.ctx, lockedObject{p.db, p.id}); err != nil {
+			return 0, err
+		}
+	}
+	if p, _ := r.findProc(name); p != nil { // it may have changed during the wait
 		return r.callProc(p, args)
 	}
 	if name.schema == "" || strings.EqualFold(name.schema, "sys") || strings.EqualFold(name.schema, "dbo") {

@@ -23,6 +23,8 @@ type Session struct {
 	tran  transaction
 	temps []tempTable
 
+	schemaLocks []lockedObject // held until the transaction ends
+
 	globals  []*table // ##tables this session made
 	top      *frame
 	rowcount int64

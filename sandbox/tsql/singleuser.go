@@ -13,8 +13,8 @@ type accessStmt struct {
 	evict  bool // WITH ROLLBACK IMMEDIATE or AFTER
 }
 
-// alterDatabase parses what follows ALTER DATABASE. What does not say who may
-// use the database is read and does nothing.
+// alterDatabase parses what follows ALTER DATABASE. Options other than the name, the state and
+// the user access are ignored.
 func (p *parser) alterDatabase(at stmtPos) (stmt, error) {
 	s := &accessStmt{stmtPos: at}
 	var err error
@@ -23,26 +23,40 @@ func (p *parser) alterDatabase(at stmtPos) (stmt, error) {
 			return nil, err
 		}
 	}
-	if p.word("SET") && (p.is("SINGLE_USER") || p.is("MULTI_USER")) {
-		s.single = p.advance().upper == "SINGLE_USER"
-		if p.word("WITH") {
-			s.evict = p.word("ROLLBACK")
-			p.advance() // IMMEDIATE, NO_WAIT
+	switch {
+	case p.word("MODIFY", "NAME"):
+		if err := p.expectOp("="); err != nil {
+			return nil, err
 		}
+		name, err := p.ident()
+		return &alterDatabaseStmt{stmtPos: at, name: s.name, newName: name}, err
+	case !p.word("SET"):
+	case p.is("SINGLE_USER"), p.is("MULTI_USER"):
+		s.single = p.advance().upper == "SINGLE_USER"
+		s.evict = p.termination()
 		return s, nil
-	}
-	if p.is("MODIFY", "NAME") {
-		return nil, errUnsupported("renaming a database").line(at.line)
+	case p.is("ONLINE"), p.is("OFFLINE"):
+		offline := p.advance().upper == "OFFLINE"
+		return &alterDatabaseStmt{stmtPos: at, name: s.name, offline: offline, evict: p.termination()}, nil
 	}
 	p.skipStatement()
 	return &nopStmt{at}, nil
+}
+
+// termination parses the WITH clause of ALTER DATABASE, and reports whether it ends other sessions.
+func (p *parser) termination() (evict bool) {
+	if p.word("WITH") {
+		evict = p.word("ROLLBACK")
+		p.advance() // IMMEDIATE, NO_WAIT
+	}
+	return evict
 }
 
 func (r *runner) setAccess(x *accessStmt) error {
 	s := r.s
 	d := s.database(x.name)
 	if d == nil {
-		return errf(5011, "User does not have permission to alter database '%s', the database does not exist, or the database is not in a state that allows access checks.", x.name).class(14).state(9)
+		return errCannotAlter(x.name)
 	}
 	if x.single {
 		if x.evict && s.eng.opts.Kill != nil {
@@ -51,7 +65,7 @@ func (r *runner) setAccess(x *accessStmt) error {
 			return errf(5070, "Database state cannot be changed while other users are using the database '%s'", d.name).state(2)
 		}
 		if !r.emptied(d, 5*time.Second) {
-			return errf(5061, "ALTER DATABASE failed because a lock could not be placed on database '%s'. Try again later.", d.name)
+			return errDatabaseLocked(d)
 		}
 	}
 	d.single.Store(x.single)

@@ -77,7 +77,8 @@ func systemViews() map[string]sysRows {
 	views := map[string]sysRows{
 		"sys.databases": define("name:n database_id:i source_database_id:i create_date:d compatibility_level:t collation_name:n user_access:t user_access_desc:n is_read_only:b state:t state_desc:n snapshot_isolation_state:t is_read_committed_snapshot_on:b recovery_model:t recovery_model_desc:n containment:t=0 is_in_standby:b is_fulltext_enabled:b is_ledger_on:b is_distributor:b catalog_collation_type:i=0 is_encrypted:b is_cdc_enabled:b is_query_store_on:b is_broker_enabled:b owner_sid:x", func(s *Session) (rows [][]Value) {
 			for _, d := range s.eng.cat.databases() {
-				rows = append(rows, []Value{d.name, int64(d.id), nil, d.created, int64(150), "SQL_Latin1_General_CP1_CI_AS", int64(0), "MULTI_USER", false, int64(0), "ONLINE", int64(1), true, int64(3), "SIMPLE"})
+				state := d.state.Load()
+				rows = append(rows, []Value{d.name, int64(d.id), nil, d.created, int64(150), "SQL_Latin1_General_CP1_CI_AS", int64(0), "MULTI_USER", false, state, stateNames[state], int64(1), true, int64(3), "SIMPLE"})
 			}
 			return rows
 		}),
@@ -184,6 +185,9 @@ func (c *compiler) sysView(x *namedTable, sc *scope) (string, error) {
 		if d == nil {
 			return "", errNoObject(n.full())
 		}
+		if err := d.checkOnline(); err != nil {
+			return "", err
+		}
 		old := s.db
 		s.db = d
 		defer func() { s.db = old }()
@@ -192,11 +196,16 @@ func (c *compiler) sysView(x *namedTable, sc *scope) (string, error) {
 	if written != nil {
 		return c.viewSQL(written, x, sc)
 	}
+	releases := s.eng.schemaReleases.Load()
 	sql, err := c.rowsSQL(v)
 	if err != nil {
 		return "", err
 	}
-	return c.addSource(sc, x.alias, n, sql, v.cols, nil), nil
+	sql = c.addSource(sc, x.alias, n, sql, v.cols, nil)
+	if s.eng.opts.SchemaLocks && definitionViews[strings.ToUpper(n.name)] {
+		sc.sources[len(sc.sources)-1].definitions = &definitionSource{v, s.db, releases}
+	}
+	return sql, nil
 }
 
 func filterRows(rows [][]Value, col int, want string) (out [][]Value) {

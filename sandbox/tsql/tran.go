@@ -221,6 +221,7 @@ func (s *Session) commit(sink Sink) error {
 	}
 	s.tran = transaction{}
 	s.eng.locks.releaseTransaction(s)
+	s.releaseSchemaLocks()
 	if err != nil {
 		sink.EnvChange(EnvChange{Kind: EnvRollback, Transaction: id})
 		return s.storeError(context.Background(), err)
@@ -239,6 +240,7 @@ func (s *Session) rollback(sink Sink) {
 	_ = s.endStore(false) // SQLite cannot refuse a ROLLBACK of an open transaction
 	s.tran = transaction{}
 	s.eng.locks.releaseTransaction(s)
+	s.releaseSchemaLocks()
 	if sink != nil {
 		sink.EnvChange(EnvChange{Kind: EnvRollback, Transaction: id})
 	}

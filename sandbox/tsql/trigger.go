@@ -83,7 +83,7 @@ func (r *runner) createTrigger(x *createTriggerStmt) error {
 	if old, ok := c.get(g.db, g.schema, g.name).(*trigger); ok { // altered
 		g.id, g.dates = old.id, old.dates
 	}
-	return r.s.write(r.ctx, true, func(*store) error {
+	return r.s.define(r.ctx, lockedObject{g.db, g.id}, func(*store) error {
 		r.s.onRollback(c.put(g.db, g.schema, g.name, g))
 		return nil
 	})
