@@ -5,12 +5,12 @@ import (
 	"strings"
 )
 
-// Admin says who may look into a node and give it orders: by HTTP its users, callers with the
-// token and, if no token is set, callers on the same machine; by TDS its users.
+// Admin controls who may inspect and administer a node. HTTP accepts its users, callers with the
+// token and, if no token is set, local callers. TDS accepts only its users.
 type Admin struct {
 	Token     Secret `mapstructure:"token" live:"true"`
 	TokenFile string `mapstructure:"token_file" live:"true" usage:"file that contains admin.token"`
-	// MetricsToken is apart from Token, which may do more than read.
+	// MetricsToken is separate from Token, which grants more than read access.
 	MetricsToken     Secret      `mapstructure:"metrics_token" live:"true" usage:"bearer token required for /metrics (empty: no authentication)"`
 	MetricsTokenFile string      `mapstructure:"metrics_token_file" live:"true" usage:"file that contains admin.metrics_token"`
 	DebugAddr        string      `mapstructure:"debug_addr" usage:"host:port of a separate listener for /debug (empty: use the health port)"`
@@ -19,7 +19,7 @@ type Admin struct {
 	Users            []AdminUser `mapstructure:"users" live:"true"`
 }
 
-// AdminUser is a login of the console. Without any there is no console.
+// AdminUser is a console login. The console is disabled if there are none.
 type AdminUser struct {
 	User         string   `mapstructure:"user"`
 	Password     Secret   `mapstructure:"password"`
@@ -29,8 +29,8 @@ type AdminUser struct {
 
 // The roles of the console. Each includes those before it.
 const (
-	RoleStats    = "stats"    // look
-	RoleOperator = "operator" // pause and resume buckets, end clients
+	RoleStats    = "stats"    // read-only access
+	RoleOperator = "operator" // pause and resume buckets, disconnect clients
 	RoleAdmin    = "admin"    // reload and drain the node
 )
 

@@ -17,7 +17,7 @@ func (p Proxy) Balancers() []netip.Prefix {
 	return all
 }
 
-// network reads an address, which is a network of one, or a network as 10.0.0.0/8.
+// network parses a CIDR network such as 10.0.0.0/8, or a single address.
 func network(s string) (netip.Prefix, bool) {
 	s = strings.TrimSpace(s)
 	if !strings.Contains(s, "/") {

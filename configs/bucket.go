@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Bucket is one SQL Server instance as configured. A nil pointer inherits; use
-// [Config.Effective] for the values that hold.
+// Bucket is one SQL Server instance as configured. A nil pointer inherits its value;
+// [Config.Effective] returns the resolved values.
 type Bucket struct {
 	ID                 string         `mapstructure:"id"`
 	FormerID           string         `mapstructure:"former_id"`
@@ -38,11 +38,11 @@ type Bucket struct {
 	Timeouts `mapstructure:",squash"`
 }
 
-// EffectiveBucket is a bucket with everything inherited filled in. It is a
-// plain value: a copy shares nothing but FailoverHosts, Databases and Pins, which nobody changes.
+// EffectiveBucket is a bucket with all inherited values filled in. Copies share only FailoverHosts,
+// Databases and Pins, which must not be modified.
 type EffectiveBucket struct {
 	ID            string
-	SlotsID       string // by which the fleet counts its connections: FormerID, or ID
+	SlotsID       string // the bucket's name in the ledger: FormerID, or ID
 	Host          string
 	Port          int      // 0: SQL Server Browser reports the port of Instance
 	Instance      string   // "" for the default instance
@@ -59,11 +59,11 @@ type EffectiveBucket struct {
 	MaxLifetime        time.Duration // 0: no limit
 	ConnectionTimeout  time.Duration // connect and login together, > 0
 	QueueTimeout       time.Duration // 0: a request may not wait
-	LoginWait          time.Duration // of a client that logs in, > 0
+	LoginWait          time.Duration // maximum wait of a client during login, > 0
 	MaxQueueSize       int           // 0: no limit
-	LoginRate          int           // logins a second; 0: no limit
+	LoginRate          int           // logins per second; 0: no limit
 	BackendTLS         BackendTLS    // ServerName is set
-	Pooling            PoolingMode   // of clients whose route does not say otherwise
+	Pooling            PoolingMode   // unless the client's route overrides it
 	Pins               Pins          // the same
 
 	Timeouts ClientTimeouts // the same
@@ -74,13 +74,12 @@ const defaultConnectionTimeout = 15 * time.Second
 
 const (
 	defaultQueueTimeout = 30 * time.Second
-	// defaultLoginWait leaves drivers, which give up 15 s after they began to
-	// connect, the time to be told.
+	// defaultLoginWait lets the error reach drivers before their 15 s connection timeout expires.
 	defaultLoginWait = 12 * time.Second
 )
 
-// loginWait returns how long a client that logs in to e waits. If it is not set, longer times
-// for the queue or for connecting count instead.
+// loginWait returns how long a login to e may wait. If proxy.login_wait is not set, a longer,
+// non-default queue or connection timeout extends the default.
 func (c *Config) loginWait(e EffectiveBucket) time.Duration {
 	if own := c.Proxy.LoginWait; own != nil && *own > 0 {
 		return *own
@@ -95,7 +94,7 @@ func (c *Config) loginWait(e EffectiveBucket) time.Duration {
 	return wait
 }
 
-// defaultTDSPort is the port SQL Server listens on unless told otherwise.
+// defaultTDSPort is SQL Server's default port.
 const defaultTDSPort = 1433
 
 // Addr returns host:port for a dial, or host\instance if the port is not configured.
@@ -144,7 +143,7 @@ func (c *Config) EffectiveBuckets() []EffectiveBucket {
 	return all
 }
 
-// Bucket returns the bucket whose id is id, upper and lower case being the same.
+// Bucket returns the bucket with the given id, ignoring case.
 func (c *Config) Bucket(id string) (EffectiveBucket, bool) {
 	for _, b := range c.Buckets {
 		if strings.EqualFold(b.ID, id) {
@@ -197,7 +196,7 @@ func (b Bucket) listed(yield func(string) bool) {
 	}
 }
 
-// databases returns the names a bucket answers for, without repeats.
+// databases returns the databases that a bucket lists, without duplicates.
 func databases(b Bucket) []string {
 	var names []string
 	seen := make(map[string]struct{}, len(b.Databases))

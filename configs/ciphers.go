@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// CipherSuites returns Ciphers as constants of crypto/tls, nil for its own choice.
-// Names of no suite are left out: Validate has reported them.
+// CipherSuites returns Ciphers as crypto/tls constants, or nil for that package's defaults. It
+// skips unknown names, which Validate reports.
 func (t TLS) CipherSuites() []uint16 {
 	var ids []uint16
 	for _, name := range t.cipherNames() {
@@ -20,7 +20,7 @@ func (t TLS) CipherSuites() []uint16 {
 	return ids
 }
 
-// cipherNames takes lists with colons apart, as OpenSSL writes them.
+// cipherNames splits OpenSSL-style colon-separated lists into names.
 func (t TLS) cipherNames() []string {
 	var names []string
 	for _, entry := range t.Ciphers {
@@ -29,8 +29,8 @@ func (t TLS) cipherNames() []string {
 	return names
 }
 
-// cipherSuite finds a suite by the name that the standard gives it or that OpenSSL
-// does; nil if there is none up to TLS 1.2.
+// cipherSuite finds a suite by its IANA or OpenSSL name. It returns nil if TLS 1.2 and earlier have
+// no such suite.
 func cipherSuite(name string) *tls.CipherSuite {
 	for _, s := range slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites()) {
 		if s.SupportedVersions[0] != tls.VersionTLS13 && (strings.EqualFold(s.Name, name) || strings.EqualFold(opensslName(s.Name), name)) {
@@ -65,7 +65,7 @@ func (v *checker) ciphers() {
 	}
 }
 
-// tlsWarnings are about what clients are offered.
+// tlsWarnings returns warnings about the TLS settings for clients.
 func (c *Config) tlsWarnings() []string {
 	var w []string
 	t := c.TLS

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Suites go by their names in the standard and in OpenSSL, in lists of both forms.
+// Both IANA and OpenSSL suite names are accepted, in both list formats.
 func TestCipherNames(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]uint16{

@@ -35,8 +35,8 @@ type Config struct {
 	ShutdownTimeout time.Duration `mapstructure:"shutdown_timeout" live:"true" usage:"maximum duration of a drain, after which the remaining connections are aborted"`
 	Buckets         []Bucket      `mapstructure:"buckets" live:"true"`
 
-	// Warnings are what may be a mistake and does not keep the node from starting,
-	// in the order found. Load fills it; it is not a configuration key.
+	// Warnings lists possible mistakes that do not prevent startup, in the order found. Load fills it;
+	// it is not a configuration key.
 	Warnings []string
 
 	origins origins
@@ -53,9 +53,8 @@ const (
 	PoolingObserve     PoolingMode = "observe"     // as session, counting what transaction would have pinned
 )
 
-// Proxy is what clients and the load balancer meet, and the defaults that
-// buckets inherit. The key proxy.pinning_mode is the older name of
-// proxy.pooling.
+// Proxy holds the settings for clients and the load balancer, and the defaults that buckets
+// inherit. The key proxy.pinning_mode is the older name of proxy.pooling.
 type Proxy struct {
 	ListenAddr     string        `mapstructure:"listen_addr" usage:"address to listen on for clients"`
 	ListenPort     int           `mapstructure:"listen_port" usage:"TCP port to listen on for clients (0: any free port)"`
@@ -89,7 +88,7 @@ type Proxy struct {
 	AddressAsHost        bool          `mapstructure:"address_as_host" usage:"send the client's address to SQL Server instead of its host name"`
 }
 
-// AuthMode is whose credentials open a backend connection.
+// AuthMode selects the credentials that open a backend connection.
 type AuthMode string
 
 // The authentication modes.
@@ -98,7 +97,7 @@ const (
 	AuthMapped      AuthMode = "mapped"      // those of auth.users or of the bucket
 )
 
-// Auth is who may log in and as whom.
+// Auth configures client authentication and the mapping to server logins.
 type Auth struct {
 	Mode          AuthMode      `mapstructure:"mode" usage:"source of the credentials for backend connections: passthrough or mapped"`
 	ReverifyAfter time.Duration `mapstructure:"reverify_after" usage:"time after which a cached password is verified with SQL Server again (0: at every login)"`
@@ -117,13 +116,13 @@ type User struct {
 	BackendPassword     Secret   `mapstructure:"backend_password"`
 	BackendPasswordFile string   `mapstructure:"backend_password_file"`
 	BackendKeytabFile   string   `mapstructure:"backend_keytab_file"`
-	Certificate         string   `mapstructure:"certificate"` // name in that of the client; empty: any
+	Certificate         string   `mapstructure:"certificate"` // required name in the client certificate; empty: any
 	Buckets             []string `mapstructure:"buckets"`     // empty: every bucket
 }
 
-// Route sends logins that meet all its conditions to a bucket. A condition that
-// is not set is met by every login. Texts are patterns where * stands for any
-// number of characters and ? for one; upper and lower case are the same.
+// Route sends logins that meet all its conditions to a bucket. An unset condition matches every
+// login. Strings are case-insensitive patterns, in which * matches any number of characters and ?
+// matches one.
 type Route struct {
 	ServerName string `mapstructure:"server_name"`
 	Database   string `mapstructure:"database"`
@@ -170,14 +169,14 @@ type Pool struct {
 // stored procedures and dynamic SQL.
 type Procedures string
 
-// The ways to take it.
+// The values of Procedures.
 const (
-	ProceduresRead  Procedures = "read"  // what its definition says, which is read once
-	ProceduresTrust Procedures = "trust" // it leaves no state of the client's behind
-	ProceduresPin   Procedures = "pin"   // it may: the client keeps its backend
+	ProceduresRead  Procedures = "read"  // read the definition once and analyze it
+	ProceduresTrust Procedures = "trust" // assume that it leaves no session state
+	ProceduresPin   Procedures = "pin"   // assume that it leaves state, and pin the client
 )
 
-// ErrorStyle is which number comes first in errors that the node makes.
+// ErrorStyle selects the error number that comes first in the node's own errors.
 type ErrorStyle string
 
 // The error styles.
@@ -191,7 +190,7 @@ type Errors struct {
 	Style ErrorStyle `mapstructure:"style" usage:"error numbers used for errors that Sluice raises: sluice or drivers"`
 }
 
-// Log is what is logged, and how.
+// Log configures logging.
 type Log struct {
 	Level  string `mapstructure:"level" live:"true" usage:"minimum log level: debug, info, warn or error"`
 	Format string `mapstructure:"format" usage:"log format: text or json"`

@@ -12,8 +12,8 @@ import (
 	"github.com/go-viper/mapstructure/v2"
 )
 
-// decode writes the values of m over those of c. What does not fit its key and
-// what fits no key goes to ps, with the place that from knows.
+// decode overwrites c with the values in m. It adds invalid values and unknown keys to ps, with
+// their locations in from.
 func decode(m map[string]any, c *Config, from origins, ps *problems) {
 	keys := schema()
 	unknownKeys(m, "", keys, from, ps)
@@ -23,7 +23,7 @@ func decode(m map[string]any, c *Config, from origins, ps *problems) {
 		TagName:              "mapstructure",
 		IgnoreUntaggedFields: true,
 	})
-	if err != nil { // the result is not a pointer: cannot be
+	if err != nil { // unreachable: the result is always a pointer
 		ps.add(Problem{Want: "a decoder", Err: err})
 		return
 	}
@@ -36,14 +36,14 @@ func decode(m map[string]any, c *Config, from origins, ps *problems) {
 	}
 }
 
-// unknownKeys reports the keys of m that are none. The decoder's own list of
-// unused keys leaves out the keys of every group with another mistake in it.
+// unknownKeys reports the unknown keys in m. The decoder's own list of unused keys omits every
+// group that has another error.
 func unknownKeys(m map[string]any, path string, keys []Key, from origins, ps *problems) {
 	for _, name := range slices.Sorted(maps.Keys(m)) {
 		key := joinPath(path, name)
 		known, ok := lookup(keys, key)
-		if !ok || strings.Contains(name, "[") { // as the reference writes those in lists
-			// The value is not shown: a misspelt password is one still.
+		if !ok || strings.Contains(name, "[") { // brackets are only the reference's notation for lists
+			// Omit the value, because the misspelled key may hold a password.
 			place, _ := from.find(key)
 			p := at(place, key)
 			if p.Want = "unknown key"; len(ps.list) < longList { // suggestions are slow, and no more are shown
@@ -93,8 +93,8 @@ func decodeErrors(err error) []*mapstructure.DecodeError {
 	return all
 }
 
-// shown returns the text of a value for an error message. A text in the place
-// of a group is not shown: nobody knows what it is.
+// shown formats a value for an error message. It omits a scalar given in place of a group, which
+// could be a secret.
 func shown(k Key, from origin) string {
 	if k.typ == nil || k.isGroup() {
 		return ""
@@ -107,8 +107,8 @@ func shown(k Key, from origin) string {
 
 var errNotOfType = errors.New("not of the type of its key")
 
-// fromText is the decoder's hook that turns the text of a scalar into what its
-// key holds; other values pass.
+// fromText is the decoder hook that converts a scalar's text to its key's type. Other values pass
+// through unchanged.
 func fromText(from, to reflect.Type, data any) (any, error) {
 	if to == nameListType && data != nil {
 		return decodeNameList(data)
@@ -138,7 +138,7 @@ func fromText(from, to reflect.Type, data any) (any, error) {
 	case reflect.Bool:
 		return parseBool(text)
 	case reflect.String:
-		if to.PkgPath() != "" { // one of our sets of words
+		if to.PkgPath() != "" { // an enumeration of this package
 			return strings.ToLower(text), nil
 		}
 		return text, nil
@@ -167,7 +167,7 @@ func splitList(text string) []string {
 	return list
 }
 
-// wanted says in words what a value of type t looks like.
+// wanted describes the valid values of type t.
 func wanted(t reflect.Type) string {
 	if t == nil {
 		return "a known key"
@@ -194,8 +194,7 @@ func wanted(t reflect.Type) string {
 	return "must be a group of keys, each with a colon and a space before its value"
 }
 
-// unknownKey is the text for a key that does not exist, with the one that may be
-// meant.
+// unknownKey returns the message for an unknown key, with a suggestion if there is one.
 func unknownKey(keys []Key, name string) string {
 	name = normalize(name)
 	if best := suggest(keys, name); best != "" {

@@ -6,15 +6,14 @@ import (
 	"time"
 )
 
-// Defaults returns the configuration of a node that was told nothing. It has no
-// buckets, so it is not valid yet.
+// Defaults returns the default configuration. It has no buckets, so it is not valid yet.
 func Defaults() *Config {
 	c := base()
 	c.resolve()
 	return c
 }
 
-// base returns the defaults that depend on nothing.
+// base returns the defaults that depend on neither the machine nor other keys.
 func base() *Config {
 	return &Config{
 		Proxy: Proxy{
@@ -91,7 +90,7 @@ func (c *Config) resolve() {
 		c.Proxy.InstanceID = name
 	}
 	c.Log.Level, c.Log.Format = strings.ToLower(c.Log.Level), strings.ToLower(c.Log.Format)
-	if c.Log.Level == "warning" { // as most others call it
+	if c.Log.Level == "warning" { // a common spelling in other products
 		c.Log.Level = "warn"
 	}
 	if c.Pool.MaxIdleTime == 0 {

@@ -10,12 +10,12 @@ import (
 // Diff is what a reload has to do to get from one configuration to another.
 type Diff struct {
 	Added   []EffectiveBucket
-	Removed []EffectiveBucket // as they were
+	Removed []EffectiveBucket // with their old settings
 	Changed []BucketChange
 
-	// Live are the keys outside buckets whose change a reload applies, Restart
-	// those that keep their old value until the node starts again. A change of
-	// a list is the list's key. Both are in the order of the types.
+	// Live lists the changed keys outside buckets that a reload applies. Restart lists those that keep
+	// their old value until a restart. A changed list appears under the list's key. Both are in
+	// declaration order.
 	Live    []string
 	Restart []string
 }
@@ -27,10 +27,10 @@ type BucketChange struct {
 	Address   bool // host, port or failover_hosts: open backends go to the wrong server
 	Login     bool // username, password or keytab_file
 	TLS       bool // backend_tls: open backends keep what they were opened with
-	Databases bool // the names it answers for
+	Databases bool // the listed databases
 	Limit     bool // max_connections
 	Pooling   bool // pooling or pins: for clients that log in from now on
-	Timing    bool // time-outs, ages, min_idle, queue size: for the next use
+	Timing    bool // timeouts, ages, min_idle, queue size: apply from their next use
 }
 
 // LimitOnly reports whether nothing but max_connections changed.
@@ -42,8 +42,8 @@ func (c BucketChange) LimitOnly() bool {
 // must be replaced once their clients are done.
 func (c BucketChange) Reconnect() bool { return c.Address || c.Login || c.TLS }
 
-// Compare returns what differs from old to now. Buckets are compared by what
-// holds for them, so a changed default shows in every bucket that inherits it.
+// Compare returns the differences between old and now. It compares the effective values of buckets,
+// so a changed default appears in every bucket that inherits it.
 func Compare(old, now *Config) Diff {
 	var d Diff
 	before, after := old.byID(), now.byID()
@@ -68,8 +68,8 @@ func Compare(old, now *Config) Diff {
 	return d
 }
 
-// Renamed says of which buckets a server is counted apart now, since they have another
-// id and do not name the one that they had.
+// Renamed returns a warning for each bucket that was renamed without former_id, so that its old and
+// new connections count against separate limits.
 func (d Diff) Renamed() []string {
 	var w []string
 	for _, b := range d.Added {
@@ -105,8 +105,8 @@ func bucketChange(was, b EffectiveBucket) BucketChange {
 	}
 }
 
-// Running is what a node runs with that has applied c by a reload: what only a restart
-// changes is as before. So the next reload tells of it again, unless it was taken back.
+// Running returns the configuration in effect after a reload to c. Keys that need a restart keep
+// their values from before, so the next reload reports them again unless they were reverted.
 func (c *Config) Running(before *Config) *Config {
 	now := *c
 	keepFixed(reflect.ValueOf(before).Elem(), reflect.ValueOf(&now).Elem())

@@ -52,11 +52,11 @@ func TestCompareAddedAndRemoved(t *testing.T) {
 	}
 }
 
-// The connections of a running bucket are counted by one name to their end.
+// A running bucket keeps its name in the ledger.
 func TestFormerIDNeedsARestart(t *testing.T) {
 	before := mustParse(t, "buckets: [{id: b1, host: a, max_connections: 1}]")
 	now := mustParse(t, "buckets: [{id: b1, host: a, max_connections: 2, former_id: b0}]")
-	for range 2 { // the next reload tells it again
+	for range 2 { // the next reload reports it again
 		if d := Compare(before, now); !slices.Equal(d.Restart, []string{"buckets.b1.former_id"}) {
 			t.Errorf("restart %q", d.Restart)
 		}

@@ -29,7 +29,7 @@ func TestReferenceIsGenerated(t *testing.T) {
 	t.Error("docs/reference/configuration.md is not what the code says: run go generate ./configs")
 }
 
-// Every key has a table, one only, and a meaning.
+// Every key appears in exactly one table, with a description.
 func TestReferenceExplainsEveryKey(t *testing.T) {
 	var ref strings.Builder
 	if err := WriteReference(&ref); err != nil {
@@ -55,7 +55,7 @@ func TestReferenceExplainsEveryKey(t *testing.T) {
 	}
 }
 
-// What one of the two says of a key, the other leaves out.
+// A key's meaning does not repeat its usage text.
 func TestMeaningsDoNotRepeatUsages(t *testing.T) {
 	words := func(s string) []string {
 		return strings.FieldsFunc(strings.ToLower(s), func(r rune) bool { return strings.ContainsRune(" .,:;()`", r) })

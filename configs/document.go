@@ -15,10 +15,9 @@ import (
 // that other parts of the file refer to.
 const privatePrefix = "x-"
 
-// document is one YAML file as nested map[string]any and []any. Scalars stay
-// the text they were written as: the decoder knows what type each key wants,
-// YAML would only guess (off, 1e3, 0123). That, the lines, and keys given twice
-// are why viper does not read the files itself.
+// document is one YAML file as nested map[string]any and []any. Scalars keep their source text,
+// because the decoder knows each key's type and YAML would only guess (off, 1e3, 0123). Viper does
+// not read the files itself, because it would lose that text, the line numbers and duplicate keys.
 type document struct {
 	root    map[string]any
 	origins origins
@@ -78,8 +77,8 @@ func parseDocument(source string, data []byte, ps *problems) (document, error) {
 	return doc, nil
 }
 
-// withoutQuotes cuts what a YAML error quotes: `*secret` without quotation
-// marks is an unknown anchor whose name is a password.
+// withoutQuotes removes quoted text from a YAML error. An unquoted password such as `*secret` would
+// otherwise appear as the name of an unknown anchor.
 func withoutQuotes(s string) string {
 	if i := strings.IndexAny(s, "'`\""); i >= 0 {
 		return strings.TrimSpace(s[:i]) + " (the text is not shown here; does a value that begins with a special character lack quotation marks?)"
@@ -93,9 +92,9 @@ type builder struct {
 	data     []byte
 	origins  origins
 	problems *problems
-	secrets  map[string]bool // last parts of the keys of secrets
+	secrets  map[string]bool // last path elements of the secret keys
 	keys     []Key
-	lines    [][]byte // of data, once textAt has needed them
+	lines    [][]byte // data split into lines, set lazily by textAt
 	cursor   cursor
 }
 
@@ -138,7 +137,7 @@ func (b *builder) value(n *yaml.Node, path string) (any, error) {
 		return list, nil
 	}
 	if b.swallowed(n, path) {
-		return mask, nil // it is there, so nobody has to say that it is missing
+		return mask, nil // a placeholder, so that it is not also reported as missing
 	}
 	if n.Tag == "!!null" {
 		return nil, nil
@@ -147,7 +146,7 @@ func (b *builder) value(n *yaml.Node, path string) (any, error) {
 		p := at(origin{source: b.source, line: n.Line}, path)
 		p.Want = wrong
 		if !b.problems.warn(p) {
-			return mask, nil // nobody has to say that it is missing
+			return mask, nil // so that it is not also reported as missing
 		}
 	}
 	if !b.checkEscapes(n, path) {
@@ -158,8 +157,8 @@ func (b *builder) value(n *yaml.Node, path string) (any, error) {
 	return n.Value, nil
 }
 
-// fill puts the pairs of mapping n into m. Pairs that come by a merge key (<<)
-// do not override what is there, as YAML says.
+// fill copies the pairs of mapping n into m. As YAML specifies, pairs from a merge key (<<) do not
+// override existing ones.
 func (b *builder) fill(m map[string]any, n *yaml.Node, path string, merged bool) error {
 	var merges []*yaml.Node
 	for i := 0; i+1 < len(n.Content); i += 2 {
@@ -171,7 +170,7 @@ func (b *builder) fill(m map[string]any, n *yaml.Node, path string, merged bool)
 		if k.Kind != yaml.ScalarNode {
 			return fmt.Errorf("line %d: a key must be a plain string", k.Line)
 		}
-		// Keys are the same in upper and lower case.
+		// Keys are case-insensitive.
 		name := strings.ToLower(k.Value)
 		key := joinPath(path, name)
 		if strings.ContainsFunc(name, isStrangeSpace) && !strings.HasPrefix(key, privatePrefix) {
@@ -181,7 +180,7 @@ func (b *builder) fill(m map[string]any, n *yaml.Node, path string, merged bool)
 			if !merged {
 				p := at(origin{source: b.source, line: k.Line}, key)
 				p.Want = fmt.Sprintf("duplicate key, first set on line %d", b.origins[key].line)
-				// Not add: what is inside the group is judged all the same.
+				// Bypass add, which would suppress the problems inside the group.
 				b.problems.list = append(b.problems.list, p)
 			}
 			continue
@@ -239,7 +238,7 @@ func (b *builder) checkEscapes(n *yaml.Node, path string) bool {
 	return true
 }
 
-// cut warns of a password that ends where a comment begins.
+// cut warns about a password that a YAML comment may have truncated.
 func (b *builder) cut(n *yaml.Node, path string) {
 	if n.Style != 0 || n.LineComment == "" || !b.isSecret(path) {
 		return
@@ -250,15 +249,15 @@ func (b *builder) cut(n *yaml.Node, path string) {
 }
 
 func (b *builder) isSecret(path string) bool {
-	if !b.secrets[path[strings.LastIndexByte(path, '.')+1:]] { // most are not, and this is quick
+	if !b.secrets[path[strings.LastIndexByte(path, '.')+1:]] { // fast path: most keys are not secrets
 		return false
 	}
 	k, _ := lookup(b.keys, path)
 	return k.Secret
 }
 
-// swallowed reports a secret that YAML has taken for something else than a text:
-// without quotation marks !x is a tag and &x an anchor, both of nothing.
+// swallowed reports a secret that YAML did not parse as a string. Without quotation marks, !x is a
+// tag and &x is an anchor, and both leave the value empty.
 func (b *builder) swallowed(n *yaml.Node, path string) bool {
 	if !b.isSecret(path) {
 		return false
@@ -274,8 +273,7 @@ func (b *builder) swallowed(n *yaml.Node, path string) bool {
 	return true
 }
 
-// textAt returns the rest of the line from where n begins: the nodes themselves do
-// not tell of a ! alone.
+// textAt returns the source line from the start of n. YAML nodes do not record a lone !.
 func (b *builder) textAt(n *yaml.Node) []byte {
 	if b.lines == nil {
 		b.lines = bytes.Split(b.data, []byte{'\n'})

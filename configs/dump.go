@@ -9,9 +9,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Dump returns the configuration as YAML, in the form Load reads, with secrets
-// masked and a comment behind each value that is not a default, saying where it
-// was given.
+// Dump returns the configuration as YAML that Load can read, with secrets masked. A comment after
+// each value that is not a default names its source.
 func (c *Config) Dump() string { return c.dump(math.MaxInt) }
 
 // ShortDump is like Dump, but shows only the first 100 entries of each list except buckets.
@@ -30,7 +29,7 @@ func notShown(count int) string { return fmt.Sprintf("(%d more)", count) }
 func (c *Config) dump(limit int) string {
 	node := c.node(reflect.ValueOf(c).Elem(), "", limit)
 	out, err := yaml.Marshal(node)
-	if err != nil { // a tree of texts has nothing that could fail
+	if err != nil { // unreachable: encoding a tree of strings cannot fail
 		return "configuration not printable: " + err.Error() + "\n"
 	}
 	return string(out)
@@ -62,7 +61,7 @@ func (c *Config) node(v reflect.Value, path string, limit int) *yaml.Node {
 	if v.Kind() == reflect.String {
 		n.Tag = "!!str" // makes the encoder quote what would read as a number
 		if _, err := parseBool(n.Value); err == nil {
-			n.Style = yaml.DoubleQuotedStyle // a bool to older readers
+			n.Style = yaml.DoubleQuotedStyle // older YAML parsers would read a bool
 		}
 	}
 	if from, exact := c.origins.find(path); exact && !strings.HasSuffix(path, "]") {

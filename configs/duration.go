@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// units are those of Go, and what else people write.
+// units has Go's duration units and other common spellings.
 var units = map[string]time.Duration{
 	"ns": time.Nanosecond, "us": time.Microsecond, "µs": time.Microsecond, "μs": time.Microsecond,
 	"ms": time.Millisecond, "msec": time.Millisecond, "millisecond": time.Millisecond,
@@ -24,8 +24,7 @@ var (
 	durationPart    = regexp.MustCompile(`(\d+(?:\.\d+)?) ?([a-zµμ]+)`)
 )
 
-// parseDuration reads a Go duration, one as people write it (30 s, 5min, 1d), or a
-// plain number as seconds.
+// parseDuration parses a Go duration, an informal one (30 s, 5min, 1d), or a number of seconds.
 func parseDuration(text string) (time.Duration, error) {
 	if seconds, err := strconv.ParseFloat(text, 64); err == nil {
 		return nanoseconds(seconds * float64(time.Second))

@@ -27,13 +27,13 @@ func envWord(s string) string {
 // envFileSuffix ends the name of a variable that names a file with the value.
 const envFileSuffix = "_FILE"
 
-// envValue returns what the environment has for a key by the variable name: its
-// text, or that of the file in name_FILE. source is "" if there is neither.
+// envValue returns the value of the variable name, or the content of the file in name_FILE. source
+// is "" if neither is set.
 func envValue(env environment, name string, names map[string]bool, key string, ps *problems) (text, source string) {
 	text, source = env.get(name)
 	file := name + envFileSuffix
 	path, fileSource := env.get(file)
-	if path == "" || names[file] { // or it has a key of its own, as those of secrets do
+	if path == "" || names[file] { // name_FILE may be a key itself, as it is for secrets
 		return text, source
 	}
 	names[file] = true
@@ -52,8 +52,8 @@ func envValue(env environment, name string, names map[string]bool, key string, p
 	return text, fileSource
 }
 
-// bindEnv makes v read the variables of all keys outside lists and returns
-// the names it listens to and the origins of those that are set.
+// bindEnv binds v to the variables of all keys outside lists. It returns their names, and the
+// origins of those that are set.
 func bindEnv(v *viper.Viper, env environment, ps *problems) (names map[string]bool, given origins, err error) {
 	names, given = map[string]bool{}, origins{}
 	for _, k := range Keys() {
@@ -130,7 +130,7 @@ func listEnv(m map[string]any, env environment, names map[string]bool, given ori
 				variable := prefix + envWord(id) + "_" + envWord(name)
 				key := fmt.Sprintf("%s[%d].%s", l.path, i, name)
 				var text, source string
-				if k.Secret { // whose files have keys of their own
+				if k.Secret { // a secret's file has its own key
 					text, source = env.get(variable)
 				} else {
 					text, source = envValue(env, variable, names, key, ps)
@@ -165,8 +165,8 @@ func setPath(m map[string]any, path []string, text string) {
 // with "sluice".
 var serviceLink = regexp.MustCompile(`_SERVICE_(HOST|PORT)(_[A-Z0-9_]+)?$|_PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?$`)
 
-// unknownEnv warns of variables that begin like those of this program, but are none. They are
-// no error, since other programs on the machine may use them.
+// unknownEnv warns about unknown variables with Sluice's prefix. They are not errors, because other
+// programs on the machine may use them.
 func unknownEnv(env environment, names map[string]bool) []string {
 	keys := Keys()
 	var warnings []string

@@ -14,7 +14,7 @@ import (
 	"unicode/utf8"
 )
 
-// environment is the process's variables, above those of Sources.EnvFile.
+// environment is the process's variables, which override those in Sources.EnvFile.
 type environment struct {
 	path     string
 	fromFile map[string]string

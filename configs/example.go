@@ -2,9 +2,9 @@ package configs
 
 import _ "embed"
 
-// ProxyExample is a proxy.yaml with comments, which changes no default. It is that
-// of the folder example: people write their passwords into the one beside this
-// file, and those must get into no program, image or package.
+// ProxyExample is a commented proxy.yaml that changes no default. It is embedded from the example
+// directory, because users put passwords into the copy beside this file, and those must never reach
+// a binary, image or package.
 //
 //go:generate cp proxy.yaml buckets.yaml example/
 //go:embed example/proxy.yaml

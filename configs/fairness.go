@@ -1,9 +1,9 @@
 package configs
 
-// TenantBy is what makes clients one tenant.
+// TenantBy selects the client attribute that identifies a tenant.
 type TenantBy string
 
-// What tenants can be told apart by.
+// The values of TenantBy.
 const (
 	TenantOff         TenantBy = "off"
 	TenantUser        TenantBy = "user"
@@ -13,21 +13,21 @@ const (
 	TenantServerName  TenantBy = "server_name"
 )
 
-// Fairness is how clients share the connections of a bucket when there are too few.
+// Fairness configures how clients share a bucket's connections under contention.
 type Fairness struct {
 	Tenant         TenantBy     `mapstructure:"tenant" live:"true" usage:"login attribute that identifies a tenant: off, user, database, application, address or server_name"`
 	MaxConnections int          `mapstructure:"max_connections" live:"true" usage:"maximum number of connections per bucket that one tenant may use concurrently (0: unlimited)"`
 	Tenants        []TenantRule `mapstructure:"tenants" live:"true"`
 }
 
-// TenantRule sets what holds for some tenants.
+// TenantRule holds the settings for the tenants that match a pattern.
 type TenantRule struct {
 	Tenant         string `mapstructure:"tenant"` // a pattern, as in Route
 	Weight         int    `mapstructure:"weight" default:"1"`
 	MaxConnections *int   `mapstructure:"max_connections" default:"fairness.max_connections"`
 }
 
-// Clients bounds what clients may do to a node before it serves them.
+// Clients holds the limits that apply to clients before a node serves them.
 type Clients struct {
 	MaxPerAddress    int `mapstructure:"max_per_address" live:"true" usage:"maximum number of clients logged in to this node from one address (0: unlimited)"`
 	LoginsPerAddress int `mapstructure:"logins_per_address" live:"true" usage:"maximum number of logins per second to this node from one address (0: unlimited)"`
@@ -35,7 +35,7 @@ type Clients struct {
 	MaxHandshakes    int `mapstructure:"max_handshakes" usage:"maximum number of concurrent TLS handshakes with clients (0: unlimited)"`
 }
 
-// TenantTerms is what holds for the tenant of a name.
+// TenantTerms returns the weight and the connection limit of a tenant.
 func (c *Config) TenantTerms(name string) (weight, maxConnections int) {
 	for _, t := range c.Fairness.Tenants {
 		if matchOrUnset(t.Tenant, name) {
@@ -73,7 +73,7 @@ func (v *checker) fairness() {
 	}
 }
 
-// fairnessWarnings warns of what has no effect.
+// fairnessWarnings warns about fairness settings that have no effect.
 func (c *Config) fairnessWarnings() []string {
 	if f := c.Fairness; f.Tenant == TenantOff && (len(f.Tenants) > 0 || f.MaxConnections > 0) {
 		return []string{"fairness has no effect: fairness.tenant is off; set it to the attribute that identifies a tenant, such as database"}

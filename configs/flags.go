@@ -21,8 +21,8 @@ func RegisterFlags(fs *pflag.FlagSet) {
 	}
 }
 
-// flagText keeps the text of a flag: it is judged with all other values, so
-// that all mistakes are reported at once.
+// flagText stores a flag's raw text. It is validated with all other values, so that all errors are
+// reported together.
 type flagText struct{ text, kind string }
 
 func (f *flagText) String() string         { return f.text }
@@ -32,7 +32,7 @@ func (f *flagText) Set(given string) error { f.text = given; return nil }
 // flagKind is the word for the value in the help. It avoids pflag's own type
 // names, which would make viper convert the text.
 func flagKind(t reflect.Type) string {
-	if t.Kind() == reflect.Pointer { // unset is a value of its own
+	if t.Kind() == reflect.Pointer { // unset differs from the zero value
 		t = t.Elem()
 	}
 	switch {

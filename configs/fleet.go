@@ -40,12 +40,11 @@ func (r Redis) Seeds() []string {
 	return r.Addrs
 }
 
-// Fleet reports whether the node shares its limits with others, through the
-// ledger in Redis. Otherwise each limit holds for the node alone, and neither
-// gossip nor limits is used.
+// Fleet reports whether the node shares its limits with others through the ledger in Redis.
+// Otherwise each limit applies to this node only, and neither gossip nor limits is used.
 func (c *Config) Fleet() bool { return len(c.Redis.Seeds()) > 0 }
 
-// GossipPreset names a set of times of the gossip protocol.
+// GossipPreset names a set of timings for the gossip protocol.
 type GossipPreset string
 
 // The gossip presets.
@@ -55,7 +54,7 @@ const (
 	GossipLocal GossipPreset = "local" // one machine
 )
 
-// Gossip is how nodes find and tell each other.
+// Gossip configures discovery and communication between nodes.
 type Gossip struct {
 	BindAddr      string       `mapstructure:"bind_addr" usage:"IP address of the gossip port and the peer port"`
 	BindPort      int          `mapstructure:"bind_port" usage:"gossip port, TCP and UDP (0: any free port)"`
@@ -68,8 +67,7 @@ type Gossip struct {
 	SecretKeyFile string       `mapstructure:"secret_key_file" usage:"file that contains gossip.secret_key"`
 }
 
-// Limits are the times of the slot protocol between nodes and ledger, and what
-// it may rely on.
+// Limits holds the timings and assumptions of the slot protocol.
 type Limits struct {
 	Witnesses   []string      `mapstructure:"witnesses" usage:"instance IDs of the witness nodes, which track the liveness of other nodes: none, 1, 3 or 5"`
 	HoldTime    time.Duration `mapstructure:"hold_time" usage:"how long a node keeps its slots after its last heartbeat, at least 3s"`
@@ -80,8 +78,7 @@ type Limits struct {
 	Bootstrap   bool          `mapstructure:"bootstrap" usage:"create the ledger immediately if Redis has none, for the first start of a new fleet only"`
 }
 
-// Fallback is what the proof of concept did without Redis. Both keys are read
-// and have lost their meaning.
+// Fallback holds two obsolete keys for operation without Redis. Both are accepted and ignored.
 type Fallback struct {
 	Enabled           bool `mapstructure:"enabled" usage:"no longer used"`
 	LocalLimitDivisor int  `mapstructure:"local_limit_divisor" usage:"no longer used"`

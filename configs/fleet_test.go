@@ -37,7 +37,7 @@ admin: {token: 0123456789abcdef}
 	if c := mustParse(t, oneBucket+"redis: {addr: ':6379'}\n"); !c.Fleet() || !slices.Equal(c.Redis.Seeds(), []string{":6379"}) {
 		t.Errorf("seeds %q", c.Redis.Seeds())
 	}
-	// A single node opens no gossip port: it may use the number itself.
+	// A single node opens no gossip port, so clients may use that port number.
 	mustParse(t, oneBucket+"proxy: {listen_port: 7946}\n")
 }
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// FuzzLoad: whatever a file holds, Load answers with a valid configuration that
-// can be printed and compared, or with an *Error, and never panics.
+// FuzzLoad checks that Load never panics, and returns either an *Error or a valid configuration
+// that can be printed and compared.
 func FuzzLoad(f *testing.F) {
 	for _, name := range []string{"proxy.yaml", "buckets.yaml"} {
 		data, err := os.ReadFile(name)

@@ -2,19 +2,18 @@ package configs
 
 import "strings"
 
-// column is where the lines of an open list, or of an open group of keys, begin.
+// column is the indentation of an open list or group of keys.
 type column struct {
 	at   int
 	list bool
 }
 
-// misplaced returns the first line that does not begin where the lines begin that it
-// could belong to, 0 if there is none. The parser says no more than where that list
-// or group began. Texts and brackets over several lines, and lists that begin
-// on one line, are not followed.
+// misplaced returns the first line whose indentation matches no open list or group, or 0. The
+// parser reports only where that list or group began. The search gives up at multi-line strings or
+// brackets, and at nested lists that begin on one line.
 func misplaced(lines []string) int {
 	var open []column
-	opens := true // the line above lets something deeper follow
+	opens := true // the previous line allows deeper indentation
 	for i, line := range lines {
 		line, _, _ = strings.Cut(line, " #")
 		text := strings.TrimSpace(line)
@@ -30,7 +29,7 @@ func misplaced(lines []string) int {
 			open, closed = open[:len(open)-1], true
 		}
 		if n := len(open); !entry && n > 1 && open[n-1].list && open[n-2].at == at {
-			open = open[:n-1] // a list may begin where its key does
+			open = open[:n-1] // a list may have the same indentation as its key
 		}
 		switch n := len(open); {
 		case n > 0 && open[n-1].at == at && open[n-1].list == entry:

@@ -31,8 +31,8 @@ var (
 	nameListType = reflect.TypeFor[NameList]()
 )
 
-// Keys returns every key in the order of the types: groups and lists are not
-// keys, what is in them is.
+// Keys returns every key in declaration order. It includes the members of groups and lists, but not
+// the groups and lists themselves.
 func Keys() []Key {
 	var keys []Key
 	for _, k := range schema() {
@@ -63,8 +63,7 @@ type field struct {
 	value reflect.Value
 }
 
-// fieldsOf returns the keys of the group v, those that it has from a type
-// embedded in its own included.
+// fieldsOf returns the keys of the group v, including those of embedded structs.
 func fieldsOf(v reflect.Value) []field {
 	var all []field
 	for i := range v.NumField() {

@@ -16,8 +16,8 @@ import (
 type Sources struct {
 	Files []string       // YAML files; a key of a later one wins, lists are replaced as a whole
 	Flags *pflag.FlagSet // parsed, from RegisterFlags; nil for none
-	// Lenient takes values as they stand that look as if they were copied wrongly,
-	// with a warning: a node that runs with one starts again.
+	// Lenient accepts values that look like copy-and-paste errors with a warning, so that a node that
+	// runs with such a value can restart.
 	Lenient bool
 	// EnvFile names a file of variables in the format of systemd's EnvironmentFile, which the
 	// process's own override. It need not exist, and causes only a warning if it cannot be opened.
@@ -40,7 +40,7 @@ func Load(src Sources) (*Config, error) {
 	c, err := loadWith(readFiles(src.Files, &ps), env, src.Flags, &ps)
 	if err != nil && src.Lenient && !errors.Is(err, errTooLarge) {
 		src.Lenient = false
-		return Load(src) // what looks wrong may be the cause
+		return Load(src) // a value that was only warned about may be the cause
 	}
 	return c, err
 }
@@ -79,9 +79,9 @@ func loadWith(files []file, env environment, flags *pflag.FlagSet, ps *problems)
 	return c, nil
 }
 
-// merge has viper lay the sources over each other: groups key by key, anything
-// else as a whole. Beside it stands what viper does not know: where each value
-// is from (origins), and the variables of entries in lists (listEnv).
+// merge combines the sources with viper: groups merge key by key, and other values are replaced
+// whole. It adds what viper lacks: the source of each value (origins) and the variables for list
+// entries (listEnv).
 func merge(files []file, env environment, flags *pflag.FlagSet, ps *problems) (c *Config, warnings []string) {
 	v, keys := viper.New(), schema()
 	given := origins{}
@@ -98,8 +98,7 @@ func merge(files []file, env environment, flags *pflag.FlagSet, ps *problems) (c
 		}
 		nest(doc.root, "", keys)
 		renameOld(doc, ps)
-		// Each file is decoded by itself as well: a mistake counts even when
-		// a later layer hides it.
+		// Also decode each file separately, to report errors that a later layer overrides.
 		decode(doc.root, base(), doc.origins, ps)
 		dropUnset(doc.root, "", doc.origins)
 		for _, k := range keys {
@@ -131,8 +130,8 @@ func merge(files []file, env environment, flags *pflag.FlagSet, ps *problems) (c
 	return c, append(warnings, unknownEnv(env, names)...)
 }
 
-// rankOf returns which of two places counts where two keys exclude each other:
-// flags before the environment before files, and later files before earlier ones.
+// rankOf returns the precedence of sources, for keys that exclude each other. Flags override the
+// environment, which overrides files, and later files override earlier ones.
 func rankOf(files []file) func(origin) int {
 	return func(o origin) int {
 		for i, f := range files {

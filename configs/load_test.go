@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// oneBucket is the least that makes a configuration valid.
+// oneBucket is a minimal valid configuration.
 const oneBucket = "buckets: [{id: b1, host: db, max_connections: 5}]\n"
 
 func parse(t *testing.T, texts ...string) (*Config, error) {
@@ -95,7 +95,7 @@ func TestExamplesLoad(t *testing.T) {
 	}
 }
 
-// The commented lines of the example must be right as well.
+// The commented-out lines of the example show the real defaults.
 func TestExampleDefaultsAreTheDefaults(t *testing.T) {
 	data, err := os.ReadFile("proxy.yaml")
 	if err != nil {
@@ -290,8 +290,8 @@ func wantProblem(t *testing.T, err error, source, key, value, want string) {
 	t.Errorf("no problem {%s %s %q ...%s...} in\n%v", source, key, value, want, err)
 }
 
-// Clients that log in are told before their drivers give up, unless longer times
-// were chosen for them.
+// A waiting login gets its error before the driver times out, unless longer timeouts are
+// configured.
 func TestLoginWait(t *testing.T) {
 	for proxy, want := range map[string]string{
 		"":                                   "12s 12s 40s",
@@ -318,7 +318,7 @@ buckets:
 	}
 }
 
-// What is not set is shown as what holds then, and not written as a value.
+// An unset key is shown with its effective default, and is not written as a value.
 func TestValuesThatAreNotSet(t *testing.T) {
 	c := mustParse(t, oneBucket)
 	got := map[string]string{}

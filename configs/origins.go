@@ -45,8 +45,8 @@ func parentKey(key string) string {
 	return key[:max(0, strings.LastIndexAny(key, ".["))]
 }
 
-// overlay adds the origins of a later layer. A list replaces the one below it
-// as a whole, so the origins of its former entries go.
+// overlay adds the origins of a later layer. A list replaces the earlier list whole, so the origins
+// of the old entries are deleted.
 func (o origins) overlay(later origins) {
 	for key := range later {
 		if _, there := o[key]; !there || strings.Contains(key, "[") {
@@ -63,8 +63,8 @@ func (o origins) overlay(later origins) {
 	}
 }
 
-// withoutTexts returns the places alone. A Config keeps only these: the texts
-// hold secrets in clear.
+// withoutTexts returns the origins without their values. A Config keeps only these, because the
+// values include plaintext secrets.
 func (o origins) withoutTexts() origins {
 	places := make(origins, len(o))
 	for key, from := range o {

@@ -9,33 +9,32 @@ import (
 // Pins changes what pins a client to its backend in transaction pooling. A
 // list that is nil inherits.
 type Pins struct {
-	Silence []string `mapstructure:"silence"` // reasons that do not
-	Raise   []string `mapstructure:"raise"`   // reasons that do, where state could be followed
+	Silence []string `mapstructure:"silence"` // reasons that no longer pin
+	Raise   []string `mapstructure:"raise"`   // reasons that pin although the state could be tracked
 }
 
-// AskTransactions is which servers are asked for @@TRANCOUNT where it is not
-// certain that no transaction is open.
+// AskTransactions selects the servers that are queried for @@TRANCOUNT when a transaction may be
+// open.
 type AskTransactions string
 
-// The ways to ask.
+// The values of AskTransactions.
 const (
-	AskAuto   AskTransactions = "auto"   // those that may not announce transactions
+	AskAuto   AskTransactions = "auto"   // servers that may not report transactions
 	AskAlways AskTransactions = "always" // all
 	AskNever  AskTransactions = "never"
 )
 
-// The reasons for pins are those of package statement, which this one does not
-// know; a test compares.
+// These pin reasons mirror package statement, which configs cannot import. A test compares them.
 var (
-	// SilenceableReasons can be silenced: what the client loses then is its own
-	// alone, and a reset takes it away before anybody else gets the backend.
+	// SilenceableReasons can be silenced: the client loses only its own state, which a reset removes
+	// before another client gets the backend.
 	SilenceableReasons = []string{
 		"temp_table", "global_temp", "cursor", "app_lock", "xml_document", "trace_flag", "identity_insert", "open_key", "ole_object",
 		"prepared_statement", "unseen_code", "server_state", "rand_seed", "spid",
 	}
 	// RaisableReasons can be made to pin.
 	RaisableReasons = []string{"set_option", "prepared_statement", "unseen_code"}
-	// FixedReasons can not be silenced, and why.
+	// FixedReasons maps the reasons that cannot be silenced to an explanation.
 	FixedReasons = map[string]string{
 		"transaction":              "a transaction is bound to its connection",
 		"dtc":                      "a transaction is bound to its connection",
@@ -52,7 +51,7 @@ var (
 	}
 )
 
-// or fills in what p leaves to be inherited.
+// or returns p with its unset lists inherited from the argument.
 func (p *Pins) or(from Pins) Pins {
 	if p == nil {
 		return from
@@ -67,7 +66,7 @@ func (p *Pins) or(from Pins) Pins {
 	return q
 }
 
-// MatchRoute returns the index of the first route that l meets, -1 if none does.
+// MatchRoute returns the index of the first route that matches l, or -1.
 func (c *Config) MatchRoute(l Login) int {
 	for i, r := range c.Routes {
 		if r.Matches(l) {
@@ -77,8 +76,8 @@ func (c *Config) MatchRoute(l Login) int {
 	return -1
 }
 
-// RoutePooling is how clients are pooled that route i sends to bucket b; -1 are
-// those that no route has sent there.
+// RoutePooling returns the pooling mode and pins for clients that route i sends to bucket b. i is
+// -1 for clients that matched no route.
 func (c *Config) RoutePooling(i int, b EffectiveBucket) (PoolingMode, Pins) {
 	if i < 0 {
 		return b.Pooling, b.Pins
@@ -121,7 +120,7 @@ func (v *checker) pooling(key func(name string) string, mode PoolingMode, p *Pin
 	}
 }
 
-// oneReason lists the reasons there are, and suggests the one that is probably meant.
+// oneReason lists the valid reasons, and suggests the closest one.
 func oneReason(name string, list []string) string {
 	best, cost := "", 4
 	for _, r := range list {
@@ -136,7 +135,7 @@ func oneReason(name string, list []string) string {
 	return want
 }
 
-// poolingWarnings warns of what silenced reasons may cost.
+// poolingWarnings warns about unused pin settings, and about silenced reasons, which can lose state.
 func (c *Config) poolingWarnings() []string {
 	var w []string
 	entry := func(name string, mode PoolingMode, own *Pins) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// What a route does not say, its bucket does, then the node.
+// A route inherits unset values from its bucket, and then from the node.
 func TestRoutePooling(t *testing.T) {
 	c := mustParse(t, `
 proxy: {pooling: observe}

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// ErrInvalid is what every error of Load and Validate is, for errors.Is.
+// ErrInvalid matches every error of Load and Validate in errors.Is.
 var ErrInvalid = errors.New("invalid configuration")
 
 // Problem is one mistake in the configuration.
@@ -17,7 +17,7 @@ type Problem struct {
 	Line   int    // in a file; 0 when there is none
 	Key    string // "buckets[3].max_connections"; empty when a whole file is meant
 	Value  string // as given, secrets masked; empty when it is missing or must not be shown
-	Want   string // what would be right
+	Want   string // describes a valid value
 	Err    error  // the cause, where there is one
 }
 
@@ -68,18 +68,18 @@ func (e *Error) Unwrap() []error {
 	return errs
 }
 
-// problems collects problems. The first one for a key and its source stands:
-// later ones for it or for what is inside it only follow from it.
+// problems collects problems. Only the first for a key and source is kept, because later ones for
+// that key or its children are consequences of it.
 type problems struct {
 	list []Problem
 	seen map[string]bool
 
-	unread   bool     // a file cannot be read: what is missing may be in it
+	unread   bool     // a file is unreadable, and may contain the missing keys
 	lenient  bool     // see Sources
-	warnings []string // what was let pass for it
+	warnings []string // problems tolerated because of lenient
 }
 
-// at makes a problem with the place of an origin.
+// at returns a problem located at an origin.
 func at(from origin, key string) Problem {
 	return Problem{Source: from.source, Line: from.line, Key: key}
 }
@@ -100,8 +100,7 @@ func (ps *problems) add(p Problem) {
 	ps.list = append(ps.list, p)
 }
 
-// warn adds a problem with a value that can be taken as it stands, and reports
-// whether it is.
+// warn records p as a warning if lenient, or else as an error. It reports whether p is tolerated.
 func (ps *problems) warn(p Problem) bool {
 	if ps.lenient {
 		ps.warnings = append(ps.warnings, p.String())
@@ -119,8 +118,8 @@ func (ps *problems) err() error {
 	return &Error{Problems: ps.list}
 }
 
-// sort puts the problems of a source together, by line, and keeps the sources
-// in the order in which they were first met.
+// sort groups the problems by source and orders them by line. Sources stay in order of first
+// appearance.
 func (ps *problems) sort() {
 	rank := map[string]int{}
 	for _, p := range ps.list {

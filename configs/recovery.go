@@ -2,7 +2,7 @@ package configs
 
 import "encoding/base64"
 
-// Recovery lets clients go on with their session at another node.
+// Recovery configures session recovery, which lets clients resume on another node.
 type Recovery struct {
 	Enabled      bool   `mapstructure:"enabled" usage:"offer session recovery to clients that request it"`
 	Key          Secret `mapstructure:"key"` // base64
@@ -11,11 +11,11 @@ type Recovery struct {
 	OtherKeyFile string `mapstructure:"other_key_file" usage:"file that contains recovery.other_key"`
 }
 
-// minRecoveryKey is the least that a key may have, in bytes.
+// minRecoveryKey is the minimum key length, in bytes.
 const minRecoveryKey = 16
 
-// RecoveryKeys returns the secrets by which clients carry their sessions, the one
-// to use first. There are none if clients are to be promised nothing.
+// RecoveryKeys returns the keys that protect session recovery data, current key first. It returns
+// none if recovery is not offered.
 func (c *Config) RecoveryKeys() (keys [][]byte) {
 	r := c.Recovery
 	if !r.Enabled || r.Key == "" && c.Gossip.SecretKey == "" {

@@ -11,12 +11,12 @@ import (
 	"time"
 )
 
-// Revocations are the certificates of clients that their authorities have revoked.
-type Revocations struct{ of map[string]*revoked } // by authority
+// Revocations holds the client certificates that their CAs have revoked.
+type Revocations struct{ of map[string]*revoked } // by CA
 
 type revoked struct {
 	serials    map[string]bool
-	from, till time.Time // when all lists of the authority hold; zero till: for ever
+	from, till time.Time // period in which all of the CA's lists are valid; zero till: no expiry
 }
 
 // Why a certificate is refused.
@@ -31,7 +31,7 @@ var (
 	errListOf   = errors.New("a revocation list is not signed by any CA in tls.client_ca_file")
 )
 
-// LoadRevocations reads the revocation lists of the authorities in another file.
+// LoadRevocations reads the revocation lists at path, for the CAs in the file authorities.
 func LoadRevocations(path, authorities string) (*Revocations, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -84,15 +84,14 @@ func parseRevocations(text []byte, cas []*x509.Certificate) (*Revocations, error
 	return r, nil
 }
 
-// Extensions of lists that do not have all that an authority has revoked (RFC 5280
-// 5.2.4 and 5.2.5).
+// Extensions that mark a partial revocation list (RFC 5280 5.2.4 and 5.2.5).
 var (
 	deltaIndicator      = asn1.ObjectIdentifier{2, 5, 29, 27}
 	issuingDistribution = asn1.ObjectIdentifier{2, 5, 29, 28}
 )
 
-// complete reports whether a list has all that its authority has revoked, or at least
-// does not say otherwise: the address where it is found may be in it.
+// complete reports whether a list is neither a delta nor restricted in scope. It may name its
+// distribution point.
 func complete(l *x509.RevocationList) bool {
 	for _, e := range l.Extensions {
 		if e.Id.Equal(deltaIndicator) {
@@ -116,7 +115,7 @@ func complete(l *x509.RevocationList) bool {
 	return true
 }
 
-// authorityKey tells authorities apart that have the same name.
+// authorityKey distinguishes CAs that have the same name.
 func authorityKey(ca *x509.Certificate) string {
 	return string(ca.RawSubject) + string(ca.RawSubjectPublicKeyInfo)
 }
@@ -138,7 +137,7 @@ func (r *Revocations) add(ca *x509.Certificate, l *x509.RevocationList) {
 	}
 }
 
-// Till is when the first list has to be replaced; zero: never.
+// Till returns when the first list expires, or zero if none does.
 func (r *Revocations) Till() (first time.Time) {
 	for _, of := range r.of {
 		if !of.till.IsZero() && (first.IsZero() || of.till.Before(first)) {
@@ -148,8 +147,8 @@ func (r *Revocations) Till() (first time.Time) {
 	return first
 }
 
-// Check fails unless lists that hold now say of each certificate in the chains, but for
-// the last, that it is not revoked.
+// Check fails unless currently valid lists show that no certificate in the chains is revoked. The
+// root of each chain is not checked.
 func (r *Revocations) Check(chains [][]*x509.Certificate, now time.Time) error {
 	for _, chain := range chains {
 		for i, c := range chain[:max(len(chain)-1, 0)] {

@@ -15,7 +15,7 @@ import (
 	"sluice.internal/sluice.git/tds/testcert"
 )
 
-// ca is an authority of certificates, signed by another or itself.
+// ca is a root or intermediate certificate authority.
 type ca struct {
 	*x509.Certificate
 	signs tls.Certificate
@@ -104,7 +104,7 @@ func TestRevocations(t *testing.T) {
 	}
 }
 
-// Whatever a file of revocation lists holds is read or refused.
+// Any revocation file is either parsed or rejected.
 func FuzzRevocations(f *testing.F) {
 	root := newCA(f, "root", tls.Certificate{})
 	list := root.revokes(f, time.Now().Add(time.Hour), []pkix.Extension{{Id: issuingDistribution, Value: []byte{0x30, 3, 0x81, 1, 0xff}}}, 7)

@@ -29,9 +29,8 @@ func (c *Config) onlyBucketTakesAll() bool {
 	return len(c.Buckets) == 1 && c.DefaultBucket == "" && c.usesLists() && !c.Directory.Enabled()
 }
 
-// Follow makes c what a reload puts in place of old. A bucket that is the only one
-// because others were removed does not get their logins: its server may have a
-// database of the same name.
+// Follow prepares c to replace old in a reload. If removals leave a single bucket, it does not get
+// the removed buckets' logins, because its server may have a database of the same name.
 func (c *Config) Follow(old *Config) {
 	if c == old {
 		return
@@ -55,8 +54,8 @@ func (r Route) catchesAll() bool {
 	return r.ServerName == "" && r.Database == "" && r.User == "" && r.AppName == "" && r.ReadOnly == nil
 }
 
-// matchOrUnset reports whether s fits a pattern, if there is one. Spaces at the end count
-// as little as for SQL Server: else a user would get around what is said of it by one.
+// matchOrUnset reports whether pattern is empty or matches s. Like SQL Server, it ignores trailing
+// spaces; otherwise a user could bypass a rule by appending one.
 func matchOrUnset(pattern, s string) bool {
 	return pattern == "" || matchPattern([]rune(normalizePattern(pattern)), []rune(normalizePattern(s)))
 }

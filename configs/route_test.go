@@ -51,7 +51,7 @@ routes:
 	}
 }
 
-// What a reload leaves does not get the logins of what it removed.
+// The only bucket left after a reload does not get the logins of removed buckets.
 func TestOnlyBucketLeft(t *testing.T) {
 	const two = "buckets: [{id: b1, host: h1, max_connections: 1, database: app1}, {id: b2, host: h2, max_connections: 1, database: app2}]\n"
 	const left = "buckets: [{id: b2, host: h2, max_connections: 1, database: app2}]\n"
@@ -113,7 +113,7 @@ func TestMatchPattern(t *testing.T) {
 	}
 }
 
-// SQL Server takes no notice of spaces behind a name, so they lead nowhere else.
+// SQL Server ignores trailing spaces in a name, so they do not affect routing.
 func TestSpacesBehindNames(t *testing.T) {
 	c := &Config{Buckets: []Bucket{{ID: "b1", Database: "app1"}, {ID: "b2", Database: "app2"}}, Users: []UserRule{{User: "app"}}}
 	if c.MatchUser("APP  ") != 0 || c.MatchUser(" app") != -1 {

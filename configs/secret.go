@@ -14,7 +14,7 @@ const mask = "********"
 // Call Reveal for the text itself.
 type Secret string
 
-// Reveal returns the secret in clear. The caller must not log or store it.
+// Reveal returns the plaintext secret. The caller must not log or store it.
 func (s Secret) Reveal() string { return string(s) }
 
 // String returns a mask.

@@ -10,11 +10,11 @@ import (
 	"unicode/utf8"
 )
 
-// fileSuffix ends the key that names a file with the value of another one:
-// redis.password_file for redis.password. Kubernetes and systemd give secrets so.
+// fileSuffix marks a key that names a file with another key's value, such as redis.password_file
+// for redis.password. Kubernetes and systemd provide secrets as files.
 const fileSuffix = "_file"
 
-// maxSecretFile is the longest file that is taken for a secret, in bytes.
+// maxSecretFile is the maximum size of a secret file, in bytes.
 const maxSecretFile = 64 << 10
 
 var (
@@ -69,7 +69,7 @@ func readValueFile(path string) (string, error) {
 // secretFiles reads the files that are named in place of secrets.
 type secretFiles struct {
 	given    origins
-	rank     func(origin) int // of two places the one of the higher rank counts
+	rank     func(origin) int // the source with the higher rank wins
 	problems *problems
 }
 
@@ -96,8 +96,8 @@ func (s secretFiles) read(v reflect.Value, path string) {
 	}
 }
 
-// fill reads the secret whose key is key, unless it was given in a place that
-// counts for more than the one that names the file.
+// fill reads the secret for key from its file, unless a source of higher precedence sets the secret
+// directly.
 func (s secretFiles) fill(secret reflect.Value, key string, file reflect.Value) {
 	from, _ := s.given.find(key + fileSuffix)
 	p := at(from, key+fileSuffix)
@@ -117,7 +117,7 @@ func (s secretFiles) fill(secret reflect.Value, key string, file reflect.Value) 
 	if err != nil {
 		p.Value, p.Want, p.Err = file.String(), "must be a file that contains only the secret: "+err.Error(), err
 		s.problems.add(p)
-		text = mask // it is there, so nobody has to say that it is missing
+		text = mask // a placeholder, so that it is not also reported as missing
 	} else if !utf8.ValidString(text) && isUnicodeSecret(key) {
 		p.Value, p.Want = file.String(), notUTF8
 		s.problems.warn(p)

@@ -58,7 +58,7 @@ buckets: [{id: b1, host: db, max_connections: 5}]
 	}
 }
 
-// What counts for more wins, as a text or as a file.
+// The source of higher precedence wins, whether it gives a value or a file.
 func TestSecretFileAndText(t *testing.T) {
 	file := secretFile(t, "from the file\n")
 	c := mustParse(t, oneBucket+"redis: {password: text}", "redis: {password_file: "+file+"}")
@@ -106,7 +106,7 @@ func TestSecretFileMistakes(t *testing.T) {
 	}
 }
 
-// A password that YAML takes for a tag or an anchor must not become none.
+// A password that YAML parses as a tag or an anchor must not silently become empty.
 func TestSwallowedPassword(t *testing.T) {
 	for _, password := range []string{"!hunter2", "&hunter2", "!hunter2 x", "!", "! hunter2", "!!hunter2"} {
 		for _, text := range []string{

@@ -9,9 +9,8 @@ import (
 // renamed maps the older name of a key to the one it has now.
 var renamed = map[string]string{"proxy.pinning_mode": "proxy.pooling"}
 
-// nest gives keys of m that are written with their group, as in
-// "proxy.listen_port: 1433", the form of all others. Viper reads both, but would
-// put the former over what later files say, and leaves them out in lists.
+// nest converts dotted keys in m, such as "proxy.listen_port: 1433", to nested form. Viper reads
+// both forms, but lets dotted keys override later files, and ignores them in lists.
 func nest(m map[string]any, path string, keys []Key) {
 	for _, name := range slices.Sorted(maps.Keys(m)) {
 		group, leaf, dotted := strings.Cut(name, ".")
@@ -24,7 +23,7 @@ func nest(m map[string]any, path string, keys []Key) {
 		}
 		inner, ok := m[group].(map[string]any)
 		if !ok && m[group] != nil {
-			continue // which is a mistake, and reported as one
+			continue // invalid, and reported later
 		}
 		if !ok {
 			inner = map[string]any{}
@@ -48,7 +47,7 @@ func nest(m map[string]any, path string, keys []Key) {
 	}
 }
 
-// renameOld gives keys of doc that have a newer name that name.
+// renameOld replaces the old key names in doc with the current ones.
 func renameOld(doc document, ps *problems) {
 	proxy, _ := doc.root["proxy"].(map[string]any)
 	old, there := proxy["pinning_mode"]
@@ -70,8 +69,8 @@ func renameOld(doc document, ps *problems) {
 	}
 }
 
-// dropUnset drops keys of m without a value, and their places. They leave what
-// is below them, where viper would take them for a value.
+// dropUnset removes the keys of m that have no value, and their origins. Viper would otherwise let
+// them override earlier layers.
 func dropUnset(m map[string]any, path string, from origins) {
 	for name, value := range m {
 		key := joinPath(path, name)

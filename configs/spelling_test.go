@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// A key without a value leaves what is below it: the value, its place, a list.
+// A key without a value keeps the earlier layer's value or list, and its origin.
 func TestKeyWithoutValueIsNotSet(t *testing.T) {
 	c := mustParse(t,
 		"proxy: {listen_port: 1001, pooling: , pinning_mode: transaction}\nbuckets: [{id: b1, host: db, port: , max_connections: 5}]\n",
@@ -54,7 +54,7 @@ func TestKeysWrittenWithTheirGroup(t *testing.T) {
 	}
 }
 
-// Each layer may say a part of a group.
+// Each layer may set part of a group.
 func TestGroupsAreMergedKeyByKey(t *testing.T) {
 	t.Setenv("SLUICE_REDIS_PASSWORD", "from-env")
 	t.Setenv("SLUICE_AUTH_MODE", "mapped")

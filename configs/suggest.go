@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// otherWords are what other products, and connection strings, call our keys.
+// otherWords maps the terms of other products and connection strings to Sluice's keys.
 var otherWords = map[string][]string{
 	"id":              {"name"},
 	"host":            {"server", "address", "addr", "hostname", "data_source"},
@@ -32,14 +32,13 @@ func suggest(keys []Key, name string) string {
 			return k.Path
 		}
 	}
-	limit := max(2, len(leaf)/3) // letters that may be wrong
+	limit := max(2, len(leaf)/3) // maximum edit distance
 	best, bestCost := "", 2*limit+1
 	for _, k := range keys {
 		g, l := splitKey(k.Path)
 		cost := 2 * distance(leaf, l)
 		if g != group {
-			// The right word in the wrong group comes after a near word in
-			// the right one.
+			// A near match in the same group ranks above an exact match in another group.
 			if cost > 2 {
 				continue
 			}
@@ -52,8 +51,7 @@ func suggest(keys []Key, name string) string {
 	return best
 }
 
-// Nearest returns the one of some words that is spelt most like another, whatever
-// its case, or nothing.
+// Nearest returns the entry of words that is closest in spelling, ignoring case, or "".
 func Nearest(word string, words []string) string {
 	best, bestCost := "", max(2, len(word)/3)+1
 	for _, w := range words {
@@ -69,11 +67,11 @@ func splitKey(name string) (group, leaf string) {
 	return strings.TrimSuffix(group, "/"), leaf
 }
 
-// maxKeyLength bounds the work on absurd keys.
+// maxKeyLength limits the work spent on very long keys.
 const maxKeyLength = 64
 
-// distance counts the letters to add, drop, change or swap with their neighbour
-// to make b out of a (optimal string alignment).
+// distance returns the number of insertions, deletions, substitutions and adjacent transpositions
+// that turn a into b (optimal string alignment).
 func distance(a, b string) int {
 	if len(a) > maxKeyLength || len(b) > maxKeyLength {
 		return maxKeyLength

@@ -62,8 +62,8 @@ func utf8Text(data []byte) ([]byte, error) {
 	return data, nil
 }
 
-// isStrangeSpace tells of characters that look like a space, or like nothing, and
-// come with text that was copied from a page or a word processor.
+// isStrangeSpace reports whether r is an unusual space or invisible character, as found in text
+// copied from a web page or word processor.
 func isStrangeSpace(r rune) bool {
 	return r == '\u00a0' || r >= '\u2000' && r <= '\u200b' || r == '\u202f' || r == '\u3000' || r == '\ufeff'
 }
@@ -82,7 +82,7 @@ func isEscaped(r rune) bool {
 	return r < ' ' || r == '\u0085' || r == '\u00a0' || r == '\u2028' || r == '\u2029'
 }
 
-// strangeIndent returns what is wrong with the space before the text of a line.
+// strangeIndent describes an error in a line's indentation.
 func strangeIndent(line string) string {
 	for _, r := range line {
 		switch {
@@ -97,8 +97,7 @@ func strangeIndent(line string) string {
 	return ""
 }
 
-// foreign returns what is wrong with a line that other formats have, or a word
-// processor has changed.
+// foreign describes a line that has another format's syntax, or that a word processor has altered.
 func foreign(text, message string) string {
 	first, size := utf8.DecodeRuneInString(text)
 	_, value, _ := strings.Cut(text, ":")
@@ -125,7 +124,7 @@ func foreign(text, message string) string {
 	return ""
 }
 
-// withCause adds to an error of the YAML parser what may have caused it.
+// withCause adds the probable cause to a YAML parser error.
 func withCause(message string, data []byte) string {
 	deeper, indent, hasValue := "", 0, false
 	for i, line := range strings.Split(string(data), "\n") {
@@ -150,8 +149,8 @@ func withCause(message string, data []byte) string {
 	return cmp.Or(deeper, message)
 }
 
-// copied returns what is wrong with a plain text that was copied from a place where
-// quotation marks and spaces are others. What is in true quotation marks is meant.
+// copied describes typographic quotation marks or non-ASCII spaces in an unquoted value. Inside
+// straight quotation marks they count as intentional.
 func copied(text string) string {
 	first, _ := utf8.DecodeRuneInString(text)
 	last, _ := utf8.DecodeLastRuneInString(text)

@@ -26,7 +26,7 @@ func utf16Of(text string, big, mark bool) string {
 	return b.String()
 }
 
-// Editors of Windows save text in many ways.
+// Windows editors save text in several encodings.
 func TestEncodings(t *testing.T) {
 	text := "buckets:\r\n  - {id: b1, host: db, database: Zürich, max_connections: 5}\r\n"
 	for name, data := range map[string]string{
@@ -93,7 +93,7 @@ func TestCopiedText(t *testing.T) {
 	}
 }
 
-// Such values were always taken as they stand: a node that runs with one starts again.
+// Earlier releases accepted such values, so a node that runs with one must be able to restart.
 func TestCopiedTextOfARunningNode(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "a.yaml")
 	load := func(text string) (*Config, error) {
@@ -168,7 +168,7 @@ func TestWordsOfOthers(t *testing.T) {
 	}
 }
 
-// What a file would have that cannot be read is not missing.
+// Keys that an unparsable file may contain are not reported as missing.
 func TestOneMistakeForAFileThatIsNoYAML(t *testing.T) {
 	_, err := parse(t, "default_bucket: b1\n", "buckets:\n\t- id: b1\n")
 	var e *Error

@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// Timeouts are those of clients, where they may differ from what holds for all. A
-// nil pointer inherits.
+// Timeouts overrides the global client timeouts. A nil pointer inherits its value.
 type Timeouts struct {
 	IdleTransactionTimeout *time.Duration `mapstructure:"idle_transaction_timeout" default:"inherited"`
 	ClientIdleTimeout      *time.Duration `mapstructure:"client_idle_timeout" default:"inherited"`
@@ -16,10 +15,10 @@ type Timeouts struct {
 	SessionTimeout         *time.Duration `mapstructure:"session_timeout" default:"inherited"`
 }
 
-// ClientTimeouts are the time-outs that hold for a client; 0: none.
+// ClientTimeouts are a client's effective timeouts; 0: no timeout.
 type ClientTimeouts struct{ IdleTransaction, ClientIdle, Query, Transaction, Session time.Duration }
 
-// or fills in what t leaves to be inherited.
+// or returns t with its unset timeouts inherited from the argument.
 func (t Timeouts) or(from ClientTimeouts) ClientTimeouts {
 	return ClientTimeouts{
 		IdleTransaction: or(t.IdleTransactionTimeout, from.IdleTransaction),
@@ -30,8 +29,7 @@ func (t Timeouts) or(from ClientTimeouts) ClientTimeouts {
 	}
 }
 
-// ShortestTimeout returns the shortest time-out that is set for any client, 0 if
-// none is.
+// ShortestTimeout returns the shortest timeout that is set for any client, or 0.
 func (c *Config) ShortestTimeout() (shortest time.Duration) {
 	add := func(t Timeouts, from ClientTimeouts) {
 		all := t.or(from)
@@ -58,8 +56,8 @@ func (p Proxy) timeouts() ClientTimeouts {
 	return ClientTimeouts{p.IdleTransactionTimeout, p.ClientIdleTimeout, p.QueryTimeout, p.TransactionTimeout, p.SessionTimeout}
 }
 
-// ClientTimeouts returns what holds for clients of user i that route j has sent to
-// bucket b; -1 is none of the users, and no route.
+// ClientTimeouts returns the timeouts for clients of user i that route j sent to bucket b. An index
+// of -1 means that no user or no route matched.
 func (c *Config) ClientTimeouts(i, j int, b Bucket) ClientTimeouts {
 	t := b.Timeouts.or(c.Proxy.timeouts())
 	if j >= 0 {
@@ -100,7 +98,7 @@ func (v *checker) timeouts() {
 	}
 }
 
-// timeoutWarnings warns of time-outs that never come to pass.
+// timeoutWarnings warns about timeouts and user entries that can never take effect.
 func (c *Config) timeoutWarnings(r *Router) []string {
 	var w []string
 	for i, u := range c.Users {

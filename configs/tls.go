@@ -2,14 +2,14 @@ package configs
 
 import "crypto/tls"
 
-// TLSMode is what encryption a client of the node gets.
+// TLSMode is the encryption policy for clients.
 type TLSMode string
 
 // The client-side TLS modes. MS-TDS 2.2.6.5 names the PRELOGIN answers.
 const (
 	TLSOff      TLSMode = "off"      // answered with NOT_SUP; TDS 8.0 is refused as well
-	TLSOptional TLSMode = "optional" // as the client asks, its login in any case
-	TLSOn       TLSMode = "on"       // for whoever can; a client without TLS is served in plain
+	TLSOptional TLSMode = "optional" // as the client requests, but at least the login
+	TLSOn       TLSMode = "on"       // if the client supports TLS; otherwise unencrypted
 	TLSRequired TLSMode = "required" // a client without TLS is refused
 )
 
@@ -42,8 +42,8 @@ func (t TLS) MinTLSVersion() uint16 {
 // a text that names no version.
 func (t BackendTLS) MinTLSVersion() uint16 { return TLS{MinVersion: t.MinVersion}.MinTLSVersion() }
 
-// fits reports whether a server can meet both the mode and the oldest version:
-// TDS up to 7.4 has no TLS 1.3.
+// fits reports whether the mode is compatible with the minimum version. TDS 7.4 and earlier do not
+// support TLS 1.3.
 func (t BackendTLS) fits() bool {
 	return t.Mode == BackendTLSStrict || t.Mode == BackendTLSOff || t.MinTLSVersion() < tls.VersionTLS13
 }
@@ -62,12 +62,12 @@ func tlsVersion(s string) (uint16, bool) {
 	return 0, false
 }
 
-// BackendTLSMode is how the node encrypts towards SQL Server.
+// BackendTLSMode is the encryption policy for connections to SQL Server.
 type BackendTLSMode string
 
 // The backend TLS modes.
 const (
-	BackendTLSOff        BackendTLSMode = "off"         // NOT_SUP: everything in plain, the password too
+	BackendTLSOff        BackendTLSMode = "off"         // NOT_SUP: nothing is encrypted, not even the password
 	BackendTLSLogin      BackendTLSMode = "login"       // the login only
 	BackendTLSRequired   BackendTLSMode = "required"    // everything, the certificate is not verified
 	BackendTLSVerifyFull BackendTLSMode = "verify-full" // everything, certificate and name are verified

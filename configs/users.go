@@ -5,21 +5,20 @@ import (
 	"strings"
 )
 
-// UserRule is an entry of users: what holds for the clients that log in by a name. The
-// logins that a node checks by itself, in auth.users, are of the type [User].
+// UserRule is an entry of users: the settings for clients with a matching login name. The logins in
+// auth.users, which the node authenticates itself, have the type [User].
 type UserRule struct {
 	User            string   `mapstructure:"user"`              // a pattern, as in Route
 	Buckets         []string `mapstructure:"buckets"`           // empty: every bucket
 	Databases       []string `mapstructure:"databases"`         // patterns; empty: every database
-	Certificate     string   `mapstructure:"certificate"`       // name in that of the client; empty: any
-	MaxConnections  int      `mapstructure:"max_connections"`   // of a bucket, for each user; 0: any number
-	MaxClients      int      `mapstructure:"max_clients"`       // of each user at a node; 0: any number
+	Certificate     string   `mapstructure:"certificate"`       // required name in the client certificate; empty: any
+	MaxConnections  int      `mapstructure:"max_connections"`   // per bucket and user; 0: unlimited
+	MaxClients      int      `mapstructure:"max_clients"`       // per node and user; 0: unlimited
 	LoginsPerSecond int      `mapstructure:"logins_per_second"` // the same
 	Timeouts        `mapstructure:",squash"`
 }
 
-// MatchUser returns the index of the first of the users whose pattern name meets, -1
-// if there is none.
+// MatchUser returns the index of the first entry of users that matches name, or -1.
 func (c *Config) MatchUser(name string) int {
 	for i, u := range c.Users {
 		if matchOrUnset(u.User, name) {

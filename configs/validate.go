@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Bounds that come from outside.
+// Limits imposed by TDS and SQL Server.
 const (
 	maxPort           = 65535
 	minPacketSize     = 512   // MS-TDS 2.2.6.4, LOGIN7 PacketSize
@@ -98,7 +98,7 @@ func (v *checker) atLeastOne(key string, n int) {
 	v.fail(n >= 1, key, n, "must be 1 or more")
 }
 
-// bindAddr takes what net.Listen takes as a host.
+// bindAddr accepts any host that net.Listen accepts.
 func (v *checker) bindAddr(key, addr string) {
 	v.fail(addr == "" || IsHost(addr), key, addr, "must be an IP address or a host name, without a port")
 }
@@ -128,7 +128,7 @@ func oneOf[T ~string](v *checker, key string, value T, words ...T) {
 
 var hostName = regexp.MustCompile(`^[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?(\.[A-Za-z0-9_]([A-Za-z0-9_-]*[A-Za-z0-9_])?)*\.?$`)
 
-// IsHost takes IP addresses, IPv6 ones with a zone too, and host names.
+// IsHost reports whether s is a host name or an IP address, which may have an IPv6 zone.
 func IsHost(s string) bool {
 	addr, _, _ := strings.Cut(s, "%")
 	return net.ParseIP(addr) != nil || (len(s) <= 253 && hostName.MatchString(s))
@@ -176,7 +176,7 @@ func (v *checker) encryption() {
 	_, known := tlsVersion(t.MinVersion)
 	v.fail(known, "tls.min_version", t.MinVersion, tlsVersions)
 	v.ciphers()
-	// Whoever may come without encryption comes without a certificate.
+	// An unencrypted client would bypass the certificate check.
 	v.fail(t.ClientCAFile == "" || t.Mode == TLSRequired, "tls.mode", t.Mode, "must be required when tls.client_ca_file is set")
 	v.fail(t.ClientCRLFile == "" || t.ClientCAFile != "", "tls.client_ca_file", t.ClientCAFile, "is required when tls.client_crl_file is set")
 	v.backendTLS("backend_tls", v.c.BackendTLS, v.c.BackendTLS)
@@ -184,7 +184,7 @@ func (v *checker) encryption() {
 
 const tlsVersions = "must be 1.0, 1.1, 1.2 or 1.3"
 
-// backendTLS checks the group t at key; with what it inherits it is whole.
+// backendTLS checks the group t at key. whole is t with its inherited values.
 func (v *checker) backendTLS(key string, t, whole BackendTLS) {
 	if t == whole || t.Mode != "" {
 		oneOf(v, key+".mode", t.Mode, BackendTLSOff, BackendTLSLogin, BackendTLSRequired, BackendTLSVerifyFull, BackendTLSStrict)

@@ -32,7 +32,7 @@ func (v *checker) redis() {
 	v.fail(r.MasterName == "" || v.c.Fleet(), "redis.addrs", r.Addrs, "must list the Sentinels when redis.master_name is set")
 	v.fail(!r.Cluster || v.c.Fleet(), "redis.addrs", r.Addrs, "must list nodes of the Redis Cluster when redis.cluster is true")
 	v.fail(!r.Cluster || r.MasterName == "", "redis.cluster", r.Cluster, "must be false when redis.master_name is set, because Redis Cluster does not use Sentinels")
-	// An AUTH without a password is never sent, so the name would not count.
+	// AUTH is never sent without a password, so the user name would be ignored.
 	v.fail(r.Username == "" || r.Password != "", "redis.password", r.Password, "is required when redis.username is set")
 	v.fail(r.SentinelUsername == "" || r.SentinelPassword != "", "redis.sentinel_password", r.SentinelPassword, "is required when redis.sentinel_username is set")
 	v.fail(r.DB >= 0 && r.DB <= maxRedisDB, "redis.db", r.DB, "must be the number of a Redis database, 0 or more")
@@ -44,7 +44,7 @@ func (v *checker) redis() {
 	v.positive("redis.write_timeout", r.WriteTimeout)
 }
 
-// clusterName keeps braces out of the key in Redis, whose hash tag they mark.
+// clusterName excludes braces, which delimit the hash tag of the Redis key.
 var clusterName = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
 
 func (v *checker) gossip() {
@@ -85,7 +85,7 @@ func (v *checker) gossip() {
 	}
 }
 
-// ip takes an IP address or nothing. Gossip resolves no name for itself.
+// ip accepts an IP address or "". Gossip does not resolve a name for its own address.
 func (v *checker) ip(key, addr string) {
 	v.fail(addr == "" || net.ParseIP(addr) != nil, key, addr, "must be an IP address, without a port")
 }
@@ -107,7 +107,7 @@ func (v *checker) limits() {
 	heartbeat := v.c.Redis.HeartbeatInterval
 	v.positive("redis.heartbeat_interval", heartbeat)
 	v.positive("limits.loan_time", l.LoanTime)
-	if third := l.HoldTime / 3; l.HoldTime >= minHoldTime { // else nobody can say what would be right
+	if third := l.HoldTime / 3; l.HoldTime >= minHoldTime { // otherwise the valid range is unknown
 		want := "must be at most a third of limits.hold_time: " + formatDuration(third)
 		v.fail(heartbeat <= third, "redis.heartbeat_interval", heartbeat, want)
 		v.fail(l.LoanTime <= third, "limits.loan_time", l.LoanTime, want)

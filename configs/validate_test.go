@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// One row per rule: what is wrong, and the one problem it makes.
+// Each row violates one rule, and must cause exactly one problem.
 func TestValidationRules(t *testing.T) {
 	tests := []struct{ yaml, key, value, want string }{
 		{"proxy: {listen_addr: 'a b'}", "proxy.listen_addr", "a b", "IP address"},
@@ -267,7 +267,7 @@ func TestErrorsShowNoSecrets(t *testing.T) {
 			t.Errorf("%s: no error", text)
 			continue
 		}
-		// A key may be named, a value may not.
+		// The error may contain a key, but not a value.
 		got := strings.ReplaceAll(err.Error(), "password."+secret, "")
 		if strings.Contains(got, secret) {
 			t.Errorf("%s: %v", text, err)

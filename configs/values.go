@@ -9,12 +9,12 @@ import (
 // Value is one key with its value as text, secrets masked.
 type Value struct {
 	Key, Value string
-	From       string // where it was given; "default" if nowhere
+	From       string // its source, or "default"
 	Live       bool   // a reload applies a change
 }
 
-// Values returns every key that has a value, those in lists once per entry, in
-// the order of the types.
+// Values returns every key that has a value, in declaration order. Keys in lists appear once per
+// entry.
 func (c *Config) Values() []Value {
 	return c.values(nil, reflect.ValueOf(c).Elem(), "", schema(), math.MaxInt)
 }
@@ -51,7 +51,7 @@ func (c *Config) values(all []Value, v reflect.Value, path string, keys []Key, l
 		from = o.String()
 	}
 	text := formatValue(v)
-	if v.Kind() == reflect.Pointer { // not set: what holds then
+	if v.Kind() == reflect.Pointer { // not set: show the default
 		text = k.Default
 	}
 	return append(all, Value{Key: path, Value: text, From: from, Live: k.Live})

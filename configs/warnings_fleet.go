@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// shortLoan is too short for a loan: what is borrowed must be given up more than
-// a second before its end, and be asked for again before that.
+// shortLoan is too short a loan time: a borrowed slot must be released more than a second before
+// the loan expires, and be renewed before that.
 const shortLoan = 2 * time.Second
 
 // fleetWarnings returns warnings about redis, gossip and limits.

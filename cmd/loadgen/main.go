@@ -32,8 +32,8 @@ func main() {
 // errWrongAnswers means that clients read what they had not written.
 var errWrongAnswers = errors.New("some queries returned wrong results")
 
-// run does what a command line asks for. Its end by ctx is a normal one: the
-// report is written of what there is until then.
+// run executes a command line. Canceling ctx is not an error: the report then covers the run so
+// far.
 func run(ctx context.Context, args []string, out, errs io.Writer) error {
 	o, err := parse(args, out)
 	if err != nil {

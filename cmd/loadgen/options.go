@@ -14,7 +14,7 @@ import (
 	"sluice.internal/sluice.git/scripts/load"
 )
 
-// options are a command line.
+// options holds the parsed command line.
 type options struct {
 	config           load.Config
 	setup, setupOnly bool
@@ -73,7 +73,7 @@ func parse(args []string, out io.Writer) (*options, error) {
 	return o, nil
 }
 
-// maxBuckets is the largest number of buckets that can be asked for as a number.
+// maxBuckets is the largest count that --buckets accepts.
 const maxBuckets = 1000
 
 // parseBuckets reads databases with weights, or their number.
@@ -106,8 +106,8 @@ func parseBuckets(text string) ([]load.Bucket, error) {
 	return all, nil
 }
 
-// parseDSN reads a connection string in the form of a URL. The database in it
-// has no meaning: --buckets says which.
+// parseDSN parses a connection URL. Its database is ignored, because --buckets selects the
+// databases.
 func parseDSN(text string) (load.Target, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "sqlserver" || u.Host == "" {

@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/scripts/load"
 )
 
-// pageText is the report; it needs nothing from outside.
+// pageText is the template of the self-contained HTML report.
 const pageText = `<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><title>Load test of {{.Started.Format "2006-01-02 15:04:05"}}</title>
 <style>
@@ -49,7 +49,7 @@ func page(w io.Writer, res load.Result) error {
 	}
 	var charts []template.HTML
 	for _, c := range load.Charts(res) {
-		charts = append(charts, template.HTML(c.SVG())) // made by us, texts escaped
+		charts = append(charts, template.HTML(c.SVG())) // generated here, with its text escaped
 	}
 	return t.Execute(w, struct {
 		load.Result

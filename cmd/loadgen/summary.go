@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/scripts/load"
 )
 
-// summary prints what a person wants to know first.
+// summary prints the main results of a run.
 func summary(w io.Writer, res load.Result) {
 	fmt.Fprintf(w, "%d operations in %.1f s, %.0f per second; %d errors, %d wrong answers; %d of %d clients never served\n\n",
 		res.Operations, res.Seconds, res.PerSecond, res.Errors, res.Wrong, res.PerClient.Unserved, res.PerClient.Clients)

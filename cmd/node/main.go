@@ -1,5 +1,5 @@
-// Command node is the program sluice, under the name of its folder. Install
-// cmd/node/sluice to have it under its own.
+// Command node is the sluice binary, named after its directory. Install cmd/node/sluice to get it
+// under the name sluice.
 package main
 
 import "sluice.internal/sluice.git/cmd/node/internal/command"

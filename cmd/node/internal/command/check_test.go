@@ -20,7 +20,7 @@ import (
 	"sluice.internal/sluice.git/tds/testcert"
 )
 
-// Nodes reach old servers, if they may, and so does the check.
+// Like a node, check connects to a server that needs SHA-1 only if that is allowed.
 func TestCheckOfAnOldServer(t *testing.T) {
 	t.Parallel()
 	old, err := testcert.SQLServer(1)
@@ -31,7 +31,7 @@ func TestCheckOfAnOldServer(t *testing.T) {
 	s := nodetest.Server(t, sandbox.Options{Certificate: &old})
 	c := nodetest.Config(nodetest.Bucket("b", s, 5, "app1"))
 	c.BackendTLS.Mode = configs.BackendTLSRequired
-	for _, allowed := range []bool{false, true} { // once allowed, it is for the process
+	for _, allowed := range []bool{false, true} { // allowing SHA-1 is permanent for the process
 		c.BackendTLS.AllowSHA1 = allowed
 		for _, password := range []configs.Secret{"", nodetest.Password} {
 			c.Buckets[0].Username, c.Buckets[0].Password = nodetest.User, password

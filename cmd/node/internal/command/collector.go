@@ -10,25 +10,24 @@ import (
 	"time"
 )
 
-// By default Go lets the heap grow to twice of what is live before it collects. With
-// many idle clients that is much memory for a program that allocates little. What
-// collecting costs is the rate of allocation over that share of growth, however
-// large the heap is: so the share follows the rate.
+// By default, Go collects when the heap reaches twice its live size. That wastes memory on a node
+// that has many idle clients and allocates little. The cost of collection is the allocation rate
+// divided by the GC percentage, whatever the heap size, so the percentage follows that rate.
 
 const (
 	// fullRate is the rate of allocation, in bytes a second, at which the heap grows
 	// as much as by default. On a mostly idle node the collector scans about 400 MB per
 	// second, so it uses 2% of a core at this rate and at all lower ones.
 	fullRate = 8 << 20
-	// leastGrowth is what the heap may always grow by, in bytes.
+	// leastGrowth is the minimum heap growth between collections, in bytes.
 	leastGrowth = 4 << 20
-	// leastPercent bounds what a wrong guess costs when a calm node gets busy.
+	// leastPercent limits the cost of collection when an idle node suddenly gets busy.
 	leastPercent = 10
 	// goPercent is Go's default.
 	goPercent = 100
-	// calmEvery is how many seconds there are at least between two times at which memory
-	// goes back. Each reads the heap twice, which a node that is busy now and then, and has
-	// many clients, would pay for all the time.
+	// calmEvery is the minimum number of seconds between releases of memory to the OS. Each release
+	// scans the heap twice, which would be a constant cost for a node with many clients and bursty
+	// load.
 	calmEvery = 60
 )
 
@@ -40,8 +39,7 @@ func gcPercent(live, perSecond uint64) int {
 	return int(max(perSecond*goPercent/fullRate, leastGrowth*100/live, leastPercent))
 }
 
-// paceCollector keeps the garbage collector's percentage at what suits the node, until
-// stop is called. GOGC wins.
+// paceCollector adjusts the GC percentage to the load until stop is called. GOGC overrides it.
 func paceCollector() (stop func()) {
 	if os.Getenv("GOGC") != "" {
 		return func() {}
@@ -86,14 +84,14 @@ func keepPace(ctx context.Context) {
 // pace is how much the heap may grow, in percent.
 type pace struct {
 	now  int
-	most int // since the node was calm last
-	wait int // seconds until it may count as calm again
+	most int // maximum since memory was last released
+	wait int // seconds until memory may be released again
 }
 
-// step takes what would suit the node now, once a second. calm means that a busy time is
-// over: what it has left of memory can go back to the system.
+// step is called once per second with the target percentage. calm means that a busy period has
+// ended, so its memory can be returned to the OS.
 func (p *pace) step(want int) (changed, calm bool) {
-	if want < p.now { // in steps: load comes back
+	if want < p.now { // decrease gradually, because the load may return
 		want = max(want, p.now/2)
 	}
 	changed, p.now = want != p.now, want

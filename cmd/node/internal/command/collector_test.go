@@ -45,7 +45,7 @@ func TestMemoryGoesBackOnceAfterABusyTime(t *testing.T) {
 	}
 }
 
-// A node that is busy every few seconds does not read all its heap each time.
+// A node with a burst every few seconds does not scan its whole heap after each one.
 func TestMemoryGoesBackOnceAMinute(t *testing.T) {
 	p, calm := pace{now: goPercent, most: goPercent}, 0
 	for second := range 10 * calmEvery {

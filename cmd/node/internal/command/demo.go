@@ -139,8 +139,7 @@ func demoServers(cfg *configs.Config, limit int, loginDelay time.Duration) ([]*s
 	return servers, nil
 }
 
-// announce prints what scripts and people want to know. The first line is for
-// scripts and does not change.
+// announce prints how to connect. Scripts parse the first line, so its format must not change.
 func announce(out io.Writer, cfg *configs.Config, n *node.Node) {
 	host, port := dialable(n.Addr("tds"))
 	page := "http://" + net.JoinHostPort(dialable(n.Addr("health")))
@@ -154,8 +153,7 @@ func announce(out io.Writer, cfg *configs.Config, n *node.Node) {
 	fmt.Fprintf(out, "Status page: %s/debug/actors (from another machine, use the same user and password).\nPress Ctrl-C to stop the demo.\n", page)
 }
 
-// dialable returns where this machine reaches a listener, which may listen on all
-// of its addresses.
+// dialable returns a local address for reaching a listener, which may be bound to all interfaces.
 func dialable(a net.Addr) (host, port string) {
 	tcp := a.(*net.TCPAddr)
 	if host = tcp.IP.String(); tcp.IP.IsUnspecified() {
@@ -164,7 +162,7 @@ func dialable(a net.Addr) (host, port string) {
 	return host, strconv.Itoa(tcp.Port)
 }
 
-// freePort returns port if it can be listened on now, else 0: any free one.
+// freePort returns port if it is available, or else 0, which selects any free port.
 func freePort(host string, port int) int {
 	l, err := net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(port)))
 	if err != nil {

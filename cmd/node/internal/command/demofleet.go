@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	_ "github.com/microsoft/go-mssqldb" // the demo's clients use it, as others do
+	_ "github.com/microsoft/go-mssqldb" // the driver of the demo's clients
 
 	"sluice.internal/sluice.git/cmd/node/internal/node"
 	"sluice.internal/sluice.git/cmd/node/internal/telemetry"
@@ -22,8 +22,7 @@ import (
 	"sluice.internal/sluice.git/sandbox/redisd"
 )
 
-// demoFleet is what a demo of several nodes has besides them: a Redis, clients,
-// and a story that shows what happens to both.
+// demoFleet is a demo of several nodes, with Redis, clients and a scripted scenario.
 type demoFleet struct {
 	redis  *redisd.Server
 	nodes  []*node.Node
@@ -34,16 +33,14 @@ type demoFleet struct {
 	hot    atomic.Int32 // the node that all clients use
 }
 
-// Times of the demo's slot protocol: shorter than in production, so that one
-// sees something.
+// The demo's slot protocol timings are shorter than in production, so that effects appear quickly.
 const (
 	demoHold      = 10 * time.Second
 	demoHeartbeat = time.Second
 	demoLoan      = 3 * time.Second
 )
 
-// demoNodes starts count nodes before the same buckets. The first has the ports
-// of base.
+// demoNodes starts count nodes with the same buckets. The first uses the ports of base.
 func demoNodes(base *configs.Config, count int, out, errs io.Writer) (*demoFleet, error) {
 	d := &demoFleet{out: out}
 	var err error
@@ -146,8 +143,8 @@ func pauseFor(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// story shows what a fleet does, until ctx ends: all clients use one node, the
-// ledger goes away and comes back, empty, and the clients move.
+// story runs the demo's scenario until ctx ends: all clients use one node, Redis stops and restarts
+// without its data, and the clients move to another node.
 func (d *demoFleet) story(ctx context.Context, clients int, step time.Duration) {
 	var all sync.WaitGroup
 	defer all.Wait()
@@ -155,7 +152,7 @@ func (d *demoFleet) story(ctx context.Context, clients int, step time.Duration) 
 		all.Go(func() { d.client(ctx) })
 	}
 	say := func(format string, args ...any) { fmt.Fprintf(d.out, "\n== "+format+"\n", args...) }
-	away := false // Redis is
+	away := false // Redis is stopped
 	acts := []func(){
 		func() { say("%d clients connect to %s only", clients, d.nodes[d.hot.Load()].Status().Name()) },
 		func() { say("Redis stops"); d.redis.Stop(false); away = true },
@@ -176,7 +173,7 @@ func (d *demoFleet) story(ctx context.Context, clients int, step time.Duration) 
 		for end := time.Now().Add(step); time.Now().Before(end); {
 			if !pauseFor(ctx, 2*time.Second) {
 				if away {
-					_ = d.redis.Restart(false) // nodes that cannot tell it that they leave take longer
+					_ = d.redis.Restart(false) // nodes shut down more slowly without the ledger
 				}
 				return
 			}
@@ -185,7 +182,7 @@ func (d *demoFleet) story(ctx context.Context, clients int, step time.Duration) 
 	}
 }
 
-// show prints a line of how the first bucket stands.
+// show prints a status line for the first bucket.
 func (d *demoFleet) show() {
 	var parts []string
 	open, limit := int64(0), int64(0)

@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// cueWriter calls somebody when a text is written.
+// cueWriter runs a callback when a given text is written.
 type cueWriter struct {
 	text string
 	call func()
@@ -24,7 +24,7 @@ func (w cueWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// demoConfig is for nodes of a demo that say little and end soon.
+// demoConfig configures demo nodes to log little and shut down quickly.
 func demoConfig() *configs.Config {
 	cfg := configs.Defaults()
 	cfg.Proxy.ListenAddr, cfg.Proxy.AdminAddr = "127.0.0.1", "127.0.0.1"
@@ -33,8 +33,8 @@ func demoConfig() *configs.Config {
 	return cfg
 }
 
-// Nodes end at once only if they can tell the ledger: whoever ends the demo while its
-// Redis is away would wait.
+// Nodes shut down quickly only if they can reach the ledger, so the demo must restart a stopped
+// Redis before it exits.
 func TestDemoEndsWithItsRedis(t *testing.T) {
 	cfg := demoConfig()
 	servers, err := demoServers(cfg, 4, 0)

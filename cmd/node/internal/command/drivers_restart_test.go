@@ -14,8 +14,8 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// Applications whose connections are idle do not notice that their node is restarted:
-// the driver connects again and has its session as it was.
+// Applications with idle connections do not notice a node restart: the driver reconnects and
+// recovers its session.
 func TestDriversGoOnAfterARestart(t *testing.T) {
 	needsEmbedded(t, "it starts its own server with fixed logins and databases")
 	suites := driverSuites(driversPython(t))
@@ -34,12 +34,12 @@ func TestDriversGoOnAfterARestart(t *testing.T) {
 	}
 }
 
-// restarted is a node that clients can have restarted.
+// restarted is a node that restarts at a client's request.
 type restarted struct {
 	t      *testing.T
 	server *sandbox.Server
 	node   *nodetest.Node
-	port   int                // of all nodes, one after the other
+	port   int                // the same across restarts
 	asked  chan chan struct{} // closed when the node is back
 }
 

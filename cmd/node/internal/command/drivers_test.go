@@ -54,9 +54,9 @@ func TestDriversSeeNoDifference(t *testing.T) {
 	}
 }
 
-// With one backend connection each client gets the one that its predecessor
-// has left, and must find nothing of it: temp tables, options, database,
-// isolation level, open transaction, locks, context, prepared handles.
+// With a single backend, each client reuses the previous client's connection and must see none of
+// its state: temp tables, options, database, isolation level, open transaction, locks, context,
+// prepared handles.
 func TestDriversLeaveNothingOnTheirBackend(t *testing.T) {
 	needsEmbedded(t, "it counts the server's sessions and resets")
 	python := driversPython(t)
@@ -143,7 +143,7 @@ func driverDSN(addr net.Addr, cert string) string {
 	return u.String()
 }
 
-// plainDSN has drivers connect without encryption.
+// plainDSN returns a DSN for unencrypted connections.
 func plainDSN(addr net.Addr) string {
 	return "tds://" + nodetest.User + ":" + nodetest.Password + "@" + addr.String() + "/app1?encrypt=off"
 }

@@ -46,9 +46,8 @@ func metricsOf(b *testing.B, n *node.Node) string {
 	return string(text)
 }
 
-// BenchmarkFleetAcquire connects to three nodes in turn, asks a question and
-// leaves. It reports how many calls to Redis that takes for each backend
-// connection handed out, heartbeats and watching included.
+// BenchmarkFleetAcquire connects to three nodes in turn, runs a query and disconnects. It reports
+// the Redis calls per acquired backend, including heartbeats and watches.
 func BenchmarkFleetAcquire(b *testing.B) {
 	cfg := demoConfig()
 	servers, err := demoServers(cfg, 60, 0)

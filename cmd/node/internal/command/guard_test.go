@@ -48,13 +48,13 @@ func (p *program) start() {
 	p.exited = make(chan error, 1)
 	p.cmd = exec.Command(p.binary, "serve", "--config", p.config)
 	if p.socket != nil {
-		// As systemd does it: the variable names the process that is to have the socket.
+		// As with systemd, LISTEN_PID names the process that the socket is meant for.
 		p.cmd = exec.Command("sh", "-c", `LISTEN_PID=$$ exec "$0" "$@"`, p.binary, "serve", "--config", p.config)
 		p.cmd.Env = append(os.Environ(), "LISTEN_FDS=1")
 		p.cmd.ExtraFiles = []*os.File{p.socket}
 	}
 	p.cmd.SysProcAttr = p.attr
-	p.cmd.Stderr = log // a file: the guard has it too, and is not waited for
+	p.cmd.Stderr = log // a file, so that Wait does not wait for the guard, which inherits it
 	if err := p.cmd.Start(); err != nil {
 		p.t.Fatal(err)
 	}
@@ -79,7 +79,7 @@ func (p *program) start() {
 	})
 }
 
-// processes are those of the program, by what they do.
+// processes returns the PIDs of the binary's nodes and guards.
 func (p *program) processes() (nodes, guards []int) {
 	p.t.Helper()
 	entries, err := os.ReadDir("/proc")
@@ -193,8 +193,8 @@ func holds(t *testing.T, l *redisledger.Ledger) (s limits.Session) {
 	return s
 }
 
-// A node that is killed is missed by its guard, or by its successor, and by
-// nobody if it left in order.
+// The guard or the restarted node reports a killed node. A graceful shutdown is not reported as a
+// crash.
 func TestProgramsReportADeath(t *testing.T) {
 	if _, err := os.Stat("/proc/self/stat"); err != nil {
 		t.Skip("guards need Linux")

@@ -49,12 +49,12 @@ func TestHealthCommand(t *testing.T) {
 		t.Errorf("a check with a word too many says %q and %v", text, err)
 	}
 	bad("deadline", "--address", silent.Addr().String(), "--timeout", "50ms")
-	tx := nodetest.Begin(t, n.Open(t, "app1")) // the node waits for its end
+	tx := nodetest.Begin(t, n.Open(t, "app1")) // the drain waits for this transaction
 	nodetest.One[int](t, tx, "SELECT 1")
 	drained := make(chan struct{})
 	go func() { n.End(func() { n.Drain() }); close(drained) }()
 	nodetest.Eventually(t, "the node drains", func() bool { return n.Status().Condition() == status.Draining })
-	good("--address", node) // it lives as long as it drains
+	good("--address", node) // a draining node still passes the liveness check
 	bad("draining", "--address", node, "--ready")
 	if text, err := ask("--address", node, "--help"); err != nil || !strings.Contains(text, "Usage:") {
 		t.Errorf("--help gives %q and %v", text, err)
@@ -65,7 +65,7 @@ func TestHealthCommand(t *testing.T) {
 	<-drained
 }
 
-// While a node hands over, the program that it leaves may still say that it is ready.
+// During an upgrade, the old version may still report that it is ready.
 func TestUpgradeWaitsForTheNextProgram(t *testing.T) {
 	asked := 0
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -11,8 +11,8 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// Clients of .NET's pool stay connected for minutes with its defaults, and must
-// not hold a backend for that.
+// With its defaults, the .NET pool keeps idle clients connected for minutes. They must not occupy a
+// backend.
 func TestIdleClientsOfSqlClientHoldNothing(t *testing.T) {
 	const clients, backends = "100", 5
 	suites := driverSuites(driversPython(t))

@@ -97,7 +97,7 @@ func TestQuestionsEndByCtrlC(t *testing.T) {
 	}
 }
 
-// Without flags the commands take what the packages' service has.
+// Without flags, commands use the configuration of the packaged service.
 func TestConfigurationOfThePackages(t *testing.T) {
 	dir := t.TempDir()
 	proxy, buckets := filepath.Join(dir, "proxy.yaml"), filepath.Join(dir, "buckets.yaml")
@@ -151,7 +151,7 @@ func TestCommandsAreNamedAsTheProgramWasCalled(t *testing.T) {
 	}
 }
 
-// Later files win key by key; what is not a flag is named.
+// Later files override key by key, and stray arguments are reported.
 func TestFilesAndStrayArguments(t *testing.T) {
 	dir := t.TempDir()
 	args := []string{"check"}
@@ -170,7 +170,7 @@ func TestFilesAndStrayArguments(t *testing.T) {
 		if err := run(t.Context(), append(args, stray), &out, io.Discard); err != nil || !strings.Contains(out.String(), want) {
 			t.Errorf("%s: %v, or no warning in\n%s", stray, err, out.String())
 		}
-		// Without files, check must not go on to those of the package.
+		// Without files, check must not fall back to the packaged configuration.
 		if err := run(t.Context(), []string{"check", stray}, io.Discard, io.Discard); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), packageDir) {
 			t.Errorf("%s: %v", stray, err)
 		}

@@ -9,15 +9,15 @@ import (
 	"strings"
 )
 
-// limitMemory has the garbage collector keep this process within what its cgroup
-// may use, a tenth of it left for all that Go does not count: a container that
-// reaches its limit is killed. GOMEMLIMIT wins. It returns the limit, 0 for none.
+// limitMemory sets Go's memory limit to 90% of the cgroup's, because a container that reaches its
+// limit is killed. The rest is for memory that Go does not count. GOMEMLIMIT overrides it. It
+// returns the limit, or 0 for none.
 func limitMemory() int64 {
 	if os.Getenv("GOMEMLIMIT") != "" {
 		return 0
 	}
 	groups, err := os.ReadFile("/proc/self/cgroup")
-	if err != nil { // no Linux
+	if err != nil { // not Linux
 		return 0
 	}
 	limit := cgroupLimit(string(groups), func(file string) string {
@@ -35,8 +35,8 @@ func limitMemory() int64 {
 	return limit
 }
 
-// cgroupLimit returns the least limit of the groups that /proc/self/cgroup names
-// and of those above them, in bytes, and 0 without any. read returns a file's text.
+// cgroupLimit returns the lowest limit of the groups in /proc/self/cgroup and their ancestors, in
+// bytes, or 0 if there is none. read returns a file's content.
 func cgroupLimit(groups string, read func(file string) string) int64 {
 	least := int64(math.MaxInt64)
 	for line := range strings.Lines(groups) {

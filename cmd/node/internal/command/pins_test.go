@@ -23,8 +23,7 @@ var (
 	pinsTable = flag.String("pins.table", "", "file for the table of what pins, in Markdown")
 )
 
-// pinDrivers are the drivers of the table, by the names of their cases, and
-// those of the typical patterns that they do not have.
+// pinDrivers lists the table's drivers by case name, each with the typical patterns that it lacks.
 var pinDrivers = []struct {
 	name, suite string
 	lacks       map[string]string
@@ -52,17 +51,16 @@ var pinDrivers = []struct {
 	{"odbc18-autocommit", "msodbc", map[string]string{"transactions": "off"}},
 }
 
-// cursorDrivers read results by cursors, which tie a client for as long as they are open.
+// cursorDrivers read results through cursors, which pin a client while they are open.
 var cursorDrivers = []string{"r2dbc", "mssql-jdbc-cursors"}
 
-// What is typical must not pin; what is there for contrast must.
+// The typical patterns must not pin, and the control patterns must.
 var (
 	typicalPatterns  = []string{"plain", "parameters", "prepared", "transactions"}
 	contrastPatterns = []string{"bulk", "temp_table"}
 )
 
-// What drivers send of their own accord, and what applications do most, needs
-// no backend outside of transactions.
+// Drivers' own requests and common application patterns do not keep a backend outside transactions.
 func TestDriversDoNotPin(t *testing.T) {
 	needsEmbedded(t, "its expected pins are those of that server")
 	python := driversPython(t)
@@ -106,15 +104,15 @@ func TestDriversDoNotPin(t *testing.T) {
 	}
 }
 
-// only reports whether a client kept its backend for one reason alone: its transactions,
-// which count as pins in TDS 7.1, where the server tells of none, or cursors, by which
-// some drivers read each result.
+// only reports whether a client was pinned for no other reason than this one. It is used for
+// transactions in TDS 7.1, where the server does not report them, and for cursors, through which
+// some drivers read every result.
 func only(reason string, reasons []string) bool {
 	return len(reasons) == 1 && strings.HasPrefix(reasons[0], reason+" ")
 }
 
-// A hundred clients that begin a transaction when they connect, and the next with
-// each commit, get on with five connections: none is held where nothing has run.
+// A hundred clients that begin a transaction on connect and after each commit share five
+// connections, because an empty transaction needs no backend.
 func TestIdleTransactionsHoldNoConnection(t *testing.T) {
 	driversPython(t)
 	s := nodetest.Server(t, sandbox.Options{})

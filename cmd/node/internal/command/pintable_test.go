@@ -16,7 +16,7 @@ const pinTableHead = "# Pins by driver\n\n" +
 	"| Pins, Share | How often the client was pinned, and the share of requests that pinned it. |\n\n" +
 	"| Driver | Pattern | Requests | Backends taken | Resets | Logins | Pins | Share | Reasons |\n|---|---|--:|--:|--:|--:|--:|--:|---|\n"
 
-// writePinTable writes the table of what pins.
+// writePinTable writes the table of pins by driver and pattern.
 func writePinTable(path string, rows []pinRow, peak int) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, pinTableHead, *pinsTurns)

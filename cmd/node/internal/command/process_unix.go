@@ -11,8 +11,8 @@ import (
 // upgradeSignal asks a node to upgrade to the installed binary.
 const upgradeSignal = syscall.SIGUSR2
 
-// raiseFileLimit asks for as many open files as the system lets this process
-// have: each client takes one, and each backend another.
+// raiseFileLimit raises the file descriptor limit to the allowed maximum. Each client and each
+// backend uses one descriptor.
 func raiseFileLimit() {
 	var l syscall.Rlimit
 	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l) == nil && l.Cur < l.Max {

@@ -27,8 +27,7 @@ import (
 	"sluice.internal/sluice.git/sandbox/redisd"
 )
 
-// restartable is a program whose clients have a lasting port to connect to. Alone
-// it has no fleet.
+// restartable returns a program with a fixed client port. If alone is set, it has no fleet.
 func restartable(t *testing.T, alone bool) (p *program, clients net.Addr) {
 	t.Helper()
 	s := nodetest.Server(t, sandbox.Options{})
@@ -60,7 +59,7 @@ func edit(t *testing.T, file, old, now string) {
 	}
 }
 
-// newcomers connect all the time, ask something and leave, and try nothing twice.
+// newcomers are clients that repeatedly connect, query and disconnect, without retries.
 type newcomers struct {
 	t       *testing.T
 	served  atomic.Int64
@@ -105,7 +104,7 @@ func once(c *mssql.Connector) error {
 	return errors.Join(conn.(driver.Pinger).Ping(ctx), conn.Close())
 }
 
-// end waits until there were a thousand.
+// end stops the clients after a thousand have been served.
 func (n *newcomers) end() {
 	n.t.Helper()
 	nodetest.Eventually(n.t, "a thousand clients have come", func() bool { return n.served.Load() >= 1000 })
@@ -114,8 +113,7 @@ func (n *newcomers) end() {
 	n.t.Logf("%d clients, %d failed, the longest took %v", n.served.Load(), n.failed.Load(), time.Duration(n.longest.Load()))
 }
 
-// Signals that come again and again, since a program takes its time to drain, do not
-// end it at the moment at which the next one begins.
+// Signals that are repeated during a slow drain do not kill the process as the new version starts.
 func TestProgramIsSignalledWhileItIsUpgraded(t *testing.T) {
 	t.Parallel()
 	p, _ := restartable(t, true)
@@ -153,7 +151,7 @@ func TestProgramIsSignalledWhileItIsUpgraded(t *testing.T) {
 	}
 }
 
-// A reload that is ordered while the configuration is being read ends nothing.
+// A reload signal does not kill a process that is still reading its configuration.
 func TestProgramIsReloadedWhileItStarts(t *testing.T) {
 	t.Parallel()
 	p, _ := restartable(t, true)
@@ -172,7 +170,7 @@ func TestProgramIsReloadedWhileItStarts(t *testing.T) {
 		err = cmd.Process.Signal(syscall.SIGHUP)
 	}
 	if err == nil {
-		err = os.Remove(slow) // an empty configuration, and then none
+		err = os.Remove(slow) // the first read sees an empty file, and the next finds none
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
 		t.Fatal(err)
@@ -182,7 +180,7 @@ func TestProgramIsReloadedWhileItStarts(t *testing.T) {
 	}
 }
 
-// Whoever tells a node to end while it makes room for the next program does not get that.
+// A node that is stopped while it drains for an upgrade does not start the new version.
 func TestProgramIsToldToEndWhileItIsUpgraded(t *testing.T) {
 	t.Parallel()
 	p, port := restartable(t, true)
@@ -205,7 +203,7 @@ func TestProgramIsToldToEndWhileItIsUpgraded(t *testing.T) {
 	}
 }
 
-// A node that ends while it asks the next program has no fault to report.
+// A node that is stopped while it checks the new binary reports no error.
 func TestProgramIsToldToEndBeforeItIsUpgraded(t *testing.T) {
 	t.Parallel()
 	p, _ := restartable(t, true)
@@ -231,7 +229,7 @@ func TestProgramIsToldToEndBeforeItIsUpgraded(t *testing.T) {
 	}
 }
 
-// The command shows the node its token.
+// The upgrade command sends the admin token to the node.
 func TestUpgradeHasTheToken(t *testing.T) {
 	c := nodetest.Config(nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{}), 2, "app1"))
 	c.Admin.Token = "right"
@@ -245,7 +243,7 @@ func TestUpgradeHasTheToken(t *testing.T) {
 	}
 }
 
-// A node of the first release does not know the order.
+// A node of the first release does not support the upgrade request.
 func TestUpgradeOfTheFirstRelease(t *testing.T) {
 	old := httptest.NewServer(http.NotFoundHandler())
 	defer old.Close()
@@ -255,7 +253,7 @@ func TestUpgradeOfTheFirstRelease(t *testing.T) {
 	}
 }
 
-// Nor does its program know how to take over from a newer one.
+// The first release's binary cannot take over from a newer version.
 func TestUpgradeToTheFirstRelease(t *testing.T) {
 	failed := errors.New("exit status 1")
 	if err := cannotFollow(failed, "Usage: sluice COMMAND [flags]\n\nsluice: unknown command \"takeover\""); !errors.Is(err, errFirstRelease) {
@@ -266,11 +264,11 @@ func TestUpgradeToTheFirstRelease(t *testing.T) {
 	}
 }
 
-// write makes a file that can be run.
+// write creates an executable file.
 func write(t *testing.T, file string, text []byte) {
 	t.Helper()
-	// A program that another test starts meanwhile would have the file open for
-	// writing for a moment: it could not be run then.
+	// A process forked by another test would briefly inherit the writable descriptor, and executing
+	// the file would then fail.
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	if err := os.WriteFile(file, text, 0o700); err != nil {
@@ -278,7 +276,7 @@ func write(t *testing.T, file string, text []byte) {
 	}
 }
 
-// install puts a copy of a program into its place, as packages do.
+// install replaces a binary with a copy of itself, as a package upgrade would.
 func install(t *testing.T, file string) {
 	t.Helper()
 	text, err := os.ReadFile(file)
@@ -291,7 +289,7 @@ func install(t *testing.T, file string) {
 	}
 }
 
-// runs reports whether a process runs the program that is in a file now.
+// runs reports whether a process is running the binary that is now at that path.
 func runs(t *testing.T, pid int, file string) bool {
 	t.Helper()
 	if _, err := os.Stat("/proc/self/exe"); err != nil {
@@ -299,7 +297,7 @@ func runs(t *testing.T, pid int, file string) bool {
 	}
 	running, err := os.Stat(fmt.Sprintf("/proc/%d/exe", pid))
 	if err != nil {
-		return false // so it is for a moment while one program follows the other
+		return false // happens briefly during exec
 	}
 	installed, err := os.Stat(file)
 	if err != nil {
@@ -308,7 +306,7 @@ func runs(t *testing.T, pid int, file string) bool {
 	return os.SameFile(running, installed)
 }
 
-// With a socket of systemd a node is upgraded, stopped and started, and no client is refused.
+// With systemd socket activation, no client is refused during an upgrade, stop or start.
 func TestProgramWithASocketOfSystemd(t *testing.T) {
 	t.Parallel()
 	p, port := restartable(t, false)

@@ -10,7 +10,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// The console answers a client that takes a request back as a server does.
+// The console responds to a canceled request as a server does.
 func TestConsoleRequestTakenBack(t *testing.T) {
 	n := nodetest.Start(t, nodetest.ConsoleConfig(nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{}), 2, "app1")))
 	c, err := tdstest.Dial(n.TDS().String())

@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// commands are those that SHOW HELP lists, with the role that each takes. What SHOW answers
-// is in status.Views, the others are carried out in orders.go.
+// commands lists the commands of SHOW HELP with their required roles. SHOW is implemented in
+// status.Views, and the others in orders.go.
 var commands = []struct {
 	verb, usage, role, about string
 }{

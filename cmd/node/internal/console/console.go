@@ -1,4 +1,4 @@
-// Package console answers operators who connect to the node as to a database.
+// Package console implements the admin console, to which operators connect as to a database.
 package console
 
 import (
@@ -20,7 +20,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Node is what the console changes.
+// Node is the part of a node that console commands control.
 type Node interface {
 	// ReloadAndDescribe reads the configuration again.
 	ReloadAndDescribe() (Reloaded, error)
@@ -29,12 +29,12 @@ type Node interface {
 	// Vacate closes idle connections in a database of a bucket's server, "" for all
 	// of its databases, on all nodes.
 	Vacate(bucket, database string)
-	// Stop lets clients end, and then the node.
+	// Stop drains the node and shuts it down.
 	Stop()
 }
 
-// Console lets the logins of admin.users look into the node and give it orders,
-// over TDS. It implements session.Console.
+// Console lets the logins in admin.users inspect and administer the node over TDS. It implements
+// session.Console.
 type Console struct {
 	ctx      context.Context // ends when the console closes
 	node     Node
@@ -50,11 +50,11 @@ type user struct {
 	rank     int
 }
 
-// ranks are the roles; each may do what those of lower rank may.
+// ranks orders the roles. Each role includes those of lower rank.
 var ranks = map[string]int{configs.RoleStats: 1, configs.RoleOperator: 2, configs.RoleAdmin: 3}
 
-// New returns the console of a configuration, nil if nobody may log in to it. It
-// answers until ctx ends.
+// New returns the console, or nil if the configuration has no console users. It serves until ctx
+// ends.
 func New(ctx context.Context, cfg *configs.Config, n Node, s *status.Node, log *slog.Logger) session.Console {
 	if len(cfg.Admin.Users) == 0 {
 		return nil
@@ -118,8 +118,7 @@ func (c *Console) Open(l *tds.Login7, id actor.ID, from string) session.Operator
 	return &operator{Console: c, id: id, user: u.name, rank: u.rank, from: from}
 }
 
-// Run carries out commands of a user who has not logged in to the console, but has been given
-// a role elsewhere: by HTTP.
+// Run executes commands for a user who was authenticated over HTTP, without a console login.
 func Run(ctx context.Context, n Node, s *status.Node, log *slog.Logger, who, role, from, text string) session.ConsoleAnswer {
 	o := operator{Console: &Console{ctx: ctx, node: n, status: s, log: log}, user: who, rank: ranks[role], from: from}
 	return o.run(text)

@@ -93,7 +93,7 @@ func TestConsoleAndHTTPAgree(t *testing.T) {
 		for i := range got {
 			for k, v := range want[i] {
 				if strings.HasSuffix(k, "_ms") || k == "items" || k == "uptime_s" || k == "heard_ms_ago" || k == "requests" || k == "phase" || k == "requests_s" || k == "waits_for" {
-					continue // they change in between
+					continue // these rows change between the two requests
 				}
 				if fmt.Sprint(status.Text(v)) != got[i][k] {
 					t.Errorf("%s: row %d has %s=%q by TDS, %v by HTTP", name, i, k, got[i][k], v)
@@ -113,7 +113,7 @@ func TestConsoleLogins(t *testing.T) {
 			t.Errorf("login of %s: %v", l[0], err)
 		}
 	}
-	// The logins of the console are nobody's at the servers.
+	// Console logins are not valid on the servers.
 	if err := n.Open(t, "app1", "user", configs.RoleAdmin).PingContext(t.Context()); err == nil {
 		t.Error("a login of the console was taken for a bucket")
 	}
@@ -186,7 +186,7 @@ func TestConsolePause(t *testing.T) {
 			if v, _ := n.Metric(t, `proxy_bucket_paused{bucket_id="bucket-001"}`); v != 1 || !strings.Contains(body, `"status": "paused"`) {
 				t.Errorf("metric %v, health %s", v, body)
 			}
-			// The transaction goes on to its end; another client waits, and is told.
+			// The open transaction continues. Another client waits, and then gets an error.
 			nodetest.One[int](t, tx, "SELECT 2")
 			impatient := *c
 			impatient.Proxy.QueueTimeout = time.Second
@@ -269,7 +269,7 @@ func TestConsoleKillsReloadsAndDrains(t *testing.T) {
 	}
 }
 
-// What tools send by themselves does no harm, and a server need not be there.
+// The console tolerates the statements that tools send automatically, and needs no server.
 func TestConsoleWithoutAServer(t *testing.T) {
 	s := nodetest.Server(t, sandbox.Options{})
 	b := nodetest.Bucket("bucket-001", s, 1, "app1")
@@ -293,7 +293,7 @@ func TestConsoleWithoutAServer(t *testing.T) {
 	if got := nodetest.Rows(t, op, "SET NOCOUNT ON SHOW VERSION"); len(got) != 1 || got[0]["node"] != "node-1" {
 		t.Errorf("behind SET: %v", got)
 	}
-	// As a call with parameters, as a prepared statement, and in a transaction.
+	// As an RPC with parameters, as a prepared statement, and in a transaction.
 	rows, err := op.QueryContext(t.Context(), "SHOW BUCKETS", sql.Named("p1", 1))
 	if err != nil || !rows.Next() {
 		t.Errorf("with parameters: %v", err)

@@ -23,8 +23,8 @@ const consoleDoc = "../../../../docs/reference/console.md"
 // outputs finds the marks in docs/reference/console.md and what is below each.
 var outputs = regexp.MustCompile("<!-- ([A-Z][A-Za-z0-9 -]*) -->\n(\n```\n(?s:.*?)\n```\n)?")
 
-// docs/reference/console.md shows what the commands answer. With -docs their outputs are
-// written again; without, their columns are compared.
+// docs/reference/console.md shows the output of the commands. With -docs the test regenerates it,
+// and otherwise compares the columns.
 func TestConsoleDoc(t *testing.T) {
 	text, err := os.ReadFile(consoleDoc)
 	if err != nil {
@@ -93,7 +93,7 @@ func columnsIn(block string) string {
 	return ""
 }
 
-// clientLine is the log's line of a client that has ended.
+// clientLine returns the log line of a disconnected client.
 func clientLine(t *testing.T, n *nodetest.Node) string {
 	t.Helper()
 	nodetest.Rows(t, n.Console(t, configs.RoleAdmin), "RESUME reports")

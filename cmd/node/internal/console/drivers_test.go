@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// Tools and drivers that people have show what the console says.
+// Common tools and drivers can display the console's results.
 func TestConsoleInToolsAndDrivers(t *testing.T) {
 	modules, err := filepath.Abs("../../../../scripts/drivers/tedious/node_modules")
 	if err != nil {
@@ -25,7 +25,7 @@ func TestConsoleInToolsAndDrivers(t *testing.T) {
 	for _, tool := range []struct {
 		name  string
 		needs []string // a command that must succeed
-		file  string   // that must be there
+		file  string   // a file that must exist
 		run   []string
 		in    string
 		wants []string

@@ -25,7 +25,7 @@ const (
 	maxReport    = 1800 // characters in a list of nodes; drivers cut longer messages
 )
 
-// outcome is what one node made of a FLEET command.
+// outcome is one node's result of a FLEET command.
 type outcome struct {
 	node string
 	reply
@@ -143,7 +143,7 @@ func (n outcome) summary() string {
 	return fmt.Sprintf("%d buckets", len(n.Rows))
 }
 
-// report joins what nodes said. If that is too long, the last ones are only named or counted.
+// report joins the nodes' messages. If that is too long, the last nodes are only named or counted.
 func report(lines []string) string {
 	var b strings.Builder
 	for i, line := range lines {

@@ -17,15 +17,15 @@ import (
 
 const (
 	inspectWithin = time.Second      // for a governor's answer
-	pauseWait     = 10 * time.Second // of PAUSE, if it is not told
+	pauseWait     = 10 * time.Second // default wait of PAUSE
 	maxPauseWait  = 10 * time.Minute
 	pausePoll     = 10 * time.Millisecond
 )
 
-// mostArgs is how many words may follow a command.
+// mostArgs is the maximum number of arguments of each command.
 var mostArgs = map[string]int{"PAUSE": 2, "RESUME": 1, "DISABLE": 1, "ENABLE": 1, "RECONNECT": 2, "WAIT_CLOSE": 2, "KILL": 1000, "SHUTDOWN": 1, "CONFIRM": 2, "REREAD": 2, "FORGET": 3}
 
-// order carries out a command that changes something.
+// order executes a command that changes state.
 func (o *operator) order(st piece, a *session.ConsoleAnswer) (status.Table, *refusal.Error) {
 	if most := mostArgs[st.verb]; len(st.args) > most {
 		return status.Table{}, badCommand("%s: unexpected text after %q", st.verb, piece{verb: st.verb, args: st.args[:most]}.String())
@@ -61,7 +61,7 @@ func (o *operator) order(st piece, a *session.ConsoleAnswer) (status.Table, *ref
 	if len(st.args) > 0 && !wordIn(st.args[0], []string{"WAIT_FOR_CLIENTS", "WAIT_FOR_SERVERS"}) {
 		return status.Table{}, badCommand("SHUTDOWN accepts only WAIT_FOR_CLIENTS; it always waits for clients, for up to shutdown_timeout")
 	}
-	a.After = o.node.Stop // once the answer is on its way
+	a.After = o.node.Stop // after the response is sent
 	return said("the node is draining and will then stop; this console stays available until then"), nil
 }
 
@@ -76,14 +76,14 @@ func (o *operator) local(t status.Table, err *refusal.Error) (status.Table, *ref
 	return t, err
 }
 
-// said is a table of one text.
+// said returns a table with a single text value.
 func said(text string) status.Table {
 	t := status.NewTable("result")
 	t.Add(text)
 	return t
 }
 
-// buckets are those that an order is about: the one it names first, or all.
+// buckets returns a command's targets: the bucket in its first argument, or all buckets.
 func (o *operator) buckets(args []token) (about []status.Bucket, rest []token, err *refusal.Error) {
 	all := o.status.Buckets()
 	if len(args) == 0 {
@@ -99,7 +99,7 @@ func (o *operator) buckets(args []token) (about []status.Bucket, rest []token, e
 	return all, args, nil // a number of seconds
 }
 
-// patience reads how long a command is to wait.
+// patience parses a command's timeout argument.
 func patience(verb string, args []token) (time.Duration, *refusal.Error) {
 	if len(args) == 0 {
 		return pauseWait, nil
@@ -111,7 +111,7 @@ func patience(verb string, args []token) (time.Duration, *refusal.Error) {
 	return time.Duration(n) * time.Second, nil
 }
 
-// tell gives an order to the governors of buckets.
+// tell sends a message to the buckets' governors.
 func tell(to []status.Bucket, m bucket.Msg) *refusal.Error {
 	for _, b := range to {
 		if err := b.Governor.Tell(m); err != nil {
@@ -156,7 +156,7 @@ func (o *operator) pause(args []token) (status.Table, *refusal.Error) {
 	}), nil
 }
 
-// wait looks until f holds, the time is over, or the node ends.
+// wait polls until f returns true, the timeout expires or the node shuts down.
 func (o *operator) wait(most time.Duration, f func() bool) {
 	ctx, cancel := context.WithTimeout(o.ctx, most)
 	defer cancel()
@@ -186,7 +186,7 @@ func (o *operator) resume(args []token) (status.Table, *refusal.Error) {
 	return stand(about, func(status.Bucket) string { return "resumed" }), nil
 }
 
-// disable turns new clients of a bucket away, or lets them in again.
+// disable runs DISABLE and ENABLE, which reject or admit a bucket's new clients.
 func (o *operator) disable(st piece) (status.Table, *refusal.Error) {
 	if len(st.args) == 0 {
 		return status.Table{}, badCommand("%s requires a bucket", st.verb)
@@ -202,8 +202,8 @@ func (o *operator) disable(st piece) (status.Table, *refusal.Error) {
 	return stand([]status.Bucket{b}, func(status.Bucket) string { return text }), nil
 }
 
-// reconnect closes the idle backends of a bucket, or those in one database, on all
-// nodes; the others when they come back.
+// reconnect closes the idle backends of a bucket or database on all nodes. Backends in use are
+// closed when they are released.
 func (o *operator) reconnect(args []token) (status.Table, *refusal.Error) {
 	about, database, text := o.status.Buckets(), "", "idle backends are closed; busy backends will be closed on release"
 	if len(args) > 0 {
@@ -217,7 +217,7 @@ func (o *operator) reconnect(args []token) (status.Table, *refusal.Error) {
 		database = args[1].text
 		text = "idle backends in " + database + " are closed; busy backends will be closed on release"
 	}
-	seen := map[string]bool{} // all buckets of a server are served at once
+	seen := map[string]bool{} // one call covers all buckets of a server
 	for _, b := range about {
 		if server := strings.ToLower(b.Address); !seen[server] {
 			seen[server] = true
@@ -227,7 +227,7 @@ func (o *operator) reconnect(args []token) (status.Table, *refusal.Error) {
 	return stand(about, func(status.Bucket) string { return text }), nil
 }
 
-// waitClose waits for those in use that reconnect has left.
+// waitClose waits for the backends that were in use during RECONNECT to close.
 func (o *operator) waitClose(args []token) (status.Table, *refusal.Error) {
 	about, rest, err := o.buckets(args)
 	if err != nil {
@@ -249,7 +249,7 @@ func (o *operator) waitClose(args []token) (status.Table, *refusal.Error) {
 	}), nil
 }
 
-// stand shows buckets, and the result of an order for each.
+// stand returns a table of the buckets' states, with the command's result for each.
 func stand(about []status.Bucket, result func(status.Bucket) string) status.Table {
 	t := status.NewTable("bucket", "paused:b", "in_use:i", "open:i", "waiting:i", "result")
 	for _, b := range about {
@@ -259,8 +259,7 @@ func stand(about []status.Bucket, result func(status.Bucket) string) status.Tabl
 	return t
 }
 
-// set refuses SET, and says how the setting can be changed: in the configuration, which also
-// holds after a restart.
+// set rejects SET and refers to the configuration, where a change also survives a restart.
 func (o *operator) set(args []token) *refusal.Error {
 	asked := args[0].text
 	for _, v := range o.status.Config().ShortValues() {

@@ -7,15 +7,15 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/status"
 )
 
-// This file reads what is sent to the console. That is not T-SQL, but commands of a few words.
-// Statements that drivers and tools send by themselves are recognized and passed over.
+// This file parses console input, which consists of short commands and is not T-SQL. Statements
+// that drivers and tools send automatically are recognized and ignored.
 
 // piece is one statement of a batch.
 type piece struct {
-	// verb is the command in capitals; "" if the piece is to be passed over, as
-	// the SET statements that drivers send at login, and SELECT for a query.
+	// verb is the command in upper case, or SELECT for a query. It is "" for an ignored statement,
+	// such as the SET statements that drivers send at login.
 	verb string
-	args []token // behind the verb
+	args []token // after the verb
 
 	all        []token
 	terminated bool // by a semicolon
@@ -32,7 +32,7 @@ func beginsCommand(t token) bool {
 	return t.is("FLEET") || !t.quoted && roleFor(strings.ToUpper(t.text)) != ""
 }
 
-// token is a word, a quoted text, or a sign.
+// token is a word, a quoted string or a punctuation character.
 type token struct {
 	text   string
 	quoted bool // by '', "" or []
@@ -43,15 +43,15 @@ type token struct {
 
 func (t token) is(word string) bool { return !t.quoted && strings.EqualFold(t.text, word) }
 
-// passedOver begin statements that have no meaning here.
+// passedOver lists the first keywords of the statements that the console ignores.
 var passedOver = []string{"SET", "USE", "DECLARE", "IF", "BEGIN", "COMMIT", "ROLLBACK", "SAVE", "PRINT", "GO", "END", "ELSE"}
 
 func wordIn(t token, words []string) bool {
 	return !t.quoted && slices.Contains(words, strings.ToUpper(t.text))
 }
 
-// parseBatch splits a batch at semicolons, at lines that begin a new statement,
-// and at commands behind what is passed over.
+// parseBatch splits a batch at semicolons, at lines that begin a new statement, and at commands
+// that follow an ignored statement.
 func parseBatch(text string) []piece {
 	var (
 		all []piece
@@ -188,8 +188,7 @@ func quotedText(s string) (text string, n int, closed bool) {
 	return b.String(), n, false
 }
 
-// isWordByte: names of buckets may have dots and dashes, variables of a server
-// begin with @@.
+// isWordByte also accepts the dots and dashes of bucket names, and the @ of server variables.
 func isWordByte(c byte) bool {
 	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c >= 0x80 || strings.IndexByte("_.-@#$*", c) >= 0
 }

@@ -9,8 +9,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// What drivers and tools ask of a server by themselves when they log in is
-// answered as a server would, as far as it is known; the rest is NULL.
+// This file answers the queries that drivers and tools send at login, as a server would. Unknown
+// values are NULL.
 
 // probe answers a SELECT. One with a FROM has no rows.
 func (o *operator) probe(args []token) session.ConsoleResult {

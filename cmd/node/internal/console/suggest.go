@@ -9,9 +9,9 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// The answers to words of other products, and to words that are misspelt.
+// This file handles misspelled commands and the commands of other products.
 
-// sameAs returns the SHOW that stands for a command of SQL Server.
+// sameAs returns the SHOW command that is equivalent to a SQL Server command.
 func sameAs(st piece) (show piece, ok bool) {
 	words := append([]token{{text: st.verb}}, st.args...)
 	for i, t := range words { // EXEC master.dbo.sp_who2 'active'
@@ -56,8 +56,7 @@ func didYouMean(word string, words []string) string {
 	return ""
 }
 
-// whereIs suggests the bucket that somebody may have meant: PgBouncer's orders
-// name databases.
+// whereIs suggests the bucket for a database name, because PgBouncer's commands take databases.
 func (o *operator) whereIs(name string) string {
 	for _, b := range o.status.Config().Buckets {
 		for _, database := range append(b.Databases[:len(b.Databases):len(b.Databases)], b.Database) {

@@ -13,7 +13,7 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// What people who come from PgBouncer type: orders without a bucket are about all.
+// As in PgBouncer, a command without a bucket applies to all buckets.
 func TestConsoleOrdersForAll(t *testing.T) {
 	s := nodetest.Server(t, sandbox.Options{Databases: []string{"app1", "app2"}})
 	n := nodetest.Start(t, nodetest.ConsoleConfig(nodetest.Bucket("bucket-001", s, 2, "app1"), nodetest.Bucket("bucket-002", s, 2, "app2")))
@@ -44,7 +44,7 @@ func TestConsoleOrdersForAll(t *testing.T) {
 	nodetest.One[int](t, later, "SELECT 1")
 }
 
-// What is mistyped, or known from SQL Server, leads to the right word.
+// Typos and SQL Server commands lead to the right console command.
 func TestConsoleSuggests(t *testing.T) {
 	s := nodetest.Server(t, sandbox.Options{Databases: []string{"app1"}})
 	n := nodetest.Start(t, nodetest.ConsoleConfig(nodetest.Bucket("bucket-001", s, 2, "app1")))
@@ -73,7 +73,7 @@ func TestConsoleSuggests(t *testing.T) {
 	}
 }
 
-// Scripts have curl alone: what the console takes goes by HTTP too, for the same roles.
+// Scripts can run console commands over HTTP, with the same roles.
 func TestCommandsByHTTP(t *testing.T) {
 	s := nodetest.Server(t, sandbox.Options{})
 	n := nodetest.Start(t, nodetest.ConsoleConfig(nodetest.Bucket("bucket-001", s, 2, "app1")))
@@ -109,7 +109,7 @@ func TestCommandsByHTTP(t *testing.T) {
 	}
 }
 
-// A disabled bucket turns new clients away and keeps those it has.
+// A disabled bucket rejects new clients and keeps connected ones.
 func TestConsoleDisable(t *testing.T) {
 	s := nodetest.Server(t, sandbox.Options{})
 	n := nodetest.Start(t, nodetest.ConsoleConfig(nodetest.Bucket("bucket-001", s, 2, "app1")))
@@ -178,7 +178,7 @@ func TestConsoleColumnsFitTheirTexts(t *testing.T) {
 	}
 }
 
-// One command answers each of the questions that people have of a full pool.
+// Each common question about a full pool is answered by one command.
 func TestConsoleSaysWhatFillsThePool(t *testing.T) {
 	s := nodetest.Server(t, sandbox.Options{})
 	n := nodetest.Start(t, nodetest.ConsoleConfig(nodetest.Bucket("bucket-001", s, 2, "app1")))
@@ -255,7 +255,7 @@ func TestUsersThatWaitAtTheirLogin(t *testing.T) {
 	}
 }
 
-// KILL ends all the clients that it names, or nobody if one of the words is not an id.
+// KILL disconnects all listed clients, or none if any argument is not an id.
 func TestKillSeveral(t *testing.T) {
 	s := nodetest.Server(t, sandbox.Options{})
 	n := nodetest.Start(t, nodetest.ConsoleConfig(nodetest.Bucket("bucket-001", s, 3, "app1")))

@@ -36,7 +36,7 @@ const (
 	// DefaultCallTime bounds a CallAll whose context has no deadline.
 	DefaultCallTime = 10 * time.Second
 
-	maxCalling = 16 // CallAll at once; more wait
+	maxCalling = 16 // concurrent CallAll calls; further ones wait
 )
 
 // Why a node has no reply. After ErrNoAnswer and ErrUnreachable it may still have
@@ -253,8 +253,8 @@ func (f *Fleet) answerTrusted(ctx context.Context, from string, request []byte) 
 	return append([]byte{replyOK}, reply...)
 }
 
-// trustsPeers reports whether the links are closed to strangers on the network.
-// Calls read statements and end connections, so they need that.
+// trustsPeers reports whether only fleet members can use the links. Calls require that, because
+// they expose statements and close connections.
 func trustsPeers(c configs.Gossip) bool {
 	return c.SecretKey != "" || net.ParseIP(c.BindAddr).IsLoopback()
 }

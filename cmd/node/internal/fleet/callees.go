@@ -59,7 +59,7 @@ func (r roster) callees() []Result {
 		_, listed := all[p]
 		switch {
 		case m.State == gossip.Left:
-		case !listed && r.current && (m.State == gossip.Failed || r.replaced(m)): // while the ledger is away it could borrow slots
+		case !listed && r.current && (m.State == gossip.Failed || r.replaced(m)): // it could borrow slots while the ledger is unreachable
 		case slices.Contains(strings.Fields(m.Info.Settings), callFeature):
 			all[p] = nil
 		default:

@@ -11,14 +11,14 @@ import (
 	"sluice.internal/sluice.git/limits/redisledger"
 )
 
-// Check tries whether the ledger can live in the Redis of cfg, and whether this
-// node fits the fleet that has one there. It writes what it finds to out.
+// Check tests whether the configured Redis can store the ledger, and whether this node is
+// compatible with the fleet that uses it. It writes the findings to out.
 func Check(ctx context.Context, cfg *configs.Config, out io.Writer) error {
 	if !cfg.Fleet() {
 		_, err := fmt.Fprintln(out, "redis: not configured, skipped")
 		return err
 	}
-	redisledger.LogClient(slog.New(slog.DiscardHandler)) // the same is in the errors
+	redisledger.LogClient(slog.New(slog.DiscardHandler)) // the errors have the same information
 	rc, err := redisConfig(cfg)
 	if err != nil {
 		return err

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// monotonic is a clock that is never set and goes on while the machine sleeps:
-// the slots of a machine that slept for longer than limits.hold_time are gone.
+// monotonic reads a clock that is never adjusted and keeps running during suspend. A machine that
+// was suspended for longer than limits.hold_time has lost its slots.
 func monotonic() time.Duration {
 	var ts unix.Timespec
 	if unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts) != nil {

@@ -4,8 +4,7 @@ package fleet
 
 import "time"
 
-// monotonic is a clock that is never set. It may stand still while the machine
-// sleeps.
+// monotonic reads a clock that is never adjusted. It may stop while the machine is suspended.
 func monotonic() time.Duration { return time.Since(processStart) }
 
 var processStart = time.Now()

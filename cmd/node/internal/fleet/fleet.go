@@ -1,5 +1,4 @@
-// Package fleet is a node's part in the fleet: its place among the other nodes,
-// and the slots that it may use of each bucket.
+// Package fleet manages a node's membership in the fleet, and its slots in each bucket.
 package fleet
 
 import (
@@ -34,7 +33,7 @@ type Fleet struct {
 	self    limits.Process
 	params  limits.Params
 	alone   bool
-	version string // of the program
+	version string // of the binary
 	ledger  keeper.Ledger
 	shared  sharedLedger // the same, nil if alone
 	keeper  keeper.Ref
@@ -47,9 +46,9 @@ type Fleet struct {
 	overlap overlap
 
 	declaring sync.Mutex
-	declared  limits.Counts // as the keeper was told last
+	declared  limits.Counts // the limits last sent to the keeper
 
-	changed    chan struct{}   // gossip has news
+	changed    chan struct{}   // signals a gossip update
 	ctx        context.Context // ends with Close
 	stop       context.CancelFunc
 	stopListen func() // ends the goroutine that reads gossip, and waits for it
@@ -73,8 +72,8 @@ type Options struct {
 	System  *actor.System
 	Workers *sync.WaitGroup // counts the goroutines of the keeper
 	Log     *slog.Logger
-	Version string // of the program
-	// Observe is told of each call to Redis.
+	Version string // of the binary
+	// Observe is called for each Redis call.
 	Observe func(operation, status string, took time.Duration)
 	// Vacate closes this node's idle connections in a database of a server, for
 	// another node. It returns when they are closed.
@@ -89,7 +88,7 @@ type Options struct {
 // protocolVersion is the version of the protocol between nodes.
 const protocolVersion = 1
 
-// forever is how long the slots of a node that is alone last: no other node could use them.
+// forever is the slot lifetime of a standalone node, whose slots no other node could use.
 const forever = 50 * 365 * 24 * time.Hour
 
 func random64() uint64 {
@@ -183,7 +182,7 @@ func (f *Fleet) Connecting(port int) {
 	}
 }
 
-// Reload takes a new configuration. Changes is how it differs from the last one.
+// Reload applies a new configuration. changes is its difference from the previous one.
 func (f *Fleet) Reload(cfg *configs.Config, changes configs.Diff) {
 	var limitChanged []string
 	for _, c := range changes.Changed {
@@ -198,7 +197,7 @@ func (f *Fleet) Reload(cfg *configs.Config, changes configs.Diff) {
 	}
 }
 
-// logIn has the ledger, and the guard, use the password that cfg has for Redis now.
+// logIn switches the ledger and the guard to the Redis password in cfg.
 func (f *Fleet) logIn(cfg *configs.Config, changes configs.Diff) {
 	if i := slices.IndexFunc(changes.Restart, func(key string) bool { return strings.HasPrefix(key, "redis.") }); i >= 0 {
 		if slices.Contains(changes.Live, "redis.password") || slices.Contains(changes.Live, "redis.username") {
@@ -234,9 +233,9 @@ func (f *Fleet) declare(cfg *configs.Config, changed []string) {
 	}
 }
 
-// Attach makes g the governor of a bucket's slots until it ends. A governor that was told to
-// shut has closed all connections by then. After a crash, which crashed reports, cancelled
-// logins may take a moment longer.
+// Attach assigns a bucket's slots to governor g until g stops. After a graceful shutdown, all its
+// connections are closed by then. After a crash, which crashed reports, canceled logins may take a
+// moment longer.
 func (f *Fleet) Attach(b configs.EffectiveBucket, g bucket.Ref, crashed func() bool) {
 	name := f.names.of(b)
 	f.slots.Register(name, g)
@@ -262,10 +261,10 @@ func (f *Fleet) Attach(b configs.EffectiveBucket, g bucket.Ref, crashed func() b
 // afterCrash is how long the sockets of a crashed governor may stay open.
 const afterCrash = 2 * time.Second
 
-// Alone reports whether the node has no fleet: it keeps the limits by itself.
+// Alone reports whether the node has no fleet, and so enforces the limits by itself.
 func (f *Fleet) Alone() bool { return f.alone }
 
-// String is where the limits are kept, for the log.
+// String describes the ledger's location, for the log.
 func (f *Fleet) String() string {
 	if f.alone {
 		return "in memory: this node alone keeps the limits"
@@ -273,7 +272,7 @@ func (f *Fleet) String() string {
 	return "shared: the fleet keeps the limits together"
 }
 
-// Close ends all that is left. The keeper's actor must have stopped.
+// Close releases the remaining resources. The keeper's actor must have stopped.
 func (f *Fleet) Close() {
 	f.stop()
 	if g := f.gossip.Load(); g != nil {

@@ -13,12 +13,12 @@ import (
 	"sluice.internal/sluice.git/limits/redisledger"
 )
 
-// guardOrder is what a node tells its guard, on standard input: it holds a
-// password. When that changes another order follows.
+// guardOrder is a node's instructions to its guard. It is sent on standard input because it
+// contains a password, and is sent again when that changes.
 type guardOrder struct {
 	State   string        `json:"state"` // path of the node's state file
 	Redis   configs.Redis `json:"redis"`
-	Secrets [2]string     `json:"secrets"` // of Redis and of its Sentinels: configs.Secret is never written
+	Secrets [2]string     `json:"secrets"` // for Redis and its Sentinels; configs.Secret would be masked
 	Cluster string        `json:"cluster"`
 	Loan    time.Duration `json:"loan"`
 	GiveUp  time.Duration `json:"give_up"`
@@ -32,9 +32,9 @@ func orderFor(cfg *configs.Config, s *stateFile) guardOrder {
 	}
 }
 
-// Guard runs in a process beside a node. It waits for the node's end, and then tells the
-// ledger which sessions ended with it. On the same machine the kernel reports at once that a
-// process has ended and its sockets are closed; other nodes would have to wait for a time-out.
+// Guard runs in a node's watchdog process. It waits for the node to exit, and then reports the
+// node's sessions to the ledger as ended. The local kernel reports immediately that a process has
+// exited and its sockets are closed; other nodes would have to wait for a timeout.
 func Guard(ctx context.Context, in io.Reader, logger func(configs.Log) *slog.Logger) error {
 	orders := json.NewDecoder(in)
 	var o guardOrder
@@ -57,7 +57,7 @@ func Guard(ctx context.Context, in io.Reader, logger func(configs.Log) *slog.Log
 		return fmt.Errorf("guard: %s: %w", o.State, err)
 	}
 	if len(r.Sessions) == 0 {
-		return nil // it left in order
+		return nil // the node shut down gracefully
 	}
 	log.Warn("node exited without leaving the fleet; releasing its slots", "pid", r.PID, "sessions", len(r.Sessions))
 	cfg := configs.Defaults()
@@ -78,8 +78,8 @@ func Guard(ctx context.Context, in io.Reader, logger func(configs.Log) *slog.Log
 	return reportDeath(ctx, l, r, o.Loan, log)
 }
 
-// lastOrder reads the orders that follow o until the node has ended, or sends something else.
-// Then it sends the last one to the channel.
+// lastOrder reads updates of o until the node exits or sends invalid input. It then sends the last
+// one on the channel.
 func lastOrder(in *json.Decoder, o guardOrder) <-chan guardOrder {
 	last := make(chan guardOrder, 1)
 	go func() {

@@ -49,7 +49,7 @@ func startGuard(cfg *configs.Config, s *stateFile) (*guardProcess, error) {
 	cmd := exec.Command(exe, "guard")
 	cmd.Stdin, cmd.Stderr = in, os.Stderr
 	cmd.ExtraFiles = []*os.File{pidfd}
-	// A signal to the node's group or terminal is not for the guard.
+	// Signals to the node's process group or terminal must not reach the guard.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
 		orders.Close()
@@ -63,7 +63,7 @@ func startGuard(cfg *configs.Config, s *stateFile) (*guardProcess, error) {
 	return g, g.send()
 }
 
-// send gives the guard its order, in place of the last one.
+// send sends the guard its current instructions, which replace the previous ones.
 func (g *guardProcess) send() error {
 	if err := g.orders.SetWriteDeadline(time.Now().Add(time.Second)); err != nil {
 		return err

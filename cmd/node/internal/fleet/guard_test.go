@@ -22,7 +22,7 @@ func TestGuardWithBadOrders(t *testing.T) {
 			t.Errorf("%q: %v", text, err)
 		}
 	}
-	// Without the descriptor that a node gives it: run by hand.
+	// Run the guard as a user would, without the descriptor that a node passes.
 	exe, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -38,7 +38,7 @@ func TestGuardWithBadOrders(t *testing.T) {
 	}
 }
 
-// A guard goes by the last order that came whole.
+// A guard uses the last instructions that it received completely.
 func TestGuardTakesTheLastOrder(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{

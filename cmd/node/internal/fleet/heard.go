@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// heard is what gossip says of a bucket on another node.
+// heard is the gossiped status of a bucket on another node.
 type heard struct {
 	version uint64
 	status  keeper.Status
@@ -19,7 +19,7 @@ type heard struct {
 	at      time.Time
 }
 
-// others returns the other nodes that are alive by gossip.
+// others returns the other nodes that gossip considers alive.
 func (f *Fleet) others() []limits.Process {
 	g := f.gossip.Load()
 	if g == nil {
@@ -34,10 +34,10 @@ func (f *Fleet) others() []limits.Process {
 	return alive
 }
 
-// listenEvery bounds how often the news of gossip are read.
+// listenEvery is the minimum interval between reads of gossip updates.
 const listenEvery = 200 * time.Millisecond
 
-// listen tells the keeper what gossip says of other nodes.
+// listen forwards the gossiped status of other nodes to the keeper.
 func (f *Fleet) listen(ctx context.Context) {
 	pause := time.NewTimer(0)
 	defer pause.Stop()
@@ -102,7 +102,7 @@ func (f *Fleet) hear(ctx context.Context) {
 	}
 }
 
-// heardOf returns what gossip says of other nodes.
+// heardOf returns the gossiped status of other nodes.
 func (f *Fleet) heardOf() map[limits.Process]map[string]heard {
 	f.mu.Lock()
 	defer f.mu.Unlock()

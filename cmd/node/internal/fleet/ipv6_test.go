@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
 )
 
-// Nodes link to each other by IPv6 addresses as by others.
+// Nodes can connect to each other over IPv6.
 func TestFleetOfIPv6(t *testing.T) {
 	l, err := net.Listen("tcp", "[::1]:0")
 	if err != nil {

@@ -131,8 +131,8 @@ func (f *Fleet) Addr() string {
 	return ""
 }
 
-// peerAddr is what other nodes are told of the links' port. Without a host it
-// is the address that the node gossips from.
+// peerAddr returns the advertised address of the links' port. An empty host means the node's gossip
+// address.
 func peerAddr(c configs.Gossip, l *gossip.Links) string {
 	_, port, err := net.SplitHostPort(l.Addr().String())
 	if err != nil {
@@ -176,9 +176,9 @@ func (f *Fleet) publish(b string, s keeper.Status) {
 	}
 }
 
-// Leave gives everything back, once all backend connections are closed, and
-// tells the other nodes. What a server may still have keeps its slots: the guard
-// gives them back, or limits.hold_time does.
+// Leave releases all slots once all backends are closed, and notifies the other nodes. If a server
+// may still have connections, the slots stay reserved until the guard releases them or
+// limits.hold_time expires.
 func (f *Fleet) Leave(ctx context.Context, closed bool) {
 	if !closed {
 		f.log.Warn("servers have not acknowledged all closed connections; their slots will be released later")

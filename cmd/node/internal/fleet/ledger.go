@@ -38,8 +38,8 @@ func announceJoins(remember func([]limits.Session, time.Duration) error, joins f
 	}
 }
 
-// openLedger opens the ledger of cfg's fleet. Nothing is sent yet. observe is told of each
-// call, unless it is nil.
+// openLedger opens the ledger of cfg's fleet, without sending anything yet. observe, if not nil, is
+// called for each ledger call.
 func openLedger(cfg *configs.Config, observe func(operation, status string, took time.Duration)) (sharedLedger, error) {
 	rc, err := redisConfig(cfg)
 	if err != nil {
@@ -53,7 +53,7 @@ func openLedger(cfg *configs.Config, observe func(operation, status string, took
 	return l, nil
 }
 
-// redisConfig is how to reach the ledger.
+// redisConfig returns the ledger's connection settings.
 func redisConfig(cfg *configs.Config) (redisledger.Config, error) {
 	r := cfg.Redis
 	out := redisledger.Config{

@@ -10,7 +10,7 @@ import (
 
 var ledgerStates = map[string]int{"unknown": 0, "open": 1, "recovering": 2, "unreachable": 3}
 
-// WriteMetrics writes what is known of the fleet, in the format of Prometheus.
+// WriteMetrics writes the fleet's metrics in Prometheus format.
 func (f *Fleet) WriteMetrics(w io.Writer) {
 	others := f.heardOf()
 	v := f.currentView(others)
@@ -60,9 +60,8 @@ func (f *Fleet) WriteMetrics(w io.Writer) {
 	}
 }
 
-// peerTotals sums figures of links, which start at zero with each link, so that
-// the sums only grow. What a link has done after it was last looked at is lost
-// with it.
+// peerTotals accumulates the per-link counters, which restart at zero with each link, into
+// monotonic totals. Counts since the last sample are lost when a link closes.
 type peerTotals struct {
 	mu   sync.Mutex
 	last map[string]gossip.PeerStats

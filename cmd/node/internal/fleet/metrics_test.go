@@ -6,7 +6,7 @@ import (
 	"sluice.internal/sluice.git/gossip"
 )
 
-// The sums of peers' figures only grow, though those of a peer start over.
+// The totals never decrease, even if a peer's counters restart.
 func TestPeerTotals(t *testing.T) {
 	peer := func(id string, n uint64) gossip.PeerStats {
 		return gossip.PeerStats{ID: id, Connected: true, Sent: n, Received: n, Dropped: n, BytesSent: 10 * n, BytesReceived: 10 * n}
@@ -20,8 +20,8 @@ func TestPeerTotals(t *testing.T) {
 		{[]gossip.PeerStats{peer("a", 5), peer("b", 1)}, 6, 2},
 		{[]gossip.PeerStats{peer("a", 7)}, 8, 1},
 		{nil, 8, 0},
-		{[]gossip.PeerStats{peer("a", 2)}, 10, 1}, // it came back
-		{[]gossip.PeerStats{peer("a", 1)}, 11, 1}, // and again, between two looks
+		{[]gossip.PeerStats{peer("a", 2)}, 10, 1}, // the peer reconnected
+		{[]gossip.PeerStats{peer("a", 1)}, 11, 1}, // and again, between two samples
 	}
 	for i, s := range steps {
 		sum, connected := p.add(s.now)

@@ -22,8 +22,8 @@ const (
 	otherKey configs.Secret = "ZmVkY2JhOTg3NjU0MzIxMGZlZGNiYTk4NzY1NDMyMTA="
 )
 
-// What is configured wrongly at one node is said there, and at the others, and
-// takes nothing from those that run.
+// A new node's misconfiguration is reported on it and on the other nodes, and does not harm the
+// running ones.
 func TestMistakesOfANewNode(t *testing.T) {
 	t.Parallel()
 	r := nodetest.NewFleet(t, 8, "node-1")

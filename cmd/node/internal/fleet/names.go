@@ -9,9 +9,9 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// slotNames are the names by which the ledger counts the connections of each bucket. A
-// bucket that was renamed is counted by its old name. The name does not change while a
-// bucket is here, since its governor and its connections are counted by it.
+// slotNames maps buckets to their names in the ledger. A renamed bucket keeps its old name there.
+// The name is fixed while the bucket exists, because its governor and connections are counted under
+// it.
 type slotNames struct {
 	mu     sync.RWMutex
 	byID   map[string]string

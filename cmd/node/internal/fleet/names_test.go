@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/internal/testwait"
 )
 
-// A bucket is renamed at one node after the other: both names have one limit.
+// During a rolling rename of a bucket, both names share one limit.
 func TestRenamedBucketKeepsItsLimit(t *testing.T) {
 	t.Parallel()
 	const limit = 4

@@ -13,8 +13,8 @@ import (
 	"sluice.internal/sluice.git/internal/testwait"
 )
 
-// One busy node uses what the fleet may have, with Redis and without, and the
-// server, which counts by itself, never sees more.
+// One busy node can use the fleet's whole limit, with or without Redis. The server's own count
+// never exceeds the limit.
 func TestFleetThroughAnOutageOfRedis(t *testing.T) {
 	t.Parallel()
 	const limit, most = 20, 19 // 95 %
@@ -25,8 +25,8 @@ func TestFleetThroughAnOutageOfRedis(t *testing.T) {
 
 	took := nodetest.Eventually(t, "one node uses the whole limit", func() bool { return r.Nodes[0].InUse() >= most })
 	t.Logf("Redis up: 95 %% in use on one node after %v", took)
-	// What the ledger was being asked to make another's is nobody's to use until
-	// it answers, so it is not stopped in the middle of that.
+	// Slots that the ledger is transferring are unusable until it replies, so do not stop it during a
+	// transfer.
 	nodetest.Eventually(t, "nothing is borrowed", func() bool {
 		for _, n := range r.Nodes {
 			if b := n.Slots(); b.Borrowed+b.Lent > 0 {
@@ -82,7 +82,7 @@ func leaveUnderLoad(t *testing.T, r *nodetest.Fleet, l *nodetest.Traffic) {
 	stopFirst, stopSecond := l.Run(30, 0), l.Run(30, 1)
 	nodetest.Eventually(t, "two nodes share the slots", func() bool { return first.InUse() >= 8 && second.InUse() >= 8 })
 	before := l.Failed.Load()
-	go stopFirst() // its clients stay away, as a load balancer would have it
+	go stopFirst() // its clients do not return, as with a load balancer
 	start := time.Now()
 	done := make(chan struct{})
 	go func() { defer close(done); first.End(func() { first.Drain() }) }()
@@ -106,9 +106,9 @@ func leaveUnderLoad(t *testing.T, r *nodetest.Fleet, l *nodetest.Traffic) {
 	}
 }
 
-// A node that nobody hears closes its connections in time, says so, and comes
-// back by itself. The test does not run in parallel, because the load of others could
-// starve the embedded Redis and fence the node early.
+// An isolated node closes its connections in time, reports that, and rejoins automatically. The
+// test does not run in parallel, because other tests could starve the embedded Redis and fence the
+// node early.
 func TestUnheardNodeFences(t *testing.T) {
 	r := nodetest.NewFleet(t, 5)
 	r.Hurry()
@@ -164,8 +164,8 @@ func TestUnheardNodeFences(t *testing.T) {
 	nodetest.One[int](t, n.Open(t, "app1"), "SELECT 1")
 }
 
-// A node that stops while Redis is away says that it could not tell, and leaves
-// that to its guard, or its successor under the same name.
+// A node that stops while Redis is unreachable logs that it could not report its departure. Its
+// guard, or the next node with its name, reports it instead.
 func TestNodeThatCannotTellLeavesWord(t *testing.T) {
 	t.Parallel()
 	r := nodetest.NewFleet(t, 5)

@@ -23,7 +23,7 @@ func withLimit(n *nodetest.Node, limit int) *configs.Config {
 	return &c
 }
 
-// An operator changes max_connections at one node after the other.
+// An operator changes max_connections on one node at a time.
 func TestReloadChangesTheLimitOfTheFleet(t *testing.T) {
 	t.Parallel()
 	r := nodetest.NewFleet(t, 6, "node-1")
@@ -51,7 +51,7 @@ func TestReloadChangesTheLimitOfTheFleet(t *testing.T) {
 	stop()
 	r.PeakWithin(10)
 
-	// Eight clients in the middle of something; then the limit goes down to 4.
+	// Eight clients are busy when the limit drops to 4.
 	var conns []*sql.DB
 	for range 8 {
 		db := first.Open(t, "app1")
@@ -92,8 +92,8 @@ func TestReloadChangesTheLimitOfTheFleet(t *testing.T) {
 	}
 }
 
-// A bucket that is removed and comes back while clients are in it shares its
-// slots with what it was.
+// A bucket that is removed and added again shares its slots with the old bucket's remaining
+// clients.
 func TestBucketThatComesBackCountsItsOldConnections(t *testing.T) {
 	t.Parallel()
 	r := nodetest.NewFleet(t, 3)
@@ -126,7 +126,7 @@ func TestBucketThatComesBackCountsItsOldConnections(t *testing.T) {
 	r.PeakWithin(3)
 }
 
-// fleetPage checks what /debug/actors shows of a fleet at rest.
+// fleetPage checks /debug/actors for an idle fleet.
 func fleetPage(t *testing.T, r *nodetest.Fleet) {
 	t.Helper()
 	n := r.Nodes[0]

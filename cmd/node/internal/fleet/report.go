@@ -18,11 +18,11 @@ type Health struct {
 	Error    string   `json:"ledger_error,omitempty"` // why the last call to the ledger failed
 	Phase    string   `json:"phase"`                  // outside, inside, fencing
 	ValidMS  int64    `json:"valid_for_ms"`
-	Members  int      `json:"members"` // alive by gossip, this one included
+	Members  int      `json:"members"` // alive according to gossip, including this node
 	Problems []string `json:"problems,omitempty"`
 }
 
-// View is how the node and its slots stand.
+// View returns the state of the node and its slots.
 func (f *Fleet) View() limits.View { return f.names.shown(f.currentView(nil)) }
 
 // currentView returns the node's slots without the buckets that were removed, which the slot
@@ -50,7 +50,7 @@ func (f *Fleet) Health() *Health {
 	}
 }
 
-// Members is how many nodes are alive by gossip, this one included.
+// Members returns the number of nodes that gossip considers alive, including this one.
 func (f *Fleet) Members() int {
 	g := f.gossip.Load()
 	if g == nil {
@@ -73,7 +73,7 @@ func (f *Fleet) Missing() []string {
 	return nil
 }
 
-// problems lists what an operator should know of the fleet.
+// problems lists the fleet's problems for an operator.
 func (f *Fleet) problems() []string {
 	v := f.slots.View()
 	out := slices.Clone(v.Conflicts)
@@ -122,8 +122,7 @@ func (f *Fleet) Serving() bool {
 // first instant after the process was frozen.
 func (f *Fleet) Lapsed() bool { return !f.alone && f.slots.Lapsed() }
 
-// Report is the fleet as this node sees it: by itself, by gossip, and by
-// the ledger, asked now.
+// Report describes the fleet, based on local state, gossip and a fresh ledger query.
 type Report struct {
 	View        limits.View    `json:"view"`
 	Nodes       []NodeReport   `json:"nodes"`
@@ -132,7 +131,7 @@ type Report struct {
 	Problems    []string       `json:"problems,omitempty"`
 }
 
-// NodeReport is a node by gossip.
+// NodeReport describes a node as gossip reports it.
 type NodeReport struct {
 	Node    string        `json:"node"`
 	Process string        `json:"process"`
@@ -155,15 +154,15 @@ type BucketReport struct {
 	Nodes   []ShareReport `json:"nodes"`
 }
 
-// ShareReport is the part that one node has of a bucket.
+// ShareReport is one node's share of a bucket.
 type ShareReport struct {
 	Node    string         `json:"node"`
 	Process limits.Process `json:"process"`
 	Self    bool           `json:"self,omitempty"`
 	keeper.Status
-	Ledger     int           `json:"ledger"`     // owned by the ledger's word; -1 if it was not heard
-	Difference int           `json:"difference"` // to what the node says
-	Age        time.Duration `json:"age_ns"`     // of what the node said
+	Ledger     int           `json:"ledger"`     // slots owned according to the ledger; -1 if it did not answer
+	Difference int           `json:"difference"` // between the ledger and the node's report
+	Age        time.Duration `json:"age_ns"`     // of the node's report
 }
 
 // Report asks the ledger, and returns all that is known of the fleet.
@@ -186,8 +185,8 @@ func (f *Fleet) Report(ctx context.Context) *Report {
 	return r
 }
 
-// Buckets returns each bucket over all nodes by gossip, without asking the ledger;
-// nil if the node is alone.
+// Buckets returns each bucket's fleet-wide totals from gossip, without querying the ledger. It
+// returns nil for a standalone node.
 func (f *Fleet) Buckets() map[string]BucketReport {
 	if f.alone {
 		return nil
@@ -199,7 +198,7 @@ func (f *Fleet) Buckets() map[string]BucketReport {
 	return out
 }
 
-// heldByLedger asks the ledger what each process owns; nil if it does not say.
+// heldByLedger queries the ledger for each process's slots. It returns nil without an answer.
 func (f *Fleet) heldByLedger(ctx context.Context) (map[limits.Process]limits.Counts, error) {
 	reply, err := f.ledger.Do(ctx, limits.List{})
 	if err != nil {

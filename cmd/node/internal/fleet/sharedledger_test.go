@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
 )
 
-// Two fleets with one name at one Redis share each limit, and are told so.
+// Two fleets with the same name and Redis share each limit, and report that.
 func TestTwoFleetsWithOneName(t *testing.T) {
 	t.Parallel()
 	r := nodetest.NewFleet(t, 8)

@@ -37,12 +37,12 @@ type stateFile struct {
 // stateRecord is the content of a state file.
 type stateRecord struct {
 	PID       int              `json:"pid"`
-	Started   uint64           `json:"started"` // by the kernel's count
+	Started   uint64           `json:"started"` // process start time, in clock ticks since boot
 	Boot      string           `json:"boot"`    // of the machine
 	Sessions  []limits.Session `json:"sessions"`
 	LentUntil time.Duration    `json:"lent_until_ns"` // by the clock of this boot
-	// Ports are those of the servers, and KeepAlive after what these end a
-	// connection whose peer they cannot reach. Older versions write neither.
+	// Ports are the servers' ports. KeepAlive is how long the servers take to drop a dead connection.
+	// Older versions write neither.
 	Ports     []int         `json:"server_ports,omitempty"`
 	KeepAlive time.Duration `json:"server_keep_alive_ns,omitempty"`
 }
@@ -57,7 +57,7 @@ func (r stateRecord) freeAfterReboot(now, loan time.Duration) time.Duration {
 // ErrNameTaken means that another process on this machine runs under the name.
 var ErrNameTaken = errors.New("the node name is already in use")
 
-// statePath is where the node of that name has its file.
+// statePath returns the path of the node's state file.
 func statePath(cfg *configs.Config) string {
 	dir := cfg.Limits.StateDir
 	if dir == "" {
@@ -66,8 +66,8 @@ func statePath(cfg *configs.Config) string {
 	return filepath.Join(dir, "sluice-"+url.PathEscape(cfg.Gossip.ClusterName)+"-"+url.PathEscape(cfg.Proxy.InstanceID)+".state")
 }
 
-// openState opens and locks the node's state file. That another process has it
-// gives an error which wraps ErrNameTaken.
+// openState opens and locks the node's state file. If another process has the lock, the error wraps
+// ErrNameTaken.
 func openState(cfg *configs.Config) (*stateFile, error) { return openStateAt(cfg, statePath(cfg)) }
 
 func openStateAt(cfg *configs.Config, path string) (*stateFile, error) {
@@ -75,7 +75,7 @@ func openStateAt(cfg *configs.Config, path string) (*stateFile, error) {
 	if err != nil {
 		return nil, fmt.Errorf("limits.state_dir: %w", err)
 	}
-	old, _ := readState(f) // whoever may have the lock
+	old, _ := readState(f) // identifies the process that may have the lock
 	if err := lockFile(f); err != nil {
 		f.Close()
 		if errors.Is(err, ErrNameTaken) {
@@ -101,8 +101,8 @@ func openStateAt(cfg *configs.Config, path string) (*stateFile, error) {
 	return s, nil
 }
 
-// readState reads the first record of a file. Behind it there may be the rest of a longer one
-// that was overwritten.
+// readState reads the first record of a file. The tail of a longer, overwritten record may follow
+// it.
 func readState(f io.ReaderAt) (stateRecord, error) {
 	var r stateRecord
 	err := json.NewDecoder(io.NewSectionReader(f, 0, 1<<20)).Decode(&r)
@@ -120,8 +120,8 @@ func (s *stateFile) write() error {
 	return nil
 }
 
-// remember notes the sessions that end with this process. Those of the
-// predecessor stay with them until the ledger knows of their end.
+// remember records the sessions that end with this process. The predecessor's sessions stay in the
+// file until the ledger knows that they have ended.
 func (s *stateFile) remember(sessions []limits.Session, lentUntil time.Duration) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -130,14 +130,14 @@ func (s *stateFile) remember(sessions []limits.Session, lentUntil time.Duration)
 	return s.write()
 }
 
-// reload notes which servers the node has now. Ports of those it had stay: it
-// may still have connections there.
+// reload records the node's current servers. The ports of former servers stay, because connections
+// to them may still be open.
 func (s *stateFile) reload(cfg *configs.Config) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.record.Ports = slices.Compact(slices.Sorted(slices.Values(append(s.record.Ports, serverPorts(cfg)...))))
 	s.record.KeepAlive = cfg.Pool.ServerKeepAlive
-	_ = s.write() // the next remember tries again, and complains
+	_ = s.write() // the next remember retries, and reports the error
 }
 
 // notePort adds a port that is about to be connected to. The configuration does not name those of
@@ -147,7 +147,7 @@ func (s *stateFile) notePort(port int) {
 	defer s.mu.Unlock()
 	if i, known := slices.BinarySearch(s.record.Ports, port); !known {
 		s.record.Ports = slices.Insert(s.record.Ports, i, port)
-		_ = s.write() // the next remember tries again, and complains
+		_ = s.write() // the next remember retries, and reports the error
 	}
 }
 
@@ -160,12 +160,12 @@ func serverPorts(cfg *configs.Config) []int {
 	return slices.Compact(ports)
 }
 
-// clear notes that the ledger knows of the end of this process's sessions.
+// clear records that the ledger knows that this process's sessions have ended.
 func (s *stateFile) clear() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.record.Sessions, s.record.LentUntil = s.predecessor.Sessions, 0
-	_ = s.write() // then the guard tells the ledger once more
+	_ = s.write() // on failure, the guard reports the sessions again
 }
 
 // settled reports whether there is nothing left to tell the ledger.
@@ -175,18 +175,18 @@ func (s *stateFile) settled() bool {
 	return len(s.record.Sessions) == 0
 }
 
-func (s *stateFile) close() { s.file.Close() } // and with it the lock
+func (s *stateFile) close() { s.file.Close() } // also releases the lock
 
-// settlePredecessor tells the ledger of the end of the process that had this
-// name before, in the background.
+// settlePredecessor reports the exit of the previous process with this name to the ledger, in the
+// background.
 func (s *stateFile) settlePredecessor(ctx context.Context, f *Fleet) {
 	old := s.predecessor
 	if len(old.Sessions) == 0 {
 		return
 	}
 	if old.PID == os.Getpid() {
-		// An upgrade: this process ran that program, whose sockets the kernel
-		// closed when the next one began. It is not waited for.
+		// After an upgrade by exec, the predecessor was this process. The kernel has already closed its
+		// sockets, so do not wait for it to exit.
 		old.PID = 0
 	}
 	f.background.Go(func() {
@@ -203,13 +203,12 @@ func (s *stateFile) settlePredecessor(ctx context.Context, f *Fleet) {
 	})
 }
 
-// settleTime is how long after the end of a process its sockets are certain to
-// be closed at the other side too, as far as the network delivers.
+// settleTime is how long peers take at most to see the sockets of an exited process close, if the
+// network delivers packets.
 const settleTime = time.Second
 
-// reportDeath tells the ledger of the end of a process that is known to be
-// gone, once no loan of its slots can be in use. It goes on until it is done
-// or ctx ends.
+// reportDeath reports a dead process to the ledger, once no loan of its slots can be in use. It
+// retries until it succeeds or ctx ends.
 func reportDeath(ctx context.Context, l keeper.Ledger, r stateRecord, loan time.Duration, log *slog.Logger) error {
 	now := monotonic()
 	if r.Boot != bootID() {
@@ -226,7 +225,7 @@ func reportDeath(ctx context.Context, l keeper.Ledger, r stateRecord, loan time.
 		case <-t.C:
 		}
 		if r.PID != 0 && r.Boot == bootID() && r.Started == startedAt(r.PID) && r.Started != 0 {
-			continue // it is still ending
+			continue // the process is still exiting
 		}
 		if r.KeepAlive > 0 && r.Boot == bootID() {
 			if all, unheard, err := unended(r.Ports); err == nil && closes.pending(all, unheard, monotonic()) {

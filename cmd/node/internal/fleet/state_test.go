@@ -98,7 +98,7 @@ func TestSuccessorFindsThePredecessor(t *testing.T) {
 	if err := second.remember([]limits.Session{"z"}, 0); err != nil {
 		t.Fatal(err)
 	}
-	// Should it be killed now, a third one has both to tell of.
+	// If this process is killed now, the next one must report the sessions of both.
 	if r := recorded(t, c); !slices.Equal(r.Sessions, []limits.Session{"z", "x", "y"}) || r.LentUntil != 42*time.Hour {
 		t.Errorf("recorded: %+v", r)
 	}
@@ -183,7 +183,7 @@ func TestStateFileThatCannotBe(t *testing.T) {
 type deaths struct {
 	mu     sync.Mutex
 	fail   int // how many calls get no answer
-	refuse int // and how many after them another one than OK
+	refuse int // how many further calls get a reply other than OK
 	ended  []limits.Session
 }
 
@@ -255,7 +255,7 @@ func TestLiveProcessIsNotReported(t *testing.T) {
 	})
 }
 
-// After an upgrade the program before was run by the same process, which lives.
+// After an upgrade by exec, the predecessor has the PID of the running process.
 func TestPredecessorInTheSameProcess(t *testing.T) {
 	c := stateConfig(t)
 	first := opened(t, c)

@@ -10,11 +10,11 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// strangers finds processes that share this fleet's ledger, and so its limits,
-// without being members by gossip: those of another fleet with the same
-// gossip.cluster_name at the same Redis, or of one that is split in two.
+// strangers finds processes that share this fleet's ledger, and so its limits, but are not gossip
+// members. They belong to another fleet with the same gossip.cluster_name and Redis, or to the
+// other side of a partition.
 type strangers struct {
-	After time.Duration // a dead process is in the ledger for so long
+	After time.Duration // how long a dead process stays in the ledger
 
 	mu    sync.Mutex
 	since map[limits.Process]time.Time
@@ -46,7 +46,7 @@ func (s *strangers) look(ledger []limits.Session, known map[limits.Process]bool,
 	return names
 }
 
-// strangersProblem is what look finds, for /health, "" if there is none.
+// strangersProblem describes the result of look for /health, or returns "".
 func (f *Fleet) strangersProblem() string {
 	g := f.gossip.Load()
 	if g == nil {

@@ -12,10 +12,9 @@ import (
 	"time"
 )
 
-// unended counts connections of this machine to one of these ports that are
-// closed here and not at the other side: of a process that is gone, the system
-// goes on telling servers of the end. Unheard are those for which it had to do so
-// again, because the other side has not acknowledged it.
+// unended counts this machine's connections to these ports that are closed locally but not by the
+// server. The kernel continues to close the connections of a dead process. unheard counts those
+// whose close was retransmitted for lack of an acknowledgement.
 func unended(ports []int) (all, unheard int, err error) {
 	for _, name := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
 		f, err := os.Open(name)
@@ -39,8 +38,8 @@ func unended(ports []int) (all, unheard int, err error) {
 //
 //	0: 0100007F:C350 0100007F:0599 04 00000001:00000000 01:00000014 00000002 ...
 //
-// with the local and the remote address, the state, queues, a timer, and how often
-// a packet was sent again, all in hexadecimal.
+// with the local and remote address, the state, queues, a timer and the retransmission count, all
+// in hexadecimal.
 func countUnended(r io.Reader, ports []int) (all, unheard int, err error) {
 	const finWait1, finWait2 = "04", "05"
 	lines := bufio.NewScanner(r)

@@ -64,8 +64,8 @@ func TestUnended(t *testing.T) {
 	testwait.Until(t, "it has", func() bool { return count() == 0 })
 }
 
-// The slots of a process that died are not free while a server still has
-// connections of it. Its keep-alive does not end those whose close its host has acknowledged.
+// A dead process's slots stay reserved while a server still has its connections. Keep-alive does
+// not drop a connection whose close the server's host has acknowledged.
 func TestDeathIsReportedWhenServersKnow(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -101,8 +101,8 @@ func TestDeathIsReportedWhenServersKnow(t *testing.T) {
 	}
 }
 
-// Where the end of one connection had to be told again, that of others may be lost:
-// a connection that died with unread data tells it once.
+// If one close was retransmitted, others may have been lost: a connection with unread data sends
+// its reset only once.
 func TestDeathBehindACutIsReportedLater(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -143,7 +143,7 @@ func TestDeathBehindACutIsReportedLater(t *testing.T) {
 	}
 }
 
-// pausing is the context of somebody who looks at connections between two pauses.
+// pausing is a context that detects the pauses between checks of the connections.
 type pausing struct {
 	context.Context
 	pauses int

@@ -43,7 +43,7 @@ const (
 // vacateWithin bounds the wait for other nodes.
 const vacateWithin = 2 * time.Second
 
-// vacateRequests is what this node and others have asked of each other.
+// vacateRequests tracks the requests between this node and the others.
 type vacateRequests struct {
 	mu       sync.Mutex
 	here     vacateNews
@@ -68,11 +68,11 @@ func (l *vacateRequests) add(address, database string, now time.Time) uint64 {
 	return l.last
 }
 
-// receive takes the news of another node, and returns its new requests.
+// receive processes another node's update, and returns its new requests.
 func (l *vacateRequests) receive(from limits.Process, value []byte) []vacateRequest {
 	var n vacateNews
 	if json.Unmarshal(value, &n) != nil {
-		return nil // of a later version
+		return nil // a later version's format
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -99,8 +99,8 @@ func (l *vacateRequests) done(from limits.Process, n uint64) {
 	}
 }
 
-// pending reports whether one of the nodes that are alive has still to carry
-// out request n of self. Changed is closed with the next news.
+// pending reports whether any live node has yet to complete request n of self. changed is closed at
+// the next update.
 func (l *vacateRequests) pending(self limits.Process, alive []limits.Process, n uint64) (more bool, changed <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -112,14 +112,14 @@ func (l *vacateRequests) pending(self limits.Process, alive []limits.Process, n 
 	return false, l.changed
 }
 
-// forget drops the news of nodes that are gone.
+// forget drops the state of departed nodes.
 func (l *vacateRequests) forget(alive []limits.Process) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.others, func(p limits.Process, _ vacateNews) bool { return !slices.Contains(alive, p) })
 }
 
-// encode returns this node's news, without the oldest of them if they are too long.
+// encode returns this node's gossip value, dropping the oldest entries if it is too long.
 func (l *vacateRequests) encode() []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -127,7 +127,7 @@ func (l *vacateRequests) encode() []byte {
 		b, err := json.Marshal(l.here)
 		switch {
 		case err != nil:
-			return []byte("{}") // cannot be
+			return []byte("{}") // unreachable
 		case len(b)+len(vacateKey) <= gossip.MaxEntry:
 			return b
 		case len(l.here.Asked) > 1:
@@ -177,8 +177,8 @@ func (f *Fleet) VacatingNodes() int {
 	return len(f.vacating.others)
 }
 
-// Vacate has the other nodes close their idle connections in a database of a
-// server, "" for all of its databases. It returns when they have, or after a while.
+// Vacate asks the other nodes to close their idle connections in a database of a server, or in all
+// its databases for "". It returns when they have done so, or after a timeout.
 func (f *Fleet) Vacate(address, database string) {
 	f.vacateSibling(address, database)
 	alive := f.others()

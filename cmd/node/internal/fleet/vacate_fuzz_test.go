@@ -6,8 +6,7 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// Whatever another node gossips about databases to let go of, the node goes on, and
-// does nothing twice.
+// No gossiped vacate message crashes the node or makes it run a request twice.
 func FuzzVacateNews(f *testing.F) {
 	f.Add([]byte(`{"asked":[{"n":1,"address":"db:1433","database":"app1"}],"done":{"node-1#1":3}}`), []byte(`{"asked":[{"n":2,"address":"db:1433"}]}`))
 	f.Add([]byte(`{"asked":null,"done":null}`), []byte(`[`))

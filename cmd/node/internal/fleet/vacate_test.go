@@ -10,7 +10,7 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// What nodes say to each other, without the nodes.
+// This tests the message exchange without running nodes.
 func TestVacateRequests(t *testing.T) {
 	asks, does := newVacateRequests(), newVacateRequests()
 	both := []limits.Process{"old", "new"}
@@ -41,7 +41,7 @@ func TestVacateRequests(t *testing.T) {
 	if asks.receive("new", []byte(`"of a later version"`)); waits(first) {
 		t.Error("news that are not understood count")
 	}
-	// However much is asked, and by however many, it fits into a packet.
+	// The value fits into a packet for any number of requests and nodes.
 	long := strings.Repeat("\u6f22", 128)
 	for i := range 20 {
 		asks.add("a-rather-long-name.database.windows.net:1433", long, time.Now())

@@ -11,9 +11,9 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// TestApplicationNamesShareWhereThereIsNoRoom: three names take turns on two
-// connections. Each has its own while there is room. In transaction pooling, none costs
-// a login for nearly every request, unless names are matched strictly or clients call APP_NAME().
+// Three application names share two connections. Below the limit, each name gets its own. In
+// transaction pooling, requests rarely need a new login, unless names are matched strictly or
+// clients call APP_NAME().
 func TestApplicationNamesShareWhereThereIsNoRoom(t *testing.T) {
 	t.Parallel()
 	const rounds, names = 20, 3

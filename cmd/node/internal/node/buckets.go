@@ -140,8 +140,8 @@ func (n *Node) shownBuckets() []status.Bucket {
 	return shown
 }
 
-// closeBuckets closes backends in order, so that servers do not see them torn.
-// It returns false if a server may still have some when ctx ends.
+// closeBuckets closes backends gracefully, so that servers do not see aborted connections. It
+// returns false if a server may still have some when ctx ends.
 func (n *Node) closeBuckets(ctx context.Context) bool {
 	for id, b := range n.buckets {
 		_ = b.Governor.Tell(bucket.Shut{Cause: &refusal.Error{Cause: refusal.Draining, Bucket: id, Node: n.sessions.Node}})

@@ -12,7 +12,7 @@ func (n *Node) connectLibrary(bucketID string, p *pool) {
 	code, gauges := &p.code, &p.metrics.Governor.Gauges
 	code.Cache = &n.code
 	code.Pool = func() (size, inUse int) {
-		// A node with one slot can ask the fleet for a second, which counts as in use until then.
+		// A node with one slot can ask the fleet for a second, which counts as in use until it is granted.
 		limit := gauges.Limit.Load()
 		slots := min(gauges.Slots.Load(), limit)
 		missing := max(min(2, limit)-slots, 0)
@@ -52,7 +52,7 @@ func (n *Node) setCatalogLogin(rb *runningBucket, b configs.EffectiveBucket) {
 	login := bucketLogin(b, keytab)
 	rb.pool.code.SetLogin(&catalogconn.BucketLogin{
 		Governor: rb.Governor, Login: *login, Holder: keytab, Node: n.sessions.Node,
-		// Not the digest of min_idle, whose connections would take the shape of this login.
+		// Use another digest than min_idle, whose connections would otherwise copy this login's options.
 		Digest: n.sessions.Credentials.Digest(b.ID+"/"+catalogconn.AppName, login.UserName, login.Password),
 	})
 }

@@ -77,7 +77,7 @@ func (n *Node) showCertificate(cert *tls.Certificate) {
 func (n *Node) reloadTLS(c *configs.Config) (use func(), err error) {
 	cert := n.certificate.Load()
 	if cert == nil {
-		return func() {}, nil // there is no encryption before a restart
+		return func() {}, nil // enabling encryption needs a restart
 	}
 	if c.TLS.CertFile != "" || n.config().TLS.CertFile != "" {
 		cert, err = loadCertificate(c)
@@ -109,7 +109,7 @@ func loadCertificate(c *configs.Config) (*tls.Certificate, error) {
 	return &cert, suits(&cert, c)
 }
 
-// suits fails if none of the ciphers that are allowed goes with the certificate.
+// suits fails if no allowed cipher suite is compatible with the certificate.
 func suits(cert *tls.Certificate, c *configs.Config) error {
 	ids := c.TLS.CipherSuites()
 	kind := "ECDSA"
@@ -122,8 +122,7 @@ func suits(cert *tls.Certificate, c *configs.Config) error {
 	return fmt.Errorf("tls.ciphers has no cipher suite for the certificate's %s key: add one with %s in its name, such as ECDHE-%s-AES128-GCM-SHA256", kind, kind, kind)
 }
 
-// CheckCertificate fails if a node with this configuration would not start for
-// its certificate.
+// CheckCertificate fails if the configured certificate would prevent a node from starting.
 func CheckCertificate(c *configs.Config) error {
 	if c.TLS.Mode == configs.TLSOff {
 		return nil
@@ -132,8 +131,8 @@ func CheckCertificate(c *configs.Config) error {
 	return err
 }
 
-// CertificateWarnings is what a node with this configuration would say of the
-// certificate in its files, and of the revocation lists.
+// CertificateWarnings returns a node's warnings about the configured certificate and revocation
+// lists.
 func CertificateWarnings(c *configs.Config) (warnings []string) {
 	if c.TLS.Mode == configs.TLSOff {
 		return nil
@@ -162,7 +161,7 @@ func CertificateWarnings(c *configs.Config) (warnings []string) {
 // revocationWarning returns a warning if a revocation list has expired or soon will, "" if not.
 // till is when the first of them expires.
 func revocationWarning(till, now time.Time) string {
-	const soon = 24 * time.Hour // they are often made again each week
+	const soon = 24 * time.Hour // revocation lists are often reissued weekly
 	switch {
 	case till.IsZero() || till.Sub(now) >= soon:
 		return ""
@@ -174,8 +173,8 @@ func revocationWarning(till, now time.Time) string {
 
 func day(t time.Time) string { return t.UTC().Format(time.DateTime) + " UTC" }
 
-// expiresSoon is how long before a certificate expires there are warnings. The alert for it
-// begins at the same time.
+// expiresSoon is how long before a certificate's expiry the warnings begin. The alert uses the same
+// threshold.
 const expiresSoon = 14 * 24 * time.Hour
 
 func certificateWarning(c *x509.Certificate, now time.Time) string {
@@ -202,7 +201,7 @@ func selfSigned(name string) (tls.Certificate, error) {
 	}
 	names := []string{name, "localhost"}
 	if strings.ContainsFunc(name, func(r rune) bool { return r > unicode.MaxASCII }) {
-		names = names[1:] // none but ASCII fits
+		names = names[1:] // certificates allow only ASCII host names
 	}
 	t := x509.Certificate{
 		SerialNumber: serial,

@@ -22,7 +22,7 @@ import (
 // authority signs the certificates of clients.
 type authority struct{ tls.Certificate }
 
-// certificate returns one that ends after that time.
+// certificate issues a certificate that expires after the given time.
 func (a authority) certificate(t *testing.T, after time.Duration) tls.Certificate {
 	t.Helper()
 	return a.issue(t, "app", 2, after)
@@ -40,7 +40,7 @@ func (a authority) issue(t *testing.T, name string, serial int64, after time.Dur
 	return c
 }
 
-// install makes a the one authority in file.
+// install writes a to file as the only CA.
 func (a authority) install(t *testing.T, file string) {
 	t.Helper()
 	if err := os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.Certificate.Certificate[0]}), 0o600); err != nil {
@@ -48,8 +48,8 @@ func (a authority) install(t *testing.T, file string) {
 	}
 }
 
-// With tls.client_ca_file a client logs in with a certificate of that authority or
-// not at all, however it encrypts, and also when the authority changes.
+// With tls.client_ca_file, a client needs a certificate from that CA in every encryption mode, also
+// after the CA changes.
 func TestClientsNeedACertificate(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})
@@ -109,8 +109,8 @@ func TestClientsNeedACertificate(t *testing.T) {
 	check("with the other authority", foreign, mine)
 }
 
-// What a reload says of versions and ciphers holds for the next client; ciphers that
-// do not go with the certificate have it refused.
+// Reloaded TLS versions and ciphers apply to the next client. A reload fails if the ciphers are
+// incompatible with the certificate.
 func TestReloadOfVersionsAndCiphers(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})

@@ -40,8 +40,8 @@ func logIn(t *testing.T, n *nodetest.Node, strict bool, user, password string, s
 	return numbers, err
 }
 
-// A certificate says who its client is: with that name it logs in, without a password
-// where it is enough, and as nobody else.
+// A client can log in only as the user that its certificate names. It needs no password if the
+// certificate is sufficient.
 func TestCertificatesNameLogins(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{Logins: twoLogins()})
@@ -112,7 +112,7 @@ func TestCertificatesNameLogins(t *testing.T) {
 	}
 }
 
-// revoke writes a list that holds until a time.
+// revoke writes a revocation list that expires at till.
 func (a authority) revoke(t *testing.T, file string, till time.Time, serials ...int64) {
 	t.Helper()
 	der, err := testcert.Revoke(x509.RevocationList{NextUpdate: till}, a.Certificate, serials...)
@@ -124,8 +124,7 @@ func (a authority) revoke(t *testing.T, file string, till time.Time, serials ...
 	}
 }
 
-// A client with a revoked certificate is kept out from the next reload on, and with
-// a list that has expired every client.
+// A revoked certificate is rejected after the next reload. An expired list rejects every client.
 func TestRevokedCertificatesAreRefused(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})

@@ -13,9 +13,9 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// clientPort is the port that clients connect to. It is closed while the node
-// can serve nobody: a balancer that looks at the port alone, or counts
-// connections, would send such a node ever more of them.
+// clientPort is the port that clients connect to. It is closed while the node cannot serve, because
+// a load balancer that uses TCP checks or least connections would send the node more and more
+// clients.
 type clientPort struct {
 	node   *Node
 	config net.ListenConfig
@@ -31,21 +31,21 @@ type clientPort struct {
 	stopped   bool
 	stop      chan struct{}
 	accepts   sync.WaitGroup
-	newest    atomic.Int64 // when the last client came, by time.UnixNano
+	newest    atomic.Int64 // arrival of the last client, in Unix nanoseconds
 }
 
 const (
-	// portGrace is how long a node that cannot serve keeps its port open, at
-	// least: a short trouble is not a reason to turn away clients who could wait.
+	// portGrace is the minimum time that a node keeps its port open while it cannot serve, so that a
+	// brief outage does not reject clients that could wait.
 	portGrace = 5 * time.Second
-	// portCheck is how often it looks whether it can.
+	// portCheck is how often the node checks whether it can serve.
 	portCheck = 100 * time.Millisecond
 	// acceptRetry is the pause after a failed accept.
 	acceptRetry = 50 * time.Millisecond
 )
 
-// graceOf is portGrace, or as long as it takes to join a fleet: all others have to
-// hear of the node, and say so, with their heartbeats. Drivers wait for 15 s.
+// graceOf extends portGrace to the time needed to join a fleet, in which all other nodes must
+// acknowledge this one in their heartbeats. It stays below the 15 s that drivers wait.
 func graceOf(cfg *configs.Config) time.Duration {
 	if !cfg.Fleet() {
 		return portGrace
@@ -79,7 +79,7 @@ func (p *clientPort) isOpen() bool {
 	return p.listener != nil && !p.refusing
 }
 
-// close turns new clients away, for good. It may be called twice.
+// close closes the port permanently. It may be called twice.
 func (p *clientPort) close() {
 	if p == nil {
 		return
@@ -129,7 +129,7 @@ func (p *clientPort) watch() {
 	}
 }
 
-// set opens the port and has clients accepted, or closes it for a reason.
+// set opens the port if why is "". Otherwise it closes the port or, with keep, refuses logins.
 func (p *clientPort) set(why string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -162,7 +162,7 @@ func (p *clientPort) set(why string) {
 	}
 }
 
-// refuseClients makes logins fail for a reason, or with "" ends that. It needs mu.
+// refuseClients makes logins fail with the reason why; "" allows them again. mu must be held.
 func (p *clientPort) refuseClients(why string) {
 	p.node.sessions.SetUnavailable(why)
 	switch was := p.refusing; {
@@ -174,7 +174,7 @@ func (p *clientPort) refuseClients(why string) {
 	p.refusing = why != ""
 }
 
-// dropped are the names by which clients without room are counted.
+// dropped has the metric labels for clients that are rejected at a limit.
 var dropped = map[refusal.Cause]string{refusal.TooManyClients: "max_client_connections", refusal.OutOfFiles: "out_of_files"}
 
 func (p *clientPort) accept(l net.Listener) {
@@ -185,7 +185,7 @@ func (p *clientPort) accept(l net.Listener) {
 			if errors.Is(err, net.ErrClosed) {
 				return
 			}
-			// Out of file descriptors, mostly: it passes when clients leave.
+			// Usually the node is out of file descriptors, until some clients disconnect.
 			if log, more := p.room.failed(time.Now()); log {
 				n.log.Error("accept failed", "err", err, "others_before", more)
 			}

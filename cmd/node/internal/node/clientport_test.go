@@ -11,8 +11,8 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// A node that can serve nobody closes its port, so that no balancer prefers it
-// for having few connections, and opens it when it can serve.
+// A node that cannot serve closes its port, so that load balancers do not prefer it for having few
+// connections. It reopens the port when it recovers.
 func TestPortOfANodeThatCannotServe(t *testing.T) {
 	t.Parallel()
 	r := nodetest.NewFleet(t, 8)
@@ -72,11 +72,11 @@ func TestKeepPortOpen(t *testing.T) {
 	nodetest.One[int](t, n.Conn(t, "app1"), "SELECT 1")
 }
 
-// A node that joins a fleet at rest does not turn away the clients who wait for it. The test
-// does not run in parallel: others would delay the embedded Redis beyond the port's grace period.
+// A node that joins an idle fleet does not reject waiting clients. The test does not run in
+// parallel: others would delay the embedded Redis beyond the port's grace period.
 func TestPortOfANodeThatJoins(t *testing.T) {
 	r := nodetest.NewFleet(t, 8)
-	r.Heartbeat = 3 * time.Second // the usual
+	r.Heartbeat = 3 * time.Second // the default
 	r.Start(r.Config("node-1"))
 	nodetest.Eventually(t, "the first is ready", func() bool { return r.Nodes[0].Status().Unready() == "" })
 	n := r.Start(r.Config("node-2"))
@@ -86,7 +86,7 @@ func TestPortOfANodeThatJoins(t *testing.T) {
 	}
 }
 
-// Balancers turn elsewhere before the port closes.
+// The readiness check fails before the port closes, so that load balancers can react.
 func TestNodeIsNotReadyBeforeItsPortCloses(t *testing.T) {
 	t.Parallel()
 	c := nodetest.Config(nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{}), 5, "app1"))
@@ -98,7 +98,7 @@ func TestNodeIsNotReadyBeforeItsPortCloses(t *testing.T) {
 	if code, _ := n.Get(t, "health", "/health/ready"); code != http.StatusServiceUnavailable {
 		t.Errorf("ready says %d", code)
 	}
-	nodetest.One[int](t, n.Conn(t, "app1"), "SELECT 1") // of a balancer that has not noticed
+	nodetest.One[int](t, n.Conn(t, "app1"), "SELECT 1") // a client from a load balancer that has not noticed yet
 	<-ended
 	if c, err := net.Dial("tcp", n.TDS().String()); err == nil {
 		c.Close()

@@ -44,7 +44,7 @@ func (k *codeChecks) paused(database string) bool {
 	return b == nil || b.Disabled.Load() || k.node.sessions.Held(database) || k.byDatabase.Load() && r.Left(database, b)
 }
 
-// codeChanged takes a change of stored code that has passed through another process.
+// codeChanged handles a change of stored code that another process has reported.
 func (n *Node) codeChanged(bucketID, database string) {
 	if bucketID == codeevents.Any {
 		for _, rb := range n.bucketList() {

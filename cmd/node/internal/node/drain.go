@@ -5,16 +5,16 @@ import (
 )
 
 const (
-	// drainPoll is how often a draining node looks whether its clients have gone.
+	// drainPoll is how often a draining node checks for remaining clients.
 	drainPoll = 50 * time.Millisecond
-	// newcomers is how long the clients that came last are left alone: they are
-	// about to log in or to send their first request.
+	// newcomers is the grace period for clients that have just connected, and are about to log in or
+	// send their first request.
 	newcomers = time.Second
-	// drainingNow is why a draining node wants no traffic.
+	// drainingNow is the reason that a draining node gives for not being ready.
 	drainingNow = "draining"
 )
 
-// Stop makes Stopping tell whoever runs the node to drain it.
+// Stop signals Stopping, which asks the node's owner to drain it.
 func (n *Node) Stop() {
 	select {
 	case n.stop <- struct{}{}:
@@ -22,13 +22,13 @@ func (n *Node) Stop() {
 	}
 }
 
-// Stopping gets a value when an operator wants the node to drain and end.
+// Stopping receives a value when an operator requests a drain.
 func (n *Node) Stopping() <-chan struct{} { return n.stop }
 
-// Drain lets sessions end. First the node says that it wants no more clients,
-// for shutdown_delay. Then new ones are turned away, idle ones are closed, the
-// others go on until they are idle outside a transaction or shutdown_timeout
-// ends. Then the node ends. Drain returns the number of clients that were still busy.
+// Drain shuts the node down gracefully. The node first reports that it is not ready, for
+// shutdown_delay. It then rejects new clients and disconnects idle ones. The rest continue until
+// they are idle outside a transaction or shutdown_timeout expires. Drain returns the number of
+// clients that were still busy.
 func (n *Node) Drain() (interrupted int) {
 	n.leaving.Store(true) // the health check fails from now on
 	if old := n.upgrade.predecessor; old != nil {

@@ -10,9 +10,8 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// TestClientsEncryptAsConfigured logs in with go-mssqldb's ways to encrypt
-// under each tls.mode. This driver verifies the certificate even where the login
-// alone is encrypted.
+// TestClientsEncryptAsConfigured tries each encryption mode of go-mssqldb with each tls.mode. This
+// driver verifies the certificate even if only the login is encrypted.
 func TestClientsEncryptAsConfigured(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})
@@ -24,7 +23,7 @@ func TestClientsEncryptAsConfigured(t *testing.T) {
 	ways := []way{{"disable", false}, {"false", false}, {"false", true}, {"true", false}, {"true", true}, {"strict", true}}
 	for _, tc := range []struct {
 		mode   configs.TLSMode
-		served []bool // by way
+		served []bool // by encryption mode
 	}{
 		{configs.Defaults().TLS.Mode, []bool{true, false, true, false, true, true}},
 		{configs.TLSOff, []bool{true, true, true, false, false, false}},
@@ -48,8 +47,8 @@ func TestClientsEncryptAsConfigured(t *testing.T) {
 	}
 }
 
-// A renewed certificate is shown after a reload, to clients of both ways to
-// encrypt; one that does not load changes nothing.
+// After a reload, clients of both encryption modes get the renewed certificate. A certificate that
+// fails to load changes nothing.
 func TestReloadShowsTheNewCertificate(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})

@@ -12,8 +12,8 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// A governor that panics takes its bucket away for a moment only. /health, the
-// metric of the alert, and the errors of clients say what happened.
+// A governor's panic interrupts its bucket only briefly. /health, the alert's metric and client
+// errors report it.
 func TestBucketWhoseGovernorPanics(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})
@@ -49,7 +49,7 @@ func TestBucketWhoseGovernorPanics(t *testing.T) {
 	if !<-shown {
 		t.Error("/health does not say that the bucket's governor failed")
 	}
-	// The fault is shown before the connections are cut.
+	// The failure is reported before the connections are aborted.
 	nodetest.Eventually(t, "a connection that nobody counts serves no more", func() bool {
 		_, err := client.ExecContext(t.Context(), "SELECT 1")
 		return err != nil

@@ -83,7 +83,7 @@ func (n *Node) countHTTP(_ net.Conn, s http.ConnState) {
 
 func (n *Node) serveHTTP() {
 	for _, p := range n.httpPorts {
-		// Health checks of balancers may begin as their connections for clients do.
+		// Load balancers may send a PROXY header with health checks too.
 		l := &proxyproto.Listener{Listener: p.listener, ConnPolicy: n.mayNameClient, ReadHeaderTimeout: p.server.ReadHeaderTimeout}
 		n.httpAccepts.Go(func() {
 			if err := p.server.Serve(l); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {

@@ -86,7 +86,7 @@ func fillPool(t *testing.T, n *nodetest.Node, server string) (clients []*sql.Con
 	return clients
 }
 
-// occupy has each client send a request that it never cancels. The result waits for their ends.
+// occupy sends a request on each client, and never cancels it. wait returns when all have ended.
 func occupy(t *testing.T, n *nodetest.Node, clients []*sql.Conn) (wait func()) {
 	t.Helper()
 	var running sync.WaitGroup

@@ -9,8 +9,8 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// A hundred connected clients with the defaults of their driver get on with five
-// connections: a client without an open transaction holds none.
+// A hundred clients with their driver's defaults share five connections, because a client needs
+// none outside a transaction.
 func TestIdleClientsHoldNoConnection(t *testing.T) {
 	t.Parallel()
 	const clients, backends = 100, 5

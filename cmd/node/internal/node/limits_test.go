@@ -13,7 +13,7 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// The server counts its sessions by itself: it is the witness of max_connections.
+// The server's own session count verifies max_connections independently.
 func TestWitness500ClientsOn20Connections(t *testing.T) {
 	s := nodetest.Server(t, sandbox.Options{LoginDelay: 5 * time.Millisecond})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 20, "app1"))
@@ -195,7 +195,7 @@ func TestWarmBackendCostsNoLogin(t *testing.T) {
 	}
 }
 
-// Connections that are opened ahead of need must fit the clients that come.
+// Connections opened for min_idle must be usable by the clients that arrive.
 func TestMinIdleConnectionsFitClients(t *testing.T) {
 	s := nodetest.Server(t, sandbox.Options{LoginDelay: 20 * time.Millisecond})
 	b := nodetest.Bucket("bucket-001", s, 10, "app1")

@@ -16,8 +16,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// shared starts a node with transaction pooling before a server with that number of
-// connections, with MiB of memory for results that are not read.
+// shared starts a node in transaction pooling with a connection limit, and with memory MiB for
+// buffering unread results.
 func shared(t *testing.T, connections, memory int, changes ...func(*configs.Config)) (*nodetest.Node, *sandbox.Server) {
 	t.Helper()
 	s := nodetest.Server(t, sandbox.Options{NoMARS: true})
@@ -89,7 +89,7 @@ func TestRequestsRunOnBranchesWhileAResultIsUnread(t *testing.T) {
 	}
 }
 
-// What changes the session, or asks for what is in it, is served in turn.
+// Requests that change or read session state run sequentially.
 func TestWhatTouchesTheSessionWaitsForItsTurn(t *testing.T) {
 	t.Parallel()
 	n, s := shared(t, 5, 256, withoutCatalog)
@@ -112,8 +112,8 @@ func TestWhatTouchesTheSessionWaitsForItsTurn(t *testing.T) {
 	}
 }
 
-// A request that changes rows is served in turn where it can be, for the sake of what it
-// leaves in the session. Where there is no room for that, it is served all the same.
+// A write runs on the client's own backend if possible, to preserve the session state that it sets.
+// If the open result cannot be buffered, the write runs on a branch instead.
 func TestBranchChangesRowsIfAResultCannotBeBuffered(t *testing.T) {
 	t.Parallel()
 	n, s := shared(t, 2, 4)
@@ -151,7 +151,7 @@ func TestBranchChangesRowsIfAResultCannotBeBuffered(t *testing.T) {
 	}
 }
 
-// Queries that run on branches take nothing from what the client has done before.
+// Queries on branches do not change the client's identity values.
 func TestIdentityValuesOutliveQueriesOnBranches(t *testing.T) {
 	t.Parallel()
 	n, s := shared(t, 3, 4, withoutCatalog)
@@ -196,7 +196,7 @@ func TestCancelsOnBranches(t *testing.T) {
 	whole(t, a)
 }
 
-// Clients that all have a result open, and ask for more, never wait for each other.
+// Clients that each have an open result and send further requests never deadlock.
 func TestClientsWithResultsOpenShareAFullBucket(t *testing.T) {
 	t.Parallel()
 	for memory, rounds := range map[int]int{256: 3, 4: 1} { // the results fit, or do not
@@ -245,8 +245,8 @@ func TestClientsWithResultsOpenShareAFullBucket(t *testing.T) {
 	}
 }
 
-// A client that reads one result, and has to queue for a connection to get the next, waits
-// for nothing that it has itself.
+// A client that has an open result and queues for another connection does not deadlock on its own
+// backend.
 func TestBranchResultsAreBufferedForQueuedRequests(t *testing.T) {
 	t.Parallel()
 	for memory, want := range map[int]refusal.Cause{256: 0, 4: refusal.UnreadResults} {
@@ -312,7 +312,7 @@ func TestServerSessionOfABranchDies(t *testing.T) {
 	whole(t, a)
 }
 
-// One client does not take a bucket's connections by asking for much at once.
+// One client's concurrent requests cannot exhaust a bucket's connections.
 func TestOneClientTakesFewConnections(t *testing.T) {
 	t.Parallel()
 	// One for the client's own requests, one for each of eight branches, and one for each

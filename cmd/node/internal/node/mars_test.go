@@ -35,7 +35,7 @@ func greet(t *testing.T, n *nodetest.Node) (*tdstest.Client, tds.PreLogin) {
 	return c, answer
 }
 
-// multiplexed logs a client in with MARS and returns what opens streams.
+// multiplexed logs in with MARS, and returns a function that opens streams.
 func multiplexed(t *testing.T, n *nodetest.Node, database string) (open func() *tdstest.Client) {
 	t.Helper()
 	return resumed(t, n, database, nil)
@@ -89,13 +89,12 @@ func number(t *testing.T, c *tdstest.Client, text string) string {
 	return got[0]
 }
 
-// bothPoolings runs a test on a node for each way to pool, with MiB of memory for
-// results that are not read.
+// bothPoolings runs a test in each pooling mode, with memory MiB for buffering unread results.
 func bothPoolings(t *testing.T, memory int, test func(t *testing.T, n *nodetest.Node, s *sandbox.Server)) {
 	for _, mode := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {
 		t.Run(string(mode), func(t *testing.T) {
 			t.Parallel()
-			// What the server can do itself does not matter.
+			// The server does not need to support MARS.
 			s := nodetest.Server(t, sandbox.Options{NoMARS: true})
 			c := nodetest.Config(nodetest.Bucket("bucket-001", s, 2, "app1"))
 			c.Proxy.Pooling, c.Proxy.MARSMemory = mode, memory
@@ -142,7 +141,7 @@ func packet(c *tdstest.Client) (size int, last bool, err error) {
 	return int(n), h.EOM(), err
 }
 
-// finish reads the rest of what begin has begun.
+// finish reads the rest of the response after begin.
 func finish(t *testing.T, c *tdstest.Client) (size int) {
 	t.Helper()
 	for {
@@ -186,7 +185,7 @@ func TestStreamsOfAClientAreOneSession(t *testing.T) {
 	})
 }
 
-// In transaction pooling a client with MARS holds nothing between its requests.
+// In transaction pooling, a MARS client keeps no backend between requests.
 func TestClientsWithMARSShareABackend(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})
@@ -256,8 +255,7 @@ func TestAttentionMeetsItsStream(t *testing.T) {
 	})
 }
 
-// What does not fit into memory costs the request that would have to wait for it,
-// and nothing else.
+// If a result exceeds the buffer, only the request that would have to wait for it fails.
 func TestResultsThatNobodyReadsAreBounded(t *testing.T) {
 	t.Parallel()
 	bothPoolings(t, 4, func(t *testing.T, n *nodetest.Node, _ *sandbox.Server) {

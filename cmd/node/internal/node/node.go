@@ -1,5 +1,5 @@
-// Package node is one running Sluice node: it owns all parts, and decides the
-// order in which they start and end.
+// Package node assembles a running Sluice node. It owns all components, and orders their startup
+// and shutdown.
 package node
 
 import (
@@ -69,33 +69,33 @@ type Node struct {
 	unlisted     directory.Unlisted
 
 	port        *clientPort
-	certificate atomic.Pointer[tls.Certificate]     // that clients are shown; nil without encryption
-	revocations atomic.Pointer[configs.Revocations] // by which those of clients are judged
-	background  sync.WaitGroup                      // what records the state
+	certificate atomic.Pointer[tls.Certificate]     // presented to clients; nil without encryption
+	revocations atomic.Pointer[configs.Revocations] // for checking client certificates
+	background  sync.WaitGroup                      // the node's background goroutines
 	httpPorts   []httpPort
 	httpAccepts sync.WaitGroup
 	httpClients atomic.Int64
 	sockets     *sockets.Sockets
 	addrs       map[string]net.Addr // see Addr
-	started     atomic.Bool         // clients are let in
-	leaving     atomic.Bool         // the node wants no more clients, and has said so
-	draining    atomic.Bool         // it takes none
+	started     atomic.Bool         // clients are accepted
+	leaving     atomic.Bool         // the node reports that it is not ready
+	draining    atomic.Bool         // the node accepts no new clients
 	operators   context.Context     // ends when the console closes
 	dismiss     context.CancelFunc
-	stop        chan struct{} // gets one when an operator wants the node to drain
+	stop        chan struct{} // signaled when an operator requests a drain
 	blind       bool
 	upgrade     upgradeState
 	// closedAtServers is set by Close if the servers confirmed the end of all connections.
 	closedAtServers bool
 }
 
-// Options are what a node takes beside its configuration.
+// Options are a node's inputs other than its configuration.
 type Options struct {
 	Log     *telemetry.Logger
-	Version string // of the program
+	Version string // of the binary
 	// Read reads the configuration again; nil: there is nothing to read.
 	Read func() (*configs.Config, error)
-	// Sockets are those that the process was given; nil for none.
+	// Sockets are the inherited listening sockets, or nil.
 	Sockets *sockets.Sockets
 	// Next starts the new version of an upgrade, or verifies that it can start later; nil: no upgrades.
 	Next func(context.Context, *Node) error
@@ -158,7 +158,7 @@ func newServer(cfg *configs.Config, log *telemetry.Logger, m *telemetry.Metrics,
 	}
 }
 
-// assemble makes the parts that need others.
+// assemble creates the components that depend on others.
 func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 	t, err := n.clientTLS()
 	if err != nil {
@@ -337,7 +337,7 @@ func whyOutside(v limits.View, firstStart time.Duration) string {
 	return "not part of the fleet: the ledger is " + ledger
 }
 
-// Close ends everything at once. It may be called at any stage of starting.
+// Close shuts the node down immediately. It may be called at any stage of startup.
 func (n *Node) Close() {
 	n.port.close()
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
@@ -372,6 +372,6 @@ const (
 	// parkAfter is how long a client is idle before its session gives up its
 	// goroutine. Shorter saves little memory and costs busy clients time.
 	parkAfter = time.Second
-	// closeTimeout bounds an orderly end.
+	// closeTimeout limits a graceful close.
 	closeTimeout = 10 * time.Second
 )

@@ -46,7 +46,7 @@ func TestReloadLeavesOthersAlone(t *testing.T) {
 	if after := nodetest.One[int](t, kept, "SELECT @@SPID"); after != before {
 		t.Errorf("session of an unchanged server changed from %d to %d", before, after)
 	}
-	nodetest.One[int](t, removed, "SELECT 1") // those who are in may finish
+	nodetest.One[int](t, removed, "SELECT 1") // connected clients may finish
 	if got := nodetest.One[string](t, n.Conn(t, "app3"), "SELECT DB_NAME()"); got != "app3" {
 		t.Errorf("new bucket: database %q", got)
 	}
@@ -152,14 +152,14 @@ func TestEndpoints(t *testing.T) {
 			t.Errorf("%s: %d %s", path, code, body)
 		}
 	}
-	// People are told where to look; a balancer that asks for / is not told that all is well.
+	// The root path lists the routes, but does not pass a load balancer's health check.
 	for port, want := range map[string]string{"health": "/debug/actors", "metrics": "/metrics"} {
 		if code, body := n.Get(t, port, "/"); code != http.StatusNotFound || !strings.Contains(body, want) {
 			t.Errorf("/ of the port for %s: %d %s", port, code, body)
 		}
 	}
 	var body string
-	nodetest.Eventually(t, "the client is idle again", func() bool { // which it is a moment after its answer
+	nodetest.Eventually(t, "the client is idle again", func() bool { // shortly after its response
 		_, body = n.Get(t, "health", "/debug/actors?kind=session&state=1&bucket=bucket-001")
 		return strings.Contains(body, `"phase": "idle"`)
 	})
@@ -266,7 +266,7 @@ func TestRolesOverHTTP(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		login func(*http.Request)
-		want  [4]int // to look, to end a client that is not there, to reload, to scrape
+		want  [4]int // status codes for viewing, killing an unknown client, reloading and scraping
 	}{
 		{"nobody", nobody, [4]int{401, 401, 401, 401}},
 		{"a wrong password", as("admin", "w"), [4]int{403, 403, 403, 403}},

@@ -13,10 +13,9 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// A server that stays away for seconds under load costs its clients time. Only
-// clients that had a request, or in session pooling a connection, at the server
-// when it went get an error; and after its return all are served. The bucket's tests
-// check in virtual time how soon that is.
+// A server outage of some seconds under load delays clients. Only those with a request in progress,
+// or with a connection in session pooling, get an error. All are served once the server recovers;
+// the bucket's tests check how soon, in virtual time.
 func TestServerAwayUnderLoad(t *testing.T) {
 	t.Parallel()
 	const clients = 20
@@ -27,7 +26,7 @@ func TestServerAwayUnderLoad(t *testing.T) {
 	for _, pooling := range []configs.PoolingMode{configs.PoolingTransaction, configs.PoolingSession} {
 		t.Run(string(pooling), func(t *testing.T) {
 			t.Parallel()
-			// While the server is away, no connection gets a port of this address.
+			// A separate address keeps other connections from taking the port during the outage.
 			s, err := sandbox.Start(sandbox.Options{Addr: "127.0.0.41:0", Logins: map[string]sandbox.Login{nodetest.User: {Password: nodetest.Password}}, Databases: []string{"app1"}})
 			if err != nil {
 				t.Fatal(err)
@@ -38,7 +37,7 @@ func TestServerAwayUnderLoad(t *testing.T) {
 
 			var (
 				mu         sync.Mutex
-				gone, back time.Time // when the server went, and when it was back
+				gone, back time.Time // start and end of the outage
 				noticed    time.Time // when the node had dropped its connections to it
 				served     = map[int]time.Time{}
 				hit        int // errors of those whose request or connection was at the server
@@ -126,8 +125,8 @@ func TestServerAwayUnderLoad(t *testing.T) {
 	}
 }
 
-// A server with fewer connections than the bucket may have takes no logins when they are
-// used up. Requests and logins wait for one of them, and /health says what the matter is.
+// A server whose connection limit is below the bucket's rejects logins when it is full. Requests
+// and logins then wait for a connection, and /health reports the cause.
 func TestServerWithoutRoom(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{MaxConnections: 2})
@@ -164,7 +163,7 @@ func TestServerWithoutRoom(t *testing.T) {
 	}
 }
 
-// The same holds for a node whose first login at the server finds it full.
+// Clients also wait if the server is already full at the node's first login.
 func TestServerWithoutRoomFromTheStart(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{MaxConnections: 1})
@@ -183,7 +182,7 @@ func TestServerWithoutRoomFromTheStart(t *testing.T) {
 	}
 }
 
-// Idle connections of others are closed for a login that finds no room beside them.
+// If the server is full, idle connections of other logins are closed to admit a new one.
 func TestServerWithoutRoomButIdleConnections(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{MaxConnections: 1, Databases: []string{"app1", "app2"}})

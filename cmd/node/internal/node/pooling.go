@@ -74,8 +74,8 @@ func (p *pool) hasSpareConnection() bool {
 	return g.Waiting.Load() == 0 && g.InUse() < g.Limit.Load()
 }
 
-// poolLogins returns the function that finds the kind of pooling for a login. A change does
-// not affect logins under way.
+// poolLogins returns the function that selects a login's pooling settings. A change does not affect
+// logins in progress.
 func (n *Node) poolLogins(c *configs.Config) func(*tds.Login7, *session.Bucket) (*session.TransactionSettings, *session.Observing) {
 	type way struct {
 		transaction *session.TransactionSettings

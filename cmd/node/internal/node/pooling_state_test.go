@@ -13,7 +13,7 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// sharedNode pools by transaction in front of one sandbox.
+// sharedNode starts a node in transaction pooling, in front of one emulator.
 func sharedNode(t *testing.T, limit int, o sandbox.Options, change func(*configs.Config)) *nodetest.Node {
 	t.Helper()
 	c := nodetest.Config(nodetest.Bucket("bucket-001", nodetest.Server(t, o), limit, "app1"))
@@ -48,7 +48,7 @@ func leased(t *testing.T, n *nodetest.Node) float64 {
 	return v
 }
 
-// What a procedure leaves behind is not in any text, but the server tells.
+// The server reports session state that a procedure creates and the SQL text does not show.
 func TestServerTellsOfUnseenState(t *testing.T) {
 	t.Parallel()
 	n := sharedNode(t, 3, sandbox.Options{}, func(c *configs.Config) { c.Pool.Procedures = configs.ProceduresTrust })
@@ -77,7 +77,7 @@ func TestServerTellsOfUnseenState(t *testing.T) {
 		t.Errorf("%v pins when the lock is given back", got)
 	}
 	nodetest.Eventually(t, "the backend is given back", func() bool { return leased(t, n) == 0 }) // b got no lock
-	// A transaction is not a reason to stay once it is over.
+	// A completed transaction does not pin.
 	if err := execute(t, a, "BEGIN TRAN CREATE TABLE t (v int) COMMIT"); err != nil {
 		t.Fatal(err)
 	}
@@ -90,7 +90,7 @@ func TestServerTellsOfUnseenState(t *testing.T) {
 	}
 }
 
-// After an error the options are asked for, and follow the client.
+// After an error, the node reads the options back and restores them on the client's next backend.
 func TestOptionsAfterAnError(t *testing.T) {
 	t.Parallel()
 	n := sharedNode(t, 2, sandbox.Options{}, nil)
@@ -109,7 +109,7 @@ func TestOptionsAfterAnError(t *testing.T) {
 	}
 }
 
-// A client that was seen to ask for what its last batch left is waited for.
+// A client that has read a value from its previous batch keeps its backend for later such reads.
 func TestReadersAreWaitedFor(t *testing.T) {
 	t.Parallel()
 	n := sharedNode(t, 3, sandbox.Options{}, func(c *configs.Config) { c.Pool.IdentityHold = 10 * time.Second })
@@ -117,7 +117,7 @@ func TestReadersAreWaitedFor(t *testing.T) {
 	if err := execute(t, a, "CREATE TABLE counted (v int) INSERT counted VALUES (1), (2), (3)"); err != nil {
 		t.Fatal(err)
 	}
-	if got := nodetest.One[int](t, a, "SELECT @@ROWCOUNT"); got != 3 { // held for its INSERT's sake
+	if got := nodetest.One[int](t, a, "SELECT @@ROWCOUNT"); got != 3 { // the INSERT's identity hold has kept the backend
 		t.Errorf("@@ROWCOUNT is %d", got)
 	}
 	for range 20 {
@@ -138,7 +138,7 @@ func TestReadersAreWaitedFor(t *testing.T) {
 	}
 }
 
-// A client comes back to its last backend as long as nobody else had it.
+// A client gets its last backend again if no other client has used it.
 func TestLastBackendIsPreferred(t *testing.T) {
 	t.Parallel()
 	n := sharedNode(t, 3, sandbox.Options{}, nil)
@@ -162,7 +162,7 @@ func TestLastBackendIsPreferred(t *testing.T) {
 	if got := nodetest.One[int](t, a, "SELECT CAST(SCOPE_IDENTITY() AS int)"); got != 1 {
 		t.Errorf("SCOPE_IDENTITY() is %d", got)
 	}
-	// Once another has had it, there is nothing to be seen of either.
+	// Once another client has used the backend, neither client's values are visible.
 	if err := execute(t, a, "INSERT numbered (v) VALUES (8)"); err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// A pin shows where it is looked for, and is gone when what it was for is.
+// A pin is visible to operators, and ends when its cause does.
 func TestPinsAreExplained(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})
@@ -56,7 +56,7 @@ func TestPinsAreExplained(t *testing.T) {
 	})
 }
 
-// Observing pools by session, and counts.
+// Observe mode uses session pooling, and counts would-be pins.
 func TestObserve(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})
@@ -96,7 +96,7 @@ func TestObserve(t *testing.T) {
 	}
 }
 
-// The identity of a row can be asked for in the next batch.
+// The next batch can read the identity value of an inserted row.
 func TestIdentityInTheNextBatch(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})
@@ -117,7 +117,7 @@ func TestIdentityInTheNextBatch(t *testing.T) {
 	}
 }
 
-// Routes and buckets pool their clients in their own ways, also after a reload.
+// Routes and buckets can have their own pooling settings, also after a reload.
 func TestPoolingOfRoutes(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})
@@ -181,7 +181,7 @@ func TestPoolingOfRoutes(t *testing.T) {
 	}
 }
 
-// reasons are all for which a client can be pinned.
+// reasons returns all pin reasons.
 func reasons() (all []statement.Reason) {
 	for r := statement.NoReason + 1; r.String() != "unknown"; r++ {
 		all = append(all, r)
@@ -189,7 +189,7 @@ func reasons() (all []statement.Reason) {
 	return all
 }
 
-// The configuration knows the reasons there are.
+// Package configs lists the same pin reasons as package statement.
 func TestConfiguredReasons(t *testing.T) {
 	t.Parallel()
 	for _, r := range reasons() {

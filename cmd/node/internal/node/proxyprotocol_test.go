@@ -18,7 +18,7 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// balancer connects for somebody else, and begins with what it says about that.
+// balancer imitates a load balancer, which begins each connection with a PROXY header.
 type balancer struct {
 	header string
 	net.Dialer
@@ -38,7 +38,7 @@ func proxyHeader(t *testing.T, version byte, command proxyproto.ProtocolVersionA
 		Version: version, Command: command, TransportProtocol: proxyproto.TCPv4,
 		SourceAddr: &net.TCPAddr{IP: net.IPv4(192, 0, 2, 7), Port: 4711}, DestinationAddr: &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1433},
 	}
-	if version == 2 { // balancers add much, as Amazon's and Azure's do
+	if version == 2 { // load balancers such as Amazon's and Azure's add extra fields
 		if err := h.SetTLVs([]proxyproto.TLV{{Type: proxyproto.PP2_TYPE_NOOP, Value: make([]byte, 300)}}); err != nil {
 			t.Fatal(err)
 		}
@@ -50,8 +50,8 @@ func proxyHeader(t *testing.T, version byte, command proxyproto.ProtocolVersionA
 	return string(b)
 }
 
-// A balancer that the node trusts tells where its clients are. That is what logs,
-// console and, if wanted, SQL Server then see.
+// A trusted load balancer supplies its clients' addresses, which then appear in logs, in the
+// console and optionally on SQL Server.
 func TestAddressesFromBalancers(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})

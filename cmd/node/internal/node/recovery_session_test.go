@@ -11,8 +11,8 @@ import (
 
 const serversSettings = `USE app2; SET LANGUAGE Deutsch; SET NOCOUNT ON; SET LOCK_TIMEOUT 1234; SET DATEFIRST 3; SET CONTEXT_INFO 0xAB01`
 
-// In session pooling it is the server that tells clients of their session, and that goes
-// on with it, also where others have had the connection before.
+// In session pooling, the server itself sends the recovery data and recovers the session, even if
+// other clients have used the connection before.
 func TestTheServersRecoveryPasses(t *testing.T) {
 	t.Parallel()
 	for _, like := range []string{"SqlClient", "JDBC"} {
@@ -67,7 +67,7 @@ func TestTheServersRecoveryPasses(t *testing.T) {
 	}
 }
 
-// A session is good for the kind of pooling that it was told in.
+// A session can be recovered only in the pooling mode that issued its recovery data.
 func TestSessionsDoNotChangeTheirPooling(t *testing.T) {
 	t.Parallel()
 	shared, own := twoNodes(t, func(c *configs.Config) { c.Proxy.Pooling = configs.PoolingSession })

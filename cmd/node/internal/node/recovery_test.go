@@ -27,12 +27,12 @@ const (
 	anotherKey  = "ZmVkY2JhOTg3NjU0MzIxMA=="
 )
 
-// recovering makes nodes promise recovery.
+// recovering enables session recovery.
 func recovering(c *configs.Config) {
 	c.Recovery.Key = recoveryKey
 }
 
-// newCarrier is one like Microsoft's driver for .NET ("SqlClient") or Java ("JDBC").
+// newCarrier imitates Microsoft's driver for .NET ("SqlClient") or Java ("JDBC").
 func newCarrier(t *testing.T, n *nodetest.Node, like string) *carrier {
 	t.Helper()
 	d := &carrier{t: t, Recovery: &tdstest.Recovery{Java: like == "JDBC"}, login: tds.Login7{
@@ -44,7 +44,7 @@ func newCarrier(t *testing.T, n *nodetest.Node, like string) *carrier {
 	return d
 }
 
-// connect logs in, with the session that there is.
+// connect logs in with the current recovery data, if any.
 func (d *carrier) connect(n *nodetest.Node) error {
 	c, err := tdstest.Dial(n.TDS().String())
 	if err != nil {
@@ -82,7 +82,7 @@ func (d *carrier) read(what string) tdstest.Response {
 	return r
 }
 
-// resume goes on with the session at a node.
+// resume recovers the session on a node.
 func (d *carrier) resume(n *nodetest.Node) error {
 	d.t.Helper()
 	_ = d.c.Close()
@@ -137,7 +137,7 @@ func TestClientsGoOnAtAnotherNode(t *testing.T) {
 			if want == fresh || d.Told != 1 {
 				t.Fatalf("the session is %s, after %d news", want, d.Told)
 			}
-			// Time and again, and with a context that needs several values.
+			// Recover repeatedly, with a context that needs several values.
 			for i, n := range []*nodetest.Node{b, b, a, b, a} {
 				if err := d.resume(n); err != nil {
 					t.Fatal(err)
@@ -212,7 +212,7 @@ func TestTiedSessionsAreNotRecoverable(t *testing.T) {
 	}
 }
 
-// The end of a response may lie in two packets, wherever it is cut.
+// The end of a response may be split across two packets at any offset.
 func TestNewsBehindRowsOfAllLengths(t *testing.T) {
 	t.Parallel()
 	a, b := twoNodes(t, nil)
@@ -291,7 +291,7 @@ func TestKeysChangeWithoutALoss(t *testing.T) {
 	}
 }
 
-// Without a key clients are promised nothing.
+// Without a key, session recovery is not offered.
 func TestNoPromiseWithoutAKey(t *testing.T) {
 	t.Parallel()
 	n := sharedNode(t, 2, sandbox.Options{}, nil)
@@ -301,7 +301,7 @@ func TestNoPromiseWithoutAKey(t *testing.T) {
 	}
 }
 
-// A client with MARS has one session, whichever of its streams was told of it.
+// A MARS client has one session, whichever stream received the recovery data.
 func TestClientsWithMARSGoOnAtAnotherNode(t *testing.T) {
 	t.Parallel()
 	a, b := twoNodes(t, nil)

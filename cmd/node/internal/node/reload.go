@@ -13,13 +13,12 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// ErrNoFiles means that there is nothing to read a configuration from again.
+// ErrNoFiles means that the node has no configuration files to reload.
 var ErrNoFiles = errors.New("this node has no configuration files")
 
-// Reload reads the configuration again, and applies what can change while the
-// node runs. If that cannot be read, or has mistakes, the running one stays.
-// It returns once the directory has been read again and is in force, or with
-// [directory.ErrStale] if everything else was applied.
+// Reload rereads the configuration and applies the reloadable settings. An unreadable or invalid
+// configuration changes nothing. Reload returns once the directory has been reread and is in
+// effect, or with [directory.ErrStale] if everything else was applied.
 func (n *Node) Reload() error {
 	_, err := n.ReloadAndDescribe()
 	return err

@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// Each reload tells what still waits for a restart, until that is taken back, and the
-// configuration that a node shows is the one it runs with.
+// Each reload reports the changes that still need a restart, until they are reverted. A node shows
+// the configuration that is in effect.
 func TestReloadTellsWhatWaitsForARestart(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})
@@ -19,7 +19,7 @@ func TestReloadTellsWhatWaitsForARestart(t *testing.T) {
 	n := nodetest.Start(t, c)
 	changed := *c
 	changed.Gossip.SecretKey, changed.Proxy.LoginTimeout = "bmV3", time.Minute
-	changed.Proxy.SessionTimeout = time.Hour // live
+	changed.Proxy.SessionTimeout = time.Hour // reloadable
 	told := func(next *configs.Config) int {
 		before := len(n.Log.String())
 		n.ReloadWith(t, next)

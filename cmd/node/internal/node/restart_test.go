@@ -9,8 +9,8 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// go-mssqldb has no session recovery, but its pool does not notice either that a node
-// was restarted: requests that cannot be written go out on another connection.
+// go-mssqldb has no session recovery, but its pool also hides a node restart: a request that cannot
+// be written is retried on another connection.
 func TestTheGoPoolGoesOnAfterARestart(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {

@@ -7,29 +7,28 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// room decides whether another client has room here. What is left of the files that
-// the process may open is for connections to servers, the HTTP ports, Redis and peers,
-// and for telling clients why they cannot stay.
+// room decides whether the node can admit another client. It reserves file descriptors for
+// backends, the HTTP ports, Redis and peers, and for sending errors to rejected clients.
 type room struct {
-	clients int // at a time, 0 for any number
-	files   int // that may be open, 0 for any number
+	clients int // maximum clients; 0: unlimited
+	files   int // maximum file descriptors; 0: unlimited
 
-	lastError time.Time // that was logged
+	lastError time.Time // when an error was last logged
 	errors    int       // since then
 }
 
 const (
-	// filesElsewhere are open whoever is connected, with some to spare.
+	// filesElsewhere is the number of descriptors needed regardless of clients, with a margin.
 	filesElsewhere = 96
-	// toldAtOnce is how many clients without room are told why at a time. Others are
+	// toldAtOnce limits the rejected clients that are sent an error concurrently. Others are just
 	// closed.
 	toldAtOnce = 32
 	// acceptErrorEvery is how often a failing accept is logged.
 	acceptErrorEvery = 10 * time.Second
 )
 
-// refuses returns why there is no room for another client beside those there are, and their
-// connections to servers; nil if there is. With tell it can be told.
+// refuses returns why another client cannot be admitted with these numbers of clients and backends,
+// or nil. tell means that the client can be sent the error.
 func (r *room) refuses(clients, backends int) (why *refusal.Error, tell bool) {
 	if r.clients > 0 && clients >= r.clients {
 		return &refusal.Error{Cause: refusal.TooManyClients, Detail: fmt.Sprintf("proxy.max_client_connections is %d", r.clients)}, clients < r.clients+toldAtOnce
@@ -42,7 +41,7 @@ func (r *room) refuses(clients, backends int) (why *refusal.Error, tell bool) {
 	return nil, false
 }
 
-// failed reports whether the failure of an accept is to be logged, and how many were not.
+// failed reports whether to log a failed accept, and how many failures were suppressed.
 func (r *room) failed(now time.Time) (log bool, more int) {
 	if now.Sub(r.lastError) < acceptErrorEvery {
 		r.errors++

@@ -20,10 +20,10 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// planted is a secret that is easy to find, and another one each time.
+// planted returns a distinct, easily searchable secret for each purpose.
 func planted(what string) string { return "Planted-" + what + "-7Qz!" }
 
-// shapesOf are the forms in which a secret could show.
+// shapesOf returns the encodings in which a secret could leak.
 func shapesOf(secret string) []string {
 	wide := tds.AppendUTF16(nil, secret)
 	obfuscated := bytes.Clone(wide) // as LOGIN7 has it (MS-TDS 2.2.6.4)
@@ -37,8 +37,8 @@ func shapesOf(secret string) []string {
 	return all
 }
 
-// TestNoSecretIsShown plants secrets wherever there can be one, uses them, rightly
-// and wrongly, and looks for them in all that a node says.
+// TestNoSecretIsShown sets every secret, uses each correctly and incorrectly, and searches all of
+// the node's output for them.
 func TestNoSecretIsShown(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{

@@ -16,8 +16,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// codeNode is a node before a sandbox with stored code in app1 and app2. The
-// connection goes past the node.
+// codeNode starts a node in front of an emulator with stored code in app1 and app2. The returned
+// connection bypasses the node.
 func codeNode(t *testing.T, limit int, definitions ...string) (*nodetest.Node, *sql.Conn) {
 	t.Helper()
 	s := nodetest.Server(t, sandbox.Options{Databases: []string{"app1", "app2"}})
@@ -47,8 +47,8 @@ func pinsOf(t *testing.T, n *nodetest.Node) string {
 	return strings.Join(out, " ")
 }
 
-// pinsAfter are the reasons that pin a new client after a batch, which may fail:
-// not all of these are something that the sandbox does.
+// pinsAfter returns the pin reasons of a new client after a batch. The batch may fail, because the
+// emulator does not support every statement.
 func pinsAfter(t *testing.T, n *nodetest.Node, text string) string {
 	t.Helper()
 	db := n.Open(t, "app1")
@@ -65,8 +65,8 @@ func pinsAfter(t *testing.T, n *nodetest.Node, text string) string {
 	return pins
 }
 
-// A key that a procedure has opened is open for the statements that follow, and
-// for nobody else's.
+// A key that a procedure opens stays open for that client's later statements, and for no other
+// client.
 func TestKeysOpenedByProcedures(t *testing.T) {
 	t.Parallel()
 	n, _ := codeNode(t, 2,
@@ -96,7 +96,7 @@ func TestKeysOpenedByProcedures(t *testing.T) {
 	}
 }
 
-// Code that leaves nothing pins nobody, whatever it looks like; a pin has its reason.
+// Code that leaves no session state never pins. Other code pins with the matching reason.
 func TestStoredCodeThatBinds(t *testing.T) {
 	t.Parallel()
 	n, _ := codeNode(t, 4,
@@ -142,7 +142,7 @@ func TestStoredCodeThatBinds(t *testing.T) {
 	}
 }
 
-// What a trigger leaves stays with the client whose statement fired it.
+// Session state set by a trigger stays with the client whose statement fired it.
 func TestTriggersThatSetContext(t *testing.T) {
 	t.Parallel()
 	n, _ := codeNode(t, 2,
@@ -161,7 +161,7 @@ func TestTriggersThatSetContext(t *testing.T) {
 	}
 }
 
-// Clients share one connection though procedures tell it who they are.
+// Clients share one connection even though procedures set their session context.
 func TestContextSetByProcedures(t *testing.T) {
 	t.Parallel()
 	n, _ := codeNode(t, 1,
@@ -215,7 +215,7 @@ func TestContextSetByProcedures(t *testing.T) {
 	}
 }
 
-// A definition that somebody changes past the node counts from the next look on.
+// A definition that is changed directly on the server takes effect at the next check.
 func TestChangedDefinitions(t *testing.T) {
 	t.Parallel()
 	n, direct := codeNode(t, 2, "CREATE PROCEDURE p AS SELECT 1", "CREATE TABLE t (a int)")
@@ -238,8 +238,8 @@ func TestChangedDefinitions(t *testing.T) {
 	}
 }
 
-// In a transaction no request waits for a lookup. What ran there is read meanwhile, and
-// what a client changes through the node counts at once.
+// In a transaction, no request waits for a lookup: the code is read in the background. A change
+// made through the node takes effect immediately.
 func TestStoredCodeInTransactions(t *testing.T) {
 	t.Parallel()
 	n, _ := codeNode(t, 2, "CREATE PROCEDURE quiet AS SELECT 1", "CREATE PROCEDURE opens AS OPEN SYMMETRIC KEY k DECRYPTION BY CERTIFICATE c")

@@ -19,9 +19,9 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// 5,000 clients log in within 2 s where 50 connections may be open, each of which takes
-// the server 50 ms: every client is served or gets an error that explains why not.
-// The bucket's tests check in virtual time that this happens within proxy.login_wait.
+// 5,000 clients log in within 2 s, with a limit of 50 connections that each take 50 ms to open.
+// Every client is served or gets an explanatory error. The bucket's tests check in virtual time
+// that this happens within proxy.login_wait.
 func TestProgramStormOfLogins(t *testing.T) {
 	if testing.Short() {
 		t.Skip("5,000 clients take a while")
@@ -93,13 +93,13 @@ func TestProgramStormOfLogins(t *testing.T) {
 	if served < clients/10 || st.PeakConnections > 50 {
 		t.Error("too few were served, or too many connections were open")
 	}
-	if peak > 2<<30 { // of clients and server too, with the race detector
+	if peak > 2<<30 { // includes the clients, the server and the race detector
 		t.Errorf("%d MB were in use", peak>>20)
 	}
 }
 
-// A node that has no files left for clients says so, to them and in few lines, and its
-// health port answers.
+// A node that is out of file descriptors sends clients an error, logs only a few lines, and still
+// answers health checks.
 func TestOutOfFiles(t *testing.T) {
 	var before syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &before); err != nil {
@@ -137,8 +137,8 @@ func TestOutOfFiles(t *testing.T) {
 	}
 }
 
-// TLS handshakes wait for a place, get it, and give it back, also when they fail or the
-// client sends nothing.
+// TLS handshakes queue for a handshake slot and release it, even if they fail or the client sends
+// nothing.
 func TestHandshakesWaitForAPlace(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})

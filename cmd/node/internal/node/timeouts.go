@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// timeouts returns the function that gives a session its client's time-outs; nil if the
-// configuration has none.
+// timeouts returns the function that gives a session its client's timeouts, or nil if none are
+// configured.
 func timeouts(r *configs.Router) func(session.Client) *session.Timeouts {
 	c := r.Config()
 	if c.ShortestTimeout() == 0 {
@@ -19,7 +19,7 @@ func timeouts(r *configs.Router) func(session.Client) *session.Timeouts {
 		bucket      string
 		user, route int
 	}
-	var known sync.Map // by place: most clients have the same time-outs as others
+	var known sync.Map // by place, because most clients have the same timeouts
 	return func(who session.Client) *session.Timeouts {
 		at := place{who.Bucket, r.MatchUser(who.User), r.MatchRoute(configs.Login{
 			ServerName: serverHost(who.Server), Database: who.Database, User: who.User, AppName: who.App, ReadOnly: who.ReadOnly,

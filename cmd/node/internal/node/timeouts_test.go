@@ -15,8 +15,8 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// What a driver sees of a transaction that was rolled back while it was idle: the
-// reason, and a connection that its pool does not keep.
+// After an idle transaction is rolled back, the driver gets the reason, and its pool discards the
+// connection.
 func TestTimeoutsThroughDriver(t *testing.T) {
 	t.Parallel()
 	short, never := 200*time.Millisecond, time.Duration(0)
@@ -44,7 +44,7 @@ func TestTimeoutsThroughDriver(t *testing.T) {
 		nodetest.Eventually(t, "it is rolled back", func() bool { return strings.Contains(n.Log.String(), "reason=idle_transaction_timeout") })
 		_, err := tx.ExecContext(t.Context(), "INSERT INTO late VALUES (4712)")
 		wantCause(t, err, refusal.IdleTransactionTimeout)
-		_ = tx.Rollback() // has nothing to end
+		_ = tx.Rollback() // already rolled back
 		if rows := nodetest.One[int](t, db, "SELECT COUNT(*) FROM late"); rows != 0 {
 			t.Errorf("%s: %d rows of the transaction are left", pooling, rows)
 		}

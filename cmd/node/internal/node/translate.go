@@ -17,10 +17,10 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// This file turns configuration into what the actors take; they know nothing
-// of configuration files.
+// This file translates the configuration into the actors' own types, because they do not import
+// configs.
 
-// target is how to reach a bucket's server.
+// target returns the connection settings for a bucket's server.
 func target(c *configs.Config, b configs.EffectiveBucket) (*backend.Target, error) {
 	t := &backend.Target{
 		Bucket: b.ID, Address: b.Addr(), FailoverAddresses: b.FailoverHosts, KeepAlive: c.Proxy.ClientKeepAlive,
@@ -34,7 +34,7 @@ func target(c *configs.Config, b configs.EffectiveBucket) (*backend.Target, erro
 	}
 	name := b.BackendTLS.ServerName
 	if name == b.Host {
-		name = "" // after a redirect it is another
+		name = "" // a redirect changes the name
 	}
 	if net.ParseIP(b.Host) != nil {
 		t.ServerName = name // Azure SQL finds the server by its name, wherever it was reached
@@ -66,8 +66,8 @@ func target(c *configs.Config, b configs.EffectiveBucket) (*backend.Target, erro
 	return t, nil
 }
 
-// acceptSHA1 makes crypto/tls accept signatures with SHA-1. It has only this
-// switch for it, which holds for the process from now on.
+// acceptSHA1 makes crypto/tls accept SHA-1 signatures. The only switch for that applies to the
+// whole process from then on.
 func acceptSHA1() error {
 	const name, on = "GODEBUG", "tlssha1=1"
 	was := os.Getenv(name)
@@ -97,9 +97,8 @@ func matching(c *configs.Config) backend.Match {
 	}
 }
 
-// warmLogin is the login for min_idle connections, if the bucket has
-// credentials of its own. It has that shape until a client with the same
-// credentials has shown its own.
+// warmLogin returns the login for min_idle connections, if the bucket has its own credentials. Its
+// options apply until a client logs in with the same credentials and supplies its own.
 func warmLogin(b configs.EffectiveBucket, keytab *credential.Holder) *tds.Login7 {
 	if !b.HasLogin() || b.MinIdle == 0 {
 		return nil
@@ -186,6 +185,5 @@ func mapping(c *configs.Config, creds *session.Credentials, k *keytabs.Set) sess
 	return m
 }
 
-// product is the version that PRELOGIN answers name before it is known which
-// server a client will get: SQL Server 2022.
+// product is the version in PRELOGIN responses, which precede routing: SQL Server 2022.
 var product = tds.ProductVersion{Major: 16, Build: 1000}

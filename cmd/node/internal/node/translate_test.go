@@ -8,11 +8,11 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// TestTargetNames: a server has a name for its login and one for its
-// certificate, and neither is the client's.
+// A target has one server name for the login and one for the certificate. Neither comes from the
+// client.
 func TestTargetNames(t *testing.T) {
 	for _, tc := range []struct{ host, configured, login, certificate string }{
-		{"db.example", "", "db.example", ""}, // empty: that of the machine that is reached
+		{"db.example", "", "db.example", ""}, // empty: the name of the dialed host
 		{"db.example", "db.example", "db.example", ""},
 		{"db.example", "cert.example", "db.example", "cert.example"},
 		{"10.1.2.3", "", "10.1.2.3", ""},
@@ -30,7 +30,7 @@ func TestTargetNames(t *testing.T) {
 	}
 }
 
-// TestOldServersAreAllowed: a bucket may allow what the others do not.
+// A bucket can allow old servers even if other buckets do not.
 func TestOldServersAreAllowed(t *testing.T) {
 	t.Setenv("GODEBUG", "http2client=1")
 	c := configs.Defaults()

@@ -12,8 +12,8 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// slowToEnd passes connections on to a server, which hears of their end only
-// after a while: like a server that hangs, or one behind a broken network.
+// slowToEnd relays connections to a server and delays their close, to imitate a hung server or a
+// broken network.
 func slowToEnd(t *testing.T, server net.Addr, after time.Duration) *net.TCPAddr {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -42,7 +42,7 @@ func slowToEnd(t *testing.T, server net.Addr, after time.Duration) *net.TCPAddr 
 				_ = s.(*net.TCPConn).CloseWrite()
 			})
 			wg.Go(func() {
-				_, _ = io.Copy(c, s) // ends when the server has let go of it
+				_, _ = io.Copy(c, s) // ends when the server closes the connection
 				s.Close()
 				c.Close()
 			})
@@ -51,8 +51,8 @@ func slowToEnd(t *testing.T, server net.Addr, after time.Duration) *net.TCPAddr 
 	return l.Addr().(*net.TCPAddr)
 }
 
-// A connection that the server still has keeps its slot, however long ago it was
-// closed here: the limit is what the server sees.
+// A closed connection keeps its slot for as long as the server still has it, because the limit
+// applies to the server's count.
 func TestSlotOfAConnectionThatTheServerStillHas(t *testing.T) {
 	t.Parallel()
 	const late = 2500 * time.Millisecond

@@ -19,7 +19,7 @@ func twoLogins() map[string]sandbox.Login {
 	return map[string]sandbox.Login{nodetest.User: {Password: nodetest.Password}, "app": {Password: nodetest.Password}}
 }
 
-// What users may reach, and how many of their clients and connections there may be.
+// Each user's access restrictions and client and connection limits are enforced.
 func TestUsersHaveTheirBounds(t *testing.T) {
 	t.Parallel()
 	one := nodetest.Server(t, sandbox.Options{Logins: twoLogins(), Databases: []string{"app1", "app2"}})
@@ -64,8 +64,8 @@ func TestUsersHaveTheirBounds(t *testing.T) {
 	nodetest.Eventually(t, "there is room for another", func() bool { return ping("app1", "app") == nil })
 }
 
-// Clients of one address, and logins of an address or a user, have theirs. The test does not
-// run in parallel, because other tests would slow its logins.
+// Clients per address, and logins per address or user, are limited. The test does not run in
+// parallel, because other tests would slow its logins.
 func TestStormsHaveTheirBounds(t *testing.T) {
 	for name, tt := range map[string]struct {
 		set  func(*configs.Config)
@@ -120,8 +120,8 @@ func wantNumbers(t *testing.T, err error, numbers ...int32) {
 	}
 }
 
-// A storm of wrong passwords hardly reaches the server, and clients with the right one are
-// served meanwhile.
+// Few of a flood of wrong passwords reach the server, and clients with the right password are still
+// served.
 func TestWrongPasswordsAreHeldOff(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{Logins: twoLogins(), LoginDelay: 5 * time.Millisecond})
@@ -173,8 +173,8 @@ func TestWrongPasswordsAreHeldOff(t *testing.T) {
 	}
 }
 
-// An application with a wrong password does not keep out one with the right password
-// of the same user, though both have one address and the server has accepted neither.
+// An application with a wrong password does not block one with the same user's right password, even
+// if both have the same address and neither has logged in yet.
 func TestWrongPasswordKeepsNobodyOut(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{Logins: twoLogins()})

@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// inDatabase counts the sessions in a database, in a batch that wants it alone.
+// inDatabase counts the sessions in a database, from a batch that needs exclusive access.
 func inDatabase(t *testing.T, via *net.TCPAddr, database, wanted string) int {
 	t.Helper()
 	db := nodetest.Open(t, nodetest.DSN(via, "master"))
@@ -24,7 +24,7 @@ func notReached(text string) string {
 	return " IF 1 = 0 EXEC('" + strings.ReplaceAll(text, "'", "''") + "')"
 }
 
-// leave has a client come to a database and go.
+// leave connects a client to a database and disconnects it.
 func leave(t *testing.T, via *net.TCPAddr, database string) {
 	t.Helper()
 	db := nodetest.Open(t, nodetest.DSN(via, database))
@@ -34,8 +34,7 @@ func leave(t *testing.T, via *net.TCPAddr, database string) {
 	}
 }
 
-// A client that needs a database alone does not meet the connections that others
-// have left.
+// Idle pooled connections do not block a client that needs exclusive access to a database.
 func TestDatabaseIsLetGo(t *testing.T) {
 	t.Parallel()
 	for _, pooling := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {
@@ -47,7 +46,7 @@ func TestDatabaseIsLetGo(t *testing.T) {
 			c.DefaultBucket, c.Proxy.Pooling = "bucket-001", pooling
 			n := nodetest.Start(t, c)
 			via := n.TDS()
-			// Each has a database of its own: one that was let go of stays empty for a while.
+			// Each case has its own database, because a vacated database stays empty for a while.
 			leaveIdle := func(database string) {
 				t.Helper()
 				leave(t, via, database)
@@ -71,7 +70,7 @@ func TestDatabaseIsLetGo(t *testing.T) {
 					t.Errorf("%d connections after %s", got, order)
 				}
 			}
-			// A database that is gone refuses its logins, though others have been in it.
+			// Logins to a dropped database fail, even though earlier ones succeeded.
 			leaveIdle("app7")
 			if _, err := nodetest.Open(t, nodetest.DSN(via, "master")).ExecContext(t.Context(), "DROP DATABASE app7"); err != nil {
 				t.Fatal(err)
@@ -83,7 +82,7 @@ func TestDatabaseIsLetGo(t *testing.T) {
 	}
 }
 
-// So do those that other nodes keep.
+// Idle connections on other nodes are closed too.
 func TestDatabaseIsLetGoByAllNodes(t *testing.T) {
 	t.Parallel()
 	r := nodetest.NewFleet(t, 20)

@@ -91,7 +91,7 @@ func (s moves) merge(other moves) moves {
 	return s.with(slices.Collect(maps.Values(other.byTenant))...)
 }
 
-// with returns the moves after those of news that are later.
+// with returns s merged with the entries of news that are newer.
 func (s moves) with(news ...move) moves {
 	changed := false
 	for _, m := range news {

@@ -19,7 +19,7 @@ const (
 	maxName = 128
 )
 
-// Node is one node's part in an order.
+// Node is one node's result of a command.
 type Node struct {
 	Name string
 	session.PausedClients
@@ -52,7 +52,7 @@ func check(p session.Pause) error {
 	return nil
 }
 
-// Order is an operator's order to begin a pause.
+// Order is a PAUSE command.
 type Order struct {
 	session.Pause
 	By    string
@@ -92,9 +92,9 @@ func (p *Pauses) Pause(ctx context.Context, o Order) ([]Node, error) {
 	return nodes, nil
 }
 
-// origin returns the bucket from which a tenant may be about to move, "" if that is not certain.
-// A database's move cannot begin without all nodes, so it is spared the pause if one is missing.
-// Other pauses are of use on some nodes too.
+// origin returns the bucket from which a tenant may be about to move, or "" if that is uncertain. A
+// database's move needs all nodes, so its pause fails if one is missing. Other pauses are useful
+// even on only some nodes.
 func (p *Pauses) origin(ctx context.Context, o Order) (string, error) {
 	switch o.Kind {
 	case session.PauseDatabase:

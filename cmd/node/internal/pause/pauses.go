@@ -103,7 +103,7 @@ func (p *Pauses) Doubt() {
 	p.doubt()
 }
 
-// doubt needs mu.
+// doubt marks the record as possibly outdated. mu must be held.
 func (p *Pauses) doubt() {
 	p.doubts++
 	p.waiting = time.Time{}
@@ -112,8 +112,8 @@ func (p *Pauses) doubt() {
 	}
 }
 
-// lapsed reports whether other nodes may have stopped counting this one, and then begins the doubt.
-// A process that was frozen runs requests before it learns of its exclusion in any other way.
+// lapsed reports whether other nodes may have excluded this one, and if so calls doubt. A process
+// that was frozen would otherwise run requests before it learns of its exclusion.
 func (p *Pauses) lapsed() bool {
 	if !p.o.Fleet.Lapsed() {
 		return false
@@ -166,8 +166,8 @@ func (p *Pauses) Run(ctx context.Context) {
 	}
 }
 
-// standing returns the number of doubts, and whether the node is among those that PAUSE calls. Such
-// a node reads what PAUSE has stored or gets the call.
+// standing returns the number of calls of Doubt, and whether PAUSE would call this node. Such a
+// node either reads the stored pause or receives the call.
 func (p *Pauses) standing() (doubts uint64, member bool) {
 	p.mu.Lock()
 	doubts = p.doubts
@@ -205,8 +205,8 @@ func (p *Pauses) poll(ctx context.Context) error {
 	return p.caughtUp(doubts, storeErr, peers)
 }
 
-// caughtUp ends the doubt if a poll that began after some number of doubts has made the record
-// complete. The store alone does not show that: it may have lost data.
+// caughtUp marks the node current if a poll, begun at that count of doubts, has completed the
+// record. Reading the store is not enough, because it may have lost data.
 func (p *Pauses) caughtUp(doubts uint64, storeErr error, peers peerCounts) (err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -235,7 +235,7 @@ func (p *Pauses) caughtUp(doubts uint64, storeErr error, peers peerCounts) (err 
 	return err
 }
 
-// update merges the store, this node's copy and an order, and puts the result into both.
+// update merges the store, this node's copy and a command's changes, and writes the result to both.
 func (p *Pauses) update(ctx context.Context, order record) error {
 	merged, err := p.store.sync(ctx, p.snapshot().merge(order))
 	if err == nil {
@@ -266,7 +266,7 @@ func (p *Pauses) snapshot() record {
 	return record{}
 }
 
-// adopt merges news into the copy, puts the result in force, saves it and returns it.
+// adopt merges an update into the copy, and then applies, saves and returns the result.
 func (p *Pauses) adopt(ctx context.Context, news record) record {
 	p.adopting.Lock()
 	before := p.snapshot()

@@ -42,8 +42,8 @@ func (r record) merge(other record) record {
 	return r
 }
 
-// serial returns the serial of a new order about a pause, which follows all known ones. It leaves
-// a gap, so that it also follows a RESUME of a known pause that this node has missed.
+// serial returns a serial for a new command on a pause, higher than all known ones. It leaves a
+// gap, so that it also follows a RESUME of a known pause that this node has missed.
 func (r record) serial(p session.Pause, nowMilli int64) int64 {
 	serial := max(nowMilli, r.moves.byTenant[p.Key()].Version+2)
 	if n := len(r.pauses); n > 0 {

@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/fleet"
 )
 
-// Resume is an operator's order to end a pause.
+// Resume is a RESUME command.
 type Resume struct {
 	session.Pause
 	By    string
@@ -38,8 +38,8 @@ func (p *Pauses) Resume(ctx context.Context, o Resume) ([]Node, error) {
 	if !known || last.Resumed {
 		return alreadyResumed(o, r, a, known)
 	}
-	// For a tenant, the order ends exactly this pause, however late it arrives. Other ends count as
-	// new, because no move takes their place once they are among the oldest.
+	// For a tenant, the command ends exactly this pause, however late it arrives. Other kinds get a
+	// new serial, because no move record replaces their entry when the oldest ones are dropped.
 	end := entry{Pause: last.Pause, Serial: last.Serial + 1, By: o.By, At: time.Now().UTC(), Resumed: true}
 	if !isTenant(o.Pause) {
 		end.Serial = r.serial(o.Pause, end.At.UnixMilli())
@@ -69,8 +69,8 @@ func (p *Pauses) Resume(ctx context.Context, o Resume) ([]Node, error) {
 	return p.exchange(ctx, answerWithin, o.Pause, news...).nodes(home.Bucket, end.Bucket != ""), nil
 }
 
-// moves reports whether the order may end a move. Only a pause that certainly was none leaves no
-// record, and so leaves the tenant's mapping free to change.
+// moves reports whether the tenant may have moved during the pause. A move is recorded unless the
+// tenant certainly stayed; without a record, its mapping remains free to change.
 func (o Resume) moves(pause entry, home session.Home) bool {
 	if o.Kind == session.PauseUser { // most users are not routed by their name
 		return o.To != "" || pause.From != "" && pause.From != home.Bucket

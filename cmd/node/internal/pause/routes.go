@@ -65,8 +65,8 @@ func (p *Pauses) routes(ctx context.Context, pause session.Pause, logins []sessi
 
 // survey is where the nodes route the clients of a pause.
 type survey struct {
-	// logins are the one that has nothing but what the pause names, and then those of connected
-	// clients, because routes may depend on more than that name.
+	// logins begins with a login that has only the paused name. Those of connected clients follow,
+	// because routes may depend on other fields too.
 	logins  []session.Client
 	replies []routesReply
 	silent  string

@@ -22,11 +22,11 @@ const (
 	maxResumed = 256
 )
 
-// entry is the last order about one pause.
+// entry is the latest command for one pause.
 type entry struct {
 	session.Pause
-	// Serial orders the entries of one pause. It starts from the time in milliseconds, so that an
-	// order still counts as the newer one if Redis has lost its data.
+	// Serial orders the entries of one pause. It starts from the time in milliseconds, so that a later
+	// command still wins if Redis has lost its data.
 	Serial  int64     `json:"serial"`
 	By      string    `json:"by"`
 	At      time.Time `json:"at"`
@@ -42,16 +42,16 @@ func (e entry) move() move {
 	return move{Pause: e.Pause, Home: e.Home, Version: e.Serial, By: e.By, At: e.At, Inherited: e.Bucket != "" && e.Server == ""}
 }
 
-// compareEntries is a total order in which the later order comes last. Of two concurrent ones, the
-// pause wins.
+// compareEntries is a total order in which the later command comes last. Of two concurrent
+// commands, the pause wins.
 func compareEntries(a, b entry) int {
 	return cmp.Or(cmp.Compare(a.Serial, b.Serial), compareBools(!a.Resumed, !b.Resumed), strings.Compare(string(a.Kind), string(b.Kind)),
 		strings.Compare(a.Name, b.Name), strings.Compare(a.Bucket, b.Bucket), strings.Compare(a.By, b.By), a.At.Compare(b.At),
 		strings.Compare(a.From, b.From), strings.Compare(a.Server, b.Server))
 }
 
-// state has the last order about each pause, oldest first. It is never changed in place. States can
-// be merged in any order and any number of times, so every node can repair the store.
+// state has the latest command for each pause, oldest first. It is immutable. States can be merged
+// in any order and any number of times, so every node can repair the store.
 type state []entry
 
 func (s state) find(p session.Pause) (entry, bool) {

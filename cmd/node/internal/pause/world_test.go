@@ -32,7 +32,7 @@ type testNode struct {
 	disk     *[]byte
 	handlers map[string]fleet.Handler
 	err      error // of calls to it
-	unlisted bool  // the fleet has excluded it, so its right has run out
+	unlisted bool  // the fleet has excluded it, so its slots have expired
 	noStore  bool
 }
 

@@ -15,19 +15,19 @@ type action struct {
 	mask                     uint64
 }
 
-// What the kernel does without asking the process: SIG_DFL and SIG_IGN.
+// The signal dispositions SIG_DFL and SIG_IGN.
 const (
 	byDefault = 0
 	ignore    = 1
 )
 
-// Ignore has the process, and the program that follows it by exec, ignore signals.
-// signal.Ignore would do, but a signal that arrives during that call ends the process
-// (golang/go#20748). Here Go's own handler stays as it is for those that are under way.
+// Ignore ignores signals in this process and in any binary that it executes. With signal.Ignore, a
+// signal that arrives during the call kills the process (golang/go#20748). This function leaves
+// Go's handler intact for signals that are already being delivered.
 func Ignore(signals ...syscall.Signal) error { return set(ignore, signals) }
 
-// restore has signals end the process. The kernel drops them for the first process of a
-// container if that has no handler, so there Go's own stays.
+// restore makes the signals terminate the process again. PID 1 of a container keeps Go's handler,
+// because the kernel drops its unhandled signals.
 func restore(signals ...syscall.Signal) error {
 	if os.Getpid() == 1 {
 		return nil

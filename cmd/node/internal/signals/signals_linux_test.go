@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The first process of a container learns of an order that would end any other.
+// PID 1 of a container notices a signal that would terminate any other process.
 func TestNoSignalIsLostInAContainer(t *testing.T) {
 	c := child("restores")
 	c.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID}

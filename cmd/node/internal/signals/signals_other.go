@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// Ignore has the process, and the program that follows it by exec, ignore signals.
+// Ignore ignores signals in this process and in any binary that it executes.
 func Ignore(signals ...syscall.Signal) error {
 	for _, s := range signals {
 		signal.Ignore(s)
@@ -15,7 +15,7 @@ func Ignore(signals ...syscall.Signal) error {
 	return nil
 }
 
-// restore has signals end the process.
+// restore makes the signals terminate the process again.
 func restore(signals ...syscall.Signal) error {
 	for _, s := range signals {
 		signal.Reset(s)

@@ -36,8 +36,7 @@ func child(does string) *exec.Cmd {
 	return c
 }
 
-// followWhileTheyCome has another program take the place of this one, which gets
-// signals all the time.
+// followWhileTheyCome executes another binary while signals arrive continuously.
 func followWhileTheyCome() error {
 	for _, s := range []syscall.Signal{syscall.SIGHUP, syscall.SIGUSR2} {
 		came := make(chan os.Signal, 1)
@@ -63,7 +62,7 @@ func TestNoSignalEndsTheProcess(t *testing.T) {
 	}
 }
 
-// awaitOne gets SIGTERM before or after it has asked whether that came.
+// awaitOne receives SIGTERM before or after it checks for the signal.
 func awaitOne(before bool) (told bool, err error) {
 	came := Await(syscall.SIGTERM)
 	end := func() error { return syscall.Kill(os.Getpid(), syscall.SIGTERM) }
@@ -92,7 +91,7 @@ func toldAfterRestore() bool {
 	}
 }
 
-// The order to end reaches this program, or ends the process before the next one begins.
+// SIGTERM is either noticed, or terminates the process before the new binary starts.
 func TestNoSignalIsLost(t *testing.T) {
 	for range 20 {
 		for _, when := range []string{"before", "after"} {

@@ -37,8 +37,8 @@ type Sockets struct {
 type socket struct {
 	file *os.File
 	addr *net.TCPAddr
-	// systemd has the socket open as well: it can neither be closed from here nor
-	// opened again, so its file stays for whenever the port is to be served.
+	// systemd means that systemd has the socket open too. The node can neither close nor rebind the
+	// port, so it keeps the file for listening again.
 	systemd bool
 }
 
@@ -85,7 +85,7 @@ func Inherited() (*Sockets, error) {
 	return s, nil
 }
 
-// maxSockets is more than a node has ports.
+// maxSockets exceeds the number of ports of any node.
 const maxSockets = 64
 
 // open takes over a descriptor, which child processes do not inherit.
@@ -138,8 +138,8 @@ func (s *Sockets) Listen(lc *net.ListenConfig, address string) (net.Listener, er
 	return &listener{l.(*net.TCPListener), lc.KeepAliveConfig}, nil
 }
 
-// covers reports whether a socket at that address is what the configuration
-// asks for. Only the system knows what a name stands for.
+// covers reports whether a socket bound to have satisfies the configured host. It does not resolve
+// host names.
 func covers(have net.IP, host string) bool {
 	want := net.ParseIP(host)
 	switch {
@@ -177,7 +177,7 @@ func (s *Sockets) Leave(l net.Listener) error {
 		return fmt.Errorf("%s cannot be handed over", l.Addr())
 	}
 	if slices.ContainsFunc(s.given, func(one socket) bool { return one.addr.Port == addr.Port }) {
-		return nil // its file is there
+		return nil // its file is already kept
 	}
 	f, err := duplicate(conn)
 	if err != nil {
@@ -197,8 +197,8 @@ func (s *Sockets) Close() {
 	s.given, s.left = nil, nil
 }
 
-// listener is an inherited socket that does for its connections what a
-// net.ListenConfig would have it do.
+// listener is an inherited socket that applies a net.ListenConfig's settings to accepted
+// connections.
 type listener struct {
 	*net.TCPListener
 	keepAlive net.KeepAliveConfig

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// handed is the socket of a new port as a program before this one left it.
+// handed opens a socket as if it were inherited from the previous version.
 func handed(t *testing.T) (address, word string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -30,7 +30,7 @@ func handed(t *testing.T) (address, word string) {
 	return l.Addr().String(), strconv.Itoa(fd)
 }
 
-// answered connects, and has l accept that.
+// answered connects to address, and checks that l accepts the connection.
 func answered(t *testing.T, l net.Listener, address string) {
 	t.Helper()
 	c, err := net.Dial("tcp", address)
@@ -78,7 +78,7 @@ func TestClientsWaitForTheNextProgram(t *testing.T) {
 	}
 	_ = c.Close()
 	answered(t, l, address)
-	// It is the node's own: closed, the port refuses, and can be opened again.
+	// The node owns the socket: once closed, the port refuses connections and can be reopened.
 	_ = l.Close()
 	if c, err := net.Dial("tcp", address); err == nil {
 		c.Close()

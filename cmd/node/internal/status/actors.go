@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 )
 
-// Actor is one actor.
+// Actor describes a running actor.
 type Actor struct {
 	ID       actor.ID      `json:"id"`
 	Kind     string        `json:"kind"`
@@ -33,7 +33,7 @@ func actorOf(i actor.Info) Actor {
 	}
 }
 
-// ErrNoActor means that an actor has ended, or never was.
+// ErrNoActor means that an actor has stopped or never existed.
 var ErrNoActor = errors.New("no such actor")
 
 // Actor returns one actor with its state.
@@ -64,13 +64,13 @@ type ActorQuery struct {
 	State        bool // with their state
 }
 
-// ErrOrder names the orders there are.
+// ErrOrder is the error for an unknown sort order.
 var ErrOrder = errors.New("sort must be id, queued, handled, dropped, busy or age; sessions can also be sorted by wait or pinned")
 
-// sessionOrders are those that only sessions have.
+// sessionOrders are the sort orders that apply only to sessions.
 var sessionOrders = map[string]session.Order{"wait": session.ByWait, "pinned": session.ByPinned}
 
-// orders are those of all actors.
+// orders are the sort orders for all actors.
 var orders = map[string]func(a, b actor.Info) int{
 	"id":      func(a, b actor.Info) int { return cmp.Compare(a.ID, b.ID) },
 	"queued":  func(a, b actor.Info) int { return cmp.Compare(b.Queued, a.Queued) },
@@ -83,7 +83,7 @@ var orders = map[string]func(a, b actor.Info) int{
 // Actors returns the first actors of a kind, and how many more there are. It
 // keeps no more than q.Limit of them at any time.
 func (n *Node) Actors(ctx context.Context, q ActorQuery) (found []Actor, left int, err error) {
-	n.scans.Lock() // one scan at a time, however many look on
+	n.scans.Lock() // one scan at a time, for any number of viewers
 	defer n.scans.Unlock()
 	if by, ok := sessionOrders[q.Order]; ok && q.Kind == "session" {
 		found, left = n.sessions(ctx, q, by)
@@ -113,7 +113,7 @@ func (n *Node) Actors(ctx context.Context, q ActorQuery) (found []Actor, left in
 		if q.State {
 			s, err := n.Sessions.System.Inspect(ctx, i.ID)
 			if err != nil && !errors.Is(err, actor.ErrNotInspectable) {
-				continue // gone, or too busy to say
+				continue // stopped, or too busy to reply
 			}
 			a.State = s
 		}
@@ -122,8 +122,8 @@ func (n *Node) Actors(ctx context.Context, q ActorQuery) (found []Actor, left in
 	return found, all - len(first), nil
 }
 
-// bucketOfActor is the bucket of an actor. Sessions are looked at without asking
-// their actors: there may be many.
+// bucketOfActor returns an actor's bucket. It reads sessions without messaging their actors,
+// because there may be many.
 func (n *Node) bucketOfActor(ctx context.Context, q ActorQuery, i actor.Info) string {
 	if q.Kind == "session" {
 		s, _ := n.Sessions.Look(i.ID)

@@ -11,17 +11,16 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 )
 
-// An audit compares the counts that the parts of a node keep of the same things. A difference
-// that lasts is a fault of the node. Two kinds can be repaired safely: sessions whose client
-// has gone, and connections that they left behind. A slot that only seems to be free stays
-// taken, since the limit must hold.
+// An audit checks that the counts of a node's components agree. A persistent difference is a bug.
+// Two kinds can be repaired safely: sessions whose client has disconnected, and the connections
+// that they leaked. A leaked slot stays reserved, because releasing it could exceed the limit.
 
 // Finding is a kind of difference.
 type Finding int
 
 // Findings.
 const (
-	SlotWithoutConnection   Finding = iota // counted as open, and nothing is known of it
+	SlotWithoutConnection   Finding = iota // counted as open, but no such connection is known
 	ConnectionWithoutSlot                  // known, and not counted as open
 	ConnectionWithoutClient                // leased to a session that does not exist
 	ActorWithoutSocket                     // a session whose client has gone
@@ -42,22 +41,22 @@ func (c *Findings) Each(f func(kind string, count *atomic.Uint64)) {
 	}
 }
 
-// difference is one thing that was found.
+// difference is one inconsistency.
 type difference struct {
 	what    Finding
 	bucket  string
 	session actor.ID // 0 if it does not concern a session
 }
 
-// accounts are what the parts of a node said at about the same time.
+// accounts are snapshots of a node's components, taken at about the same time.
 type accounts struct {
 	buckets []bucket.Info
 	lost    []session.Lost
-	known   func(actor.ID) bool // a session of that id is there
+	known   func(actor.ID) bool // reports whether the session exists
 }
 
-// differences returns how large each difference is. Some are of the moment, since the
-// parts were asked one after the other.
+// differences returns the size of each difference. Some are transient, because the snapshots are
+// taken sequentially.
 func (a accounts) differences() map[difference]int {
 	found := map[difference]int{}
 	for _, b := range a.buckets {
@@ -108,7 +107,7 @@ const (
 	lostAfter = 5 * time.Minute
 )
 
-// Audit compares the node's accounts with each other until ctx ends.
+// Audit runs periodic consistency checks until ctx ends.
 func (n *Node) Audit(ctx context.Context, log *slog.Logger) {
 	tick := time.NewTicker(auditEvery)
 	defer tick.Stop()
@@ -136,11 +135,11 @@ func (n *Node) Audit(ctx context.Context, log *slog.Logger) {
 		}
 		for d := range a.told {
 			if d.what == ConnectionWithoutClient {
-				_ = governors[d.bucket].Tell(bucket.Ended(d.session)) // else the next audit does
+				_ = governors[d.bucket].Tell(bucket.Ended(d.session)) // on failure, the next audit retries
 			}
 		}
 		for _, l := range now.lost {
-			if !l.Holds { // nobody else can need it
+			if !l.Holds { // it has no backend that another client could need
 				n.Sessions.Discard(l.ID)
 			}
 		}

@@ -30,8 +30,8 @@ func TestAuditFindsWhatLasts(t *testing.T) {
 		now  accounts
 		want map[difference]int
 	}{
-		{sound, none}, {faulty, none}, {sound, none}, // of the moment
-		{faulty, none}, {faulty, all}, {faulty, none}, // once
+		{sound, none}, {faulty, none}, {sound, none}, // transient
+		{faulty, none}, {faulty, all}, {faulty, none}, // reported once
 		{sound, none}, {faulty, none}, {faulty, all}, // again
 	} {
 		if got := a.lasting(step.now.differences()); !maps.Equal(got, step.want) {

@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/pause"
 )
 
-// Health is the answer of /health.
+// Health is the response of /health.
 type Health struct {
 	Status  string         `json:"status"`        // ok, degraded, outside, draining
 	Why     string         `json:"why,omitempty"` // it is outside or draining
@@ -30,13 +30,13 @@ type Health struct {
 	Kerberos  []string          `json:"kerberos_problems,omitempty"`
 }
 
-// BucketHealth is how one bucket of the node is.
+// BucketHealth is the health of one of the node's buckets.
 type BucketHealth struct {
 	ID      string `json:"id"`
 	Status  string `json:"status"` // ok, unreachable, full (it takes no logins), paused, disabled, restarting
 	Address string `json:"address"`
 	Error   string `json:"error,omitempty"`
-	MinIdle string `json:"min_idle_refused,omitempty"` // why the bucket's own login is put off
+	MinIdle string `json:"min_idle_refused,omitempty"` // why the bucket's own login is backing off
 	Open    int64  `json:"open"`
 	Idle    int64  `json:"idle"`
 	InUse   int64  `json:"in_use"`
@@ -49,8 +49,7 @@ type BucketHealth struct {
 	LimitInForce int64 `json:"limit_in_force,omitempty"`
 }
 
-// Health returns how the node is, from what backend logins have come to last: no
-// connection is opened to ask.
+// Health returns the node's health, based on the latest backend logins. It opens no connection.
 func (n *Node) Health() Health {
 	h := Health{
 		Status: "ok", Node: n.Name(), Version: n.Version, Uptime: time.Since(n.Started).Round(time.Second).String(), Started: n.Started,
@@ -94,7 +93,7 @@ func (n *Node) Health() Health {
 	return h
 }
 
-// Health returns how the bucket is.
+// Health returns the bucket's health.
 func (b Bucket) Health() BucketHealth {
 	g := b.Gauges
 	h := BucketHealth{

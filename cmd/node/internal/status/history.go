@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/actors/workload"
 )
 
-// History is how the last minutes were, oldest first, for charts.
+// History holds the time series of the last minutes, oldest first, for charts.
 type History struct {
 	EveryMS  int64     `json:"every_ms"`
 	InUse    []float64 `json:"in_use"`
@@ -17,7 +17,7 @@ type History struct {
 	Clients  []float64 `json:"clients"`
 	Requests []float64 `json:"requests_s"`
 	Errors   []float64 `json:"errors_s"`
-	Served   []float64 `json:"served_ms"` // of a request, on average
+	Served   []float64 `json:"served_ms"` // average duration of a request
 	Waited   []float64 `json:"waited_ms"`
 }
 
@@ -27,7 +27,7 @@ const (
 	rateOver    = time.Minute / recordEvery
 )
 
-// record is how the node stood at one moment; the counts are since its start.
+// record is one sample of the node's state. Its counters are cumulative since startup.
 type record struct {
 	at                            time.Time
 	inUse, open, waiting, clients int64
@@ -75,8 +75,8 @@ func (n *Node) record() record {
 	return r
 }
 
-// rate is how many requests of a bucket came each second of the last minute; now is how
-// many there were until now.
+// rate returns a bucket's requests per second over the last minute. now is its current request
+// count.
 func (h *history) rate(bucket string, now uint64) float64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -105,7 +105,7 @@ func (n *Node) History() History {
 	return historyOf(append(all, now))
 }
 
-// historyOf makes rates of the counts between each record and the one before.
+// historyOf computes rates from the counters of consecutive records.
 func historyOf(all []record) History {
 	h := History{EveryMS: recordEvery.Milliseconds()}
 	for i, r := range all {

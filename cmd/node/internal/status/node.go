@@ -1,5 +1,5 @@
-// Package status reads how a running node stands: its buckets, clients, actors
-// and fleet. The console and the HTTP pages show the same of it.
+// Package status reads the state of a running node: its buckets, clients, actors and fleet. The
+// console and the HTTP pages both use it.
 package status
 
 import (
@@ -20,7 +20,7 @@ import (
 	"sluice.internal/sluice.git/internal/storedcode"
 )
 
-// Node is a running node, to be looked at.
+// Node provides access to the state of a running node.
 type Node struct {
 	Sessions *session.Server
 	Fleet    *fleet.Fleet
@@ -32,20 +32,20 @@ type Node struct {
 	Routes   func() Routes
 	// Condition is Draining, Outside, or OK.
 	Condition func() Condition
-	// Unready is why the node wants no traffic, "" if it does.
+	// Unready returns why the node is not ready for clients, or "".
 	Unready func() string
-	// Revocations are the lists by which clients' certificates are judged, nil for none.
+	// Revocations returns the revocation lists for client certificates, or nil.
 	Revocations func() *configs.Revocations
 	// Kerberos returns the recent failures to obtain tickets.
 	Kerberos func() []string
-	// Tables are what SHOW answers, by name.
+	// Tables are the views of SHOW, by name.
 	Tables map[string]View
 
 	Findings Findings // of audits
 	// Replaced is set when an upgrade has passed the node's ports to a new process.
 	Replaced atomic.Bool
 
-	scans    sync.Mutex // held by whoever looks at all sessions
+	scans    sync.Mutex // held during a scan of all sessions
 	overview cachedOverview
 	history  history
 }
@@ -71,7 +71,7 @@ type Bucket struct {
 	Code     *storedcode.Library
 }
 
-// Name is the node's own, proxy.instance_id.
+// Name returns the node's proxy.instance_id.
 func (n *Node) Name() string { return n.Sessions.Node }
 
 // bucketsNamed returns the bucket with an id, or all for "".
@@ -93,8 +93,7 @@ func (n *Node) inspect(ctx context.Context, b Bucket) bucket.Info {
 	return i
 }
 
-// Leaving is how many connections of a bucket in use are from before the last
-// RECONNECT.
+// Leaving counts a bucket's connections that are in use and predate the last RECONNECT.
 func (n *Node) Leaving(ctx context.Context, b Bucket) int {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -108,7 +107,7 @@ func (n *Node) clients(ctx context.Context, q Query) (found []session.Info, more
 	return found, more
 }
 
-// explainWaits adds why those of list that wait for a backend do.
+// explainWaits adds the wait reason to each client in list that waits for a backend.
 func (n *Node) explainWaits(ctx context.Context, list []session.Info) {
 	known := map[string]bucket.Info{}
 	byID := map[string]Bucket{}
@@ -138,7 +137,7 @@ func (n *Node) explainWaits(ctx context.Context, list []session.Info) {
 	}
 }
 
-// Kinds sums over the actors of each kind.
+// Kinds returns the totals for each kind of actor.
 func (n *Node) Kinds() []Kind {
 	var kinds []Kind
 	for _, k := range n.Sessions.System.Totals() {
@@ -148,7 +147,7 @@ func (n *Node) Kinds() []Kind {
 	return kinds
 }
 
-// Kind sums over the actors of a kind.
+// Kind holds the totals for one kind of actor.
 type Kind struct {
 	Kind     string `json:"kind"`
 	Count    int    `json:"count"`

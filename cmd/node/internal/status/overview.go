@@ -36,8 +36,8 @@ type Overview struct {
 	madeSince time.Time
 }
 
-// cachedOverview keeps the last one for a moment, so that its cost does not grow
-// with the number of those who look on.
+// cachedOverview caches the Overview briefly, so that its cost does not grow with the number of
+// viewers.
 type cachedOverview struct {
 	mu   sync.Mutex
 	last *Overview
@@ -46,12 +46,12 @@ type cachedOverview struct {
 
 const (
 	overviewFor     = 500 * time.Millisecond
-	overviewShare   = 20  // it is kept for this many times as long as it took to make
-	overviewRows    = 12  // of those who wait, hold and are pinned
-	overviewBuckets = 100 // those with the most to do
+	overviewShare   = 20  // cache lifetime, as a multiple of the time to build it
+	overviewRows    = 12  // per list of waiting, connection-holding and pinned clients
+	overviewBuckets = 100 // the busiest ones
 )
 
-// Overview returns how the node is now, or was a moment ago.
+// Overview returns the node's current state, which may be briefly cached.
 func (n *Node) Overview(ctx context.Context) *Overview {
 	n.overview.mu.Lock()
 	defer n.overview.mu.Unlock()
@@ -100,9 +100,8 @@ func (t *Table) column(name string) int {
 	return -1
 }
 
-// longest keeps the n rows that have most in the first of the columns, and
-// where that is the same in the next. If there are no more than n they keep
-// their order. It returns how many were left out.
+// longest keeps the n rows with the highest values in the first column; later columns break ties. A
+// table of at most n rows keeps its order. It returns the number of dropped rows.
 func (t *Table) longest(n int, columns ...string) (left int) {
 	if len(t.Rows) <= n && len(columns) > 1 {
 		return 0

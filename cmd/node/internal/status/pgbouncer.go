@@ -10,7 +10,7 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// The tables that PgBouncer has too, for people who know them from there.
+// This file has the SHOW tables that correspond to PgBouncer's.
 
 func showDatabases(_ context.Context, n *Node, q Query) Table {
 	t := NewTable("name", "bucket", "host", "port:i", "force_user", "pool_mode", "min_pool_size:i", "max_connections:i", "current_connections:i", "waiting:i", "paused:b", "disabled:b")
@@ -50,10 +50,10 @@ func (r Routes) databasesOf(b configs.EffectiveBucket, wanted string) []string {
 	return append(b.Databases, fmt.Sprintf("(%d in the directory)", r.Directory.Mapping.Count(b.ID)))
 }
 
-// maxUsers bounds how many logins are told apart: clients may invent them.
+// maxUsers limits the distinct logins in a list, because clients can send any name.
 const maxUsers = 10_000
 
-// others stands for the names that a list does not tell apart.
+// others stands for the names beyond a list's limit.
 const others = "(others)"
 
 func showUsers(_ context.Context, n *Node, q Query) Table {

@@ -66,7 +66,7 @@ func (n *Node) find(q Query, order session.Order, also func(session.Info) bool) 
 	if len(q.Where) > 0 || also != nil {
 		match = func(c session.Info) bool { return q.Where.MatchesClient(c) && (also == nil || also(c)) }
 	}
-	n.scans.Lock() // one scan at a time, however many look on
+	n.scans.Lock() // one scan at a time, for any number of viewers
 	defer n.scans.Unlock()
 	found, all := n.Sessions.Find(q.Bucket, order, q.Rows, match)
 	return found, all - len(found)

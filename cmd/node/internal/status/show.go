@@ -15,10 +15,10 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// View makes one of the tables that SHOW and /debug/actors?show= answer with.
+// View builds a table for SHOW and /debug/actors?show=.
 type View func(context.Context, *Node, Query) Table
 
-// Views returns them by name.
+// Views returns all views by name.
 func Views() map[string]View {
 	return map[string]View{
 		"buckets": showBuckets, "pools": showPools, "clients": showClients, "backends": showBackends, "queue": showQueue,
@@ -150,7 +150,7 @@ func showBackends(ctx context.Context, n *Node, q Query) Table {
 	return t
 }
 
-// pinWords are pins in a few words.
+// pinWords returns a short description of pins.
 func pinWords(pins []session.PinInfo) string {
 	words := make([]string, len(pins))
 	for i, p := range pins {
@@ -217,7 +217,7 @@ func showNodes(ctx context.Context, n *Node, q Query) Table {
 // nodesTable is SHOW NODES of a fleet.
 func nodesTable(rep *fleet.Report, q Query) Table {
 	t := newNodesTable()
-	// By process: a node that was restarted is listed beside what it was before.
+	// Keyed by process, because a restarted node is listed beside its previous process.
 	members := map[limits.Process]fleet.NodeReport{}
 	for _, m := range rep.Nodes {
 		members[limits.Process(m.Process)] = m

@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/fleet"
 )
 
-// For a minute gossip lists what a restarted node was before, too.
+// For a minute, gossip also lists the previous process of a restarted node.
 func TestRestartedNodeIsAlive(t *testing.T) {
 	for name, nodes := range map[string][]fleet.NodeReport{
 		"the former process last":  {{Node: "node-1", Process: "node-1#2", State: "alive", Version: "v2"}, {Node: "node-1", Process: "node-1#1", State: "left", Version: "v1"}},

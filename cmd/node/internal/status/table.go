@@ -14,11 +14,11 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Table is what SHOW answers, over TDS and over HTTP.
+// Table is the result of SHOW, over TDS or HTTP.
 type Table session.ConsoleResult
 
-// NewTable makes a table with columns written as name:type, of which the types
-// are i, f and b for whole numbers, fractions and truth values; texts have none.
+// NewTable returns a table whose columns are given as name:type. The type is i (integer), f (float)
+// or b (boolean), and is omitted for text.
 func NewTable(columns ...string) Table {
 	var t Table
 	kinds := map[string]tds.ResultKind{"i": tds.ResultInt, "f": tds.ResultFloat, "b": tds.ResultBit}
@@ -29,7 +29,7 @@ func NewTable(columns ...string) Table {
 	return t
 }
 
-// Add appends a row. Whole numbers may have any type.
+// Add appends a row. It accepts any integer type.
 func (t *Table) Add(values ...any) {
 	for i, v := range values {
 		switch v := v.(type) {
@@ -57,7 +57,7 @@ func Text(v any) string {
 	return fmt.Sprint(v)
 }
 
-// WriteText writes the table for people.
+// WriteText writes the table in human-readable form.
 func (t Table) WriteText(w io.Writer) {
 	width := make([]int, len(t.Columns))
 	for i, c := range t.Columns {
@@ -91,7 +91,7 @@ func (t Table) WriteText(w io.Writer) {
 	}
 }
 
-// WriteCSV writes the table with its columns in the first line.
+// WriteCSV writes the table as CSV with a header line.
 func (t Table) WriteCSV(w io.Writer) error {
 	c := csv.NewWriter(w)
 	rec := make([]string, len(t.Columns))

@@ -31,7 +31,7 @@ func showStats(_ context.Context, n *Node, q Query) Table {
 	return t
 }
 
-// millis are milliseconds with the fractions that matter.
+// millis returns d in milliseconds, rounded for display.
 func millis(d time.Duration) float64 {
 	return float64(d.Round(10*time.Microsecond)) / float64(time.Millisecond)
 }
@@ -79,7 +79,7 @@ func showStatements(_ context.Context, n *Node, q Query) Table {
 	return t
 }
 
-// with adds a text that is new and not empty.
+// with appends s unless it is empty or already in list.
 func with(list []string, s string) []string {
 	if s == "" || slices.Contains(list, s) {
 		return list
@@ -94,7 +94,7 @@ func percent[T int64 | float64 | time.Duration](part, of T) float64 {
 	return float64(int(1000*float64(part)/float64(of)+0.5)) / 10
 }
 
-// Tenants returns those who have waited, used or failed most, with what is under way.
+// Tenants ranks the tenants by wait time, use or errors, including work in progress.
 func (n *Node) Tenants(by tenantstats.Measure, limit int) tenantstats.Ranking {
 	return n.Sessions.Metrics.Tenants.Top(by, limit, func(yield func(tenantstats.Live)) {
 		n.census(func(s session.Standing) {
@@ -107,7 +107,7 @@ func (n *Node) Tenants(by tenantstats.Measure, limit int) tenantstats.Ranking {
 
 func showTenants(_ context.Context, n *Node, q Query) Table {
 	t := NewTable("of_pool_pct:f", "used_ms:i", "waited_ms:i", "errors:i", "bucket", "user", "database", "app")
-	r := n.Tenants(tenantstats.Use, math.MaxInt) // those of one bucket may use little
+	r := n.Tenants(tenantstats.Use, math.MaxInt) // all tenants, because those of one bucket may rank low
 	for _, row := range r.Tenants {
 		if q.Bucket == "" || q.Bucket == row.Bucket {
 			t.Add(percent(row.Used, r.Total), int64(1000*row.Used), int64(1000*row.Waited), int64(row.Errors), row.Bucket, row.Login, row.Database, row.App)
@@ -152,7 +152,7 @@ func poolingModes(c *configs.Config) map[string]configs.PoolingMode {
 	return modes
 }
 
-// reason is why a client has the connection that it has, and what can be done.
+// reason returns why a client has a connection, and the remedy.
 func reason(d session.Doing, mode configs.PoolingMode) (why, help string) {
 	switch {
 	case d.NotPooled != "":
@@ -174,7 +174,7 @@ func reason(d session.Doing, mode configs.PoolingMode) (why, help string) {
 // recentEviction is how long SHOW POOLING recommends sharing databases after it would have saved a login.
 const recentEviction = time.Minute
 
-// showPooling lists what each connection is taken for.
+// showPooling lists why connections are in use.
 func showPooling(_ context.Context, n *Node, q Query) Table {
 	type key struct{ bucket, why string }
 	type group struct {
@@ -183,7 +183,7 @@ func showPooling(_ context.Context, n *Node, q Query) Table {
 		apps     []string
 		help     string
 	}
-	const apps = 4 // are named
+	const apps = 4 // maximum number of application names
 	all, stalls := map[key]*group{}, map[string]*stall{}
 	modes := poolingModes(n.Config())
 	n.work(func(d session.Doing) {
@@ -244,7 +244,7 @@ func showPooling(_ context.Context, n *Node, q Query) Table {
 	return t
 }
 
-// showClient is all there is to tell of one client.
+// showClient shows all details of one client.
 func showClient(ctx context.Context, n *Node, q Query) Table {
 	if q.Client == 0 {
 		return showClients(ctx, n, q)

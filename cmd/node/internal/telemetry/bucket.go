@@ -25,15 +25,14 @@ type BucketMetrics struct {
 	Pins     session.PinMetrics
 
 	set      bucketSet
-	counters *counterCache // made when they first count
+	counters *counterCache // created on first use
 	apps     *appNames
 	prepared sync.Once
 	code     sync.Once
 }
 
-// bucketSet creates a bucket's instruments and remembers their names. For a
-// bucket that is not served any more it creates instruments that nobody sees:
-// its last clients may still be there.
+// bucketSet creates a bucket's instruments and records their names. A removed bucket may still have
+// clients, so it gets instruments that are not exported.
 type bucketSet struct {
 	m  *Metrics
 	id string
@@ -62,7 +61,7 @@ func (b bucketSet) gauge(metric string, v *atomic.Int64) {
 	b.gaugeOf(metric, "", func() float64 { return float64(v.Load()) })
 }
 
-// gaugeOf returns a gauge that is set if f is nil.
+// gaugeOf returns a gauge that reads f, or a settable gauge if f is nil.
 func (b bucketSet) gaugeOf(metric, labels string, f func() float64) *metrics.Gauge {
 	name, served := b.name(metric, labels)
 	if !served {
@@ -176,8 +175,8 @@ func (b bucketSet) session(lazy *counterCache) *session.BucketMetrics {
 	return s
 }
 
-// ShowPrepared adds what a bucket's store of prepared statements does. Calls after
-// the first have no effect.
+// ShowPrepared adds the metrics of a bucket's prepared statement store. Calls after the first have
+// no effect.
 func (b *BucketMetrics) ShowPrepared(s *prepared.Store) {
 	b.prepared.Do(func() { b.set.prepared(s) })
 }
@@ -204,15 +203,15 @@ func (m *Metrics) Forget(id string) {
 	}
 }
 
-// census is what is counted of a bucket's sessions.
+// census holds the counts of a bucket's sessions.
 type census struct {
 	states                       map[string]int
 	inTransaction                int
 	oldestTransaction, oldestPin time.Duration
 }
 
-// writeSessions looks at every session: their number by state costs them
-// nothing while nobody asks.
+// writeSessions counts the sessions by state at scrape time, so that sessions need not maintain the
+// counts.
 func writeSessions(w io.Writer, n *status.Node) {
 	all := map[string]*census{}
 	buckets := n.Buckets()

@@ -1,7 +1,7 @@
 package telemetry
 
-// What the tests of running nodes need: they are outside of this package, since
-// nodes import it.
+// Exports for the tests that run nodes. Those are in an external package, because node imports this
+// one.
 var (
 	ByFamily   = byFamily
 	FamilyOf   = familyOf

@@ -7,10 +7,8 @@ import (
 	"strings"
 )
 
-// expose writes samples, which come without metadata and in any order, as
-// Prometheus wants them: by family, each with its HELP and TYPE from the
-// reference. Of the runtime's and the process's metrics only those of the
-// reference are written.
+// expose groups unordered samples by family, as Prometheus requires, and adds HELP and TYPE from
+// the reference. It omits runtime and process metrics that the reference does not list.
 func expose(w io.Writer, samples []byte) {
 	known := byFamily()
 	lines := map[string][][]byte{}

@@ -34,8 +34,7 @@ type Metrics struct {
 	names map[string][]string // by bucket, to be dropped with it
 }
 
-// Bounds of the histograms, in seconds: 1-2.5-5 where quantiles are read off,
-// wider above.
+// Histogram bounds in seconds: steps of 1, 2.5 and 5 where quantiles matter, and wider ones above.
 var (
 	waitBounds  = []float64{0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 20, 30, 60}
 	queryBounds = []float64{0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60}
@@ -60,7 +59,7 @@ func NewMetrics() *Metrics {
 		Tenants: tenantstats.NewTable(),
 	}
 	for _, reason := range []string{"login_timeout", "hung_up", "protocol", "tls", "encryption", "strict_disabled", "network", "no_route", "max_client_connections", "out_of_files"} {
-		m.Sessions.Dropped(reason) // so that the first one shows as a rise
+		m.Sessions.Dropped(reason) // starts at 0, so that the first event shows as an increase
 	}
 	return m
 }
@@ -82,7 +81,7 @@ func (m *Metrics) Redis(operation, result string, took time.Duration) {
 	m.set.GetOrCreatePrometheusHistogramExt(fmt.Sprintf("proxy_redis_seconds{operation=%q}", operation), redisBounds).Update(took.Seconds())
 }
 
-// Watch adds what is read off the node whenever somebody asks.
+// Watch adds the metrics that are read from the node at scrape time.
 func (m *Metrics) Watch(n *status.Node) {
 	gauge := func(name string, f func() float64) { m.set.NewGauge(name, f) }
 	gauge("proxy_clients_connected", func() float64 { return float64(m.Sessions.Clients.Load()) })
@@ -119,7 +118,7 @@ func bit(b bool) float64 {
 	return 0
 }
 
-// watchTLS adds what there is to tell of encryption towards clients.
+// watchTLS adds the metrics for client TLS.
 func (m *Metrics) watchTLS(c *tls.Config) {
 	if c == nil {
 		return
@@ -134,7 +133,7 @@ func (m *Metrics) watchTLS(c *tls.Config) {
 	m.set.NewGauge("proxy_tls_certificate_expiry_timestamp_seconds", func() float64 { return float64(certificateExpiry(c).Unix()) })
 }
 
-// certificateExpiry is when the certificate that clients are shown expires.
+// certificateExpiry returns when the certificate presented to clients expires.
 func certificateExpiry(c *tls.Config) time.Time {
 	cert, err := c.GetCertificate(&tls.ClientHelloInfo{})
 	if err != nil || cert.Leaf == nil {

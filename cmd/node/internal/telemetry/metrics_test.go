@@ -25,7 +25,7 @@ type sample struct {
 
 var labelPair = regexp.MustCompile(`([a-zA-Z_]+)="((?:[^"\\]|\\.)*)"`)
 
-// parseSamples reads the text format, by the whole of name and labels.
+// parseSamples parses the text format into a map keyed by name and labels.
 func parseSamples(t *testing.T, text string) map[string]sample {
 	t.Helper()
 	all := map[string]sample{}
@@ -57,7 +57,7 @@ func scrape(t *testing.T, n *nodetest.Node) map[string]sample {
 	return parseSamples(t, text)
 }
 
-// everything is a node that shows as many metrics as one can.
+// everything starts a node that exports as many metrics as possible.
 func everything(t *testing.T) *nodetest.Node {
 	t.Helper()
 	r := nodetest.NewFleet(t, 5)
@@ -78,8 +78,7 @@ func everything(t *testing.T) *nodetest.Node {
 	return n
 }
 
-// What nodes show is in the reference, with the labels that it says, and what
-// is in the reference is shown.
+// The exported metrics and their labels match the reference exactly.
 func TestMetricsAreThoseOfTheReference(t *testing.T) {
 	observing := nodetest.Config(nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{}), 2, "app1"))
 	observing.Proxy.Pooling = configs.PoolingObserve
@@ -109,15 +108,15 @@ func TestMetricsAreThoseOfTheReference(t *testing.T) {
 		}
 	}
 	for name, f := range known {
-		// TestRevokedCertificatesAreRefused reads what needs revocation lists, TestDirectoryOutage
-		// what needs a directory.
+		// TestRevokedCertificatesAreRefused covers the CRL metrics, and TestDirectoryOutage the
+		// directory's.
 		if !shown[name] && f.When != "system" && f.When != "crl" && f.When != "directory" {
 			t.Errorf("%s is not shown", name)
 		}
 	}
 }
 
-// Prometheus' own tool finds nothing to complain of.
+// The metrics pass promtool's checks.
 func TestPromtoolAcceptsMetrics(t *testing.T) {
 	promtool, err := exec.LookPath("promtool")
 	if err != nil {

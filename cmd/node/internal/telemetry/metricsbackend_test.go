@@ -86,7 +86,7 @@ func movesOfBackends(t *testing.T, seen *account) {
 	})
 }
 
-// movesOfIdleBackends is what shows of backends that nobody uses.
+// movesOfIdleBackends checks the metrics of idle backends.
 func movesOfIdleBackends(t *testing.T, seen *account) {
 	s := nodetest.Server(t, sandbox.Options{})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 5, "app1"))
@@ -176,8 +176,7 @@ func movesOfTransactionPooling(t *testing.T, seen *account) {
 	m.expect("a request is cancelled", func() { cancelled(t, s, a) }, moves{"proxy_cancels_total by=client": "+1", "proxy_tds_packets_total type=attention": "+1"})
 }
 
-// movesOfPrepared is what shows of prepared statements, which two sessions use
-// on the same backend.
+// movesOfPrepared checks the metrics of prepared statements that two sessions use on one backend.
 func movesOfPrepared(t *testing.T, m movements, a, b *sql.Conn) {
 	prepare := func(db *sql.Conn, text string) (handle int32) {
 		t.Helper()

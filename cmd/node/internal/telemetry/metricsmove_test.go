@@ -17,10 +17,9 @@ import (
 	"sluice.internal/sluice.git/internal/testwait"
 )
 
-// moves says how metrics move when something is done. A key is a metric's name,
-// then the labels that pick its samples, which are summed: "proxy_x_total
-// status=ok". A value is "+2" for a rise of exactly that, "+" for any, "=2" and
-// ">0" for what is shown afterwards.
+// moves lists the expected metric changes. A key is a metric name followed by labels that select
+// the samples to sum: "proxy_x_total status=ok". A value is "+2" for an exact increase, "+" for any
+// increase, or "=2" or ">0" for the resulting value.
 type moves map[string]string
 
 // movements checks moves on one node.
@@ -30,7 +29,7 @@ type movements struct {
 	seen *account
 }
 
-// account is which families were seen to move.
+// account records the metric families that have changed.
 type account struct {
 	mu    sync.Mutex
 	moved map[string]bool
@@ -53,7 +52,7 @@ func (m movements) expect(what string, act func(), want moves) {
 	m.shows(what, before, want)
 }
 
-// shows waits until the moves since before are there.
+// shows waits for the expected changes relative to before.
 func (m movements) shows(what string, before map[string]sample, want moves) {
 	m.t.Helper()
 	var wrong []string
@@ -124,7 +123,7 @@ func has(all map[string]sample, key string) bool {
 	return false
 }
 
-// unmoved lists the metrics that no test here moves, and why.
+// unmoved lists the metrics that no test here changes, and why.
 var unmoved = map[string]string{
 	"proxy_audit_findings_total":   "only a defect does; TestAuditFindsWhatLasts has some",
 	"proxy_bucket_paused":          "TestConsolePause does",
@@ -156,8 +155,7 @@ var unmoved = map[string]string{
 	"proxy_directory_last_read_success_timestamp_seconds": "TestDirectoryOutage does",
 }
 
-// TestEveryMetricMoves runs everything that moves metrics, and complains of
-// those that nothing has moved.
+// TestEveryMetricMoves runs all scenarios, and fails for each metric that none has changed.
 func TestEveryMetricMoves(t *testing.T) {
 	seen := &account{moved: map[string]bool{}}
 	t.Run("all", func(t *testing.T) { // in parallel: they wait a lot
@@ -188,7 +186,7 @@ func TestEveryMetricMoves(t *testing.T) {
 	}
 }
 
-// Gauges that last too short to be met are those of the governor all the same.
+// Gauges that change too briefly to observe are still connected to the governor.
 func TestGaugesOfABucketAreWired(t *testing.T) {
 	m := telemetry.NewMetrics()
 	g := &m.Bucket("b").Governor.Gauges
@@ -206,7 +204,7 @@ func TestGaugesOfABucketAreWired(t *testing.T) {
 	}
 }
 
-// The last clients of a bucket that is gone do not bring its metrics back.
+// The remaining clients of a removed bucket do not recreate its metrics.
 func TestBucketThatIsGoneHasNoMetrics(t *testing.T) {
 	m := telemetry.NewMetrics()
 	b := m.Bucket("gone")

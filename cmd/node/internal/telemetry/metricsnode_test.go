@@ -116,7 +116,7 @@ func movesOfTheFleet(t *testing.T, seen *account) {
 	movesOfALowerLimit(t, r, first)
 }
 
-// movesOfALowerLimit is what shows while more is in use than there may be.
+// movesOfALowerLimit checks the metrics while usage exceeds a lowered limit.
 func movesOfALowerLimit(t *testing.T, r *nodetest.Fleet, first movements) {
 	for range 4 {
 		nodetest.One[int](t, r.Nodes[0].Conn(t, "app1"), "SELECT 1")
@@ -131,7 +131,7 @@ func movesOfALowerLimit(t *testing.T, r *nodetest.Fleet, first movements) {
 
 func movesOfAFence(t *testing.T, seen *account) {
 	r := nodetest.NewFleet(t, 5)
-	r.Hold, r.Loan = 10*time.Second, 3*time.Second // a busy machine may stand still, and this is to be the only fence
+	r.Hold, r.Loan = 10*time.Second, 3*time.Second // a stalled machine must not cause an extra fence
 	c := r.Config("node-1")
 	patient := time.Minute
 	c.Buckets[0].ConnectionTimeout = &patient

@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
 )
 
-// gate passes connections on until it is shut.
+// gate relays connections until it is shut.
 type gate struct {
 	l     net.Listener
 	to    string
@@ -63,7 +63,7 @@ func (g *gate) shut() {
 	g.wg.Wait()
 }
 
-// movesOfRelaying is what shows when one node alone is cut off from Redis.
+// movesOfRelaying checks the metrics when only one node cannot reach Redis.
 func movesOfRelaying(t *testing.T, seen *account) {
 	r := nodetest.NewFleet(t, 4, "node-1", "node-2", "node-3")
 	r.Start(r.Config("node-1"))

@@ -39,7 +39,7 @@ func movesOfSessions(t *testing.T, seen *account) {
 		"proxy_clients_max": "=50", "proxy_actors kind=session": "+1", "proxy_actor_messages_total kind=bucket": "+",
 	})
 	m.expect("a request has three packets", func() {
-		nodetest.One[int](t, db, "SELECT 1 --"+string(make([]byte, 5000))) // of 4096 bytes each, in UTF-16
+		nodetest.One[int](t, db, "SELECT 1 --"+string(make([]byte, 5000))) // 4096 bytes per packet; the text is UTF-16
 	}, moves{"proxy_tds_packets_total type=sql_batch": "+3", "proxy_requests_total type=sql_batch": "+1"})
 	m.expect("a procedure is called", func() { nodetest.One[int](t, db, "SELECT CAST(@p1 AS int)", 1) }, moves{
 		"proxy_requests_total type=rpc": "+1", "proxy_requests_total": "+1",
@@ -75,7 +75,7 @@ func movesOfSessions(t *testing.T, seen *account) {
 	})
 }
 
-// movesOfLeaving is what shows when a client is gone in the middle of a request.
+// movesOfLeaving checks the metrics when a client disconnects during a request.
 func movesOfLeaving(t *testing.T, s *sandbox.Server, m movements) {
 	var socket net.Conn
 	c, err := mssql.NewConnector(nodetest.DSN(m.n.TDS(), "app1", "app name", "leaver"))
@@ -111,7 +111,7 @@ func movesOfLeaving(t *testing.T, s *sandbox.Server, m movements) {
 	})
 }
 
-// cancelled has a request cancelled that the server is at work on.
+// cancelled cancels a request that is running on the server.
 func cancelled(t *testing.T, s *sandbox.Server, db *sql.Conn) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -176,7 +176,7 @@ func movesOfTheQueue(t *testing.T, seen *account) {
 	n := nodetest.Start(t, c)
 	m := movements{t, n, seen}
 	holder := n.Open(t, "app1")
-	// Its answer comes a moment before it is counted.
+	// The response arrives shortly before the request is counted.
 	m.expect("one has the connection", func() { nodetest.One[int](t, holder, "SELECT 1") }, moves{"proxy_queue_wait_seconds_count": "+1"})
 	ping := func(ctx context.Context) chan error {
 		done := make(chan error, 1)

@@ -11,13 +11,12 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 )
 
-// ObservedRequests counts what clients with an application name ask for in a
-// bucket that only observes what transaction pooling would do.
+// ObservedRequests returns the counter of an application's requests in observe mode.
 func (b *BucketMetrics) ObservedRequests(app string) session.Counter {
 	return b.counters.get("proxy_observed_requests_total", fmt.Sprintf(",app=%q", b.apps.label(app)))
 }
 
-// ObservedPins counts what would keep such clients on their connections.
+// ObservedPins returns the counter of an application's would-be pins in observe mode.
 func (b *BucketMetrics) ObservedPins(app, reason string) session.Counter {
 	return b.counters.get("proxy_observed_pins_total", fmt.Sprintf(",app=%q,pin_reason=%q", b.apps.label(app), reason))
 }

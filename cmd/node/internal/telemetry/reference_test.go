@@ -40,7 +40,7 @@ func referenceText() string {
 	return b.String()
 }
 
-// docs/reference/metrics.md has the table of the code, and names no metric beside it.
+// docs/reference/metrics.md contains the generated table, and names no other metric.
 func TestReferenceIsDocumented(t *testing.T) {
 	const file = "../../../../docs/reference/metrics.md"
 	doc, err := os.ReadFile(file)

@@ -1,7 +1,7 @@
 package telemetry
 
-// What of the Go runtime and of the process is shown. The library offers a few
-// more, whose names or types Prometheus would complain of.
+// This file lists the exported Go runtime and process metrics. The library has a few more, whose
+// names or types violate Prometheus conventions.
 
 var runtimeMetrics = section{"Go runtime", []family{
 	{"go_goroutines", "gauge", "", "Goroutines.", ""},

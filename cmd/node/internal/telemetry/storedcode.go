@@ -17,7 +17,7 @@ func (b *BucketMetrics) ShowStoredCode(l *storedcode.Library) {
 	})
 }
 
-// Failures returns what counts the bucket's failed internal queries, and writes them to log.
+// Failures returns the recorder that counts and logs the bucket's failed internal queries.
 func (b *BucketMetrics) Failures(log *slog.Logger) *roundtrip.Failures {
 	series := func(p roundtrip.Purpose) roundtrip.Counter {
 		return b.counters.get("proxy_node_query_failures_total", fmt.Sprintf(",purpose=%q", p))

@@ -11,7 +11,7 @@ import (
 
 var docs = flag.Bool("docs", false, "write the pictures in docs/images again")
 
-// late is a client that comes now and has to wait.
+// late connects a new client that has to wait.
 func late(t *testing.T, n *nodetest.Node, app string) {
 	db := n.Open(t, "app1", "app name", app, "connection timeout", "0")
 	ctx, cancel := context.WithCancel(t.Context())
@@ -19,8 +19,7 @@ func late(t *testing.T, n *nodetest.Node, app string) {
 	go func() { _ = db.PingContext(ctx) }()
 }
 
-// A browser shows the page without complaint, and in it, without a reload, who
-// begins to wait.
+// The page loads without browser errors, and shows a new waiting client without a reload.
 func TestDebugPageInABrowser(t *testing.T) {
 	b := startChromium(t)
 	n := nodetest.Occupied(t)
@@ -44,7 +43,7 @@ func TestDebugPageInABrowser(t *testing.T) {
 	b.shows("waiting", "report by a latecomer")
 	// No wait has ended yet, so their average is 0.
 	b.becomes(`/^[1-9]/.test(document.querySelector("#wait-chart b").textContent)`, "true")
-	// The number is longer than a port: those of clients are on the page.
+	// The number is longer than a port number, because the page shows client ports.
 	if text := b.eval("document.documentElement.outerHTML"); strings.Contains(text, "471147114") || strings.Contains(text, nodetest.Password) {
 		t.Error("a literal or a password is on the page")
 	}
@@ -59,7 +58,7 @@ func TestDebugPageInABrowser(t *testing.T) {
 	}
 }
 
-// pictures writes the top of the page to a directory.
+// pictures saves screenshots of the top of the page in a directory.
 func (b *chromium) pictures(dir string) {
 	b.size(390, true, "dark")
 	b.screenshot(dir+"/debug-actors-phone.png", 390, 1120)

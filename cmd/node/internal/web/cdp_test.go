@@ -26,7 +26,7 @@ type chromium struct {
 	mu      sync.Mutex
 	next    int
 	answers map[int]chan json.RawMessage
-	says    []string // complaints of the page
+	says    []string // problems that the page has logged
 }
 
 // startChromium starts a browser that ends with the test.
@@ -70,12 +70,12 @@ func startChromium(t *testing.T) *chromium {
 	read := make(chan struct{})
 	go func() { defer close(read); b.read(out) }()
 	t.Cleanup(func() {
-		_ = in.Close() // which ends it
+		_ = in.Close() // makes the browser exit
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 		<-read
 		_ = out.Close()
-		// Its helpers may write a moment longer.
+		// The browser's child processes may still be writing.
 		nodetest.Eventually(t, "the browser's files can be removed", func() bool { return os.RemoveAll(profile) == nil })
 	})
 	var made struct {
@@ -93,7 +93,7 @@ func startChromium(t *testing.T) *chromium {
 	return b
 }
 
-// read takes answers and events until the browser ends.
+// read receives responses and events until the browser exits.
 func (b *chromium) read(out io.Reader) {
 	r := bufio.NewReader(out)
 	for {
@@ -165,7 +165,7 @@ func (b *chromium) call(method string, params, result any) {
 
 func (b *chromium) open(address string) { b.call("Page.navigate", map[string]any{"url": address}, nil) }
 
-// eval returns the text that an expression is worth.
+// eval evaluates a JavaScript expression, and returns the result as text.
 func (b *chromium) eval(expression string) string {
 	b.t.Helper()
 	var r struct {
@@ -191,7 +191,7 @@ func (b *chromium) complaints() []string {
 	return b.says
 }
 
-// size makes the page as wide as a screen, as high as it is, and light or dark.
+// size sets the viewport's width, mobile emulation and color scheme.
 func (b *chromium) size(width int, phone bool, scheme string) {
 	b.call("Emulation.setEmulatedMedia", map[string]any{"features": []any{map[string]any{"name": "prefers-color-scheme", "value": scheme}}}, nil)
 	b.call("Emulation.setDeviceMetricsOverride", map[string]any{"width": width, "height": 800, "deviceScaleFactor": 1, "mobile": phone}, nil)

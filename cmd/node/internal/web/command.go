@@ -8,10 +8,10 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/status"
 )
 
-// maxCommand is the longest text that is taken for commands, in bytes.
+// maxCommand is the maximum size of the command text, in bytes.
 const maxCommand = 64 << 10
 
-// command carries out what the console takes, for scripts that have curl alone.
+// command runs console commands over HTTP, for scripts without a SQL client.
 func (p *Pages) command(w http.ResponseWriter, r *http.Request) {
 	text, err := io.ReadAll(io.LimitReader(r.Body, maxCommand+1))
 	if err != nil {

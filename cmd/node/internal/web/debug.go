@@ -23,13 +23,12 @@ const (
 	maxActors     = 1000
 )
 
-// inspectWithin bounds how long an actor is waited for.
+// inspectWithin is the timeout for an actor's reply.
 const inspectWithin = time.Second
 
-// actors answers /debug/actors: an overview, with ?kind= a list of actors, with
-// ?id= one actor, with ?show= a table as the console has it. It never lists
-// everything: there may be 300,000 sessions. Browsers get a page, everybody else
-// JSON; ?format= overrules.
+// actors serves /debug/actors: an overview, a list of actors (?kind=), one actor (?id=) or a
+// console table (?show=). It never lists everything, because there may be 300,000 sessions.
+// Browsers get a page and other callers JSON, unless ?format= overrides that.
 func (p *Pages) actors(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	ctx, cancel := context.WithTimeout(r.Context(), inspectWithin)

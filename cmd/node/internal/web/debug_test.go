@@ -13,8 +13,8 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// The lists of actors: by kind, bucket and order, no more than were asked for,
-// and one actor with what it waits for.
+// Actor lists can be filtered by kind and bucket, sorted and limited. A single actor shows what it
+// waits for.
 func TestDebugLists(t *testing.T) {
 	s := nodetest.Server(t, sandbox.Options{})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 2, "app1"), nodetest.Bucket("bucket-002", s, 2, "app2"))

@@ -17,17 +17,17 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// Pages are what a node answers by HTTP.
+// Pages serves a node's HTTP routes.
 type Pages struct {
 	Node    *status.Node
 	Metrics *telemetry.Metrics
 	Log     *slog.Logger
-	// Admin has the tokens as they are now: without one for /debug this machine may
-	// look, without one for /metrics anybody may.
+	// Admin returns the current tokens. Without a token, /debug is open to local callers, and /metrics
+	// to all.
 	Admin func() configs.Admin
 	// Users are the logins of the console, nil if it has none.
 	Users func() Users
-	// Command carries out commands of the console for somebody with a role.
+	// Command runs console commands for a user with a role.
 	Command func(who, role, from, text string) session.ConsoleAnswer
 	// Report collects the readiness report for a user with a role.
 	Report func(ctx context.Context, who, role string, q report.Query) report.Report
@@ -46,8 +46,8 @@ func (p *Pages) metrics(w http.ResponseWriter, _ *http.Request) {
 	p.Metrics.Write(w)
 }
 
-// health fails only when the node should get no traffic: one bucket that is away
-// must not take the others down.
+// health fails only when the node should get no traffic: one unreachable bucket must not take the
+// others down.
 func (p *Pages) health(w http.ResponseWriter, _ *http.Request) {
 	code := http.StatusOK
 	if p.Node.Condition() != status.OK && !p.Node.Replaced.Load() {

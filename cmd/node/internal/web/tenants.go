@@ -23,9 +23,8 @@ const (
 	maxTenants     = 500
 )
 
-// tenants answers /debug/tenants: who has waited, used and failed most on
-// this node in the last 10 to 20 minutes. ?by= is wait, use or errors, ?n= how
-// many, ?format=text gives a table.
+// tenants serves /debug/tenants: this node's top tenants of the last 10 to 20 minutes. ?by= is
+// wait, use or errors, ?n= limits the rows, and ?format=text returns a table.
 func (p *Pages) tenants(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	by := cmp.Or(q.Get("by"), "wait")
@@ -55,7 +54,7 @@ func (p *Pages) tenants(w http.ResponseWriter, r *http.Request) {
 	_ = t.Flush() // the reader may have gone
 }
 
-// oneLine makes a name that a client chose fit for a table.
+// oneLine sanitizes a client-supplied name for a table.
 func oneLine(s string) string {
 	if s == "" {
 		return "-"

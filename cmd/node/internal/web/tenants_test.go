@@ -30,7 +30,7 @@ func topTenants(t *testing.T, n *nodetest.Node, query string) tenantsReport {
 	return rep
 }
 
-// The tenants that wait, use and fail most are found in either way of pooling.
+// Tenants are ranked by wait time, use and errors in both pooling modes.
 func TestTopTenants(t *testing.T) {
 	t.Parallel()
 	for _, pooling := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {
