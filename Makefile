@@ -49,6 +49,7 @@ CONCURRENT = $(filter-out $(shell $(GO) list $(SEQUENTIAL) ./scripts/lint),$(she
 
 # Simulated schedules of five minutes; real schedules, and their time for faults.
 SEEDS     ?= 2000
+DAYS      ?= 200
 SCHEDULES ?= 5
 DURATION  ?= 20s
 PARALLEL  ?= 1
@@ -62,7 +63,7 @@ API_BASE := 5a2b439df027839a3ad2f2b092953859a708e69a e3a55b9de034f5725cde9fcc030
 	e641f30f8831bf67a972e934c1cf57ad296bcf57
 
 .DEFAULT_GOAL := help
-.PHONY: help build generate demo test test-full program race lint lint-ports typecheck apidiff vuln fuzz sim chaos scenarios leak bench pooling mission tenants failover drivers external sqlserver pins stack-up stack-down dist clean
+.PHONY: help build generate demo test test-full program race lint lint-ports typecheck apidiff vuln fuzz sim chaos scenarios leak day bench pooling mission tenants failover drivers external sqlserver pins stack-up stack-down dist clean
 
 ##@ Start here
 
@@ -165,6 +166,9 @@ sim: ## simulate SEEDS schedules of faults of the slot protocol
 
 leak: ## compare a million pooled responses with those of a private connection
 	scripts/leak/run.sh
+
+day: ## compare responses during DAYS schedules of restores, migrations and restarts, starting at SEED
+	$(GO) test -count=1 -timeout 0 -parallel 8 -run '^TestOrdinaryDay$$' -v ./cmd/node/internal/leak -day.seeds=$(DAYS) -day.seed=$(or $(SEED),1) $(DAYFLAGS)
 
 chaos: ## run SCHEDULES random schedules, DURATION each and PARALLEL at a time, of faults against real processes
 	scripts/chaos/run.sh --schedules $(SCHEDULES) --duration $(DURATION) --parallel $(PARALLEL)

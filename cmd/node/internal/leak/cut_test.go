@@ -43,6 +43,9 @@ func (p *player) cancel() error {
 	if err != nil {
 		return p.lost("cancel "+text, err)
 	}
+	if whole == nil || text == endless {
+		p.run.exceptions.add(exceptCancelled)
+	}
 	if text == endless {
 		p.counted()
 		return p.renewAfterCancel()

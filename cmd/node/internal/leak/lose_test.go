@@ -41,6 +41,7 @@ func (p *player) goOn(to int) error {
 	s := &p.sides[0]
 	if s.recovery == nil || !s.recovery.Recoverable() { // its application hears of it, and starts over
 		p.run.tied.Add(1)
+		p.run.exceptions.add(exceptNoRecovery)
 		return p.reconnect()
 	}
 	p.note(fmt.Sprintf("go on at node %d", to))

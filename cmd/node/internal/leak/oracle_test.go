@@ -65,6 +65,8 @@ type trial struct {
 	hits   map[string]int  // faults, by name
 	locked holders
 
+	exceptions counters
+
 	recovered, tied atomic.Int64 // sessions that have outlived their connection, and that could not
 	replaced        int          // nodes
 }
@@ -169,6 +171,7 @@ func (x *trial) report(t *testing.T, took time.Duration) {
 	t.Logf("%d answers compared in %.1fs (%.0f/s), seed %d, %d clients on %d backends, %d lives",
 		x.seen.Load(), took.Seconds(), float64(x.seen.Load())/took.Seconds(), x.seed, x.clients, x.backends, x.lives.Load())
 	t.Logf("steps: %s", counted(x.counts))
+	t.Logf("exceptions: %s", x.exceptions.list(oracleExceptions...))
 	if !x.calm() {
 		t.Logf("faults: %s; %d lives ended by one, or by the end of a node", counted(x.hits), x.struck.Load())
 	}

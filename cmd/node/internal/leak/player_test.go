@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
@@ -224,9 +223,12 @@ func (p *player) connect() error {
 
 // lost is what a loss of the connection through the node means.
 func (p *player) lost(what string, err error) error {
-	// Frequent DDL on so few backends can exhaust the holds for unread code.
-	e, refused := errors.AsType[*tds.ServerError](err)
-	if p.run.faults > 0 || p.nodeEnds() || refused && e.Number == int32(refusal.StateLost) && strings.Contains(e.Text, "could not be read in time") {
+	switch {
+	case p.run.faults > 0:
+		p.run.exceptions.add(exceptFault)
+		return errStruck
+	case p.nodeEnds():
+		p.run.exceptions.add(exceptNodeEnded)
 		return errStruck
 	}
 	return fmt.Errorf("%s: through the node: %w", what, err)
@@ -297,6 +299,7 @@ func (p *player) ask(a ask) (both [2]tdstest.Response, err error) {
 		return both, fmt.Errorf("%s: alone: %w", a.what, err)
 	}
 	if a.reset && p.run.faults > 0 && len(both[0].EnvChanges(tds.EnvResetConnection)) == 0 {
+		p.run.exceptions.add(exceptFault)
 		return both, errStruck // the server did not reset, and the node has hung up
 	}
 	err = p.compare(&a, &both)
@@ -331,10 +334,14 @@ func (p *player) broken(a *ask, cause error) error {
 
 func (p *player) compare(a *ask, both *[2]tdstest.Response) error {
 	if a.loose {
+		if !a.unsure { // insertNone compares that one
+			p.run.exceptions.add(exceptUncompared)
+		}
 		return nil
 	}
 	p.counted()
 	if a.number != 0 {
+		p.run.exceptions.add(exceptNumberOnly)
 		for i := range both {
 			if e := both[i].Errors(); len(e) != 1 || e[0].Number != a.number {
 				return fmt.Errorf("%s: side %d: %v", a.what, i, e)
@@ -343,6 +350,7 @@ func (p *player) compare(a *ask, both *[2]tdstest.Response) error {
 		return nil
 	}
 	if a.own {
+		p.run.exceptions.add(exceptStatusOnly)
 		mine, _ := both[0].Done()
 		if d, ok := both[1].Done(); !ok || d.Status != mine.Status {
 			return fmt.Errorf("%s: %v through the node, %v alone", a.what, mine, d)

@@ -97,8 +97,12 @@ func (p *player) insertNone() error {
 	}
 	const text = "SELECT ISNULL(CAST(SCOPE_IDENTITY() AS bigint), -1)"
 	both, err := p.ask(ask{what: text, loose: true, unsure: true, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }})
-	if err != nil || both[0].Err() != nil {
+	if err != nil {
 		return err
+	}
+	if both[0].Err() != nil {
+		p.run.exceptions.add(exceptIdentity)
+		return nil
 	}
 	through, err := tds.Texts(both[0].Message.Payload, p.login.Version, false)
 	if err != nil {
@@ -109,7 +113,11 @@ func (p *player) insertNone() error {
 		return err
 	}
 	p.counted()
-	if !slices.Equal(through, alone) && !slices.Equal(through, []string{"-1"}) {
+	if slices.Equal(through, alone) {
+		return nil
+	}
+	p.run.exceptions.add(exceptIdentity)
+	if !slices.Equal(through, []string{"-1"}) {
 		return fmt.Errorf("%s: %s through the node, %s alone", text, through, alone)
 	}
 	return nil
@@ -249,6 +257,7 @@ func (p *player) resetCancelled() error {
 	if _, err := acknowledged(c, false); err != nil {
 		return p.lost("reset, cancelled", err)
 	}
+	p.run.exceptions.add(exceptCancelled)
 	alone := ask{what: text, send: func(c *tdstest.Client, _ int) error {
 		c.Transaction = 0
 		return c.Batch(text, tds.StatusReset)

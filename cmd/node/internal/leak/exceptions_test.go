@@ -1,0 +1,54 @@
+package leak
+
+import (
+	"cmp"
+	"maps"
+	"sync"
+)
+
+// The exceptions to "every response equals the direct one". scripts/leak/README.md explains each.
+const (
+	exceptFault       = "server-fault"
+	exceptNodeEnded   = "node-ended"
+	exceptNoRecovery  = "not-recoverable"
+	exceptCancelled   = "cancelled"
+	exceptUncompared  = "not-compared"
+	exceptIdentity    = "identity-lost"
+	exceptStatusOnly  = "status-only"
+	exceptNumberOnly  = "number-only"
+	exceptReread      = "reread"
+	exceptNewPassword = "new-password"
+	exceptUnreadable  = "unreadable-code"
+)
+
+var (
+	oracleExceptions = []string{exceptFault, exceptNodeEnded, exceptNoRecovery, exceptCancelled, exceptUncompared, exceptIdentity, exceptStatusOnly, exceptNumberOnly}
+	dayExceptions    = []string{exceptReread, exceptNewPassword, exceptUnreadable}
+)
+
+// counters count by name. They are safe for concurrent use.
+type counters struct {
+	mu     sync.Mutex
+	counts map[string]int
+}
+
+func (c *counters) add(name string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.counts == nil {
+		c.counts = map[string]int{}
+	}
+	c.counts[name]++
+}
+
+// list formats the counts, and includes the given names even if they are 0.
+func (c *counters) list(always ...string) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	all := map[string]int{}
+	for _, name := range always {
+		all[name] = 0
+	}
+	maps.Copy(all, c.counts)
+	return cmp.Or(counted(all), "none")
+}
