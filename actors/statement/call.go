@@ -7,6 +7,7 @@ import "strings"
 func (r *reader) call(name string, args []argument, ok bool) {
 	p := r.procedureCalled(name)
 	ok = nameByPlace(args, p.parameters()) && ok
+	r.noteDatabaseCall(name)
 	switch p {
 	case procUser:
 		if !r.callStored(r.callee) {
@@ -58,6 +59,9 @@ func (r *reader) call(name string, args []argument, ok bool) {
 	case procRename:
 		r.calleeChangesCatalog()
 		r.v.defines = r.v.defines || r.j.Code != nil
+		if a := findArgument(args, "@objtype", 2); a != nil && equalFold(a.value.value(), "DATABASE") {
+			r.replacesDatabase(AnyName)
+		}
 		// A renamed #table can no longer be tracked by name.
 		if a := findArgument(args, "@objname", 0); a != nil && (a.value.begins("#") || a.value.kind == tokVar) || !ok {
 			r.event(event{kind: pinMade, reason: TempTable})

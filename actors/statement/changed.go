@@ -49,3 +49,52 @@ func (r *reader) calleeChangesCatalog() {
 		r.noteChange(at.name, !at.unknown)
 	}
 }
+
+// databaseDDL is the position in a statement that creates, alters, drops or restores a database.
+type databaseDDL uint8
+
+const (
+	outsideDatabaseDDL databaseDDL = iota
+	beforeDatabaseName
+	afterDatabaseName // a comma or MODIFY NAME = may lead to another
+)
+
+// noteDatabaseDDL records the databases that such a statement names. All of their code may change.
+func (r *reader) noteDatabaseDDL(t *token) {
+	switch at := &r.mentions.database; {
+	case t.kw == kwDatabase && isDefiningKeyword(r.prev) && !r.inPermissionList,
+		r.prev == kwRestore && (t.kw == kwDatabase || equalsWord(t.text, "LOG")):
+		*at = beforeDatabaseName
+	case *at == outsideDatabaseDDL, *at == beforeDatabaseName && (t.kw == kwIf || t.kw == kwExists):
+	case *at == beforeDatabaseName:
+		*at = afterDatabaseName
+		if !t.isName() || r.holeIn(t.text) {
+			r.replacesDatabase(AnyName)
+		} else if t.kind != tokWord || !isPartOfDatabase(t) && !equalsWord(t.text, CurrentDatabase) {
+			r.replacesDatabase(t.value())
+		}
+	case r.continuesName(t):
+		r.replacesDatabase(AnyName)
+	case t.is(','), t.is('='):
+		*at = beforeDatabaseName
+	case !equalsWord(t.text, "MODIFY") && !equalsWord(t.text, "NAME"):
+		*at = outsideDatabaseDDL
+	}
+}
+
+// noteDatabaseCall records a call of a system procedure that renames, attaches or detaches a database.
+func (r *reader) noteDatabaseCall(name string) {
+	for _, p := range [...]string{"sp_renamedb", "sp_attach_db", "sp_attach_single_file_db", "sp_detach_db"} {
+		if equalFold(name, p) {
+			r.replacesDatabase(AnyName)
+		}
+	}
+}
+
+func (r *reader) replacesDatabase(name string) {
+	if r.j.Code != nil {
+		r.v.Effects |= Private
+		r.v.replaces = true
+		r.v.addChanged(name)
+	}
+}

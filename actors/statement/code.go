@@ -62,7 +62,7 @@ func (j Judge) Module(definition string) *Module {
 	r.run()
 	r.end()
 	m := r.module()
-	m.defines = r.v.defines
+	m.defines, m.replaces = r.v.defines, r.v.replaces
 	return m
 }
 

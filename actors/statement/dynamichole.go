@@ -59,9 +59,6 @@ func (r *reader) holeIn(names ...[]byte) bool {
 // start of a statement.
 func (r *reader) handleTracedToken(t *token) bool {
 	id, joined, ok := holeAt(t.text)
-	if r.inModuleBody {
-		return false
-	}
 	if !ok || t.kind != tokWord {
 		switch t.kw {
 		case kwExec, kwOpen, kwDeclare, kwCreate, kwDBCC, kwUse:

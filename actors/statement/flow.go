@@ -8,9 +8,6 @@ func (r *reader) keyword(t *token) bool {
 		r.noteLastValueRead(k)
 		return false
 	}
-	if r.inModuleBody {
-		return false
-	}
 	if k > lastStarter {
 		r.innerKeyword(k)
 		return k == kwCall && r.brace

@@ -84,7 +84,7 @@ func (n *Names) CallsHostName() bool { return n.LoginValues()&LoginHostName != 0
 // followLoginValues looks for calls of loginFunctions. Without parentheses,
 // such a name is a column.
 func (r *reader) followLoginValues(t *token) {
-	if r.loginFunction != 0 && t.is('(') && !r.inModuleBody {
+	if r.loginFunction != 0 && t.is('(') {
 		r.useLoginValues(r.loginFunction)
 	}
 	r.loginFunction = 0

@@ -19,6 +19,7 @@ type mentions struct {
 	uses    bool // it has USE
 	touched []ObjectName
 
+	database databaseDDL
 	position tablePosition
 	name     dottedName
 }
@@ -57,6 +58,7 @@ const maxTouched = 64
 func (r *reader) mention(t *token) {
 	s, n := &r.mentions, &r.mentions.name
 	r.noteDDL(t)
+	r.noteDatabaseDDL(t)
 	if !s.begun { // MayWrite's text may be a name alone
 		s.begun, s.position.next = true, s.writes
 	}
@@ -283,7 +285,7 @@ func (r *reader) analyzeIndirect() {
 		r.runsDynamic, r.generatedIn = false, 0 // it may have run before any INSERT
 		r.analyzeDynamicSQL()
 	}
-	if both := createsCode | callsMissing; r.v.Effects&both == both && !r.inModuleBody {
+	if both := createsCode | callsMissing; r.v.Effects&both == both {
 		r.unknownCode("a procedure that is created and called at once")
 	}
 }

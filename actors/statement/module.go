@@ -13,12 +13,13 @@ const maxChanges = 64
 // Module is the net effect of stored code on the session that runs it. It is
 // canonical, bounded (maxChanges, maxUnread) and immutable.
 type Module struct {
-	effects Effects
-	changes []change
-	context Settings // holds only CONTEXT_INFO; valid if sets is true
-	sets    bool     // it sets CONTEXT_INFO
-	unread  []Reference
-	defines bool // see Defines
+	effects  Effects
+	changes  []change
+	context  Settings // holds only CONTEXT_INFO; valid if sets is true
+	sets     bool     // it sets CONTEXT_INFO
+	unread   []Reference
+	defines  bool // see Defines
+	replaces bool // it may replace a whole database
 
 	login LoginValues
 }
@@ -40,7 +41,7 @@ func (m *Module) LeavesState(failed bool, silenced ReasonSet) bool {
 
 // Same reports whether two modules have the same effect.
 func (m *Module) Same(o *Module) bool {
-	return m.effects == o.effects && m.sets == o.sets && m.defines == o.defines && m.context == o.context && m.login == o.login &&
+	return m.effects == o.effects && m.sets == o.sets && m.defines == o.defines && m.replaces == o.replaces && m.context == o.context && m.login == o.login &&
 		slices.Equal(m.changes, o.changes) && slices.Equal(m.unread, o.unread)
 }
 
@@ -77,7 +78,7 @@ func Trusted() *Module { return &Module{effects: Identity | Writes | Remembered 
 // Join, state that one member of a cycle makes and another ends can alternate.
 func Join(a, b *Module) *Module {
 	m := &Module{effects: a.effects | b.effects, sets: a.sets || b.sets, defines: a.defines || b.defines, unread: slices.Concat(a.unread, b.unread)}
-	m.login = a.login | b.login
+	m.login, m.replaces = a.login|b.login, a.replaces || b.replaces
 	if m.sets {
 		m.context = m.context.Forget(1 << ContextInfo)
 	}
@@ -171,6 +172,9 @@ func (r *reader) applyModule(m *Module, n ObjectName, triggers bool) {
 	if m.defines {
 		r.v.defines = true
 		r.noteChange(n.Database, true)
+	}
+	if m.replaces {
+		r.replacesDatabase(AnyName)
 	}
 	r.moduleReads(m.effects, triggers)
 	r.v.login |= m.login

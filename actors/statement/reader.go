@@ -147,6 +147,10 @@ func (r *reader) run() {
 		if t.kind <= tokCut {
 			return
 		}
+		if r.inModuleBody { // nothing in it runs; only the module's name matters
+			r.add(&t)
+			continue
+		}
 		r.token(&t)
 		r.followSPID(&t)
 		r.followLoginValues(&t)
@@ -273,7 +277,7 @@ func (r *reader) punct(t *token) {
 	switch t.punct {
 	case '(':
 		r.paren++
-		if r.prev == kwRand && r.seedParen == 0 && !r.inModuleBody {
+		if r.prev == kwRand && r.seedParen == 0 {
 			r.seedParen = r.paren
 		}
 		if r.stmt == kwUpdate && r.prev == kwUpdate {
@@ -285,7 +289,7 @@ func (r *reader) punct(t *token) {
 			r.paren, r.malformed = 0, true
 		}
 	case ';':
-		if r.paren == 0 && !r.inModuleBody {
+		if r.paren == 0 {
 			if r.semicolon = r.stmt == kwExec; !r.semicolon {
 				r.endStatement()
 			}

@@ -113,6 +113,7 @@ func (c *rpc) setProcedure(s systemProc) {
 func (c *rpc) endCall() {
 	r, q := &c.outer, &c.call
 	r.didSetRowCount = r.didSetRowCount || !q.idle(&c.inner)
+	r.noteDatabaseCall(q.name)
 	switch q.proc {
 	case procUser, procHarmless:
 	case procCatalog:

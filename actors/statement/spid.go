@@ -61,7 +61,7 @@ type spidName struct {
 func (r *reader) followSPID(t *token) {
 	u := &r.spid
 	switch {
-	case u.found || r.inModuleBody:
+	case u.found:
 	case u.n == 0 && isSPID(t):
 		u.found = !r.showsSPID()
 	default:

@@ -240,6 +240,7 @@ func (r *reader) applyInnerScope(n *reader, lasts bool) {
 	for _, ref := range n.v.unread {
 		r.addUnread(ref)
 	}
+	r.v.replaces = r.v.replaces || n.v.replaces
 	for _, database := range n.v.changed {
 		r.v.addChanged(database)
 	}

@@ -110,6 +110,7 @@ type Verdict struct {
 	unread          []Reference
 	changed         []string // see ChangedDatabases
 	defines         bool
+	replaces        bool // it may replace a whole database
 	drops           bool // see DropsDatabase
 	rollsBackToName bool // see RollsBackToName
 	namesObjects    bool
