@@ -3,10 +3,12 @@ package sessionpool
 import (
 	"cmp"
 	"encoding/binary"
+	"slices"
 	"sync"
 	"sync/atomic"
 
 	"sluice.internal/sluice.git/actors/session/internal/client"
+	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/internal/storedcode"
 	"sluice.internal/sluice.git/tds"
 )
@@ -33,30 +35,60 @@ func (w *changeWatch) passed(c *client.Conn, packets []byte) {
 	if to := c.Bucket().CodeChanges; to == nil || !to.Wanted.Load() {
 		return
 	}
-	found, words := false, ddlWords{}
+	words, first := ddlWords{}, w.carried == nil
 	if w.carried != nil {
 		words = *w.carried
 	}
 	for len(packets) >= tds.HeaderSize {
 		n, last := int(binary.BigEndian.Uint16(packets[2:])), tds.Status(packets[1])&tds.StatusEOM != 0
-		found = found || words.scan(packets[tds.HeaderSize:n]) || last && words.end()
-		if found || last {
+		found := words.scan(packets[tds.HeaderSize:n])
+		if last && words.end() || found {
+			var others []string
+			if first && last {
+				others = otherDatabases(packets[:n], c.Version())
+			}
+			if words.databases && len(others) == 0 {
+				others = []string{storedcode.AnyDatabase}
+			}
+			w.begin(append(others, cmp.Or(c.Pass.CurrentDatabase(), storedcode.AnyDatabase)))
+		}
+		if last {
 			words = ddlWords{}
 		}
-		packets = packets[n:]
+		packets, first = packets[n:], last
 	}
-	if w.carried = nil; words != (ddlWords{}) {
+	w.carried = nil
+	if !first {
 		w.carried = new(words)
 	}
-	if !found {
-		return
+}
+
+// otherDatabases returns the databases that a request of one packet changes by name.
+func otherDatabases(packet []byte, version tds.Version) []string {
+	payload := packet[tds.HeaderSize:]
+	headers, err := tds.DecodeAllHeaders(payload, version)
+	if err != nil {
+		return nil
 	}
+	j := statement.Judge{Code: statement.Unread{}}
+	analyze := j.Batch
+	if tds.PacketType(packet[0]) == tds.PacketRPC {
+		analyze = j.RPC
+	}
+	v := analyze(payload[headers.Size:], true, statement.Settings{})
+	return slices.DeleteFunc(v.ChangedDatabases(), func(name string) bool { return name == "" })
+}
+
+// begin records a request that may change databases.
+func (w *changeWatch) begin(databases []string) {
 	w.pending.CompareAndSwap(nil, new(changes))
 	p := w.pending.Load()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.running = true
-	p.databases.Add(cmp.Or(c.Pass.CurrentDatabase(), storedcode.AnyDatabase))
+	for _, name := range databases {
+		p.databases.Add(name)
+	}
 }
 
 // entered records a change of database that the server reports.

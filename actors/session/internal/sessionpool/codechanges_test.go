@@ -1,6 +1,7 @@
 package sessionpool
 
 import (
+	"strings"
 	"testing"
 
 	"sluice.internal/sluice.git/actors/session/internal/client"
@@ -23,6 +24,31 @@ func TestDDLIsFoundAcrossWrites(t *testing.T) {
 		w.answered(conn, true, false, false)
 		if reported != 1 || w.carried != nil {
 			t.Errorf("cut at byte %d: %d reports, state %v", cut, reported, w.carried)
+		}
+	}
+}
+
+func TestReplacedDatabasesAreAnnounced(t *testing.T) {
+	// The last name stands for the client's current database, which is unknown here.
+	for text, want := range map[string]string{
+		"RESTORE DATABASE a FROM DISK = 'f'":   "a *",
+		"DROP PROC p RESTORE LOG a":            "a *",
+		"ALTER DATABASE a MODIFY NAME = b":     "a b *",
+		"CREATE DATABASE a ON (x) FOR ATTACH":  "a *",
+		"DROP TABLE a.dbo.t":                   "a *",
+		"EXEC sp_attach_db 'a', 'f'":           "*",
+		"RESTORE HEADERONLY FROM DISK = 'log'": "",
+	} {
+		var got []string
+		changes := &client.CodeChanges{Changed: func(name string) { got = append(got, name) }}
+		changes.Wanted.Store(true)
+		conn := client.New(new(client.Host), nil, nil)
+		conn.Route(&client.Bucket{CodeChanges: changes})
+		var w changeWatch
+		w.passed(conn, tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, 512, tds.AppendUTF16(nil, text)))
+		w.answered(conn, true, false, false)
+		if strings.Join(got, " ") != want {
+			t.Errorf("%s: announced %q, want %q", text, got, want)
 		}
 	}
 }

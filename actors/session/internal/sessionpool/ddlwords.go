@@ -7,6 +7,8 @@ type ddlWords struct {
 	word  uint64 // the last eight letters of the current word, in lower case
 	after ddlVerb
 	sign  byte // the previous byte, if it may begin a comment
+	// databases means that a match concerns a whole database, which need not be the current one.
+	databases bool
 }
 
 // ddlVerb is the kind of statement that the previous words have begun.
@@ -17,6 +19,7 @@ const (
 	definition         // CREATE, ALTER or DROP
 	switching          // ENABLE or DISABLE
 	permission         // GRANT, DENY or REVOKE
+	restoring          // RESTORE
 	table              // a definition of a table, whose name follows
 )
 
@@ -38,21 +41,24 @@ func packAll(words ...string) map[uint64]bool {
 
 // seconds lists, for each verb, the second words that complete a match.
 var seconds = [...]map[uint64]bool{
-	definition: packAll("proc", "procedure", "trigger", "function", "view", "synonym", "schema", "assembly", "user", "role", "authorization"),
+	definition: packAll("proc", "procedure", "trigger", "function", "view", "synonym", "schema", "assembly", "user", "role", "authorization", "database"),
 	switching:  packAll("trigger"),
+	restoring:  packAll("database", "log"),
 	permission: packAll("all", "alter", "connect", "control", "delete", "exec", "execute", "insert", "references", "select", "update", "view"),
 }
 
 var (
-	wordCreate, wordAlter, wordDrop = pack("create"), pack("alter"), pack("drop")
-	wordEnable, wordDisable         = pack("enable"), pack("disable")
-	wordGrant, wordDeny, wordRevoke = pack("grant"), pack("deny"), pack("revoke")
-	wordTable, wordIf, wordExists   = pack("table"), pack("if"), pack("exists")
-	wordRename, wordRoleMember      = pack("sp_rename"), pack("rolemember")
+	wordCreate, wordAlter, wordDrop          = pack("create"), pack("alter"), pack("drop")
+	wordEnable, wordDisable                  = pack("enable"), pack("disable")
+	wordGrant, wordDeny, wordRevoke          = pack("grant"), pack("deny"), pack("revoke")
+	wordTable, wordIf, wordExists            = pack("table"), pack("if"), pack("exists")
+	wordRename, wordRoleMember               = pack("sp_rename"), pack("rolemember")
+	wordRestore, wordDatabase                = pack("restore"), pack("database")
+	wordRenameDB, wordAttach, wordAttachFile = pack("sp_renamedb"), pack("sp_attach_db"), pack("sp_attach_single_file_db")
 )
 
 // scan reads the next bytes of a request, and reports whether they complete a match.
-func (d *ddlWords) scan(b []byte) bool {
+func (d *ddlWords) scan(b []byte) (found bool) {
 	word := d.word
 	for _, c := range b {
 		switch {
@@ -64,13 +70,13 @@ func (d *ddlWords) scan(b []byte) bool {
 		case word == 0 && d.after == noVerb:
 		default:
 			if word != 0 && d.endWord(word) || d.after != noVerb && d.separator(c) {
-				return true
+				found, d.after = true, noVerb
 			}
 			word = 0
 		}
 	}
 	d.word = word
-	return false
+	return found
 }
 
 // end reports whether the end of a request completes a match.
@@ -81,11 +87,15 @@ func (d *ddlWords) endWord(word uint64) bool {
 	switch d.sign = 0; {
 	case word == wordRename, word == wordRoleMember:
 		return true
+	case word == wordRenameDB, word == wordAttach, word == wordAttachFile:
+		d.databases = true
+		return true
 	case after == table:
 		return word != wordIf && word != wordExists
 	case after == definition && word == wordTable:
 		d.after = table
 	case after != noVerb && seconds[after][word]:
+		d.databases = d.databases || after == restoring || word == wordDatabase
 		return true
 	default:
 		d.after = verbOf(word)
@@ -103,6 +113,8 @@ func verbOf(word uint64) ddlVerb {
 		return switching
 	case word&five == wordGrant, word&four == wordDeny, word&six == wordRevoke:
 		return permission
+	case word&seven == wordRestore:
+		return restoring
 	}
 	return noVerb
 }

@@ -24,6 +24,7 @@ func (n *Node) connectLibrary(bucketID string, p *pool) {
 	code.Announce = func(database string) { n.changes.Announce(bucketID, database) }
 	code.AwaitAnnounced = func() { n.changes.AwaitDelivery() }
 	p.changes.Changed = code.ChangedByClient
+	p.changes.Wanted.Store(!n.fleet.Alone()) // other nodes may cache the code
 	p.failures.log = n.log.With("bucket", bucketID)
 	p.failures.failures = p.metrics.Failures(p.failures.log)
 	p.metrics.Session.Failures, code.Failed = p.failures.failures, p.failures.report

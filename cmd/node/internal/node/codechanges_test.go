@@ -323,3 +323,26 @@ func TestBucketLoginWithoutPermissionIsLoggedOnce(t *testing.T) {
 		t.Errorf("log:\n%s", log)
 	}
 }
+
+func TestNodeWithOnlySessionPoolingAnnouncesChanges(t *testing.T) {
+	t.Parallel()
+	f := nodetest.NewFleet(t, 16)
+	direct := serverWithP(t, f.SQL)
+	names := nodetest.Names(2)
+	config := f.Config(names[0])
+	config.Proxy.Pooling = configs.PoolingSession
+	f.Start(config)
+	f.Start(withoutChecks(f.Config(names[1])))
+	for _, n := range f.Nodes {
+		nodetest.Eventually(t, "the nodes see each other", func() bool { return n.Fleet().Members() == 2 && n.Fleet().Serving() })
+	}
+	c, caching := f.Nodes[0].Conn(t, "app1"), f.Nodes[1]
+	awaitAnalysisOfP(t, caching, "")
+	executeAll(t, c, "ALTER"+pinningBody)
+	awaitAnalysisOfP(t, caching, "open_key")
+
+	// Older nodes send only this before a restore.
+	executeAll(t, direct, "ALTER"+harmlessBody)
+	f.Nodes[0].Vacate("bucket-001", "app1")
+	awaitAnalysisOfP(t, caching, "")
+}
