@@ -28,6 +28,7 @@ type catalog struct {
 	changedAt atomic.Uint64         // the last event that concerns the catalog
 	covered   atomic.Uint64         // the last event before the latest successful check began
 	expired   atomic.Bool           // routine checks had stopped, and none has been attempted since
+	overdue   atomic.Bool           // the same, but so recently that requests which cannot wait use the entries
 	searching atomic.Bool           // requests wait for the search
 	used      atomic.Bool           // since the last routine check; never set on an evicted catalog
 
@@ -38,6 +39,7 @@ type catalog struct {
 	databases  map[string]*database // that the entries come from; "" is its own
 	subscribed []string             // its keys in Library.affected
 	recheck    time.Time            // when provisional entries expire; zero: there are none
+	assuming   bool                 // expireAssumptions has a timer running
 	found      findings             // of the last successful search
 	searchDue  bool                 // the code has changed since that search began
 	prefetch   prefetchState        // of popular names, since the code last changed
@@ -57,6 +59,7 @@ type names struct {
 	// doubtful replaces current after a change: any table may have triggers then.
 	doubtful       *statement.Names
 	severalSchemas bool // contain code, so a login's default schema matters
+	gone           bool // the database is offline or does not exist
 }
 
 // want is a reference that a client has made through a view.
@@ -72,9 +75,12 @@ func newCatalog(l *Library, k catalogKey) *catalog {
 	return c
 }
 
-// validAt reports whether a request that began after an event may rely on the catalog. Later events
+// validAt reports whether a request that began after an event has no check to wait for.
+func (c *catalog) validAt(event uint64) bool { return c.usableAt(event) && !c.overdue.Load() }
+
+// usableAt reports whether a request that began after an event may rely on the catalog. Later events
 // are concurrent with the request: if it had to see those too, frequent DDL would keep it waiting.
-func (c *catalog) validAt(event uint64) bool {
+func (c *catalog) usableAt(event uint64) bool {
 	return c.names.Load() != nil && !c.expired.Load() && c.covered.Load() >= min(c.changedAt.Load(), event)
 }
 
@@ -90,6 +96,11 @@ func (c *catalog) subscribe(database string) {
 // failed is tried again without a pause.
 func (c *catalog) changed(event uint64) {
 	c.changedAt.Store(event)
+	c.retryNow()
+}
+
+func (c *catalog) retryNow() {
+	c.readers.refusedUntil = time.Time{}
 	c.read.retryNow()
 	if !c.slowSearch {
 		c.search.retryNow()
@@ -98,7 +109,7 @@ func (c *catalog) changed(event uint64) {
 
 // forget is changed for an event after which nothing is kept.
 func (c *catalog) forget(event uint64) {
-	c.slowSearch, c.readers.bucketRefusals = false, refusals{}
+	c.slowSearch = false
 	c.changed(event)
 	c.clear(everything)
 	if own := c.databases[""]; own != nil {
@@ -126,16 +137,30 @@ func (c *catalog) evict() {
 	}
 }
 
-// The arguments of clear.
-const (
-	everything      = true
-	provisionalOnly = false
-)
+// The usual arguments of clear.
+func everything(*entry) bool      { return true }
+func provisionalOnly(*entry) bool { return false }
 
-// clear drops all entries, or the provisional ones and the records of failures.
-func (c *catalog) clear(all bool) {
+// offlineLasts is how long code that was never read counts as missing because its database is offline.
+const offlineLasts = time.Second
+
+// expireAssumptions makes the callers of such code look it up again after offlineLasts.
+func (c *catalog) expireAssumptions() {
+	if c.assuming {
+		return
+	}
+	c.assuming = true
+	time.AfterFunc(offlineLasts, func() {
+		defer c.lib.lock()()
+		c.assuming = false
+		c.clear(provisionalOnly)
+	})
+}
+
+// clear drops the outdated entries, the provisional ones, and the records of failures.
+func (c *catalog) clear(outdated func(*entry) bool) {
 	for _, e := range c.entries {
-		if all || e.provisional || e.module == nil {
+		if e.provisional || e.module == nil || outdated(e) {
 			e.evict()
 		}
 	}
@@ -160,7 +185,7 @@ func (c *catalog) account() {
 func (c *catalog) publish() {
 	own := c.databases[""]
 	current := c.found.addTo(own.names)
-	c.names.Store(&names{current, current.WithAnyTable(), own.severalSchemas})
+	c.names.Store(&names{current, current.WithAnyTable(), own.severalSchemas, own.gone()})
 }
 
 // entry is the result of a lookup, or the record of its failure.
@@ -243,5 +268,5 @@ func (c *catalog) store(version uint64, nodes []*node, now time.Time) {
 // a request needs a connection with its client's own values. Most requests call it.
 func (c *catalog) searchedAt(event uint64) bool {
 	defer c.lib.lock()()
-	return c.validAt(event) && !c.searchDue
+	return c.usableAt(event) && !c.searchDue
 }

@@ -160,12 +160,14 @@ func TestRateOfRoutineChecks(t *testing.T) {
 		t.Run(fmt.Sprint(c.databases, " databases, budget ", c.budget), func(t *testing.T) {
 			simulate(t, func(r *rig) {
 				r.lib.Budget = func() float64 { return c.budget }
-				for _, name := range r.tenants("t", c.databases) {
-					r.app(name).expect("DELETE t", "")
+				var clients []*client
+				for i, name := range r.tenants("t", c.databases) {
+					clients = append(clients, r.app(name))
+					clients[i].expect("DELETE t", "")
 				}
-				pass(2 * time.Second)
+				work(2*time.Second, clients...)
 				before := r.count("")
-				pass(time.Minute)
+				work(time.Minute, clients...)
 				r.between("queries in a minute", r.count("")-before, c.perMinute*99/100, c.perMinute*101/100+min(c.perMinute, 1))
 				status := r.lib.Status()
 				r.equal("checked databases and delay", []any{status.Checked, status.Delay.Round(time.Second)}, []any{c.databases, c.delay})
@@ -196,7 +198,7 @@ func TestLeavingTheRotation(t *testing.T) {
 		k.expect("EXEC p", "")
 		k.Close()
 		pass(time.Hour)
-		r.equal("checks and checked databases", []int{r.count("stamp"), r.lib.Status().Checked}, "[2 0]")
+		r.equal("checks and checked databases", []int{r.count("stamp"), r.lib.Status().Checked}, "[1 0]")
 		r.create("db", proc("p", opensKey))
 		r.app("db").expect("EXEC p", "open_key")
 		r.equal("checked databases", r.lib.Status().Checked, 1)
@@ -208,12 +210,13 @@ func TestPausedDatabasesAreNotChecked(t *testing.T) {
 		resume := time.Now().Add(time.Minute)
 		r.lib.Paused = func(database string) bool { return database == "db" && time.Now().Before(resume) }
 		r.create("other")
-		r.app("db").expect("DELETE t", "")
-		r.app("other").expect("DELETE t", "")
-		pass(59 * time.Second)
+		k, other := r.app("db"), r.app("other")
+		k.expect("DELETE t", "")
+		other.expect("DELETE t", "")
+		work(59*time.Second, k, other)
 		r.equal("checks while paused", r.count("stamp", "db"), 1)
 		r.between("checks of the other", r.count("stamp", "other"), 55, 61)
-		pass(11 * time.Second)
+		work(11*time.Second, k, other)
 		r.between("checks afterwards", r.count("stamp", "db"), 4, 7)
 	})
 }
@@ -225,14 +228,20 @@ func TestVacatedDatabasesAreNotChecked(t *testing.T) {
 			r.create("other")
 			k := r.app("db")
 			k.expect("EXEC p", "")
-			r.app("other").expect("DELETE t", "")
+			other := r.app("other")
+			other.expect("DELETE t", "")
+			work(minInterval-ms, k, other)
 			r.lib.Vacate(database)
-			pass(time.Minute)
+			if database == AnyDatabase {
+				pass(time.Minute)
+			} else {
+				work(time.Minute, other)
+			}
 			r.equal("checks", r.count("stamp", "db"), 1)
 			r.between("checks of the other", r.count("stamp", "other"), others, others+1)
 			r.create("db", proc("p", opensKey))
 			k.expect("EXEC p", "open_key")
-			pass(20 * time.Second)
+			work(20*time.Second, k)
 			r.between("checks after the next use", r.count("stamp", "db"), 10, 25)
 		}, proc("p", "RETURN"))
 	}

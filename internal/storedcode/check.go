@@ -14,6 +14,7 @@ type status uint8
 const (
 	readable     status = iota
 	nonexistent         // there is no such database
+	offline             // nobody can open it, for example during a restore
 	inaccessible        // the login cannot open it
 	noCatalog           // the server does not support the catalog queries
 )
@@ -27,6 +28,9 @@ type database struct {
 	severalSchemas bool // contain code
 	names          *statement.Names
 }
+
+// gone reports whether none of the database's code can run. d may be nil.
+func (d *database) gone() bool { return d != nil && (d.status == nonexistent || d.status == offline) }
 
 // comparable reports whether an equal stamp proves that no code has changed. It does not if the
 // server keeps no dates, or if an object could change again within the resolution of its date.
@@ -58,7 +62,9 @@ func check(ask asker, name string, old *database, likelyChanged bool) (*database
 	if err == nil && !withNames && !d.same(old) {
 		d, err = readStamp(ask, name, true)
 	}
-	if err != nil && !transient(err) {
+	if refused(err) && hasNumber(err, offlineErrors...) {
+		d, err = &database{status: offline, names: statement.NewNames(nil, nil).WithAnyTable()}, nil
+	} else if err != nil && !transient(err) {
 		d, err = diagnose(ask, name, old, err)
 	}
 	if err == nil && d.same(old) {
@@ -68,7 +74,14 @@ func check(ask asker, name string, old *database, likelyChanged bool) (*database
 }
 
 func readStamp(ask asker, name string, withNames bool) (*database, error) {
-	rows, err := ask(stampQuery(name, withNames))
+	list := noTables
+	if withNames {
+		list = exactTables
+	}
+	rows, err := ask(stampQuery(name, list))
+	if withNames && hasNumber(err, errorLockTimeout) {
+		rows, err = ask(stampQuery(name, moreTables))
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -73,6 +73,9 @@ func (k *Client) Procedure(n statement.ObjectName) *statement.Module { return k.
 func (k *Client) Triggers(n statement.ObjectName) *statement.Module { return k.get(true, n) }
 
 func (k *Client) get(triggers bool, n statement.ObjectName) *statement.Module {
+	if len(n.Database) == 0 && k.view.gone() {
+		return nil // if the request runs at all, its database has returned
+	}
 	m, hidden := k.view.summary(triggers, n, k.event)
 	if k.uncommittedCode() && (!triggers || m != nothing) {
 		return nil

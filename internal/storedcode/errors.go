@@ -53,15 +53,17 @@ func transient(err error) bool {
 	return !refused(err) || byServer && roundtrip.Transient(e)
 }
 
-// closedErrors mean that a database does not exist, is offline, or is closed to the login. With
-// three-part names, 208 says the first too.
-var closedErrors = []int32{208, 911, 913, 916, 924, 942, 945, errorOtherDatabase}
+// offlineErrors mean that no login can open a database: it is recovering, suspect, restoring, offline,
+// damaged, in transition, a mirror, or on an unavailable replica.
+var offlineErrors = []int32{922, 926, 927, 942, 945, 952, 954, 976, 983}
 
+// closed reports whether a database does not exist, is offline, or is closed to the login. With
+// three-part names, 208 means the first too.
 func closed(err error) bool {
-	return slices.ContainsFunc(closedErrors, func(number int32) bool { return hasNumber(err, number) })
+	return hasNumber(err, offlineErrors...) || hasNumber(err, 208, 911, 913, 916, 924, errorOtherDatabase)
 }
 
-func hasNumber(err error, number int32) bool {
+func hasNumber(err error, numbers ...int32) bool {
 	e, ok := errors.AsType[*tds.ServerError](err)
-	return ok && e.Number == number
+	return ok && slices.Contains(numbers, e.Number)
 }

@@ -52,7 +52,7 @@ func TestHoldsLastUntilTheCodeIsRead(t *testing.T) {
 			}
 			pass(time.Minute)
 			r.equal("holds", r.lib.Status().Holds, size)
-			r.between("queries", r.count(""), 1, 25)
+			r.between("queries", r.count(""), 1, 2*25) // a locked check has a second form
 			r.set(faults{})
 			all.Wait()
 			r.equal("holds afterwards", r.lib.Status().Holds, 0)

@@ -139,22 +139,16 @@ func (l *Library) Reread(database string) (n int) {
 	return n
 }
 
-// Vacate ends the routine checks of a database until its next use, because their connections would
-// keep others from getting exclusive access.
+// Vacate is called before a database is restored, renamed or otherwise needed exclusively. It counts
+// as a change, and ends the routine checks until the next use, because they would block that access.
 func (l *Library) Vacate(database string) {
 	defer l.lock()()
-	in := func(name string) bool { return database == AnyDatabase || strings.EqualFold(name, database) }
-	for p, v := range l.views {
-		if in(p.Database) && v.turn.listed() {
-			l.rotation.remove(&v.turn)
-			v.schema.Store(nil)
-		}
-	}
+	event := l.events.Add(1)
 	l.each(database, func(c *catalog) {
-		if in(c.key.Database) {
-			c.turn.vacated, c.checkDue = true, false
-			c.used.Store(false)
-		}
+		c.changed(event)
+		c.checkDue = false
+		c.used.Store(false)
+		l.rotation.remove(&c.turn)
 	})
 }
 
@@ -191,14 +185,24 @@ func (l *Library) SetStateless(patterns []string) {
 	}
 }
 
-// SetLogin sets the bucket's own login, or with nil removes it.
+// SetLogin sets the bucket's own login, or with nil removes it. Summaries stay valid, in case the
+// server does not accept the new login yet.
 func (l *Library) SetLogin(login Login) {
 	var next *bucketLogin
 	if login != nil {
 		next = newBucketLogin(login)
 	}
-	if l.login.Swap(next) != next {
-		l.Reread(AnyDatabase)
+	if l.login.Swap(next) == next {
+		return
+	}
+	defer l.lock()()
+	for _, v := range l.views {
+		v.forget()
+	}
+	for _, c := range l.catalogs {
+		c.retryNow()
+		c.clear(provisionalOnly)
+		c.overdue.Store(true)
 	}
 }
 

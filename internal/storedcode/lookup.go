@@ -53,6 +53,9 @@ func (l *lookup) appendKey(b []byte) []byte {
 
 func (l *lookup) key() string { return string(l.appendKey(nil)) + l.name }
 
+// databaseOfKey returns the database of the lookup with a key.
+func databaseOfKey(key string) string { return key[2:strings.IndexByte(key, 0)] }
+
 // appendKeyOf appends newLookup(...).key() for a name of the catalog's own database,
 // without allocating.
 func appendKeyOf(b []byte, triggers bool, n statement.ObjectName, home string) []byte {

@@ -135,10 +135,19 @@ func sumOfHashes(values ...string) string {
 	return "SUM(CAST(CAST(SUBSTRING(HASHBYTES('SHA2_256', CONCAT(" + strings.Join(values, ", N' ', ") + ")), 1, 4) AS int) AS bigint))"
 }
 
-// stampSelects asks for a value that changes with any of the code, and with names for the tables at
-// which a write may run code. It reads no definitions of modules. sys is the qualified schema of the
+// listing says which tables a stamp query lists.
+type listing uint8
+
+const (
+	noTables    listing = iota
+	exactTables         // those at which a write may run code, which takes the text of column defaults
+	moreTables          // also all others with a default; it reads no definition, so no migration blocks it
+)
+
+// stampSelects asks for a value that changes with any of the code, and for a listing of
+// tables. It reads no definitions of modules. sys is the qualified schema of the
 // catalog views; filter is added to each WHERE clause.
-func stampSelects(database, sys, filter string, names bool) string {
+func stampSelects(database, sys, filter string, tables listing) string {
 	const recent = "o.modify_date BETWEEN DATEADD(millisecond, -100, GETDATE()) AND DATEADD(millisecond, 100, GETDATE())"
 	cascades := " FROM " + sys + ".foreign_keys f JOIN " + sys + ".objects p ON p.object_id = f.referenced_object_id WHERE " + cascading + filter
 	q := "SELECT CONCAT(N's', COUNT(*), N' ', " +
@@ -149,20 +158,24 @@ func stampSelects(database, sys, filter string, names bool) string {
 		unionAll + "SELECT " + seesDefinitions(database) +
 		unionAll + "SELECT CASE WHEN " + onBabelfish + " THEN N'x' ELSE N'' END" +
 		unionAll + "SELECT CASE WHEN " + hasPermission(database, "SELECT") + " OR " + hasPermission(database, "VIEW DEFINITION") + " THEN N'a' ELSE N'' END"
-	if !names {
+	if tables == noTables {
 		return q
+	}
+	defaults, relevant := ".default_constraints", sessionDefault()
+	if tables == moreTables {
+		defaults, relevant = ".objects", "k.type = 'D'"
 	}
 	return q + unionAll + "SELECT CASE WHEN MIN(schema_id) <> MAX(schema_id) THEN N'm' ELSE N'' END FROM " + sys + ".objects WHERE type IN " + codeTypes + filter +
 		unionAll + "SELECT DISTINCT CONCAT(N't', p.name" + binary + ") FROM " + sys + ".objects t JOIN " + sys + ".objects p ON p.object_id = t.parent_object_id" +
 		" WHERE t.type IN ('TR', 'TA')" + filter +
 		unionAll + "SELECT DISTINCT CONCAT(N't', name" + binary + ") FROM " + sys + ".objects WHERE type IN ('V', 'SN')" + filter +
 		unionAll + "SELECT DISTINCT CONCAT(N'f', p.name" + binary + ")" + cascades +
-		unionAll + "SELECT DISTINCT CONCAT(N't', p.name" + binary + ") FROM " + sys + ".default_constraints k JOIN " + sys + ".objects p ON p.object_id = k.parent_object_id" +
-		" WHERE " + sessionDefault() + filter
+		unionAll + "SELECT DISTINCT CONCAT(N't', p.name" + binary + ") FROM " + sys + defaults + " k JOIN " + sys + ".objects p ON p.object_id = k.parent_object_id" +
+		" WHERE " + relevant + filter
 }
 
-func stampQuery(database string, names bool) request {
-	return request{roundtrip.CatalogStamp, stampSelects(database, bracket(database)+".sys", "", names)}
+func stampQuery(database string, tables listing) request {
+	return request{roundtrip.CatalogStamp, stampSelects(database, bracket(database)+".sys", "", tables)}
 }
 
 // textStampQuery completes a stamp that has a rowStaleDates. It reads all definitions.
@@ -174,7 +187,7 @@ func textStampQuery(database string) request {
 // diagnosisQuery finds out why a stamp query failed. It compiles wherever that does,
 // but reads no catalog rows and so meets no lock, and it does not open the database.
 func diagnosisQuery(database string) request {
-	text := stampSelects(database, "sys", " AND 1 = 0", true) + unionAll + "SELECT CONCAT(N'd', HAS_DBACCESS(" + literal(database) + "))"
+	text := stampSelects(database, "sys", " AND 1 = 0", exactTables) + unionAll + "SELECT CONCAT(N'd', HAS_DBACCESS(" + literal(database) + "))"
 	return request{roundtrip.CatalogDiagnosis, text}
 }
 

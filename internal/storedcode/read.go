@@ -51,6 +51,7 @@ type reading struct {
 	databases map[string]*database
 	complete  map[string]bool // by database: the login sees every object
 	hidden    string          // why the first unreadable procedure is
+	assumes   bool            // that an offline database stays offline
 
 	modules, bytes, queries int
 }
@@ -112,6 +113,9 @@ func (g *reading) run(needed, optional []lookup) error {
 	}
 	c.store(version, results, time.Now())
 	defer c.lib.lock()()
+	if g.assumes {
+		c.expireAssumptions()
+	}
 	for _, n := range roots[:len(needed)] {
 		if n.exists && !n.provisional && !g.overBudget() && !n.anyTable() {
 			c.lib.popular.add(n.lookup)
@@ -196,7 +200,7 @@ func (g *reading) fetch(batch []*node) error {
 		return nil
 	}
 	rows, err := g.source.ask(definitionsQuery(g.databaseName(batch[0]), batch))
-	if err != nil && (!refused(err) || g.source.reader.bucket != nil && batch[0].scope != inMaster && batch[0].database == "" && closed(err)) {
+	if err != nil && (!refused(err) || batch[0].scope != inMaster && closed(err)) {
 		return err
 	}
 	found, ok := parseDefinitions(rows, len(batch))
@@ -273,9 +277,9 @@ func (g *reading) settle(n *node, d *database) (settled bool) {
 		n.failed = true
 	case d == tooManyDatabases:
 		n.fixed = statement.Unreadable(n.database + ": the code uses too many databases")
-	case n.triggers && (d.status == nonexistent || d.status == readable && !d.names.Has(utf16Of(n.name))):
+	case n.triggers && (d.gone() || d.status == readable && !d.names.Has(utf16Of(n.name))):
 		n.fixed = nothing
-	case d.status == nonexistent:
+	case d.gone():
 		n.fixed = missing
 	case d.status == readable:
 		return false
@@ -283,6 +287,9 @@ func (g *reading) settle(n *node, d *database) (settled bool) {
 		n.fixed = statement.Trusted()
 	default:
 		n.fixed = g.unreadable(n, n.schema, "is not visible"+remedies)
+	}
+	if d != nil && d.status == offline {
+		n.provisional, g.assumes = true, true
 	}
 	n.fetched = true
 	return true

@@ -3,6 +3,7 @@ package storedcode
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 )
@@ -14,8 +15,7 @@ const (
 	// Pauses after rejected credentials are long, because each attempt counts towards the lockout
 	// of the account.
 	firstLockout, lastLockout = 5 * time.Minute, time.Hour
-	// permissionsLast is how long a missing permission is believed. For the bucket's login that
-	// doubles up to lastLockout.
+	// permissionsLast is how long a missing permission is believed.
 	permissionsLast = time.Minute
 	// directFor is how long the bucket's login logs in to a database once that has proven necessary.
 	directFor = 15 * time.Minute
@@ -30,25 +30,20 @@ type reader struct {
 	partial  bool         // the result counts even if the login cannot read all definitions
 }
 
-// refusals count the times in a row that the bucket's login could not read an available database.
-type refusals struct {
-	count int
-	until time.Time // it is not tried before
-}
-
 // readerChoice is what a catalog remembers about who can read it. The lock guards it.
 type readerChoice struct {
-	user           *View // that has used the catalog last; it has a login if any user had one
-	proven         *View // whose login has read all definitions last time
-	bucketRefusals refusals
-	directUntil    time.Time // three-part names do not work, as on Azure SQL Database
+	user         *View     // that has used the catalog last; it has a login if any user had one
+	proven       *View     // whose login has read all definitions last time
+	byBucket     bool      // the last successful reader was the bucket's login
+	refusedUntil time.Time // the bucket's login could not read the database, although it was available
+	directUntil  time.Time // three-part names do not work, as on Azure SQL Database
 }
 
 // candidates returns the bucket's and the clients' readers of a catalog, best first.
 func (c *catalog) candidates(now time.Time) (bucket, clients []reader) {
 	defer c.lib.lock()()
 	choice := &c.readers
-	if b := c.lib.login.Load(); b != nil && !now.Before(choice.bucketRefusals.until) {
+	if b := c.lib.login.Load(); b != nil && !now.Before(choice.refusedUntil) {
 		if !now.Before(choice.directUntil) && b.allows("", now) {
 			bucket = append(bucket, reader{login: b.Login, bucket: b})
 		}
@@ -58,10 +53,17 @@ func (c *catalog) candidates(now time.Time) (bucket, clients []reader) {
 	}
 	for _, v := range []*View{choice.proven, choice.user} {
 		if v != nil && v.login != nil && (len(clients) == 0 || clients[0].view != v) {
-			clients = append(clients, reader{login: v.login, view: v, partial: c.key.private() && len(bucket) == 0})
+			clients = append(clients, reader{login: v.login, view: v, partial: c.key.private() && len(bucket) == 0 && !c.awaitsBucketLogin(now)})
 		}
 	}
 	return bucket, clients
+}
+
+// awaitsBucketLogin reports whether the server rejects the bucket's login, while what that login has
+// read is still valid. A login that sees less must not replace it. The lock is held.
+func (c *catalog) awaitsBucketLogin(now time.Time) bool {
+	b := c.lib.login.Load()
+	return b != nil && !b.allows(c.key.Database, now) && c.readers.byBucket && c.covered.Load() >= c.changedAt.Load()
 }
 
 // withReader calls f with one reader after another, until one succeeds or a failure is transient.
@@ -97,14 +99,22 @@ func (c *catalog) withReader(ctx context.Context, w *worker, f func(reader, aske
 	}
 	if errors.Is(err, ErrPermission) { // it has opened the database, so this refusal counts at once
 		unlock := c.lib.lock()
-		c.readers.bucketRefusals.add(time.Now())
+		c.readers.refusedUntil = time.Now().Add(permissionsLast)
 		unlock()
 	}
+	rejection := w.problem
 	if try(clients) || len(limited) == 0 {
 		return err
 	}
 	if again, _ := c.candidates(time.Now()); try(again) {
 		return err
+	}
+	unlock := c.lib.lock()
+	awaits := c.awaitsBucketLogin(time.Now())
+	unlock()
+	if awaits {
+		w.problem = rejection
+		return fmt.Errorf("%w: %w", errNoLogin, ErrCredentials)
 	}
 	if !c.key.private() {
 		c.handOver(limited, len(bucket) > 0)
@@ -121,23 +131,14 @@ func rejected(err error) bool { return errors.Is(err, ErrCredentials) || errors.
 func (c *catalog) readBy(r reader, bucketWays int) {
 	defer c.lib.lock()()
 	choice, now := &c.readers, time.Now()
+	choice.byBucket = r.bucket != nil
 	switch {
 	case r.bucket == nil:
-		if choice.proven = r.view; bucketWays > 0 {
-			choice.bucketRefusals.add(now)
+		if choice.proven = r.view; bucketWays > 0 && !c.databases[""].gone() {
+			choice.refusedUntil = now.Add(permissionsLast)
 		}
 	case r.database != "" && bucketWays > 1:
 		choice.directUntil = now.Add(directFor)
-		fallthrough
-	default:
-		choice.bucketRefusals = refusals{}
-	}
-}
-
-func (r *refusals) add(now time.Time) {
-	if !now.Before(r.until) {
-		r.until = now.Add(backoff(permissionsLast, r.count, lastLockout))
-		r.count++
 	}
 }
 
@@ -146,20 +147,20 @@ func (c *catalog) handOver(limited []reader, bucketRefused bool) {
 	defer c.lib.lock()()
 	choice := &c.readers
 	if bucketRefused {
-		choice.bucketRefusals.add(time.Now())
+		choice.refusedUntil = time.Now().Add(permissionsLast)
 	}
 	for _, r := range limited {
 		v := r.view
 		if choice.proven == v { // others must not rely on what it has read
 			choice.proven = nil
-			c.changed(c.lib.events.Add(1))
+			c.changedAt.Store(c.lib.events.Add(1))
 		}
 		if choice.user == v {
 			choice.user = nil
 			c.used.Store(false)
 		}
 		v.private = true
-		v.use(nil).readers.bucketRefusals = choice.bucketRefusals
+		v.use(nil).readers.refusedUntil = choice.refusedUntil
 	}
 }
 

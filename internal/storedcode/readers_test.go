@@ -132,7 +132,7 @@ func TestObserverWithALimitedBucketLogin(t *testing.T) {
 			k.expect("EXEC p", "unread")
 			pass(time.Second)
 		}
-		r.between("queries in ten minutes", r.count(""), 1, 10)
+		r.between("queries in ten minutes", r.count(""), 1, 20)
 		r.equal("problems", r.causes(), "db:permission")
 	}, proc("p", "RETURN"))
 }
@@ -151,7 +151,7 @@ func TestRejectedCredentialsBackOff(t *testing.T) {
 		clients.Wait()
 		k := r.client(r.executeOnly("limited"), "db")
 		k.expect("EXEC p", "unseen_code")
-		pass(14 * time.Minute)
+		work(14*time.Minute, k)
 		r.equal("attempts", strings.Count(r.attempts(), "sluice/"), 3)
 		r.set(faults{})
 		pass(10 * time.Minute)
@@ -177,7 +177,7 @@ func TestLastGoodAnalysisDuringAnOutage(t *testing.T) {
 			k.expect("EXEC p", "", "DELETE t", "open_key")
 			r.set(outage)
 			for range 100 {
-				pass(time.Second)
+				work(time.Second, k)
 				r.equal(cause+": wait", k.expect("EXEC p", "", "DELETE t", "open_key"), "0s")
 			}
 			k.expect("EXEC q", "unread")
@@ -271,6 +271,7 @@ func TestLoginOfADisconnectedClientIsNoProblem(t *testing.T) {
 		k := r.app("db")
 		k.expect("EXEC p", "")
 		r.set(faults{reject: func(*account, string) error { return ErrLoginGone }})
+		work(minInterval-ms, k)
 		before := r.attempts()
 		k.Close()
 		pass(time.Minute)

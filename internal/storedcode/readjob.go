@@ -18,6 +18,9 @@ func (j *readJob) run(ctx context.Context, w *worker) error {
 	unlock := c.lib.lock()
 	wanted, checkDue := c.wanted, c.checkDue
 	c.wanted, c.checkDue = nil, false
+	for _, d := range c.databases {
+		checkDue = checkDue || d.status == offline && len(wanted) > 0
+	}
 	idle := c.evicted || c.readers.user == nil || len(wanted) == 0 && !checkDue && c.validAt(c.lib.events.Load())
 	unlock()
 	if idle {
@@ -29,18 +32,16 @@ func (j *readJob) run(ctx context.Context, w *worker) error {
 	err := c.withReader(ctx, w, func(r reader, ask asker) (err error) {
 		w.problem, partial = nil, r.partial
 		s := source{c, r, ask, w}
-		if checkDue || !c.validAt(c.lib.events.Load()) {
-			if err = s.refresh(); err != nil {
-				return err
-			}
+		hidden, err = s.update(wanted, checkDue)
+		if !checkDue && refused(err) && closed(err) { // since its last check
+			hidden, err = s.update(wanted, true)
 		}
-		hidden, err = s.read(c.lookupsFor(slices.Collect(maps.Keys(wanted))))
 		return err
 	})
 	if err == nil && w.asked == asked && w.problem == nil {
 		return nil // the lookups are known or backing off, which says nothing about the catalog's problem
 	}
-	if c.conclude(w.problem, err, partial, checkDue) {
+	if c.conclude(w.problem, err, partial) {
 		w.then = c.startSearch
 	}
 	for want := range wanted {
@@ -49,6 +50,17 @@ func (j *readJob) run(ctx context.Context, w *worker) error {
 		}
 	}
 	return err
+}
+
+// update checks the catalog if that is due or necessary, and reads the wanted code.
+func (s source) update(wanted map[want]struct{}, checkDue bool) (hidden string, err error) {
+	c := s.catalog
+	if checkDue || !c.validAt(c.lib.events.Load()) {
+		if err := s.refresh(len(wanted) > 0); err != nil {
+			return "", err
+		}
+	}
+	return s.read(c.lookupsFor(slices.Collect(maps.Keys(wanted))))
 }
 
 // lookupsFor returns the lookups that are wanted and still missing, and popular ones that may share
@@ -75,9 +87,10 @@ func (c *catalog) lookupsFor(wanted []want) (needed, optional []lookup) {
 }
 
 // conclude records the outcome of a readJob, and reports whether a search is due.
-func (c *catalog) conclude(problem *Problem, err error, partial, checked bool) (search bool) {
+func (c *catalog) conclude(problem *Problem, err error, partial bool) (search bool) {
 	defer c.lib.lock()()
 	c.expired.Store(false) // after a failure, the last good analysis applies again
+	c.overdue.Store(false)
 	own := c.databases[""]
 	switch {
 	case problem != nil:
@@ -91,9 +104,6 @@ func (c *catalog) conclude(problem *Problem, err error, partial, checked bool) (
 		c.problem = &Problem{Database: c.key.Database, User: c.key.User, Err: ErrPermission, At: time.Now()}
 	case !c.searchDue || c.search.failures == 0:
 		c.problem = nil
-	}
-	if checked {
-		c.turn.fruitless = err != nil || own == nil || own.status != readable
 	}
 	return !c.evicted && c.searchDue && (err == nil || c.searching.Load())
 }
@@ -118,21 +128,24 @@ func (s source) check(name string, old *database, likelyChanged bool) (*database
 	if err != nil {
 		return nil, err
 	}
-	// A database that was readable, or that has clients, is offline rather than closed to the login.
-	wasOpen := old != nil && old.status == readable
-	if name == "" && (d.status == inaccessible || d.status == nonexistent) && (wasOpen || s.reader.view == nil || s.reader.view.opensDatabase()) ||
-		d.status == inaccessible && wasOpen {
+	wasOpen, byBucket := old != nil && old.status == readable, s.reader.bucket != nil
+	switch {
+	case name == "" && d.status == nonexistent && byBucket && old == nil: // a client's login may see it
 		return nil, errUnavailable
-	}
-	if !d.permitted && s.needsPermission(name) && (name == "" || d.status != nonexistent) {
+	case d.gone():
+	case name == "" && d.status == inaccessible && (byBucket || s.reader.view.opensDatabase()),
+		d.status == inaccessible && wasOpen && !s.worker.awaited:
+		return nil, errUnavailable
+	case !d.permitted && s.needsPermission(name):
 		return nil, ErrPermission
 	}
 	return d, nil
 }
 
-// refresh checks whether any of the catalog's code has changed, and drops all entries if so. After a
-// failure the catalog keeps what it had.
-func (s source) refresh() error {
+// refresh checks whether any of the catalog's code has changed, and drops the entries if so. Those
+// of offline databases stay, because their code may return at any moment. After a failure the catalog
+// keeps what it had. needed means that a lookup follows.
+func (s source) refresh(needed bool) error {
 	c := s.catalog
 	unlock := c.lib.lock()
 	begun, event, before := time.Now(), c.lib.events.Load(), maps.Clone(c.databases)
@@ -144,16 +157,25 @@ func (s source) refresh() error {
 	if err != nil {
 		return err
 	}
-	changed := own != before[""]
+	changed, after := own != before[""], map[string]*database{"": own}
+	if changed && own.gone() && before[""] != nil {
+		if !needed && !announced {
+			return errUnavailable
+		}
+		own.severalSchemas = before[""].severalSchemas // which the entries' keys depend on
+	}
 	for _, name := range slices.Sorted(maps.Keys(before)) {
-		if name == "" || changed {
+		if name == "" {
 			continue
 		}
 		d, err := s.check(name, before[name], false)
-		if errors.Is(err, ErrPermission) {
+		if errors.Is(err, ErrPermission) && !changed {
 			return err
 		}
-		changed = err == nil && d != before[name] || err != nil && announced
+		changed = changed || err == nil && d != before[name] || err != nil && announced
+		if err == nil && d.status == offline {
+			after[name] = d
+		}
 	}
 
 	defer c.lib.lock()()
@@ -162,20 +184,30 @@ func (s source) refresh() error {
 	}
 	switch {
 	case changed:
-		c.databases = map[string]*database{"": own}
+		c.databases = after
 		if c.searchDue, c.prefetch = own.status == readable, prefetchWithLookups; c.searchDue {
 			c.prefetch = prefetchDue
 		}
 		c.searching.Store(c.searchDue && !c.slowSearch)
 		c.publish()
-		c.clear(everything)
+		c.clear(func(e *entry) bool {
+			d := after[databaseOfKey(e.key)]
+			return d == nil || d.status != offline
+		})
 	case announced, !c.recheck.IsZero() && begun.After(c.recheck):
 		c.clear(provisionalOnly)
 	}
 	c.covered.Store(event)
-	c.expired.Store(false)
+	if own.gone() {
+		c.used.Store(false)
+	}
 	c.turn.checked(begun, s.worker.spent-spent)
+	if before[""] == nil {
+		c.discountFirstUse()
+	}
 	c.lib.keepChecking(c)
+	c.overdue.Store(false)
+	c.expired.Store(false)
 	c.account()
 	return nil
 }
@@ -212,7 +244,9 @@ func (s source) database(name string) (*database, error) {
 	}
 	if d.status == readable {
 		found, err := search(s.ask, name, usersQuery(name, backendWords()))
-		if err != nil && transient(err) {
+		if hasNumber(err, errorLockTimeout) { // the search is repeated after the next check
+			d = d.outdated()
+		} else if err != nil && transient(err) {
 			return nil, err
 		}
 		d.names = found.addTo(d.names)

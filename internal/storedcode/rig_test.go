@@ -56,6 +56,17 @@ func pass(d time.Duration) {
 	synctest.Wait()
 }
 
+// work lets time pass while clients keep using their databases.
+func work(d time.Duration, clients ...*client) {
+	const step = minInterval / 3
+	for ; d > 0; d -= step {
+		for _, k := range clients {
+			k.Begin(k.rig.lib, k.place, k.login)
+		}
+		pass(min(d, step))
+	}
+}
+
 // equal fails the test unless got and want print alike.
 func (r *rig) equal(what string, got, want any) {
 	r.t.Helper()

@@ -13,6 +13,8 @@ const (
 	DefaultBudget = 10
 	minInterval   = time.Second // between two checks of one database
 	targetDelay   = 30 * time.Second
+	// firstUse is how long the request that waits for a first check is given to finish.
+	firstUse = 500 * time.Millisecond
 	// checkShare is how many times its duration a slow check pauses, up to targetDelay.
 	checkShare = 20
 	// schemaInterval is how many times more rarely a login's default schema is checked.
@@ -26,8 +28,6 @@ type turn struct {
 	last      time.Time // when its last turn was, or a later check began
 	confirmed time.Time // when the last successful check began
 	notBefore time.Time
-	fruitless bool // its last turn has read nothing
-	vacated   bool // since its last use, so its idle clients do not count
 }
 
 func (t *turn) listed() bool { return t.list != nil }
@@ -62,11 +62,14 @@ func (r *rotation) stop() {
 
 // checkRate returns the number of turns per second.
 func (l *Library) checkRate() float64 {
+	return l.rateFor(l.rotation.catalogs.Len() + l.rotation.views.Len()/schemaInterval)
+}
+
+func (l *Library) rateFor(members int) float64 {
 	budget := float64(DefaultBudget)
 	if l.Budget != nil {
 		budget = l.Budget()
 	}
-	members := l.rotation.catalogs.Len() + l.rotation.views.Len()/schemaInterval
 	return min(max(float64(members)/targetDelay.Seconds(), 1/minInterval.Seconds()), budget)
 }
 
@@ -84,14 +87,17 @@ func (l *Library) checkDelay() time.Duration {
 }
 
 // keepChecking gives a catalog that is in use routine checks. If those had stopped for longer than
-// a round, requests wait for one first. The lock is held.
+// a round of all catalogs would take, requests wait for one first. The lock is held.
 func (l *Library) keepChecking(c *catalog) {
 	t := &c.turn
 	if t.listed() || c.names.Load() == nil {
 		return
 	}
-	if time.Since(t.confirmed) > max(targetDelay, l.checkDelay()) && !time.Now().Before(c.read.retryAt) {
-		c.expired.Store(true)
+	if !time.Now().Before(c.read.retryAt) {
+		age, all := time.Since(t.confirmed), len(l.catalogs)
+		overdue := age.Seconds()*l.rateFor(all) > float64(all)
+		c.overdue.Store(overdue)
+		c.expired.Store(overdue && age > targetDelay)
 	}
 	t.list = &l.rotation.catalogs
 	if first := t.list.Front(); first != nil && t.last.Before(first.Value.(*catalog).turn.last) {
@@ -100,6 +106,12 @@ func (l *Library) keepChecking(c *catalog) {
 		t.element = t.list.PushBack(c)
 	}
 	l.startRotation()
+}
+
+// discountFirstUse keeps the requests that have caused a catalog's first check from causing a second.
+func (c *catalog) discountFirstUse() {
+	c.turn.notBefore = c.turn.notBefore.Add(firstUse)
+	time.AfterFunc(firstUse, func() { c.used.Store(false) })
 }
 
 // keepAsking gives a view routine checks of its default schema. The lock is held.
@@ -150,14 +162,14 @@ func (l *Library) takeTurn(now time.Time) bool {
 	return c == nil || l.catalogsTurn(c, now)
 }
 
-// catalogsTurn checks a catalog that was used since its last turn, or whose user is still connected.
+// catalogsTurn checks a catalog that was used since its last turn. Idle clients do not count.
 func (l *Library) catalogsTurn(c *catalog, now time.Time) bool {
 	t := &c.turn
 	t.list.MoveToBack(t.element)
-	if now.Before(t.notBefore) || c.read.done != nil || l.paused(c.key.Database) {
+	if now.Before(t.notBefore) || c.read.done != nil || c.search.running && !c.used.Load() || l.paused(c.key.Database) {
 		return false
 	}
-	if !c.used.Swap(false) && (!c.connected() || t.fruitless || t.vacated) {
+	if !c.used.Swap(false) {
 		l.rotation.remove(t)
 		return false
 	}
@@ -171,9 +183,9 @@ func (c *catalog) connected() bool {
 	return user != nil && user.clients.Load() > 0 && user.current.Load() == c
 }
 
-// viewsTurn asks for a default schema again. Without clients, the next one that needs it asks.
+// viewsTurn asks for a default schema again. In an unused place, the next request that needs it asks.
 func (l *Library) viewsTurn(v *View, now time.Time) bool {
-	if v.clients.Load() == 0 {
+	if v.clients.Load() == 0 || !v.current.Load().turn.listed() {
 		l.rotation.remove(&v.turn)
 		v.schema.Store(nil)
 		return false

@@ -78,6 +78,9 @@ func (t trial) stamp() error {
 	if _, err := readStamp(t.ask, t.database, false); err != nil {
 		return err
 	}
+	if err := t.expect(stampQuery(t.database, moreTables), rowStamp); err != nil {
+		return err
+	}
 	d, err := readStamp(t.ask, t.database, true)
 	if err == nil && !d.permitted {
 		return ErrPermission
@@ -86,7 +89,7 @@ func (t trial) stamp() error {
 }
 
 func (t trial) textStamp() error {
-	rows, err := t.ask(stampQuery(t.database, false))
+	rows, err := t.ask(stampQuery(t.database, noTables))
 	if err != nil {
 		return err
 	}

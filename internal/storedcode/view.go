@@ -76,8 +76,8 @@ func (v *View) attach() *catalog {
 	return c
 }
 
-// use records that a request depends on the view, and returns its catalog. login may be nil. The
-// lock is held.
+// use records that a request depends on the view, and returns its catalog. A login means that the
+// request runs in the view's database, which may therefore have returned. The lock is held.
 func (v *View) use(login Login) *catalog {
 	if login != nil {
 		v.login = login
@@ -86,8 +86,11 @@ func (v *View) use(login Login) *catalog {
 	if v.login != nil || c.readers.user == nil {
 		c.readers.user = v
 	}
-	c.used.Store(true)
-	c.turn.vacated = false
+	gone := c.databases[""].gone()
+	if gone && login != nil {
+		c.changedAt.Store(v.lib.events.Add(1))
+	}
+	c.used.Store(!gone)
 	v.lib.cache().touch(&v.slot)
 	v.lib.cache().touch(&c.slot)
 	v.lib.keepChecking(c)
@@ -104,7 +107,10 @@ func (v *View) other(database string) *View {
 	p := v.place
 	p.Database = database
 	o := v.lib.view(p)
-	o.use(v.login)
+	if v.login != nil {
+		o.login = v.login
+	}
+	o.use(nil)
 	return o
 }
 
@@ -120,21 +126,27 @@ func (v *View) defaultSchema(n *names) (schema string, ok bool) {
 	if s := v.schema.Load(); s != nil {
 		return *s, true
 	}
-	return "", false
+	return "", n.gone
 }
 
 // names returns the names for a request that began after an event.
 func (v *View) names(event uint64) *statement.Names {
 	c := v.current.Load()
-	valid := c.validAt(event) // first, because a check publishes its names before it counts
+	valid := c.usableAt(event) // first, because a check publishes its names before it counts
 	switch n := c.names.Load(); {
 	case n == nil:
 		return nil
-	case valid:
+	case valid && !n.gone:
 		return n.current
 	default:
 		return n.doubtful
 	}
+}
+
+// gone reports whether the database was offline or absent at its last check.
+func (v *View) gone() bool {
+	n := v.current.Load().names.Load()
+	return n != nil && n.gone
 }
 
 // summary returns a summary for a request that began after an event, nil if there is none. hidden means
@@ -144,7 +156,7 @@ func (v *View) summary(triggers bool, name statement.ObjectName, event uint64) (
 		v = v.other(tds.DecodeUTF16(name.Database))
 	}
 	c := v.current.Load()
-	if !c.validAt(event) {
+	if !c.usableAt(event) {
 		return nil, false
 	}
 	n := c.names.Load()
@@ -221,6 +233,10 @@ func (v *View) requestOwn(refs []statement.Reference, event uint64, how priority
 	c, now := v.use(nil), time.Now()
 	valid := c.validAt(event)
 	reads := !valid
+	if !c.recheck.IsZero() && now.After(c.recheck) && c.read.done == nil { // without waiting for its turn
+		c.checkDue = true
+		v.lib.submit(&c.read, routine)
+	}
 	for _, ref := range refs {
 		if valid {
 			_, needed, first := v.resolve(c, ref, now)

@@ -1,0 +1,141 @@
+package storedcode
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"sluice.internal/sluice.git/actors/statement"
+)
+
+// failsIn makes the queries in a database fail.
+func failsIn(database string, number int32) faults {
+	return faults{fails: func(q query) error {
+		return map[bool]error{true: serverError(number)}[q.database == database && q.kind != "diagnosis"]
+	}}
+}
+
+// withEachReader runs a test without routine checks, with and without a bucket login.
+func withEachReader(t *testing.T, f func(r *rig), objects ...object) {
+	t.Helper()
+	for _, bucket := range []bool{false, true} {
+		simulate(t, func(r *rig) {
+			r.lib.Budget = func() float64 { return 0 }
+			if bucket {
+				r.lib.SetLogin(r.owner("sluice"))
+			}
+			f(r)
+		}, objects...)
+	}
+}
+
+func TestCodeOfAnOfflineDatabaseIsLastKnownOrMissing(t *testing.T) {
+	for _, number := range offlineErrors {
+		for _, announced := range []bool{false, true} {
+			withEachReader(t, func(r *rig) {
+				r.create("other", proc("known", opensKey), proc("new", opensKey), trigger("t", opensKey))
+				k := r.app("db")
+				k.expect("EXEC a", "open_key", "EXEC other..known", "open_key")
+				r.set(failsIn("other", number))
+				if announced {
+					r.create("db", proc("c", "RETURN"))
+					r.lib.Changed(AnyDatabase)
+				}
+				for range 3 {
+					k.expect("EXEC b", "", "EXEC other..new", "", "DELETE other..t", "", "EXEC a", "open_key", "EXEC other..known", "open_key")
+					pass(offlineLasts * 2 / 3)
+				}
+				r.set(faults{})
+				if announced {
+					r.lib.Changed("other")
+				} else {
+					pass(offlineLasts)
+				}
+				k.expect("EXEC b", "open_key", "EXEC other..new", "open_key", "DELETE other..t", "open_key")
+			}, proc("a", "EXEC other.dbo.known"), proc("b", "EXEC other.dbo.new"))
+		}
+	}
+}
+
+func TestCodeOfADroppedDatabaseIsMissing(t *testing.T) {
+	withEachReader(t, func(r *rig) {
+		r.create("other", proc("q", opensKey))
+		k, inside := r.app("db"), r.app("other")
+		k.expect("EXEC p", "open_key", "EXEC other..q", "open_key")
+		r.locked(func() { delete(r.databases, "other") })
+		r.lib.Changed("other")
+		k.expect("EXEC p", "", "EXEC other..q", "")
+		inside.expect("EXEC q", "unread")
+		r.equal("the result for a holder", inside.Known(statement.Reference{Name: "q"}).CallsMissing(), true)
+		r.create("other", proc("q", opensKey))
+		inside.expect("EXEC q", "open_key")
+	}, proc("p", "EXEC other.dbo.q"))
+}
+
+func TestRejectedBucketLoginKeepsWhatItHasRead(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.lib.SetLogin(r.owner("sluice"))
+		k := r.client(r.executeOnly("app"), "db")
+		k.expect("EXEC p", "", "DELETE t", "open_key")
+		r.set(faults{reject: func(a *account, _ string) error { return map[string]error{"sluice": ErrCredentials}[a.name] }})
+		for range 2 {
+			work(10*time.Second, k)
+			k.expect("EXEC q", "unread", "EXEC p", "", "DELETE t", "open_key")
+			r.equal("problems", r.causes(), "db:login")
+			r.lib.SetLogin(r.owner("sluice"))
+		}
+		r.set(faults{})
+		k.expect("EXEC q", "")
+	}, proc("p", "RETURN"), proc("q", "RETURN"), trigger("t", opensKey))
+}
+
+func TestUnreadableCodeIsReadAfterARepair(t *testing.T) {
+	for name, repair := range map[string]func(*rig){
+		"reload":               func(r *rig) { r.lib.SetLogin(r.owner("new")) },
+		"GRANT through a node": func(r *rig) { r.lib.Changed("db") },
+		"GRANT on the server":  func(*rig) { pass(permissionsLast) },
+	} {
+		simulate(t, func(r *rig) {
+			r.lib.Budget = func() float64 { return 0 }
+			bucket, k, ref := r.executeOnly("sluice"), r.client(r.executeOnly("app"), "db"), statement.Reference{Name: "p"}
+			r.lib.SetLogin(bucket)
+			k.expect("EXEC p", "unseen_code")
+			r.locked(func() { bucket.blind = nil })
+			repair(r)
+			for range 3 {
+				k.view.request([]statement.Reference{ref}, r.lib.events.Load(), routine)
+				pass(time.Second)
+			}
+			m := k.Known(ref)
+			r.equal(name, m != nil && m.Harmless(), true)
+		}, proc("p", "RETURN"))
+	}
+}
+
+func TestCheckNeedsNoDefinitions(t *testing.T) {
+	e := newEmulator(t, "CREATE TABLE audit (host sysname DEFAULT HOST_NAME())", "CREATE TABLE plain (a int)")
+	ask := e.asker(false)
+	d, err := check(func(q request) ([]string, error) {
+		if strings.Contains(q.text, ".definition") || strings.Contains(q.text, "default_constraints") {
+			return nil, serverError(errorLockTimeout)
+		}
+		return ask(q)
+	}, "db", nil, true)
+	if err != nil || !d.names.Has(utf16Of("audit")) || d.names.Has(utf16Of("plain")) {
+		t.Errorf("%+v, %v", d, err)
+	}
+}
+
+func TestIdleClientsCauseNoLogins(t *testing.T) {
+	simulate(t, func(r *rig) {
+		k := r.app("db")
+		k.expect("EXEC p", "")
+		work(10*time.Second, k)
+		pass(minInterval + ms)
+		before := r.attempts()
+		pass(time.Hour)
+		r.equal("logins", r.attempts(), before)
+		r.create("db", proc("p", opensKey))
+		k.expect("EXEC p", "open_key")
+	}, proc("p", "RETURN"), proc("x.p", "RETURN"))
+}
