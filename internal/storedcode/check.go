@@ -25,6 +25,7 @@ type database struct {
 	stamp          string
 	permitted      bool // the login has VIEW DEFINITION on it
 	allTables      bool // the login sees every table
+	singleUser     bool // it is offline to all but one session
 	severalSchemas bool // contain code
 	names          *statement.Names
 }
@@ -41,7 +42,7 @@ func (d *database) comparable() bool {
 
 // same reports whether no code has changed between two checks. o may be nil.
 func (d *database) same(o *database) bool {
-	return o != nil && o.comparable() && d.status == o.status && d.stamp == o.stamp && d.permitted == o.permitted && d.allTables == o.allTables
+	return o != nil && o.comparable() && d.status == o.status && d.singleUser == o.singleUser && d.stamp == o.stamp && d.permitted == o.permitted && d.allTables == o.allTables
 }
 
 // outdated returns a copy of d that no check confirms.
@@ -63,7 +64,7 @@ func check(ask asker, name string, old *database, likelyChanged bool) (*database
 		d, err = readStamp(ask, name, true)
 	}
 	if refused(err) && hasNumber(err, offlineErrors...) {
-		d, err = &database{status: offline, names: statement.NewNames(nil, nil).WithAnyTable()}, nil
+		d, err = &database{status: offline, singleUser: hasNumber(err, errorSingleUser), names: statement.NewNames(nil, nil).WithAnyTable()}, nil
 	} else if err != nil && !transient(err) {
 		d, err = diagnose(ask, name, old, err)
 	}
@@ -145,7 +146,7 @@ func diagnose(ask asker, name string, old *database, cause error) (*database, er
 	case err != nil && transient(err):
 		return nil, err
 	case ran && access == "":
-		d.status = nonexistent
+		d.status, d.names = nonexistent, d.names.WithAnyTable()
 	case ran && access == "0":
 	case ran, errors.Is(cause, errIncomplete) && err == nil && len(rows) == 0, old != nil && old.status != noCatalog:
 		return nil, cause

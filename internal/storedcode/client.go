@@ -23,8 +23,8 @@ type Client struct {
 	hidden *[]Call // that the current request runs; nil for most
 }
 
-// Begin prepares the analysis of a request. With a login, routine checks cover the place until the
-// client leaves it. An observer passes neither a login nor a user.
+// Begin prepares the analysis of a request. With a login, the client counts as being in the place
+// until it leaves. An observer passes neither a login nor a user.
 func (k *Client) Begin(l *Library, at Place, login Login) {
 	if k.view == nil || k.view.lib != l || k.view.place != at {
 		k.leave()

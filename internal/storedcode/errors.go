@@ -43,6 +43,7 @@ func refused(err error) bool {
 
 // Numbers of server errors.
 const (
+	errorSingleUser    = 924
 	errorLockTimeout   = 1222
 	errorOtherDatabase = 40515 // Azure SQL Database refuses names of other databases
 )
@@ -53,14 +54,14 @@ func transient(err error) bool {
 	return !refused(err) || byServer && roundtrip.Transient(e)
 }
 
-// offlineErrors mean that no login can open a database: it is recovering, suspect, restoring, offline,
-// damaged, in transition, a mirror, or on an unavailable replica.
-var offlineErrors = []int32{922, 926, 927, 942, 945, 952, 954, 976, 983}
+// offlineErrors mean that no login can open a database: it is recovering, in single use, suspect,
+// restoring, offline, damaged, in transition, a mirror, or on an unavailable replica.
+var offlineErrors = []int32{922, errorSingleUser, 926, 927, 942, 945, 952, 954, 976, 983}
 
 // closed reports whether a database does not exist, is offline, or is closed to the login. With
 // three-part names, 208 means the first too.
 func closed(err error) bool {
-	return hasNumber(err, offlineErrors...) || hasNumber(err, 208, 911, 913, 916, 924, errorOtherDatabase)
+	return hasNumber(err, offlineErrors...) || hasNumber(err, 208, 911, 913, 916, errorOtherDatabase)
 }
 
 func hasNumber(err error, numbers ...int32) bool {

@@ -72,6 +72,15 @@ func TestCodeOfADroppedDatabaseIsMissing(t *testing.T) {
 	}, proc("p", "EXEC other.dbo.q"))
 }
 
+func TestSingleUserMayRunCode(t *testing.T) {
+	withEachReader(t, func(r *rig) {
+		r.set(failsIn("db", errorSingleUser))
+		k := r.app("db")
+		k.expect("EXEC p", "unread")
+		r.equal("known", k.Known(statement.Reference{Name: "p"}) != nil, false)
+	}, proc("p", opensKey))
+}
+
 func TestRejectedBucketLoginKeepsWhatItHasRead(t *testing.T) {
 	simulate(t, func(r *rig) {
 		r.lib.SetLogin(r.owner("sluice"))

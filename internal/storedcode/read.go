@@ -277,10 +277,10 @@ func (g *reading) settle(n *node, d *database) (settled bool) {
 		n.failed = true
 	case d == tooManyDatabases:
 		n.fixed = statement.Unreadable(n.database + ": the code uses too many databases")
-	case n.triggers && (d.gone() || d.status == readable && !d.names.Has(utf16Of(n.name))):
-		n.fixed = nothing
 	case d.gone():
 		n.fixed = missing
+	case n.triggers && d.status == readable && !d.names.Has(utf16Of(n.name)):
+		n.fixed = nothing
 	case d.status == readable:
 		return false
 	case n.triggers:

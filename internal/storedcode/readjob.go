@@ -128,9 +128,14 @@ func (s source) check(name string, old *database, likelyChanged bool) (*database
 	if err != nil {
 		return nil, err
 	}
+	unlock := s.catalog.lib.lock()
+	inUse := s.catalog.connected()
+	unlock()
 	wasOpen, byBucket := old != nil && old.status == readable, s.reader.bucket != nil
 	switch {
 	case name == "" && d.status == nonexistent && byBucket && old == nil: // a client's login may see it
+		return nil, errUnavailable
+	case name == "" && d.singleUser && inUse: // a client may have the only session
 		return nil, errUnavailable
 	case d.gone():
 	case name == "" && d.status == inaccessible && (byBucket || s.reader.view.opensDatabase()),
