@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/tds/smp"
 )
 
-// login is what a client of the benchmark says about itself.
+// login holds a benchmark client's login fields.
 type login struct {
 	user, password, database string
 }
@@ -43,13 +43,12 @@ func batch(text string) []byte {
 
 var selectOne = batch("SELECT 1")
 
-// dial connects to address and logs in. The connection is good for patience;
-// see within.
+// dial connects to address and logs in. The connection's deadline is patience from now; see within.
 func dial(ctx context.Context, address string, l login, encrypt bool, bufferSize int) (*conn, error) {
 	return dialAs(ctx, address, l, manner{encrypt: encrypt}, bufferSize)
 }
 
-// manner is how a client speaks to what it connects to.
+// manner holds a client's protocol options.
 type manner struct {
 	encrypt bool
 	mars    bool // as drivers do with MultipleActiveResultSets
@@ -70,14 +69,13 @@ func dialAs(ctx context.Context, address string, l login, m manner, bufferSize i
 	return c, nil
 }
 
-// patience is how long a block of a measurement may take beyond its own time
-// before what is measured counts as hung.
+// patience is how far a measurement block may overrun before its target counts as hung.
 const patience = 15 * time.Second
 
 func (c *conn) open(l login, m manner, bufferSize int) error {
 	h := tds.ClientHandshake{Product: tds.ProductVersion{Major: 16}, Encryption: tds.EncryptNotSupported, Budget: handshakeBudget, MARS: m.mars}
 	if m.encrypt {
-		// What is measured has a self-signed certificate, and is on loopback.
+		// The target has a self-signed certificate, and is on loopback.
 		h.Encryption, h.TLS = tds.EncryptOn, &tls.Config{InsecureSkipVerify: true}
 	}
 	server, err := h.Greet(c.net)
@@ -101,7 +99,7 @@ func (c *conn) open(l login, m manner, bufferSize int) error {
 	return nil
 }
 
-// errNoMARS is what nodes do that are old, or told to.
+// errNoMARS means that the node is too old for MARS, or has it disabled.
 var errNoMARS = errors.New("MARS is declined")
 
 // handshakeBudget bounds the TLS handshake of either side in bytes.
@@ -175,7 +173,7 @@ func (c *conn) exec(request []byte) (size int64, err error) {
 	}
 }
 
-// within bounds what is done with the connection from now on.
+// within sets the connection's deadline to d from now.
 func (c *conn) within(d time.Duration) { _ = c.net.SetDeadline(time.Now().Add(d)) }
 
 func (c *conn) close() {

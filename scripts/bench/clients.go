@@ -13,31 +13,29 @@ import (
 	"time"
 )
 
-// A process of clients keeps many connections open and uses some of them as it
-// is told, in lines of JSON. One process may not have as many open files as
-// there are clients.
+// A client process keeps many connections open, and uses them as instructed by lines of JSON. A
+// single process may not have enough file descriptors for all clients.
 
-// clientsOrder is what such a process is told: to open connections, or to use
-// those that it has.
+// clientsOrder is a command to a client process: open connections, or use the open ones.
 type clientsOrder struct {
-	Set     string        `json:"set"` // of connections, by a name
+	Set     string        `json:"set"` // name of a set of connections
 	Open    int           `json:"open,omitempty"`
 	Address string        `json:"address,omitempty"` // with Open
 	Login   []string      `json:"login,omitempty"`   // with Open: user, password, database
 	For     time.Duration `json:"for,omitempty"`     // without Open
 	Takes   time.Duration `json:"takes,omitempty"`   // of each request at the server
-	Active  int           `json:"active,omitempty"`  // clients that ask again as soon as they are answered
-	Every   time.Duration `json:"every,omitempty"`   // one of the others asks once; 0: none does
+	Active  int           `json:"active,omitempty"`  // clients that send requests in a closed loop
+	Every   time.Duration `json:"every,omitempty"`   // interval between requests of the other clients; 0: none
 }
 
-// clientsAnswer is what the clients saw. Waits are in microseconds: the time to
-// the end of the answer, less what the request takes at the server.
+// clientsAnswer holds the clients' results. Waits are in microseconds: the response time minus the
+// request's duration on the server.
 type clientsAnswer struct {
 	Took   time.Duration `json:"took"`
 	Active []float64     `json:"active,omitempty"`
-	Now    []float64     `json:"now,omitempty"` // of those that ask once in a while
+	Now    []float64     `json:"now,omitempty"` // waits of the occasional clients
 	Errors int           `json:"errors"`
-	Error  string        `json:"error,omitempty"` // the first, or why the order could not be followed
+	Error  string        `json:"error,omitempty"` // the first error, or why the command failed
 }
 
 // runClients is the command "clients".
@@ -57,7 +55,7 @@ func runClients(ctx context.Context, args []string) error {
 		for in := json.NewDecoder(os.Stdin); ; {
 			o := clientsOrder{}
 			if in.Decode(&o) != nil {
-				return // whoever gives orders is gone
+				return // the parent has exited
 			}
 			select {
 			case orders <- o:
@@ -84,7 +82,7 @@ func runClients(ctx context.Context, args []string) error {
 
 type clients struct {
 	sets map[string][]*conn
-	next int // of the clients that ask once in a while
+	next int // the next occasional client
 }
 
 func (c *clients) close() {
@@ -112,7 +110,7 @@ func (c *clients) follow(ctx context.Context, o clientsOrder) clientsAnswer {
 	return a
 }
 
-// use has clients ask for a while.
+// use sends requests for the command's duration.
 func (c *clients) use(ctx context.Context, o clientsOrder) clientsAnswer {
 	var (
 		request = order{takes: o.Takes}.batch()
@@ -185,7 +183,7 @@ func (c *clients) use(ctx context.Context, o clientsOrder) clientsAnswer {
 	return a
 }
 
-// clientProcess is a process of clients, as seen by the one that gives it orders.
+// clientProcess is the parent's handle for a client process.
 type clientProcess struct{ *process }
 
 func (l *lab) startClients(ctx context.Context, name string) (*clientProcess, error) {
@@ -197,7 +195,7 @@ func (l *lab) startClients(ctx context.Context, name string) (*clientProcess, er
 	return &clientProcess{p}, err
 }
 
-// order gives an order and waits until it has been followed.
+// order sends a command and waits for its result.
 func (p *clientProcess) order(o clientsOrder) (clientsAnswer, error) {
 	a := clientsAnswer{}
 	if err := json.NewEncoder(p.in).Encode(o); err != nil {

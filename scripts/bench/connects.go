@@ -11,15 +11,14 @@ const (
 	connectClients = 16
 )
 
-// measureConnects names a measure of connects.
+// measureConnects returns the name of a connection benchmark.
 func measureConnects(clients int, delay time.Duration) string {
 	return fmt.Sprintf("connects, %d at a time, login %v", clients, delay)
 }
 
-// connects measures connect, login, SELECT 1, close. With 16 clients it is run
-// against a backend whose logins cost nothing, which shows what the machine is
-// able to do at all, and against one whose logins take their time. Beside them
-// one client alone shows what a single visitor gains.
+// connects measures connect, login, SELECT 1, close. It runs 16 clients against a server with
+// instant logins, which shows the machine's capacity, and against one with slow logins. A run with
+// one client shows the gain for a single connection.
 func connects(ctx context.Context, r *report, targets []target, s sizes) error {
 	for _, v := range []struct {
 		clients int

@@ -17,8 +17,8 @@ import (
 	"sluice.internal/sluice.git/tds/testcert"
 )
 
-// echoServer answers TDS clients with prepared bytes: what is left of a
-// measurement is the cost of what stands between. Every login succeeds.
+// echoServer sends canned TDS responses, so that a measurement shows only the proxy's cost. Every
+// login succeeds.
 type echoServer struct {
 	listener  net.Listener
 	delay     time.Duration // what a login costs
@@ -65,7 +65,7 @@ func (s *echoServer) accept() {
 		s.conns[c] = struct{}{}
 		s.mu.Unlock()
 		s.wait.Go(func() {
-			// A client that breaks off is the client's business.
+			// Ignore errors from clients that disconnect.
 			_ = s.serve(c)
 			c.Close()
 			s.mu.Lock()
@@ -134,7 +134,7 @@ func (s *echoServer) serve(c net.Conn) error {
 	}
 }
 
-// greet takes a client to the end of its login.
+// greet completes a client's handshake and login.
 func (s *echoServer) greet(c net.Conn) (_ net.Conn, database string, err error) {
 	client, err := s.handshake.Greet(c)
 	if err != nil {

@@ -8,9 +8,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// echoHandles is what the echo server keeps of a session: which handles of
-// prepared statements it has given out since the last reset. As with SQL
-// Server, they are numbered from 1 on each connection.
+// echoHandles is the echo server's session state: the prepared statement handles issued since the
+// last reset. As on SQL Server, they are numbered from 1 on each connection.
 type echoHandles struct {
 	database string
 	last     int32
@@ -37,8 +36,8 @@ func (e *echoHandles) answer(dst []byte, typ tds.PacketType, payload []byte) ([]
 	return appendOne(dst, tds.Done{}), order{}, nil
 }
 
-// question answers what a node may ask of a session: whether a transaction is
-// open, which none ever is, and its settings. A made-up row would be believed.
+// question answers a node's probe queries for the transaction count (always 0) and the session
+// settings. The node would misinterpret a canned row.
 func (e *echoHandles) question(dst []byte, text string) (answer []byte, ok bool) {
 	switch {
 	case text == "SELECT @@TRANCOUNT":

@@ -1,7 +1,6 @@
-// Bench compares a node with a direct connection and with HAProxy in TCP mode,
-// in one run over the same backend, all on loopback. Measures go in short
-// blocks that take turns, so that whatever else the machine does hits all
-// alike; medians of the blocks are reported.
+// Bench compares a node with a direct connection and with HAProxy in TCP mode, in one run against
+// the same server on loopback. Targets alternate in short blocks, so that background load affects
+// them equally. It reports the medians of the blocks.
 package main
 
 import (
@@ -21,7 +20,7 @@ import (
 // Backends to measure against.
 const (
 	backendSandbox = "sandbox" // the embedded SQL server
-	backendEcho    = "echo"    // prepared answers: isolates the cost of what is between
+	backendEcho    = "echo"    // canned responses, which isolate the proxy's cost
 )
 
 type options struct {
@@ -36,7 +35,7 @@ type options struct {
 	timeout          time.Duration // of the run; 0: longest
 }
 
-// sizes are how much of everything a run does.
+// sizes holds the counts and durations of a run.
 type sizes struct {
 	roundTripBlocks, roundTrips int
 	loopBlocks                  int
@@ -76,8 +75,7 @@ func run(ctx context.Context, args []string) error {
 	return o.run(ctx, fs, args, o.measure)
 }
 
-// commands are what the program does beside its comparison of everything:
-// measures of transaction pooling, and the processes that they start.
+// commands returns the subcommands: the transaction pooling benchmarks, and their child processes.
 func commands() map[string]func(ctx context.Context, args []string) error {
 	return map[string]func(ctx context.Context, args []string) error{
 		"echo": runEcho, "relay": runRelay, "clients": runClients,
@@ -85,7 +83,7 @@ func commands() map[string]func(ctx context.Context, args []string) error {
 	}
 }
 
-// flags adds the flags that all measures have.
+// flags adds the flags that all benchmarks share.
 func (o *options) flags(fs *flag.FlagSet, name string) {
 	fs.StringVar(&o.sluice, "sluice", "bin/sluice", "the node's binary")
 	fs.StringVar(&o.backend, "backend", backendSandbox, "sandbox: the embedded SQL server; echo: prepared answers, which isolates the cost of what is between")
@@ -143,7 +141,7 @@ func (o *options) run(ctx context.Context, fs *flag.FlagSet, args []string, meas
 	return nil
 }
 
-// longest bounds a run, whatever happens.
+// longest is the default timeout of a run.
 const longest = 6 * time.Minute
 
 var errTooLong = errors.New("the run took too long")

@@ -12,13 +12,13 @@ import (
 	"sluice.internal/sluice.git/scripts/stats"
 )
 
-// manySizes are how much "many" does.
+// manySizes holds the parameters of the command "many".
 type manySizes struct {
 	clients, active, backends int
 	takes                     time.Duration
 	rounds                    int
 	length                    time.Duration // of a block
-	every                     time.Duration // one of the idle clients asks
+	every                     time.Duration // interval between requests of idle clients
 	heap                      string        // path of a heap profile
 }
 
@@ -33,7 +33,7 @@ func measureMany(takes time.Duration) string { return measureManyPrefix + takes.
 
 const (
 	measureManyMemory = "memory of the nodes, each idle plain client"
-	spareFiles        = 500 // open files that a process of clients or a node has beside its clients
+	spareFiles        = 500 // descriptors that a node or client process needs besides its clients
 )
 
 // runMany is the command "many": very many clients in transaction pooling, of
@@ -49,7 +49,7 @@ func runMany(ctx context.Context, args []string) error {
 	fs.DurationVar(&s.takes, "service", 10*time.Millisecond, "what a request takes at the server; it is measured with 0 as well")
 	fs.StringVar(&s.heap, "heap-profile", "", "file for a profile of the first node's heap while all clients are idle")
 	return o.run(ctx, fs, args, func(ctx context.Context) (*report, error) {
-		o.backend = backendEcho // the embedded SQL server does not take a given time
+		o.backend = backendEcho // the emulator cannot respond after an exact delay
 		if o.short {
 			s.clients, s.rounds, s.length = min(s.clients, 2000), 3, time.Second
 		}
@@ -62,8 +62,7 @@ func runMany(ctx context.Context, args []string) error {
 	})
 }
 
-// manyNodes are nodes and the processes of their clients, as many of the one as of
-// the other.
+// manyNodes is a set of nodes, each with one client process.
 type manyNodes struct {
 	lab   *lab
 	nodes []*node
@@ -134,7 +133,7 @@ func (l *lab) startManyNodes(ctx context.Context, s manySizes, n int) (*manyNode
 	return c, nil
 }
 
-// all gives each process its order at the same time.
+// all sends each process its command concurrently.
 func (c *manyNodes) all(f func(i int) clientsOrder) ([]clientsAnswer, error) {
 	answers, errs := make([]clientsAnswer, len(c.procs)), make([]error, len(c.procs))
 	var wait sync.WaitGroup
@@ -176,7 +175,7 @@ func (c *manyNodes) connect(ctx context.Context, r *report) error {
 		}
 	}
 	pooled := func(i int) string { return c.nodes[i].address }
-	// The first clients pay for what is made once.
+	// Warm up, to exclude one-time allocations.
 	if err := open("warm", func(int) int { return 2 * c.sizes.backends }, pooled); err != nil {
 		return err
 	}
@@ -230,8 +229,7 @@ func (c *manyNodes) settledMemory(ctx context.Context) (sum memoryUse, err error
 	return sum, nil
 }
 
-// measure has the direct connections, the clients of HAProxy and those of the nodes ask in
-// turns.
+// measure alternates between the direct clients, HAProxy's and the nodes'.
 func (c *manyNodes) measure(ctx context.Context, r *report, takes time.Duration) error {
 	s := c.sizes
 	sets := []string{targetDirect, targetTransaction}
@@ -303,7 +301,7 @@ func (c *manyNodes) measure(ctx context.Context, r *report, takes time.Duration)
 	return nil
 }
 
-// waits are what clients of a class waited, summed up block by block.
+// waits holds the wait statistics of one class of clients, by block.
 type waits struct{ p50, p99, most, over []float64 }
 
 func (w *waits) add(us []float64) {
@@ -325,7 +323,7 @@ func (w *waits) report(r *report, measure, class string) {
 
 const measureManyCheck = "after the run"
 
-// check returns an error for what must not have happened.
+// check adds the nodes' counts of open backends, errors and pins to the report.
 func (c *manyNodes) check(ctx context.Context, r *report) error {
 	open, pins, errs := 0.0, 0.0, 0.0
 	for _, n := range c.nodes {

@@ -46,8 +46,8 @@ func (t table) markdown(w io.Writer, corner string) {
 	}
 }
 
-// Documents are made of parts, one for each command, between comments that name
-// it: a command replaces its own part and leaves the others.
+// partMarks returns the comments that delimit a command's part of a document. Each command replaces
+// only its own part.
 func partMarks(name string) (from, to string) {
 	return "<!-- " + name + " -->\n", "<!-- end of " + name + " -->\n"
 }

@@ -59,7 +59,7 @@ type memoryUse struct{ heap, stack, resident float64 }
 
 // idleSessions opens count sessions and adds what each of them costs.
 func idleSessions(ctx context.Context, r *report, name string, s subject, count int) error {
-	// The first sessions pay for what is made once.
+	// Warm up, to exclude one-time allocations.
 	warm, err := openSessions(ctx, s, 8)
 	closeAll(warm)
 	if err != nil {
@@ -137,8 +137,8 @@ func openSessions(ctx context.Context, s subject, count int) ([]*conn, error) {
 	return conns, errors.Join(failed...)
 }
 
-// settledMemory collects garbage until the process needs the same memory twice, and at most
-// ten times: stacks shrink, and pools let go, over several collections.
+// settledMemory collects garbage until two readings agree, at most ten times. Stacks and sync.Pools
+// shrink over several collections.
 func (s subject) settledMemory(ctx context.Context) (memoryUse, error) {
 	var last memoryUse
 	for range 10 {
@@ -159,7 +159,7 @@ func (s subject) settledMemory(ctx context.Context) (memoryUse, error) {
 	return last, err
 }
 
-// collect has the process collect its garbage and report what is in use.
+// collect triggers a garbage collection in the process, and returns its memory use.
 func (s subject) collect(ctx context.Context) (memoryUse, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.debug+"/heap?gc=1&debug=1", nil)
 	if err != nil {

@@ -17,7 +17,7 @@ type node struct {
 	metrics string // URL of /metrics
 }
 
-// nodeSettings are what nodes of one benchmark differ in.
+// nodeSettings are the settings that vary between a benchmark's nodes.
 type nodeSettings struct {
 	limit   int    // of connections to each backend
 	pooling string // as proxy.pooling; empty: session

@@ -11,20 +11,18 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// order is what a request asks of the echo server. It travels in a comment
-// behind a plain statement, so that whoever judges statements on the way sees
-// nothing out of the ordinary.
+// order is a request's instruction to the echo server. It is sent in a comment after a plain
+// statement, so that it does not affect the node's analysis.
 type order struct {
 	takes time.Duration // before the answer
 	rows  int           // of a result of some size; 0: one row of one column
 	cells cells
 }
 
-// cells is what the rows of a result are made of.
+// cells selects the column types of a result.
 type cells string
 
-// The kinds of rows, from those that are stepped over in one go to those of
-// which each byte counts.
+// The kinds of rows, from the cheapest to the most expensive to parse.
 const (
 	cellsWide   cells = "wide"   // VARBINARY(8000) that fills a packet
 	cellsMixed  cells = "mixed"  // INT, ten VARCHAR of 20 bytes
@@ -113,7 +111,7 @@ func (o order) writeRows(w io.Writer) error {
 	if _, err := w.Write(append(first.Append(nil), head...)); err != nil {
 		return err
 	}
-	// As many rows as a packet has bytes fill as many packets as a row has bytes.
+	// With p bytes per packet and r bytes per row, p rows fill exactly r packets.
 	atOnce, packets := room, len(row)
 	if len(row) == room {
 		atOnce, packets = 16, 16

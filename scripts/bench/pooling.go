@@ -22,7 +22,7 @@ const (
 	targetTransaction = "transaction"
 )
 
-// errNoNode means that a measure of pooling was asked for without a node.
+// errNoNode means that a pooling benchmark was run without a node binary.
 var errNoNode = errors.New("--sluice names no binary")
 
 // newPoolingLab has a direct connection, HAProxy, a bare relay, a node that pools by
@@ -54,8 +54,8 @@ func newPoolingLab(ctx context.Context, o options, limit int) (*lab, error) {
 
 const profileLength = 5 * time.Second
 
-// profile has a node's processor profiled for a while, into a file. wait
-// returns when that is done; a node that is nil, or no path, is not profiled.
+// profile writes a node's CPU profile to path. wait returns when it is complete. It does nothing if
+// n is nil or path is empty.
 func profile(ctx context.Context, n *node, path string, length time.Duration) (wait func() error) {
 	if n == nil || path == "" {
 		return func() error { return nil }
@@ -132,7 +132,7 @@ func sumMetric(page, name, with string) (sum float64, err error) {
 	return sum, nil
 }
 
-// pins is how many pins a node has counted so far, those that last included.
+// pins returns a node's total number of pins, including active ones.
 func (n *node) pins(ctx context.Context) (float64, error) {
 	now, err := n.metricSum(ctx, "proxy_connections_pinned", "")
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// An order arrives as it was given, and is a plain statement to all others.
+// An order survives encoding, and otherwise looks like a plain statement.
 func TestOrders(t *testing.T) {
 	for _, o := range []order{
 		{}, {takes: 10 * time.Millisecond}, {rows: 7, cells: cellsNarrow}, {takes: time.Second, rows: 1, cells: cellsWide},
@@ -37,7 +37,7 @@ func TestOrders(t *testing.T) {
 	}
 }
 
-// Results of each kind of rows come whole, whatever their number.
+// Results arrive complete for every kind and number of rows.
 func TestRowsOfAllKinds(t *testing.T) {
 	l := testLab(t)
 	for _, c := range []cells{cellsWide, cellsMixed, cellsNarrow} {
@@ -78,7 +78,7 @@ func TestServiceTime(t *testing.T) {
 	}
 }
 
-// All ways to run statements work, and a handle that is not there is seen.
+// All execution methods work, and an unknown handle is detected.
 func TestStormWays(t *testing.T) {
 	l := testLab(t)
 	var unknown atomic.Int64
@@ -216,8 +216,7 @@ func testNode(t *testing.T) options {
 	return options{sluice: path, user: "demo", password: "Demo-passw0rd", backend: backendSandbox, short: true}
 }
 
-// The measures of transaction pooling run, and find what has to hold on any
-// machine: no errors, no pins.
+// The transaction pooling benchmarks run without errors or pins on any machine.
 func TestProgramIsMeasured(t *testing.T) {
 	o := testNode(t)
 	l, err := buildLab(t.Context(), o, func(l *lab, direct target) error {
@@ -259,8 +258,7 @@ func TestRunCommands(t *testing.T) {
 	}
 }
 
-// What a node asks of a session gets the truth: a row that is made up would
-// look like an open transaction.
+// A node's probe queries get correct responses. A canned row would look like an open transaction.
 func TestEchoAnswersQuestions(t *testing.T) {
 	e := echoHandles{database: "app1"}
 	for text, want := range map[string]string{

@@ -21,10 +21,10 @@ import (
 type process struct {
 	*rig.Process
 	name  string
-	in    io.WriteCloser // what it reads, and out what it prints; nil unless it is talked to
+	in    io.WriteCloser // its stdin, as out is its stdout; nil except after startTalking
 	out   io.ReadCloser
 	lines *bufio.Reader // of out
-	spare func() bool   // keeps the end of the run from ending it
+	spare func() bool   // cancels its termination at the end of the run
 }
 
 // readyWithin is how long a child has to start.
@@ -40,7 +40,7 @@ func startProcess(ctx context.Context, dir, name, path string, args ...string) (
 	return endingWith(ctx, &process{Process: p, name: name}, err)
 }
 
-// startTalking is startProcess for a child that is talked to.
+// startTalking is startProcess with pipes for standard input and output.
 func startTalking(ctx context.Context, dir, name, path string, args ...string) (*process, error) {
 	p, in, out, err := rig.StartTalking(name, filepath.Join(dir, name+".log"), append([]string{path}, args...))
 	return endingWith(ctx, &process{Process: p, name: name, in: in, out: out, lines: bufio.NewReader(out)}, err)
@@ -67,7 +67,7 @@ func (p *process) line(prefix string) (string, error) {
 	}
 }
 
-// explain adds what the process said last to an error about it.
+// explain adds the process's last output to an error.
 func (p *process) explain(err error) error {
 	return fmt.Errorf("%s: %w; it said:\n%s", p.name, err, p.Tail())
 }
@@ -75,7 +75,7 @@ func (p *process) explain(err error) error {
 // stop ends the process and waits for it.
 func (p *process) stop() {
 	p.spare()
-	if p.out != nil { // it must not wait for somebody to read
+	if p.out != nil { // it must not block on a full pipe
 		_ = p.in.Close()
 		_ = p.out.Close()
 	}

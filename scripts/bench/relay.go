@@ -12,8 +12,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// targetRelay passes messages on, and does nothing else: what a proxy costs at least that
-// has a goroutine for each client.
+// targetRelay only forwards messages. It shows the minimum cost of a proxy with one goroutine per
+// client.
 const targetRelay = "bare relay"
 
 // runRelay is the process behind targetRelay.
@@ -46,7 +46,7 @@ func runRelay(ctx context.Context, args []string) error {
 	}
 }
 
-// passOn takes requests and answers in turns.
+// passOn forwards requests and responses alternately.
 func passOn(from net.Conn, to string) error {
 	s, err := net.Dial("tcp", to)
 	if err != nil {
@@ -70,8 +70,8 @@ type sent struct{}
 
 func (sent) Sent() {}
 
-// message passes a message on, as many whole packets at a time as are there. With asks it
-// waits for an answer too.
+// message forwards one message, batching the complete packets that are available. If asks is set,
+// it also waits for a response.
 func message(from, to *packets.Conn, asks bool) error {
 	for {
 		h, _, err := from.Next()

@@ -34,7 +34,7 @@ type figure struct {
 	spread
 }
 
-// goal is what a figure is held against.
+// goal is the threshold that a figure is compared with.
 type goal struct {
 	Text  string  `json:"text"`
 	Value float64 `json:"value"`
@@ -58,7 +58,7 @@ func (g goal) words() (sign, verdict string) {
 	return sign, verdict
 }
 
-// report is what a run found.
+// report holds the results of a run.
 type report struct {
 	Time    time.Time         `json:"time"`
 	Machine machine           `json:"machine"`
@@ -98,7 +98,7 @@ func (r *report) goal(text, measure, target, name string, least bool, bound floa
 	r.Goals = append(r.Goals, goal{Text: text, Value: v, Least: least, Bound: bound, Met: least && v >= bound || !least && v < bound})
 }
 
-// judge holds the figures against what the node is meant to reach.
+// judge compares the figures with the node's performance goals.
 func (r *report) judge() {
 	r.goal("throughput over HAProxy's", measureThroughput, "sluice", "of haproxy", true, 1)
 	r.goal("added latency over HAProxy's", measureRoundTrip, "sluice", "added, of haproxy", false, 1.5)
@@ -136,8 +136,7 @@ func (r *report) print(w io.Writer) {
 	_ = tw.Flush()
 }
 
-// table is the figures of a measure: what was measured in the columns, where in
-// the rows.
+// table holds a benchmark's figures, with one column per metric and one row per target.
 type table struct {
 	columns []string
 	rows    []tableRow

@@ -100,8 +100,7 @@ func closeAll(conns []*conn) {
 	}
 }
 
-// baseOf is the name of the target that t is compared with: of the same
-// encryption.
+// baseOf returns the name of the target to compare t with, which has the same encryption.
 func baseOf(t target, name string) string {
 	if t.encrypt {
 		return name + " tls"

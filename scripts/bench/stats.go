@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/scripts/stats"
 )
 
-// spread sums up the values of the blocks of a measurement.
+// spread summarizes the per-block values of a measurement.
 type spread struct {
 	Median float64 `json:"median"`
 	Low    float64 `json:"low"`  // first quartile
@@ -45,7 +45,7 @@ func pairwise(a, b []float64, f func(a, b float64) float64) []float64 {
 
 func minus(a, b float64) float64 { return a - b }
 
-// ratio is 0 where there is nothing to divide by.
+// ratio returns a/b, or 0 if b is 0.
 func ratio(a, b float64) float64 {
 	if b == 0 {
 		return 0

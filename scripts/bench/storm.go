@@ -35,8 +35,8 @@ type stormSizes struct {
 	length            time.Duration
 }
 
-// runStorm is the command "storm": many clients that prepare all they run, on
-// few backends, against the same statements not prepared.
+// runStorm is the command "storm". It compares prepared and unprepared statements, with many
+// clients on few backends.
 func runStorm(ctx context.Context, args []string) error {
 	o := options{}
 	s := stormSizes{rounds: 7, length: time.Second}
@@ -118,7 +118,7 @@ func (l *lab) storm(ctx context.Context, s stormSizes, cpu, way string) (*report
 		err := rounds(ctx, 1, len(l.targets)*len(stormWays), func(k int) error {
 			i, w := k%len(l.targets), (k/len(l.targets)+round)%len(stormWays)
 			rate, err := use(i, stormWays[w], s.length)
-			if round > 0 { // the first opens backends and prepares what is kept
+			if round > 0 { // the first round opens backends and prepares the reused statements
 				rates[i][w] = append(rates[i][w], rate)
 			}
 			return err
@@ -164,7 +164,7 @@ func (l *lab) stormReport(r *report, rates [][][]float64) {
 			if i > 0 {
 				r.add(measureStorm, way, t.name+", of direct", "", pairwise(rates[i][w], rates[0][w], ratio)...)
 			}
-			if t.name == targetHAProxy { // which does not know one from another
+			if t.name == targetHAProxy { // HAProxy treats all methods alike
 				continue
 			}
 			r.add(measureStorm, way, t.name+", of "+wayExecuteSQL, "", pairwise(rates[i][w], rates[i][of(wayExecuteSQL)], ratio)...)

@@ -18,7 +18,7 @@ type stormClient struct {
 	walker  tds.Walker
 	unknown *atomic.Int64 // errors 8179
 
-	// What the answer that is being read has shown.
+	// Values parsed from the current response.
 	handle int32
 	failed error
 }
@@ -95,7 +95,7 @@ func intValue(n int32) part {
 	}
 }
 
-// handleOut is an output parameter that is NULL before.
+// handleOut appends an output parameter whose initial value is NULL.
 func handleOut(b []byte) []byte {
 	return append(tds.ParamHeader{Status: tds.ParamByRef, Type: intParam}.Append(b), 0)
 }

@@ -10,7 +10,7 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// target is one way to the backend.
+// target is one path to the server, direct or through a proxy.
 type target struct {
 	name    string
 	address string // with a backend whose logins cost nothing
@@ -69,7 +69,7 @@ func newLab(ctx context.Context, o options) (*lab, error) {
 	})
 }
 
-// buildLab starts the backends, and has add start what stands before them.
+// buildLab starts the servers, and calls add to start the proxies in front of them.
 func buildLab(ctx context.Context, o options, add func(l *lab, direct target) error) (_ *lab, err error) {
 	l := &lab{opts: o, ports: rig.NewPortPicker(), skipped: map[string]string{}}
 	if l.dir, err = os.MkdirTemp("", "sluice-bench-"); err != nil {
@@ -93,7 +93,7 @@ func buildLab(ctx context.Context, o options, add func(l *lab, direct target) er
 	return l, add(l, direct)
 }
 
-// close ends what was started, last things first.
+// close stops everything in reverse order of startup.
 func (l *lab) close() {
 	for i := len(l.running) - 1; i >= 0; i-- {
 		l.running[i].stop()
@@ -146,8 +146,8 @@ func (l *lab) startBackend(ctx context.Context, name, delay string) (string, err
 	return address, p.waitReady(ctx, address, login{l.opts.user, l.opts.password, fastDatabase})
 }
 
-// startHAProxy adds HAProxy in TCP mode, or notes why it is left out. threads is a line of
-// its configuration; without it HAProxy takes as many as it likes.
+// startHAProxy adds HAProxy in TCP mode, or records why it is skipped. threads is a line of its
+// configuration; without it, HAProxy chooses the thread count.
 func (l *lab) startHAProxy(ctx context.Context, name, threads string, direct target) error {
 	if _, err := exec.LookPath("haproxy"); err != nil {
 		l.skipped["haproxy"] = err.Error()

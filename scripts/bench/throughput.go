@@ -61,8 +61,8 @@ func throughput(ctx context.Context, r *report, targets []target, s sizes) error
 	return nil
 }
 
-// compare adds what target i's values are as a share of a direct connection's,
-// of the relays' and of a node's that pools by session, block by block.
+// compare adds the per-block ratios of target i to the direct connection, the relays and the node
+// in session pooling.
 func compare(r *report, measure string, targets []target, values [][]float64, i int) {
 	for _, name := range []string{targetDirect, targetHAProxy, targetRelay, targetSession} {
 		if base := indexOf(targets, baseOf(targets[i], name)); base >= 0 && base != i {
@@ -71,7 +71,7 @@ func compare(r *report, measure string, targets []target, values [][]float64, i 
 	}
 }
 
-// usedBy is the processor time of a process, 0 if it is not known.
+// usedBy returns the CPU time of a process, or 0 if it is unknown.
 func usedBy(pid int) time.Duration {
 	if pid == 0 {
 		return 0
@@ -83,8 +83,8 @@ func usedBy(pid int) time.Duration {
 	return d
 }
 
-// closedLoop has clients call f over and over for a while. It returns the
-// number of calls and how long they took in all.
+// closedLoop calls f repeatedly from each client for the given time. It returns the number of calls
+// and the total duration.
 func closedLoop(length time.Duration, clients int, f func(client int) error) (calls int64, took time.Duration, err error) {
 	var (
 		wait   sync.WaitGroup

@@ -12,9 +12,9 @@ func measureWalk(c cells, size int) string {
 	return fmt.Sprintf("result of %d MiB, %s rows", size>>20, c)
 }
 
-// runWalk is the command "walk": a large result through everything. A pooler by
-// transaction has to know where a response ends and what is in it, so a node in
-// that mode steps over each value of each row.
+// runWalk is the command "walk": a large result through every target. Transaction pooling must know
+// the content and end of a response, so a node in that mode parses the length of every value in
+// every row.
 func runWalk(ctx context.Context, args []string) error {
 	o := options{}
 	fs := flag.NewFlagSet("bench walk", flag.ContinueOnError)

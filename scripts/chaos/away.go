@@ -5,21 +5,20 @@ import (
 	"time"
 )
 
-// normalWithin is how soon after the return of its server clients must be able to
-// hold everything again.
+// normalWithin is how soon after a server's recovery clients must be able to use the full limit
+// again.
 const normalWithin = 2 * time.Second
 
-// atServer reports whether a client had a session at the server when it went, which
-// nothing can save. Clients learn of that at once. A client that gets an error later should
-// have been kept waiting.
+// atServer reports whether a client had a server session when the server failed, which makes an
+// error unavoidable. Such errors are immediate. A client that gets a later error should have waited
+// instead.
 func (f failure) atServer(gone time.Time) bool {
-	const noticed = 100 * time.Millisecond // a connection that was in use a moment ago is taken for a live one
+	const noticed = 100 * time.Millisecond // a recently used connection is assumed to be alive
 	return f.began.Before(gone.Add(noticed)) && f.at.Before(gone.Add(serverTime))
 }
 
-// awayPhases says for each time without a server how many clients got an error,
-// and how soon all was well after it. missed is what should not have been: errors
-// of clients that had nothing at the server, refusals, a slow return.
+// awayPhases reports the client errors and the recovery time of each server outage. missed lists
+// the violations: errors for clients without a server session, refusals and slow recovery.
 func awayPhases(list []Sample, failures []failure, refused int, done []Mark, limit int, end time.Time) (lines, missed []string) {
 	for _, m := range done {
 		if m.Step.Fault != ServerAway {

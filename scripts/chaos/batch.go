@@ -17,7 +17,7 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// longest bounds one run beside its schedule, whatever happens.
+// longest is how long a run may take in addition to its schedule.
 const longest = 3 * time.Minute
 
 var errTooLong = errors.New("the run took too long")

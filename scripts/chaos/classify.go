@@ -23,7 +23,7 @@ const (
 	failedFenced                      // the node gave up its connections
 	failedServer                      // the node could not reach the server, or lost it
 	failedNetwork                     // refused, closed or without an answer in time
-	failedKilled                      // the server's own word that the session was killed
+	failedKilled                      // the server reported that the session was killed
 	failedRole                        // the server is not the primary
 )
 
@@ -35,8 +35,7 @@ type failure struct {
 	text      string
 }
 
-// classify finds out what an error of a client is. Its text is short and the
-// same for the same cause.
+// classify returns the kind of a client error, and a short text that is the same for each cause.
 func classify(err error) (failureKind, string) {
 	var e mssql.Error
 	if errors.As(err, &e) {
@@ -46,19 +45,19 @@ func classify(err error) (failureKind, string) {
 		return failedNetwork, text
 	}
 	if strings.Contains(err.Error(), "did not get cancellation confirmation") {
-		// go-mssqldb's words when an error answers a request that it gave up.
+		// go-mssqldb reports this when a canceled request gets an error response.
 		return failedNetwork, "no answer in time, then an error"
 	}
 	return failedOdd, err.Error()
 }
 
-// isOthersTable reports whether a client found a temporary table where it has made none.
+// isOthersTable reports whether a client found a temporary table that it did not create.
 func isOthersTable(err error) bool {
 	var e mssql.Error
 	return errors.As(err, &e) && e.Number == objectExists
 }
 
-// Numbers of SQL Server.
+// SQL Server error numbers.
 const (
 	sessionKilled  = 596
 	objectExists   = 2714
@@ -93,15 +92,14 @@ func classifyNumber(e mssql.Error) (failureKind, string) {
 	return failedOdd, text + ": " + e.Message // no client of this rig should meet it
 }
 
-// excuseTime is how long after a fault what it caused may still come to light,
-// beside the time that a fleet takes to see a node dead.
+// excuseTime is how long after a fault its effects may still appear, in addition to the time that
+// the fleet needs to detect a dead node.
 const excuseTime = 4 * time.Second
 
-// unexplained is what explain returns if nothing does.
+// unexplained is the result of explain if no fault accounts for a failure.
 const unexplained = ""
 
-// explain names what explains a failure: of the faults that can have led to it
-// the likeliest, and of these the latest.
+// explain names the fault that most likely caused a failure. The latest one wins a tie.
 func explain(f failure, done []Mark, hold time.Duration) string {
 	switch f.kind {
 	case failedBusy:
@@ -122,7 +120,7 @@ func explain(f failure, done []Mark, hold time.Duration) string {
 	return why
 }
 
-// likelihood is whether a fault leads to a failure.
+// likelihood is how likely a fault is to cause a failure.
 type likelihood int
 
 const (

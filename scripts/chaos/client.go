@@ -12,8 +12,8 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// sessionWithin bounds a session. Clients that hang longer are cut loose, so
-// that a stopped node does not end all demand.
+// sessionWithin is the timeout of a session. Hung clients are disconnected, so that a stopped node
+// does not absorb all load.
 const (
 	sessionWithin = 12 * time.Second
 	dialWithin    = 3 * time.Second
@@ -43,16 +43,15 @@ DECLARE @i INT = 0; BEGIN TRAN; WHILE @i < @p1 BEGIN INSERT INTO mine VALUES (@i
 	return err
 }
 
-// client is one application: it connects, works, closes, thinks, for ever.
+// client is one application. It repeatedly connects, works, disconnects and pauses.
 type client struct {
 	load   *demand
 	bucket int
 	row    int // in the bucket's table
 	home   int // node that it always uses; 0: any
 	rng    *rand.Rand
-	// values are those that the row may have: more than one if an answer to a
-	// write was lost. Such a write may not come after a later one, as it may for a
-	// while in scripts/load.
+	// values are the row's possible values: several if the response to a write was lost. Such a write
+	// must not take effect after a later one, although scripts/load briefly allows that.
 	values []int64
 	handle int32 // of the session's prepared statement; 0: not prepared
 }
@@ -74,8 +73,8 @@ func (c *client) session(ctx context.Context, h *sql.DB, node int) (waited time.
 		return waited, c.rounds(ctx, conn, node)
 	}
 	c.load.hold(c.bucket, node, 1)
-	// Counted out before the close: the slot may be someone else's before this
-	// goroutine runs again.
+	// Decrement before the close, because another client may get the slot before this goroutine runs
+	// again.
 	defer c.load.hold(c.bucket, node, -1)
 	for _, do := range []work{c.echo, c.write, c.prepared, c.transaction, c.linger} {
 		if err := do(ctx, conn); err != nil {
@@ -88,7 +87,7 @@ func (c *client) session(ctx context.Context, h *sql.DB, node int) (waited time.
 // work is one thing that a client does in its session.
 type work func(context.Context, *sql.Conn) error
 
-// echo wants back what it sends.
+// echo checks that the server returns the value that it was sent.
 func (c *client) echo(ctx context.Context, conn *sql.Conn) error {
 	token := c.rng.Int64()
 	var got int64
@@ -109,7 +108,7 @@ const (
 	undoText  = writeText + "ROLLBACK"
 )
 
-// write changes the client's row, or takes the change back, and reads the row.
+// write updates the client's row or rolls the update back, and then reads the row.
 func (c *client) write(ctx context.Context, conn *sql.Conn) error {
 	if err := c.read(ctx, conn); err != nil {
 		return err
@@ -147,8 +146,8 @@ func (c *client) check(row *sql.Row) error {
 	return nil
 }
 
-// transaction works on a table of the session, which must not be there from
-// someone before. Now and then it leaves the table, or the transaction, behind.
+// transaction uses a temporary table, which must not be left over from another client. It sometimes
+// leaves the table or the transaction behind.
 func (c *client) transaction(ctx context.Context, conn *sql.Conn) error {
 	if c.rng.IntN(3) > 0 {
 		return nil
@@ -193,7 +192,7 @@ type executor interface {
 	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
 }
 
-// stay lets the server wait, or the client.
+// stay waits, either on the server or in the client.
 func (c *client) stay(ctx context.Context, on executor) error {
 	ms := c.rng.IntN(c.load.lingerMax + 1)
 	if c.rng.IntN(2) == 0 {

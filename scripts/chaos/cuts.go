@@ -5,16 +5,16 @@ import (
 	"sync"
 )
 
-// cuts are the ways between two addresses on which packets vanish. Faults that
-// overlap may cut the same one; it is mended when the last of them ends.
+// cuts tracks the network paths on which packets are dropped. Overlapping faults may cut the same
+// path, which is restored when the last of them ends.
 type cuts struct {
 	change func(verb string, ways []string) error // of the packet filter: add or delete
 
 	mu sync.Mutex
-	by map[string]int // how many faults cut a way
+	by map[string]int // number of faults that cut each path
 }
 
-// add cuts ways, which are named once each, and returns how to mend them.
+// add cuts the paths, which must be distinct, and returns a function that restores them.
 func (c *cuts) add(ways []string) (mend func() error, err error) {
 	return func() error { return c.count(ways, -1) }, c.count(ways, 1)
 }
@@ -22,7 +22,7 @@ func (c *cuts) add(ways []string) (mend func() error, err error) {
 func (c *cuts) count(ways []string, by int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	verb, edge := "add", 1 // what the count is of a way that changes
+	verb, edge := "add", 1 // edge is the count at which a path changes state
 	if by < 0 {
 		verb, edge = "delete", 0
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Two faults that cut one way: it is open again when both have ended.
+// A path that two faults cut is restored when both have ended.
 func TestCutsThatOverlap(t *testing.T) {
 	var done []string
 	c := &cuts{by: map[string]int{}, change: func(verb string, ways []string) error {

@@ -6,16 +6,14 @@ import (
 	"time"
 )
 
-// What a failover of Redis may take away: clients may have less than that share
-// of the limits for no longer than that.
+// During a Redis failover, usage may be below this share of the limits for at most this long.
 const (
 	failoverPercent = 90
 	failoverWithin  = 5 * time.Second
 )
 
-// failoverPhases says for each failover for how long at most clients had less of
-// the limits than they must have, and since when the ledgers were well again;
-// missed are those for which that was too long.
+// failoverPhases reports, for each failover, the longest time below the required share of the
+// limits, and when the ledgers recovered. missed lists the failovers that took too long.
 func failoverPhases(list []Sample, done []Mark, limit int, end time.Time) (lines, missed []string) {
 	for i, m := range done {
 		if m.Step.Fault != RedisOver && m.Step.Fault != RedisCrash {
@@ -44,8 +42,8 @@ func failoverPhases(list []Sample, done []Mark, limit int, end time.Time) (lines
 	return lines, missed
 }
 
-// longestBelow is the longest stretch within a phase in which clients never had
-// that many percent of all limits.
+// longestBelow returns the longest interval of a phase in which usage stayed below that percentage
+// of all limits.
 func longestBelow(list []Sample, limit, percent int, phase span) (longest time.Duration) {
 	from := phase.from
 	for _, x := range list {

@@ -8,19 +8,19 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// Fault is something that is done to the fleet.
+// Fault is a kind of fault to inject.
 type Fault string
 
-// The faults. Those of a node name it; the others do not.
+// The faults. Only node faults take a node number.
 const (
 	Kill         Fault = "kill"          // SIGKILL; started again under the same name at the end
-	KillGuard    Fault = "kill-guard"    // the same, with the process that would report it
+	KillGuard    Fault = "kill-guard"    // the same, and the guard is killed too
 	Leave        Fault = "leave"         // SIGTERM; started again at the end
 	Pause        Fault = "pause"         // SIGSTOP for less than the hold time
 	LongPause    Fault = "long-pause"    // SIGSTOP for longer than the hold time
-	Join         Fault = "join"          // a node more; it leaves at the end
-	CutRedis     Fault = "cut-redis"     // a node and Redis do not hear each other
-	CutGossip    Fault = "cut-gossip"    // a node and the other nodes do not hear each other
+	Join         Fault = "join"          // an extra node joins, and leaves at the end
+	CutRedis     Fault = "cut-redis"     // partition between a node and Redis
+	CutGossip    Fault = "cut-gossip"    // partition between a node and the other nodes
 	CutBoth      Fault = "cut-both"      // both of these
 	CutServer    Fault = "cut-server"    // packets between a node and the SQL servers vanish
 	Freeze       Fault = "freeze"        // as a machine that is stopped: SIGSTOP of the node and its guard, all packets vanish
@@ -35,8 +35,8 @@ const (
 	RedisAway    Fault = "redis-away"    // SIGKILL for the rest of the schedule
 	RedisOver    Fault = "redis-over"    // planned failover; the old master stays as a replica
 	RedisCrash   Fault = "redis-crash"   // the master is killed and a replica takes over; it comes back as a replica
-	SlowRedis    Fault = "slow-redis"    // what a node and Redis say to each other is late
-	SlowServer   Fault = "slow-server"   // what a bucket's server and the nodes say to each other is late
+	SlowRedis    Fault = "slow-redis"    // latency between a node and Redis
+	SlowServer   Fault = "slow-server"   // latency between a bucket's server and the nodes
 	BackendKill  Fault = "backend-kill"  // a bucket's server kills sessions
 	ServerAway   Fault = "server-away"   // a bucket's server kills all sessions and resets new connections
 	Upgrade      Fault = "upgrade"       // the node is upgraded in place, to the same binary
@@ -51,7 +51,7 @@ const (
 	LoadOn       Fault = "load-on"       // no fault: clients choose this node
 )
 
-// target is what a fault is done to; two faults of one target cannot overlap.
+// target is the component that a fault affects. Faults on one target cannot overlap.
 type target int
 
 const (
@@ -65,12 +65,12 @@ const (
 	targetTenant
 )
 
-// traits are how a fault is used.
+// traits are the properties of a kind of fault.
 type traits struct {
 	target  target
 	lasts   bool // it has a length
 	network bool // it needs a namespace per node
-	weight  int  // how often a random schedule takes it; 0 never by itself
+	weight  int  // frequency in random schedules; 0: never chosen directly
 }
 
 var faults = map[Fault]traits{
@@ -118,7 +118,7 @@ func (f Fault) quiet() bool { return f == RedisSave || f == LoadUniform || f == 
 // namesNode reports whether a step of this kind names a node.
 func (f Fault) namesNode() bool { return f.ofNode() || f == LoadOn }
 
-// ofNode reports whether a fault strikes one node, and others by way of it only.
+// ofNode reports whether a fault directly affects only one node.
 func (f Fault) ofNode() bool {
 	t := faults[f].target
 	return t == targetNode || t == targetRedisLink || t == targetWayToServers
@@ -130,10 +130,10 @@ func (f Fault) ofServer() bool {
 	return t == targetServer || t == targetServerLink
 }
 
-// slows reports whether a fault makes a link late, by as much as the step says.
+// slows reports whether a fault adds the step's latency to a link.
 func (f Fault) slows() bool { return f == SlowRedis || f == SlowServer }
 
-// cuts reports whether a fault severs links, so that it can go one way.
+// cuts reports whether a fault severs links, and so can be one-directional.
 func (f Fault) cuts() bool {
 	return f == CutRedis || f == CutGossip || f == CutBoth || f == CutServer
 }
@@ -141,8 +141,8 @@ func (f Fault) cuts() bool {
 // stops reports whether a fault stops a node's process.
 func (f Fault) stops() bool { return f == Pause || f == LongPause || f == Freeze }
 
-// fits reports whether a fault can be done to Redis in that form: what loses its
-// data is for a single server, and a failover needs replicas.
+// fits reports whether a fault applies to a Redis topology. Data loss needs a single server, and a
+// failover needs replicas.
 func (f Fault) fits(form string) bool {
 	switch f {
 	case RedisKill, RedisBack, RedisOld, RedisSave, RedisAway:

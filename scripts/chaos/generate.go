@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// Plan is what random schedules are made from.
+// Plan holds the parameters for generating random schedules.
 type Plan struct {
 	Nodes, Limit, Buckets int
 	Duration              time.Duration
@@ -19,7 +19,7 @@ type Plan struct {
 	Servers               string // a form of the servers, or mixed
 }
 
-// mixed lets each schedule have a way of pooling, and a form of Redis and of the servers, of its own.
+// mixed lets each schedule choose its pooling mode and its Redis and server topologies.
 const mixed = "mixed"
 
 // Generate returns the schedule of a seed. It depends on nothing but its
@@ -30,7 +30,7 @@ func Generate(seed uint64, p Plan) Schedule {
 		busy: map[targetKey]time.Duration{},
 		out:  Schedule{Seed: seed, Nodes: p.Nodes, Limit: p.Limit, Buckets: p.Buckets, Duration: p.Duration},
 	}
-	// From a source of its own: the ways of pooling share their faults.
+	// Use a separate random source, so that both pooling modes get the same faults.
 	if g.out.Pooling = p.Pooling; p.Pooling == mixed {
 		g.out.Pooling = []string{poolSession, poolTransaction}[rand.New(rand.NewPCG(seed, 0x52)).IntN(2)]
 	}
@@ -76,7 +76,7 @@ func (g *generator) between(low, high time.Duration) time.Duration {
 	return (low + time.Duration(g.rng.Int64N(int64(high-low)))).Truncate(grain)
 }
 
-// loads lets the clients change between all nodes and one.
+// loads alternates the load between all nodes and a single one.
 func (g *generator) loads() {
 	hot := g.rng.IntN(3) == 0
 	for at := time.Duration(0); at < g.Duration; at += g.between(3*time.Second, 9*time.Second) {
@@ -104,14 +104,14 @@ func (g *generator) pick() Fault {
 	return g.Faults[0]
 }
 
-// add puts one fault at a time, unless what it would strike has one already.
+// add schedules one fault at the given time, unless its target already has one.
 func (g *generator) add(at time.Duration) {
 	if len(g.Faults) == 0 {
 		return
 	}
 	s := Step{At: at, Fault: g.pick()}
-	// Everything is drawn before it is known whether the step fits, so that one
-	// step more or less does not change those after it more than needed.
+	// Draw all random values before checking whether the step fits, so that a skipped step changes
+	// later ones as little as possible.
 	node, way, late := 1+g.rng.IntN(g.Nodes), g.rng.IntN(4), g.rng.IntN(2) == 0
 	s.For = g.length(s.Fault)
 	switch {
@@ -126,7 +126,7 @@ func (g *generator) add(at time.Duration) {
 	case s.Fault == BackendKill && late:
 		s.Count = 1 + g.rng.IntN(g.Limit)
 	case s.Fault == SlowRedis:
-		// From hardly noticed to later than redis.read_timeout.
+		// The delay ranges from negligible to more than redis.read_timeout.
 		s.By = g.between(20*time.Millisecond, 400*time.Millisecond)
 	case s.Fault == SlowServer:
 		s.By = g.between(10*time.Millisecond, 120*time.Millisecond)
@@ -135,13 +135,13 @@ func (g *generator) add(at time.Duration) {
 		s.Way = []string{waysBoth, waysBoth, wayOut, wayIn}[way]
 	}
 	if s.Fault == RedisAway && (at < g.Duration*2/5 || !late) {
-		return // it would leave little else to happen
+		return // it would exclude most other faults
 	}
 	if s.Fault == RedisOld {
 		if s.For += time.Second; at < time.Second {
 			return
 		}
-		// What comes back is as old as the copy.
+		// Redis restarts with the data of this earlier snapshot.
 		save := Step{At: max(0, at-g.between(time.Second, 3*time.Second)), Fault: RedisSave}
 		if !g.free(save) {
 			return
@@ -151,7 +151,7 @@ func (g *generator) add(at time.Duration) {
 		}
 		g.out.Steps = append(g.out.Steps, save)
 	}
-	// Between two faults of one target it has a moment to come back.
+	// A target gets time to recover between two faults.
 	const rest = 500 * time.Millisecond
 	end := s.end(g.Duration)
 	if s.For > 0 && end+rest > g.Duration || !g.free(s) {
@@ -164,8 +164,7 @@ func (g *generator) add(at time.Duration) {
 	}
 }
 
-// addWithin ends the node of a cut while it lasts, or soon before its end, so
-// that no server hears of it.
+// addWithin terminates or freezes a node while it is cut off, so that no server notices.
 func (g *generator) addWithin(cut Step) {
 	var ends []Fault
 	for _, f := range []Fault{Kill, KillGuard, Leave, Freeze} {

@@ -72,8 +72,8 @@ func TestTolerated(t *testing.T) {
 	}
 }
 
-// The servers have ended the connections of a node that was frozen for long. It
-// may open some before it learns that its time is over.
+// The servers have dropped the connections of a node that was frozen for long. It may open new ones
+// before it learns that its slots have expired.
 func TestFirstMomentsAfterAFreeze(t *testing.T) {
 	got := tolerated([]Mark{mark(Freeze, 1, 10, 18)}, 3, 6*time.Second, 4*time.Second)
 	if len(got) != 1 || got[0].has(sec(17.9)) || !got[0].has(sec(18.1)) || got[0].has(sec(20)) {
@@ -135,11 +135,11 @@ func TestRecoveries(t *testing.T) {
 	if len(got) != 2 || got[0].what != "kill" || !got[0].ok || got[0].took < 1990*time.Millisecond || got[0].took > 2030*time.Millisecond || got[1].ok {
 		t.Errorf("%+v", got)
 	}
-	// What is missing only later, when the others take the node for dead, counts.
+	// A shortage also counts if it begins only when the others declare the node dead.
 	if got := recoveries(list, []Mark{mark(CutBoth, 2, 1, 0)}, 20, 6*time.Second, sec(19.5)); len(got) != 1 || got[0].took < 5900*time.Millisecond || got[0].took > 6100*time.Millisecond {
 		t.Errorf("%+v", got)
 	}
-	// What is disturbed again before it is over is left out.
+	// A recovery that another fault interrupts is omitted.
 	if got := recoveries(list, []Mark{mark(Kill, 2, 5, 0), mark(RedisFlush, 0, 6, 6)}, 20, 6*time.Second, sec(10)); len(got) != 0 {
 		t.Errorf("%+v", got)
 	}
@@ -311,7 +311,7 @@ func TestFailoverPhases(t *testing.T) {
 	if len(lines) != 2 || !strings.Contains(lines[0], "for at most 3.0") || !strings.Contains(lines[1], "for at most 7.0") || len(missed) != 1 || missed[0] != lines[1] {
 		t.Errorf("%q, %q", lines, missed)
 	}
-	// Nobody ever has anything.
+	// Clients never get a connection.
 	if _, missed := failoverPhases(ramp(30, func(float64) int { return 0 }), done, 20, sec(30)); len(missed) != 2 {
 		t.Errorf("%q", missed)
 	}

@@ -19,7 +19,7 @@ type demand struct {
 	cluster   *rig.Cluster
 	pooling   string
 	lingerMax int           // longest time that a session keeps its connection busy, in ms
-	patience  time.Duration // of a client with its session
+	patience  time.Duration // a client's session timeout
 	handles   map[[2]int]*sql.DB
 	hot       atomic.Int64 // node that all clients use; 0: any
 	held      [][]atomic.Int64
@@ -36,11 +36,11 @@ type demand struct {
 
 // wait is how long one client waited for its login.
 type wait struct {
-	at   time.Time // when it got it
+	at   time.Time // when the login completed
 	took time.Duration
 }
 
-// maxFailures bounds what is kept of a run in which everything fails.
+// maxFailures limits the stored failures of a run.
 const maxFailures = 20000
 
 func newDemand(c *rig.Cluster, pooling string, linger int, patience time.Duration) (*demand, error) {
@@ -61,7 +61,7 @@ func newDemand(c *rig.Cluster, pooling string, linger int, patience time.Duratio
 	return l, nil
 }
 
-// handle makes the way to a bucket through a node, or through the balancer (0).
+// handle opens a database handle for a bucket through a node, or through the load balancer (0).
 func (l *demand) handle(bucket, node int, addr string) error {
 	h, err := open(addr, rig.Database(bucket))
 	if err == nil {
@@ -94,7 +94,7 @@ func (l *demand) start(ctx context.Context, count int, home func(i int) int) {
 	}
 }
 
-// run is the life of one client.
+// run is one client's main loop.
 func (l *demand) run(ctx context.Context, c *client) {
 	for ctx.Err() == nil {
 		node := l.choose(c)
@@ -163,7 +163,7 @@ func (l *demand) sample(s *Sample) {
 	}
 }
 
-// note counts how a session went.
+// note records the outcome of a session.
 func (l *demand) note(node int, began time.Time, waited time.Duration, err error) {
 	now := time.Now()
 	l.mu.Lock()

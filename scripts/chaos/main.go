@@ -1,6 +1,5 @@
-// Chaos runs fleets of real nodes, breaks what they stand on, and counts from
-// outside, at the SQL servers, whether a bucket's limit was ever exceeded.
-// README.md explains it.
+// Chaos runs fleets of real nodes, injects faults, and checks at the SQL servers that no bucket's
+// limit is ever exceeded. See README.md.
 package main
 
 import (
@@ -25,14 +24,14 @@ func main() {
 	switch {
 	case errors.Is(err, flag.ErrHelp):
 	case errors.Is(err, errInner):
-		os.Exit(1) // it has said why
+		os.Exit(1) // the error has been printed
 	case err != nil:
 		fmt.Fprintln(os.Stderr, "chaos:", err)
 		os.Exit(1)
 	}
 }
 
-// errViolations means that a promise was broken; the report has it.
+// errViolations means that a guarantee was violated. The report has the details.
 var errViolations = errors.New("there were violations")
 
 func run(ctx context.Context, args []string) error {
@@ -118,7 +117,7 @@ func (o *Options) fits(s Schedule) error {
 	return nil
 }
 
-// command is the line that was given.
+// command returns the original command line.
 func (o *Options) command() string {
 	return strings.Join(append([]string{"scripts/chaos/run.sh"}, o.args...), " ")
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Mark is a step as it was really done.
+// Mark records the actual execution of a step.
 type Mark struct {
 	Step     Step
 	From, To time.Time // To is zero while it lasts
@@ -20,7 +20,7 @@ type Mark struct {
 
 func (m Mark) onAt(t time.Time) bool { return !t.Before(m.From) && (m.To.IsZero() || !t.After(m.To)) }
 
-// marks is the log of what was done. Its methods may be called from any goroutine.
+// marks is the log of executed steps. It is safe for concurrent use.
 type marks struct {
 	mu   sync.Mutex
 	list []Mark
@@ -52,7 +52,7 @@ func (m *marks) end(i int, now time.Time, err error) {
 	}
 }
 
-// endAll closes what still lasts.
+// endAll closes all open marks.
 func (m *marks) endAll(now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

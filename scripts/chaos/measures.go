@@ -8,9 +8,8 @@ import (
 	"sluice.internal/sluice.git/scripts/stats"
 )
 
-// hotPhases says for each phase of the scenario hot-node how much of all limits
-// the hot node's clients held, and after which time enough of it; missed are the
-// phases in which that never was so.
+// hotPhases reports, for each phase of the scenario hot-node, the hot node's share of all limits
+// and how soon it reached the required share. missed lists the phases in which it never did.
 func hotPhases(list []Sample, done []Mark, limit int, end time.Time) (lines, missed []string) {
 	hot, redis := 0, "Redis up"
 	for i, m := range done {
@@ -99,8 +98,8 @@ func (l *demand) fairness(within span) []string {
 	return lines
 }
 
-// ledgerRecoveries measures how long after Redis was back every node said again
-// of its ledger what it says when all is well.
+// ledgerRecoveries measures the time from the return of Redis until every node reports its normal
+// ledger state.
 func ledgerRecoveries(list []Sample, done []Mark, end time.Time) []recovery {
 	var all []recovery
 	for i, m := range done {

@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// nemesis does the steps of a schedule.
+// nemesis executes the steps of a schedule.
 type nemesis struct {
 	cluster  *rig.Cluster
 	net      network
@@ -23,8 +23,7 @@ type nemesis struct {
 	log      func(format string, args ...any)
 }
 
-// run does every step at its time, undoes those that have an end, and all that
-// is left at the end of the schedule.
+// run executes each step on time, and undoes it when it ends or the schedule does.
 func (n *nemesis) run(ctx context.Context) {
 	var steps sync.WaitGroup
 	for _, s := range n.schedule.Steps {
@@ -58,7 +57,7 @@ func (n *nemesis) step(ctx context.Context, s Step) {
 		n.marks.end(mark, time.Now(), nil)
 		return
 	}
-	// Undone even when the run is broken off: what follows wants a whole fleet.
+	// Undo the step even if the run is canceled, because later stages need a healthy fleet.
 	rig.Sleep(ctx, time.Until(n.zero.Add(end)))
 	err = undo()
 	n.marks.end(mark, time.Now(), err)
@@ -81,7 +80,7 @@ func (n *nemesis) borrowed(ctx context.Context, node *rig.Node) []int {
 	return all
 }
 
-// do does a step and returns how it is undone.
+// do executes a step, and returns a function that undoes it.
 func (n *nemesis) do(ctx context.Context, s Step) (undo func() error, err error) {
 	nothing := func() error { return nil }
 	switch faults[s.Fault].target {

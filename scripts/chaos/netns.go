@@ -68,8 +68,8 @@ func (n namespaces) name(node int) string {
 
 func (n namespaces) Command(node int) []string { return []string{"ip", "netns", "exec", n.name(node)} }
 
-// packetFilter drops packets at the bridge, so that whoever sends them does not
-// learn of it: those from one address to another that the set has as a pair.
+// packetFilter drops packets at the bridge, so that the sender gets no error. It matches the pairs
+// of source and destination addresses in the set.
 const packetFilter = `table bridge chaos {
   set cut { type ipv4_addr . ipv4_addr; }
   chain through { type filter hook prerouting priority 0; policy accept; ip saddr . ip daddr @cut drop; }
@@ -93,7 +93,7 @@ func (n namespaces) cut(s Step) (func() error, error) {
 	return n.cuts.add(ways)
 }
 
-// peers are the addresses that a fault keeps from its node.
+// peers returns the addresses that a fault cuts off from its node.
 func (n namespaces) peers(s Step) []string {
 	redis := []string{n.Redis(), n.Relay()}
 	var others []string
@@ -117,7 +117,7 @@ func (n namespaces) peers(s Step) []string {
 	return nil
 }
 
-// slowness is how late packets are, and by how much that varies.
+// slowness and slownessVaries are the packet delay and its jitter.
 const slowness, slownessVaries = "60ms", "40ms"
 
 func (n namespaces) slow(node int) (func() error, error) {
@@ -130,7 +130,7 @@ func (n namespaces) slow(node int) (func() error, error) {
 	return func() error { return tc("del", "dev", "eth0", "root") }, nil
 }
 
-// errSkipped means that this machine cannot do what a step wants.
+// errSkipped means that this machine does not support a step.
 var errSkipped = errors.New("skipped")
 
 // create makes the namespaces of Redis and of that many nodes.
@@ -197,7 +197,7 @@ func tool(input string, argv ...string) error {
 	return nil
 }
 
-// errInner means that the inner process has failed, and has told.
+// errInner means that the inner process has failed and printed its error.
 var errInner = errors.New("the run in namespaces failed")
 
 // runInNamespaces makes the namespaces, runs this program again within the hub

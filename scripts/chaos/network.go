@@ -6,7 +6,7 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// network is where processes live, and what can be done to their links.
+// network provides the processes' addresses, and injects link faults.
 type network interface {
 	rig.Network
 	// replicaHost is the address of the SQL servers' replicas.

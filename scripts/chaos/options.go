@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// Options are what a run is asked for.
+// Options are the settings of a run.
 type Options struct {
 	Scenarios []string // directed schedules; none: random ones
 
@@ -40,23 +40,22 @@ type Options struct {
 	Hold, Loan   time.Duration
 	Heartbeat    time.Duration
 	QueueTimeout time.Duration
-	// ServerKeepAlive is within what servers end a connection whose node vanished.
+	// ServerKeepAlive is how long servers take to drop the connection of an unreachable node.
 	ServerKeepAlive time.Duration
 	Witnesses       int
 	WarmUp          time.Duration // time to reach the limit at the start
 
 	knows   rig.Capabilities
 	args    []string // of the command line
-	changed []string // flags given that a schedule does not hold
+	changed []string // given flags that a schedule does not store
 }
 
-// inSchedule names the flags that a schedule has taken up, and those that do
-// not matter when it is run again.
+// inSchedule reports whether a flag is stored in a schedule, or is irrelevant to a replay.
 func inSchedule(name string) bool {
 	return slices.Contains([]string{"seed", "schedules", "schedule", "duration", "faults", "nodes", "limit", "buckets", "pooling", "redis", "servers", "parallel", "keep", "sluice", "report"}, name)
 }
 
-// of returns the options for one schedule, in which nothing is left open.
+// of returns the fully resolved options for one schedule.
 func (o *Options) of(s Schedule) *Options {
 	own := *o
 	if own.Witnesses < 0 {
@@ -68,7 +67,7 @@ func (o *Options) of(s Schedule) *Options {
 	return &own
 }
 
-// fleet is what a schedule stands on.
+// fleet returns the rig's options for a schedule.
 func (o *Options) fleet(s Schedule, dir string, n network) rig.Options {
 	return rig.Options{
 		Dir: dir, Sluice: o.Sluice, Knows: o.knows, Network: n, Name: "chaos", AdminToken: "token-of-the-chaos-rig",

@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// This file looks for what is left when nothing should be.
+// This file checks for leaks after the load has ended.
 
 // measureIdle notes how many goroutines nodes have before there are clients.
 func (r *trial) measureIdle(ctx context.Context) error {
@@ -35,15 +35,15 @@ const (
 	slotsLent     = "proxy_slots_lent"
 )
 
-// What a node without clients may have in goroutines beside those it had before:
-// for each backend connection, and for what comes and goes.
+// The extra goroutines allowed in a node without clients: per backend connection, and for transient
+// work.
 const (
 	goroutinesEach = 3
 	goroutinesMore = 20
 )
 
-// checkQuiet looks at a fleet without clients: nothing is in use, and the nodes
-// have open what the servers see.
+// checkQuiet checks that an idle fleet has no connection in use, and that the nodes' open
+// connections match the servers' counts.
 func (r *trial) checkQuiet(ctx context.Context) {
 	const within = 8 * time.Second
 	var wrong error
@@ -54,7 +54,7 @@ func (r *trial) checkQuiet(ctx context.Context) {
 
 var errLeak = errors.New("leak")
 
-// books are what the nodes say together of one bucket.
+// books are the sums of the nodes' counts for one bucket.
 type books struct{ open, owned, borrowed, lent int }
 
 func (r *trial) leaks(ctx context.Context) error {
@@ -85,7 +85,7 @@ func (r *trial) leaks(ctx context.Context) error {
 	return nil
 }
 
-// leaksOf looks at one node and adds what it says to the books.
+// leaksOf checks one node for leaks, and adds its counts to all.
 func (r *trial) leaksOf(ctx context.Context, n *rig.Node, all []books) error {
 	h, err := r.cluster.Probe.Health(ctx, n)
 	if err != nil {
@@ -117,7 +117,7 @@ func (r *trial) leaksOf(ctx context.Context, n *rig.Node, all []books) error {
 	return nil
 }
 
-// afterLoad ends the nodes; nothing may be left of them.
+// afterLoad stops the nodes, and checks that they leave nothing behind.
 func (r *trial) afterLoad(ctx context.Context) {
 	if err := r.cluster.StopNodes(); err != nil {
 		r.res.violate("stopping the nodes: %v", err)

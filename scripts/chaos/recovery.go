@@ -2,24 +2,24 @@ package main
 
 import "time"
 
-// recovery is how long it took until clients could hold everything again.
+// recovery is the time until clients could use the full limits again.
 type recovery struct {
 	what string
 	took time.Duration
 	ok   bool
 }
 
-// shortTime is how long a bucket must not be full for something to be missing:
-// clients that change over make shorter gaps.
+// shortTime is how long a bucket must be underused to count as a shortage. Client turnover causes
+// shorter gaps.
 const shortTime = 200 * time.Millisecond
 
-// shortage is a stretch of time in which something was missing.
+// shortage is an interval in which clients could not use the full limits.
 type shortage struct {
 	span
 	open bool // it was not over at the end
 }
 
-// shortages lists when something was missing before end.
+// shortages lists the shortages before end.
 func shortages(list []Sample, limit int, end time.Time) []shortage {
 	var all []shortage
 	var now span // of the samples that are not full
@@ -45,15 +45,14 @@ func shortages(list []Sample, limit int, end time.Time) []shortage {
 	return all
 }
 
-// serverTime is how soon after a fault of a server what it takes away is missing:
-// every node sees it by itself.
+// serverTime is how soon a server fault causes its shortage. Each node detects such a fault
+// independently.
 const serverTime = 2 * time.Second
 
-// recoveries measures for each disturbance, from its begin and from its end, the
-// time until nothing that it took away was missing any more. Nodes that nobody
-// hears are missed only after the hold time, so what begins to be missing soon
-// after that counts as well. What another disturbance interrupts is left out,
-// and so are those after which nothing was missing.
+// recoveries measures the time from the start and from the end of each fault until the shortage
+// that it caused is over. Unreachable nodes are declared dead only after the hold time, so a
+// shortage that begins soon after that also counts. It omits recoveries that another fault
+// interrupts, and faults without a shortage.
 func recoveries(list []Sample, done []Mark, limit int, hold time.Duration, end time.Time) []recovery {
 	missing := shortages(list, limit, end)
 	var all []recovery

@@ -39,10 +39,10 @@ func (s Schedule) done() string {
 	return strings.Join(parts, ", ")
 }
 
-// maxLines bounds how much of one kind is printed of a run.
+// maxLines limits the printed findings of each kind per run.
 const maxLines = 10
 
-// print writes one line for the run, and one for each thing worth to be known.
+// print writes one line for the run, and one for each finding.
 func (r *result) print(w io.Writer, command string) {
 	verdict := "ok  "
 	if len(r.violations) > 0 {

@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// result is what came out of a run.
+// result is the outcome of a run.
 type result struct {
 	schedule  Schedule
 	loadStart time.Time
@@ -27,7 +27,7 @@ type result struct {
 
 	violations []string
 	apart      []string // over the limit while a node was stopped for too long
-	doubtful   []string // over the limit for one count
+	doubtful   []string // over the limit in a single sample
 	odd        []string // client errors that nothing explains
 	notes      []string // of steps that could not be done
 	warnings   []string // of the program, about its configuration
@@ -45,7 +45,7 @@ func (r *result) violate(format string, args ...any) {
 // since is a moment as seconds after the start of the faults.
 func (r *result) since(t time.Time) string { return fmt.Sprintf("%.2fs", t.Sub(r.zero).Seconds()) }
 
-// judge makes a result of what was collected.
+// judge computes the result from the collected data.
 func (r *trial) judge() {
 	res, done, samples := r.res, r.marks.all(), r.series.all()
 	for _, m := range done {
@@ -85,7 +85,7 @@ func (r *trial) judge() {
 	}
 }
 
-// overrunGap joins what is over the limit again and again into one line.
+// overrunGap is the gap below which repeated overruns are reported as one.
 const overrunGap = 200 * time.Millisecond
 
 func (r *trial) judgeOverruns(done []Mark, samples []Sample) {
@@ -134,7 +134,7 @@ func (r *trial) judgeClients(done []Mark) {
 	}
 }
 
-// judgeLogs looks for what must not be in a node's log.
+// judgeLogs searches the nodes' logs for forbidden messages.
 func (r *trial) judgeLogs() {
 	for _, n := range r.cluster.Nodes {
 		text, err := os.ReadFile(filepath.Join(r.dir, n.Name+".log"))

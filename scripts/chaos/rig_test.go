@@ -107,8 +107,8 @@ at 4s server-crash bucket-1 for 1s
 	}
 }
 
-// Nodes without Redis know nothing of each other: together they are over the
-// limit, and that must come to light.
+// Nodes without Redis do not coordinate, so together they exceed the limit. The rig must detect
+// that.
 func TestProgramsOverTheLimitAreNoticed(t *testing.T) {
 	const schedule = "nodes 2\nlimit 8\nduration 1s\n"
 	res := runOf(t, program(t), schedule, "--nodes", "2", "--linger", "100", "--set", "redis.addr=")

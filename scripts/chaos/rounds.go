@@ -9,9 +9,8 @@ import (
 	"sluice.internal/sluice.git/scripts/load"
 )
 
-// rounds is a client's session where clients share backends: what it does it
-// does several times, each time perhaps in another session of the server. It
-// counts as holding a connection only while it has a transaction open.
+// rounds runs a client session in transaction pooling: several operations, each possibly on another
+// server session. The client counts as using a connection only while it has an open transaction.
 func (c *client) rounds(ctx context.Context, conn *sql.Conn, node int) error {
 	held := func(ctx context.Context, conn *sql.Conn) error { return c.held(ctx, conn, node) }
 	const most = 3
@@ -38,8 +37,8 @@ func (c *client) prepared(ctx context.Context, conn *sql.Conn) error {
 	return c.check(conn.QueryRowContext(ctx, "sp_execute", c.handle, int32(c.row)))
 }
 
-// held is a transaction that stays open for a while. Until its end it is in one
-// session of the server, and open.
+// held keeps a transaction open for a while, and checks that it stays open on the same server
+// session.
 func (c *client) held(ctx context.Context, conn *sql.Conn, node int) error {
 	tx, err := conn.BeginTx(ctx, nil)
 	if err != nil {
@@ -69,7 +68,7 @@ func (c *client) held(ctx context.Context, conn *sql.Conn, node int) error {
 		return fmt.Errorf("%w: begun in session %d of the server, %d transactions open in session %d later", load.ErrWrong, before, open, after)
 	}
 	if c.rng.IntN(2) == 0 {
-		// The table goes with the transaction.
+		// The rollback drops the table.
 		if err := tx.Rollback(); err != nil {
 			return fmt.Errorf("rollback: %w", err)
 		}
@@ -84,9 +83,8 @@ func (c *client) held(ctx context.Context, conn *sql.Conn, node int) error {
 	return nil
 }
 
-// temporaryTable works on a table of the session outside of a transaction, which must be
-// there from one request to the next, and not from someone before. Now and then
-// it is left behind.
+// temporaryTable uses a temporary table outside a transaction. The table must persist between
+// requests, and must not be left over from another client. It is sometimes left behind.
 func (c *client) temporaryTable(ctx context.Context, conn *sql.Conn) error {
 	if c.rng.IntN(4) > 0 {
 		return nil
@@ -111,5 +109,5 @@ func (c *client) temporaryTable(ctx context.Context, conn *sql.Conn) error {
 	return nil
 }
 
-// errLeaves means that a client closes its session although it could go on.
+// errLeaves means that a client closes its session early on purpose.
 var errLeaves = errors.New("the client leaves")

@@ -139,8 +139,8 @@ func (r *trial) underLoad(ctx context.Context) (err error) {
 	return context.Cause(ctx)
 }
 
-// betweenTransactions is how many more clients it takes to hold every connection
-// when they hold them in transactions only.
+// betweenTransactions scales the number of clients so that they fill the pool although they use
+// connections only during transactions.
 const betweenTransactions = 1.5
 
 // warmUp waits until clients hold enough of every bucket, and a little longer.
@@ -167,8 +167,7 @@ func (r *trial) isFull(since time.Time) bool {
 	return ok
 }
 
-// recover waits until the fleet, with nothing wrong any more, gives clients
-// everything again.
+// recover waits until clients can use the full limits again after the last fault.
 func (r *trial) recover(ctx context.Context) {
 	within := recoveryBound(r.opts.Hold)
 	since := time.Now()
@@ -182,12 +181,11 @@ func (r *trial) recover(ctx context.Context) {
 	rig.Sleep(ctx, calm)
 }
 
-// lookBack is how long before the limit was exceeded askWhenOver begins to write down
-// what happened.
+// lookBack is how much history askWhenOver saves from before an overrun.
 const lookBack = 10 * time.Second
 
-// askWhenOver writes down what the nodes say of themselves, and what the servers
-// saw before, each time the limit is newly exceeded, a few times at most.
+// askWhenOver saves the nodes' status and the servers' recent events for the first few overruns of
+// the limit.
 func (r *trial) askWhenOver(ctx context.Context) {
 	const most = 5
 	seen := 0
@@ -212,7 +210,7 @@ func (r *trial) askWhenOver(ctx context.Context) {
 				}
 			}
 		}
-		// It is there to help; a run does not fail for want of it.
+		// The file is only diagnostic, so a write error does not fail the run.
 		_ = os.WriteFile(filepath.Join(r.dir, fmt.Sprintf("over-%d.txt", file)), b.Bytes(), 0o600)
 		file++
 	}

@@ -8,8 +8,7 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// scenario is a directed schedule: what happens is known beforehand, so that
-// figures of it can be compared between versions.
+// scenario is a fixed schedule, whose results can be compared between versions.
 type scenario struct {
 	about   string
 	network bool // needs --netns
@@ -17,7 +16,7 @@ type scenario struct {
 	redis   string   // its form, if the scenario needs one
 	servers string   // their form, if the scenario needs one
 	set     []string // key=value for every node's configuration
-	// patience is how long clients wait for the end of their sessions, if not as usual.
+	// patience overrides the clients' session timeout.
 	patience time.Duration
 	steps    func(o *Options) []Step
 }
@@ -112,9 +111,8 @@ func scenarios() map[string]scenario {
 // failoverOf names the scenario of a form of Redis.
 func failoverOf(form string) string { return "failover-" + form }
 
-// failover changes the master of Redis, in one of its forms: planned, while the
-// old one stays as a replica, and by a crash. Right after it all clients go to one
-// node, which needs the slots of the others.
+// failover changes the Redis master in one topology, both by a planned failover and by a crash. All
+// clients then immediately move to one node, which needs the other nodes' slots.
 func failover(form string) scenario {
 	const s = time.Second
 	return scenario{

@@ -13,24 +13,24 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// Ways of a cut.
+// Directions of a cut.
 const (
 	waysBoth = ""
 	wayOut   = "out" // what the node sends is lost
 	wayIn    = "in"  // what is sent to the node is lost
 )
 
-// Step is one thing done to the fleet.
+// Step is one action in a schedule.
 type Step struct {
 	At    time.Duration // since the end of the warm-up
 	For   time.Duration // until it is undone; 0: it has no end of its own
 	Fault Fault
 	Node  int    // from 1; 0 if no node is meant
 	Way   string // of a cut
-	// Bucket, from 1, is the one whose server is meant; 0: none is.
+	// Bucket selects the affected server, from 1; 0: none.
 	Bucket int
 	Count  int           // sessions that backend-kill kills; 0: all
-	By     time.Duration // how late a slow link is, each way
+	By     time.Duration // added latency in each direction
 }
 
 // Schedule is everything that is chosen before a run: the same schedule does
@@ -49,7 +49,7 @@ type Schedule struct {
 	Steps       []Step        // in the order of At
 }
 
-// Ways of pooling, as in proxy.pooling.
+// Pooling modes, as in proxy.pooling.
 const (
 	poolSession     = "session"
 	poolTransaction = "transaction"
@@ -174,7 +174,7 @@ func parseStep(words []string) (s Step, err error) {
 	return s, nil
 }
 
-// parseWord reads what begins with the first word and returns how many it has used.
+// parseWord parses the option at the start of words, and returns the number of words consumed.
 func (s *Step) parseWord(words []string) (used int, err error) {
 	if number, ok := strings.CutPrefix(words[0], "node-"); ok {
 		s.Node, err = strconv.Atoi(number)
@@ -202,7 +202,7 @@ func (s *Step) parseWord(words []string) (used int, err error) {
 	return 2, err
 }
 
-// Bounds of what a schedule may ask of a machine.
+// Resource limits of a schedule.
 const (
 	maxNodes    = 9
 	maxLimit    = 200

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Sample is what was seen at one moment.
+// Sample holds the counts at one moment.
 type Sample struct {
 	At       time.Time
 	Sessions []int // logged in at each server
@@ -36,7 +36,7 @@ func (s *series) all() []Sample {
 // enough is the share of a limit that must be reachable, in percent.
 const enough = 95
 
-// mostly is the smallest count that is enough of a limit.
+// mostly returns the required share of a limit, rounded up.
 func mostly(limit int) int { return (limit*enough + 99) / 100 }
 
 // full reports whether clients hold enough of every bucket.
@@ -78,7 +78,7 @@ func heldAt(list []Sample, t time.Time) []int {
 	return held
 }
 
-// share is the mean of what clients held within a span, as a part of all limits.
+// share returns the mean usage within a span, as a fraction of all limits.
 func share(list []Sample, limit int, s span) float64 {
 	sum, count := 0.0, 0
 	for _, x := range list {

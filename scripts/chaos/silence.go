@@ -2,24 +2,22 @@ package main
 
 import "time"
 
-// pauseGrace is how long after a process goes on its sockets may still be open:
-// it has to notice first that its time is over.
+// pauseGrace is how long a resumed process may keep its sockets open, because it must first notice
+// that its slots have expired.
 const pauseGrace = time.Second
 
-// tolerated returns the times in which the limit is known not to hold: a node
-// that was stopped for so long that the others had to take it for dead keeps its
-// sockets until it runs again. They do that when nobody has heard it for unheard,
-// so a short stop is excused too if it was cut off before. Where its
-// packets vanish, servers have its connections no longer than their keep-alive
-// lets them: that is too long only if the node was cut off from the fleet first.
-// A node whose clock stood still with it learns only from others that its time is
-// over, and may open connections until then.
+// tolerated returns the intervals in which the limit is not guaranteed: a node that was stopped
+// until the others declared it dead keeps its sockets until it resumes. They do so after no
+// heartbeat for unheard, so a short stop also qualifies if the node was cut off before. If its
+// packets are dropped, servers close its connections after their keep-alive timeout, which is too
+// late only if the node was cut off from the fleet first. A node whose clock also stopped learns of
+// the expiry only from others, and may open connections until then.
 func tolerated(list []Mark, witnesses int, unheard, keepAlive time.Duration) []span {
-	// tooLong reports whether nobody can have heard the node of m for that time
-	// before until, if it was silent from then on.
+	// tooLong reports whether the node of m, sending nothing from silent on, can have been without a
+	// heartbeat for unheard before until.
 	tooLong := func(m Mark, silent, until time.Time) bool {
-		// The last word before the stop is up to one heartbeat old, and the
-		// others' clocks run on while this machine is busy: hence not all of it.
+		// Require only part of that time: the last heartbeat precedes the stop by up to one interval, and
+		// the other nodes' clocks keep running while this machine is busy.
 		const step, percent = 50 * time.Millisecond, 80
 		last := silent
 		for last.After(until.Add(-unheard)) && !heard(list, m.Step.Node, witnesses, unheard, last) {
@@ -32,13 +30,13 @@ func tolerated(list []Mark, witnesses int, unheard, keepAlive time.Duration) []s
 		if !m.Step.Fault.stops() && m.Step.Fault != CutServer || m.To.IsZero() {
 			continue
 		}
-		until := m.To // servers can have connections that the node does not answer for
+		until := m.To // until then, servers may have connections that the node cannot account for
 		if end := m.From.Add(keepAlive); end.Before(until) && (m.Step.Fault == Freeze || m.Step.Fault == CutServer) {
 			until = end
 		}
 		silent := m.From
 		if m.Step.Fault == CutServer {
-			silent = until // the node runs, and may be heard
+			silent = until // the node is running, and its heartbeats may arrive
 		}
 		if tooLong(m, silent, until) {
 			spans = append(spans, span{m.From, until.Add(pauseGrace)})
@@ -50,9 +48,8 @@ func tolerated(list []Mark, witnesses int, unheard, keepAlive time.Duration) []s
 	return spans
 }
 
-// onLoan is how many connections of a bucket nodes that were stopped at t may
-// have kept although their loans had ended: the right to a borrowed slot lasts
-// for the loan time only, which is shorter than a pause may be.
+// onLoan returns how many of a bucket's connections the nodes stopped at t may have kept after
+// their loans expired. A borrowed slot is valid only for the loan time, which a pause can exceed.
 func onLoan(list []Mark, bucket int, t time.Time) int {
 	sum := 0
 	for _, m := range list {
@@ -63,15 +60,14 @@ func onLoan(list []Mark, bucket int, t time.Time) int {
 	return sum
 }
 
-// settle is how long Redis is of no use after it came back.
+// settle is how long Redis remains unusable after it returns.
 const settle = 2 * time.Second
 
-// heard reports whether Redis or a majority of the witnesses, which are the first
-// nodes, can have heard a node at t, apart from a stop of the node itself that
-// begins at t.
+// heard reports whether a node's heartbeats could reach Redis or a majority of the witnesses (the
+// first nodes) at t. It ignores a stop of that node that begins at t.
 func heard(list []Mark, node, witnesses int, hold time.Duration, t time.Time) bool {
 	redis := true
-	away := map[int]bool{} // witnesses that do not hear the node
+	away := map[int]bool{} // witnesses that the node cannot reach
 	for _, m := range list {
 		if m.From.After(t) {
 			continue
@@ -82,14 +78,12 @@ func heard(list []Mark, node, witnesses int, hold time.Duration, t time.Time) bo
 		case RedisKill, RedisBack, RedisOld, RedisPause, RedisHang, RedisAway, RedisFlush, RedisOver, RedisCrash:
 			redis = redis && !since(settle)
 		case SlowRedis:
-			// A heartbeat may come too late, and those under way when the link is
-			// mended may be lost.
+			// A heartbeat may arrive too late, and those in flight when the link is restored may be lost.
 			redis = redis && !(own && since(settle))
 		case CutRedis:
 			redis = redis && !(own && since(0))
 		case Kill, KillGuard, Leave:
-			// A witness that was started again knows nothing, and without Redis
-			// nobody counts on it before it has learnt enough.
+			// A restarted witness has no state. Without Redis, it does not count until it has caught up.
 			if since(hold) {
 				away[m.Step.Node] = true
 			}

@@ -14,15 +14,15 @@ import (
 	"sluice.internal/sluice.git/scripts/stats"
 )
 
-// afterAll is the row of the time from the end of the last fault, which must
-// not be longer than the bound.
+// afterAll names the row for the recovery time after the last fault, which must not exceed
+// recoveryBound.
 const afterAll = "end of all faults"
 
-// recoveryBound is the longest time until clients must have everything again
-// once nothing is wrong any more.
+// recoveryBound is the maximum time from the end of all faults until clients can use the full
+// limits.
 func recoveryBound(hold time.Duration) time.Duration { return 2*hold + 15*time.Second }
 
-// tableRow is how long clients went short after one kind of fault.
+// tableRow holds the recovery times for one kind of fault.
 type tableRow struct {
 	After  string  `json:"after"`
 	Times  int     `json:"times"`
@@ -81,13 +81,13 @@ type record struct {
 	Took       float64        `json:"took_s"`
 	Ok         int            `json:"requests_ok"`
 	Refused    map[string]int `json:"requests_refused"`
-	Failed     map[string]int `json:"requests_failed"` // with what explains each
+	Failed     map[string]int `json:"requests_failed"` // by cause
 	Broken     int            `json:"runs_broken"`
 	Recoveries []tableRow     `json:"recoveries"`
 	Runs       []runRecord    `json:"runs"`
 }
 
-// runRecord is one schedule of it.
+// runRecord is one schedule's part of the report.
 type runRecord struct {
 	Title      string   `json:"title"`
 	Pooling    string   `json:"pooling"`
@@ -130,7 +130,7 @@ func newRecord(command string, all []*result, broken int, took, bound time.Durat
 	return rec
 }
 
-// markdown writes the record for people.
+// markdown writes the record as Markdown.
 func (rec record) markdown(w io.Writer) {
 	violations, apart, odd := 0, 0, 0
 	for _, r := range rec.Runs {

@@ -17,7 +17,7 @@ type watcher struct {
 
 	mu      sync.Mutex
 	servers []witness
-	normal  string // state of a ledger when all is well; empty: not known yet
+	normal  string // the healthy ledger state; empty: not known yet
 }
 
 // witness follows one server. The limit applies to each server of a bucket.
@@ -36,7 +36,7 @@ func newWatcher(c *rig.Cluster, limit int, l *demand, s *series) *watcher {
 	return w
 }
 
-// run looks until ctx ends, and once more then.
+// run polls until ctx ends, and once more afterwards.
 func (w *watcher) run(ctx context.Context) {
 	for rig.Sleep(ctx, rig.LookEvery) {
 		w.look()
@@ -44,7 +44,7 @@ func (w *watcher) run(ctx context.Context) {
 	w.look()
 }
 
-// look takes in what happened since the last look.
+// look processes the events since the last call.
 func (w *watcher) look() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -59,8 +59,7 @@ func (w *watcher) look() {
 	w.series.add(s)
 }
 
-// isNormal takes what the nodes say of their ledgers now for what they say when
-// all is well.
+// isNormal records the nodes' current ledger state as the healthy one.
 func (w *watcher) isNormal() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -80,7 +79,7 @@ func (w *watcher) overruns() int {
 	return n
 }
 
-// results are the witnesses; nobody may look any more.
+// results returns the witnesses. Polling must have stopped.
 func (w *watcher) results() []witness {
 	w.mu.Lock()
 	defer w.mu.Unlock()

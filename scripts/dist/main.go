@@ -1,6 +1,6 @@
-// Command dist makes what is published of a version, for make dist: archives,
-// packages for Debian and Red Hat, what they are built of (CycloneDX), and
-// checksums. The same commit gives the same bytes, wherever it is built.
+// Command dist builds the release artifacts for make dist: archives, Debian and Red Hat packages,
+// bills of materials (CycloneDX) and checksums. The build is reproducible: a commit gives the same
+// bytes on any machine.
 package main
 
 import (
@@ -128,9 +128,9 @@ func commitTime(root string) (time.Time, error) {
 	return time.Unix(seconds, 0).UTC(), nil
 }
 
-// versionOf turns what git describe says into a version that packages sort
-// right: v1.2.0 is 1.2.0, four commits later it is 1.2.0+4.g0123abc, and without
-// any tag each commit comes after those before it, and before 0.0.1.
+// versionOf converts the output of git describe to a version that package managers sort correctly.
+// v1.2.0 becomes 1.2.0, and four commits later 1.2.0+4.g0123abc. Without a tag, commits sort by
+// time, and before 0.0.1.
 func versionOf(described string, when time.Time) string {
 	if v := strings.TrimPrefix(described, "v"); v != "" && strings.Count(v, ".") >= 2 && v[0] >= '0' && v[0] <= '9' {
 		version, rest, later := strings.Cut(v, "-")
@@ -146,7 +146,7 @@ func versionOf(described string, when time.Time) string {
 	return v
 }
 
-// generate has the program write its manual page and completions.
+// generate runs the binary to produce its man page and completion scripts.
 func (r release) generate() error {
 	native := filepath.Join(r.work, "sluice")
 	if err := r.build(target{runtime.GOOS, runtime.GOARCH}, native); err != nil {
@@ -170,7 +170,7 @@ func (r release) generate() error {
 	return nil
 }
 
-// build builds the program as a static binary that does not tell where.
+// build builds a static binary without the build machine's paths.
 func (r release) build(t target, to string) error {
 	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false",
 		"-ldflags", "-s -w -buildid= -X main.version="+r.version, "-o", to, "./cmd/node/sluice")

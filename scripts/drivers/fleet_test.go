@@ -18,11 +18,11 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// driver is one whose clients go on while nodes are restarted.
+// driver is a driver suite whose clients keep running while nodes restart.
 type driver struct {
 	suite string
 	needs []string // programs
-	// recovers: it connects again by itself, and an application sees no error.
+	// recovers means that the driver reconnects without an error for the application.
 	recovers bool
 }
 
@@ -36,8 +36,7 @@ var fleetDrivers = []driver{
 }
 
 const (
-	// lap is how long the clients of a driver run at most: a case of theirs has
-	// five minutes.
+	// lap is the maximum run time of a driver's clients, whose cases time out after five minutes.
 	lap = 3 * time.Minute
 	// fleetClients is how many busy clients a driver has, and how many idle ones.
 	fleetClients = 5
@@ -46,8 +45,7 @@ const (
 	longestPause = 12 * time.Second
 )
 
-// Applications do not notice that the nodes of their fleet are restarted one after the
-// other.
+// Applications do not notice a rolling restart of their fleet.
 func TestProgramRestartsReachNoApplication(t *testing.T) {
 	t.Parallel() // waits most of the time
 	judgeFleet(t, syscall.SIGTERM, func(f *fleet, suite string, crossed int) int {
@@ -58,12 +56,12 @@ func TestProgramRestartsReachNoApplication(t *testing.T) {
 	})
 }
 
-// HikariCP renews connections after a while. A node that may drain for longer than that
-// has no connection left that its client uses all the time.
+// HikariCP replaces connections after their lifetime. If a node may drain for longer, even
+// continuously used connections close in time.
 func TestProgramRestartsOutlastPools(t *testing.T) {
 	t.Parallel()
 	rounds := fleetRounds(t)
-	const lifetime = 30 * time.Second // the least that HikariCP takes
+	const lifetime = 30 * time.Second // HikariCP's minimum
 	f := startFleet(t, lifetime*3/2, fleetDrivers[1:2])
 	f.env = []string{fmt.Sprint("TDS_POOL_LIFETIME=", lifetime.Milliseconds())}
 	told, _ := f.run(rounds, syscall.SIGTERM)
@@ -74,21 +72,21 @@ func TestProgramRestartsOutlastPools(t *testing.T) {
 	}
 }
 
-// Of a node that is killed only the requests under way fail, for drivers that look at
-// their connections. HikariCP does not look at those that were just used.
+// When a node is killed, only requests in progress fail, if the driver validates its connections.
+// HikariCP does not validate recently used ones.
 func TestProgramKilledNodesCostRequestsUnderWay(t *testing.T) {
 	t.Parallel()
 	judgeFleet(t, syscall.SIGKILL, func(f *fleet, suite string, crossed int) int {
 		if suite == "jdbc" {
 			return fleetClients * f.ended
 		}
-		return crossed + f.ended // one at each death
+		return crossed + f.ended // one per killed node
 	})
 }
 
-// judgeFleet ends each node by a signal, and complains of drivers that recover and whose
-// busy clients had more errors than most allows, or whose idle ones had any. crossed is
-// how many requests may have crossed the end of their connection.
+// judgeFleet stops each node with a signal. It fails if a driver that recovers has more errors on
+// busy clients than most allows, or any on idle ones. crossed is how many requests may have raced
+// with the close of their connection.
 func judgeFleet(t *testing.T, end syscall.Signal, most func(f *fleet, suite string, crossed int) int) {
 	t.Helper()
 	rounds := fleetRounds(t)
@@ -121,9 +119,8 @@ func fleetRounds(t *testing.T) int {
 	return n
 }
 
-// run restarts all nodes so often. crossed is how many requests of a driver's busy
-// clients may have been on their way when their connection ended: the later this machine
-// passes on such an end, the more do.
+// run restarts all nodes rounds times. crossed is how many requests of a driver's busy clients may
+// have been in flight when their connection closed. It grows with this machine's scheduling delay.
 func (f *fleet) run(rounds int, end syscall.Signal) (told map[string]*counts, crossed int) {
 	f.t.Helper()
 	told = map[string]*counts{}
@@ -133,8 +130,8 @@ func (f *fleet) run(rounds int, end syscall.Signal) (told map[string]*counts, cr
 			left -= f.lap(told, left, end)
 		}
 	})
-	const each = 200 * time.Millisecond                        // a busy client asks
-	crossed = rounds + int(ends*3*float64(late)/float64(each)) // one a round is chance
+	const each = 200 * time.Millisecond                        // a busy client's request interval
+	crossed = rounds + int(ends*3*float64(late)/float64(each)) // allow one per round by chance
 	f.t.Logf("this machine wakes sleepers %v late", late.Round(10*time.Microsecond))
 	return told, crossed
 }
@@ -193,13 +190,13 @@ type fleet struct {
 	drivers []driver
 	drain   time.Duration
 	env     []string // of the drivers' programs
-	ended   int      // how often a node was
-	// unpaused counts those that drained until they had to close connections in use.
+	ended   int      // number of node terminations
+	// unpaused counts the drains that had to close connections in use.
 	unpaused int
 }
 
-// startFleet runs three nodes behind HAProxy, before a SQL server of the rig. drain is how
-// long they may take to end.
+// startFleet runs three nodes behind HAProxy, in front of an emulated server. drain is their
+// shutdown timeout.
 func startFleet(t *testing.T, drain time.Duration, drivers []driver) *fleet {
 	t.Helper()
 	for _, program := range []string{"redis-server", "haproxy"} {
@@ -213,7 +210,7 @@ func startFleet(t *testing.T, drain time.Duration, drivers []driver) *fleet {
 			t.Logf("without %s, which needs %s", d.suite, i)
 			continue
 		}
-		// Without a case it is built only.
+		// With no matching case, the suite is only built.
 		out, err := exec.CommandContext(t.Context(), "bash", "run.sh", "tds://sa@127.0.0.1/", d.suite, "--", "none/").CombinedOutput()
 		if err != nil {
 			t.Fatalf("%s: %v\n%s", d.suite, err, out)
@@ -263,8 +260,8 @@ func missing(programs []string) string {
 	return ""
 }
 
-// lap has the clients of all drivers run while the nodes are ended by a signal and
-// started again, in turn, for up to that number of rounds. It returns how many there were.
+// lap runs the clients of all drivers during at most that many rolling restarts, which stop nodes
+// with the signal end. It returns the number of rounds completed.
 func (f *fleet) lap(told map[string]*counts, rounds int, end syscall.Signal) (done int) {
 	f.t.Helper()
 	folder := f.t.TempDir()
@@ -293,7 +290,7 @@ func (f *fleet) lap(told map[string]*counts, rounds int, end syscall.Signal) (do
 			f.restart(n, end)
 		}
 	}
-	// Until the idle ones have asked once more.
+	// Wait until each idle client has sent another request.
 	testwait.Pause(f.t.Context(), longestPause)
 	stop()
 	for i, d := range f.drivers {

@@ -14,7 +14,7 @@ var (
 	notInID   = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 )
 
-// Every link in a Markdown file that stays in the repository leads somewhere.
+// Every relative link in a Markdown file has a target.
 func TestLinks(t *testing.T) {
 	files := 0
 	err := walk(".md", func(path string) error {
@@ -30,7 +30,7 @@ func TestLinks(t *testing.T) {
 			}
 			target := path
 			if to != "" {
-				// The frame of the reference is written for the folder of its result.
+				// Links in the reference's template are relative to the generated page.
 				target = filepath.Join(filepath.Dir(strings.Replace(path, "configs/doc_reference.md", "docs/reference/x", 1)), to)
 			}
 			if _, err := os.Stat(target); err != nil {

@@ -16,9 +16,8 @@ import (
 	"unicode/utf8"
 )
 
-// A comment that begins with the name of something else was left behind by a
-// renaming, or moved away from what it is about. English sentences begin with a
-// capital letter, so that a first word in lower case can only be a name.
+// A doc comment that begins with another declaration's name is left over from a rename or a move.
+// English sentences begin with a capital letter, so a lower-case first word must be a name.
 func TestCommentsNameWhatTheyAreAbout(t *testing.T) {
 	for _, sources := range sourcesByFolder(t) {
 		known := map[string]bool{}
@@ -39,7 +38,7 @@ func TestCommentsNameWhatTheyAreAbout(t *testing.T) {
 	}
 }
 
-// declaration is something with a comment of its own.
+// declaration is a declaration's names and doc comment.
 type declaration struct {
 	doc   *ast.CommentGroup
 	names []string
@@ -57,7 +56,7 @@ func documented(f *ast.File) (all []declaration) {
 	ast.Inspect(f, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.FuncDecl:
-			if !strings.HasPrefix(n.Name.Name, "Test") { // whose comments are about what is tested
+			if !strings.HasPrefix(n.Name.Name, "Test") { // test comments describe the tested behavior
 				add(n.Doc, n.Name)
 			}
 		case *ast.Field:
@@ -85,8 +84,7 @@ func documented(f *ast.File) (all []declaration) {
 	return all
 }
 
-// misnamed returns the name that a comment begins with, if it is not one of what
-// it stands at.
+// misnamed returns the name that a comment begins with, unless it is one of the declared names.
 func (d declaration) misnamed(known map[string]bool) string {
 	if d.doc == nil || len(d.names) == 0 {
 		return ""
@@ -107,11 +105,11 @@ func (d declaration) misnamed(known map[string]bool) string {
 	return ""
 }
 
-// mixedCase is a name that can only be one of the code, such as mixedCase; jTDS and the
-// names of MS-TDS, such as fODBC, begin with one small letter.
+// mixedCase matches words that must be identifiers. It excludes words that begin with a single
+// lower-case letter, such as jTDS and the MS-TDS name fODBC.
 var mixedCase = regexp.MustCompile(`(^|[^\w./@$#])([a-z]{2,}[A-Z]\w*)`)
 
-// A function that a comment sends the reader to must be there still, in the same folder.
+// An identifier that a comment mentions must exist in the same directory.
 func TestCommentsNameNothingThatIsGone(t *testing.T) {
 	for _, sources := range sourcesByFolder(t) {
 		known := map[string]bool{}
@@ -152,8 +150,8 @@ func readSource(t *testing.T, f *ast.File) string {
 	return string(b)
 }
 
-// Go leaves open whether a variable is read before or after a call that stands
-// beside it: in "return a, f(&a)" the caller may get what a was before f.
+// Go does not specify whether a variable is read before or after a call in the same statement:
+// "return a, f(&a)" may return the old value of a.
 func TestReturnsDoNotDependOnOrder(t *testing.T) {
 	for _, sources := range sourcesByFolder(t) {
 		for _, f := range sources {
@@ -208,7 +206,7 @@ var sources = sync.OnceValues(func() (map[string][]*ast.File, error) {
 	return all, err
 })
 
-// files has their positions.
+// files has the positions of sources.
 var files = token.NewFileSet()
 
 func sourcesByFolder(t *testing.T) map[string][]*ast.File {

@@ -6,7 +6,7 @@ import (
 	"sluice.internal/sluice.git/scripts/plot"
 )
 
-// Charts are the time series of a run as charts.
+// Charts returns charts of a run's time series.
 func Charts(res Result) []plot.Chart {
 	tick := res.Config.Tick.Seconds()
 	clients, waiting := plot.Line{Name: "connected"}, plot.Line{Name: "waiting for a connection"}
@@ -16,7 +16,7 @@ func Charts(res Result) []plot.Chart {
 	for i, b := range res.Buckets {
 		rates[i].Name = b.Database
 	}
-	const most = 6 // lines that can be told apart
+	const most = 6 // more lines would be hard to distinguish
 	if len(rates) > most {
 		rates = []plot.Line{{Name: "all"}}
 	}

@@ -39,8 +39,8 @@ type Failure struct {
 // ErrWrong means that a client did not get what it had written.
 var ErrWrong = errors.New("wrong answer")
 
-// classify finds out what an error is. Its text is short and, but for the
-// errors of a SQL server, the same for the same cause.
+// classify classifies an error. Its text is short, and identical for the same cause except in SQL
+// Server errors.
 func classify(err error) Failure {
 	var e mssql.Error
 	if errors.As(err, &e) {
@@ -57,8 +57,8 @@ func classify(err error) Failure {
 
 const connectionClosed = "connection closed"
 
-// OfNetwork reports whether an error that no server has sent is the network's, and
-// describes it in words that are the same for the same cause.
+// OfNetwork reports whether a client-side error is a network error, and returns a text that is
+// identical for the same cause.
 func OfNetwork(err error) (text string, ok bool) {
 	var op *net.OpError
 	switch {

@@ -23,7 +23,7 @@ type client struct {
 	handles handles
 }
 
-// Times between tries of a client that gets no connection.
+// Delays between a client's connection attempts.
 const (
 	retryFirst = 50 * time.Millisecond
 	retryMost  = 800 * time.Millisecond
@@ -42,8 +42,8 @@ func (c *client) live(ctx context.Context) {
 		p.next = p.next.Add(time.Duration(c.rng.Int64N(int64(p.interval))))
 	}
 	for connected := false; ; connected = true {
-		// Once it has been connected, a client with times to keep makes a new
-		// connection when it needs one, and the operation waits for that.
+		// After its first connection, a paced client reconnects on demand, and the operation waits for
+		// that.
 		if (!connected || p.free()) && !c.reach(ctx) {
 			return
 		}
@@ -58,8 +58,7 @@ func (c *client) live(ctx context.Context) {
 	}
 }
 
-// reach makes sure that the client is connected, however often it has to try. It
-// returns false if ctx ends.
+// reach retries until the client is connected. It returns false if ctx ends.
 func (c *client) reach(ctx context.Context) bool {
 	for retry := retryFirst; c.conn == nil; retry = min(2*retry, retryMost) {
 		if ctx.Err() != nil {
@@ -72,8 +71,7 @@ func (c *client) reach(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
-// connect makes the client's connection and counts how that went, unless the
-// end of ctx cut it short.
+// connect connects the client and records the outcome, unless ctx interrupted the attempt.
 func (c *client) connect(ctx context.Context) bool {
 	end := ctx
 	ctx, cancel := context.WithTimeout(ctx, c.run.config.OperationTimeout)
@@ -99,7 +97,7 @@ func (c *client) connect(ctx context.Context) bool {
 	return true
 }
 
-// open makes a connection and sends what comes first on it.
+// open opens a connection and runs OnConnect.
 func (c *client) open(ctx context.Context) (*sql.Conn, error) {
 	conn, err := c.run.handles[c.bucket].Conn(ctx)
 	if err != nil || c.run.config.OnConnect == "" {
@@ -120,7 +118,7 @@ func (c *client) disconnect() {
 	c.run.record.connected(c.bucket, -1)
 }
 
-// operate does one operation that was meant to start at a time.
+// operate runs one operation that was scheduled for the time meant.
 func (c *client) operate(ctx context.Context, meant time.Time) {
 	limit := c.run.config.OperationTimeout + c.run.config.Hold
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)

@@ -19,7 +19,7 @@ type Bucket struct {
 type Target struct {
 	Addr           string // host:port
 	User, Password string
-	Params         map[string]string // more of the driver's connection string
+	Params         map[string]string // additional connection string parameters
 	DialTimeout    time.Duration     // of the TCP connect; 0: 5 s
 }
 
@@ -33,18 +33,16 @@ type Config struct {
 	// Interval is the time between the starts of two operations of a client; 0:
 	// the next one starts when the one before has ended.
 	Interval time.Duration `json:"interval_ns"`
-	// Eager is how many operations each client begins with before the interval
-	// counts, one after the other.
+	// Eager is how many operations each client runs back to back before Interval applies.
 	Eager int `json:"eager,omitempty"`
-	// ConnectionTime is how long a client uses a connection before it makes a
-	// new one, a fifth more or less; 0: for as long as it works.
+	// ConnectionTime is how long a client uses a connection before it reconnects, with 20% jitter; 0:
+	// until the connection fails.
 	ConnectionTime time.Duration `json:"connection_time_ns"`
 	RampUp         time.Duration `json:"ramp_up_ns"`  // over which clients start evenly
 	Duration       time.Duration `json:"duration_ns"` // of everything, ramp-up included
 	MaxOperations  int64         `json:"max_operations"`
-	// Hold is how long a transaction stays open between its first statement and
-	// its last. Transactions that are held write nothing: their locks would stop
-	// others for another reason than the pool.
+	// Hold is how long a transaction stays open between its first and last statements. Such
+	// transactions write nothing, so that other clients wait only for the pool and not for locks.
 	Hold time.Duration `json:"hold_ns"`
 	// OperationTimeout bounds an operation and, separately, a login.
 	OperationTimeout time.Duration `json:"operation_timeout_ns"`
@@ -64,7 +62,7 @@ const (
 	maxTicks    = 100_000
 )
 
-// withDefaults returns a complete copy, or what is wrong with c.
+// withDefaults validates c, and returns a copy with the defaults filled in.
 func (c Config) withDefaults() (Config, error) {
 	if c.OperationTimeout == 0 {
 		c.OperationTimeout = 30 * time.Second

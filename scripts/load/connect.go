@@ -14,7 +14,7 @@ import (
 	mssql "github.com/microsoft/go-mssqldb"
 )
 
-// dialWithin bounds the TCP connect if the target does not say.
+// dialWithin is the default TCP connect timeout.
 const dialWithin = 5 * time.Second
 
 // Open returns a handle that makes a connection for each use and keeps none.
@@ -34,11 +34,10 @@ func Open(t Target, database string) (*sql.DB, error) {
 	return h, nil
 }
 
-// oneTry hides from database/sql that a connection is bad, because it would
-// try again behind the client's back.
+// oneTry hides bad-connection errors from database/sql, which would otherwise retry silently.
 type oneTry struct{ driver.Connector }
 
-// errDuringLogin says at which moment a connection was lost.
+// errDuringLogin means that the connection was lost during login.
 var errDuringLogin = errors.New("closed during the login")
 
 func (o oneTry) Connect(ctx context.Context) (driver.Conn, error) {

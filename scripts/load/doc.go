@@ -1,11 +1,9 @@
-// Package load drives SQL Server, or what stands before it, with many clients
-// that check every answer.
+// Package load generates load on SQL Server or a proxy, with many clients that verify every
+// response.
 //
-// Each client has a row of its own in its bucket's table and knows what the row
-// may hold: an answer that was meant for someone else, or a write that was lost,
-// is counted as wrong, apart from errors. With an interval between operations
-// the load is open: an operation has a time at which it is meant to start, and
-// its response time counts from there even if the client was still busy with the
-// one before. Without an interval each client starts the next operation as soon
-// as it can.
+// Each client has its own row in its bucket's table, and knows the row's possible values. A
+// misrouted response or a lost write counts as a wrong answer, separately from errors. With an
+// interval between operations the load is open-loop: response time is measured from an operation's
+// scheduled start, even if the client was still busy then. Without an interval, each client runs a
+// closed loop.
 package load

@@ -128,7 +128,7 @@ func TestPace(t *testing.T) {
 	now := time.Unix(1000, 0)
 	p := pace{next: now, interval: time.Second}
 	p.take(now)
-	// Ten seconds late: the operations that should have started are made up for.
+	// After a delay of ten seconds, the client catches up on the missed operations.
 	if got := p.take(now.Add(10 * time.Second)); !got.Equal(now.Add(time.Second)) {
 		t.Error(got)
 	}

@@ -8,7 +8,7 @@ import (
 // Kind is a kind of operation.
 type Kind string
 
-// Kinds of operations. Connect is the making of a connection, which no mix has.
+// Kinds of operations. Connect is opening a connection, and is not part of any mix.
 const (
 	Connect     Kind = "connect"
 	Simple      Kind = "simple"      // a batch of plain text
@@ -19,14 +19,14 @@ const (
 	DDL         Kind = "ddl"         // create, fill, read and drop a table
 )
 
-// kinds is their order in reports.
+// kinds lists the kinds in report order.
 var kinds = []Kind{Connect, Simple, ExecuteSQL, Prepared, Transaction, Procedure, DDL}
 
-// Mix is how many operations of a hundred are of each kind.
+// Mix is the percentage of operations of each kind.
 type Mix map[Kind]int
 
-// NamedMix returns the mix of a name: a kind alone, or "mixed". What mixed does
-// not include goes to simple operations.
+// NamedMix returns the mix for a kind's name, or for "mixed". The shares of excluded kinds go to
+// simple operations.
 func NamedMix(name string, procedures, ddl bool) (Mix, error) {
 	m := Mix{}
 	switch k := Kind(name); k {

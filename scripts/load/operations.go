@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// operation returns what does an operation of a kind; nil if there is none.
+// operation returns the function that runs a kind of operation, or nil.
 func operation(k Kind) func(*client, context.Context) error {
 	switch k {
 	case Simple:
@@ -27,14 +27,13 @@ func operation(k Kind) func(*client, context.Context) error {
 	return nil
 }
 
-// errNoRow means that a table has not been set up for as many clients.
+// errNoRow means that the table was set up for fewer clients.
 var errNoRow = errors.New("the client has no row of its own: run --setup with at least as many clients")
 
-// writeOneIn is how many simple, prepared and parameterized operations there
-// are for each that writes.
+// writeOneIn is the number of simple, prepared or parameterized operations per write.
 const writeOneIn = 5
 
-// queryer is what a connection and a transaction can do.
+// queryer is a connection or a transaction.
 type queryer interface {
 	QueryRowContext(ctx context.Context, query string, args ...any) *sql.Row
 	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
@@ -58,7 +57,7 @@ func (c *client) read(ctx context.Context, q queryer) error {
 	return c.check(id, v)
 }
 
-// unread says what it means that the client's row was not read.
+// unread interprets a failure to read the client's row.
 func (c *client) unread(err error) error {
 	switch {
 	case !errors.Is(err, sql.ErrNoRows):
@@ -69,7 +68,7 @@ func (c *client) unread(err error) error {
 	return errNoRow
 }
 
-// check compares what was read of the client's row with what it may hold.
+// check compares the row that was read with its possible values.
 func (c *client) check(id int, v int64) error {
 	if id != c.row {
 		return fmt.Errorf("%w: asked for row %d, got row %d", ErrWrong, c.row, id)
@@ -86,7 +85,7 @@ func (c *client) write(ctx context.Context, q queryer) error {
 	return c.wrote(v, err)
 }
 
-// wrote takes note of how a write ended.
+// wrote records the outcome of a write.
 func (c *client) wrote(v int64, err error) error {
 	if err != nil {
 		c.value.lost(v)
@@ -113,7 +112,7 @@ func (c *client) executeSQL(ctx context.Context) error {
 	return c.scan(c.conn.QueryRowContext(ctx, readText, sql.Named("token", token), sql.Named("id", int32(c.row))), token)
 }
 
-// scan takes the answer to readText.
+// scan reads the result of readText.
 func (c *client) scan(row *sql.Row, token int64) error {
 	var id int
 	var v, got int64
@@ -152,7 +151,7 @@ func orElse(a, b error) error {
 func (c *client) ddl(ctx context.Context) error {
 	name, v := fmt.Sprintf("loadgen_ddl_%d", c.row), c.rng.Int64()
 	for _, text := range []string{
-		"DROP TABLE IF EXISTS " + name, // one of a client that was cut off
+		"DROP TABLE IF EXISTS " + name, // a disconnected client may have left it
 		"CREATE TABLE " + name + " (v BIGINT NOT NULL)",
 		fmt.Sprintf("INSERT INTO %s VALUES (%d)", name, v),
 	} {

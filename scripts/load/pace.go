@@ -5,18 +5,18 @@ import (
 	"time"
 )
 
-// pace says when a client's operations are meant to start.
+// pace schedules the start times of a client's operations.
 type pace struct {
 	next     time.Time
 	interval time.Duration // 0: as soon as possible
-	eager    int           // operations to come before the interval counts
+	eager    int           // operations left before the interval applies
 }
 
 // free reports whether the next operation starts as soon as it can.
 func (p *pace) free() bool { return p.interval == 0 || p.eager > 0 }
 
-// take returns when the next operation is meant to start: never later than it
-// can because of those before it, which would hide that they took too long.
+// take returns the next operation's scheduled start. Slow operations do not shift the schedule,
+// which would hide their latency (coordinated omission).
 func (p *pace) take(now time.Time) time.Time {
 	if p.interval == 0 {
 		return now

@@ -13,8 +13,8 @@ var errNoHandle = errors.New("sp_prepare returned no handle")
 // handles are the prepared statements of a connection; 0: not prepared.
 type handles struct{ read, write int32 }
 
-// prepared reads the client's row, or writes it, by a handle. Statements are
-// prepared at the first use of a connection and go with it.
+// prepared reads or writes the client's row through a prepared handle. Statements are prepared at
+// their first use on each connection.
 func (c *client) prepared(ctx context.Context) error {
 	if c.value.known && c.rng.IntN(writeOneIn) == 0 {
 		if err := c.prepare(ctx, &c.handles.write, "@v bigint, @id int", writeText); err != nil {

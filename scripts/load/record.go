@@ -21,25 +21,24 @@ func newHistogram() *hdrhistogram.Histogram {
 	return hdrhistogram.New(lowest, highest, significant)
 }
 
-// micros makes a time fit a histogram.
+// micros returns d in microseconds, clamped to the histograms' range.
 func micros(d time.Duration) int64 { return min(max(d.Microseconds(), lowest), highest) }
 
 // tally counts the operations of one kind.
 type tally struct {
 	count, errors, wrong int64
-	response             *hdrhistogram.Histogram // from the time at which it was meant to start
-	service              *hdrhistogram.Histogram // from the time at which it did start
+	response             *hdrhistogram.Histogram // from the scheduled start
+	service              *hdrhistogram.Histogram // from the actual start
 }
 
-// counted is a failure with how often and when it came.
+// counted is a failure with its count and times.
 type counted struct {
 	Failure
 	count       int64
 	first, last time.Time
 }
 
-// maxFailures bounds the different failures that are kept; what is beyond is
-// counted as one.
+// maxFailures limits the distinct failures that are kept. Further ones share one entry.
 const maxFailures = 200
 
 // maxWrong bounds the wrong answers whose text is kept.
@@ -52,12 +51,12 @@ type recorder struct {
 	tallies  map[Kind]*tally
 	failures map[Failure]*counted
 	wrong    []WrongAnswer
-	clients  []int64 // operations of each that succeeded
+	clients  []int64 // successful operations, by client
 	buckets  []int64
 	held     []int // connections of each bucket
 	trying   int   // clients that wait for a connection
 
-	now  Point // of the tick under way
+	now  Point // the current tick
 	tick *hdrhistogram.Histogram
 }
 
@@ -169,7 +168,7 @@ func (r *recorder) errorsByText() []counted {
 	return all
 }
 
-// copies of the counts, for the result.
+// copies returns copies of the counts, for the result.
 func (r *recorder) copies() (tallies map[Kind]*tally, wrong []WrongAnswer, clients, buckets []int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/scripts/stats"
 )
 
-// Result is what came out of a run. Times of events are seconds since Started.
+// Result is the outcome of a run. Event times are seconds since Started.
 type Result struct {
 	Started    time.Time       `json:"started"`
 	Seconds    float64         `json:"seconds"`
@@ -26,8 +26,8 @@ type Result struct {
 	Series     []Point         `json:"series"`
 }
 
-// KindResult are the operations of one kind. Response times count from when an
-// operation was meant to start, service times from when it did.
+// KindResult holds the results for one kind of operation. Response times are measured from the
+// scheduled start, and service times from the actual start.
 type KindResult struct {
 	Kind     Kind        `json:"kind"`
 	Count    int64       `json:"count"`
@@ -47,7 +47,7 @@ type Percentiles struct {
 	Mean float64 `json:"mean"`
 }
 
-// FailureResult is how often one error came.
+// FailureResult counts the occurrences of one error.
 type FailureResult struct {
 	Failure
 	Count int64   `json:"count"`
@@ -55,7 +55,7 @@ type FailureResult struct {
 	Last  float64 `json:"last"`
 }
 
-// WrongAnswer is an answer that was not the client's.
+// WrongAnswer is a response that does not match the client's data.
 type WrongAnswer struct {
 	At   time.Time `json:"at"`
 	Kind Kind      `json:"kind"`
@@ -73,7 +73,7 @@ type BucketResult struct {
 // Spread is how operations are spread over clients.
 type Spread struct {
 	Clients  int   `json:"clients"`
-	Unserved int   `json:"unserved"` // clients without any
+	Unserved int   `json:"unserved"` // clients that completed no operation
 	Min      int64 `json:"min"`
 	Median   int64 `json:"median"`
 	Max      int64 `json:"max"`
@@ -90,8 +90,8 @@ type Point struct {
 	Wrong      int64   `json:"wrong"`
 	P50        float64 `json:"p50_ms"`
 	P99        float64 `json:"p99_ms"`
-	Buckets    []int64 `json:"buckets"` // operations of each
-	Held       []int   `json:"held"`    // connections of each
+	Buckets    []int64 `json:"buckets"` // operations, by bucket
+	Held       []int   `json:"held"`    // connections, by bucket
 }
 
 // result makes a result of what was recorded up to end.

@@ -5,25 +5,25 @@ import (
 	"time"
 )
 
-// lateWrite is how long after a later write one whose answer was lost may still
-// take effect: its connection may have to be given up by a server first.
+// lateWrite is how long an unacknowledged write may still take effect after a later write, because
+// the server may not have dropped its connection yet.
 const lateWrite = 10 * time.Second
 
-// rowValue is what a client knows of the value of its row. The zero value knows
-// nothing yet and takes what it sees first.
+// rowValue tracks the possible values of a client's row. The zero value accepts the first value
+// that is read.
 type rowValue struct {
 	known bool
 	value int64           // of the last write that was answered
 	maybe []possibleValue // writes without an answer
 }
 
-// possibleValue is one that the row may have.
+// possibleValue is the value of an unacknowledged write.
 type possibleValue struct {
 	value int64
 	until time.Time // zero: until a later write is answered
 }
 
-// wrote takes note of a write that was answered.
+// wrote records an acknowledged write.
 func (r *rowValue) wrote(v int64, now time.Time) {
 	r.known, r.value = true, v
 	r.maybe = slices.DeleteFunc(r.maybe, func(d possibleValue) bool { return !d.until.IsZero() && now.After(d.until) })
@@ -34,10 +34,10 @@ func (r *rowValue) wrote(v int64, now time.Time) {
 	}
 }
 
-// maxPossible bounds what is remembered while no write is answered.
+// maxPossible limits the unacknowledged writes that are tracked.
 const maxPossible = 1000
 
-// lost takes note of a write whose answer did not come.
+// lost records an unacknowledged write.
 func (r *rowValue) lost(v int64) {
 	if len(r.maybe) == maxPossible {
 		r.maybe = slices.Delete(r.maybe, 0, 1)

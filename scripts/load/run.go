@@ -10,8 +10,7 @@ import (
 	"time"
 )
 
-// Run is a run under way. Its methods may be called from any goroutine, but
-// Wait once only.
+// Run is a run in progress. It is safe for concurrent use, but Wait may be called only once.
 type Run struct {
 	config  Config
 	homes   []int     // bucket of each client
@@ -56,10 +55,10 @@ func Start(ctx context.Context, c Config, watch func(*Run, Point)) (*Run, error)
 	return r, nil
 }
 
-// Stop ends the run before its time; operations under way are finished.
+// Stop ends the run early. Operations in progress complete.
 func (r *Run) Stop() { r.cancel() }
 
-// Wait waits for the end of the run and returns what came out of it.
+// Wait waits for the run to end, and returns its result.
 func (r *Run) Wait() (Result, error) {
 	r.clients.Wait()
 	end := time.Now()

@@ -121,8 +121,8 @@ func TestErrorsAreCountedByNumber(t *testing.T) {
 	}
 }
 
-// Of a server that stands still for a while, an open load must show how long
-// those waited that were meant to start in the meantime.
+// When the server stalls, an open-loop load must report the wait of the operations that were
+// scheduled during the stall.
 func TestOpenLoadCountsFromTheIntendedStart(t *testing.T) {
 	s, target := server(t, sandbox.Options{}, 1, "app1")
 	c := Config{Target: target, Buckets: []Bucket{{"app1", 1}}, Clients: 1, Duration: time.Minute, MaxOperations: 60, Mix: Mix{Simple: 100}, Interval: 5 * time.Millisecond, Tick: 20 * time.Millisecond}

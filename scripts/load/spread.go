@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// spread deals clients out to buckets by weight and returns how many each gets. A
-// bucket that is owed the largest fraction of a client gets one that is left over.
+// spread distributes clients among buckets by weight, with the largest remainder method, and
+// returns the count for each.
 func spread(clients int, buckets []Bucket) []int {
 	sum := 0.0
 	for _, b := range buckets {

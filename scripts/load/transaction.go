@@ -6,7 +6,7 @@ import (
 	"fmt"
 )
 
-// rollbackOneIn is how many transactions there are for each that is rolled back.
+// rollbackOneIn is the number of transactions per rollback.
 const rollbackOneIn = 10
 
 // transaction reads, writes and reads the client's row and commits or rolls back.
@@ -46,12 +46,12 @@ func (c *client) update(ctx context.Context, tx *sql.Tx) error {
 		}
 		return c.read(ctx, c.conn)
 	}
-	// Whether a commit without an answer took place is not known.
+	// The outcome of an unacknowledged commit is unknown.
 	return c.wrote(v, tx.Commit())
 }
 
-// held is a transaction that stays open for a while. Behind the pause it must
-// be open still, in the same session of the server.
+// held keeps a transaction open for a while, and checks that it is still open on the same server
+// session.
 func (c *client) held(ctx context.Context, tx *sql.Tx) error {
 	if err := c.read(ctx, tx); err != nil {
 		return err

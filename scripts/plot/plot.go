@@ -1,4 +1,4 @@
-// Package plot draws line charts as SVG that needs nothing else.
+// Package plot draws line charts as self-contained SVG.
 package plot
 
 import (
@@ -34,11 +34,11 @@ type Chart struct {
 	LimitText string
 }
 
-// Size of a chart, and of the room around its lines.
+// The size and margins of a chart.
 const (
 	width, height            = 760, 280
 	left, right, top, bottom = 64, 12, 56, 52
-	markRows, rowHeight      = 3, 11 // of the texts of marks, which take turns
+	markRows, rowHeight      = 3, 11 // labels of marks rotate through these rows
 )
 
 // colours of the lines, in order; they repeat.
@@ -128,8 +128,7 @@ func (l Line) parts() [][]Point {
 	return all
 }
 
-// Thin returns at most that many points of a line, in order: of each stretch of
-// it the highest.
+// Thin downsamples a line to at most that many points, keeping the highest of each interval.
 func Thin(points []Point, most int) []Point {
 	per := (len(points) + most - 1) / most
 	if per <= 1 {

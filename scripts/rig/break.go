@@ -6,7 +6,7 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// Ids of sessions are given from the lowest free one.
+// The server assigns the lowest free session id.
 const (
 	firstSPID = 51
 	lastSPID  = 1000
@@ -26,7 +26,7 @@ func (s *Server) KillSome(count int) {
 	}
 }
 
-// GoAway kills all sessions of the server and has it reset new connections.
+// GoAway kills all of the server's sessions, and makes it reset new connections.
 func (s *Server) GoAway() {
 	s.SetFault(sandbox.Fault{Kind: sandbox.RefuseConnect})
 	s.KillAll()
@@ -35,12 +35,10 @@ func (s *Server) GoAway() {
 // ComeBack ends GoAway.
 func (s *Server) ComeBack() { s.ClearFaults() }
 
-// Slow makes what the server and its clients send each other late, each way; 0:
-// as fast as it goes again.
+// Slow adds latency in each direction between the server and its clients; 0 removes it.
 func (s *Server) Slow(by time.Duration) { s.link.Set(slowness(by)) }
 
-// slowRate is what a slow link carries, in bytes per second, each way of each
-// connection.
+// slowRate is a slow link's bandwidth per connection and direction, in bytes per second.
 const slowRate = 256 << 10
 
 func slowness(by time.Duration) sandbox.Shape {

@@ -20,7 +20,7 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// Look is how often a condition is looked at.
+// Look is the polling interval for conditions.
 const Look = 20 * time.Millisecond
 
 // Eventually waits until cond holds and reports whether it did within d.

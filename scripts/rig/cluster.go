@@ -11,13 +11,13 @@ import (
 	"syscall"
 )
 
-// Cluster is a fleet of nodes with everything around it. It owns all processes.
+// Cluster is a fleet of nodes with its servers, Redis and load balancer. It owns all processes.
 type Cluster struct {
-	Servers []*Server // none if the buckets' servers are not of this rig
+	Servers []*Server // empty if the buckets use external servers
 	Pairs   []*Pair   // each of Servers with its replica; none if they have no replicas
 	Redis   *Redis    // the first server of Store, which has the ledger at first
 	Store   *Store
-	Nodes   []*Node // those to spare are last
+	Nodes   []*Node // spare nodes come last
 	Balance *Balancer
 	Probe   *Probe
 
@@ -29,11 +29,11 @@ type Cluster struct {
 	unwatch  context.CancelFunc
 
 	mu     sync.Mutex
-	deaths []string // of nodes that ended by themselves
+	deaths []string // unexpected exits of nodes
 }
 
-// NewCluster starts servers and Redis and prepares the nodes. Close must be
-// called of what it returns.
+// NewCluster starts the servers and Redis, and prepares the nodes. The caller must close the
+// cluster.
 func NewCluster(ctx context.Context, o Options) (made *Cluster, err error) {
 	c := &Cluster{opts: o, Probe: newProbe(), buckets: o.External}
 	defer func() {
@@ -142,7 +142,7 @@ func (c *Cluster) startStore(ctx context.Context) error {
 	return s.start(ctx, c.opts.Name)
 }
 
-// Start runs the nodes, but for those to spare, and waits until they serve.
+// Start runs all nodes except the spare ones, and waits until they serve.
 func (c *Cluster) Start(ctx context.Context) error {
 	first := c.Nodes[:c.opts.Nodes]
 	for i, n := range first {
@@ -175,14 +175,14 @@ func (c *Cluster) Start(ctx context.Context) error {
 	return err
 }
 
-// died takes note of a node that ended without being asked to.
+// died records a node's unexpected exit.
 func (c *Cluster) died(text string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.deaths = append(c.deaths, text)
 }
 
-// Deaths lists the nodes that ended by themselves, and what they wrote last.
+// Deaths lists the nodes that exited unexpectedly, with their last output.
 func (c *Cluster) Deaths() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()

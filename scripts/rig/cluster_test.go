@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// What was started before something failed is ended, and the failure is told.
+// A failed start stops everything that was already started, and returns the error.
 func TestClusterThatCannotStart(t *testing.T) {
 	o := Options{Dir: t.TempDir(), Network: NewLoopback(), Buckets: 1, RedisForm: "none"}
 	if c, err := NewCluster(t.Context(), o); err == nil || !strings.Contains(err.Error(), `no form "none"`) {

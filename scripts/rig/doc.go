@@ -1,4 +1,3 @@
-// Package rig runs a fleet of real nodes with everything around it: SQL servers
-// that count their connections, Redis, a load balancer. Chaos and the scenarios
-// stand on it.
+// Package rig runs a fleet of real nodes with Redis, a load balancer and SQL servers that count
+// their connections. The chaos and scenario tests are built on it.
 package rig

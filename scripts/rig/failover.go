@@ -20,8 +20,8 @@ func (s *Store) replica(ctx context.Context, master *Redis) (*Redis, error) {
 	return nil, errNoReplica
 }
 
-// FailOver is a planned one: the old master stays, as a replica. It returns
-// when the new one is there.
+// FailOver performs a planned failover, in which the old master becomes a replica. It returns when
+// the new master is available.
 func (s *Store) FailOver(ctx context.Context) error {
 	old, err := s.Master(ctx)
 	if err != nil {
@@ -48,8 +48,7 @@ func (s *Store) FailOver(ctx context.Context) error {
 	return s.changed(ctx, old)
 }
 
-// Crash kills the master. A replica takes over, and the one that was killed is
-// a replica of it when it comes back.
+// Crash kills the master. A replica takes over, and the old master returns as a replica.
 func (s *Store) Crash(ctx context.Context) (comeBack func() error, err error) {
 	old, err := s.Master(ctx)
 	if err != nil {
@@ -60,7 +59,7 @@ func (s *Store) Crash(ctx context.Context) (comeBack func() error, err error) {
 	}
 	ctx = context.WithoutCancel(ctx)
 	if s.form == RedisAddress {
-		// Whoever moves the address needs a moment to be certain.
+		// Simulate failure detection before the address moves.
 		Sleep(ctx, redisDeadAfter)
 		next, err := s.replica(ctx, old)
 		if err == nil {
@@ -77,15 +76,15 @@ func (s *Store) Crash(ctx context.Context) (comeBack func() error, err error) {
 				return errors.Join(err, old.Start(ctx))
 			}
 			if old.follow = master; master == old {
-				old.follow = nil // it is back before anybody took over
+				old.follow = nil // it returned before a replica took over
 			}
 		}
 		return old.Start(ctx)
 	}, nil
 }
 
-// takeOver waits until next is a master, makes the others follow it and leads
-// the address there.
+// takeOver waits until next is a master, makes the others its replicas, and points the address to
+// it.
 func (s *Store) takeOver(ctx context.Context, next *Redis) error {
 	if !Eventually(ctx, takeOverWithin, func() bool {
 		info, err := next.info(ctx, "replication")

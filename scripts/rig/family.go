@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-// Kin is a process that a child process started. The start time tells it from a
-// later process with the same number.
+// Kin is a descendant of a child process. Its start time distinguishes it from a later process with
+// the same PID.
 type Kin struct {
 	PID   int
 	start string

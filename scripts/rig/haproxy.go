@@ -14,10 +14,10 @@ import (
 	"time"
 )
 
-// Balancer is HAProxy in TCP mode before the nodes.
+// Balancer is HAProxy in TCP mode, in front of the nodes.
 type Balancer struct {
 	proc  *Process
-	Addr  string // of the clients
+	Addr  string // for clients
 	admin string
 }
 
@@ -37,19 +37,18 @@ listen nodes
   default-server check inter 300ms fall 2 rise 1
 `
 
-// Its ports in a network where it has an address for itself.
+// HAProxy's ports in a network where it has its own address.
 const (
 	balancerPort      = 1433
 	balancerAdminPort = 9999
 )
 
-// Drain keeps new clients away from a node; those it has stay. Admit lets them
-// come again.
+// Drain stops sending new clients to a node, until Admit. Connected clients stay.
 func (b *Balancer) Drain(n *Node) error {
 	return b.command("set server nodes/" + n.Name + " state drain")
 }
 
-// Admit ends what Drain began.
+// Admit reverses Drain.
 func (b *Balancer) Admit(n *Node) error {
 	return b.command("set server nodes/" + n.Name + " state ready")
 }
@@ -122,7 +121,7 @@ func (c *Cluster) startBalancer(ctx context.Context) (*Balancer, error) {
 		if n.Running() {
 			continue
 		}
-		// HAProxy takes a server for good until its first checks have failed.
+		// HAProxy considers a server healthy until its first checks have failed.
 		if err := b.command("set server nodes/" + n.Name + " health down"); err != nil {
 			return b, err
 		}

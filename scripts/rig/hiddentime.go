@@ -14,9 +14,8 @@ import (
 	"time"
 )
 
-// A hypervisor stops a machine with its clocks. Clocks of processes cannot be
-// stopped, so the nodes that Build makes have one that leaves out what a file
-// says.
+// A hypervisor suspends a machine together with its clocks. A process's clock cannot be stopped, so
+// Build gives nodes a clock that subtracts a duration stored in a file.
 
 //go:embed testdata/clock_linux.go
 var clockSource []byte
@@ -28,7 +27,7 @@ const (
 	hiddenTime   = "RIG_HIDDEN_TIME" // in the environment of a node: path of its file
 )
 
-// withClock writes into a folder what the build needs, and returns its flags.
+// withClock writes the files for building with that clock to dir, and returns the build flags.
 func withClock(ctx context.Context, dir string) ([]string, error) {
 	out, err := exec.CommandContext(ctx, "go", "list", "-f", "{{.Dir}}", clockPackage).Output()
 	if err != nil {
@@ -46,15 +45,15 @@ func withClock(ctx context.Context, dir string) ([]string, error) {
 	return []string{"-overlay", overlay}, errors.Join(os.WriteFile(source, clockSource, 0o600), os.WriteFile(overlay, text, 0o600))
 }
 
-// machineClock is what a node's machine has not seen of the time.
+// machineClock tracks how long a node's machine has been suspended.
 type machineClock struct {
 	path    string
 	lost    time.Duration
 	stopped time.Time
 }
 
-// write changes the file in place: nodes have it in their memory. It outlives
-// their processes, as a machine does.
+// write updates the file in place, because nodes map it into memory. Like a machine's clock, it
+// outlives their processes.
 func (c *machineClock) write() error {
 	f, err := os.OpenFile(c.path, os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {

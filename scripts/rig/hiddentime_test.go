@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// The clock that can be stopped takes the place of the node's own, and fits it.
+// The stoppable clock replaces the node's clock, and is compatible with it.
 func TestClockIsReplaced(t *testing.T) {
 	flags, err := withClock(t.Context(), t.TempDir())
 	if err != nil {
@@ -14,7 +14,7 @@ func TestClockIsReplaced(t *testing.T) {
 	}
 	list := append(append([]string{"list"}, flags...), "-f", "{{.Imports}}", clockPackage)
 	out, err := exec.CommandContext(t.Context(), "go", list...).CombinedOutput()
-	if err != nil || !strings.Contains(string(out), "unsafe") { // which the node's own does without
+	if err != nil || !strings.Contains(string(out), "unsafe") { // the real clock does not import unsafe
 		t.Fatalf("%v: %s", err, out)
 	}
 	build := append(append([]string{"build"}, flags...), clockPackage)

@@ -8,22 +8,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// DefaultServerKeepAlive is pool.server_keep_alive of the nodes, if nobody says
-// otherwise: by then a server has ended a connection whose client it cannot reach,
-// even on a busy machine. It is a tenth of what SQL Server on Windows needs, which
-// probes after 30 s of silence, ten times, and gives up sending after about 20 s.
+// DefaultServerKeepAlive is the rig's default for pool.server_keep_alive. Within this time a server
+// drops the connection of an unreachable client, even on a busy machine. It is a tenth of the time
+// for SQL Server on Windows, which sends ten probes after 30 s of silence, and stops retransmitting
+// after about 20 s.
 const DefaultServerKeepAlive = 4 * time.Second
 
-// patience is how a server finds out that nobody is there.
+// patience holds the TCP timeouts with which a server detects a dead peer.
 type patience struct{ silent, probe, sending time.Duration }
 
-// patienceFor has a server end a connection within that time.
+// patienceFor returns timeouts that drop a dead connection within keepAlive.
 func patienceFor(keepAlive time.Duration) patience {
 	return patience{silent: keepAlive / 2, probe: keepAlive / 4, sending: keepAlive * 5 / 8}
 }
 
-// listen is how the servers listen. Accepted connections have the settings of
-// the socket that listens.
+// listen returns the servers' listener settings, which accepted connections inherit.
 func (p patience) listen() *net.ListenConfig {
 	return &net.ListenConfig{
 		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: p.silent, Interval: p.probe, Count: 1},

@@ -20,7 +20,7 @@ func within(t *testing.T, namespace string, what func()) {
 	t.Helper()
 	done := make(chan error)
 	go func() {
-		runtime.LockOSThread() // for good: the thread ends with this goroutine
+		runtime.LockOSThread() // never unlocked, so the thread exits with this goroutine
 		f, err := os.Open("/run/netns/" + namespace)
 		if err == nil {
 			defer f.Close()
@@ -43,8 +43,8 @@ func ip(t *testing.T, line string, args ...any) {
 	}
 }
 
-// A server has a connection until it has seen its end, or has found out by
-// itself that nobody is there: not until the client has closed it.
+// A server counts a connection until it receives the close or detects a dead peer, even if the
+// client closed it earlier.
 func TestConnectionsThatServersStillHave(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("network namespaces need root")
@@ -102,7 +102,7 @@ func TestConnectionsThatServersStillHave(t *testing.T) {
 	_ = all[1].Close() // and one that stays open here
 	defer all[2].Close()
 	has(0, soon)
-	// The last packet came before the cut, at most one silence before.
+	// The last packet arrived at most one keep-alive idle period before the cut.
 	if took, p := time.Since(cut), patienceFor(DefaultServerKeepAlive); took < p.sending-p.silent {
 		t.Errorf("the server had connections that nobody answers for %s", took)
 	}

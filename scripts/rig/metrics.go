@@ -36,7 +36,7 @@ func (p *Probe) Metrics(ctx context.Context, n *Node) (Metrics, error) {
 	return ParseMetrics(body), nil
 }
 
-// ParseMetrics reads the Prometheus text format. Lines that are none are left out.
+// ParseMetrics parses the Prometheus text format. It skips lines that are not samples.
 func ParseMetrics(page []byte) Metrics {
 	m := Metrics{}
 	for lines := bufio.NewScanner(bytes.NewReader(page)); lines.Scan(); {

@@ -8,23 +8,22 @@ import (
 	"strconv"
 )
 
-// Network is where processes live.
+// Network assigns addresses and ports to processes.
 type Network interface {
 	// Hub is the address of this process, from which clients come.
 	Hub() string
-	// Server is the address, of this process, of the SQL servers.
+	// Server is the address on which this process runs the SQL servers.
 	Server() string
 	// Redis is the address of Redis, Node that of a node, from 1.
 	Redis() string
 	Node(i int) string
-	// Relay is the address, of this process, at which nodes find the relays to Redis.
+	// Relay is the address on which this process runs the relays to Redis.
 	Relay() string
-	// Command returns what a command of a node, or of Redis (0), begins with.
+	// Command returns the command prefix for a node, or for Redis (0).
 	Command(node int) []string
 	// Ports returns the ports of a node, which it keeps for the whole run.
 	Ports() (NodePorts, error)
-	// Port returns the port of a program that listens on one by convention:
-	// that one, where it has an address for itself.
+	// Port returns the port for a service. That is its usual port if it has its own address.
 	Port(usual int) (int, error)
 }
 
@@ -46,13 +45,12 @@ func (Loopback) Command(int) []string        { return nil }
 func (l Loopback) Ports() (NodePorts, error) { return l.taken.node() }
 func (l Loopback) Port(int) (int, error)     { return l.taken.Take() }
 
-// PortPicker finds ports that nothing listens on. They are below those that the
-// kernel gives to outgoing connections: a node that is away for a while must
-// find its ports free again. So they come in blocks, each of which one picker has,
-// in whatever process, for as long as it is in use: it listens on the first port.
+// PortPicker finds free ports below the ephemeral range, so that a node's ports are still free when
+// it restarts. Ports come in blocks. A picker reserves a block against all other pickers and
+// processes by listening on its first port.
 type PortPicker struct {
 	next, end int
-	marks     []net.PacketConn // closed by the runtime when nobody has the picker any more
+	marks     []net.PacketConn // closed when the picker is garbage collected
 }
 
 // Ports below the first one are for tests of cmd/node.
@@ -79,7 +77,7 @@ func (p *PortPicker) Take() (int, error) {
 	return 0, errNoPorts
 }
 
-// claim looks for a block that nobody has; the next call may, if this one does not find it.
+// claim tries to reserve one random block. If that is taken, the next call tries again.
 func (p *PortPicker) claim() {
 	first := firstPort + blockSize*rand.IntN((lastPort-firstPort)/blockSize)
 	if mark, err := net.ListenPacket("udp", local(first)); err == nil {

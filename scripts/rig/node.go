@@ -26,13 +26,13 @@ type Node struct {
 
 	mu       sync.Mutex
 	proc     *Process
-	guards   []Kin // what its processes have started, for the check at the end
+	guards   []Kin // descendant processes, for the final leak check
 	watching sync.WaitGroup
 }
 
 const (
 	nodeStartWithin = 30 * time.Second
-	nodeStopWithin  = 12 * time.Second // and what it may take for its clients
+	nodeStopWithin  = 12 * time.Second // in addition to the drain time
 )
 
 // Addr is a port of the node with its host.
@@ -40,8 +40,8 @@ func (n *Node) Addr(port int) string {
 	return net.JoinHostPort(n.cluster.opts.Network.Node(n.Index), strconv.Itoa(port))
 }
 
-// SlowRedis makes what the node and Redis send each other late, each way; 0: as
-// fast as it goes again. Without relays it does nothing.
+// SlowRedis adds latency in each direction between the node and Redis; 0 removes it. It does
+// nothing without relays.
 func (n *Node) SlowRedis(by time.Duration) {
 	if n.relay != nil {
 		n.relay.Link.Set(slowness(by))
@@ -96,8 +96,8 @@ func (n *Node) Running() bool {
 	return p != nil && p.Running()
 }
 
-// End signals the node and waits for its end. withGuard kills what it has
-// started as well, and first, so that nobody tells.
+// End signals the node and waits for it to exit. withGuard first kills its guards, so that nothing
+// reports the exit.
 func (n *Node) End(s syscall.Signal, withGuard bool) error {
 	p := n.Current()
 	if p == nil || !p.Running() {
@@ -109,7 +109,7 @@ func (n *Node) End(s syscall.Signal, withGuard bool) error {
 	n.mu.Unlock()
 	p.expected.Store(true)
 	if withGuard {
-		// Stopped, it cannot see that its guard has gone before it goes itself.
+		// Stop the node first, so that it cannot notice its guard's death.
 		_ = p.signalGroup(syscall.SIGSTOP)
 		for _, k := range guards {
 			k.Kill()
@@ -120,7 +120,7 @@ func (n *Node) End(s syscall.Signal, withGuard bool) error {
 	if err := p.End(s, o.ShutdownDelay+cmp.Or(o.DrainTime, drainTime)+nodeStopWithin); err != nil {
 		return err
 	}
-	// The processes that upgrades have started must follow by themselves.
+	// Processes that upgrades have started must exit by themselves.
 	if !Eventually(context.Background(), nodeStopWithin, func() bool { return !slices.ContainsFunc(members, Kin.Running) }) {
 		return fmt.Errorf("%s still runs after the end of its main process", n.Name)
 	}
@@ -140,16 +140,15 @@ func (n *Node) Signal(s syscall.Signal) error {
 	return p.Signal(s)
 }
 
-// Freeze stops the node with its guard and the clock by which it knows how long
-// it has its slots, as a machine that is stopped does. The clock goes on in a
-// program that Build has not made. Continue ends that.
+// Freeze simulates a suspended machine until Continue. It stops the node, its guard and the clock
+// that expires its slots. The clock stops only in a binary from Build.
 func (n *Node) Freeze() error {
 	err := n.signalAll(syscall.SIGSTOP)
 	n.clock.stopped = time.Now()
 	return err
 }
 
-// Continue lets the node and its guard go on.
+// Continue resumes the node and its guard.
 func (n *Node) Continue() error {
 	return errors.Join(n.clock.resume(), n.signalAll(syscall.SIGCONT))
 }
@@ -177,13 +176,13 @@ func (n *Node) Ready(ctx context.Context) error {
 	return p.AwaitReady(ctx, nodeStartWithin, func() bool { return n.cluster.Probe.Ready(ctx, n) })
 }
 
-// Stop ends the node in whatever state it is, and waits until nobody of it is
-// left. It returns what had to be killed.
+// Stop terminates the node in any state, and waits for all its processes to exit. The error names
+// those that had to be killed.
 func (n *Node) Stop() error {
 	defer n.watching.Wait()
 	var err error
 	if n.Running() {
-		_ = n.Signal(syscall.SIGCONT) // it may be stopped, and would not take the next signal
+		_ = n.Signal(syscall.SIGCONT) // a stopped process would not handle the next signal
 		err = n.End(syscall.SIGTERM, false)
 	}
 	n.mu.Lock()

@@ -25,8 +25,7 @@ type Capabilities map[string]bool
 
 var flagName = regexp.MustCompile(`--([a-z_]+\.[a-z_]+)`)
 
-// AskCapabilities reads them from the help of the program: every key that is no
-// secret has a flag.
+// AskCapabilities reads the keys from the binary's help, where every key except secrets has a flag.
 func AskCapabilities(sluice string) (Capabilities, error) {
 	out, err := exec.Command(sluice, "serve", "--help-all").CombinedOutput()
 	if err != nil { // before 0.4.0, --help listed all flags
@@ -42,11 +41,11 @@ func AskCapabilities(sluice string) (Capabilities, error) {
 	return found, nil
 }
 
-// drainTime is shutdown_timeout of the nodes, if nobody says otherwise.
+// drainTime is the rig's default for shutdown_timeout.
 const drainTime = 3 * time.Second
 
-// cleanTimeout is pool.clean_timeout: short, so that a node closes connections
-// to a server that it cannot reach while that is still so.
+// cleanTimeout is pool.clean_timeout. It is short, so that a node closes its connections to an
+// unreachable server before the fault ends.
 const cleanTimeout = time.Second
 
 // launcher returns a launcher with a node's name and addresses.

@@ -18,7 +18,7 @@ type onIPv6 struct{ Loopback }
 
 func (onIPv6) Node(int) string { return "::1" }
 
-// operated is a fleet that nobody has started yet.
+// operated returns a fleet that is not started yet.
 func operated(t *testing.T, program string, nodes int, change func(*Options)) *Cluster {
 	t.Helper()
 	knows, err := AskCapabilities(program)
@@ -45,8 +45,7 @@ func operated(t *testing.T, program string, nodes int, change func(*Options)) *C
 	return c
 }
 
-// gone kills a node that cannot tell the ledger of its end, with its guard, which
-// would go on trying.
+// gone kills a node that cannot reach the ledger, and its guard, which would keep retrying.
 func gone(t *testing.T, n *Node) {
 	t.Helper()
 	if err := n.End(syscall.SIGKILL, true); err != nil {
@@ -75,7 +74,7 @@ func becomes(t *testing.T, what string, within time.Duration, holds func(ctx con
 	}
 }
 
-// metricIs waits until a node shows that.
+// metricIs waits until a node's metric has the wanted value.
 func metricIs(t *testing.T, c *Cluster, node int, name, bucket string, want float64) {
 	t.Helper()
 	becomes(t, name+" of "+c.Nodes[node].Name+" "+bucket, 30*time.Second, func(ctx context.Context) bool {
@@ -87,7 +86,7 @@ func metricIs(t *testing.T, c *Cluster, node int, name, bucket string, want floa
 	})
 }
 
-// reloadLimits writes a node's max_connections again and has it read them.
+// reloadLimits rewrites a node's max_connections and reloads it.
 func reloadLimits(t *testing.T, n *Node, limits map[string]int) {
 	t.Helper()
 	text, err := os.ReadFile(n.bucketsFile())
@@ -133,8 +132,8 @@ func healthSays(t *testing.T, c *Cluster, node int, words ...string) {
 	}
 }
 
-// What operators do in an ordinary week, seen from outside, so that any release
-// can be asked: SLUICE names another program than that of this code.
+// Routine operations are tested as a black box, so that they can run against any release. SLUICE
+// selects another binary.
 func TestProgramInAnOrdinaryWeek(t *testing.T) {
 	if _, err := exec.LookPath("redis-server"); err != nil {
 		t.Skip("redis-server is not installed: ", err)

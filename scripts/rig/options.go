@@ -14,11 +14,11 @@ type Options struct {
 	Network Network
 	Name    string // of the fleet
 
-	Nodes int // that Start starts
-	Spare int // more of them, for a join
+	Nodes int // nodes that Start starts
+	Spare int // additional nodes, which can join later
 	Limit int // max_connections of each bucket
-	// Buckets is how many there are, each with a SQL server within this
-	// process; with External they are those servers instead.
+	// Buckets is the number of buckets, each with an in-process SQL server. External replaces those
+	// servers.
 	Buckets  int
 	External []Address
 	// Homes are the servers of one more tenant, each a bucket. It is on the first until Node.MapTenant.
@@ -28,10 +28,10 @@ type Options struct {
 	// a second server at ReplicaHost, another address of this process.
 	ServerForm, ReplicaHost string
 	DNSHost                 string // where the DNS server of the form dns listens
-	// ServerKeepAlive is within what they end a connection whose client they cannot
-	// reach, and what nodes are told of that; 0: DefaultServerKeepAlive.
+	// ServerKeepAlive is how long servers take to drop the connection of an unreachable client. Nodes
+	// get the same value; 0: DefaultServerKeepAlive.
 	ServerKeepAlive time.Duration
-	// Prepare, if not nil, makes what clients need in a new server.
+	// Prepare, if not nil, creates the clients' objects on a new server.
 	Prepare func(ctx context.Context, addr, database string) error
 
 	Persistence string // of Redis

@@ -9,7 +9,7 @@ type Overrun struct {
 	From, To time.Time
 	Peak     int  // connections
 	Sessions bool // there were also too many sessions logged in
-	Seen     int  // how many counts in a row were too high
+	Seen     int  // number of consecutive samples over the limit
 }
 
 // Certain reports whether the connections really were open together. A connection
@@ -23,10 +23,10 @@ type Meter struct {
 	Bucket, Limit  int
 	Peak, Sessions int // most connections and sessions at a time
 	Over           []Overrun
-	open           bool // the last of Over goes on
+	open           bool // the last entry of Over is still in progress
 }
 
-// MaxOverruns bounds what is kept of a run that is wrong all the time.
+// MaxOverruns limits the stored overruns of a run.
 const MaxOverruns = 1000
 
 // Observe takes the counts of one moment.

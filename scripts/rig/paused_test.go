@@ -11,7 +11,7 @@ import (
 	_ "github.com/microsoft/go-mssqldb"
 )
 
-// holders connect to a node, again and again, and keep what they get.
+// holders are clients that connect to a node repeatedly and keep their connections.
 type holders struct {
 	mu   sync.Mutex
 	have int
@@ -54,9 +54,8 @@ func (h *holders) start(ctx context.Context, t *testing.T, n *Node, count int) {
 	})
 }
 
-// pausedMachine stops a node with its guard and its clock, as a snapshot or a live
-// migration does. The server has its connections for longer than the others
-// remember it by hold_time.
+// pausedMachine stops a node with its guard and its clock, as a snapshot or a live migration does.
+// The server keeps the node's connections for longer than hold_time.
 func pausedMachine(t *testing.T, program string) {
 	const limit, paused = 12, 12 * time.Second
 	c := operated(t, program, 3, func(o *Options) {

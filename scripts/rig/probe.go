@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Health is what of /health the rig reads.
+// Health is the part of /health that the rig reads.
 type Health struct {
 	Status  string `json:"status"`
 	Ledger  any    `json:"ledger"` // its state, in whatever form
@@ -23,13 +23,13 @@ type Health struct {
 	} `json:"buckets"`
 }
 
-// Probe asks the nodes how they are, as a load balancer does.
+// Probe checks the nodes' health, as a load balancer does.
 type Probe struct {
 	http *http.Client
 
 	mu     sync.Mutex
 	up     map[int]bool   // answered the last health check
-	ledger map[int]string // what it said last of its ledger
+	ledger map[int]string // the last reported ledger state
 }
 
 // ProbeEvery is the time between two checks; one that is not answered in
@@ -46,7 +46,7 @@ func newProbe() *Probe {
 	}
 }
 
-// Ready asks whether a node wants traffic.
+// Ready reports whether a node passes its readiness check.
 func (p *Probe) Ready(ctx context.Context, n *Node) bool {
 	_, code, err := p.Get(ctx, n, "/health/ready")
 	return err == nil && code == http.StatusOK
@@ -109,8 +109,7 @@ func (p *Probe) IsUp(index int) bool {
 	return p.up[index]
 }
 
-// Ledgers are the states that the nodes that are up named last, in the order of
-// the nodes.
+// Ledgers returns the last reported ledger state of each node that is up, in node order.
 func (p *Probe) Ledgers(nodes int) []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -18,10 +18,10 @@ import (
 type Process struct {
 	name     string
 	cmd      *exec.Cmd
-	log      string // path of what it wrote
+	log      string // path of its output
 	done     chan struct{}
 	err      error       // of Wait; read after done
-	expected atomic.Bool // its end was asked for
+	expected atomic.Bool // its exit was requested
 }
 
 // StartProcess runs a command whose output is appended to a file.
@@ -59,7 +59,7 @@ func start(name, log string, argv []string, adjust func(*exec.Cmd)) (*Process, e
 	p := &Process{name: name, cmd: exec.Command(argv[0], argv[1:]...), log: log, done: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = out, out
 	p.cmd.Env = environment()
-	// A group of its own keeps Ctrl-C for us, who end children in order.
+	// A separate process group shields the child from Ctrl-C, so that the rig can stop it gracefully.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	adjust(p.cmd)
 	if err := p.cmd.Start(); err != nil {
@@ -72,7 +72,7 @@ func start(name, log string, argv []string, adjust func(*exec.Cmd)) (*Process, e
 	return p, nil
 }
 
-// environment is that of this process without what would configure a node.
+// environment returns this process's variables, except those that would configure a node.
 func environment() []string {
 	var env []string
 	for _, e := range os.Environ() {
@@ -110,7 +110,7 @@ func (p *Process) AwaitReady(ctx context.Context, within time.Duration, ready fu
 	return fmt.Errorf("%s did not become ready; its log ends with:\n%s", p.name, p.Tail())
 }
 
-// Signal sends a signal; one that ends the process is asked for with end.
+// Signal sends a signal. Use End for a signal that terminates the process.
 func (p *Process) Signal(s syscall.Signal) error {
 	if !p.Running() {
 		return fmt.Errorf("%s: %w", p.name, os.ErrProcessDone)
@@ -126,8 +126,7 @@ func (p *Process) signalGroup(s syscall.Signal) error {
 	return syscall.Kill(-p.PID(), s)
 }
 
-// End sends a signal that ends the process and waits for it for a time; then
-// it kills the process.
+// End sends a terminating signal and waits for the exit. After the timeout, it kills the process.
 func (p *Process) End(s syscall.Signal, within time.Duration) error {
 	p.expected.Store(true)
 	if err := p.Signal(s); err != nil && !errors.Is(err, os.ErrProcessDone) {
@@ -145,10 +144,10 @@ func (p *Process) End(s syscall.Signal, within time.Duration) error {
 	return errors.Join(err, fmt.Errorf("%s did not end within %v of %v", p.name, within, s))
 }
 
-// PID is the number of the process.
+// PID returns the process id.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 
-// Tail is the end of what the process wrote.
+// Tail returns the end of the process's output.
 func (p *Process) Tail() string {
 	text, err := os.ReadFile(p.log)
 	if err != nil {

@@ -90,8 +90,7 @@ func TestWaitsEndWithTheirContext(t *testing.T) {
 	}
 }
 
-// Pickers that take ports at the same time do not get those of each other, though nothing
-// listens there yet.
+// Concurrent pickers get distinct ports, even though nothing listens on them yet.
 func TestPorts(t *testing.T) {
 	seen := map[int]bool{}
 	for range 40 {

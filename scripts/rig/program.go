@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 )
 
-// programName is what Build calls the node's program.
+// programName is the file name of the binary from Build.
 const programName = "sluice"
 
 // Build builds the node's program in a folder and returns its path. Its clock can
@@ -36,8 +36,8 @@ func Build(ctx context.Context, dir string, race bool) (path string, err error) 
 	return path, nil
 }
 
-// RunDir makes the folder of one run. One that is there has the Redis data and the
-// state of nodes of an earlier run, which must not become part of this one.
+// RunDir creates the directory of one run. It fails if that exists, because an earlier run's Redis
+// data and node state must not affect this one.
 func RunDir(path string) error {
 	err := os.Mkdir(path, 0o700)
 	if errors.Is(err, fs.ErrExist) {
@@ -46,9 +46,8 @@ func RunDir(path string) error {
 	return err
 }
 
-// WorkDir returns the folder for everything that a run writes, and how to
-// remove what is not to be kept of it. keep is the folder if all is to be kept;
-// with "" it is a temporary one, named by what runs.
+// WorkDir returns the directory for a run's files, and a cleanup function. It uses keep, whose
+// files are all kept, or for "" a temporary directory named after what.
 func WorkDir(keep, what string) (dir string, done func(), err error) {
 	if keep != "" {
 		dir, err = filepath.Abs(keep)

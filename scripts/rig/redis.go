@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// Ways in which Redis keeps its data over a restart.
+// Redis persistence modes.
 const (
 	PersistNone = "none"
 	PersistRDB  = "rdb"
@@ -31,10 +31,10 @@ type Redis struct {
 	port        int
 	dir         string
 	persistence string
-	extra       []string // of the command line
-	follow      *Redis   // its master when it starts; nil: it is one
-	bus         int      // port of a cluster's nodes among themselves
-	config      string   // file of a Sentinel; empty: it is none
+	extra       []string // additional arguments
+	follow      *Redis   // its master at startup; nil: it is the master
+	bus         int      // Redis Cluster bus port
+	config      string   // Sentinel configuration file; empty: not a Sentinel
 	proc        *Process
 }
 
@@ -86,7 +86,7 @@ func (r *Redis) run(ctx context.Context, argv []string) error {
 	return nil
 }
 
-// Command sends one command, of words without quotes, and wants a reply that is not an error.
+// Command sends one command of unquoted words, and fails on an error reply.
 func (r *Redis) Command(line string) error {
 	c, err := net.DialTimeout("tcp", r.Address(), time.Second)
 	if err != nil {
@@ -125,13 +125,13 @@ func (r *Redis) Kill() error {
 	return r.proc.End(syscall.SIGKILL, redisStopWithin)
 }
 
-// Empty makes the next start one without data.
+// Empty deletes the data, so that the next start is empty.
 func (r *Redis) Empty() error {
 	return errors.Join(ignoreMissing(os.Remove(filepath.Join(r.dir, dumpFile))), os.RemoveAll(filepath.Join(r.dir, appendDir)))
 }
 
-// Save writes everything to the file that the next start without an append
-// only file reads. Redis refuses while it saves in the background by itself.
+// Save writes the RDB snapshot, which the next start reads if there is no append-only file. Redis
+// refuses it during a background save.
 func (r *Redis) Save() (err error) {
 	Eventually(context.Background(), redisStopWithin, func() bool {
 		err = r.Command("SAVE")
@@ -152,13 +152,13 @@ func (r *Redis) KeepCopy() error {
 	return os.WriteFile(filepath.Join(r.dir, oldDumpFile), data, 0o600)
 }
 
-// BringBackCopy makes the next start one with the data of KeepCopy.
+// BringBackCopy restores the snapshot of KeepCopy for the next start.
 func (r *Redis) BringBackCopy() error {
 	if err := r.Empty(); err != nil {
 		return err
 	}
 	if r.persistence == PersistAOF {
-		r.persistence = PersistRDB // it would read nothing but the append only file
+		r.persistence = PersistRDB // otherwise Redis would read only the append-only file
 	}
 	return ignoreMissing(os.Rename(filepath.Join(r.dir, oldDumpFile), filepath.Join(r.dir, dumpFile)))
 }

@@ -10,9 +10,8 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// Relay is a link between a node and Redis that can be made slow. What is under
-// way when one end closes still arrives, as it does in a network: a command that
-// its node has given up may be run late.
+// Relay is a link between a node and Redis that can add latency. As in a network, data in flight
+// still arrives after one end closes, so a command may run after its node has timed out.
 type Relay struct {
 	Link sandbox.Link
 	ln   net.Listener
@@ -25,7 +24,7 @@ type Relay struct {
 const (
 	relayDialWithin = time.Second
 	relayChunk      = 16 << 10 // bytes
-	relayChunks     = 64       // under way, each way of a connection
+	relayChunks     = 64       // in flight, per connection and direction
 )
 
 // startRelay listens at a free port of host. Close must be called.
@@ -44,8 +43,7 @@ func startRelay(host, to string) (*Relay, error) {
 // Address is where the relay listens.
 func (r *Relay) Address() string { return r.ln.Addr().String() }
 
-// Lead makes the relay connect those who come from now on with another server.
-// Whoever has a connection keeps it.
+// Lead sends new connections to another server. Existing connections stay.
 func (r *Relay) Lead(to string) { r.to.Store(&to) }
 
 // Close ends the relay and all its connections.
@@ -66,7 +64,7 @@ func (r *Relay) accept() {
 	}
 }
 
-// join connects one client with the server until both ways have ended.
+// join relays between one client and the server until both directions are closed.
 func (r *Relay) join(near *net.TCPConn) {
 	defer near.Close() //nolint:errcheck // both ways have ended
 	if !Sleep(r.ctx, r.Link.Late(0)) {
@@ -88,13 +86,13 @@ func (r *Relay) join(near *net.TCPConn) {
 	ways.Wait()
 }
 
-// parcel is what was read at once, and when it is due at the other end.
+// parcel is the data of one read, with its delivery time.
 type parcel struct {
 	data []byte
 	due  time.Time
 }
 
-// carry brings what from sends to to, late, and then its end.
+// carry forwards one direction with a delay, and then forwards the close.
 func (r *Relay) carry(from, to *net.TCPConn) {
 	road := make(chan parcel, relayChunks)
 	var reading sync.WaitGroup
@@ -106,7 +104,7 @@ func (r *Relay) carry(from, to *net.TCPConn) {
 			n, err := from.Read(buf)
 			due := time.Now().Add(r.Link.Late(n))
 			if due.Before(last) {
-				due = last // nothing overtakes
+				due = last // preserve the order
 			}
 			last = due
 			select {
@@ -122,7 +120,7 @@ func (r *Relay) carry(from, to *net.TCPConn) {
 	for p := range road {
 		Sleep(r.ctx, time.Until(p.due))
 		if _, err := to.Write(p.data); err != nil {
-			// Nobody takes it: its sender learns of that, and the rest is let go.
+			// The receiver is gone: close the sender's connection and discard the rest.
 			_ = from.Close()
 		}
 	}

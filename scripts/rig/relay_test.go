@@ -50,7 +50,7 @@ func near(t *testing.T, r *Relay) *net.TCPConn {
 	return c.(*net.TCPConn)
 }
 
-// What was sent arrives late, in order, and even if its sender has left.
+// Data arrives delayed and in order, even if its sender has disconnected.
 func TestRelayIsLate(t *testing.T) {
 	relay, accept := far(t)
 	client := near(t, relay)
@@ -90,7 +90,7 @@ func TestRelayCarriesAnswersAndEnds(t *testing.T) {
 	}
 }
 
-// Nobody at the other end is the end of a connection, not a silence.
+// If the server is unreachable, the connection is closed instead of hanging.
 func TestRelayToNobody(t *testing.T) {
 	relay, err := startRelay("127.0.0.1", "127.0.0.1:1")
 	if err != nil {

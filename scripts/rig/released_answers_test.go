@@ -24,14 +24,14 @@ import (
 // buildVersion matches the one label whose value differs between releases.
 var buildVersion = regexp.MustCompile(`proxy_build_info\{version="[^"]*"`)
 
-// forms are names in an answer, and the type of what each names.
+// forms maps the names in a response to their types.
 type forms map[string]string
 
-// different are names that this program rightly has not.
+// different matches the names that the current version is allowed to lack.
 var different = []*regexp.Regexp{
-	// Its client library does not greet Redis.
+	// Its Redis client does not send HELLO.
 	regexp.MustCompile(`^proxy_redis_.*"hello"`),
-	// Only the node that begins a fleet does that: here the one of the first release.
+	// Only the node that starts a fleet recovers the ledger. Here that is the first release's node.
 	regexp.MustCompile(`^proxy_redis_.*"recover"`),
 }
 
@@ -46,7 +46,7 @@ func (f forms) missing(now forms) (all []string) {
 	return all
 }
 
-// addJSON takes in fields by their path. All entries of a list are one.
+// addJSON adds fields by their path. All entries of a list share one path.
 func (f forms) addJSON(path string, v any) {
 	switch v := v.(type) {
 	case map[string]any:
@@ -66,7 +66,7 @@ func (f forms) addJSON(path string, v any) {
 
 var metricType = regexp.MustCompile(`(?m)^# TYPE (\w+) (\w+)$`)
 
-// addMetrics takes in metrics with their labels.
+// addMetrics adds metrics with their labels.
 func (f forms) addMetrics(page []byte) {
 	for name := range ParseMetrics(page) {
 		f[name] = "a number"
@@ -76,15 +76,15 @@ func (f forms) addMetrics(page []byte) {
 	}
 }
 
-// compared are a node of a release and one of this program, in the same state.
+// compared is a node of a release and a node of the current version, in the same state.
 type compared struct {
 	*Cluster
 	t        *testing.T
 	consoles map[*Node]*sql.DB
 }
 
-// same complains of what the first release answers and this program does not. The nodes
-// have time to come to the same state.
+// same fails if the current version's response lacks anything in the first release's. It waits for
+// the nodes to reach the same state.
 func (c compared) same(what string, answer func(n *Node) forms) {
 	c.t.Helper()
 	var missing []string
@@ -96,7 +96,7 @@ func (c compared) same(what string, answer func(n *Node) forms) {
 	}
 }
 
-// http asks for a page. CLIENT stands for the number of a client.
+// http compares the responses for a path, in which CLIENT stands for a client id.
 func (c compared) http(method, path string) {
 	c.t.Helper()
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
@@ -137,7 +137,7 @@ func (c compared) http(method, path string) {
 
 var route = regexp.MustCompile(`\.Handle(?:Func)?\("(?:([A-Z]+) )?(/[^"]*)"`)
 
-// routes asks for all that the source of the first release has its HTTP ports answer.
+// routes compares all HTTP routes in the first release's source.
 func (c compared) routes(source string) {
 	c.t.Helper()
 	files, err := filepath.Glob(filepath.Join(source, "cmd/node/*.go"))
@@ -167,8 +167,8 @@ func (c compared) routes(source string) {
 	}
 }
 
-// values asks for a page with each value that its address may end with. The first
-// release names them when it is given another.
+// values compares a page for each valid value of its last parameter. The first release lists them
+// in its error for an invalid value.
 func (c compared) values(query string) {
 	c.t.Helper()
 	text, _, err := c.Probe.Get(c.t.Context(), c.Nodes[0], query+"x")
@@ -187,7 +187,7 @@ func (c compared) values(query string) {
 	}
 }
 
-// command gives one to the console of a node, and returns also the first column.
+// command runs a console command on a node, and also returns the first column.
 func (c compared) command(n *Node, text string) (f forms, first []string) {
 	c.t.Helper()
 	rows, err := c.consoles[n].QueryContext(c.t.Context(), text)
@@ -219,7 +219,7 @@ func (c compared) command(n *Node, text string) (f forms, first []string) {
 	return f, first
 }
 
-// client is the number of one that has a connection of the first bucket.
+// client returns the id of a client of the first bucket.
 func (c compared) client(n *Node) string {
 	c.t.Helper()
 	_, all := c.command(n, "SHOW CLIENTS "+BucketName(0))
@@ -229,7 +229,7 @@ func (c compared) client(n *Node) string {
 	return all[0]
 }
 
-// commands gives the console commands that the first release lists.
+// commands compares the console commands that the first release lists.
 func (c compared) commands(which func(usage string) bool) {
 	c.t.Helper()
 	_, all := c.command(c.Nodes[0], "SHOW HELP")
@@ -240,7 +240,7 @@ func (c compared) commands(which func(usage string) bool) {
 				text = "KILL " + c.client(n)
 			}
 			f, first := c.command(n, text)
-			if usage == "SHOW CONFIG" || usage == "SHOW LISTS" { // of names
+			if usage == "SHOW CONFIG" || usage == "SHOW LISTS" { // their rows are names
 				for _, name := range first {
 					f[name] = "a row"
 				}
@@ -306,8 +306,8 @@ func startCompared(t *testing.T, p programs) compared {
 	return c
 }
 
-// occupy gives each node clients that are pinned, at work in a transaction, waiting, and
-// idle. Nodes have them in turn, so that each has half of the connections.
+// occupy gives each node a pinned client, a busy one in a transaction, a waiting one and an idle
+// one. It alternates between the nodes, so that each gets half of the connections.
 func (c compared) occupy() {
 	c.t.Helper()
 	ctx, stop := context.WithCancel(c.t.Context())
@@ -351,7 +351,7 @@ func open(t *testing.T, n *Node, database string) *sql.DB {
 	return db
 }
 
-// sameFlags compares the commands of both programs and what they can be told.
+// sameFlags compares the commands and flags of both binaries.
 func sameFlags(t *testing.T, p programs) {
 	help := func(program string, args ...string) string {
 		out, err := exec.CommandContext(t.Context(), program, args...).CombinedOutput()

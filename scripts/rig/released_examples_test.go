@@ -16,8 +16,8 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// formerExamples starts this program with the example files of the first release, and
-// has a client of each bucket. Only addresses and secrets are replaced.
+// formerExamples starts the current version with the first release's example files, and connects to
+// each bucket. Only addresses and secrets are replaced.
 func formerExamples(t *testing.T, p programs) {
 	files, err := filepath.Glob(filepath.Join(p.source, "docker/*/proxy.yaml"))
 	if err != nil || len(files) < 2 {
@@ -55,7 +55,7 @@ func startsWith(t *testing.T, program, folder string) {
 	redis := ""
 	if text, err := os.ReadFile(filepath.Join(folder, "proxy.yaml")); err != nil {
 		t.Fatal(err)
-	} else if bytes.Contains(text, []byte("\n  addr")) { // the node is of a fleet
+	} else if bytes.Contains(text, []byte("\n  addr")) { // the example configures a fleet
 		redis = c.Redis.Address()
 	}
 	argv := []string{"env"}
@@ -70,7 +70,7 @@ func startsWith(t *testing.T, program, folder string) {
 		"--gossip.bind_addr=127.0.0.1", "--gossip.join=", fmt.Sprint("--gossip.bind_port=", n.Ports.Gossip), fmt.Sprint("--gossip.peer_port=", n.Ports.Peer),
 		"--redis.addr="+redis, "--redis.addrs=", "--redis.master_name=",
 		"--limits.bootstrap=true", "--limits.state_dir="+t.TempDir(),
-		"--backend_tls.mode=required") // nobody has signed the server's certificate
+		"--backend_tls.mode=required") // the server's certificate is self-signed
 	process, err := StartProcess(n.Name, filepath.Join(t.TempDir(), "log"), argv)
 	if err != nil {
 		t.Fatal(err)

@@ -20,12 +20,12 @@ import (
 	"sluice.internal/sluice.git/scripts/load"
 )
 
-// mixed is a fleet whose nodes run different programs, with applications that work all
-// the time. Its configuration is one that every release knows.
+// mixed is a fleet of different versions under continuous load. Every release accepts its
+// configuration.
 type mixed struct {
 	*Cluster
 	t *testing.T
-	// away are nodes to which the applications' balancer sends nobody.
+	// away marks the nodes that the simulated load balancer skips.
 	away []atomic.Bool
 	// cut is set while applications may lose connections.
 	cut      atomic.Bool
@@ -35,9 +35,9 @@ type mixed struct {
 
 const (
 	mixedLimit = 12
-	// mixedClients is how many connections the application of a node has, and always wants.
+	// mixedClients is how many connections each node's application keeps busy.
 	mixedClients = mixedLimit * 2 / 3
-	// shareWithin is time enough for that, on a busy machine.
+	// shareWithin is the timeout for rebalancing, which allows for a busy machine.
 	shareWithin = 30 * time.Second
 )
 
@@ -46,7 +46,7 @@ func startMixed(t *testing.T, p programs, hold time.Duration, runs ...string) *m
 	f := &mixed{t: t, away: make([]atomic.Bool, len(runs))}
 	f.Cluster = operated(t, p.old, len(runs), func(o *Options) {
 		o.Buckets, o.Limit, o.Witnesses, o.QueueTimeout, o.Hold = 1, mixedLimit, 3, shareWithin, hold
-		// As by default: on a busy machine Redis takes its time.
+		// Use the default timeouts, because Redis is slow on a busy machine.
 		o.Set = []string{"redis.dial_timeout=5s", "redis.read_timeout=3s", "redis.write_timeout=3s"}
 	})
 	for i, program := range runs {
@@ -84,7 +84,7 @@ func (f *mixed) start(i int, program string, extra ...string) {
 	}
 }
 
-// serve waits until all nodes do.
+// serve waits until all nodes serve.
 func (f *mixed) serve() {
 	f.t.Helper()
 	for i, n := range f.Nodes {
@@ -95,8 +95,8 @@ func (f *mixed) serve() {
 	}
 }
 
-// application has connections to its own node, or to the next while that is away. Each
-// is short, so that they come back.
+// application returns a pool for its home node, or for the next node while that is away.
+// Connections are short-lived, so that they return to the home node.
 func (f *mixed) application(home int) *sql.DB {
 	c, err := mssql.NewConnector(fmt.Sprintf("sqlserver://%s:%s@%s?database=%s&encrypt=disable&dial timeout=30",
 		User, Password, f.Nodes[home].Addr(f.Nodes[home].Ports.TDS), Database(0)))
@@ -121,12 +121,12 @@ func (f *mixed) application(home int) *sql.DB {
 	return db
 }
 
-// dialer leads to a node whatever the address.
+// dialer connects to a node, ignoring the address.
 type dialer func(context.Context) (net.Conn, error)
 
 func (d dialer) DialContext(ctx context.Context, _, _ string) (net.Conn, error) { return d(ctx) }
 
-// logWarnings shows what the nodes complained of.
+// logWarnings logs the nodes' warnings.
 func (f *mixed) logWarnings() {
 	for _, n := range f.Nodes {
 		text, err := os.ReadFile(n.Current().log)
@@ -141,7 +141,7 @@ func (f *mixed) logWarnings() {
 	}
 }
 
-// work is a client that asks all the time, and is answered what it asked.
+// work sends queries continuously, and verifies the responses.
 func (f *mixed) work(ctx context.Context, db *sql.DB) {
 	for i := 0; ctx.Err() == nil; i++ {
 		var got int
@@ -159,7 +159,7 @@ func (f *mixed) work(ctx context.Context, db *sql.DB) {
 	}
 }
 
-// cause is what a node or a server has said, which the driver does not always show.
+// cause extracts the node's or server's error, which the driver sometimes hides.
 func cause(err error) error {
 	var said mssql.Error
 	if errors.As(err, &said) {
@@ -168,8 +168,8 @@ func cause(err error) error {
 	return err
 }
 
-// share waits until the nodes that run have equal parts of the slots in use, and the
-// server has never had more connections than it may.
+// share waits until the running nodes use equal shares of the slots, and checks that the server has
+// never exceeded the limit.
 func (f *mixed) share(what string) {
 	f.t.Helper()
 	var open []int
@@ -219,7 +219,7 @@ func replacedNodes(t *testing.T, p programs) {
 	}
 }
 
-// killTwo ends one node of each program at once, the last of a fleet of five.
+// killTwo kills the last two of five nodes together, one of each version.
 func (f *mixed) killTwo(withGuards bool) {
 	f.t.Helper()
 	f.cut.Store(true)
@@ -231,7 +231,7 @@ func (f *mixed) killTwo(withGuards bool) {
 	}
 }
 
-// startTwo starts them again.
+// startTwo restarts the nodes that killTwo has killed.
 func (f *mixed) startTwo(programs ...string) {
 	f.t.Helper()
 	for i, program := range programs {
@@ -241,8 +241,8 @@ func (f *mixed) startTwo(programs ...string) {
 	f.cut.Store(false)
 }
 
-// killedProcesses are missed by their guards or, without these, by the other program that
-// follows, by what it finds in limits.state_dir. Nobody waits for hold_time.
+// killedProcesses checks that slots are freed without waiting for hold_time: by the guard or, if
+// that was killed too, by the other version when it starts and reads limits.state_dir.
 func killedProcesses(t *testing.T, p programs) {
 	f := startMixed(t, p, 3*shareWithin, p.old, p.now, p.old, p.old, p.now)
 	f.share("a mixed fleet")
@@ -255,8 +255,8 @@ func killedProcesses(t *testing.T, p programs) {
 	f.share("two nodes were killed with their guards, and each was followed by the other program")
 }
 
-// vanishedMachines are missed after hold_time. Most witnesses run the release. Those of
-// 0.1.0 do not wait for server_keep_alive.
+// vanishedMachines checks that lost machines are detected after hold_time. Most witnesses run the
+// release. Those of 0.1.0 do not wait for server_keep_alive.
 func vanishedMachines(t *testing.T, p programs) {
 	f := startMixed(t, p, shareWithin/3, p.old, p.now, p.old, p.old, p.now)
 	f.share("a mixed fleet")

@@ -21,7 +21,7 @@ type programs struct {
 
 const redisProgram = "redis-server"
 
-// needRedis has this program take the place of a Redis that is not installed.
+// needRedis substitutes the test binary for Redis if that is not installed.
 func needRedis(t *testing.T) {
 	t.Helper()
 	if _, err := exec.LookPath(redisProgram); err == nil {

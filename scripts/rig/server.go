@@ -15,12 +15,12 @@ type Server struct {
 	*sandbox.Server
 	Name string        // its @@SERVERNAME
 	link *sandbox.Link // between it and its clients
-	Base time.Time     // moment 0 of its events
+	Base time.Time     // time origin of its events
 	host string
 	port int
 }
 
-// keepEvents is how many events a server remembers between two looks.
+// keepEvents is how many events a server buffers between two polls.
 const keepEvents = 4096
 
 // Host is the server's IP address.

@@ -12,15 +12,15 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// Forms in which nodes can find Redis.
+// Redis topologies.
 const (
 	RedisSingle   = "single"   // one server
-	RedisAddress  = "address"  // an address that leads to the master; connections stay where they were made
+	RedisAddress  = "address"  // an address that follows the master; existing connections do not move
 	RedisSentinel = "sentinel" // three Sentinels name the master
 	RedisCluster  = "cluster"  // a Redis Cluster
 )
 
-// RedisForms lists them.
+// RedisForms lists the Redis topologies.
 func RedisForms() []string { return []string{RedisSingle, RedisAddress, RedisSentinel, RedisCluster} }
 
 // Store is Redis as a whole: the server that has the ledger and, unless it is a
@@ -30,27 +30,27 @@ type Store struct {
 	servers   []*Redis // the master, which changes, and its replicas
 	voters    []*Redis // other masters of a cluster, which choose a new one
 	sentinels []*Redis
-	master    *Redis       // to which the address leads
-	lead      func(string) // leads the address elsewhere
+	master    *Redis       // the server that the address points to
+	lead      func(string) // points the address to another server
 }
 
 const (
-	masterName = "ledger" // by which the Sentinels know it
+	masterName = "ledger" // the master's name in Sentinel
 	replicas   = 2
 	voters     = 2
 	sentinels  = 3
-	// A master whose replicas have not been heard for longer takes no writes.
+	// A master rejects writes if its replicas lag by more than this.
 	replicaLag = 2 * time.Second
-	// failoverLag is limits.failover_lag for that.
+	// failoverLag is the matching limits.failover_lag.
 	failoverLag = replicaLag + 2*time.Second
-	// A server that does not answer for so long is taken for dead.
+	// A server that does not answer for this long is considered dead.
 	redisDeadAfter = 2 * time.Second
 	takeOverWithin = 20 * time.Second
 )
 
 var errNoReplica = errors.New("no replica can take over")
 
-// Forms with replicas have these settings as well.
+// replicated returns the additional settings for topologies with replicas.
 func replicated() []string {
 	return []string{
 		"--min-replicas-to-write", "1", "--min-replicas-max-lag", fmt.Sprint(replicaLag.Seconds()),
@@ -58,7 +58,7 @@ func replicated() []string {
 	}
 }
 
-// start runs every server and makes them know each other.
+// start runs all servers and connects them to each other.
 func (s *Store) start(ctx context.Context, fleet string) error {
 	for i, r := range append(append([]*Redis(nil), s.servers...), s.voters...) {
 		if s.form == RedisAddress || s.form == RedisSentinel {
@@ -90,8 +90,7 @@ func (s *Store) start(ctx context.Context, fleet string) error {
 	return s.settled(ctx, s.master)
 }
 
-// settled waits until a master has all its replicas, and whoever watches them
-// has seen them.
+// settled waits until a master has all its replicas, and their monitors have discovered them.
 func (s *Store) settled(ctx context.Context, master *Redis) error {
 	var last error
 	if !Eventually(ctx, takeOverWithin, func() bool {
@@ -170,7 +169,7 @@ func (s *Store) Master(ctx context.Context) (*Redis, error) {
 	return nil, fmt.Errorf("redis %s: %q is the master", s.form, addr)
 }
 
-// settings are those by which nodes find the ledger.
+// settings returns a node's settings for reaching the ledger.
 func (s *Store) settings(n *Node) map[string]any {
 	addresses := func(lists ...[]*Redis) (all []string) {
 		for _, list := range lists {

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// In every form another server has the ledger after a planned failover and after
-// a crash, and those that were the master come back as replicas.
+// In every topology, another server has the ledger after a planned failover or a crash, and the old
+// master returns as a replica.
 func TestRedisFailsOver(t *testing.T) {
 	if testing.Short() {
 		t.Skip("failovers take seconds")

@@ -43,7 +43,7 @@ func (s *Store) formCluster(ctx context.Context, fleet string) error {
 	}
 	others := append(append([]*Redis(nil), s.servers[1:]...), s.voters...)
 	for i, r := range others {
-		// Epochs that differ from the start spare the cluster a dispute.
+		// Distinct initial epochs avoid an epoch collision.
 		if err := errors.Join(r.do(ctx, "CLUSTER", "SET-CONFIG-EPOCH", i+2), r.do(ctx, "CLUSTER", "MEET", first.host, first.port, first.bus)); err != nil {
 			return err
 		}
@@ -73,7 +73,7 @@ func (s *Store) formCluster(ctx context.Context, fleet string) error {
 	return nil
 }
 
-// writeSentinel makes the file in which a Sentinel keeps what it knows.
+// writeSentinel writes a Sentinel's configuration and state file.
 func (r *Redis) writeSentinel(master *Redis) error {
 	text := fmt.Sprintf(`port %d
 bind %s
@@ -161,5 +161,5 @@ func (c *Cluster) newStore() (*Store, error) {
 	return s, err
 }
 
-// busOffset is what a cluster's nodes add to their port for those of the bus.
+// busOffset is the offset of the Redis Cluster bus port from the client port.
 const busOffset = 10000

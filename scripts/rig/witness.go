@@ -10,7 +10,7 @@ import (
 // goroutine.
 type Witness struct {
 	Meter  Meter
-	Missed int // looks that came too late to see every event
+	Missed int // polls that were too late to see every event
 
 	server *Server
 	last   sandbox.Event // the latest seen
@@ -26,14 +26,13 @@ func NewWitness(s *Server, bucket, limit int) *Witness {
 	return w
 }
 
-// LookEvery is the time between two looks that sees every event. Servers keep
-// their events between looks, so that it does not bound what is seen.
+// LookEvery is a polling interval that misses no events. Servers buffer their events between polls,
+// so it does not limit the resolution.
 const LookEvery = 15 * time.Millisecond
 
-// Look takes in what happened since the last look and returns how many sessions
-// the server has now.
+// Look processes the events since the last call, and returns the server's current session count.
 func (w *Witness) Look() (sessions int) {
-	stats := w.server.Stats() // counts out whoever has closed
+	stats := w.server.Stats() // also removes closed connections from the counts
 	fresh, complete := after(w.server.Events(), w.last)
 	if !complete && len(fresh) == keepEvents { // with fewer, none has been dropped
 		w.Missed++
@@ -43,13 +42,13 @@ func (w *Witness) Look() (sessions int) {
 		w.last = e
 	}
 	if len(fresh) == 0 {
-		// What the last event said is still so, those who have closed counted out.
+		// The last event's counts still apply after closed connections were removed.
 		w.Meter.Observe(time.Now(), w.last.Connections, w.last.Sessions)
 	}
 	return stats.Sessions
 }
 
-// after returns the events behind last, and whether last is still among them.
+// after returns the events that follow last, and whether last is still in the list.
 func after(events []sandbox.Event, last sandbox.Event) ([]sandbox.Event, bool) {
 	for i := len(events) - 1; i >= 0; i-- {
 		if events[i] == last {

@@ -39,14 +39,13 @@ const (
 
 func judgeBaseline(r Record) []Check {
 	l := r.load(clientsName)
-	// In turn, each client gets a connection once while all the others of its
-	// bucket have had it.
+	// With fair queuing, a client waits while each other client of its bucket gets one turn.
 	turn := float64(r.Clients) / float64(len(r.Buckets)*r.Limit) * r.Hold
 	return append(r.always(), r.pressed(), noErrors(l), served(l),
 		atMost("p99 of a transaction, s", l.Result.Kind(load.Transaction).Response.P99/1000, 3*(turn+r.Hold), "%.2f"))
 }
 
-// firstOf returns the first error that is one.
+// firstOf returns the first non-nil error.
 func firstOf(list ...error) error {
 	for _, err := range list {
 		if err != nil {

@@ -2,8 +2,8 @@ package main
 
 import "time"
 
-// broken is the fleet of a scenario whose condition is broken on purpose. What a
-// break does to the run itself is in the scenario.
+// broken returns a scenario's fleet with the deliberate defect of --break. Defects in the run
+// itself are in the scenario.
 func broken(s scenario) fleet {
 	f := s.fleet
 	switch s.name {

@@ -9,9 +9,9 @@ import (
 	"sluice.internal/sluice.git/scripts/load"
 )
 
-// burst: many clients at once, each with some transactions to begin with, which
-// are more than the connections can take; before nodes that have none open yet
-// and a server whose logins take time. Then each has one every 5 s.
+// burst: many clients start at once, with more initial transactions than the connections can serve.
+// The nodes' pools are empty, and the server's logins are slow. Each client then runs one
+// transaction every 5 s.
 func burst() scenario {
 	return scenario{
 		name: "burst", title: "0 to 500 clients in 5 s, limit 50, logins take 100 ms",
@@ -47,12 +47,11 @@ func judgeBurst(r Record) []Check {
 		atMost("time to settle after the burst, s", settled, 10, "%.1f"))
 }
 
-// calm is how long response times must be back to normal to be taken for that.
+// calm is how long response times must stay normal to count as settled.
 const calm = 3
 
-// settled is how long after a moment it took until the median response time was
-// below a bound, in milliseconds, and stayed there for a while; infinite if that
-// never was.
+// settled returns the time from after until the median response time stayed below bound
+// milliseconds for a while, or infinity if it never did.
 func (l Load) settled(after, bound float64) float64 {
 	since := math.Inf(1)
 	for _, x := range l.Result.Series {

@@ -9,8 +9,7 @@ import (
 	"sluice.internal/sluice.git/scripts/load"
 )
 
-// always are the conditions of every scenario: the limit, right answers, nodes
-// that live.
+// always returns the checks of every scenario: the limit, correct responses and no crashed nodes.
 func (r Record) always() []Check {
 	var peaks []string
 	over, most := 0, 0
@@ -37,8 +36,7 @@ func (r Record) always() []Check {
 	}
 }
 
-// pressed checks that clients did press against the limit: otherwise that it was
-// kept would say nothing.
+// pressed checks that the load reached the limit. Otherwise, staying within it would prove nothing.
 func (r Record) pressed() Check {
 	least := math.MaxInt
 	for _, b := range r.Buckets {
@@ -47,7 +45,7 @@ func (r Record) pressed() Check {
 	return atLeast("sessions that were reached", float64(least), 0.95*float64(r.Limit), "%.0f")
 }
 
-// noErrors wants no error but of those classes.
+// noErrors checks that there were no errors outside the given classes.
 func noErrors(l Load, except ...load.Class) Check {
 	what := "errors"
 	if len(except) > 0 {
@@ -68,7 +66,7 @@ func noErrors(l Load, except ...load.Class) Check {
 	return c
 }
 
-// served wants every client to have had operations.
+// served checks that every client completed an operation.
 func served(l Load) Check {
 	s := l.Result.PerClient
 	return Check{"clients never served", fmt.Sprintf("%d of %d", s.Unserved, s.Clients), "0", s.Unserved == 0 && s.Clients > 0}

@@ -11,15 +11,15 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// One tenant keeps 500 clients busy, evenly on three nodes; ten others have one
-// each, on one or two of the nodes. A bucket of 20 owes each of the ten a connection
-// of its own, and gives it at least 0.8 of that, wherever its client is.
+// One tenant has 500 busy clients, spread over three nodes. Ten others have one client each, on one
+// or two of the nodes. With a limit of 20, the fair share of each of the ten is one connection, and
+// it gets at least 80% of that on any node.
 func TestProgramSharesAFleetByTenant(t *testing.T) {
 	const (
 		want   = 0.8
 		hold   = 400 * time.Millisecond
 		settle = 5 * time.Second
-		span   = 20 * time.Second // one transaction more or less is a fiftieth
+		span   = 20 * time.Second // one transaction changes the result by 2%
 		busy   = 500
 		limit  = 20
 	)
@@ -82,14 +82,14 @@ func TestProgramSharesAFleetByTenant(t *testing.T) {
 	before, began := served(), time.Now()
 	testwait.Pause(t.Context(), span)
 	after, took := served(), time.Since(began)
-	// Connections that its transactions had open at a time, on average.
+	// Compute the mean number of connections that each run's transactions used.
 	used, all := make([]float64, len(runs)), 0.0
 	for i := range runs {
 		used[i] = float64(after[i]-before[i]) * hold.Seconds() / took.Seconds()
 		all += used[i]
 	}
-	// The time between two transactions on a connection depends on what else runs on
-	// this machine, and is nobody's.
+	// The gap between two transactions on a connection depends on the machine's load, and counts for
+	// no tenant.
 	one := all / limit
 	for i, n := range used[len(c.Nodes):] {
 		t.Logf("small%d on %s: %.2f of its share", i, c.Nodes[small[i]].Name, n/one)

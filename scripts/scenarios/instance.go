@@ -47,8 +47,8 @@ func runInstance(ctx context.Context, t *trial) error {
 	return firstOf(err, l.end())
 }
 
-// capacityWithin is how soon what a node had must be there for others, and
-// reconnectWithin how long after its death clients may still find out about it.
+// capacityWithin is how soon a dead node's slots must be available to the others. reconnectWithin
+// is how long after its death clients may still get errors.
 const (
 	capacityWithin  = 10 * time.Second
 	reconnectWithin = 5 * time.Second
@@ -76,7 +76,7 @@ func judgeInstance(r Record) []Check {
 		atLeast("operations a second with two nodes, of those before", ratio(after, before), 0.75, "%.2f"))
 }
 
-// markAt is when something was done; 0 if it never was.
+// markAt returns the time of a mark, or 0 if there is none.
 func (r Record) markAt(text string) float64 {
 	for _, m := range r.Marks {
 		if m.Text == text {

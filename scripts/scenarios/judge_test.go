@@ -10,7 +10,7 @@ import (
 	"sluice.internal/sluice.git/scripts/load"
 )
 
-// good is a record of a run in which all was well, for each scenario.
+// good returns the record of a successful run of a scenario.
 func good(name string) Record {
 	r := Record{Scenario: name, Limit: 20, Hold: 0.2, Clients: 60, Seconds: 40, Witness: "this test"}
 	buckets := map[string]int{"baseline": 2, "steady": 2, "uneven": 5}[name]
@@ -32,7 +32,7 @@ func good(name string) Record {
 	return r
 }
 
-// shape adds what only one scenario has.
+// shape adds the scenario-specific data.
 func shape(name string, r *Record) {
 	switch name {
 	case "burst":
@@ -106,7 +106,7 @@ func shape(name string, r *Record) {
 func nodeSample(at float64, node, buckets int) NodeSample {
 	full := slices.Repeat([]float64{20.0 / 3}, buckets)
 	none := slices.Repeat([]float64{0}, buckets)
-	saw := float64(int(at*2)%5) * (1 << 20) // as a garbage collector makes it
+	saw := float64(int(at*2)%5) * (1 << 20) // the sawtooth of garbage collection
 	return NodeSample{At: at, Node: node, Heap: 20<<20 + saw, RSS: 60 << 20, Goroutines: 300, Clients: 20, Open: full, Idle: none, Waiting: slices.Clone(none), Slots: full}
 }
 
@@ -156,8 +156,7 @@ var (
 	badHandle      = load.FailureResult{Failure: load.Failure{Class: load.SQL, Number: handleUnknown, Text: "Could not find prepared statement", Kind: load.Prepared}, Count: 1}
 )
 
-// breaks lists what can be wrong with the record of each scenario and the
-// condition that must not hold then.
+// breaks lists the possible defects in each scenario's record, by the check that must then fail.
 func breaks() map[string]map[string]func(*Record) {
 	type by = map[string]func(*Record)
 	return map[string]by{
@@ -267,7 +266,7 @@ func breaks() map[string]map[string]func(*Record) {
 	}
 }
 
-// inEvery are the breaks of the conditions that every scenario has.
+// inEvery returns the defects for the checks that all scenarios share.
 func inEvery() map[string]func(*Record) {
 	return map[string]func(*Record){
 		"connections of a bucket, counted": func(r *Record) { r.Buckets[0].Over, r.Buckets[0].Peak = 1, r.Limit+1 },
@@ -309,7 +308,7 @@ func TestEachConditionFailsWhenItIsBroken(t *testing.T) {
 	}
 }
 
-// A run that measured nothing passes nowhere.
+// A run without measurements fails every scenario.
 func TestNothingMeasuredIsNoPass(t *testing.T) {
 	for _, s := range scenarios() {
 		if passed(s.judge(Record{Scenario: s.name, Limit: 20, Hold: 0.2, Clients: 1})) {

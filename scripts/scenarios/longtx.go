@@ -53,8 +53,7 @@ func runLong(ctx context.Context, t *trial) error {
 			s.KillAll()
 		}
 	}
-	// They end in order: each finishes the transaction that it is in by then,
-	// the second one.
+	// The clients stop gracefully: each completes its current transaction, which is its second.
 	err = firstOf(err, t.phase(ctx, "second", 0, length/2))
 	return firstOf(err, long.end(), l.end())
 }
@@ -78,8 +77,7 @@ func judgeLong(r Record) []Check {
 		atLeast("operations of the client with fewest, of the median", ratio(float64(per.Min), float64(per.Median)), 0.7, "%.2f"))
 }
 
-// slowTick is the p99 that nine tenths of the ticks of a phase stay below, in
-// milliseconds.
+// slowTick returns the 90th percentile of a phase's per-tick p99, in milliseconds.
 func (l Load) slowTick(p Phase) float64 {
 	var list []float64
 	for _, x := range l.Result.Series {

@@ -1,5 +1,5 @@
-// Scenarios runs nine situations against real nodes, Redis, HAProxy and clients
-// and says of each whether what is promised was kept. README.md explains it.
+// Scenarios runs nine scenarios with real nodes, Redis, HAProxy and clients, and reports whether
+// each met its pass conditions. See README.md.
 package main
 
 import (
@@ -33,12 +33,12 @@ var (
 	errUnnoticed = errors.New("a scenario passed although its condition was broken on purpose")
 )
 
-// row is a scenario with what came of it.
+// row is a scenario with its outcome.
 type row struct {
 	scenario scenario
 	record   Record
 	checks   []Check
-	err      error // that broke the run
+	err      error // the error that aborted the run
 	took     time.Duration
 }
 
@@ -108,8 +108,8 @@ func runOne(ctx context.Context, o *options, s scenario, dir string) row {
 	return r
 }
 
-// verdict is the error that the rows make; with --break a run that broke counts
-// as one that nothing can be said of.
+// verdict returns the overall result of the rows. An aborted run is inconclusive, so it is an error
+// even with --break.
 func verdict(o *options, rows []row) error {
 	for _, r := range rows {
 		switch {
@@ -124,7 +124,7 @@ func verdict(o *options, rows []row) error {
 	return nil
 }
 
-// program makes sure that there is a node's program and asks what it knows.
+// program builds the node's binary if necessary, and reads its capabilities.
 func (o *options) program(ctx context.Context, base string) (err error) {
 	if o.sluice == "" {
 		if o.sluice, err = rig.Build(ctx, base, false); err != nil {

@@ -12,7 +12,7 @@ func (p Phase) has(at float64) bool { return at >= p.From && at <= p.To }
 
 func (p Phase) seconds() float64 { return p.To - p.From }
 
-// rate is the mean of the operations a second of a group of clients in a phase.
+// rate returns a client group's mean operations per second in a phase.
 func (l Load) rate(p Phase) float64 {
 	tick := l.Result.Config.Tick.Seconds()
 	sum, ticks := 0.0, 0
@@ -29,7 +29,7 @@ func (l Load) rate(p Phase) float64 {
 	return sum / (float64(ticks) * tick)
 }
 
-// failures sums up the errors that are of none of the kinds left out.
+// failures counts the errors outside the given classes.
 func (l Load) failures(except ...load.Class) int64 {
 	sum := int64(0)
 	for _, f := range l.Result.Failures {
@@ -61,8 +61,8 @@ func fit(x, y []float64) line {
 	return line{(sy - slope*sx) / n, slope}
 }
 
-// floor returns the least value of each stretch of time: garbage collection
-// makes a sawtooth of a heap that does not grow.
+// floor returns the minimum of each interval, which removes the sawtooth that garbage collection
+// causes even in a stable heap.
 func floor(samples []NodeSample, value func(NodeSample) float64, stretch float64) (x, y []float64) {
 	least := map[int]float64{}
 	for _, s := range samples {
@@ -92,8 +92,8 @@ func (r Record) growth(node int, p Phase, value func(NodeSample) float64) (grown
 	return l.slope * p.seconds(), l.at + l.slope*p.From
 }
 
-// fleetSums adds up a value over all nodes, for each round of samples in a
-// phase. Rounds in which a node did not answer that did in others are left out.
+// fleetSums sums a value over all nodes, for each round of samples in a phase. It omits rounds in
+// which fewer nodes answered than in others.
 func (r Record) fleetSums(p Phase, value func(NodeSample) float64) []float64 {
 	sums, answered, most := map[float64]float64{}, map[float64]int{}, 0
 	var rounds []float64
@@ -136,8 +136,8 @@ func largest(list []float64) float64 {
 	return most
 }
 
-// back returns how long after a moment a bucket's sessions are enough again and
-// stay so for a while; infinite if that never was.
+// back returns the time from after until a bucket has enough sessions for the duration stay, or
+// infinity if it never does.
 func (r Record) back(bucket int, after float64, enough int, stay float64) float64 {
 	since := math.Inf(1)
 	for _, c := range r.Counts {

@@ -15,8 +15,8 @@ func TestRateCountsWholeTicks(t *testing.T) {
 	for at := 1.0; at <= 10; at++ {
 		l.Result.Series = append(l.Result.Series, load.Point{At: at, Operations: int64(at) * 10})
 	}
-	// Of the phase from 3.5 to 6.5 the ticks are those that end at 5 and 6, by
-	// the group's own time at 4 and 5.
+	// The phase from 3.5 to 6.5 contains the ticks that end at 5 and 6, or 4 and 5 in the group's own
+	// time.
 	if got := l.rate(Phase{From: 3.5, To: 6.5}); got != 45 {
 		t.Error(got)
 	}

@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// nodeWatch asks the nodes for their metrics again and again.
+// nodeWatch polls the nodes' metrics.
 type nodeWatch struct {
 	t       *trial
 	samples []NodeSample
@@ -17,7 +17,7 @@ const sampleEvery = 500 * time.Millisecond
 
 func (w *nodeWatch) watch(ctx context.Context) {
 	for rig.Sleep(ctx, sampleEvery) {
-		at := w.t.now() // of all samples of the round, which belong together
+		at := w.t.now() // one timestamp for all samples of the round
 		for _, n := range w.t.cluster.Nodes {
 			if !n.Running() {
 				continue

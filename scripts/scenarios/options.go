@@ -16,7 +16,7 @@ import (
 // errOptions means that a command line cannot be run.
 var errOptions = errors.New("command line")
 
-// options are what a run is asked for.
+// options are the settings of a run.
 type options struct {
 	chosen     []scenario
 	short      bool

@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/scripts/load"
 )
 
-// preparedStorm: clients prepare, execute and go, on connections they share.
+// preparedStorm: clients prepare, execute and disconnect, on shared connections.
 func preparedStorm() scenario {
 	return scenario{
 		name: "prepared", title: "100 clients with prepared statements on 20 connections, new handles every 2 s",
@@ -19,8 +19,7 @@ func preparedStorm() scenario {
 	}
 }
 
-// rounds is how often each of the two kinds runs, in turn, so that what else the
-// machine does meets both.
+// rounds is how often the two kinds alternate, so that background load affects both equally.
 const rounds = 3
 
 func runPrepared(ctx context.Context, t *trial) error {

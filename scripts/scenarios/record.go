@@ -12,15 +12,15 @@ type Record struct {
 	Scenario string    `json:"scenario"`
 	Short    bool      `json:"short"`
 	Limit    int       `json:"limit"`  // max_connections of each bucket
-	Hold     float64   `json:"hold_s"` // of the transactions of the clients that press against the limit
+	Hold     float64   `json:"hold_s"` // transaction duration of the clients that saturate the pool
 	Clients  int       `json:"clients"`
 	Started  time.Time `json:"started"`
 	Seconds  float64   `json:"seconds"`
 
 	Witness string        `json:"witness"` // how sessions were counted
 	Buckets []BucketCount `json:"buckets"`
-	Missed  int           `json:"missed"` // looks at a server that came too late to see every event
-	Deaths  []string      `json:"deaths"` // of nodes that ended by themselves
+	Missed  int           `json:"missed"` // polls of a server that were too late to see every event
+	Deaths  []string      `json:"deaths"` // unexpected exits of nodes
 
 	Phases []Phase      `json:"phases"`
 	Marks  []Mark       `json:"marks"`
@@ -35,7 +35,7 @@ type BucketCount struct {
 	Peak     int    `json:"peak_connections"`
 	Sessions int    `json:"peak_sessions"`
 	Over     int    `json:"over"`     // stretches of time over the limit
-	Doubtful int    `json:"doubtful"` // of one count only: closed by its client before it was accepted
+	Doubtful int    `json:"doubtful"` // in one sample only: the client closed before the server accepted
 }
 
 // Phase is a named stretch of a run.
@@ -45,7 +45,7 @@ type Phase struct {
 	To   float64 `json:"to"`
 }
 
-// Mark is something that was done.
+// Mark is an action taken during a run.
 type Mark struct {
 	At   float64 `json:"at"`
 	Text string  `json:"text"`
@@ -57,8 +57,7 @@ type Count struct {
 	Sessions []int
 }
 
-// NodeSample is what a node said of itself; values with one entry for each
-// bucket are in their order.
+// NodeSample is one sample of a node's metrics. Per-bucket values are in bucket order.
 type NodeSample struct {
 	At                    float64
 	Node                  int // from 1

@@ -13,7 +13,7 @@ import (
 	"sluice.internal/sluice.git/scripts/plot"
 )
 
-// Names of what a report consists of, besides its charts.
+// File names of a report, other than its charts.
 const (
 	reportFile = "scenarios.md"
 	dataFile   = "scenarios.json"
@@ -83,7 +83,7 @@ func section(b *strings.Builder, dir string, r row) error {
 // chartPoints bounds the points of a line of a chart.
 const chartPoints = 400
 
-// charts are the time series of a record.
+// charts returns charts of a record's time series.
 func (r Record) charts() []plot.Chart {
 	var marks []plot.Mark
 	for _, m := range r.Marks {
@@ -111,7 +111,7 @@ func (r Record) charts() []plot.Chart {
 	return charts
 }
 
-// lines are operations a second and p99 of a group of clients, a second at a time.
+// lines returns a client group's throughput and p99, with one point per second.
 func (l Load) lines() (operations, p99 plot.Line) {
 	operations.Name, p99.Name = l.Name, l.Name
 	per := max(1, int(1/l.Result.Config.Tick.Seconds()))
@@ -129,7 +129,7 @@ func (l Load) lines() (operations, p99 plot.Line) {
 	return operations, p99
 }
 
-// memory are the charts of what nodes need.
+// memory returns the charts of the nodes' resource use.
 func (r Record) memory(marks []plot.Mark) []plot.Chart {
 	const mib = 1 << 20
 	rss := plot.Chart{Title: "Resident memory of the nodes", Unit: "MiB", Marks: marks}

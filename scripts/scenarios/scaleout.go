@@ -57,8 +57,8 @@ func runScaleOut(ctx context.Context, t *trial) error {
 	return firstOf(err, l.end())
 }
 
-// leave takes a node out as an operator does: first the balancer sends it no
-// more clients, and when those it had have gone it is terminated.
+// leave removes a node as an operator does: it drains the node in the load balancer, and terminates
+// it when its clients have disconnected.
 func (t *trial) leave(ctx context.Context, n *rig.Node) error {
 	t.mark("%s drains", n.Name)
 	if err := t.cluster.Balance.Drain(n); err != nil {

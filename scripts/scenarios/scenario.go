@@ -8,16 +8,16 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// scenario is one row: how to make it happen, and when it has passed.
+// scenario defines how to run one scenario, and its pass conditions.
 type scenario struct {
 	name, title string
-	broken      string // what the break of --break is
+	broken      string // describes the defect that --break introduces
 	fleet       fleet
 	run         func(ctx context.Context, t *trial) error
 	judge       func(r Record) []Check
 }
 
-// fleet is what a scenario stands on.
+// fleet is the setup that a scenario runs on.
 type fleet struct {
 	nodes, spare, buckets int
 	limit                 int
@@ -43,8 +43,8 @@ func names(list []scenario) []string {
 	return all
 }
 
-// pressing are clients that press against the limit: each does a transaction
-// that keeps its connection for a while, and then the next.
+// pressing returns a load that saturates the pool: each client runs transactions of length hold
+// back to back.
 func pressing(clients int, hold time.Duration) load.Config {
 	return load.Config{Clients: clients, Mix: load.Mix{load.Transaction: 100}, Hold: hold}
 }

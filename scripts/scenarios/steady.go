@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// steady: the same load for a long time. What a node needs must not grow.
+// steady: a constant load for a long time. A node's resource use must not grow.
 func steady() scenario {
 	return scenario{
 		name: "steady", title: "100 clients that come and go, 500 operations a second, 30 minutes (short: 75 s)",
@@ -38,14 +38,12 @@ func runSteady(ctx context.Context, t *trial) error {
 			return firstOf(err, l.end())
 		}
 	}
-	// The first seconds fill pools, caches and the garbage collector's idea of
-	// how much to keep.
+	// In the first seconds, pools and caches fill and the garbage collector settles.
 	err = t.phase(ctx, steadyPhase, 15*time.Second, t.length(60*time.Second, 30*time.Minute))
 	return firstOf(err, stop(), l.end())
 }
 
-// leak connects clients, more and more of them, that never do anything. stop
-// ends that and closes them.
+// leak connects a growing number of idle clients, until stop closes them.
 func (t *trial) leak(ctx context.Context) (stop func() error, err error) {
 	target := t.target
 	target.Params = map[string]string{"app name": appName, "encrypt": "true", "trustservercertificate": "true"}
@@ -57,7 +55,7 @@ func (t *trial) leak(ctx context.Context) (stop func() error, err error) {
 	var group sync.WaitGroup
 	var kept []*sql.Conn
 	group.Go(func() {
-		const each, most = 25 * time.Millisecond, 3000 // as many as HAProxy takes
+		const each, most = 25 * time.Millisecond, 3000 // within HAProxy's connection limit
 		for len(kept) < most && rig.Sleep(ctx, each) {
 			if c, err := h.Conn(ctx); err == nil {
 				kept = append(kept, c)
@@ -75,7 +73,7 @@ func (t *trial) leak(ctx context.Context) (stop func() error, err error) {
 	}, nil
 }
 
-// Growth that is allowed in all of the measured time, whichever is more.
+// Allowed growth over the whole measurement. The larger allowance applies.
 const (
 	growthPart  = 0.10
 	growthHeap  = 3 << 20

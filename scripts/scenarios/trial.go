@@ -21,15 +21,14 @@ type trial struct {
 	broken  bool // the scenario's condition is to be broken
 	cluster *rig.Cluster
 	target  load.Target
-	rows    int // of the tables that are taken by groups of clients so far
+	rows    int // table rows assigned to client groups so far
 	log     func(format string, args ...any)
 
 	mu     sync.Mutex // of the record's marks, phases and loads
 	record Record
 }
 
-// Times of the fleets, as in chaos: short, so that what depends on them shows
-// soon.
+// The fleet's timings are short, as in chaos, so that their effects appear quickly.
 const (
 	holdTime  = 6 * time.Second
 	loanTime  = 2 * time.Second
@@ -71,7 +70,7 @@ func run(ctx context.Context, o *options, s scenario, dir string, log func(strin
 	return t.record, err
 }
 
-// measured does the scenario's steps while everything is watched.
+// measured runs the scenario's steps while it collects measurements.
 func (t *trial) measured(ctx context.Context, s scenario) error {
 	t.record.Started = time.Now()
 	looking, stop := context.WithCancel(ctx)
@@ -117,8 +116,7 @@ func (t *trial) options(dir string) rig.Options {
 	return r
 }
 
-// external are the databases of a SQL Server that take the place of servers of
-// the rig's own.
+// external returns the databases of an external SQL Server, which replace the rig's servers.
 func external(t load.Target, buckets int) []rig.Address {
 	host, port, err := net.SplitHostPort(t.Addr)
 	if err != nil {
@@ -152,10 +150,10 @@ func parseTarget(dsn string) (load.Target, error) {
 	return t, nil
 }
 
-// now is the time as seconds of the record.
+// now returns the seconds since the start of the record.
 func (t *trial) now() float64 { return time.Since(t.record.Started).Seconds() }
 
-// mark takes note of something that is done now.
+// mark records an action at the current time.
 func (t *trial) mark(format string, args ...any) float64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -165,8 +163,7 @@ func (t *trial) mark(format string, args ...any) float64 {
 	return m.At
 }
 
-// phase waits and takes note of the time as a phase. What came before may need
-// a moment first, which is not part of it.
+// phase waits for settle, and then records the next length of time as a phase.
 func (t *trial) phase(ctx context.Context, name string, settle, length time.Duration) error {
 	if !rig.Sleep(ctx, settle) {
 		return context.Cause(ctx)
@@ -189,11 +186,10 @@ type clients struct {
 	run    *load.Run
 }
 
-// tick is that of the groups' time series.
+// tick is the interval of the groups' time series.
 const tick = 250 * time.Millisecond
 
-// start starts a group of clients of all buckets, with rows of its own. end must
-// be called of it.
+// start starts a group of clients on all buckets, with its own rows. The caller must call end.
 func (t *trial) start(ctx context.Context, name string, c load.Config) (*clients, error) {
 	c.Target, c.Tick, c.FirstRow, c.Seed = t.target, tick, t.rows, t.opts.seed
 	t.rows += c.Clients
@@ -201,7 +197,7 @@ func (t *trial) start(ctx context.Context, name string, c load.Config) (*clients
 		return nil, fmt.Errorf("%w: %d rows are needed", errOptions, t.rows)
 	}
 	if t.opts.pooling == "session" && c.ConnectionTime == 0 {
-		// A client that stays would keep its connection from all others.
+		// A client that stayed connected would never release its server connection.
 		c.ConnectionTime = time.Millisecond
 	}
 	if c.Buckets == nil {

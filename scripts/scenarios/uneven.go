@@ -44,8 +44,7 @@ func judgeUneven(r Record) []Check {
 	checks := append(r.always(), noErrors(l), served(l),
 		atLeast("sessions of the hot bucket, of its limit", mean(hot)/float64(r.Limit), 0.95, "%.3f"),
 		atLeast("connections of the hot bucket that are not idle, of its limit", used/float64(r.Limit), 0.95, "%.3f"))
-	// A bucket that is not full owes each of its clients one transaction after
-	// the other, nearly without waiting.
+	// In a bucket that is not full, each client must be able to run transactions with almost no wait.
 	least := int64(-1)
 	for _, b := range l.Result.Buckets[1:] {
 		if least < 0 || b.PerClient.Min < least {

@@ -11,8 +11,8 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// witness counts the sessions of the buckets at their servers. watch runs until
-// its context ends; results are for after that.
+// witness counts the buckets' sessions at their servers. watch runs until its context ends, and
+// results is valid afterwards.
 type witness interface {
 	watch(ctx context.Context)
 	results() (buckets []BucketCount, counts []Count, missed int, how string)
@@ -82,7 +82,7 @@ func (w *eventWitness) close() error { return nil }
 // their sessions from others.
 const appName = "scenarios"
 
-// pollWitness asks a SQL Server for its sessions again and again.
+// pollWitness polls a SQL Server for its sessions.
 type pollWitness struct {
 	t      *trial
 	handle *sql.DB

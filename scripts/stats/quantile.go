@@ -1,4 +1,4 @@
-// Package stats sums up the values of measurements.
+// Package stats computes summary statistics of measurements.
 package stats
 
 import (
@@ -21,7 +21,7 @@ func Quantile[T ~int64 | ~float64](sorted []T, q float64) T {
 	return T(float64(sorted[below])*(1-share) + float64(sorted[below+1])*share)
 }
 
-// Median is the middle of values in any order.
+// Median returns the median of unsorted values.
 func Median[T ~int64 | ~float64](values []T) T {
 	return Quantile(slices.Sorted(slices.Values(values)), 0.5)
 }

@@ -19,7 +19,7 @@ const (
 	retryAfter      = time.Second
 )
 
-// clientReport is what a client has to tell the judge.
+// clientReport is a client's result, for judge.
 type clientReport struct {
 	ID           int
 	Logins       int

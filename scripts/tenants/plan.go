@@ -16,7 +16,7 @@ func tenantName(tenant int) string { return fmt.Sprintf("tenant_%06d", tenant) }
 type clientSpec struct {
 	ID, Tenant int
 	Node       int           // from 0
-	Moves      bool          // its tenant does
+	Moves      bool          // its tenant moves
 	Offset     time.Duration // of its writes within the interval
 }
 

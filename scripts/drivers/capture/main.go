@@ -1,4 +1,4 @@
-// Command capture records what a TDS client and server say to each other.
+// Command capture records the traffic between a TDS client and server.
 //
 // It listens on a loopback port, forwards every connection to an endpoint and
 // writes each message it sees, packet headers included, to a file of its own:

@@ -42,9 +42,8 @@ func (m message) typeName() string {
 	}
 }
 
-// splitter cuts one direction of a connection into messages. It implements
-// io.Writer and never fails for what it is given: bytes that are no TDS packets
-// end the recording.
+// splitter splits one direction of a connection into messages. It implements io.Writer and accepts
+// any input: bytes that are not TDS packets end the recording.
 type splitter struct {
 	side       string
 	maxPackets int
@@ -61,7 +60,7 @@ func newSplitter(side string, maxPackets int, save func(message) error) *splitte
 	return &splitter{side: side, maxPackets: maxPackets, save: save}
 }
 
-// Write takes the next bytes of the direction. It keeps none of p.
+// Write consumes the next bytes of the stream. It does not retain p.
 func (s *splitter) Write(p []byte) (int, error) {
 	total := len(p)
 	for len(p) > 0 && !s.off {
@@ -89,7 +88,7 @@ func (s *splitter) Write(p []byte) (int, error) {
 	return total, nil
 }
 
-// begin looks at a complete header.
+// begin processes a complete packet header.
 func (s *splitter) begin() error {
 	length := int(binary.BigEndian.Uint16(s.header[2:]))
 	if length < headerSize || !knownType(s.header[0]) {

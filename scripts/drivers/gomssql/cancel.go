@@ -128,8 +128,7 @@ func cancelDeadline(ctx context.Context, e endpoint) (string, error) {
 	return "deadline, then " + text, err
 }
 
-// cancelMany cancels at many moments, so that some cancellations meet an answer
-// that is already under way.
+// cancelMany cancels after various delays, so that some cancellations race with the response.
 func cancelMany(ctx context.Context, e endpoint) (string, error) {
 	db, err := sql.Open("sqlserver", e.dsn(nil))
 	if err != nil {

@@ -34,8 +34,7 @@ type failingConnector struct{ err error }
 func (f failingConnector) Connect(context.Context) (driver.Conn, error) { return nil, f.err }
 func (f failingConnector) Driver() driver.Driver                        { return &mssql.Driver{} }
 
-// cuttableDialer returns a dialer and a function that closes, without a word,
-// every connection it has made.
+// cuttableDialer returns a dialer, and a function that abruptly closes all its connections.
 func cuttableDialer() (dialFunc, func()) {
 	var mu sync.Mutex
 	var conns []net.Conn

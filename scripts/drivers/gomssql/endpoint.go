@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// endpoint is the TDS server that the suite talks to, and what may be asked of it.
+// endpoint is the TDS server under test, with its capabilities.
 type endpoint struct {
 	host, port string
 	user       string
@@ -89,8 +89,8 @@ func (e endpoint) dsn(change func(u *url.URL, q url.Values)) string {
 	return u.String()
 }
 
-// setMode sets the parameters of an encryption mode. Strict refuses to trust
-// blindly, so it compares the server's certificate with the file.
+// setMode sets the parameters of an encryption mode. Strict mode always validates, so it compares
+// the server's certificate with the file.
 func (e endpoint) setMode(q url.Values, mode string) {
 	q.Del("servercertificate")
 	q.Del("TrustServerCertificate")

@@ -13,8 +13,7 @@ import (
 	"time"
 )
 
-// fleetCases have clients that go on while the nodes behind them come and go;
-// see TDS_FLEET in ../README.md.
+// fleetCases run clients while nodes restart; see TDS_FLEET in ../README.md.
 func fleetCases() []testCase { return []testCase{{name: "fleet/clients", run: fleetClients}} }
 
 const fleetSize = 5 // clients of each kind
@@ -25,7 +24,7 @@ func busyPause() time.Duration {
 
 func idlePause() time.Duration { return 2*time.Second + rand.N(10*time.Second) }
 
-// fleetClient asks, pauses and tries nothing twice.
+// fleetClient alternates requests and pauses, without retries.
 type fleetClient struct {
 	requests int
 	errs     []string

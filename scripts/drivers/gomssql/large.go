@@ -20,8 +20,8 @@ func largeCases() []testCase {
 	}
 }
 
-// numbers selects the integers 0..19999 out of four digits tables, which every
-// lookalike can do, unlike recursive queries or system tables.
+// numbers selects the integers 0..19999 from tables of digits. Unlike recursive queries or system
+// tables, that works on every compatible server.
 const numbers = `SELECT a.d + 10 * b.d + 100 * c.d + 1000 * e.d + 10000 * f.d AS n, N'row é😀 some text to fill packets' AS s
 FROM (SELECT 0 AS d UNION ALL SELECT 1 UNION ALL SELECT 2 UNION ALL SELECT 3 UNION ALL SELECT 4 UNION ALL SELECT 5 UNION ALL SELECT 6 UNION ALL SELECT 7 UNION ALL SELECT 8 UNION ALL SELECT 9) AS a
 CROSS JOIN (SELECT 0 AS d UNION ALL SELECT 1 UNION ALL SELECT 2 UNION ALL SELECT 3 UNION ALL SELECT 4 UNION ALL SELECT 5 UNION ALL SELECT 6 UNION ALL SELECT 7 UNION ALL SELECT 8 UNION ALL SELECT 9) AS b

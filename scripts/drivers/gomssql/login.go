@@ -73,8 +73,7 @@ func refusedLogin(ctx context.Context, dsn string) (string, error) {
 	return describeError(err), nil
 }
 
-// wrongAfterGood guards against a warm connection answering for a password
-// that was never checked.
+// wrongAfterGood checks that a pooled connection is not reused for an unverified password.
 func wrongAfterGood(ctx context.Context, e endpoint) (string, error) {
 	if _, err := loginAndAsk(ctx, e.dsn(nil)); err != nil {
 		return "", err

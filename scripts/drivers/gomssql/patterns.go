@@ -10,9 +10,9 @@ import (
 	mssql "github.com/microsoft/go-mssqldb"
 )
 
-// patternCases are what applications do most, over the driver's pool as it
-// comes, each by a client of its own; see ../README.md. The results say that
-// all was done; what matters is what a node between has to say of it.
+// patternCases run common application patterns on the driver's default pool, each with its own
+// client; see ../README.md. The results only confirm completion: the node's metrics are what
+// matters.
 func patternCases() []testCase {
 	table := prefix + "_pattern"
 	pattern := func(name string, needs []string, turn func(ctx context.Context, db *sql.DB, i int) error) testCase {
@@ -102,7 +102,7 @@ func ask(ctx context.Context, d doer, text string, args ...any) error {
 	return d.QueryRowContext(ctx, text, args...).Scan(&n)
 }
 
-// overPattern has the turns of a pattern run, each of which adds a row.
+// overPattern runs the iterations of a pattern, each of which adds a row.
 func overPattern(ctx context.Context, e endpoint, table string, turn func(ctx context.Context, db *sql.DB, i int) error) (text string, err error) {
 	turns, err := strconv.Atoi(envOr("TDS_PATTERN_TURNS", "20"))
 	if err != nil {

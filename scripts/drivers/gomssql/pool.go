@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// stateLeak is a piece of session state: what sets it, and a question whose
-// answer in a new session shows whether it is still there.
+// stateLeak is a piece of session state: a statement that sets it, and a query that detects it in a
+// new session.
 type stateLeak struct {
 	name  string
 	needs []string
@@ -19,7 +19,7 @@ type stateLeak struct {
 	clean []string
 }
 
-// stateLeaks is the list that both ways of giving a session back are tried with.
+// stateLeaks lists the state that both the pool/ and the reconnect/ cases test.
 func stateLeaks(e endpoint) []stateLeak {
 	table := prefix + "_locked"
 	return []stateLeak{
@@ -47,16 +47,16 @@ func stateLeaks(e endpoint) []stateLeak {
 		{name: "language", needs: []string{"language"}, set: []string{"SET LANGUAGE German"}, ask: "SELECT @@LANGUAGE AS v"},
 		{
 			name: "app-lock", needs: []string{"applock"}, set: []string{"EXEC sp_getapplock @Resource = '" + prefix + "', @LockMode = 'Exclusive', @LockOwner = 'Session'"},
-			// 0 is at once, 1 after a wait for the other session to end: both are right.
+			// 0 means granted immediately, and 1 after waiting for the other session. Both are correct.
 			ask: "DECLARE @r int EXEC @r = sp_getapplock @Resource = '" + prefix + "', @LockMode = 'Exclusive', @LockOwner = 'Session', @LockTimeout = 10000 SELECT CASE WHEN @r >= 0 THEN 1 ELSE 0 END AS r EXEC sp_releaseapplock @Resource = '" + prefix + "', @LockOwner = 'Session'",
 		},
 		{name: "error-state", set: []string{"SELECT 1/0"}, ask: "SELECT @@ERROR AS v"},
 	}
 }
 
-// poolCases set state on a session, give it back, and look from the next one:
-// pool/ with the driver's own pool, which asks for a reset; reconnect/ with a
-// closed connection and a new one, which may meet the same backend session.
+// poolCases set session state, release the session, and check the next one. pool/ uses the driver's
+// pool, which requests a reset. reconnect/ opens a new connection, which may get the same server
+// session.
 func poolCases(e endpoint) []testCase {
 	var cases []testCase
 	for _, s := range stateLeaks(e) {
@@ -84,7 +84,7 @@ func leakTest(ctx context.Context, e endpoint, s stateLeak, pooled bool) (string
 	defer db.Close() //nolint:errcheck // nothing is pending
 	db.SetMaxOpenConns(1)
 	if !pooled {
-		db.SetMaxIdleConns(-1) // every give-back closes
+		db.SetMaxIdleConns(-1) // every release closes the connection
 	}
 	if err := onConn(ctx, db, func(c *sql.Conn) error {
 		for _, q := range s.set {
@@ -161,7 +161,7 @@ func leakedHandle(ctx context.Context, e endpoint) (string, error) {
 	})
 }
 
-// leakedUser alternates two logins and wants each to be itself.
+// leakedUser alternates two logins, and checks that each runs as its own user.
 func leakedUser(ctx context.Context, e endpoint) (string, error) {
 	if e.user2 == "" {
 		return "", skipError{"TDS_USER2 is not set"}

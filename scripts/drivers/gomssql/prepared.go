@@ -103,7 +103,7 @@ func explicitHandle(ctx context.Context, e endpoint) (string, error) {
 		if errorNumber(err) == 0 {
 			return out + "no server error for a freed handle", err
 		}
-		// The text names the handle, whose value is the server's business.
+		// Omit the message, which contains a server-specific handle value.
 		return fmt.Sprintf("%sfreed: error %d", out, errorNumber(err)), nil
 	})
 }

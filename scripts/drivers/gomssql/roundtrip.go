@@ -13,7 +13,7 @@ import (
 // tenMegabytes is the size in bytes of the largest values.
 const tenMegabytes = 10 << 20
 
-// roundTripCases send a value as a parameter and want it back unchanged.
+// roundTripCases send a value as a parameter, and check that it returns unchanged.
 func roundTripCases() []testCase {
 	zone := time.FixedZone("", -(11*3600 + 30*60))
 	value := func(name, as string, v any, needs ...string) testCase {

@@ -38,7 +38,7 @@ func runCases(w io.Writer, e endpoint, cases []testCase, wanted func(string) boo
 			failed++
 		}
 		if _, err := fmt.Fprintf(w, "%s\t%s\n", c.name, result); err != nil {
-			return failed + 1 // a result that nobody gets is not a result
+			return failed + 1 // an unwritten result counts as a failure
 		}
 	}
 	return failed

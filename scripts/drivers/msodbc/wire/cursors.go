@@ -12,12 +12,12 @@ const (
 	scrollDynamic    = 0x2
 	scrollStatic     = 0x8
 	withParameters   = 0x1000
-	readOnly         = 0x2001 // what is not a query may run without a cursor
+	readOnly         = 0x2001 // statements other than queries may run without a cursor
 	optimistic       = 0x2004
 	fetchNext        = 0x2
 	fetchLast        = 0x8
 	refreshPositions = 0x28 // sp_cursor, for SQLGetData
-	noMetadata       = 0x2  // option of an RPC; the columns are those of the opening
+	noMetadata       = 0x2  // RPC option; the columns are known from the open call
 )
 
 func cursorCases() []testCase {
@@ -35,8 +35,8 @@ func cursorCases() []testCase {
 	}
 }
 
-// opening opens a cursor and returns its handle and how to open it once more, nil
-// if it is not prepared.
+// opening opens a cursor. It returns the handle and, if the cursor is prepared, a function that
+// reopens it.
 type opening func(s *session, scroll, concurrency int32) (cursor int32, again func() (int32, error), err error)
 
 const cursorText = "SELECT a FROM #c WHERE a > @P1 ORDER BY a"

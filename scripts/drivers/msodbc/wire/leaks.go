@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// leakCases look in one session for what another has left behind.
+// leakCases check that a session sees no state from another.
 func leakCases() []testCase {
 	batch := func(text string) func(s *session) (string, error) {
 		return func(s *session) (string, error) { return s.batch(text) }

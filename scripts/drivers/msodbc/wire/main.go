@@ -1,6 +1,6 @@
-// Command wire sends what Microsoft's ODBC driver sends, where the driver itself
-// cannot run: its licence has to be accepted. It prints a line for each case, as
-// the driver suites do; ../../README.md describes them and the TDS_* variables.
+// Command wire imitates the requests of Microsoft's ODBC driver, for use where its license has not
+// been accepted. It prints a line for each case, as the driver suites do; ../../README.md describes
+// them and the TDS_* variables.
 package main
 
 import (

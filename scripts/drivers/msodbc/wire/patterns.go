@@ -12,7 +12,7 @@ import (
 
 const table = "drv_wire_pattern"
 
-// patternCases are what applications do most; see ../../README.md.
+// patternCases run common application patterns; see ../../README.md.
 func patternCases() []testCase {
 	var cases []testCase
 	for _, client := range []struct {
@@ -34,7 +34,7 @@ func patternCases() []testCase {
 	return cases
 }
 
-// all runs batches; the last error stays.
+// all runs batches until one fails.
 func (s *session) all(batches ...string) (err error) {
 	for _, text := range batches {
 		if _, err = s.batch(text); err != nil {
@@ -44,7 +44,7 @@ func (s *session) all(batches ...string) (err error) {
 	return nil
 }
 
-// done ends the turn of a client that commits.
+// done commits, unless autocommit is on.
 func (s *session) done() error {
 	if s.autocommit {
 		return nil
@@ -53,9 +53,8 @@ func (s *session) done() error {
 	return err
 }
 
-// statement is a cursor of pyodbc, which binds the parameters each time. The
-// driver then prepares the text again with each run, and has the handle before
-// dropped by the same request.
+// statement imitates a pyodbc cursor, which rebinds its parameters each time. The driver then
+// prepares the text for each execution, and releases the previous handle in the same request.
 type statement struct {
 	*session
 	handle int32
@@ -129,7 +128,7 @@ func temporary(s *session, i int32) error {
 		"INSERT INTO "+table+" (id, s) SELECT id, N'row' FROM #pattern", "DROP TABLE #pattern")
 }
 
-// over has the turns of a pattern run, each of which adds a row.
+// over runs the iterations of a pattern, each of which adds a row.
 func over(s *session, turn func(s *session, i int32) error) (string, error) {
 	turns := 20
 	if v, err := strconv.Atoi(os.Getenv("TDS_PATTERN_TURNS")); err == nil {

@@ -57,8 +57,8 @@ func transactions() (string, error) {
 	})
 }
 
-// idle has many clients connected that did something and committed it. With
-// fewer connections than clients they get on only if none of them holds one.
+// idle keeps many clients connected after they have committed. With fewer connections than clients,
+// that succeeds only if none keeps a connection.
 func idle() (string, error) {
 	n := 20
 	if v, err := strconv.Atoi(os.Getenv("TDS_IDLE_CLIENTS")); err == nil {
@@ -96,7 +96,7 @@ func prepared(s *session) (string, error) {
 		func() (string, error) { return s.call(tds.ProcExecute, 0, in(s.handle), in(4)) },
 		func() (string, error) { return s.call(tds.ProcExecute, 0, in(s.handle), in(5)) },
 		func() (string, error) { return s.call(tds.ProcUnprepare, 0, in(s.handle)) },
-		func() (string, error) { // refused by the number that the client knows
+		func() (string, error) { // the error must name the client's handle
 			said, err := s.call(tds.ProcExecute, 0, in(s.handle), in(6))
 			if want := fmt.Sprintf("message(8179,class 16,%q)", fmt.Sprintf("Could not find prepared statement with handle %d.", s.handle)); err == nil && !strings.HasPrefix(said, want) {
 				err = fmt.Errorf("%s instead of %s", said, want)
@@ -119,7 +119,7 @@ func procedure(s *session) (string, error) {
 		func() (string, error) { return s.batch("DROP PROCEDURE drv_wire_proc") })
 }
 
-// unfinished breaks off a request whose data the application was to supply.
+// unfinished aborts a request whose data the application has yet to supply.
 func unfinished(s *session) (string, error) {
 	b := tds.SQLBatch{Text: "SELECT 1 AS one --" + strings.Repeat(" ", 4*tds.DefaultPacketSize)}.Append(nil, s.Version)
 	m := tds.AppendMessage(nil, tds.PacketSQLBatch, 0, 0, tds.DefaultPacketSize, b)

@@ -82,8 +82,8 @@ func (s *session) manage(t tds.TransMgr) (string, error) {
 	return s.answer()
 }
 
-// end commits or rolls back, and begins the next transaction in the same message.
-// The driver keeps to itself what ends a transaction without a statement.
+// end commits or rolls back, and begins the next transaction in the same message. Like the driver,
+// it sends nothing for an empty transaction.
 func (s *session) end(how tds.TransMgrType) (string, error) {
 	if !s.worked {
 		return "", nil
@@ -218,7 +218,7 @@ func (s *session) output(b []byte) (text string, rest []byte, err error) {
 		n = int32(binary.LittleEndian.Uint32(v.Value[1:]))
 	}
 	s.outputs = append(s.outputs, n)
-	if v.Ordinal == 0 { // a handle, whose number says nothing
+	if v.Ordinal == 0 { // a handle, whose value is arbitrary
 		s.handle = n
 		return "handle", b[size:], nil
 	}
