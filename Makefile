@@ -168,7 +168,7 @@ leak: ## compare a million pooled responses with those of a private connection
 	scripts/leak/run.sh
 
 day: ## compare responses during DAYS schedules of restores, migrations and restarts, starting at SEED
-	$(GO) test -count=1 -timeout 0 -parallel 8 -run '^TestOrdinaryDay$$' -v ./cmd/node/internal/leak -day.seeds=$(DAYS) -day.seed=$(or $(SEED),1) $(DAYFLAGS)
+	$(GO) test -count=1 -timeout 0 -parallel 16 -run '^TestOrdinaryDay$$' -v ./cmd/node/internal/leak -day.seeds=$(DAYS) -day.seed=$(or $(SEED),1) $(DAYFLAGS)
 
 chaos: ## run SCHEDULES random schedules, DURATION each and PARALLEL at a time, of faults against real processes
 	scripts/chaos/run.sh --schedules $(SCHEDULES) --duration $(DURATION) --parallel $(PARALLEL)
