@@ -127,6 +127,21 @@ function reset(connection) {
   return new Promise((resolve, reject) => { connection.reset((error) => (error ? reject(error) : resolve())); });
 }
 
+// awaitLockRelease waits until the server has ended the previous session, which a disconnect
+// does not wait for. It fails if this session has inherited the lock, or another one keeps it.
+async function awaitLockRelease(connection, resource) {
+  const sql = `SELECT APPLOCK_MODE('public', ${resource}, 'Session'), APPLOCK_TEST('public', ${resource}, 'Exclusive', 'Session')`;
+  for (let attempt = 0; attempt < 200; attempt++) {
+    const { rows, error } = await execute(connection, sql, []);
+    if (error) throw error;
+    const [mode, free] = rows[0];
+    if (mode !== 'NoLock') throw new Error(`the new session holds the lock: ${mode}`);
+    if (free) return;
+    await new Promise((resolve) => { setTimeout(resolve, 10); });
+  }
+  throw new Error('the lock outlived its client');
+}
+
 // leakCases set state, give the session back and look from the next one:
 // pool/ by the driver's reset, reconnect/ by a new connection.
 function leakCases(leak) {
@@ -135,8 +150,7 @@ function leakCases(leak) {
     for (const sql of leak.clean ?? []) {
       await batch(connection, sql);
     }
-    // sp_getapplock returns 1 instead of 0 if the server has not yet noticed the last disconnect.
-    return leak.name === 'app-lock' ? text.replace(/^status\(1\)/, 'status(0)') : text;
+    return text;
   };
   const set = async (connection) => {
     for (const sql of leak.set) {
@@ -164,7 +178,10 @@ function leakCases(leak) {
       needs: leak.needs,
       run: async (endpoint) => {
         await withConnection(endpoint, {}, set);
-        return withConnection(endpoint, {}, look);
+        return withConnection(endpoint, {}, async (connection) => {
+          if (leak.name === 'app-lock') await awaitLockRelease(connection, leak.ask.match(/@Resource = ('[^']*')/)[1]);
+          return look(connection);
+        });
       },
     },
   ];
