@@ -18,7 +18,7 @@ type emulator struct {
 }
 
 func newEmulator(t *testing.T, batches ...string) *emulator {
-	engine, err := tsql.New(tsql.Options{Databases: []string{"db", "other"}})
+	engine, err := tsql.New(tsql.Options{Databases: []string{"db", "other"}, SchemaLocks: true})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,7 @@
 package storedcode
 
 import (
-	"strings"
+	"slices"
 	"testing"
 	"time"
 
@@ -121,17 +121,20 @@ func TestUnreadableCodeIsReadAfterARepair(t *testing.T) {
 	}
 }
 
-func TestCheckNeedsNoDefinitions(t *testing.T) {
-	e := newEmulator(t, "CREATE TABLE audit (host sysname DEFAULT HOST_NAME())", "CREATE TABLE plain (a int)")
+func TestLockedDefaultAffectsOnlyItsTable(t *testing.T) {
+	e := newEmulator(t, "CREATE TABLE audit (host sysname DEFAULT HOST_NAME(), n int DEFAULT 0)", "CREATE TABLE plain (a int)",
+		"CREATE TABLE locked (a int)", "BEGIN TRAN", "ALTER TABLE locked ADD CONSTRAINT zero DEFAULT 0 FOR a")
 	ask := e.asker(false)
-	d, err := check(func(q request) ([]string, error) {
-		if strings.Contains(q.text, ".definition") || strings.Contains(q.text, "default_constraints") {
-			return nil, serverError(errorLockTimeout)
-		}
-		return ask(q)
-	}, "db", nil, true)
+	if _, err := ask(stampQuery("db", exactTables)); !hasNumber(err, errorLockTimeout) {
+		t.Fatalf("reading all defaults: %v", err)
+	}
+	d, err := check(ask, "db", nil, true)
 	if err != nil || !d.names.Has(utf16Of("audit")) || d.names.Has(utf16Of("plain")) {
 		t.Errorf("%+v, %v", d, err)
+	}
+	found, err := trial{"db", ask}.lookUp("db", newLookup(statement.Reference{Triggers: true, Name: "audit"}, ""))
+	if err != nil || len(slices.DeleteFunc(found[0], plainDefault)) != 1 {
+		t.Errorf("%v, %v", found, err)
 	}
 }
 

@@ -77,6 +77,11 @@ var sessionDefault = sync.OnceValue(func() string {
 	return "(" + strings.Join(conditions, " OR ") + ")"
 })
 
+// plainDefault reports whether a definition is a column default for which sessionDefault is false.
+func plainDefault(d definition) bool {
+	return d.kind == "D" && !slices.ContainsFunc(backendWords(), func(w string) bool { return strings.Contains(strings.ToLower(d.text), w) })
+}
+
 func bracket(s string) string { return "[" + strings.ReplaceAll(s, "]", "]]") + "]" }
 
 func escape(s string) string { return strings.ReplaceAll(s, "'", "''") }
@@ -319,7 +324,7 @@ func (q definitionSelects) writes() []string {
 			" WHERE " + cascading + where,
 		"SELECT CONCAT(N'D 1', d.name" + binary + indexes + ", NCHAR(1), k.definition" + binary + ") FROM " + sys + "default_constraints k" +
 			" JOIN " + sys + "objects p ON p.object_id = k.parent_object_id JOIN " + sys + "schemas d ON d.schema_id = p.schema_id" +
-			" WHERE " + sessionDefault() + where,
+			" WHERE 1 = 1" + where, // a condition on the text could meet the lock of another table's default
 	}
 }
 

@@ -212,6 +212,7 @@ func (g *reading) fetch(batch []*node) error {
 		return ErrPermission
 	}
 	for i, n := range batch {
+		found[i] = slices.DeleteFunc(found[i], plainDefault)
 		if n.optional && slices.ContainsFunc(found[i], func(d definition) bool { return !d.shown }) {
 			found[i] = nil // it is reported when a client calls it
 		}
