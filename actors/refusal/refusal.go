@@ -62,7 +62,7 @@ const (
 
 	WrongHostName   Cause = 50038 // a request calls HOST_NAME(), APP_NAME() or HOST_ID() on a shared backend that it cannot leave
 	NodeUnavailable Cause = 50039 // the node cannot serve, and proxy.keep_port_open is set
-	CodeUnread      Cause = 50040 // it is still unknown whether stored code has left state on a released backend
+	CodeUnread      Cause = 50040 // the request has waited too long for stored code that it may not run unread
 
 	CredentialRejected Cause = 50041 // a ticket or an access token is not acceptable
 	CredentialExpired  Cause = 50042 // a ticket or an access token has expired
@@ -178,7 +178,7 @@ func (c Cause) Describe() Info {
 	case NodeUnavailable:
 		return Info{"node_unavailable", 20, unavailable, "this node cannot serve clients; connect to another node or retry later", true}
 	case CodeUnread:
-		return Info{"code_unread", 16, serviceBusy, "the request was not run, because a procedure or trigger that this client ran earlier has not been read yet, and may have left session state", false}
+		return Info{"code_unread", 16, serviceBusy, "the request was not run, because the procedures or triggers of its database could not be read within queue_timeout, and no more connections may be held for unread code", false}
 	case CredentialRejected:
 		return Info{"credential_rejected", 14, 0, "login failed, because the ticket or access token was rejected", true}
 	case CredentialUnusable:

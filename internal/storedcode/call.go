@@ -60,6 +60,9 @@ func (k *Client) Ran(v *statement.Verdict) (calls []Call) {
 // Summary returns what is known of a call's code now, or nil. hidden means that a later summary may
 // know more.
 func (k *Client) Summary(c Call) (m *statement.Module, hidden bool) {
+	if c.Ref.Database == "" && c.view.gone() && c.view.current.Load().usableAt(c.event) { // it was open when the code ran, so the code is not just missing
+		return statement.Unreadable(c.Ref.Name + " ran before its database became unavailable"), true
+	}
 	return c.view.summary(c.Ref.Triggers, objectName(c.Ref), c.event)
 }
 

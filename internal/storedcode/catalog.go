@@ -29,6 +29,7 @@ type catalog struct {
 	covered   atomic.Uint64         // the last event before the latest successful check began
 	expired   atomic.Bool           // routine checks had stopped, and none has been attempted since
 	overdue   atomic.Bool           // the same, but so recently that requests which cannot wait use the entries
+	searchDue atomic.Bool           // the code has changed since the last successful search began
 	searching atomic.Bool           // requests wait for the search
 	used      atomic.Bool           // since the last routine check; never set on an evicted catalog
 
@@ -41,7 +42,6 @@ type catalog struct {
 	recheck    time.Time            // when provisional entries expire; zero: there are none
 	assuming   bool                 // expireAssumptions has a timer running
 	found      findings             // of the last successful search
-	searchDue  bool                 // the code has changed since that search began
 	prefetch   prefetchState        // of popular names, since the code last changed
 	slowSearch bool                 // the last search took too long for requests to wait for the next
 
@@ -265,8 +265,7 @@ func (c *catalog) store(version uint64, nodes []*node, now time.Time) {
 }
 
 // searchedAt reports whether the names have all login values that the code used at an event. Otherwise
-// a request needs a connection with its client's own values. Most requests call it.
+// a request needs a connection with its client's own values.
 func (c *catalog) searchedAt(event uint64) bool {
-	defer c.lib.lock()()
-	return c.usableAt(event) && !c.searchDue
+	return c.usableAt(event) && !c.searchDue.Load()
 }

@@ -1,9 +1,12 @@
 package storedcode
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // holders are the clients that keep a connection until some code is read, and the workers that wait
@@ -19,8 +22,9 @@ type holders struct {
 // holder is one such client. holders.mu guards it.
 type holder struct {
 	view      *View
-	databases []string        // that contain its code
-	unread    bool            // false if all of that code is hidden, which may never change
+	databases []string // that contain its code
+	unread    bool     // false if all of that code is hidden, which may never change
+	since     time.Time
 	awaits    <-chan struct{} // the attempt to read it
 	wake      func()          // nil until its request has run
 }
@@ -29,7 +33,7 @@ type holder struct {
 func (h *holders) set(k *Client, to holder) {
 	switch {
 	case k.holder == nil:
-		k.holder = new(holder)
+		k.holder = &holder{since: time.Now()}
 		h.all = append(h.all, k.holder)
 	case k.holder.unread:
 		h.unread.Add(-1)
@@ -37,6 +41,7 @@ func (h *holders) set(k *Client, to holder) {
 	if to.unread {
 		h.unread.Add(1)
 	}
+	to.since = k.holder.since
 	*k.holder = to
 }
 
@@ -72,6 +77,7 @@ type Pressure struct {
 	Pool     int // connections
 	Holds    int // such clients
 	Database int // those of them that use the caller's database
+	Backlog  int // lookups that wait for a worker
 }
 
 // Admit asks a rule whether a request may run. If it may and has unread code, its client counts as
@@ -80,10 +86,11 @@ func (k *Client) Admit(unread bool, rule func(unread bool, p Pressure) bool) boo
 	if k.view == nil || k.holder != nil || !unread && k.view.lib.holders.unread.Load() == 0 {
 		return true
 	}
+	defer k.view.lib.lock()()
 	h := &k.view.lib.holders
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	p := Pressure{Holds: int(h.unread.Load())}
+	p := Pressure{Holds: int(h.unread.Load()), Backlog: k.view.lib.scheduler.quick[requested].Len()}
 	p.Pool, _ = k.view.lib.pool()
 	for _, o := range h.all {
 		if o.unread && o.view.place.Database == k.view.place.Database {
@@ -136,4 +143,26 @@ func (k *Client) Unfollow() {
 func (l *Library) Exhausted() bool {
 	size, _ := l.pool()
 	return int(l.holders.unread.Load()) >= max(size, 1)
+}
+
+// Stuck explains why clients cannot release their connections, if their code could not be read for
+// some time. Otherwise it returns "".
+func (l *Library) Stuck() string {
+	defer l.lock()()
+	h := &l.holders
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, member := range h.all {
+		if !member.unread || time.Since(member.since) < queryTimeout {
+			continue
+		}
+		for _, database := range member.databases {
+			for _, c := range l.affected[strings.ToLower(database)] {
+				if p := c.problem; p != nil {
+					return fmt.Sprintf("connections held for unread stored code: %d; database %q cannot be read (%s): %.200s", h.unread.Load(), p.Database, p.Cause(), p.Err)
+				}
+			}
+		}
+	}
+	return ""
 }

@@ -158,7 +158,7 @@ func TestAdmissionCountsHoldsByDatabase(t *testing.T) {
 				return p.Database < 2
 			})
 		}
-		r.equal("pressure", seen, "[{8 0 0} {8 1 0} {8 2 1} {8 3 2} {8 3 1}]")
+		r.equal("pressure", seen, "[{8 0 0 0} {8 1 0 0} {8 2 1 0} {8 3 2 0} {8 3 1 0}]")
 	})
 }
 

@@ -102,10 +102,10 @@ func (c *catalog) conclude(problem *Problem, err error, partial bool) (search bo
 		c.problem = &Problem{Database: c.key.Database, Err: err, At: time.Now()}
 	case partial && own != nil && own.status == readable && !own.permitted:
 		c.problem = &Problem{Database: c.key.Database, User: c.key.User, Err: ErrPermission, At: time.Now()}
-	case !c.searchDue || c.search.failures == 0:
+	case !c.searchDue.Load() || c.search.failures == 0:
 		c.problem = nil
 	}
-	return !c.evicted && c.searchDue && (err == nil || c.searching.Load())
+	return !c.evicted && c.searchDue.Load() && (err == nil || c.searching.Load())
 }
 
 // source is a catalog with the reader that fills it during one attempt.
@@ -190,10 +190,12 @@ func (s source) refresh(needed bool) error {
 	switch {
 	case changed:
 		c.databases = after
-		if c.searchDue, c.prefetch = own.status == readable, prefetchWithLookups; c.searchDue {
+		c.searchDue.Store(own.status == readable)
+		c.prefetch = prefetchWithLookups
+		if own.status == readable {
 			c.prefetch = prefetchDue
 		}
-		c.searching.Store(c.searchDue && !c.slowSearch)
+		c.searching.Store(c.searchDue.Load() && !c.slowSearch)
 		c.publish()
 		c.clear(func(e *entry) bool {
 			d := after[databaseOfKey(e.key)]

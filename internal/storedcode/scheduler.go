@@ -74,6 +74,17 @@ type scheduler struct {
 // two if that leaves one for clients.
 func maxWorkers(poolSize int) int { return max(poolSize/4, min(2, poolSize-1), 1) }
 
+// tasksPerWorker is the backlog that justifies a worker beyond maxWorkers.
+const tasksPerWorker = 16
+
+// workerLimit is maxWorkers, unless a cold node has a backlog. Its clients then wait without
+// connections, so workers may use the idle ones, up to three quarters of the pool. The lock is held.
+func (l *Library) workerLimit() (workers, poolSize int) {
+	s := &l.scheduler
+	size, inUse := l.pool()
+	return max(maxWorkers(size), min(s.queued()/tasksPerWorker, s.workers+size-inUse-size/16-1, size*3/4)), size
+}
+
 // submit has a task run, unless it is backing off. The lock is held.
 func (l *Library) submit(t *task, p priority) progress {
 	now := time.Now()
@@ -89,7 +100,7 @@ func (l *Library) submit(t *task, p priority) progress {
 	}
 	s := &l.scheduler
 	s.enqueue(t)
-	if size, _ := l.pool(); s.workers < s.allowed(size) && s.workers-s.busy < s.runnable(maxWorkers(size)) {
+	if workers, size := l.workerLimit(); s.workers < s.allowed(workers, size) && s.workers-s.busy < s.runnable(workers) {
 		s.workers++
 		l.work.start((&worker{lib: l}).run)
 	}
@@ -118,8 +129,8 @@ func (s *scheduler) dequeue(t *task) {
 }
 
 // allowed returns how many workers may run. Lookups never queue behind a slow task.
-func (s *scheduler) allowed(poolSize int) int {
-	return max(maxWorkers(poolSize), min(s.slowWorkers+1, poolSize))
+func (s *scheduler) allowed(workers, poolSize int) int {
+	return max(workers, min(s.slowWorkers+1, poolSize))
 }
 
 func (s *scheduler) slowRoom(workers int) int { return max(max(workers/2, 1)-s.slowWorkers, 0) }
@@ -141,15 +152,15 @@ func (s *scheduler) queued() (n int) {
 	return n
 }
 
-// next starts the next task for a worker, given the size of the pool. It returns nil if the
-// worker must exit. With several workers, one serves the slow lane first, so that it always advances.
-func (s *scheduler) next(poolSize int) (t *task, slow bool) {
-	if s.workers > s.allowed(poolSize) || s.runnable(maxWorkers(poolSize)) == 0 {
+// next starts the next task for a worker, given the results of workerLimit. It returns nil if the
+// worker must exit. With several workers, a third serve the slow lane first, so that it keeps up.
+func (s *scheduler) next(workers, poolSize int) (t *task, slow bool) {
+	if s.workers > s.allowed(workers, poolSize) || s.runnable(workers) == 0 {
 		s.workers--
 		return nil, false
 	}
 	lanes, lane := s.lanes(), &s.slow
-	if s.slow.Len() == 0 || s.slowWorkers > 0 || s.workers == 1 {
+	if s.slow.Len() == 0 || s.slowWorkers >= max(workers/3, 1) || s.workers == 1 {
 		lane = lanes[slices.IndexFunc(lanes[:], func(l *list.List) bool { return l.Len() > 0 })]
 	}
 	t, slow = lane.Front().Value.(*task), lane == &s.slow

@@ -41,7 +41,7 @@ func TestKnownCodeCostsNothing(t *testing.T) {
 }
 
 func TestDatabasesAreReadInParallel(t *testing.T) {
-	for size, workers := range map[int]int{2: 1, 3: 2, 8: 2, 40: 10} { // a pool of one also reads in advance
+	for size, workers := range map[int]int{2: 1, 3: 2, 8: 2, 40: 10} {
 		simulate(t, func(r *rig) {
 			r.lib.Pool = func() (int, int) { return size, 0 }
 			r.set(faults{takes: always(10 * ms)})
@@ -54,6 +54,22 @@ func TestDatabasesAreReadInParallel(t *testing.T) {
 			pass(time.Until(searched))
 			r.equal("queries", r.count(""), 90)
 			r.equal("connections at most and now", []int{r.peak, r.open}, []int{workers, 0})
+		})
+	}
+}
+
+func TestBacklogUsesIdleConnections(t *testing.T) {
+	for inUse, workers := range map[int]int{0: 12, 16: 4} {
+		simulate(t, func(r *rig) {
+			r.lib.Pool = func() (int, int) { return 16, inUse }
+			r.set(faults{takes: always(10 * ms)})
+			for _, name := range r.tenants("t", 300, proc("p", "RETURN")) {
+				k := r.app(name)
+				k.Begin(r.lib, k.place, k.login)
+				k.Request(k.judge("EXEC p"), false)
+			}
+			pass(100 * ms)
+			r.locked(func() { r.equal("connections at most", r.peak, workers) })
 		})
 	}
 }

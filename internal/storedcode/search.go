@@ -94,7 +94,7 @@ func (f *findings) take(rows []string, names *statement.Names) map[string]statem
 
 // startSearch submits the search if it is due. The lock is held.
 func (c *catalog) startSearch() {
-	if !c.searchDue || c.lib.submit(&c.search, routine).done == nil {
+	if !c.searchDue.Load() || c.lib.submit(&c.search, routine).done == nil {
 		c.searching.Store(false)
 	}
 }
@@ -105,7 +105,7 @@ type searchJob catalog
 func (j *searchJob) run(ctx context.Context, w *worker) error {
 	c := (*catalog)(j)
 	unlock := c.lib.lock()
-	own, due := c.databases[""], c.searchDue
+	own, due := c.databases[""], c.searchDue.Load()
 	if c.search.slow {
 		w.timeout = searchTimeout
 	}
@@ -142,7 +142,9 @@ func (j *searchJob) run(ctx context.Context, w *worker) error {
 	if !read || c.evicted {
 		return err
 	}
-	c.searchDue = c.searchDue && !current
+	if current {
+		defer c.searchDue.Store(false) // after the findings are published
+	}
 	if differs := !maps.Equal(found.uses, c.found.uses); differs || found.login != c.found.login {
 		c.found = found
 		if c.publish(); differs { // summaries depend on them

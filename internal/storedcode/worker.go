@@ -63,8 +63,8 @@ func (w *worker) run(ctx context.Context) {
 	l := w.lib
 	unlock := l.lock()
 	for {
-		size, _ := l.pool()
-		t, slow := l.scheduler.next(size)
+		workers, size := l.workerLimit()
+		t, slow := l.scheduler.next(workers, size)
 		if t == nil {
 			unlock()
 			return
@@ -77,7 +77,7 @@ func (w *worker) run(ctx context.Context) {
 		err := t.job.run(ctx, w)
 		unlock = l.lock()
 		// The last task's clients can have its connection, if it is released before they wake.
-		if w.then == nil && !t.again && l.scheduler.runnable(maxWorkers(size)) == 0 {
+		if w.then == nil && !t.again && l.scheduler.runnable(workers) == 0 {
 			unlock()
 			w.release()
 			unlock = l.lock()

@@ -42,6 +42,7 @@ type call struct {
 	failed  bool // it may have been interrupted by an error, or may not exist
 	changed bool // the client has changed code before or after it, so it may have been dropped
 	undone  bool // that change was rolled back, so the code that has run can no longer be read
+	dropped bool // the client has dropped a database since, which may have contained the code
 }
 
 // maxCalls bounds the list.
@@ -64,7 +65,8 @@ func (c *calls) ran(v *statement.Verdict, failed bool) (complete bool) {
 		}
 	}
 	for i := range c.list() {
-		c.list()[i].changed = c.list()[i].changed || v.Defines() || v.DropsDatabase() || c.code.UncommittedCode()
+		o := &c.list()[i]
+		o.changed, o.dropped = o.changed || v.Defines() || c.code.UncommittedCode(), o.dropped || v.DropsDatabase()
 	}
 	return complete
 }
@@ -101,6 +103,8 @@ type reading struct {
 func (c *calls) read(o call) reading {
 	m, hidden := c.code.Summary(o.Call)
 	switch {
+	case o.dropped && (m == nil || hidden || m.CallsMissing()):
+		m, hidden = statement.Unreadable(o.Ref.Name+" ran before its database was dropped"), false
 	case m == nil:
 	case o.changed && m.CallsMissing(), o.undone && (!o.Ref.Triggers || !m.Same(statement.Nothing())):
 		m, hidden = statement.Unreadable(ownCode), false

@@ -63,10 +63,11 @@ func (s *State) Plan(r Request) (n Needs) {
 // else a transaction, which may run some later. Otherwise the request waits before it runs.
 //
 // Such requests leave a quarter of the pool to lookups, and one database gets at most half of the
-// rest. Transactions wait only once their own database has most of the pool.
+// rest. A backlog of lookups needs those connections more, and would make the hold long.
+// Transactions wait only once their own database has most of the pool.
 func Admits(unread bool, p storedcode.Pressure) bool {
 	if unread {
-		return p.Holds+p.Database < max(p.Pool-max(p.Pool/4, 1), 1)
+		return p.Holds+p.Database+p.Backlog < max(p.Pool-max(p.Pool/4, 1), 1)
 	}
 	return p.Database <= p.Pool/2
 }

@@ -1,6 +1,6 @@
 // Package txpool serves a client in transaction pooling. The client has a backend (a server
 // connection, leased from the bucket) only during a request or a transaction, while a pin keeps its
-// session state there, or during a short hold after a request (hold.go). "The node" is Sluice itself.
+// session state there, or during a short hold after a request (idle.go). "The node" is Sluice itself.
 //
 // # Steps of a request
 //
@@ -9,7 +9,7 @@
 // disconnect or a dead backend can interrupt any step.
 //
 //  1. Analyze (analyze.go) predicts what the request does to its session. The node answers some
-//     requests itself, such as BEGIN (begin.go). For the others, needs.go decides which optional
+//     requests itself, such as BEGIN (begin.go). For the others, clientstate decides which optional
 //     mechanisms apply.
 //  2. Acquire (ActAcquire, type checkout, acquire.go) waits for pauses (gate.go) and for definitions
 //     of stored code (code.go). It then resumes the client's last backend, or asks the bucket for one.
@@ -19,7 +19,7 @@
 //  4. Relay (ActSend, relay.go) sends the request, and forwards the response except for its last
 //     packets.
 //  5. Conclude (ActConclude, type conclusion, conclude.go) records the resulting session state, and
-//     queries the server where that is uncertain (questions.go). txstate.Machine.Fate then decides
+//     queries the server where that is uncertain. txstate.Machine.Fate then decides
 //     whether the client keeps the backend.
 //  6. Release (release.go) returns the backend unless the client keeps it. Only then does finish
 //     (serve.go) send the client the last packets.
@@ -48,7 +48,8 @@
 // # State
 //
 // A Client is the state that lasts between requests, and a request is the state of one request. The
-// types of the steps exist only during their step. The server's session is a serversession.Session.
+// types of the steps exist only during their step. The server's session is a serversession.Session,
+// and what the client has left in it is a clientstate.State.
 //
 // A Client's fields belong to one goroutine at a time (owner.go), which therefore takes no lock.
 // Attentions, disconnects and timeouts reach a running request through control.go.

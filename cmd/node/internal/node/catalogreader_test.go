@@ -170,3 +170,39 @@ func tenantAfterATurn(t *testing.T, n *nodetest.Node, c *sql.Conn) int {
 	nodetest.One[int](t, n.Conn(t, "app1"), "SELECT 1")
 	return nodetest.One[int](t, c, "SELECT ISNULL(CAST(SESSION_CONTEXT(N'tenant') AS int), 0)")
 }
+
+// If only the bucket's login can read the code and no connection is left for it, the client keeps its
+// state, and the node says why.
+func TestHoldThatNoLookupCanEnd(t *testing.T) {
+	t.Parallel()
+	s := executeOnlyServer(t)
+	n := nodetest.Start(t, readerConfig(s, 1, nodetest.Password))
+	c := n.Conn(t, "app1")
+	executeAll(t, c, "BEGIN TRAN", "EXEC SetTenant 7", "COMMIT")
+	nodetest.Eventually(t, "the health check names the cause", func() bool {
+		_, h := n.Health(t)
+		return h.Status == "degraded" && strings.Contains(fmt.Sprint(h.Problems()), `unread stored code: 1; database "app1" cannot be read (connection)`)
+	})
+	n.ReloadWith(t, readerConfig(s, 2, nodetest.Password))
+	nodetest.Eventually(t, "the hold has ended", func() bool { return pinsOf(t, n) == "" })
+	if got := tenantAfterATurn(t, n, c); got != 7 {
+		t.Errorf("the client is tenant %d", got)
+	}
+}
+
+func TestPinEndsWhenItsCodeBecomesReadable(t *testing.T) {
+	t.Parallel()
+	s := executeOnlyServer(t)
+	n := nodetest.Start(t, readerConfig(s, 3, ""))
+	tenant, opener := n.Conn(t, "app1"), n.Conn(t, "app1")
+	executeAll(t, tenant, "EXEC SetTenant 7")
+	executeAll(t, opener, "EXEC opens")
+	if got := pinsOf(t, n); !strings.Contains(got, "unseen_code") {
+		t.Fatalf("pinned by %q", got)
+	}
+	n.ReloadWith(t, readerConfig(s, 3, nodetest.Password))
+	nodetest.Eventually(t, "only the open key pins", func() bool { return pinsOf(t, n) == "open_key" })
+	if got := tenantAfterATurn(t, n, tenant); got != 7 {
+		t.Errorf("the client is tenant %d", got)
+	}
+}

@@ -8,8 +8,6 @@ import (
 	"testing"
 	"time"
 
-	mssql "github.com/microsoft/go-mssqldb"
-
 	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/sandbox"
@@ -309,7 +307,7 @@ func TestIdentitiesMadeByTriggers(t *testing.T) {
 }
 
 // A pool of one has no connection for a lookup during a transaction or a long request.
-func TestPoolOfOneReadsCodeInAdvance(t *testing.T) {
+func TestPoolOfOneKeepsWhatUnreadCodeLeaves(t *testing.T) {
 	t.Parallel()
 	const enter = " AS EXEC sp_set_session_context N'tenant', 7"
 	for name, requests := range map[string][]string{
@@ -342,15 +340,11 @@ func TestUnreadCodeOfADroppedDatabase(t *testing.T) {
 	}
 }
 
-// With a single connection, a client cannot hold it for code that it runs unread in a transaction.
-// It is told if it has lost state, and loses none if the code is as it was before.
-func TestUnreadCodeWithoutAHold(t *testing.T) {
+// With a single connection, code that ran unread in a transaction is read on that connection.
+func TestUnreadCodeIsReadOnItsOwnConnection(t *testing.T) {
 	t.Parallel()
-	definitions := []string{"CREATE PROCEDURE quiet AS SELECT 1", "CREATE PROCEDURE enter AS EXEC sp_set_session_context N'tenant', 7"}
-	for i := range 200 { // too many to read in advance
-		definitions = append(definitions, fmt.Sprintf("CREATE PROCEDURE other%d AS RETURN", i))
-	}
-	n, _ := codeNode(t, 1, definitions...)
+	n, _ := codeNode(t, 1, "CREATE PROCEDURE quiet AS SELECT 1", "CREATE PROCEDURE enter AS EXEC sp_set_session_context N'tenant', 7",
+		"CREATE PROCEDURE third AS RETURN", "CREATE TABLE t (id int IDENTITY(40, 1), a int)")
 	inTransaction := func(text string) *sql.Conn {
 		c := n.Conn(t, "app1")
 		executeAll(t, c, "BEGIN TRAN", text, "COMMIT")
@@ -359,11 +353,14 @@ func TestUnreadCodeWithoutAHold(t *testing.T) {
 	if got := tenantAfterATurn(t, n, inTransaction("EXEC quiet")); got != 0 {
 		t.Errorf("after harmless code, the client is tenant %d", got)
 	}
-	err := execute(t, inTransaction("EXEC enter"), "SELECT 1")
-	if e, ok := errors.AsType[mssql.Error](err); !ok || !strings.Contains(e.Message, "enter could not be read in time") {
-		t.Errorf("after code that leaves state: %v", err)
+	if got := tenantAfterATurn(t, n, inTransaction("EXEC enter")); got != 7 {
+		t.Errorf("after code that leaves state, the client is tenant %d", got)
 	}
 	c := n.Conn(t, "app1")
+	executeAll(t, c, "SET NOCOUNT ON SET LOCK_TIMEOUT 7 BEGIN TRAN", "EXEC third COMMIT INSERT t VALUES (1), (2), (3)")
+	if got := nodetest.One[string](t, c, "SELECT CONCAT(@@ROWCOUNT, ' ', @@ERROR, ' ', SCOPE_IDENTITY(), ' ', @@LOCK_TIMEOUT)"); got != "3 0 42 7" {
+		t.Errorf("after the lookup, the session has %s", got)
+	}
 	executeAll(t, c, "BEGIN TRAN", "CREATE VIEW v AS SELECT 1 AS a", "EXEC enter", "COMMIT")
 	if got := tenantAfterATurn(t, n, c); got != 7 {
 		t.Errorf("after known code in a changed database, the client is tenant %d", got)

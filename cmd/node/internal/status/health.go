@@ -47,6 +47,8 @@ type BucketHealth struct {
 	Limit   int64  `json:"limit"`              // max_connections in this node's configuration
 	// LimitInForce is the limit that the fleet applies, if it differs from Limit.
 	LimitInForce int64 `json:"limit_in_force,omitempty"`
+	// UnreadCode says why clients keep connections for stored code that cannot be read.
+	UnreadCode string `json:"unread_code,omitempty"`
 }
 
 // Health returns the node's health, based on the latest backend logins. It opens no connection.
@@ -79,7 +81,7 @@ func (n *Node) Health() Health {
 		if limit := inForce[b.ID]; limit != one.Limit {
 			one.LimitInForce = limit
 		}
-		if one.Error != "" || one.MinIdle != "" {
+		if one.Error != "" || one.MinIdle != "" || one.UnreadCode != "" {
 			h.Status = "degraded"
 		}
 		h.Buckets = append(h.Buckets, one)
@@ -111,6 +113,9 @@ func (b Bucket) Health() BucketHealth {
 	}
 	if e := g.Refused.Load(); e != nil {
 		h.MinIdle = *e
+	}
+	if b.Code != nil {
+		h.UnreadCode = b.Code.Stuck()
 	}
 	if h.Off = b.Disabled.Load(); h.Off {
 		h.Status = "disabled"

@@ -35,6 +35,7 @@ func (h Health) Problems() (all []string) {
 	add("the record of moves cannot be saved: ", h.Moves.SaveError)
 	for _, b := range h.Buckets {
 		add("bucket "+b.ID+" cannot keep min_idle: ", b.MinIdle)
+		add("bucket "+b.ID+": ", b.UnreadCode)
 	}
 	return slices.Compact(all)
 }

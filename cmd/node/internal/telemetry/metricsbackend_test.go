@@ -135,6 +135,7 @@ func movesOfTransactionPooling(t *testing.T, seen *account) {
 	s := nodetest.Server(t, sandbox.Options{})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 1, "app1"))
 	c.Proxy.Pooling, c.Pool.IdentityHold = configs.PoolingTransaction, 0
+	c.Pool.CodeChecksPerSecond = 0 // a check would reset the only connection, with its prepared statements
 	n := nodetest.Start(t, c)
 	m := movements{t, n, seen}
 	a, b := n.Conn(t, "app1"), n.Conn(t, "app1")
