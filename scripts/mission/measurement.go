@@ -158,6 +158,7 @@ func runVariant(ctx context.Context, v variant, dir string) (m measurement, err 
 			t.close() // an abandoned call may have left its transaction open
 		}
 	}
+	b.engine.loadEnded.Store(true)
 	m.hungQueries = b.engine.hang.release()
 	m.held, err = b.fleet.heldConnections(ctx)
 	m.peak, m.notReset, m.writes = b.server.Stats().PeakConnections, int(b.engine.notReset.Load()), b.engine.journal.verify(tenants)

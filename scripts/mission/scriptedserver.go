@@ -23,9 +23,12 @@ const (
 type scriptedEngine struct {
 	*tsql.Engine
 	workTime, catalogTime time.Duration
-	catalog               tenantCatalog
-	journal               journal
-	hang                  *hang
+	// loadEnded ends the delay of catalog queries. Routine checks would otherwise always use a
+	// connection, which cannot be told from one that a client holds.
+	loadEnded atomic.Bool
+	catalog   tenantCatalog
+	journal   journal
+	hang      *hang
 
 	stalledUntil             atomic.Int64 // Unix nanoseconds
 	catalogQueries, notReset atomic.Int64

@@ -111,7 +111,9 @@ func (s *scriptedSession) Run(ctx context.Context, sql string, sink tsql.Sink) e
 		if err := s.engine.hang.wait(ctx, s.database, sql); err != nil {
 			return err
 		}
-		rig.Sleep(ctx, s.engine.catalogTime)
+		if !s.engine.loadEnded.Load() {
+			rig.Sleep(ctx, s.engine.catalogTime)
+		}
 		return s.engine.catalog.run(ctx, s.login, s.database, sql, sink)
 	}
 	return s.Session.Run(ctx, ownSessionRow.Replace(s.substituteIdentities(sql)), sink)
