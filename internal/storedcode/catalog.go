@@ -30,6 +30,7 @@ type catalog struct {
 	expired   atomic.Bool           // routine checks had stopped, and none has been attempted since
 	overdue   atomic.Bool           // the same, but so recently that requests which cannot wait use the entries
 	searchDue atomic.Bool           // the code has changed since the last successful search began
+	expecting atomic.Bool           // one of its databases may return at any moment
 	searching atomic.Bool           // requests wait for the search
 	used      atomic.Bool           // since the last routine check; never set on an evicted catalog
 
@@ -40,7 +41,6 @@ type catalog struct {
 	databases  map[string]*database // that the entries come from; "" is its own
 	subscribed []string             // its keys in Library.affected
 	recheck    time.Time            // when provisional entries expire; zero: there are none
-	assuming   bool                 // expireAssumptions has a timer running
 	found      findings             // of the last successful search
 	prefetch   prefetchState        // of popular names, since the code last changed
 	slowSearch bool                 // the last search took too long for requests to wait for the next
@@ -141,20 +141,10 @@ func (c *catalog) evict() {
 func everything(*entry) bool      { return true }
 func provisionalOnly(*entry) bool { return false }
 
-// offlineLasts is how long code that was never read counts as missing because its database is offline.
-const offlineLasts = time.Second
-
-// expireAssumptions makes the callers of such code look it up again after offlineLasts.
-func (c *catalog) expireAssumptions() {
-	if c.assuming {
-		return
-	}
-	c.assuming = true
-	time.AfterFunc(offlineLasts, func() {
-		defer c.lib.lock()()
-		c.assuming = false
-		c.clear(provisionalOnly)
-	})
+// unconfirmed reports whether missing code may have returned with its database, because no check
+// has begun since an event.
+func (c *catalog) unconfirmed(event uint64) bool {
+	return c.expecting.Load() && c.covered.Load() <= event
 }
 
 // clear drops the outdated entries, the provisional ones, and the records of failures.

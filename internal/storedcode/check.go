@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"sluice.internal/sluice.git/actors/statement"
 )
@@ -22,6 +23,7 @@ const (
 // database is the result of checking one database. It is immutable.
 type database struct {
 	status         status
+	missed         time.Time // when it was first found not to exist
 	stamp          string
 	permitted      bool // the login has VIEW DEFINITION on it
 	allTables      bool // the login sees every table
@@ -32,6 +34,15 @@ type database struct {
 
 // gone reports whether none of the database's code can run. d may be nil.
 func (d *database) gone() bool { return d != nil && (d.status == nonexistent || d.status == offline) }
+
+// renameTime is how long a database that does not exist is expected back, as during a swap of names.
+// Some code names an optional database that never exists, and must not pay for that forever.
+const renameTime = time.Minute
+
+// expected reports whether a database that is gone may return at any moment.
+func (d *database) expected() bool {
+	return d.status == offline || d.status == nonexistent && time.Since(d.missed) < renameTime
+}
 
 // comparable reports whether an equal stamp proves that no code has changed. It does not if the
 // server keeps no dates, or if an object could change again within the resolution of its date.
@@ -146,7 +157,7 @@ func diagnose(ask asker, name string, old *database, cause error) (*database, er
 	case err != nil && transient(err):
 		return nil, err
 	case ran && access == "":
-		d.status, d.names = nonexistent, d.names.WithAnyTable()
+		d.status, d.missed, d.names = nonexistent, time.Now(), d.names.WithAnyTable()
 	case ran && access == "0":
 	case ran, errors.Is(cause, errIncomplete) && err == nil && len(rows) == 0, old != nil && old.status != noCatalog:
 		return nil, cause

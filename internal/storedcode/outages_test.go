@@ -43,13 +43,10 @@ func TestCodeOfAnOfflineDatabaseIsLastKnownOrMissing(t *testing.T) {
 				}
 				for range 3 {
 					k.expect("EXEC b", "", "EXEC other..new", "", "DELETE other..t", "", "EXEC a", "open_key", "EXEC other..known", "open_key")
-					pass(offlineLasts * 2 / 3)
 				}
 				r.set(faults{})
 				if announced {
 					r.lib.Changed("other")
-				} else {
-					pass(offlineLasts)
 				}
 				k.expect("EXEC b", "open_key", "EXEC other..new", "open_key", "DELETE other..t", "open_key")
 			}, proc("a", "EXEC other.dbo.known"), proc("b", "EXEC other.dbo.new"))
@@ -64,12 +61,26 @@ func TestCodeOfADroppedDatabaseIsMissing(t *testing.T) {
 		k.expect("EXEC p", "open_key", "EXEC other..q", "open_key")
 		r.locked(func() { delete(r.databases, "other") })
 		r.lib.Changed("other")
-		k.expect("EXEC p", "", "EXEC other..q", "")
+		k.expect("EXEC p", "open_key", "EXEC other..q", "") // p keeps its last analysis
 		inside.expect("EXEC q", "unread")
 		r.equal("the result for a holder", inside.Known(statement.Reference{Name: "q"}).CallsMissing(), true)
 		r.create("other", proc("q", opensKey))
 		inside.expect("EXEC q", "open_key")
 	}, proc("p", "EXEC other.dbo.q"))
+}
+
+func TestAbsentDatabaseIsExpectedForAWhile(t *testing.T) {
+	withEachReader(t, func(r *rig) {
+		k := r.app("db")
+		k.expect("EXEC p", "")
+		r.create("other", proc("q", opensKey))
+		k.expect("EXEC p", "open_key", "EXEC optional", "")
+		pass(renameTime)
+		k.expect("EXEC optional", "")
+		asked := r.count("")
+		k.expect("EXEC optional", "", "EXEC optional", "")
+		r.equal("queries", r.count(""), asked)
+	}, proc("p", "EXEC other.dbo.q"), proc("optional", "EXEC never.dbo.q"))
 }
 
 func TestSingleUserMayRunCode(t *testing.T) {

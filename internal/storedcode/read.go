@@ -51,7 +51,6 @@ type reading struct {
 	databases map[string]*database
 	complete  map[string]bool // by database: the login sees every object
 	hidden    string          // why the first unreadable procedure is
-	assumes   bool            // that an offline database stays offline
 
 	modules, bytes, queries int
 }
@@ -113,9 +112,6 @@ func (g *reading) run(needed, optional []lookup) error {
 	}
 	c.store(version, results, time.Now())
 	defer c.lib.lock()()
-	if g.assumes {
-		c.expireAssumptions()
-	}
 	for _, n := range roots[:len(needed)] {
 		if n.exists && !n.provisional && !g.overBudget() && !n.anyTable() {
 			c.lib.popular.add(n.lookup)
@@ -288,9 +284,6 @@ func (g *reading) settle(n *node, d *database) (settled bool) {
 		n.fixed = statement.Trusted()
 	default:
 		n.fixed = g.unreadable(n, n.schema, "is not visible"+remedies)
-	}
-	if d != nil && d.status == offline {
-		n.provisional, g.assumes = true, true
 	}
 	n.fetched = true
 	return true

@@ -18,9 +18,6 @@ func (j *readJob) run(ctx context.Context, w *worker) error {
 	unlock := c.lib.lock()
 	wanted, checkDue := c.wanted, c.checkDue
 	c.wanted, c.checkDue = nil, false
-	for _, d := range c.databases {
-		checkDue = checkDue || d.status == offline && len(wanted) > 0
-	}
 	idle := c.evicted || c.readers.user == nil || len(wanted) == 0 && !checkDue && c.validAt(c.lib.events.Load())
 	unlock()
 	if idle {
@@ -148,12 +145,15 @@ func (s source) check(name string, old *database, likelyChanged bool) (*database
 }
 
 // refresh checks whether any of the catalog's code has changed, and drops the entries if so. Those
-// of offline databases stay, because their code may return at any moment. After a failure the catalog
+// of databases that are gone stay, because their code may return at any moment. After a failure the catalog
 // keeps what it had. needed means that a lookup follows.
 func (s source) refresh(needed bool) error {
 	c := s.catalog
 	unlock := c.lib.lock()
 	begun, event, before := time.Now(), c.lib.events.Load(), maps.Clone(c.databases)
+	if c.expecting.Load() {
+		event = c.lib.events.Add(1) // which orders the check after the requests that wait for it
+	}
 	spent := s.worker.spent
 	announced := c.covered.Load() < c.changedAt.Load()
 	unlock()
@@ -178,7 +178,7 @@ func (s source) refresh(needed bool) error {
 			return err
 		}
 		changed = changed || err == nil && d != before[name] || err != nil && announced
-		if err == nil && d.status == offline {
+		if err == nil && d.gone() {
 			after[name] = d
 		}
 	}
@@ -199,11 +199,12 @@ func (s source) refresh(needed bool) error {
 		c.publish()
 		c.clear(func(e *entry) bool {
 			d := after[databaseOfKey(e.key)]
-			return d == nil || d.status != offline
+			return !d.gone() || d == own && d.status == nonexistent
 		})
 	case announced, !c.recheck.IsZero() && begun.After(c.recheck):
 		c.clear(provisionalOnly)
 	}
+	c.expecting.Store(slices.ContainsFunc(slices.Collect(maps.Values(c.databases)), (*database).expected))
 	c.covered.Store(event)
 	if own.gone() {
 		c.used.Store(false)
@@ -261,6 +262,7 @@ func (s source) database(name string) (*database, error) {
 	defer c.lib.lock()()
 	if !c.evicted {
 		c.databases[name] = d
+		c.expecting.Store(c.expecting.Load() || d.expected())
 		c.account()
 	}
 	return d, nil

@@ -171,7 +171,11 @@ func (v *View) summary(triggers bool, name statement.ObjectName, event uint64) (
 		return nil, false
 	}
 	var room [160]byte
+	doubtful := c.unconfirmed(event) // first, because a check drops entries before it counts
 	m, provisional := c.get(appendKeyOf(room[:0], triggers, name, schema))
+	if doubtful && m != nil && m.CallsMissing() {
+		return nil, false
+	}
 	return m, provisional && m != nil && m.Unseen() != ""
 }
 
@@ -239,11 +243,13 @@ func (v *View) requestOwn(refs []statement.Reference, event uint64, how priority
 	}
 	for _, ref := range refs {
 		if valid {
-			_, needed, first := v.resolve(c, ref, now)
+			l, needed, first := v.resolve(c, ref, now)
 			if first != nil {
 				p = p.or(v.lib.submit(first, how))
 			}
-			if !needed {
+			if e := c.entries[l.key()]; c.unconfirmed(event) && e != nil && e.module != nil && e.module.CallsMissing() {
+				c.checkDue = true
+			} else if !needed {
 				continue
 			}
 		}
