@@ -380,3 +380,23 @@ func parseDefinitions(rows []string, n int) (found [][]definition, ok bool) {
 	}
 	return found, len(rows) > 0
 }
+
+// inventoryQuery lists procedures and tables with triggers. A row is rowProcedure or rowTable, the
+// schema, a character 1, and the name.
+func inventoryQuery(database string, limit int) request {
+	sys := bracket(database) + ".sys"
+	text := "SELECT TOP " + strconv.Itoa(limit) + " CONCAT(CASE WHEN o.type = 'P' THEN N'p' ELSE N't' END, s.name" + binary + ", NCHAR(1), o.name" + binary + ")" +
+		" FROM " + sys + ".objects o JOIN " + sys + ".schemas s ON s.schema_id = o.schema_id" +
+		" WHERE o.type = 'P' OR o.object_id IN (SELECT parent_object_id FROM " + sys + ".objects WHERE type = 'TR')" +
+		unionAll + "SELECT N'.'"
+	return request{roundtrip.CatalogInventory, text}
+}
+
+func parseInventory(rows []string) (refs []statement.Reference) {
+	for _, row := range rows {
+		if kindAndSchema, name, ok := strings.Cut(row, "\x01"); ok && kindAndSchema != "" {
+			refs = append(refs, statement.Reference{Triggers: row[0] != rowProcedure, Schema: kindAndSchema[1:], Name: name})
+		}
+	}
+	return refs
+}

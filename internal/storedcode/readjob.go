@@ -57,7 +57,7 @@ func (s source) update(wanted map[want]struct{}, checkDue bool) (hidden string, 
 			return "", err
 		}
 	}
-	return s.read(c.lookupsFor(slices.Collect(maps.Keys(wanted))))
+	return s.read(c.lookupsFor(append(slices.Collect(maps.Keys(wanted)), s.inAdvance()...)))
 }
 
 // lookupsFor returns the lookups that are wanted and still missing, and popular ones that may share

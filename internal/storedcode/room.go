@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"sluice.internal/sluice.git/actors/statement"
 )
 
 // Any transaction may call unread code. If all connections did, and no client could read the code on
@@ -125,4 +127,29 @@ func (k *Client) ReadsAlone(ask func(*Loan) ([]string, error)) bool {
 		v.access.Store(&access{answer == "1", time.Now()})
 	}
 	return answer == "1"
+}
+
+// maxInAdvance is the most procedures and tables with triggers that inAdvance returns.
+const maxInAdvance = 200
+
+// inAdvance returns the code to read before clients call it. Only a pool of one needs that, which can
+// leave no room, and only if its clients may be unable to lend their connection.
+func (s source) inAdvance() (wanted []want) {
+	c := s.catalog
+	size, _ := c.lib.pool()
+	unlock := c.lib.lock()
+	view := c.readers.user
+	due := size == 1 && c.prefetch == prefetchDue && view != nil && view.login != nil
+	unlock()
+	if lender, ok := s.reader.login.(interface{ Lends() bool }); !due || s.reader.bucket == nil && (!ok || lender.Lends()) {
+		return nil
+	}
+	rows, err := s.ask(inventoryQuery(c.key.Database, maxInAdvance))
+	if err != nil { // the code is then read on first use
+		return nil
+	}
+	for _, ref := range parseInventory(rows) {
+		wanted = append(wanted, want{view, ref}, want{view, statement.Reference{Triggers: ref.Triggers, Name: ref.Name}})
+	}
+	return wanted
 }

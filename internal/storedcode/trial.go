@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"sluice.internal/sluice.git/actors/statement"
@@ -35,7 +33,7 @@ func Try(kind roundtrip.Kind, database string, query func(string) ([]string, err
 	case roundtrip.CatalogDiagnosis:
 		return t.expect(diagnosisQuery(database), rowAccess, "1")
 	case roundtrip.CatalogInventory:
-		return t.expect(inventoryQuery(database), rowEnd)
+		return t.expect(inventoryQuery(database, maxSamples), rowEnd)
 	case roundtrip.CatalogDefinitions:
 		return t.definitions()
 	case roundtrip.CatalogSystem:
@@ -113,7 +111,7 @@ func (t trial) definitions() error {
 		return err
 	}
 	absent := len(lookups)
-	rows, err := t.ask(inventoryQuery(t.database))
+	rows, err := t.ask(inventoryQuery(t.database, maxSamples))
 	if err != nil && transient(err) { // a refusal is the subject of another trial
 		return err
 	}
@@ -154,24 +152,4 @@ func (t trial) lookUp(database string, lookups ...lookup) ([][]definition, error
 		return nil, fmt.Errorf("%w: its rows are malformed", ErrNoResult)
 	}
 	return found, nil
-}
-
-// inventoryQuery lists a few procedures and tables with triggers. A row is rowProcedure or rowTable, the
-// schema, a character 1, and the name.
-func inventoryQuery(database string) request {
-	sys := bracket(database) + ".sys"
-	text := "SELECT TOP " + strconv.Itoa(maxSamples) + " CONCAT(CASE WHEN o.type = 'P' THEN N'p' ELSE N't' END, s.name" + binary + ", NCHAR(1), o.name" + binary + ")" +
-		" FROM " + sys + ".objects o JOIN " + sys + ".schemas s ON s.schema_id = o.schema_id" +
-		" WHERE o.type = 'P' OR o.object_id IN (SELECT parent_object_id FROM " + sys + ".objects WHERE type = 'TR')" +
-		unionAll + "SELECT N'.'"
-	return request{roundtrip.CatalogInventory, text}
-}
-
-func parseInventory(rows []string) (refs []statement.Reference) {
-	for _, row := range rows {
-		if kindAndSchema, name, ok := strings.Cut(row, "\x01"); ok && kindAndSchema != "" {
-			refs = append(refs, statement.Reference{Triggers: row[0] != rowProcedure, Schema: kindAndSchema[1:], Name: name})
-		}
-	}
-	return refs
 }

@@ -42,3 +42,6 @@ func (l catalogLogin) Connect(ctx context.Context, _ string) (storedcode.Conn, e
 	}
 	return catalogconn.Lease(ctx, l.client.governor, request())
 }
+
+// Lends reports whether catalog queries can run in the sessions of its clients.
+func (l catalogLogin) Lends() bool { return !l.client.Traits.Leaves() }

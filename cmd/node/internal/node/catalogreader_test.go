@@ -179,6 +179,10 @@ func TestHoldThatNoLookupCanEnd(t *testing.T) {
 	n := nodetest.Start(t, readerConfig(s, 1, nodetest.Password))
 	c := n.Conn(t, "app1")
 	executeAll(t, c, "BEGIN TRAN", "EXEC SetTenant 7", "COMMIT")
+	if got := pinsOf(t, n); got != "" {
+		t.Fatalf("pinned by %q for code that a pool of one reads in advance", got)
+	}
+	executeAll(t, c, "BEGIN TRAN", "IF 1 = 0 EXEC not_listed", "COMMIT")
 	nodetest.Eventually(t, "the health check names the cause", func() bool {
 		_, h := n.Health(t)
 		return h.Status == "degraded" && strings.Contains(fmt.Sprint(h.Problems()), `unread stored code: 1; database "app1" cannot be read (connection)`)

@@ -334,7 +334,7 @@ func TestUnreadCodeOfADroppedDatabase(t *testing.T) {
 	c := n.Conn(t, "app1")
 	executeAll(t, c, "CREATE DATABASE scratch", "USE scratch",
 		"ALTER DATABASE scratch SET SINGLE_USER WITH ROLLBACK IMMEDIATE", // which shuts out the catalog's reader
-		"CREATE TABLE t (a int) INSERT t VALUES (1)", "USE app1", "DROP DATABASE scratch", "SELECT 1")
+		"CREATE TABLE t (a int)", "CREATE TRIGGER g ON t AFTER INSERT AS RETURN", "INSERT t VALUES (1)", "USE app1", "DROP DATABASE scratch", "SELECT 1")
 	if pins := n.Sessions(t, "bucket-001")[0].Pins; !strings.Contains(fmt.Sprint(pins), "before its database was dropped") {
 		t.Errorf("the client is pinned by %v", pins)
 	}
