@@ -67,7 +67,7 @@ func (r *reader) mention(t *token) {
 		if s.position.next && !n.table { // INSERT ..t
 			n.parts, n.table = 0, true
 		}
-		if n.dot || n.parts == 0 {
+		if n.dot && n.parts > 0 { // like parseName, drop empty leading parts
 			n.add(nil)
 		}
 		n.dot = true

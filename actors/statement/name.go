@@ -15,6 +15,9 @@ func (t *token) isName() bool {
 	return t.kind == tokWord || t.kind == tokBracket || t.kind == tokDouble
 }
 
+// startsName reports whether a token can begin a multi-part name, whose leading parts may be empty.
+func (t *token) startsName() bool { return t.isName() || t.is('.') }
+
 // isText reports whether a token can be a string.
 func (t *token) isText() bool { return t.kind == tokString || t.kind == tokDouble }
 
@@ -93,14 +96,14 @@ func (n *name) last() *token {
 	return n.parts[n.n-1]
 }
 
-// parseName reads a name of one to four parts.
+// parseName reads a name of one to four parts. It drops empty leading parts, so ..t equals t.
 func parseName(toks []token) (n name) {
 	part := true
 	for i := range toks {
 		t := &toks[i]
 		switch {
 		case t.is('.'):
-			if part { // a part is left out
+			if part && n.n > 0 { // a part is left out
 				n.n++
 			}
 			part = true

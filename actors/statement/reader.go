@@ -249,14 +249,19 @@ func (r *reader) token(t *token) {
 		}
 	}
 	if r.first {
-		r.first = false
-		if t.kind == tokWord && !canStartStatement(t.kw) || t.kind == tokBracket || t.kind == tokDouble {
-			r.start(kwExec) // a call at the start of a batch needs no EXEC
-			r.bare = true
-		}
+		r.firstToken(t)
 	}
 	if r.collect {
 		r.add(t)
+	}
+}
+
+// firstToken recognizes a call at the start of a batch, which needs no EXEC.
+func (r *reader) firstToken(t *token) {
+	r.first = false
+	if t.startsName() && !canStartStatement(t.kw) {
+		r.start(kwExec)
+		r.bare = true
 	}
 }
 
@@ -271,8 +276,8 @@ func canStartStatement(k keyword) bool {
 }
 
 func (r *reader) punct(t *token) {
-	if t.punct != ';' {
-		r.first = false
+	if r.first && t.punct != ';' {
+		r.firstToken(t)
 	}
 	switch t.punct {
 	case '(':

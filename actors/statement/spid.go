@@ -174,6 +174,10 @@ func (u *spidUse) word(q *spidQuery, t *token, top bool) {
 func (u *spidUse) readName(q *spidQuery, t *token, wantTable bool) {
 	n := &u.name
 	if t.is('.') {
+		if wantTable { // FROM ..t
+			u.endName(q)
+			n.open, n.table = true, true
+		}
 		n.dot, n.qualified, n.system = true, true, n.system || n.sys
 		return
 	}

@@ -22,7 +22,7 @@ func (r *reader) doExec() {
 	case t.kind == tokString:
 		r.callee = ObjectName{Name: t.text}
 		r.callToken(t, toks[1:])
-	case t.isName():
+	case t.startsName():
 		n := parseName(toks)
 		last := n.last()
 		if last == nil || last.lost || n.n == 4 {

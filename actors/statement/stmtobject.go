@@ -72,7 +72,7 @@ func otherTemporary(toks []token) (e event, ok bool) {
 	for i := range toks {
 		t := &toks[i]
 		switch {
-		case !t.isName() && !t.is('.'), t.kw == kwOn, t.kw == kwAs, t.kw == kwFor, t.kw == kwFrom, t.kw == kwWith, t.kw == kwStatistics:
+		case !t.startsName(), t.kw == kwOn, t.kw == kwAs, t.kw == kwFor, t.kw == kwFrom, t.kw == kwWith, t.kw == kwStatistics:
 			return e, false
 		case t.kind == tokWord && equalsWord(t.text, "INDEX"):
 			return e, false // an index ends with its table
