@@ -29,6 +29,7 @@ type (
 		rowversion   bool
 	}
 	constraintDef struct {
+		indexOptions
 		kind     string // PRIMARY KEY, UNIQUE, CHECK, FOREIGN KEY, DEFAULT
 		name     string
 		cols     []string
@@ -43,16 +44,17 @@ type (
 	}
 	alterTableStmt struct {
 		stmtPos
-		name       tableName
-		add        []columnDef
-		addCons    []constraintDef
-		dropCols   []string
-		dropCons   []string
-		dropExists bool
-		alter      *columnDef
-		unchecked  bool              // WITH NOCHECK: rows that are there may violate new constraints
-		enforce    *constraintSwitch // CHECK and NOCHECK CONSTRAINT
-		nop        bool              // SET, REBUILD
+		indexOptions // of REBUILD
+		name         tableName
+		add          []columnDef
+		addCons      []constraintDef
+		dropCols     []string
+		dropCons     []string
+		dropExists   bool
+		alter        *columnDef
+		unchecked    bool              // WITH NOCHECK: rows that are there may violate new constraints
+		enforce      *constraintSwitch // CHECK and NOCHECK CONSTRAINT
+		nop          bool              // SET, REBUILD
 	}
 	constraintSwitch struct {
 		names []string // nil: ALL
@@ -68,6 +70,7 @@ type (
 	}
 	createIndexStmt struct {
 		stmtPos
+		indexOptions
 		unique bool
 		name   string
 		table  tableName

@@ -249,7 +249,7 @@ func (c *compiler) funcTableSQL(x *funcTable, sc *scope) (string, error) {
 		}
 		return c.addSource(sc, alias, tableName{}, sql, rows.scols(), nil), nil
 	}
-	if f := c.s.function(x.of); f != nil {
+	if f := c.s.function(x.of); f != nil && (f.query != nil || f.rows != nil) {
 		return c.tableCallSQL(f, x, args, sc)
 	}
 	return "", errNoObject(x.of.full())

@@ -77,6 +77,9 @@ type index struct {
 	unique     bool
 	primary    bool
 	constraint bool
+
+	filter           string // the WHERE condition of a unique index, for SQLite
+	ignoreDuplicates bool   // IGNORE_DUP_KEY
 }
 
 type check struct {

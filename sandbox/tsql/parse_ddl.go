@@ -137,11 +137,8 @@ func (p *parser) createIndex(at stmtPos) (stmt, error) {
 			return nil, err
 		}
 	}
-	if p.is("WITH") && p.peek(1).text == "(" {
-		p.advance()
-		if err = p.skipParens(); err != nil {
-			return nil, err
-		}
+	if s.indexOptions, err = p.indexOptions(); err != nil {
+		return nil, err
 	}
 	if p.word("ON") {
 		_, err = p.anyIdent()

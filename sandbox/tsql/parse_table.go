@@ -1,5 +1,7 @@
 package tsql
 
+import "strings"
+
 import (
 	"math/big"
 	"strconv"
@@ -206,11 +208,8 @@ func (p *parser) constraint(col string) (constraintDef, error) {
 		if len(c.cols) == 0 {
 			return c, p.unexpected()
 		}
-		if p.is("WITH") && p.peek(1).text == "(" {
-			p.advance()
-			if err = p.skipParens(); err != nil {
-				return c, err
-			}
+		if c.indexOptions, err = p.indexOptions(); err != nil {
+			return c, err
 		}
 		if p.word("ON") {
 			_, err = p.anyIdent()
@@ -326,6 +325,11 @@ func (p *parser) alterTable(at stmtPos) (stmt, error) {
 				return s, nil
 			}
 		}
+	case p.is("REBUILD") && strings.EqualFold(p.peek(1).text, "WITH"):
+		p.advance()
+		s.indexOptions, err = p.indexOptions()
+		s.nop = s.ignoreDuplicates == nil
+		return s, err
 	case p.is("ENABLE"), p.is("DISABLE"), p.is("SET"), p.is("REBUILD"):
 		p.skipStatement()
 		s.nop = true

@@ -31,6 +31,8 @@ func (r *runner) alterTable(x *alterTableStmt) error {
 		st.forget()
 		var err error
 		switch {
+		case x.ignoreDuplicates != nil:
+			n.rebuild(*x.ignoreDuplicates)
 		case x.enforce != nil:
 			err = r.enforce(st, n, x.enforce)
 		case x.alter != nil:
@@ -69,7 +71,7 @@ func (r *runner) addParts(st *store, t, n *table, x *alterTableStmt) error {
 			return err
 		}
 		if len(n.keys) > keys {
-			if err := r.createStoreIndex(st, t, n.keys[keys]); err != nil {
+			if err := r.createStoreIndex(st, n, n.keys[keys]); err != nil {
 				return err
 			}
 		}

@@ -73,7 +73,7 @@ func (r *runner) addConstraint(t *table, def constraintDef) error {
 	}
 	switch def.kind {
 	case "PRIMARY KEY", "UNIQUE":
-		k := &index{name: def.name, cols: cols, unique: true, constraint: true, primary: def.kind == "PRIMARY KEY"}
+		k := &index{name: def.name, cols: cols, unique: true, constraint: true, primary: def.kind == "PRIMARY KEY", ignoreDuplicates: def.ignores()}
 		prefix := "UQ"
 		if k.primary {
 			prefix = "PK"
@@ -149,7 +149,7 @@ func (r *runner) addForeignKey(t *table, def constraintDef, cols []int) error {
 		if k.primary && len(fk.refCols) == 0 {
 			fk.refCols = k.cols
 		}
-		matched = matched || k.unique && len(k.cols) == len(fk.refCols) && ref.sqlCols(k.cols) == ref.sqlCols(fk.refCols)
+		matched = matched || k.unique && k.filter == "" && len(k.cols) == len(fk.refCols) && ref.sqlCols(k.cols) == ref.sqlCols(fk.refCols)
 	}
 	if !matched {
 		return errf(1776, "There are no primary or candidate keys in the referenced table '%s' that match the referencing column list in the foreign key '%s'.", ref.name, fk.name).state(0)

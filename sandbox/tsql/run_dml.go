@@ -256,7 +256,7 @@ func (r *runner) updateRows(x *updateStmt, c *compiler, sc *scope, src *source, 
 	if instead != nil {
 		return r.replaceBy(instead, t, "UPDATE", cmdUpdate, changed, n)
 	}
-	if err := r.fire(t, "UPDATE", changed); err != nil {
+	if err := r.fire(t, "UPDATE", changed, n); err != nil {
 		return err
 	}
 	return r.finishDML(out, cmdUpdate, n)
@@ -352,7 +352,7 @@ func (r *runner) deleteRows(x *deleteStmt, c *compiler, sc *scope, src *source, 
 	if instead != nil {
 		return r.replaceBy(instead, t, "DELETE", cmdDelete, changed, n)
 	}
-	if err := r.fire(t, "DELETE", changed); err != nil {
+	if err := r.fire(t, "DELETE", changed, n); err != nil {
 		return err
 	}
 	return r.finishDML(out, cmdDelete, n)

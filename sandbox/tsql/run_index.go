@@ -18,8 +18,12 @@ func (r *runner) createStoreIndex(st *store, t *table, k *index) error {
 	if k.unique {
 		unique = "UNIQUE "
 	}
+	where := ""
+	if k.filter != "" {
+		where = " WHERE " + k.filter
+	}
 	schema, name, _ := strings.Cut(t.store, ".")
-	err := st.control("CREATE " + unique + "INDEX " + schema + "." + k.sql + " ON " + name + "(" + strings.Join(cols, ",") + ")")
+	err := st.control("CREATE " + unique + "INDEX " + schema + "." + k.sql + " ON " + name + "(" + strings.Join(cols, ",") + ")" + where)
 	if err != nil && strings.Contains(err.Error(), "UNIQUE constraint failed") {
 		return errf(1505, "The CREATE UNIQUE INDEX statement terminated because a duplicate key was found for the object name '%s' and the index name '%s'.", t.shortName(), k.name).terminates()
 	}
@@ -34,7 +38,7 @@ func (r *runner) createIndex(x *createIndexStmt) error {
 		}
 		return err
 	}
-	k := &index{name: x.name, unique: x.unique, sql: "i" + strconv.FormatInt(r.s.eng.cat.newID(), 10)}
+	k := &index{name: x.name, unique: x.unique, ignoreDuplicates: x.ignores(), sql: "i" + strconv.FormatInt(r.s.eng.cat.newID(), 10)}
 	for _, old := range t.keys {
 		if strings.EqualFold(old.name, x.name) {
 			return errf(1913, "The operation failed because an index or statistics with name '%s' already exists on table '%s'.", x.name, x.table.full())
@@ -47,8 +51,10 @@ func (r *runner) createIndex(x *createIndexStmt) error {
 		}
 		k.cols, k.desc = append(k.cols, n), append(k.desc, x.cols[i].desc)
 	}
-	if x.where != nil {
-		k.unique = false // a filtered index cannot be kept as such
+	if x.where != nil && k.unique {
+		if k.filter, err = r.indexFilter(t, x.where); err != nil {
+			return err
+		}
 	}
 	n := t.clone()
 	n.keys = append(n.keys, k)

@@ -49,14 +49,18 @@ func (r *runner) insertInto(t *table, x *insertStmt) error {
 				return err
 			}
 		}
-		w := &rowWriter{r: r, st: st, t: t}
+		w := &rowWriter{r: r, st: st, t: t, mayIgnore: true}
 		for _, row := range rows {
 			full, err := w.fill(row, types, cols)
 			if err != nil {
 				return err
 			}
-			if _, err := w.insert(full); err != nil {
+			id, err := w.insert(full)
+			if err != nil {
 				return err
+			}
+			if id == ignoredRow {
+				continue
 			}
 			changed.add(nil, full)
 			if err := out.add(nil, full); err != nil {
@@ -69,10 +73,13 @@ func (r *runner) insertInto(t *table, x *insertStmt) error {
 	if err := r.s.write(r.ctx, !t.session, write); err != nil {
 		return err
 	}
+	if n < int64(len(rows)) {
+		r.sink.Message(Message{Number: 3604, Text: "Duplicate key was ignored.", Proc: r.f.proc, Line: x.line})
+	}
 	if t.identity == nil && n > 0 && r.firing == 0 && r.s.calls == 0 {
 		r.s.identity, r.f.scopeID = nil, nil
 	}
-	if err := r.fire(t, "INSERT", changed); err != nil {
+	if err := r.fire(t, "INSERT", changed, n); err != nil {
 		return err
 	}
 	return r.finishDML(out, cmdInsert, n)

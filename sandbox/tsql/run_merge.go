@@ -77,7 +77,7 @@ func (r *runner) mergeInto(t *table, x *mergeStmt) error {
 	for _, verb := range mergeVerbs {
 		for _, c := range m.clauses {
 			if c.verb == verb {
-				if err := r.fire(t, verb, m.changed[verb]); err != nil {
+				if err := r.fire(t, verb, m.changed[verb], m.n); err != nil {
 					return err
 				}
 				break

@@ -15,6 +15,8 @@ import (
 // types, defaults, identity, NULL and CHECK rules happen here, keys and foreign
 // keys in SQLite.
 type rowWriter struct {
+	mayIgnore bool // IGNORE_DUP_KEY applies, as it does not to MERGE
+
 	r    *runner
 	st   *store
 	t    *table
@@ -207,7 +209,7 @@ func (w *rowWriter) insert(row []Value) (int64, error) {
 			cols = append(cols, c.sql)
 			marks = append(marks, "?"+strconv.Itoa(i+1))
 		}
-		w.sql = "INSERT INTO " + w.t.store + "(" + strings.Join(cols, ",") + ") VALUES(" + strings.Join(marks, ",") + ") RETURNING rowid"
+		w.sql = "INSERT INTO " + w.t.store + "(" + strings.Join(cols, ",") + ") VALUES(" + strings.Join(marks, ",") + ")" + w.onConflict() + " RETURNING rowid"
 	}
 	args := make([]driverValue, len(row))
 	for i, v := range row {
@@ -216,6 +218,9 @@ func (w *rowWriter) insert(row []Value) (int64, error) {
 	out, err := w.st.first(w.r.ctx, w.sql, args...)
 	if err != nil {
 		return 0, w.constraint(err, row)
+	}
+	if out == nil {
+		return ignoredRow, nil
 	}
 	id, _ := out[0].(int64)
 	return id, nil

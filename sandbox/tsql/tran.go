@@ -159,10 +159,11 @@ func (s *Session) write(ctx context.Context, shared bool, fn func(st *store) err
 		return err
 	}
 	if s.tran.count == 0 && !within {
-		err := fn(st)
-		if err != nil {
+		defer func() { // after an error or a panic; a commit leaves nothing to undo
 			s.revert(0)
-			_ = s.endStore(false) // err is the one to tell
+			_ = s.endStore(false)
+		}()
+		if err := fn(st); err != nil {
 			return err
 		}
 		s.tran.undo = nil

@@ -22,6 +22,7 @@ func (r *runner) instead(t *table, verb string) *trigger {
 // replaceBy runs such a trigger for n rows.
 func (r *runner) replaceBy(g *trigger, t *table, verb string, cmd uint16, rows *changedRows, n int64) error {
 	r.s.replacing = append(r.s.replacing, g.id)
+	r.s.rowcount = n
 	err := r.runTrigger(g, t, verb, rows)
 	r.s.replacing = r.s.replacing[:len(r.s.replacing)-1]
 	if err != nil {

@@ -60,13 +60,14 @@ type unannounced struct{ Sink }
 
 func (unannounced) EnvChange(EnvChange) {}
 
-// fire runs the triggers of a table after a statement.
-func (r *runner) fire(t *table, verb string, rows *changedRows) error {
+// fire runs the triggers of a table after a statement that has changed count rows.
+func (r *runner) fire(t *table, verb string, rows *changedRows, count int64) error {
 	if rows == nil {
 		return nil
 	}
 	for _, g := range r.s.eng.cat.triggers(t) {
 		if g.after(verb) {
+			r.s.rowcount = count
 			if err := r.runTrigger(g, t, verb, rows); err != nil {
 				return err
 			}
