@@ -60,6 +60,7 @@ type names struct {
 	doubtful       *statement.Names
 	severalSchemas bool // contain code, so a login's default schema matters
 	gone           bool // the database is offline or does not exist
+	hiddenTriggers bool // it has triggers, and no login may read its definitions
 }
 
 // want is a reference that a client has made through a view.
@@ -175,7 +176,7 @@ func (c *catalog) account() {
 func (c *catalog) publish() {
 	own := c.databases[""]
 	current := c.found.addTo(own.names)
-	c.names.Store(&names{current, current.WithAnyTable(), own.severalSchemas, own.gone()})
+	c.names.Store(&names{current, current.WithAnyTable(), own.severalSchemas, own.gone(), own.hasTriggers && !own.permitted})
 }
 
 // entry is the result of a lookup, or the record of its failure.

@@ -27,6 +27,7 @@ type database struct {
 	stamp          string
 	permitted      bool // the login has VIEW DEFINITION on it
 	allTables      bool // the login sees every table
+	hasTriggers    bool
 	singleUser     bool // it is offline to all but one session
 	severalSchemas bool // contain code
 	names          *statement.Names
@@ -114,6 +115,7 @@ func readStamp(ask asker, name string, withNames bool) (*database, error) {
 	_, d.permitted = tagged(rows, rowPermission)
 	_, d.allTables = tagged(rows, rowAllTables)
 	_, d.severalSchemas = tagged(rows, rowSchemas)
+	_, d.hasTriggers = tagged(rows, rowTriggers)
 	_, triggers := tagged(rows, rowTable)
 	var tables []string
 	for _, r := range rows {

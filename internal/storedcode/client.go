@@ -143,10 +143,11 @@ func (k *Client) depends(v *statement.Verdict, transacts bool) bool {
 	return k.view != nil && (len(v.Unread()) > 0 || mayRun && len(v.ChangedDatabases()) == 0)
 }
 
-// Doubt is what a request's verdict may lack, because a lookup or a search is late.
+// Doubt is what a request's verdict may lack, because a lookup or a search is late or not permitted.
 type Doubt struct {
 	Unread     bool                  // the request runs unread code
 	Unsearched bool                  // it is not known which login values the code of its databases uses
+	Hidden     bool                  // it may fire a trigger that cannot be read
 	Used       statement.LoginValues // by any code in the databases of the unread code
 }
 
@@ -155,7 +156,10 @@ func (k *Client) Doubt(v *statement.Verdict, transacts bool) (d Doubt) {
 	if !k.depends(v, transacts) || k.pending != nil { // no lookup can see the client's own DDL
 		return d
 	}
-	d.Unsearched = !k.view.current.Load().searchedAt(k.event)
+	c := k.view.current.Load()
+	n := c.names.Load()
+	d.Unsearched = !c.searchedAt(k.event)
+	d.Hidden = n != nil && n.hiddenTriggers && (transacts || v.Effects&statement.Unseen != 0)
 	for _, ref := range v.Unread() {
 		in := k.view.other(ref.Database)
 		d.Unread, d.Unsearched = true, d.Unsearched || !in.current.Load().searchedAt(k.event)

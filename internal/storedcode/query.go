@@ -38,6 +38,8 @@ const (
 	rowTextStamp    = 'y' // changes with any definition
 	rowSchemas      = 'm' // several schemas contain code
 	rowTable        = 't' // has triggers or a sessionDefault, or is a view or synonym
+	rowTriggers     = 'g' // the database has triggers
+	rowNoPermission = 'n' // the login of a search lacks VIEW DEFINITION
 	rowProcedure    = 'p' // in an inventory
 	rowLoginValues  = 'w' // the statement.LoginValueCalls that a module or a column default contains
 	rowBackendUse   = 'b' // a function, view, synonym or default that contains a word of the search
@@ -173,6 +175,7 @@ func stampSelects(database, sys, filter string, tables listing) string {
 	return q + unionAll + "SELECT CASE WHEN MIN(schema_id) <> MAX(schema_id) THEN N'm' ELSE N'' END FROM " + sys + ".objects WHERE type IN " + codeTypes + filter +
 		unionAll + "SELECT DISTINCT CONCAT(N't', p.name" + binary + ") FROM " + sys + ".objects t JOIN " + sys + ".objects p ON p.object_id = t.parent_object_id" +
 		" WHERE t.type IN ('TR', 'TA')" + filter +
+		unionAll + "SELECT DISTINCT N'g' FROM " + sys + ".objects WHERE type IN ('TR', 'TA')" + filter +
 		unionAll + "SELECT DISTINCT CONCAT(N't', name" + binary + ") FROM " + sys + ".objects WHERE type IN ('V', 'SN')" + filter +
 		unionAll + "SELECT DISTINCT CONCAT(N'f', p.name" + binary + ")" + cascades +
 		unionAll + "SELECT DISTINCT CONCAT(N't', p.name" + binary + ") FROM " + sys + defaults + " k JOIN " + sys + ".objects p ON p.object_id = k.parent_object_id" +
@@ -223,7 +226,7 @@ func usersQuery(database string, words []string) request {
 // searchQuery is the first usersQuery of a search. It also asks which values that are fixed at login
 // any definition mentions, and with complete it includes completeQuery.
 func searchQuery(database string, complete bool) request {
-	var last string
+	last := unionAll + "SELECT CASE WHEN " + viewsDefinitions(database) + " THEN N'' ELSE N'n' END"
 	if complete {
 		last = unionAll + completeSelect(database)
 	}

@@ -108,6 +108,7 @@ func (k *Client) AwaitRoom(yields bool, stop <-chan struct{}) (needed bool) {
 type access struct {
 	reads bool
 	at    time.Time
+	event uint64
 }
 
 // ReadsAlone reports whether the client's own login can read the code that it may call. If that is
@@ -117,14 +118,14 @@ func (k *Client) ReadsAlone(ask func(*Loan) ([]string, error)) bool {
 	if !v.lib.HasLogin() { // no other login could do better
 		return true
 	}
-	if a := v.access.Load(); a != nil && time.Since(a.at) < permissionsLast {
+	if a := v.access.Load(); a != nil && time.Since(a.at) < permissionsLast && a.event >= v.current.Load().changedAt.Load() {
 		return a.reads
 	}
 	q := completeQuery(v.place.Database)
 	rows, err := ask(&Loan{Kind: q.kind, Query: q.text, Timeout: queryTimeout})
 	answer, _ := tagged(rows, rowLogin)
 	if err == nil {
-		v.access.Store(&access{answer == "1", time.Now()})
+		v.access.Store(&access{answer == "1", time.Now(), k.event})
 	}
 	return answer == "1"
 }

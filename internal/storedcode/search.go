@@ -30,7 +30,7 @@ func backendWords() []string { return append([]string{"@@spid"}, statement.Login
 type findings struct {
 	uses  map[string]statement.BackendUse // by the name of a function, view, synonym or table
 	login statement.LoginValues           // that any definition mentions
-	// denied means that a DENY may hide objects from the login, although it has VIEW DEFINITION.
+	// denied means that definitions may be hidden from the login.
 	denied bool
 }
 
@@ -74,6 +74,8 @@ func (f *findings) take(rows []string, names *statement.Names) map[string]statem
 		switch row[0] {
 		case rowLogin:
 			f.denied = row[1:] != "1"
+		case rowNoPermission:
+			f.denied = true
 		case rowLoginValues:
 			for _, call := range strings.Fields(row[1:]) {
 				f.login |= statement.LoginValueOf(call)
@@ -120,7 +122,7 @@ func (j *searchJob) run(ctx context.Context, w *worker) error {
 		shared := r.bucket == nil && !r.partial
 		before := w.spent
 		found, err = search(ask, c.key.Database, searchQuery(c.key.Database, shared))
-		if took = w.spent - before; err == nil && shared && found.denied {
+		if took = w.spent - before; err == nil && !r.partial && found.denied {
 			return ErrPermission
 		}
 		read = err == nil

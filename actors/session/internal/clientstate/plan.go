@@ -103,6 +103,8 @@ func Assumed(d storedcode.Doubt) statement.LoginValues {
 		return clientValues | statement.LoginDatabase
 	case d.Unsearched:
 		return clientValues
+	case d.Hidden: // as audit triggers do. That lasts, so it must not cost a connection per process.
+		return statement.LoginNames
 	}
 	return 0
 }

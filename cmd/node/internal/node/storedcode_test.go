@@ -330,10 +330,11 @@ func TestPoolOfOneKeepsWhatUnreadCodeLeaves(t *testing.T) {
 // Code in a dropped database can never be read, so it pins like encrypted code.
 func TestUnreadCodeOfADroppedDatabase(t *testing.T) {
 	t.Parallel()
-	n, _ := codeNode(t, 4)
+	s := nodetest.Server(t, sandbox.Options{})
+	s.SetCatalogFault(sandbox.CatalogFault{Database: "scratch", LockTimeout: true})
+	n := nodetest.Start(t, withoutChecks(nodetest.Config(nodetest.Bucket("bucket-001", s, 4, "app1"))))
 	c := n.Conn(t, "app1")
 	executeAll(t, c, "CREATE DATABASE scratch", "USE scratch",
-		"ALTER DATABASE scratch SET SINGLE_USER WITH ROLLBACK IMMEDIATE", // which shuts out the catalog's reader
 		"CREATE TABLE t (a int)", "CREATE TRIGGER g ON t AFTER INSERT AS RETURN", "INSERT t VALUES (1)", "USE app1", "DROP DATABASE scratch", "SELECT 1")
 	if pins := n.Sessions(t, "bucket-001")[0].Pins; !strings.Contains(fmt.Sprint(pins), "before its database was dropped") {
 		t.Errorf("the client is pinned by %v", pins)
