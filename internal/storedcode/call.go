@@ -51,7 +51,11 @@ func (k *Client) Ran(v *statement.Verdict) (calls []Call) {
 	if k.hidden != nil {
 		calls, k.hidden = *k.hidden, nil
 	}
-	for _, ref := range v.Unread() {
+	return append(calls, k.unreadCalls(v.Unread())...)
+}
+
+func (k *Client) unreadCalls(refs []statement.Reference) (calls []Call) {
+	for _, ref := range refs {
 		calls = append(calls, Call{Ref: ref, view: k.view, event: k.view.lib.events.Load()})
 	}
 	return calls

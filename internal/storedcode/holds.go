@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"sluice.internal/sluice.git/actors/statement"
 )
 
 // holders are the clients that keep a connection until some code is read, and the workers that wait
@@ -14,14 +16,16 @@ import (
 type holders struct {
 	unread atomic.Int32 // members of all that have unread code
 
-	mu    sync.Mutex // may be taken under the library's lock
-	all   []*holder
-	loans []*Loan
+	mu         sync.Mutex // may be taken under the library's lock
+	all        []*holder
+	loans      []*Loan
+	discounted time.Time
 }
 
 // holder is one such client. holders.mu guards it.
 type holder struct {
 	view      *View
+	calls     []Call
 	databases []string // that contain its code
 	unread    bool     // false if all of that code is hidden, which may never change
 	since     time.Time
@@ -50,7 +54,31 @@ func (h *holders) remove(member *holder) {
 	defer h.mu.Unlock()
 	h.all = slices.DeleteFunc(h.all, func(o *holder) bool { return o == member })
 	if member.unread {
+		member.unread = false
 		h.unread.Add(-1)
+	}
+}
+
+// discountKnown stops counting the holders whose code has been read. One that is running a long request
+// has not noticed that yet.
+func (h *holders) discountKnown() {
+	calls := map[*holder][]Call{}
+	h.mu.Lock()
+	if time.Since(h.discounted) >= firstRetry {
+		h.discounted = time.Now()
+		for _, member := range h.all {
+			calls[member] = member.calls
+		}
+	}
+	h.mu.Unlock()
+	for member, made := range calls {
+		known := !slices.ContainsFunc(made, func(c Call) bool { return c.view.known(c.Ref, c.event) == nil })
+		h.mu.Lock()
+		if known && member.unread && slices.Equal(member.calls, made) {
+			member.unread = false
+			h.unread.Add(-1)
+		}
+		h.mu.Unlock()
 	}
 }
 
@@ -82,12 +110,14 @@ type Pressure struct {
 
 // Admit asks a rule whether a request may run. If it may and has unread code, its client counts as
 // a holder until the next Follow.
-func (k *Client) Admit(unread bool, rule func(unread bool, p Pressure) bool) bool {
+func (k *Client) Admit(refs []statement.Reference, rule func(unread bool, p Pressure) bool) bool {
+	unread := len(refs) > 0
 	if k.view == nil || k.holder != nil || !unread && k.view.lib.holders.unread.Load() == 0 {
 		return true
 	}
-	defer k.view.lib.lock()()
 	h := &k.view.lib.holders
+	h.discountKnown()
+	defer k.view.lib.lock()()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	p := Pressure{Holds: int(h.unread.Load()), Backlog: k.view.lib.scheduler.quick[requested].Len()}
@@ -99,7 +129,7 @@ func (k *Client) Admit(unread bool, rule func(unread bool, p Pressure) bool) boo
 	}
 	admitted := rule(unread, p)
 	if admitted && unread {
-		h.set(k, holder{view: k.view, unread: true})
+		h.set(k, holder{view: k.view, calls: k.unreadCalls(refs), unread: true})
 	}
 	return admitted
 }
@@ -108,11 +138,11 @@ func (k *Client) Admit(unread bool, rule func(unread bool, p Pressure) bool) boo
 // an attempt is in progress. wake is called when that ends, and when a Loan is urgent. It must not
 // block. The caller repeats Follow until it knows all the code.
 func (k *Client) Follow(calls []Call, wake func()) (reading bool) {
-	next := holder{view: k.view, wake: wake}
+	next := holder{view: k.view, calls: calls, wake: wake}
 	observes := k.view.place.User == ""
 	for _, c := range calls {
 		how := requested
-		if c.Hidden == nil && !observes {
+		if c.Hidden == nil && !observes && !k.UncommittedCode() {
 			how, next.unread = blocking, true
 		}
 		if !k.UncommittedCode() { // others cannot see it yet

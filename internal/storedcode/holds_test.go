@@ -153,12 +153,16 @@ func TestAdmissionCountsHoldsByDatabase(t *testing.T) {
 		for _, database := range []string{"db", "other", "db", "db", "other"} {
 			k := r.app(database)
 			k.Begin(r.lib, k.place, k.login)
-			k.Admit(true, func(_ bool, p Pressure) bool {
+			k.Admit(k.judge("EXEC p").Unread(), func(_ bool, p Pressure) bool {
 				seen = append(seen, p)
 				return p.Database < 2
 			})
 		}
 		r.equal("pressure", seen, "[{8 0 0 0} {8 1 0 0} {8 2 1 0} {8 3 2 0} {8 3 1 0}]")
+		pass(time.Second)
+		k := r.app("db")
+		k.expect("EXEC p", "")
+		r.equal("clients that still run known code do not count", k.Admit(nil, func(_ bool, p Pressure) bool { return p.Database == 0 }), true)
 	})
 }
 

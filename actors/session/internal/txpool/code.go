@@ -156,8 +156,8 @@ func (w checkout) awaitCode() error {
 }
 
 func (w checkout) admitted() bool {
-	unread := len(w.r.known().Unread()) > 0
-	if !unread && !w.r.needs.Any(clientstate.NeedsTransaction) || w.c.settings.Silenced.Has(statement.UnseenCode) {
+	unread := w.r.known().Unread()
+	if len(unread) == 0 && !w.r.needs.Any(clientstate.NeedsTransaction) || w.c.settings.Silenced.Has(statement.UnseenCode) {
 		return true
 	}
 	return w.c.code.Admit(unread, clientstate.Admits)

@@ -24,10 +24,14 @@ func (w idler) rest() clientstate.Rest {
 		return clientstate.Rest{}
 	}
 	rest := c.state.Rest(c.conn.Age())
+	if rest.Wakes && rest.After == 0 {
+		c.owner.submit(w.due)
+		return rest
+	}
 	if rest.Wakes {
 		w.wakeIn(rest.After)
 	}
-	if calls := c.state.Calls(); len(calls) > 0 {
+	if calls := c.state.Calls(); rest.Wakes && len(calls) > 0 {
 		timer := w.c.timer
 		c.code.Follow(calls, func() { timer.Reset(0) })
 	} else {
@@ -45,7 +49,7 @@ func (w idler) begin(at time.Time) (hold time.Duration) {
 	c := w.c
 	c.state.Finished(at.Sub(c.conn.Born()))
 	rest := w.rest()
-	if rest.Wakes && rest.After == 0 || rest.Lends && c.code.LoanDue() { // before its next request can start
+	if rest.Lends && c.code.LoanDue() { // before its next request can start
 		c.owner.submit(w.due)
 	}
 	if rest.Reason != clientstate.AwaitsNextRead {
@@ -128,7 +132,7 @@ func (w idler) release(how bucket.GiveBack) {
 // lend runs a catalog query that can get no other connection. It returns false if the session has ended.
 func (w idler) lend() bool {
 	c := w.c
-	if !c.state.Rest(c.conn.Age()).Lends {
+	if c.lease == nil || !c.state.Rest(c.conn.Age()).Lends {
 		return true
 	}
 	loan := c.code.TakeLoan()
