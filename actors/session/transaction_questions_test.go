@@ -325,3 +325,23 @@ func TestNothingIsAskedInABulkLoad(t *testing.T) {
 		t.Errorf("pinned by %q", got)
 	}
 }
+
+// Babelfish ignores or rejects an isolation level after a transaction's first query.
+func TestNoProbeBetweenBeginAndIsolationLevel(t *testing.T) {
+	t.Parallel()
+	s := &quietServer{babelfish: true}
+	n := startQuiet(t, s, AskWhereDoubtful)
+	c := s.connect(n)
+	for _, text := range []string{"BEGIN TRANSACTION;", "SET NOCOUNT ON", "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE"} {
+		query(t, c, text)
+		if got := s.texts(); got != text || pinned(n) != "transaction" {
+			t.Errorf("%s: the server got %q, pinned by %q", text, got, pinned(n))
+		}
+	}
+	for _, text := range []string{"COMMIT", "IF 1 = 0 BEGIN TRAN"} {
+		query(t, c, text)
+		if got := pinned(n); got != "" {
+			t.Errorf("%s: pinned by %q", text, got)
+		}
+	}
+}

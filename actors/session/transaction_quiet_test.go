@@ -9,14 +9,16 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// quietServer is a scripted server that reveals T-SQL transactions only in DONE tokens, as Babelfish
-// does, and not at all inside procedures. It records the requests of all its connections.
+// quietServer is a scripted server that reveals T-SQL transactions only in DONE tokens,
+// and not at all inside procedures. It records the requests of all its connections.
 type quietServer struct {
 	mu   sync.Mutex
 	ran  []string
 	deny bool   // the query for @@TRANCOUNT is refused
 	ack  []byte // more tokens in the login's answer
 	keep bool   // a reset keeps CONTEXT_INFO
+	// babelfish gives the DONE token of a BEGIN the command 2, as recorded from Babelfish 4.3.
+	babelfish bool
 }
 
 func (s *quietServer) texts() string {
@@ -59,6 +61,9 @@ func (s *quietServer) script() tdstest.Script {
 			case strings.HasPrefix(text, "BEGIN TRAN"):
 				count++
 				d.CurCmd = tds.CurCmdBegin
+				if s.babelfish {
+					d.CurCmd = 2
+				}
 			case strings.HasPrefix(text, "COMMIT"):
 				count--
 				d.CurCmd = tds.CurCmdCommit

@@ -56,6 +56,8 @@ func (r *reader) call(name string, args []argument, ok bool) {
 		r.resetConnectionCall(false)
 	case procBind:
 		r.event(event{kind: pinMade, reason: DTC, name: name})
+	case procConfigure:
+		r.changesPostgresSetting(name)
 	case procRename:
 		r.calleeChangesCatalog()
 		r.v.defines = r.v.defines || r.j.Code != nil

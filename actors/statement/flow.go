@@ -150,6 +150,7 @@ func (r *reader) start(k keyword) {
 	r.noteEarlyExit(k)
 	r.guard, r.loopNext = false, false
 	r.noteImplicitBegin(k)
+	r.noteOpenTransaction(k)
 	switch k {
 	case kwSet, kwUse, kwExec, kwCreate, kwAlter, kwDrop, kwDBCC, kwDeallocate, kwDeclare, kwOpen, kwClose, kwSetuser:
 		r.collect = true

@@ -28,6 +28,7 @@ const (
 	procCursorUnprepare
 	procReset
 	procBind
+	procConfigure
 	procRename
 	procCursorWrite
 	procMsdb // harmless if it is the one in msdb
@@ -45,9 +46,11 @@ var systemProcedures = map[string]procedure{
 	"sp_set_session_context": procSessionContext,
 	"sp_getapplock":          procGetAppLock, "sp_releaseapplock": procReleaseAppLock,
 	"sp_xml_preparedocument": procXMLPrepare, "sp_xml_removedocument": procXMLRemove,
-	"sp_reset_connection": procReset,
-	"sp_bindsession":      procBind, "sp_getbindtoken": procBind,
-	"sp_rename": procRename,
+	"sp_reset_connection":    procReset,
+	"sp_bindsession":         procBind,
+	"sp_getbindtoken":        procHarmless, // the token ends with its transaction, which holds the connection anyway
+	"sp_babelfish_configure": procConfigure,
+	"sp_rename":              procRename,
 }
 
 // procedureNamed classifies a procedure by the last part of its name.

@@ -51,6 +51,7 @@ type readerState struct {
 	lockStatus
 	tracing
 	spid          spidUse
+	setConfig     setConfigCall
 	loginFunction LoginValues // the value that the last token names, if it is a function such as HOST_NAME
 
 	moreUnread map[Reference]bool // the elements of v.unread after the first
@@ -154,6 +155,7 @@ func (r *reader) run() {
 		r.token(&t)
 		r.followSPID(&t)
 		r.followLoginValues(&t)
+		r.followSetConfig(&t)
 		r.prev = t.kw
 	}
 	r.lex.pos = len(r.lex.b) // the rest of a CREATE PROCEDURE

@@ -16,3 +16,14 @@ func (r *reader) doRollback() {
 
 // RollsBackToName reports whether a batch has a ROLLBACK that names a savepoint or a transaction.
 func (v *Verdict) RollsBackToName() bool { return v.rollsBackToName }
+
+// noteOpenTransaction is called at the start of each statement. Only SET and DECLARE are certain to
+// leave a transaction open: a write, for example, may fire a trigger that ends it.
+func (r *reader) noteOpenTransaction(k keyword) {
+	begins := k == kwBegin && !r.cond && r.noExecOptions() == 0
+	r.v.leavesOpen = begins || r.v.leavesOpen && (k == kwSet || k == kwDeclare)
+}
+
+// LeavesTransactionOpen reports whether a request that has no error certainly ends in a transaction
+// that it has begun, and has run no query since.
+func (v *Verdict) LeavesTransactionOpen() bool { return v.leavesOpen && v.Effects&Cut == 0 }

@@ -113,6 +113,7 @@ type Verdict struct {
 	replaces        bool // it may replace a whole database
 	drops           bool // see DropsDatabase
 	rollsBackToName bool // see RollsBackToName
+	leavesOpen      bool // see LeavesTransactionOpen
 	namesObjects    bool
 	login           LoginValues
 	hidesErrors     bool // unread code ran inside TRY, which hides its errors

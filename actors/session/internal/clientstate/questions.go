@@ -56,7 +56,7 @@ func (s *State) NotAnnounced() { s.announces.missed = true }
 
 // Questions returns the queries that are needed to determine the session state.
 func (c *Conclusion) Questions() (q Question) {
-	s, e, found := c.state, &c.Event, c.Response
+	s, e := c.state, &c.Event
 	if e.OutOfSync || c.Unparsed || s.machine.Left() || s.machine.Transaction() != 0 {
 		return 0
 	}
@@ -64,8 +64,7 @@ func (c *Conclusion) Questions() (q Question) {
 		return 0 // a server that waits for bulk rows accepts no query
 	}
 	if c.tranDoubtful() || c.Type == tds.PacketTransMgr && !s.login.Format.Version.AtLeast(tds.V72) {
-		const ends = statement.Commits | statement.RollsBack | statement.Unseen
-		if found.Transaction.Depth > 0 && !found.Failed && !found.Cancelled && c.Analyzed && c.Effects&ends == 0 {
+		if c.certainlyOpen() {
 			// On Babelfish, a query between BEGIN and SET TRANSACTION ISOLATION LEVEL aborts the
 			// transaction. So the node asks only once the transaction may have ended.
 			c.pin(statement.Transaction, "")
@@ -78,6 +77,16 @@ func (c *Conclusion) Questions() (q Question) {
 		q |= AskState
 	}
 	return q
+}
+
+// certainlyOpen reports whether the request has begun a transaction and cannot have ended it. SQL Server
+// shows a BEGIN in its DONE token. Babelfish does not, so there only the text proves it.
+func (c *Conclusion) certainlyOpen() bool {
+	if !c.Analyzed || c.Failed() {
+		return false
+	}
+	const ends = statement.Commits | statement.RollsBack | statement.Unseen
+	return c.Type == tds.PacketSQLBatch && c.Verdict.LeavesTransactionOpen() || c.Response.Transaction.Depth > 0 && c.Effects&ends == 0
 }
 
 // tranDoubtful reports whether a transaction may have begun or ended without an announcement.

@@ -13,13 +13,14 @@ import (
 // wordWatch scans the requests of session pooling, which are not parsed, for words that
 // indicate session state. A false match costs only time.
 type wordWatch struct {
-	found atomic.Uint32                                      // a set of foundContext and foundState
+	found atomic.Uint32                                                          // a set of foundContext and foundState
 	last  [2*max(len(contextName), len(insertName)) - 1]byte // the end of the previous payload, for a word that spans two packets
 	n     uint8
 }
 
 const (
-	// foundContext: the client may have set session context keys or IDENTITY_INSERT, which some servers keep at a reset.
+	// foundContext: the client may have set session context keys, IDENTITY_INSERT or a PostgreSQL
+	// setting, which some servers keep at a reset.
 	foundContext = 1 << iota
 	// foundState: since its last reset, it may have created a temporary table or taken an
 	// application lock. A drain then waits for it.
@@ -30,9 +31,11 @@ func (w *wordWatch) has(what uint32) bool { return w.found.Load()&what != 0 }
 
 // Each name has one underscore.
 const (
-	contextName = "session_context"
-	insertName  = "identity_insert"
-	lockName    = "sp_getapplock"
+	contextName   = "session_context"
+	insertName    = "identity_insert"
+	settingName   = "set_config"
+	configureName = "babelfish_conf" // part of sp_babelfish_configure that fits in wordWatch.last
+	lockName      = "sp_getapplock"
 )
 
 // begin is called before the first packet of a request.
@@ -64,7 +67,8 @@ func (w *wordWatch) payload(b []byte) {
 
 func (w *wordWatch) scan(b []byte) {
 	for at := index(b, '_', 0); at >= 0; at = index(b, '_', at+1) {
-		if hasName(b, at, contextName, len("session")) || hasName(b, at, insertName, len("identity")) {
+		if hasName(b, at, contextName, len("session")) || hasName(b, at, insertName, len("identity")) ||
+			hasName(b, at, settingName, len("set")) || hasName(b, at, configureName, len("babelfish")) {
 			w.found.Or(foundContext)
 		} else if hasName(b, at, lockName, len("sp")) {
 			w.found.Or(foundState)

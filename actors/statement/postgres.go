@@ -1,0 +1,39 @@
+package statement
+
+// Babelfish lets T-SQL change PostgreSQL's settings, such as the time zone. They cannot be read
+// back or restored.
+
+func (r *reader) changesPostgresSetting(by string) {
+	r.event(event{kind: pinMade, reason: NotUnderstood, name: by})
+}
+
+// setConfigCall is how much of "[pg_catalog.]set_config(" the last tokens have matched.
+type setConfigCall uint8
+
+const (
+	outsideSetConfig setConfigCall = iota
+	afterPostgresSchema
+	afterOtherSchema
+	afterSetConfig
+	inSetConfig
+)
+
+// followSetConfig finds calls of set_config. On SQL Server, a user's function of that name needs a
+// schema, and a table of that name is followed by column names.
+func (r *reader) followSetConfig(t *token) {
+	was := r.setConfig
+	r.setConfig = outsideSetConfig
+	switch {
+	case was == inSetConfig && (t.kind == tokString || t.kind == tokVar):
+		r.changesPostgresSetting("set_config")
+	case was == afterSetConfig && t.is('(') && r.stmt != kwExec:
+		r.setConfig = inSetConfig
+	case was != afterPostgresSchema && t.is('.'):
+		r.setConfig = afterOtherSchema
+	case !t.isName():
+	case equalsWord(t.text, "PG_CATALOG"):
+		r.setConfig = afterPostgresSchema
+	case was != afterOtherSchema && equalsWord(t.text, "SET_CONFIG"):
+		r.setConfig = afterSetConfig
+	}
+}
