@@ -54,7 +54,7 @@ func resetChecks() []check {
 		cleared("reset-language", "SET LANGUAGE", "IF @@LANGUAGE = N'Deutsch' SET LANGUAGE us_english ELSE SET LANGUAGE Deutsch", "SELECT @@LANGUAGE"),
 		{
 			id: "reset-database", title: "A reset returns to the login's database",
-			consequence: "A client's requests can run in the database that the previous client selected.", remedy: noSharing,
+			consequence: "A client's requests can run in the database that the previous client selected.", remedy: databaseRestored,
 			run: func(p *probe) { p.clearedByReset(p.useOther(), readDatabase) },
 		},
 		cleared("reset-context-info", "CONTEXT_INFO", setContext, readContext).withRemedy(cleanedUp),

@@ -10,6 +10,7 @@ const (
 	noSharing
 	featureInSessionPooling
 	cleanedUp
+	databaseRestored
 	notReused
 	keepResetCheck
 	notShared
@@ -43,16 +44,20 @@ func (r remedy) advice() advice {
 		},
 		featureInSessionPooling: {"Give applications that use this feature a route with pooling: session.", Safe, Limited, "", ""},
 		cleanedUp:               {"With pool.reset_check on, Sluice detects this and adds a statement that clears it.", Safe, Safe, "", ""},
-		notReused:               {"With pool.reset_check on, Sluice detects this and closes connections instead of sharing them.", Safe, Safe, "", ""},
-		keepResetCheck:          {"Leave pool.reset_check on.", Safe, Safe, "", ""},
-		notShared:               {"See the check reset-check-off, which tests sharing without the reset check.", Limited, Limited, "", ""},
-		directTDS71:             {"Connect TDS 7.1 drivers, such as jTDS, directly.", Limited, Limited, "", ""},
-		shorterLifetime:         {"Lower pool.max_lifetime.", Safe, Safe, "", ""},
-		askTransactions:         {"Set pool.ask_transactions to always.", Safe, Safe, "pool.ask_transactions", "always"},
-		separateDatabases:       {"Leave pool.share_databases off.", Safe, Safe, "pool.share_databases", "false"},
-		silenceServerState:      {"Add server_state to buckets[].pins.silence.", Safe, Safe, "buckets[].pins.silence", "[server_state]"},
-		noFailoverHosts:         {"Connect to a listener instead of setting buckets[].failover_hosts.", Safe, Safe, "buckets[].failover_hosts", "[]"},
-		setUpKerberos:           {"Correct the setup as the finding says. SQL logins are not affected.", Safe, Safe, "", ""},
+		databaseRestored: {
+			"Sluice restores the database with USE on servers whose reset also keeps CONTEXT_INFO. The USE scenarios show the result.",
+			Safe, Safe, "", "",
+		},
+		notReused:          {"With pool.reset_check on, Sluice detects this and closes connections instead of sharing them.", Safe, Safe, "", ""},
+		keepResetCheck:     {"Leave pool.reset_check on.", Safe, Safe, "", ""},
+		notShared:          {"See the check reset-check-off, which tests sharing without the reset check.", Limited, Limited, "", ""},
+		directTDS71:        {"Connect TDS 7.1 drivers, such as jTDS, directly.", Limited, Limited, "", ""},
+		shorterLifetime:    {"Lower pool.max_lifetime.", Safe, Safe, "", ""},
+		askTransactions:    {"Set pool.ask_transactions to always.", Safe, Safe, "pool.ask_transactions", "always"},
+		separateDatabases:  {"Leave pool.share_databases off.", Safe, Safe, "pool.share_databases", "false"},
+		silenceServerState: {"Add server_state to buckets[].pins.silence.", Safe, Safe, "buckets[].pins.silence", "[server_state]"},
+		noFailoverHosts:    {"Connect to a listener instead of setting buckets[].failover_hosts.", Safe, Safe, "buckets[].failover_hosts", "[]"},
+		setUpKerberos:      {"Correct the setup as the finding says. SQL logins are not affected.", Safe, Safe, "", ""},
 		listProcedures: {
 			"List procedures that leave no session state in pool.stateless_procedures. Use session pooling if triggers set session state.",
 			Safe, Limited, "", "",

@@ -110,8 +110,11 @@ func scratchScenarios() []scenario {
 
 func sessionScenarios() []scenario {
 	const sum = "SELECT ISNULL(SUM(n), 0) FROM #sluice_verify"
+	// By default, Babelfish refuses SERIALIZABLE, and SQL Server refuses to read under SNAPSHOT.
+	const level = "SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED"
 	return []scenario{
 		private("set-options", "SET options", 1, setOptions, readOptions),
+		private("ansi-defaults", "SET ANSI_DEFAULTS", 1, "SET ANSI_DEFAULTS ON", "SELECT @@OPTIONS"),
 		private("context-info", "CONTEXT_INFO", 1, setContext, readContext),
 		private("session-context", "Session context", 1, setKey, readKey),
 		private("temp-table", "Temporary tables", 2, createTemp, tempExists),
@@ -120,7 +123,8 @@ func sessionScenarios() []scenario {
 			batch(1, readDatabase), batch(0, readDatabase), reconnect(0), batch(0, readDatabase),
 		}},
 		{id: "isolation-level", title: "Isolation level", clients: 2, shared: 1, steps: []step{
-			batch(0, setLevel), batch(1, readLevel), batch(0, readLevel), reconnect(0), batch(0, readLevel),
+			batch(0, level), batch(1, readLevel), batch(0, readLevel), reconnect(0), batch(0, readLevel),
+			batch(1, "BEGIN TRAN"), batch(1, level), batch(1, readLevel), batch(1, "COMMIT"), batch(0, readLevel),
 		}},
 		{id: "transaction", title: "Transactions", clients: 3, shared: 2, steps: []step{
 			batch(0, "BEGIN TRAN"), batch(1, readTranCount), batch(2, readTranCount), batch(0, readTranCount), batch(0, "COMMIT"),

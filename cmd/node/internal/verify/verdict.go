@@ -52,6 +52,10 @@ func (m *ModeVerdict) lower(to Safety, r Result) {
 	}
 }
 
+// resetCheckOffNote has the conditions that no scenario can test. Session pooling reads no stored code, so
+// it would pass on the state that a procedure leaves.
+const resetCheckOffNote = "only if every bucket and route uses transaction pooling, and Sluice can read all procedures and triggers; unsafe in session pooling"
+
 // verdictOn derives the verdict from the remedies of the checks that have not passed.
 func verdictOn(results []Result) *Verdict {
 	v := &Verdict{Session: ModeVerdict{Safety: Safe}, Transaction: ModeVerdict{Safety: Safe}, Settings: []Setting{}}
@@ -66,8 +70,8 @@ func verdictOn(results []Result) *Verdict {
 		}
 		s := Setting{Key: a.key, Value: a.value}
 		switch {
-		case r.ID == resetCheckOff && r.Status == Passed:
-			s = Setting{"pool.reset_check", "false", "to share connections, if your applications leave none of the state that " + resetCheckID + " names"}
+		case r.ID == resetCheckOff && r.Status == Passed && v.Transaction.Safety.rank() <= Limited.rank(): // it is the last check
+			s = Setting{"pool.reset_check", "false", resetCheckOffNote}
 		case r.Remedy == "" || s.Key == "":
 			continue
 		}

@@ -59,6 +59,17 @@ func TestResetCheckIsRecommendedOffOnlyWithoutLeaks(t *testing.T) {
 	}
 }
 
+func TestResetCheckIsRecommendedOffOnlyForSafeTransactionPooling(t *testing.T) {
+	t.Parallel()
+	for status, recommended := range map[Status]bool{Passed: true, Failed: false, Inconclusive: false} {
+		v := verdictOn([]Result{{Status: status, remedy: sessionPooling}, {ID: resetCheckOff, Status: Passed}})
+		got := fmt.Sprint(v.Settings)
+		if strings.Contains(got, "pool.reset_check") != recommended || strings.Contains(got, "unsafe in session pooling") != recommended {
+			t.Errorf("%v: %s", status, got)
+		}
+	}
+}
+
 func TestSummaryIsShortAndFitsTheTerminal(t *testing.T) {
 	t.Parallel()
 	var report Report
