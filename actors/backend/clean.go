@@ -2,6 +2,7 @@ package backend
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -140,12 +141,12 @@ func (c *Conn) clean() error {
 
 // resetWith runs a batch with RESETCONNECTION, and returns the response.
 func (c *Conn) resetWith(transaction uint64, text string) ([]byte, error) {
-	batch := tds.SQLBatch{Headers: tds.AllHeaders{Transaction: transaction}, Text: text}.Append(make([]byte, 0, 256), c.Version)
+	batch := tds.SQLBatch{Headers: tds.AllHeaders{Transaction: transaction}, Text: c.verified(text)}.Append(make([]byte, 0, 256), c.Version)
 	payload, err := c.exchange(roundtrip.Cleanup, tds.PacketSQLBatch, tds.StatusReset, batch)
 	if err != nil {
 		return nil, err
 	}
-	err = checkReset(payload, c.Version)
+	err = c.checkCleanup(payload)
 	if refused := (*tds.ServerError)(nil); errors.As(err, &refused) && c.learned != nil {
 		c.learned.noteCleanupRefused(c.Answer)
 	}
@@ -193,39 +194,67 @@ func (c *Conn) exchange(kind roundtrip.Kind, typ tds.PacketType, status tds.Stat
 	return m.Payload, nil
 }
 
-// checkReset checks that a response acknowledges the reset and has no error.
+// checkCleanup checks the response to a cleanup batch.
+func (c *Conn) checkCleanup(payload []byte) error {
+	if !c.VerifiesResets() {
+		return checkReset(payload, c.Version)
+	}
+	version, _ := c.Answer.columnEncryption()
+	r := resetReply{version: c.Version}
+	w := tds.Walker{Handler: &r, ColumnEncryption: version > 0}
+	w.Reset(c.Version)
+	return cmp.Or(w.Walk(payload), r.end(), c.VerifyCleanup(payload))
+}
+
+// checkReset checks that a response acknowledges the reset, and has no error and no rows.
 func checkReset(payload []byte, v tds.Version) error {
-	reset := false
+	r := resetReply{version: v}
 	for len(payload) > 0 {
 		t, body, rest, err := tds.NextToken(payload, v)
+		if err == nil {
+			err = r.Token(t, body, len(body))
+		}
 		if err != nil {
 			return err
 		}
 		payload = rest
-		switch t {
-		case tds.TokenEnvChange:
-			e, err := tds.DecodeEnvChange(body)
-			if err != nil {
-				return err
-			}
-			reset = reset || e.Type == tds.EnvResetConnection
-		case tds.TokenError:
-			e, err := tds.DecodeServerError(body, v)
-			if err != nil {
-				return err
-			}
-			return e
-		case tds.TokenDone, tds.TokenDoneProc, tds.TokenDoneInProc:
-			d, err := tds.DecodeDone(t, body, v)
-			if err != nil {
-				return err
-			}
-			if d.Status&(tds.DoneError|tds.DoneServerError|tds.DoneAttention) != 0 {
-				return fmt.Errorf("%w: status 0x%x", ErrUnsynced, d.Status)
-			}
+	}
+	return r.end()
+}
+
+// resetReply follows the response to a request with a reset.
+type resetReply struct {
+	version      tds.Version
+	acknowledged bool
+}
+
+// Token implements tds.Handler.
+func (r *resetReply) Token(t tds.Token, body []byte, _ int) error {
+	switch t {
+	case tds.TokenEnvChange:
+		e, err := tds.DecodeEnvChange(body)
+		r.acknowledged = r.acknowledged || e.Type == tds.EnvResetConnection
+		return err
+	case tds.TokenError:
+		e, err := tds.DecodeServerError(body, r.version)
+		if err != nil {
+			return err
+		}
+		return e
+	case tds.TokenDone, tds.TokenDoneProc, tds.TokenDoneInProc:
+		d, err := tds.DecodeDone(t, body, r.version)
+		if err != nil {
+			return err
+		}
+		if d.Status&(tds.DoneError|tds.DoneServerError|tds.DoneAttention) != 0 {
+			return fmt.Errorf("%w: status 0x%x", ErrUnsynced, d.Status)
 		}
 	}
-	if !reset && v.AtLeast(tds.V72) { // TDS 7.1 has no acknowledgement
+	return nil
+}
+
+func (r *resetReply) end() error {
+	if !r.acknowledged && r.version.AtLeast(tds.V72) { // TDS 7.1 has no acknowledgement
 		return ErrNotReset
 	}
 	return nil

@@ -218,7 +218,7 @@ func dialServer(ctx context.Context, t *Target, l *tds.Login7, key Key) (c *Conn
 			if c.needsEnclaveField() {
 				return c, ip, nil
 			}
-			if c.detectTraits(ctx, t) && c.verifyReset(ctx, t) {
+			if c.detectTraits(ctx, t) && c.verifyReset(ctx, t) && c.recordLoginState(ctx, t) {
 				if !probe || c.probeSharing(ctx) == nil {
 					return c, ip, nil
 				}

@@ -102,10 +102,12 @@ func (fs *findings) forget() {
 	fs.known, fs.perUser = nil, false
 }
 
+func (c *Conn) pooled(t *Target) bool { return t.Learnt != nil && c.Key != (Key{}) }
+
 // verifyReset gives a new connection the result of the reset check, and runs the check if
 // there is none. It returns false if the connection cannot be used after that.
 func (c *Conn) verifyReset(ctx context.Context, t *Target) bool {
-	if pooled := t.Learnt != nil && c.Key != (Key{}); !pooled || t.SkipResetCheck {
+	if !c.pooled(t) || t.SkipResetCheck {
 		return true
 	}
 	f, finish, err := t.Learnt.resets.claim(ctx, c.Answer.kind(), c.Key.User)

@@ -124,6 +124,9 @@ func TestTraitsAreLearnt(t *testing.T) {
 				if c.Answer.Traits != tc.want {
 					t.Errorf("login %d: %+v, want %+v", i, c.Answer.Traits, tc.want)
 				}
+				if tc.want.Keeps {
+					asked++ // each connection records its login state
+				}
 				if n := len(received(s, tds.PacketSQLBatch)); i == 0 {
 					asked = n
 				} else if n != asked {

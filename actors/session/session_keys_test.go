@@ -31,7 +31,7 @@ func keeper(keeps bool) tdstest.Script {
 				info = 1
 			case strings.HasPrefix(text, "SELECT CASE WHEN SUBSTRING(CONTEXT_INFO()"):
 				answer = tdstest.IntRows(info)
-			case strings.HasPrefix(text, "SELECT"):
+			case strings.HasPrefix(text, "SELECT"), strings.Contains(text, "SELECT @@OPTIONS"):
 				answer = tdstest.IntRows(0)
 			}
 			return c.Reply(append(b, answer(c, m)...))

@@ -3,6 +3,7 @@ package txpool
 import (
 	"errors"
 
+	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/clientstate"
@@ -48,8 +49,8 @@ func (c *Client) prepare(r *request) txstate.Decision {
 		}
 		r.err = c.conn.Error(refusal.BackendLost, err, "failed to prepare the connection for this client")
 		c.conn.Host().Log.Warn("closing backend: failed to prepare it for a client", "bucket", c.conn.Bucket().ID, "err", err)
-		// Other backends would refuse the same settings.
-		return c.step(txstate.Event{Kind: txstate.EvUnready, Stale: r.stale() && !query.IsServerError(err)})
+		// Other backends would refuse the same settings. An earlier client's state is no fault of this request.
+		return c.step(txstate.Event{Kind: txstate.EvUnready, Stale: errors.Is(err, backend.ErrKept) || r.stale() && !query.IsServerError(err)})
 	case answer != nil:
 		return w.answerEarly(answer, rolledBack)
 	}
@@ -135,6 +136,9 @@ func (w preparation) restoreSession() (answer []byte, err error) {
 // the batch also begins the client's deferred transaction where possible.
 func (w preparation) restoreSettings() error {
 	c, r, s, want := w.c, w.r, w.s, &w.r.analysis.want
+	if err := w.link.VerifyReset(); err != nil {
+		return err
+	}
 	if c.state.Values().Outdated(&s.Values) {
 		s.RequireReset()
 	}

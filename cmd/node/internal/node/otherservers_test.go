@@ -22,6 +22,7 @@ type alteredEngine struct {
 	keeps   *regexp.Regexp // statements whose effect survives a reset; may be nil
 	lacks   string         // a batch that contains this fails
 	refused atomic.Int32
+	logins  atomic.Int32
 }
 
 type alteredSession struct {
@@ -32,6 +33,7 @@ type alteredSession struct {
 }
 
 func (e *alteredEngine) NewSession(spid int, o tsql.LoginOptions) (sandbox.EngineSession, error) {
+	e.logins.Add(1)
 	s, err := e.Engine.NewSession(spid, o)
 	return &alteredSession{Session: s, engine: e, fresh: true}, err
 }
@@ -180,5 +182,34 @@ func TestReadBackAfterAFailure(t *testing.T) {
 	mustExec(t, n.Conn(t, "app1"), "SELECT 1") // needs the only connection
 	if got := nodetest.One[int](t, c, "SELECT @@LOCK_TIMEOUT"); got != 5 {
 		t.Errorf("got %d", got)
+	}
+}
+
+func TestKeptOptionsLoseNoWrites(t *testing.T) {
+	t.Parallel()
+	keeps := regexp.MustCompile(keptByBabelfish.String() + `|SET (ANSI_DEFAULTS|PARSEONLY|NOEXEC) ON`)
+	for _, pooling := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {
+		for _, option := range []string{"ANSI_DEFAULTS", "PARSEONLY", "NOEXEC", "NOCOUNT"} {
+			t.Run(string(pooling)+" "+option, func(t *testing.T) {
+				t.Parallel()
+				e := &alteredEngine{keeps: keeps}
+				n := e.start(t, func(c *configs.Config) { c.Proxy.Pooling, c.Pool.ResetCheck = pooling, false }, "CREATE TABLE orders (a int)")
+				before := e.logins.Load()
+				const rounds = 5
+				for range rounds {
+					for _, text := range []string{"SET " + option + " ON", "INSERT orders VALUES (1)"} {
+						c := loginTo(t, n, login("app1"))
+						run(t, c, text)
+						nodetest.Closing(t, c)
+					}
+				}
+				if got := nodetest.One[int](t, n.Conn(t, "app1"), "SELECT COUNT(*) FROM orders"); got != rounds {
+					t.Errorf("%d of %d inserts were committed", got, rounds)
+				}
+				if logins := e.logins.Load() - before; option == "NOCOUNT" && logins >= rounds {
+					t.Errorf("%d logins, although the reset clears this option", logins)
+				}
+			})
+		}
 	}
 }

@@ -1,0 +1,62 @@
+package backend
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"sluice.internal/sluice.git/internal/roundtrip"
+	"sluice.internal/sluice.git/tds"
+)
+
+// An acknowledged reset proves little on some servers. Babelfish keeps IMPLICIT_TRANSACTIONS after
+// SET ANSI_DEFAULTS ON, and under a kept PARSEONLY it accepts a cleanup without running it. On such
+// servers, each cleanup ends with a query that must return what it returned after the login.
+
+// askLoginState is that query. Its last statement leaves @@ROWCOUNT at 0.
+const askLoginState = "SELECT @@OPTIONS SELECT @@TRANCOUNT SELECT DB_NAME() " + noOpBatch
+
+// distrustsResets reports whether the connection is shared although its server keeps state at a
+// reset, or may do so. Session pooling probes no traits, so it has only the reset check to go by.
+func (c *Conn) distrustsResets() bool {
+	if c.SingleClient() || c.Answer.Traits.Uncounted {
+		return false
+	}
+	return c.Answer.Traits.Keeps || !c.Key.Transaction && !c.resetProven && !c.Answer.Recovers()
+}
+
+// recordLoginState runs askLoginState on a new connection that needs it. It returns false if the
+// connection has failed.
+func (c *Conn) recordLoginState(ctx context.Context, t *Target) bool {
+	if !c.pooled(t) || !c.distrustsResets() {
+		return true
+	}
+	r, err := c.ask(ctx, roundtrip.Cleanup, askLoginState)
+	c.loginState = r.rows
+	return err == nil
+}
+
+// VerifiesResets reports whether a change of clients needs CleanupBatch and VerifyCleanup.
+func (c *Conn) VerifiesResets() bool { return len(c.loginState) > 0 }
+
+// CleanupBatch returns the batch that restores the login state when it is sent with a reset.
+func (c *Conn) CleanupBatch() string { return c.verified(c.Answer.cleanupBatch()) }
+
+func (c *Conn) verified(cleanup string) string {
+	if !c.VerifiesResets() {
+		return cleanup
+	}
+	return cleanup + " " + askLoginState
+}
+
+// VerifyCleanup returns ErrKept unless the response to CleanupBatch shows exactly the login state.
+func (c *Conn) VerifyCleanup(response []byte) error {
+	version, _ := c.Answer.columnEncryption()
+	switch rows, err := tds.Texts(response, c.Version, version > 0); {
+	case err != nil:
+		return fmt.Errorf("%w: %w", ErrKept, err)
+	case !slices.Equal(rows, c.loginState):
+		return fmt.Errorf("%w: @@OPTIONS, @@TRANCOUNT and DB_NAME() are %q instead of %q", ErrKept, rows, c.loginState)
+	}
+	return nil
+}
