@@ -13,7 +13,7 @@ import (
 // wordWatch scans the requests of session pooling, which are not parsed, for words that
 // indicate session state. A false match costs only time.
 type wordWatch struct {
-	found atomic.Uint32                                                          // a set of foundContext and foundState
+	found atomic.Uint32                                      // a set of foundContext and foundState
 	last  [2*max(len(contextName), len(insertName)) - 1]byte // the end of the previous payload, for a word that spans two packets
 	n     uint8
 }

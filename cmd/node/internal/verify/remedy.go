@@ -46,7 +46,7 @@ func (r remedy) advice() advice {
 		cleanedUp:               {"With pool.reset_check on, Sluice detects this and adds a statement that clears it.", Safe, Safe, "", ""},
 		databaseRestored: {
 			"Sluice restores the database with USE on servers whose reset also keeps CONTEXT_INFO. The USE scenarios show the result.",
-			Safe, Safe, "", "",
+			Limited, Limited, "", "",
 		},
 		notReused:          {"With pool.reset_check on, Sluice detects this and closes connections instead of sharing them.", Safe, Safe, "", ""},
 		keepResetCheck:     {"Leave pool.reset_check on.", Safe, Safe, "", ""},
