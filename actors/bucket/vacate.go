@@ -1,11 +1,13 @@
 package bucket
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/actors/bucket/internal/logins"
 )
 
 // Vacate closes the idle connections to a database, for a client that needs
@@ -13,6 +15,9 @@ import (
 // connections to it are closed too. Connections in use are not interrupted.
 type Vacate struct {
 	Database string // case-insensitive; "" means all databases
+	// Login, if set, selects the connections of a login that is about to be altered or
+	// dropped, instead of those to a database.
+	Login string
 	// Done, if not nil, is called once, when the idle connections are closed.
 	// It must not block.
 	Done func()
@@ -31,40 +36,78 @@ func (v Vacate) Discarded() {
 // are closed, and none is opened for MinIdle.
 const vacantFor = 5 * time.Second
 
+// loginChangesWithin is how soon after a Vacate the server is assumed to have changed the login. It
+// includes the wait for other nodes. Connections that are opened sooner may have the old defaults.
+const loginChangesWithin = 3 * time.Second
+
+// scope selects the connections of a login or to a database, by lowercase name. The zero value selects all.
+type scope struct{ database, login string }
+
+func (v Vacate) scope() scope {
+	if v.Login != "" {
+		return scope{login: cmp.Or(logins.FoldName(v.Login), v.Login)} // a blank name must not select all
+	}
+	return scope{database: strings.ToLower(v.Database)}
+}
+
+func (s scope) all() bool { return s == scope{} }
+
+func (s scope) has(c *backend.Conn) bool {
+	if s.login != "" {
+		return logins.FoldName(c.Key.User) == s.login
+	}
+	return s.all() || c.MayBeIn(s.database)
+}
+
+// mayGet reports whether a new connection may be in the scope. An empty name is unknown.
+func (s scope) mayGet(user, database string) bool {
+	if s.login != "" {
+		return user == "" || logins.FoldName(user) == s.login
+	}
+	return s.all() || database == "" || strings.EqualFold(database, s.database)
+}
+
 // vacancy is the period of one Vacate.
 type vacancy struct{ since, until time.Time }
 
 // vacancies tracks the vacated databases, and all connections that are being
 // closed.
 type vacancies struct {
-	vacant  map[string]vacancy         // by lowercase name
+	vacant  map[scope]vacancy
 	closing map[*backend.Conn]struct{} // being closed, for any reason
 }
 
 func newVacancies() vacancies {
-	return vacancies{vacant: map[string]vacancy{}, closing: map[*backend.Conn]struct{}{}}
+	return vacancies{vacant: map[scope]vacancy{}, closing: map[*backend.Conn]struct{}{}}
 }
 
-// vacate closes the idle connections to a database. It drops the cached login
-// responses for it, so that the next login checks that it still exists.
-func (s *state) vacate(database string, now time.Time) []effect {
-	s.vacancies.vacant[strings.ToLower(database)] = vacancy{now, now.Add(vacantFor)}
-	s.logins.ForgetDatabase(database)
+// vacate closes the idle connections in a scope. It drops the cached login
+// responses for it, so that the server answers the next login.
+func (s *state) vacate(which scope, now time.Time) []effect {
+	why := "database released"
+	if which.login != "" {
+		changed := now.Add(loginChangesWithin)
+		s.vacancies.vacant[which], why = vacancy{changed, changed}, "login changed"
+		s.logins.ForgetLogin(which.login)
+	} else {
+		s.vacancies.vacant[which] = vacancy{now, now.Add(vacantFor)}
+		s.logins.ForgetDatabase(which.database)
+	}
 	out := s.recallAll(now)
 	for _, c := range s.conns.idle.oldestFirst() {
-		if database == "" || c.MayBeIn(database) {
+		if which.has(c) {
 			s.conns.idle.remove(c)
-			out = append(out, s.close(c, "database released"))
+			out = append(out, s.close(c, why))
 		}
 	}
 	return out
 }
 
 // mustClose reports whether a released connection must be closed because its
-// database was vacated.
+// database or login was vacated.
 func (s *vacancies) mustClose(c *backend.Conn, now time.Time) bool {
-	for database, v := range s.vacant {
-		if (c.Born.Before(v.since) || database != "" && now.Before(v.until)) && (database == "" || c.MayBeIn(database)) {
+	for which, v := range s.vacant {
+		if (c.Born.Before(v.since) || !which.all() && now.Before(v.until)) && which.has(c) {
 			return true
 		}
 	}
@@ -79,8 +122,8 @@ func (s *vacancies) markClosing(c *backend.Conn) { s.closing[c] = struct{}{} }
 // however late that is.
 func (s *vacancies) countToClose(cs *connections) (n int) {
 	for _, l := range cs.leases {
-		for database, v := range s.vacant {
-			if c := l.Conn; c != nil && c.Born.Before(v.since) && (database == "" || c.MayBeIn(database)) || c == nil && database == "" && l.Granted.Before(v.since) {
+		for which, v := range s.vacant {
+			if c := l.Conn; c != nil && c.Born.Before(v.since) && which.has(c) || c == nil && which.all() && l.Granted.Before(v.since) {
 				n++
 				break
 			}
@@ -92,8 +135,8 @@ func (s *vacancies) countToClose(cs *connections) (n int) {
 // blocksMinIdle reports whether a vacancy forbids opening a MinIdle connection
 // with key k.
 func (s *vacancies) blocksMinIdle(k *backend.Key, now time.Time) bool {
-	for database, v := range s.vacant {
-		if now.Before(v.until) && database != "" && (k.Database == "" || strings.EqualFold(k.Database, database)) {
+	for which, v := range s.vacant {
+		if now.Before(v.until) && !which.all() && which.mayGet(k.User, k.Database) {
 			return true
 		}
 	}
@@ -112,18 +155,18 @@ func (s *vacancies) expire(cs *connections, now time.Time) {
 			oldest = c.Born
 		}
 	}
-	for database, v := range s.vacant {
+	for which, v := range s.vacant {
 		if !now.Before(v.until) && !oldest.Before(v.since) {
-			delete(s.vacant, database)
+			delete(s.vacant, which)
 		}
 	}
 }
 
 // mayBeConnected reports whether a connection that is closing, being cleaned
-// or unclaimed may still be in a database. With leases, leased connections
+// or unclaimed may still be in a scope. With leases, leased connections
 // count too.
-func (s *vacancies) mayBeConnected(cs *connections, database string, leases bool) bool {
-	in := func(c *backend.Conn) bool { return c != nil && (database == "" || c.MayBeIn(database)) }
+func (s *vacancies) mayBeConnected(cs *connections, which scope, leases bool) bool {
+	in := func(c *backend.Conn) bool { return c != nil && which.has(c) }
 	for c := range s.closing {
 		if in(c) {
 			return true
@@ -135,7 +178,7 @@ func (s *vacancies) mayBeConnected(cs *connections, database string, leases bool
 		}
 	}
 	for _, d := range cs.dials { // an unclaimed dial is closed as soon as it completes
-		if d.unclaimed() && (database == "" || d.to.database == "" || strings.EqualFold(d.to.database, database)) {
+		if d.unclaimed() && which.mayGet("", d.to.database) {
 			return true
 		}
 	}
@@ -163,14 +206,14 @@ const (
 )
 
 func (g *Governor) vacate(c *actor.Context[Msg], m Vacate, now time.Time) {
-	g.run(c, append(g.state.vacate(m.Database, now), g.state.serveNext()...))
+	g.run(c, append(g.state.vacate(m.scope(), now), g.state.serveNext()...))
 	g.vacating(c, vacating{m, now.Add(leaveGrace)}, now)
 }
 
 func (g *Governor) vacating(c *actor.Context[Msg], m vacating, now time.Time) {
 	switch {
 	case m.Done == nil:
-	case g.state.vacancies.mayBeConnected(&g.state.conns, m.Database, now.Before(m.grace)):
+	case g.state.vacancies.mayBeConnected(&g.state.conns, m.scope(), now.Before(m.grace)):
 		c.After(leavePoll, m)
 	default:
 		m.Done()

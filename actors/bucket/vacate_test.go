@@ -11,12 +11,12 @@ func TestVacateWaitsForWhatIsClosingAlready(t *testing.T) {
 	v, c := newVacancies(), &backend.Conn{Key: backend.Key{Database: "app1"}}
 	v.markClosing(c)
 	for database, want := range map[string]bool{"app1": true, "app2": false, "": true} {
-		if got := v.mayBeConnected(&connections{}, database, false); got != want {
+		if got := v.mayBeConnected(&connections{}, Vacate{Database: database}.scope(), false); got != want {
 			t.Errorf("in the way of %q: %v", database, got)
 		}
 	}
 	delete(v.closing, c)
-	if v.mayBeConnected(&connections{}, "app1", false) {
+	if v.mayBeConnected(&connections{}, Vacate{Database: "app1"}.scope(), false) {
 		t.Error("a closed connection is in the way")
 	}
 }
@@ -25,11 +25,11 @@ func TestVacateWaitsForWhatIsClosingAlready(t *testing.T) {
 func TestVacateWaitsForLoginsForNobody(t *testing.T) {
 	v, d := newVacancies(), &dial{req: &Request{}, to: destination{database: "App1"}}
 	cs := &connections{dials: []*dial{d}}
-	if v.mayBeConnected(cs, "app1", false) {
+	if v.mayBeConnected(cs, Vacate{Database: "app1"}.scope(), false) {
 		t.Error("the login of a client is in the way")
 	}
 	d.detached = true
-	if !v.mayBeConnected(cs, "app1", false) || v.mayBeConnected(cs, "app2", false) {
+	if !v.mayBeConnected(cs, Vacate{Database: "app1"}.scope(), false) || v.mayBeConnected(cs, Vacate{Database: "app2"}.scope(), false) {
 		t.Error("a login for nobody is in the way of its database alone")
 	}
 }

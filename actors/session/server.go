@@ -50,6 +50,8 @@ type Server struct {
 	// LetGo closes the idle connections to a database on all nodes, and waits for that for a
 	// bounded time. It may be nil.
 	LetGo func(bucket, database string)
+	// RetireLogin does the same for the connections of a login.
+	RetireLogin func(bucket, login string)
 
 	// Poller waits for parked clients, and detects closed dedicated connections.
 	Poller *idle.Poller
@@ -106,7 +108,7 @@ func (s *Server) clientHost() *client.Host {
 	s.hostOnce.Do(func() {
 		s.host = client.Host{
 			Node: s.Node, Log: s.Log, Metrics: s.Metrics, ErrorStyle: s.ErrorStyle, Grace: s.CleanTimeout,
-			Poller: s.Poller, Serving: &s.Serving, CloseIdle: s.LetGo, Misplaced: s.misplaced, Gate: (*serverGate)(s),
+			Poller: s.Poller, Serving: &s.Serving, CloseIdle: s.LetGo, RetireLogin: s.RetireLogin, Misplaced: s.misplaced, Gate: (*serverGate)(s),
 			Terms: func() (func(Client) Terms, uint64) {
 				r := s.Routing.Load()
 				return r.Terms, r.Generation

@@ -27,8 +27,15 @@ func ExclusiveDatabases(typ tds.PacketType, payload []byte, whole bool, v tds.Ve
 // AffectedDatabases returns ExclusiveDatabases, and the databases that the
 // request creates.
 func AffectedDatabases(typ tds.PacketType, payload []byte, whole bool, v tds.Version) (exclusive, created []string) {
+	exclusive, created, _ = Affected(typ, payload, whole, v)
+	return exclusive, created
+}
+
+// Affected returns AffectedDatabases, and the logins that the request drops, disables, renames or
+// gives other defaults.
+func Affected(typ tds.PacketType, payload []byte, whole bool, v tds.Version) (exclusive, created, logins []string) {
 	found := databasesIn(typ, payload, whole, v)
-	return sorted(found.exclusive), sorted(found.created)
+	return sorted(found.exclusive), sorted(found.created), sorted(found.logins)
 }
 
 func databasesIn(typ tds.PacketType, payload []byte, whole bool, v tds.Version) databases {
@@ -88,13 +95,14 @@ func isDatabaseWord(payload []byte, at int) bool {
 		return at >= 2*letter && utf16word.HasPrefix(payload[at-2*letter:], word)
 	}
 	if payload[at]|0x20 == 'g' {
-		return at >= 6 && (payload[at-6] <= ' ' || payload[at-6] == '/') && has("log", 2)
+		return at >= 6 && (payload[at-6] <= ' ' || payload[at-6] == '/') && has("log", 2) ||
+			has("sp_droplogin", 9) || has("sp_defaultlanguage", 13)
 	}
-	return has("database", 4) || has("sp_renamedb", 10) || has("sp_detach_db", 11) || has("sp_dboption", 4)
+	return has("database", 4) || has("sp_renamedb", 10) || has("sp_detach_db", 11) || has("sp_dboption", 4) || has("sp_defaultdb", 11)
 }
 
-// databases collects the names for AffectedDatabases.
-type databases struct{ exclusive, created databaseNames }
+// databases collects the names for Affected.
+type databases struct{ exclusive, created, logins databaseNames }
 
 type databaseNames []string
 
@@ -120,6 +128,9 @@ func (d *databases) inText(text []byte, whole bool) {
 			} else if t.kw == kwDatabase && verb == kwCreate && !isPermission(e.toks[:i-1], e.toks[i+1:]) {
 				d.created.inList(e.toks[i+1:])
 			}
+			if (verb == kwAlter || verb == kwDrop) && t.kind == tokWord && equalsWord(t.text, "LOGIN") && outdatesSessions(verb == kwDrop, e.toks[i+1:]) {
+				d.logins.add(e.toks[i+1].value())
+			}
 		}
 		for proc, rest := range e.calls() {
 			if proc.isSystem() {
@@ -129,6 +140,25 @@ func (d *databases) inText(text []byte, whole bool) {
 		}
 		return true
 	})
+}
+
+// maxLoginTokens covers all options of one ALTER LOGIN.
+const maxLoginTokens = 40
+
+// outdatesSessions reports whether an ALTER or DROP LOGIN, given from the name on, makes the login's
+// connections unfit for new clients. A new password does not, and connected clients that have the old
+// one could not replace those connections.
+func outdatesSessions(drops bool, toks []token) bool {
+	if len(toks) == 0 || !toks[0].isName() {
+		return false
+	}
+	for i := 1; i < min(len(toks), maxLoginTokens) && !toks[i].is(';') && toks[i].kw != kwAlter; i++ {
+		is := func(word string) bool { return toks[i].kind == tokWord && equalsWord(toks[i].text, word) }
+		if i == 1 && is("DISABLE") || (i == 2 || toks[i-1].is(',')) && (is("DEFAULT_DATABASE") || is("DEFAULT_LANGUAGE") || is("NAME")) {
+			return true
+		}
+	}
+	return drops
 }
 
 // isPermission reports whether CREATE DATABASE, between the given tokens, is
@@ -168,6 +198,9 @@ func (d *databases) inCall(proc string, args []argument) {
 	switch strings.ToLower(proc) {
 	case "sp_renamedb", "sp_detach_db", "sp_dboption":
 		name, _ = findArgument(args, "@dbname", 0).text()
+	case "sp_defaultdb", "sp_defaultlanguage", "sp_droplogin":
+		login, _ := findArgument(args, "@loginame", 0).text()
+		d.logins.add(login)
 	case "sp_rename":
 		if a := findArgument(args, "@objtype", 2); a != nil && strings.EqualFold(a.value.value(), "DATABASE") {
 			name, _ = findArgument(args, "@objname", 0).text()

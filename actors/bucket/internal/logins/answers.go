@@ -30,6 +30,13 @@ func (c *Cache) ForgetDatabase(database string) {
 	})
 }
 
+// ForgetLogin drops the answers and proofs of a login that is being altered or dropped.
+func (c *Cache) ForgetLogin(user string) {
+	c.Reverify(user)
+	user = FoldName(user)
+	maps.DeleteFunc(c.answers, func(k backend.Key, _ *backend.Answer) bool { return FoldName(k.User) == user })
+}
+
 // PruneAnswers drops the answers of pool keys that have no open connection. A
 // database without connections may have been dropped, and a login must report that.
 // Neutral connections count for all databases that they serve: the server checks each USE.

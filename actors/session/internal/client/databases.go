@@ -12,11 +12,16 @@ import (
 const maxCreated = 4
 
 // BeforeDatabaseChange prepares for a request that may create, drop, rename, restore or alter
-// databases, and can wait for a bounded time. payload is the request or, without whole, its
+// databases or logins, and can wait for a bounded time. payload is the request or, without whole, its
 // beginning. in is the client's current database, "" for that of its login. pipelined means that
 // another response is in progress.
 func (c *Conn) BeforeDatabaseChange(in string, typ tds.PacketType, payload []byte, whole, pipelined bool) {
-	exclusive, created := statement.AffectedDatabases(typ, payload, whole, c.Version())
+	exclusive, created, logins := statement.Affected(typ, payload, whole, c.Version())
+	if c.host.RetireLogin != nil {
+		for _, login := range logins {
+			c.host.RetireLogin(c.Bucket().ID, login)
+		}
+	}
 	if c.host.CloseIdle != nil {
 		closeIdle(&c.Profile, exclusive, in)
 	}

@@ -35,6 +35,8 @@ type Host struct {
 	Terms func() (of func(Client) Terms, generation uint64)
 	// CloseIdle closes the idle connections to a database on all nodes; it may be nil.
 	CloseIdle func(bucket, database string)
+	// RetireLogin does the same for the connections of a login.
+	RetireLogin func(bucket, login string)
 	// Misplaced returns the bucket of a database that a client creates, if that has another server
 	// than the client's. It may be nil, and may wait for a bounded time.
 	Misplaced func(c *Profile, database string) (bucket string)

@@ -58,6 +58,7 @@ func (s *State) Apply(c *Conclusion) (wrote bool) {
 	}
 	c.recordResponsePins(o)
 	wrote = s.values.Record(&s.server.Values, &c.Outcome)
+	s.shareReads(c.Effects)
 	c.recordChanges(o.IsOpen)
 	if found.Reset && level != 0 && level == s.session.Settings.Level() {
 		c.diverged |= 1 << statement.Isolation // see LeftByReset
@@ -67,7 +68,7 @@ func (s *State) Apply(c *Conclusion) (wrote bool) {
 	if !o.IsOpen {
 		c.checkReports()
 	}
-	leavesValue := !o.Errors && (c.Commits || c.Analyzed && c.Verdict.LeavesValue())
+	leavesValue := found.Failed && !c.Branch || !o.Errors && (c.Commits || c.Analyzed && c.Verdict.LeavesValue())
 	e.AwaitsNext = !inWrongDatabase && (c.Dropped || s.login.Policy.IdentityHold > 0 && s.values.Holds(leavesValue))
 	return wrote
 }
@@ -105,8 +106,11 @@ func (c *Conclusion) pin(reason statement.Reason, name string) {
 // recordReset notes what a reset has done to the client's session and to the server's.
 func (c *Conclusion) recordReset() {
 	s := c.state
-	if (c.Response.Reset || c.CallsReset()) && s.server.ResetLeavesDatabase() {
-		c.diverged |= 1 << statement.Database
+	if c.Response.Reset || c.CallsReset() {
+		c.diverged |= s.server.WrongAfterReset()
+	}
+	if c.CallsReset() && s.server.Foreign() { // the response names the connection's defaults
+		c.Response.Database, c.Response.Language = "", ""
 	}
 	if c.Response.Reset {
 		s.server.ResetAcknowledged()

@@ -93,6 +93,19 @@ func (s *State) UsedLoginValues(used statement.LoginValues) {
 	}
 }
 
+// MissedValue records the effects of a request that was refused because it reads a lost value.
+func (s *State) MissedValue(e statement.Effects) {
+	s.values.Missed(e)
+	s.shareReads(e)
+}
+
+// shareReads adds a request's reads of earlier values to those of its application, and makes the client
+// expect them all. An application that connects for each page would otherwise never be known.
+func (s *State) shareReads(e statement.Effects) {
+	l, reads := s.login, e&statement.NeedsEarlier
+	s.values.Expect(reads | l.Policy.readers.Add(application{l.Key.User, l.Key.AppName}, reads))
+}
+
 // clientValues are the login values that identify a client.
 const clientValues = statement.LoginNames | statement.LoginProcessID
 

@@ -38,7 +38,11 @@ type Policy struct {
 	levelAtReset   atomic.Int32 // see reports.go
 	narrowReadBack atomic.Bool  // see query.Prober.ReadBack
 	valueUsers     loginvalues.Users
+	readers        loginvalues.Habits[application, statement.Effects] // the values of earlier requests that are read
 }
+
+// application identifies clients that probably run the same code.
+type application struct{ user, name string }
 
 // readBacks is the serverstate.Cache of a bucket, made on first use.
 type readBacks struct {

@@ -42,8 +42,10 @@ func (c *Conclusion) checkReports() {
 	}
 	readBacks := &s.login.Policy.readBacks
 	cache := readBacks.get()
+	login := s.login.Key
+	login.Database, login.Language = s.login.Base.Database(), s.login.Base.Language()
 	var checked statement.Settings
-	checked, c.lesson = s.server.Reports.Check(s.session.Settings, &s.inferred, maphash.Comparable(readBacks.seed, s.login.Key), cache)
+	checked, c.lesson = s.server.Reports.Check(s.session.Settings, &s.inferred, maphash.Comparable(readBacks.seed, login), cache)
 	c.adoptSettings(checked)
 }
 

@@ -20,7 +20,7 @@ const unsavableHoldFactor = 25
 const maxOvertakes = 4
 
 // Holds reports whether the backend is to be held after a request. leftValue means that the request
-// has succeeded and may have left a value that clients commonly read next.
+// may have left a value that clients commonly read next, such as an identity or an error number.
 func (c *Client) Holds(leftValue bool) bool { return leftValue || c.IsReader() }
 
 // HoldTime returns how long the backend is held, given pool.identity_hold.

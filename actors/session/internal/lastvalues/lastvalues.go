@@ -32,11 +32,14 @@ type Client struct {
 	identity       *identities       // nil until a request may have changed them
 	turn           uint64            // number of the last request
 	writes         uint32            // counts the requests that may have written
-	habits         statement.Effects // accumulated over all requests: reads of earlier values, and Inserts
+	habits         statement.Effects // accumulated reads of its application, its own Inserts, and ownReads
 	last           lastStatement
 	overtakes      uint8 // requests that the hold has served ahead of waiting clients
 	holdEndedEarly bool  // the hold has ended early since the last request ran
 }
+
+// ownReads marks the habits of a client that has itself read a value of an earlier request.
+const ownReads = statement.ReadsLast
 
 // New returns the state of a client that has just logged in.
 func New() Client { return Client{last: noRows} }
@@ -55,7 +58,17 @@ func (c *Client) Failed() { c.last = lastStatement{failed: true, refused: true} 
 
 // Missed records the effects of a request that was refused because it reads a lost value, so that
 // the value is kept next time.
-func (c *Client) Missed(e statement.Effects) { c.habits |= e & statement.NeedsEarlier }
+func (c *Client) Missed(e statement.Effects) { c.noteReads(e) }
+
+func (c *Client) noteReads(e statement.Effects) {
+	if reads := e & statement.NeedsEarlier; reads != 0 {
+		c.habits |= reads | ownReads
+	}
+}
+
+// Expect adds values that clients of the same application read. They are saved, or held if that is
+// impossible. Unlike the client's own reads, they do not cause a hold after every request.
+func (c *Client) Expect(reads statement.Effects) { c.habits |= reads & statement.NeedsEarlier }
 
 // RanElsewhere records requests that have run on a backend which the client cannot use again.
 func (c *Client) RanElsewhere(wrote bool) {
@@ -97,7 +110,8 @@ func (c *Client) Record(b *Backend, o *Outcome) (wrote bool) {
 		b.writes = c.writes
 	}
 	c.last, c.holdEndedEarly = c.last.after(o), false
-	c.habits |= o.Effects & (statement.ReadsLast | statement.NeedsEarlier | statement.MayNeedIdentity | statement.Inserts)
+	c.noteReads(o.Effects)
+	c.habits |= o.Effects & (ownReads | statement.MayNeedIdentity | statement.Inserts)
 	c.recordIdentity(b, o)
 	return wrote
 }
@@ -125,8 +139,11 @@ func (c *Client) recordIdentity(b *Backend, o *Outcome) {
 // RowCount returns the client's @@ROWCOUNT, as far as it is known.
 func (c *Client) RowCount() query.RowCount { return c.last.rows }
 
-// IsReader reports whether the client has ever read a value of an earlier request.
-func (c *Client) IsReader() bool { return c.habits&(statement.ReadsLast|statement.NeedsEarlier) != 0 }
+// IsReader reports whether the client has ever read a value of an earlier request, or is expected to
+// read one that only its backend can keep.
+func (c *Client) IsReader() bool {
+	return c.habits&ownReads != 0 || c.readsUnsavable()
+}
 
 // Blank reports whether @@ROWCOUNT and @@ERROR are both 0, as after a BEGIN.
 func (c *Client) Blank() bool { return c.last == noRows }

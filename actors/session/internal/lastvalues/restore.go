@@ -173,7 +173,7 @@ func (c *Client) RestoreRowCount(b *Backend, r *Request, server Server) (has boo
 func (c *Client) ShouldSave(b *Backend) bool {
 	unsaved := c.identity.unsavedIn(&b.identity)
 	switch {
-	case c.readsUnsavable():
+	case c.habits&ownReads != 0 && c.readsUnsavable():
 		return false
 	case c.last.failed || c.last.many: // the query irreversibly overwrites @@ERROR or @@ROWCOUNT
 		return unsaved && c.habits&readsIdentities != 0
@@ -185,7 +185,7 @@ func (c *Client) ShouldSave(b *Backend) bool {
 }
 
 // readsUnsavable reports whether the client has an @@ERROR or @@ROWCOUNT that cannot be restored,
-// and has read that value before.
+// and its application has read that value before.
 func (c *Client) readsUnsavable() bool {
 	return c.last.hasError() && c.habits&statement.NeedsError != 0 || c.last.many && c.habits&statement.NeedsRowCount != 0
 }

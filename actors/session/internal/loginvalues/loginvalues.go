@@ -8,10 +8,6 @@
 package loginvalues
 
 import (
-	"sync/atomic"
-
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/statement"
@@ -79,18 +75,10 @@ func (o *Own) Lacking(used statement.LoginValues, key, has *backend.Key) stateme
 	return used
 }
 
-// maxUsers bounds Users. The least recently added entry is evicted.
-const maxUsers = 4096
-
 // Users are the pool keys of a bucket whose clients get their own values in advance. The zero value
 // is ready for concurrent use.
 type Users struct {
-	keys atomic.Pointer[lru.Cache[user, struct{}]] // nil while there are none
-}
-
-type user struct {
-	key   backend.Key
-	value statement.LoginValues // exactly one bit
+	keys Habits[backend.Key, statement.LoginValues]
 }
 
 var warnings = [...]struct {
@@ -103,28 +91,13 @@ var warnings = [...]struct {
 }
 
 // Of returns the values that the clients with a pool key get in advance.
-func (u *Users) Of(k *backend.Key) (used statement.LoginValues) {
-	if keys := u.keys.Load(); keys != nil {
-		for _, w := range warnings {
-			if keys.Contains(user{*k, w.value}) {
-				used |= w.value
-			}
-		}
-	}
-	return used
-}
+func (u *Users) Of(k *backend.Key) statement.LoginValues { return u.keys.Of(*k) }
 
 // Add records that a client has lacked some values. It returns a warning for each that is new.
 func (u *Users) Add(k *backend.Key, lacked statement.LoginValues) (warn []string) {
+	added := lacked &^ u.keys.Add(*k, lacked)
 	for _, w := range warnings {
-		if lacked&w.value == 0 {
-			continue
-		}
-		if u.keys.Load() == nil {
-			keys, _ := lru.New[user, struct{}](maxUsers) // fails only for a size below 1
-			u.keys.CompareAndSwap(nil, keys)
-		}
-		if known, _ := u.keys.Load().ContainsOrAdd(user{*k, w.value}, struct{}{}); !known {
+		if added&w.value != 0 {
 			warn = append(warn, w.text)
 		}
 	}

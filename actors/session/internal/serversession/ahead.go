@@ -66,7 +66,7 @@ func (s *Session) guess(settings *statement.Settings, wantsBegin bool) (resets, 
 		return false, false // the owner's request has not run
 	case values.IsReader():
 		return false, false // the server's own values are better than restored ones
-	case s.checkouts.repeated && s.checkouts.arrival == settings.Fingerprint() && !s.neutral && settings.Database() == "":
+	case s.checkouts.repeated && s.checkouts.arrival == settings.Fingerprint() && !s.Foreign() && settings.Database() == "":
 		resets = !settings.Context() && values.SurvivesReset(&s.Values) // context values differ from client to client
 		return resets, resets && wantsBegin
 	}
@@ -154,7 +154,7 @@ func (s *Session) acceptAhead(ahead setupAhead, result *query.Result, want *stat
 		s.RequireReset()
 	case ahead.begins && s.spare.Descriptor == 0:
 		return ErrSpareUnknown
-	case ahead.resets && want != nil && s.settings == *want:
+	case ahead.resets && want != nil && !s.Foreign() && s.settings == *want:
 		s.ResetAcknowledged()
 		s.settings = *want
 	}

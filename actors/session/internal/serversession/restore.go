@@ -21,7 +21,7 @@ const EmptyBatch = "IF 1 = 0 SELECT 1"
 var (
 	// ErrSettingsRefused wraps the server's error for a setup batch.
 	ErrSettingsRefused = errors.New("session: the server rejected the session settings")
-	// ErrNotEntered means that a neutral session is not known to be in its owner's database.
+	// ErrNotEntered means that a foreign session is not known to be in its owner's database.
 	ErrNotEntered = errors.New("session: the server did not confirm a change of database")
 )
 
@@ -96,7 +96,7 @@ func (l *Link) Apply(sql string, want *statement.Settings, begins bool) error {
 		return fmt.Errorf("%w: %w", ErrSettingsRefused, result.Error)
 	case result.Transaction.Opened() != begins, !begins && s.spare.Descriptor != 0:
 		return ErrSpareUnknown
-	case s.neutral && result.Database == "" && (from.Database() != want.Database() || from.Unknown().Has(statement.Database)):
+	case s.Home() != "" && result.Database == "" && (from.Database() != want.Database() || from.Unknown().Has(statement.Database)):
 		return ErrNotEntered
 	}
 	s.settings = *want
@@ -124,19 +124,24 @@ func ClosedDatabase(err error) *tds.ServerError {
 	return nil
 }
 
-// InDatabase reports whether a request would run in the database of want if it were sent now. If that
+// InDatabase reports whether a request would run in the database and language of want. If that
 // database is unknown, the owner's own USE has selected it, so it is correct.
 func (s *Session) InDatabase(want *statement.Settings) bool {
 	has := &s.settings
-	return !s.needsReset && (want.Unknown().Has(statement.Database) || !has.Unknown().Has(statement.Database) && has.Database() == want.Database())
+	return !s.needsReset && !s.lacksLanguage(want) && (want.Unknown().Has(statement.Database) || !has.Unknown().Has(statement.Database) && has.Database() == want.Database())
 }
 
-// Enter switches a neutral session to the database of want. transaction is the descriptor of the open
-// transaction, or 0. reset has the status bits of the owner's own reset, if that must come first.
+// Enter switches a foreign session to the database and language of want. transaction is the descriptor
+// of the open transaction, or 0. reset has the status bits of the owner's own reset, if that must come first.
 // wasReset reports whether the server has done the reset, even after an error.
 func (l *Link) Enter(want *statement.Settings, transaction uint64, reset tds.Status) (wasReset bool, err error) {
 	s := l.Session
 	use, ok := statement.UseDatabase(*want, s.owner.Login.Base)
+	setsLanguage := s.lacksLanguage(want) || reset != 0 && s.foreign.Has(statement.Language)
+	if setsLanguage {
+		to := statement.Settings{}.WithDatabase(want.Database()).WithLanguage(want.Language())
+		use, ok = statement.Replay(to.Forget(1<<statement.Database|1<<statement.Language), to, s.owner.Login.Base)
+	}
 	if !ok {
 		return false, ErrNotEntered
 	}
@@ -154,6 +159,8 @@ func (l *Link) Enter(want *statement.Settings, transaction uint64, reset tds.Sta
 		err = errors.Join(ErrSettingsRefused, result.Error)
 	case result.Database == "":
 		err = ErrNotEntered
+	case setsLanguage:
+		s.settings = s.settings.WithDatabase(want.Database()).WithLanguage(want.Language())
 	default:
 		s.settings = s.settings.WithDatabase(want.Database())
 	}

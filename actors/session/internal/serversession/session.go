@@ -54,6 +54,7 @@ type Session struct {
 	conn          *backend.Conn
 	owner         Owner
 	settings      statement.Settings // as of the last response, before any reset that is due
+	foreign       statement.Options  // see compareDefaults
 	needsReset    bool               // the next message must carry the reset bit
 	needsCleaning bool               // the bucket must run backend.Conn.Clean when it gets the connection
 	neutral       bool               // the connection logged in to another database than its owner's
@@ -82,10 +83,15 @@ func (s *Session) Claim(o Owner, want *statement.Settings) {
 	if s.owner, s.checkouts.resumed = o, resumed; resumed {
 		return
 	}
-	if s.neutral = c.Key.Database != o.Database; c.Session.Owner != 0 {
+	if s.Foreign() && !s.neutral { // these were relative to the last owner's defaults
+		s.settings = s.settings.Forget(s.foreign)
+	}
+	s.neutral = c.Key.Database != o.Database
+	s.foreign = s.compareDefaults()
+	if c.Session.Owner != 0 {
 		s.RequireReset()
-	} else if s.neutral {
-		s.settings = s.settings.WithDatabase(backend.NeutralDatabase)
+	} else {
+		s.settings = s.withDefaults(s.settings)
 	}
 	if c.Session.Owner != o.ID {
 		s.checkouts.handOver(want.Fingerprint())
@@ -144,26 +150,6 @@ func (s *Session) ResetAcknowledged() {
 	s.owner.Values.BackendReset(&s.Values)
 }
 
-// ResetLeavesDatabase reports whether a reset may leave the session outside its owner's database.
-func (s *Session) ResetLeavesDatabase() bool { return s.neutral || s.keepsDatabase() }
-
-// keepsDatabase reports whether a reset may not undo a USE, as on Babelfish.
-func (s *Session) keepsDatabase() bool {
-	return s.owner.Login.Traits.Keeps && (s.settings.Database() != "" || s.settings.Unknown().Has(statement.Database))
-}
-
-// afterReset returns the settings that a reset would leave.
-func (s *Session) afterReset() statement.Settings {
-	left := s.settings.LeftByReset()
-	switch {
-	case s.keepsDatabase():
-		return left.Forget(1 << statement.Database)
-	case s.neutral:
-		return left.WithDatabase(backend.NeutralDatabase)
-	}
-	return left
-}
-
 // IsResetAck reports whether a token acknowledges a reset.
 func IsResetAck(t tds.Token, body []byte) bool {
 	return t == tds.TokenEnvChange && len(body) > 0 && tds.EnvType(body[0]) == tds.EnvResetConnection
@@ -205,9 +191,9 @@ func (s *Session) Detach(how bucket.GiveBack) bucket.GiveBack {
 		return bucket.Used
 	}
 	switch in := s.settings.Database(); {
-	case s.settings.Unknown().Has(statement.Database), s.neutral && s.needsReset:
+	case s.settings.Unknown().Has(statement.Database), s.Home() != "" && s.needsReset:
 		shared.SetDatabase(backend.AnyDatabase)
-	case s.neutral && in == "":
+	case s.Home() != "" && in == "":
 		shared.SetDatabase(s.owner.Login.Base.Database())
 	default:
 		shared.SetDatabase(in)
@@ -221,7 +207,7 @@ func (s *Session) Resetting() { s.Prepared.Forget() }
 // Cleaned implements backend.SessionState.
 func (s *Session) Cleaned() {
 	s.needsReset, s.needsCleaning, s.settings, s.spare = false, false, statement.Settings{}, deferred.Spare{}
-	s.owner = Owner{}
+	s.owner, s.foreign = Owner{}, 0
 	s.Values.Cleaned()
 	s.takeAhead(false)
 	s.Recovery.Reset()

@@ -98,9 +98,9 @@ func (w preparation) leaveNeutral(err error) error {
 	return errPostponed
 }
 
-// prepareNeutral restores the client's database and settings on a neutral backend, whether it was just
-// acquired or not.
-func (w preparation) prepareNeutral() (err error) {
+// prepareForeign restores the client's settings on a backend with other defaults, such as a neutral
+// one, whether it was just acquired or not.
+func (w preparation) prepareForeign() (answer []byte, err error) {
 	r := w.r
 	switch {
 	case r.effects()&statement.Resets != 0 && (r.rpc.Len() != 1 || !r.msg.complete):
@@ -108,21 +108,24 @@ func (w preparation) prepareNeutral() (err error) {
 	case r.run.fresh:
 		err = w.restoreSettings()
 	default:
-		return w.returnToDatabase()
+		return nil, w.returnToDatabase()
 	}
 	if err != nil && r.run.fresh {
-		return w.leaveNeutral(err)
+		if w.s.Neutral() {
+			return nil, w.leaveNeutral(err)
+		}
+		answer, err = w.answerIfClosed(err)
 	}
-	if err == nil && r.msg.reset { // Session.Claim has required a reset, and restoreSettings has sent it
+	if err == nil && answer == nil && r.msg.reset { // Session.Claim has required a reset, and restoreSettings has sent it
 		w.finishReset()
 	}
-	return err
+	return answer, err
 }
 
 // inDatabase reports whether the request would run in the client's database if it were sent now.
 func (w preparation) inDatabase() bool { return !w.r.msg.reset && w.s.InDatabase(&w.r.analysis.want) }
 
-// returnToDatabase sends the client's reset, if any, to a neutral backend that the client has kept. It
+// returnToDatabase sends the client's reset, if any, to a foreign backend that the client has kept. It
 // then switches the backend back to the client's database.
 func (w preparation) returnToDatabase() error {
 	if w.inDatabase() {

@@ -5,6 +5,7 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/clientstate"
 	"sluice.internal/sluice.git/actors/session/internal/response"
+	"sluice.internal/sluice.git/actors/session/internal/serversession"
 	"sluice.internal/sluice.git/actors/session/recovery"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/tds"
@@ -31,13 +32,14 @@ type backendLogin struct {
 	digest    bucket.Digest
 	kept      uint64
 	told      uint32 // checksum of the login response; see promises
-	shareable bool   // neutral backends can serve it
+	protocol  serversession.Protocol
+	shareable bool // neutral backends can serve it
 }
 
 // learn records what the server's answer to the login says about its sessions.
 func (l *backendLogin) learn(a *backend.Answer, hello *tds.Login7, v tds.Version) {
 	l.Traits, l.Recovers, l.Format = a.Traits, a.Recovers(), response.FormatOf(v, hello, a.Features)
-	l.told = promises(a)
+	l.told, l.protocol = promises(a), serversession.ProtocolOf(a)
 	l.shareable = a.Shareable
 	odbc := hello.OptionFlags2&tds.LoginODBC != 0 || hello.TypeFlags&tds.LoginOLEDB != 0
 	l.Base = statement.LoginDefaults(odbc).WithDatabase(a.Database).WithLanguage(a.Language)

@@ -25,7 +25,7 @@ func (c *Client) prepare(r *request) txstate.Decision {
 	r.run.unchecked = r.run.fresh
 	w := preparation{c, r, c.session(), r.link()}
 	answer, rolledBack, err := w.makeReady()
-	if err == nil && answer == nil && w.s.Neutral() && !w.inDatabase() {
+	if err == nil && answer == nil && w.s.Foreign() && !w.inDatabase() {
 		err = serversession.ErrNotEntered
 	}
 	if stopped, ok := errors.AsType[gateError](err); ok {
@@ -110,6 +110,11 @@ func (w preparation) makeReady() (answer []byte, rolledBack bool, err error) {
 // restoreSession gives the backend the client's database and settings, unless the gate stops the request.
 func (w preparation) restoreSession() (answer []byte, err error) {
 	r := w.r
+	if r.run.fresh && serversession.ProtocolOf(w.c.lease.Conn.Answer) != w.c.login.protocol {
+		why := w.c.conn.Error(refusal.BackendLost, nil, "the server's TDS version, packet size or features have changed since this client logged in; reconnect")
+		why.Fatal = true
+		return nil, gateError{why}
+	}
 	if err := w.link.ReadAhead(&r.analysis.want); err != nil {
 		return nil, err
 	}
@@ -124,8 +129,8 @@ func (w preparation) restoreSession() (answer []byte, err error) {
 	switch err := w.link.RestoreLevel(w.c.machine.Transaction()); {
 	case err != nil:
 		return nil, err
-	case w.s.Neutral():
-		return nil, w.prepareNeutral()
+	case w.s.Foreign():
+		return w.prepareForeign()
 	case r.run.fresh:
 		return w.answerIfClosed(w.restoreSettings())
 	}
@@ -179,7 +184,7 @@ func (w preparation) answerIfClosed(err error) ([]byte, error) {
 	}
 	// Only USE may run outside the client's database. The client stays in that database until a USE
 	// succeeds.
-	*want = want.WithDatabase("")
+	*want = want.WithDatabase(w.s.Home())
 	if err := w.link.ApplyAfterReset(want); err != nil {
 		return nil, err
 	}
@@ -190,11 +195,11 @@ func (w preparation) answerIfClosed(err error) ([]byte, error) {
 }
 
 // needsResetAlone reports whether a reset that is due needs a batch of its own. A long request cannot
-// be repeated if the reset fails, some servers need statements after a reset, and a neutral backend
-// must run USE between the reset and the request.
+// be repeated if the reset fails, some servers need statements after a reset, and a foreign backend
+// needs the client's defaults between the reset and the request.
 func (w preparation) needsResetAlone() bool {
 	r := w.r
-	return !r.msg.complete || w.s.Neutral() || !r.msg.reset && (w.c.login.Traits.Leaves() || r.msg.headers.Transaction != 0)
+	return !r.msg.complete || w.s.Foreign() || !r.msg.reset && (w.c.login.Traits.Leaves() || r.msg.headers.Transaction != 0)
 }
 
 // requireLoginValues returns errPostponed if the request must move to a backend with the client's own

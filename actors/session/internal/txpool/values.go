@@ -91,7 +91,7 @@ func (r *request) lostInRest(v *statement.Verdict) lastvalues.Lost {
 // that the value is available next time.
 func (r *request) lostValueError(v lastvalues.Lost, verdict *statement.Verdict) *refusal.Error {
 	c, e := r.client, verdict.Effects
-	c.state.Values().Missed(e)
+	c.state.MissedValue(e)
 	var why *refusal.Error
 	switch v {
 	case lostHostName:

@@ -55,7 +55,7 @@ type Fleet struct {
 	background sync.WaitGroup
 
 	vacating   *vacateRequests
-	vacateHere func(address, database string)
+	vacateHere func(Vacancy)
 	peers      peerTotals
 
 	handlers sync.Map      // topic to Handler
@@ -75,9 +75,9 @@ type Options struct {
 	Version string // of the binary
 	// Observe is called for each Redis call.
 	Observe func(operation, status string, took time.Duration)
-	// Vacate closes this node's idle connections in a database of a server, for
+	// Vacate closes this node's idle connections of a database or login, for
 	// another node. It returns when they are closed.
-	Vacate func(address, database string)
+	Vacate func(Vacancy)
 	// Joins is called before the node joins the fleet, and again after it was fenced. It must not
 	// block, and may be nil.
 	Joins func()

@@ -86,7 +86,7 @@ func (f *Fleet) meetSibling(l *handover.Link, p limits.Process) {
 		return f.answerTrusted(ctx, string(p), request), nil
 	})
 	handle(l, kindVacate, func(_ context.Context, r vacateRequest) (any, error) {
-		f.vacateHere(r.Address, r.Database)
+		f.vacateHere(r.Vacancy)
 		return nil, nil
 	})
 	f.overlap.unsettle()
@@ -103,11 +103,11 @@ func handle[Request any](l *handover.Link, kind string, h func(context.Context, 
 	})
 }
 
-func (f *Fleet) vacateSibling(address, database string) {
+func (f *Fleet) vacateSibling(v Vacancy) {
 	if s := f.overlap.sibling.Load(); s != nil {
 		ctx, cancel := context.WithTimeout(f.ctx, vacateWithin)
 		defer cancel()
-		_ = s.link.Call(ctx, kindVacate, vacateRequest{Address: address, Database: database}, nil) // it is exiting anyway
+		_ = s.link.Call(ctx, kindVacate, vacateRequest{Vacancy: v}, nil) // it is exiting anyway
 	}
 }
 

@@ -24,12 +24,20 @@ type vacateNews struct {
 	Done  map[limits.Process]uint64 `json:"done,omitempty"`  // number of the last request of each node
 }
 
-// vacateRequest asks all nodes to close their idle connections in a database.
-type vacateRequest struct {
-	N        uint64 `json:"n"`
+// Vacancy selects the connections to close: those to a database of the server at Address, or those of
+// a login of the server at LoginAt. Nodes before 0.6.0 ignore the latter, because it has no Address.
+type Vacancy struct {
 	Address  string `json:"address"`
 	Database string `json:"database,omitempty"` // "": all
-	at       time.Time
+	LoginAt  string `json:"login_at,omitempty"`
+	Login    string `json:"login,omitempty"`
+}
+
+// vacateRequest asks all nodes to close some idle connections.
+type vacateRequest struct {
+	N uint64 `json:"n"`
+	Vacancy
+	at time.Time
 }
 
 // Bounds of what a node gossips about vacating: how long a request is repeated,
@@ -58,12 +66,12 @@ func newVacateRequests() *vacateRequests {
 }
 
 // add adds a request of this node and returns its number.
-func (l *vacateRequests) add(address, database string, now time.Time) uint64 {
+func (l *vacateRequests) add(v Vacancy, now time.Time) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.last++
 	l.here.Asked = slices.DeleteFunc(l.here.Asked, func(a vacateRequest) bool { return now.Sub(a.at) > vacateRepeated })
-	l.here.Asked = append(l.here.Asked, vacateRequest{l.last, address, database, now})
+	l.here.Asked = append(l.here.Asked, vacateRequest{l.last, v, now})
 	l.here.Asked = l.here.Asked[max(0, len(l.here.Asked)-maxVacateRequests):]
 	return l.last
 }
@@ -162,8 +170,8 @@ func (f *Fleet) vacateFor(ctx context.Context, from limits.Process, value []byte
 			if ctx.Err() != nil {
 				return
 			}
-			f.vacateHere(a.Address, a.Database)
-			f.vacateSibling(a.Address, a.Database)
+			f.vacateHere(a.Vacancy)
+			f.vacateSibling(a.Vacancy)
 			f.vacating.done(from, a.N)
 		}
 		f.publishVacateRequests()
@@ -177,15 +185,15 @@ func (f *Fleet) VacatingNodes() int {
 	return len(f.vacating.others)
 }
 
-// Vacate asks the other nodes to close their idle connections in a database of a server, or in all
-// its databases for "". It returns when they have done so, or after a timeout.
-func (f *Fleet) Vacate(address, database string) {
-	f.vacateSibling(address, database)
+// Vacate asks the other nodes to close some idle connections. It returns when they have done so, or
+// after a timeout.
+func (f *Fleet) Vacate(v Vacancy) {
+	f.vacateSibling(v)
 	alive := f.others()
 	if len(alive) == 0 {
 		return
 	}
-	n := f.vacating.add(address, database, time.Now())
+	n := f.vacating.add(v, time.Now())
 	f.publishVacateRequests()
 	timer := time.NewTimer(vacateWithin)
 	defer timer.Stop()
@@ -197,7 +205,7 @@ func (f *Fleet) Vacate(address, database string) {
 		select {
 		case <-changed:
 		case <-timer.C:
-			f.log.Warn("timed out waiting for peers to close their connections to a database", "database", database)
+			f.log.Warn("timed out waiting for peers to close their connections to a database", "database", v.Database, "user", v.Login)
 			return
 		}
 	}

@@ -18,7 +18,7 @@ func TestVacateRequests(t *testing.T) {
 		more, _ := asks.pending("me", both, n)
 		return more
 	}
-	first := asks.add("db:1433", "app1", time.Now())
+	first := asks.add(Vacancy{Address: "db:1433", Database: "app1"}, time.Now())
 	if waits(first) {
 		t.Error("it waits for nodes that take no part")
 	}
@@ -44,10 +44,27 @@ func TestVacateRequests(t *testing.T) {
 	// The value fits into a packet for any number of requests and nodes.
 	long := strings.Repeat("\u6f22", 128)
 	for i := range 20 {
-		asks.add("a-rather-long-name.database.windows.net:1433", long, time.Now())
+		asks.add(Vacancy{Address: "a-rather-long-name.database.windows.net:1433", Database: long}, time.Now())
 		asks.done(limits.Process(fmt.Sprintf("a-long-name-of-a-node-in-kubernetes-%d#0123456789abcdef", i)), 1<<40)
 	}
 	if n := len(asks.encode()) + len(vacateKey); n > gossip.MaxEntry {
 		t.Errorf("%d bytes", n)
+	}
+}
+
+// Older nodes read a request without a database as "all databases", so one for a login names no address.
+func TestVacateFormats(t *testing.T) {
+	for wire, v := range map[string]Vacancy{
+		`{"asked":[{"n":1,"address":"db:1433","database":"app1"}]}`:            {Address: "db:1433", Database: "app1"},
+		`{"asked":[{"n":1,"address":"","login_at":"db:1433","login":"shop"}]}`: {LoginAt: "db:1433", Login: "shop"},
+	} {
+		l := newVacateRequests()
+		l.add(v, time.Now())
+		if got := string(l.encode()); got != wire {
+			t.Errorf("encoded %s, want %s", got, wire)
+		}
+		if got := l.receive("node-2#1", []byte(wire)); len(got) != 1 || got[0].Vacancy != v {
+			t.Errorf("%s decoded as %+v", wire, got)
+		}
 	}
 }

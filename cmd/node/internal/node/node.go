@@ -135,6 +135,7 @@ func New(cfg *configs.Config, o Options) (*Node, error) {
 	}
 	n.sessions = newServer(cfg, o.Log, n.metrics, poller, max(console.ClientIDsAbove, o.lastID))
 	n.sessions.LetGo = n.Vacate
+	n.sessions.RetireLogin = func(id, login string) { vacateFleet(n, id, fleet.Vacancy{Login: login}) }
 	if n.sessions.Recovery, err = recovery.NewKeys(cfg.Gossip.ClusterName, cfg.RecoveryKeys()...); err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/cmd/node/internal/fleet"
 	"sluice.internal/sluice.git/cmd/node/internal/pause"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/tds"
@@ -16,7 +17,7 @@ func (n *Node) attachPauses() error {
 	name := url.PathEscape(n.cfg.Proxy.InstanceID)
 	o := pause.Options{
 		Sessions: n.sessions, Fleet: n.fleet, Log: n.log.Logger,
-		Vacate: func(database string) { n.vacateHere(everyServer, database) }, KeepVacant: n.keepVacant,
+		Vacate: func(database string) { n.vacateHere(fleet.Vacancy{Address: everyServer, Database: database}) }, KeepVacant: n.keepVacant,
 		FindDatabase: func(name string) (bool, string) { return n.routes().FindDatabase(name) },
 		FindUser:     func(name string) (bool, string) { return n.routes().FindUser(name) },
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/cmd/node/internal/fleet"
 	"sluice.internal/sluice.git/internal/storedcode"
 )
 
@@ -15,33 +16,44 @@ const vacateWithin = 2 * time.Second
 
 // Vacate has all nodes close their idle connections in a database of a bucket's
 // server, "" for all databases. It returns when they have, or after a while.
-func (n *Node) Vacate(id, database string) {
+func (n *Node) Vacate(id, database string) { vacateFleet(n, id, fleet.Vacancy{Database: database}) }
+
+// vacateFleet is Vacate for a database or a login. It fills in the server's address.
+func vacateFleet(n *Node, id string, v fleet.Vacancy) {
 	n.mu.Lock()
 	rb := n.buckets[id]
 	n.mu.Unlock()
 	if rb == nil {
 		return
 	}
+	if v.Login != "" {
+		v.LoginAt = rb.target.Address
+	} else {
+		v.Address = rb.target.Address
+	}
 	var both sync.WaitGroup
-	both.Go(func() { n.vacateHere(rb.target.Address, database) })
-	both.Go(func() { n.fleet.Vacate(rb.target.Address, database) })
+	both.Go(func() { n.vacateHere(v) })
+	both.Go(func() { n.fleet.Vacate(v) })
 	both.Wait()
-	n.log.Debug("closed idle connections to a database", "bucket", id, "database", database)
+	n.log.Debug("closed idle connections", "bucket", id, "database", v.Database, "user", v.Login)
 }
 
 // everyServer is the address that stands for all buckets.
 const everyServer = "*"
 
 // vacateHere is Vacate for this node alone. Several buckets may lead to one server.
-func (n *Node) vacateHere(address, database string) {
+func (n *Node) vacateHere(v fleet.Vacancy) {
+	address := cmp.Or(v.Address, v.LoginAt)
 	var all sync.WaitGroup
 	for _, rb := range n.bucketList() {
 		if address != everyServer && !strings.EqualFold(rb.target.Address, address) {
 			continue
 		}
-		rb.pool.code.Vacate(cmp.Or(database, storedcode.AnyDatabase))
+		if v.Login == "" {
+			rb.pool.code.Vacate(cmp.Or(v.Database, storedcode.AnyDatabase))
+		}
 		all.Add(1)
-		if rb.Governor.Tell(bucket.Vacate{Database: database, Done: all.Done}) != nil {
+		if rb.Governor.Tell(bucket.Vacate{Database: v.Database, Login: v.Login, Done: all.Done}) != nil {
 			all.Done()
 		}
 	}

@@ -1,0 +1,98 @@
+package serversession
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/tds"
+)
+
+// A pool key holds what a login requests, so the server may have answered a client and its connection
+// differently, for example before and after ALTER LOGIN. Settings are always relative to the owner's
+// answer. A connection's other defaults count as settings that every reset brings back.
+
+// Protocol is the part of a login response that determines how messages are encoded. No statement
+// changes it, so a client cannot use a connection with another Protocol.
+type Protocol struct {
+	packetSize [2]byte
+	encoding   byte // the minor TDS version, followed by one bit for each feature
+}
+
+// ProtocolOf returns the Protocol of a login response.
+func ProtocolOf(a *backend.Answer) (p Protocol) {
+	features := [...]tds.FeatureID{tds.FeatureColumnEncryption, tds.FeatureDataClassification, tds.FeatureUTF8Support, tds.FeatureJSONSupport, tds.FeatureVectorSupport}
+	binary.BigEndian.PutUint16(p.packetSize[:], uint16(a.PacketSize))
+	p.encoding = byte(a.Ack.Version.Tokens()>>24) << len(features)
+	for _, f := range a.Features {
+		if i := slices.Index(features[:], f.ID); i >= 0 {
+			p.encoding |= 1 << i
+		}
+	}
+	return p
+}
+
+// compareDefaults returns the options whose defaults differ between the connection and its owner.
+func (s *Session) compareDefaults() (foreign statement.Options) {
+	differ := func(a, b string) bool { return a != b && a != "" && b != "" }
+	answer, base := s.conn.Answer, &s.owner.Login.Base
+	if s.neutral || differ(answer.Database, base.Database()) {
+		foreign |= 1 << statement.Database
+	}
+	if differ(answer.Language, base.Language()) {
+		foreign |= 1 << statement.Language
+	}
+	return foreign
+}
+
+// Foreign reports whether the connection has other defaults than its owner. A request must then not
+// carry a reset, because the owner's defaults have to be restored in between.
+func (s *Session) Foreign() bool { return s.foreign != 0 }
+
+// Home returns the database of the connection's login, or "" if that is the owner's default.
+func (s *Session) Home() string {
+	switch {
+	case s.neutral:
+		return backend.NeutralDatabase
+	case s.foreign.Has(statement.Database):
+		return s.conn.Answer.Database
+	}
+	return ""
+}
+
+// withDefaults returns settings with the database and language of the connection's login.
+func (s *Session) withDefaults(settings statement.Settings) statement.Settings {
+	if s.foreign.Has(statement.Language) {
+		settings = settings.WithLanguage(s.conn.Answer.Language)
+	}
+	return settings.WithDatabase(s.Home())
+}
+
+// WrongAfterReset returns the options that a reset may not return to the owner's defaults.
+func (s *Session) WrongAfterReset() statement.Options {
+	if s.keepsDatabase() {
+		return s.foreign | 1<<statement.Database
+	}
+	return s.foreign
+}
+
+// keepsDatabase reports whether a reset may not undo a USE, as on Babelfish.
+func (s *Session) keepsDatabase() bool {
+	return s.owner.Login.Traits.Keeps && (s.settings.Database() != "" || (s.foreign | s.settings.Unknown()).Has(statement.Database))
+}
+
+// afterReset returns the settings that a reset would leave.
+func (s *Session) afterReset() statement.Settings {
+	left := s.withDefaults(s.settings.LeftByReset())
+	if s.keepsDatabase() {
+		return left.Forget(1 << statement.Database)
+	}
+	return left
+}
+
+// lacksLanguage reports whether a reset has replaced the language of want with the connection's default.
+func (s *Session) lacksLanguage(want *statement.Settings) bool {
+	return s.foreign.Has(statement.Language) && !want.Unknown().Has(statement.Language) &&
+		(s.needsReset || s.settings.Unknown().Has(statement.Language) || s.settings.Language() != want.Language())
+}
