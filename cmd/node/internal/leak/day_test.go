@@ -24,7 +24,7 @@ var (
 	flagDayEvents   = flag.Int("day.events", 5, "ordinary day: events per seed")
 	flagDayOnly     = flag.String("day.only", "", "ordinary day: events to choose from, separated by commas (default: all)")
 	flagDayDirect   = flag.Bool("day.direct", false, "ordinary day: bypass the node on both sides, to check the test itself")
-	flagDayDefaults = flag.Bool("day.defaults", false, "ordinary day: some clients log in without a database and language")
+	flagDayDefaults = flag.Bool("day.defaults", true, "ordinary day: some clients log in without a database and language")
 	flagDayTimeout  = flag.Duration("day.timeout", testwait.Timeout/2, "ordinary day: queue_timeout, and the time for pins to end")
 	flagDayLog      = flag.String("day.log", "warn", "ordinary day: the node's log level")
 )

@@ -98,9 +98,10 @@ func TestOptionsAfterAnError(t *testing.T) {
 	if err := execute(t, a, "SET LOCK_TIMEOUT 4711 SET DATEFIRST 3 SELECT 1/0"); err == nil {
 		t.Fatal("no error")
 	}
-	if got := pinnedFor(t, n, statement.SetOption); got != 0 || leased(t, n) != 0 {
-		t.Errorf("%v pins, %v backends are held", got, leased(t, n))
+	if got := pinnedFor(t, n, statement.SetOption); got != 0 {
+		t.Errorf("%v pins", got)
 	}
+	nodetest.Eventually(t, "the hold for @@ERROR ends", func() bool { return leased(t, n) == 0 })
 	if err := execute(t, b, "CREATE TABLE #mine (a int)"); err != nil { // takes the backend
 		t.Fatal(err)
 	}
