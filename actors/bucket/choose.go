@@ -9,6 +9,7 @@ import (
 // next dequeues a request that can be served now, or returns nil.
 func (s *state) next() *Request {
 	s.pace.next = time.Time{}
+	s.reviewPins(nil)
 	if s.queue.waiting == 0 || s.closed || s.paused || s.conns.recovering() {
 		return nil
 	}
@@ -54,14 +55,14 @@ func (c *chooser) hasAnythingToOffer() bool {
 
 // canReuse reports whether r can have an idle connection now.
 func (c *chooser) canReuse(r *Request) bool {
-	return c.queue.groups.matched(r.group) && !c.atTenantLimit(r) && (c.hasIdleFor(r, c.now) || c.idleOfOtherApp(r, c.now) != nil)
+	return c.queue.groups.matched(r.group) && !c.atTenantLimit(r) && !c.keptFromPinning(r) && (c.hasIdleFor(r, c.now) || c.idleOfOtherApp(r, c.now) != nil)
 }
 
 // canServe reports whether r could be served now, by a replacement if
 // necessary. A request whose server or database is unavailable, or whose
 // tenant is at its limit, does not block others.
 func (c *chooser) canServe(r *Request) bool {
-	return c.canReuse(r) || c.mayLogIn && !c.atTenantLimit(r) && c.mayOpen(r)
+	return c.canReuse(r) || c.mayLogIn && !c.atTenantLimit(r) && !c.keptFromPinning(r) && c.mayOpen(r)
 }
 
 func (c *chooser) chooseFrom(q *queue.State[*Request]) *Request {

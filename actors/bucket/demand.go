@@ -8,20 +8,24 @@ import "time"
 const localWait = 100 * time.Millisecond
 
 // demand returns the number of requests that wait for a slot from other nodes,
-// plus the reserve. It is 0 for a paused bucket, which could not use the
-// slots.
+// plus the connections that they may not use. It is 0 for a paused bucket,
+// which could not use the slots.
 func (s *state) demand() int {
+	kept := s.reserved()
+	if s.pins.full {
+		kept += marginOf(s.limit() + len(s.queue.pinning))
+	}
 	switch {
 	case s.paused || s.queue.waiting == 0 || s.waitsLocally() > 0:
 		return 0
 	case !s.sharesConnections():
-		return s.reserved() + s.queue.waiting
+		return kept + s.queue.waiting
 	}
 	// Count the requests that have waited for localWait, assuming even
 	// arrivals. Asking for the whole queue would leave other nodes short, and
 	// they would ask in turn.
 	waited := s.now.Sub(s.queue.head.arrived)
-	return s.reserved() + 1 + int(time.Duration(s.queue.waiting-1)*(waited-localWait)/waited)
+	return kept + 1 + int(time.Duration(s.queue.waiting-1)*(waited-localWait)/waited)
 }
 
 // sharesConnections reports whether the queue's first request can have a connection that is in use.

@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -341,7 +342,7 @@ func (g *Governor) queueError(r *Request, why queue.Reason) error {
 		if !r.deadline.After(r.arrived) {
 			err.Cause, err.Waited = refusal.PoolExhausted, 0
 		}
-		if err.Detail = g.state.tenantLimitReason(r); err.Detail == "" && g.state.entitled.governed && g.state.slots() < g.state.settings.Limit {
+		if err.Detail = cmp.Or(g.state.tenantLimitReason(r), g.state.pinReason(r)); err.Detail == "" && g.state.entitled.governed && g.state.slots() < g.state.settings.Limit {
 			err.Detail = g.slotShortage()
 		}
 		m.QueueTimeout.Inc()

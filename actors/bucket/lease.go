@@ -28,6 +28,7 @@ type Lease struct {
 	dedicated bool
 	process   uint32 // copied from Request.Process
 	lost      atomic.Bool
+	pinned    atomic.Bool
 	phase     atomic.Uint32 // inUse, resting or recalled
 	rests     *restSignals  // shared with the governor; nil if the lease may not rest
 	// When the lease last started resting and last resumed, relative to

@@ -213,6 +213,7 @@ func (s *state) release(session actor.ID, id uint64, how GiveBack, now time.Time
 	s.conns.returned(l)
 	s.stall.completed(l, now)
 	s.accounts.usedUntil(l, now)
+	s.pins.released(l, now)
 	switch {
 	case l.Conn == nil:
 		return s.serveNext()

@@ -6,12 +6,15 @@ import "time"
 func (s *state) rateLimited() bool { return s.rate.Delay(s.now) > 0 }
 
 // awaitLogin schedules another serveNext for the time when the rate limit or the replacement pace allows
-// the next login.
+// the next login, or when a pinning request may be served.
 func (s *state) awaitLogin() []effect {
 	if s.queue.waiting == 0 {
 		return nil
 	}
 	after := max(s.rate.Delay(s.now), s.pace.next.Sub(s.now))
+	if pin := s.pins.due.Sub(s.now); pin > 0 && (after == 0 || pin < after) {
+		after = pin
+	}
 	at := s.now.Add(after)
 	if after == 0 || s.loginAt.After(s.now) && !s.loginAt.After(at) {
 		return nil

@@ -25,7 +25,8 @@ type traffic struct {
 	stalledUntil time.Time
 
 	sessions actor.ID
-	then     map[*Request]func() // what a client does after its call
+	then     map[*Request]func()               // what a client does after its call
+	holds    map[*Request]func(release func()) // what a pinned client does with its connection
 	calls    []call
 	logins   int
 }
@@ -62,6 +63,7 @@ func newTraffic(t *testing.T, limit int, login, query time.Duration) *traffic {
 	x := &traffic{
 		t: t, st: newState(Settings{Limit: limit, MaxParallelLogins: 64, ReverifyAfter: time.Hour}),
 		rng: rand.New(rand.NewPCG(1, 1)), now: epoch, login: login, query: query, then: map[*Request]func(){},
+		holds: map[*Request]func(func()){},
 	}
 	var tick func()
 	tick = func() {
@@ -104,6 +106,10 @@ func (x *traffic) carryOut(effects []effect) {
 			effects = append(effects, x.st.serveNext()...)
 		case doGrant:
 			x.calls = append(x.calls, call{e.req.Key.User, e.req.arrived, x.now})
+			if hold := x.holds[e.req]; hold != nil {
+				x.after(0, func() { hold(func() { x.carryOut(x.st.release(e.req.Session, e.lease.ID, Known, x.now)) }) })
+				continue
+			}
 			x.onServer(x.query/2+x.around(x.query/2), func() {
 				x.carryOut(x.st.release(e.req.Session, e.lease.ID, Known, x.now))
 				x.then[e.req]()

@@ -39,7 +39,8 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 		return s.refuse(r, errLoginUnknown)
 	}
 	back := s.recallFor(r, now)
-	if s.queue.waiting == 0 || s.conns.open < s.limit() && s.hasIdleFor(r, now) && !(r.bounded() && r.tenant.queued > 0) {
+	yielded := !r.Pins && s.pins.full && s.queue.waiting == len(s.queue.pinning) // all waiters leave the margin to r
+	if s.queue.waiting == 0 || yielded || s.conns.open < s.limit() && s.hasIdleFor(r, now) && !(r.bounded() && r.tenant.queued > 0) {
 		if out, ok := s.serve(r, now, false); ok {
 			return join(back, out)
 		}
@@ -69,7 +70,10 @@ func (s *state) keptFrom(in *idleStack, r *Request) bool {
 // replaces the connection that has been idle longest, provided that the pace allows it or the
 // chooser has chosen r. ok is false if r has to wait.
 func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok bool) {
-	if s.paused || s.conns.recovering() || s.atTenantLimit(r) || s.keptFromReserve(r) {
+	if r.Pins && !chosen {
+		s.reviewPins(r)
+	}
+	if s.paused || s.conns.recovering() || s.atTenantLimit(r) || s.keptFromPinning(r) || s.keptFromReserve(r) {
 		return nil, false
 	}
 	if out := s.answer(r, now); out != nil { // the same login may have succeeded while r waited
@@ -124,7 +128,12 @@ func (s *state) useSlot(r *Request) []effect {
 func (s *state) grant(r *Request, c *backend.Conn, warm bool) []effect {
 	s.accounts.serve(r, s.now)
 	l := s.conns.lease(r, c, warm)
-	r.charged = 0 // the charge has moved to the lease
+	if r.Pins {
+		l.Pin()
+		s.pins.servedAt = s.now
+	}
+	s.publishCrowding(0) // the session may use the lease before this turn ends
+	r.charged = 0        // the charge has moved to the lease
 	s.forget(r)
 	out := make([]effect, 0, 2) // another effect usually follows
 	return append(out, doGrant{r, l})

@@ -29,6 +29,7 @@ const (
 type restSignals struct {
 	wanted   atomic.Bool               // leases must be released instead of resting
 	inDemand atomic.Bool               // wanted, as of the end of the governor's last turn
+	crowded  atomic.Bool               // leases must not be pinned without asking; see TryPin
 	stopped  atomic.Bool               // the bucket is paused or closed
 	oldest   atomic.Pointer[time.Time] // connections opened before this have an outdated target; may be nil
 	lifetime atomic.Int64              // Settings.MaxLifetime
@@ -94,6 +95,7 @@ func (l *Lease) Rest(now time.Time) bool {
 		r.n.Add(-1)
 		return false
 	}
+	l.pinned.Store(false)
 	if r.metrics != nil {
 		r.metrics.Released.Inc()
 	}
@@ -239,6 +241,7 @@ func (s *state) updateResting(now time.Time) []effect {
 	wanted := s.queue.waiting > 0 || s.paused || s.closed || s.conns.recovering() || len(s.vacancies.vacant) > 0 || len(s.conns.inheritors) > 0 ||
 		len(s.conns.dials) > 0 || s.conns.surplus(s.limit()) > 0
 	s.conns.rests.publish(wanted, s.paused || s.closed, s.retireBefore, s.settings.MaxLifetime)
+	s.publishCrowding(0)
 	if wanted && !s.conns.rests.wanted.Load() {
 		return s.recallAll(now)
 	}

@@ -52,6 +52,8 @@ type Request struct {
 	// AtOnce means that the request fails with ErrNotNow instead of waiting in
 	// the queue.
 	AtOnce bool
+	// Pins means that the session is expected to keep the connection after its request. See pins.go.
+	Pins bool
 	// Background marks the node's own work, which is served before clients. See background.go.
 	Background bool
 	// From is the address of a client that logs in.
@@ -131,6 +133,7 @@ type state struct {
 	throttle  *logins.Throttle
 	lockout   *logins.Lockout
 	stall     stall
+	pins      pinMargin
 	reach     reachability
 	rate      logins.RateLimiter
 	pace      pace

@@ -19,6 +19,7 @@ type waitList struct {
 	waiting    int                          // requests in the queue
 	head       *Request                     // the longest-waiting request; nil if none waits
 	background []*Request                   // the waiting background requests, in arrival order
+	pinning    []*Request                   // likewise, the requests that will pin
 	groups     keyGroups
 	throughput throughput
 
@@ -77,6 +78,9 @@ func (s *state) enqueue(r *Request, again bool) []effect {
 	}
 	s.queue.waiting++
 	s.queue.groups.join(r)
+	if r.Pins {
+		s.queue.pinning = append(s.queue.pinning, r)
+	}
 	if r.Background {
 		s.queue.background = append(s.queue.background, r)
 	}
@@ -97,6 +101,9 @@ func (l *waitList) dequeued(r *Request, a *accounts) {
 		l.head = nil
 	}
 	l.groups.leave(r)
+	if r.Pins {
+		l.pinning = slices.DeleteFunc(l.pinning, func(o *Request) bool { return o == r })
+	}
 	if r.Background {
 		l.background = slices.DeleteFunc(l.background, func(o *Request) bool { return o == r })
 	}

@@ -37,7 +37,7 @@ func (w checkout) acquire() txstate.Decision {
 	}
 	g := bucket.Grant{Lease: c.conn.Lane().AtHand()}
 	if g.Lease == nil {
-		if g.Lease = c.resume(now); g.Lease != nil && g.Lease.Claim(now) == bucket.Revoking {
+		if g.Lease = c.resume(now); g.Lease != nil && (g.Lease.Claim(now) == bucket.Revoking || r.willPin() && !g.Lease.TryPin()) {
 			c.released(c.conn.Bucket().Governor.TellHere(c.releaseOf(g.Lease, bucket.Known)))
 			g.Lease = nil
 		}
@@ -46,6 +46,7 @@ func (w checkout) acquire() txstate.Decision {
 		c.conn.Usage.BeginWait(nil)
 		for again := true; again; {
 			req := &bucket.Request{Print: c.setupPrint(&r.analysis.want), SameConn: r.effects()&(statement.ReadsLast|statement.NeedsEarlier) != 0}
+			req.Pins = r.willPin()
 			g = w.ask(req, r.run.assumed)
 			again = g.Err != nil && w.sharingRefused(req, g.Err)
 		}

@@ -65,6 +65,9 @@ func (w *conclusion) conclude() txstate.Decision {
 	}
 	w.Decide()
 	c.showPins()
+	if c.state.Pinned() {
+		c.lease.Pin()
+	}
 	if fate := c.machine.Fate(&w.Event); fate.Abnormal() {
 		c.conn.Host().Log.Debug("backend is not reused as it is", "bucket", c.conn.Bucket().ID, "reason", fate.String())
 	}

@@ -82,6 +82,9 @@ func (w preparation) makeReady() (answer []byte, rolledBack bool, err error) {
 		err = w.requireLoginValues()
 	}
 	if err == nil && answer == nil {
+		err = w.leaveMargin()
+	}
+	if err == nil && answer == nil {
 		err = w.leaveRoom()
 	}
 	if err == nil && answer == nil && w.c.machine.Deferred() {

@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"database/sql"
 	"sync"
 	"testing"
 
@@ -41,5 +42,33 @@ func TestReserveResolvesAPoolDeadlock(t *testing.T) {
 	blocked.Wait()
 	if peak := s.PeakSessions(); peak > limit {
 		t.Errorf("%d sessions at the server", peak)
+	}
+}
+
+// The client has just used the last connection, so its lease rests or is held for an identity value.
+func TestPinLeavesTheLastConnection(t *testing.T) {
+	t.Parallel()
+	for _, before := range []string{"SELECT 1", "INSERT t (a) VALUES (1)"} {
+		t.Run(before, func(t *testing.T) {
+			t.Parallel()
+			c := nodetest.Config(nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{}), 2, "app1"))
+			c.Proxy.Pooling, c.Pool.ReserveConnections = configs.PoolingTransaction, 1
+			n := nodetest.Start(t, c)
+			holder, second, worker := n.Conn(t, "app1"), n.Conn(t, "app1"), n.Conn(t, "app1")
+			run := func(c *sql.Conn, text string) {
+				if _, err := c.ExecContext(t.Context(), text); err != nil {
+					t.Error(err)
+				}
+			}
+			run(holder, "CREATE TABLE t (id int IDENTITY, a int)")
+			run(holder, "CREATE TABLE #a (a int)")
+			run(worker, before)
+			var pinning sync.WaitGroup
+			pinning.Go(func() { run(worker, "EXEC sp_getapplock 'job', 'Exclusive', 'Session'") })
+			defer pinning.Wait()
+			nodetest.Eventually(t, "the request waits", func() bool { return n.InUse() == 1 && n.Gauges().Waiting.Load() > 0 })
+			run(second, "SELECT 1")
+			run(holder, "DROP TABLE #a")
+		})
 	}
 }

@@ -1,0 +1,166 @@
+package bucket
+
+import (
+	"fmt"
+	"time"
+)
+
+// A pinned client may need a second connection before it can release its first, as a job does that
+// holds a lock. So requests that will pin leave a margin of connections to other requests. The bucket
+// cannot know whether pins will ever end, so it cedes the margin when waiting does not help.
+
+const (
+	maxMargin = 4
+	// marginWait is how long a pinning request waits for a part of the margin that others can spare.
+	marginWait = time.Second
+	// lastWait is how long it waits for the last connection, at most, while no pinning request is served.
+	lastWait = 10 * time.Second
+)
+
+// pinMargin decides whether another connection may be pinned.
+type pinMargin struct {
+	full  bool      // pinning requests must wait, as of the last review
+	due   time.Time // when to review again; zero unless full
+	ceded int       // connections of the margin that may be pinned
+
+	servedAt   time.Time // when a pinning request last got a connection
+	releasedAt time.Time // when a pinned connection was last released
+	neededAt   time.Time // when other requests last needed a connection, or pinning requests began to wait
+}
+
+// pinLoad is the use of a node's connections.
+type pinLoad struct {
+	usable  int  // the limit without the reserve
+	pinned  int  // including connections that are being opened for pinning requests
+	waiting int  // pinning requests in the queue
+	others  bool // other requests have a connection, or wait for one
+}
+
+// marginOf returns the margin of a pool. One connection can always be pinned.
+func marginOf(usable int) int { return max(min(1+usable/8, maxMargin, usable-1), 0) }
+
+// review updates full and due. first is the oldest pinning request.
+func (m *pinMargin) review(load pinLoad, first *Request, now time.Time) {
+	if load.others || load.waiting == 0 {
+		m.neededAt = now
+	}
+	margin, left := marginOf(load.usable), load.usable-load.pinned
+	if left > margin {
+		m.ceded = 0
+	}
+	m.full, m.due = false, time.Time{}
+	if left <= 0 || left > margin-m.ceded { // without any connection left, the limit itself applies
+		return
+	}
+	long := min(lastWait, first.deadline.Sub(first.arrived)/2)
+	short := min(marginWait, long/2)
+	stuckSince := later(first.arrived, m.servedAt)
+	due, cede := stuckSince.Add(long), margin
+	switch unusedAt := later(stuckSince, m.neededAt).Add(short); {
+	case m.releasedAt.Sub(m.neededAt) >= short: // pins end without a second connection
+		due = now
+	case left > 1:
+		due, cede = stuckSince.Add(short), margin-1
+	case load.waiting <= 1 && unusedAt.Before(due): // the last connection satisfies every client
+		due = unusedAt
+	}
+	if now.Before(due) {
+		m.full, m.due = true, due
+		return
+	}
+	m.ceded = cede
+}
+
+// released records the end of a lease. Brief pins leave the margin ceded, or each of them would have
+// to wait again behind pins that never end.
+func (m *pinMargin) released(l *Lease, now time.Time) {
+	if !l.pinned.Load() {
+		m.neededAt = now
+		return
+	}
+	m.releasedAt = now
+	if now.Sub(l.served) >= marginWait {
+		m.ceded = 0
+	}
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// Pin records that the lease's client is pinned. It counts as such until the lease rests or ends.
+func (l *Lease) Pin() { l.pinned.Store(true) }
+
+// TryPin is Pin for a request that has not run yet. If it returns false, the connection may be one of
+// the last: the session should release it, and ask again with Request.Pins.
+func (l *Lease) TryPin() bool {
+	// The governor sets crowded before it counts pins, so either it counts this one or this check fails.
+	if l.pinned.Swap(true) || l.rests == nil || !l.rests.crowded.Load() {
+		return true
+	}
+	l.pinned.Store(false)
+	return false
+}
+
+// pinned counts the connections that are pinned, or being opened for a pinning request.
+func (cs *connections) pinned() (n int) {
+	for _, l := range cs.leases {
+		if l.pinned.Load() {
+			n++
+		}
+	}
+	for _, d := range cs.dials {
+		if !d.unclaimed() && d.req.Pins {
+			n++
+		}
+	}
+	for _, r := range cs.inheritors {
+		if r.Pins {
+			n++
+		}
+	}
+	return n
+}
+
+// publishCrowding tells leases whether the connections in use, and some more, reach into the margin.
+func (s *state) publishCrowding(more int) {
+	crowded := s.headroom()-more < s.reserved()+marginOf(s.limit()-s.reserved())
+	if flag := &s.conns.rests.crowded; flag.Load() != crowded {
+		flag.Store(crowded)
+	}
+}
+
+// reviewPins decides whether pinning requests can be served now. arriving is one that is not queued, or nil.
+func (s *state) reviewPins(arriving *Request) {
+	first, waiting := arriving, len(s.queue.pinning)
+	if waiting > 0 {
+		first = s.queue.pinning[0]
+	}
+	if first == nil {
+		s.pins.full, s.pins.due = false, time.Time{}
+		return
+	}
+	s.publishCrowding(1)
+	load := pinLoad{usable: s.limit() - s.reserved(), waiting: waiting}
+	if waiting > 0 || s.conns.rests.crowded.Load() { // otherwise any count is low enough
+		load.pinned = s.conns.pinned()
+	}
+	load.others = s.queue.waiting > waiting || s.limit()-s.headroom() > load.pinned
+	s.pins.review(load, first, s.now)
+}
+
+// keptFromPinning reports whether r must leave the remaining connections to other requests.
+func (s *state) keptFromPinning(r *Request) bool {
+	return r.Pins && (s.pins.full || s.onlyReserveLeft())
+}
+
+// pinReason explains keptFromPinning, or returns "".
+func (s *state) pinReason(r *Request) string {
+	if s.paused || !s.keptFromPinning(r) || s.headroom() <= 0 {
+		return ""
+	}
+	return fmt.Sprintf("the request would pin a connection, and the last %d on this node are kept for requests that do not pin (see SHOW POOLING)", s.headroom())
+}

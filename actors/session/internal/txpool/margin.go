@@ -1,0 +1,27 @@
+package txpool
+
+import (
+	"slices"
+
+	"sluice.internal/sluice.git/actors/statement"
+)
+
+// willPin reports whether the request is known to leave its client pinned. Unread code may not pin,
+// and a bulk load or a transaction ends with the client's operation.
+func (r *request) willPin() bool {
+	v := r.known()
+	if !v.Pins() {
+		return false
+	}
+	exempt := r.client.settings.Silenced | statement.SetOf(statement.UnseenCode, statement.BulkLoad, statement.Transaction)
+	return slices.ContainsFunc(v.Reasons(), func(reason statement.Reason) bool { return !exempt.Has(reason) })
+}
+
+// leaveMargin returns errPostponed if the request would pin one of the bucket's last connections,
+// which the client got for another purpose.
+func (w preparation) leaveMargin() error {
+	if !w.c.machine.Free() || !w.r.willPin() || w.c.lease.TryPin() || !w.mayMove(w.r.known()) {
+		return nil
+	}
+	return w.moveToOtherBackend()
+}
