@@ -75,6 +75,7 @@ const (
 	WaitLogin   = report.WaitLogin
 	WaitBackend = report.WaitBackend
 	WaitServer  = report.WaitServer
+	WaitReader  = report.WaitReader
 	WaitClient  = report.WaitClient
 	WaitConsole = report.WaitConsole
 	WaitNothing = report.WaitNothing

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 	"testing"
@@ -73,4 +74,39 @@ func TestStalledClientIsDisconnected(t *testing.T) {
 			}
 		}
 	}
+}
+
+// exportRig starts a node whose server answers a request for "everything" with 16 MB.
+func exportRig(t *testing.T, pooled bool, limits Timeouts) *node {
+	t.Helper()
+	s := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
+		var body []byte
+		if m.Status&tds.StatusReset != 0 {
+			body = tds.EnvChange{Type: tds.EnvResetConnection}.Append(body)
+		}
+		if !strings.Contains(text, "everything") {
+			return c.Reply(append(body, tdstest.IntRows(1)(c, m)...))
+		}
+		info := tds.ServerError{Text: strings.Repeat("x", 2000)}
+		_ = c.Reply(append(body, bytes.Repeat(info.Append(nil, tds.V74), 4000)...)) // the client does not read it
+		return nil
+	}))
+	return startNode(t, s.Addr(), func(o *setup) {
+		if pooled {
+			transactionPooled(2)(o)
+		}
+		o.timeouts = limits
+	})
+}
+
+func TestClientThatStopsReadingIsDisconnected(t *testing.T) {
+	t.Parallel()
+	bothPoolings(t, func(t *testing.T, pooled bool) {
+		n := exportRig(t, pooled, Timeouts{IdleTransaction: 50 * time.Millisecond})
+		if err := n.connect(credentials()).Batch("SELECT everything FROM t", 0); err != nil {
+			t.Fatal(err)
+		}
+		n.expireOne(refusal.IdleTransactionTimeout)
+		eventually(t, "its connection is released", func() bool { return n.governor.Gauges.InUse() == 0 })
+	})
 }

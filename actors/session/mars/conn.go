@@ -12,6 +12,7 @@
 package mars
 
 import (
+	"math"
 	"net"
 	"slices"
 	"sync"
@@ -51,8 +52,9 @@ type Conn struct {
 	waiting      []*stream // streams that wait for their turn, in FIFO order
 	branches     []*Lane   // branches that have started and not yet called Leave
 	control      []smp.Header
-	buffered     int   // bytes of buffered responses; also counted in memory
-	err          error // once set, the client can no longer be read
+	advancedAt   time.Duration // see OthersIdleFor
+	buffered     int           // bytes of buffered responses; also counted in memory
+	err          error         // once set, the client can no longer be read
 }
 
 // stream is an SMP session.
@@ -143,6 +145,28 @@ func (l *Lane) Branches() int {
 	defer l.mars.mu.Unlock()
 	return len(l.mars.branches)
 }
+
+// OthersIdleFor returns how long ago a response last advanced while the client had concurrent
+// requests. It is 0 while another lane waits for the server, and very long if there never was one.
+func (l *Lane) OthersIdleFor() time.Duration {
+	if l == nil {
+		return math.MaxInt64
+	}
+	m := l.mars
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	runs := func(o *Lane) bool { return o != l && o.stream != nil && !o.blocked }
+	switch {
+	case runs(&m.main) || slices.ContainsFunc(m.branches, runs):
+		return 0
+	case m.advancedAt == 0:
+		return math.MaxInt64
+	}
+	return time.Since(epoch) - m.advancedAt
+}
+
+// epoch is the origin of Conn.advancedAt, which is smaller than a time.Time.
+var epoch = time.Now()
 
 // StayAwake cancels an attempt to park the client.
 func (l *Lane) StayAwake() {

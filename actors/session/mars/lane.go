@@ -31,6 +31,7 @@ type Lane struct {
 	stream        *stream // the stream whose turn it is, or nil
 	turn          turn
 	answered      bool      // part of a response has been written in this turn
+	blocked       bool      // a response packet waits for the client
 	closed        bool      // branch only: Close has been called
 	since         time.Time // when the turn began
 	part          []byte    // unread rest of the current packet
@@ -203,6 +204,8 @@ func (l *Lane) sendOrBuffer(packet []byte) error {
 			m.ran, m.wrote = m.ran || l.branch, m.wrote || l.writes
 		}
 	}
+	l.blocked = true
+	defer func() { l.blocked = false }()
 	for sent := false; !sent; {
 		if m.err != nil {
 			return m.err
@@ -233,6 +236,9 @@ func (l *Lane) sendOrBuffer(packet []byte) error {
 				return err
 			}
 		}
+	}
+	if len(m.branches) > 0 {
+		m.advancedAt = time.Since(epoch)
 	}
 	if l.stream == s {
 		m.passTurn(l)

@@ -8,7 +8,7 @@ import (
 
 // A client is stalled while the node waits for the rest of its request and nothing arrives. Any
 // data restarts the clock. Time in the queue, and time in which the server does not read, are not
-// the client's and do not count.
+// the client's and do not count. It is also stalled while it accepts no more of its response.
 
 // input is the Input of a Wire. It times the waits of its reader.
 type input struct{ w *Wire }
@@ -36,4 +36,25 @@ func (w *Wire) stalledFor(now time.Duration) time.Duration {
 		return max(now-at, 0)
 	}
 	return 0
+}
+
+// beginWrite records the connection's age in milliseconds, which wraps around and is never 0.
+func (w *Wire) beginWrite() (at uint32) {
+	at = max(uint32(w.to.Age().Milliseconds()), 1)
+	w.writingAt.Store(at)
+	return at
+}
+
+// endWrite keeps the record of a later write: the next response may have begun already.
+func (w *Wire) endWrite(at uint32) { w.writingAt.CompareAndSwap(at, 0) }
+
+// unreadFor returns how long a write has waited for the client, 0 if none does. A MARS client may
+// leave one result unread while it works on others.
+func (w *Wire) unreadFor(now time.Duration) time.Duration {
+	at := w.writingAt.Load()
+	if at == 0 {
+		return 0
+	}
+	blocked := time.Duration(max(int32(uint32(now.Milliseconds())-at), 0)) * time.Millisecond
+	return min(blocked, w.to.known().lane.OthersIdleFor())
 }

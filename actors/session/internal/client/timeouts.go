@@ -23,6 +23,7 @@ func (c *Conn) EnforceTimeouts(now time.Time) {
 		return
 	}
 	concurrent := c.Lane().Branches() > 0 // timeouts are set after the handshake
+	unread := c.Wire.unreadFor(now.Sub(c.born))
 	c.mu.Lock()
 	// An idle branch waits for a connection, not for its client.
 	if !c.phase.Serving() || c.phase == phase.Idle && c.Lane().IsBranch() {
@@ -30,6 +31,7 @@ func (c *Conn) EnforceTimeouts(now time.Time) {
 		return
 	}
 	e, busy := c.elapsed(now.Sub(c.born), concurrent), c.phase == phase.Busy
+	e.Unread = unread
 	if e.Idle > 0 && e.Transaction == 0 {
 		c.Usage.DropDigest()
 	}
@@ -98,14 +100,14 @@ func (c *Conn) elapsed(now time.Duration, concurrent bool) timeout.Elapsed {
 
 // logTimeout logs what an operator needs to find the client's code.
 func logTimeout(c *Profile, cause refusal.Cause, e timeout.Elapsed, statement string) {
-	if cause == refusal.ClientIdleTimeout && e.Stalled == 0 || cause == refusal.SessionExpired {
+	if cause == refusal.ClientIdleTimeout && e.Stalled == 0 && e.Unread == 0 || cause == refusal.SessionExpired {
 		return // the line about its end has everything
 	}
 	c.host.Log.LogAttrs(context.Background(), slog.LevelWarn, "client exceeded a timeout", slog.String("reason", cause.String()),
 		slog.String("client", c.Address().String()), slog.Uint64("id", uint64(c.owner.ID())), slog.String("bucket", c.Bucket().ID),
 		slog.String("user", c.hello.user), slog.String("database", c.hello.database), slog.String("app", c.hello.app), slog.String("host", c.hello.host),
 		report.Milliseconds("idle", e.Idle), report.Milliseconds("running", e.Running), report.Milliseconds("in_transaction", e.Transaction),
-		report.Milliseconds("stalled", e.Stalled), slog.String("statement", statement))
+		report.Milliseconds("stalled", max(e.Stalled, e.Unread)), slog.String("statement", statement))
 }
 
 // rollBack rolls back an idle client's transaction by closing its service. The client stays

@@ -23,6 +23,7 @@ type Wire struct {
 	stalledAt atomic.Int64                  // the age at which the wait for more of a request began; 0: there is none
 	cancelled atomic.Pointer[refusal.Error] // why a timeout has cancelled the running request; nil: none has
 	errorSent bool                          // the client has that error; owned by the response's reader
+	writingAt atomic.Uint32                 // see beginWrite; 0: no response is being written
 }
 
 // Input is the client's packets. Only the goroutine that reads the client may use it.
@@ -73,6 +74,7 @@ func (w *Wire) Forward(packets []byte, eom bool) error {
 		w.errorSent, packets = true, w.endWith(packets, why)
 	}
 	w.bytesOut.Add(uint64(len(packets)))
+	defer w.endWrite(w.beginWrite())
 	return w.stream.Send(packets)
 }
 

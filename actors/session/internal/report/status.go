@@ -14,6 +14,9 @@ import (
 	"sluice.internal/sluice.git/actors/workload"
 )
 
+// stoppedReading is how long a write must wait before the client is shown as its cause.
+const stoppedReading = 100 * time.Millisecond
+
 // Status is a client's connection at one moment.
 type Status struct {
 	At     time.Time
@@ -23,7 +26,8 @@ type Status struct {
 
 	Phase    phase.Phase
 	PhaseFor time.Duration
-	Times    phase.Times // time spent in earlier phases
+	Times    phase.Times   // time spent in earlier phases
+	Unread   time.Duration // how long a write of the response has waited for the client
 
 	Transaction      time.Duration // age of the open transaction; 0 if there is none, or nothing has run in it
 	EmptyTransaction bool
@@ -73,6 +77,8 @@ func (s Status) Wait() Wait {
 		w.For, w.Time = WaitResume, s.Usage.WaitingFor
 	case s.Usage.Waiting:
 		w.For, w.Time = WaitBackend, s.Usage.WaitingFor
+	case s.Unread >= stoppedReading:
+		w.For, w.Time = WaitReader, s.Unread
 	case s.Phase == phase.Idle:
 		if w.For = WaitClient; s.EmptyTransaction {
 			w.Why = whyEmpty
@@ -127,6 +133,9 @@ func (s Status) Doing() (d Doing, ok bool) {
 		Has: u.Attached, Held: u.Backend.Held, Pool: s.LeasesPerRequest,
 	}
 	d.Bucket, d.Who = s.Tenant.Bucket, workload.Who{User: s.Tenant.Login, App: s.Tenant.App}
+	if w := s.Wait(); w.For == WaitClient || w.For == WaitReader {
+		d.ClientWait = w.Time
+	}
 	d.NotPooled, _ = s.Pins.Dedicated(s.At)
 	return d, true
 }

@@ -59,6 +59,7 @@ const (
 	WaitBackend = "backend"
 	WaitServer  = "server: its answer"
 	WaitClient  = "client: its next request"
+	WaitReader  = "client: to read its result"
 	WaitConsole = "node: its answer"
 	WaitNothing = "nothing: it has ended"
 	WaitResume  = "operator: RESUME"
@@ -95,6 +96,9 @@ type Doing struct {
 	Has       bool          // the client has a backend
 	Held      time.Duration // how long it has had the backend
 	Pool      bool          // the client is in transaction pooling
+	// ClientWait is how long the node has waited for the next request if Idle is set, or else for
+	// the client to read its result.
+	ClientWait time.Duration
 }
 
 // Activity is a client's state as a pause sees it.

@@ -29,6 +29,7 @@ type Elapsed struct {
 	Transaction time.Duration // counts only a transaction in which something has run
 	Age         time.Duration
 	Stalled     time.Duration // time since the last data of an unfinished request
+	Unread      time.Duration // time since the client last accepted a part of a pending response
 }
 
 // Client is the state of a client that has logged in.
@@ -64,6 +65,10 @@ func Decide(l *Limits, c Client, grace time.Duration) Decision {
 	action := c.action(cause, by, grace)
 	if stall := l.stalled(c.Elapsed); stall != 0 && action != RollBack {
 		return Decision{Interrupt, stall, "the client stopped sending in the middle of a request"}
+	}
+	idle := Limits{IdleTransaction: l.IdleTransaction, ClientIdle: l.ClientIdle} // Query already counts this time
+	if stall := idle.stalled(Elapsed{Stalled: c.Unread, Transaction: c.Transaction}); stall != 0 {
+		return Decision{Interrupt, stall, "the client stopped reading its result"}
 	}
 	return Decision{Action: action, Cause: cause}
 }

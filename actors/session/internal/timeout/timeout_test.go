@@ -66,6 +66,8 @@ func TestDecide(t *testing.T) {
 		"idle in a transaction":     {Client{Elapsed: Elapsed{Idle: 4, Transaction: 5}}, RollBack},
 		"before a bulk load's rows": {Client{Elapsed: Elapsed{Idle: 4, Transaction: 5, Stalled: 4}}, RollBack},
 		"stalled in a request":      {Client{Elapsed: Elapsed{Stalled: 4}, Busy: true}, Interrupt},
+		"stopped reading":           {Client{Elapsed: Elapsed{Running: 3, Unread: 3}, Busy: true}, Interrupt},
+		"reads slowly":              {Client{Elapsed: Elapsed{Running: 3, Unread: 1}, Busy: true}, None},
 		"slow query":                {Client{Elapsed: Elapsed{Running: 5}, Busy: true}, Cancel},
 		"cannot be cancelled":       {Client{Elapsed: Elapsed{Running: 15}, Busy: true}, Interrupt},
 		"cancel in progress":        {Client{Elapsed: Elapsed{Running: 15}, Busy: true, Cancelled: true}, None},

@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 )
 
-// stalledFor is how long a request must have run to count as blocked.
+// stalledFor is how long a request or a client must make no progress to count as stalled.
 const stalledFor = 2 * time.Second
 
 var waitsToReceive = regexp.MustCompile(`(?i)\bWAITFOR\s*\(\s*(RECEIVE|GET\s+CONVERSATION)\b`)
@@ -16,6 +16,8 @@ var waitsToReceive = regexp.MustCompile(`(?i)\bWAITFOR\s*\(\s*(RECEIVE|GET\s+CON
 // stall finds out why the connections of a bucket make no progress.
 type stall struct {
 	holders   int // idle, in a transaction or pinned: they may hold locks
+	dormant   int // the holders that have been idle for long
+	readers   int // have stopped reading a result
 	blocked   int // running for long
 	listeners int // in WAITFOR (RECEIVE)
 	working   int
@@ -26,6 +28,11 @@ func (s *stall) add(d *session.Doing) {
 	switch {
 	case d.Idle && (d.InTx || len(d.Pins) > 0):
 		s.holders++
+		if d.ClientWait >= stalledFor {
+			s.dormant++
+		}
+	case !d.Idle && d.ClientWait >= stalledFor:
+		s.readers++
 	case d.Running && d.Shape != nil && waitsToReceive.MatchString(d.Text):
 		s.listeners++
 	case d.Running && d.Served >= stalledFor, d.Shape == nil && !d.Idle && d.Held >= stalledFor:
@@ -39,12 +46,18 @@ func (s *stall) add(d *session.Doing) {
 func (s *stall) explain() (why, help string) {
 	switch {
 	case s.working > 0:
+	case s.readers > 0:
+		return fmt.Sprintf("stalled: %d clients have stopped reading their results while requests are queued", s.readers),
+			"KILL them (SHOW CLIENTS); set idle_transaction_timeout"
 	case s.holders > 0 && s.blocked > 0:
 		return fmt.Sprintf("possible pool deadlock: %d idle clients hold a transaction or lock, %d requests are blocked, and the idle clients may be waiting for a second connection", s.holders, s.blocked),
 			"KILL the blocker (SHOW CLIENTS); set pool.reserve_connections"
 	case s.listeners > 0:
 		return fmt.Sprintf("stalled: %d connections wait in WAITFOR (RECEIVE) while requests are queued", s.listeners),
 			"limit the listeners with users[].max_connections, or set pool.reserve_connections"
+	case s.dormant > 0 && s.dormant == s.holders:
+		return fmt.Sprintf("stalled: %d idle clients hold a transaction or pin while requests are queued, and may be waiting for a second connection", s.holders),
+			"set pool.reserve_connections, or raise max_connections; SHOW CLIENTS lists the holders"
 	}
 	return "", ""
 }

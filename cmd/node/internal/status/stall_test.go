@@ -16,11 +16,17 @@ func TestStallIsNamed(t *testing.T) {
 	holder := session.Doing{Pool: true, Idle: true, InTx: true}
 	blocked, quick := running("UPDATE t SET n = ?", time.Minute), running("SELECT ?", time.Millisecond)
 	listener := running("waitfor ( receive top (?) * from q), timeout ?", time.Millisecond)
+	dormant, reader := holder, blocked
+	dormant.ClientWait, reader.ClientWait = time.Minute, time.Minute
 	for i, tc := range []struct {
 		clients []session.Doing
 		want    string
 	}{
 		{[]session.Doing{holder, blocked, blocked}, "possible pool deadlock"},
+		{[]session.Doing{dormant, dormant}, "stalled"},
+		{[]session.Doing{dormant, holder}, ""},
+		{[]session.Doing{dormant, quick}, ""},
+		{[]session.Doing{holder, reader}, "stalled"},
 		{[]session.Doing{listener, listener}, "stalled"},
 		{[]session.Doing{holder, blocked, quick}, ""},
 		{[]session.Doing{blocked, running("WAITFOR DELAY ?", time.Minute)}, ""},

@@ -155,6 +155,8 @@ func poolingModes(c *configs.Config) map[string]configs.PoolingMode {
 // reason returns why a client has a connection, and the remedy.
 func reason(d session.Doing, mode configs.PoolingMode) (why, help string) {
 	switch {
+	case !d.Idle && d.ClientWait > 0:
+		return "waiting for the client to read its result", "SHOW CLIENTS; idle_transaction_timeout disconnects a client that has stopped reading"
 	case d.NotPooled != "":
 		return "dedicated connection: " + strings.ReplaceAll(d.NotPooled, "_", " "), remedy.For(d.NotPooled)
 	case !d.Pool:
