@@ -17,9 +17,12 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
+// bulkDrivers have the pattern "bulk".
+var bulkDrivers = []string{"go-mssqldb", "tedious", "mssql", "pymssql", "SqlClient", "tiberius"}
+
 // In production every client is a process of its own, and some drivers do more on the
 // first connection of a process than on later ones: pyodbc asks for type information.
-// Neither that nor a finished transaction may leave a connection of a new node in use.
+// Neither that nor an ordinary operation may leave a connection of a new node in use.
 func TestDriversInSeparateProcessesHoldNoConnection(t *testing.T) {
 	needsEmbedded(t, "it starts a new server for each driver")
 	const processes = 3
@@ -30,26 +33,34 @@ func TestDriversInSeparateProcessesHoldNoConnection(t *testing.T) {
 			pattern = "parameters"
 		}
 		// A pattern begins by dropping its table. After its turns it counts the rows, or disconnects.
-		for _, stage := range []struct {
-			name, idleBefore string
-			inserts          bool
-		}{{"connected", "DROP TABLE", false}, {"finished", "COUNT(*)", true}} {
+		type stage struct {
+			name, pattern, idleBefore string
+			inserts                   bool
+			processes                 int
+		}
+		stages := []stage{{"connected", pattern, "DROP TABLE", false, processes}, {"finished", pattern, "COUNT(*)", true, processes}}
+		for _, other := range []string{"prepared", "bulk"} {
+			if _, lacking := d.lacks[other]; !lacking && (other != "bulk" || slices.Contains(bulkDrivers, d.name)) {
+				stages = append(stages, stage{other, other, "COUNT(*)", true, 1})
+			}
+		}
+		for _, stage := range stages {
 			t.Run(d.name+"/"+stage.name, func(t *testing.T) {
 				t.Parallel()
 				suites[slices.IndexFunc(suites, func(s driverSuite) bool { return s.name == d.suite })].require(t)
 				c := nodetest.Config(nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{}), processes, "app1"))
 				c.Proxy.Pooling, c.BackendTLS.Mode, c.Log.Level = configs.PoolingTransaction, configs.BackendTLSOff, "info"
 				n := nodetest.Start(t, c)
-				for range processes {
+				for range stage.processes {
 					r := newIdlingRelay(t, n.TDS(), stage.idleBefore)
-					out := r.runUntilIdle(t, d.suite, "pattern/"+d.name+"/"+pattern)
+					out := r.runUntilIdle(t, d.suite, "pattern/"+d.name+"/"+stage.pattern)
 					if r.inserted.Load() != stage.inserts {
 						t.Fatalf("the process inserted rows: %v, want %v\n%s", r.inserted.Load(), stage.inserts, out)
 					}
 				}
 				nodetest.Eventually(t, "idle clients hold no connection", func() bool { return n.Gauges().InUse() == 0 })
-				if n.Clients() < processes {
-					t.Errorf("%d clients are connected, want at least %d", n.Clients(), processes)
+				if n.Clients() < stage.processes {
+					t.Errorf("%d clients are connected, want at least %d", n.Clients(), stage.processes)
 				}
 			})
 		}
@@ -85,7 +96,7 @@ func newIdlingRelay(t *testing.T, node net.Addr, idleBefore string) *idlingRelay
 				becomeIdle()
 				return
 			}
-			if bytes.Contains(packet, insert) {
+			if bytes.Contains(bytes.ToUpper(packet), insert) {
 				r.inserted.Store(true)
 			}
 			if _, err := server.Write(packet); err != nil {
