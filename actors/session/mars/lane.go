@@ -21,18 +21,19 @@ import (
 type Lane struct {
 	net.Conn // the client's connection after the handshake
 	mars     *Conn
-	branch   bool          // false for the main lane
-	writes   bool          // branch only: the request may change rows
 	lease    *bucket.Lease // branch only: its server connection, until AtHand takes it
 
 	writing sync.Mutex // held for the duration of a Write
 
+	branch bool // false for the main lane
+	writes bool // branch only: the request may change rows
+
 	// Guarded by the Conn's mu.
-	stream        *stream // the stream whose turn it is, or nil
+	answered      bool // part of a response has been written in this turn
+	blocked       bool // a response packet waits for the client
+	closed        bool // branch only: Close has been called
 	turn          turn
-	answered      bool      // part of a response has been written in this turn
-	blocked       bool      // a response packet waits for the client
-	closed        bool      // branch only: Close has been called
+	stream        *stream   // the stream whose turn it is, or nil
 	since         time.Time // when the turn began
 	part          []byte    // unread rest of the current packet
 	writeDeadline time.Time // write deadline; zero means none
