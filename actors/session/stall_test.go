@@ -3,6 +3,7 @@ package session
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -80,6 +81,9 @@ func TestStalledClientIsDisconnected(t *testing.T) {
 func exportRig(t *testing.T, pooled bool, limits Timeouts) *node {
 	t.Helper()
 	s := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
+		if m.Type == tds.PacketAttention {
+			return c.Reply(tds.Done{Kind: tds.TokenDone, Status: tds.DoneAttention}.Append(nil, tds.V74))
+		}
 		var body []byte
 		if m.Status&tds.StatusReset != 0 {
 			body = tds.EnvChange{Type: tds.EnvResetConnection}.Append(body)
@@ -88,7 +92,7 @@ func exportRig(t *testing.T, pooled bool, limits Timeouts) *node {
 			return c.Reply(append(body, tdstest.IntRows(1)(c, m)...))
 		}
 		info := tds.ServerError{Text: strings.Repeat("x", 2000)}
-		_ = c.Reply(append(body, bytes.Repeat(info.Append(nil, tds.V74), 4000)...)) // the client does not read it
+		_ = c.Reply(slices.Concat(body, bytes.Repeat(info.Append(nil, tds.V74), 4000), tdstest.IntRows(1)(c, m))) // the client does not read it
 		return nil
 	}))
 	return startNode(t, s.Addr(), func(o *setup) {
