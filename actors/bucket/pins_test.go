@@ -36,8 +36,13 @@ func TestPinnedJobsGetASecondConnection(t *testing.T) {
 		limit, reserve int
 		work           time.Duration
 	}{
-		{2, 0, 0}, {2, 0, 500 * time.Millisecond}, {6, 0, 5 * time.Second}, {12, 0, 0}, {12, 0, 3 * time.Second},
-		{40, 0, 8 * time.Second}, {12, 1, time.Minute},
+		{2, 0, 0},
+		{2, 0, 500 * time.Millisecond},
+		{6, 0, 5 * time.Second},
+		{12, 0, 0},
+		{12, 0, 3 * time.Second},
+		{40, 0, 8 * time.Second},
+		{12, 1, time.Minute},
 	} {
 		x, done := pinTraffic(t, tc.limit), 0
 		x.st.settings.Reserve = tc.reserve
