@@ -63,7 +63,7 @@ func TestAttentionInRPC(t *testing.T) {
 	}
 }
 
-// An attention while rows flow cuts them at a row's end.
+// An attention during a result set ends it at a row boundary.
 func TestAttentionMidResult(t *testing.T) {
 	s, _ := startFake(t, Options{})
 	c := connect(t, s, tds.Login7{})
@@ -85,7 +85,7 @@ func TestAttentionMidResult(t *testing.T) {
 	}
 }
 
-// A request taken back before its end is answered, and not acknowledged.
+// A withdrawn request gets a response, but no attention acknowledgement.
 func TestRequestTakenBack(t *testing.T) {
 	s, _ := startFake(t, Options{})
 	c := connect(t, s, tds.Login7{})

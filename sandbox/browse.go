@@ -15,8 +15,8 @@ const (
 	colInfoDifferentName = 0x20
 )
 
-// appendBrowse appends TABNAME and COLINFO for a result whose columns say where
-// they come from; they follow COLMETADATA.
+// appendBrowse appends TABNAME and COLINFO for a result whose columns name their source tables;
+// they follow COLMETADATA.
 func appendBrowse(dst []byte, cols []tsql.Column) []byte {
 	type name struct{ schema, table string }
 	var tables []name

@@ -7,8 +7,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Drivers write through a cursor by the names in TABNAME and COLINFO, and take
-// a hidden column for no part of the result.
+// Drivers write through a cursor by the names in TABNAME and COLINFO, and exclude hidden columns
+// from the result.
 func TestCursorNamesItsTable(t *testing.T) {
 	s := start(t, Options{Databases: []string{"app1"}})
 	c := connect(t, s, tds.Login7{Database: "app1"})

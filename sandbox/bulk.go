@@ -10,7 +10,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// errDiscarded means that the client took back a bulk load before its end.
+// errDiscarded means that the client withdrew a bulk load before its end.
 var errDiscarded = errors.New("sandbox: bulk load taken back by the client")
 
 // bulkLoad answers a bulk-load message: COLMETADATA, rows, DONE (MS-TDS
@@ -59,7 +59,7 @@ func (s *session) bulkTakenBack(attention bool) error {
 }
 
 func (s *session) load(ctx context.Context, stmt string, r *bulkReader) (int64, error) {
-	if s.streams != nil { // others may have to run before the client goes on
+	if s.streams != nil { // other streams may have to run before the client continues
 		if err := r.readAll(); err != nil {
 			return 0, err
 		}
@@ -88,8 +88,8 @@ type bulkReader struct {
 	encryption byte // as session.encryption
 
 	last      tds.Header // of the packet read last
-	attention bool       // an attention came in the midst of the message
-	buf       []byte     // read, from at on not decoded
+	attention bool       // an attention arrived in the middle of the message
+	buf       []byte     // received bytes; buf[at:] is not yet decoded
 	at        int
 	types     []tds.TypeInfo
 	values    []tsql.Value
@@ -98,8 +98,8 @@ type bulkReader struct {
 
 func (r *bulkReader) discarded() bool { return r.last.EOM() && r.last.Status&tds.StatusIgnore != 0 }
 
-// more reads packets until there are twice as many bytes to decode as now, so
-// that trying again after each call costs no more than the data itself.
+// more reads packets until the undecoded data has doubled, so that the total cost of retrying after
+// each call is linear.
 func (r *bulkReader) more() error {
 	if r.at > 0 {
 		r.buf = r.buf[:copy(r.buf, r.buf[r.at:])]
@@ -167,8 +167,7 @@ func (r *bulkReader) drain() error {
 	return nil
 }
 
-// try decodes with f, which reads buf from at on and may fail with
-// tds.ErrShort; then it reads more and tries again.
+// try decodes buf[at:] with f. If f returns tds.ErrShort, try reads more and retries.
 func (r *bulkReader) try(f func(b []byte) (int, error)) error {
 	for {
 		n, err := f(r.buf[r.at:])

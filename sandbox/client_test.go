@@ -14,7 +14,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// client is a TDS client that shows every message as it came.
+// client is a TDS client that exposes every message unchanged.
 type client struct {
 	t       testing.TB
 	raw     net.Conn
@@ -267,7 +267,7 @@ func parse(t testing.TB, b []byte, v tds.Version) []token {
 	return ts
 }
 
-// parseReturnValue reads a RETURNVALUE of which it knows the type's layout.
+// parseReturnValue reads a RETURNVALUE whose type has a known layout.
 func parseReturnValue(b []byte, v tds.Version) (tds.ReturnValue, []byte, error) {
 	at := 2 + 1 + 2*int(b[2]) + 1 + 4 + 2
 	if !v.AtLeast(tds.V72) {

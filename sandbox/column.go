@@ -15,7 +15,7 @@ var fixedSizes = map[tds.TypeID]int{
 	tds.TypeDateTime: 8, tds.TypeFlt4: 4, tds.TypeFlt8: 8, tds.TypeMoney: 8, tds.TypeMoney4: 4,
 }
 
-// userTypeTimestamp is the user type by which drivers tell a rowversion from a binary(8).
+// userTypeTimestamp is the user type by which drivers distinguish a rowversion from a binary(8).
 const userTypeTimestamp = 80
 
 // wireColumns are the columns of a result as a client of version v sees them.
@@ -39,7 +39,7 @@ func wireColumns(dst []tds.Column, cols []tsql.Column, v tds.Version) []tds.Colu
 		}
 		switch w.Type.ID {
 		case tds.TypeText, tds.TypeNText, tds.TypeImage:
-			w.Table = []string{""} // no table is one part without a name
+			w.Table = []string{""} // a missing table is encoded as one empty name part
 		}
 		dst = append(dst, w)
 	}
@@ -81,8 +81,8 @@ func wireType(t tds.TypeInfo, v tds.Version) tds.TypeInfo {
 	return t
 }
 
-// clockTextSize is the length in characters of the text that stands for a type
-// which came with TDS 7.3; 0 for other types.
+// clockTextSize returns the length in characters of the text that replaces a TDS 7.3 type, or 0 for
+// other types.
 func clockTextSize(id tds.TypeID, scale byte) int {
 	fraction := 0
 	if scale > 0 {
@@ -101,7 +101,7 @@ func clockTextSize(id tds.TypeID, scale byte) int {
 	return 0
 }
 
-// wireValue is v as a client sees it whose version lacks the type t.
+// wireValue converts v for a client whose TDS version lacks the type t.
 func wireValue(t tds.TypeInfo, v tsql.Value) tsql.Value {
 	w, ok := v.(time.Time)
 	if !ok {

@@ -22,7 +22,7 @@ type conn struct {
 	stream net.Conn // what packets are read from and written to: TCP or TLS
 	// encrypted: the whole session is inside TLS.
 	encrypted bool
-	mars      bool // after the login all is in frames
+	mars      bool // all traffic after the login uses SMP frames
 
 	tlsState *tls.ConnectionState // nil if not even the login is encrypted
 }
@@ -30,9 +30,8 @@ type conn struct {
 // fault looks up a fault that this connection has.
 func (c *conn) fault(k FaultKind) (Fault, bool) { return c.srv.faults.find(c.faults, k) }
 
-// abort closes the connection under whatever uses it. What the server ends is
-// over when it says so: counted out only behind the close, a client that saw
-// the close and came back at once would be counted twice.
+// abort closes the connection even if it is in use. It updates the counts first: otherwise a client
+// that saw the close and reconnected immediately would be counted twice.
 func (c *conn) abort() {
 	c.srv.witness.closed(c.seen)
 	_ = c.raw.Close()
@@ -87,7 +86,7 @@ func (c *conn) contain() {
 	}
 }
 
-// end logs why a connection ends, unless there is nothing to say.
+// end logs why a connection ends, unless it ended normally.
 func (c *conn) end(where string, err error) {
 	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, errNoSession) {
 		return

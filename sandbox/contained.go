@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// contained finds a user of the database itself, who is somebody else than the
-// server's login of that name. found is false if the database has none.
+// contained looks up a contained database user, which is distinct from a server login of the same
+// name. found is false if the database has no such user.
 func (o *Options) contained(database, user, password string) (l Login, found, right bool) {
 	for _, u := range o.Contained {
 		if strings.EqualFold(u.Database, database) && strings.EqualFold(u.Name, user) {
@@ -16,5 +16,5 @@ func (o *Options) contained(database, user, password string) (l Login, found, ri
 	return l, false, false
 }
 
-// ContainedUser is a user that one database knows, with a password of its own.
+// ContainedUser is a user that exists in only one database and has its own password.
 type ContainedUser struct{ Database, Name, Password string }

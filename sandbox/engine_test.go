@@ -224,7 +224,7 @@ func TestEngineCancel(t *testing.T) {
 	s := start(t, Options{})
 	db := open(t, s, "sa", "")
 	db.SetMaxOpenConns(1)
-	// The driver gives up connections whose deadline has passed, so cancel.
+	// The driver discards connections whose deadline has passed, so cancel.
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	done := make(chan error, 1)

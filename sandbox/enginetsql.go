@@ -31,7 +31,7 @@ func (e tsqlEngine) NewSession(spid int, o tsql.LoginOptions) (EngineSession, er
 	return s, nil
 }
 
-// messageOf is how the client learns of an error that an engine returned.
+// messageOf converts an engine error to a message for the client.
 func messageOf(err error) tsql.Message {
 	var e *tsql.Error
 	if errors.As(err, &e) {

@@ -47,7 +47,7 @@ func TestEnginePreparedTokens(t *testing.T) {
 	}
 }
 
-// A reset ends all that a session holds, and is acknowledged first.
+// A reset clears all session state, and is acknowledged first.
 func TestEngineReset(t *testing.T) {
 	s := start(t, Options{Databases: []string{"app"}})
 	c := connect(t, s, tds.Login7{Database: "master"})

@@ -18,7 +18,7 @@ var (
 	nvType  = tds.TypeInfo{ID: tds.TypeNVarChar, Size: 8000, Collation: latin1}
 )
 
-// fakeEngine answers a handful of fixed texts.
+// fakeEngine answers a handful of fixed batches.
 type fakeEngine struct {
 	mu     sync.Mutex
 	log    []string
@@ -63,9 +63,9 @@ func (s *fakeSession) Reset(keep bool) {
 
 func intColumn(name string) []tsql.Column { return []tsql.Column{{Name: name, Type: intType}} }
 
-// Run knows: "select N", "rows N", "wait" (until cancelled), "stream" (rows
-// until cancelled), "print TEXT", "fail", "fatal", "break", "begin", "two",
-// "wide" (a row of NULLs), "" and what tests add.
+// Run supports: "select N", "rows N", "wait" (until cancelled), "stream" (rows until cancelled),
+// "print TEXT", "fail", "fatal", "break", "begin", "two", "wide" (a row of NULLs), "" and what
+// tests add.
 func (s *fakeSession) Run(ctx context.Context, sql string, sink tsql.Sink) error {
 	word, arg, _ := strings.Cut(sql, " ")
 	n, _ := strconv.ParseInt(arg, 10, 64)

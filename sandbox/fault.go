@@ -17,7 +17,7 @@ const (
 	RefuseConnect FaultKind = iota + 1
 	// StallLogin never answers LOGIN7.
 	StallLogin
-	// StallResponse takes requests, and attentions, and answers neither.
+	// StallResponse reads requests and attentions, but never responds.
 	StallResponse
 	// CutMidRow closes the connection once Fault.Bytes bytes of a response
 	// have been sent.
@@ -25,7 +25,7 @@ const (
 	// LateAnswer waits Fault.Delay before a request is run; an attention ends
 	// the wait.
 	LateAnswer
-	// Garbage answers a request with bytes that are no TDS packet and closes.
+	// Garbage answers a request with bytes that are not a TDS packet and closes.
 	Garbage
 	// GarbageTokens answers a request with a well-formed packet of unknown
 	// tokens and closes.
@@ -73,8 +73,8 @@ type Fault struct {
 	Connections int
 	Bytes       int           // CutMidRow
 	Delay       time.Duration // LateAnswer
-	// Detectable keeps RejectReset from sessions of TDS 7.1, in which no missing
-	// acknowledgement would show it.
+	// Detectable exempts TDS 7.1 sessions from RejectReset. They have no reset acknowledgement, so
+	// they could not detect the fault.
 	Detectable bool
 }
 
@@ -83,7 +83,7 @@ type faults struct {
 	all atomic.Pointer[[]Fault]
 
 	mu   sync.Mutex
-	next []Fault // with Connections left to strike
+	next []Fault // faults that still apply to future connections
 }
 
 func (f *faults) set(fault Fault) {
@@ -108,7 +108,7 @@ func (f *faults) clear() {
 	f.all.Store(nil)
 }
 
-// take returns the faults that a newly accepted connection has for itself.
+// take assigns pending faults to a newly accepted connection.
 func (f *faults) take() []Fault {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -121,7 +121,7 @@ func (f *faults) take() []Fault {
 	return own
 }
 
-// find looks a kind up among a connection's own faults and those of all.
+// find looks up a kind among the connection's own faults and the server-wide ones.
 func (f *faults) find(own []Fault, kind FaultKind) (Fault, bool) {
 	for _, o := range own {
 		if o.Kind == kind {

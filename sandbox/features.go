@@ -12,13 +12,13 @@ const (
 	encryptionVersion     = 3
 	classificationVersion = 2
 
-	// enclaveVersion is the version of column encryption from which on each
-	// request has room for what its client tells a secure enclave.
+	// enclaveVersion is the first column encryption version in which each request has an enclave
+	// package.
 	enclaveVersion = 2
 )
 
-// features are the client's that the server has, as it acknowledges them. A
-// client disconnects when told of one that it has not asked for.
+// features returns the acknowledgements of the requested features that the server supports. A
+// client disconnects if it receives one that it did not request.
 func (a *loginAnswer) features() []tds.Feature {
 	if !a.version.AtLeast(tds.V74) {
 		return nil
@@ -91,7 +91,7 @@ func (s *session) appendColumns(dst []byte, cols []tds.Column) []byte {
 	if s.encryption == 0 || len(cols) == 0 {
 		return dst
 	}
-	const at = 3 // behind the token and the number of columns
+	const at = 3 // after the token and the number of columns
 	dst = append(dst, 0, 0)
 	copy(dst[from+at+2:], dst[from+at:len(dst)-2])
 	dst[from+at], dst[from+at+1] = 0, 0

@@ -35,7 +35,7 @@ func open(t testing.TB, s *Server, user, password string, params ...string) *sql
 	return db
 }
 
-// closing closes c and fails the test if that does; for defer.
+// closing closes c and fails the test on an error. Use it with defer.
 func closing(t testing.TB, c io.Closer) {
 	t.Helper()
 	if err := c.Close(); err != nil {

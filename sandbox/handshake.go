@@ -10,8 +10,8 @@ import (
 // handshakeBudget bounds what a client may send during the TLS handshake, in bytes.
 const handshakeBudget = 64 << 10
 
-// newHandshake is how a server with these options begins its connections. cert
-// is nil if it does not encrypt.
+// newHandshake returns the handshake settings for a server with these options. cert is nil if it
+// does not encrypt.
 func newHandshake(o Options, cert *tls.Certificate) tds.ServerHandshake {
 	h := tds.ServerHandshake{Product: o.Product.Version(), Offer: o.Encryption.offer(), Budget: handshakeBudget, Nonce: true, MARS: !o.NoMARS}
 	if cert != nil {
@@ -39,7 +39,7 @@ func (c *conn) handshake() (*tds.Login7, *packetReader, error) {
 		return nil, nil, err
 	}
 	c.stream, c.encrypted, c.mars = client.Conn, client.Encrypted, client.MARS
-	src := client.Login // which goes on with what follows
+	src := client.Login // continues with the bytes after the first packet
 	if c.encrypted {
 		src = &recordRules{src: src}
 	}

@@ -31,8 +31,8 @@ func TestKill(t *testing.T) {
 	waitFor(t, "both are counted out", func() bool { return s.Sessions() == 0 })
 }
 
-// A client that sees its connection closed and comes back at once is not
-// counted twice, whatever the goroutine of the first is at.
+// A client that reconnects immediately after being killed is not counted twice, regardless of the
+// state of the first connection's goroutine.
 func TestKilledIdleSessionIsCountedOutAtOnce(t *testing.T) {
 	s, _ := startFake(t, Options{})
 	c := connect(t, s, tds.Login7{})

@@ -7,22 +7,21 @@ import (
 	"time"
 )
 
-// Link is the network between the server and its clients, which can be made
-// slow while connections are open. The zero value is as fast as it goes. Its
-// methods may be called from any goroutine.
+// Link is the network between the server and its clients, which can be made slow while connections
+// are open. The zero value adds no delay. Its methods may be called from any goroutine.
 type Link struct{ shape atomic.Pointer[Shape] }
 
-// Shape is how slow a link is.
+// Shape describes a link's latency and bandwidth.
 type Shape struct {
-	Delay  time.Duration // of what is sent, each way
+	Delay  time.Duration // in each direction
 	Jitter time.Duration // by how much the delay varies, up and down
-	Rate   int           // bytes per second, each way of each connection; 0: any
+	Rate   int           // bytes per second, per connection and direction; 0: unlimited
 }
 
 // Set changes the link from now on.
 func (l *Link) Set(s Shape) { l.shape.Store(&s) }
 
-// Late is how much later than sent n bytes arrive.
+// Late returns the transmission delay for n bytes.
 func (l *Link) Late(n int) time.Duration {
 	s := l.shape.Load()
 	if s == nil {
@@ -38,8 +37,8 @@ func (l *Link) Late(n int) time.Duration {
 	return max(late, 0)
 }
 
-// linked is a connection over a link. A close is not late: the witness counts
-// the clients that have closed, not those whose last packet has arrived.
+// linked is a connection over a link. A close is not delayed: the witness counts the clients that
+// have closed, not those whose last packet has arrived.
 type linked struct {
 	*net.TCPConn
 	link *Link

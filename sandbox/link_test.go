@@ -34,7 +34,7 @@ func TestLateness(t *testing.T) {
 	}
 }
 
-// Over a slow link answers are late; that a client has left is known at once.
+// A slow link delays responses, but a disconnect is noticed immediately.
 func TestSlowLink(t *testing.T) {
 	link := &Link{}
 	s, err := Start(Options{Link: link, KeepEvents: 10})

@@ -21,7 +21,7 @@ type authenticator interface {
 	Authenticate(user, password string, newPassword *string) (database string, ok bool)
 }
 
-// loginStore holds the logins. Passwords change when a client says so in LOGIN7.
+// loginStore holds the logins. Passwords change at a client's request in LOGIN7.
 type loginStore struct {
 	mu     sync.Mutex
 	byUser map[string]Login // by lower-case name
@@ -78,7 +78,7 @@ func (c *conn) login(l *tds.Login7, r *packetReader) (*session, error) {
 	return c.open(&a, r, user, account)
 }
 
-// authenticate finds out who logs in; a refusal has been sent when it fails.
+// authenticate identifies the user. If it fails, it has already sent the error to the client.
 func (c *conn) authenticate(a *loginAnswer, r *packetReader) (user string, account Login, err error) {
 	l := a.login
 	if feature, ok := l.Feature(tds.FeatureFedAuth); ok {
@@ -188,8 +188,7 @@ func (c *conn) open(a *loginAnswer, r *packetReader, user string, account Login)
 	return ses, nil
 }
 
-// grantPacketSize answers the packet size that a client asks for. Inside TLS a
-// packet must fit one record.
+// grantPacketSize returns the negotiated packet size. Inside TLS a packet must fit one record.
 func (c *conn) grantPacketSize(asked int) int {
 	const largestRecord = 16383
 	limit := c.srv.opts.PacketSizeMax

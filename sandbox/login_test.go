@@ -45,8 +45,7 @@ func TestLoginAnswerOrder(t *testing.T) {
 	}
 }
 
-// jTDS begins with LOGIN7, in clear, which a server takes unless it forces
-// encryption.
+// jTDS begins with an unencrypted LOGIN7, which a server accepts unless it forces encryption.
 func TestLoginWithoutPreLogin(t *testing.T) {
 	for _, e := range []Encryption{EncryptionOff, EncryptionOn, EncryptionRequired} {
 		s, _ := startFake(t, Options{Encryption: e})
@@ -111,14 +110,14 @@ func TestChangePassword(t *testing.T) {
 	connect(t, s, tds.Login7{UserName: "app", Password: "new"})
 }
 
-// protection is what the negotiation of encryption ends in.
+// protection is the result of the encryption negotiation.
 type protection int
 
 const (
 	protectNothing protection = iota
 	protectLogin              // the first packet of LOGIN7 only
 	protectAll
-	protectFails // the two sides want what cannot be combined
+	protectFails // the two sides' settings are incompatible
 )
 
 func TestEncryptionNegotiation(t *testing.T) {
@@ -156,8 +155,8 @@ func TestEncryptionNegotiation(t *testing.T) {
 			case protectNothing:
 				c.login(l)
 			case protectLogin:
-				// A LOGIN7 of several packets: the first in TLS, the rest and
-				// all that follows in clear.
+				// A LOGIN7 of several packets: the first in TLS, the rest and all that follows
+				// unencrypted.
 				l.Features = []tds.Feature{{ID: tds.FeatureUserAgent, Data: make([]byte, 6000)}}
 				packets := tds.AppendMessage(nil, tds.PacketLogin7, 0, 0, c.size, l.Append(nil))
 				tc := c.wrapTLS()
@@ -223,8 +222,7 @@ func TestMaxConnections(t *testing.T) {
 		t.Fatalf("tokens %v", ts)
 	}
 	c.expectEOF()
-	// A client that has closed frees its place at once, however late the
-	// server's goroutine comes to know of it.
+	// A closed connection stops counting immediately, however late the server's goroutine notices.
 	_ = a.raw.Close()
 	connect(t, s, tds.Login7{})
 	st := s.Stats()
@@ -235,7 +233,7 @@ func TestMaxConnections(t *testing.T) {
 	var got []EventKind
 	for _, e := range s.Events() {
 		sessions = max(sessions, e.Sessions)
-		if e.Kind != EventClose && e.Kind != EventLogout { // their place depends on who notices first
+		if e.Kind != EventClose && e.Kind != EventLogout { // their order depends on which side notices first
 			got = append(got, e.Kind)
 		}
 	}

@@ -10,8 +10,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// progName is the product name of LOGINACK, with the two NULs that SQL Server
-// sends behind it.
+// progName is the product name of LOGINACK, with the two NULs that SQL Server sends after it.
 const progName = "Microsoft SQL Server\x00\x00"
 
 // latin1 is SQL_Latin1_General_CP1_CI_AS, the server's collation.
@@ -101,8 +100,7 @@ func (a *loginAnswer) greeting(packetSize int) []byte {
 	return tds.EnvChange{Type: tds.EnvPacketSize, New: strconv.Itoa(packetSize), Old: strconv.Itoa(tds.DefaultPacketSize)}.Append(b)
 }
 
-// recovers reports whether the client is told of its session's state, and may bring that
-// of another session along. With MARS nobody is told.
+// recovers reports whether session recovery is enabled for this login. It never is with MARS.
 func (a *loginAnswer) recovers() bool {
 	if a.conn.mars {
 		return false

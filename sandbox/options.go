@@ -67,7 +67,7 @@ func (e Encryption) String() string {
 
 // Login is a SQL login of the server.
 type Login struct {
-	Password string // empty: only an empty password is right
+	Password string // empty: only an empty password is accepted
 	Database string // default database; empty: the first of Options.Databases
 	// ExecuteOnly hides the definitions of modules, as the lack of VIEW DEFINITION does.
 	ExecuteOnly bool
@@ -78,9 +78,8 @@ type Login struct {
 	Master tsql.MasterAccess
 }
 
-// SSPI makes the server accept integrated logins with a fixed exchange of one
-// round: it sends Challenge and then takes Reply, or any answer if Reply is
-// empty, for the proof that the client is User.
+// SSPI makes the server accept Windows Authentication with a fixed one-round exchange. It sends
+// Challenge, and accepts Reply (any response if Reply is empty) as proof that the client is User.
 type SSPI struct {
 	User      string
 	Database  string
@@ -98,13 +97,13 @@ type Options struct {
 	ServerName string  // @@SERVERNAME and the server of messages; default SANDBOX
 	Product    Product // the server to emulate; default SQL Server 2022
 	Logins     map[string]Login
-	Contained  []ContainedUser // of databases
-	Databases  []string        // beside master and tempdb, which are always there
+	Contained  []ContainedUser // contained database users
+	Databases  []string        // in addition to master and tempdb, which always exist
 
 	// MaxConnections is the largest number of sessions logged in at a time;
 	// logins past it get error 17809 and are closed. 0 means no limit.
 	MaxConnections int
-	// LoginDelay is waited before a login is answered.
+	// LoginDelay delays the response to each login.
 	LoginDelay time.Duration
 	// LoginTimeout bounds the time from accept to LOGIN7; default 15 s.
 	LoginTimeout time.Duration
@@ -124,20 +123,20 @@ type Options struct {
 	// ReadOnlyRouting (host:port) is where logins with read-only intent are
 	// sent by ENVCHANGE 20; empty sends none.
 	ReadOnlyRouting string
-	// NoSessionRecovery is a server before 2014, or Babelfish, which does not
-	// acknowledge the feature.
+	// NoSessionRecovery emulates a server before 2014, or Babelfish, which does not acknowledge the
+	// feature.
 	NoSessionRecovery bool
-	// NoMARS is a server that declines MARS, as Azure Synapse does.
+	// NoMARS makes the server decline MARS, as Azure Synapse does.
 	NoMARS bool
 	// SchemaLocks makes uncommitted DDL lock definitions; see tsql.Options.
 	SchemaLocks bool
 
 	// KeepEvents is the number of latest events that Events returns; 0 keeps none.
 	KeepEvents int
-	// Listen, if not nil, is how the server listens, and with what TCP
-	// keep-alive. Go's own is longer than that of a SQL Server.
+	// Listen, if not nil, configures the listener and its TCP keep-alive. Go's default is longer
+	// than SQL Server's.
 	Listen *net.ListenConfig
-	// Link, if not nil, is what every connection goes over.
+	// Link, if not nil, carries every connection.
 	Link *Link
 	// Engine replaces the T-SQL engine. The server closes it.
 	Engine Engine
@@ -149,7 +148,7 @@ type Options struct {
 	routing tds.Routing // ReadOnlyRouting
 }
 
-// withDefaults returns a copy of o that is complete, or what is wrong with it.
+// withDefaults validates o and returns a copy with the defaults filled in.
 func (o Options) withDefaults() (Options, error) {
 	if o.Addr == "" {
 		o.Addr = "127.0.0.1:0"

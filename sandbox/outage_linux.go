@@ -19,8 +19,8 @@ func dropPackets(socket any) error {
 	})
 }
 
-// holdSilently makes a connection deaf and returns a second descriptor of it, so
-// that closing the first sends no FIN. Closing the second sends RST.
+// holdSilently makes a connection discard incoming packets, and returns a second descriptor of it,
+// so that closing the first sends no FIN. Closing the second sends RST.
 func holdSilently(socket any) (held io.Closer, err error) {
 	if err := dropPackets(socket); err != nil {
 		return nil, err

@@ -17,13 +17,13 @@ const (
 	keepRequestBuf = 64 << 10  // largest request buffer kept between requests
 )
 
-// packetReader reads a client's packets and holds them to what a server wants.
-// Slices it returns are valid until the next call.
+// packetReader reads a client's packets and enforces SQL Server's rules for them. Slices it returns
+// are valid until the next call.
 type packetReader struct {
 	packets    *tds.PacketReader
 	packetSize int  // largest packet allowed, header included
 	exact      bool // packets that do not end a message must have packetSize bytes (MS-TDS 2.2.3.1.4)
-	short      int  // bytes of one that had not, which only an attention may follow; else 0
+	short      int  // size of a packet that was too short, which only an attention may follow; otherwise 0
 	watch      *watch
 	body       []byte // assembled message of several packets
 }
@@ -37,7 +37,7 @@ func newPacketReader(src io.Reader) *packetReader {
 // bufferSize leaves room for a byte more than a packet: see recordRules.
 func bufferSize(packetSize int) int { return packetSize + 1 }
 
-// agree sets what client and server have agreed on at the login.
+// agree applies the settings that were negotiated at login.
 func (r *packetReader) agree(packetSize int, exact bool) {
 	if packetSize != r.packetSize {
 		r.packets.Resize(bufferSize(packetSize))
@@ -91,8 +91,8 @@ func (r *packetReader) message(limit int) (message, error) {
 	return r.rest(h, p, limit)
 }
 
-// rest completes the message that begins with a packet. An attention in the
-// midst of a message takes its place.
+// rest completes the message that begins with a packet. An attention in the middle of a message
+// replaces it.
 func (r *packetReader) rest(h tds.Header, p []byte, limit int) (message, error) {
 	m := message{typ: h.Type, status: h.Status, payload: p}
 	if h.EOM() {

@@ -7,12 +7,12 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// recordRules reads packets from TLS as SQL Server does, which wants no record
-// to go past the end of a packet or to end within a header. A read returns what
-// there is of one record. It must have room for more than the packet.
+// recordRules reads packets from TLS with SQL Server's rules: a record must not cross the end of a
+// packet or end within a header. Each read returns data from one record, and its buffer must be
+// larger than the packet.
 type recordRules struct {
 	src  io.Reader
-	left int // bytes to come of the packet that has begun
+	left int // remaining bytes of the current packet
 }
 
 func (r *recordRules) Read(b []byte) (int, error) {
@@ -26,7 +26,7 @@ func (r *recordRules) Read(b []byte) (int, error) {
 		}
 		h, malformed := tds.ParseHeader(b)
 		if malformed != nil {
-			return n, err // the packet reader finds it again
+			return n, err // the packet reader detects the same error
 		}
 		r.left = h.Length
 	}

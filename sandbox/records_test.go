@@ -9,8 +9,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// A server drops the connection of a client whose TLS records do not follow its
-// packets, which a stand-in that reads a stream would never notice.
+// A server drops the connection of a client whose TLS records do not align with its packets, which
+// an emulator that reads a stream would never notice.
 func TestTLSRecordsFollowPackets(t *testing.T) {
 	long := "rows 1 -- " + string(make([]byte, 3000))
 	for name, c := range map[string]struct {

@@ -10,24 +10,24 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// stateTeller is an EngineSession that tells its state, for session recovery.
+// stateTeller is an EngineSession that reports its state, for session recovery.
 type stateTeller interface {
 	States() []tsql.State
-	// Restore makes a new session the one that a client brings along.
+	// Restore applies a client's recovery data to a new session.
 	Restore(database, language string, states map[byte][]byte) bool
 }
 
-// recovery is what a client that asked for session recovery has been told. The
-// zero value is for one that has not.
+// recovery is the session state that has been reported to a client. The zero value is for a client
+// that did not request session recovery.
 type recovery struct {
 	teller stateTeller
-	login  map[byte]tsql.State // as the login left it
+	login  map[byte]tsql.State // the state after the login
 	told   map[byte]tsql.State
 	seq    uint32
 	// cancelled marks the next report as that of a cancelled request.
 	cancelled bool
 
-	database, language string // that the client has brought along
+	database, language string // from the client's recovery data
 }
 
 // stateCancel is the state that SQL Server 2022 reports as unrecoverable in the response
@@ -42,9 +42,9 @@ func cancelState(cancelled bool) tsql.State {
 	return s
 }
 
-// begin takes the state after the login for told, and returns it as the data of
-// the feature's acknowledgement. from is what the client brings along, if anything:
-// ok is false if no session can be made of that.
+// begin marks the state after the login as reported, and returns it as the data of the feature
+// acknowledgement. from is the client's recovery data, if any; ok is false if it cannot be
+// restored.
 func (r *recovery) begin(from []byte) (ack []byte, ok bool) {
 	if r.teller == nil {
 		return nil, len(from) == 0
@@ -90,13 +90,12 @@ func (r *recovery) resume(from []byte) error {
 	return nil
 }
 
-// reset takes it that the client has the login's state in mind again. What a
-// reset leaves, such as the isolation level, is told again.
+// reset assumes that the client has reverted to the login state. State that survives a reset, such
+// as the isolation level, is reported again.
 func (r *recovery) reset() { r.told = maps.Clone(r.login) }
 
-// append appends what has changed, right before the DONE that ends a response.
-// One token has one status: what can be recovered has to wait for the next
-// response if something changed that cannot.
+// append appends the changed states just before a response's final DONE. A token has only one
+// status, so if an unrecoverable state changed, recoverable ones wait for the next response.
 func (r *recovery) append(dst []byte) []byte {
 	if r.teller == nil {
 		return dst

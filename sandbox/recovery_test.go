@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// told are the states in a response, those that cannot be recovered marked.
+// told lists the states in a response, and marks the unrecoverable ones.
 func told(t *testing.T, ts []token) string {
 	t.Helper()
 	var out []string
@@ -59,7 +59,7 @@ func TestSessionRecovery(t *testing.T) {
 	}
 	c.batch("CREATE TABLE #t (a int)")
 	c.sendBatch("SELECT 1", tds.StatusReset)
-	if got := told(t, c.answer()); got != "7" { // which a reset leaves
+	if got := told(t, c.answer()); got != "7" { // this state survives a reset
 		t.Errorf("after a reset: %q", got)
 	}
 	call := c.call(rpc("sp_executesql", 0, param("", nvType, "SET CONTEXT_INFO 0x01")))
@@ -68,8 +68,8 @@ func TestSessionRecovery(t *testing.T) {
 	}
 }
 
-// A client that was cut off goes on with its session on a new connection, and finds
-// what a login gives it after a reset.
+// A disconnected client recovers its session on a new connection, and a reset then restores the
+// login state.
 func TestSessionIsBroughtAlong(t *testing.T) {
 	s := start(t, Options{Databases: []string{"app1", "app2"}})
 	const set = "USE app2 SET LANGUAGE Deutsch SET NOCOUNT ON SET LOCK_TIMEOUT 5 SET DATEFIRST 3 SET CONTEXT_INFO 0x0102 SET TRANSACTION ISOLATION LEVEL SERIALIZABLE"
@@ -97,7 +97,7 @@ func TestSessionIsBroughtAlong(t *testing.T) {
 	}
 }
 
-// A client that does not ask is told nothing.
+// A client that does not request session recovery receives no states.
 func TestSessionRecoveryNotAsked(t *testing.T) {
 	recovers := tds.Feature{ID: tds.FeatureSessionRecovery}
 	for name, tt := range map[string]struct {

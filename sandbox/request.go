@@ -79,7 +79,7 @@ func (s *session) checkTransaction(h tds.AllHeaders) bool {
 	case h.Transaction == open:
 		return true
 	case ended != 0 && h.Transaction == ended:
-		return true // SqlClient's pool still names what the reset of this request has ended
+		return true // SqlClient's pool still sends the transaction that this request's reset ended
 	case h.Transaction == 0:
 		s.sink.Message(tsql.Message{Number: 3989, State: 1, Class: 16, Line: 1, Text: "New request is not allowed to start because it should come with valid transaction descriptor."})
 	default:
@@ -118,8 +118,8 @@ func isInsertBulk(text string) bool {
 	return ok
 }
 
-// cutWord returns what follows a word, in any case, that text begins with; ok
-// is false if it begins otherwise.
+// cutWord removes a leading word from text, ignoring case. ok is false if text does not start with
+// it.
 func cutWord(text, word string) (rest string, ok bool) {
 	const blanks = " \t\r\n"
 	text = strings.TrimLeft(text, blanks)

@@ -25,7 +25,7 @@ type responseWriter struct {
 
 	buf []byte // room for a header, then tokens not yet sent
 	id  byte   // of the next packet
-	err error  // of the connection; sticks
+	err error  // the connection's first error
 
 	sent  int // bytes of this response sent
 	cutAt int // fault: close the connection after this many; 0 never
@@ -49,9 +49,8 @@ func (w *responseWriter) begin() {
 	}
 }
 
-// value appends a value. The chunks of a long one end with their packets: so
-// SQL Server sends them, and SqlClient fails at a character that lies in two
-// packets but in one chunk.
+// value appends a value. As in SQL Server, the chunks of a long value end at packet boundaries,
+// because SqlClient fails on a character that spans two packets within one chunk.
 func (w *responseWriter) value(t *tds.TypeInfo, v tsql.Value) (err error) {
 	from := len(w.buf)
 	if w.buf, err = appendValue(w.buf, t, v); err != nil || !t.PLP() || v == nil {
@@ -87,7 +86,7 @@ func (w *responseWriter) flush() error {
 	at := 0
 	room := w.packetSize - tds.HeaderSize
 	for len(w.buf)-at > w.packetSize {
-		// The header overwrites the end of the packet before, which is sent.
+		// The header overwrites the end of the previous packet, which was already sent.
 		w.send(w.buf[at:at+w.packetSize], 0)
 		at += room
 	}
@@ -123,7 +122,7 @@ func (w *responseWriter) send(p []byte, status tds.Status) {
 // at from, then resets the connection.
 func (w *responseWriter) dieMidRow(from int) error {
 	half := from + (len(w.buf)-from)/2
-	// The packet's length promises the whole row.
+	// The packet's length includes the whole row.
 	full := tds.Header{Type: tds.PacketReply, Length: min(len(w.buf), w.packetSize), SPID: w.spid, PacketID: w.id}
 	full.Append(w.buf[:0])
 	_, _ = w.c.stream.Write(w.buf[:min(half, w.packetSize)])

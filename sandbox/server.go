@@ -175,8 +175,8 @@ func (s *Server) Events() []Event { return s.witness.log() }
 // replaces an earlier one of its kind.
 func (s *Server) SetFault(f Fault) { s.faults.set(f) }
 
-// ClearFaults ends the faults of all connections and those that wait for their
-// connection. Connections that took a fault when they were accepted keep it.
+// ClearFaults removes server-wide and pending faults. Connections that took a fault when they were
+// accepted keep it.
 func (s *Server) ClearFaults() { s.faults.clear() }
 
 // KillSession ends a session as KILL does: what it runs is cancelled and

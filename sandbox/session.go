@@ -20,7 +20,7 @@ var (
 // killGrace is how long a killed session may take to send its last message.
 const killGrace = 2 * time.Second
 
-// session serves the requests of one login, one after the other.
+// session serves the requests of one login, one at a time.
 type session struct {
 	conn       *conn
 	in         *packetReader
@@ -61,15 +61,15 @@ func (s *session) close() {
 		listed.Unlist()
 	}
 	s.conn.abort()
-	s.conn.srv.witness.closed(s.conn.seen) // the engine may take its time
+	s.conn.srv.witness.closed(s.conn.seen) // closing the engine session may be slow
 	s.in.watch.disarm()
 	s.in.watch.collect()
 	s.cancel(errGone)
 	s.engine.Close()
-	s.conn.srv.removeSession(s.spid) // or two sessions would have one number
+	s.conn.srv.removeSession(s.spid) // otherwise two sessions could have the same ID
 }
 
-// notice looks at what came while a request runs.
+// notice handles input that arrives while a request runs.
 func (s *session) notice(p watched) {
 	switch {
 	case p.err != nil:
@@ -194,7 +194,7 @@ func (s *session) acknowledge() error {
 	return s.out.finish()
 }
 
-// discarded answers a request that the client took back before its end.
+// discarded answers a request that the client withdrew before its end.
 func (s *session) discarded() error {
 	s.out.begin()
 	s.out.buf = tds.Done{Status: tds.DoneError, CurCmd: tds.CurCmdNone}.Append(s.out.buf, s.version)
@@ -221,7 +221,7 @@ func (s *session) request(m message) error {
 	return errors.Join(s.conclude(ctx, err), stopped)
 }
 
-// misbehave applies the faults that strike a request before it runs.
+// misbehave applies the faults that affect a request before it runs.
 func (s *session) misbehave(m message) error {
 	if _, ok := s.conn.fault(StallResponse); ok {
 		return s.conn.stall(s.in)

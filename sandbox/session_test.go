@@ -65,7 +65,7 @@ func TestFatalErrorCloses(t *testing.T) {
 	c.expectEOF()
 }
 
-// What panics in one session must not end the others.
+// A panic in one session must not end the others.
 func TestPanicEndsItsSession(t *testing.T) {
 	s, _ := startFake(t, Options{})
 	c, other := connect(t, s, tds.Login7{}), connect(t, s, tds.Login7{})
@@ -252,7 +252,7 @@ func TestReset(t *testing.T) {
 	}
 }
 
-// A session that acts as somebody else cannot be reset: the server ends it.
+// A session that impersonates another user cannot be reset: the server terminates it.
 func TestResetOfAnImpersonator(t *testing.T) {
 	s := start(t, Options{})
 	c := connect(t, s, tds.Login7{})
@@ -283,7 +283,7 @@ func rpc(name string, id tds.ProcID, params ...tsql.Param) []byte {
 	return b
 }
 
-// appendParamValue appends a value as requests have it.
+// appendParamValue appends a value in the encoding for requests.
 func appendParamValue(b []byte, t *tds.TypeInfo, v tsql.Value) []byte {
 	if t.ID == tds.TypeText || t.ID == tds.TypeNText || t.ID == tds.TypeImage {
 		if v == nil {
@@ -366,7 +366,7 @@ func TestBulkLoad(t *testing.T) {
 	}
 	e.mu.Unlock()
 
-	// Taken back before its end: no acknowledgement of an attention follows.
+	// Withdrawn before its end: no acknowledgement of an attention follows.
 	c.batch("insert bulk t (a int)")
 	packets := tds.AppendMessage(nil, tds.PacketBulkLoad, 0, 0, c.size, data)
 	if _, err := c.conn.Write(packets[:3*c.size]); err != nil {

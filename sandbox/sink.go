@@ -10,19 +10,18 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// nullsForNBCRow is the number of NULLs in a row from which the row is sent
-// with a bitmap of them.
+// nullsForNBCRow is the minimum number of NULLs for which a row is sent with a NULL bitmap.
 const nullsForNBCRow = 4
 
 // sink turns what the engine produces into the tokens of one response.
 type sink struct {
 	ses *session
 	out *responseWriter
-	ctx context.Context // of the request, looked at for every row
+	ctx context.Context // of the request, checked for every row
 
 	cols    []tds.Column
 	engine  []tsql.Column // as the engine gave them
-	convert bool          // the client's version lacks a type of engine
+	convert bool          // the client's version lacks one of the column types
 	rows    int           // in this response
 
 	rpc     bool // statements end with DONEINPROC
@@ -54,7 +53,7 @@ func (k *sink) beginCall() {
 	k.failed, k.errors, k.hasStatus, k.outputs = false, 0, false, k.outputs[:0]
 }
 
-// release sends the DONE that is held, as one that more follows.
+// release sends the pending DONE with the DONE_MORE flag.
 func (k *sink) release() {
 	if k.holding {
 		k.held.Status |= tds.DoneMore
@@ -161,7 +160,7 @@ func (k *sink) Done(d tsql.Done) {
 		k.held.Status |= tds.DoneError
 	}
 	k.failed, k.result = false, false
-	_ = k.out.flush() // its error sticks and shows up in finish
+	_ = k.out.flush() // finish reports the error
 }
 
 // appendStatus sends the return status, if there is one.
@@ -185,7 +184,7 @@ func (k *sink) Message(m tsql.Message) {
 		Server: k.ses.conn.srv.opts.ServerName, Proc: m.Proc, Line: uint32(max(m.Line, 0)),
 	}
 	k.out.buf = e.Append(k.out.buf, k.ses.version)
-	_ = k.out.flush() // its error sticks and shows up in finish
+	_ = k.out.flush() // finish reports the error
 }
 
 // EnvChange sends a change of the session's environment.
@@ -293,7 +292,7 @@ func (k *sink) cancelled() {
 // returnOutput is the status of a RETURNVALUE that is an output parameter.
 const returnOutput = 1
 
-// internalError is how the client learns that the engine failed.
+// internalError converts an engine failure to a message for the client.
 func internalError(err error) tsql.Message {
 	return tsql.Message{Number: 50000, State: 1, Class: 16, Text: "Internal error: " + err.Error()}
 }

@@ -13,15 +13,15 @@ import (
 	"sluice.internal/sluice.git/tds/smp"
 )
 
-// A login with MARS has several streams of requests and one engine session: its
-// transaction, temporary tables and settings belong to all of them. Requests run
-// one at a time, each to its end. SQL Server lets some take turns, which no client
-// can rely on: its batches begin with what the last one to end has left, too.
+// A login with MARS has several streams of requests and one engine session: its transaction,
+// temporary tables and settings belong to all of them. Requests run one at a time, each to
+// completion. SQL Server interleaves some, which no client can rely on: its batches also start with
+// the state of the last completed batch.
 
 // maxStreams is how many streams a login may have open.
 const maxStreams = 1024
 
-// streams are those of one login. nil has none.
+// streams are the MARS streams of one login. It is nil without MARS.
 type streams struct {
 	turn chan struct{} // held by the request that runs
 	wg   sync.WaitGroup
@@ -74,7 +74,7 @@ func (s *session) runStreams() error {
 	return failed
 }
 
-// serveStream serves one stream to its end. An error is the end of all.
+// serveStream serves one stream to its end. An error ends all streams.
 func (s *session) serveStream(link *smp.Session) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -110,9 +110,8 @@ func (s *session) serveStream(link *smp.Session) (err error) {
 	return nil // the client has ended the stream
 }
 
-// enter waits until no other stream of the login has a request running. What the
-// request answers is held back until leave: a client may want the answer of one
-// stream before it reads on in another.
+// enter waits until no other stream of the login has a request running. The response is buffered
+// until leave: a client may wait for one stream's response before it continues reading another.
 func (s *session) enter(ctx context.Context) error {
 	if s.streams == nil {
 		return nil
@@ -186,9 +185,9 @@ func (h *heldBack) release() error {
 // frameRules are recordRules for frames: no TLS record goes past the end of one.
 type frameRules struct {
 	net.Conn
-	buf  []byte // what a record had and nobody has read yet
+	buf  []byte // unread bytes of the last record
 	room [smp.MaxFrame + 1]byte
-	left int // bytes to come of the frame that has begun
+	left int // remaining bytes of the current frame
 }
 
 func (r *frameRules) Read(b []byte) (int, error) {

@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/tds/smp"
 )
 
-// multiplexed logs in with MARS and returns what opens streams. All share the
+// multiplexed logs in with MARS and returns a function that opens streams. All share the
 // transaction that the client is in.
 func multiplexed(t *testing.T, s *Server, e tds.Encryption) (login *client, open func() *client) {
 	t.Helper()
@@ -181,7 +181,7 @@ func TestKillEndsAllStreams(t *testing.T) {
 func TestWhoBreaksTheRulesOfStreams(t *testing.T) {
 	s := start(t, Options{})
 	c, _ := multiplexed(t, s, tds.EncryptNotSupported)
-	c.sendBatch("SELECT 1", 0) // in no frame
+	c.sendBatch("SELECT 1", 0) // outside a frame
 	waitFor(t, "the connection is closed", func() bool { return s.Sessions() == 0 })
 }
 

@@ -18,12 +18,12 @@ const (
 	tvpDefault = 0x0200 // flag of a column without values
 )
 
-// table reads a table-valued parameter behind the name of its type.
+// table reads a table-valued parameter after the name of its type.
 func (r *valueReader) table() *tsql.Table {
 	t := &tsql.Table{}
 	n := int(r.uint(2))
 	if n == tvpNull {
-		n = 0 // what ends columns and rows follows all the same
+		n = 0 // the column and row terminators still follow
 	}
 	types := make([]tds.TypeInfo, 0, min(n, 1024))
 	for range n {

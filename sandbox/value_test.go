@@ -20,7 +20,7 @@ func chars(id tds.TypeID, size int) tds.TypeInfo {
 	return tds.TypeInfo{ID: id, Size: size, Collation: latin1}
 }
 
-// Values that come back as they went, in rows and in requests.
+// Values survive encoding and decoding, in rows and in requests.
 func TestValueRoundTrip(t *testing.T) {
 	utf8 := latin1
 	utf8[3] |= 0x04
@@ -234,7 +234,7 @@ func TestOldClientsGetOldTypes(t *testing.T) {
 	}
 }
 
-// Whatever bytes come, decoding ends in a value or an error.
+// Any input decodes to a value or an error.
 func FuzzValue(f *testing.F) {
 	f.Add(byte(tds.TypeNVarChar), 0xFFFF, true, []byte{4, 0, 0, 0, 0, 0, 0, 0, 4, 0, 0, 0, 'a', 0, 'b', 0, 0, 0, 0, 0})
 	f.Add(byte(tds.TypeVariant), 8009, true, []byte{6, 0, 0, 0, 0x38, 0, 1, 0, 0, 0})

@@ -10,9 +10,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// valueReader reads values of parameters and of bulk-load rows. Its first
-// error stays; it wraps tds.ErrShort where the input ends too early. Nothing it
-// returns aliases the input.
+// valueReader reads values of parameters and of bulk-load rows. It keeps its first error, which
+// wraps tds.ErrShort where the input ends too early. Nothing it returns aliases the input.
 type valueReader struct {
 	b   []byte
 	err error
@@ -39,9 +38,9 @@ func (r *valueReader) fail(err error) {
 	}
 }
 
-// value reads a value of type t; row means that it stands in a row and not in a
-// request, where TEXT, NTEXT and IMAGE look differently. The type returned is
-// t, or the base type of a sql_variant.
+// value reads a value of type t; row means that it is in a row and not in a request, where TEXT,
+// NTEXT and IMAGE are encoded differently. The type returned is t, or the base type of a
+// sql_variant.
 func (r *valueReader) value(t tds.TypeInfo, row bool) (tds.TypeInfo, tsql.Value) {
 	switch t.ID {
 	case tds.TypeNull:

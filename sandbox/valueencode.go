@@ -14,12 +14,12 @@ import (
 // plpNull is the length of a NULL in PLP form (MS-TDS 2.2.5.2.3).
 const plpNull = math.MaxUint64
 
-// textPointer is what a TEXT, NTEXT or IMAGE value begins with in a row: a
-// pointer and a timestamp, which nobody uses but which must be there.
+// textPointer is what a TEXT, NTEXT or IMAGE value begins with in a row: a pointer and a timestamp,
+// which are unused but required.
 var textPointer = [1 + 16 + 8]byte{16, 'd', 'u', 'm', 'm', 'y', ' ', 't', 'e', 'x', 't', 'p', 't', 'r', 0, 0, 0, 'd', 'u', 'm', 'm', 'y', 'T', 'S', 0}
 
-// appendValue appends a value as it stands in a row or a RETURNVALUE. On
-// error dst is returned with part of the value in it.
+// appendValue appends a value in the encoding for a row or a RETURNVALUE. On error dst is returned
+// with part of the value in it.
 func appendValue(dst []byte, t *tds.TypeInfo, v tsql.Value) ([]byte, error) {
 	le := binary.LittleEndian
 	switch t.ID {

@@ -7,14 +7,12 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// watchTick is how often the server looks for requests that take long; after
-// one to two ticks a request's connection is watched for an attention. Most
-// requests are over by then and pay two atomic writes: neither a second
-// goroutine nor a timer of their own, which would cost as much as the rest of
-// a short request, takes part in them.
+// watchTick is how often the server checks for long requests. After one to two ticks, a request's
+// connection is watched for an attention. Most requests finish earlier and cost only two atomic
+// writes. A goroutine or timer per request would double the cost of a short request.
 const watchTick = 2 * time.Millisecond
 
-// idleTicks is the number of ticks without a request for which the server goes on looking.
+// idleTicks is the number of ticks without a request after which the watchdog sleeps.
 const idleTicks = 50
 
 // States of a watch, in the low bits of its word; the rest counts requests.
@@ -31,7 +29,7 @@ const (
 // collect when it asks for the next packet.
 type watch struct {
 	word   atomic.Uint64
-	seen   uint64 // word at the tick before; the watchdog's own
+	seen   uint64 // word at the previous tick; only the watchdog uses it
 	result chan watched
 	read   func() (tds.Header, []byte, error)
 	notice func(watched)
@@ -66,7 +64,7 @@ func (w *watch) disarm() {
 	}
 }
 
-// collect waits for what a watch that fired reads; ok is false if it did not fire.
+// collect waits for the packet of a watch that fired; ok is false if it did not fire.
 func (w *watch) collect() (p watched, ok bool) {
 	v := w.word.Load()
 	if v&watchMask != watchFired {
@@ -77,8 +75,8 @@ func (w *watch) collect() (p watched, ok bool) {
 	return p, true
 }
 
-// look starts to read if the same request has been running since the look
-// before. It reports whether any request has run since.
+// look starts to read if the same request has been running since the previous call. It reports
+// whether any request has run since.
 func (w *watch) look() (active bool) {
 	v := w.word.Load()
 	active = v != w.seen

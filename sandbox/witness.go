@@ -47,10 +47,9 @@ type Stats struct {
 	Resets           int
 }
 
-// witness counts connections and sessions. A connection whose client has
-// already closed its end is not counted even if its goroutine has not noticed
-// yet: otherwise one who closes a connection and then opens another could be
-// seen with both.
+// witness counts connections and sessions. A connection whose client has already closed its end is
+// not counted even if its goroutine has not noticed yet: otherwise a client that closes a
+// connection and then opens another could be seen with both.
 type witness struct {
 	start time.Time
 	max   int // sessions; 0 no limit
@@ -68,7 +67,7 @@ type witness struct {
 // witnessed is what the witness knows of one TCP connection.
 type witnessed struct {
 	id       uint32
-	gone     bool // counted out: closed by us or by the client
+	gone     bool // no longer counted: closed by us or by the client
 	session  bool // counted in Sessions
 	spid     int
 	user, db string
@@ -101,12 +100,12 @@ func (w *witness) connected(conn net.Conn) *witnessed {
 	w.stats.TotalConnections++
 	c := &witnessed{id: uint32(w.stats.TotalConnections)}
 	if w.peers != nil {
-		// Failing, the connection counts until its goroutine has noticed its end.
+		// On failure, the connection counts until its goroutine has noticed its end.
 		_ = w.peers.add(conn, c.id)
 	}
 	w.open[c.id] = c
 	w.stats.Connections++
-	w.sweep() // of this one too: its client may have left before it was accepted
+	w.sweep() // includes this connection: its client may have closed it before the accept
 	w.stats.PeakConnections = max(w.stats.PeakConnections, w.stats.Connections)
 	w.record(EventConnect, c)
 	return c
@@ -142,7 +141,7 @@ func (w *witness) loginFailed(c *witnessed, user, db string) {
 	w.record(EventFailure, c)
 }
 
-// closed counts out a connection that the server closes.
+// closed stops counting a connection that the server closes.
 func (w *witness) closed(c *witnessed) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -164,7 +163,7 @@ func (w *witness) countOut(c *witnessed) {
 	w.record(EventClose, c)
 }
 
-// sweep counts out the connections whose clients have closed their end.
+// sweep stops counting the connections whose clients have closed their end.
 func (w *witness) sweep() {
 	if w.peers == nil || w.hang.over.Load() != nil {
 		return

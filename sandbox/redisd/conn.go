@@ -5,8 +5,7 @@ import (
 	"sync"
 )
 
-// gate is what every read and write of a paused server waits at. The zero value
-// is open.
+// gate blocks all reads and writes while the server is paused. The zero value is open.
 type gate struct {
 	mu   sync.Mutex
 	shut chan struct{} // nil: open; closed when the gate opens
@@ -53,7 +52,7 @@ type conn struct {
 	frames framing
 	done   chan struct{} // closed by Close
 	once   sync.Once
-	gone   func(*conn) // told once, by Close
+	gone   func(*conn) // called once, by Close
 }
 
 // Read holds back what arrived while the server is paused: a paused process

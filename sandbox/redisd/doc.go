@@ -13,9 +13,8 @@
 //     out (tostring is right);
 //   - the libraries cmsgpack, bit and struct, which are not there;
 //   - calls nested more than about 200 deep;
-//   - the words of errors that Lua itself finds (indexing nil, syntax), and the
-//     line in an error of "return redis.call(...)";
-//   - a time limit for scripts, which there is not.
+//   - the text of Lua's own errors (indexing nil, syntax), and the error line for "return redis.call(...)";
+//   - a time limit for scripts, which does not exist.
 //
 // INFO, CONFIG and SCRIPT answer at once inside MULTI instead of being queued.
 package redisd

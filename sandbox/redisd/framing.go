@@ -2,28 +2,27 @@ package redisd
 
 import "errors"
 
-// Bounds of what a client may send. Redis itself takes 512 MiB and 2^20
-// arguments; miniredis allocates what the client announces.
+// Limits on what a client may send. Redis itself accepts 512 MiB and 2^20 arguments; miniredis
+// allocates what the client announces.
 const (
 	maxArgs = 1 << 20
 	maxArg  = 64 << 20 // bytes
-	maxLine = 32       // of a header, without its end
+	maxLine = 32       // of a header, without its CR LF
 )
 
-// errProtocol is what a connection ends with that does not send commands as
-// arrays of bulk strings.
+// errProtocol ends a connection that does not send commands as arrays of bulk strings.
 var errProtocol = errors.New("protocol error: not a RESP array of bulk strings")
 
 // framing checks a stream of commands before miniredis sees it, which panics on
 // an empty array and on a length out of range. It keeps no data.
 type framing struct {
-	args int // of the command under way that are still to come
-	body int // bytes of the argument under way, its CR LF included
+	args int // remaining arguments of the current command
+	body int // remaining bytes of the current argument, including CR LF
 	line [maxLine]byte
 	n    int // bytes in line
 }
 
-// check takes the next bytes of the stream.
+// check validates the next bytes of the stream.
 func (f *framing) check(data []byte) error {
 	for len(data) > 0 {
 		if f.body > 0 {
@@ -54,7 +53,7 @@ func (f *framing) check(data []byte) error {
 	return nil
 }
 
-// header takes a line without its CR LF.
+// header parses a line without its CR LF.
 func (f *framing) header(line []byte) error {
 	kind, limit := byte('*'), maxArgs
 	if f.args > 0 {

@@ -18,7 +18,7 @@ func TestFraming(t *testing.T) {
 		{"*1\r\n$4\r\nPING\r\n", true},
 		{"*2\r\n$4\r\nECHO\r\n$4\r\n\r\n$x\r\n*1\r\n$4\r\nPING\r\n", true},
 		{"*2\r\n$1\r\nx\r\n$0\r\n\r\n", true},
-		{"*1\r\n$4\r\nPI", true}, // the rest is to come
+		{"*1\r\n$4\r\nPI", true}, // incomplete
 		{"*0\r\n", false},
 		{"*-1\r\n", false},
 		{"*\r\n", false},
@@ -51,7 +51,7 @@ func TestFraming(t *testing.T) {
 	}
 }
 
-// What no client sends ends the connection, and the connection alone.
+// Malformed input closes only the connection that sent it.
 func TestHostileClient(t *testing.T) {
 	s := start(t)
 	for _, in := range []string{"*0\r\n", "*-1\r\n", "*1\r\n$9223372036854775807\r\n", "GET / HTTP/1.1\r\n\r\n", "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03\n"} {
@@ -76,8 +76,8 @@ func TestHostileClient(t *testing.T) {
 	}
 }
 
-// FuzzFraming: what passes is whole commands of at least one argument, however
-// the stream is cut.
+// FuzzFraming checks that only whole commands with at least one argument pass, however the stream
+// is split.
 func FuzzFraming(f *testing.F) {
 	for _, seed := range []string{"*1\r\n$4\r\nPING\r\n", "*2\r\n$0\r\n\r\n$3\r\n\r\n*\r\n", "*0\r\n", "*1\r\n$-1\r\n", "*3\r\n$1048576\r\n", "\r\n"} {
 		f.Add([]byte(seed), 3)

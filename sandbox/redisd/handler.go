@@ -10,12 +10,12 @@ import (
 	"github.com/alicebob/miniredis/v2/server"
 )
 
-// version is what INFO says: the Redis whose scripts and replies are imitated.
+// version is the imitated Redis version, which INFO reports.
 const version = "7.0.15"
 
-// handler answers what miniredis lacks. miniredis calls handle before every
-// command, those that a script calls included; then its own lock is held, which
-// nothing here may take.
+// handler implements the commands that miniredis lacks. miniredis calls handle before every
+// command. For a command from a script it holds its own lock, so the handler must not take that
+// lock.
 type handler struct {
 	s    *Server
 	srv  *server.Server
@@ -26,7 +26,7 @@ func newHandler(s *Server, srv *server.Server) *handler {
 	return &handler{s: s, srv: srv, wrap: newWrapping()}
 }
 
-// handle reports whether the command is done.
+// handle reports whether it has handled the command.
 func (h *handler) handle(c *server.Peer, cmd string, args ...string) bool {
 	switch cmd {
 	case "INFO":
@@ -85,7 +85,7 @@ func (h *handler) info(names []string) string {
 	return strings.Join(out, "\r\n")
 }
 
-// settings are the ones that show how far the data of a Redis can be trusted.
+// settings are the CONFIG values that determine how durable the data is.
 var settings = map[string]string{
 	"appendonly":            "no",
 	"maxmemory":             "0",
@@ -115,8 +115,7 @@ func (h *handler) config(c *server.Peer, args []string) {
 	}
 }
 
-// dispatch has miniredis carry out a command on behalf of c and returns the
-// reply in place of sending it.
+// dispatch runs a command in miniredis on behalf of c, and returns the reply instead of sending it.
 func (h *handler) dispatch(c *server.Peer, args ...string) string {
 	var buf bytes.Buffer
 	w := bufio.NewWriter(&buf)

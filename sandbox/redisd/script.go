@@ -40,7 +40,7 @@ func shaOf(script string) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// eval replaces the script by the wrapped one, which comes here again.
+// eval replaces the script by the wrapped one, which passes through the handler again.
 func (h *handler) eval(c *server.Peer, cmd string, args []string) bool {
 	if len(args) < 2 || h.wrap.has(args[0]) {
 		return false
@@ -74,7 +74,7 @@ func (h *handler) script(c *server.Peer, args []string) bool {
 	case sub == "load" && len(args) == 2 && !h.wrap.has(args[1]):
 		sha := shaOf(args[1])
 		reply := h.dispatch(c, "SCRIPT", "LOAD", h.wrap.around(args[1], sha))
-		if !strings.HasPrefix(reply, "$") { // does not compile, or not the place for it
+		if !strings.HasPrefix(reply, "$") { // the script does not compile, or the command is not allowed here
 			c.WriteRaw(reply)
 			return true
 		}

@@ -17,8 +17,8 @@ var ErrClosed = errors.New("redisd: closed")
 
 // Server is one embedded Redis. Its methods may be called from any goroutine.
 type Server struct {
-	life sync.Mutex // held over a start or a stop as a whole
-	addr string     // host:port, the port being the one found at the first start
+	life sync.Mutex // held during an entire start or stop
+	addr string     // host:port, fixed at the first start
 	shut bool
 	data *miniredis.Miniredis // nil: nothing kept
 	l    net.Listener         // nil: stopped
@@ -56,17 +56,17 @@ func (s *Server) ReplID() string {
 	return s.replID
 }
 
-// Stop cuts all connections and closes the port, like the end of the process.
-// What is not kept is lost. Stopping a stopped server can only drop its data.
+// Stop closes all connections and the port, like a process exit. The data is lost unless keep is
+// set. On a stopped server, Stop can only drop the data.
 func (s *Server) Stop(keep bool) {
 	s.life.Lock()
 	defer s.life.Unlock()
 	s.stop(keep)
 }
 
-// Restart starts the server again on its port, with a new replication id and
-// without the scripts, and stops it first if it runs. After a Stop that dropped
-// the data there is none to keep. A paused server is paused no more.
+// Restart starts the server again on its port, with a new replication id and without the scripts,
+// and stops it first if it runs. After a Stop that dropped the data there is none to keep. Restart
+// also ends a pause.
 func (s *Server) Restart(keep bool) error {
 	s.life.Lock()
 	defer s.life.Unlock()
@@ -144,8 +144,8 @@ func (s *Server) stop(keep bool) {
 		<-s.done
 		s.l = nil
 		s.cut()
-		s.data.Close() // waits for commands under way
-		// What blocks on behalf of clients ended with the context.
+		s.data.Close() // waits for running commands
+		// Closing cancelled the context, to end blocking commands.
 		s.data.Ctx, s.data.CtxCancel = context.WithCancel(context.Background())
 	}
 	if !keep && s.data != nil {

@@ -68,7 +68,7 @@ func TestRestart(t *testing.T) {
 		if s.Addr() != addr {
 			t.Errorf("address %s became %s", addr, s.Addr())
 		}
-		// The pool still holds connections of before, which are cut.
+		// The pool still holds the old, closed connections.
 		c = client(t, s.Addr())
 		if err := script.EvalSha(ctx, c, []string{"{k}"}).Err(); err == nil || !strings.HasPrefix(err.Error(), "NOSCRIPT") {
 			t.Errorf("script of before the restart: %v", err)
@@ -141,7 +141,7 @@ func TestStartErrors(t *testing.T) {
 	if _, err := Start("nowhere"); err == nil {
 		t.Error("no port: no error")
 	}
-	// Somebody else took the port meanwhile: an error, and another try later.
+	// If the port was taken meanwhile, Restart fails and can be retried.
 	s.Stop(true)
 	l, err := net.Listen("tcp", s.Addr())
 	if err != nil {
@@ -260,8 +260,7 @@ func TestScriptInTransactionAndRESP2(t *testing.T) {
 	}
 }
 
-// Scripts of many clients run one at a time, stops or no stops: the two fields
-// always agree.
+// Scripts of many clients run one at a time, even across stops: the two fields always agree.
 func TestScriptsAreAtomic(t *testing.T) {
 	s := start(t)
 	script := redis.NewScript(`

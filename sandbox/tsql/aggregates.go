@@ -48,8 +48,7 @@ func (x *xorSum) WindowValue(*sqlite.FunctionContext) (driver.Value, error) {
 
 func (x *xorSum) Final(*sqlite.FunctionContext) {}
 
-// onlyOne is onlyone(run, value), the value of a subquery that must not have two
-// rows.
+// onlyOne is onlyone(run, value), the value of a subquery that must return at most one row.
 type onlyOne struct {
 	eng  *Engine
 	v    driver.Value
@@ -81,7 +80,7 @@ func scalarSQL(q *query) string {
 	return "(SELECT onlyone(?1,c1) FROM (" + q.sql + "))"
 }
 
-// atMostOne tells that a query cannot have two rows.
+// atMostOne reports whether a query returns at most one row.
 func (spec *querySpec) atMostOne(sc *scope) bool {
 	if spec.top != nil && !spec.top.percent && !spec.top.ties {
 		if n, ok := spec.top.n.(*litExpr); ok && (n.text == "1" || n.text == "0") {
@@ -91,8 +90,8 @@ func (spec *querySpec) atMostOne(sc *scope) bool {
 	return len(spec.from) == 0 || sc.grouped && len(spec.group) == 0
 }
 
-// percentile is percentile(fraction, continuous, number, value): the value at that
-// place, or between two of them, in the order of the numbers.
+// percentile is percentile(fraction, continuous, number, value): the value at that fraction of the
+// rows, ordered by number, or an interpolation between two values.
 type percentile struct {
 	at         float64
 	continuous bool

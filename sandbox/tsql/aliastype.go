@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// aliasType is another name for a type, of CREATE TYPE ... FROM.
+// aliasType is an alias type, created by CREATE TYPE ... FROM.
 type aliasType struct {
 	id           int64
 	db           *database
@@ -50,8 +50,8 @@ func (r *runner) createAlias(x *createAliasStmt) error {
 	})
 }
 
-// parse parses a batch. A database with types of its own has each batch parsed
-// again, as these may change.
+// parse parses a batch. The plan cache is bypassed in a database with alias types, because they may
+// change.
 func (s *Session) parse(src string, vars []string) ([]stmt, error) {
 	if !s.db.aliases.Load() {
 		return s.eng.plans.parse(src, s.opts.on("QUOTED_IDENTIFIER"), vars)
@@ -66,7 +66,7 @@ func (s *Session) parse(src string, vars []string) ([]stmt, error) {
 	})
 }
 
-// aliasOf takes the name of a type made by CREATE TYPE, if one comes next.
+// aliasOf consumes the name of a type made by CREATE TYPE, if one comes next.
 func (p *parser) aliasOf() *aliasType {
 	if p.types == nil || p.cur().kind != tokIdent && p.cur().kind != tokQuoted || typeWords[p.cur().upper] != 0 {
 		return nil
@@ -125,7 +125,7 @@ func typeRows(s *Session) (rows [][]Value) {
 	return rows
 }
 
-// digits are the precision and scale that the catalog has of a type.
+// digits returns a type's precision and scale as the catalog reports them.
 func (t typ) digits() (precision, scale Value) {
 	switch {
 	case t.isDecimal():
@@ -137,7 +137,7 @@ func (t typ) digits() (precision, scale Value) {
 	case t.kind == kTime, t.kind == kDateTime2, t.kind == kDateTimeOffset: // 16, 27 and 34 with seven digits
 		p := sysTypeOf(t).precision - 7 + int(t.scale)
 		if t.scale == 0 {
-			p-- // no point
+			p-- // no decimal point
 		}
 		return int64(p), int64(t.scale)
 	case t.isNumeric(), t.isDateTime():

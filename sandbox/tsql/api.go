@@ -19,7 +19,7 @@ type Column struct {
 	Computed   bool
 	RowVersion bool
 	Base       *BaseColumn // of results that name their origin, such as those of cursors
-	Default    bool        // of a table-valued parameter: rows have no value, the type's default stands for it
+	Default    bool        // in a table-valued parameter: rows omit the value, and the default applies
 }
 
 // BaseColumn is where a column of a result comes from.
@@ -27,7 +27,7 @@ type BaseColumn struct {
 	Schema, Table string // empty: no table
 	Name          string
 	Key           bool
-	Hidden        bool // not asked for
+	Hidden        bool // not in the select list
 	Expression    bool // not a column of the table itself
 }
 
@@ -37,14 +37,13 @@ type Table struct {
 	Rows    [][]Value
 }
 
-// Value is one SQL value. The dynamic type is one of: nil (NULL), bool, int64,
-// float64, string (character types, xml), []byte (binary types),
-// Decimal, Money, GUID, time.Time (date and time types); of a parameter also
-// *Table.
+// Value is one SQL value. The dynamic type is one of: nil (NULL), bool, int64, float64, string
+// (character types, xml), []byte (binary types), Decimal, Money, GUID, time.Time (date and time
+// types); for a parameter also *Table.
 type Value any
 
-// Decimal is an exact decimal or numeric: Unscaled digits with a sign, and
-// Scale digits behind the point.
+// Decimal is an exact decimal or numeric: Unscaled digits with a sign, and Scale digits after the
+// decimal point.
 type Decimal struct {
 	Unscaled string // optional "-", then digits
 	Scale    byte
@@ -89,9 +88,8 @@ const (
 	EnvRollback  EnvKind = 10
 )
 
-// EnvChange is a change of the session's environment. Of a transaction the
-// descriptor is in Transaction, of database and language the names are in New
-// and Old.
+// EnvChange is a change of the session's environment. Transaction holds a transaction's descriptor;
+// New and Old hold the names of a database or language.
 type EnvChange struct {
 	Kind        EnvKind
 	New, Old    string
@@ -122,7 +120,7 @@ type Sink interface {
 	ReturnValue(ordinal int, p Param)
 }
 
-// LoginOptions is what a login fixes for the session, and what Reset returns to.
+// LoginOptions are the session settings from the login, which Reset restores.
 type LoginOptions struct {
 	User, Database, Language string
 	AppName, HostName        string
@@ -162,12 +160,11 @@ type LoginOptions struct {
 // A cancelled context ends Run and Execute within 100 ms with ctx.Err(), the
 // transaction left open (XACT_ABORT OFF) as SQL Server does on attention.
 //
-// Run sends at least one Done. EXEC of a procedure in a batch sends ReturnStatus
-// and then a Done with CurCmd 0xE0. Execute sends a Done for each statement
-// inside, then ReturnStatus and the ReturnValues; the end of the call is its
-// return. An error that ends a call has no Done of its own. Begin, Commit, Rollback and Save send their EnvChange and one Done.
-// An error of the data in BulkInsert, or of an unknown database in NewSession,
-// is an *Error.
+// Run sends at least one Done. EXEC of a procedure in a batch sends ReturnStatus and then a Done
+// with CurCmd 0xE0. Execute sends a Done for each statement inside, then ReturnStatus and the
+// ReturnValues; the end of the call is its return. An error that ends a call has no Done of its
+// own. Begin, Commit, Rollback and Save send their EnvChange and one Done. Invalid data in
+// BulkInsert, or an unknown database in NewSession, returns an *Error.
 var (
 	_ func(*Session, context.Context, string, Sink) error          = (*Session).Run
 	_ func(*Session, context.Context, string, []Param, Sink) error = (*Session).Execute

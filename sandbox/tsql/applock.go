@@ -77,7 +77,7 @@ func (l *appLocks) try(s *Session, key, mode, owner string) (<-chan struct{}, bo
 	return nil, true
 }
 
-// free reports whether nobody else's lock is in the way of a mode; l.mu is held.
+// free reports whether no other session's lock conflicts with mode; l.mu is held.
 func (l *appLocks) free(s *Session, key, mode string) bool {
 	return !slices.ContainsFunc(l.held[key], func(h *appLock) bool {
 		return h.s != s && slices.Contains(strings.Fields(lockConflicts[mode]), h.mode)
@@ -101,7 +101,7 @@ func (l *appLocks) mode(s *Session, key, owner string) string {
 
 var lockNames = map[string]string{"SHARED": "Shared", "UPDATE": "Update", "INTENTSHARED": "IntentShared", "INTENTEXCLUSIVE": "IntentExclusive", "EXCLUSIVE": "Exclusive"}
 
-// release gives a lock back once; false if the session does not hold it.
+// release releases a lock once; false if the session does not hold it.
 func (l *appLocks) release(s *Session, key, owner string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -116,7 +116,7 @@ func (l *appLocks) release(s *Session, key, owner string) bool {
 	return false
 }
 
-// drop removes locks and wakes those who wait; l.mu is held.
+// drop removes locks and wakes the waiters; l.mu is held.
 func (l *appLocks) drop(gone func(key string, h *appLock) bool) {
 	n := 0
 	for key, list := range l.held {

@@ -93,7 +93,7 @@ type orderItem struct {
 	desc bool
 }
 
-// selectStmt is a query expression with what may follow it.
+// selectStmt is a query expression with its trailing clauses.
 type selectStmt struct {
 	ctes      []cte
 	body      queryExpr
@@ -128,8 +128,8 @@ type querySpec struct {
 	from     []tableRef
 	where    expr
 	group    []expr
-	absent   []expr      // not nil: grouped by in other parts of a union, NULL in this one
-	sets     groupClause // several, instead of group
+	absent   []expr      // if not nil: expressions that only other grouping sets use; NULL here
+	sets     groupClause // replaces group if there are several grouping sets
 	having   expr
 }
 

@@ -13,7 +13,7 @@ type (
 	columnDef struct {
 		name         string
 		t            typ
-		alias        int64 // the id of the type that it was declared by, if that has one of its own
+		alias        int64 // the ID of its alias type, if any
 		typeSet      bool
 		notNull      bool
 		nullSet      bool
@@ -52,14 +52,14 @@ type (
 		dropCons     []string
 		dropExists   bool
 		alter        *columnDef
-		unchecked    bool              // WITH NOCHECK: rows that are there may violate new constraints
+		unchecked    bool              // WITH NOCHECK: existing rows may violate new constraints
 		enforce      *constraintSwitch // CHECK and NOCHECK CONSTRAINT
 		nop          bool              // SET, REBUILD
 	}
 	constraintSwitch struct {
 		names []string // nil: ALL
 		on    bool
-		check bool // WITH CHECK: also the rows that are there
+		check bool // WITH CHECK: validate existing rows too
 	}
 	dropStmt struct {
 		stmtPos

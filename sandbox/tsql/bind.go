@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// bind resolves an expression in a scope; sc may be nil where no columns are.
+// bind resolves an expression in a scope; sc may be nil if no columns are visible.
 func (c *compiler) bind(e expr, sc *scope) (*bexpr, error) {
 	if sc != nil && sc.grouped && sc.inAgg == 0 && len(sc.groups) > 0 {
 		if k := c.key(e, sc); k != "" {
@@ -263,7 +263,7 @@ func (c *compiler) bindCase(x *caseExpr, sc *scope) (*bexpr, error) {
 	return c.choose(conds, append(vals, els))
 }
 
-// alike gives expressions the type that they have in common, and returns it.
+// alike converts expressions to their common type, and returns it.
 func (c *compiler) alike(all []*bexpr) (t typ, err error) {
 	t = tNull
 	for _, x := range all {

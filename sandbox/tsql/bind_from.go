@@ -150,7 +150,7 @@ func (c *compiler) viewSQL(v *view, x *namedTable, sc *scope) (string, error) {
 		return "", abortf(217, "Maximum stored procedure, function, trigger, or view nesting level exceeded (limit 32).")
 	}
 	db := c.s.db
-	if v.db != nil { // those of the system have none
+	if v.db != nil { // system views have no database
 		c.s.db = v.db
 	}
 	q, err := c.selectSQL(v.sel, nil, false)
@@ -348,7 +348,7 @@ func hasAggregate(e expr) bool {
 	return calls(e, func(x *funcExpr) bool { return aggregateNames[x.name] && x.over == nil })
 }
 
-// calls reports whether an expression calls a function that is meant, outside of subqueries.
+// calls reports whether an expression calls a function that matches meant, outside of subqueries.
 func calls(e expr, meant func(*funcExpr) bool) bool {
 	any := func(list ...expr) bool {
 		for _, x := range list {

@@ -108,7 +108,7 @@ func (c *compiler) coerce(e *bexpr, t typ) (*bexpr, error) {
 	return n, nil
 }
 
-// implicitOK refuses the conversions that T-SQL wants written out.
+// implicitOK rejects conversions that must be explicit in T-SQL.
 func implicitOK(from, to typ) error {
 	bad := to.kind == kGUID && (from.isNumeric() || from.isDateTime()) ||
 		from.kind == kGUID && (to.isNumeric() || to.isDateTime()) ||
@@ -167,7 +167,7 @@ func (c *compiler) compare(op string, l, r *bexpr) (*bexpr, error) {
 	return e, nil
 }
 
-// coerceCompare coerces for a comparison: times and integers of one class stay.
+// coerceCompare coerces e for a comparison, unless the stored forms are already comparable.
 func (c *compiler) coerceCompare(e *bexpr, t typ) (*bexpr, error) {
 	if class := storeClass(t); class != "" && class == storeClass(e.t) && class != "decimal" {
 		return e, nil

@@ -11,9 +11,9 @@ type query struct {
 	cols     []outCol
 	limited  bool // has ORDER BY or LIMIT of its own
 	hasLimit bool
-	nofrom   bool // no FROM, WHERE, ...: the items say it all
+	nofrom   bool // no FROM, WHERE, ...: only a select list
 	raw      []*leaf
-	single   bool // cannot have two rows
+	single   bool // returns at most one row
 }
 
 type outCol struct {

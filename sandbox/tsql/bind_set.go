@@ -39,7 +39,7 @@ func (c *compiler) recursiveCTE(ct cte, set *setOp, info *cteInfo, sc *scope) (*
 // it out.
 const depthColumn = "\x00depth"
 
-// deeper has the step of a recursion count itself.
+// deeper adds a depth counter to the recursive member of a CTE.
 func deeper(q queryExpr) queryExpr {
 	spec, ok := q.(*querySpec)
 	if !ok {
@@ -50,10 +50,10 @@ func deeper(q queryExpr) queryExpr {
 	return &next
 }
 
-// maxRecursion is how often a recursion may go on unless OPTION says otherwise.
+// maxRecursion is the default of OPTION (MAXRECURSION).
 const maxRecursion = 100
 
-// bindDepth is the number of the next step, or the end of a recursion without one.
+// bindDepth binds the next recursion depth, which raises error 530 beyond the limit.
 func bindDepth(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 	depth, err := c.bindValue(x.args[0], sc)
 	if err != nil {
@@ -159,7 +159,7 @@ func (c *compiler) setSQL(sel *selectStmt, sc *scope) (*query, error) {
 	}
 	var terms []string
 	for _, it := range sel.order {
-		if col, ok := it.e.(*colExpr); ok { // a table named here is that of the first query
+		if col, ok := it.e.(*colExpr); ok { // a qualifier refers to the first query, so drop it
 			it.e = &colExpr{col.parts[len(col.parts)-1:]}
 		}
 		var e *bexpr

@@ -7,9 +7,8 @@ import (
 	"strings"
 )
 
-// BulkInsert loads rows into the table that an INSERT BULK statement names;
-// next returns io.EOF or a nil row at the end. All rows or none are stored. An
-// error of the data is an *Error.
+// BulkInsert loads rows into the table that an INSERT BULK statement names; next returns io.EOF or
+// a nil row at the end. All rows or none are stored. Invalid data returns an *Error.
 func (s *Session) BulkInsert(ctx context.Context, stmt string, cols []Column, next func() ([]Value, error)) (int64, error) {
 	s.publish(true)
 	defer s.publish(false)

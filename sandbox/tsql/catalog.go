@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// catalog knows all databases and what is in them. Objects are immutable: a
-// change puts a new one in place of the old.
+// catalog holds all databases and their objects. Objects are immutable: a change puts a new one in
+// place of the old.
 type catalog struct {
 	mu     sync.RWMutex
 	dbs    map[string]*database // by lower-case name
@@ -91,7 +91,7 @@ type check struct {
 // enforcement is what ALTER TABLE ... CHECK and NOCHECK set.
 type enforcement struct {
 	disabled  bool
-	untrusted bool // rows may be there that it was not checked for
+	untrusted bool // existing rows may not have been checked
 }
 
 type foreignKey struct {
@@ -103,7 +103,7 @@ type foreignKey struct {
 	enforcement
 }
 
-// identity hands out identity values; rollbacks do not give them back.
+// identity generates identity values; rollbacks do not undo that.
 type identity struct {
 	mu        sync.Mutex
 	seed, inc int64
@@ -112,7 +112,7 @@ type identity struct {
 	base      *big.Int // a seed beyond bigint, which the others are relative to; of table variables only
 }
 
-// nextAs returns the next value as one of the column's type.
+// nextAs returns the next value converted to the column's type.
 func (i *identity) nextAs(t typ) (Value, error) {
 	if i.base == nil {
 		return convert(i.next(), tBigInt, t, convOpts{})
@@ -263,8 +263,8 @@ func (c *catalog) get(d *database, schema, name string) any {
 	return d.objects[objectKey(schema, name)]
 }
 
-// put sets or, with nil, removes an object and returns what undoes that. It sets
-// the object's modify_date, so o must not be shared yet.
+// put sets or, with nil, removes an object and returns an undo function. It sets the object's
+// modify_date, so o must not be shared yet.
 func (c *catalog) put(d *database, schema, name string, o any) (undo func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -319,7 +319,7 @@ func (t *table) scols() []scol {
 	return cols
 }
 
-// fullName is db.schema.name, as messages have it.
+// fullName is db.schema.name, as shown in messages.
 func (t *table) fullName() string {
 	if t.session {
 		return "tempdb.dbo." + t.name
@@ -402,7 +402,7 @@ func (s *Session) lookup(f *frame, n tableName) (*table, *view, error) {
 	case *view:
 		return nil, o, nil
 	case *synonym:
-		if n != o.base { // one that names itself names nothing
+		if n != o.base { // a synonym for itself resolves to nothing
 			return s.lookup(f, o.base)
 		}
 	}

@@ -35,13 +35,13 @@ type bexpr struct {
 	eval     evalFn
 	sql      string
 	leaves   []*leaf
-	volatile bool // NEWID(), RAND(): another value in every row
+	volatile bool // NEWID(), RAND(): a different value in every row
 	literal  bool // a literal or the negative of one
 	name     string
 	identity bool
 	version  bool // a rowversion
-	node     bool // an element that nodes() has found, which paths begin at
-	json     bool // text that is JSON, which FOR JSON puts in as it is
+	node     bool // an element returned by nodes(), at which paths start
+	json     bool // JSON text, which FOR JSON embeds without escaping
 }
 
 // site is a place in the SQL text where SQLite calls back to evaluate e.
@@ -66,7 +66,7 @@ type compiler struct {
 	// sources are those of base tables, by their names in SQLite's text.
 	sources map[string]*source
 	top     *querySpec // of the statement itself
-	// recursion is what OPTION (MAXRECURSION) says; nil: nothing.
+	// recursion is the value of OPTION (MAXRECURSION), or nil.
 	recursion *int64
 }
 
@@ -89,8 +89,8 @@ func constant(v Value, t typ) *bexpr {
 	return &bexpr{t: t, nullable: v == nil, literal: true, eval: func(*ectx) (Value, error) { return v, nil }}
 }
 
-// compose is an expression over args. The server takes nearly all of them for
-// nullable, whatever they are computed from.
+// compose is an expression over args. The server treats nearly all such expressions as nullable,
+// regardless of their operands.
 func compose(t typ, args []*bexpr, eval evalFn) *bexpr {
 	e := &bexpr{t: t, eval: eval, nullable: true}
 	for _, a := range args {
@@ -100,8 +100,8 @@ func compose(t typ, args []*bexpr, eval evalFn) *bexpr {
 	return e
 }
 
-// composeStrict is an operation on two operands that is NULL if either is: the
-// right one is not looked at if the left one is NULL.
+// composeStrict is an operation on two operands that is NULL if either is: the right one is not
+// evaluated if the left one is NULL.
 func composeStrict(t typ, l, r *bexpr, op func(a, b Value) (Value, error)) *bexpr {
 	return compose(t, []*bexpr{l, r}, func(x *ectx) (Value, error) {
 		a, err := l.eval(x)
@@ -166,7 +166,7 @@ func (c *compiler) collated(e *bexpr) string {
 // source is a table, view, subquery or function in a FROM clause.
 type source struct {
 	alias string // as the statement calls it, lower case
-	shown string // the same as it is written
+	shown string // the alias in its original case
 	name  tableName
 	sql   string // SQLite alias
 	cols  []scol
@@ -202,7 +202,7 @@ type scope struct {
 type groupKey struct {
 	key    string
 	e      *bexpr
-	absent bool // the rows are grouped without it
+	absent bool // not part of the current grouping set
 }
 
 // cteInfo is a common table expression in scope.

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// culture is how a country writes dates and numbers, for FORMAT, PARSE and, by the
-// session's language, DATENAME.
+// culture holds a locale's date and number formats, for FORMAT, PARSE and, by the session's
+// language, DATENAME.
 type culture struct {
 	name             string
 	months, days     []string // nil: English
@@ -68,8 +68,8 @@ func (c *culture) day(d time.Weekday) string {
 	return c.days[d]
 }
 
-// neutral rewrites a text of this culture so that all can read it: without the day
-// of the week, with English months, or with a decimal point.
+// neutral converts text from this culture to a neutral format: without the day of the week, with
+// English months, or with a decimal point.
 func (c *culture) neutral(s string, to typ) string {
 	if to.isNumeric() {
 		s = strings.Map(func(r rune) rune {

@@ -50,8 +50,8 @@ func (r *runner) current(where expr) (expr, error) {
 	return cond, nil
 }
 
-// withKeys is the query of a cursor with the primary key behind its columns, nil if
-// its rows are not those of one table that has one.
+// withKeys returns a cursor's query with the primary key appended to its columns, or nil unless the
+// rows come from one table with a primary key.
 func (r *runner) withKeys(x *queryStmt) (*queryStmt, *table) {
 	t := r.keyedTable(x.sel)
 	if t == nil {
@@ -72,7 +72,7 @@ func (r *runner) withKeys(x *queryStmt) (*queryStmt, *table) {
 	return &queryStmt{x.stmtPos, &sel}, t
 }
 
-// takeKeys takes the last columns of the rows away again.
+// takeKeys removes the key columns that withKeys appended.
 func (c *declaredCursor) takeKeys(rows *cursor) {
 	shown := len(rows.cols) - len(c.table.primary().cols)
 	rows.cols = rows.cols[:shown]

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Scroll options of the sp_cursor procedures; bits above the type are wishes.
+// Scroll options of the sp_cursor procedures; bits above the type are optional flags.
 const (
 	scrollKeyset      = 1
 	scrollDynamic     = 2
@@ -23,7 +23,7 @@ const (
 const (
 	concurReadOnly    = 1
 	concurType        = 0xF
-	concurAllowDirect = 0x2000 // what is not a query runs without a cursor
+	concurAllowDirect = 0x2000 // a statement other than a query runs without a cursor
 )
 
 // Fetch types of sp_cursorfetch.
@@ -68,8 +68,8 @@ func (c *cursor) size() int {
 	return len(c.rows)
 }
 
-// move finds the rows that a fetch is about and makes them current. adjusted
-// means that the server went to the first row instead of before it.
+// move finds the rows that a fetch selects and makes them current. adjusted means that the server
+// went to the first row instead of before it.
 func (c *cursor) move(how, at, n int) (adjusted bool) {
 	start := c.first
 	size := c.size()
@@ -178,7 +178,7 @@ func (c *cursorRows) Columns(cols []Column) error {
 // keyedTable is the table that a query reads row by row, if it has a primary key.
 func (r *runner) keyedTable(sel *selectStmt) *table {
 	spec, ok := sel.body.(*querySpec)
-	ofMany := func(it selectItem) bool { // rows at once
+	ofMany := func(it selectItem) bool { // the item depends on several rows
 		return calls(it.e, func(f *funcExpr) bool { return aggregateNames[f.name] || f.over != nil })
 	}
 	if !ok || len(sel.ctes) > 0 || sel.offset != nil || spec.distinct || spec.group != nil || spec.sets != nil || spec.top != nil && spec.top.ties || spec.having != nil || len(spec.from) != 1 {
@@ -244,7 +244,7 @@ func (r *runner) keepKeys(c *cursor, t *table, sel *selectStmt) error {
 	return err
 }
 
-// keyedRow reads the row with a key; it is nil if there is none any more.
+// keyedRow reads the row with a key; it is nil if the row no longer exists.
 func (r *runner) keyedRow(c *cursor, key []Value) ([]Value, []Column, error) {
 	f := &frame{s: r.s, vars: maps.Clone(c.vars)}
 	for i, v := range key {

@@ -130,7 +130,7 @@ func TestCursorFetches(t *testing.T) {
 	}
 }
 
-// A keyset cursor shows rows as they are, and those that are gone as missing.
+// A keyset cursor shows current values, and deleted rows as missing.
 func TestKeysetCursorSeesChanges(t *testing.T) {
 	c := newCaller(t)
 	scroll, concur := scrollKeyset, 4
@@ -183,7 +183,7 @@ func TestPrepExecRPC(t *testing.T) {
 	}
 }
 
-// What is not a query runs without a cursor, if the client allows that.
+// A statement other than a query runs without a cursor, if the client allows that.
 func TestCursorOnNoQuery(t *testing.T) {
 	c := newCaller(t)
 	for _, tc := range []struct {
@@ -199,8 +199,8 @@ func TestCursorOnNoQuery(t *testing.T) {
 	}
 }
 
-// What needs all rows at once is not read row by row, and what is read so still has the
-// parameters of its query.
+// A query that needs all rows at once is not read row by row. A query that is read row by row keeps
+// its parameters.
 func TestCursorsOfAllKindsOfQueries(t *testing.T) {
 	c := newCaller(t)
 	for _, tt := range []struct {

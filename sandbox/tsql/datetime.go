@@ -46,7 +46,7 @@ var (
 	baseDate         = minSmallDateTime
 )
 
-// fitTime rounds t to what type to holds. from is for the message.
+// fitTime rounds t to the precision of type to. from is for the message.
 func fitTime(t time.Time, from, to typ) (Value, error) {
 	switch to.kind {
 	case kDate:
@@ -170,7 +170,7 @@ func formatTime(v time.Time, t typ, style int) (string, error) {
 	return v.Format(layout), nil
 }
 
-// clock12 is " 1:02PM" in seven places.
+// clock12 formats a time as seven characters, such as " 1:02PM".
 func clock12(v time.Time) string { return fmt.Sprintf("%7s", v.Format("3:04PM")) }
 
 var dateStyles = map[int]string{

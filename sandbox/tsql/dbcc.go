@@ -33,8 +33,8 @@ func (p *parser) dbcc(at stmtPos) (stmt, error) {
 
 func (s *dbccStmt) takesArguments() bool { return s.cmd == "CHECKIDENT" || s.cmd == "INPUTBUFFER" }
 
-// runDBCC runs the commands that tell or change something here; the others find
-// nothing wrong.
+// runDBCC runs the DBCC commands that report or change something in this engine. The others succeed
+// without findings.
 func (r *runner) runDBCC(x *dbccStmt) error {
 	var err error
 	switch x.cmd {
@@ -134,7 +134,7 @@ func (r *runner) largestIdentity(t *table) (string, error) {
 	return row[0].(string), nil //nolint:forcetypeassert // the query makes it text
 }
 
-// reseed has the next row get what follows n or, if there was none, n itself.
+// reseed makes the next identity value follow n, or be n if none was generated yet.
 func (i *identity) reseed(n int64) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -160,7 +160,7 @@ func (r *runner) inputBuffer(x *dbccStmt) error {
 	return r.result(colList("EventType:n Parameters:s EventInfo:m"), [][]Value{{"Language Event", int64(0), info.Text}})
 }
 
-// kill runs KILL of a session, which the server does that has its connection.
+// kill runs KILL through Options.Kill, because the server owns the connection.
 func (r *runner) kill(x *killStmt) error {
 	v, _, err := r.eval(x.e, false)
 	if err != nil {

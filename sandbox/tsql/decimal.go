@@ -229,7 +229,7 @@ func asDecimalType(t typ) typ {
 	return decimalType(38, 10)
 }
 
-// String is m with two digits behind the point, as CONVERT prints money.
+// String is m with two decimal places, as CONVERT prints money.
 func (m Money) String() string { return m.format(2) }
 
 // format prints m with the given number of digits, rounded.

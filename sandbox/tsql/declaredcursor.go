@@ -2,14 +2,14 @@ package tsql
 
 import "strings"
 
-// declaredCursor is a cursor of DECLARE CURSOR. It has the variables as they were
-// then, and the rows that its query gives when it is opened.
+// declaredCursor is a cursor of DECLARE CURSOR. It captures variables when it is declared, and its
+// query's rows when it is opened.
 type declaredCursor struct {
 	query   *queryStmt
 	frame   *frame
 	scrolls bool
 	rows    *cursor // nil while it is closed
-	table   *table  // whose rows they are, for WHERE CURRENT OF
+	table   *table  // the rows' source table, for WHERE CURRENT OF
 	keys    [][]Value
 }
 
@@ -26,7 +26,7 @@ type cursorStmt struct {
 	stmtPos
 	verb   string
 	name   string
-	global bool     // the local ones are not looked at
+	global bool     // local cursors are ignored
 	how    int      // FETCH: fetchNext and so on
 	n      expr     // FETCH ABSOLUTE or RELATIVE
 	into   []string // FETCH: variables, nil to send the row

@@ -35,9 +35,8 @@ var (
 	endsFrom    = wordSet("WHERE GROUP ORDER SELECT HAVING UNION SET VALUES WHEN OPTION")
 )
 
-// namesUsed are the names in a text that stand where one of an object does: behind
-// words like FROM, between commas there, and before a parenthesis if they have a
-// schema.
+// namesUsed returns the names in positions where an object name can appear: after keywords such as
+// FROM, in the comma-separated list there, and before a parenthesis if schema-qualified.
 func namesUsed(toks []token) (names []tableName) {
 	expected, list := false, false
 	for i := 0; i < len(toks); i++ {

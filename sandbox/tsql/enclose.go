@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Some queries SQLite can answer only in two steps: an inner query computes what
-// they select and what they are ordered by, an outer one does the rest.
+// SQLite needs two steps for some queries: an inner query computes the select list and the sort
+// keys, and an outer query does the rest.
 
 // enclosed are the names of what an inner query computes.
 type enclosed struct {
@@ -73,8 +73,8 @@ func (e *enclosed) derived(specs []*querySpec) *derivedTable {
 	return &derivedTable{sel: &selectStmt{body: body}, alias: "enclosed", cols: e.names}
 }
 
-// enclosedSQL binds the union of specs, which select the same, with the order, TOP
-// and DISTINCT of them all.
+// enclosedSQL binds the union of specs, which have the same select list, and applies ORDER BY, TOP
+// and DISTINCT to the whole union.
 func (c *compiler) enclosedSQL(specs []*querySpec, outer *scope, sel *selectStmt, exists, raw bool) (*query, error) {
 	e, err := c.enclose(specs[0], outer, sel.order)
 	if err != nil {

@@ -32,8 +32,8 @@ type Options struct {
 	// Sessions replaces the rows of sys.dm_exec_sessions; nil: the sessions
 	// of this engine.
 	Sessions func() []SessionInfo
-	// Kill ends a session that somebody wants out of a database. It must not call
-	// the engine, which waits for it.
+	// Kill terminates a session, for KILL or to evict it from a database. It must not call the
+	// engine, which waits for it.
 	Kill func(spid int)
 	// SchemaLocks makes a transaction that defines a procedure, trigger or column default lock
 	// that definition instead of blocking all writers.
@@ -80,12 +80,12 @@ type Engine struct {
 
 	catalogHook atomic.Pointer[CatalogHook]
 
-	// What the server brings along, by name; read only.
+	// Built-in objects by name; read-only.
 	views    map[string]sysRows
 	procs    map[string]builtinProc
 	funcs    map[string]scalarFunc
 	specials map[string]specialFunc
-	library  func() (*library, error) // read when a name is not among these
+	library  func() (*library, error) // loaded when a name is not found in these maps
 
 	mu       sync.Mutex
 	sessions map[*Session]struct{}
@@ -208,7 +208,7 @@ func (e *Engine) NewSession(spid int, o LoginOptions) (*Session, error) {
 	return s, nil
 }
 
-// execution is one statement at work in SQLite.
+// execution is one statement running in SQLite.
 type execution struct {
 	ectx
 	c   *compiler

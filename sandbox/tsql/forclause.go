@@ -15,8 +15,7 @@ type forClause struct {
 	nest       nesting
 }
 
-// forClause parses what stands behind FOR and its kind; nil for FOR BROWSE,
-// which changes nothing here.
+// forClause parses what follows FOR and its kind; nil for FOR BROWSE, which changes nothing here.
 func (p *parser) forClause(kind string) (*forClause, error) {
 	if kind == "BROWSE" {
 		return nil, nil
@@ -122,7 +121,7 @@ func (c *compiler) formattedSQL(sel *selectStmt, parent *scope) (*query, error) 
 	return &query{sql: "SELECT c1 FROM (SELECT " + c.sqlOf(e) + " AS c1) WHERE c1 IS NOT NULL", cols: []outCol{{name: name, t: t, nullable: true, e: e}}}, nil
 }
 
-// onlyTable is the name of the table that FOR ... AUTO calls its elements by.
+// onlyTable returns the table name that FOR ... AUTO uses for its elements.
 func onlyTable(body queryExpr) (string, error) {
 	spec, ok := body.(*querySpec)
 	if ok && len(spec.from) == 1 {
@@ -147,7 +146,7 @@ type node struct {
 	of    []*node
 }
 
-// tree puts the values of a row where their names, which sep divides, say.
+// tree nests a row's values by their column names, which are split at sep.
 func tree(cols []outCol, row []Value, sep string) []*node {
 	var top []*node
 	for i := range cols {

@@ -125,7 +125,7 @@ func quoteJSON(s string) string {
 	var b strings.Builder
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
-	if e.Encode(s) != nil { // cannot be, of a string
+	if e.Encode(s) != nil { // encoding a string cannot fail
 		return `""`
 	}
 	return strings.ReplaceAll(strings.TrimSuffix(b.String(), "\n"), "/", `\/`)

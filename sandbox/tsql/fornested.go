@@ -6,14 +6,14 @@ import (
 	"strings"
 )
 
-// nesting is how FOR JSON AUTO puts the rows of joined tables into each other: the
-// table whose column comes first holds the next one.
+// nesting describes how FOR JSON AUTO nests the rows of joined tables: the table whose column comes
+// first contains the next table.
 type nesting struct {
 	names  []string // of the tables, from the outermost on
 	levels []int    // of the columns
 }
 
-// nesting returns none if a column is of something else than a table.
+// nesting returns the zero value if a column comes from a source other than a table.
 func (c *compiler) nesting(q *query) (n nesting) {
 	var seen []*source
 	for _, col := range q.cols {
@@ -21,7 +21,7 @@ func (c *compiler) nesting(q *query) (n nesting) {
 		switch i := slices.Index(seen, src); {
 		case src == nil && col.plain():
 			return nesting{}
-		case src == nil: // what is worked out belongs to the table before it
+		case src == nil: // a computed value belongs to the preceding table
 			n.levels = append(n.levels, max(len(seen)-1, 0))
 		case i >= 0:
 			n.levels = append(n.levels, i)
@@ -34,8 +34,8 @@ func (c *compiler) nesting(q *query) (n nesting) {
 	return n
 }
 
-// writeNested writes the objects of a level. Rows that follow each other and are
-// the same in it share one.
+// writeNested writes the objects of a level. Consecutive rows with equal values at that level share
+// one object.
 func (f *forClause) writeNested(b *strings.Builder, cols []outCol, rows [][]Value, level int) error {
 	last := level == len(f.nest.names)-1
 	same := func(x, y []Value) bool {

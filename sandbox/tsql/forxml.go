@@ -30,7 +30,7 @@ func (f *forClause) writeXML(cols []outCol, rows [][]Value) (Value, error) {
 	return b.String(), nil
 }
 
-// writeElement writes an element with what it holds; without a name only that.
+// writeElement writes an element and its content, or only the content if name is empty.
 func writeElement(b *strings.Builder, name string, list []*node) error {
 	var attributes, content strings.Builder
 	for _, n := range list {

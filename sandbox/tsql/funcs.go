@@ -12,15 +12,15 @@ type scalarFunc struct {
 	// n nvarchar(max), i int, b bigint, f float, a anything as it is.
 	args    string
 	typ     func(args []*bexpr) typ
-	nulls   bool // called with NULL arguments; else NULL is the answer
+	nulls   bool // called with NULL arguments; else the result is NULL
 	never   bool // never NULL
-	changes bool // another value for every row
+	changes bool // a different value for every row
 	eval    func(x *ectx, v []Value, t []typ) (Value, error)
 }
 
 func fixed(t typ) func([]*bexpr) typ { return func([]*bexpr) typ { return t } }
 
-// elsewhere are the functions that SQL Server has and this server has not.
+// elsewhere lists the SQL Server functions that this engine does not implement.
 var elsewhere = wordSet("TERTIARY_WEIGHTS CERTENCODED CERTPRIVATEKEY TRIGGER_NESTLEVEL INDEX_COL TYPEPROPERTY PWDCOMPARE PWDENCRYPT STATS_DATE " +
 	"FILE_ID FILE_IDEX FILE_NAME FILEGROUP_ID FILEGROUP_NAME FILEGROUPPROPERTY MIN_ACTIVE_ROWVERSION ASSEMBLYPROPERTY FULLTEXTCATALOGPROPERTY " +
 	"FULLTEXTSERVICEPROPERTY ENCRYPTBYPASSPHRASE DECRYPTBYPASSPHRASE ENCRYPTBYCERT DECRYPTBYCERT ENCRYPTBYASYMKEY DECRYPTBYASYMKEY SIGNBYCERT " +

@@ -6,7 +6,7 @@ import (
 	"math/bits"
 )
 
-// bitsOf returns the bytes that a value of a type has, the highest first.
+// bitsOf returns the bytes of a value, most significant first.
 func bitsOf(v Value, t typ) []byte {
 	if b, ok := v.([]byte); ok {
 		return b
@@ -42,7 +42,7 @@ func bitFuncs(m map[string]scalarFunc) {
 		return func(_ *ectx, v []Value, t []typ) (Value, error) {
 			b, by := bitsOf(v[0], t[0]), num(v[1])
 			n, far := new(big.Int).SetBytes(b), uint(min(uint64(max(by, -by)), uint64(8*len(b))))
-			if left == (by >= 0) { // by less than nothing is the other way
+			if left == (by >= 0) { // a negative count shifts the other way
 				n.Lsh(n, far)
 			} else {
 				n.Rsh(n, far)

@@ -123,7 +123,7 @@ func (c *compiler) bindDateFunc(name string, x *funcExpr, sc *scope) (*bexpr, er
 	return e, nil
 }
 
-// lacksPart tells of a date without hours and a time without days.
+// lacksPart reports whether a type lacks a date part, as date lacks hours and time lacks days.
 func lacksPart(t typ, part string) bool {
 	switch part {
 	case "hour", "minute", "second", "millisecond", "microsecond", "nanosecond":

@@ -55,8 +55,8 @@ func (c *compiler) bindDateBucket(x *funcExpr, sc *scope) (*bexpr, error) {
 	}), nil
 }
 
-// dateBucket is the start of the bucket that t is in, of those that are n parts wide
-// and one of which begins at origin.
+// dateBucket returns the start of the bucket that contains t. Buckets are n parts wide, and aligned
+// to origin.
 func dateBucket(part string, n int64, t, origin time.Time, dt typ) (Value, error) {
 	count := dateDiff(part, origin, t) / n
 	for {

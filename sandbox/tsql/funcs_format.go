@@ -21,7 +21,7 @@ func formatFunc(x *ectx, v []Value, t []typ) (Value, error) {
 	}
 	if d, ok := v[0].(time.Time); ok {
 		if t[0].kind == kTime && strings.ContainsAny(strings.ReplaceAll(f, `\`, ""), ":.") && !strings.Contains(f, `\`) {
-			return nil, nil // .NET wants these escaped in patterns of spans
+			return nil, nil // .NET requires these to be escaped in TimeSpan patterns
 		}
 		switch f {
 		case "d":
@@ -35,7 +35,7 @@ func formatFunc(x *ectx, v []Value, t []typ) (Value, error) {
 	if !ok {
 		return nil, abortf(8116, "Argument data type %s is invalid for argument 1 of format function.", kindNames[t[0].kind])
 	}
-	if f == "G" || f == "g" { // these have their decimals to the last
+	if f == "G" || f == "g" { // money and decimal keep all their decimal places
 		switch v[0].(type) {
 		case Money, Decimal:
 			text, err := toText(v[0], t[0], convOpts{style: 2})
@@ -45,8 +45,8 @@ func formatFunc(x *ectx, v []Value, t []typ) (Value, error) {
 	return c.formatNumber(n, f), nil
 }
 
-// formatNumber prints a number by a standard pattern, a letter that digits may
-// follow, or by one of placeholders.
+// formatNumber formats a number with a standard pattern (a letter and optional digits) or a custom
+// pattern of placeholders.
 func (c *culture) formatNumber(n float64, f string) string {
 	if f == "" || !strings.ContainsRune("NnFfDdPpCcGgXxEe", rune(f[0])) {
 		return c.custom(n, f)
@@ -102,10 +102,10 @@ func (c *culture) grouped(s string) string {
 	return whole
 }
 
-// custom prints a number by placeholders: 0 is a digit, # one if there is one, a
-// comma between them groups the digits, anything else stands for itself.
+// custom prints a number by placeholders: 0 is a digit, # an optional digit, a comma between them
+// groups the digits, anything else is literal.
 func (c *culture) custom(n float64, f string) string {
-	if parts := strings.Split(f, ";"); len(parts) > 1 { // for negative ones, and for zero
+	if parts := strings.Split(f, ";"); len(parts) > 1 { // sections for negative numbers and for zero
 		switch {
 		case n < 0:
 			return c.custom(-n, parts[1])
@@ -213,8 +213,8 @@ func (c *culture) formatTime(t time.Time, f string) string {
 	return b.String()
 }
 
-// namedPart is a month or a day: with one or two letters its number, with three the
-// beginning of its name, with more the name.
+// namedPart formats a month or a day: as a number for one or two pattern letters, abbreviated for
+// three, and in full for more.
 func namedPart(letters, number int, name string) string {
 	switch {
 	case letters <= 2:

@@ -2,7 +2,7 @@ package tsql
 
 import "strings"
 
-// objectFuncs are the functions that tell of schemas, tables and their columns.
+// objectFuncs are the functions that describe schemas, tables and their columns.
 func objectFuncs(m map[string]scalarFunc) {
 	m["SCHEMA_NAME"] = scalarFunc{0, 1, "i", fixed(tSysName), true, false, false, func(x *ectx, v []Value, _ []typ) (Value, error) {
 		if len(v) == 0 {
@@ -93,7 +93,7 @@ func objectFuncs(m map[string]scalarFunc) {
 	}}
 }
 
-// identify tells the id and the name of an object of the catalog.
+// identify returns the id and the name of an object of the catalog.
 func identify(o any) (id int64, name string) {
 	switch x := o.(type) {
 	case *table:
@@ -191,7 +191,7 @@ func objectID(x *ectx, v []Value, _ []typ) (Value, error) {
 	return nil, nil
 }
 
-// nameParts splits a name of up to four parts, nil for what is none.
+// nameParts splits a name of up to four parts, or returns nil if it is invalid.
 func nameParts(s string) (parts []string) {
 	for {
 		part, rest := s, ""
@@ -203,7 +203,7 @@ func nameParts(s string) (parts []string) {
 				if n < 0 {
 					return nil
 				}
-				if at += n + 1; !strings.HasPrefix(s[at:], end) { // doubled it is part of the name
+				if at += n + 1; !strings.HasPrefix(s[at:], end) { // a doubled delimiter is part of the name
 					break
 				}
 				at++

@@ -7,7 +7,7 @@ import (
 	"io"
 )
 
-// mostUnpacked is how much DECOMPRESS makes of a few bytes.
+// mostUnpacked is the maximum size of a DECOMPRESS result, in bytes.
 const mostUnpacked = 64 << 20
 
 // packingFuncs are COMPRESS, DECOMPRESS, which use gzip, and random bytes.

@@ -2,7 +2,7 @@ package tsql
 
 import "strings"
 
-// partFuncs tell of indexes, identities, files, logins and values what tools ask.
+// partFuncs adds the property functions for indexes, identities, files, logins and values.
 func partFuncs(m map[string]scalarFunc) {
 	m["INDEXPROPERTY"] = scalarFunc{3, 3, "inn", fixed(tInt), false, false, false, func(x *ectx, v []Value, _ []typ) (Value, error) {
 		t := x.s.eng.cat.byID(x.s.db, num(v[0]))
@@ -70,8 +70,8 @@ func partFuncs(m map[string]scalarFunc) {
 	}}
 }
 
-// objectProperty is the answer of OBJECTPROPERTY for what depends on the object: its
-// triggers and keys, or for a trigger the statements that fire it.
+// objectProperty returns the OBJECTPROPERTY values that depend on the object: its triggers and
+// keys, or for a trigger the statements that fire it.
 func (s *Session) objectProperty(id int64, name string) Value {
 	if t := s.eng.cat.byID(s.db, id); t != nil {
 		return s.tableProperty(t, name)
@@ -149,8 +149,8 @@ func args0(args []expr) expr {
 	return args[0]
 }
 
-// bindFullText refuses CONTAINS and FREETEXT as a server does on a table without a
-// full-text index, and there is none here.
+// bindFullText refuses CONTAINS and FREETEXT as a server does on a table without a full-text index.
+// This engine has no such indexes.
 func bindFullText(_ *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 	of := ""
 	if sc != nil && len(sc.sources) > 0 {

@@ -70,8 +70,7 @@ func replaceFold(s, old, repl string) string {
 
 func sameType(args []*bexpr) typ { return variable(args[0].t) }
 
-// maxOf is the type that the strings among the arguments have in common, at its
-// largest.
+// maxOf returns the common type of the string arguments, at its maximum length.
 func maxOf(args []*bexpr) typ {
 	t := variable(args[0].t)
 	for _, a := range args[1:] {
@@ -247,7 +246,7 @@ func stringFuncs(m map[string]scalarFunc) {
 			return int64(1), nil
 		}
 		if s, ok := v[0].(string); ok {
-			if len(s) == 1 && strings.Contains(`+-.,\`+"\t\n\v\f\r", s) { // as SQL Server has it
+			if len(s) == 1 && strings.Contains(`+-.,\`+"\t\n\v\f\r", s) { // as in SQL Server
 				return int64(1), nil
 			}
 			if _, err := parseNumber(s, t[0], tFloat); err == nil && strings.TrimSpace(s) != "" {
@@ -347,7 +346,7 @@ func soundex(s string) string {
 			code[n] = d
 			n++
 		}
-		if r != 'H' && r != 'W' { // these do not part two letters of one code
+		if r != 'H' && r != 'W' { // H and W do not separate letters with the same code
 			last = d
 		}
 	}

@@ -295,7 +295,7 @@ func bindServerProperty(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 	return e, nil
 }
 
-// bindRand binds RAND, one value a statement, or a fixed one for a seed.
+// bindRand binds RAND, one value per statement, or a fixed one for a seed.
 func bindRand(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 	if err := argCount(x, 0, 1); err != nil {
 		return nil, err

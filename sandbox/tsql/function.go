@@ -18,12 +18,12 @@ type function struct {
 	module
 }
 
-// returnsClause is what stands behind RETURNS.
+// returnsClause is a function's RETURNS clause.
 type returnsClause struct {
 	value    typ
 	query    *selectStmt      // RETURN (SELECT ...)
 	variable string           // of the table that the body fills
-	rows     *createTableStmt // what it is like
+	rows     *createTableStmt // that table's definition
 }
 
 func (f *function) kind() (code, desc string) {
@@ -116,8 +116,7 @@ func (p *parser) returns(s *createFunctionStmt) (err error) {
 	return err
 }
 
-// opensUnion reports that the parenthesis at hand encloses only the first part
-// of a query.
+// opensUnion reports that the current parenthesis encloses only the first part of a query.
 func (p *parser) opensUnion() bool { return p.peek(1).kind != tokIdent && p.opensQuery() }
 
 func (r *runner) createFunction(x *createFunctionStmt) error {
@@ -153,8 +152,7 @@ func nameOf(parts []string) (n tableName) {
 	return n
 }
 
-// function finds a user-defined function, whose name has its schema with it; nil
-// if there is none.
+// function finds a user-defined function by its schema-qualified name; nil if there is none.
 func (s *Session) function(n tableName) *function {
 	d := s.database(n.db)
 	if d == nil || n.name == "" {

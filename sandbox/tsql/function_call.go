@@ -117,7 +117,7 @@ func (f *function) run(e *ectx, args []*bexpr) (v Value, rows [][]Value, err err
 	}
 	s.calls++
 	db, rowcount := s.db, s.rowcount
-	if f.db != nil { // those of the system have none
+	if f.db != nil { // system functions have no database
 		s.db = f.db
 	}
 	defer func() {
@@ -158,7 +158,7 @@ func (r *runner) rowsOf(variable string) ([][]Value, error) {
 	return r.collect(c, q)
 }
 
-// nowhere takes what the body of a function would tell a client.
+// nowhere is a sink that discards the output of a function's body.
 type nowhere struct{}
 
 func (nowhere) Columns([]Column) error { return nil }

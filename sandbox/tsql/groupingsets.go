@@ -1,7 +1,7 @@
 package tsql
 
-// groupClause is what stands behind GROUP BY. Without ROLLUP, CUBE or GROUPING
-// SETS there is one set, of all expressions.
+// groupClause is the list of grouping sets of a GROUP BY. Without ROLLUP, CUBE or GROUPING SETS
+// there is one set, of all expressions.
 type groupClause [][]expr
 
 func (p *parser) groupBy() (groupClause, error) {

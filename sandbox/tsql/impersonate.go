@@ -1,7 +1,6 @@
 package tsql
 
-// principal is the user that a session acts as. Every name is that of a user
-// and a login.
+// principal is the user that a session acts as. Any name is accepted as a user and a login.
 type principal struct {
 	name  string
 	login bool // else a user of the database
@@ -10,9 +9,9 @@ type principal struct {
 // asStmt is EXECUTE AS, SETUSER or REVERT.
 type asStmt struct {
 	stmtPos
-	who  principal // without a name: CALLER, or back
+	who  principal // has no name for CALLER, or when reverting
 	back bool
-	all  bool // SETUSER ends all at once
+	all  bool // SETUSER reverts all levels
 }
 
 // executeAs parses what follows EXECUTE AS.
@@ -65,7 +64,7 @@ func (r *runner) actAs(x *asStmt) {
 	r.plain(cmdNone)
 }
 
-// Impersonates reports whether the session acts as somebody else than its login.
+// Impersonates reports whether the session runs as a principal other than its login.
 func (s *Session) Impersonates() bool { return len(s.acting) > 0 || s.role != "" }
 
 // user is the name of the database user that the session acts as.
@@ -89,8 +88,7 @@ func (s *Session) loginName() Value {
 	return s.login.User
 }
 
-// setAppRole is sp_setapprole. Without a cookie nothing but the end of the
-// session ends it.
+// setAppRole is sp_setapprole. Without a cookie the role lasts until the session ends.
 func setAppRole(r *runner, args []procArg) (int64, error) {
 	r.s.role = str(want(args, 4, "@rolename", "@password", "@encrypt", "@fCreateCookie")[0].val)
 	return 0, nil

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// The functions of JSON are SQLite's, with the answers and errors of the server.
-// SQLite writes parts of a text without the blanks between its tokens.
+// The JSON functions use SQLite's, with SQL Server's results and errors. SQLite returns fragments
+// without whitespace between tokens.
 
 func jsonFuncs(m map[string]scalarFunc) {
 	ask := func(sql string) func(*ectx, []Value, []typ) (Value, error) {
@@ -35,7 +35,7 @@ func jsonFuncs(m map[string]scalarFunc) {
 	}}
 }
 
-// askJSON asks SQLite something of a text and a path in it.
+// askJSON runs a SQLite query with a JSON text and a path as parameters.
 func (x *ectx) askJSON(sql, text, path string, more ...driverValue) (Value, error) {
 	st, err := x.s.open()
 	if err != nil {
@@ -75,7 +75,7 @@ func badJSON(text string) error {
 	return abortf(13609, "JSON text is not properly formatted. Unexpected character '%.1s' is found at position %d.", text[min(at, len(text)):], at).state(4)
 }
 
-// bindJSONQuery binds JSON_QUERY, whose text FOR JSON takes as it is.
+// bindJSONQuery binds JSON_QUERY, whose result FOR JSON embeds without escaping.
 func bindJSONQuery(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 	if err := argCount(x, 1, 2); err != nil {
 		return nil, err
@@ -145,7 +145,7 @@ func bindJSONModify(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 			return v[0], nil
 		case !exists && !adds:
 			if holder, err := x.askJSON("SELECT ifnull(json_type(?1,?2),'none')", v[0], holderOf(path)); err != nil || holder == "none" {
-				return v[0], err // nothing is made for it to be in
+				return v[0], err // a missing parent object is not created
 			}
 		}
 		text, err := jsonText(to, &outCol{t: value.t, e: value})
@@ -161,7 +161,7 @@ func bindJSONModify(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 	return e, nil
 }
 
-// holderOf is the path of the object that the last key of a path is in.
+// holderOf returns the path of the object that contains a path's last key.
 func holderOf(path string) string {
 	quoted, at := false, 0
 	for i, c := range path {
@@ -178,8 +178,8 @@ func holderOf(path string) string {
 	return path[:at]
 }
 
-// openJSON parses OPENJSON(text [, path]) [WITH (columns)]. With columns it is a
-// query of JSON_VALUE and JSON_QUERY over the rows that it has without.
+// openJSON parses OPENJSON(text [, path]) [WITH (columns)]. With columns it is a query of
+// JSON_VALUE and JSON_QUERY over the rows of plain OPENJSON.
 func (p *parser) openJSON() (tableRef, error) {
 	p.advance()
 	if err := p.expectOp("("); err != nil {

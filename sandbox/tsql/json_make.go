@@ -39,7 +39,7 @@ func (p *parser) jsonConstructor() (expr, error) {
 		}
 		f.args = append(f.args, value)
 	}
-	f.distinct = absent // no other function uses both
+	f.distinct = absent // the field is reused, because no function needs both flags
 	return f, p.expectOp(")")
 }
 

@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// Rows that no table holds go to SQLite as JSON, an array for each row: those of
-// system views and functions, and those of queries that depend on the row beside
-// them. JSON has no bytes, and its numbers would be rounded: both become text.
+// Rows that are in no table are passed to SQLite as JSON, one array per row. They come from system
+// views, functions and correlated queries. Binary values and numbers become text, because JSON
+// lacks the former and would round the latter.
 
-// fromJSON is SQLite's text for the value of type t that text takes out of JSON.
+// fromJSON returns SQLite code that converts the JSON value text to type t.
 func fromJSON(t typ, text string) string {
 	switch {
 	case storedAsBytes(t):
@@ -22,7 +22,7 @@ func fromJSON(t typ, text string) string {
 	return "(" + text + ")"
 }
 
-// intoJSON is SQLite's text for a column of type t on its way into JSON.
+// intoJSON returns SQLite code that converts a column of type t for JSON.
 func intoJSON(t typ, column string) string {
 	switch {
 	case storedAsBytes(t):
@@ -37,7 +37,7 @@ func storedAsBytes(t typ) bool {
 	return t.isDecimal() || t.isBinary() || t.kind == kGUID || t.kind == kDateTimeOffset
 }
 
-// jsonRows is the text of rows for SQLite.
+// jsonRows encodes rows as JSON for SQLite.
 func jsonRows(cols []scol, rows [][]Value) (string, error) {
 	data := make([][]any, len(rows))
 	for i, row := range rows {
@@ -86,7 +86,7 @@ func (c *compiler) rowsSQL(of sysRows) (string, error) {
 	return name, nil
 }
 
-// addRows enters the rows that SQLite's text makes as JSON into sc.
+// addRows adds a source to sc for the JSON rows that the SQLite expression text returns.
 func (c *compiler) addRows(sc *scope, alias, text string, cols []scol) string {
 	sql := c.addSource(sc, alias, tableName{}, "jsonb_each("+text+")", cols, nil)
 	src := sc.sources[len(sc.sources)-1]
@@ -147,8 +147,8 @@ func parseRows(text string, types []typ) ([][]Value, error) {
 	return rows, nil
 }
 
-// applySQL binds the query to the right of APPLY, which may use the columns to
-// the left of it. SQLite takes such a one as the argument of a table function.
+// applySQL binds the query to the right of APPLY, which may use the columns to the left of it.
+// SQLite accepts such a query as the argument of a table function.
 func (c *compiler) applySQL(x *derivedTable, sc *scope) (string, error) {
 	q, err := c.selectSQL(x.sel, sc, false)
 	if err != nil {

@@ -186,7 +186,7 @@ func (l *lexer) next() (token, error) {
 	return t, err
 }
 
-// startsAmount reports that a number, perhaps with a sign, follows the $ at hand.
+// startsAmount reports that a number, perhaps with a sign, follows the current $.
 func (l *lexer) startsAmount() bool {
 	rest := strings.TrimLeft(l.src[l.pos+1:min(len(l.src), l.pos+3)], "+-")
 	return rest != "" && (isDigit(rest[0]) || rest[0] == '.')
@@ -207,7 +207,7 @@ func (l *lexer) operator() string {
 	return rest[:n]
 }
 
-// quoted reads a string whose end is doubled inside it.
+// quoted reads a string in which the closing delimiter is escaped by doubling.
 func (l *lexer) quoted(end byte) (string, error) {
 	line := l.line
 	l.pos++

@@ -7,9 +7,8 @@ import (
 	"strings"
 )
 
-// What the server brings along and T-SQL itself can say is in library/*.sql:
-// procedures, functions and views that read the system views of their caller's
-// database.
+// Built-in objects that can be written in T-SQL are in library/*.sql: procedures, functions and
+// views that read the system views of their caller's database.
 
 //go:embed library/*.sql
 var libraryFiles embed.FS

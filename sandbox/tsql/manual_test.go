@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-// A statement of testdata/manual and what the manual of SQL Server says of it:
-// blocks of text with an empty line between them, in which after the statement
-// come the lines of its answer.
+// manualEntry is a statement from testdata/manual, with the result that SQL Server's manual
+// documents. Entries are separated by empty lines. Each has the statement, followed by the lines of
+// its result:
 //
 //	@ a | b   the columns of a result, where they matter
 //	= 1 | x   a row; … stands for any text, and "= ..." for rows that vary
@@ -21,7 +21,7 @@ import (
 //	! 208 no  an error, with its number
 //	~         this server lacks it, and must say where to go instead
 //
-// What is not of the answer is a comment, and begins with #.
+// Comment lines begin with #.
 type manualEntry struct {
 	sql, file string
 	answer    []string
@@ -134,8 +134,8 @@ func answer(t *testing.T, s *Session, sql string) []string {
 	return p.lines
 }
 
-// compare returns "" if the answer is the manual's. Of columns and messages it
-// looks only at those that the manual names.
+// compare returns "" if the answer is the manual's. It checks only the columns and messages that
+// the manual names.
 func (e manualEntry) compare(got []string) string {
 	named := strings.Join(e.answer, "\n")
 	var seen []string
@@ -161,11 +161,11 @@ func (e manualEntry) compare(got []string) string {
 	return fmt.Sprintf("%s: %s\ngot:\n%swant:\n%s", e.file, e.sql, text, named)
 }
 
-// leastShare of the statements must be answered, in percent.
+// leastShare is the minimum percentage of statements that must be supported.
 const leastShare = 85
 
-// TestManual asks what newcomers ask. Each answer is that of the manual, or a
-// message that names what this server lacks, and which server has it.
+// TestManual runs statements that new users try. Each must give the documented result, or a message
+// that names the missing feature and a server that has it.
 func TestManual(t *testing.T) {
 	files, err := filepath.Glob("testdata/manual/*.txt")
 	if err != nil || len(files) == 0 {

@@ -9,8 +9,8 @@ import (
 
 var failure = regexp.MustCompile(`(?m)^error (\d+) `)
 
-// What people type into a server that they try must work, or fail as there. The
-// numbers 40517, 102 and 156 stand above what this server lacks, too.
+// Statements that users typically try must work, or fail as on SQL Server. In the test data, errors
+// 40517, 102 and 156 also mark features that this engine lacks.
 func TestNewcomers(t *testing.T) {
 	s := testSession(t, testEngine(t), 51)
 	for _, batch := range newcomerBatches(t) {

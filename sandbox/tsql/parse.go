@@ -16,9 +16,9 @@ type parser struct {
 	vars  map[string]bool // declared variables; nil: not checked
 	// tables are the declared table variables, which procedures take as arguments.
 	tables map[string]bool
-	named  []*overClause              // of the query at hand that name a window
-	types  func(tableName) *aliasType // those of CREATE TYPE ... FROM; nil: none
-	// body of a procedure: variables must be declared, but parameters are.
+	named  []*overClause              // the current query's OVER clauses that name a window
+	types  func(tableName) *aliasType // looks up alias types; nil: none
+	// In a procedure's body, variables must be declared; its parameters count as declared.
 }
 
 // parseBatch parses a batch. vars are the variables that exist already.
@@ -99,7 +99,7 @@ func (p *parser) is(words ...string) bool {
 	return true
 }
 
-// word takes the keywords if they come next.
+// word consumes the keywords if they come next.
 func (p *parser) word(words ...string) bool {
 	if !p.is(words...) {
 		return false

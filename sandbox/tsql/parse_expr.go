@@ -4,8 +4,8 @@ import (
 	"strings"
 )
 
-// expression parses an expression or a predicate; T-SQL keeps them apart, the
-// binder checks which one is where.
+// expression parses an expression or a predicate; T-SQL distinguishes them, and the binder checks
+// which is allowed.
 func (p *parser) expression() (expr, error) {
 	if err := p.enter(); err != nil {
 		return nil, err
@@ -132,8 +132,8 @@ func (p *parser) inList(l expr, not bool) (expr, error) {
 	return in, p.expectOp(")")
 }
 
-// startsSelect reports whether a query begins n tokens ahead, behind any
-// number of opening parentheses.
+// startsSelect reports whether a query begins n tokens ahead, after any number of opening
+// parentheses.
 func (p *parser) startsSelect(n int) bool {
 	for p.peek(n).kind == tokOp && p.peek(n).text == "(" {
 		n++

@@ -48,9 +48,9 @@ func (p *parser) parenthesis() (expr, error) {
 	return e, p.expectOp(")")
 }
 
-// opensQuery reports that the parenthesis at hand encloses a query. Of
-// "((SELECT 1) + 2)" and "((SELECT 1) UNION SELECT 2)" only the second does;
-// looking at what follows the inner pair tells without parsing twice.
+// opensQuery reports that the current parenthesis encloses a query. Of "((SELECT 1) + 2)" and
+// "((SELECT 1) UNION SELECT 2)" only the second does; looking at what follows the inner pair
+// decides this without parsing twice.
 func (p *parser) opensQuery() bool {
 	if !p.isOp("(") || !p.startsSelect(1) {
 		return false
@@ -258,7 +258,7 @@ func (p *parser) columnOrFunc() (expr, error) {
 	parts := []string{first}
 	for p.isOp(".") {
 		if p.startsMethod(0) && !strings.EqualFold(first, "dbo") {
-			break // postfix takes it
+			break // postfix parses it
 		}
 		p.advance()
 		if p.op("*") {

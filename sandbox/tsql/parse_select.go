@@ -261,8 +261,7 @@ func (p *parser) querySpec(sel *selectStmt) (queryExpr, error) {
 	return q, p.windows(named)
 }
 
-// windows parses WINDOW name AS (...), and gives it to those that have named it since
-// there were from of them.
+// windows parses WINDOW name AS (...), and resolves the window names in p.named[from:].
 func (p *parser) windows(from int) error {
 	defined := map[string]*overClause{}
 	if p.startsWindow() {
@@ -369,8 +368,7 @@ func (p *parser) alias(stringOK bool) (string, error) {
 	return "", nil
 }
 
-// startsStatement tells apart unreserved words that begin a statement from an
-// alias.
+// startsStatement distinguishes unreserved words that begin a statement from an alias.
 func (p *parser) startsStatement(t *token) bool {
 	switch t.upper {
 	case "THROW":

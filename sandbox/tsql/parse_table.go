@@ -177,7 +177,7 @@ func (p *parser) seed() (n int64, wide *big.Int, err error) {
 	return 0, v, nil
 }
 
-// constraint parses a constraint; col is the column it stands behind.
+// constraint parses a constraint; col is the column whose definition it follows.
 func (p *parser) constraint(col string) (constraintDef, error) {
 	var c constraintDef
 	var err error

@@ -52,7 +52,7 @@ func (p *parser) pivot(source tableRef) (tableRef, error) {
 		return nil, err
 	}
 	if t.alias, err = p.alias(false); err == nil && t.alias == "" {
-		err = p.unexpected() // it must have one
+		err = p.unexpected() // the alias is required
 	}
 	return t, err
 }
@@ -101,7 +101,7 @@ func (x *pivotTable) rest(sc *scope, used []string) ([]expr, error) {
 	return list, nil
 }
 
-// turn makes a column of each name: the aggregate over the rows that have it.
+// turn implements PIVOT: each name becomes a column that aggregates the matching rows.
 func (x *pivotTable) turn(spec *querySpec, sc *scope) error {
 	value, ok := x.f.args[0].(*colExpr)
 	if !ok {
@@ -124,7 +124,7 @@ func (x *pivotTable) turn(spec *querySpec, sc *scope) error {
 	return nil
 }
 
-// turnBack makes a row of each named column that is not NULL.
+// turnBack implements UNPIVOT: each named column that is not NULL becomes a row.
 func (x *pivotTable) turnBack(spec *querySpec, sc *scope) error {
 	rest, err := x.rest(sc, x.names)
 	if err != nil {

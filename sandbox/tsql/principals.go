@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// account is a login of the server, or a user or role of a database, that somebody
-// has made. Permissions are not enforced: every login may do everything.
+// account is a user-created server login, database user or database role. Permissions are not
+// enforced: every login may do everything.
 type account struct {
 	name        string
 	id          int64
@@ -63,7 +63,7 @@ func (p *parser) principalStatement(at stmtPos, verb string) (stmt, error) {
 	return s, nil
 }
 
-// skipOptions steps over what is said of a principal, up to the next statement.
+// skipOptions skips a principal's options, up to the next statement.
 func (p *parser) skipOptions() {
 	for t := p.cur(); t.kind != tokEOF && !p.isOp(";"); t = p.cur() {
 		if t.kind == tokIdent && t.upper != "WITH" && t.upper != "FOR" && t.upper != "FROM" && t.upper != "AUTHORIZATION" && reserved[t.upper] && p.toks[p.i-1].text != "=" {
@@ -134,7 +134,7 @@ func (r *runner) principal(x *principalStmt) error {
 		if find(*list, x.member) < 0 && !strings.EqualFold(x.member, r.s.login.User) {
 			return absent("add", "principal", x.member)
 		}
-		if at < 0 { // a fixed one
+		if at < 0 { // a fixed role
 			*list = append(*list, &account{name: strings.ToLower(x.name), role: true})
 			at = len(*list) - 1
 		}
@@ -147,7 +147,7 @@ func (r *runner) principal(x *principalStmt) error {
 	return nil
 }
 
-// accountRows adds those of a list to the rows of a view of principals.
+// accountRows adds a list of accounts to the rows of a view of principals.
 func (s *Session) accountRows(list []*account, kind string) (rows [][]Value) {
 	for _, a := range list {
 		if a.id == 0 {

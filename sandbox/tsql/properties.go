@@ -2,8 +2,7 @@ package tsql
 
 import "strings"
 
-// property is an extended property: what somebody has noted of a database, a
-// schema, an object or a column.
+// property is an extended property of a database, a schema, an object or a column.
 type property struct {
 	class        int64
 	major, minor int64
@@ -74,7 +73,7 @@ func levelName(levels []procArg) string {
 	return strings.Join(parts, ".")
 }
 
-// locate finds what the levels name: none is the database itself.
+// locate finds the object that the levels name. No levels means the database itself.
 func (r *runner) locate(p *property, levels []procArg) bool {
 	schema, object, part := str(levels[1].val), str(levels[3].val), str(levels[5].val)
 	switch {

@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// Restore gives a session that has just logged in the state that a client brings along
-// from another one: values that States has told there, by their numbers. It returns
-// false if States cannot have told them.
+// Restore applies a client's recovery data to a session that has just logged in. states holds the
+// values, by ID, that States reported in the earlier session. It returns false if States cannot
+// have produced them.
 func (s *Session) Restore(database, language string, states map[byte][]byte) bool {
 	if database != "" {
 		if s.db = s.eng.cat.db(database); s.db == nil {

@@ -11,9 +11,9 @@ type runner struct {
 	s       *Session
 	f       *frame
 	sink    Sink
-	tries   int // depth of TRY blocks around
+	tries   int // depth of enclosing TRY blocks
 	nested  int // depth of procedures and dynamic batches
-	below   int // such depth of those who called a function, whose body this runs
+	below   int // in a function's body: the nesting depth of its callers
 	calls   int // depth of EXEC statements and of the RPC
 	firing  int // depth of triggers
 	rpc     bool
@@ -38,7 +38,7 @@ var errBatchEnd = errors.New("tsql: batch ended")
 // errScopeEnd ends the procedure or dynamic batch; the caller goes on.
 var errScopeEnd = errors.New("tsql: scope ended")
 
-// maxNesting is the limit of nested procedures, as the server has it.
+// maxNesting is the limit of nested procedures, as in SQL Server.
 const maxNesting = 32
 
 // batch parses and runs the text of a batch in the current frame.

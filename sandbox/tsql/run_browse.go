@@ -2,8 +2,8 @@ package tsql
 
 import "strings"
 
-// browse binds a query again as SET NO_BROWSETABLE ON asks for it: its columns
-// say where they come from, and the keys that it lacks come behind them, hidden.
+// browse binds a query again for SET NO_BROWSETABLE ON: its columns name their source, and missing
+// key columns are appended as hidden columns.
 func (r *runner) browse(sel *selectStmt, c *compiler, q *query) (*compiler, *query, error) {
 	shown := len(q.cols)
 	spec, ok := sel.body.(*querySpec)
@@ -66,7 +66,7 @@ func (o outCol) plain() bool {
 	return o.e != nil && len(o.e.leaves) == 1 && o.e.sql == o.e.leaves[0].sql
 }
 
-// origin is the table and the column that an output column shows as it is.
+// origin returns the source table and column of an output column that is not computed.
 func (c *compiler) origin(o outCol) (*source, int) {
 	if !o.plain() {
 		return nil, 0

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// addColumn adds a column and returns the constraints written behind it.
+// addColumn adds a column and returns its column constraints.
 func (r *runner) addColumn(t *table, def columnDef) ([]constraintDef, error) {
 	if _, c := t.col(def.name); c != nil {
 		return nil, abortf(2705, "Column names in each table must be unique. Column name '%s' in table '%s' is specified more than once.", def.name, t.name).state(3)

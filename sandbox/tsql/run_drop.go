@@ -60,7 +60,7 @@ func (r *runner) dropRows(d *database) error {
 	})
 	return r.s.write(r.ctx, true, func(st *store) error {
 		st.forget()
-		for _, t := range tables { // or one would keep the other
+		for _, t := range tables { // otherwise foreign keys would prevent the drops
 			if len(t.foreign) > 0 {
 				n := t.clone()
 				n.foreign = nil

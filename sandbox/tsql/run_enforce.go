@@ -51,13 +51,12 @@ func (r *runner) enforce(st *store, n *table, x *constraintSwitch) error {
 	return r.redefine(st, n)
 }
 
-// redefine gives a SQLite table the foreign keys that n has. SQLite cannot alter
-// them, and a new table in the place of the old one would take along the rows of
-// tables that refer to it. So its definition is changed where it is stored, as
-// SQLite's documentation of ALTER TABLE describes.
+// redefine gives a SQLite table the foreign keys that n has. SQLite cannot alter them, and
+// replacing the table would cascade to the rows of tables that refer to it. So its definition is
+// changed where it is stored, as SQLite's documentation of ALTER TABLE describes.
 func (r *runner) redefine(st *store, n *table) error {
 	if n.session {
-		return nil // they have none
+		return nil // session tables have no foreign keys
 	}
 	name := strings.TrimPrefix(n.store, "main.")
 	row, err := st.first(r.ctx, "PRAGMA main.schema_version")

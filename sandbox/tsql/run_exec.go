@@ -245,7 +245,7 @@ func (r *runner) callProc(p *proc, args []procArg) (int64, error) {
 		return 0, err
 	}
 	db := r.s.db
-	if !strings.HasPrefix(p.name, "#") && p.db != nil { // those of the system have none
+	if !strings.HasPrefix(p.name, "#") && p.db != nil { // system procedures have no database
 		r.s.db = p.db
 	}
 	err := r.scoped(f, func() error {

@@ -74,7 +74,7 @@ func (r *runner) returnValue(x *returnStmt) error {
 	if err != nil {
 		return err
 	}
-	if r.f.result != nil { // a function's
+	if r.f.result != nil { // RETURN in a function
 		r.f.result.val, err = convert(v, t, r.f.result.t, convOpts{})
 		return err
 	}
@@ -139,7 +139,7 @@ func (r *runner) transaction(x *tranStmt) error {
 	return nil
 }
 
-// isTemp reports a name of a session's own table.
+// isTemp reports whether a name is that of a session-local table.
 func isTemp(name string) bool {
 	return strings.HasPrefix(name, "@") || strings.HasPrefix(name, "#") && !strings.HasPrefix(name, "##")
 }

@@ -91,7 +91,7 @@ func (r *runner) dropIndex(x *dropStmt, n, on tableName) error {
 	return errDrop("index", on.full()+"."+n.name)
 }
 
-// replace puts a changed definition in place of a table's.
+// replace replaces a table's definition.
 func (r *runner) replace(old, next *table) {
 	s := r.s
 	if old.session {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// merging is a MERGE under way.
+// merging is the state of a running MERGE.
 type merging struct {
 	r       *runner
 	x       *mergeStmt
@@ -249,7 +249,7 @@ func (m *merging) bind(c *compiler, sc *scope, of *source, sources []*source, mi
 	return err
 }
 
-// apply does with a row what the first clause says whose condition holds.
+// apply applies to a row the first clause whose condition is true.
 func (m *merging) apply(st *store, row mergedRow, missing bool) error {
 	for i, b := range m.clauses {
 		kind := rowsMatched

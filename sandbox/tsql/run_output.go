@@ -13,8 +13,8 @@ type outputRows struct {
 	rows [][]Value
 }
 
-// bindOutput binds an OUTPUT clause; nil if there is none. The columns of more
-// can be named beside those of the table.
+// bindOutput binds an OUTPUT clause; nil if there is none. The columns of more can be referenced in
+// addition to those of the table.
 func (r *runner) bindOutput(o *outputClause, t *table, verb string, more ...*source) (*outputRows, error) {
 	if o == nil {
 		return nil, nil
@@ -29,7 +29,7 @@ func (r *runner) bindOutput(o *outputClause, t *table, verb string, more ...*sou
 	}
 	own := len(sc.sources)
 	if verb == "MERGE" {
-		nullCols(sc.sources) // each row has one of the two, or both
+		nullCols(sc.sources) // a row may lack inserted or deleted
 	}
 	for _, s := range more {
 		c.addSource(sc, s.alias, s.name, "", s.cols, nil)
@@ -41,7 +41,7 @@ func (r *runner) bindOutput(o *outputClause, t *table, verb string, more ...*sou
 	for _, col := range out.q.cols {
 		for _, l := range col.e.leaves {
 			found := false
-			before := 0 // columns of the sources of more that came before
+			before := 0 // number of columns in the earlier sources of more
 			for at, src := range sc.sources {
 				for i := range src.cols {
 					if src.cols[i].sql != l.sql {
@@ -110,7 +110,7 @@ func (o *outputRows) add(before, after []Value, more ...Value) error {
 	return nil
 }
 
-// finishDML ends a statement that changed n rows, behind its OUTPUT.
+// finishDML ends a statement that changed n rows, after its OUTPUT.
 func (r *runner) finishDML(out *outputRows, cmd uint16, n int64) error {
 	if err := out.finish(); err != nil {
 		return err
@@ -119,7 +119,7 @@ func (r *runner) finishDML(out *outputRows, cmd uint16, n int64) error {
 	return nil
 }
 
-// finish sends the rows, or inserts them where OUTPUT INTO says.
+// finish sends the rows, or inserts them into the target of OUTPUT INTO.
 func (o *outputRows) finish() error {
 	if o == nil {
 		return nil

@@ -15,7 +15,7 @@ import (
 // types, defaults, identity, NULL and CHECK rules happen here, keys and foreign
 // keys in SQLite.
 type rowWriter struct {
-	mayIgnore bool // IGNORE_DUP_KEY applies, as it does not to MERGE
+	mayIgnore bool // IGNORE_DUP_KEY applies; false for MERGE
 
 	r    *runner
 	st   *store

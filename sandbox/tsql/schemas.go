@@ -51,7 +51,7 @@ func (r *runner) transfer(x *transferStmt) error {
 	})
 }
 
-// inSchema is a copy of an object that belongs to a schema; nil for nothing.
+// inSchema returns a copy of o in the given schema, or nil if there is no such object.
 func inSchema(o any, schema string) any {
 	switch x := o.(type) {
 	case *table:

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// sequence hands out numbers, as CREATE SEQUENCE says.
+// sequence is a number generator, created by CREATE SEQUENCE.
 type sequence struct {
 	id       int64
 	db       *database

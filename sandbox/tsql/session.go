@@ -39,15 +39,15 @@ type Session struct {
 
 	cursors     map[int64]*cursor
 	lastCursor  int64
-	declared    map[string]*declaredCursor // the global ones
+	declared    map[string]*declaredCursor // global cursors
 	cursorRows  int64                      // @@CURSOR_ROWS
 	fetchStatus int64                      // @@FETCH_STATUS
-	acting      []principal                // the session acts as the last one
+	acting      []principal                // impersonation stack; the last is current
 	role        string                     // of sp_setapprole
 	gotoLabel   string
 	text        string  // the last batch
-	calls       int     // functions within functions
-	replacing   []int64 // the triggers at work INSTEAD OF a statement
+	calls       int     // nesting depth of function calls
+	replacing   []int64 // the running INSTEAD OF triggers
 	closed      bool
 }
 
@@ -66,13 +66,13 @@ type frame struct {
 	tables    map[string]*table
 	proc      string
 	scopeID   Value                      // SCOPE_IDENTITY
-	cursors   map[string]*declaredCursor // the local ones
+	cursors   map[string]*declaredCursor // local cursors
 	status    int64
 	failure   int32 // number of the last error reported here
 	isProc    bool
 	isDynamic bool
-	trigger   *firing   // whose body it is
-	result    *localVar // of the function whose body it is
+	trigger   *firing   // set in a trigger's body
+	result    *localVar // the return value, in a function's body
 }
 
 // failed records an error. A procedure that returns no value of its own after
@@ -139,9 +139,9 @@ func (s *Session) Unlist() {
 	delete(s.eng.sessions, s)
 }
 
-// Reset returns the session to what the login made it, as sp_reset_connection
-// does. The isolation level stays, except on Azure SQL Database. An open
-// transaction is rolled back unless it is to be kept. No events are sent.
+// Reset returns the session to its state after login, as sp_reset_connection does. The isolation
+// level stays, except on Azure SQL Database. An open transaction is rolled back unless it is to be
+// kept. No events are sent.
 func (s *Session) Reset(keepTransaction bool) {
 	if !keepTransaction {
 		s.rollbackAll()
@@ -237,7 +237,7 @@ type Error struct {
 
 func (e *Error) Error() string { return e.Message.Text }
 
-// exported turns an internal error into one callers can look into.
+// exported turns an internal error into one callers can inspect.
 func exported(err error) error {
 	var se *sqlError
 	if errors.As(err, &se) {
@@ -259,7 +259,7 @@ type options struct {
 	dateFormat  string
 	dateFirst   int
 	language    string
-	lockTimeout int // milliseconds, -1 for ever
+	lockTimeout int // milliseconds; -1: no timeout
 	deadlock    int64
 	identityOn  string // table with IDENTITY_INSERT ON
 	identityID  int64

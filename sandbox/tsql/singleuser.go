@@ -73,7 +73,7 @@ func (r *runner) setAccess(x *accessStmt) error {
 	return nil
 }
 
-// leavesWithin is how long a session that has hung up may be seen in its database.
+// leavesWithin is how long a session that has disconnected may still be listed in its database.
 const leavesWithin = 500 * time.Millisecond
 
 // emptied waits until no other session is in a database.
@@ -86,8 +86,8 @@ func (r *runner) emptied(d *database, most time.Duration) bool {
 	return true
 }
 
-// evict ends the other sessions that are in a database. None of them can close
-// meanwhile: its number may be that of another session a moment later.
+// evict ends the other sessions that are in a database. None of them can close meanwhile: otherwise
+// a new session could reuse its ID and be killed instead.
 func (e *Engine) evict(d *database, but *Session) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -96,7 +96,7 @@ func (e *Engine) evict(d *database, but *Session) {
 	}
 }
 
-// inside are the numbers of the other sessions that are in a database.
+// inside returns the IDs of the other sessions that are in a database.
 func (e *Engine) inside(d *database, but *Session) (spids []int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

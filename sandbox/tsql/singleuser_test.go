@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// A session that is ended for SINGLE_USER cannot close before that, when a new
-// one may get its number and be ended in its place.
+// A session that SINGLE_USER evicts cannot close before it is killed. Otherwise a new session could
+// reuse its ID and be killed instead.
 func TestEvictedSessionsKeepTheirNumber(t *testing.T) {
 	e := testEngine(t)
 	mine, other := testSession(t, e, 51), testSession(t, e, 52)

@@ -5,9 +5,8 @@ import (
 	"slices"
 )
 
-// State is a part of a session's state as session recovery tells it
-// (MS-TDS 2.2.7.21). The numbers and layouts of those that can be recovered are
-// SQL Server's, as far as drivers know them.
+// State is a part of a session's state as session recovery reports it (MS-TDS 2.2.7.21). The
+// numbers and layouts of those that can be recovered are SQL Server's, as far as drivers know them.
 type State struct {
 	ID          byte
 	Value       []byte
@@ -21,7 +20,7 @@ const (
 	stateDeadlock  = 4
 	stateTimeout   = 5
 	stateIsolation = 7
-	stateBound     = 8 // what a new login could not be given
+	stateBound     = 8 // state that cannot be restored on a new connection
 	stateTextSize  = 9
 	stateContext   = 11
 )
@@ -32,9 +31,8 @@ var stateFlags = map[string]uint32{
 	"ANSI_NULLS": 0x4000000, "ANSI_WARNINGS": 0x10000000,
 }
 
-// States returns the session's state in parts, in the order of their numbers.
-// Handles of prepared statements are not told of, as drivers forget theirs with
-// the connection.
+// States returns the session's state in parts, in the order of their numbers. Handles of prepared
+// statements are not reported, as drivers forget theirs with the connection.
 func (s *Session) States() []State {
 	le := binary.LittleEndian
 	o := &s.opts
@@ -79,7 +77,7 @@ func (s *Session) States() []State {
 
 var dateOrders = []string{"mdy", "dmy", "ymd", "ydm", "myd", "dym"}
 
-// any reports whether a session holds a lock of its own.
+// any reports whether a session holds a session-owned lock.
 func (l *appLocks) any(s *Session) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -17,7 +17,7 @@ import (
 type store struct {
 	c     driver.Conn
 	stmts map[string]driver.Stmt
-	// running are those of stmts in the middle of which a function's body may run others.
+	// running marks the stmts in progress, during which a function's body may run others.
 	running map[string]bool
 }
 
@@ -44,7 +44,7 @@ func (st *store) close() error {
 	return st.c.Close()
 }
 
-// forget drops all prepared statements that do not run.
+// forget drops all prepared statements that are not running.
 func (st *store) forget() {
 	for k, p := range st.stmts {
 		if st.running[k] {
@@ -55,7 +55,7 @@ func (st *store) forget() {
 	}
 }
 
-// prepare returns a statement and what to call when it has run.
+// prepare returns a statement and a function to call when it has run.
 func (st *store) prepare(sql string) (driver.Stmt, func(), error) {
 	if st.running[sql] { // a function calls itself
 		p, err := st.c.Prepare(sql)

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// keyStmt opens or closes symmetric keys. Every name is that of a key.
+// keyStmt opens or closes symmetric keys. Any key name is accepted.
 type keyStmt struct {
 	stmtPos
 	name string // "" for all

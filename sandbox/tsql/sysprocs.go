@@ -24,7 +24,7 @@ func builtinProcs() map[string]builtinProc {
 	return procs
 }
 
-// want checks the number of arguments and fills in missing ones with NULL.
+// want arranges n arguments by name or position, and fills in missing ones with NULL.
 func want(args []procArg, n int, names ...string) []procArg {
 	out := make([]procArg, n)
 	for i, a := range args {

@@ -203,7 +203,7 @@ func cursorChange(r *runner, args []procArg) (int64, error) {
 	op, row := intArg(args, 1), int(intArg(args, 2))
 	if op&(cursorUpdate|cursorDelete|cursorInsert) == 0 {
 		if op&cursorRefresh == 0 {
-			return 0, nil // positions and locks
+			return 0, nil // positioning and locking have no effect
 		}
 		if row > c.fetched || row < 0 {
 			return 0, errOutsideBuffer()

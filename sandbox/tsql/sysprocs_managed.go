@@ -2,7 +2,7 @@ package tsql
 
 import "strings"
 
-// The procedures that .NET's driver asks for what it needs to know.
+// The metadata procedures that the .NET driver calls.
 
 func managedProcs() map[string]builtinProc {
 	return map[string]builtinProc{

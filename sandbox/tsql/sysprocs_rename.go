@@ -39,8 +39,8 @@ func rename(r *runner, args []procArg) (int64, error) {
 	return 0, nil
 }
 
-// renamedObject is a copy of o in which it or, if named, a part of it has
-// another name; nil if there is no such thing.
+// renamedObject returns a copy of o with a new name for o or, if part is given, for that column or
+// index. It returns nil if that is not possible.
 func renamedObject(o any, kind, part, to string) (renamed any, schema string) {
 	switch x := o.(type) {
 	case *table:

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// odbcReturn is what stands before CALL where the application wants the return
-// status; that comes in a token of its own, not in a parameter.
+// odbcReturn matches the prefix of CALL with which the application requests the return status; that
+// comes in a token of its own, not in a parameter.
 var odbcReturn = regexp.MustCompile(`^\s*\{\s*\?\s*=\s*`)
 
 // prepExecRPC is sp_prepexecrpc @handle OUT, N'p', values..., with which ODBC calls
@@ -36,7 +36,7 @@ func prepExecRPC(r *runner, args []procArg) (int64, error) {
 	return r.callText(call, args[2:])
 }
 
-// parseCall parses {call p(?, 1)}; a marker becomes the variable @n of its place.
+// parseCall parses {call p(?, 1)}; a marker becomes the variable @n for position n.
 func parseCall(text string) (*execStmt, error) {
 	text = odbcReturn.ReplaceAllString(text, "{")
 	if !strings.HasPrefix(strings.TrimSpace(text), "{") {

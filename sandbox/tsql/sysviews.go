@@ -14,9 +14,8 @@ type sysRows struct {
 	more *series
 }
 
-// series has SQLite make rows that are there to be many. After each row of which
-// where is true comes another that differs in the columns at these places; c1 is
-// the first column.
+// series makes SQLite generate filler rows. Each row for which where is true is followed by
+// another, in which next replaces the columns at the given positions; c1 is the first column.
 type series struct {
 	where string
 	next  map[int]string
@@ -29,8 +28,8 @@ func (v sysRows) with(more series) sysRows {
 
 func (v sysRows) scols() []scol { return v.cols }
 
-// define makes a view of a list of columns as colList has them. Rows may lack the
-// last ones: these are what stands behind =, false if they are bits, or NULL.
+// define creates a view from columns in colList's format. Rows may omit trailing columns, which
+// default to the value after =, to false for bits, and otherwise to NULL.
 func define(cols string, rows func(s *Session) [][]Value) sysRows {
 	var more []Value
 	specs := strings.Fields(cols)
@@ -65,8 +64,8 @@ const columnCols = "object_id:i name:n column_id:i system_type_id:t user_type_id
 	"is_ansi_padded:b rule_object_id:i=0 xml_collection_id:i=0 generated_always_type:t=0 graph_type:i column_encryption_key_id:i encryption_algorithm_name:n " +
 	"is_rowguidcol:b is_sparse:b is_column_set:b is_filestream:b is_xml_document:b is_hidden:b is_masked:b is_replicated:b is_dropped_ledger_column:b"
 
-// sys.all_objects and sys.all_columns have as many rows as queries that take
-// numbers from them count on: 2000 and 4000 that stand for the server's own.
+// Queries use sys.all_objects and sys.all_columns as number tables, so these views have 2000 and
+// 4000 filler rows in place of system objects.
 var (
 	ownObjects = series{"c2 BETWEEN -2098 AND -100", map[int]string{1: "'sysobject_'||(-c2-99)", 2: "c2-1"}}
 	ownColumns = series{"c1 BETWEEN -1099 AND -100 AND (c1>-1099 OR c3<4)", map[int]string{1: "c1-(c3=4)", 2: "'column_'||(c3%4+1)", 3: "c3%4+1"}}

@@ -9,8 +9,8 @@ import (
 //go:embed library/columns.txt
 var moreColumns string
 
-// widen gives the views the columns of library/columns.txt, and makes those that
-// only stand there.
+// widen adds the columns in library/columns.txt to the views, and creates the views that are listed
+// only there.
 func widen(views map[string]sysRows) {
 	for _, line := range strings.Split(moreColumns, "\n") {
 		name, cols, ok := strings.Cut(line, " ")
@@ -39,7 +39,7 @@ func widen(views map[string]sysRows) {
 	}
 }
 
-// detailViews are views that tools and tips read beside the great ones.
+// detailViews are the less common views that tools and published scripts read.
 func detailViews() map[string]sysRows {
 	return map[string]sysRows{
 		"sys.trigger_events": define("object_id:i type:i type_desc:n is_first:b is_last:b event_group_type:i event_group_type_desc:n is_trigger_event:b=1", func(s *Session) (rows [][]Value) {
@@ -69,7 +69,7 @@ func detailViews() map[string]sysRows {
 			slices.SortFunc(rows, func(a, b []Value) int { return int(num(a[0]) - num(b[0])) })
 			return rows
 		}),
-		// People take their numbers from those of type P.
+		// Queries use the rows of type P as a number table.
 		"sys.spt_values": define("name:n number:i type:c low:i high:i status:i=0", func(*Session) [][]Value {
 			return [][]Value{{nil, int64(1), "E", int64(8192), nil}, {nil, int64(0), "P", int64(1), int64(1)}}
 		}).with(series{"c3='P' AND c2<2047", map[int]string{2: "c2+1", 4: "(c2+1)/8+1", 5: "1<<((c2+1)%8)"}}),

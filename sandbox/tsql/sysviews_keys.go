@@ -8,7 +8,7 @@ import (
 // Object ids of constraints follow from that of their table.
 const (
 	constraintIDs = 1000
-	foreignFrom   = 500 // within these, after keys
+	foreignFrom   = 500 // offset within a table's range, after its keys
 	checksFrom    = 750
 )
 
@@ -66,7 +66,7 @@ func keyViews() map[string]sysRows {
 		"sys.check_constraints": define(objectCols+"parent_column_id:i definition:m is_disabled:b is_not_trusted:b", func(s *Session) (rows [][]Value) {
 			s.eachTable(func(t *table) {
 				for i, c := range t.checks {
-					col, _ := t.col(c.col) // -1 of the table's own
+					col, _ := t.col(c.col) // -1 for a table-level constraint
 					rows = append(rows, append(s.constraintRow(t, c.name, checksFrom+i, "C ", "CHECK_CONSTRAINT"), int64(col+1), c.text, c.disabled, c.untrusted))
 				}
 			})
@@ -178,7 +178,7 @@ func (s *Session) eachTable(f func(t *table)) {
 	}
 }
 
-// constraintRow begins the row of a constraint with what all objects have.
+// constraintRow begins the row of a constraint with the columns common to all objects.
 func (s *Session) constraintRow(t *table, name string, number int, kind, text string) []Value {
 	return []Value{name, t.id*constraintIDs + int64(number), s.schemaID(t.db, t.schema), kind, text, t.created, t.modified, false, t.id}
 }
@@ -250,7 +250,7 @@ func schemaRoutines(s *Session) (rows [][]Value) {
 func spFKeys(r *runner, args []procArg) (int64, error) {
 	a := want(args, 6, "@pktable_name", "@pktable_owner", "@pktable_qualifier", "@fktable_name", "@fktable_owner", "@fktable_qualifier")
 	is := func(v Value, name string) bool { return v == nil || str(v) == "" || strings.EqualFold(str(v), name) }
-	rule := func(action string) int64 { // those of ODBC
+	rule := func(action string) int64 { // ODBC's codes
 		return map[string]int64{"CASCADE": 0, "SET NULL": 2, "SET DEFAULT": 4}[action]
 	}
 	var rows [][]Value

@@ -124,7 +124,7 @@ func (s *Session) eachPartition(f func(t *table, index, rows int64)) {
 	})
 }
 
-// countRows is the number of rows of a table, 0 if that cannot be told.
+// countRows is the number of rows of a table, 0 if it is unknown.
 func (s *Session) countRows(t *table) int64 {
 	st, err := s.open()
 	if err != nil {

@@ -41,7 +41,7 @@ func sessionViews() map[string]sysRows {
 			}
 			return rows
 		}),
-		// Of its locks a session shows only the one on its database.
+		// Only a session's database lock is listed.
 		"sys.dm_tran_locks": define("request_session_id:i resource_database_id:i resource_type:n=DATABASE resource_subtype:n= resource_description:n= resource_associated_entity_id:l=0 request_mode:n=S request_type:n=LOCK request_status:n=GRANT request_owner_type:n=SHARED_TRANSACTION_WORKSPACE request_owner_id:l=0", func(s *Session) (rows [][]Value) {
 			for _, i := range s.eng.sessionInfos() {
 				rows = append(rows, []Value{int64(i.ID), s.eng.databaseID(i.Database)})

@@ -2,9 +2,8 @@ package tsql
 
 import "strings"
 
-// toolViews are the system views that Management Studio, Azure Data Studio and
-// DBeaver read when they connect and open a table. What this server does not have
-// is empty.
+// toolViews are the system views that Management Studio, Azure Data Studio and DBeaver read when
+// they connect and open a table. Views of unsupported features are empty.
 func toolViews() map[string]sysRows {
 	const parameters = "object_id:i name:n parameter_id:i system_type_id:t user_type_id:i max_length:s precision:t scale:t is_output:b has_default_value:b default_value:m is_readonly:b is_cursor_ref:b"
 	const objects = "name:n object_id:i schema_id:i type:c type_desc:n create_date:d modify_date:d is_ms_shipped:b parent_object_id:i"
@@ -54,8 +53,8 @@ func toolViews() map[string]sysRows {
 	}
 }
 
-// parameterRows are the parameters of procedures and functions; what a function
-// returns is the one of number 0.
+// parameterRows are the parameters of procedures and functions; a function's return value is
+// parameter 0.
 func parameterRows(s *Session) (rows [][]Value) {
 	add := func(id int64, name string, at int, t typ, output, preset bool) {
 		st := sysTypeOf(t)
@@ -80,8 +79,8 @@ func parameterRows(s *Session) (rows [][]Value) {
 	return rows
 }
 
-// propertyFuncs tell of objects what tools ask; most of it is that they are
-// nothing special.
+// propertyFuncs adds the object property functions that tools call. Most properties have a fixed
+// default value.
 func propertyFuncs(m map[string]scalarFunc) {
 	none := map[string]Value{
 		"isfulltextindexed": int64(0), "statisticalsemantics": int64(0), "isdeterministic": int64(0), "isprecise": int64(0), "isschemabound": int64(0), "isencrypted": int64(0), "ismsshipped": int64(0),

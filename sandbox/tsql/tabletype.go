@@ -14,8 +14,8 @@ type tableType struct {
 	created      time.Time
 }
 
-// typeKey is the name of a type among the objects of a schema, whose names are
-// apart from those of types.
+// typeKey returns a type's key among a schema's objects. Types and objects have separate
+// namespaces.
 func typeKey(name string) string { return "type " + name }
 
 type createTypeStmt struct {
@@ -48,8 +48,8 @@ func (p *parser) noteTable(name string) {
 	p.tables[name] = true
 }
 
-// typeOrTable parses the type of a parameter or variable: one of values, or the
-// name of a table type.
+// typeOrTable parses the type of a parameter or variable: a scalar type, or the name of a table
+// type.
 func (p *parser) typeOrTable() (t typ, table *tableName, err error) {
 	start := p.i
 	if t, err = p.dataType(1); numberOf(err) != 2715 {

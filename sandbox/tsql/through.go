@@ -2,16 +2,15 @@ package tsql
 
 import "strings"
 
-// A statement can change rows through a view, or through a common table expression,
-// that shows those of one table. It then changes the table, joined to the query by
-// the rows' own numbers.
+// A statement can change rows through a view, or through a common table expression, that selects
+// from one table. It then changes the table, joined to the query by rowid.
 
 const (
-	rowColumn = "\x00row"  // the number of a row of a table, which no statement can name
-	baseAlias = "\x00base" // the table that is changed, which only qualified names mean
+	rowColumn = "\x00row"  // a table's rowid, which no statement can name
+	baseAlias = "\x00base" // the table that is changed, which only qualified names refer to
 )
 
-// shown is the query behind a name that a statement changes rows through.
+// shown is the query of a view or CTE through which a statement changes rows.
 type shown struct {
 	name  string
 	cols  []string // of WITH name (cols) or CREATE VIEW name (cols)
@@ -19,7 +18,7 @@ type shown struct {
 	table tableName
 }
 
-// behind finds the query of one table behind a name; nil if that is a table itself.
+// behind returns the single-table query of a view or CTE, or nil if n names a table.
 func (r *runner) behind(ctes []cte, n tableName, verb string) (*shown, error) {
 	s := &shown{name: n.name}
 	for _, c := range ctes {
@@ -30,7 +29,7 @@ func (r *runner) behind(ctes []cte, n tableName, verb string) (*shown, error) {
 	if s.sel == nil {
 		_, v, err := r.s.lookup(r.f, n)
 		if err != nil || v == nil || r.instead(r.s.viewTable(v), verb) != nil {
-			return nil, nil // the statement finds out
+			return nil, nil // the calling statement handles these cases
 		}
 		s.cols, s.sel = v.colNames, v.sel
 	}
@@ -76,8 +75,8 @@ func (s *shown) column(r *runner, name string) (string, error) {
 	return "", errNoColumn(name)
 }
 
-// columns are pairs: the name that the query gives a column, and that of the table,
-// which what is computed has not.
+// columns returns each column's name in the query and in the table. A computed value has no name in
+// the table.
 func (s *shown) columns(r *runner) (list [][2]string, err error) {
 	t, _, err := r.s.lookup(r.f, s.table)
 	if err != nil {

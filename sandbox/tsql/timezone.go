@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// windowsZones are the time zones that sys.time_zone_info has, and what the rest
-// of the world calls them.
+// windowsZones maps the time zones of sys.time_zone_info to their IANA names.
 var windowsZones = map[string]string{
 	"Hawaiian Standard Time": "Pacific/Honolulu", "Alaskan Standard Time": "America/Anchorage", "Pacific Standard Time": "America/Los_Angeles",
 	"US Mountain Standard Time": "America/Phoenix", "Mountain Standard Time": "America/Denver", "Central Standard Time": "America/Chicago",
@@ -28,7 +27,7 @@ func timeZone(name string) (*time.Location, error) {
 	for windows, other := range windowsZones {
 		if strings.EqualFold(windows, name) {
 			z, err := time.LoadLocation(other)
-			if err != nil { // the machine has no zones
+			if err != nil { // the machine has no time zone database
 				return nil, errUnsupported("the time zone " + windows)
 			}
 			return z, nil
@@ -47,8 +46,8 @@ func zone(s string) (*time.Location, error) {
 	return time.FixedZone("", off), nil
 }
 
-// bindAtTimeZone binds AT TIME ZONE: a time with an offset moves to the zone, one
-// without is taken for a time there.
+// bindAtTimeZone binds AT TIME ZONE: a time with an offset is converted to the zone, and one
+// without is interpreted as local time there.
 func bindAtTimeZone(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 	args, err := c.bindAll(x.args, sc)
 	if err != nil {

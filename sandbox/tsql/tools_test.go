@@ -43,7 +43,7 @@ func TestToolsFindTheirColumns(t *testing.T) {
 	}
 }
 
-// Each query of theirs is answered.
+// Every query of these tools succeeds.
 func TestToolsQueries(t *testing.T) {
 	files, err := filepath.Glob("testdata/tools/[0-9]*.txt")
 	if err != nil || len(files) == 0 {
@@ -59,8 +59,8 @@ func TestToolsQueries(t *testing.T) {
 	}
 }
 
-// Each property that they ask for by name has an answer, or is one that SQL Server
-// leaves NULL on an instance without a name and a database never checked.
+// Each property that these tools request has a value, unless SQL Server leaves it NULL on a default
+// instance or for a database that was never checked.
 func TestToolsFindTheirProperties(t *testing.T) {
 	s := testSession(t, testEngine(t), 51)
 	run(t, s, "CREATE TABLE t (a int CONSTRAINT pk PRIMARY KEY)")

@@ -76,8 +76,8 @@ func (s *Session) beginStore(ctx context.Context, shared bool) error {
 			return err
 		}
 		if s.tran.begun {
-			// Upgrade: the transaction has touched only temporary tables, or
-			// has read under SNAPSHOT and may have lost its chance.
+			// Upgrade: the transaction has touched only temporary tables, or has read under
+			// SNAPSHOT and its snapshot may be outdated.
 			if _, err := st.exec(ctx, "UPDATE main.writer SET n=n"); err != nil {
 				s.unlockWriter()
 				return s.storeError(ctx, err)
@@ -110,7 +110,7 @@ func (s *Session) endStore(commit bool) error {
 	if commit {
 		err := s.store.control("COMMIT")
 		if err != nil {
-			_ = s.store.control("ROLLBACK") // the commit's error is the one to tell
+			_ = s.store.control("ROLLBACK") // the commit's error is the one to report
 		}
 		return err
 	}
@@ -175,7 +175,7 @@ func (s *Session) write(ctx context.Context, shared bool, fn func(st *store) err
 	}
 	if err := fn(st); err != nil {
 		s.revert(mark)
-		_ = st.control("ROLLBACK TO stmt") // err is the one to tell
+		_ = st.control("ROLLBACK TO stmt") // err is the one to report
 		_ = st.control("RELEASE stmt")
 		return err
 	}
@@ -190,7 +190,7 @@ func (s *Session) revert(mark int) {
 	s.tran.undo = s.tran.undo[:mark]
 }
 
-// onRollback registers what undoes a change of the catalogue.
+// onRollback registers a function that undoes a change of the catalogue.
 func (s *Session) onRollback(undo func()) { s.tran.undo = append(s.tran.undo, undo) }
 
 // begin is BEGIN TRANSACTION.
@@ -353,7 +353,7 @@ func (s *Session) dropTemps(level int) {
 		if s.store != nil {
 			err := s.store.control("DROP TABLE IF EXISTS " + t.t.store) // gone already after a rollback
 			if err != nil && len(s.store.running) > 0 && level > 1 {
-				t.level = 1 // a statement reads it still: it goes with the batch
+				t.level = 1 // a statement still reads it, so drop it when the batch ends
 				keep = append(keep, t)
 			}
 		}

@@ -89,7 +89,7 @@ func (r *runner) createTrigger(x *createTriggerStmt) error {
 	})
 }
 
-// triggers are those of a table, in the order of their making.
+// triggers returns a table's triggers in creation order.
 func (c *catalog) triggers(t *table) (all []*trigger) {
 	if t.session {
 		return nil

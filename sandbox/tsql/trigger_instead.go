@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// A trigger INSTEAD OF a statement gets the rows that the statement would have
-// changed, and nothing else happens. Only views need one to be changed at all.
+// An INSTEAD OF trigger gets the rows that the statement would have changed, and nothing else
+// happens. Only views need one to be changed at all.
 
 // instead is the trigger that runs in place of verb on t; nil if there is none, or
 // if it is this trigger that changes t.
@@ -52,8 +52,8 @@ func (r *runner) changeable(n tableName, verb string) (*table, error) {
 	return r.target(n)
 }
 
-// insertInstead computes the rows of an INSERT for a trigger. Identity columns and
-// keys have no part in it.
+// insertInstead computes the rows of an INSERT for a trigger. Identity columns and keys are not
+// applied.
 func (r *runner) insertInstead(g *trigger, t *table, x *insertStmt) error {
 	plain := t.clone()
 	for i, c := range t.cols {

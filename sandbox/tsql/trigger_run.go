@@ -12,7 +12,7 @@ type changedRows struct {
 	set           []int // columns that an UPDATE set
 }
 
-// watch collects what a statement changes if a trigger wants to know.
+// watch collects what a statement changes if a trigger needs the rows.
 func (r *runner) watch(t *table, verb string) *changedRows {
 	for _, g := range r.s.eng.cat.triggers(t) {
 		if g.after(verb) {
@@ -55,7 +55,7 @@ func (r *runner) withTriggers(t *table, statement func() error) error {
 	return err
 }
 
-// unannounced keeps it from the client that a transaction begins and ends.
+// unannounced hides the start and end of a transaction from the client.
 type unannounced struct{ Sink }
 
 func (unannounced) EnvChange(EnvChange) {}
@@ -106,8 +106,8 @@ func (r *runner) runTrigger(g *trigger, t *table, verb string, rows *changedRows
 	return err
 }
 
-// changedTable makes the table inserted or deleted of a trigger, which ends
-// with it.
+// changedTable creates a trigger's inserted or deleted table, which is dropped when the trigger
+// ends.
 func (r *runner) changedTable(t *table, name string, rows [][]Value) (*table, error) {
 	id := r.s.eng.cat.newID()
 	p := &table{id: id, db: r.s.eng.tempdb, schema: "dbo", name: name, store: storeName(id, true), session: true, readOnly: true}
@@ -136,8 +136,7 @@ type firing struct {
 	rows *changedRows
 }
 
-// bindUpdated binds UPDATE(column), which tells in a trigger whether the
-// statement has set it.
+// bindUpdated binds UPDATE(column), which reports in a trigger whether the statement has set it.
 func bindUpdated(c *compiler, x *funcExpr, _ *scope) (*bexpr, error) {
 	if err := argCount(x, 1, 1); err != nil {
 		return nil, err

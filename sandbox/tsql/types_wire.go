@@ -9,8 +9,8 @@ import (
 // collation is SQL_Latin1_General_CP1_CI_AS as in TYPE_INFO.
 var collation = [5]byte{0x09, 0x04, 0xD0, 0x00, 0x34}
 
-// info is t as TYPE_INFO, in the nullable variant: that of a column that is not
-// nullable is the server's to choose.
+// info is t as TYPE_INFO, in the nullable variant. The TDS server chooses the variant for a NOT
+// NULL column.
 func (t typ) info() tds.TypeInfo {
 	n := t.maxLength()
 	if t.isMax() {
@@ -37,7 +37,7 @@ func (t typ) info() tds.TypeInfo {
 		return tds.TypeInfo{ID: tds.TypeDateTime2N, Size: n, Scale: t.scale}
 	case kDateTimeOffset:
 		return tds.TypeInfo{ID: tds.TypeDateTimeOffset, Size: n, Scale: t.scale}
-	case kDecimal: // the server always tells the width of the largest precision
+	case kDecimal: // the server always reports the width of the largest precision
 		return tds.TypeInfo{ID: tds.TypeDecimalN, Size: tds.DecimalSize(38), Precision: t.prec, Scale: t.scale}
 	case kNumeric:
 		return tds.TypeInfo{ID: tds.TypeNumericN, Size: tds.DecimalSize(38), Precision: t.prec, Scale: t.scale}

@@ -13,9 +13,9 @@ type methodExpr struct {
 	t    typ
 }
 
-var xmlMethods = []string{"value", "exist", "query", "nodes", "modify"} // in small letters only
+var xmlMethods = []string{"value", "exist", "query", "nodes", "modify"} // lower case only
 
-// startsMethod reports that a method of an xml follows, behind its point.
+// startsMethod reports whether a dot and an xml method follow.
 func (p *parser) startsMethod(ahead int) bool {
 	return p.peek(ahead).text == "." && p.isMethod(ahead+1)
 }
@@ -113,7 +113,7 @@ func nodesOf(text string, node bool, path xmlPath) ([]*xmlNode, error) {
 	return path.find(root)
 }
 
-// nodesTable parses x.nodes(path) AS t(c) behind the x.
+// nodesTable parses x.nodes(path) AS t(c) after the x.
 func (p *parser) nodesTable(of expr) (tableRef, error) {
 	p.advance()
 	p.advance()

@@ -71,7 +71,7 @@ func xmlName(n xml.Name) string {
 	return n.Local
 }
 
-// text is the value of a node: all that is written in it.
+// text is the value of a node: all the text that it contains.
 func (n *xmlNode) text() string {
 	if n.kind != xmlElement {
 		return n.value

@@ -8,15 +8,15 @@ import (
 	"github.com/antchfx/xpath"
 )
 
-// xmlPath is what the methods of xml take. XQuery that is only a path, as most of it
-// is, is XPath.
+// xmlPath is the argument of an xml method. Most XQuery is only a path, which is evaluated as
+// XPath.
 type xmlPath struct {
 	*xpath.Expr
 	text string
 }
 
 func parsePath(text string) (xmlPath, error) {
-	e, err := xpath.Compile("(" + text + ")") // it would not mind what follows a path
+	e, err := xpath.Compile("(" + text + ")") // the library would otherwise ignore trailing text
 	if err != nil {
 		return xmlPath{}, errUnsupported("the XQuery '" + text + "'")
 	}
@@ -26,7 +26,7 @@ func parsePath(text string) (xmlPath, error) {
 // find evaluates the path from n: to nodes, or to one value, which is a text then.
 func (x xmlPath) find(n *xmlNode) (nodes []*xmlNode, err error) {
 	defer func() {
-		if recover() != nil { // the library's way to refuse an argument
+		if recover() != nil { // the library panics on an invalid argument
 			nodes, err = nil, errUnsupported("the XQuery '"+x.text+"'")
 		}
 	}()
@@ -45,8 +45,8 @@ func (x xmlPath) find(n *xmlNode) (nodes []*xmlNode, err error) {
 	return nodes, nil
 }
 
-// single reports whether the path can lead to one node at most, as value() wants it: it
-// is a function's value, or each step, or the whole in parentheses, is numbered.
+// single reports whether the path selects at most one node, as value() requires: it is a function
+// call, or each step or the whole parenthesized path has an [n] predicate.
 func (x xmlPath) single() bool {
 	inner, numbered := cutNumber(x.text)
 	if numbered && strings.HasSuffix(inner, ")") {

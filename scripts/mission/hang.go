@@ -10,7 +10,7 @@ import (
 type hang struct {
 	database string
 	released chan struct{}
-	queries  atomic.Int64 // that were blocked
+	queries  atomic.Int64 // number of blocked queries
 }
 
 // newHang chooses the database of the first write, so that a node needs its catalog from the start.

@@ -58,7 +58,7 @@ type outcomes struct {
 	errors  map[string]int // by kind
 
 	hang    *hang
-	excused *outcomes // has those of the hang's tenant, whose calls may fail
+	excused *outcomes // outcomes of the hanging tenant, whose calls may fail
 }
 
 // of returns where a tenant's outcomes are recorded.

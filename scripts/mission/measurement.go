@@ -41,7 +41,7 @@ type measurement struct {
 	variant
 	out          *outcomes
 	first, last  counters  // at the ends of the measured period
-	queueLengths []float64 // during it, with --queue
+	queueLengths []float64 // during that period, with --queue
 
 	peak, held, notReset int
 	hungQueries          int

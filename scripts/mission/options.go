@@ -12,7 +12,7 @@ import (
 )
 
 type options struct {
-	args                 []string // that they were parsed from
+	args                 []string // the original command line
 	sluice, nodeFlags    string
 	only                 string
 	tenants, connections int

@@ -84,7 +84,7 @@ func runBatches(ctx context.Context, e *tsql.Engine, database string, batches []
 // observations are what the server has seen of requests.
 type observations struct {
 	requests    int         // of tenants, apart from begin and commit
-	nodeQueries int         // that no tenant sent
+	nodeQueries int         // queries that no tenant sent
 	notReset    int         // requests on a connection that another tenant used last
 	autocommits int         // updates outside a transaction
 	committed   map[int]int // updates, by tenant

@@ -21,7 +21,7 @@ type workload struct {
 	layout layout
 }
 
-// A layout determines what each tenant has of its own.
+// A layout determines which resources are separate for each tenant.
 type layout struct {
 	ownSchema   bool
 	executeOnly bool // the tenants' login cannot read definitions; the bucket's login can

@@ -20,8 +20,8 @@ type entry struct {
 	at     time.Time
 }
 
-// journal has the latest change of each database, in order. A reader needs only the number of the
-// last change that it has got, so repeated changes and slow readers take no memory.
+// journal holds the latest change of each database, in order. A reader needs only the number of the
+// last change that it has received, so repeated changes and slow readers take no memory.
 type journal struct {
 	entries   list.List // of entry, oldest first
 	index     map[place]*list.Element
@@ -58,7 +58,7 @@ func (j *journal) positionAt(t time.Time) uint64 {
 	return 0
 }
 
-// after returns the next message for a reader, and its position once it has got that.
+// after returns a reader's next message, and the reader's position after receiving it.
 func (j *journal) after(position uint64) (m message, next uint64) {
 	if position < j.dropped {
 		return message{All: true}, j.last

@@ -19,7 +19,7 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// Topic is that of the calls. A message only makes its receiver check its cache, and has no reply.
+// Topic identifies the calls. A message only makes its receiver check its cache, and has no reply.
 const Topic = "code.v1"
 
 // Any stands for all buckets, or all databases of a bucket.
@@ -37,7 +37,7 @@ const (
 	maxBackoff = 2 * time.Second
 	// warnAfter is the number of failures in a row that is logged.
 	warnAfter = 5
-	// catchUp is how far back the changes go that a newly seen process gets.
+	// catchUp is the maximum age of the changes that are sent to a newly seen process.
 	catchUp = 30 * time.Second
 	// rememberFor is how long the position of a process is kept after it was last seen.
 	rememberFor = time.Hour
@@ -70,16 +70,16 @@ type Relay struct {
 	mu                   sync.Mutex
 	forPeers, forSibling journal
 	receivers            map[limits.Process]*receiver
-	concluded            chan struct{} // closed and replaced whenever a message has ended
+	concluded            chan struct{} // closed and replaced whenever a message completes or fails
 }
 
 // receiver is another process. Relay.mu guards it.
 type receiver struct {
 	position uint64 // in its journal
 	seen     time.Time
-	busy     bool      // a message is on its way, or the pause after one
-	failures int       // in a row
-	sentAt   time.Time // of the message that is on its way; zero: there is none
+	busy     bool      // a message is in flight, or the pause after it has not ended
+	failures int       // consecutive
+	sentAt   time.Time // of the message in flight; zero if there is none
 	lagging  bool      // it has not accepted the last message
 }
 
@@ -93,8 +93,8 @@ func (r *Relay) Announce(bucket, database string) {
 	r.record(bucket, database, &r.forPeers, &r.forSibling)
 }
 
-// AwaitDelivery returns when the other nodes have got the changes that were announced until now, or
-// after deliveryWait. It does not wait for one that has failed, or has been silent for that long.
+// AwaitDelivery returns when the other nodes have received all changes announced so far, or after
+// deliveryWait. It does not wait for a node that has failed, or has been silent for that long.
 func (r *Relay) AwaitDelivery() {
 	others, _ := r.network.Peers()
 	if len(others) == 0 {

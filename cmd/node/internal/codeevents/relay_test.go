@@ -31,7 +31,7 @@ type process struct {
 	others  []limits.Process
 	sibling limits.Process
 
-	refusal error // with which it answers calls; ErrNoAnswer: it hangs
+	refusal error // returned for every call; ErrNoAnswer makes calls hang
 	calls   int
 	got     []string
 }

@@ -256,7 +256,7 @@ func firstColumn(r tdstest.Response, v tds.Version) (rows []string, err error) {
 			}
 			n := int(b[1]) | int(b[2])<<8
 			rows, b = append(rows, tds.DecodeUTF16(b[3:3+n])), b[3+n+4*(len(columns)-1):]
-		case tds.TokenReturnValue: // the rows are over
+		case tds.TokenReturnValue: // no more rows follow
 			return rows, nil
 		default:
 			_, _, b, err = tds.NextToken(b, v)

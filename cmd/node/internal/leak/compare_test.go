@@ -10,24 +10,23 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// blanked is a response without what must differ between two servers:
-// descriptors of transactions, handles, and what a client with session recovery
-// is told of its session.
+// blanked is a response without the parts that must differ between two servers: transaction
+// descriptors, handles and session recovery data.
 type blanked struct {
 	b      []byte
-	spans  [][2]int // that were blanked
+	spans  [][2]int // the blanked byte ranges
 	handle bool
 	old    bool // TDS 7.1 does not number output parameters: a handle is the first
-	later  bool // another output parameter of the same call has come
+	later  bool // an output parameter of this call has already been seen
 	news   [2]int
 }
 
-// blank makes one of the bytes of a response, which may break off.
+// blank builds a blanked from a response, which may be truncated.
 func blank(payload []byte, v tds.Version, handle bool) blanked {
 	x := blanked{b: bytes.Clone(payload), handle: handle, old: !v.AtLeast(tds.V72)}
 	w := tds.Walker{Handler: &x}
 	w.Reset(v)
-	_ = w.Walk(x.b) // a response that breaks off is blanked as far as it goes
+	_ = w.Walk(x.b) // a truncated response is blanked up to its end
 	x.b = slices.Delete(x.b, x.news[0], x.news[1])
 	return x
 }
@@ -36,7 +35,7 @@ func blank(payload []byte, v tds.Version, handle bool) blanked {
 func (x *blanked) Token(t tds.Token, body []byte, at int) error {
 	switch {
 	case at < 0:
-	case t == tds.TokenSessionState: // right before the last token: nothing is blanked behind it
+	case t == tds.TokenSessionState: // precedes the last token, so nothing after it is blanked
 		x.news = [2]int{at - 5, at + len(body)}
 	case t == tds.TokenEnvChange && len(body) > 2 && transactional(tds.EnvType(body[0])):
 		for i := 1; i < len(body); i += 1 + int(body[i]) {
@@ -50,7 +49,7 @@ func (x *blanked) Token(t tds.Token, body []byte, at int) error {
 	case t == tds.TokenDoneProc:
 		x.later = false
 	case t == tds.TokenError && external() && !x.old && len(body) > 4:
-		x.clear(at+len(body)-4, 4) // the line: Babelfish names that of an earlier statement
+		x.clear(at+len(body)-4, 4) // the line number: Babelfish reports an earlier statement's
 	}
 	return nil
 }
@@ -91,8 +90,8 @@ func (x *blanked) wasBlanked(i int) bool {
 	return false
 }
 
-// brokenOff reports whether a response ends with an error of the node, or with
-// one that the server sends to a session that it ends.
+// brokenOff reports whether a response ends with an error from the node, or with the error that the
+// server sends when it terminates a session.
 func brokenOff(r *tdstest.Response, a *ask) bool {
 	for _, e := range r.Errors() {
 		if a.unsure && e.Number == int32(refusal.ValueLost) {
@@ -105,11 +104,11 @@ func brokenOff(r *tdstest.Response, a *ask) bool {
 	return bytes.Contains(r.Message.Payload, []byte(killedMidRow))
 }
 
-// killedMidRow is error 596 of class 21 as a killed session says it in the
-// middle of a row, of which it may happen to be taken for the rest.
+// killedMidRow is error 596, severity 21. A killed session can send it in the middle of a row,
+// where it may be mistaken for the rest of the row.
 const killedMidRow = "\x54\x02\x00\x00\x01\x15"
 
-// lossFinder finds where a response is not the server's any more.
+// lossFinder finds where the server's regular response ends.
 type lossFinder struct {
 	version tds.Version
 	at      int
@@ -126,17 +125,17 @@ func (f *lossFinder) Token(t tds.Token, body []byte, at int) error {
 	return nil
 }
 
-// upToLoss cuts off what the node, or a server that dies, has added to an answer.
+// upToLoss removes what the node or a failing server has appended to a response.
 func upToLoss(payload []byte, v tds.Version) []byte {
 	f := lossFinder{v, -1}
 	w := tds.Walker{Handler: &f}
 	w.Reset(v)
-	_ = w.Walk(payload) // it may break off anywhere
+	_ = w.Walk(payload) // it may be truncated anywhere
 	if f.at >= 0 {
 		payload = payload[:f.at]
 	}
 	for _, sign := range []string{
-		"\x01\x02\x03\x04 these are no tokens", // the fault of that name
+		"\x01\x02\x03\x04 these are no tokens", // sent by the GarbageTokens fault
 		killedMidRow,
 	} {
 		if i := bytes.Index(payload, []byte(sign)); i >= 0 {

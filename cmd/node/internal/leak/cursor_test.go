@@ -13,7 +13,7 @@ const (
 	fetchNext      = 2
 )
 
-// cursorOpen opens a server cursor over rows of the client's own.
+// cursorOpen opens a server cursor over the client's own rows.
 func (p *player) cursorOpen() error {
 	params := append(nullParam(tds.ParamByRef), textParam("SELECT id, v FROM app1.dbo."+p.table()+" ORDER BY id")...)
 	params = append(params, intParam(any1[int32](p.r, cursorStatic, cursorForward), tds.ParamByRef)...)
@@ -72,7 +72,7 @@ func (p *player) bulkRows(status tds.Status) error {
 	return err
 }
 
-// bulkGivenUp announces a bulk load that does not come, or is taken back.
+// bulkGivenUp announces a bulk load, and then omits or withdraws its data.
 func (p *player) bulkGivenUp() error {
 	if err := p.batch("INSERT BULK app1.dbo.%s (v int)", p.table()); err != nil {
 		return err

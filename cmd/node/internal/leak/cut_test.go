@@ -14,16 +14,16 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// pause lets a random moment pass, often none.
+// pause waits for a random time, often zero.
 func (p *player) pause() {
 	if n := p.r.IntN(4); n > 0 {
 		testwait.Pause(context.Background(), time.Duration(p.r.IntN(n*n*500))*time.Microsecond)
 	}
 }
 
-// cancel cancels a request at a random moment: while it waits for a backend,
-// is made ready for, runs or is answered. A request that was not cancelled must
-// have the whole answer.
+// cancel cancels a request at a random moment: while it waits for a backend, during backend setup,
+// during execution or during the response. A request that was not cancelled must get its complete
+// response.
 func (p *player) cancel() error {
 	const endless = "WAITFOR DELAY '00:00:30'"
 	text := any1(p.r, endless, endless, "WAITFOR DELAY '00:00:00.003' SELECT 1", "SELECT 1", manyRows(500, p.r.IntN(100)), manyRows(3000, p.r.IntN(100)),
@@ -65,12 +65,12 @@ func (p *player) cancel() error {
 	return p.renewAfterCancel()
 }
 
-// renewAfterCancel starts over where the state is not known: what was cancelled
-// may have run or not, and may have ended a transaction.
+// renewAfterCancel restores a known state: the cancelled request may or may not have run, and may
+// have ended a transaction.
 func (p *player) renewAfterCancel() error { return p.renew() }
 
-// acknowledged reads up to the acknowledgement of an attention. It returns the
-// answer if it came whole.
+// acknowledged reads up to the acknowledgement of an attention. It returns the response if it was
+// complete.
 func acknowledged(c *tdstest.Client, must bool) (*tdstest.Response, error) {
 	var whole *tdstest.Response
 	for range 2 {
@@ -96,9 +96,8 @@ func acknowledged(c *tdstest.Client, must bool) (*tdstest.Response, error) {
 	return nil, errors.New("no acknowledgement")
 }
 
-// cutShort reports whether a response ended where an attention met it, maybe
-// behind statements that had failed by themselves: its last DONE has the error
-// flag, but no ERROR of its own.
+// cutShort reports whether an attention interrupted a response, possibly after statements that
+// failed for other reasons: the last DONE has the error flag, but no ERROR of its own.
 func cutShort(r *tdstest.Response) bool {
 	if d, ok := r.Done(); !ok || d.Status&tds.DoneError == 0 {
 		return false
@@ -114,8 +113,7 @@ func cutShort(r *tdstest.Response) bool {
 	return true
 }
 
-// vanish leaves at some point of a login, request or response, and begins a new
-// life.
+// vanish disconnects at a random point of a login, request or response, and starts over.
 func (p *player) vanish() error {
 	c, raw := p.sides[0].client, p.sides[0].heard
 	texts := []string{
@@ -139,7 +137,7 @@ func (p *player) vanish() error {
 		p.pause()
 	case 3: // in the middle of the response
 		if err = c.Batch(text, 0); err == nil && strings.HasPrefix(text, "WITH") {
-			_, _ = raw.Read(make([]byte, 1+p.r.IntN(3000))) // whatever there is
+			_, _ = raw.Read(make([]byte, 1+p.r.IntN(3000))) // any result will do
 		}
 	case 4: // in the middle of a cancellation
 		if err = c.Batch(text, 0); err == nil {
@@ -160,7 +158,7 @@ func (p *player) vanish() error {
 	return p.begin()
 }
 
-// vanishAtLogin leaves in the middle of a login.
+// vanishAtLogin disconnects in the middle of a login.
 func (p *player) vanishAtLogin() {
 	raw, err := net.Dial("tcp", p.sides[0].addr)
 	if err != nil {

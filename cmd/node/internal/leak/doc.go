@@ -1,4 +1,4 @@
-// Package leak has the leak oracle: it compares what clients see through a few
-// backends that they share with what each sees alone. All of it is tests;
-// scripts/leak/README.md describes them and how to run more of them.
+// Package leak contains the leak oracle, which compares the responses that clients get through a
+// few shared backends with those on direct connections. It consists only of tests;
+// scripts/leak/README.md describes them and their longer runs.
 package leak

@@ -28,7 +28,7 @@ func needsEmbedded(t *testing.T, why string) {
 	}
 }
 
-// twoServers uses one running server for the clients that share, and another for clients alone.
+// twoServers uses one running server for pooled connections, and another for direct ones.
 func (x *trial) twoServers(t *testing.T) configs.Bucket {
 	t.Helper()
 	user, password, _ := strings.Cut(*flagLogin, ":")

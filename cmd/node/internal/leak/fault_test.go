@@ -29,7 +29,7 @@ func (x *trial) inject() (stop func()) {
 			if x.seen.Load() < next {
 				continue
 			}
-			// By answers, not by time: a slow machine is to make progress too.
+			// Count responses, not time, so that a slow machine also makes progress.
 			next = x.seen.Load() + r.Int64N(2*x.faults) + 1
 			name := x.fault(r, done)
 			x.mu.Lock()
@@ -41,17 +41,17 @@ func (x *trial) inject() (stop func()) {
 		close(done)
 		wg.Wait()
 		x.behind.ClearFaults()
-		x.behind.KillAll() // those that have a fault for life
+		x.behind.KillAll() // closes the connections that have a permanent fault
 	}
 }
 
-// struckKinds are faults of a connection, for as long as it lives.
+// struckKinds are the faults that last until their connection closes.
 var struckKinds = []sandbox.FaultKind{
 	sandbox.RefuseConnect, sandbox.StallLogin, sandbox.StallResponse, sandbox.CutMidRow, sandbox.LateAnswer, sandbox.Garbage,
 	sandbox.GarbageTokens, sandbox.DieMidRow, sandbox.RejectReset, sandbox.CloseOnReset, sandbox.DropAttention,
 }
 
-// fault does one thing and returns its name.
+// fault injects one random fault and returns its name.
 func (x *trial) fault(r *rand.Rand, done <-chan struct{}) string {
 	switch r.IntN(8) {
 	case 0:
@@ -66,9 +66,9 @@ func (x *trial) fault(r *rand.Rand, done <-chan struct{}) string {
 		Kind: kind, Connections: 1 + r.IntN(2), Bytes: r.IntN(9000), Delay: time.Duration(r.IntN(5000)) * time.Microsecond,
 		Detectable: true,
 	})
-	x.killOne(r) // so that there is a new connection to have it
+	x.killOne(r) // forces a new connection, which gets the fault
 	if kind == sandbox.StallResponse || kind == sandbox.DropAttention {
-		// A stalled client waits for ever.
+		// A stalled client would wait indefinitely.
 		select {
 		case <-done:
 		case <-time.After(200 * time.Millisecond):
@@ -79,5 +79,5 @@ func (x *trial) fault(r *rand.Rand, done <-chan struct{}) string {
 	return kind.String()
 }
 
-// killOne ends one of the sessions that there can be; their ids begin at 51.
+// killOne kills a random session ID in the range of the pool. IDs start at 51.
 func (x *trial) killOne(r *rand.Rand) { x.behind.KillSession(51 + r.IntN(x.backends)) }

@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// start brings up the nodes, the server behind them and those for one client.
+// start starts the nodes, the server behind them and the servers for direct connections.
 func (x *trial) start(t *testing.T) *nodetest.Fleet {
 	x.t = t
 	var b configs.Bucket
@@ -54,7 +54,7 @@ func (x *trial) start(t *testing.T) *nodetest.Fleet {
 	return f
 }
 
-// config is that of a node.
+// config returns a node's configuration.
 func (x *trial) config(f *nodetest.Fleet, name string) *configs.Config {
 	c := f.Config(name)
 	c.Buckets = []configs.Bucket{x.bucket}
@@ -66,7 +66,7 @@ func (x *trial) config(f *nodetest.Fleet, name string) *configs.Config {
 	c.Proxy.Pooling = configs.PoolingTransaction
 	c.Pool.IdentityHold, c.Pool.CleanTimeout = 30*time.Second, 2*time.Second
 	c.Proxy.QueueTimeout, c.Pool.ShareDatabases = patience, x.acrossDatabases
-	names := true // else APP_NAME() may be another client's where backends are few
+	names := true // otherwise APP_NAME() may be another client's in a small pool
 	c.Pool.MatchAppName = &names
 	c.BackendTLS.Mode = configs.BackendTLSOff
 	if x.tenant != nil {
@@ -81,10 +81,10 @@ func (x *trial) config(f *nodetest.Fleet, name string) *configs.Config {
 	return c
 }
 
-// recoveryKey is the secret by which the fleet's clients carry their sessions.
+// recoveryKey is the fleet's key, which lets a client recover its session on any node.
 const recoveryKey = "MDEyMzQ1Njc4OWFiY2RlZg=="
 
-// shared is the address of the server that all share.
+// shared returns the address of the server behind the nodes.
 func (x *trial) shared(b configs.Bucket) string {
 	return net.JoinHostPort(b.Host, strconv.Itoa(b.Port))
 }

@@ -2,7 +2,7 @@ package leak
 
 import "testing"
 
-// Servers tell TDS 7.1 clients of neither resets nor transactions. Here such clients share their
+// Servers report neither resets nor transactions to TDS 7.1 clients. Here such clients share their
 // backends with each other.
 func TestLeakOracleWithTDS71(t *testing.T) {
 	variant(t)

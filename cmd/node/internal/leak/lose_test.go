@@ -8,8 +8,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// newRecovery is what the client keeps for when it loses its connection: some
-// drivers keep nothing.
+// newRecovery returns the client's session recovery state, or nil to imitate a driver without it.
 func (p *player) newRecovery() *tdstest.Recovery {
 	if p.who%4 == 3 || !p.login.Version.AtLeast(tds.V74) {
 		return nil
@@ -17,14 +16,13 @@ func (p *player) newRecovery() *tdstest.Recovery {
 	return &tdstest.Recovery{Java: p.who%4 == 2}
 }
 
-// lose loses the connection through the node while the client is idle, and goes
-// on at whatever node it comes to.
+// lose drops the idle client's connection to the node, and recovers the session on any node.
 func (p *player) lose() error {
 	s, to, reset := &p.sides[0], p.r.IntN(len(p.run.places)), p.r.IntN(2) == 0
 	if s.recovery == nil {
 		return nil
 	}
-	if p.r.IntN(2) == 0 { // so that there is more to go on with
+	if p.r.IntN(2) == 0 { // so that there is more state to recover
 		if err := p.set(); err != nil {
 			return err
 		}
@@ -35,11 +33,11 @@ func (p *player) lose() error {
 	return p.goOn(to)
 }
 
-// goOn does what a driver does that finds its connection closed. Alone nothing
-// has happened meanwhile.
+// goOn recovers the session, as a driver does when it finds its connection closed. The direct
+// connection is unaffected.
 func (p *player) goOn(to int) error {
 	s := &p.sides[0]
-	if s.recovery == nil || !s.recovery.Recoverable() { // its application hears of it, and starts over
+	if s.recovery == nil || !s.recovery.Recoverable() { // the application gets an error and starts over
 		p.run.tied.Add(1)
 		p.run.exceptions.add(exceptNoRecovery)
 		return p.reconnect()
@@ -63,8 +61,8 @@ func (p *player) goOn(to int) error {
 	return p.unknown(old)
 }
 
-// unknown executes a prepared statement of a connection that was lost: its
-// handle must name none now.
+// unknown executes a prepared statement of a connection that was lost: its handle must now be
+// invalid.
 func (p *player) unknown(handle int32) error {
 	if p.sides[0].client.Transaction != 0 {
 		return nil // see stale

@@ -16,8 +16,7 @@ type op struct {
 	do   func(p *player) error
 }
 
-// allOps are what clients do at random. What is there twice is done twice as
-// often.
+// allOps are the steps that clients choose at random. A step listed twice runs twice as often.
 var allOps = slices.Concat(textOps, stateOps, []op{
 	{"look", (*player).look},
 	{"look", (*player).look},
@@ -150,7 +149,7 @@ func text(name string, of func(p *player) string) op {
 	return op{name, func(p *player) error { return p.batch("%s", of(p)) }}
 }
 
-// any1 picks one.
+// any1 returns a random element.
 func any1[T any](r *rand.Rand, all ...T) T { return all[r.IntN(len(all))] }
 
 // opsWithout leaves out the steps with these names.
@@ -165,7 +164,7 @@ func opsWithout(names []string) (ops []op) {
 
 func (p *player) temp() string { return any1(p.r, "#mine", "#other") }
 
-// look asks for all that a session can have left in a backend.
+// look queries all the state that a session can leave on a backend.
 func (p *player) look() error {
 	return p.batch("%s", "SELECT DB_NAME(), @@TRANCOUNT, XACT_STATE(), @@LOCK_TIMEOUT, @@TEXTSIZE, @@DATEFIRST, @@OPTIONS, @@LANGUAGE, CONTEXT_INFO(), "+
 		"SUSER_SNAME(), APP_NAME(), CAST('01/02/2024' AS datetime), CAST(SESSION_CONTEXT(N'k0') AS nvarchar(20)), CAST(SESSION_CONTEXT(N'k1') AS nvarchar(20)), "+
@@ -186,7 +185,7 @@ func (p *player) set() error {
 	))
 }
 
-// tidy lets go of what pins a client to a backend: few may hold one for long.
+// tidy drops the state that pins a client, because only a few clients can stay pinned.
 func (p *player) tidy() error {
 	if err := p.batch("SET IMPLICIT_TRANSACTIONS OFF SET ROWCOUNT 0 IF @@TRANCOUNT > 0 ROLLBACK TRAN"); err != nil {
 		return err
@@ -206,12 +205,12 @@ func (p *player) insertIdentity() error {
 	text := fmt.Sprintf("INSERT app1.dbo.%s (v) VALUES (%d)", p.table(), p.r.IntN(100))
 	both, err := p.ask(ask{what: text, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }})
 	if err != nil || both[0].Err() != nil {
-		return err // without a row, the next batch would ask for one of an earlier batch
+		return err // without a row, the next batch would read an earlier batch's value
 	}
 	return p.batch("SELECT SCOPE_IDENTITY(), @@IDENTITY, IDENT_CURRENT('app1.dbo.%s')", p.table())
 }
 
-// countLast asks for the number of rows of the request before.
+// countLast queries the row count of the previous request.
 func (p *player) countLast() error {
 	text := fmt.Sprintf("SET NOCOUNT OFF "+any1(p.r, "SELECT id FROM app1.dbo.%s", "UPDATE app1.dbo.%s SET v = v + 1 WHERE id < 4", "DELETE app1.dbo.%s WHERE id = 5"), p.table())
 	both, err := p.ask(ask{what: text, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }})
@@ -256,13 +255,13 @@ func (p *player) idleAttention() error {
 	return err
 }
 
-// ignored takes a request back in its own last packet.
+// ignored withdraws a request with the IGNORE bit in its last packet.
 func (p *player) ignored() error {
 	_, err := p.ask(ask{what: "ignored", own: true, send: func(c *tdstest.Client, _ int) error { return c.Batch("SET LOCK_TIMEOUT 13", tds.StatusIgnore) }})
 	return err
 }
 
-// reset is what a driver's pool does when it hands out a connection again.
+// reset resets the session, as a driver's pool does when it reuses a connection.
 func (p *player) reset() error {
 	p.handles, p.cursors = nil, nil
 	long := p.padded("SELECT @@LOCK_TIMEOUT, @@TRANCOUNT, DB_NAME()")
@@ -284,12 +283,12 @@ func (p *player) resetKeepTran() error {
 		return c.Batch(long, tds.StatusResetSkipTran)
 	}})
 	for i := range p.sides {
-		p.sides[i].client.Transaction = before[i] // the client took it for a reset of all
+		p.sides[i].client.Transaction = before[i] // the client assumed a full reset
 	}
 	return err
 }
 
-// reconnect leaves between two requests, and comes again.
+// reconnect disconnects between two requests and connects again.
 func (p *player) reconnect() error {
 	p.note("reconnect")
 	if err := p.connect(); err != nil {
@@ -298,7 +297,7 @@ func (p *player) reconnect() error {
 	return p.look()
 }
 
-// fatal has the server end the connection.
+// fatal makes the server close the connection.
 func (p *player) fatal() error {
 	const text = "RAISERROR('fatal', 20, 1) WITH LOG"
 	if _, err := p.ask(ask{what: text, fatal: true, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }}); err != nil {

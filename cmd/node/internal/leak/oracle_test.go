@@ -39,8 +39,8 @@ type trial struct {
 	clients, backends, steps int
 	statements               int64
 	seed                     uint64
-	faults                   int64    // one after this number of answers, on average; 0 none
-	every                    int64    // a node is replaced after this number of answers; 0: none is
+	faults                   int64    // average number of responses between faults; 0: no faults
+	every                    int64    // number of responses between node replacements; 0: none
 	server                   *url.URL // one running server for both sides; nil if there are two
 	oneWriter                bool     // that server allows only one writing transaction at a time
 
@@ -49,16 +49,16 @@ type trial struct {
 	tenant          *nodetest.Tenant // issues tokens for most clients; nil: all have SQL logins
 
 	t      *testing.T
-	tag    string // ends the names of tables
+	tag    string // suffix of table names
 	users  []account
 	ops    []op
-	places []*place        // of the fleet's nodes
-	bucket configs.Bucket  // of all of them
-	alone  []string        // of the servers that clients have for themselves
-	behind *sandbox.Server // the server that they share; nil if it is external
-	struck atomic.Int64    // lives that a fault has ended
-	lives  atomic.Int64    // lives begun
-	seen   atomic.Int64    // answers compared
+	places []*place        // one per node
+	bucket configs.Bucket  // the same on all nodes
+	alone  []string        // addresses of the servers for direct connections
+	behind *sandbox.Server // the server behind the nodes; nil if it is external
+	struck atomic.Int64    // player restarts caused by a fault
+	lives  atomic.Int64    // player starts, including restarts
+	seen   atomic.Int64    // responses compared
 	failed atomic.Bool     // a difference was found: stop
 	mu     sync.Mutex      // guards the counts below
 	counts map[string]int  // steps done, by name
@@ -67,22 +67,22 @@ type trial struct {
 
 	exceptions counters
 
-	recovered, tied atomic.Int64 // sessions that have outlived their connection, and that could not
+	recovered, tied atomic.Int64 // sessions that were recovered, and that were unrecoverable
 	replaced        int          // nodes
 }
 
-// calm reports whether clients lose connections only where they mean to.
+// calm reports whether clients lose connections only on purpose.
 func (x *trial) calm() bool { return x.faults == 0 && x.every == 0 }
 
 type account struct{ name, password string }
 
-// plays reports whether a step is not left out.
+// plays reports whether a step is enabled.
 func (x *trial) plays(name string) bool {
 	return slices.ContainsFunc(x.ops, func(o op) bool { return o.name == name })
 }
 
-// Clients with random programs see through few shared backends exactly what
-// each would see alone.
+// Clients with random programs get exactly the same responses through a few shared backends as on
+// direct connections.
 func TestLeakOracle(t *testing.T) {
 	x := trial{
 		clients: *flagClients, backends: *flagBackends, steps: *flagSteps, statements: *flagStatements,
@@ -91,7 +91,7 @@ func TestLeakOracle(t *testing.T) {
 	x.run(t)
 }
 
-// Nodes come and go, and clients with session recovery see nothing of it.
+// Clients with session recovery do not notice that nodes are replaced.
 func TestLeakOracleWithRestarts(t *testing.T) {
 	variant(t)
 	x := trial{clients: 10, backends: 3, steps: 100, seed: *flagSeed, every: 300}
@@ -165,7 +165,7 @@ func (x *trial) prepare() {
 	x.ops = opsWithout(strings.Split(*flagSkip, ","))
 }
 
-// report says what was done, and checks the limit.
+// report logs the run's statistics and checks the connection limit.
 func (x *trial) report(t *testing.T, took time.Duration) {
 	t.Helper()
 	t.Logf("%d answers compared in %.1fs (%.0f/s), seed %d, %d clients on %d backends, %d lives",

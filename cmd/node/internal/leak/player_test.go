@@ -15,32 +15,30 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// patience is how long an answer may take.
+// patience is the timeout for a response.
 const patience = 5 * time.Minute
 
-// errStruck means that a fault of the server, or the end of the node, ended a
-// player's connection.
+// errStruck means that a server fault or a node shutdown closed a player's connection.
 var errStruck = errors.New("a fault of the server")
 
-// player is a client with a random program, which it runs through the node and,
-// step by step, alone at a server of the same kind. Every answer is compared
-// as soon as it is there.
+// player is a client with a random program. It runs each step through the node and directly on a
+// server of the same kind, and compares the responses immediately.
 type player struct {
 	run   *trial
 	who   int
 	r     *rand.Rand
-	sides [2]side // through the node, alone
+	sides [2]side // through the node, direct
 	login tds.Login7
-	at    int   // the place of its node
-	node  int32 // which of that place it is
+	at    int   // index of its node's place
+	node  int32 // generation of the node at that place
 
-	life    int        // names the tables: a new life begins when their content is not known
+	life    int        // part of the table names; incremented when their contents become unknown
 	handles [][2]int32 // of prepared statements, on each side
 	cursors [][2]int32 // of open cursors
 	steps   int
 	seen    int64
 	counts  map[string]int
-	recent  []string // what was asked last
+	recent  []string // the latest requests
 }
 
 // side is one of a player's two connections.
@@ -49,10 +47,10 @@ type side struct {
 	encrypted bool
 	client    *tdstest.Client
 	heard     *hearing
-	recovery  *tdstest.Recovery // nil: the client knows of none
+	recovery  *tdstest.Recovery // nil without session recovery
 }
 
-// hearing keeps what came since the last request, for answers that break off.
+// hearing records the bytes received since the last request, to compare truncated responses.
 type hearing struct {
 	net.Conn
 	b []byte
@@ -64,7 +62,7 @@ func (h *hearing) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// payload is the bodies of the packets that came, the last maybe in part.
+// payload returns the bodies of the received packets. The last may be incomplete.
 func (h *hearing) payload() (p []byte) {
 	for b := h.b; len(b) > tds.HeaderSize; {
 		head, err := tds.ParseHeader(b)
@@ -104,7 +102,7 @@ func newPlayer(x *trial, who int) *player {
 		p.login.UserName, p.login.Password, p.login.Features = "", "", []tds.Feature{nodetest.TokenFeature(x.tenant.Issue(g))}
 		p.sides[0].encrypted = true
 	}
-	if x.acrossDatabases && who/2%2 == 1 { // each node has clients of both
+	if x.acrossDatabases && who/2%2 == 1 { // each node has clients of both databases
 		p.login.Database = "app2"
 	}
 	p.at, p.sides[1].addr = who%len(x.places), x.alone[who%len(x.alone)]
@@ -141,7 +139,7 @@ func (p *player) play() error {
 	return nil
 }
 
-// begin begins a new life: new connections, and tables of a new name.
+// begin starts over with new connections and new tables.
 func (p *player) begin() error {
 	for {
 		p.run.lives.Add(1)
@@ -158,13 +156,13 @@ func (p *player) begin() error {
 	}
 }
 
-// renew starts over on the connections that there are, after a request that one
-// side may have run and the other not. Its table is emptied, and an identity
-// value made, for the last one that a session remembers outlives its row.
+// renew starts over on the existing connections, after a request that only one side may have run.
+// It empties the table and generates an identity value, because a session's last identity value
+// outlives its row.
 func (p *player) renew() error {
 	const text = "SET XACT_ABORT OFF SET IMPLICIT_TRANSACTIONS OFF IF @@TRANCOUNT > 0 ROLLBACK TRAN"
-	// First alone: a transaction that is open there only must not wait for a
-	// backend, which may be held by others that wait for the transaction.
+	// Direct side first: a transaction that is open only there must not wait for a backend, whose
+	// holder may be waiting for that transaction.
 	a := ask{what: text, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }}
 	if _, err := p.sides[1].send(&a, 1); err != nil {
 		return fmt.Errorf("%s: alone: %w", text, err)
@@ -178,7 +176,7 @@ func (p *player) renew() error {
 	if err != nil || both[0].Err() == nil {
 		return err
 	}
-	// Babelfish takes only names of the database that it is in there.
+	// Babelfish accepts only names in the current database here.
 	if err := p.batch("USE app1"); err != nil {
 		return err
 	}
@@ -191,7 +189,7 @@ func (p *player) renew() error {
 	return p.batch("INSERT %s (v) VALUES (0)", t)
 }
 
-// furnish makes what a life needs and drops what the last one had.
+// furnish creates the player's objects and drops those of its previous start.
 func (p *player) furnish(old int) error {
 	if old > 0 {
 		if err := p.loose(fmt.Sprintf("DROP TABLE IF EXISTS app1.dbo.%s", p.named("t", old))); err != nil {
@@ -221,7 +219,7 @@ func (p *player) connect() error {
 	return nil
 }
 
-// lost is what a loss of the connection through the node means.
+// lost returns the error for a lost connection to the node.
 func (p *player) lost(what string, err error) error {
 	switch {
 	case p.run.faults > 0:
@@ -249,7 +247,7 @@ func (s *side) connect(login tds.Login7) error {
 		return err
 	}
 	_ = raw.SetDeadline(time.Now().Add(patience))
-	if s.encrypted { // TDS 8.0, whose TLS is below what the client hears
+	if s.encrypted { // TDS 8.0, so that the recorded bytes are already decrypted
 		raw = tls.Client(raw, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"tds/8.0"}})
 	}
 	s.heard = &hearing{Conn: raw}
@@ -266,16 +264,16 @@ func (s *side) connect(login tds.Login7) error {
 type ask struct {
 	what   string
 	send   func(c *tdstest.Client, side int) error
-	handle bool  // a handle comes back, which differs
+	handle bool  // the response contains a handle, which differs between the sides
 	loose  bool  // the answers need not be the same
 	unsure bool  // it reads a value of an earlier batch, for which the node may refuse it
 	reset  bool  // it asks for a reset
 	fatal  bool  // it ends the connection
-	own    bool  // the node answers by itself: only the status of the DONE must be the same
-	number int32 // only the number of the error must be the same, and this
+	own    bool  // the node generates the response: only the status of the DONE must be the same
+	number int32 // only the error number is compared, and must have this value
 }
 
-// send asks one side.
+// send sends a request on one side and reads the response.
 func (s *side) send(a *ask, i int) (tdstest.Response, error) {
 	s.heard.b = s.heard.b[:0]
 	_ = s.heard.SetDeadline(time.Now().Add(patience))
@@ -285,7 +283,7 @@ func (s *side) send(a *ask, i int) (tdstest.Response, error) {
 	return s.client.Read()
 }
 
-// ask asks both sides and compares.
+// ask sends a request on both sides and compares the responses.
 func (p *player) ask(a ask) (both [2]tdstest.Response, err error) {
 	p.note(a.what)
 	p.forgetUnbound(a.what)
@@ -314,8 +312,8 @@ func (p *player) note(what string) {
 	p.recent = append(p.recent, what[:min(len(what), 90)])
 }
 
-// broken handles an answer through the node that broke off or is an error of
-// the node's. Up to there it must be the answer of the twin.
+// broken handles a pooled response that was truncated or ends with an error from the node. Up to
+// that point, it must match the direct response.
 func (p *player) broken(a *ask, cause error) error {
 	lost := p.lost(a.what, cause)
 	if !errors.Is(lost, errStruck) || a.loose || a.number != 0 {
@@ -391,12 +389,12 @@ func (p *player) loose(text string) error {
 	return err
 }
 
-// padded makes a text longer than what a node keeps of a request, now and then.
+// padded occasionally makes SQL text longer than the part of a request that a node buffers.
 func (p *player) padded(text string) string {
 	pad := " /*" + strings.Repeat("0123456789", 3500) + "*/ "
 	switch p.r.IntN(60) {
 	case 0:
-		if strings.Contains(text, "BULK") || strings.Contains(text, "@@ROWCOUNT") { // only found at the beginning
+		if strings.Contains(text, "BULK") || strings.Contains(text, "@@ROWCOUNT") { // detected only at the start of a request
 			return text
 		}
 		return pad + text

@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// sessionEntry is one of what the language's reference says of sessions.
+// sessionEntry is an entry of the T-SQL reference that concerns session state.
 type sessionEntry struct{ entry, sample, undo, observe string }
 
 const sessionTable = "../../../../actors/statement/testdata/sessionstate.txt"
@@ -36,7 +36,7 @@ var sessionEntries = sync.OnceValues(func() (played []sessionEntry, err error) {
 			f[i] = strings.TrimSuffix(strings.TrimSpace(f[i]), "-")
 		}
 		if unplayed[f[0]] == "" {
-			// Objects have other numbers on another server.
+			// Object IDs differ between servers.
 			played = append(played, sessionEntry{f[0], f[2], f[3], objectNumber.ReplaceAllString(f[4], "SIGN($0)")})
 		}
 	}
@@ -45,7 +45,7 @@ var sessionEntries = sync.OnceValues(func() (played []sessionEntry, err error) {
 
 var objectNumber = regexp.MustCompile(`OBJECT_ID\('[^']*'\)`)
 
-// unplayedEntries says of the others why they are not played.
+// unplayedEntries returns the reason why each remaining entry is skipped.
 func unplayedEntries() (map[string]string, error) {
 	marks, err := os.ReadFile("testdata/unplayed.txt")
 	if err != nil {
@@ -63,7 +63,7 @@ func unplayedEntries() (map[string]string, error) {
 	return unplayed, nil
 }
 
-// refer does what an entry of the reference says, looks, and takes it back.
+// refer runs the sample of a reference entry, observes its effect, and undoes it.
 func (p *player) refer() error {
 	entries, err := sessionEntries()
 	if err != nil {
@@ -92,8 +92,8 @@ func (p *player) refer() error {
 	return p.batch("%s", e.observe)
 }
 
-// Every entry of the reference is played, and the embedded server does what it
-// says, or it is told why not.
+// Every reference entry either works as documented on the embedded server, or has a listed reason
+// for being skipped.
 func TestLeakReference(t *testing.T) {
 	needsEmbedded(t, "it tests the embedded server")
 	entries, err := sessionEntries()

@@ -13,12 +13,12 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// place is where one node of the fleet follows another.
+// place is a position in the fleet that successive nodes occupy.
 type place struct {
 	name    string
 	node    *nodetest.Node
-	leaving atomic.Bool  // the node there is about to end: clients go elsewhere
-	nodes   atomic.Int32 // so far
+	leaving atomic.Bool  // the node is about to shut down, so clients connect elsewhere
+	nodes   atomic.Int32 // number started so far
 	addr    atomic.Value // string
 }
 
@@ -29,7 +29,7 @@ func (a *place) start(f *nodetest.Fleet, x *trial) {
 	a.nodes.Add(1)
 }
 
-// through connects the player at a place, or at the next whose node stays.
+// through connects the player at a place, or at the next whose node is not shutting down.
 func (p *player) through(to int) error {
 	for i := to; ; i++ {
 		p.at = i % len(p.run.places)
@@ -70,16 +70,15 @@ func (x *trial) restarts(t *testing.T, f *nodetest.Fleet, done <-chan struct{}) 
 	}
 }
 
-// nodeEnds reports whether the player's node is about to end or has ended.
+// nodeEnds reports whether the player's node is shutting down or has stopped.
 func (p *player) nodeEnds() bool {
 	a := p.run.places[p.at]
 	return a.leaving.Load() || a.nodes.Load() != p.node
 }
 
-// leaveNode is for a player whose node ends. Idle outside of a transaction, it
-// finds its connection closed, and goes on elsewhere. If that comes in the
-// middle of a step it begins a new life: a driver would prepare its statements
-// again.
+// leaveNode handles the shutdown of a player's node. A player that is idle outside a transaction
+// finds its connection closed, and recovers on another node. In the middle of a step it starts
+// over, because a driver would prepare its statements again.
 func (p *player) leaveNode() error {
 	if !p.nodeEnds() {
 		return nil
@@ -87,7 +86,7 @@ func (p *player) leaveNode() error {
 	if p.sides[0].client.Transaction != 0 {
 		return p.tidy()
 	}
-	if !p.login.Version.AtLeast(tds.V72) { // which is not told of transactions
+	if !p.login.Version.AtLeast(tds.V72) { // TDS 7.1 does not report transactions
 		if err := p.tidy(); err != nil {
 			return err
 		}

@@ -19,7 +19,7 @@ func nullParam(status byte) []byte {
 	return append(h.Append(nil), 0)
 }
 
-// longText is a parameter with a text that is longer than what a node holds.
+// longText encodes a text parameter that is longer than a node buffers.
 func longText(s string) []byte {
 	h := tds.ParamHeader{Type: tds.TypeInfo{ID: tds.TypeNVarChar, Size: tds.Max, Collation: [5]byte{9, 4, 0xD0, 0, 0x34}}}
 	u := tds.AppendUTF16(nil, s)
@@ -44,7 +44,7 @@ func textParam(s string) []byte {
 	return append(b, u...)
 }
 
-// rpc calls a procedure; of gives the parameters, laid out, for a side.
+// rpc calls a procedure. The function of returns a side's encoded parameters.
 func (p *player) rpc(a ask, h tds.RPCHeader, of func(side int) []byte) ([2]tdstest.Response, error) {
 	a.send = func(c *tdstest.Client, i int) error { return c.RPC(h, of(i), 0) }
 	return p.ask(a)
@@ -58,7 +58,7 @@ func (p *player) system(id tds.ProcID) tds.RPCHeader {
 	return tds.RPCHeader{ProcID: id}
 }
 
-// statement is one to prepare, with a parameter @p int.
+// statement returns a statement to prepare, with the parameter @p int.
 func (p *player) statement() string {
 	return any1(p.r,
 		fmt.Sprintf("SELECT @p + %d, DB_NAME()", p.r.IntN(5)), "SELECT @p, @@LOCK_TIMEOUT, CONTEXT_INFO()",
@@ -92,7 +92,7 @@ func (p *player) prepare() error {
 	return p.keep(both, err)
 }
 
-// keep keeps the handle that came back.
+// keep stores the returned handle.
 func (p *player) keep(both [2]tdstest.Response, err error) error {
 	if err != nil {
 		return err
@@ -197,9 +197,9 @@ func (p *player) unprepare() error {
 	return err
 }
 
-// stale executes a handle that nobody gave the client. The node answers that by
-// itself, so only the number of the error is compared, and inside a
-// transaction, which some settings make such an error end, it is not tried.
+// stale executes a handle that the client never received. The node generates that error, so only
+// its number is compared. The step is skipped in a transaction, because with some settings the
+// error would end it.
 func (p *player) stale() error {
 	if p.sides[0].client.Transaction != 0 {
 		return nil
@@ -217,7 +217,7 @@ func (p *player) executeSQL() error {
 	return err
 }
 
-// procedure makes, calls or drops a stored procedure.
+// procedure creates, calls or drops a stored procedure.
 func (p *player) procedure() error {
 	name := p.named("p", p.life)
 	if p.r.IntN(3) == 0 {

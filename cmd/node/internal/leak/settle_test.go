@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// onePlayer is a client of the oracle that a test leads itself.
+// onePlayer returns a player that the test controls directly.
 func onePlayer(t *testing.T) *player {
 	t.Helper()
 	x := trial{clients: 1, backends: 1, seed: *flagSeed}
@@ -23,8 +23,8 @@ func onePlayer(t *testing.T) *player {
 	return p
 }
 
-// A request that was cancelled has run on one side and not on the other. What
-// sessions remember of it must not count as a difference later.
+// A request that was cancelled has run on one side and not on the other. The session state that it
+// leaves must not count as a difference later.
 func TestLeakCancelledOnOneSide(t *testing.T) {
 	for side, where := range []string{"through the node", "alone"} {
 		t.Run(where, func(t *testing.T) {
@@ -48,8 +48,8 @@ func TestLeakCancelledOnOneSide(t *testing.T) {
 	}
 }
 
-// An answer that an attention cut short is not compared, whatever had failed
-// before; one that ends with an error of its own is.
+// A response that an attention interrupted is not compared, even after earlier errors. A response
+// that ends with its own error is compared.
 func TestLeakCutShort(t *testing.T) {
 	const failed, more = tds.DoneError, tds.DoneMore
 	fault := tds.ServerError{Number: 545, Class: 16, Text: "failed"}

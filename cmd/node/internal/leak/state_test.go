@@ -32,7 +32,7 @@ var storedCode = []string{
 	"CREATE TRIGGER leak_keys ON leak_keyed AFTER INSERT AS EXEC leak_key N'trigger'",
 }
 
-// namesakes are two people of one name, each a user of its own database alone.
+// namesakes are two contained users with the same name in different databases.
 var namesakes = []sandbox.ContainedUser{{Database: "app1", Name: "tenant", Password: "of the first"}, {Database: "app2", Name: "tenant", Password: "of the second"}}
 
 var stateOps = []op{
@@ -67,7 +67,7 @@ var stateOps = []op{
 	{"namesake", (*player).namesake},
 }
 
-// equip makes the stored code on a server.
+// equip creates the stored code on a server.
 func equip(t *testing.T, addr string, login tds.Login7) {
 	t.Helper()
 	s := side{addr: addr}
@@ -79,7 +79,7 @@ func equip(t *testing.T, addr string, login tds.Login7) {
 		switch r, err := s.client.Query(text); {
 		case err != nil:
 			t.Fatal(text, err)
-		case r.Err() == nil || r.Errors()[0].Number == 2714: // it is there already
+		case r.Err() == nil || r.Errors()[0].Number == 2714: // it already exists
 		case external(): // a call gets the same error on both
 			t.Log(addr, text, r.Err())
 		default:
@@ -89,8 +89,8 @@ func equip(t *testing.T, addr string, login tds.Login7) {
 	_ = s.client.Close()
 }
 
-// insertNone makes no identity value and asks for one. Through the node it may
-// be the client's last, none after a session recovery, or an error: never another client's.
+// insertNone inserts no row and queries the identity value. Through the node it may be the client's
+// last, none after a session recovery, or an error: never another client's.
 func (p *player) insertNone() error {
 	if err := p.batch("INSERT app1.dbo.%s (v) SELECT 1 WHERE 1 = 0", p.table()); err != nil {
 		return err
@@ -123,24 +123,23 @@ func (p *player) insertNone() error {
 	return nil
 }
 
-// holders are the clients that have an exclusive lock of a name that all use.
+// holders records which client holds each contested exclusive lock.
 type holders struct {
 	mu sync.Mutex
 	by map[string]int
 }
 
-// exclusiveLock takes a lock that one client alone can have, does something
-// else, and gives it back.
+// exclusiveLock acquires an exclusive lock, does other work, and releases the lock.
 func (p *player) exclusiveLock() error {
 	if !p.run.calm() || p.sides[0].client.Transaction != 0 {
-		return nil // a killed client loses it before it hears of that
+		return nil // a killed client loses the lock before it notices
 	}
-	// Drawn whoever gets the lock, so that a seed's programs are always the same.
+	// Drawn even if the lock is denied, so that a seed's programs are always the same.
 	name, number := fmt.Sprint("x", p.r.IntN(3)), p.r.IntN(100)
 	take := func(resource string) string {
 		return "DECLARE @r int EXEC @r = sp_getapplock '" + resource + "', 'Exclusive', 'Session', 0 SELECT CONCAT(@r, ' ', DB_NAME())"
 	}
-	// Alone nobody competes: the name there is the client's own.
+	// The direct side has no contention: each client uses its own lock name there.
 	a := ask{what: take(name), loose: true, send: func(c *tdstest.Client, side int) error {
 		return c.Batch(take(fmt.Sprint(name, map[int]string{1: fmt.Sprint(" of ", p.who)}[side])), 0)
 	}}
@@ -150,7 +149,7 @@ func (p *player) exclusiveLock() error {
 	}
 	got, err := tds.Texts(both[0].Message.Payload, p.login.Version, false)
 	if err != nil || len(got) != 1 {
-		return nil // FMTONLY, ROWCOUNT and their like
+		return nil // FMTONLY, ROWCOUNT or a similar option
 	}
 	p.counted()
 	status, database, _ := strings.Cut(got[0], " ")
@@ -180,7 +179,7 @@ func (p *player) exclusiveLock() error {
 	return err
 }
 
-// leftOpen is what every tenth client does: it leaves with a transaction open.
+// leftOpen disconnects with an open transaction. Every tenth client does this.
 func (p *player) leftOpen() error {
 	if p.who%10 != 0 {
 		return nil
@@ -191,7 +190,7 @@ func (p *player) leftOpen() error {
 	return p.reconnect()
 }
 
-// singleUser has a database to itself for a while.
+// singleUser uses a database in single-user mode for a while.
 func (p *player) singleUser() error {
 	if p.sides[0].client.Transaction != 0 {
 		return nil
@@ -209,8 +208,8 @@ func (p *player) singleUser() error {
 	return nil
 }
 
-// namesake logs in as a user of one database, with its password or with that
-// which the same name has in another.
+// namesake logs in as a contained user, with its own password or with that of the user of the same
+// name in another database.
 func (p *player) namesake() error {
 	if p.run.behind == nil || !p.run.calm() || p.r.IntN(4) > 0 {
 		return nil
@@ -220,7 +219,7 @@ func (p *player) namesake() error {
 	login.Features = nil // such as a token
 	login.Database, login.UserName, login.Password = who.Database, who.Name, other.Password
 	p.note(fmt.Sprintf("login as %s of %s, with the password %s", who.Name, who.Database, other.Password))
-	p.leave() // who keeps a backend while it waits for another may wait for ever
+	p.leave() // keeping one backend while waiting for another could deadlock
 	var refused [2]bool
 	for i := range p.sides {
 		s := side{addr: p.sides[i].addr}
@@ -236,8 +235,7 @@ func (p *player) namesake() error {
 	return p.reconnect()
 }
 
-// resetCancelled asks for a reset with a request that it then gives up. What it
-// asked for holds all the same.
+// resetCancelled cancels a request that asks for a reset. The reset must still take effect.
 func (p *player) resetCancelled() error {
 	const text = "SELECT 1"
 	p.note("reset, cancelled")

@@ -57,7 +57,7 @@ func Conn(t *testing.T, dsn string) *sql.Conn {
 	return c
 }
 
-// Open is a client of the node; see DSN.
+// Open returns a database handle for the node; see DSN.
 func (n *Node) Open(t *testing.T, database string, options ...string) *sql.DB {
 	t.Helper()
 	return Open(t, DSN(n.TDS(), database, options...))
@@ -87,7 +87,7 @@ func Begin(t *testing.T, b Beginner) *sql.Tx {
 	return tx
 }
 
-// Closing closes c and fails the test if that does; for defer.
+// Closing closes c and fails the test on an error. Use it with defer.
 func Closing(t *testing.T, c io.Closer) {
 	t.Helper()
 	if err := c.Close(); err != nil {
@@ -100,8 +100,8 @@ type Querier interface {
 	QueryContext(ctx context.Context, q string, args ...any) (*sql.Rows, error)
 }
 
-// One returns the one value of a query. It reads the answer to its end: the driver
-// cancels a request whose rows are closed before.
+// One returns a query's only value. It reads the whole response, because the driver cancels a
+// request whose rows are closed early.
 func One[T any](t *testing.T, q Querier, text string, args ...any) T {
 	t.Helper()
 	var all []T
@@ -132,7 +132,7 @@ func SQLError(err error) int32 {
 	return 0
 }
 
-// SQLErrors returns the numbers of all errors that a server has sent for one thing.
+// SQLErrors returns the numbers of all server errors in err.
 func SQLErrors(err error) []int32 {
 	var e mssql.Error
 	if !errors.As(err, &e) {

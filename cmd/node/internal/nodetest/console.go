@@ -9,8 +9,7 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// ConsoleConfig is Config with a login to the console for each role, which has the
-// role's name.
+// ConsoleConfig is Config with one console login per role, named after the role.
 func ConsoleConfig(buckets ...configs.Bucket) *configs.Config {
 	c := Config(buckets...)
 	for _, r := range []string{configs.RoleStats, configs.RoleOperator, configs.RoleAdmin} {
@@ -25,7 +24,7 @@ func (n *Node) Console(t *testing.T, role string) *sql.Conn {
 	return n.Conn(t, "sluice", "user", role)
 }
 
-// Rows returns the rows that a console command answers with, as texts by column.
+// Rows returns the rows of a console command, as text by column name.
 func Rows(t *testing.T, c *sql.Conn, command string) []map[string]string {
 	t.Helper()
 	all, err := QueryRows(t.Context(), c, command)

@@ -22,9 +22,8 @@ import (
 	"sluice.internal/sluice.git/sandbox/redisd"
 )
 
-// Fleet is several nodes before one SQL server, which counts its sessions by
-// itself, and an embedded Redis. What is exported can be changed before nodes are
-// made.
+// Fleet is several nodes and an embedded Redis in front of one SQL server, which counts its
+// sessions independently. Exported fields may be changed before nodes are created.
 type Fleet struct {
 	Redis     *redisd.Server
 	SQL       *sandbox.Server
@@ -41,8 +40,8 @@ type Fleet struct {
 	t *testing.T
 }
 
-// Times of a fleet whose test waits for the hold time. A machine that stands
-// still for longer than ShortHold fences its nodes.
+// Timings for a fleet whose test waits for the hold time. A machine that stalls for longer than
+// ShortHold fences its nodes.
 const (
 	ShortHold      = 10 * time.Second
 	ShortLoan      = time.Second
@@ -65,10 +64,10 @@ func NewFleet(t *testing.T, limit int, witnesses ...string) *Fleet {
 	return f
 }
 
-// Hurry gives the fleet the short times.
+// Hurry switches the fleet to the short timings.
 func (f *Fleet) Hurry() { f.Hold, f.Loan, f.Heartbeat = ShortHold, ShortLoan, ShortHeartbeat }
 
-// Config is that of a node which fits the fleet.
+// Config returns the configuration for a node of this fleet.
 func (f *Fleet) Config(name string) *configs.Config {
 	c := Config(Bucket("bucket-001", f.SQL, f.Limit, "app1"))
 	c.Proxy.InstanceID = name
@@ -132,7 +131,7 @@ func Names(n int) []string {
 	return names
 }
 
-// PeakWithin fails the test if the server ever saw more than the limit.
+// PeakWithin fails the test if the server ever saw more than limit sessions or connections.
 func (f *Fleet) PeakWithin(limit int) {
 	f.t.Helper()
 	st := f.SQL.Stats()
@@ -142,10 +141,10 @@ func (f *Fleet) PeakWithin(limit int) {
 	}
 }
 
-// InUse is how many connections clients of a node have.
+// InUse returns the number of server connections that the node's clients are using.
 func (n *Node) InUse() int { return int(n.Gauges().InUse()) }
 
-// Slots is how the node's only bucket stands in the fleet.
+// Slots returns the slot state of the node's only bucket.
 func (n *Node) Slots() limits.BucketView {
 	for _, b := range n.Fleet().View().Buckets {
 		return b
@@ -153,7 +152,7 @@ func (n *Node) Slots() limits.BucketView {
 	return limits.BucketView{}
 }
 
-// Health is what /health says.
+// Health returns the status code and body of /health.
 func (n *Node) Health(t *testing.T) (int, status.Health) {
 	t.Helper()
 	code, body := n.Get(t, "health", "/health")
@@ -183,7 +182,7 @@ func (n *Node) Complains(t *testing.T, words ...string) {
 	})
 }
 
-// Ledger looks into a fleet's ledger without being of the fleet.
+// Ledger opens a fleet's ledger without joining the fleet.
 func Ledger(t *testing.T, redis, cluster string) *redisledger.Ledger {
 	t.Helper()
 	l, err := redisledger.Open(redisledger.Config{Addrs: []string{redis}, Key: redisledger.Key(cluster)})
@@ -194,7 +193,7 @@ func Ledger(t *testing.T, redis, cluster string) *redisledger.Ledger {
 	return l
 }
 
-// SessionsOf is which sessions the ledger has of a node's name.
+// SessionsOf returns the ledger's sessions for a node name.
 func SessionsOf(t *testing.T, l *redisledger.Ledger, name string) map[limits.Session]limits.State {
 	t.Helper()
 	reply, err := l.Do(t.Context(), limits.List{})
@@ -210,10 +209,10 @@ func SessionsOf(t *testing.T, l *redisledger.Ledger, name string) map[limits.Ses
 	return out
 }
 
-// Traffic is clients that each connect to a node again and again.
+// Traffic is a set of clients that repeatedly connect to a node.
 type Traffic struct {
 	Served, Failed atomic.Int64
-	Hot            atomic.Int64 // the node that clients without one of their own use
+	Hot            atomic.Int64 // the node for clients that are not assigned to one
 
 	t     *testing.T
 	fleet *Fleet
@@ -223,8 +222,8 @@ type Traffic struct {
 // Traffic returns clients that each send a batch whenever they have connected.
 func (f *Fleet) Traffic(batch string) *Traffic { return &Traffic{t: f.t, fleet: f, batch: batch} }
 
-// Run adds clients until stop is called, which waits for them. Node is the one
-// they use, -1 the hot one.
+// Run adds clients until stop is called, which waits for them. They use the node with the given
+// index, or Hot if it is -1.
 func (l *Traffic) Run(clients, node int) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var all sync.WaitGroup

@@ -14,8 +14,8 @@ import (
 func Main(m *testing.M) {
 	redisledger.LogClient(slog.New(slog.DiscardHandler)) // nodes log the failed calls themselves
 	goleak.VerifyTestMain(m,
-		// A pool that cannot reach Redis looks once more, a second later, and
-		// finds that it is closed.
+		// A pool that cannot reach Redis retries a second later, and only then notices that it is
+		// closed.
 		goleak.IgnoreAnyFunction("github.com/redis/go-redis/v9/internal/pool.(*ConnPool).tryDial"),
 	)
 }

@@ -74,10 +74,10 @@ func Config(buckets ...configs.Bucket) *configs.Config {
 // Node is a running node.
 type Node struct {
 	*node.Node
-	Config *configs.Config // that it was made with
+	Config *configs.Config // the initial configuration
 	Log    *Log
 
-	Next *configs.Config // that a reload reads
+	Next *configs.Config // the configuration that a reload reads
 	once sync.Once
 
 	received atomic.Int64 // bytes, by the clients of Dial
@@ -134,10 +134,10 @@ func Start(t *testing.T, c *configs.Config, options ...Option) *Node {
 	return n
 }
 
-// End ends the node, once.
+// End stops the node by calling how, at most once.
 func (n *Node) End(how func()) { n.once.Do(how) }
 
-// ReloadWith has the node read c as its configuration.
+// ReloadWith reloads the node with the configuration c.
 func (n *Node) ReloadWith(t *testing.T, c *configs.Config) {
 	t.Helper()
 	n.Next = c
@@ -149,10 +149,10 @@ func (n *Node) ReloadWith(t *testing.T, c *configs.Config) {
 // TDS is where clients connect.
 func (n *Node) TDS() *net.TCPAddr { return n.Addr("tds").(*net.TCPAddr) }
 
-// Fleet is the node's part in its fleet.
+// Fleet returns the node's fleet component.
 func (n *Node) Fleet() *fleet.Fleet { return n.Status().Fleet }
 
-// Clients is how many are connected.
+// Clients returns the number of connected clients.
 func (n *Node) Clients() int { return n.Status().Sessions.Connections() }
 
 // Gauges are those of the node's first bucket.

@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// busyFleet is two nodes that pool by transaction, before a bucket of 5 and one
-// that the first of them has paused.
+// busyFleet starts two nodes in transaction pooling, with one bucket of 5 connections and one that
+// the first node has paused.
 func busyFleet(t *testing.T) *Fleet {
 	t.Helper()
 	r := NewFleet(t, 5)

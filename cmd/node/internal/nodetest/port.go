@@ -7,21 +7,19 @@ import (
 	"testing"
 )
 
-// Ports that the kernel does not give to outgoing connections, nor to programs that
-// ask for any port: between two lives of a node others would have it. Those that follow
-// are for scripts/rig.
+// The kernel does not assign these ports to outgoing connections or to listeners on port 0, so they
+// stay free while a node restarts. The range above belongs to scripts/rig.
 const (
 	firstPort = 15000
 	lastPort  = 20000
 )
 
-// Port returns a port of 127.0.0.1 that is free for TCP whenever the test has closed it,
-// for what is stopped and started again on it.
+// Port reserves a TCP port on 127.0.0.1, for a server that the test stops and restarts.
 func Port(t *testing.T) int {
 	t.Helper()
 	for range 2000 {
 		port := firstPort + rand.IntN(lastPort-firstPort)
-		// The same port of UDP shows others who look for one that this is taken.
+		// Binding the same UDP port marks it as reserved for other tests.
 		mark, err := net.ListenPacket("udp", local(port))
 		if err != nil {
 			continue

@@ -26,7 +26,7 @@ type probe struct {
 	*client
 	status Status
 	detail string
-	// The rest of the Result of a kind of query.
+	// The remaining Result fields of a query check.
 	millis        float64
 	warning       string
 	warningRemedy remedy

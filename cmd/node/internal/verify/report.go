@@ -66,7 +66,7 @@ type Report struct {
 	Skipped      int      `json:"skipped"`
 	Inconclusive int      `json:"inconclusive"`
 	Error        string   `json:"error,omitempty"`   // why the run stopped early
-	Verdict      *Verdict `json:"verdict,omitempty"` // nil if it did
+	Verdict      *Verdict `json:"verdict,omitempty"` // nil if the run stopped early
 	Results      []Result `json:"checks"`
 }
 
