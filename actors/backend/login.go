@@ -170,12 +170,15 @@ func asServerRefusal(err error) error {
 
 // expireWith makes the connection retire before the credential that opened it expires.
 func (c *Conn) expireWith(with credential.Credential) {
+	if _, ok := with.(credential.LoginOnly); ok {
+		return
+	}
 	if c.expires = with.Expires(); !c.expires.IsZero() {
 		c.retireAt = credential.RetireAt(c.Born, c.expires)
 	}
 }
 
-// Expires returns when the credential that opened the connection expires; the zero time means never.
+// Expires returns when the connection expires with its credential; the zero time means never.
 func (c *Conn) Expires() time.Time { return c.expires }
 
 func (c *Conn) expiresSoon() bool { return !c.retireAt.IsZero() && !time.Now().Before(c.retireAt) }

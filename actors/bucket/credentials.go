@@ -3,6 +3,7 @@ package bucket
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket/internal/logins"
@@ -11,7 +12,7 @@ import (
 )
 
 // This file handles credentials that stop working while their clients are connected: a changed
-// password, or a disabled login.
+// password, a disabled login, or an expired ticket.
 
 // Revoked reports that the server refuses a password that it used to accept. A governor passes it
 // to Config.Revoked, and the governors of the other nodes take it as a message.
@@ -66,6 +67,33 @@ func (r *Request) expiresTooSoon(c *backend.Conn) bool {
 	return !c.Expires().IsZero() && (c.Retired() || r.Outlast && credential.Outlasts(r.Credential.Expires(), c.Expires()))
 }
 
+// irreplaceable reports whether c serves connected clients for which no other connection can be opened.
+func irreplaceable(c *backend.Conn, now time.Time) bool {
+	return c.Key.Transaction && c.Key.Holder.Outlived(now)
+}
+
+// countConnection adds delta to the open connections of c's identity.
+func countConnection(c *backend.Conn, delta int32) {
+	if c.Key.Transaction && c.Key.Holder != nil {
+		c.Key.Holder.Connections.Add(delta)
+	}
+}
+
+// untrack removes c from a governor's open connections, if it is one of them.
+func untrack(open map[*backend.Conn]struct{}, c *backend.Conn) {
+	if _, ok := open[c]; ok {
+		delete(open, c)
+		countConnection(c, -1)
+	}
+}
+
+// awaitsOpenConnection reports whether r waits for an open connection because its credential has
+// expired. Pinned clients may hold them all, so r waits for only half of its time. Its login then fails,
+// which makes the client present a new credential. A timeout would only be repeated.
+func (s *state) awaitsOpenConnection(r *Request) bool {
+	return r.Trusted && r.Key.Holder.Outlived(s.now) && s.now.Sub(r.arrived) < r.deadline.Sub(r.arrived)/2 && s.conns.hasAtLeast(1, r)
+}
+
 func (s *state) permission(r *Request) (logins.Permission, Digest) {
 	id, _ := s.credentials(r)
 	if r.Trusted {
@@ -77,6 +105,9 @@ func (s *state) permission(r *Request) (logins.Permission, Digest) {
 // maySendPassword reports whether r's password may be sent to the server now. A slow login does not hold
 // up others: its database may be the cause.
 func (s *state) maySendPassword(r *Request) bool {
+	if s.awaitsOpenConnection(r) {
+		return false
+	}
 	p, digest := s.permission(r)
 	if p != logins.Alone {
 		return p == logins.Parallel
@@ -115,21 +146,24 @@ func (s *state) outlivesCredential(r *Request, err error) bool {
 	switch {
 	case !r.Trusted || r.gone || !r.deadline.After(s.now):
 		return false
-	case credentialUnavailable(err):
+	case credentialFailed(err, credential.Outdated):
+		_, renewed := s.credentials(r)
+		return renewed != nil && r.Credential != nil && credential.Outlasts(renewed.Expires(), r.Credential.Expires()) || s.awaitsOpenConnection(r)
+	case credentialFailed(err, credential.Unavailable):
 		return s.conns.hasKey()(r.Key)
 	}
 	return logins.BadCredentials(err) && !s.lockedOut(r, s.conns.hasKey())
 }
 
-func credentialUnavailable(err error) bool {
+func credentialFailed(err error, kind credential.Kind) bool {
 	e, ok := errors.AsType[*credential.Error](err)
-	return ok && e.Kind == credential.Unavailable
+	return ok && e.Kind == kind
 }
 
 // loginRefused records that the login for r failed.
 func (s *state) loginRefused(r *Request, err error) (out []effect) {
 	id := r.loginID()
-	if credentialUnavailable(err) && r.Trusted && s.conns.hasKey()(r.Key) {
+	if credentialFailed(err, credential.Unavailable) && r.Trusted && s.conns.hasKey()(r.Key) {
 		s.lockout.Suspect(id.Key.User) // the requests that wait try again at the next tick
 	}
 	everywhere := s.lockout.Tested(id.Digest, r.Key.Database) && id.Key.Holder == nil // only passwords are tested in a working database

@@ -20,6 +20,7 @@ func (g *Governor) dialDone(c *actor.Context[Msg], m dialed, now time.Time) {
 	r := m.dial.req
 	if m.conn != nil {
 		g.conns[m.conn] = struct{}{}
+		countConnection(m.conn, 1)
 	}
 	switch {
 	case m.err == nil:

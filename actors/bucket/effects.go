@@ -43,7 +43,7 @@ func (g *Governor) do(c *actor.Context[Msg], e effect) []effect {
 	case doDial:
 		g.dial(e.dial)
 	case doClose:
-		delete(g.conns, e.conn)
+		untrack(g.conns, e.conn)
 		g.cfg.Metrics.closed(e.why)
 		g.countDatabaseEviction(e)
 		g.goAndReport(func() Msg {
@@ -230,7 +230,7 @@ func (g *Governor) slotLost() error {
 func (g *Governor) cut(l *Lease) {
 	l.died(l)
 	if l.socket == nil {
-		delete(g.conns, l.Conn)
+		untrack(g.conns, l.Conn)
 		g.cfg.Metrics.closed("slot lost")
 	}
 	g.goAndReport(func() Msg {

@@ -106,7 +106,7 @@ func (s *state) close(c *backend.Conn, why string) effect {
 }
 
 func (set *Settings) tooOld(c *backend.Conn, now time.Time) bool {
-	return set.MaxLifetime > 0 && now.Sub(c.Born) >= set.MaxLifetime
+	return set.MaxLifetime > 0 && now.Sub(c.Born) >= set.MaxLifetime && !irreplaceable(c, now)
 }
 
 // makeIdle makes a reusable connection idle, or closes it if it must not be

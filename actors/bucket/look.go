@@ -150,6 +150,8 @@ func (g *Governor) waitReason() string {
 		return fmt.Sprintf("%d logins to the server are in progress, which is the limit (pool.max_parallel_logins)", s.reach.dialing)
 	case s.onlyReserveLeft() && s.headroom() > 0:
 		return fmt.Sprintf("all connections are in use except %d of the reserve, which is for stalls (reserve_connections)", s.headroom())
+	case s.queue.head != nil && s.awaitsOpenConnection(s.queue.head):
+		return "the client's ticket has expired, so the request waits for an open connection"
 	case s.queue.head != nil && s.lockout.Restricts() && !s.maySendPassword(s.queue.head):
 		return "the server refused the client's password, so the request waits for an open connection"
 	case s.conns.open >= s.limit() && s.limit() < s.settings.Limit:

@@ -56,7 +56,7 @@ func (l *Lease) Claim(now time.Time) Claim {
 	if oldest := r.oldest.Load(); r.stopped.Load() || l.Conn.Retired() || oldest != nil && l.Conn.Born.Before(*oldest) {
 		return Revoking
 	}
-	if lifetime := time.Duration(r.lifetime.Load()); r.inDemand.Load() || lifetime > 0 && now.Sub(l.Conn.Born) >= lifetime {
+	if lifetime := time.Duration(r.lifetime.Load()); r.inDemand.Load() || lifetime > 0 && now.Sub(l.Conn.Born) >= lifetime && !irreplaceable(l.Conn, now) {
 		return Wanted
 	}
 	return Unclaimed

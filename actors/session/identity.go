@@ -128,14 +128,20 @@ func (cs *identifiedClients) of(conn *client.Conn) *identifiedClient {
 }
 
 // drainExpired disconnects the clients for which no connection can be opened any more, so that they
-// log in again. A client that still has a backend can go on with it.
+// log in again. A client that still has a backend can go on with it. While the identity's connections
+// outlive its credential, only clients that will not notice are disconnected.
 func (cs *identifiedClients) drainExpired(now time.Time) {
 	for _, v := range cs.byID.Range {
 		c := v.(*identifiedClient)
 		if c.mapped != nil {
 			continue
 		}
-		if valid, _ := c.holder.Load().Newest(now); valid == nil && !c.conn.Usage.Attached() {
+		h := c.holder.Load()
+		switch valid, _ := h.Newest(now); {
+		case valid != nil, c.conn.Usage.Attached():
+		case h.Outlived(now) && h.Connections.Load() > 0:
+			c.conn.DrainIfUnnoticed(refusal.CredentialExpired)
+		default:
 			_ = c.ref.Tell(Drain{refusal.CredentialExpired}) // the next sweep repeats it
 		}
 	}

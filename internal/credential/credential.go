@@ -21,7 +21,7 @@ import (
 // must not reveal its secret.
 type Credential interface {
 	// Expires returns when the credential stops being valid; the zero time means never. Connections
-	// that it has opened are retired shortly before.
+	// that it has opened are retired shortly before, unless it is LoginOnly.
 	Expires() time.Time
 	// Federated reports whether PRELOGIN must announce federated authentication.
 	Federated() bool
@@ -29,6 +29,12 @@ type Credential interface {
 	// not modified. Begin runs on the dialing goroutine, and may block until ctx ends. The Exchange
 	// is nil if the server's response needs no attention.
 	Begin(ctx context.Context, to Server, l *tds.Login7) (Exchange, error)
+}
+
+// LoginOnly is a Credential that servers check only at the login, so its connections outlive it.
+type LoginOnly interface {
+	Credential
+	LoginOnly()
 }
 
 // Server is the other end of a connection that is ready for its LOGIN7.

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 	"weak"
 )
@@ -18,11 +19,14 @@ type Digest = [32]byte
 // that opens connections for the identity's connected clients. It is safe for concurrent use.
 type Holder struct {
 	identity Identity
+	// Connections counts the identity's open connections in transaction pooling.
+	Connections atomic.Int32
 
 	mu         sync.Mutex
 	credential Credential // nil until one was accepted
 	digest     Digest
 	refused    bool
+	loginOnly  bool // of the last credential
 }
 
 // Fixed returns a Holder that belongs to no client, for a login of the node itself. Its digest is
@@ -51,6 +55,7 @@ func (h *Holder) Keep(c Credential, d Digest) {
 	defer h.mu.Unlock()
 	if h.credential == nil || h.refused || !Outlasts(h.credential.Expires(), c.Expires()) {
 		h.credential, h.digest, h.refused = c, d, false
+		_, h.loginOnly = c.(LoginOnly)
 	}
 }
 
@@ -73,6 +78,17 @@ func (h *Holder) Newest(now time.Time) (Credential, Digest) {
 		h.credential = nil
 	}
 	return h.credential, h.digest
+}
+
+// Outlived reports whether the identity's open connections still work, but no credential remains to
+// open another. h may be nil.
+func (h *Holder) Outlived(now time.Time) bool {
+	if h == nil {
+		return false
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.loginOnly && (h.credential == nil || Expired(h.credential, now))
 }
 
 // Holders gives all clients of an identity the same Holder. A Holder is dropped, with its credential,

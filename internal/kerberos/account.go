@@ -143,7 +143,7 @@ func (a *Account) request(ctx context.Context, spn string, user *Client) (*ticke
 }
 
 func (s *settings) logIn(ctx context.Context, maxAge time.Duration) (*ticket, error) {
-	return s.tgt.get(ctx, maxAge, func(ctx context.Context) (*ticket, error) { return logIn(ctx, s.kdcs, s.Keytab) })
+	return s.tgt.get(ctx, nil, maxAge, func(ctx context.Context) (*ticket, error) { return logIn(ctx, s.kdcs, s.Keytab) })
 }
 
 // stamp returns the time for an authenticator. Servers take two equal times for a replay.

@@ -357,3 +357,14 @@ func TestChecks(t *testing.T) {
 		wantCause(t, a.CheckOwnSPN(ctx, ""), WrongSPN, "MSSQLSvc/HOST:PORT")
 	})
 }
+
+func TestExpiredTicketDoesNotRefuseANewOne(t *testing.T) {
+	inRealm(t, func(t *testing.T, r *rig) {
+		token, _ := r.Token(login{User: "alice", SPN: nodeSPN, Ticket: func(p *messages.EncTicketPart) { p.EndTime = time.Now().Add(time.Minute).UTC() }})
+		old, _, err := r.authenticate(token)
+		wantCause(t, err, "")
+		advance(time.Minute)
+		r.wantFailure(old.Credential, "sql1", Expired, credential.Outdated)
+		r.wantUser(r.logIn("alice").Credential, "sql1", "alice")
+	})
+}

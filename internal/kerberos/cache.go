@@ -1,6 +1,7 @@
 package kerberos
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"sync/atomic"
@@ -26,18 +27,20 @@ type cachedTicket struct {
 	unconfirmed atomic.Pointer[time.Time] // when it was first presented since the last confirmation
 	turn        chan struct{}             // its holder owns the fields below
 
-	ticket   *ticket
-	obtained time.Time
-	err      error
-	retryAt  time.Time
+	ticket    *ticket
+	obtained  time.Time
+	err       error
+	retryAt   time.Time
+	failedFor *Client // whose ticket the failed request presented
 }
 
 func newCachedTicket(granting bool) *cachedTicket {
 	return &cachedTicket{granting: granting, turn: make(chan struct{}, 1)}
 }
 
-// get returns the ticket if it is younger than maxAge, and otherwise calls request.
-func (c *cachedTicket) get(ctx context.Context, maxAge time.Duration, request func(context.Context) (*ticket, error)) (*ticket, error) {
+// get returns the ticket if it is younger than maxAge, and otherwise calls request, which presents
+// the ticket of user, if any. A refusal is shared only with callers that have the same ticket.
+func (c *cachedTicket) get(ctx context.Context, user *Client, maxAge time.Duration, request func(context.Context) (*ticket, error)) (*ticket, error) {
 	select {
 	case c.turn <- struct{}{}:
 		defer func() { <-c.turn }()
@@ -47,7 +50,7 @@ func (c *cachedTicket) get(ctx context.Context, maxAge time.Duration, request fu
 	switch now := time.Now(); {
 	case c.usable(now, maxAge):
 		return c.ticket, nil
-	case now.Before(c.retryAt):
+	case now.Before(c.retryAt) && (CauseOf(c.err) == KDCUnreachable || sameTicket(user, c.failedFor)):
 		return nil, c.err
 	}
 	t, err := request(ctx)
@@ -59,7 +62,7 @@ func (c *cachedTicket) get(ctx context.Context, maxAge time.Duration, request fu
 	case c.granting && CauseOf(err) == OutdatedKeytab:
 		c.err, c.retryAt = err, now.Add(retryKeyAfter)
 	default:
-		c.err, c.retryAt = err, now.Add(retryAfter)
+		c.err, c.retryAt, c.failedFor = err, now.Add(retryAfter), user
 	}
 	return t, err
 }
@@ -69,4 +72,8 @@ func (c *cachedTicket) usable(now time.Time, maxAge time.Duration) bool {
 		return false
 	}
 	return now.Sub(c.obtained) < maxAge && now.Before(credential.RetireAt(c.obtained, c.ticket.expires))
+}
+
+func sameTicket(a, b *Client) bool {
+	return a == b || a != nil && b != nil && bytes.Equal(a.evidence.EncPart.Cipher, b.evidence.EncPart.Cipher)
 }

@@ -34,6 +34,9 @@ func (i initiator) Expires() time.Time {
 	return i.user.Expires
 }
 
+// LoginOnly implements credential.LoginOnly.
+func (initiator) LoginOnly() {}
+
 func (initiator) Federated() bool { return false }
 
 func (i initiator) Format(f fmt.State, _ rune) {
@@ -54,7 +57,7 @@ func (i initiator) Begin(ctx context.Context, to credential.Server, l *tds.Login
 	spn := SPN(strings.TrimSuffix(to.Host, "."), to.Port)
 	p := i.account.period(i.user)
 	cached := i.account.cached(spn, p)
-	t, err := cached.get(ctx, math.MaxInt64, func(ctx context.Context) (*ticket, error) {
+	t, err := cached.get(ctx, i.user, math.MaxInt64, func(ctx context.Context) (*ticket, error) {
 		t, err := i.account.request(ctx, spn, i.user)
 		if err = i.account.explainDelegation(ctx, spn, i.user, err); !errors.Is(ctx.Err(), context.Canceled) {
 			i.account.settings.Load().problem.record(spn, err)

@@ -22,6 +22,20 @@ func (c *Conn) Drain(cause refusal.Cause, deadline time.Time) {
 	c.ResumeDrain()
 }
 
+// unnoticedAfter is the idle time after which a disconnect is unlikely to cross a request.
+const unnoticedAfter = 2 * time.Second
+
+// DrainIfUnnoticed drains a client that has been idle for some time, has nothing to lose, and whose
+// driver recovers its session.
+func (c *Conn) DrainIfUnnoticed(cause refusal.Cause) {
+	c.mu.Lock()
+	unnoticed := c.movable && c.phase == phase.Idle && !c.tran.open() && !c.drain.Stateful(c.sessionState()) && c.Age()-c.since >= unnoticedAfter
+	c.mu.Unlock()
+	if unnoticed {
+		c.Drain(cause, time.Time{})
+	}
+}
+
 // ResumeDrain disconnects the client if a drain is waiting for it and the moment has come.
 func (c *Conn) ResumeDrain() {
 	c.mu.Lock()
