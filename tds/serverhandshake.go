@@ -60,6 +60,9 @@ type ServerHandshake struct {
 	Nonce   bool // whether a client that sends a nonce gets one
 	MARS    bool // whether a client that asks for MARS gets it
 
+	// FedAuth is called for a client that supports federated authentication, and reports whether the
+	// server does too; nil: it does not. Some drivers send another kind of login otherwise.
+	FedAuth func() bool
 	// Shake runs a TLS handshake; nil is tls.Conn.Handshake.
 	Shake func(*tls.Conn) error
 }
@@ -159,7 +162,10 @@ func (h *ServerHandshake) answer(asked *PreLogin, strict bool) (answer PreLogin,
 	answer = PreLogin{Version: h.Product, Instance: []byte{0}, FromServer: true}
 	answer.Set(OptVersion, OptEncryption, OptInstance, OptThreadID, OptMARS)
 	if asked.Has(OptFedAuthRequired) {
-		answer.Set(OptFedAuthRequired) // 0: not required
+		answer.Set(OptFedAuthRequired)
+		if asked.FedAuthRequired != 0 && h.FedAuth != nil && h.FedAuth() {
+			answer.FedAuthRequired = 1
+		}
 	}
 	if h.MARS && asked.MARS != 0 {
 		answer.MARS = 1

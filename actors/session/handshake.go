@@ -21,6 +21,9 @@ func (s *Session) greet(socket net.Conn) {
 		Product: srv.Product, Encryption: srv.Encryption, Strict: srv.Strict, MARS: srv.MARS.Limit > 0,
 		TLS: &srv.tls, Balancers: srv.Balancers, Handshaken: srv.countHandshake,
 	}
+	if r := srv.Routing.Load(); r != nil {
+		offer.FedAuth, offer.PreferTLS12 = r.FedAuth, r.PreferTLS12
+	}
 	hello, err := offer.Handshake(socket, conn.Born().Add(srv.LoginTimeout))
 	greeting := client.Greeting{Login: hello.Login, From: hello.From, AsksMARS: hello.AsksMARS}
 	if err != nil {

@@ -20,6 +20,10 @@ type Routing struct {
 	Mapping Mapping
 	// Authenticators give clients without a SQL login an identity. A login that none handles is relayed.
 	Authenticators []credential.Authenticator
+	// FedAuth reports whether PRELOGIN offers Entra ID; nil: it does not. It may wait briefly.
+	FedAuth func() bool
+	// PreferTLS12 avoids TLS 1.3, for which the channel binding of Windows clients is not known.
+	PreferTLS12 bool
 	// Placed reports whether a login's database is known to be only where Route sends it: the
 	// directory assigns it, or its bucket has changed. Other names may exist on several servers.
 	// nil: none is.

@@ -27,12 +27,14 @@ const unencryptedLoginWait = time.Second
 
 // Offer holds the protocol options that a node offers to clients.
 type Offer struct {
-	Product    tds.ProductVersion
-	Encryption tds.Offer // applies to TDS 7.x clients
-	Strict     bool      // TDS 8.0 is accepted
-	MARS       bool
-	TLS        *TLS
-	Balancers  []netip.Prefix // peers that may send a PROXY protocol header
+	Product     tds.ProductVersion
+	Encryption  tds.Offer // applies to TDS 7.x clients
+	Strict      bool      // TDS 8.0 is accepted
+	MARS        bool
+	TLS         *TLS
+	PreferTLS12 bool           // TLS 1.3 is only for clients that lack TLS 1.2
+	FedAuth     func() bool    // see tds.ServerHandshake
+	Balancers   []netip.Prefix // peers that may send a PROXY protocol header
 	// Handshaken is called after each TLS handshake with its version, "" if it failed.
 	Handshaken func(version string)
 }
@@ -58,7 +60,7 @@ func (o *Offer) Handshake(socket net.Conn, deadline time.Time) (hello Hello, err
 		return hello, err
 	}
 	shake := tlsHandshake{offer: o, socket: socket, deadline: deadline}
-	h := tds.ServerHandshake{Product: o.Product, Offer: o.Encryption, Budget: handshakeBudget, Shake: shake.run, MARS: o.MARS}
+	h := tds.ServerHandshake{Product: o.Product, Offer: o.Encryption, Budget: handshakeBudget, Shake: shake.run, MARS: o.MARS, FedAuth: o.FedAuth}
 	if t := o.TLS.config.Load(); t != nil {
 		h.TLS = *t
 	}

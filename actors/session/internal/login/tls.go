@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"net"
 	"os"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -27,19 +28,24 @@ type TLS struct {
 // Set replaces the configuration for clients that connect from now on. The first call sets the
 // maximum number of concurrent handshakes; 0 means unlimited.
 func (t *TLS) Set(cfg *tls.Config, maxHandshakes int) {
-	if maxHandshakes > 0 {
-		if t.slots == nil {
-			t.slots = make(chan struct{}, maxHandshakes)
-		}
-		cfg = cfg.Clone()
-		cfg.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-			if h, ok := hello.Context().Value(handshakeKey{}).(*tlsHandshake); ok {
-				return nil, h.acquireSlot()
-			}
-			return nil, nil
-		}
+	if maxHandshakes > 0 && t.slots == nil {
+		t.slots = make(chan struct{}, maxHandshakes)
 	}
 	config := tds.NewServerTLS(cfg)
+	for _, c := range []*tls.Config{config.Strict, config.Wrapped} {
+		tls12 := c.Clone()
+		tls12.MaxVersion = tls.VersionTLS12
+		c.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			h, ok := hello.Context().Value(handshakeKey{}).(*tlsHandshake)
+			switch {
+			case !ok:
+				return nil, nil
+			case h.offer.PreferTLS12 && c.MinVersion <= tls.VersionTLS12 && slices.Contains(hello.SupportedVersions, tls.VersionTLS12):
+				return tls12, h.acquireSlot()
+			}
+			return nil, h.acquireSlot()
+		}
+	}
 	t.config.Store(&config)
 }
 
@@ -64,6 +70,9 @@ type tlsHandshake struct {
 
 func (h *tlsHandshake) acquireSlot() error {
 	slots := h.offer.TLS.slots
+	if slots == nil {
+		return nil
+	}
 	select {
 	case slots <- struct{}{}:
 	default:

@@ -26,6 +26,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/codeevents"
 	"sluice.internal/sluice.git/cmd/node/internal/console"
 	"sluice.internal/sluice.git/cmd/node/internal/directory"
+	"sluice.internal/sluice.git/cmd/node/internal/entraoffer"
 	"sluice.internal/sluice.git/cmd/node/internal/fleet"
 	"sluice.internal/sluice.git/cmd/node/internal/keytabs"
 	"sluice.internal/sluice.git/cmd/node/internal/pause"
@@ -59,7 +60,8 @@ type Node struct {
 	firstRouter *configs.Router  // of the configuration at the start
 	directory   *directory.State // nil if there is none; writers also hold reloading
 	buckets     map[string]*runningBucket
-	keytabs     *keytabs.Set  // changes with both reloading and mu held
+	keytabs     *keytabs.Set // changes with both reloading and mu held
+	entraOffer  entraoffer.Survey
 	firstStart  time.Duration // how long the ledger of a new fleet may take to recover
 	announcing  atomic.Int32  // revocations that are being sent to other nodes
 	reloaded    chan struct{} // wakes the directory's refresh loop

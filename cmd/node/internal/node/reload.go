@@ -138,6 +138,7 @@ func (n *Node) publishRouting() {
 		r.Generation = before.Generation + 1
 	}
 	r.Authenticators = n.authenticators()
+	r.FedAuth, r.PreferTLS12 = n.entraOffer.For(n.cfg.Auth, r.Buckets, n.log.Logger), n.cfg.Kerberos.KeytabFile != ""
 	r.Terms, r.Placed = terms(n.router, len(r.Authenticators) > 0), n.placed(n.directory.Lookup())
 	n.sessions.Routing.Store(r)
 }

@@ -1,0 +1,138 @@
+// Package entraoffer decides whether a node's PRELOGIN response offers Entra ID (FEDAUTHREQUIRED,
+// MS-TDS 2.2.6.5). Drivers choose their kind of login by it. It precedes routing, so one answer must
+// stand for all servers.
+package entraoffer
+
+import (
+	"log/slog"
+	"sync"
+	"time"
+
+	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/configs"
+)
+
+const (
+	// firstAnswerWait is how long after the first probes clients may wait for their results.
+	firstAnswerWait = 2 * time.Second
+	retryAfter      = 10 * time.Second
+	answerValidFor  = time.Hour
+)
+
+// Survey asks each server whether it offers Entra ID, once a client wants to know. The zero value is
+// ready. It is safe for concurrent use, and has no goroutine.
+type Survey struct {
+	probe func(b *session.Bucket, done func(answer)) // nil: probeBucket
+
+	mu        sync.Mutex
+	log       *slog.Logger
+	servers   map[string]*server // by address
+	waitUntil time.Time
+	changed   chan struct{} // closed when a probe ends
+	warned    bool
+}
+
+type answer uint8
+
+const (
+	unknown answer = iota
+	offered
+	notOffered
+)
+
+type server struct {
+	bucket  *session.Bucket
+	answer  answer
+	probing bool
+	due     time.Time // of the next probe
+}
+
+// For returns the session.Routing.FedAuth of a configuration. Known answers are kept.
+func (s *Survey) For(auth configs.Auth, buckets map[string]*session.Bucket, log *slog.Logger) func() bool {
+	switch {
+	case auth.OfferEntraID != nil:
+		return func() bool { return *auth.OfferEntraID }
+	case auth.PoolEntraID, auth.Mode == configs.AuthMapped:
+		return func() bool { return auth.PoolEntraID }
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	servers := map[string]*server{}
+	for _, b := range buckets {
+		if servers[b.Server] = s.servers[b.Server]; servers[b.Server] == nil {
+			servers[b.Server] = new(server)
+		}
+		servers[b.Server].bucket = b
+	}
+	if s.servers, s.log = servers, log; s.probe == nil {
+		s.probe = probeBucket
+	}
+	return s.offers
+}
+
+// offers reports whether all servers that have answered offer Entra ID. An offer would break the
+// clients of any other server that rely on the fallback to Windows Authentication.
+func (s *Survey) offers() bool {
+	for srv, b := range s.takeDue(time.Now()) {
+		s.probe(b, func(a answer) { s.record(srv, a) })
+	}
+	for {
+		s.mu.Lock()
+		example, pending := s.tally()
+		changed, wait := s.changed, time.Until(s.waitUntil)
+		s.mu.Unlock()
+		if example[notOffered] != "" || !pending || wait <= 0 {
+			return example[offered] != "" && example[notOffered] == ""
+		}
+		select {
+		case <-changed:
+		case <-time.After(wait):
+		}
+	}
+}
+
+// takeDue returns the servers that the caller must probe.
+func (s *Survey) takeDue(now time.Time) map[*server]*session.Bucket {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.changed == nil {
+		s.changed = make(chan struct{})
+	}
+	due := map[*server]*session.Bucket{}
+	first := true
+	for _, srv := range s.servers {
+		first = first && srv.due.IsZero()
+		if !now.Before(srv.due) {
+			srv.probing, srv.due, due[srv] = true, now.Add(answerValidFor), srv.bucket
+		}
+	}
+	if first {
+		s.waitUntil = now.Add(firstAnswerWait)
+	}
+	return due
+}
+
+// tally returns a bucket for each answer, and whether a probe is in progress. It needs mu.
+func (s *Survey) tally() (example [notOffered + 1]string, pending bool) {
+	for _, srv := range s.servers {
+		example[srv.answer], pending = srv.bucket.ID, pending || srv.probing
+	}
+	return example, pending
+}
+
+func (s *Survey) record(srv *server, a answer) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if srv.probing = false; a == unknown {
+		srv.due = time.Now().Add(retryAfter)
+	} else {
+		srv.answer = a
+	}
+	close(s.changed)
+	s.changed = make(chan struct{})
+	if example, _ := s.tally(); example[offered] != "" && example[notOffered] != "" && !s.warned {
+		s.warned = true
+		s.log.Warn("only some servers offer Entra ID, so Sluice does not", "offering_bucket", example[offered], "other_bucket", example[notOffered],
+			"remedy", "set auth.offer_entra_id to true if clients use Entra ID, and otherwise to false")
+	}
+}

@@ -1,0 +1,62 @@
+package entraoffer
+
+import (
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/configs"
+)
+
+func TestOffer(t *testing.T) {
+	const silent = notOffered + 1
+	for name, c := range map[string]struct {
+		auth        configs.Auth
+		servers     []answer
+		want, warns bool
+		probes      int
+		wait        time.Duration
+	}{
+		"all offer":        {servers: []answer{offered, offered}, want: true, probes: 2, wait: time.Second},
+		"none offers":      {servers: []answer{notOffered, silent}, probes: 2, wait: time.Second},
+		"mixed":            {servers: []answer{offered, notOffered}, warns: true, probes: 2, wait: time.Second},
+		"one is silent":    {servers: []answer{offered, silent}, want: true, probes: 2, wait: firstAnswerWait},
+		"a failure":        {servers: []answer{unknown}, probes: 2, wait: time.Second},
+		"pooled":           {auth: configs.Auth{PoolEntraID: true}, servers: []answer{notOffered}, want: true},
+		"pooled, but off":  {auth: configs.Auth{PoolEntraID: true, OfferEntraID: new(false)}, servers: []answer{offered}},
+		"on":               {auth: configs.Auth{OfferEntraID: new(true)}, servers: []answer{notOffered}, want: true},
+		"with mapped mode": {auth: configs.Auth{Mode: configs.AuthMapped}, servers: []answer{offered}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				buckets, answers := map[string]*session.Bucket{}, map[string]answer{}
+				for i, a := range c.servers {
+					id := fmt.Sprint(i)
+					buckets[id], answers[id] = &session.Bucket{ID: id, Server: id}, a
+				}
+				probes, log := 0, new(strings.Builder)
+				s := Survey{probe: func(b *session.Bucket, done func(answer)) {
+					probes++
+					if a := answers[b.ID]; a != silent {
+						time.AfterFunc(time.Second, func() { done(a) })
+					}
+				}}
+				for _, wait := range []time.Duration{c.wait, 0} { // the second client follows a reload
+					start := time.Now()
+					if got := s.For(c.auth, buckets, slog.New(slog.NewTextHandler(log, nil)))(); got != c.want || time.Since(start) != wait {
+						t.Errorf("got %v after %v, want %v after %v", got, time.Since(start), c.want, wait)
+					}
+					<-time.After(retryAfter)
+					synctest.Wait()
+				}
+				if probes != c.probes || strings.Contains(log.String(), "auth.offer_entra_id") != c.warns {
+					t.Errorf("%d probes, want %d; log: %s", probes, c.probes, log)
+				}
+			})
+		})
+	}
+}
