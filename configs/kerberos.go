@@ -58,8 +58,11 @@ func (v *checker) windowsUser(i int, u User) {
 	}
 	v.fail(u.User == "" && u.Password == "" && (u.Principal == "" || u.Group == ""), key, value, "is an alternative to user and password; give each entry one of user, principal and group")
 	v.fail(v.c.Kerberos.KeytabFile != "", key, value, "needs kerberos.keytab_file")
-	name, realm, _ := strings.Cut(u.Principal, "@")
-	v.fail(u.Principal == "" || name != "" && realm != "", key, value, "must be a name with its realm, such as alice@EXAMPLE.COM")
+	name, realm, found := strings.Cut(u.Principal, "@")
+	if !found {
+		realm, name, _ = strings.Cut(u.Principal, `\`)
+	}
+	v.fail(u.Principal == "" || name != "" && realm != "", key, value, `must be a name with its realm, such as alice@EXAMPLE.COM or EXAMPLE\alice`)
 	v.fail(u.Group == "" || sidPattern.MatchString(u.Group), userKey(i, "group"), u.Group, "must be the group's SID, such as S-1-5-21-1-2-3-1105")
 }
 

@@ -2,6 +2,7 @@ package configs
 
 import (
 	"fmt"
+	"strings"
 )
 
 // Login is the part of a LOGIN7 message that routing looks at.
@@ -11,7 +12,13 @@ type Login struct {
 	User       string
 	AppName    string
 	ReadOnly   bool // application intent read-only
+	// UserAlias is DOMAIN\user for a verified Windows account, whose User is user@REALM.
+	UserAlias string
 }
+
+// appliesToAlias reports whether a pattern is also compared with an alias. It must have a backslash,
+// or a rule for the SQL logins corp* would apply to every account of the domain CORP.
+func appliesToAlias(pattern, alias string) bool { return alias != "" && strings.Contains(pattern, `\`) }
 
 // RouteLogin returns the bucket for l, ignoring the tenant directory. It indexes the
 // configuration on every call: use a [Router] for more than one login.
@@ -45,7 +52,7 @@ func (c *Config) Follow(old *Config) {
 func (r Route) Matches(l Login) bool {
 	return matchOrUnset(r.ServerName, l.ServerName) &&
 		matchOrUnset(r.Database, l.Database) &&
-		matchOrUnset(r.User, l.User) &&
+		(matchOrUnset(r.User, l.User) || appliesToAlias(r.User, l.UserAlias) && matchOrUnset(r.User, l.UserAlias)) &&
 		matchOrUnset(r.AppName, l.AppName) &&
 		(r.ReadOnly == nil || *r.ReadOnly == l.ReadOnly)
 }

@@ -89,7 +89,11 @@ func (r *Router) Route(l Login, directory DirectoryLookup) Decision {
 		return Decision{Bucket: r.ids[FoldName(c.Routes[i].Bucket)], By: ByRoute, Route: i}
 	}
 	if directory != nil {
-		if id, found := directory(c.Directory.Key.Of(l)); found {
+		id, found := directory(c.Directory.Key.Of(l))
+		if !found && c.Directory.Key == DirectoryByUser && l.UserAlias != "" {
+			id, found = directory(l.UserAlias)
+		}
+		if found {
 			return Decision{Bucket: r.ids[FoldName(id)], By: ByDirectory}
 		}
 	}
@@ -138,16 +142,49 @@ func (r *Router) Fallbacks(name string) (buckets []string) {
 // MatchRoute returns the index of the first route that matches l, or -1.
 func (r *Router) MatchRoute(l Login) int {
 	intent := func(i int) bool { return or(r.c.Routes[i].ReadOnly, l.ReadOnly) == l.ReadOnly }
-	return r.routes.first(intent, l.Database, l.User, l.ServerName, l.AppName)
+	first := r.routes.first(intent, l.Database, l.User, l.ServerName, l.AppName)
+	if l.UserAlias == "" {
+		return first
+	}
+	byAlias := func(i int) bool { return intent(i) && appliesToAlias(r.c.Routes[i].User, l.UserAlias) }
+	return earlierRule(first, r.routes.first(byAlias, l.Database, l.UserAlias, l.ServerName, l.AppName))
 }
+
+// earlierRule returns the lower of two indexes, where -1 means none.
+func earlierRule(a, b int) int {
+	if a < 0 || b < 0 {
+		return max(a, b)
+	}
+	return min(a, b)
+}
+
+// firstForAccount returns the first rule with one pattern that matches either spelling of a name.
+func (x *ruleIndex) firstForAccount(name, alias string) int {
+	first := x.first(nil, name)
+	if alias == "" {
+		return first
+	}
+	return earlierRule(first, x.first(func(i int) bool { return appliesToAlias(string(x.patterns[i]), alias) }, alias))
+}
+
+// MatchAccount is MatchUser for a user who may have an alias; see [Login].
+func (r *Router) MatchAccount(name, alias string) int { return r.users.firstForAccount(name, alias) }
 
 // MatchUser returns the index of the first entry of users that matches name, or -1.
 func (r *Router) MatchUser(name string) int { return r.users.first(nil, name) }
 
 // TenantTerms returns the weight and the connection limit of a tenant.
 func (r *Router) TenantTerms(name string) (weight, maxConnections int) {
+	return r.AccountTerms(name, "")
+}
+
+// AccountTerms is TenantTerms for a client whose user may have an alias; see [Login].
+func (r *Router) AccountTerms(tenant, userAlias string) (weight, maxConnections int) {
 	f := r.c.Fairness
-	if i := r.tenants.first(nil, name); i >= 0 {
+	if f.Tenant != TenantUser {
+		userAlias = ""
+	}
+	if i := r.tenants.firstForAccount(tenant, userAlias); i >= 0 {
 		return max(f.Tenants[i].Weight, 1), or(f.Tenants[i].MaxConnections, f.MaxConnections)
 	}
 	return 1, f.MaxConnections

@@ -78,6 +78,10 @@ type Login7 struct {
 	NewPassword string // with LoginChangePassword
 
 	Features []Feature // with LoginExtension
+
+	// UserAlias is another spelling of UserName, which a server may set once it has authenticated the
+	// user. It is never encoded or decoded, so a client cannot supply it.
+	UserAlias string
 }
 
 // Feature is one entry of a FeatureExt block, in LOGIN7 or in FEATUREEXTACK.

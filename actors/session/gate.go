@@ -82,7 +82,7 @@ func (g *serverGate) Epoch() uint32 {
 
 // routedLogin returns the fields of a client's login that routes are matched with.
 func routedLogin(who Client) *tds.Login7 {
-	l := &tds.Login7{UserName: who.User, Database: who.Database, AppName: who.App, ServerName: who.Server}
+	l := &tds.Login7{UserName: who.User, UserAlias: who.UserAlias, Database: who.Database, AppName: who.App, ServerName: who.Server}
 	if who.ReadOnly {
 		l.TypeFlags = tds.LoginReadOnlyIntent
 	}

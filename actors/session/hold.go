@@ -35,7 +35,7 @@ func (s *Server) WatchMembership(lapsed func() bool) {
 // HoldOf returns why a login's requests must wait now, or "" if they need not.
 func (s *Server) HoldOf(who Client) string {
 	st, _ := (*serverGate)(s).checked()
-	if why := st.hold(&gate.Client{User: who.User, App: who.App, Database: who.Database}); why != "" || st.serving == nil {
+	if why := st.hold(&gate.Client{User: who.User, UserAlias: who.UserAlias, App: who.App, Database: who.Database}); why != "" || st.serving == nil {
 		return why
 	}
 	return inDoubt

@@ -15,6 +15,10 @@ type Identity struct {
 	// Name is what routes, users and the console see. It contains @ or a backslash, or is empty if
 	// the credential does not reveal it.
 	Name string
+	// Alias is the name of a Windows account as SQL Server spells it, DOMAIN\user, or empty.
+	Alias string
+	// Foreign means that another domain than the node's vouches for Alias, and could have chosen any.
+	Foreign bool
 	// Key is equal for two clients only if a server gives them the same permissions. It begins with
 	// the name of the scheme, contains no secret, and is the same on all nodes.
 	Key    string

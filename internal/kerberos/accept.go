@@ -22,6 +22,7 @@ const maxSkew = 5 * time.Minute
 // Client is a user whose ticket an Acceptor has verified. It is immutable, and has no session key.
 type Client struct {
 	Name    string   // user@REALM
+	Alias   string   // DOMAIN\user, from the PAC; empty without one
 	SID     string   // empty if the ticket has no groups
 	Groups  []string // sorted SIDs
 	Key     string   // equal for tickets of the same user with the same groups
@@ -130,12 +131,15 @@ func openTicket(k *Keytab, t messages.Ticket, now time.Time) (c *Client, session
 		Name: who.String(), Expires: part.EndTime, principal: who, forwardable: hasFlag(part.Flags, flags.Forwardable),
 		evidence: encryptedOnly(t),
 	}
-	var account string
-	if account, c.SID, c.Groups, err = membership(part.AuthorizationData, serviceKey); err != nil {
+	var logon logonName
+	if logon, c.SID, c.Groups, err = membership(part.AuthorizationData, serviceKey); err != nil {
 		return nil, sessionKey, fail(InvalidToken, "the PAC in the ticket of %s is invalid: %v", who, err)
 	}
-	if account != "" { // the ticket's own name may be an alias that the client chose, such as a UPN
-		c.Name = principal{types.PrincipalName{NameString: []string{account}}, part.CRealm}.String()
+	if logon.account != "" { // the ticket's own name may be an alias that the client chose, such as a UPN
+		c.Name = principal{types.PrincipalName{NameString: []string{logon.account}}, part.CRealm}.String()
+		if logon.domain != "" {
+			c.Alias = logon.domain + `\` + logon.account
+		}
 	}
 	name := c.Name
 	if c.SID != "" { // Active Directory spells a name as the user typed it

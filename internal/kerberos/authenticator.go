@@ -58,7 +58,10 @@ func (a *Authenticator) Authenticate(ctx context.Context, c *credential.Client) 
 		}
 	}
 	login := &credential.Login{
-		Identity:   credential.Identity{Name: user.Name, Key: "kerberos:" + user.Key, Groups: user.Groups},
+		Identity: credential.Identity{
+			Name: user.Name, Alias: user.Alias, Key: "kerberos:" + user.Key, Groups: user.Groups,
+			Foreign: !strings.EqualFold(user.principal.realm, a.Account.Keytab().account.realm),
+		},
 		Credential: initiator{a.Account, user},
 	}
 	if !a.Mapped {

@@ -22,20 +22,23 @@ const (
 	pacKDCSignature    = 7
 )
 
+// logonName is a user's account name and the NetBIOS name of its domain.
+type logonName struct{ domain, account string }
+
 // membership returns the user's account name, SID and sorted group SIDs from a ticket's authorization
 // data. All are empty if the KDC issues no groups, as MIT's does not.
-func membership(data types.AuthorizationData, serviceKey types.EncryptionKey) (name, user string, groups []string, err error) {
+func membership(data types.AuthorizationData, serviceKey types.EncryptionKey) (name logonName, user string, groups []string, err error) {
 	raw, err := findPAC(data)
 	if raw == nil || err != nil {
-		return "", "", nil, err
+		return name, "", nil, err
 	}
 	logon, err := verifyPAC(raw, serviceKey)
 	if logon == nil || err != nil {
-		return "", "", nil, err
+		return name, "", nil, err
 	}
 	var info pac.KerbValidationInfo
 	if err := decode(info.Unmarshal, logon); err != nil {
-		return "", "", nil, err
+		return name, "", nil, err
 	}
 	domain := info.LogonDomainID.String()
 	user = fmt.Sprintf("%s-%d", domain, info.UserID)
@@ -53,7 +56,7 @@ func membership(data types.AuthorizationData, serviceKey types.EncryptionKey) (n
 		user = info.ExtraSIDs[0].SID.String()
 	}
 	slices.Sort(groups)
-	return info.EffectiveName.Value, user, slices.Compact(groups), nil
+	return logonName{info.LogonDomainName.Value, info.EffectiveName.Value}, user, slices.Compact(groups), nil
 }
 
 func findPAC(data types.AuthorizationData) (raw []byte, err error) {

@@ -24,31 +24,37 @@ func words(dst []byte, values ...uint32) []byte {
 	return dst
 }
 
-// logonInfo encodes a KERB_VALIDATION_INFO (MS-PAC 2.5) that has only SIDs and an ASCII account name.
+// logonInfo encodes a KERB_VALIDATION_INFO (MS-PAC 2.5) that has only SIDs and ASCII names.
 func logonInfo(name string, user uint32, groups []uint32) []byte {
-	const pointer = 0x20000
+	const pointer, domain = 0x20000, "SLUICE"
 	groups = append([]uint32{DomainUsers}, groups...)
 	b := append(words(nil, pointer), make([]byte, 100)...) // times, names and counters
 	if name != "" {
 		copy(b[4+48:], words(nil, uint32(2*len(name))*0x10001, pointer+12)) // length, capacity and address
 	}
 	b = words(b, user, DomainUsers, uint32(len(groups)), pointer+4)
-	b = words(append(b, make([]byte, 36)...), pointer+8) // flags, key and names; the domain's SID
+	b = append(b, make([]byte, 28)...)                                 // flags, key and the server's name
+	b = words(b, uint32(2*len(domain))*0x10001, pointer+16, pointer+8) // the domain's name and SID
 	b = append(b, make([]byte, 60)...)
 	if name != "" {
-		b = words(b, uint32(len(name)), 0, uint32(len(name)))
-		for _, c := range []byte(name) {
-			b = append(b, c, 0)
-		}
-		b = append(b, make([]byte, -len(b)&3)...)
+		b = appendName(b, name)
 	}
 	b = words(b, uint32(len(groups)))
 	for _, g := range groups {
 		b = words(b, g, 7)
 	}
+	b = appendName(b, domain)
 	b = words(append(words(b, 4), 1, 4, 0, 0, 0, 0, 0, 5), 21, 1, 2, 3)
 	b = append(b, make([]byte, -len(b)&7)...)
 	return append(words(nil, 0x00081001, 0xcccccccc, uint32(len(b)), 0), b...)
+}
+
+func appendName(b []byte, name string) []byte {
+	b = words(b, uint32(len(name)), 0, uint32(len(name)))
+	for _, c := range []byte(name) {
+		b = append(b, c, 0)
+	}
+	return append(b, make([]byte, -len(b)&3)...)
 }
 
 // PAC returns authorization data with a PAC that is signed with key.

@@ -129,5 +129,5 @@ func (g *Pass) relocate(current string, next []string, keep bool) {
 func (g *Pass) Subject() gate.Client {
 	address, _ := netip.ParseAddr(g.of.IP())
 	h := g.of.known()
-	return gate.Client{User: h.user, App: h.app, Address: address, Database: h.database, Others: g.loadPlaces().all}
+	return gate.Client{User: h.user, UserAlias: h.userAlias(), App: h.app, Address: address, Database: h.database, Others: g.loadPlaces().all}
 }

@@ -41,6 +41,7 @@ type handshake struct {
 	user, database, app, host string
 
 	server   unique.Handle[string] // mostly the same for all clients
+	alias    *string               // see tds.Login7.UserAlias; nil for most clients
 	process  uint32                // see processOf
 	version  tds.Version
 	quirks   driver.Quirks
@@ -50,6 +51,13 @@ type handshake struct {
 }
 
 var noHandshake handshake
+
+func (h *handshake) userAlias() string {
+	if h.alias == nil {
+		return ""
+	}
+	return *h.alias
+}
 
 // Greeting is the outcome of a client's handshake, which may have failed.
 type Greeting struct {
@@ -66,6 +74,9 @@ func (p *Profile) greet(g Greeting) {
 		p.hello = handshake{
 			user: l.UserName, database: l.Database, app: l.AppName, host: l.HostName, server: unique.Make(l.ServerName),
 			process: processOf(l), version: version.Tokens(), quirks: driver.For(l), readOnly: l.ReadOnly(), hasLogin: true,
+		}
+		if l.UserAlias != "" {
+			p.hello.alias = new(l.UserAlias)
 		}
 	}
 	p.hello.from, p.hello.lane, p.hello.asksMARS = g.From, g.Lane, g.AsksMARS
@@ -155,7 +166,7 @@ func (p *Profile) Login() (who Client, ok bool) {
 	if !h.hasLogin {
 		return who, false
 	}
-	return Client{User: h.user, Database: h.database, App: h.app, Server: h.server.Value(), ReadOnly: h.readOnly}, true
+	return Client{User: h.user, UserAlias: h.userAlias(), Database: h.database, App: h.app, Server: h.server.Value(), ReadOnly: h.readOnly}, true
 }
 
 // Client describes the client without Address. It is empty until the login is routed.

@@ -20,6 +20,7 @@ func (c *Conn) Status(now time.Time) report.Status {
 	s.Usage, s.Pins = c.Usage.Read(age), c.Pins.Snapshot()
 	s.Console, s.LeasesPerRequest = c.traits.Console, c.traits.LeasesPerRequest
 	s.Closed, s.Parked, s.Draining = c.closed.Load(), c.parking.parked, c.drain.Active()
+	s.UserAlias = c.known().userAlias()
 	s.Movable = c.movable && c.phase == phase.Idle && s.Transaction == 0 && !s.Draining && !c.drain.Stateful(c.sessionState())
 	c.mu.Unlock()
 	// A branch begins only while the client's own request runs, so it is looked for afterwards.

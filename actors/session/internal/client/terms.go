@@ -9,6 +9,7 @@ type Client struct {
 	Bucket, User, Database, App, Server string
 	ReadOnly                            bool
 	Address                             string // set only in the lookup of Terms
+	UserAlias                           string `json:",omitempty"` // DOMAIN\user, for a verified Windows account
 }
 
 // Terms are the limits of a client. The zero Terms have none.

@@ -3,6 +3,7 @@
 package gate
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"strings"
@@ -59,6 +60,7 @@ func SameName(a, b string) bool {
 // Client is what pauses and the mapping are matched against.
 type Client struct {
 	User, App string
+	UserAlias string // another spelling of User, or empty
 	Address   netip.Addr
 	Database  string  // the database that the login names
 	Others    []Place // the login's default database, and those that the client has entered with USE
@@ -67,6 +69,9 @@ type Client struct {
 // Tenants returns the databases and the user of a client, as pauses would name them.
 func (c *Client) Tenants() []Pause {
 	all := []Pause{{Database, c.Database}, {User, c.User}}
+	if c.UserAlias != "" {
+		all = append(all, Pause{User, c.UserAlias})
+	}
 	for _, other := range c.Others {
 		all = append(all, Pause{Database, other.Name})
 	}
@@ -104,7 +109,7 @@ func (s *Set) Match(c *Client) (Pause, bool) {
 	if s.Empty() {
 		return Pause{}, false
 	}
-	for _, key := range [...]Pause{{Database, c.Database}, {User, c.User}, {Application, c.App}} {
+	for _, key := range [...]Pause{{Database, c.Database}, {User, c.User}, {User, cmp.Or(c.UserAlias, c.User)}, {Application, c.App}} {
 		if p, ok := s.byKey[key.Key()]; ok {
 			return p, true
 		}

@@ -90,12 +90,16 @@ func (m *Mapping) byPassword(c *Credentials, l *tds.Login7) (Account, bool) {
 
 func (m *Mapping) byIdentity(id *credential.Identity) (Account, bool) {
 	for _, a := range m.Identities {
-		// Equal lengths keep other letters that fold to ASCII, such as the Kelvin sign, from matching.
-		if a.Principal != "" && len(a.Principal) == len(id.Name) && strings.EqualFold(a.Principal, id.Name) || slices.Contains(id.Groups, a.Group) {
+		if a.hasPrincipal(id.Name) || !id.Foreign && a.hasPrincipal(id.Alias) || slices.Contains(id.Groups, a.Group) {
 			return a, true
 		}
 	}
 	return Account{}, false
+}
+
+func (a *Account) hasPrincipal(name string) bool {
+	// Equal lengths keep other letters that fold to ASCII, such as the Kelvin sign, from matching.
+	return name != "" && len(a.Principal) == len(name) && strings.EqualFold(a.Principal, name)
 }
 
 func (a *Account) apply(l *tds.Login7, to Target) *credential.Holder {

@@ -19,10 +19,11 @@ const stoppedReading = 100 * time.Millisecond
 
 // Status is a client's connection at one moment.
 type Status struct {
-	At     time.Time
-	Age    time.Duration
-	Tenant tenantstats.Tenant // has no bucket until the login is routed
-	Host   string             // the client's host name
+	At        time.Time
+	Age       time.Duration
+	Tenant    tenantstats.Tenant // has no bucket until the login is routed
+	UserAlias string
+	Host      string // the client's host name
 
 	Phase    phase.Phase
 	PhaseFor time.Duration
@@ -54,7 +55,7 @@ func (s Status) Info(id actor.ID, address, request string) Info {
 	b := s.Usage.Backend
 	i := Info{
 		ID: id, Client: address, Phase: s.Phase.String(), For: s.PhaseFor, Age: s.Age, Wait: s.Wait(),
-		Bucket: s.Tenant.Bucket, User: s.Tenant.Login, Database: s.Tenant.Database, App: s.Tenant.App, Host: s.Host,
+		Bucket: s.Tenant.Bucket, User: s.Tenant.Login, UserAlias: s.UserAlias, Database: s.Tenant.Database, App: s.Tenant.App, Host: s.Host,
 		BackendPID: b.SPID, Warm: b.Warm, Waited: b.Waited, Requests: s.Requests, InTx: s.Transaction > 0, EmptyTx: s.EmptyTransaction,
 		Request: request, Pins: s.Pins.All(s.At), Console: s.Console, Beside: s.Branches,
 	}

@@ -18,6 +18,7 @@ type Info struct {
 	For        time.Duration `json:"for_ns"` // the time in this phase
 	Bucket     string        `json:"bucket,omitempty"`
 	User       string        `json:"user,omitempty"`
+	UserAlias  string        `json:"-"` // DOMAIN\user, for filters
 	Database   string        `json:"database,omitempty"`
 	App        string        `json:"app,omitempty"`
 	Host       string        `json:"host,omitempty"`

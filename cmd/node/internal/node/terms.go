@@ -28,9 +28,9 @@ func terms(r *configs.Router, verifiesNames bool) func(session.Client) session.T
 		t := session.Terms{AddressClients: c.Clients.MaxPerAddress, AddressLogins: c.Clients.LoginsPerAddress}
 		if name, ok := tenant(c.Fairness.Tenant, who); ok {
 			t.Tenant.Name = name
-			t.Tenant.Weight, t.Tenant.Most = r.TenantTerms(name)
+			t.Tenant.Weight, t.Tenant.Most = r.AccountTerms(name, who.UserAlias)
 		}
-		if i := r.MatchUser(who.User); i >= 0 {
+		if i := r.MatchAccount(who.User, who.UserAlias); i >= 0 {
 			u := c.Users[i]
 			t.Certificate = u.Certificate
 			t.Forbidden = !u.MayUse(who.Bucket, who.Database)

@@ -21,8 +21,8 @@ func timeouts(r *configs.Router) func(session.Client) *session.Timeouts {
 	}
 	var known sync.Map // by place, because most clients have the same timeouts
 	return func(who session.Client) *session.Timeouts {
-		at := place{who.Bucket, r.MatchUser(who.User), r.MatchRoute(configs.Login{
-			ServerName: serverHost(who.Server), Database: who.Database, User: who.User, AppName: who.App, ReadOnly: who.ReadOnly,
+		at := place{who.Bucket, r.MatchAccount(who.User, who.UserAlias), r.MatchRoute(configs.Login{
+			ServerName: serverHost(who.Server), Database: who.Database, User: who.User, UserAlias: who.UserAlias, AppName: who.App, ReadOnly: who.ReadOnly,
 		})}
 		if t, ok := known.Load(at); ok {
 			return t.(*session.Timeouts)

@@ -149,7 +149,7 @@ func routeLogin(r *configs.Router, directory configs.DirectoryLookup) func(*tds.
 // asLogin returns the fields of a login that routes are matched with.
 func asLogin(l *tds.Login7) configs.Login {
 	return configs.Login{
-		ServerName: serverHost(l.ServerName), Database: l.Database, User: l.UserName, AppName: l.AppName, ReadOnly: l.ReadOnly(),
+		ServerName: serverHost(l.ServerName), Database: l.Database, User: l.UserName, UserAlias: l.UserAlias, AppName: l.AppName, ReadOnly: l.ReadOnly(),
 	}
 }
 

@@ -91,6 +91,9 @@ func (f Filter) MatchesClient(c session.Info) bool {
 			value = c.Database
 		case "user":
 			value = c.User
+			if c.UserAlias != "" && t.matches(c.UserAlias) {
+				continue
+			}
 		case "app":
 			value = c.App
 		case "host":

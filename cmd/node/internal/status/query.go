@@ -33,6 +33,7 @@ func (n *Node) Show(ctx context.Context, view View, q Query) (Table, error) {
 	if q.Limit > 0 {
 		q.Rows = q.Limit
 	}
+	q.Where = n.resolveAliases(q.Where)
 	t := view(ctx, n, q)
 	for _, term := range q.Where {
 		if t.filterColumn(term.Key) < 0 {
@@ -49,6 +50,20 @@ func (n *Node) Show(ctx context.Context, view View, q Query) (Table, error) {
 	}
 	t.Message = LeftOut(t.LeftOut)
 	return t, nil
+}
+
+// resolveAliases replaces DOMAIN\user by the name that lists show, if such a client is connected.
+func (n *Node) resolveAliases(f Filter) Filter {
+	f = slices.Clone(f)
+	for i, term := range f {
+		if term.Key != "user" || !strings.Contains(term.Value, `\`) {
+			continue
+		}
+		if found, _ := n.find(Query{Rows: 1}, session.ByAge, func(c session.Info) bool { return term.matches(c.UserAlias) }); len(found) > 0 {
+			f[i].Value = found[0].User
+		}
+	}
+	return f
 }
 
 // LeftOut is the message about rows that a list does not show, "" for none.
