@@ -2,11 +2,13 @@ package kerberos
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os/exec"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // driverLogins is how many times each driver logs in.
@@ -19,27 +21,44 @@ type driver struct {
 	needs string // a shell command that succeeds if it is installed
 }
 
+var (
+	sqlClient = driver{"dotnet", `dotnet --list-sdks | grep '^10\.'`}
+	jdbc      = driver{"jdbc", "command -v java && command -v mvn"}
+)
+
 var drivers = []driver{
-	{"dotnet", `dotnet --list-sdks | grep '^10\.'`},
-	{"jdbc", "command -v java && command -v mvn"},
+	sqlClient,
+	jdbc,
 	{"gomssql", "command -v go"},
 	{"freetds", "command -v tsql && /usr/bin/python3 -c 'import pymssql'"},
 }
 
 func (d driver) installed() bool { return exec.Command("bash", "-c", d.needs).Run() == nil }
 
+func (d driver) require(t *testing.T) {
+	if !d.installed() {
+		t.Skipf("needs %s (.ci/run installs it)", d.needs)
+	}
+}
+
 // run runs the cases with a prefix. The suite requires a user name, but login/kerberos ignores it.
 func (d driver) run(t *testing.T, port int, prefix string, env ...string) string {
 	t.Helper()
-	dsn := fmt.Sprintf("tds://unused@%s:%d/%s?encrypt=on", nodeHost, port, database)
-	cmd := exec.CommandContext(t.Context(), "bash", "../drivers/run.sh", dsn, d.suite, "--", prefix)
+	out, err := d.output(t, nodeHost, port, env, prefix)
+	check(t, err)
+	return out
+}
+
+func (d driver) output(t *testing.T, host string, port int, env []string, args ...string) (string, error) {
+	dsn := fmt.Sprintf("tds://unused@%s:%d/%s?encrypt=on", host, port, database)
+	cmd := exec.CommandContext(t.Context(), "bash", append([]string{"../drivers/run.sh", dsn, d.suite, "--"}, args...)...)
 	var stderr bytes.Buffer
 	cmd.Env, cmd.Stderr = append(cmd.Environ(), env...), &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("%s: %v\n%s%s", d.suite, err, out, &stderr)
+		return "", fmt.Errorf("%s: %w\n%s%s", d.suite, err, out, &stderr)
 	}
-	return strings.TrimSpace(string(out))
+	return strings.TrimSpace(string(out)), nil
 }
 
 func buildDrivers(t *testing.T) {
@@ -54,9 +73,7 @@ func buildDrivers(t *testing.T) {
 func (s *site) runDrivers(t *testing.T, after func(t *testing.T, serverLogins int)) {
 	for _, d := range drivers {
 		t.Run(d.suite, func(t *testing.T) {
-			if !d.installed() {
-				t.Skipf("needs %s (.ci/run installs it)", d.needs)
-			}
+			d.require(t)
 			u, before := s.newUser(t), s.primary.TotalLogins()
 			got := d.run(t, s.Ports.TDS, "login/kerberos", append(u.tickets.Env(), fmt.Sprint("TDS_KERBEROS=", driverLogins))...)
 			if want := d.suite + "/login/kerberos\t" + strings.Join(slices.Repeat([]string{u.loginName()}, driverLogins), " "); got != want {
@@ -87,4 +104,31 @@ func testPooledDrivers(t *testing.T, d *domain, mode string) {
 			t.Errorf("%d server logins for %d clients: they did not share a connection", serverLogins, driverLogins)
 		}
 	})
+}
+
+// A busy pool logs in no more, so the node never sees a newer ticket.
+func testBusyPoolAtExpiry(t *testing.T, d *domain) {
+	sqlClient.require(t)
+	s := d.poolingSite(t, transaction)
+	s.start(t)
+	for lifetime := 12 * time.Second; lifetime < patience; lifetime *= 2 {
+		u, validUntil, expiredBy, ticketErr := s.withShortTicket(t, s.newUser(t).account, lifetime)
+		// The pool stays busy for longer than a drain would wait.
+		out, err := sqlClient.output(t, nodeHost, s.Ports.TDS, u.tickets.Env(), "--busy-until", fmt.Sprint(expiredBy.Unix()+7))
+		var full, calls, failures int64
+		_, scanErr := fmt.Sscanf(out, "dotnet/%d %d %d", &full, &calls, &failures)
+		if err = errors.Join(ticketErr, err, scanErr); time.Now().Before(validUntil) {
+			check(t, err)
+		}
+		if err != nil || full >= validUntil.Unix() {
+			t.Logf("this machine is too slow for tickets of %v: %v", lifetime, err)
+			continue
+		}
+		t.Log(out)
+		if calls == 0 || failures > 0 {
+			t.Errorf("%d calls succeeded, %d failed", calls, failures)
+		}
+		return
+	}
+	t.Fatal("the tickets always expired first")
 }

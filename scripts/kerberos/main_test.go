@@ -38,6 +38,16 @@ func TestProgramWithKerberos(t *testing.T) {
 			t.Parallel()
 			testRelayedDrivers(t, d)
 		})
+		t.Run("busy pool at expiry", func(t *testing.T) {
+			t.Parallel()
+			testBusyPoolAtExpiry(t, d)
+		})
+		for name, offered := range map[string]bool{"Entra ID offered": true, "Entra ID not offered": false} {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				testEntraKeywords(t, d, offered)
+			})
+		}
 		for _, mode := range modes {
 			for name, scenario := range map[string]func(*testing.T, *domain, string){
 				"pooled drivers":    testPooledDrivers,

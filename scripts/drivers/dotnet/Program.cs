@@ -14,6 +14,14 @@ if (endpoint.User == "")
     Console.Error.WriteLine("dotnet: TDS_USER is not set");
     return 2;
 }
+if (args is ["--entra"])
+{
+    return await AuthenticationClient.TryEntraKeywords(endpoint);
+}
+if (args is ["--busy-until", var until])
+{
+    return await AuthenticationClient.KeepPoolBusy(endpoint, long.Parse(until));
+}
 if (args is ["--trips"])
 {
     TripsClient.Serve(endpoint);

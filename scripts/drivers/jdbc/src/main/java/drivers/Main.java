@@ -34,6 +34,9 @@ final class Main {
             TripsClient.serve(endpoint);
             return;
         }
+        if (prefixes.equals(List.of("--entra"))) {
+            System.exit(EntraClient.tryKeywords());
+        }
         int failed = 0;
         ExecutorService worker = Executors.newCachedThreadPool(run -> {
             Thread t = new Thread(run);
