@@ -77,7 +77,6 @@ var layers = []layer{
 	{folder: "limits", never: []string{"actors", "cmd", "sandbox", "configs"}},
 	{folder: "sandbox", never: []string{"actors", "cmd", "configs"}},
 	{folder: "cmd/node/internal/directory", never: []string{"actors/session", "actors/bucket", "gossip", "limits", "cmd/node/internal/node"}},
-	{folder: "cmd/node/internal/entraoffer", only: []string{"actors/actor", "actors/backend", "actors/bucket", "actors/session", "configs", "tds", "internal/credential"}},
 	{folder: "cmd/node/internal/keytabs", only: []string{"cmd/node/internal/fileaccess", "configs", "tds", "internal/credential", "internal/kerberos"}},
 	{folder: "cmd/node/internal/fleet", never: []string{"cmd/node/internal/status", "cmd/node/internal/telemetry", "cmd/node/internal/web", "cmd/node/internal/console"}},
 	{folder: "cmd/node/internal/pause", never: []string{"cmd/node/internal/status", "cmd/node/internal/telemetry", "cmd/node/internal/web", "cmd/node/internal/console"}},

@@ -9,12 +9,13 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/internal/testwait"
 	"sluice.internal/sluice.git/scripts/rig"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// Each Entra ID keyword sends the same kind of login through a new node as directly. No driver looks
+// Each Entra ID keyword sends the same kind of login through a node as directly. No driver looks
 // for a token, because the server rejects the LOGIN7 instead of naming a tenant.
 func testEntraKeywords(t *testing.T, d *domain, offered bool) {
 	requireOnlyLoopback(t)
@@ -24,6 +25,7 @@ func testEntraKeywords(t *testing.T, d *domain, offered bool) {
 	s.Buckets = []rig.Settings{{"id": "b", "host": serverHost, "port": ports.primary, "max_connections": 10, "connection_timeout": "3m"}}
 	s.Settings.Add(rig.Settings{"proxy.login_timeout": "3m", "proxy.login_wait": "3m", "clients.failed_logins": 0, "shutdown_timeout": "1s"})
 	s.start(t)
+	testwait.Within(t, patience, "the node has the server's answer", func() bool { return s.offersEntra(t) == offered })
 	env := s.newUser(t).tickets.Env()
 	for driver, keywords := range map[driver]int{sqlClient: 8, jdbc: 6} {
 		t.Run(driver.suite, func(t *testing.T) {
@@ -42,6 +44,17 @@ func testEntraKeywords(t *testing.T, d *domain, offered bool) {
 			}
 		})
 	}
+}
+
+func (s *site) offersEntra(t *testing.T) bool {
+	c, err := tdstest.Dial(s.Addr(s.Ports.TDS))
+	check(t, err)
+	defer client{c}.close()
+	hello := tds.PreLogin{Encryption: tds.EncryptOn, FedAuthRequired: 1}
+	hello.Set(tds.OptVersion, tds.OptEncryption, tds.OptFedAuthRequired)
+	answer, err := c.PreLogin(hello)
+	check(t, err)
+	return answer.FedAuthRequired == 1
 }
 
 func requireOnlyLoopback(t *testing.T) {

@@ -40,9 +40,8 @@ type handshake struct {
 
 	user, database, app, host string
 
-	server   unique.Handle[string] // mostly the same for all clients
-	alias    *string               // see tds.Login7.UserAlias; nil for most clients
-	process  uint32                // see processOf
+	names    unique.Handle[sharedNames] // mostly the same for all clients
+	process  uint32                     // see processOf
 	version  tds.Version
 	quirks   driver.Quirks
 	readOnly bool
@@ -50,13 +49,16 @@ type handshake struct {
 	hasLogin bool // the LOGIN7 has arrived
 }
 
+// sharedNames are the names of a login that many clients have in common.
+type sharedNames struct{ server, userAlias string }
+
 var noHandshake handshake
 
 func (h *handshake) userAlias() string {
-	if h.alias == nil {
+	if !h.hasLogin {
 		return ""
 	}
-	return *h.alias
+	return h.names.Value().userAlias
 }
 
 // Greeting is the outcome of a client's handshake, which may have failed.
@@ -72,11 +74,8 @@ func (p *Profile) greet(g Greeting) {
 	if l := g.Login; l != nil {
 		version, _ := l.Version.Normalize() // the handshake has checked it
 		p.hello = handshake{
-			user: l.UserName, database: l.Database, app: l.AppName, host: l.HostName, server: unique.Make(l.ServerName),
+			user: l.UserName, database: l.Database, app: l.AppName, host: l.HostName, names: unique.Make(sharedNames{l.ServerName, l.UserAlias}),
 			process: processOf(l), version: version.Tokens(), quirks: driver.For(l), readOnly: l.ReadOnly(), hasLogin: true,
-		}
-		if l.UserAlias != "" {
-			p.hello.alias = new(l.UserAlias)
 		}
 	}
 	p.hello.from, p.hello.lane, p.hello.asksMARS = g.From, g.Lane, g.AsksMARS
@@ -166,7 +165,7 @@ func (p *Profile) Login() (who Client, ok bool) {
 	if !h.hasLogin {
 		return who, false
 	}
-	return Client{User: h.user, UserAlias: h.userAlias(), Database: h.database, App: h.app, Server: h.server.Value(), ReadOnly: h.readOnly}, true
+	return Client{User: h.user, UserAlias: h.userAlias(), Database: h.database, App: h.app, Server: h.names.Value().server, ReadOnly: h.readOnly}, true
 }
 
 // Client describes the client without Address. It is empty until the login is routed.
