@@ -110,6 +110,7 @@ func testPooledDrivers(t *testing.T, d *domain, mode string) {
 func testBusyPoolAtExpiry(t *testing.T, d *domain) {
 	sqlClient.require(t)
 	s := d.poolingSite(t, transaction)
+	s.Settings["recovery.key"] = "MDEyMzQ1Njc4OWFiY2RlZg==" // for the one idle connection
 	s.start(t)
 	for lifetime := 12 * time.Second; lifetime < patience; lifetime *= 2 {
 		u, validUntil, expiredBy, ticketErr := s.withShortTicket(t, s.newUser(t).account, lifetime)
