@@ -185,7 +185,7 @@ var meanings = map[string]string{
 	"buckets[].failover_hosts":                     "Up to 8 other servers that can become primary, each as `host`, `host:port` or `host\\instance`. A host without a port uses the bucket's `port`. Sluice sends each database's clients to its primary. See [Failover](../failover.md).",
 	"buckets[].database":                           "A single database whose logins are routed to this bucket, in addition to `databases`.",
 	"buckets[].databases":                          "List of databases whose logins are routed to this bucket.",
-	"buckets[].username":                           "The bucket's own SQL Server login. Sluice uses it to open `min_idle` backends and to serve mapped users that have no `backend_user`. In transaction pooling it also reads procedure and trigger definitions for clients that lack `VIEW DEFINITION`. For that it needs `VIEW DEFINITION` on each database, and uses one of `max_connections`.",
+	"buckets[].username":                           "The bucket's own SQL Server login. Sluice uses it to open `min_idle` backends and to serve mapped users that have no `backend_user`. In transaction pooling, Sluice tries it first to [read procedures and triggers](pins.md#when-code-is-read), on connections that count toward `max_connections`. For that it needs `VIEW DEFINITION` on each database.",
 	"buckets[].password":                           "Password of `username`.",
 	"buckets[].password_file":                      "File that contains `password`.",
 	"buckets[].keytab_file":                        "Keytab for the bucket's own login, instead of `password`. `username` is then needed only to choose among several accounts in the file.",
