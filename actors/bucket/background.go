@@ -62,3 +62,7 @@ func (s *idleStack) forBackground() int {
 	}
 	return max(len(s.conns)-2, 0)
 }
+
+// endsPins reports whether r is served during a pause. The pause waits for pinned clients, which may
+// wait for a lookup.
+func (s *state) endsPins(r *Request) bool { return r.Background && s.conns.pinned() > 0 }

@@ -22,7 +22,7 @@ func (r *Request) loginID() logins.ID {
 	if r.HostName != "" {
 		id.Key.HostName = ""
 	}
-	if r.LoginDatabase != "" {
+	if r.LoginDatabase != "" || r.DefaultDatabase {
 		id.Key.Database, id.Key.Server = r.LoginDatabase, ""
 	}
 	return id

@@ -40,7 +40,7 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 	}
 	back := s.recallFor(r, now)
 	yielded := !r.Pins && s.pins.full && s.queue.waiting == len(s.queue.pinning) // all waiters leave the margin to r
-	if s.queue.waiting == 0 || yielded || s.conns.open < s.limit() && s.hasIdleFor(r, now) && !(r.bounded() && r.tenant.queued > 0) {
+	if s.queue.waiting == 0 || yielded || s.conns.open < s.limit() && s.hasIdleFor(r, now) && !(r.bounded() && r.tenant.queued > 0) || s.paused && s.endsPins(r) {
 		if out, ok := s.serve(r, now, false); ok {
 			return join(back, out)
 		}
@@ -73,7 +73,7 @@ func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok 
 	if r.Pins && !chosen {
 		s.reviewPins(r)
 	}
-	if s.paused || s.conns.recovering() || s.atTenantLimit(r) || s.keptFromPinning(r) || s.keptFromReserve(r) {
+	if s.paused && !s.endsPins(r) || s.conns.recovering() || s.atTenantLimit(r) || s.keptFromPinning(r) || s.keptFromReserve(r) {
 		return nil, false
 	}
 	if out := s.answer(r, now); out != nil { // the same login may have succeeded while r waited

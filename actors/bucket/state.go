@@ -42,6 +42,8 @@ type Request struct {
 	// LoginDatabase, if set, is the database of the stored login. Key then names the one to log
 	// in to, see backend.Key.Neutral.
 	LoginDatabase string
+	// DefaultDatabase is LoginDatabase for a stored login that names no database.
+	DefaultDatabase bool
 	// Print is the fingerprint of the settings that the connection should have.
 	// The session's previous connection is preferred, then one with these
 	// settings.

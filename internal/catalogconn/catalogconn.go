@@ -75,7 +75,7 @@ func Lease(ctx context.Context, governor bucket.Ref, r *bucket.Request) (storedc
 		}
 		c.broken = true // the bucket has only so many connections that fail
 		c.Release()
-		r = &bucket.Request{Key: r.Key, Digest: r.Digest, Login: r.Login, Trusted: r.Trusted, HostName: r.HostName, LoginDatabase: r.LoginDatabase}
+		r = &bucket.Request{Key: r.Key, Digest: r.Digest, Login: r.Login, Trusted: r.Trusted, HostName: r.HostName, LoginDatabase: r.LoginDatabase, DefaultDatabase: r.DefaultDatabase}
 	}
 }
 

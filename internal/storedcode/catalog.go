@@ -47,6 +47,8 @@ type catalog struct {
 
 	wanted       map[want]struct{} // by the next run of read
 	checkDue     bool              // that run is a routine check too
+	wantsAll     bool              // it reads the code in advance (room.go)
+	readAllAt    uint64            // the version at which that was last done
 	read, search task
 	readers      readerChoice
 	turn         turn

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"sluice.internal/sluice.git/actors/statement"
 )
 
 var locked = faults{fails: func(query) error { return serverError(errorLockTimeout) }}
@@ -168,24 +170,29 @@ func TestAdmissionCountsHoldsByDatabase(t *testing.T) {
 
 func TestLastConnectionLeavesRoom(t *testing.T) {
 	simulate(t, func(r *rig) {
-		r.lib.Pool = func() (int, int) { return 2, 2 }
+		r.lib.Pool, r.lib.Budget = func() (int, int) { return 2, 2 }, func() float64 { return 0 }
 		first, last := r.app("db"), r.app("db")
-		first.login = starved{Login: first.login}
 		last.Begin(r.lib, last.place, last.login)
 		first.Begin(r.lib, first.place, first.login)
 		wait := func(k *client, meanwhile func()) string {
 			begun := time.Now()
 			time.AfterFunc(10*ms, meanwhile)
-			return fmt.Sprint(k.AwaitRoom(true, nil), time.Since(begun))
+			return fmt.Sprint(k.AwaitRoom(0, nil), time.Since(begun))
 		}
 		r.equal("occupied", []bool{first.Occupy(false), last.Occupy(false)}, "[true false]")
 		r.equal("until another transaction ends", wait(last, first.Vacate), "false 10ms")
+		r.equal("if none ends, and the code is not read in advance", wait(first, func() {}), "true 1s")
+		pass(ms)
 		r.equal("if none ends", wait(first, func() {}), "false 1s")
 		first.Vacate()
 		r.equal("the next time", wait(first, func() {}), "false 0s")
 		first.Vacate()
 		last.Vacate()
 		first.Occupy(false)
-		r.equal("if a lookup needs it", wait(last, func() { first.Request(first.judge("EXEC p"), true) }), "true 10ms")
+		first.Admit([]statement.Reference{{Name: "q"}}, func(bool, Pressure) bool { return true })
+		r.equal("while a client has unread code", wait(last, func() {}), "true 1s")
+		other := r.app("other")
+		other.Begin(r.lib, other.place, starved{Login: other.login})
+		r.equal("if a lookup needs it", wait(last, func() { other.Request(other.judge("EXEC p"), true) }), "true 10ms")
 	})
 }

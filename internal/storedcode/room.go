@@ -10,7 +10,8 @@ import (
 
 // Any transaction may call unread code. If all connections did, and no client could read the code on
 // its own connection, none would ever be released. So the last connection of a pool waits before it
-// begins such a transaction, and gives way to lookups meanwhile.
+// begins such a transaction, and gives way to lookups meanwhile. If no other transaction ends, it
+// begins only once no client has unread code, and its database has been read in advance.
 
 // roomWait is how long it waits for another transaction to end. The others may be waiting for this one.
 const roomWait = time.Second
@@ -55,7 +56,7 @@ func (k *Client) Occupy(force bool) bool {
 	size, _ := k.view.lib.pool()
 	for {
 		n := r.taken.Load()
-		if !force && size > 1 && int(n) >= size-1 && !r.waived.Load() {
+		if !force && size > 1 && int(n) >= size-1 {
 			return false
 		}
 		if r.taken.CompareAndSwap(n, n+1) {
@@ -79,22 +80,32 @@ func (k *Client) Vacate() {
 	r.notify()
 }
 
-// AwaitRoom waits until Occupy succeeds or stop has a value. If yields is set, it returns true as soon
-// as a lookup needs the client's connection.
-func (k *Client) AwaitRoom(yields bool, stop <-chan struct{}) (needed bool) {
+// maxYields bounds how often a request gives way for lookups that no holder waits for.
+const maxYields = 3
+
+// AwaitRoom waits until the client occupies its connection, or stop has a value. It returns true if the
+// request must release the connection and queue again. yields is how often it has done so.
+func (k *Client) AwaitRoom(yields int, stop <-chan struct{}) (yield bool) {
 	lib := k.view.lib
 	timeout := time.NewTimer(roomWait)
 	defer timeout.Stop()
+	if lib.room.waived.Load() && yields == 0 {
+		timeout.Reset(0)
+	}
 	for changed := lib.room.watch(); !k.Occupy(false); changed = lib.room.watch() {
 		lib.holders.mu.Lock()
-		needed = yields && len(lib.holders.loans) > 0
+		wanted := len(lib.holders.loans) > 0
 		lib.holders.mu.Unlock()
-		if needed {
+		if wanted && yields < maxYields {
 			return true
 		}
 		select {
 		case <-changed:
 		case <-timeout.C:
+			lib.holders.discountKnown()
+			if lib.holders.unread.Load() > 0 || yields < maxYields && k.view.readInAdvance() {
+				return true
+			}
 			lib.room.waived.Store(true)
 			k.Occupy(true)
 		case <-stop:
@@ -102,6 +113,19 @@ func (k *Client) AwaitRoom(yields bool, stop <-chan struct{}) (needed bool) {
 		}
 	}
 	return false
+}
+
+// readInAdvance has the view's code read before it is called. It returns false if that has been done
+// since the code last changed.
+func (v *View) readInAdvance() bool {
+	defer v.lib.lock()()
+	c := v.use(nil)
+	if c.readAllAt == c.version.Load() {
+		return false
+	}
+	c.wantsAll, c.checkDue = true, true
+	v.lib.submit(&c.read, blocking)
+	return true
 }
 
 // access is whether a login could read definitions at some time.
@@ -133,14 +157,17 @@ func (k *Client) ReadsAlone(ask func(*Loan) ([]string, error)) bool {
 // maxInAdvance is the most procedures and tables with triggers that inAdvance returns.
 const maxInAdvance = 200
 
-// inAdvance returns the code to read before clients call it. Only a pool of one needs that, which can
-// leave no room, and only if its clients may be unable to lend their connection.
+// inAdvance returns the code to read before clients call it. That is needed only if no room can be
+// left, as in a pool of one, and clients may be unable to lend their connection.
 func (s source) inAdvance() (wanted []want) {
 	c := s.catalog
 	size, _ := c.lib.pool()
 	unlock := c.lib.lock()
 	view := c.readers.user
-	due := size == 1 && c.prefetch == prefetchDue && view != nil && view.login != nil
+	due := (c.wantsAll || size == 1 && c.prefetch == prefetchDue) && view != nil && view.login != nil
+	if c.wantsAll {
+		c.wantsAll, c.readAllAt = false, c.version.Load()
+	}
 	unlock()
 	if lender, ok := s.reader.login.(interface{ Lends() bool }); !due || s.reader.bucket == nil && (!ok || lender.Lends()) {
 		return nil

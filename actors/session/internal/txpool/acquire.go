@@ -71,7 +71,11 @@ func (w checkout) ask(req *bucket.Request, assumed statement.LoginValues) bucket
 	if assumed&statement.LoginDatabase == 0 {
 		w.nameDatabase(req)
 	}
-	return w.send(req)
+	g := w.send(req)
+	if other := avoidingDefault(req, g.Err); other != nil && w.mayShare() {
+		return w.send(other)
+	}
+	return g
 }
 
 // send sends the bucket a request whose login fields are already set, and waits for the answer.

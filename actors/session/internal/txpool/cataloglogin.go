@@ -40,7 +40,11 @@ func (l catalogLogin) Connect(ctx context.Context, _ string) (storedcode.Conn, e
 			return conn, err
 		}
 	}
-	return catalogconn.Lease(ctx, l.client.governor, request())
+	conn, err := catalogconn.Lease(ctx, l.client.governor, request())
+	if other := avoidingDefault(request(), err); other != nil {
+		return catalogconn.Lease(ctx, l.client.governor, other)
+	}
+	return conn, err
 }
 
 // Lends reports whether catalog queries can run in the sessions of its clients.

@@ -133,9 +133,7 @@ func (w checkout) awaitCode() error {
 		return err
 	}
 	for !w.admitted() {
-		if time.Since(begun) >= max(c.settings.QueueTimeout, storedcode.MaxWait) {
-			e := c.conn.Error(refusal.CodeUnread, nil, "")
-			e.Waited = time.Since(begun)
+		if e := r.codeTimeout(begun); e != nil {
 			return e
 		}
 		r.run.lookedUp = true
@@ -153,6 +151,16 @@ func (w checkout) awaitCode() error {
 	}
 	r.run.assumed |= clientstate.Assumed(r.doubt())
 	return nil
+}
+
+// codeTimeout returns the error for a request that has waited too long for code to be read, or nil.
+func (r *request) codeTimeout(since time.Time) *refusal.Error {
+	if time.Since(since) < max(r.client.settings.QueueTimeout, storedcode.MaxWait) {
+		return nil
+	}
+	e := r.client.conn.Error(refusal.CodeUnread, nil, "")
+	e.Waited = time.Since(since)
+	return e
 }
 
 func (w checkout) admitted() bool {
@@ -209,12 +217,18 @@ func (w preparation) leaveRoom() error {
 		return nil
 	}
 	var needed bool
-	if r.await(func(stop <-chan struct{}) { needed = c.code.AwaitRoom(!r.run.yielded, stop) }) != nil {
+	if r.await(func(stop <-chan struct{}) { needed = c.code.AwaitRoom(r.run.yields, stop) }) != nil {
 		return query.ErrCancelled
 	}
-	if needed {
-		r.run.yielded = true
-		return w.moveToOtherBackend()
+	if !needed {
+		return nil
 	}
-	return nil
+	if r.run.yields == 0 {
+		r.run.yieldedAt = time.Now()
+	}
+	r.run.yields++
+	if e := r.codeTimeout(r.run.yieldedAt); e != nil {
+		return gateError{e}
+	}
+	return w.moveToOtherBackend()
 }

@@ -36,11 +36,11 @@ const (
 // never is the value of Client.sharesFrom for a client that has stopped sharing permanently.
 const never = math.MaxUint32
 
-// shares reports whether the client uses neutral backends. A branch does not, because it could not
+// mayShare reports whether the client may use neutral backends. A branch does not, because it could not
 // fall back to another backend.
-func (w checkout) shares() bool {
+func (w checkout) mayShare() bool {
 	c := w.c
-	return c.login.shareable && !c.conn.Lane().IsBranch() && (c.sharesFrom == 0 || c.conn.Age() >= time.Duration(c.sharesFrom)*time.Second)
+	return !c.conn.Lane().IsBranch() && (c.sharesFrom == 0 || c.conn.Age() >= time.Duration(c.sharesFrom)*time.Second)
 }
 
 // stopSharing makes the client use backends of its own database for a while.
@@ -64,8 +64,22 @@ func (c *Client) reportRoleError(s *serversession.Session, number int32) {
 
 // nameDatabase makes a request ask for a neutral backend, if the client uses those.
 func (w checkout) nameDatabase(req *bucket.Request) {
-	if w.shares() {
+	if w.c.login.shareable && w.mayShare() {
 		req.LoginDatabase, req.Key = req.Key.Database, req.Key.Neutral()
+	}
+}
+
+// avoidingDefault returns a request for a neutral backend if req has failed because the login's default
+// database cannot be opened, and otherwise nil. That default may have changed since the client logged in.
+func avoidingDefault(req *bucket.Request, err error) *bucket.Request {
+	const cannotOpen, cannotOpenDefault = 4060, 4064
+	refused, ok := errors.AsType[*backend.LoginError](err)
+	if !ok || req.Key.Database != "" || len(refused.Errors) == 0 || refused.Errors[0].Number != cannotOpen && refused.Errors[0].Number != cannotOpenDefault {
+		return nil
+	}
+	return &bucket.Request{
+		Session: req.Session, Key: req.Key.Neutral(), Digest: req.Digest, Trusted: true, DefaultDatabase: true,
+		HostName: req.HostName, OwnAppName: req.OwnAppName, Pins: req.Pins,
 	}
 }
 

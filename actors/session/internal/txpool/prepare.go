@@ -216,7 +216,7 @@ func (w preparation) requireLoginValues() error {
 		return lostLoginDatabase
 	case needsDatabase:
 		c.sharesFrom = never
-	case (c.state.Lacks(assumed) != 0 || w.s.Neutral() && assumed&statement.LoginDatabase != 0) && w.mayMove(v):
+	case (c.state.Lacks(assumed) != 0 || w.s.Neutral() && c.login.Key.Database != "" && assumed&statement.LoginDatabase != 0) && w.mayMove(v):
 		run.assumed |= assumed
 	case c.state.Lacks(c.state.OwnValues()) != 0 && c.machine.Free() && !c.conn.Lane().IsBranch():
 	case c.state.Lacks(v.LoginValues()|run.doubt.Used) != 0 && w.r.analysis.want.Executes():

@@ -63,9 +63,10 @@ type backendRun struct {
 	sent            time.Time    // when the server had all of it
 	prober          query.Prober // see request.prober
 
-	doubt   storedcode.Doubt      // when it got its backend
-	assumed statement.LoginValues // see clientstate.Assumed
-	yielded bool                  // it has given a backend to a lookup
+	doubt     storedcode.Doubt      // when it got its backend
+	assumed   statement.LoginValues // see clientstate.Assumed
+	yields    int                   // how often it has given a backend to a lookup
+	yieldedAt time.Time             // the first time
 }
 
 var (

@@ -210,3 +210,51 @@ func TestPinEndsWhenItsCodeBecomesReadable(t *testing.T) {
 		t.Errorf("the client is tenant %d", got)
 	}
 }
+
+// Transactions that take the whole pool leave no connection for the bucket's login.
+func TestLongTransactionsFillAColdPool(t *testing.T) {
+	t.Parallel()
+	n := nodetest.Start(t, readerConfig(executeOnlyServer(t), 2, nodetest.Password))
+	clients := []*sql.Conn{n.Conn(t, "app1"), n.Conn(t, "app1")}
+	for _, text := range []string{"BEGIN TRAN", "EXEC SetTenant 7", "COMMIT"} {
+		for _, c := range clients {
+			executeAll(t, c, text)
+		}
+	}
+	nodetest.Eventually(t, "no client is pinned", func() bool { return pinsOf(t, n) == "" })
+	for _, c := range clients {
+		if got := tenantAfterATurn(t, n, c); got != 7 {
+			t.Errorf("the client is tenant %d", got)
+		}
+	}
+}
+
+func TestPauseLetsTheBucketsLoginEndAHold(t *testing.T) {
+	t.Parallel()
+	config := nodetest.ConsoleConfig(readerConfig(executeOnlyServer(t), 4, nodetest.Password).Buckets...)
+	config.Proxy.Pooling = configs.PoolingTransaction
+	n := nodetest.Start(t, config)
+	c := n.Conn(t, "app1")
+	executeAll(t, c, "BEGIN TRAN")
+	_ = execute(t, n.Console(t, configs.RoleOperator), "PAUSE bucket-001 0") // it reports the open transaction
+	executeAll(t, c, "EXEC SetTenant 7", "COMMIT")
+	nodetest.Eventually(t, "the paused bucket has no connection", func() bool { return n.Gauges().Paused.Load() != 0 && n.Gauges().Open.Load() == 0 })
+}
+
+func TestNewDefaultDatabaseIsOffline(t *testing.T) {
+	t.Parallel()
+	s := nodetest.Server(t, sandbox.Options{})
+	direct := nodetest.Conn(t, nodetest.DSN(s.Addr(), "master"))
+	executeAll(t, direct, "CREATE DATABASE app2", "CREATE LOGIN app WITH PASSWORD = '"+nodetest.Password+"'", "ALTER LOGIN app WITH DEFAULT_DATABASE = app1")
+	config := readerConfig(s, 4, "")
+	config.DefaultBucket = "bucket-001"
+	n := nodetest.Start(t, config)
+	c := n.Conn(t, "", "user", "app")
+	executeAll(t, direct, "ALTER DATABASE app2 SET OFFLINE")
+	executeAll(t, n.Conn(t, "app1"), "ALTER LOGIN app WITH DEFAULT_DATABASE = app2")
+	for range 3 {
+		if got := nodetest.One[string](t, c, "SELECT DB_NAME()"); got != "app1" {
+			t.Errorf("the client is in %q", got)
+		}
+	}
+}
