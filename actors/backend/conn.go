@@ -43,8 +43,8 @@ type Conn struct {
 	ResetCheck ResetCheck
 	// resetProven means that the check has run, and the reset alone has cleared everything.
 	resetProven bool
-	// loginState has the results of askLoginState after the login; nil if resets are not verified.
-	loginState []string
+	// loginState has the results of askLoginState after the login; "" if resets are not verified.
+	loginState string
 
 	expires, retireAt time.Time // zero unless its credential expires
 

@@ -3,7 +3,7 @@ package backend
 import (
 	"context"
 	"fmt"
-	"slices"
+	"strings"
 
 	"sluice.internal/sluice.git/internal/roundtrip"
 	"sluice.internal/sluice.git/tds"
@@ -32,12 +32,12 @@ func (c *Conn) recordLoginState(ctx context.Context, t *Target) bool {
 		return true
 	}
 	r, err := c.ask(ctx, roundtrip.Cleanup, askLoginState)
-	c.loginState = r.rows
+	c.loginState = strings.Join(r.rows, ", ")
 	return err == nil
 }
 
 // VerifiesResets reports whether a change of clients needs CleanupBatch and VerifyCleanup.
-func (c *Conn) VerifiesResets() bool { return len(c.loginState) > 0 }
+func (c *Conn) VerifiesResets() bool { return c.loginState != "" }
 
 // CleanupBatch returns the batch that restores the login state when it is sent with a reset.
 func (c *Conn) CleanupBatch() string { return c.verified(c.Answer.cleanupBatch()) }
@@ -55,8 +55,8 @@ func (c *Conn) VerifyCleanup(response []byte) error {
 	switch rows, err := tds.Texts(response, c.Version, version > 0); {
 	case err != nil:
 		return fmt.Errorf("%w: %w", ErrKept, err)
-	case !slices.Equal(rows, c.loginState):
-		return fmt.Errorf("%w: @@OPTIONS, @@TRANCOUNT and DB_NAME() are %q instead of %q", ErrKept, rows, c.loginState)
+	case strings.Join(rows, ", ") != c.loginState:
+		return fmt.Errorf("%w: @@OPTIONS, @@TRANCOUNT and DB_NAME() are %q instead of %q", ErrKept, strings.Join(rows, ", "), c.loginState)
 	}
 	return nil
 }
