@@ -45,7 +45,7 @@ type Settings struct {
 	Idle             *reclaim.Clients // idle clients whose backends may be reclaimed; nil: none
 
 	once   sync.Once
-	policy clientstate.Policy
+	policy *clientstate.Policy
 }
 
 // Announcing is how to treat a server that may not announce the transactions which T-SQL
@@ -64,7 +64,7 @@ const (
 func (s *Settings) policyFor(conn *client.Conn) *clientstate.Policy {
 	s.once.Do(func() {
 		log := conn.Host().Log.With("bucket", conn.Bucket().ID)
-		s.policy = clientstate.Policy{
+		s.policy = &clientstate.Policy{
 			Silenced: s.Silenced, Raised: s.Raised, IdentityHold: cmp.Or(s.IdentityHold, s.Linger),
 			AlwaysAsks: s.Transactions == AskAlways, NeverAsks: s.Transactions == AskNever, PinsUnseen: s.Judge.Unseen == statement.PinUnseen,
 			Warn: func(text string, k *backend.Key) {
@@ -72,7 +72,7 @@ func (s *Settings) policyFor(conn *client.Conn) *clientstate.Policy {
 			},
 		}
 	})
-	return &s.policy
+	return s.policy
 }
 
 func (s *Settings) library() *storedcode.Library {
