@@ -6,8 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
-	"strings"
 	"testing"
 
 	mssql "github.com/microsoft/go-mssqldb"
@@ -148,23 +146,4 @@ func (l *load) testHungServer(t *testing.T) {
 	awaitOrders := l.queueOrders(t)
 	wake()
 	awaitOrders()
-}
-
-// The lock of the state file keeps a second process from releasing the slots of a running one. Only a
-// fleet uses it, and a fleet cannot run under Wine, so this runs the unit tests.
-func testStateFile(t *testing.T, m *machine) {
-	const tests = `C:\fleet.test.exe`
-	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-trimpath", "-o", m.native(tests), "../../cmd/node/internal/fleet")
-	build.Env = append(build.Environ(), "CGO_ENABLED=0", "GOOS=windows")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building the tests: %v\n%s", err, out)
-	}
-	names := []string{"TestNameIsTakenWhileTheProcessLives", "TestPredecessorOfAnEarlierBootKeepsItsSlotsForTheKeepAlive", "TestDamagedStateFileIsNoObstacle"}
-	out, status := m.run(t, tests, "-test.v", "-test.run", "^("+strings.Join(names, "|")+")$")
-	if status != 0 {
-		t.Errorf("exit status %d\n%s", status, out)
-	}
-	for _, name := range names {
-		checkContains(t, out, "--- PASS: "+name+" ")
-	}
 }

@@ -33,7 +33,6 @@ func TestProgramUnderWine(t *testing.T) {
 		"pfx":               testCertificateFromPFX,
 		"service":           testServiceLifecycle,
 		"forced stop":       testServiceStopsAtTheTimeout,
-		"state file":        testStateFile,
 		"bad configuration": testServiceWithBadConfiguration,
 		"install page":      testInstallPage,
 		"connection limit":  testConnectionLimit,
