@@ -66,16 +66,25 @@ func (m measurement) figures(direct measurement) []figure {
 	}
 }
 
-// notes describe the hanging database, the recovery from a stall and the standing queue, if the variant has them.
+// notes describe what is particular to a variant.
 func (m measurement) notes() (all []string) {
 	if m.hangingCatalog {
 		all = append(all, fmt.Sprintf("Catalog queries that hung: %d. Calls of that database's tenant that were not served: %d of %d.",
 			m.hungQueries, m.out.excused.notServed(), len(m.out.excused.samples)))
 	}
 	if m.stall > 0 {
-		before, after := m.median(m.beforeStall()), m.median(m.afterStall())
+		before, after := m.median(m.third(0)), m.median(m.afterStall())
 		all = append(all, fmt.Sprintf("%v after the end of a %v stall, median latency was %.2f times its earlier value (%.1f ms against %.1f ms).",
 			m.recovery, m.stall, after/before, after, before))
+	}
+	if m.reconnect {
+		all = append(all, fmt.Sprintf("Median latency in successive periods of %v: %.1f ms, %.1f ms and %.1f ms.",
+			m.third(0).length().Round(time.Millisecond), m.median(m.third(0)), m.median(m.third(1)), m.median(m.third(2))))
+	}
+	if m.deployers > 0 {
+		before, during := m.median(m.third(0)), m.median(m.deployment)
+		all = append(all, fmt.Sprintf("The deployment took %.1f s. Meanwhile, median latency was %.2f times its earlier value (%.1f ms against %.1f ms).",
+			m.deployment.length().Seconds(), during/before, during, before))
 	}
 	if lengths := slices.Sorted(slices.Values(m.queueLengths)); len(lengths) > 0 {
 		empty, _ := slices.BinarySearch(lengths, 1)
@@ -99,7 +108,7 @@ func (m measurement) text(direct measurement) string {
 	for _, note := range m.notes() {
 		fmt.Fprintf(w, "  %s\n", note)
 	}
-	if m.stall > 0 {
+	if m.stall > 0 || m.reconnect || m.deployers > 0 {
 		fmt.Fprint(w, "  Median latency (ms) in each second:")
 		for at := m.measured().from; at < m.measured().to; at += time.Second {
 			fmt.Fprintf(w, " %.0f", m.median(period{at, at + time.Second}))
@@ -112,7 +121,7 @@ func (m measurement) text(direct measurement) string {
 // realisticSection returns the part of the page about the realistic workload. The first measurement is the baseline.
 func realisticSection(o options, all []measurement) string {
 	w, direct := new(strings.Builder), all[0]
-	fmt.Fprintf(w, `%d tenants with a database each share `+"`max_connections: %d`"+`, in transaction pooling with `+"`pool.share_databases`"+`. They imitate five drivers and offer %g calls per second: 30%% inserts into a table with a trigger, 20%% procedures that write and use a temporary table, 0.5%% queries of %v, and otherwise short reads. Migrations alter procedures at a rate of %g per second.
+	fmt.Fprintf(w, `%d tenants with a database each share `+"`max_connections: %d`"+`, in transaction pooling with `+"`pool.share_databases`"+`. They imitate five drivers and offer %g calls per second: 30%% inserts into a table with a trigger, 20%% procedures that write and use a temporary table, 0.5%% queries of %v, and otherwise short reads. Each database has 200 procedures, of which 13 get half of the calls. Migrations alter procedures at a rate of %g per second.
 
 Each variant starts new nodes. Unless its options say otherwise, it warms up for %v and is measured for %v. The scripted server takes %v to %v per message and %v per login; it is not Microsoft SQL Server. It counts messages, catalog queries and logins. A variant passes only if every call is served correctly, the limit holds, and no write is lost, repeated or misrouted. [scripts/mission](../../scripts/mission/README.md) explains the method and the columns.
 

@@ -12,6 +12,7 @@ import (
 
 	"sluice.internal/sluice.git/scripts/rig"
 	"sluice.internal/sluice.git/tds"
+	"sluice.internal/sluice.git/tds/tdstest"
 )
 
 // Streams of random numbers for one seed.
@@ -24,8 +25,9 @@ const (
 
 // A call is one unit of a tenant's work: a request, or a transaction.
 type call struct {
-	due    time.Duration // after the start of the load
-	choice int           // below procedures; selects what the call does
+	due       time.Duration // after the start of the load
+	choice    int           // below procedures; selects what the call does
+	procedure int           // that it runs, if any, in the realistic workload
 }
 
 // schedule returns each tenant's calls in order. Arrivals are a Poisson process
@@ -46,7 +48,7 @@ func schedule(o options) [][]call {
 		if i < stride*o.tenants && i%stride == 0 {
 			id = i / stride
 		}
-		calls[id] = append(calls[id], call{d, r.IntN(procedures)})
+		calls[id] = append(calls[id], call{d, r.IntN(procedures), skewedProcedure(r)})
 	}
 	return calls
 }
@@ -125,18 +127,22 @@ func (out *outcomes) failed(stage string, err error) {
 const connectWithin = time.Minute
 
 // connectAll connects the tenants, atOnce at a time and spread over the addresses, and returns those that logged in.
+// Those that log in with a call only get their address.
 func connectAll(ctx context.Context, o options, w workload, addresses []string, atOnce int, out *outcomes) []*tenant {
 	all := make([]*tenant, o.tenants)
-	deadline, balancer := time.Now().Add(connectWithin), rand.New(rand.NewPCG(o.seed, balancerStream))
+	balancer := rand.New(rand.NewPCG(o.seed, balancerStream))
 	var wg sync.WaitGroup
 	connecting := make(chan struct{}, atOnce)
 	for id := 0; id < o.tenants && ctx.Err() == nil; id++ {
-		address := addresses[balancer.IntN(len(addresses))]
+		t := &tenant{id: id, account: w.layout.account(id), address: addresses[balancer.IntN(len(addresses))]}
+		if o.reconnect || !o.staysConnected(id) {
+			all[id] = t
+			continue
+		}
 		connecting <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-connecting }()
-			t := &tenant{id: id, account: w.layout.account(id)}
-			if err := t.connect(address, w.manualCommit, deadline); err != nil {
+			if err := t.connect(w.manualCommit, time.Now().Add(connectWithin)); err != nil {
 				out.of(t).failed("login: ", err)
 				t.close()
 				return
@@ -191,7 +197,7 @@ func (l load) saturate(ctx context.Context, n int) {
 			// Each worker has every nth tenant, so no tenant makes two calls at a time.
 			r, own := rand.New(rand.NewPCG(l.seed, uint64(worker)+firstWorkerStream)), (len(l.tenants)-worker+n-1)/n
 			for due := time.Since(l.start); due < l.duration; due = time.Since(l.start) {
-				if !l.call(ctx, l.tenants[worker+n*r.IntN(own)], call{due, r.IntN(procedures)}) {
+				if !l.call(ctx, l.tenants[worker+n*r.IntN(own)], call{due, r.IntN(procedures), skewedProcedure(r)}) {
 					return // a broken connection would fail in a tight loop
 				}
 			}
@@ -200,15 +206,23 @@ func (l load) saturate(ctx context.Context, n int) {
 	wg.Wait()
 }
 
+func (l load) deadline() time.Time { return l.start.Add(l.duration + l.grace) }
+
 // limit returns a context that ends with the grace period, and then interrupts the calls in progress.
 func (l load) limit(ctx context.Context) (context.Context, func()) {
+	var connected []*tdstest.Client // the others set the deadline when they log in
+	for _, t := range l.tenants {
+		if t.client != nil {
+			connected = append(connected, t.client)
+		}
+	}
 	setDeadlines := func(deadline time.Time) {
-		for _, t := range l.tenants {
-			_ = t.client.Conn().SetDeadline(deadline) // on a broken connection the next call fails
+		for _, client := range connected {
+			_ = client.Conn().SetDeadline(deadline) // on a broken connection the next call fails
 		}
 	}
 	setDeadlines(time.Time{})
-	ctx, cancel := context.WithDeadline(ctx, l.start.Add(l.duration+l.grace))
+	ctx, cancel := context.WithDeadline(ctx, l.deadline())
 	stop := context.AfterFunc(ctx, func() { setDeadlines(time.Now()) })
 	return ctx, func() { stop(); cancel() }
 }
@@ -217,7 +231,7 @@ func (l load) limit(ctx context.Context) (context.Context, func()) {
 func (l load) call(ctx context.Context, t *tenant, c call) bool {
 	s := sample{due: c.due, end: l.duration + l.grace}
 	if rig.Sleep(ctx, c.due-time.Since(l.start)) {
-		switch err := t.run(l.workload, c); {
+		switch err := l.run(t, c); {
 		case err == nil:
 			s.end, s.served = time.Since(l.start), true
 		case !errors.Is(err, os.ErrDeadlineExceeded):
@@ -226,4 +240,17 @@ func (l load) call(ctx context.Context, t *tenant, c call) bool {
 	}
 	l.out.of(t).add(s)
 	return s.served
+}
+
+// run makes a call, after a login if the tenant has not connected yet.
+func (l load) run(t *tenant, c call) error {
+	if !l.staysConnected(t.id) {
+		defer t.close()
+	}
+	if t.client == nil {
+		if err := t.connect(l.workload.manualCommit, l.deadline()); err != nil {
+			return err
+		}
+	}
+	return t.run(l.workload, c)
 }

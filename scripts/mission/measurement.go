@@ -28,11 +28,16 @@ type period struct{ from, to time.Duration }
 func (p period) length() time.Duration         { return p.to - p.from }
 func (p period) contains(t time.Duration) bool { return p.from <= t && t < p.to }
 
-func (o options) measured() period    { return period{o.warmUp, o.warmUp + o.duration} }
-func (o options) beforeStall() period { return period{o.warmUp, o.warmUp + o.duration/3} }
+func (o options) measured() period { return period{o.warmUp, o.warmUp + o.duration} }
+
+// third returns a third of the measured period, counted from 0. A stall or a deployment follows the first.
+func (o options) third(i int) period {
+	from := o.warmUp + time.Duration(i)*o.duration/3
+	return period{from, from + o.duration/3}
+}
 
 func (o options) afterStall() period {
-	from := o.beforeStall().to + o.stall + o.recovery
+	from := o.third(0).to + o.stall + o.recovery
 	return period{from, min(from+afterStallLength, o.measured().to)}
 }
 
@@ -42,6 +47,7 @@ type measurement struct {
 	out          *outcomes
 	first, last  counters  // at the ends of the measured period
 	queueLengths []float64 // during that period, with --queue
+	deployment   period
 
 	peak, held, notReset int
 	hungQueries          int
@@ -92,7 +98,7 @@ func (m measurement) faults() (f faults) {
 		}
 	}
 	if !m.direct {
-		f.add(m.peak-m.connections, aboveLimit)
+		f.add(m.peak-m.connections*m.buckets, aboveLimit)
 	}
 	f.add(m.held, stillHeld)
 	f.add(m.notReset, notReset)
@@ -128,6 +134,7 @@ func runVariant(ctx context.Context, v variant, dir string) (m measurement, err 
 		}
 		defer func() { err = errors.Join(err, b.fleet.stop()) }()
 		addresses = b.fleet.addresses()
+		rig.Sleep(ctx, time.Until(b.engine.catalog.settled))
 	}
 
 	m = measurement{variant: v, out: &outcomes{hang: b.engine.hang, excused: new(outcomes)}}
@@ -136,9 +143,11 @@ func runVariant(ctx context.Context, v variant, dir string) (m measurement, err 
 	l := load{v.options, w, tenants, m.out, time.Now()}
 	l.duration, l.grace = v.measured().to, v.grace+extraGrace
 	var wg sync.WaitGroup
-	wg.Go(func() { migrate(ctx, l, addresses) })
+	var deployment period
+	wg.Go(func() { l.migrate(ctx, addresses) })
+	wg.Go(func() { deployment = l.deploy(ctx, addresses, v.third(0).to) })
 	wg.Go(func() {
-		if v.stall > 0 && rig.Sleep(ctx, v.beforeStall().to-time.Since(l.start)) {
+		if v.stall > 0 && rig.Sleep(ctx, v.third(0).to-time.Since(l.start)) {
 			b.engine.stall(v.stall)
 		}
 	})
@@ -158,6 +167,7 @@ func runVariant(ctx context.Context, v variant, dir string) (m measurement, err 
 			t.close() // an abandoned call may have left its transaction open
 		}
 	}
+	m.deployment = deployment
 	b.engine.loadEnded.Store(true)
 	m.hungQueries = b.engine.hang.release()
 	m.held, err = b.fleet.heldConnections(ctx)

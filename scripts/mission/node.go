@@ -39,14 +39,24 @@ func (f *fleet) startNode(ctx context.Context, o options, l layout, serverPort i
 		}
 		n.JoinFleet(f.redis.Addr(), first)
 	}
-	bucket := rig.Settings{"id": "bucket-001", "host": "127.0.0.1", "port": serverPort, "max_connections": o.connections}
-	if l.executeOnly {
-		bucket.Add(rig.Settings{"username": catalogUser, "password": password})
+	if o.trust {
+		n.Settings["pool.procedures"] = "trust"
 	}
-	if f.standby != nil {
-		bucket["failover_hosts"] = []string{f.standby.Addr().String()}
+	var routes []rig.Settings
+	for i := range max(l.buckets, 1) {
+		bucket := rig.Settings{"id": bucketName(i), "host": "127.0.0.1", "port": serverPort, "max_connections": o.connections}
+		if l.executeOnly {
+			bucket.Add(rig.Settings{"username": catalogUser, "password": password})
+		}
+		if f.standby != nil {
+			bucket["failover_hosts"] = []string{f.standby.Addr().String()}
+		}
+		n.Buckets, routes = append(n.Buckets, bucket), append(routes, rig.Settings{"user": bucketName(i), "bucket": bucketName(i)})
 	}
-	n.Buckets, n.Flags = []rig.Settings{bucket}, strings.Fields(o.nodeFlags)
+	if l.buckets > 1 {
+		n.Settings["routes"] = routes
+	}
+	n.Flags = strings.Fields(o.nodeFlags)
 	p, err := n.Launch(ctx)
 	if err == nil {
 		f.nodes = append(f.nodes, &node{n, p})

@@ -30,10 +30,15 @@ type options struct {
 	stall, recovery            time.Duration
 	migrations                 float64
 	nodes, queue               int
+	connected                  int
+	buckets, deployers         int
+	reconnect, trust           bool
 	bucketLogin, failoverHosts bool
 }
 
 func (o options) calls() int { return int(math.Round(o.rate * o.duration.Seconds())) }
+
+func (o options) staysConnected(id int) bool { return o.connected <= 0 || id < o.connected }
 
 func parseOptions(args []string) (o options, err error) {
 	o.args = args
@@ -64,6 +69,11 @@ func parseOptions(args []string) (o options, err error) {
 	f.IntVar(&o.nodes, "nodes", 1, "realistic: number of nodes")
 	f.IntVar(&o.queue, "queue", 0, "realistic: ignore --rate and keep this many more calls in progress than there are connections")
 	f.BoolVar(&o.failoverHosts, "failover-hosts", false, "realistic: configure failover_hosts")
+	f.IntVar(&o.buckets, "buckets", 1, "realistic: number of buckets, each with --connections")
+	f.IntVar(&o.connected, "connected", 0, "realistic: tenants that stay connected; the others log in for each call (0: all)")
+	f.IntVar(&o.deployers, "deployers", 0, "realistic: clients that together migrate every database, after a third of --duration")
+	f.BoolVar(&o.reconnect, "reconnect", false, "realistic: each tenant logs in as part of its first call")
+	f.BoolVar(&o.trust, "trust", false, "realistic: set pool.procedures to trust, so that no stored code is read")
 	if err := f.Parse(args); err != nil {
 		return o, err
 	}
@@ -75,10 +85,10 @@ func parseOptions(args []string) (o options, err error) {
 
 func (o options) validate() error {
 	switch {
-	case o.tenants < 1 || o.connections < 1 || o.nodes < 1 || o.duration <= 0 || o.calls() < 1:
-		return errors.New("--tenants, --connections, --nodes, --rate and --duration must be positive")
-	case min(o.warmUp, o.catalogTime, o.workTime, o.stall, o.recovery) < 0 || o.migrations < 0 || o.queue < 0:
-		return errors.New("times, --migrations and --queue must not be negative")
+	case o.tenants < 1 || o.connections < 1 || o.nodes < 1 || o.buckets < 1 || o.duration <= 0 || o.calls() < 1:
+		return errors.New("--tenants, --connections, --nodes, --buckets, --rate and --duration must be positive")
+	case min(o.warmUp, o.catalogTime, o.workTime, o.stall, o.recovery) < 0 || o.migrations < 0 || o.queue < 0 || o.deployers < 0:
+		return errors.New("times, --migrations, --deployers and --queue must not be negative")
 	case o.queue > 0 && o.connections+o.queue > o.tenants:
 		return errors.New("--tenants must be at least --connections plus --queue")
 	case o.queue > 0 && o.hangingCatalog:
@@ -108,6 +118,9 @@ func selectWorkloads(o options) (realistic []variant, simple []workload, err err
 				return nil, nil, fmt.Errorf("%s: %w", v.name, err)
 			}
 			realistic = append(realistic, v)
+			if v.floor && !v.trust {
+				realistic = append(realistic, v.trusting())
+			}
 		}
 		for _, w := range workloads() {
 			if name == w.name || name == allSimple {

@@ -1,19 +1,18 @@
 package main
 
 import (
-	"context"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"path/filepath"
 	"time"
-
-	"sluice.internal/sluice.git/scripts/rig"
 )
 
 // A variant is the realistic workload with some options.
 type variant struct {
 	name, flags, summary string
 	direct               bool // tenants connect to the server
+	floor                bool // it is repeated with --trust
 	options                   // the flags, and then the command line
 }
 
@@ -42,7 +41,27 @@ func variants() []variant {
 		{name: "stall", flags: "--login-time 200ms --stall 3s", summary: "Logins are slow, and the server stops answering once"},
 		{name: "queue", flags: queue, summary: "More calls are in progress than there are connections"},
 		{name: "queue-failover", flags: queue + " --failover-hosts", summary: "As `queue`, with a failover host"},
+		{
+			name: "reconnect", flags: "--reconnect --warm-up 0s --duration 30s --grace 60s --catalog-time 20ms", floor: true,
+			summary: "All tenants reconnect to a new node under load",
+		},
+		{
+			name: "deployment", flags: "--deployers 16 --migrations 0 --duration 30s --grace 60s", floor: true,
+			summary: "A deployment alters five procedures in every database",
+		},
+		{name: "ten-nodes", flags: steady + " --bucket-login --nodes 10", summary: "As `bucket-login`, on ten nodes"},
+		{
+			// Neither the node nor this program needs more than 20,000 file descriptors.
+			name: "120-buckets", flags: "--buckets 120 --tenants 30000 --connected 15000 --connections 20 --rate 500 --warm-up 65s",
+			summary: "Each bucket has 250 tenants and its own limit. Half of the tenants log in for each call",
+		},
 	}
+}
+
+// trusting returns the repetition of a variant in which the nodes read no stored code.
+func (v variant) trusting() variant {
+	v.name, v.flags, v.summary, v.trust = v.name+"-trust", v.flags+" --trust", "The floor for `"+v.name+"`: no stored code is read", true
+	return v
 }
 
 // withBinary returns the repetition of a variant with another binary.
@@ -54,14 +73,14 @@ func (v variant) withBinary(path string) variant {
 // baseline returns the run with which the variants are compared. It has no caches to fill, so it is short.
 func baseline(o options) variant {
 	o.warmUp, o.duration, o.stall, o.queue = min(o.warmUp, time.Second), min(o.duration, 10*time.Second), 0, 0
-	o.hangingCatalog = false
+	o.hangingCatalog, o.reconnect, o.deployers = false, false, 0
 	o.loginTime = 0 // all logins precede the load
 	return variant{name: "direct", summary: "No Sluice: each tenant has a server connection", direct: true, options: o}
 }
 
 func (v variant) workload() workload {
 	return workload{name: v.name, call: mixedCall, layout: layout{
-		databases: perTenant, mixedDrivers: true, executeOnly: v.bucketLogin, failoverHosts: v.failoverHosts, nodes: v.nodes,
+		databases: perTenant, mixedDrivers: true, executeOnly: v.bucketLogin, failoverHosts: v.failoverHosts, nodes: v.nodes, buckets: v.buckets,
 	}}
 }
 
@@ -92,8 +111,7 @@ const (
 	insertText    = "INSERT dbo.orders (quantity) VALUES (" + callParam + ")"
 	slowQueryText = "SELECT MAX(DB_NAME()) FROM dbo.audit WHERE id <= " + callParam
 
-	tenantProcedures = 10
-	slowQueryTime    = 500 * time.Millisecond
+	slowQueryTime = 500 * time.Millisecond
 )
 
 // operationOf returns 30% INSERTs, 20% procedures, 0.5% slow queries, and otherwise lookups.
@@ -103,13 +121,16 @@ func operationOf(c call) operation {
 	case permille < 300:
 		return operation{insert, insertText, c.choice%3 == 0}
 	case permille < 500:
-		return operation{procedure, "dbo." + procedureName(c.choice%tenantProcedures), c.choice%3 == 0}
+		return operation{procedure, "dbo." + procedureName(c.procedure), c.choice%3 == 0}
 	case permille < 505:
 		return operation{kind: slowQuery, text: slowQueryText}
 	default:
 		return operation{kind: lookup, text: lookupText}
 	}
 }
+
+// skewedProcedure chooses a procedure by Zipf's law: the first 13 of 200 get half of the calls.
+func skewedProcedure(r *rand.Rand) int { return int(math.Pow(procedures+1, r.Float64())) - 1 }
 
 func mixedCall(t *tenant, c call) error {
 	t.calls++
@@ -121,46 +142,33 @@ func mixedCall(t *tenant, c call) error {
 	return err
 }
 
-// tenantObjects returns the batches that create the objects of a tenant's database.
-func tenantObjects() []string {
+const auditTrigger = "CREATE TRIGGER dbo.orders_audit ON dbo.orders AFTER INSERT, UPDATE AS SET NOCOUNT ON; INSERT dbo.audit SELECT id, SUSER_SNAME() FROM inserted"
+
+// tenantObjects returns the batches that create the objects of a template. The other procedures are
+// only scripted, because the embedded engine would take seconds to create them.
+func tenantObjects(revision int) []string {
 	batches := []string{
 		"CREATE TABLE dbo.orders (id int IDENTITY PRIMARY KEY, quantity int NOT NULL)",
 		"CREATE TABLE dbo.lines (id int NOT NULL, quantity int NOT NULL)",
 		"CREATE TABLE dbo.audit (id int NOT NULL, login nvarchar(128) NOT NULL)",
-		"CREATE TRIGGER dbo.orders_audit ON dbo.orders AFTER INSERT, UPDATE AS SET NOCOUNT ON; INSERT dbo.audit SELECT id, SUSER_SNAME() FROM inserted",
+		auditTrigger,
 	}
-	for i := range tenantProcedures {
-		batches = append(batches, "CREATE "+procedureDefinition(i))
+	for i := range deployedProcedures {
+		batches = append(batches, "CREATE "+procedureDefinition(i, revision))
 	}
 	return batches
 }
 
-func procedureDefinition(i int) string {
+// procedureDefinition returns a procedure's text. Revision n of a database has changed the first n.
+func procedureDefinition(i, revision int) string {
+	step := 1
+	if i < revision {
+		step = 2
+	}
 	return fmt.Sprintf(`PROCEDURE dbo.%s @call int, @tenant int AS
 SET NOCOUNT ON;
 CREATE TABLE #work (quantity int);
 INSERT #work SELECT quantity FROM dbo.lines WHERE id = @call;
-UPDATE dbo.orders SET quantity = quantity + 1 WHERE id = @call;
-SELECT DB_NAME()`, procedureName(i))
-}
-
-// migrate alters procedures in random tenants' databases during a load, each on a new connection.
-func migrate(ctx context.Context, l load, addresses []string) {
-	if l.migrations == 0 {
-		return
-	}
-	r := rand.New(rand.NewPCG(l.seed, migrationStream))
-	interval := time.Duration(float64(time.Second) / l.migrations)
-	for due := interval / 2; due < l.duration && rig.Sleep(ctx, due-time.Since(l.start)); due = max(due+interval, time.Since(l.start)) {
-		t := &tenant{account: l.workload.layout.account(r.IntN(l.options.tenants))}
-		t.driver = sqlClient()
-		err := t.connect(addresses[r.IntN(len(addresses))], false, l.start.Add(l.duration+l.grace))
-		if err == nil {
-			err = t.batches("ALTER " + procedureDefinition(r.IntN(tenantProcedures)))
-		}
-		t.close()
-		if err != nil {
-			l.out.of(t).failed("migration: ", err)
-		}
-	}
+UPDATE dbo.orders SET quantity = quantity + %d WHERE id = @call;
+SELECT DB_NAME()`, procedureName(i), step)
 }

@@ -104,8 +104,8 @@ func TestMigrationChangesOneCatalog(t *testing.T) {
 		return run("SELECT CONCAT(COUNT(*), ' ', SUM(object_id)) FROM [" + tenantName(id) + "].sys.objects WHERE type = 'P'")[0]
 	}
 	before := stamp(0)
-	run("ALTER " + procedureDefinition(1))
-	if own, other := stamp(0), stamp(1); own == before || other != before || !strings.HasPrefix(own.(string), "10 ") || e.catalogQueries.Load() != 3 {
+	run("ALTER " + procedureDefinition(0, 1))
+	if own, other := stamp(0), stamp(1); own == before || other != before || !strings.HasPrefix(own.(string), "5 ") || e.catalogQueries.Load() != 3 {
 		t.Errorf("%v became %v, and %v in another database; %d queries", before, own, other, e.catalogQueries.Load())
 	}
 }
@@ -222,5 +222,25 @@ func TestCompareRepeatsTheMainVariant(t *testing.T) {
 	}
 	if got := cpuComparison(all); !strings.Contains(got, "0.50 times") {
 		t.Errorf("%q, want a ratio of 0.50", got)
+	}
+}
+
+func TestProcedureUseIsSkewed(t *testing.T) {
+	calls, used, popular := slices.Concat(schedule(testOptions(t, "--duration 60s"))...), map[int]bool{}, 0
+	for _, c := range calls {
+		used[c.procedure] = true
+		if c.procedure < 13 {
+			popular++
+		}
+	}
+	if share := 100 * popular / len(calls); len(used) != procedures || share < 48 || share > 52 {
+		t.Errorf("%d procedures are used, and the first 13 get %d%% of the calls", len(used), share)
+	}
+}
+
+func TestFloorFollowsItsVariant(t *testing.T) {
+	all, _, err := selectWorkloads(testOptions(t, "--only reconnect"))
+	if err != nil || len(all) != 3 || all[1].trust || !all[2].trust || !all[2].reconnect {
+		t.Errorf("%+v, %v", all, err)
 	}
 }

@@ -36,7 +36,11 @@ type scriptedEngine struct {
 
 func startScriptedServer(ctx context.Context, o options, l layout) (*sandbox.Server, *scriptedEngine, error) {
 	config := serverOptions(o, l)
-	inner, err := newDatabases(ctx, slices.Concat(config.Databases, templates()), tenantObjects(), templates()...)
+	objects := map[string][]string{}
+	for revision, name := range templates() {
+		objects[name] = tenantObjects(revision)
+	}
+	inner, err := newDatabases(ctx, slices.Concat(config.Databases, templates()), objects)
 	if err != nil {
 		return nil, nil, err
 	}

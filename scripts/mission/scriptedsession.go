@@ -240,12 +240,18 @@ func (s *scriptedSession) statement(ctx context.Context, r request, sink tsql.Si
 			return nil
 		}
 	}
-	column := tsql.Column{Nullable: true, Type: tds.TypeInfo{ID: tds.TypeNVarChar, Size: 256, Collation: [5]byte(tds.DefaultCollation())}}
-	if err := errors.Join(sink.Columns([]tsql.Column{column}), sink.Row([]tsql.Value{answer})); err != nil {
-		return err
+	return sendTexts(sink, r.nested, answer)
+}
+
+// sendTexts sends a result set with one column.
+func sendTexts(sink tsql.Sink, nested bool, rows ...string) error {
+	column := tsql.Column{Nullable: true, Type: tds.TypeInfo{ID: tds.TypeNVarChar, Size: 8000, Collation: [5]byte(tds.DefaultCollation())}}
+	err := sink.Columns([]tsql.Column{column})
+	for _, row := range rows {
+		err = errors.Join(err, sink.Row([]tsql.Value{row}))
 	}
-	sink.Done(tsql.Done{CurCmd: cmdSelect, Count: 1, HasCount: true, Nested: r.nested})
-	return nil
+	sink.Done(tsql.Done{CurCmd: cmdSelect, Count: uint64(len(rows)), HasCount: true, Nested: nested})
+	return err
 }
 
 // beginImplicitTransaction does what reading a table does under SET IMPLICIT_TRANSACTIONS ON.

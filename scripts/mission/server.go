@@ -22,7 +22,7 @@ type server struct {
 
 func startServer(ctx context.Context, o options, l layout) (*server, error) {
 	config := serverOptions(o, l)
-	inner, err := newDatabases(ctx, config.Databases, setup(o.tenants), database)
+	inner, err := newDatabases(ctx, config.Databases, map[string][]string{database: setup(o.tenants)})
 	if err != nil {
 		return nil, err
 	}
@@ -53,12 +53,12 @@ func serverOptions(o options, l layout) sandbox.Options {
 }
 
 // newDatabases returns an engine with databases, and runs the batches in those that are to be filled.
-func newDatabases(ctx context.Context, databases, batches []string, fill ...string) (*tsql.Engine, error) {
+func newDatabases(ctx context.Context, databases []string, fill map[string][]string) (*tsql.Engine, error) {
 	e, err := tsql.New(tsql.Options{Databases: databases, ServerName: "mission"})
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range fill {
+	for name, batches := range fill {
 		if err := runBatches(ctx, e, name, batches); err != nil {
 			return nil, errors.Join(fmt.Errorf("creating the database %s: %w", name, err), e.Close())
 		}

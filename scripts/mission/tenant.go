@@ -18,8 +18,9 @@ var errWrongAnswer = errors.New("wrong answer")
 // A tenant is one application process with one connection. It belongs to one goroutine.
 type tenant struct {
 	account
-	id     int
-	client *tdstest.Client
+	id      int
+	address string
+	client  *tdstest.Client // nil until it connects
 
 	uncommitted, committed int // updates that were acknowledged
 
@@ -29,8 +30,8 @@ type tenant struct {
 }
 
 // connect logs in. The deadline stays on the connection.
-func (t *tenant) connect(address string, manualCommit bool, deadline time.Time) (err error) {
-	if t.client, err = tdstest.Dial(address); err != nil {
+func (t *tenant) connect(manualCommit bool, deadline time.Time) (err error) {
+	if t.client, err = tdstest.Dial(t.address); err != nil {
 		return err
 	}
 	if err := t.client.Conn().SetDeadline(deadline); err != nil {
@@ -51,6 +52,7 @@ func (t *tenant) connect(address string, manualCommit bool, deadline time.Time) 
 func (t *tenant) close() {
 	if t.client != nil {
 		_ = t.client.Close()
+		t.client = nil
 	}
 }
 

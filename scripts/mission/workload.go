@@ -28,6 +28,7 @@ type layout struct {
 	ownLogin    bool
 	databases   int // over which the tenants are spread, with pool.share_databases; 0: there is one
 	nodes       int // 0: one
+	buckets     int // 0: one; each has a login, by which tenants are routed
 	// halfLoad makes queries take so long that half of the connections are in use.
 	halfLoad bool
 	// mixedDrivers gives each tenant one of the imitated drivers.
@@ -93,6 +94,8 @@ const (
 
 func tenantName(id int) string { return fmt.Sprintf("tenant_%06d", id) }
 
+func bucketName(i int) string { return fmt.Sprintf("bucket-%03d", i+1) }
+
 func procedureName(i int) string { return fmt.Sprintf("order_step_%03d", i) }
 
 // account is where a tenant connects to and finds its data.
@@ -108,6 +111,9 @@ func (l layout) account(id int) account {
 	}
 	if l.ownSchema {
 		a.schema = tenantName(id)
+	}
+	if l.buckets > 1 {
+		a.user = bucketName(id % l.buckets)
 	}
 	if l.ownLogin {
 		a.user = tenantName(id)

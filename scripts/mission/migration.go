@@ -1,0 +1,59 @@
+package main
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"sluice.internal/sluice.git/scripts/rig"
+)
+
+// deployedProcedures is how many procedures a deployment alters in each database.
+const deployedProcedures = 5
+
+// migrate alters procedures in random tenants' databases during a load.
+func (l load) migrate(ctx context.Context, addresses []string) {
+	if l.migrations == 0 {
+		return
+	}
+	r := rand.New(rand.NewPCG(l.seed, migrationStream))
+	interval := time.Duration(float64(time.Second) / l.migrations)
+	for due := interval / 2; due < l.duration && rig.Sleep(ctx, due-time.Since(l.start)); due = max(due+interval, time.Since(l.start)) {
+		l.alter(r.IntN(l.options.tenants), addresses[r.IntN(len(addresses))], 1)
+	}
+}
+
+// deploy migrates every database, beginning at a time after the start of the load.
+func (l load) deploy(ctx context.Context, addresses []string, at time.Duration) period {
+	if l.deployers == 0 || !rig.Sleep(ctx, at-time.Since(l.start)) {
+		return period{}
+	}
+	var taken atomic.Int64
+	next := func() int { return int(taken.Add(1)) - 1 }
+	var wg sync.WaitGroup
+	for range l.deployers {
+		wg.Go(func() {
+			for id := next(); id < l.options.tenants && ctx.Err() == nil; id = next() {
+				l.alter(id, addresses[id%len(addresses)], deployedProcedures)
+			}
+		})
+	}
+	wg.Wait()
+	return period{at, time.Since(l.start)}
+}
+
+// alter changes n procedures in a tenant's database, on a new connection.
+func (l load) alter(id int, address string, n int) {
+	t := &tenant{account: l.workload.layout.account(id), address: address}
+	t.driver = sqlClient()
+	defer t.close()
+	err := t.connect(false, l.deadline())
+	for i := 0; i < n && err == nil; i++ {
+		err = t.batches("ALTER " + procedureDefinition(i, n))
+	}
+	if err != nil {
+		l.out.of(t).failed("migration: ", err)
+	}
+}
