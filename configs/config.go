@@ -123,7 +123,7 @@ type User struct {
 
 // Route sends logins that meet all its conditions to a bucket. An unset condition matches every
 // login. Strings are case-insensitive patterns, in which * matches any number of characters and ?
-// matches one.
+// matches one. A route without a bucket only sets options.
 type Route struct {
 	ServerName string `mapstructure:"server_name"`
 	Database   string `mapstructure:"database"`

@@ -89,7 +89,7 @@ var meanings = map[string]string{
 	"routes[].user":         "Pattern for the user name.",
 	"routes[].app_name":     "Pattern for the application name.",
 	"routes[].read_only":    "`true` matches only logins with `ApplicationIntent=ReadOnly`, and `false` only the others. If not set, both match.",
-	"routes[].bucket":       "ID of the bucket that matching logins go to. Required.",
+	"routes[].bucket":       "ID of the bucket that matching logins go to. Omit it in a route that only sets `pooling`, `pins` or timeouts.",
 	"routes[].pooling":      "Overrides `buckets[].pooling` for this route.",
 	"routes[].pins.silence": "Replaces `buckets[].pins.silence` for this route.",
 	"routes[].pins.raise":   "Replaces `buckets[].pins.raise` for this route.",

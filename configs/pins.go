@@ -157,7 +157,7 @@ func (c *Config) poolingWarnings() []string {
 	for _, b := range c.Buckets {
 		id := FoldName(b.ID)
 		own[id] = cmp.Or(b.Pooling, c.Proxy.Pooling)
-		entry("bucket "+b.ID, cmp.Or(byRoute[id], own[id]), b.Pins)
+		entry("bucket "+b.ID, cmp.Or(byRoute[id], byRoute[""], own[id]), b.Pins)
 	}
 	for i, r := range c.Routes {
 		entry(indexPath("routes", i), cmp.Or(r.Pooling, own[FoldName(r.Bucket)]), r.Pins)

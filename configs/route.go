@@ -2,6 +2,7 @@ package configs
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -28,7 +29,7 @@ func (c *Config) RouteLogin(l Login) (b EffectiveBucket, ok bool) {
 
 // usesLists reports whether logins are routed by the buckets' database lists and ids.
 func (c *Config) usesLists() bool {
-	return len(c.Routes) == 0 || or(c.CombineRoutes, c.Directory.Enabled())
+	return or(c.CombineRoutes, c.Directory.Enabled()) || !slices.ContainsFunc(c.Routes, func(r Route) bool { return r.Bucket != "" })
 }
 
 // onlyBucketTakesAll reports whether a single bucket stands in for default_bucket.
@@ -56,6 +57,13 @@ func (r Route) Matches(l Login) bool {
 		matchOrUnset(r.AppName, l.AppName) &&
 		(r.ReadOnly == nil || *r.ReadOnly == l.ReadOnly)
 }
+
+// AppliesTo reports whether the options of r can apply to clients of a bucket.
+func (r Route) AppliesTo(bucket string) bool {
+	return r.Bucket == "" || strings.EqualFold(r.Bucket, bucket)
+}
+
+func (r Route) hasOptions() bool { return r.Pooling != "" || r.Pins != nil || r.Timeouts != Timeouts{} }
 
 func (r Route) catchesAll() bool {
 	return r.ServerName == "" && r.Database == "" && r.User == "" && r.AppName == "" && r.ReadOnly == nil

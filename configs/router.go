@@ -17,6 +17,8 @@ type Router struct {
 	routes  *ruleIndex
 	users   *ruleIndex
 	tenants *ruleIndex
+
+	usesLists bool
 }
 
 // inSeveral marks a database that more than one bucket lists.
@@ -24,7 +26,7 @@ const inSeveral = -1
 
 // NewRouter indexes c, which must not change afterwards.
 func NewRouter(c *Config) *Router {
-	r := &Router{c: c, ids: make(map[string]string, len(c.Buckets))}
+	r := &Router{c: c, usesLists: c.usesLists(), ids: make(map[string]string, len(c.Buckets))}
 	count := 0
 	for _, b := range c.Buckets {
 		count += len(b.Databases)
@@ -40,7 +42,7 @@ func NewRouter(c *Config) *Router {
 			}
 			r.listed[key] = at
 		}
-		if len(r.listed) > before && c.usesLists() {
+		if len(r.listed) > before && r.usesLists {
 			r.listing = append(r.listing, b.ID)
 		}
 	}
@@ -85,7 +87,7 @@ type DirectoryLookup func(name string) (bucket string, found bool)
 // login decides, even if its bucket does not exist: an unknown target is never guessed.
 func (r *Router) Route(l Login, directory DirectoryLookup) Decision {
 	c := r.c
-	if i := r.MatchRoute(l); i >= 0 {
+	if i := r.matchRoute(l, true); i >= 0 {
 		return Decision{Bucket: r.ids[FoldName(c.Routes[i].Bucket)], By: ByRoute, Route: i}
 	}
 	if directory != nil {
@@ -103,7 +105,7 @@ func (r *Router) Route(l Login, directory DirectoryLookup) Decision {
 // fallback decides on a login that neither a route nor the directory knows.
 func (r *Router) fallback(l Login) Decision {
 	c := r.c
-	if c.usesLists() {
+	if r.usesLists {
 		if i, ok := r.listed[FoldName(l.Database)]; ok && i != inSeveral {
 			return Decision{Bucket: c.Buckets[i].ID, By: ByDatabaseList}
 		}
@@ -139,14 +141,20 @@ func (r *Router) Fallbacks(name string) (buckets []string) {
 	return buckets
 }
 
-// MatchRoute returns the index of the first route that matches l, or -1.
-func (r *Router) MatchRoute(l Login) int {
-	intent := func(i int) bool { return or(r.c.Routes[i].ReadOnly, l.ReadOnly) == l.ReadOnly }
-	first := r.routes.first(intent, l.Database, l.User, l.ServerName, l.AppName)
+// MatchRoute returns the index of the first route that matches l, or -1. That route supplies the
+// login's options, and may have no bucket.
+func (r *Router) MatchRoute(l Login) int { return r.matchRoute(l, false) }
+
+func (r *Router) matchRoute(l Login, needsBucket bool) int {
+	eligible := func(i int) bool {
+		route := &r.c.Routes[i]
+		return or(route.ReadOnly, l.ReadOnly) == l.ReadOnly && (route.Bucket != "" || !needsBucket)
+	}
+	first := r.routes.first(eligible, l.Database, l.User, l.ServerName, l.AppName)
 	if l.UserAlias == "" {
 		return first
 	}
-	byAlias := func(i int) bool { return intent(i) && appliesToAlias(r.c.Routes[i].User, l.UserAlias) }
+	byAlias := func(i int) bool { return eligible(i) && appliesToAlias(r.c.Routes[i].User, l.UserAlias) }
 	return earlierRule(first, r.routes.first(byAlias, l.Database, l.UserAlias, l.ServerName, l.AppName))
 }
 

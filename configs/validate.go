@@ -276,7 +276,9 @@ func (v *checker) everyBucketLogsIn(u User) bool {
 
 func (v *checker) routes() {
 	for i, r := range v.c.Routes {
-		v.bucketID(routeKey(i, "bucket"), r.Bucket)
+		if r.Bucket != "" || !r.hasOptions() {
+			v.bucketID(routeKey(i, "bucket"), r.Bucket)
+		}
 		v.pooling(func(name string) string { return routeKey(i, name) }, r.Pooling, r.Pins)
 	}
 	if v.c.DefaultBucket != "" {

@@ -38,7 +38,11 @@ func (c *Config) findWarnings() []string {
 	}
 	for i, r := range c.Routes {
 		if r.catchesAll() && i < len(c.Routes)-1 {
-			warn("routes after routes[%d] are never reached: that route has no condition, so move it to the end", i)
+			what := "routes"
+			if r.Bucket == "" {
+				what = "the options of routes"
+			}
+			warn("%s after routes[%d] are never reached: that route has no condition, so move it to the end", what, i)
 			break
 		}
 	}

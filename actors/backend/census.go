@@ -29,6 +29,9 @@ func (t *Target) admit(address string) (*census.Entry, error) {
 // loggedIn tells the census that the server answered the login, and the
 // server's name if it gave one.
 func (w *Wire) loggedIn(name string) {
+	if w.target.LoggedIn != nil {
+		w.target.LoggedIn(w.RemoteAddr().String(), name)
+	}
 	tcp, lent := w.tcp, w.closer.lent
 	w.closer.entry.LoggedIn(name, func() time.Duration { return lastData(tcp, lent) }, time.Now())
 }

@@ -70,6 +70,9 @@ type Target struct {
 	Census *Census
 	// LookupHost resolves host names. The default is the system's resolver.
 	LookupHost func(ctx context.Context, host string) ([]string, error)
+	// LoggedIn, if set, is called after a login attempt with the server's address and @@SERVERNAME,
+	// which may be "".
+	LoggedIn func(remote, name string)
 	// Connecting, if set, is called before a connection is made to a TCP port.
 	Connecting func(port int)
 

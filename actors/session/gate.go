@@ -33,6 +33,8 @@ type gateState struct {
 type gateStates struct {
 	mu      sync.Mutex // serializes writers
 	current atomic.Pointer[gateState]
+
+	stranded strandedLog
 }
 
 // serverGate is a Server as its connections' client.Gate and txpool.Router.
@@ -115,6 +117,9 @@ func (g *serverGate) Check(c *client.Profile, subject gate.Client, hasBackend bo
 	st, lapsed := g.checked()
 	who := c.Client()
 	r, v := st.routing, client.Verdict{Epoch: st.epoch, Pause: st.hold(&subject), Lapsed: lapsed}
+	if v.Pause == "" {
+		v.Pause = g.gate.stranded.check(st, who)
+	}
 	switch {
 	case v.Pause != "", st.serving == nil:
 	case st.serving() || hasBackend:
@@ -157,10 +162,14 @@ func (g *serverGate) CheckPlace(c *client.Profile, place gate.Place) (v client.V
 func (st *gateState) elsewhere(place gate.Place, who Client, bucket, server string) string {
 	r, l := st.routing, routedLogin(who)
 	l.Database = place.Name
-	_, recorded := st.home(Pause{Kind: PauseDatabase, Name: place.Name})
+	home, recorded := st.home(Pause{Kind: PauseDatabase, Name: place.Name})
 	e := gate.Evidence{Recorded: recorded, Placed: r.Placed != nil && r.Placed(l)}
 	if to, moved := place.Elsewhere(r.mapping(who), bucket, e); moved && (server == "" || server != r.Buckets[to].Server) {
 		return fmt.Sprintf("database %q is on bucket %s", place.Name, to)
+	}
+	who.Database = place.Name
+	if recorded && !place.System() && r.outdated(bucket, who, home) {
+		return fmt.Sprintf("database %q is on bucket %s", place.Name, home.Bucket)
 	}
 	return ""
 }

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -35,7 +36,8 @@ func (s *Server) WatchMembership(lapsed func() bool) {
 // HoldOf returns why a login's requests must wait now, or "" if they need not.
 func (s *Server) HoldOf(who Client) string {
 	st, _ := (*serverGate)(s).checked()
-	if why := st.hold(&gate.Client{User: who.User, UserAlias: who.UserAlias, App: who.App, Database: who.Database}); why != "" || st.serving == nil {
+	_, stranded := st.stranded(who)
+	if why := cmp.Or(st.hold(&gate.Client{User: who.User, UserAlias: who.UserAlias, App: who.App, Database: who.Database}), stranded); why != "" || st.serving == nil {
 		return why
 	}
 	return inDoubt
@@ -90,13 +92,7 @@ func (r *Routing) Misroutes(tenant Pause, home Home) string {
 	if routed.Bucket == home.Bucket {
 		return ""
 	}
-	var current Home
-	for _, b := range r.Buckets {
-		if strings.EqualFold(b.ID, home.Bucket) || current.Bucket == "" && strings.EqualFold(b.FormerID, home.Bucket) {
-			current = Home{Bucket: b.ID, Server: b.Server}
-		}
-	}
-	if home.Holds(routed, current) {
+	if r.leadsHome(routed, home) {
 		return ""
 	}
 	to := "bucket " + routed.Bucket
@@ -104,4 +100,15 @@ func (r *Routing) Misroutes(tenant Pause, home Home) string {
 		to = "no bucket"
 	}
 	return fmt.Sprintf("%v has moved to bucket %s, but this node routes it to %s", tenant, home.Bucket, to)
+}
+
+// leadsHome reports whether a bucket has the server of a home.
+func (r *Routing) leadsHome(bucket, home Home) bool {
+	var current Home
+	for _, b := range r.Buckets {
+		if strings.EqualFold(b.ID, home.Bucket) || current.Bucket == "" && strings.EqualFold(b.FormerID, home.Bucket) {
+			current = Home{Bucket: b.ID, Server: b.Server}
+		}
+	}
+	return home.Holds(bucket, current)
 }

@@ -23,6 +23,9 @@ const unlisted = "\x00"
 // systemDatabases exist on every server, so they never move.
 var systemDatabases = []string{"master", "tempdb", "msdb", "model"}
 
+// System reports whether p is a system database.
+func (p Place) System() bool { return slices.Contains(systemDatabases, fold(p.Name)) }
+
 // Evidence indicates that a database exists on one server only.
 type Evidence struct {
 	Recorded bool // the fleet has recorded its move
@@ -33,7 +36,7 @@ type Evidence struct {
 // the given one. The mapping alone does not show that, because every server may have a database of
 // that name, such as one for logs.
 func (p Place) Elsewhere(m Mapping, bucket string, e Evidence) (to string, moved bool) {
-	if slices.Contains(systemDatabases, fold(p.Name)) {
+	if p.System() {
 		return "", false
 	}
 	to = m(p.Name)
@@ -45,6 +48,16 @@ type Home struct {
 	Bucket string `json:"bucket,omitempty"`
 	// Server is the address that the bucket had then. It identifies a bucket that has another id.
 	Server string `json:"server,omitempty"`
+	// Left has the ids and addresses of the buckets that the tenant has left, in lower case and
+	// separated by spaces. It is empty if they are not known.
+	Left string `json:"left,omitempty"`
+}
+
+// MayHaveLeft reports whether a bucket other than the home, given by its ids and its address, may
+// have an outdated copy of the tenant. Others may have a replica, or another database of that name.
+func (h Home) MayHaveLeft(names ...string) bool {
+	left := strings.Fields(h.Left)
+	return len(left) == 0 || slices.ContainsFunc(names, func(name string) bool { return slices.Contains(left, strings.ToLower(name)) })
 }
 
 // Homes returns the recorded home of the database or user that a pause would select.

@@ -53,6 +53,7 @@ var commands = []struct {
 	{"KILL", "KILL client ...", configs.RoleOperator, "disconnect clients of this node, by their ids in SHOW CLIENTS (not SPIDs)"},
 	{"KILL", "KILL WHERE filter", configs.RoleOperator, "disconnect the clients of this node that match the filter"},
 	{"RELOAD", "RELOAD", configs.RoleAdmin, "reload this node's configuration"},
+	{"RELOAD", "RELOAD FALLBACKS count", configs.RoleAdmin, "the same, and confirm that this many names fall back to another server"},
 	{"CONFIRM", "CONFIRM REMOVAL name", configs.RoleAdmin, "on this node, let a name in SHOW REMOVALS go to another server"},
 	{"CONFIRM", "CONFIRM REMOVALS count", configs.RoleAdmin, "the same for all names in SHOW REMOVALS, if there are that many"},
 	{"DRAIN", "DRAIN", configs.RoleAdmin, "shut this node down gracefully"},

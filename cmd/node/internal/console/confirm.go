@@ -21,7 +21,7 @@ func (o *operator) confirm(args []token) (status.Table, *refusal.Error) {
 	if c.Name == "" && c.Count <= 0 {
 		return status.Table{}, badCommand("CONFIRM requires REMOVAL and a name, or REMOVALS and the number of names in SHOW REMOVALS")
 	}
-	confirmed, err := o.node.ConfirmRemovals(c)
+	confirmed, err := o.status.Routing.ConfirmRemovals(o.ctx, c)
 	if err != nil {
 		return status.Table{}, badCommand("nothing was confirmed: %v", err)
 	}
@@ -30,7 +30,7 @@ func (o *operator) confirm(args []token) (status.Table, *refusal.Error) {
 
 // missingNames returns a clause about the removals that still need confirmation, or "".
 func (o *operator) missingNames() string {
-	if s := o.status.Routes().Directory; s != nil && s.Mapping.Missing() > 0 {
+	if s := o.status.Routing.Table().Directory; s != nil && s.Mapping.Missing() > 0 {
 		return "; " + s.Mapping.MissingWarning()
 	}
 	return ""

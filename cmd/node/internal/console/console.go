@@ -14,7 +14,6 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session"
-	"sluice.internal/sluice.git/cmd/node/internal/directory"
 	"sluice.internal/sluice.git/cmd/node/internal/status"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/tds"
@@ -22,10 +21,9 @@ import (
 
 // Node is the part of a node that console commands control.
 type Node interface {
-	// ReloadAndDescribe reads the configuration again.
-	ReloadAndDescribe() (Reloaded, error)
-	// ConfirmRemovals lets names that the directory lacks go to another server, and counts them.
-	ConfirmRemovals(directory.Confirmation) (int, error)
+	// ReloadAndDescribe reads the configuration again. fallbacks is the number of names that the
+	// operator allows to fall back to another server.
+	ReloadAndDescribe(fallbacks int) (Reloaded, error)
 	// Vacate closes idle connections in a database of a bucket's server, "" for all
 	// of its databases, on all nodes.
 	Vacate(bucket, database string)

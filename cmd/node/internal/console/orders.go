@@ -23,7 +23,7 @@ const (
 )
 
 // mostArgs is the maximum number of arguments of each command.
-var mostArgs = map[string]int{"PAUSE": 2, "RESUME": 1, "DISABLE": 1, "ENABLE": 1, "RECONNECT": 2, "WAIT_CLOSE": 2, "KILL": 1000, "SHUTDOWN": 1, "CONFIRM": 2, "REREAD": 2, "FORGET": 3}
+var mostArgs = map[string]int{"PAUSE": 2, "RESUME": 1, "DISABLE": 1, "ENABLE": 1, "RECONNECT": 2, "WAIT_CLOSE": 2, "KILL": 1000, "SHUTDOWN": 1, "CONFIRM": 2, "RELOAD": 2, "REREAD": 2, "FORGET": 3}
 
 // order executes a command that changes state.
 func (o *operator) order(st piece, a *session.ConsoleAnswer) (status.Table, *refusal.Error) {
@@ -56,7 +56,7 @@ func (o *operator) order(st piece, a *session.ConsoleAnswer) (status.Table, *ref
 	case "CONFIRM":
 		return o.local(o.confirm(st.args))
 	case "RELOAD":
-		return o.local(o.reload())
+		return o.local(o.reload(st.args))
 	}
 	if len(st.args) > 0 && !wordIn(st.args[0], []string{"WAIT_FOR_CLIENTS", "WAIT_FOR_SERVERS"}) {
 		return status.Table{}, badCommand("SHUTDOWN accepts only WAIT_FOR_CLIENTS; it always waits for clients, for up to shutdown_timeout")

@@ -93,6 +93,9 @@ func (o *operator) pauseClients(st piece) (status.Table, *refusal.Error) {
 		if n.Holding > 0 {
 			result += "; " + strconv.Itoa(n.Holding) + " idle clients still hold a server connection"
 		}
+		if n.Warning != "" {
+			result += "; warning: " + n.Warning
+		}
 		t.Add(n.Name, n.Bucket, n.Waiting, n.Holding, result)
 	}
 	return t, nil

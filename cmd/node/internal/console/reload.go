@@ -2,6 +2,7 @@ package console
 
 import (
 	"errors"
+	"strconv"
 	"strings"
 
 	"sluice.internal/sluice.git/actors/refusal"
@@ -17,8 +18,15 @@ type Reloaded struct {
 }
 
 // reload runs RELOAD.
-func (o *operator) reload() (status.Table, *refusal.Error) {
-	r, err := o.node.ReloadAndDescribe()
+func (o *operator) reload(args []token) (status.Table, *refusal.Error) {
+	fallbacks := 0
+	if len(args) == 2 && args[0].is("FALLBACKS") {
+		fallbacks, _ = strconv.Atoi(args[1].text) // 0 if it is not a number
+	}
+	if len(args) > 0 && fallbacks <= 0 {
+		return status.Table{}, badCommand(`RELOAD: unexpected text after "RELOAD"; only FALLBACKS and a number of names may follow`)
+	}
+	r, err := o.node.ReloadAndDescribe(fallbacks)
 	if errors.Is(err, directory.ErrStale) {
 		return status.Table{}, badCommand("RELOAD incomplete: %v", err)
 	} else if err != nil {

@@ -41,8 +41,8 @@ func Reroutes(c *configs.Config) func(name, bucket string) bool {
 	}
 }
 
-// all yields the folded names in force, with their buckets.
-func (m *Mapping) all(yield func(name, bucket string) bool) {
+// All yields the folded names in force, with their buckets.
+func (m *Mapping) All(yield func(name, bucket string) bool) {
 	for name, e := range m.entries {
 		if !yield(name, m.buckets[e.bucket]) {
 			return
@@ -54,7 +54,7 @@ func (m *Mapping) all(yield func(name, bucket string) bool) {
 // keepFrom adds the names that m must keep from the previous mapping.
 func (m *Mapping) keepFrom(previous *Mapping, c *configs.Config) error {
 	listed := func(name string) bool { _, found := m.entries[name]; return found }
-	if m.missing = KeepMissing(previous.all, listed, Reroutes(c)); len(m.missing) > maxEntries {
+	if m.missing = KeepMissing(previous.All, listed, Reroutes(c)); len(m.missing) > maxEntries {
 		return fmt.Errorf("more than %d removals are unconfirmed", maxEntries)
 	}
 	return nil

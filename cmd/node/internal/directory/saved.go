@@ -46,7 +46,7 @@ func savedPath(c *configs.Config, source string) string {
 // checksum does not depend on the order of the entries.
 func (m *Mapping) checksum() (sum uint32) {
 	var line []byte
-	for name, bucket := range m.all {
+	for name, bucket := range m.All {
 		line = append(append(append(line[:0], bucket...), '\t'), name...)
 		sum += crc32.ChecksumIEEE(line)
 	}

@@ -148,7 +148,7 @@ func TestPauseNeedsAKnownDatabase(t *testing.T) {
 		c.Routes = []configs.Route{{Database: "trial_*", User: "x", Bucket: "new"}, {Database: "*", User: "y", Bucket: "new"}}
 	})
 	w.command("PAUSE DATABASE pap3", `nothing was changed.*did you mean "app3"`)
-	w.command("PAUSE DATABASE logs", "no mapping names this database")
+	w.command("PAUSE DATABASE archive", "paused: .*warning: no mapping names this database")
 	w.client("logs")
 	for _, command := range []string{"PAUSE DATABASE logs", "PAUSE DATABASE trial_7", "PAUSE DATABASE future 5 FORCE", "PAUSE FORCE WHERE database = 'later'"} {
 		w.command(command, "no request is running")

@@ -25,15 +25,16 @@ import (
 	"sluice.internal/sluice.git/actors/workload"
 	"sluice.internal/sluice.git/cmd/node/internal/codeevents"
 	"sluice.internal/sluice.git/cmd/node/internal/console"
-	"sluice.internal/sluice.git/cmd/node/internal/directory"
 	"sluice.internal/sluice.git/cmd/node/internal/entraoffer"
 	"sluice.internal/sluice.git/cmd/node/internal/fleet"
 	"sluice.internal/sluice.git/cmd/node/internal/keytabs"
 	"sluice.internal/sluice.git/cmd/node/internal/pause"
+	"sluice.internal/sluice.git/cmd/node/internal/routing"
 	"sluice.internal/sluice.git/cmd/node/internal/sockets"
 	"sluice.internal/sluice.git/cmd/node/internal/status"
 	"sluice.internal/sluice.git/cmd/node/internal/telemetry"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/credential"
 	"sluice.internal/sluice.git/internal/storedcode"
 	"sluice.internal/sluice.git/limits"
 )
@@ -52,23 +53,15 @@ type Node struct {
 	changes  *codeevents.Relay
 	workers  sync.WaitGroup // of the governors and the keeper
 
-	reloading   sync.Mutex // one reload at a time: the last to read the files is the last to be applied
-	read        func() (*configs.Config, error)
-	mu          sync.Mutex // guards what a reload changes
-	cfg         *configs.Config
-	router      *configs.Router  // of cfg
-	firstRouter *configs.Router  // of the configuration at the start
-	directory   *directory.State // nil if there is none; writers also hold reloading
-	buckets     map[string]*runningBucket
-	keytabs     *keytabs.Set // changes with both reloading and mu held
-	entraOffer  entraoffer.Survey
-	firstStart  time.Duration // how long the ledger of a new fleet may take to recover
-	announcing  atomic.Int32  // revocations that are being sent to other nodes
-	reloaded    chan struct{} // wakes the directory's refresh loop
-
-	rereader     *directory.Rereader
-	cancelReread atomic.Pointer[context.CancelFunc]
-	unlisted     directory.Unlisted
+	routing    *routing.Live // its lock also serializes reloads
+	read       func() (*configs.Config, error)
+	mu         sync.Mutex // guards what a reload changes
+	cfg        *configs.Config
+	buckets    map[string]*runningBucket
+	keytabs    *keytabs.Set // changes with both routing's lock and mu held
+	entraOffer entraoffer.Survey
+	firstStart time.Duration // how long the ledger of a new fleet may take to recover
+	announcing atomic.Int32  // revocations that are being sent to other nodes
 
 	port        *clientPort
 	certificate atomic.Pointer[tls.Certificate]     // presented to clients; nil without encryption
@@ -121,7 +114,7 @@ func New(cfg *configs.Config, o Options) (*Node, error) {
 		log: o.Log, read: o.Read, cfg: cfg, poller: poller, metrics: telemetry.NewMetrics(), buckets: map[string]*runningBucket{},
 		addrs: map[string]net.Addr{}, stop: make(chan struct{}, 1), sockets: o.Sockets,
 		upgrade: upgradeState{next: o.Next, done: make(chan struct{})}, texts: statement.NewTexts(), blind: o.BlindAnalyzer,
-		rereader: directory.NewRereader(), reloaded: make(chan struct{}, 1), firstStart: max(cfg.Limits.HoldTime, cfg.Pool.ServerKeepAlive),
+		firstStart: max(cfg.Limits.HoldTime, cfg.Pool.ServerKeepAlive),
 	}
 	n.code.MaxBytes = cfg.Pool.CodeCacheMemory << 20
 	if n.sockets == nil {
@@ -181,12 +174,21 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 		return err
 	}
 	n.changes = codeevents.New(n.fleet, n.codeChanged, n.log.Logger)
-	if err := n.openDirectory(); err != nil {
+	n.routing, err = routing.Open(n.operators, n.cfg, routing.Options{
+		Sessions: n.sessions, Log: n.log.Logger,
+		WithCredential: func(ctx context.Context) context.Context {
+			if a := n.keytabs.Node(); a != nil { // its cache keeps an outdated keytab from locking the account
+				return credential.NewContext(ctx, a.Credential())
+			}
+			return ctx
+		},
+	})
+	if err != nil {
 		return err
 	}
 	n.status = &status.Node{
 		Sessions: n.sessions, Fleet: n.fleet, Version: version, Started: time.Now(), Buckets: n.shownBuckets, Config: n.config,
-		Condition: n.condition, Unready: n.unready, Tables: status.Views(), Revocations: n.revocations.Load, Routes: n.routes,
+		Condition: n.condition, Unready: n.unready, Tables: status.Views(), Revocations: n.revocations.Load, Routing: n.routing,
 		Kerberos: func() []string {
 			n.mu.Lock()
 			defer n.mu.Unlock()
@@ -245,8 +247,7 @@ func (n *Node) activate() {
 	if idle := n.sockets.Unused(slices.Collect(maps.Values(n.addrs))...); len(idle) > 0 {
 		n.log.Warn("inherited sockets match no configured port and are not served", "addresses", idle)
 	}
-	n.background.Go(n.refreshDirectoryPeriodically)
-	n.background.Go(n.rereadDirectoryForLogins)
+	n.background.Go(func() { n.routing.Run(n.operators) })
 	n.background.Go(func() { n.changes.Run(n.operators) })
 	n.background.Go(func() { n.status.Record(n.operators) })
 	n.background.Go(func() { n.measureUse(n.operators) })

@@ -8,6 +8,7 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/actors/session/reclaim"
 	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/cmd/node/internal/routing"
 	"sluice.internal/sluice.git/cmd/node/internal/telemetry"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/readiness"
@@ -85,7 +86,7 @@ func (n *Node) poolLogins(c *configs.Config) func(*tds.Login7, *session.Bucket) 
 		bucket string
 		route  int
 	}
-	ways, router := map[place]way{}, n.router
+	ways, router := map[place]way{}, n.routing.Table().Router
 	for id, rb := range n.buckets {
 		b, ok := c.Bucket(id)
 		if !ok {
@@ -95,7 +96,7 @@ func (n *Node) poolLogins(c *configs.Config) func(*tds.Login7, *session.Bucket) 
 		rb.pool.measures.Store(new(reportSettings(c, b)).Measures())
 		rb.pool.code.SetStateless(c.Pool.StatelessProcedures.Names())
 		for i := -1; i < len(c.Routes); i++ {
-			if i >= 0 && (c.Routes[i].Pooling == "" && c.Routes[i].Pins == nil || !strings.EqualFold(c.Routes[i].Bucket, id)) {
+			if i >= 0 && (c.Routes[i].Pooling == "" && c.Routes[i].Pins == nil || !c.Routes[i].AppliesTo(id)) {
 				continue
 			}
 			mode, pins := c.RoutePooling(i, b)
@@ -107,7 +108,7 @@ func (n *Node) poolLogins(c *configs.Config) func(*tds.Login7, *session.Bucket) 
 		}
 	}
 	return func(l *tds.Login7, b *session.Bucket) (*session.TransactionSettings, *session.Observing) {
-		w, ok := ways[place{b.ID, router.MatchRoute(asLogin(l))}]
+		w, ok := ways[place{b.ID, router.MatchRoute(routing.Login(l))}]
 		if !ok { // no route with settings of its own matched
 			w = ways[place{b.ID, -1}]
 		}

@@ -10,6 +10,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/console"
 	"sluice.internal/sluice.git/cmd/node/internal/directory"
 	"sluice.internal/sluice.git/cmd/node/internal/keytabs"
+	"sluice.internal/sluice.git/cmd/node/internal/routing"
 	"sluice.internal/sluice.git/configs"
 )
 
@@ -20,21 +21,23 @@ var ErrNoFiles = errors.New("this node has no configuration files")
 // configuration changes nothing. Reload returns once the directory has been reread and is in
 // effect, or with [directory.ErrStale] if everything else was applied.
 func (n *Node) Reload() error {
-	_, err := n.ReloadAndDescribe()
+	_, err := n.ReloadAndDescribe(0)
 	return err
 }
 
-// ReloadAndDescribe is Reload, and also returns what changed.
-func (n *Node) ReloadAndDescribe() (r console.Reloaded, _ error) {
+// ReloadAndDescribe is Reload, and also returns what changed. fallbacks is the number of names
+// that may fall back to another server.
+func (n *Node) ReloadAndDescribe(fallbacks int) (r console.Reloaded, _ error) {
 	if n.read == nil {
 		return r, ErrNoFiles
 	}
 	n.upgrade.reloads.Add(1)
-	n.lockForOperator()
-	defer n.reloading.Unlock()
+	n.routing.Lock()
+	defer n.routing.Unlock()
+	old := n.routing.Table()
 	cfg, err := n.read()
 	if err == nil {
-		err = cfg.CheckReload(n.router)
+		err = cfg.CheckReload(old.Router)
 	}
 	var useTLS func()
 	if err == nil {
@@ -44,20 +47,27 @@ func (n *Node) ReloadAndDescribe() (r console.Reloaded, _ error) {
 	if err == nil {
 		accounts, err = keytabs.Load(cfg.Running(n.cfg), n.keytabs)
 	}
-	var dir *directory.State
+	var table *routing.Table
 	if err == nil {
-		dir, err = n.directoryFor(cfg)
+		cfg.Follow(n.cfg)
+		table, err = n.routing.Prepare(n.operators, cfg.Running(n.cfg))
+	}
+	var rerouted routing.Changes
+	if err == nil {
+		rerouted = routing.Compare(old, table)
+		err = rerouted.Check(fallbacks)
 	}
 	n.metrics.Reloaded(err)
 	if err != nil {
 		n.log.Error("reload failed; keeping the current configuration", "err", err)
 		return r, err
 	}
-	certificate, names := n.certificate.Load(), dir.ChangesSince(n.directory)
+	dir := table.Directory
+	certificate, names := n.certificate.Load(), dir.ChangesSince(old.Directory)
 	useTLS()
-	dir.Commit(n.directory, n.log.Logger)
+	n.routing.Commit(table)
 	replaced := accounts.Commit()
-	r = n.apply(cfg, dir, accounts)
+	r = n.apply(cfg, accounts)
 	for _, k := range replaced {
 		r.Changed = append(r.Changed, fmt.Sprintf("keytab of %s replaced (key version %d)", k.Principal(), k.Version()))
 	}
@@ -67,9 +77,8 @@ func (n *Node) ReloadAndDescribe() (r console.Reloaded, _ error) {
 	if names != (directory.Changes{}) {
 		r.Changed = append(r.Changed, fmt.Sprintf("directory: %d added, %d moved, %d removed", names.Added, names.Moved, names.Removed))
 	}
-	select {
-	case n.reloaded <- struct{}{}:
-	default:
+	if rerouted.Moved > 0 {
+		r.Changed = append(r.Changed, fmt.Sprint("names that change servers: ", rerouted.Moved))
 	}
 	if dir != nil && dir.Err != nil {
 		return r, fmt.Errorf("%w: %w", directory.ErrStale, dir.Err)
@@ -79,13 +88,12 @@ func (n *Node) ReloadAndDescribe() (r console.Reloaded, _ error) {
 
 // apply puts a new configuration into use. Connections of buckets that did not change
 // stay as they are.
-func (n *Node) apply(cfg *configs.Config, dir *directory.State, accounts *keytabs.Set) console.Reloaded {
+func (n *Node) apply(cfg *configs.Config, accounts *keytabs.Set) console.Reloaded {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.keytabs = accounts
-	cfg.Follow(n.cfg)
 	changes := configs.Compare(n.cfg, cfg)
-	cfg = cfg.Running(n.cfg)
+	cfg = n.routing.Table().Router.Config() // without the changes that need a restart
 	r := console.Reloaded{Changed: describeChanges(n.cfg, cfg, changes), NeedsRestart: changes.Restart}
 	for _, w := range append(changes.Renamed(), cfg.Warnings...) {
 		n.log.Warn(w)
@@ -115,7 +123,7 @@ func (n *Node) apply(cfg *configs.Config, dir *directory.State, accounts *keytab
 		}
 	}
 	n.fleet.Reload(cfg, changes)
-	n.cfg, n.directory = cfg, dir
+	n.cfg = cfg
 	n.publishRouting()
 	n.log.Info("reloaded", "added", len(changes.Added), "changed", len(changes.Changed), "removed", len(changes.Removed), "buckets", len(n.buckets))
 	return r
@@ -123,22 +131,19 @@ func (n *Node) apply(cfg *configs.Config, dir *directory.State, accounts *keytab
 
 // publishRouting makes sessions see the current configuration.
 func (n *Node) publishRouting() {
-	n.router = configs.NewRouter(n.cfg)
-	r := &session.Routing{
-		Route: routeLogin(n.router, n.directory.Lookup()), Mapping: mapping(n.cfg, n.sessions.Credentials, n.keytabs),
+	router := n.routing.Table().Router
+	r := session.Routing{
+		Mapping:      mapping(n.cfg, n.sessions.Credentials, n.keytabs),
 		Console:      console.New(n.operators, n.cfg, n, n.status, n.log.Logger),
 		ClientSample: n.cfg.Log.ClientSample, ClientSlow: n.cfg.Log.ClientSlow,
-		Pooling: n.poolLogins(n.cfg), Directory: n.sessionDirectory(), Buckets: map[string]*session.Bucket{},
+		Pooling: n.poolLogins(n.cfg), Buckets: map[string]*session.Bucket{},
 	}
 	for id, b := range n.buckets {
 		r.Buckets[id] = &b.Bucket
 	}
-	r.Timeouts, r.ShortestTimeout = timeouts(n.router), n.cfg.ShortestTimeout()
-	if before := n.sessions.Routing.Load(); before != nil {
-		r.Generation = before.Generation + 1
-	}
+	r.Timeouts, r.ShortestTimeout = timeouts(router), n.cfg.ShortestTimeout()
 	r.Authenticators = n.authenticators()
 	r.FedAuth, r.PreferTLS12 = n.entraOffer.For(n.cfg.Auth, r.Buckets, n.log.Logger), n.cfg.Kerberos.KeytabFile != ""
-	r.Terms, r.Placed = terms(n.router, len(r.Authenticators) > 0), n.placed(n.directory.Lookup())
-	n.sessions.Routing.Store(r)
+	r.Terms = terms(router, len(r.Authenticators) > 0)
+	n.routing.Publish(r)
 }

@@ -92,7 +92,7 @@ func (n *Node) observations(q report.Query) report.Part {
 func reportSettings(c *configs.Config, b configs.EffectiveBucket) report.Observation {
 	o := report.Observation{ID: b.ID, Pooling: string(b.Pooling), HasLogin: b.HasLogin(), MinIdle: b.MinIdle, Reserve: b.ReserveConnections}
 	for _, r := range c.Routes {
-		if r.Pooling != "" && strings.EqualFold(r.Bucket, b.ID) {
+		if r.Pooling != "" && r.AppliesTo(b.ID) {
 			o.ObservedRoutes = o.ObservedRoutes || r.Pooling == configs.PoolingObserve
 			o.TransactionRoutes = o.TransactionRoutes || r.Pooling == configs.PoolingTransaction
 		}

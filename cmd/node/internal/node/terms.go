@@ -6,6 +6,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/routing"
 	"sluice.internal/sluice.git/configs"
 )
 
@@ -68,7 +69,7 @@ func tenant(by configs.TenantBy, who session.Client) (name string, ok bool) {
 	case configs.TenantAddress:
 		name = who.Address
 	case configs.TenantServerName:
-		name = serverHost(who.Server)
+		name = routing.ServerHost(who.Server)
 	default:
 		return "", false
 	}

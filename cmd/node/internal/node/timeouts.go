@@ -1,10 +1,10 @@
 package node
 
 import (
-	"strings"
 	"sync"
 
 	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/routing"
 	"sluice.internal/sluice.git/configs"
 )
 
@@ -22,7 +22,7 @@ func timeouts(r *configs.Router) func(session.Client) *session.Timeouts {
 	var known sync.Map // by place, because most clients have the same timeouts
 	return func(who session.Client) *session.Timeouts {
 		at := place{who.Bucket, r.MatchAccount(who.User, who.UserAlias), r.MatchRoute(configs.Login{
-			ServerName: serverHost(who.Server), Database: who.Database, User: who.User, UserAlias: who.UserAlias, AppName: who.App, ReadOnly: who.ReadOnly,
+			ServerName: routing.ServerHost(who.Server), Database: who.Database, User: who.User, UserAlias: who.UserAlias, AppName: who.App, ReadOnly: who.ReadOnly,
 		})}
 		if t, ok := known.Load(at); ok {
 			return t.(*session.Timeouts)
@@ -33,7 +33,7 @@ func timeouts(r *configs.Router) func(session.Client) *session.Timeouts {
 				continue
 			}
 			route := at.route
-			if route >= 0 && !strings.EqualFold(c.Routes[route].Bucket, b.ID) { // the route was changed after the client had logged in
+			if route >= 0 && !c.Routes[route].AppliesTo(b.ID) { // the route was changed after the client had logged in
 				route = -1
 			}
 			*t = session.Timeouts(c.ClientTimeouts(at.user, route, b))

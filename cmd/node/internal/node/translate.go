@@ -141,30 +141,6 @@ func errorStyle(c *configs.Config) refusal.Style {
 	return refusal.StyleSluice
 }
 
-// routeLogin returns the function that finds the bucket for a login.
-func routeLogin(r *configs.Router, directory configs.DirectoryLookup) func(*tds.Login7) string {
-	return func(l *tds.Login7) string { return r.Route(asLogin(l), directory).Bucket }
-}
-
-// asLogin returns the fields of a login that routes are matched with.
-func asLogin(l *tds.Login7) configs.Login {
-	return configs.Login{
-		ServerName: serverHost(l.ServerName), Database: l.Database, User: l.UserName, UserAlias: l.UserAlias, AppName: l.AppName, ReadOnly: l.ReadOnly(),
-	}
-}
-
-// serverHost is the host in a login's server name, which may carry a protocol,
-// an instance and a port: tcp:host\instance,port.
-func serverHost(s string) string {
-	if proto, rest, ok := strings.Cut(s, ":"); ok && strings.EqualFold(proto, "tcp") {
-		s = rest
-	}
-	if i := strings.IndexAny(s, `,\`); i >= 0 {
-		s = s[:i]
-	}
-	return s
-}
-
 // mapping keeps the digests of configured passwords, not the passwords.
 func mapping(c *configs.Config, creds *session.Credentials, k *keytabs.Set) session.Mapping {
 	m := session.Mapping{On: c.Auth.Mode == configs.AuthMapped, Accounts: map[string]session.Account{}}

@@ -72,7 +72,14 @@ func (p *Pauses) held() []heldTenant {
 	for _, e := range r.pauses {
 		paused[e.Key()] = !e.Resumed
 	}
-	all := slices.Clone(p.misrouted.find(p.o.Sessions.Routing.Load(), r.moves))
+	routing := p.o.Sessions.Routing.Load()
+	all := slices.Clone(p.misrouted.find(routing, r.moves))
+	for tenant, who := range p.o.Sessions.Stranded() {
+		m := r.moves.byTenant[tenant]
+		if why := routing.Strands(who, m.Pause, m.Home); m.Bucket != "" && why != "" && routing.Misroutes(m.Pause, m.Home) == "" {
+			all = append(all, heldTenant{m, p.o.Sessions.BucketOf(who), why})
+		}
+	}
 	return slices.DeleteFunc(all, func(t heldTenant) bool { return paused[t.Key()] })
 }
 

@@ -46,7 +46,8 @@ func (m move) unsettled() bool { return m.Inherited && m.Bucket != "" }
 // cannot outrank a later move or end a later pause.
 func compareMoves(a, b move) int {
 	return cmp.Or(cmp.Compare(a.Version, b.Version), compareBools(!a.Inherited, !b.Inherited), compareBools(a.Bucket == "", b.Bucket == ""),
-		strings.Compare(a.Bucket, b.Bucket), strings.Compare(a.Server, b.Server), strings.Compare(a.Name, b.Name), strings.Compare(a.By, b.By))
+		strings.Compare(a.Bucket, b.Bucket), strings.Compare(a.Server, b.Server), strings.Compare(a.Name, b.Name), strings.Compare(a.By, b.By),
+		strings.Compare(a.Left, b.Left)) // releases before 0.6 drop Left, and their copy must lose
 }
 
 func compareBools(a, b bool) int {
@@ -61,7 +62,7 @@ func compareBools(a, b bool) int {
 
 func (m move) hash() uint64 {
 	h := fnv.New64a()
-	_, _ = fmt.Fprintln(h, m.Version, m.Inherited, m.Kind, m.Name, m.Bucket, m.Server, m.By) // a hash does not fail
+	_, _ = fmt.Fprintln(h, m.Version, m.Inherited, m.Kind, m.Name, m.Bucket, m.Server, m.By+m.Left) // a hash does not fail
 	return h.Sum64()
 }
 

@@ -23,7 +23,8 @@ const (
 type Node struct {
 	Name string
 	session.PausedClients
-	Bucket string // where it routes the database; "": nowhere, or it is no database
+	Bucket  string // where it routes the database; "": nowhere, or it is no database
+	Warning string // of a Pause
 
 	// The results of a Resume.
 	Recorded bool   // Bucket is in the record of moves
@@ -68,7 +69,10 @@ func (p *Pauses) Pause(ctx context.Context, o Order) ([]Node, error) {
 		return nil, err
 	}
 	from, err := p.origin(ctx, o)
-	if err != nil {
+	var warning string
+	if errors.Is(err, errOnlyFallback) {
+		warning = err.Error()
+	} else if err != nil {
 		return nil, fmt.Errorf("nothing was changed, because %w", err)
 	}
 	if err := p.begin(ctx, o, from); err != nil {
@@ -84,7 +88,7 @@ func (p *Pauses) Pause(ctx context.Context, o Order) ([]Node, error) {
 		} else if reply.Active > 0 {
 			problems = append(problems, fmt.Sprintf("%s: clients with a running request or an open transaction: %d, such as client %d", r.Node, reply.Active, reply.Example))
 		}
-		nodes = append(nodes, Node{Name: r.Node, PausedClients: reply.PausedClients, Bucket: reply.Bucket})
+		nodes = append(nodes, Node{Name: r.Node, PausedClients: reply.PausedClients, Bucket: reply.Bucket, Warning: warning})
 	}
 	if len(problems) > 0 {
 		return nil, fmt.Errorf("the pause is not complete: %s. New requests stay paused: repeat PAUSE, or RESUME", strings.Join(problems, "; "))
@@ -117,6 +121,9 @@ func (p *Pauses) origin(ctx context.Context, o Order) (string, error) {
 	return s.replies[0].Buckets[0], p.checkName(o, p.o.FindDatabase, func() bool { return len(s.logins) > 1 })
 }
 
+// errOnlyFallback is the error of checkName that is only a warning.
+var errOnlyFallback = errors.New("no mapping names this database and no client uses it, so check its spelling")
+
 // checkName returns an error if nothing shows that a tenant exists, so that its name may be a typo.
 func (p *Pauses) checkName(o Order, find func(string) (bool, string), mayHaveClients func() bool) error {
 	r := p.snapshot()
@@ -126,6 +133,9 @@ func (p *Pauses) checkName(o Order, find func(string) (bool, string), mayHaveCli
 	found, nearest := find(o.Name)
 	if found || mayHaveClients() {
 		return nil
+	}
+	if nearest == "" && o.Kind == session.PauseDatabase && p.o.Sessions.BucketOf(session.LoginOf(o.Pause)) != "" {
+		return errOnlyFallback
 	}
 	if nearest != "" {
 		nearest = fmt.Sprintf(" (did you mean %q?)", nearest)

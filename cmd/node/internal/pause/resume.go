@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -56,6 +57,10 @@ func (p *Pauses) Resume(ctx context.Context, o Resume) ([]Node, error) {
 		}
 		if recorded || o.moves(last, home) {
 			end.Home = home
+			end.Left = left(p.o.Sessions.Routing.Load(), was, last.From, home)
+			if err := p.checkClients(ctx, o, end.Home); err != nil {
+				return nil, err
+			}
 		}
 		news = append(news, end.move())
 	}
@@ -67,6 +72,38 @@ func (p *Pauses) Resume(ctx context.Context, o Resume) ([]Node, error) {
 	}
 	p.adopt(ctx, order)
 	return p.exchange(ctx, answerWithin, o.Pause, news...).nodes(home.Bucket, end.Bucket != ""), nil
+}
+
+// left returns Home.Left for a tenant with the record was, that moves from a bucket to home.
+func left(routing *session.Routing, was session.Home, from string, home session.Home) string {
+	if home.Bucket == "" || was.Bucket != "" && was.Left == "" {
+		return ""
+	}
+	names := []string{was.Left, was.Bucket, was.Server, from}
+	if b := routing.Buckets[from]; b != nil {
+		names = append(names, b.Server)
+	}
+	names = slices.DeleteFunc(strings.Fields(strings.ToLower(strings.Join(names, " "))), func(name string) bool {
+		return strings.EqualFold(name, home.Bucket) || name == home.Server
+	})
+	slices.Sort(names)
+	return strings.Join(slices.Compact(names), " ")
+}
+
+// checkClients returns an error if the record of a move would hold a connected client.
+func (p *Pauses) checkClients(ctx context.Context, o Resume, home session.Home) error {
+	if o.Force || home.Bucket == "" {
+		return nil
+	}
+	replies, _ := p.routes(ctx, o.Pause, nil) // a silent node still holds its own clients
+	for _, r := range replies {
+		for _, who := range r.Logins {
+			if why := p.o.Sessions.Routing.Load().Strands(who, o.Pause, home); why != "" {
+				return fmt.Errorf("nothing was changed, because a client would stay behind: %s. Change or omit the bucket of its route and reload, or add FORCE to hold only such clients", why)
+			}
+		}
+	}
+	return nil
 }
 
 // moves reports whether the tenant may have moved during the pause. A move is recorded unless the

@@ -47,7 +47,7 @@ func (e entry) move() move {
 func compareEntries(a, b entry) int {
 	return cmp.Or(cmp.Compare(a.Serial, b.Serial), compareBools(!a.Resumed, !b.Resumed), strings.Compare(string(a.Kind), string(b.Kind)),
 		strings.Compare(a.Name, b.Name), strings.Compare(a.Bucket, b.Bucket), strings.Compare(a.By, b.By), a.At.Compare(b.At),
-		strings.Compare(a.From, b.From), strings.Compare(a.Server, b.Server))
+		strings.Compare(a.From, b.From), strings.Compare(a.Server, b.Server), strings.Compare(a.Left, b.Left))
 }
 
 // state has the latest command for each pause, oldest first. It is immutable. States can be merged

@@ -15,10 +15,14 @@ import (
 )
 
 // Reload reloads the node of c, or all nodes of its fleet. It fails unless each node confirmed.
-func Reload(ctx context.Context, c *adminclient.Client, fleet bool, w io.Writer) error {
+// fallbacks is the number of names that may fall back to another server.
+func Reload(ctx context.Context, c *adminclient.Client, fleet bool, fallbacks int, w io.Writer) error {
 	command := "RELOAD"
 	if fleet {
 		command = "FLEET RELOAD"
+	}
+	if fallbacks != 0 {
+		command += fmt.Sprint(" FALLBACKS ", fallbacks)
 	}
 	tables, err := c.Console(ctx, command)
 	if e, ok := errors.AsType[*adminclient.CommandError](err); ok && len(e.Nodes.Rows) > 0 {

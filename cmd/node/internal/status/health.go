@@ -64,7 +64,7 @@ func (n *Node) Health() Health {
 			h.Status = "degraded"
 		}
 	}
-	if h.Directory = directoryHealth(n.Routes().Directory); h.Directory != nil && h.Directory.Error+h.Directory.SaveError+h.Directory.Warning != "" {
+	if h.Directory = directoryHealth(n.Routing.Table().Directory); h.Directory != nil && h.Directory.Error+h.Directory.SaveError+h.Directory.Warning != "" {
 		h.Status = "degraded"
 	}
 	if h.Kerberos = n.Kerberos(); len(h.Kerberos) > 0 {

@@ -16,6 +16,7 @@ import (
 	"sluice.internal/sluice.git/actors/workload"
 	"sluice.internal/sluice.git/cmd/node/internal/fleet"
 	"sluice.internal/sluice.git/cmd/node/internal/pause"
+	"sluice.internal/sluice.git/cmd/node/internal/routing"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/storedcode"
 )
@@ -29,7 +30,7 @@ type Node struct {
 	Started  time.Time
 	Buckets  func() []Bucket // in the order of their ids
 	Config   func() *configs.Config
-	Routes   func() Routes
+	Routing  *routing.Live
 	// Condition is Draining, Outside, or OK.
 	Condition func() Condition
 	// Unready returns why the node is not ready for clients, or "".

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/routing"
 	"sluice.internal/sluice.git/configs"
 )
 
@@ -14,7 +15,7 @@ import (
 
 func showDatabases(_ context.Context, n *Node, q Query) Table {
 	t := NewTable("name", "bucket", "host", "port:i", "force_user", "pool_mode", "min_pool_size:i", "max_connections:i", "current_connections:i", "waiting:i", "paused:b", "disabled:b")
-	routes := n.Routes()
+	routes := n.Routing.Table()
 	wanted, searches := q.Where.Value("database")
 	for _, b := range n.bucketsNamed(q.Bucket) {
 		if id, ok := q.Where.Value("bucket"); ok && !strings.EqualFold(id, b.ID) {
@@ -22,7 +23,7 @@ func showDatabases(_ context.Context, n *Node, q Query) Table {
 		}
 		s, _ := routes.Router.Config().Bucket(b.ID)
 		h := b.Health()
-		for _, name := range routes.databasesOf(s, wanted) {
+		for _, name := range databasesOf(routes, s, wanted) {
 			switch {
 			case searches && !(Term{"database", wanted}).matches(name):
 			case len(t.Rows) == MaxRows:
@@ -37,7 +38,7 @@ func showDatabases(_ context.Context, n *Node, q Query) Table {
 
 // databasesOf returns the names that SHOW DATABASES has for a bucket. Of the directory, these are
 // its size and the wanted name.
-func (r Routes) databasesOf(b configs.EffectiveBucket, wanted string) []string {
+func databasesOf(r *routing.Table, b configs.EffectiveBucket, wanted string) []string {
 	switch {
 	case r.Directory == nil && len(b.Databases) == 0:
 		return []string{"*"} // any that clients name

@@ -8,14 +8,9 @@ import (
 
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cmd/node/internal/directory"
+	"sluice.internal/sluice.git/cmd/node/internal/routing"
 	"sluice.internal/sluice.git/configs"
 )
-
-// Routes is the routing that a node has in force.
-type Routes struct {
-	Router    *configs.Router
-	Directory *directory.State // nil if there is none
-}
 
 // DirectoryHealth is the state of the tenant directory in /health.
 type DirectoryHealth struct {
@@ -47,12 +42,12 @@ func directoryHealth(s *directory.State) *DirectoryHealth {
 func showRoute(_ context.Context, n *Node, q Query) Table {
 	const maxConditional = 100
 	t := NewTable("key", "name", "bucket", "decided_by", "detail")
-	r := n.Routes()
+	r := n.Routing.Table()
 	c, key := r.Router.Config(), configs.DirectoryByDatabase
 	if r.Directory != nil {
 		key = c.Directory.Key
 	}
-	login := withName(configs.Login{}, key, q.Name)
+	login := routing.WithName(configs.Login{}, key, q.Name)
 	d := r.Router.Route(login, r.Directory.Lookup())
 	for i, route := range c.Routes {
 		if d.By == configs.ByRoute && i == d.Route || len(t.Rows) == maxConditional {
@@ -60,7 +55,7 @@ func showRoute(_ context.Context, n *Node, q Query) Table {
 		}
 		// A pattern matches its own text, so this login meets the route's other conditions.
 		other := configs.Login{Database: route.Database, User: route.User, ServerName: route.ServerName, AppName: route.AppName, ReadOnly: route.ReadOnly != nil && *route.ReadOnly}
-		if route.Matches(withName(other, key, q.Name)) {
+		if route.Bucket != "" && route.Matches(routing.WithName(other, key, q.Name)) {
 			t.Add(string(key), q.Name, route.Bucket, string(configs.ByRoute), fmt.Sprintf("routes[%d], only if%s", i, conditions(route)))
 		}
 	}
@@ -68,7 +63,7 @@ func showRoute(_ context.Context, n *Node, q Query) Table {
 	if d.Bucket != "" {
 		bucket = d.Bucket
 	}
-	detail := r.explain(d, q.Name)
+	detail := explainRoute(r, d, q.Name)
 	if why := n.Sessions.HoldOf(session.Client{Database: login.Database, User: login.User}); why != "" {
 		detail += "; requests wait: " + why
 	}
@@ -79,7 +74,7 @@ func showRoute(_ context.Context, n *Node, q Query) Table {
 // showRemovals lists the names that the directory's source lacks, and that keep their last bucket.
 func showRemovals(_ context.Context, n *Node, q Query) Table {
 	t := NewTable("name", "bucket", "after_confirmation")
-	r := n.Routes()
+	r := n.Routing.Table()
 	if r.Directory == nil {
 		return t
 	}
@@ -94,18 +89,6 @@ func showRemovals(_ context.Context, n *Node, q Query) Table {
 	return t
 }
 
-func withName(l configs.Login, key configs.DirectoryKey, name string) configs.Login {
-	switch key {
-	case configs.DirectoryByUser:
-		l.User = name
-	case configs.DirectoryByServerName:
-		l.ServerName = name
-	default:
-		l.Database = name
-	}
-	return l
-}
-
 func conditions(r configs.Route) (text string) {
 	for _, c := range [][2]string{{"database", r.Database}, {"user", r.User}, {"server_name", r.ServerName}, {"app_name", r.AppName}} {
 		if c[1] != "" {
@@ -118,7 +101,7 @@ func conditions(r configs.Route) (text string) {
 	return text
 }
 
-func (r Routes) explain(d configs.Decision, name string) string {
+func explainRoute(r *routing.Table, d configs.Decision, name string) string {
 	switch d.By {
 	case configs.ByRoute:
 		return fmt.Sprintf("routes[%d]%s", d.Route, conditions(r.Router.Config().Routes[d.Route]))

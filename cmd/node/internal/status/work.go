@@ -145,8 +145,10 @@ func poolingModes(c *configs.Config) map[string]configs.PoolingMode {
 		if r.Pooling != configs.PoolingObserve {
 			continue
 		}
-		if b, ok := c.Bucket(r.Bucket); ok {
-			modes[b.ID] = r.Pooling
+		for id := range modes {
+			if r.AppliesTo(id) {
+				modes[id] = r.Pooling
+			}
 		}
 	}
 	return modes

@@ -105,7 +105,7 @@ func (m *Metrics) Watch(n *status.Node) {
 			fmt.Fprintf(w, "proxy_tls_client_crl_expiry_timestamp_seconds %d\n", r.Till().Unix())
 		}
 	})
-	m.set.RegisterMetricsWriter(func(w io.Writer) { writeDirectory(w, n.Routes().Directory) })
+	m.set.RegisterMetricsWriter(func(w io.Writer) { writeDirectory(w, n.Routing.Table().Directory) })
 	m.set.RegisterMetricsWriter(n.Fleet.WriteMetrics)
 	m.set.RegisterMetricsWriter(func(w io.Writer) { writeSessions(w, n) })
 	m.set.RegisterMetricsWriter(func(w io.Writer) { writeActors(w, n) })

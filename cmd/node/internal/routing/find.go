@@ -1,4 +1,4 @@
-package status
+package routing
 
 import (
 	"slices"
@@ -9,8 +9,8 @@ import (
 
 // FindDatabase reports whether the directory, a bucket's list or a route names a database. A rule
 // that matches every name does not count. Otherwise it returns the nearest name that they have.
-func (r Routes) FindDatabase(name string) (found bool, nearest string) {
-	c := r.Router.Config()
+func (t *Table) FindDatabase(name string) (found bool, nearest string) {
+	c := t.Router.Config()
 	var names []string
 	for _, b := range c.Buckets {
 		names = append(append(names, b.Database), b.Databases...)
@@ -27,17 +27,17 @@ func (r Routes) FindDatabase(name string) (found bool, nearest string) {
 	if key := configs.FoldName(name); slices.ContainsFunc(names, func(s string) bool { return configs.FoldName(s) == key }) {
 		return true, ""
 	}
-	if r.Directory != nil && c.Directory.Key == configs.DirectoryByDatabase {
-		return r.findInDirectory(name, names)
+	if t.Directory != nil && c.Directory.Key == configs.DirectoryByDatabase {
+		return t.findInDirectory(name, names)
 	}
 	return false, configs.Nearest(name, names)
 }
 
 // FindUser is FindDatabase for a user. Only a directory of users is a list of them, so without one
 // every name is found.
-func (r Routes) FindUser(name string) (found bool, nearest string) {
-	c := r.Router.Config()
-	if r.Directory == nil || c.Directory.Key != configs.DirectoryByUser {
+func (t *Table) FindUser(name string) (found bool, nearest string) {
+	c := t.Router.Config()
+	if t.Directory == nil || c.Directory.Key != configs.DirectoryByUser {
 		return true, ""
 	}
 	for _, route := range c.Routes {
@@ -45,15 +45,15 @@ func (r Routes) FindUser(name string) (found bool, nearest string) {
 			return true, ""
 		}
 	}
-	return r.findInDirectory(name, nil)
+	return t.findInDirectory(name, nil)
 }
 
 // findInDirectory looks for a name, and otherwise for the nearest one there or among some others.
-func (r Routes) findInDirectory(name string, others []string) (found bool, nearest string) {
-	if _, found := r.Directory.Lookup()(name); found {
+func (t *Table) findInDirectory(name string, others []string) (found bool, nearest string) {
+	if _, found := t.Directory.Lookup()(name); found {
 		return true, ""
 	}
-	for other := range r.Directory.Mapping.Names() {
+	for other := range t.Directory.Mapping.Names() {
 		if d := len(other) - len(name); -2 <= d && d <= 2 {
 			others = append(others, other)
 		}

@@ -1,0 +1,205 @@
+package routing
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/directory"
+	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/tds"
+)
+
+// Options are what Live needs from its node.
+type Options struct {
+	Sessions *session.Server
+	Log      *slog.Logger
+	// WithCredential adds the node's Kerberos credential, if any, for a query of the directory. It is
+	// called with the lock held.
+	WithCredential func(context.Context) context.Context
+}
+
+// Live holds the table in force, and rereads the directory. It is safe for concurrent use.
+type Live struct {
+	o     Options
+	table atomic.Pointer[Table]
+	first *configs.Router // of the configuration at startup
+
+	// updating is held from a read until its result is in force, so that a slow read never replaces
+	// the result of a later one.
+	updating     sync.Mutex
+	reloaded     chan struct{} // wakes the refresh loop
+	rereader     *directory.Rereader
+	cancelReread atomic.Pointer[context.CancelFunc]
+	unlisted     directory.Unlisted
+}
+
+// Open reads the directory at startup.
+func Open(ctx context.Context, c *configs.Config, o Options) (*Live, error) {
+	state, err := (*directory.State)(nil).Next(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	state.Commit(nil, o.Log)
+	t := NewTable(c, state)
+	l := &Live{o: o, first: t.Router, reloaded: make(chan struct{}, 1), rereader: directory.NewRereader()}
+	l.table.Store(t)
+	return l, nil
+}
+
+// Table returns the table in force.
+func (l *Live) Table() *Table { return l.table.Load() }
+
+// Lock excludes other updates, for an operator's command. It cancels a read for logins, so that
+// clients cannot make an operator wait for a hung query.
+func (l *Live) Lock() {
+	if cancel := l.cancelReread.Load(); cancel != nil {
+		(*cancel)()
+	}
+	l.updating.Lock()
+}
+
+// Unlock undoes Lock.
+func (l *Live) Unlock() { l.updating.Unlock() }
+
+// Prepare returns the table for a reload to c. An unreadable directory does not delay other changes,
+// such as the new address of a failed server, unless they may depend on it. The lock must be held.
+func (l *Live) Prepare(ctx context.Context, c *configs.Config) (*Table, error) {
+	old := l.Table().Directory
+	state, err := old.Next(ctx, c)
+	switch {
+	case err != nil:
+		return nil, err
+	case state == nil || state.Err == nil:
+	case old == nil:
+		return nil, state.Err // a copy from an earlier run is for startup only
+	case state.MissingBucket(c) != "":
+		return nil, fmt.Errorf("%w; the last good mapping still uses bucket %s", state.Err, state.MissingBucket(c))
+	case slices.ContainsFunc(configs.Compare(l.Table().Router.Config(), c).Changed, func(c configs.BucketChange) bool { return c.Databases }):
+		// A name that has gone from a list into the directory would be refused.
+		return nil, fmt.Errorf("%w; buckets[].databases cannot change until the directory can be read", state.Err)
+	}
+	return NewTable(c, state), nil
+}
+
+// Commit puts a prepared table in force. The caller must Publish before it releases the lock.
+func (l *Live) Commit(t *Table) {
+	t.Directory.Commit(l.Table().Directory, l.o.Log)
+	l.table.Store(t)
+	select {
+	case l.reloaded <- struct{}{}:
+	default:
+	}
+}
+
+// Publish completes r with the table in force, and gives it to the sessions.
+func (l *Live) Publish(r session.Routing) {
+	t := l.Table()
+	r.Route = func(login *tds.Login7) string { return t.Resolve(Login(login)).Bucket }
+	r.Placed = func(login *tds.Login7) bool {
+		now := t.Resolve(Login(login))
+		if now.By == configs.ByDirectory {
+			return true
+		}
+		was := l.first.Route(Login(login), nil).Bucket
+		return was != "" && was != now.Bucket
+	}
+	if t.Directory != nil {
+		r.Directory = sessionDirectory{directory.Logins{Router: t.Router, Mapping: t.Directory.Mapping, Rereader: l.rereader, Unlisted: &l.unlisted}}
+	}
+	if before := l.o.Sessions.Routing.Load(); before != nil {
+		r.Generation = before.Generation + 1
+	}
+	l.o.Sessions.Routing.Store(&r)
+}
+
+// Run rereads the directory, periodically and for logins with unknown names, until ctx ends.
+func (l *Live) Run(ctx context.Context) {
+	var loops sync.WaitGroup
+	defer loops.Wait()
+	loops.Go(func() { l.rereadForLogins(ctx) })
+	for {
+		var due <-chan time.Time
+		if d := l.Table().Router.Config().Directory; d.Enabled() && d.RefreshInterval > 0 {
+			due = time.After(d.RefreshInterval)
+		}
+		select {
+		case <-due:
+			l.refresh(ctx)
+		case <-l.reloaded: // the interval may have changed
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (l *Live) rereadForLogins(ctx context.Context) {
+	outdated := func() bool {
+		t := l.Table()
+		return t.Directory.Outdated(ctx, t.Router.Config().Directory)
+	}
+	l.rereader.Run(ctx, outdated, func() error {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		l.cancelReread.Store(&cancel)
+		l.refresh(ctx)
+		if s := l.Table().Directory; s != nil {
+			return s.Err
+		}
+		return nil
+	})
+}
+
+func (l *Live) refresh(ctx context.Context) {
+	l.updating.Lock()
+	defer l.updating.Unlock()
+	l.readDirectory(ctx)
+}
+
+// ConfirmRemovals lets names that the directory lacks go to another server, and returns how many
+// there were. It reads the source first, because this node may not have seen the removal yet.
+func (l *Live) ConfirmRemovals(ctx context.Context, c directory.Confirmation) (int, error) {
+	l.Lock()
+	defer l.Unlock()
+	l.readDirectory(ctx)
+	old := l.Table().Directory
+	state, err := old.Confirm(c)
+	if err != nil || state == old {
+		return 0, err
+	}
+	l.setDirectory(state)
+	return old.Mapping.Missing() - state.Mapping.Missing(), nil
+}
+
+func (l *Live) readDirectory(ctx context.Context) {
+	t := l.Table()
+	state, err := t.Directory.Next(l.o.WithCredential(ctx), t.Router.Config())
+	if err != nil { // a relative path, or a file in the connection string, no longer resolves
+		failed := *t.Directory
+		failed.Err, state = err, &failed
+	}
+	if state != nil && ctx.Err() == nil {
+		l.setDirectory(state)
+	}
+}
+
+func (l *Live) setDirectory(state *directory.State) {
+	old := l.Table()
+	state.Commit(old.Directory, l.o.Log)
+	l.table.Store(&Table{old.Router, state, old.servers})
+	if state.Mapping != old.Directory.Mapping {
+		l.Publish(*l.o.Sessions.Routing.Load())
+	}
+}
+
+// sessionDirectory implements session.Directory.
+type sessionDirectory struct{ directory.Logins }
+
+func (d sessionDirectory) Reread(l *tds.Login7) func() { return d.Logins.Reread(Login(l)) }
+
+func (d sessionDirectory) Accepted(l *tds.Login7) { d.Logins.Accepted(Login(l)) }

@@ -1,0 +1,72 @@
+// Package routing answers which server a login reaches. A Table is the answer at one time, and
+// Live keeps a node's table current.
+package routing
+
+import (
+	"strings"
+
+	"sluice.internal/sluice.git/cmd/node/internal/directory"
+	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/tds"
+)
+
+// Table is one configuration with one state of the directory. It is immutable and does no I/O.
+type Table struct {
+	Router    *configs.Router
+	Directory *directory.State // nil if there is none
+
+	servers map[string]string // addresses in lower case, by bucket id
+}
+
+// NewTable indexes c, which must not change afterwards.
+func NewTable(c *configs.Config, d *directory.State) *Table {
+	t := &Table{Router: configs.NewRouter(c), Directory: d, servers: map[string]string{}}
+	for _, b := range c.EffectiveBuckets() {
+		t.servers[b.ID] = strings.ToLower(b.Addr())
+	}
+	return t
+}
+
+// Destination is where a login goes, and why.
+type Destination struct {
+	configs.Decision
+	Server string // the bucket's configured address; "": the login is refused
+}
+
+// Resolve returns the destination of a login.
+func (t *Table) Resolve(l configs.Login) Destination {
+	d := t.Router.Route(l, t.Directory.Lookup())
+	return Destination{d, t.servers[d.Bucket]}
+}
+
+// Login returns the fields of a login that routes are matched with.
+func Login(l *tds.Login7) configs.Login {
+	return configs.Login{
+		ServerName: ServerHost(l.ServerName), Database: l.Database, User: l.UserName, UserAlias: l.UserAlias, AppName: l.AppName, ReadOnly: l.ReadOnly(),
+	}
+}
+
+// ServerHost is the host in a login's server name, which may carry a protocol,
+// an instance and a port: tcp:host\instance,port.
+func ServerHost(s string) string {
+	if proto, rest, ok := strings.Cut(s, ":"); ok && strings.EqualFold(proto, "tcp") {
+		s = rest
+	}
+	if i := strings.IndexAny(s, `,\`); i >= 0 {
+		s = s[:i]
+	}
+	return s
+}
+
+// WithName returns l with the field that a directory looks up set to name.
+func WithName(l configs.Login, key configs.DirectoryKey, name string) configs.Login {
+	switch key {
+	case configs.DirectoryByUser:
+		l.User = name
+	case configs.DirectoryByServerName:
+		l.ServerName = name
+	default:
+		l.Database = name
+	}
+	return l
+}
