@@ -144,14 +144,16 @@ func (m *Conn) tryBranch(s *stream, first *byte, request []byte, writes bool) {
 		s.readOnly = !writes
 	}
 	m.mu.Unlock()
-	is := attemptRetry
 	begun, pause := time.Now(), minRetryPause
 	for {
 		if lease := m.acquire(s, b); lease != nil {
 			m.serveBranch(l, s, first, b, lease)
 			return
 		}
-		if time.Since(begun) > refuseAfter {
+		is := attemptRetry
+		if m.awaitsProgressingWrite() {
+			begun = time.Now()
+		} else if time.Since(begun) > refuseAfter {
 			is = attemptOverdue
 		}
 		if !m.recordAttempt(s, first, is) {
@@ -162,6 +164,15 @@ func (m *Conn) tryBranch(s *stream, first *byte, request []byte, writes bool) {
 	}
 	m.recordAttempt(s, first, attemptNone)
 	b.Drop(nil)
+}
+
+// awaitsProgressingWrite reports whether queued requests wait for a write that will end without the
+// client reading anything. That is no deadlock, however long it takes.
+func (m *Conn) awaitsProgressingWrite() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.ContainsFunc(m.branches, func(l *Lane) bool { return l.writes && l.stream != nil && !l.blocked }) ||
+		slices.ContainsFunc(m.waiting, func(s *stream) bool { return s.triedAsWriter && s.attempt == attemptFirst })
 }
 
 // maxBranches limits the concurrent branches of one client. Each takes a server

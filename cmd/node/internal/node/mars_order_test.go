@@ -18,6 +18,7 @@ func TestQueriesDoNotOvertakeWrites(t *testing.T) {
 		"running DDL":           {0, slow + "TRUNCATE TABLE few"},
 		"queued after a result": {256, slow + "DELETE few"},
 		"concurrent with one":   {4, slow + "UPDATE few SET n = 2"},
+		"concurrent and long":   {4, "WAITFOR DELAY '00:00:02' UPDATE few SET n = 2"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
