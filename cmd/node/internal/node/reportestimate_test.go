@@ -31,6 +31,7 @@ func newStage(t *testing.T, mode configs.PoolingMode, limit int) *stage {
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s.server, limit, "app1"))
 	c.Proxy.Pooling, c.Log.Level = mode, "info"
 	c.Pool.IdentityHold = 0 // it would make the result depend on timing
+	withoutCatalog(c)       // as would the connections of late lookups
 	s.node, s.direct = nodetest.Start(t, c), nodetest.Conn(t, nodetest.DSN(s.server.Addr(), "app1"))
 	mustRun(t, s.direct, "CREATE TABLE barrier (arrived int) INSERT barrier VALUES (0)")
 	return s
