@@ -1,6 +1,8 @@
 package storedcode
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -159,6 +161,17 @@ func (k *Client) Follow(calls []Call, wake func()) (reading bool) {
 	h.set(k, next)
 	k.holder.wakeIfDone()
 	return next.awaits != nil
+}
+
+// Precede is Follow for a request that has a connection, and waits for its own code before it runs. It
+// returns false once an attempt has failed, unless that was only late and no search can take its place.
+func (k *Client) Precede(refs []statement.Reference, wake func()) (late bool) {
+	return k.Follow(k.unreadCalls(refs), wake) || slices.ContainsFunc(refs, func(ref statement.Reference) bool {
+		c := k.view.other(ref.Database).current.Load()
+		defer c.lib.lock()()
+		p := c.problem
+		return p != nil && !c.searchedAt(k.event) && (errors.Is(p.Err, errStarved) || errors.Is(p.Err, context.DeadlineExceeded))
+	})
 }
 
 // Unfollow records that the client is not a holder.

@@ -16,7 +16,7 @@ const loanAfter = 500 * time.Millisecond
 var errStarved = errors.New("all connections are in use")
 
 // Loan is a query of a worker that has no connection. A holder with the same login can run it in its
-// own session, outside a transaction.
+// own session.
 type Loan struct {
 	Kind    roundtrip.Kind
 	Query   string // for Batch

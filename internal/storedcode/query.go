@@ -18,10 +18,17 @@ const MaxResponse = 8 << 20
 // truncate the result, add key columns to it or begin a transaction. The query does not
 // wait for the locks of a session that changes the code.
 func Batch(query string) string {
-	const options = "SET IMPLICIT_TRANSACTIONS OFF SET XACT_ABORT OFF SET ROWCOUNT 0 SET TEXTSIZE 2147483647 SET LOCK_TIMEOUT 100 " +
-		"SET NO_BROWSETABLE OFF SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED "
-	return "EXEC sp_executesql N'" + options + escape(query) + "'"
+	return scoped(batchOptions + "SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED " + query)
 }
+
+// BatchInTransaction is Batch for a session that may have a transaction. It keeps the isolation level,
+// because a snapshot transaction fails if its first read uses another. The query has an inner scope, so
+// that XACT_ABORT is already off when it is compiled.
+func BatchInTransaction(query string) string { return scoped(batchOptions + scoped(query)) }
+
+const batchOptions = "SET IMPLICIT_TRANSACTIONS OFF SET XACT_ABORT OFF SET ROWCOUNT 0 SET TEXTSIZE 2147483647 SET LOCK_TIMEOUT 100 SET NO_BROWSETABLE OFF "
+
+func scoped(sql string) string { return "EXEC sp_executesql " + literal(sql) }
 
 // request is a query with its kind.
 type request struct {

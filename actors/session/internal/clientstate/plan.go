@@ -125,8 +125,5 @@ func Assumed(d storedcode.Doubt) statement.LoginValues {
 // AwaitsLookup reports whether a request that has a backend should wait for its lookup. That may spare
 // it a move to another backend or, if it cannot move, a wrong login value.
 func (s *State) AwaitsLookup(d storedcode.Doubt) bool {
-	if s.machine.Free() || d.Unread && d.Unsearched && !s.calls.unread() {
-		return s.Lacks(Assumed(d)) != 0
-	}
-	return s.Lacks(d.Used) != 0
+	return (s.machine.Free() || d.Unread) && s.Lacks(Assumed(d)) != 0
 }

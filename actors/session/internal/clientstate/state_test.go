@@ -285,7 +285,7 @@ func TestLateLookupsNeedTheClientsOwnValues(t *testing.T) {
 		{storedcode.Doubt{}, false, false},
 		{storedcode.Doubt{Unsearched: true}, true, false},
 		{storedcode.Doubt{Hidden: true}, true, false},
-		{storedcode.Doubt{Unread: true}, true, false},
+		{storedcode.Doubt{Unread: true}, true, true},
 		{storedcode.Doubt{Unread: true, Unsearched: true}, true, true},
 		{storedcode.Doubt{Unread: true, Used: statement.LoginHostName}, true, true},
 	} {

@@ -16,6 +16,8 @@ const maxResult = 16 << 10
 
 var errTooLong = errors.New("session: the response to a probe is too long")
 
+var errRolledBack = errors.New("session: the server rolled back the client's transaction during an internal query")
+
 // Prober asks a server about the state of a session.
 type Prober struct {
 	Server Runner
@@ -51,11 +53,14 @@ func (p Prober) valueIn(kind roundtrip.Kind, transaction uint64, text string) (s
 	return tds.ScalarText(r.Payload, p.Format.Version, p.Format.ColumnEncryption)
 }
 
-// Texts runs a batch that selects one column of text, outside a transaction. ok is false if the
-// response has more than limit bytes.
-func (p Prober) Texts(kind roundtrip.Kind, text string, limit int) (rows []string, ok bool, err error) {
-	r, err := p.run(kind, text, limit)
-	if err == nil {
+// Texts runs a batch that selects one column of text, in the open transaction or with 0 in none. ok is
+// false if the response has more than limit bytes.
+func (p Prober) Texts(kind roundtrip.Kind, transaction uint64, text string, limit int) (rows []string, ok bool, err error) {
+	r, err := p.Server.Run(p.batchIn(kind, transaction, text, limit))
+	switch {
+	case r.Transaction.RolledBack && !r.Reset:
+		err = errRolledBack
+	case err == nil:
 		err = r.Err()
 	}
 	if err != nil || r.Truncated {

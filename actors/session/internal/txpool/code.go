@@ -122,6 +122,18 @@ func (r *request) await(wait func(stop <-chan struct{})) error {
 // admissionInterval is how often a request that may not run yet asks again.
 const admissionInterval = 250 * time.Millisecond
 
+// awaitProgress waits for a step of a lookup, for at most admissionInterval.
+func (r *request) awaitProgress(progress <-chan struct{}) error {
+	r.run.lookedUp = true
+	return r.await(func(stop <-chan struct{}) {
+		select {
+		case <-progress:
+		case <-time.After(admissionInterval):
+		case <-stop:
+		}
+	})
+}
+
 // awaitCode waits, without a backend, until the request's code is known or may run unread.
 func (w checkout) awaitCode() error {
 	c, r := w.c, w.r
@@ -136,15 +148,7 @@ func (w checkout) awaitCode() error {
 		if e := r.codeTimeout(begun); e != nil {
 			return e
 		}
-		r.run.lookedUp = true
-		err := r.await(func(stop <-chan struct{}) {
-			select {
-			case <-r.lookUp().Done():
-			case <-time.After(admissionInterval):
-			case <-stop:
-			}
-		})
-		if err != nil {
+		if err := r.awaitProgress(r.lookUp().Done()); err != nil {
 			return err
 		}
 		r.analyzeAgain(true)
@@ -171,8 +175,8 @@ func (w checkout) admitted() bool {
 	return w.c.code.Admit(unread, clientstate.Admits)
 }
 
-// waitWithBackend is how long a request that has a backend waits for a lookup, unless it would
-// otherwise be refused. The lookup may need that very connection.
+// waitWithBackend is how long a request waits for a lookup before it moves to another backend. The lookup
+// may need its connection.
 const waitWithBackend = 250 * time.Millisecond
 
 // updateAnalysis brings the analysis of a request up to date once it has a backend.
@@ -184,17 +188,63 @@ func (w preparation) updateAnalysis() error {
 		r.lookUp() // so that the code is likely to be known when the response ends
 	}
 	r.run.doubt = r.doubt()
-	if r.run.assumed != 0 || !c.state.AwaitsLookup(r.run.doubt) {
+	if r.run.assumed != 0 || !c.machine.Free() || !c.state.AwaitsLookup(r.run.doubt) {
 		return nil
 	}
-	wait := waitWithBackend
-	if !c.machine.Free() && c.state.Lacks(r.run.doubt.Used) != 0 {
-		wait = storedcode.MaxWait
-	}
-	if r.awaitLookup(time.Now().Add(wait)) != nil {
+	if r.awaitLookup(time.Now().Add(waitWithBackend)) != nil {
 		return query.ErrCancelled
 	}
 	r.run.doubt = r.doubt()
+	return nil
+}
+
+// readBeforeRunning delays a request that cannot move, while its unread code may use a login value that
+// the backend lacks. All connections may be in this state, so it runs queries that can get no other.
+func (w preparation) readBeforeRunning() error {
+	c, r := w.c, w.r
+	awaits := func() bool {
+		return !c.machine.Free() && c.state.AwaitsLookup(r.run.doubt) && r.analysis.want.Executes()
+	}
+	if !awaits() {
+		return nil
+	}
+	defer c.code.Unfollow()
+	begun, woken := time.Now(), make(chan struct{}, 1)
+	wake := func() {
+		select {
+		case woken <- struct{}{}:
+		default:
+		}
+	}
+	for late := true; late && awaits(); r.run.doubt = r.doubt() {
+		if e := r.codeTimeout(begun); e != nil {
+			return gateError{e}
+		}
+		if late = c.code.Precede(r.known().Unread(), wake); late {
+			if err := w.lendOrWait(woken); err != nil {
+				return err
+			}
+		}
+		r.analyzeAgain(true)
+	}
+	return nil
+}
+
+// lendOrWait runs a catalog query that needs the request's connection, or else waits for progress.
+func (w preparation) lendOrWait(progress <-chan struct{}) error {
+	c, r := w.c, w.r
+	if c.state.RunsCatalogQueries() && !w.queryWouldInterfere(r.known()) {
+		if loan := c.code.TakeLoan(); loan != nil {
+			err := runLoan(loan, r.prober(), c.machine.Transaction(), storedcode.BatchInTransaction)
+			if errors.Is(err, query.ErrCancelled) || !query.Answered(err) {
+				return err
+			}
+			return nil
+		}
+	}
+	if r.awaitProgress(progress) != nil {
+		return query.ErrCancelled
+	}
 	return nil
 }
 
@@ -207,7 +257,7 @@ func (w preparation) leaveRoom() error {
 	}
 	var broken error
 	lends := c.state.RunsCatalogQueries() && c.code.ReadsAlone(func(q *storedcode.Loan) (rows []string, err error) {
-		rows, _, broken = r.prober().Texts(q.Kind, storedcode.Batch(q.Query), storedcode.MaxResponse)
+		rows, _, broken = r.prober().Texts(q.Kind, 0, storedcode.Batch(q.Query), storedcode.MaxResponse)
 		return rows, broken
 	})
 	if errors.Is(broken, query.ErrCancelled) || !query.Answered(broken) {

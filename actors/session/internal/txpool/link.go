@@ -164,12 +164,20 @@ func (l *idleLink) lend(loan *storedcode.Loan) error {
 		loan.Return(nil, err)
 		return err
 	}
-	rows, whole, err := l.prober.Texts(loan.Kind, storedcode.Batch(loan.Query), storedcode.MaxResponse)
+	err := runLoan(loan, &l.prober, 0, storedcode.Batch)
+	if errors.Is(err, query.ErrCancelled) {
+		l.timeout = idleQueryTimeout
+		return l.WithdrawCancelReport()
+	}
+	return err
+}
+
+// runLoan runs a loan's query as a batch, and gives the result to its worker.
+func runLoan(loan *storedcode.Loan, server *query.Prober, transaction uint64, batch func(string) string) error {
+	rows, whole, err := server.Texts(loan.Kind, transaction, batch(loan.Query), storedcode.MaxResponse)
 	switch {
 	case errors.Is(err, query.ErrCancelled):
 		loan.Return(nil, context.DeadlineExceeded)
-		l.timeout = idleQueryTimeout
-		return l.WithdrawCancelReport()
 	case errors.Is(err, tds.ErrNotScalar):
 		loan.Return(nil, errOddResult)
 	case err == nil && !whole:

@@ -78,6 +78,9 @@ func (w preparation) makeReady() (answer []byte, rolledBack bool, err error) {
 	if err = w.updateAnalysis(); err == nil {
 		answer, err = w.restoreSession()
 	}
+	if err == nil && answer == nil && r.run.doubt.Unread {
+		err = w.readBeforeRunning()
+	}
 	if err == nil && answer == nil && (r.needs.Any(clientstate.NeedsLoginValues) || r.run.doubt != storedcode.Doubt{}) {
 		err = w.requireLoginValues()
 	}

@@ -1,10 +1,13 @@
 package node_test
 
 import (
+	"crypto/rand"
 	"database/sql"
 	"errors"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	mssql "github.com/microsoft/go-mssqldb"
 
@@ -246,5 +249,61 @@ func TestSPIDInFunctionsAndViews(t *testing.T) {
 		if got := nodetest.One[string](t, c, "SELECT CONCAT(COUNT(*), MIN(item)) FROM mine"); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+// Transactions on all connections first use code of another database, directly or through their own.
+func TestHostNameInUnreadCodeOfAFullPool(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		pool    int
+		request string
+		audited bool
+	}{
+		"audited":               {1, "INSERT app2.dbo.audited (a) VALUES (1)", true},
+		"audited, indirectly":   {1, "EXEC dbo.audit", true},
+		"audited, by three":     {3, "INSERT app2.dbo.audited (a) VALUES (1)", true},
+		"not audited":           {1, "INSERT app2.dbo.plain VALUES (1)", false},
+		"not audited, by three": {3, "EXEC app2.dbo.harmless", false},
+		"missing database":      {1, "IF 1 = 0 EXEC nowhere.dbo.p", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := nodetest.Server(t, sandbox.Options{Databases: []string{"app1", "app2"}})
+			direct := nodetest.Conn(t, nodetest.DSN(s.Addr(), "app2"))
+			mustExec(t, direct, "CREATE TABLE audited (a int, host sysname DEFAULT HOST_NAME())", "CREATE TABLE plain (a int)",
+				"CREATE PROCEDURE harmless AS RETURN", "USE app1", "CREATE PROCEDURE audit AS INSERT app2.dbo.audited (a) VALUES (1)")
+			c := nodetest.Config(nodetest.Bucket("bucket-001", s, tt.pool, "app1"))
+			c.Proxy.Pooling, c.Proxy.QueueTimeout = configs.PoolingTransaction, time.Hour
+			n := nodetest.Start(t, c)
+			var clients []*sql.Conn
+			for len(clients) < tt.pool {
+				nodetest.Eventually(t, "a transaction begins on a shared backend", func() bool {
+					host := "till-" + rand.Text()
+					client := n.Conn(t, "app1", "workstation id", host)
+					if nodetest.One[string](t, client, "SET XACT_ABORT ON BEGIN TRAN "+backendHost) == host {
+						mustRun(t, client, "ROLLBACK") // the search of app1 was late
+						return false
+					}
+					clients = append(clients, client)
+					return true
+				})
+			}
+			var requests sync.WaitGroup
+			for _, client := range clients {
+				requests.Go(func() {
+					if tt.audited {
+						wantWrongHostName(t, client, tt.request)
+					} else {
+						mustRun(t, client, tt.request)
+					}
+					mustRun(t, client, "IF @@OPTIONS & 16384 = 0 RAISERROR ('XACT_ABORT was lost', 16, 1) COMMIT")
+				})
+			}
+			requests.Wait()
+			if got := nodetest.One[int](t, direct, "SELECT COUNT(*) FROM app2.dbo.audited"); got != 0 {
+				t.Errorf("%d rows have the node's host name", got)
+			}
+		})
 	}
 }

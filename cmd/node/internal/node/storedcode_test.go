@@ -346,9 +346,10 @@ func TestUnreadCodeIsReadOnItsOwnConnection(t *testing.T) {
 	t.Parallel()
 	n, _ := codeNode(t, 1, "CREATE PROCEDURE quiet AS SELECT 1", "CREATE PROCEDURE enter AS EXEC sp_set_session_context N'tenant', 7",
 		"CREATE PROCEDURE third AS RETURN", "CREATE TABLE t (id int IDENTITY(40, 1), a int)")
+	const ownValues = "SELECT HOST_NAME(), APP_NAME(), HOST_ID()" // so that no request waits for its lookup
 	inTransaction := func(text string) *sql.Conn {
 		c := n.Conn(t, "app1")
-		executeAll(t, c, "BEGIN TRAN", text, "COMMIT")
+		executeAll(t, c, ownValues, "BEGIN TRAN", text, "COMMIT")
 		return c
 	}
 	if got := tenantAfterATurn(t, n, inTransaction("EXEC quiet")); got != 0 {
@@ -358,7 +359,7 @@ func TestUnreadCodeIsReadOnItsOwnConnection(t *testing.T) {
 		t.Errorf("after code that leaves state, the client is tenant %d", got)
 	}
 	c := n.Conn(t, "app1")
-	executeAll(t, c, "SET NOCOUNT ON SET LOCK_TIMEOUT 7 BEGIN TRAN", "EXEC third COMMIT INSERT t VALUES (1), (2), (3)")
+	executeAll(t, c, ownValues, "SET NOCOUNT ON SET LOCK_TIMEOUT 7 BEGIN TRAN", "EXEC third COMMIT INSERT t VALUES (1), (2), (3)")
 	if got := nodetest.One[string](t, c, "SELECT CONCAT(@@ROWCOUNT, ' ', @@ERROR, ' ', SCOPE_IDENTITY(), ' ', @@LOCK_TIMEOUT)"); got != "3 0 42 7" {
 		t.Errorf("after the lookup, the session has %s", got)
 	}
