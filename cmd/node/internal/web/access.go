@@ -42,7 +42,7 @@ type credentials struct {
 	token          string
 	user, password string
 	basic          bool // user and password were sent
-	any            bool // also true for an unknown authentication scheme
+	other          bool // an authentication scheme other than Bearer was used, such as Basic
 }
 
 // credentialsOf reads a request's credentials. An empty token counts as none, because scripts
@@ -56,9 +56,11 @@ func credentialsOf(r *http.Request) (c credentials) {
 		c.token = r.URL.Query().Get("token")
 	}
 	c.user, c.password, c.basic = r.BasicAuth()
-	c.any = c.token != "" || header != ""
+	c.other = header != ""
 	return c
 }
+
+func (c credentials) any() bool { return c.token != "" || c.other }
 
 // include reports whether the credentials contain a token. It is also accepted as the password of
 // any user name, because that is all that a browser can prompt for.
@@ -70,7 +72,7 @@ func (c credentials) include(token configs.Secret) bool {
 // authenticate is the only source of roles. A caller who presents credentials gets their role, or
 // none if they are wrong. Only a caller without credentials can get a role for being local.
 func (p *Pages) authenticate(r *http.Request, given credentials, a configs.Admin) caller {
-	if given.include(a.Token) || !given.any && a.Token == "" && isLoopback(r) {
+	if given.include(a.Token) || !given.any() && a.Token == "" && isLoopback(r) {
 		return caller{status.ByHTTP, configs.RoleAdmin}
 	}
 	if users := p.Users(); given.basic && users != nil && !given.include(a.MetricsToken) {
@@ -102,8 +104,11 @@ func (p *Pages) guard(to route) http.Handler {
 			return
 		}
 		given := credentialsOf(r)
+		if a.Token == "" && to.role != roleMetrics && !given.include(a.MetricsToken) {
+			given.token = "" // a node without a token ignores one, so that one script works on all nodes
+		}
 		c := p.authenticate(r, given, a)
-		if c.has(to.role) && (given.any || to.role != roleMetrics) { // admin.metrics_token applies to local callers too
+		if c.has(to.role) && (given.any() || to.role != roleMetrics) { // admin.metrics_token applies to local callers too
 			to.handler(w, r.WithContext(context.WithValue(r.Context(), callerKey{}, c)))
 			return
 		}
@@ -127,7 +132,7 @@ func denial(c caller, given credentials, a configs.Admin, role string, hasUsers 
 		reason = "admin.metrics_token is valid only for /metrics; "
 	case given.basic:
 		reason = "incorrect user name or password; "
-	case given.any:
+	case given.any():
 		reason = "incorrect token; "
 	}
 	var remedy string

@@ -80,11 +80,14 @@ func TestEveryRouteEnforcesCredentials(t *testing.T) {
 		{"empty user and password", basic("", ""), none, none, false},
 		{"malformed login", header("Authorization", "Basic !"), none, none, false},
 		{"unknown scheme", header("Authorization", "Negotiate abc"), none, none, false},
-		{"token", header("Authorization", "Bearer right"), none, admin, false},
-		{"token in the address", query("token=right"), none, admin, false},
+		{"token", header("Authorization", "Bearer right"), admin, admin, false},
+		{"token in the address", query("token=right"), admin, admin, false},
 		{"token as password", basic("anyone", "right"), none, admin, false},
-		{"wrong token", header("Authorization", "Bearer wrong"), none, none, false},
-		{"wrong token in the address", query("token=wrong"), none, none, false},
+		{"wrong token", header("Authorization", "Bearer wrong"), admin, none, false},
+		{"wrong token in the address", query("token=wrong"), admin, none, false},
+		{"remote, with a token", func(r *http.Request) { remote(r); query("token=right")(r) }, none, admin, false},
+		{"another host name, with a token", func(r *http.Request) { r.Host = "other.example"; query("token=right")(r) }, none, admin, false},
+		{"stats, with a wrong token", func(r *http.Request) { basic("stats", "secret")(r); query("token=wrong")(r) }, stats, stats, false},
 		{"metrics token", header("Authorization", "Bearer scrape"), scraper, scraper, false},
 	} {
 		for token, granted := range map[configs.Secret]int{"": c.withoutToken, "right": c.withToken} {
@@ -99,7 +102,8 @@ func TestEveryRouteEnforcesCredentials(t *testing.T) {
 				if need == scraper {
 					port = metrics
 				}
-				if granted >= need && (need != scraper || !c.anonymous) {
+				ignoredToken := token == "" && granted == admin && !credentialsOf(r).basic
+				if granted >= need && (need != scraper || !c.anonymous && !ignoredToken) {
 					to.handler = func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }
 					if w := serve(p.guard(to), r); w.Code != http.StatusNoContent {
 						t.Errorf("%s, token %q: %s is refused: %s", c.name, token.Reveal(), to.pattern, w.Body)
@@ -128,7 +132,7 @@ func TestDenialNamesWhatWorks(t *testing.T) {
 		{"right", nil, func(r *http.Request) { browser(r); basic("", "typo")(r) }, 401, "incorrect user name or password", "localhost"},
 		{"right", usersByRole{}, query(""), 401, "admin.users with the role admin", "localhost"},
 		{"", nil, remote, 403, "connect to localhost", "send admin.token"},
-		{"", nil, query("token=old"), 403, "admin.token is not set", "send admin.token"},
+		{"", nil, func(r *http.Request) { remote(r); query("token=old")(r) }, 403, "admin.token is not set", "send admin.token"},
 		{"", usersByRole{}, basic("stats", "secret"), 403, "requires the role admin", "localhost"},
 	} {
 		health, _, _ := pagesWith(configs.Admin{Token: c.token}, c.users).Handlers()
