@@ -18,6 +18,9 @@ type ClientHandshake struct {
 	Product    ProductVersion
 	FedAuth    bool // tells the server that the client can do federated authentication
 	MARS       bool // asks for it; the server has the last word
+	// LoopMark is sent as THREADID, which servers use only for debugging (MS-TDS 2.2.6.5). Greet
+	// returns ErrLoop if the server is a ServerHandshake with the same mark. 0 is no mark.
+	LoopMark uint32
 }
 
 // Greeted is a connection on which a login can be sent.
@@ -45,7 +48,7 @@ func (h *ClientHandshake) Greet(conn net.Conn) (Greeted, error) {
 		}
 		g.Conn, ask = NewPacketConn(sec), EncryptNotSupported
 	}
-	p := PreLogin{Version: h.Product, Encryption: ask, Instance: []byte{0}}
+	p := PreLogin{Version: h.Product, Encryption: ask, Instance: []byte{0}, ThreadID: h.LoopMark}
 	p.Set(OptVersion, OptEncryption, OptInstance, OptThreadID, OptMARS)
 	if h.MARS {
 		p.MARS = 1
@@ -64,10 +67,15 @@ func (h *ClientHandshake) Greet(conn net.Conn) (Greeted, error) {
 	if m.Type != PacketReply && m.Type != PacketPreLogin {
 		return g, fmt.Errorf("the peer answered with a %v packet: is this a SQL Server?", m.Type)
 	}
-	if g.Server, err = DecodePreLogin(m.Payload); err != nil || h.Strict {
+	if g.Server, err = DecodePreLogin(m.Payload); err != nil {
 		return g, err
 	}
-	err = h.encrypt(&g)
+	if h.LoopMark != 0 && g.Server.ThreadID != 0 && g.Server.ThreadID == ^h.LoopMark {
+		return g, ErrLoop
+	}
+	if !h.Strict {
+		err = h.encrypt(&g)
+	}
 	return g, err
 }
 

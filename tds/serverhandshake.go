@@ -17,6 +17,8 @@ var (
 	// ErrStrictOff means that a client began with TLS, as TDS 8.0 does, and the
 	// server does not offer that.
 	ErrStrictOff = errors.New("tds: TDS 8.0 is not enabled here")
+	// ErrLoop means that a proxy has connected to itself; see ClientHandshake.LoopMark.
+	ErrLoop = errors.New("tds: the server is the proxy itself")
 )
 
 // TLSError is a TLS handshake that failed.
@@ -59,6 +61,8 @@ type ServerHandshake struct {
 	Budget  int  // bytes that a client may send during a TLS handshake
 	Nonce   bool // whether a client that sends a nonce gets one
 	MARS    bool // whether a client that asks for MARS gets it
+	// LoopMark identifies a proxy's own connections; see ClientHandshake.LoopMark.
+	LoopMark uint32
 
 	// FedAuth is called for a client that supports federated authentication, and reports whether the
 	// server does too; nil: it does not. Some drivers send another kind of login otherwise.
@@ -161,6 +165,9 @@ func (h *ServerHandshake) preLogin(g *Greeting, from net.Conn) error {
 func (h *ServerHandshake) answer(asked *PreLogin, strict bool) (answer PreLogin, agreed bool) {
 	answer = PreLogin{Version: h.Product, Instance: []byte{0}, FromServer: true}
 	answer.Set(OptVersion, OptEncryption, OptInstance, OptThreadID, OptMARS)
+	if h.LoopMark != 0 && asked.ThreadID == h.LoopMark {
+		answer.ThreadID, answer.FromServer = ^h.LoopMark, false // inverted, because another server might echo it
+	}
 	if asked.Has(OptFedAuthRequired) {
 		answer.Set(OptFedAuthRequired)
 		if asked.FedAuthRequired != 0 && h.FedAuth != nil && h.FedAuth() {

@@ -106,7 +106,7 @@ func (w *Wire) negotiate(fedAuth bool) (Stage, error) {
 	t := w.target
 	h := tds.ClientHandshake{
 		Encryption: tds.EncryptNotSupported, Strict: t.Encryption == EncryptStrict, Budget: serverHandshakeBudget,
-		Product: tds.ProductVersion{Major: 16}, FedAuth: fedAuth,
+		Product: tds.ProductVersion{Major: 16}, FedAuth: fedAuth, LoopMark: t.LoopMark,
 	}
 	if t.Encryption != EncryptOff {
 		h.TLS = t.tlsConfig(hostOf(w.Address), w.Address != t.Address || t.alternate)
@@ -122,6 +122,9 @@ func (w *Wire) negotiate(fedAuth bool) (Stage, error) {
 	w.PreLogin = w.server.Server
 	if failed := (*tds.TLSError)(nil); errors.As(err, &failed) {
 		return StageTLS, t.explainTLS(failed.Err)
+	}
+	if errors.Is(err, tds.ErrLoop) {
+		return StagePreLogin, Mismatch("this address leads to Sluice itself; set the bucket's host and port to those of SQL Server")
 	}
 	if errors.Is(err, tds.ErrNoAgreement) {
 		if t.Encryption == EncryptOff {

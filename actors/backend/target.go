@@ -75,6 +75,8 @@ type Target struct {
 	LoggedIn func(remote, name string)
 	// Connecting, if set, is called before a connection is made to a TCP port.
 	Connecting func(port int)
+	// LoopMark detects an address that leads back to the proxy; see tds.ClientHandshake.
+	LoopMark uint32
 
 	// These are set by Search for one attempt.
 	alternate  bool // Address is not the configured one

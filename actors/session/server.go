@@ -40,6 +40,7 @@ type Server struct {
 	ErrorStyle    refusal.Style
 	Match         backend.Match
 	Product       tds.ProductVersion // the version in PRELOGIN responses
+	LoopMark      uint32             // see tds.ServerHandshake
 	Recovery      *recovery.Keys     // seals the state for session recovery; nil disables recovery
 	Balancers     []netip.Prefix     // the peers that may send a PROXY protocol header
 	// AddressAsHost replaces the host name in a client's login with the client's address.

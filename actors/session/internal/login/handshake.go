@@ -34,6 +34,7 @@ type Offer struct {
 	TLS         *TLS
 	PreferTLS12 bool           // TLS 1.3 is only for clients that lack TLS 1.2
 	FedAuth     func() bool    // see tds.ServerHandshake
+	LoopMark    uint32         // see tds.ServerHandshake
 	Balancers   []netip.Prefix // peers that may send a PROXY protocol header
 	// Handshaken is called after each TLS handshake with its version, "" if it failed.
 	Handshaken func(version string)
@@ -60,7 +61,7 @@ func (o *Offer) Handshake(socket net.Conn, deadline time.Time) (hello Hello, err
 		return hello, err
 	}
 	shake := tlsHandshake{offer: o, socket: socket, deadline: deadline}
-	h := tds.ServerHandshake{Product: o.Product, Offer: o.Encryption, Budget: handshakeBudget, Shake: shake.run, MARS: o.MARS, FedAuth: o.FedAuth}
+	h := tds.ServerHandshake{Product: o.Product, Offer: o.Encryption, Budget: handshakeBudget, Shake: shake.run, MARS: o.MARS, FedAuth: o.FedAuth, LoopMark: o.LoopMark}
 	if t := o.TLS.config.Load(); t != nil {
 		h.TLS = *t
 	}

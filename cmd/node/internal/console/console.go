@@ -72,10 +72,6 @@ func rankOf(u configs.AdminUser) (rank int) {
 	return rank
 }
 
-// ClientIDsAbove keeps client ids apart from SPIDs, which end at 32767, so that KILL with a
-// SPID cannot end an unrelated client.
-const ClientIDsAbove = 100_000
-
 // realm keeps digests of the console apart from those of buckets: no bucket can have this id.
 const realm = "admin.users"
 

@@ -41,6 +41,8 @@ func TestFleetCommands(t *testing.T) {
 		t.Errorf("with FLEET: %v", got)
 	}
 	fails(t, first.Console(t, configs.RoleStats), "FLEET KILL WHERE spid = "+spid, "requires the role operator")
+	id := nodetest.Rows(t, op, "FLEET SHOW CLIENTS WHERE app = 'blocker'")[0]["client"]
+	fails(t, op, "KILL "+id, "use FLEET KILL WHERE node = '...' AND client = "+id)
 	fails(t, op, "FLEET KILL 100001", "its own client ids")
 	fails(t, op, "FLEET SHOW NOTHING", "unknown command SHOW NOTHING")
 	fails(t, op, "FLEET RELOAD WHERE node = 'node-9'", "unknown node node-9")

@@ -79,6 +79,9 @@ func (o *operator) killIDs(args []token) (status.Table, *refusal.Error) {
 		}
 	}
 	switch {
+	case len(ended) == 0 && !o.remote && !o.status.Fleet.Alone():
+		return status.Table{}, badCommand("unknown client %s on node %s; for a client of another node, use FLEET KILL WHERE node = '...' AND client = %s",
+			strings.Join(unknown, ", "), o.status.Name(), unknown[0])
 	case len(ended) == 0:
 		return status.Table{}, badCommand("unknown client %s", strings.Join(unknown, ", "))
 	case len(ended) == 1 && len(unknown) == 0:

@@ -128,7 +128,7 @@ func New(cfg *configs.Config, o Options) (*Node, error) {
 	if o.predecessor != nil {
 		n.upgrade.predecessor = o.predecessor.Link
 	}
-	n.sessions = newServer(cfg, o.Log, n.metrics, poller, max(console.ClientIDsAbove, o.lastID))
+	n.sessions = newServer(cfg, o.Log, n.metrics, poller, console.ClientIDsAbove(cfg.Fleet(), o.lastID))
 	n.sessions.LetGo = n.Vacate
 	n.sessions.RetireLogin = func(id, login string) { vacateFleet(n, id, fleet.Vacancy{Login: login}) }
 	if n.sessions.Recovery, err = recovery.NewKeys(cfg.Gossip.ClusterName, cfg.RecoveryKeys()...); err != nil {
@@ -149,7 +149,7 @@ func newServer(cfg *configs.Config, log *telemetry.Logger, m *telemetry.Metrics,
 		Node: cfg.Proxy.InstanceID, Log: log.Logger, Metrics: m.Sessions,
 		Credentials: session.NewCredentials(), Encryption: offer(cfg.TLS.Mode), Strict: cfg.TLS.Strict,
 		LoginTimeout: cfg.Proxy.LoginTimeout, MaxHandshakes: cfg.Clients.MaxHandshakes, CleanTimeout: cfg.Pool.CleanTimeout,
-		ErrorStyle: errorStyle(cfg), Match: matching(cfg), Product: product, Poller: p,
+		ErrorStyle: errorStyle(cfg), Match: matching(cfg), Product: product, Poller: p, LoopMark: loopMark(cfg),
 		Balancers: cfg.Proxy.Balancers(), AddressAsHost: cfg.Proxy.AddressAsHost, MARS: mars.Memory{Limit: cfg.Proxy.MARSMemory << 20},
 	}
 }

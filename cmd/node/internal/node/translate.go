@@ -28,6 +28,7 @@ func target(c *configs.Config, b configs.EffectiveBucket) (*backend.Target, erro
 		ShareDatabases:    c.Pool.ShareDatabases,
 		DeadServerTimeout: c.Pool.DeadServerTimeout,
 		SkipResetCheck:    !c.Pool.ResetCheck,
+		LoopMark:          loopMark(c),
 	}
 	if c.Pool.Enclaves {
 		t.Enclaves = new(backend.Enclaves)

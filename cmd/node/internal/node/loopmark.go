@@ -1,0 +1,26 @@
+package node
+
+import (
+	"fmt"
+	"hash/crc32"
+	"os"
+	"slices"
+
+	"sluice.internal/sluice.git/configs"
+)
+
+// loopMark identifies a fleet or a standalone node, so that it recognizes its own connections
+// behind any alias or load balancer. Another Sluice installation remains a valid server.
+// The mark is derived from settings that a reload cannot change, so sluice check has it too.
+func loopMark(c *configs.Config) uint32 {
+	sum := func(parts ...any) uint32 { return crc32.ChecksumIEEE(fmt.Appendln(nil, parts...)) }
+	sorted := func(list []string) []string { return slices.Sorted(slices.Values(list)) }
+	switch {
+	case c.Fleet():
+		return sum(c.Gossip.ClusterName, sorted(c.Redis.Seeds()), c.Redis.MasterName, c.Redis.DB, sorted(c.Limits.Witnesses))
+	case c.Proxy.ListenPort == 0: // any free port, so several nodes may have the same settings
+		return 0
+	}
+	machine, _ := os.Hostname() // the other parts suffice without it
+	return sum(machine, c.Proxy.InstanceID, c.Proxy.ListenAddr, c.Proxy.ListenPort)
+}
