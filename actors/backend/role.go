@@ -20,6 +20,10 @@ const (
 	lastRetirement  = 10 * time.Minute
 )
 
+// searchAgainAfter is how soon the hosts are searched again for a database that none could write
+// to. It does not grow, because any of them can become primary at any time.
+const searchAgainAfter = 3 * time.Second
+
 // demotion is a database's history of role errors.
 type demotion struct {
 	instance instance // the instance that reported the last error; zero once the database was found elsewhere
@@ -47,10 +51,17 @@ func (c *Conn) ReportRoleError(number int32, database string) {
 	}
 }
 
+// Stranded reports whether the connection was opened at a secondary while its database's primary
+// was unavailable, and the primary may have returned since.
+func (c *Conn) Stranded() bool {
+	d := c.origin.database
+	return d.isRetired() && !d.expires.IsZero()
+}
+
 func (s *Servers) recordRoleError(key placementKey, by instance, now time.Time) {
 	s.mu.Lock()
 	p := getOrAdd(s.placements, key)
-	retire := p.demotion.report(by, now)
+	retire := p.demotion.report(by, now) || !p.readOnlyAt.IsZero() && now.Sub(p.readOnlyAt) >= searchAgainAfter
 	if retire {
 		p.retire()
 	}

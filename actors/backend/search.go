@@ -165,9 +165,17 @@ func (s *Search) run(ctx context.Context, key Key) (*Conn, error) {
 		}
 	}
 	if f := s.firstFailure(func(f failure) bool { return errors.Is(f.err, errReadOnly) }); f != nil && s.mayContinue() && !s.mayBeWritable() && !(s.plan.wasWritable && s.lostWithin(readOnlyGrace)) {
-		return s.attempt(ctx, s.targetAt(f.address), key, accessReadOnly)
+		return s.attempt(ctx, s.targetAt(f.address), key, s.readOnlyAccess())
 	}
 	return nil, s.Err()
+}
+
+// readOnlyAccess distinguishes a database that was made read-only from one whose primary is unavailable.
+func (s *Search) readOnlyAccess() databaseAccess {
+	if slices.ContainsFunc(s.failures, func(f failure) bool { return f.address == s.plan.primary && !errors.Is(f.err, errReadOnly) }) {
+		return accessInterim
+	}
+	return accessReadOnly
 }
 
 // wasCanceled reports whether a dial was canceled, which shows nothing about

@@ -104,7 +104,10 @@ func (s *Servers) emit(events ...Event) {
 }
 
 // cohort is a set of connections that are retired together. Later ones join a new cohort.
-type cohort struct{ retired atomic.Bool }
+type cohort struct {
+	retired atomic.Bool
+	expires time.Time // zero: never
+}
 
 func (c *cohort) retire() {
 	if c != nil {
@@ -112,7 +115,9 @@ func (c *cohort) retire() {
 	}
 }
 
-func (c *cohort) isRetired() bool { return c != nil && c.retired.Load() }
+func (c *cohort) isRetired() bool {
+	return c != nil && (c.retired.Load() || !c.expires.IsZero() && !time.Now().Before(c.expires))
+}
 
 // origin records how a connection's server was chosen.
 type origin struct {
@@ -159,7 +164,9 @@ type placement struct {
 	users      uint64    // a Bloom filter of the users that have logged in
 	lostAt     time.Time // since when logins have found no primary
 	readOnlyAt time.Time // when a search last found that no server can write to it
-	demotion   demotion
+	// primary is the address at which it was last writable, unless it has since been read-only there.
+	primary  string
+	demotion demotion
 }
 
 func (s *Servers) userBit(l *tds.Login7) uint64 {
@@ -170,6 +177,7 @@ func (s *Servers) userBit(l *tds.Login7) uint64 {
 type loginPlan struct {
 	addresses   []string // in the order to try them
 	home        string   // where the login is expected to succeed
+	primary     string   // see placement
 	served      bool     // the login has succeeded before
 	wasWritable bool     // the database was writable at its last login
 	everywhere  bool     // every server has the database
@@ -187,8 +195,8 @@ func (s *Servers) plan(t *Target, l *tds.Login7, now time.Time) loginPlan {
 	if !ok {
 		p = &placement{}
 	}
-	r := loginPlan{home: cmp.Or(s.latest, t.Address), served: p.users&s.userBit(l) != 0}
-	r.wasWritable, r.readOnly = p.address != "" && p.readOnlyAt.IsZero(), now.Sub(p.readOnlyAt) < readOnlyGrace && p.cohort != nil
+	r := loginPlan{home: cmp.Or(s.latest, t.Address), primary: p.primary, served: p.users&s.userBit(l) != 0}
+	r.wasWritable, r.readOnly = p.address != "" && p.readOnlyAt.IsZero(), now.Sub(p.readOnlyAt) < readOnlyGrace && p.cohort != nil && !p.cohort.isRetired()
 	if r.everywhere = p.everywhere || strings.EqualFold(l.Database, NeutralDatabase); !p.everywhere {
 		r.home = cmp.Or(p.address, r.home)
 	}
@@ -270,7 +278,8 @@ type databaseAccess int
 const (
 	accessUnknown databaseAccess = iota
 	accessWritable
-	accessReadOnly // read-only on every server
+	accessReadOnly // read-only on every server that accepts the login
+	accessInterim  // the same, but its last primary is not one of them
 )
 
 // recordPrimary records the server that accepted a login, and retires the database's connections to other
@@ -300,15 +309,20 @@ func (s *Servers) recordPrimary(t *Target, l *tds.Login7, address, ip string, a 
 	p.users |= s.userBit(l)
 	switch can {
 	case accessWritable:
-		p.readOnlyAt = time.Time{}
+		p.readOnlyAt, p.primary = time.Time{}, address
 	case accessReadOnly:
+		p.readOnlyAt, p.primary = now, ""
+	case accessInterim:
 		p.readOnlyAt = now
 	}
 	if p.partner != "" && !s.failedAt.Contains(p.partner) {
 		s.failedAt.Add(p.partner, time.Time{})
 	}
-	if p.cohort == nil {
+	if p.cohort == nil || p.cohort.isRetired() {
 		p.cohort = new(cohort)
+		if p.primary != "" && !p.readOnlyAt.IsZero() {
+			p.cohort.expires = p.readOnlyAt.Add(searchAgainAfter)
+		}
 	}
 	return origin{s, at, key, p.cohort, getOrAdd(s.instances, at), s.ipCohort(hostOf(address), ip)}
 }

@@ -3,6 +3,7 @@ package backend
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"sluice.internal/sluice.git/tds"
@@ -109,5 +110,37 @@ func TestPartnerAddress(t *testing.T) {
 		if got := partnerAddress(name); got != want {
 			t.Errorf("%q gives %q, want %q", name, got, want)
 		}
+	}
+}
+
+// However long no host was writable, the next search is at most searchAgainAfter away.
+func TestSearchesForAPrimaryDoNotBackOff(t *testing.T) {
+	t.Parallel()
+	for _, can := range []databaseAccess{accessInterim, accessReadOnly} {
+		synctest.Test(t, func(t *testing.T) {
+			w, l := newWorld("b:1"), &tds.Login7{Database: "sales"}
+			found := func(address string, can databaseAccess) *Conn {
+				c := &Conn{origin: w.recordPrimary(w.target, l, address, "", &Answer{Database: l.Database}, can, time.Now())}
+				if c.Retired() {
+					t.Fatal("a new connection is retired")
+				}
+				<-time.After(searchAgainAfter)
+				return c
+			}
+			found("a:1", accessWritable)
+			for round := range 100 {
+				c := found("b:1", can)
+				if want := can == accessInterim; c.Retired() != want || c.Stranded() != want {
+					t.Fatalf("access %d, round %d: without a write, retired is %v", can, round, c.Retired())
+				}
+				c.ReportRoleError(errorReadOnly, l.Database)
+				if !c.Retired() || w.plan(w.target, l, time.Now()).readOnly {
+					t.Fatalf("access %d, round %d: a failed write causes no search", can, round)
+				}
+			}
+			if found("a:1", accessWritable).Retired() {
+				t.Error("a connection to the primary has expired")
+			}
+		})
 	}
 }

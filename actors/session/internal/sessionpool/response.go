@@ -101,6 +101,7 @@ func (f *follower) Received(c relay.Chunk, m *relay.Message) (relay.Chunk, error
 	}
 	done, ok := m.FinalDone(p.format.Version)
 	p.mu.Lock()
+	p.unsure = p.unsure || f.summary.RoleError != 0 && p.backend.Stranded() // only a new login reaches the primary
 	cancelling := p.unanswered.Attention()
 	if ok && !cancelling {
 		failed := done.Status&(tds.DoneError|tds.DoneServerError) != 0

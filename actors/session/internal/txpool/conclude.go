@@ -85,7 +85,8 @@ func (w *conclusion) assessBackend() {
 		c.reportRoleError(c.session(), found.RoleError)
 	}
 	unacknowledged := (r.msg.reset || r.run.resetsFirst) && !found.Reset && !r.response.lost && !w.Dropped
-	e.OutOfSync = unacknowledged || found.Fatal || r.response.surplus
+	stranded := found.RoleError != 0 && c.state.Pinned() && c.lease.Conn.Stranded() // it would never reach the primary
+	e.OutOfSync = unacknowledged || stranded || found.Fatal || r.response.surplus
 	// A query ends like this if its session was killed: the server hangs up a moment later.
 	e.Suspect = found.Failed && found.Error == nil && !found.Cancelled && !r.msg.ignored
 	e.Suspect = e.Suspect || found.Failed && c.login.Traits.Leaves()

@@ -11,6 +11,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/node"
 	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/testwait"
 	"sluice.internal/sluice.git/sandbox"
 )
 
@@ -277,5 +278,44 @@ func TestRequestsWaitForAHostThatHasVanished(t *testing.T) {
 	}
 	if rows := nodetest.One[int](t, idle, "SELECT COUNT(*) FROM t"); rows != want {
 		t.Errorf("%d rows, want %d", rows, want)
+	}
+}
+
+// Clients that reached a secondary during an outage return to the primary. Those that keep their
+// connection are disconnected when a write fails.
+func TestClientsLeaveTheSecondaryAfterAnOutage(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("a secondary is used only after 10 seconds; package backend tests the rule")
+	}
+	for _, pooling := range []configs.PoolingMode{configs.PoolingTransaction, configs.PoolingSession} {
+		t.Run(string(pooling), func(t *testing.T) {
+			t.Parallel()
+			r := newReplicas(t, sandbox.RoleSecondary)
+			r.listTwo()
+			r.config.Proxy.Pooling, r.config.Proxy.QueueTimeout, r.config.Proxy.LoginWait = pooling, testwait.Timeout, new(testwait.Timeout)
+			n := nodetest.Start(t, r.config)
+			idleClient(t, n, "one")
+			r.one.SetRole(sandbox.RoleResolving)
+			noBackends(t, n)
+			reader, holder := n.Conn(t, "app1"), n.Conn(t, "app1")
+			if got := nodetest.One[string](t, holder, "CREATE TABLE #pin (n int); SELECT @@SERVERNAME"); got != "two" {
+				t.Fatalf("during the outage, reads go to %s", got)
+			}
+			r.one.SetRole(sandbox.RolePrimary)
+			if pooling == configs.PoolingTransaction {
+				nodetest.Eventually(t, "a return without a failed write", func() bool { return nodetest.One[string](t, reader, "SELECT @@SERVERNAME") == "one" })
+			}
+			nodetest.Eventually(t, "the end of the session at the secondary", func() bool {
+				_, err := holder.ExecContext(t.Context(), writeServerName)
+				return err != nil && nodetest.SQLError(err) != 3906
+			})
+			nodetest.Eventually(t, "a new client at the primary", func() bool {
+				db := n.Open(t, "app1")
+				defer nodetest.Closing(t, db)
+				_, err := db.Exec(writeServerName)
+				return err == nil
+			})
+		})
 	}
 }
