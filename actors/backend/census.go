@@ -14,13 +14,13 @@ type Census = census.Census
 // Addresses returns the configured addresses, in order.
 func (t *Target) Addresses() []string { return append([]string{t.Address}, t.FailoverAddresses...) }
 
-// admit counts a connection that is about to be opened. Without failover hosts the bucket never
-// exceeds its slots in total, so only the count is needed, for a reload that adds such hosts.
+// admit counts a connection that is about to be opened. A bucket with one server never
+// exceeds its slots in total, so only the count is needed, for a reload that adds another.
 func (t *Target) admit(address string) (*census.Entry, error) {
 	switch {
 	case t.Census == nil:
 		return nil, nil
-	case len(t.FailoverAddresses) == 0:
+	case len(t.FailoverAddresses) == 0 && !t.Census.Declared():
 		return t.Census.Add(address, time.Now()), nil
 	}
 	return t.Census.Admit(address, time.Now())

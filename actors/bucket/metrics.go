@@ -57,9 +57,13 @@ func (m *Metrics) closed(why string) {
 type Gauges struct {
 	// Primary is the address of the server in use, if that is not the configured one.
 	Primary atomic.Pointer[string]
+	// Census counts the connections by server. It is set once Spawn has returned.
+	Census atomic.Pointer[backend.Census]
 
 	Limit, Slots, MinIdle, QueueMax                         atomic.Int64
 	Open, Idle, Leased, Dialing, Cleaning, Closing, Waiting atomic.Int64
+	// Counted is the part of Open that counts against the limit: the most that one server may have.
+	Counted atomic.Int64
 	// Resting is the part of Leased that sessions keep unused until another
 	// request needs it.
 	Resting atomic.Int64
@@ -127,6 +131,7 @@ func (g *Governor) publish() {
 	m.Limit.Store(int64(s.settings.Limit))
 	m.Slots.Store(int64(s.slots()))
 	m.Open.Store(int64(s.conns.open))
+	m.Counted.Store(int64(s.slotsInUse()))
 	m.Idle.Store(int64(s.conns.idle.len()))
 	m.Leased.Store(int64(len(s.conns.leases)))
 	m.Dialing.Store(int64(len(s.conns.dials)))

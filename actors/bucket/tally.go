@@ -8,13 +8,14 @@ import (
 
 // The limit protects a server, so a slot is the right to one connection at each of a bucket's
 // servers. backend.Census enforces that at every dial. The bucket normally keeps its total within
-// its slots too, and exceeds them only by the connections at servers that do not respond.
+// its slots too, and exceeds them only by the connections at servers that do not respond, or
+// that an operator has replaced.
 
 // serverCounts is the governor's state for counting connections by server.
 type serverCounts struct {
 	census    backend.Census
 	limit     int       // the limit last given to census
-	addresses []string  // the target's addresses; nil without failover hosts
+	addresses []string  // the target's addresses
 	granted   uint64    // number of leases granted as of the last review
 	movedAt   time.Time // the last review that found the bucket idle or making progress
 }
@@ -44,9 +45,8 @@ func (g *Governor) limitServers() {
 // censusFor returns the census for a new target. The census lives as long as the governor's
 // connections.
 func (g *Governor) censusFor(t *backend.Target) *backend.Census {
-	if g.counts.addresses = nil; len(t.FailoverAddresses) > 0 {
-		g.counts.addresses = t.Addresses()
-	}
+	g.counts.addresses = t.Addresses()
+	g.cfg.Metrics.Gauges.Census.Store(&g.counts.census)
 	g.recount()
 	return &g.counts.census
 }
@@ -66,7 +66,7 @@ func (g *Governor) recount() {
 // reviewServers looks for servers that have stopped responding, if others could take their place.
 func (g *Governor) reviewServers(now time.Time) {
 	t, target := &g.counts, g.cfg.Target
-	if t.addresses == nil || target.DeadServerTimeout <= 0 {
+	if len(t.addresses) < 2 || target.DeadServerTimeout <= 0 {
 		t.census.ForgetStates()
 		return
 	}

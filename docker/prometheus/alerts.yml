@@ -52,8 +52,9 @@ groups:
           description: 'The share of max_connections in use for {{ $labels.bucket_id }} is {{ printf "%.2f" $value }} across all nodes.'
           runbook_url: docs/runbook.md#sluicelimitnearlyused
 
+      # The limit applies to each server. Nodes before 0.6.0 report only their total.
       - alert: SluiceLimitExceeded
-        expr: sum by (bucket_id) (proxy_connections_open) > max by (bucket_id) (proxy_fleet_limit > 0)
+        expr: sum by (bucket_id) (proxy_connections_counted or proxy_connections_open) > max by (bucket_id) (proxy_fleet_limit > 0)
         for: 1m
         labels: {severity: critical}
         annotations:

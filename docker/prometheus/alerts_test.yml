@@ -169,6 +169,8 @@ tests:
         values: '60x60'
       - series: 'proxy_connections_open{bucket_id="b1",instance="n2:9090"}'
         values: '41x60'
+      - series: 'proxy_connections_counted{bucket_id="b1",instance="n2:9090"}'
+        values: '41x60'
       - series: 'proxy_fleet_limit{bucket_id="b1",instance="n1:9090"}'
         values: '100x60'
     alert_rule_test:
@@ -186,7 +188,9 @@ tests:
     input_series:
       - series: 'proxy_connections_open{bucket_id="b1",instance="n1:9090"}'
         values: '60x60'
-      - series: 'proxy_connections_open{bucket_id="b1",instance="n2:9090"}'
+      - series: 'proxy_connections_open{bucket_id="b1",instance="n2:9090"}' # half of them at a hung server
+        values: '80x60'
+      - series: 'proxy_connections_counted{bucket_id="b1",instance="n2:9090"}'
         values: '40x60'
       - series: 'proxy_fleet_limit{bucket_id="b1",instance="n1:9090"}'
         values: '100x60'

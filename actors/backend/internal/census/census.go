@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"errors"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -30,7 +31,9 @@ const (
 // until its server can no longer have it. The zero value is ready to use, and
 // is safe for concurrent use.
 type Census struct {
-	troubled atomic.Bool // some server is not responsive
+	troubled atomic.Bool  // some server is not responsive
+	declared atomic.Bool  // Declare has taken effect at least once
+	apart    atomic.Int32 // number of servers whose apartFrom is not empty
 
 	mu        sync.Mutex
 	limit     int
@@ -47,7 +50,9 @@ type server struct {
 	heardAt   time.Time    // time of the latest response of any kind
 	provenAt  time.Time    // time of the latest response on a connection whose login was answered
 	visits    visits
-	probe     *probe // nil if none is running
+	probe     *probe    // nil if none is running
+	entries   int       // its number of entries
+	apartFrom []*server // see Declare
 }
 
 // Entry is one connection. A nil *Entry is not counted.
@@ -74,11 +79,13 @@ func (e *Entry) serverName() string { return cmp.Or(e.name, e.server.name) }
 
 // countsAt reports whether the connection may be at server s, which has the
 // given name. Two addresses count as one server unless their logins have
-// reported different names.
+// reported different names, or an operator has declared them different.
 func (e *Entry) countsAt(s *server, name string) bool {
 	switch own := e.serverName(); {
 	case e.server == s:
 		return true
+	case slices.Contains(e.server.apartFrom, s), slices.Contains(s.apartFrom, e.server):
+		return false
 	case own != "" && name != "":
 		return own == name
 	}
@@ -103,11 +110,7 @@ func (c *Census) server(address string) *server {
 		c.servers, c.entries = map[string]*server{}, map[*Entry]struct{}{}
 	}
 	if len(c.servers) >= maxServers+len(c.entries) {
-		used := map[*server]bool{}
-		for e := range c.entries {
-			used[e.server] = true
-		}
-		maps.DeleteFunc(c.servers, func(_ string, s *server) bool { return !used[s] })
+		maps.DeleteFunc(c.servers, func(_ string, s *server) bool { return s.entries == 0 })
 	}
 	c.servers[address] = &server{}
 	return c.servers[address]
@@ -131,6 +134,7 @@ func (c *Census) Add(address string, now time.Time) *Entry {
 func (c *Census) add(s *server, now time.Time) *Entry {
 	e := &Entry{census: c, server: s, holders: 1, admittedAt: now}
 	c.entries[e] = struct{}{}
+	s.entries++
 	return e
 }
 
@@ -207,9 +211,19 @@ func (e *Entry) Hold() { e.update(func() { e.holders++ }) }
 func (e *Entry) Release() {
 	e.update(func() {
 		if e.holders--; e.holders == 0 {
-			delete(e.census.entries, e)
+			e.census.remove(e)
 		}
 	})
+}
+
+func (c *Census) remove(e *Entry) {
+	delete(c.entries, e)
+	s := e.server
+	s.entries--
+	if s.entries == 0 && s.apartFrom != nil {
+		s.apartFrom = nil
+		c.apart.Add(-1)
+	}
 }
 
 // Greeted records that the server has answered PRELOGIN.

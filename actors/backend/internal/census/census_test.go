@@ -146,6 +146,8 @@ func TestNoServerExceedsTheLimit(t *testing.T) {
 				given := n.owned - min(n.owned, max(n.limit, n.Heaviest()))
 				n.owned, other.owned = n.owned-given, other.owned+given
 				other.SetLimit(other.owned)
+			case op == 2 && addresses[at] == "c":
+				n.Declare("c")
 			case op < 4:
 				n.Review(rnd.IntN(4) > 0, timeout, now)
 			case op < 11:
@@ -219,4 +221,23 @@ func TestHandshakesWaitForTheFirstOne(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestDeclarationLastsAsLongAsTheOldConnections(t *testing.T) {
+	t.Parallel()
+	c := &Census{limit: 1}
+	old := loggedIn(t, c, "hung", "A", epoch)
+	refuses(t, c, "standby", epoch, ErrFull)
+	if first, again := c.Declare("STANDBY"), c.Declare("standby"); first != 1 || again != 1 {
+		t.Errorf("declared %d and %d connections", first, again)
+	}
+	loggedIn(t, c, "standby", "A", epoch) // a copy of the machine has the same name
+	for _, address := range []string{"hung", "standby", "third"} {
+		refuses(t, c, address, epoch, ErrFull)
+	}
+	if n, _ := c.Excused([]string{"standby"}); n != 1 || c.Heaviest() != 1 {
+		t.Errorf("excused %d, heaviest %d", n, c.Heaviest())
+	}
+	old.Release()
+	refuses(t, c, "hung", epoch, ErrFull) // its address may now lead to the standby
 }

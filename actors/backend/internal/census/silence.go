@@ -1,6 +1,9 @@
 package census
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // State is whether a server responds. It affects only availability: Admit enforces the limit in
 // every state.
@@ -87,22 +90,27 @@ func (c *Census) observedState(s *server, stalled bool, timeout time.Duration, n
 	return state
 }
 
-// Excused returns how many connections are at unresponsive servers and do not
+// Excused returns how many connections are at unresponsive or replaced servers and do not
 // count against a responsive server among addresses. closed is how many of
 // them were closed locally.
 func (c *Census) Excused(addresses []string) (all, closed int) {
-	if !c.troubled.Load() {
+	if !c.troubled.Load() && c.apart.Load() == 0 {
 		return 0, 0
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, address := range addresses {
-		s, n, m := c.server(address), 0, 0
+	listed := make([]*server, len(addresses))
+	for i, address := range addresses {
+		listed[i] = c.server(address)
+	}
+	for _, s := range listed {
+		n, m := 0, 0
 		if !s.is(Responsive) {
 			continue
 		}
 		for e := range c.entries {
-			if e.server.is(Responsive) || e.countsAt(s, s.name) {
+			replaced := slices.Contains(e.server.apartFrom, s) && !slices.Contains(listed, e.server)
+			if e.server.is(Responsive) && !replaced || e.countsAt(s, s.name) {
 				continue
 			}
 			if n++; e.closed() {

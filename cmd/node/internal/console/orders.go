@@ -27,6 +27,9 @@ var mostArgs = map[string]int{"PAUSE": 2, "RESUME": 1, "DISABLE": 1, "ENABLE": 1
 
 // order executes a command that changes state.
 func (o *operator) order(st piece, a *session.ConsoleAnswer) (status.Table, *refusal.Error) {
+	if st.verb == "CONFIRM" && len(st.args) > 0 && st.args[0].is("SERVER") && len(st.where) == 0 {
+		return o.local(o.confirmServer(st.args[1:]))
+	}
 	if most := mostArgs[st.verb]; len(st.args) > most {
 		return status.Table{}, badCommand("%s: unexpected text after %q", st.verb, piece{verb: st.verb, args: st.args[:most]}.String())
 	}

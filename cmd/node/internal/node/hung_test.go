@@ -106,6 +106,7 @@ func TestHungPrimaryWithABusyPoolDoesNotBlockTheNewOne(t *testing.T) {
 	ended := occupy(t, n, clients)
 	r.promoteTwo()
 	fillPool(t, n, "two")
+	countedWithinLimit(t, n)
 	wake()
 	ended()
 	nodetest.Eventually(t, "the old primary's connections to close", func() bool { return r.one.Stats().Connections == 0 })
@@ -190,4 +191,53 @@ func TestSlotsOfAHungServerStayWithTheirNode(t *testing.T) {
 		t.Error(err)
 	}
 	r.withinLimit(t)
+}
+
+// countedWithinLimit waits for a moment at which only the count per server is within the limit.
+func countedWithinLimit(t *testing.T, n *nodetest.Node) {
+	t.Helper()
+	nodetest.Eventually(t, "a full pool at both servers", func() bool {
+		m := n.Metrics(t)
+		return m[`proxy_connections_open{bucket_id="b"}`] > hungLimit && m[`proxy_connections_counted{bucket_id="b"}`] == hungLimit
+	})
+}
+
+// The operator follows "Replace a hung server" in docs/failover.md.
+func TestConfirmedStandbyUsesTheSlotsOfAHungServer(t *testing.T) {
+	t.Parallel()
+	for _, key := range []string{"host", "failover_hosts"} {
+		t.Run(key, func(t *testing.T) {
+			t.Parallel()
+			r := newHangingReplicas(t)
+			r.config.Buckets[0].FailoverHosts, r.config.Admin.Users = nil, nodetest.ConsoleConfig().Admin.Users
+			n := nodetest.Start(t, r.config)
+			clients, admin := fillPool(t, n, "one"), n.Console(t, configs.RoleAdmin)
+			wake := r.hang(t)
+			ended := occupy(t, n, clients)
+			r.promoteTwo()
+			command := fmt.Sprintf("CONFIRM SERVER 'b' '%s'", r.two.Addr())
+			for _, refused := range []string{command, "CONFIRM SERVER b", "CONFIRM SERVER nothing 'a:1'"} {
+				if _, err := nodetest.QueryRows(t.Context(), admin, refused); err == nil {
+					t.Errorf("%s succeeded before the reload", refused)
+				}
+			}
+			next := *r.config
+			next.Buckets = []configs.Bucket{nodetest.Bucket("b", r.two, hungLimit, "app1")}
+			if key == "failover_hosts" {
+				next.Buckets[0] = r.config.Buckets[0]
+				r.tune(&next)
+			}
+			n.ReloadWith(t, &next)
+			if !strings.Contains(n.Log.String(), command) || r.two.TotalLogins() > 0 {
+				t.Errorf("the standby had %d logins, and the reload must offer %s", r.two.TotalLogins(), command)
+			}
+			nodetest.Rows(t, admin, command)
+			fillPool(t, n, "two")
+			countedWithinLimit(t, n)
+			wake()
+			ended()
+			nodetest.Eventually(t, "the old server's connections to close", func() bool { return r.one.Stats().Connections == 0 })
+			r.withinLimit(t)
+		})
+	}
 }

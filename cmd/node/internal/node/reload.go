@@ -67,7 +67,9 @@ func (n *Node) ReloadAndDescribe(fallbacks int) (r console.Reloaded, _ error) {
 	useTLS()
 	n.routing.Commit(table)
 	replaced := accounts.Commit()
+	previous := n.cfg
 	r = n.apply(cfg, accounts)
+	r.Warnings = append(r.Warnings, warnOfHeldSlots(previous, n.cfg, n.shownBuckets(), n.log.Logger)...)
 	for _, k := range replaced {
 		r.Changed = append(r.Changed, fmt.Sprintf("keytab of %s replaced (key version %d)", k.Principal(), k.Version()))
 	}

@@ -56,7 +56,7 @@ func movesOfBackends(t *testing.T, seen *account) {
 		go func() { _ = db.PingContext(ctx) }()
 		nodetest.Eventually(t, "the login is under way", func() bool { v, _ := n.Metric(t, `proxy_connections_opening{bucket_id="bucket-001"}`); return v == 1 })
 		cancel()
-	}, moves{"proxy_connections_opening": "=1", "proxy_connections_open": "=1"})
+	}, moves{"proxy_connections_opening": "=1", "proxy_connections_open": "=1", "proxy_connections_counted": "=1"})
 	m.expect("it takes too long", func() {}, moves{"proxy_connections_opening": "=0", "proxy_connections_open": "=0"})
 	m.expect("a backend is warm", func() { comes() }, moves{
 		"proxy_connections_idle": "=1", "proxy_connections_total status=released": "+1", "proxy_backend_cleans_total kind=clean result=ok": "+1",

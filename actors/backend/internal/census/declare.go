@@ -1,0 +1,46 @@
+package census
+
+import (
+	"slices"
+	"time"
+)
+
+// Declare records an operator's statement that address leads to another server than all other
+// addresses with connections, and returns the number of those connections. It overrides server
+// names, which a standby may share. For each address it lasts until its last connection has ended.
+func (c *Census) Declare(address string) (connections int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	declared := c.server(address)
+	for _, s := range c.servers {
+		if s == declared || s.entries == 0 {
+			continue
+		}
+		c.declared.Store(true)
+		if s.apartFrom == nil {
+			c.apart.Add(1)
+		}
+		if !slices.Contains(s.apartFrom, declared) {
+			s.apartFrom = append(s.apartFrom, declared)
+		}
+		connections += s.entries
+	}
+	return connections
+}
+
+// Declared reports whether Declare has ever taken effect. From then on the bucket's own count no
+// longer bounds each server, so connections need Admit instead of Add.
+func (c *Census) Declared() bool { return c.declared.Load() }
+
+// Elsewhere returns how many connections from before a time remain at other addresses than address.
+func (c *Census) Elsewhere(address string, before time.Time) (connections int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := c.server(address)
+	for e := range c.entries {
+		if e.server != s && e.admittedAt.Before(before) {
+			connections++
+		}
+	}
+	return connections
+}

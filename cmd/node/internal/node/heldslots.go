@@ -1,0 +1,64 @@
+package node
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"sluice.internal/sluice.git/cmd/node/internal/status"
+	"sluice.internal/sluice.git/configs"
+)
+
+// A reload waits up to oldConnectionsWait for a bucket's previous server to close its connections.
+const (
+	oldConnectionsWait = time.Second
+	oldConnectionsPoll = 10 * time.Millisecond
+)
+
+// warnOfHeldSlots logs and returns a warning for each bucket that has just got a new address, and
+// whose earlier connections stay open. They keep their slots, because both addresses may lead to one server.
+func warnOfHeldSlots(old, now *configs.Config, buckets []status.Bucket, log *slog.Logger) (warnings []string) {
+	reloaded, command := time.Now(), "CONFIRM SERVER"
+	if now.Fleet() {
+		command = "FLEET " + command
+	}
+	before := map[string]configs.EffectiveBucket{}
+	for _, b := range old.EffectiveBuckets() {
+		before[b.ID] = b
+	}
+	for _, b := range now.EffectiveBuckets() {
+		was, existed := before[b.ID]
+		address, i := newAddress(was, b), slices.IndexFunc(buckets, func(running status.Bucket) bool { return running.ID == b.ID })
+		if !existed || address == "" || i < 0 {
+			continue
+		}
+		census := buckets[i].Gauges.Census.Load()
+		for census.Elsewhere(address, reloaded) > 0 && time.Since(reloaded) < oldConnectionsWait {
+			time.Sleep(oldConnectionsPoll)
+		}
+		if held := census.Elsewhere(address, reloaded); held > 0 {
+			w := fmt.Sprintf("bucket %s: connections to the previous server keep their slots until it closes them. If it hangs, and %s is a different server, run: %s %s %s",
+				b.ID, address, command, quoted(b.ID), quoted(address))
+			log.Warn(w, "slots", held)
+			warnings = append(warnings, w)
+		}
+	}
+	return warnings
+}
+
+// newAddress returns the first address that a reload has given to a bucket, or "".
+func newAddress(old, now configs.EffectiveBucket) string {
+	if old.Addr() != now.Addr() {
+		return now.Addr()
+	}
+	for _, address := range now.FailoverHosts {
+		if !slices.Contains(old.FailoverHosts, address) {
+			return address
+		}
+	}
+	return ""
+}
+
+func quoted(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
