@@ -107,6 +107,22 @@ at 4s server-crash bucket-1 for 1s
 	}
 }
 
+// The node has a full pool at the hung primary and at the new one, which must raise no alert about the limit.
+func TestProgramWithAHungPrimary(t *testing.T) {
+	const schedule = `
+nodes 1
+limit 8
+duration 18s
+pooling transaction
+servers hosts
+at 200ms server-hang bucket-1 for 17s
+`
+	res := runOf(t, program(t), schedule, "--nodes", "1", "--linger", "50", "--set", "pool.dead_server_timeout=3s")
+	if len(res.violations) > 0 || res.ok == 0 {
+		t.Errorf("%+v", res)
+	}
+}
+
 // Nodes without Redis do not coordinate, so together they exceed the limit. The rig must detect
 // that.
 func TestProgramsOverTheLimitAreNoticed(t *testing.T) {

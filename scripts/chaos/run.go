@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/alerts"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
@@ -27,6 +28,7 @@ type trial struct {
 	tenant  *tenant // nil unless the schedule moves it
 	watcher *watcher
 	series  series
+	metrics alerts.History
 	marks   marks
 	res     *result
 	idle    float64 // most goroutines of a node before there were clients
@@ -77,7 +79,7 @@ func runSchedule(ctx context.Context, o *Options, s Schedule, dir string, n netw
 	}
 	r.afterLoad(ctx)
 	r.judge()
-	return r.res, nil
+	return r.res, r.judgeAlerts(ctx)
 }
 
 // servers lists the servers of all buckets.
@@ -96,6 +98,7 @@ func (r *trial) underLoad(ctx context.Context) (err error) {
 	var watching sync.WaitGroup
 	watching.Go(func() { r.watcher.run(looking) })
 	watching.Go(func() { r.askWhenOver(looking) })
+	watching.Go(func() { r.recordMetrics(looking) })
 	defer func() {
 		r.res.loadEnd = time.Now()
 		quiet()

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"runtime"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/alerts"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
@@ -105,9 +107,31 @@ func TestProgramSurvivesFailovers(t *testing.T) {
 			} else if err != nil {
 				t.Fatal(err)
 			}
+			defer watchAlerts(t, tr.site.node)()
 			if o, err := tr.run(t.Context()); err != nil || o.all == never || len(o.idle) > 0 {
 				t.Errorf("%+v, %v", o, err)
 			}
 		})
+	}
+}
+
+// watchAlerts records a node's metrics. check fails the test if they raise an alert that blames Sluice.
+func watchAlerts(t *testing.T, node *rig.Launcher) (check func()) {
+	ctx, stop := context.WithCancel(t.Context())
+	history := make(chan alerts.History, 1)
+	go func() {
+		history <- alerts.Record(ctx, 1, func(ctx context.Context, _ int) (map[string]float64, error) {
+			page, err := node.Get(ctx, node.Ports.Metrics, "/metrics")
+			return rig.ParseMetrics(page), err
+		})
+	}()
+	return func() {
+		stop()
+		fired, err := (<-history).Fired(t.Context(), t.TempDir())
+		if errors.Is(err, alerts.ErrUnavailable) {
+			t.Log(err)
+		} else if err != nil || slices.ContainsFunc(fired, alerts.BlamesSluice) {
+			t.Errorf("alerts: %v, %v", fired, err)
+		}
 	}
 }

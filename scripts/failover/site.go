@@ -23,7 +23,8 @@ type site struct {
 	pair     *rig.Pair
 	dns      *rig.DNS // nil: the servers are known by address
 	browser  *rig.Browser
-	endpoint endpoint // of the servers
+	endpoint endpoint      // of the servers
+	node     *rig.Launcher // nil: a direct connection
 	closers  []func() error
 }
 
@@ -101,6 +102,7 @@ func (s *site) startNode(ctx context.Context, sluice string) (e endpoint, err er
 	if err != nil {
 		return e, err
 	}
+	s.node = l
 	s.closers = append(s.closers, func() error { return node.End(syscall.SIGKILL, time.Minute) })
 	return endpoint{host: l.Host, port: l.Ports.TDS}, nil
 }

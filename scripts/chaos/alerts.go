@@ -1,0 +1,32 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"sluice.internal/sluice.git/scripts/internal/alerts"
+)
+
+func (r *trial) recordMetrics(ctx context.Context) {
+	r.metrics = alerts.Record(ctx, len(r.cluster.Nodes), func(ctx context.Context, node int) (map[string]float64, error) {
+		return r.cluster.Probe.Metrics(ctx, r.cluster.Nodes[node])
+	})
+}
+
+// judgeAlerts reports the shipped alerts that the run has raised. One that blames Sluice is a
+// violation, unless the schedule went beyond the guarantee.
+func (r *trial) judgeAlerts(ctx context.Context) error {
+	fired, err := r.metrics.Fired(ctx, r.dir)
+	if errors.Is(err, alerts.ErrUnavailable) {
+		r.res.measures = append(r.res.measures, err.Error())
+		return nil
+	}
+	r.res.measures = append(r.res.measures, fmt.Sprint("alerts: ", fired))
+	for _, name := range fired {
+		if alerts.BlamesSluice(name) && len(r.res.apart) == 0 {
+			r.res.violate("alert: %s", name)
+		}
+	}
+	return err
+}

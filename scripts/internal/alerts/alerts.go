@@ -1,0 +1,142 @@
+// Package alerts evaluates the shipped Prometheus rules on the metrics of a test run, with promtool.
+//
+// A scrape is taken every second and counts as 15 seconds, so that short faults reach the
+// durations that the rules require.
+package alerts
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+)
+
+const (
+	scrapeEvery = time.Second
+	countsAs    = 15 * time.Second
+	rulesFile   = "docker/prometheus/alerts.yml"
+)
+
+// ErrUnavailable means that the rules cannot be evaluated on this machine.
+var ErrUnavailable = errors.New("evaluating alerts needs promtool, and a working directory in the source tree")
+
+// BlamesSluice reports whether an alert claims a defect of Sluice. No outside fault may raise it.
+func BlamesSluice(alert string) bool {
+	return slices.Contains([]string{"SluiceLimitExceeded", "SluiceActorRestarts", "SluiceMailboxFull", "SluiceGovernorBehind", "SluiceGoroutinesGrow"}, alert)
+}
+
+// Scrape returns the values of a node's series, by name with labels. Nodes count from 0.
+type Scrape func(ctx context.Context, node int) (map[string]float64, error)
+
+// History has the metrics of each scrape and node. They are nil if the node did not respond.
+type History [][]map[string]float64
+
+// Record scrapes the nodes until ctx ends.
+func Record(ctx context.Context, nodes int, scrape Scrape) (h History) {
+	for {
+		round, cancel := context.WithTimeout(ctx, scrapeEvery)
+		pages := make([]map[string]float64, nodes)
+		var all sync.WaitGroup
+		for i := range pages {
+			all.Go(func() {
+				if m, err := scrape(round, i); err == nil {
+					pages[i] = m
+				}
+			})
+		}
+		all.Wait()
+		<-round.Done()
+		cancel()
+		h = append(h, pages)
+		if ctx.Err() != nil {
+			return h
+		}
+	}
+}
+
+// series returns promtool's input for the metrics that the rules mention.
+func (h History) series(rules string) (input []map[string]string) {
+	values := map[string][]string{}
+	for at, pages := range h {
+		for node, page := range pages {
+			add := func(series string, v float64) {
+				name, labels, _ := strings.Cut(strings.TrimSuffix(series, "}"), "{")
+				if !strings.Contains(rules, name) {
+					return
+				}
+				series = fmt.Sprintf(`%s{job="sluice",instance="node-%d",%s}`, name, node+1, labels)
+				if values[series] == nil {
+					values[series] = slices.Repeat([]string{"stale"}, len(h))
+				}
+				values[series][at] = strconv.FormatFloat(v, 'f', -1, 64)
+			}
+			add("up", float64(min(len(page), 1)))
+			for series, v := range page {
+				add(series, v)
+			}
+		}
+	}
+	for series, list := range values {
+		input = append(input, map[string]string{"series": series, "values": strings.Join(list, " ")})
+	}
+	return input
+}
+
+var alertName = regexp.MustCompile(`alertname="(\w+)"`)
+
+// Fired returns the sorted names of the alerts that fired at any time. It writes a file into dir.
+func (h History) Fired(ctx context.Context, dir string) (names []string, err error) {
+	path, rules := findRules()
+	promtool, err := exec.LookPath("promtool")
+	if err != nil || path == "" {
+		return nil, ErrUnavailable
+	}
+	// The test expects no alerts, so promtool lists those that fired.
+	end := time.Duration(len(h)) * countsAs
+	test, err := yaml.Marshal(map[string]any{
+		"rule_files": []string{path}, "evaluation_interval": countsAs,
+		"tests": []map[string]any{{
+			"interval": countsAs, "input_series": h.series(rules),
+			"promql_expr_test": []map[string]any{{
+				"eval_time": end - countsAs, "expr": fmt.Sprintf(`count by (alertname) (count_over_time(ALERTS{alertstate="firing"}[%v]))`, end),
+			}},
+		}},
+	})
+	if err != nil {
+		return nil, err
+	}
+	file := filepath.Join(dir, "alerts_test.yml")
+	if err := os.WriteFile(file, test, 0o600); err != nil {
+		return nil, err
+	}
+	out, err := exec.CommandContext(ctx, promtool, "test", "rules", file).CombinedOutput()
+	for _, m := range alertName.FindAllSubmatch(out, -1) {
+		names = append(names, string(m[1]))
+	}
+	if err != nil && names == nil {
+		return nil, fmt.Errorf("promtool: %w\n%s", err, out)
+	}
+	slices.Sort(names)
+	return names, nil
+}
+
+// findRules searches the working directory and its parents. path is "" if it finds nothing.
+func findRules() (path, rules string) {
+	for dir, _ := os.Getwd(); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		path = filepath.Join(dir, rulesFile)
+		if text, err := os.ReadFile(path); err == nil {
+			return path, string(text)
+		}
+	}
+	return "", ""
+}
