@@ -124,7 +124,7 @@ func (w *Wire) negotiate(fedAuth bool) (Stage, error) {
 		return StageTLS, t.explainTLS(failed.Err)
 	}
 	if errors.Is(err, tds.ErrLoop) {
-		return StagePreLogin, Mismatch("this address leads to Sluice itself; set the bucket's host and port to those of SQL Server")
+		return StagePreLogin, errLoop
 	}
 	if errors.Is(err, tds.ErrNoAgreement) {
 		if t.Encryption == EncryptOff {

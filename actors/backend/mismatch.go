@@ -1,7 +1,14 @@
 package backend
 
+import "sluice.internal/sluice.git/tds"
+
 // Mismatch is the error of a server that is incompatible with the current
 // settings. Retrying does not help.
 type Mismatch string
 
 func (m Mismatch) Error() string { return string(m) }
+
+const errLoop Mismatch = "this address leads to Sluice itself; set the bucket's host and port to those of SQL Server"
+
+// Is makes the mismatch of an address that leads to the proxy match tds.ErrLoop.
+func (m Mismatch) Is(target error) bool { return m == errLoop && target == tds.ErrLoop }

@@ -207,6 +207,9 @@ func (g *Governor) dialError(ctx context.Context, err error) error {
 }
 
 func stageOf(err error) string {
+	if errors.Is(err, tds.ErrLoop) {
+		return "the bucket's address leads to Sluice itself"
+	}
 	if d := (*backend.DialError)(nil); errors.As(err, &d) {
 		return "failed at " + string(d.Stage)
 	}

@@ -162,7 +162,9 @@ func TestAnnouncedPartnerSurvivesAReload(t *testing.T) {
 	nodetest.Eventually(t, "the new limit", func() bool { return n.Gauges().Limit.Load() == 4 })
 	r.one.SetRole(sandbox.RoleMirror)
 	r.one.KillAll()
-	noBackends(t, n)
+	nodetest.Eventually(t, "the principal's backends to be closed", func() bool { // a catalog lookup may already use the partner
+		return n.Gauges().Census.Load().Elsewhere(r.two.Addr().String(), time.Now()) == 0
+	})
 	writesTo(t, c, "two")
 }
 
