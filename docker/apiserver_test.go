@@ -269,6 +269,17 @@ func testChartUpgrades(t *testing.T, c *cluster) {
 	must("other", append(unsafe, "--set", "skipUpgradeCheck=true")...)
 	must("sluice", "--set", "replicas=4", "--set-json", bucket(`"id": "new", "former_id": "main", "max_connections": 100`))
 
+	routed := func(databases, more string) []string {
+		return []string{"--set-json", `config.default_bucket="main",config.combine_routes=true,config.buckets=[{"id": "main", "host": "a", "max_connections": 1},
+			{"id": "b", "host": "b", "max_connections": 1, "databases": [` + databases + `]}]` + more}
+	}
+	must("routed", routed(`"acme", "kept"`, `,config.directory.file="/t.csv",config.routes=[{"user": "x", "bucket": "b"}, {"user": "y", "pooling": "session"}]`)...)
+	_, err := try("routed", routed(`"Kept"`, ",confirmFallbacks=1")...)
+	mustMention(t, err, "database acme", "directory by database", `route {"user":"x"}`, "confirmFallbacks=3")
+	must("routed", routed(`"Kept"`, ",confirmFallbacks=3")...)
+	must("single", "--set", "replicas=1,config.redis.addr=,existingStateClaim=state")
+	refused([]string{"--set", "existingStateClaim=state"}, "existingStateClaim cannot be used with Redis")
+
 	// No controller runs here, so the test reports the pods.
 	pods := func(n string) {
 		c.must("", "patch", "-n", namespace, set, "--subresource=status", "--type=merge", "-p", `{"status": {"replicas": `+n+`}}`)

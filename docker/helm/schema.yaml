@@ -84,3 +84,5 @@ properties:
   extraVolumes: { $ref: "#/definitions/objects" }
   extraVolumeMounts: { $ref: "#/definitions/objects" }
   skipUpgradeCheck: { type: boolean }
+  confirmFallbacks: { type: integer, minimum: 0 }
+  existingStateClaim: { $ref: "#/definitions/name" }

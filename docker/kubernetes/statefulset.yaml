@@ -11,7 +11,7 @@ spec:
   selector:
     matchLabels: { app.kubernetes.io/name: sluice }
 ---
-# A StatefulSet, because the witnesses need stable names. No volume is persistent.
+# A StatefulSet, because the witnesses need stable names. A fleet has no persistent volume.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

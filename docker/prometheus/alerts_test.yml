@@ -767,6 +767,33 @@ tests:
         eval_time: 15m
         exp_alerts: []
 
+  - name: SluiceRoutingDiffers fires
+    interval: 15s
+    input_series:
+      - series: 'proxy_routing_differs{instance="n1:9090",setting="routes",nodes="n1 vs. n2"}'
+        values: '1x60'
+    alert_rule_test:
+      - alertname: SluiceRoutingDiffers
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {instance: 'n1:9090', setting: routes, nodes: n1 vs. n2, severity: critical}
+            exp_annotations:
+              summary: 'Nodes differ in routes: n1 vs. n2'
+              description: 'Writes to one database may reach different servers. sluice status lists the differences.'
+              runbook_url: docs/runbook.md#sluiceroutingdiffers
+
+  - name: SluiceRoutingDiffers does not fire
+    interval: 15s
+    input_series: # a rolling change
+      - series: 'proxy_routing_differs{instance="n1:9090",setting="routes",nodes="n1, n2 vs. n3"}'
+        values: '1x15 stale'
+      - series: 'proxy_routing_differs{instance="n1:9090",setting="routes",nodes="n1 vs. n2, n3"}'
+        values: '_x16 1x15'
+    alert_rule_test:
+      - alertname: SluiceRoutingDiffers
+        eval_time: 7m
+        exp_alerts: []
+
   - name: SluiceMovedTenantHeld fires
     interval: 15s
     input_series:

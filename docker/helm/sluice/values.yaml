@@ -42,6 +42,10 @@ tls:
   # Without one, each node generates a self-signed certificate.
   existingSecret: ""
 
+# Only without Redis: a PersistentVolumeClaim that keeps pauses, the record of moves
+# and the directory's names when the pod is replaced. A fleet keeps them in Redis.
+existingStateClaim: ""
+
 service:
   type: ClusterIP
   port: 1433
@@ -108,3 +112,6 @@ extraVolumeMounts: []
 # Permits an upgrade that the chart refuses because old and new nodes might not
 # share one limit. Use it for one command, and do not save it in a file.
 skipUpgradeCheck: false
+# Confirms the removal of this many settings that route tenants. The refused upgrade
+# prints the number. Use it for one command, too.
+confirmFallbacks: 0

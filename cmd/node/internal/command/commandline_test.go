@@ -92,6 +92,7 @@ func TestCommandLines(t *testing.T) {
 		{line: "console --address $NODE --format xml", err: "must be one of auto"},
 		{line: "console --address $NODE SHOW HELP", err: "not that of a Sluice console"},
 		{line: "reload --address $NODE --password-file $FILE", err: "requires --user"},
+		{line: "reload --confirm all", err: "--confirm"},
 		{line: "upgrade --address $NODE", stdout: "/debug/upgrade"},
 		{line: "upgrade --address $NODE now", err: `unexpected argument "now"`},
 

@@ -39,7 +39,7 @@ var commands = []struct {
 	{"SHOW", "SHOW VERSION", configs.RoleStats, "version of the node"},
 	{"SHOW", "SHOW HELP", configs.RoleStats, "this list"},
 	{"PAUSE", "PAUSE [bucket] [seconds]", configs.RoleOperator, "on this node, stop assigning backends of one bucket or all buckets, and wait until none is in use (10 seconds by default)"},
-	{"RESUME", "RESUME [bucket]", configs.RoleOperator, "undo PAUSE on this node"},
+	{"RESUME", "RESUME [bucket] [FORCE]", configs.RoleOperator, "undo PAUSE on this node; FORCE does so even if nodes differ in their routing"},
 	{"PAUSE", "PAUSE DATABASE name [seconds] [FORCE]", configs.RoleOperator, "on all nodes, hold the database's logins and new transactions, and wait for open ones (10 seconds by default); also USER, APPLICATION or ADDRESS; FORCE accepts an unknown database"},
 	{"RESUME", "RESUME DATABASE name [TO bucket] [FORCE]", configs.RoleOperator, "end that pause and record a move, if all nodes agree on the database's bucket; with FORCE, other nodes hold the database until they do"},
 	{"FORGET", "FORGET MOVE DATABASE name", configs.RoleOperator, "on all nodes, clear the record of a move, so that the mapping alone decides; also USER"},

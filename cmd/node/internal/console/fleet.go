@@ -11,6 +11,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/agreement"
 	"sluice.internal/sluice.git/cmd/node/internal/fleet"
 	"sluice.internal/sluice.git/cmd/node/internal/status"
 	"sluice.internal/sluice.git/tds"
@@ -58,6 +59,11 @@ func (o *operator) onAllNodes(st piece, a *session.ConsoleAnswer) (status.Table,
 	}
 	all := outcomes(results)
 	t, failure := merge(st, all)
+	if _, oneNode := st.where.Value("node"); failure == nil && st.verb == "RELOAD" && !oneNode {
+		if found := o.status.Agreement.Differences(o.ctx); len(found) > 0 {
+			t, failure = status.Table{}, badCommand("all nodes reloaded, but writes may reach different servers: %.*s. Correct the files, and reload again", maxReport, agreement.Describe(found))
+		}
+	}
 	if failure != nil {
 		a.Nodes = new(session.ConsoleResult(mergeRows(all, true)))
 	}
@@ -84,6 +90,8 @@ func (o *operator) timeFor(st piece) time.Duration {
 	switch st.verb {
 	case "RELOAD", "CONFIRM":
 		return reloadWithin
+	case "RESUME": // each node first compares its routing with the others
+		return 2 * answerWithin
 	case "PAUSE", "WAIT_CLOSE":
 		wait, _ := patience(st.verb, st.args[max(len(st.args)-1, 0):])
 		return max(wait, pauseWait) + answerWithin

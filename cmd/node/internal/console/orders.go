@@ -10,6 +10,7 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/agreement"
 	"sluice.internal/sluice.git/cmd/node/internal/status"
 )
 
@@ -23,7 +24,7 @@ const (
 )
 
 // mostArgs is the maximum number of arguments of each command.
-var mostArgs = map[string]int{"PAUSE": 2, "RESUME": 1, "DISABLE": 1, "ENABLE": 1, "RECONNECT": 2, "WAIT_CLOSE": 2, "KILL": 1000, "SHUTDOWN": 1, "CONFIRM": 2, "RELOAD": 2, "REREAD": 2, "FORGET": 3}
+var mostArgs = map[string]int{"PAUSE": 2, "RESUME": 2, "DISABLE": 1, "ENABLE": 1, "RECONNECT": 2, "WAIT_CLOSE": 2, "KILL": 1000, "SHUTDOWN": 1, "CONFIRM": 2, "RELOAD": 2, "REREAD": 2, "FORGET": 3}
 
 // order executes a command that changes state.
 func (o *operator) order(st piece, a *session.ConsoleAnswer) (status.Table, *refusal.Error) {
@@ -175,9 +176,23 @@ func (o *operator) wait(most time.Duration, f func() bool) {
 }
 
 func (o *operator) resume(args []token) (status.Table, *refusal.Error) {
+	force := len(args) > 0 && args[len(args)-1].is("FORCE")
+	if force && len(args) == 1 { // a bucket may have that name
+		_, unknown := o.bucket(args[0])
+		force = unknown != nil
+	}
+	if force {
+		args = args[:len(args)-1]
+	}
+	if len(args) > 1 {
+		return status.Table{}, badCommand("RESUME: unexpected text after %q", piece{verb: "RESUME", args: args[:1]}.String())
+	}
 	about, rest, err := o.buckets(args)
 	if err == nil && len(rest) > 0 {
 		err = badCommand("unknown bucket %s", rest[0].text)
+	}
+	if err == nil && !force {
+		err = o.checkAgreement(about)
 	}
 	if err == nil {
 		err = tell(about, bucket.Resume{})
@@ -187,6 +202,17 @@ func (o *operator) resume(args []token) (status.Table, *refusal.Error) {
 	}
 	o.wait(inspectWithin, every(about, func(g *bucket.Gauges) bool { return g.Paused.Load() == 0 }))
 	return stand(about, func(status.Bucket) string { return "resumed" }), nil
+}
+
+// checkAgreement returns an error if nodes differ in a setting that affects one of the paused buckets.
+func (o *operator) checkAgreement(about []status.Bucket) *refusal.Error {
+	found := slices.DeleteFunc(o.status.Agreement.Differences(o.ctx), func(d agreement.Difference) bool {
+		return !slices.ContainsFunc(about, func(b status.Bucket) bool { return b.Gauges.Paused.Load() == 1 && (d.Bucket == "" || d.Bucket == b.ID) })
+	})
+	if len(found) == 0 {
+		return nil
+	}
+	return badCommand("nothing was resumed, because writes could reach different servers: %.*s. Correct the files and run FLEET RELOAD, or add FORCE", maxReport, agreement.Describe(found))
 }
 
 // disable runs DISABLE and ENABLE, which reject or admit a bucket's new clients.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -53,6 +54,22 @@ func (m *Mapping) checksum() (sum uint32) {
 	return sum
 }
 
+func (m *Mapping) encode(to io.Writer, source string, read time.Time) error {
+	w := bufio.NewWriter(to)
+	h := savedHeader{savedVersion, source, read, m.buckets[1:], m.Len(), m.Missing(), m.checksum()}
+	if h.Missing > 0 {
+		h.Version = savedVersionMissing
+	}
+	err := json.NewEncoder(w).Encode(h)
+	for name, e := range m.entries {
+		fmt.Fprintf(w, "%d\t%s\n", e.bucket, name) // Flush returns the error
+	}
+	for name, bucket := range m.missing {
+		fmt.Fprintf(w, "%s\t%s\n", bucket, name)
+	}
+	return errors.Join(err, w.Flush())
+}
+
 // save replaces the file at path atomically.
 func save(path, source string, m *Mapping, read time.Time) error {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
@@ -60,19 +77,7 @@ func save(path, source string, m *Mapping, read time.Time) error {
 		return err
 	}
 	defer func() { _ = os.Remove(f.Name()) }() // unless it was renamed
-	w := bufio.NewWriter(f)
-	h := savedHeader{savedVersion, source, read, m.buckets[1:], m.Len(), m.Missing(), m.checksum()}
-	if h.Missing > 0 {
-		h.Version = savedVersionMissing
-	}
-	err = json.NewEncoder(w).Encode(h)
-	for name, e := range m.entries {
-		fmt.Fprintf(w, "%d\t%s\n", e.bucket, name) // Flush returns the error
-	}
-	for name, bucket := range m.missing {
-		fmt.Fprintf(w, "%s\t%s\n", bucket, name)
-	}
-	if err := errors.Join(err, w.Flush(), f.Sync(), f.Close()); err != nil {
+	if err := errors.Join(m.encode(f, source, read), f.Sync(), f.Close()); err != nil {
 		return err
 	}
 	if err := os.Rename(f.Name(), path); err != nil {
@@ -95,7 +100,11 @@ func loadSaved(path, source string, anyOwner bool) (*Mapping, time.Time, error) 
 		return nil, time.Time{}, err
 	}
 	defer f.Close()
-	lines := bufio.NewScanner(f)
+	return decodeMapping(f, source)
+}
+
+func decodeMapping(r io.Reader, source string) (*Mapping, time.Time, error) {
+	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, 16<<20)
 	var h savedHeader
 	switch {

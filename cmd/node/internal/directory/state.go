@@ -32,6 +32,7 @@ type State struct {
 	file      os.FileInfo // before the latest read; nil if there is none
 	noCopy    error       // why the saved copy was of no use at startup; nil also if there is none
 	unsaved   bool
+	first     bool // no earlier mapping was known at the latest read
 }
 
 // Next reads the source that c configures, and returns the state that follows s. If the read fails,
@@ -75,6 +76,7 @@ func (s *State) Next(ctx context.Context, c *configs.Config) (*State, error) {
 // accept makes m the last good mapping, unless it removes too many names. It keeps the missing
 // names of previous, which may be nil.
 func (s *State) accept(m, previous *Mapping, c *configs.Config) error {
+	s.first = previous == nil
 	changes := Changes{Added: m.Len()}
 	if s.Mapping != nil {
 		changes = m.changesFrom(s.Mapping)

@@ -15,11 +15,16 @@ import (
 
 // HandleNotices is Handle for a topic of notices.
 func (f *Fleet) HandleNotices(topic string, h Handler) {
-	f.notices.Store(topic, true)
-	f.Handle(topic, func(ctx context.Context, from string, payload []byte) ([]byte, error) {
+	f.HandlePublic(topic, func(ctx context.Context, from string, payload []byte) ([]byte, error) {
 		_, err := h(ctx, from, payload)
 		return nil, err
 	})
+}
+
+// HandlePublic is Handle for a topic that is as harmless as a notice, but has a reply.
+func (f *Fleet) HandlePublic(topic string, h Handler) {
+	f.notices.Store(topic, true)
+	f.Handle(topic, h)
 }
 
 func (f *Fleet) isNotice(request []byte) bool {

@@ -45,7 +45,7 @@ func (n *Node) addBucket(cfg *configs.Config, b configs.EffectiveBucket) error {
 	if err != nil {
 		return err
 	}
-	t.Connecting = n.fleet.Connecting
+	t.Connecting, t.LoggedIn = n.fleet.Connecting, n.agreement.Servers.Track(b)
 	m := n.metrics.Bucket(b.ID)
 	gc := bucket.Config{
 		ID: b.ID, Node: cfg.Proxy.InstanceID, Settings: settings(cfg, b), Queue: queueSettings(b),
@@ -78,7 +78,7 @@ func (n *Node) changeBucket(now *configs.Config, ch configs.BucketChange) {
 		n.log.Error("failed to update bucket", "bucket", ch.New.ID, "err", err)
 		return
 	}
-	t.Connecting = n.fleet.Connecting
+	t.Connecting, t.LoggedIn = n.fleet.Connecting, n.agreement.Servers.Track(ch.New)
 	changed := *rb
 	changed.target, changed.Username, changed.Password = t, ch.New.Username, ch.New.Password.Reveal()
 	changed.Holder = n.keytabs.Bucket(ch.New)

@@ -204,3 +204,37 @@ func TestPauseCommandsOnASingleNode(t *testing.T) {
 		t.Errorf("after a restart: %v pauses, %+v", pauses, health.Pauses)
 	}
 }
+
+func TestNodesThatDifferAreReported(t *testing.T) {
+	t.Parallel()
+	f := nodetest.NewFleet(t, 4)
+	from, to := nodetest.Server(t, sandbox.Options{}), nodetest.Server(t, sandbox.Options{})
+	config := func(node string, s *sandbox.Server) *configs.Config {
+		c := f.Config(node)
+		c.Admin.Users, c.Buckets = nodetest.ConsoleConfig().Admin.Users, []configs.Bucket{nodetest.Bucket("b1", s, f.Limit)}
+		return c
+	}
+	a, b := f.Start(config("node-1", from)), f.Start(config("node-2", from))
+	f.Granting()
+	console := a.Console(t, configs.RoleAdmin)
+	const want = "nodes differ in host or port of bucket b1: node-1 vs. node-2"
+	a.Next, b.Next = config("node-1", to), config("node-2", from)
+	for _, command := range []string{"FLEET RELOAD", "FLEET RESUME b1", "RESUME"} {
+		nodetest.Eventually(t, command+" fails", func() bool {
+			untilDone(t, console, "FLEET PAUSE b1")
+			_, err := nodetest.QueryRows(t.Context(), console, command)
+			return err != nil && strings.Contains(err.Error(), want)
+		})
+	}
+	untilDone(t, console, "RESUME b1 FORCE")
+	if !testing.Short() { // it takes agreement.Grace
+		b.Complains(t, want)
+		if v, _ := b.Metric(t, `proxy_routing_differs{setting="host or port of bucket b1",nodes="node-1 vs. node-2"}`); v != 1 {
+			t.Error("the metric does not name the difference")
+		}
+	}
+	b.Next = config("node-2", to)
+	untilDone(t, console, "FLEET RELOAD")
+	untilDone(t, console, "FLEET RESUME b1")
+	nodetest.Eventually(t, "the report ends", func() bool { return len(b.Status().Agreement.Lasting()) == 0 })
+}

@@ -14,6 +14,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/sandbox"
+	"sluice.internal/sluice.git/tds/tdstest"
 )
 
 // command runs a console command, and compares its rows and its error with a pattern.
@@ -152,5 +153,53 @@ func TestPauseNeedsAKnownDatabase(t *testing.T) {
 	w.client("logs")
 	for _, command := range []string{"PAUSE DATABASE logs", "PAUSE DATABASE trial_7", "PAUSE DATABASE future 5 FORCE", "PAUSE FORCE WHERE database = 'later'"} {
 		w.command(command, "no request is running")
+	}
+}
+
+func TestRouteDoesNotLeaveAClientBehind(t *testing.T) {
+	t.Parallel()
+	route := configs.Route{AppName: "billing", Bucket: "old"}
+	w := startWithConsole(t, configs.PoolingTransaction, func(c *configs.Config) { c.CombineRoutes, c.Routes = new(true), []configs.Route{route} })
+	connect := func(database string) *tdstest.Client {
+		c, l := w.dial(), login(database)
+		l.AppName = "billing"
+		if r, err := c.SendLogin(l); err != nil || r.Err() != nil {
+			t.Fatal(err, r.Err())
+		}
+		return c
+	}
+	billing, other := connect("app1"), connect("app2")
+	w.command("PAUSE DATABASE app1", "no request is running")
+	w.move()
+	w.command("RESUME DATABASE app1 TO new", `would stay behind.*application "billing"`)
+	w.command("RESUME DATABASE app1 TO new FORCE", "result:resumed")
+	wantServer(t, w.client("app1"), "NEW")
+	wantServer(t, other, "OLD")
+	sendBatch(t, other, "USE app1", 0)
+	wantRefusal(t, other, refusal.Moved, `database "app1" is on bucket new`)
+	sendBatch(t, billing, whichServer, 0)
+	w.await(pauseApp1, 0, 1)
+	w.command("SHOW HEALTH", "status:degraded")
+
+	route.Bucket, route.Pooling = "", configs.PoolingTransaction
+	w.Next = w.config([]string{"app2"}, []string{"app1", "app3"})
+	if err := w.Reload(); err == nil || !strings.Contains(err.Error(), "RELOAD FALLBACKS 1") {
+		t.Fatal(err)
+	}
+	if rows := nodetest.Rows(t, w.Console(t, configs.RoleAdmin), "RELOAD FALLBACKS 1"); !strings.Contains(rows[0]["changed"], "names that change servers: 1") {
+		t.Fatal(rows)
+	}
+	wantAnswerFrom(t, billing, "NEW")
+	w.command("SHOW HEALTH", "status:ok")
+}
+
+func TestRouteWithoutABucketSetsOptions(t *testing.T) {
+	t.Parallel()
+	w := startWithConsole(t, configs.PoolingSession, func(c *configs.Config) {
+		c.Routes = []configs.Route{{Database: "app*", Pooling: configs.PoolingTransaction}}
+	})
+	for range 6 { // more clients than connections
+		wantServer(t, w.client("app1"), "OLD")
+		wantServer(t, w.client("app3"), "NEW")
 	}
 }

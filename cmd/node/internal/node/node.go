@@ -23,6 +23,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/recovery"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/actors/workload"
+	"sluice.internal/sluice.git/cmd/node/internal/agreement"
 	"sluice.internal/sluice.git/cmd/node/internal/codeevents"
 	"sluice.internal/sluice.git/cmd/node/internal/console"
 	"sluice.internal/sluice.git/cmd/node/internal/entraoffer"
@@ -41,17 +42,18 @@ import (
 
 // Node is one running node.
 type Node struct {
-	log      *telemetry.Logger
-	sessions *session.Server
-	poller   *idle.Poller
-	metrics  *telemetry.Metrics
-	fleet    *fleet.Fleet
-	status   *status.Node
-	pauses   pause.Pauses
-	texts    *statement.Texts
-	code     storedcode.Cache // of all buckets
-	changes  *codeevents.Relay
-	workers  sync.WaitGroup // of the governors and the keeper
+	log       *telemetry.Logger
+	sessions  *session.Server
+	poller    *idle.Poller
+	metrics   *telemetry.Metrics
+	fleet     *fleet.Fleet
+	status    *status.Node
+	pauses    pause.Pauses
+	agreement agreement.Monitor
+	texts     *statement.Texts
+	code      storedcode.Cache // of all buckets
+	changes   *codeevents.Relay
+	workers   sync.WaitGroup // of the governors and the keeper
 
 	routing    *routing.Live // its lock also serializes reloads
 	read       func() (*configs.Config, error)
@@ -174,8 +176,12 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 		return err
 	}
 	n.changes = codeevents.New(n.fleet, n.codeChanged, n.log.Logger)
+	var names routing.Store
+	if !n.fleet.Alone() {
+		names = n.fleet.Register("directory")
+	}
 	n.routing, err = routing.Open(n.operators, n.cfg, routing.Options{
-		Sessions: n.sessions, Log: n.log.Logger,
+		Sessions: n.sessions, Log: n.log.Logger, Names: names,
 		WithCredential: func(ctx context.Context) context.Context {
 			if a := n.keytabs.Node(); a != nil { // its cache keeps an outdated keytab from locking the account
 				return credential.NewContext(ctx, a.Credential())
@@ -186,9 +192,11 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 	if err != nil {
 		return err
 	}
+	n.agreement.Table, n.agreement.CallAll, n.agreement.Log = n.routing.Table, n.fleet.CallAll, n.log.Logger
+	n.fleet.HandlePublic(agreement.Topic, n.agreement.Answer)
 	n.status = &status.Node{
 		Sessions: n.sessions, Fleet: n.fleet, Version: version, Started: time.Now(), Buckets: n.shownBuckets, Config: n.config,
-		Condition: n.condition, Unready: n.unready, Tables: status.Views(), Revocations: n.revocations.Load, Routing: n.routing,
+		Condition: n.condition, Unready: n.unready, Tables: status.Views(), Revocations: n.revocations.Load, Routing: n.routing, Agreement: &n.agreement,
 		Kerberos: func() []string {
 			n.mu.Lock()
 			defer n.mu.Unlock()
@@ -248,6 +256,9 @@ func (n *Node) activate() {
 		n.log.Warn("inherited sockets match no configured port and are not served", "addresses", idle)
 	}
 	n.background.Go(func() { n.routing.Run(n.operators) })
+	if !n.fleet.Alone() {
+		n.background.Go(func() { n.agreement.Run(n.operators) })
+	}
 	n.background.Go(func() { n.changes.Run(n.operators) })
 	n.background.Go(func() { n.status.Record(n.operators) })
 	n.background.Go(func() { n.measureUse(n.operators) })

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cmd/node/internal/directory"
 	"sluice.internal/sluice.git/cmd/node/internal/fleet"
 	"sluice.internal/sluice.git/configs"
@@ -86,7 +87,7 @@ func TestModel(t *testing.T) {
 func newModel(t *testing.T, seed uint64, coverage map[string]int) *model {
 	t.Helper()
 	c := configs.Defaults()
-	c.DefaultBucket = "old"
+	c.DefaultBucket, c.Routes = "old", []configs.Route{{AppName: "billing", Bucket: "old"}}
 	for _, id := range modelBuckets {
 		c.Buckets = append(c.Buckets, configs.Bucket{ID: id, Host: id})
 	}
@@ -123,7 +124,7 @@ func (m *model) read(box *machine) func(*tds.Login7) string {
 	maps.Copy(mapping, box.file)
 	box.mapping = mapping
 	return func(l *tds.Login7) string {
-		return m.router.Route(configs.Login{Database: l.Database}, func(name string) (string, bool) { return mapping[name], mapping[name] != "" }).Bucket
+		return m.router.Route(configs.Login{Database: l.Database, AppName: l.AppName}, func(name string) (string, bool) { return mapping[name], mapping[name] != "" }).Bucket
 	}
 }
 
@@ -340,6 +341,10 @@ func (m *model) check() {
 	for _, n := range m.running(nil) {
 		m.coverage["held"] += n.Health().Held
 		for _, tenant := range modelTenants {
+			billing := session.Client{Database: tenant, App: "billing"}
+			if m.exports[0][tenant] == "old" && m.home[tenant] != "old" && n.sessions.HoldOf(billing) == "" {
+				m.fail("%s lets a route write to %s on the server that it has left: %v", n.name, tenant, n.snapshot().moves.sorted())
+			}
 			switch to := n.writesTo(tenant); {
 			case to != "" && m.copying[tenant]:
 				m.fail("%s writes to %s on %s during its pause", n.name, tenant, to)

@@ -1,6 +1,7 @@
 package pause
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cmd/node/internal/fleet"
+	"sluice.internal/sluice.git/tds"
 )
 
 func TestNodeHoldsAMovedTenantWhileItsMappingDiffers(t *testing.T) {
@@ -246,4 +248,28 @@ func TestDamagedOrLaterRecordIsAnError(t *testing.T) {
 	wantError(t, err, "damaged")
 	_, err = decodeRecord([]byte(`{"format":2}`))
 	wantError(t, err, "format 2")
+}
+
+func TestRoutesAreHeldOnlyOnServersThatWereLeft(t *testing.T) {
+	w := &world{t: t}
+	n := w.start("a").polled()
+	w.move("new", n)
+	m := n.snapshot().moves.byTenant[app1]
+	m.Left = "" // as an older node stores it
+	w.moves = moves{}.with(m).encode()
+	n.polled().setRoute(func(l *tds.Login7) string {
+		if l.ReadOnly() {
+			return "old"
+		}
+		return cmp.Or(l.AppName, "new")
+	})
+	for who, held := range map[session.Client]bool{{App: "old"}: true, {App: "old", ReadOnly: true}: true, {App: "third"}: false, {ReadOnly: true}: false} {
+		who.Database = "app1"
+		if why := n.sessions.HoldOf(who); (why != "") != held {
+			t.Errorf("%+v: %q", who, why)
+		}
+	}
+	if stored, err := decodeMoves(w.moves); err != nil || stored.byTenant[app1].Left != "old sql1" {
+		t.Error(stored.sorted(), err)
+	}
 }

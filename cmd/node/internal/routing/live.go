@@ -19,6 +19,7 @@ import (
 type Options struct {
 	Sessions *session.Server
 	Log      *slog.Logger
+	Names    Store // for the directory's names; nil without a fleet
 	// WithCredential adds the node's Kerberos credential, if any, for a query of the directory. It is
 	// called with the lock held.
 	WithCredential func(context.Context) context.Context
@@ -44,6 +45,9 @@ func Open(ctx context.Context, c *configs.Config, o Options) (*Live, error) {
 	state, err := (*directory.State)(nil).Next(ctx, c)
 	if err != nil {
 		return nil, err
+	}
+	if err := state.Inherit(c, func() ([]byte, error) { return load(ctx, o.Names) }); err != nil {
+		o.Log.Warn("failed to read the directory's names from Redis; removed names are not detected", "err", err)
 	}
 	state.Commit(nil, o.Log)
 	t := NewTable(c, state)
@@ -123,6 +127,9 @@ func (l *Live) Run(ctx context.Context) {
 	var loops sync.WaitGroup
 	defer loops.Wait()
 	loops.Go(func() { l.rereadForLogins(ctx) })
+	if l.o.Names != nil {
+		loops.Go(func() { l.shareNames(ctx) })
+	}
 	for {
 		var due <-chan time.Time
 		if d := l.Table().Router.Config().Directory; d.Enabled() && d.RefreshInterval > 0 {

@@ -4,6 +4,7 @@ import (
 	"os"
 	"time"
 
+	"sluice.internal/sluice.git/cmd/node/internal/agreement"
 	"sluice.internal/sluice.git/cmd/node/internal/fleet"
 	"sluice.internal/sluice.git/cmd/node/internal/pause"
 )
@@ -59,6 +60,9 @@ func (n *Node) Health() Health {
 	}
 	if !n.Fleet.Alone() {
 		h.Fleet = n.Fleet.Health()
+		if all := n.Agreement.Lasting(); len(all) > 0 {
+			h.Fleet.Problems = append(h.Fleet.Problems, "writes may reach different servers: "+agreement.Describe(all))
+		}
 		h.Ledger = h.Fleet.Ledger
 		if h.Ledger != "open" || len(h.Fleet.Problems) > 0 {
 			h.Status = "degraded"

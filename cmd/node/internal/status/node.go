@@ -14,6 +14,7 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/actors/workload"
+	"sluice.internal/sluice.git/cmd/node/internal/agreement"
 	"sluice.internal/sluice.git/cmd/node/internal/fleet"
 	"sluice.internal/sluice.git/cmd/node/internal/pause"
 	"sluice.internal/sluice.git/cmd/node/internal/routing"
@@ -31,6 +32,8 @@ type Node struct {
 	Buckets  func() []Bucket // in the order of their ids
 	Config   func() *configs.Config
 	Routing  *routing.Live
+	// Agreement compares the routing with that of other nodes.
+	Agreement *agreement.Monitor
 	// Condition is Draining, Outside, or OK.
 	Condition func() Condition
 	// Unready returns why the node is not ready for clients, or "".

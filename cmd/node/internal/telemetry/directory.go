@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"io"
 
+	"sluice.internal/sluice.git/cmd/node/internal/agreement"
 	"sluice.internal/sluice.git/cmd/node/internal/directory"
+	"sluice.internal/sluice.git/cmd/node/internal/status"
 )
 
 // writeDirectory writes the metrics of the tenant directory, if there is one.
@@ -17,4 +19,14 @@ func writeDirectory(w io.Writer, s *directory.State) {
 	fmt.Fprintf(w, "proxy_directory_last_read_success_timestamp_seconds %d\n", s.Read.Unix())
 	fmt.Fprintf(w, "proxy_directory_missing_names %d\n", s.Mapping.Missing())
 	fmt.Fprintf(w, "proxy_directory_saved %g\n", bit(s.SaveErr == nil))
+}
+
+// writeDifferences writes one series for each setting in which nodes differ.
+func writeDifferences(w io.Writer, all []agreement.Difference) {
+	if len(all) == 0 {
+		fmt.Fprintln(w, `proxy_routing_differs{setting="",nodes=""} 0`)
+	}
+	for _, d := range all {
+		fmt.Fprintf(w, "proxy_routing_differs{setting=%q,nodes=%q} 1\n", d.Setting, status.Printable(d.Nodes))
+	}
 }

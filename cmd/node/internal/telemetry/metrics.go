@@ -106,6 +106,7 @@ func (m *Metrics) Watch(n *status.Node) {
 		}
 	})
 	m.set.RegisterMetricsWriter(func(w io.Writer) { writeDirectory(w, n.Routing.Table().Directory) })
+	m.set.RegisterMetricsWriter(func(w io.Writer) { writeDifferences(w, n.Agreement.Lasting()) })
 	m.set.RegisterMetricsWriter(n.Fleet.WriteMetrics)
 	m.set.RegisterMetricsWriter(func(w io.Writer) { writeSessions(w, n) })
 	m.set.RegisterMetricsWriter(func(w io.Writer) { writeActors(w, n) })

@@ -129,6 +129,7 @@ var unmoved = map[string]string{
 	"proxy_bucket_paused":          "TestConsolePause does",
 	"proxy_pauses":                 "TestPauseCommandsOnASingleNode does",
 	"proxy_moves_recorded":         "TestOutdatedMappingHoldsAMovedTenant does",
+	"proxy_routing_differs":        "TestNodesThatDifferAreReported does",
 	"proxy_moves_held":             "TestOutdatedMappingHoldsAMovedTenant does",
 	"proxy_build_info":             "is always 1",
 	"proxy_gossip_health":          "moves when the machine starves",

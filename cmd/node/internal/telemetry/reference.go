@@ -147,6 +147,7 @@ var reference = []section{
 		{"proxy_build_info", "gauge", "version instance_id", "Always 1. The labels identify the version and the node.", ""},
 		{"proxy_node_ready", "gauge", "", "1 if the node is ready for clients, as reported by /health/ready.", ""},
 		{"proxy_pauses", "gauge", "", "Database, user, application and address pauses in effect on this node.", ""},
+		{"proxy_routing_differs", "gauge", "setting nodes", "1 for each setting of routing in which nodes differ; 0 with empty labels if there is none.", ""},
 		{"proxy_moves_recorded", "gauge", "", "Tenants whose move is recorded.", ""},
 		{"proxy_moves_held", "gauge", "", "Moved tenants that this node holds, because its mapping differs from the record.", ""},
 		{"proxy_node_draining", "gauge", "", "1 while the node is draining.", ""},

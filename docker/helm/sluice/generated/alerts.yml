@@ -260,6 +260,15 @@ groups:
           description: '{{ $labels.instance }} still runs its previous configuration, and may fail to restart. Run sluice check to see the errors.'
           runbook_url: docs/runbook.md#sluicereloadrefused
 
+      - alert: SluiceRoutingDiffers
+        expr: proxy_routing_differs > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: 'Nodes differ in {{ $labels.setting }}: {{ $labels.nodes }}'
+          description: 'Writes to one database may reach different servers. sluice status lists the differences.'
+          runbook_url: docs/runbook.md#sluiceroutingdiffers
+
       - alert: SluiceMovedTenantHeld
         expr: proxy_moves_held > 0
         for: 1m

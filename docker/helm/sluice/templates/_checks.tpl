@@ -20,6 +20,9 @@
   {{- if not $v.existingSecret }}
     {{- $errors = append $errors "existingSecret is required with Redis: name a Secret that contains SLUICE_GOSSIP_SECRET_KEY" }}
   {{- end }}
+  {{- if $v.existingStateClaim }}
+    {{- $errors = append $errors "existingStateClaim cannot be used with Redis: a fleet's state directory must not move between machines" }}
+  {{- end }}
   {{- if and $replicas (lt $replicas $witnesses) }}
     {{- $errors = append $errors (printf "replicas is %d, but must be 0 or at least witnesses (%d)" $replicas $witnesses) }}
   {{- end }}

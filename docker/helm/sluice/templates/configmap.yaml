@@ -1,4 +1,5 @@
 {{- include "sluice.checkValues" . }}
+{{- include "sluice.checkFallbacks" . }}
 {{- if not .Values.skipUpgradeCheck }}{{ include "sluice.checkUpgrade" . }}{{ end -}}
 apiVersion: v1
 kind: ConfigMap

@@ -1,6 +1,6 @@
 {{- $name := include "sluice.name" . }}
 {{- $selector := include "sluice.selector" . -}}
-# A StatefulSet, because the witnesses need stable names. No volume is persistent.
+# A StatefulSet, because the witnesses need stable names. A fleet has no persistent volume.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -106,7 +106,11 @@ spec:
         - name: config
           configMap: { name: {{ $name }}-config }
         - name: state
+          {{- with .Values.existingStateClaim }}
+          persistentVolumeClaim: { claimName: {{ toYaml . }} }
+          {{- else }}
           emptyDir: {}
+          {{- end }}
         {{- with .Values.tls.existingSecret }}
         - name: tls
           secret: { secretName: {{ toYaml . }} }

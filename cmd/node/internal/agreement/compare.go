@@ -1,0 +1,110 @@
+package agreement
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Difference is a setting in which nodes differ.
+type Difference struct {
+	Setting string
+	Bucket  string // set if the setting is that bucket's address
+	Nodes   string // grouped by their values, as in "node-1, node-2 vs. node-3"
+
+	// versions identifies the conflicting values of each shard, whichever nodes have them.
+	versions []string
+}
+
+func (d Difference) String() string {
+	return fmt.Sprintf("nodes differ in %s: %s", d.Setting, d.Nodes)
+}
+
+// Describe lists the first few differences.
+func Describe(all []Difference) string {
+	const shown = 5
+	var parts []string
+	for _, d := range all[:min(len(all), shown)] {
+		parts = append(parts, d.String())
+	}
+	if len(all) > shown {
+		parts = append(parts, fmt.Sprintf("and %d more", len(all)-shown))
+	}
+	return strings.Join(parts, "; ")
+}
+
+// member is one process with its digest.
+type member struct {
+	node string
+	Digest
+}
+
+// groups has the names of nodes by their value.
+type groups map[string][]string
+
+func (g groups) add(value any, node string) {
+	key := fmt.Sprint(value)
+	g[key] = append(g[key], node)
+}
+
+func (g groups) values() string { return strings.Join(slices.Sorted(maps.Keys(g)), " ") }
+
+func (g groups) nodes() string {
+	var parts []string
+	for _, nodes := range g {
+		parts = append(parts, strings.Join(slices.Compact(nodes), ", "))
+	}
+	slices.Sort(parts)
+	return strings.Join(parts, " vs. ")
+}
+
+// compare returns the differences between members in the settings and buckets that own has.
+func compare(own Digest, members []member) (all []Difference) {
+	for _, setting := range slices.Sorted(maps.Keys(own.Settings)) {
+		all = append(all, compareSetting(setting, len(own.Settings[setting]), members))
+	}
+	for _, name := range slices.Sorted(maps.Keys(own.Servers)) {
+		all = append(all, compareServers(name, own.Servers[name].ID, members))
+	}
+	return slices.DeleteFunc(all, func(d Difference) bool { return len(d.versions) == 0 })
+}
+
+func compareSetting(setting string, shards int, members []member) Difference {
+	// A later release may have dropped the setting.
+	members = slices.DeleteFunc(slices.Clone(members), func(m member) bool { return len(m.Settings[setting]) != shards })
+	whole := groups{}
+	for _, m := range members {
+		whole.add(m.Settings[setting], m.node)
+	}
+	if len(whole) < 2 {
+		return Difference{}
+	}
+	d := Difference{Setting: setting, Nodes: whole.nodes()}
+	for i := range shards {
+		shard := groups{}
+		for _, m := range members {
+			shard.add(m.Settings[setting][i], m.node)
+		}
+		if len(shard) > 1 {
+			d.versions = append(d.versions, fmt.Sprintln(setting, i, shard.values()))
+		}
+	}
+	return d
+}
+
+func compareServers(name, id string, members []member) Difference {
+	var earlier []Server
+	hosts, differ := groups{}, false
+	for _, m := range members {
+		if s, ok := m.Servers[name]; ok {
+			differ = differ || slices.ContainsFunc(earlier, s.differs)
+			earlier = append(earlier, s)
+			hosts.add(s.Host, m.node)
+		}
+	}
+	if !differ {
+		return Difference{}
+	}
+	return Difference{Setting: "host or port of bucket " + id, Bucket: id, Nodes: hosts.nodes(), versions: []string{fmt.Sprintln(name, hosts.values())}}
+}

@@ -1,0 +1,91 @@
+// Package agreement finds nodes that would send one database's writes to different servers. Nodes
+// exchange digests of their routing. A difference is reported, and holds no client, because nothing
+// shows which node is right. docs/fleet.md describes the rules.
+package agreement
+
+import (
+	"fmt"
+	"hash/fnv"
+	"strings"
+
+	"sluice.internal/sluice.git/cmd/node/internal/routing"
+	"sluice.internal/sluice.git/configs"
+)
+
+// Digest is what must be equal on all nodes. Apart from bucket ids it has only hashes, because it is
+// also exchanged without gossip.secret_key.
+type Digest struct {
+	Settings map[string][]uint64 `json:"settings"` // one hash for each shard of a setting
+	Servers  map[string]Server   `json:"servers"`  // by the bucket's name in the ledger, which a rename keeps
+}
+
+const (
+	directorySetting = "directory"
+	// directoryShards separates a lasting difference from the new tenants of a busy directory.
+	directoryShards = 64
+)
+
+func hash(parts ...string) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write([]byte(configs.FoldName(strings.Join(parts, "\x00")))) // a hash does not fail
+	return h.Sum64()
+}
+
+// mix makes hashes safe to add. FNV alone is nearly linear in its last byte, so the sum could stay
+// the same when two names swap the buckets sql1 and sql2.
+func mix(h uint64) uint64 {
+	h = (h ^ h>>32) * 0x9e3779b97f4a7c15
+	return h ^ h>>29
+}
+
+// digestOf hashes what decides the server of a writable login. Options, read-only routes and the
+// buckets that only those use may differ, as for a replica in each zone.
+func digestOf(t *routing.Table) Digest {
+	c := t.Router.Config()
+	buckets, names := c.EffectiveBuckets(), map[string]string{}
+	for _, b := range buckets {
+		names[configs.FoldName(b.ID)] = configs.FoldName(b.SlotsID)
+	}
+	written, replica := map[string]bool{}, map[string]bool{}
+	target := func(id string) string {
+		name := names[configs.FoldName(id)]
+		written[name] = true
+		return name
+	}
+	var routes, lists, ids uint64
+	for _, r := range c.Routes {
+		if routing.ForWriters(r) {
+			routes = hash(fmt.Sprint(routes), r.Database, r.User, r.ServerName, r.AppName, target(r.Bucket))
+		} else {
+			replica[names[configs.FoldName(r.Bucket)]] = true
+		}
+	}
+	for _, b := range buckets {
+		for _, name := range b.Databases {
+			// A name counts only if its list has an effect. That also covers combine_routes.
+			if d := t.Router.Route(configs.Login{Database: name}, nil); d.By == configs.ByDatabaseList {
+				lists += mix(hash(name, target(b.ID)))
+			}
+		}
+	}
+	shards := make([]uint64, directoryShards)
+	if t.Directory != nil {
+		for name, id := range t.Directory.Mapping.All {
+			shards[mix(hash(name))%directoryShards] += mix(hash(string(c.Directory.Key), name, target(id)))
+		}
+	}
+	defaultID := c.DefaultBucket
+	if len(buckets) == 1 { // no setting can choose another server
+		routes, lists, defaultID = 0, 0, buckets[0].ID
+	}
+	defaultBucket, servers := hash(target(defaultID)), map[string]Server{}
+	for _, b := range buckets {
+		if name := configs.FoldName(b.SlotsID); written[name] || !replica[name] {
+			servers[name] = serverOf(b)
+			ids += mix(hash(name))
+		}
+	}
+	return Digest{Servers: servers, Settings: map[string][]uint64{
+		"routes": {routes}, "buckets[].databases": {lists}, "buckets[].id": {ids}, "default_bucket": {defaultBucket}, directorySetting: shards,
+	}}
+}

@@ -1,0 +1,103 @@
+package agreement
+
+import (
+	"slices"
+	"sync"
+
+	"sluice.internal/sluice.git/configs"
+)
+
+// Server is what a node knows of a bucket's server. Different addresses may lead to one server.
+type Server struct {
+	ID        string   `json:"id"`
+	Host      uint64   `json:"host"`
+	AllHosts  uint64   `json:"all_hosts"`           // including failover_hosts, in any order
+	Former    []uint64 `json:"former,omitempty"`    // hosts that reloads have replaced
+	Endpoints []uint64 `json:"endpoints,omitempty"` // IP addresses and ports that logins have reached
+	Names     []uint64 `json:"names,omitempty"`     // @@SERVERNAME in their responses
+}
+
+func serverOf(b configs.EffectiveBucket) Server {
+	s := Server{ID: b.ID, Host: hash(b.Addr()), AllHosts: mix(hash(b.Addr()))}
+	for _, address := range b.FailoverHosts {
+		s.AllHosts += mix(hash(address))
+	}
+	return s
+}
+
+func overlap(a, b []uint64) bool {
+	return slices.ContainsFunc(a, func(v uint64) bool { return slices.Contains(b, v) })
+}
+
+// differs reports whether two nodes' writes may reach different servers.
+func (s Server) differs(o Server) bool {
+	sameName := overlap(s.Names, o.Names)
+	switch {
+	case s.Host == o.Host, s.AllHosts == o.AllHosts:
+		return false
+	case len(s.Names) > 0 && len(o.Names) > 0 && !sameName: // Azure SQL servers share endpoints
+		return true
+	case overlap(s.Endpoints, o.Endpoints):
+		return false
+	case slices.Contains(s.Former, o.Host), slices.Contains(o.Former, s.Host):
+		return true // one node missed a change, and a cloned server keeps its name
+	case len(s.Endpoints) == 0, len(o.Endpoints) == 0: // one has sent nothing, so only an edit is suspect
+		return len(s.Former)+len(o.Former) > 0
+	}
+	return !sameName
+}
+
+// maxRemembered bounds each list of a Server. An availability group has up to nine replicas.
+const maxRemembered = 9
+
+// remember returns a list that has v. It does not change its argument.
+func remember(list []uint64, v uint64) []uint64 {
+	if slices.Contains(list, v) {
+		return list
+	}
+	return append([]uint64{v}, list[:min(len(list), maxRemembered-1)]...)
+}
+
+// Servers collects what logins show of each bucket's server. The zero value is ready for concurrent use.
+type Servers struct {
+	mu   sync.Mutex
+	byID map[string]*Server
+}
+
+// Track notes a bucket's current address, and returns the function to call after each login there.
+func (s *Servers) Track(b configs.EffectiveBucket) (loggedIn func(remote, name string)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.byID == nil {
+		s.byID = map[string]*Server{}
+	}
+	at := new(serverOf(b))
+	if old := s.byID[b.ID]; old != nil && old.Host == at.Host {
+		at = old
+	} else if old != nil {
+		at.Former = remember(old.Former, old.Host)
+	}
+	s.byID[b.ID] = at
+	return func(remote, name string) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		at.Endpoints = remember(at.Endpoints, hash(remote))
+		if name != "" {
+			at.Names = remember(at.Names, hash(name))
+		}
+	}
+}
+
+// complete returns the configured servers with what is known of them.
+func (s *Servers) complete(configured map[string]Server) map[string]Server {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := make(map[string]Server, len(configured))
+	for name, server := range configured {
+		if at := s.byID[server.ID]; at != nil && at.Host == server.Host {
+			server.Former, server.Endpoints, server.Names = at.Former, at.Endpoints, at.Names
+		}
+		all[name] = server
+	}
+	return all
+}

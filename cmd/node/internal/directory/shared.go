@@ -1,0 +1,53 @@
+package directory
+
+import (
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"sluice.internal/sluice.git/configs"
+)
+
+// A node without a saved copy, such as a new pod, cannot tell which names its source has lost. So a
+// fleet shares a copy. That may be outdated, so it never overrides or replaces the source.
+
+// Bounds of the shared copy, which must not delay the ledger in the same Redis.
+const (
+	maxSharedNames = 250_000
+	maxSharedBytes = 256 << 20 // after decompression
+)
+
+// Export returns the names in force for Inherit.
+func (s *State) Export() ([]byte, error) {
+	if s.Mapping.Len()+s.Mapping.Missing() > maxSharedNames {
+		return nil, fmt.Errorf("the directory has more than %d names", maxSharedNames)
+	}
+	var b bytes.Buffer
+	w := gzip.NewWriter(&b)
+	err := errors.Join(s.Mapping.encode(w, string(s.key), time.Time{}), w.Close())
+	return b.Bytes(), err
+}
+
+// Inherit keeps the missing names of another node's Export, unless s had a saved copy to compare
+// with. Call it before Commit.
+func (s *State) Inherit(c *configs.Config, load func() ([]byte, error)) error {
+	if s == nil || !s.first {
+		return nil
+	}
+	b, err := load()
+	if err != nil || len(b) == 0 {
+		return err
+	}
+	r, err := gzip.NewReader(bytes.NewReader(b))
+	if err != nil {
+		return err
+	}
+	previous, _, err := decodeMapping(io.LimitReader(r, maxSharedBytes), string(s.key))
+	if err != nil {
+		return err
+	}
+	return s.Mapping.keepFrom(previous, c)
+}

@@ -1,0 +1,63 @@
+package routing
+
+import (
+	"context"
+	"time"
+
+	"sluice.internal/sluice.git/cmd/node/internal/directory"
+)
+
+// Store is a value that the nodes of a fleet share.
+type Store interface {
+	Load(ctx context.Context) ([]byte, error)
+	// Swap returns false if the stored value is not old.
+	Swap(ctx context.Context, old, next []byte) (bool, error)
+}
+
+const shareEvery, storeTimeout = 2 * time.Second, 2 * time.Second
+
+// shareNames keeps the fleet's copy of the directory current until ctx ends.
+func (l *Live) shareNames(ctx context.Context) {
+	var shared *directory.Mapping
+	for failing := false; ; {
+		if s := l.Table().Directory; s != nil && s.Err == nil {
+			stored, err := storeNames(ctx, l.o.Names, s, s.Mapping != shared)
+			if stored {
+				shared = s.Mapping
+			}
+			if err != nil && !failing && ctx.Err() == nil {
+				l.o.Log.Warn("failed to store the directory's names in Redis; new nodes may not detect removed names", "err", err)
+			}
+			failing = err != nil
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(shareEvery):
+		}
+	}
+}
+
+// storeNames writes the names if they have changed, or if the store has lost them.
+func storeNames(ctx context.Context, store Store, s *directory.State, changed bool) (bool, error) {
+	old, err := load(ctx, store)
+	if err != nil || len(old) > 0 && !changed {
+		return false, err
+	}
+	next, err := s.Export()
+	if err != nil {
+		return false, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	return store.Swap(ctx, old, next)
+}
+
+func load(ctx context.Context, store Store) ([]byte, error) {
+	if store == nil {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	return store.Load(ctx)
+}
