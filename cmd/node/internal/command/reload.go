@@ -16,7 +16,7 @@ func reloadCommand() *cobra.Command {
 		Short: "Reload the configuration of a node or the fleet",
 		Long: `Make a running node read its configuration again, and print what changed. A node
 that refuses its files keeps its current configuration. The exit status is 1 if
-any node refused or did not answer, or with --fleet if the nodes' routing differs.`,
+any node refused or did not answer, or with --fleet if their routing differs.`,
 		Args: rejectArguments,
 	}
 	fleet := c.Flags().Bool("fleet", false, "reload all nodes, each from its own files")
