@@ -27,6 +27,9 @@ type Answer struct {
 	// Partner is the database's mirroring partner. It is withheld from clients, which would otherwise
 	// bypass the node.
 	Partner string
+	// Negotiated identifies the feature extensions that the server acknowledged. Logins that agree
+	// on it need not agree on Key.Features. It is set, and then never empty, in transaction pooling.
+	Negotiated string
 
 	server string // Key.Server of the neutral connections that can serve this login
 }

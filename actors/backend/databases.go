@@ -97,8 +97,16 @@ func RoleErrorOf(e *tds.ServerError) int32 {
 // ShareableQuery returns 1 if the session was authenticated by the server, not by a contained
 // database, and the edition supports USE: Standard, Enterprise, Express or Managed Instance.
 // Every login may see its own session. Before SQL Server 2012 the query fails.
-const ShareableQuery = "SELECT CASE WHEN authenticating_database_id IN (0, 1) AND CAST(SERVERPROPERTY('EngineEdition') AS int) IN (2, 3, 4, 8) " +
-	"THEN 1 ELSE 0 END FROM sys.dm_exec_sessions WHERE session_id = @@SPID"
+const ShareableQuery = beforeEditions + "2, 3, 4, 8" + afterEditions
+
+// redirectedShareableQuery is ShareableQuery for a login that was redirected. The gateway of a Managed
+// Instance sends all databases to the one instance. Any other redirect may depend on the database.
+const redirectedShareableQuery = beforeEditions + "8" + afterEditions
+
+const (
+	beforeEditions = "SELECT CASE WHEN authenticating_database_id IN (0, 1) AND CAST(SERVERPROPERTY('EngineEdition') AS int) IN ("
+	afterEditions  = ") THEN 1 ELSE 0 END FROM sys.dm_exec_sessions WHERE session_id = @@SPID"
+)
 
 // mayShare reports whether a login is a candidate for Answer.Shareable. Three kinds are not: read-only
 // intent is routed by database, a login without a database already shares its connections, and a
@@ -111,11 +119,11 @@ func (c *Conn) mayShare() bool {
 
 // probeSharing sets Answer.Shareable for a connection that has just logged in, without changing its
 // session state. After an error the connection must be closed.
-func (c *Conn) probeSharing(ctx context.Context) error {
+func (c *Conn) probeSharing(ctx context.Context, query string) error {
 	if !c.mayShare() {
 		return nil
 	}
-	r, err := c.ask(ctx, roundtrip.Sharing, ShareableQuery)
+	r, err := c.ask(ctx, roundtrip.Sharing, query)
 	if err != nil {
 		return err
 	}

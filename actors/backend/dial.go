@@ -207,6 +207,7 @@ func Dial(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error)
 // resolved to, or "" if it has no host name.
 func dialServer(ctx context.Context, t *Target, l *tds.Login7, key Key) (c *Conn, ip string, err error) {
 	address, login, probe := t.Address, *l, t.ShareDatabases
+	sharingQuery := ShareableQuery
 	login.ServerName = t.LoginName()
 	for range maxRedirects {
 		if c, err = dialOnce(ctx, t, address, &login); err != nil {
@@ -218,11 +219,14 @@ func dialServer(ctx context.Context, t *Target, l *tds.Login7, key Key) (c *Conn
 		r := c.Answer.Routing
 		if r == nil {
 			c.Key, c.bucket, c.cleanTimeout = key, t.Bucket, t.CleanTimeout
+			if key.Transaction {
+				c.Answer.Negotiated = negotiated(&login, c.Answer)
+			}
 			if c.needsEnclaveField() {
 				return c, ip, nil
 			}
 			if c.detectTraits(ctx, t) && c.verifyReset(ctx, t) && c.recordLoginState(ctx, t) {
-				if !probe || c.probeSharing(ctx) == nil {
+				if !probe || c.probeSharing(ctx, sharingQuery) == nil {
 					return c, ip, nil
 				}
 				probe = false
@@ -235,7 +239,8 @@ func dialServer(ctx context.Context, t *Target, l *tds.Login7, key Key) (c *Conn
 		if err := c.closeForRetry(ctx, address); err != nil {
 			return nil, "", err
 		}
-		address, probe = Redirect(&login, r), false // another database may be redirected elsewhere
+		address, sharingQuery = Redirect(&login, r), redirectedShareableQuery
+		probe = probe && login.Database == l.Database
 	}
 	return nil, "", &DialError{StageLogin, address, fmt.Errorf("more than %d redirects", maxRedirects)}
 }

@@ -211,6 +211,20 @@ func Recover(r *tds.Login7, k *Key) {
 	k.Features += featureKey(r.Features[len(r.Features)-1:])
 }
 
+// negotiated returns Answer.Negotiated: the request and the acknowledgment of each relayed feature
+// that is in effect. A server skips a feature that it does not support (MS-TDS 2.2.6.4).
+func negotiated(l *tds.Login7, a *Answer) string {
+	var requests, acks []tds.Feature
+	for _, f := range a.Features {
+		if slices.Contains(relayedFeatures, f.ID) {
+			data, _ := l.Feature(f.ID)
+			requests, acks = append(requests, tds.Feature{ID: f.ID, Data: data}), append(acks, f)
+		}
+	}
+	const separator = "\xff" // no feature has this ID
+	return featureKey(withoutEnclaves(requests)) + separator + featureKey(acks)
+}
+
 func featureKey(fs []tds.Feature) string {
 	fs = slices.Clone(fs)
 	slices.SortFunc(fs, func(a, b tds.Feature) int { return int(a.ID) - int(b.ID) })
