@@ -3,6 +3,7 @@ package limits
 import (
 	"cmp"
 	"slices"
+	"sort"
 )
 
 // Need is a node's demand for a bucket.
@@ -11,24 +12,49 @@ type Need struct {
 	// Tenants is the total weight of the tenants with recent requests on the node, or 0
 	// if the node does not distinguish tenants.
 	Tenants int
+	// Keys is the number of pool keys in regular use on the node. With fewer slots, it
+	// keeps closing the connection of one key to log in with another.
+	Keys int
 }
 
 // maxNeed caps the numbers that peers report, so that their products cannot overflow.
 const maxNeed = 1 << 24
 
-// claim returns the demand that the node reports to the ledger. The ledger divides a
+// claim returns the demand that the node reports to the ledger.
+func (n *Node) claim(b *bucketState) int { return max(n.requestClaim(b), n.keyClaim(b)) }
+
+// keyClaim returns the slots that the node claims to keep a connection for each pool key.
+// Requests on any node come first, and the nodes divide the other slots max-min fairly.
+// Another node's need is only a sample, so it is left room for twice as much.
+func (n *Node) keyClaim(b *bucketState) int {
+	if b.use.Keys <= 1 { // a single key replaces no connections
+		return 0
+	}
+	return sort.Search(min(b.use.Keys, b.limit.Max), func(below int) bool {
+		level := below + 1
+		total := level
+		for _, p := range n.peers {
+			other := n.needs[p][b.name]
+			need := min(other.Slots, maxNeed)
+			total += max(need, min(min(other.Keys, maxNeed)+2*need, level))
+		}
+		return total > b.limit.Max
+	})
+}
+
+// requestClaim returns the slots that the node claims for its requests. The ledger divides a
 // bucket evenly among nodes, so a tenant with clients on three nodes would get three
 // times as much as all the tenants of a single node. With tenant fairness, a node
 // therefore claims no more than its tenants' weighted share across the fleet.
 //
 // The needs of other nodes arrive by gossip and may be briefly stale. If a node with
 // demand reports no tenants, as older releases do, every node claims its full need.
-func (n *Node) claim(b *bucketState) int {
+func (n *Node) requestClaim(b *bucketState) int {
 	need := b.need()
 	if b.use.Tenants == 0 || need <= 1 {
 		return need
 	}
-	mine := Need{need, min(b.use.Tenants, maxNeed)}
+	mine := Need{Slots: need, Tenants: min(b.use.Tenants, maxNeed)}
 	all, tenants := []Need{mine}, mine.Tenants
 	for _, p := range n.peers {
 		other := n.needs[p][b.name]
@@ -38,7 +64,7 @@ func (n *Node) claim(b *bucketState) int {
 		if other.Tenants == 0 {
 			return need
 		}
-		other = Need{min(other.Slots, maxNeed), min(other.Tenants, maxNeed)}
+		other = Need{Slots: min(other.Slots, maxNeed), Tenants: min(other.Tenants, maxNeed)}
 		all, tenants = append(all, other), tenants+other.Tenants
 	}
 	slices.SortFunc(all, func(x, y Need) int { return cmp.Compare(x.Slots*y.Tenants, y.Slots*x.Tenants) })

@@ -33,6 +33,7 @@ type Usage struct {
 	Waiting int // requests in the queue
 	Age     time.Duration
 	Tenants int // see Need
+	Keys    int // see Need
 }
 
 // Peers lists the other processes that gossip considers alive. Safety does not depend

@@ -34,7 +34,7 @@ const surplusAfter = 3
 
 // updateSurplus recomputes b.surplus.
 func (n *Node) updateSurplus(b *bucketState) {
-	need := b.need()
+	need := max(b.need(), n.keyClaim(b))
 	b.surplus = 0
 	if n.configured.limits[b.name] < 0 { // this node no longer serves the bucket
 		b.surplus = b.owned

@@ -41,6 +41,7 @@ type BucketView struct {
 	Oldest   time.Duration `json:"oldest_wait_ns"`
 	Spare    int           `json:"spare"`             // slots available for lending
 	Tenants  int           `json:"tenants,omitempty"` // see Need
+	Keys     int           `json:"keys,omitempty"`    // see Need
 	Conflict bool          `json:"conflict,omitempty"`
 }
 
@@ -73,7 +74,7 @@ func (n *Node) bucketView(b *bucketState) BucketView {
 	return BucketView{
 		Bucket: b.name, Limit: b.limit.Max, Owned: b.owned, Lent: b.loans.lentSlots(), Borrowed: b.loans.borrowed(), Entitled: max(b.entitled(), 0),
 		Owes: max(b.owe, b.surplus), Open: b.use.Open, InUse: b.use.InUse, Waiting: b.use.Waiting, Oldest: b.use.Age,
-		Spare: n.spareOf(b), Tenants: b.use.Tenants, Conflict: b.conflict != "",
+		Spare: n.spareOf(b), Tenants: b.use.Tenants, Keys: b.use.Keys, Conflict: b.conflict != "",
 	}
 }
 

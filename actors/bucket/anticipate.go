@@ -30,24 +30,13 @@ const (
 func (a *accounts) keepFor(c *backend.Conn, next *Request, limit int) time.Duration {
 	usual := time.Duration(a.meanHold * float64(time.Second))
 	pause := min(max(usual/8, baseAnticipation), maxAnticipation)
-	if serves(&c.Key, next) {
+	if serves(c, next) {
 		pause = min(pause, usual/time.Duration(max(limit, 1)))
 	}
 	if pause < minAnticipation {
 		return 0
 	}
 	return pause
-}
-
-// serves reports whether a connection with key c can serve r.
-func serves(c *backend.Key, r *Request) bool {
-	k := &r.Key
-	if !r.takesOtherApp() {
-		return *c == *k
-	}
-	other := *c
-	other.AppName = k.AppName
-	return other == *k
 }
 
 // reservation is an idle connection's reservation for one tenant.
@@ -75,24 +64,6 @@ func (i *idleSet) spare() int {
 		}
 	}
 	return n
-}
-
-// oldestSpare returns the spare connection that has been idle longest. There must be one.
-func (i *idleSet) oldestSpare() (oldest *backend.Conn) {
-	for _, s := range i.byKey {
-		at := slices.IndexFunc(s.conns, func(c *backend.Conn) bool { return i.kept[c].tenant == nil })
-		if at >= 0 && (oldest == nil || s.conns[at].IdleSince.Before(oldest.IdleSince)) {
-			oldest = s.conns[at]
-		}
-	}
-	return oldest
-}
-
-// takeSpare removes and returns oldestSpare.
-func (i *idleSet) takeSpare() *backend.Conn {
-	c := i.oldestSpare()
-	i.remove(c)
-	return c
 }
 
 // forgetKept drops expired reservations. It returns the time until the next

@@ -55,7 +55,7 @@ func (c *chooser) hasAnythingToOffer() bool {
 
 // canReuse reports whether r can have an idle connection now.
 func (c *chooser) canReuse(r *Request) bool {
-	return c.queue.groups.matched(r.group) && !c.atTenantLimit(r) && !c.keptFromPinning(r) && (c.hasIdleFor(r, c.now) || c.idleOfOtherApp(r, c.now) != nil)
+	return c.queue.groups.matched(r.group) && !c.atTenantLimit(r) && !c.keptFromPinning(r) && (c.hasIdleFor(r, c.now) || c.idleEquivalent(r, c.now) != nil)
 }
 
 // canServe reports whether r could be served now, by a replacement if
@@ -77,7 +77,7 @@ func (c *chooser) chooseFrom(q *queue.State[*Request]) *Request {
 	if c.reusable {
 		rival, _ = q.Peek(c.reuses, c.now)
 	}
-	if c.mayReplace(first, rival) {
+	if c.mayReplace(first, rival) || rival == nil && c.blocksStranded(q) {
 		return first
 	}
 	if rival == nil {
@@ -90,4 +90,21 @@ func (c *chooser) chooseFrom(q *queue.State[*Request]) *Request {
 		loser.overtaken = c.now
 	}
 	return rival
+}
+
+// maxLookAhead limits how many waiters blocksStranded compares with the connections.
+const maxLookAhead = 16
+
+// blocksStranded reports whether a waiter needs a login in any case, and there are idle connections
+// to replace for it and for all before it. Slots are given in order, so those must not wait for the pace.
+func (c *chooser) blocksStranded(q *queue.State[*Request]) (found bool) {
+	left := min(c.conns.idle.spare(), maxLookAhead)
+	q.Peek(func(r *Request) bool {
+		if !found && left > 0 && c.canServe(r) {
+			left--
+			found = c.conns.stranded(r, c.proven(r, c.now))
+		}
+		return found || left == 0
+	}, c.now)
+	return found
 }

@@ -43,6 +43,7 @@ type dial struct {
 	detached bool     // req no longer waits for this dial
 	canceled bool     // the dial has been canceled
 	to       destination
+	began    time.Time
 	ticks    int // ticks since the start
 	cancel   context.CancelCauseFunc
 }
@@ -81,8 +82,8 @@ func (cs *connections) unaccounted() int {
 
 // dial opens a connection in a slot that is already taken. r is nil for
 // MinIdle.
-func (cs *connections) dial(r *Request, to destination) effect {
-	d := &dial{req: r, to: to}
+func (cs *connections) dial(r *Request, to destination, now time.Time) effect {
+	d := &dial{req: r, to: to, began: now}
 	cs.dials = append(cs.dials, d)
 	if r == nil {
 		cs.unclaimedDials++
@@ -323,22 +324,45 @@ func (cs *connections) hasKey() func(backend.Key) bool {
 
 // hasAtLeast reports whether n connections that can serve r are open or being opened.
 func (cs *connections) hasAtLeast(n int, r *Request) bool {
-	enough := func(other *backend.Key) bool {
-		if serves(other, r) {
+	enough := func(fits bool) bool {
+		if fits {
 			n--
 		}
 		return n <= 0
 	}
 	for c := range cs.inUse() {
-		if enough(&c.Key) {
+		if enough(serves(c, r)) {
 			return true
 		}
 	}
 	for _, stack := range cs.idle.byKey {
-		if slices.ContainsFunc(stack.conns, func(c *backend.Conn) bool { return enough(&c.Key) }) {
+		if slices.ContainsFunc(stack.conns, func(c *backend.Conn) bool { return enough(serves(c, r)) }) {
 			return true
 		}
 	}
-	opens := func(o *Request) bool { return o != nil && !o.Dedicated && enough(&o.Key) }
+	opens := func(o *Request) bool { return enough(o.opensFor(r)) }
 	return slices.ContainsFunc(cs.inheritors, opens) || slices.ContainsFunc(cs.dials, func(d *dial) bool { return opens(d.req) })
+}
+
+// opensFor reports whether the connection that is being opened for r, which may be nil, can serve other.
+func (r *Request) opensFor(other *Request) bool {
+	return r != nil && !r.Dedicated && equivalent(&r.Key, r.Negotiated, other)
+}
+
+// busySince returns since when all connections that can serve r have been with their current
+// clients, or r's arrival if that is earlier.
+func (cs *connections) busySince(r *Request) (since time.Time) {
+	leased := 0
+	for _, l := range cs.leases {
+		if l.Conn != nil && serves(l.Conn, r) {
+			leased++
+			if at, _ := l.Held(); at.After(since) {
+				since = at
+			}
+		}
+	}
+	if since.After(r.arrived) || cs.hasAtLeast(leased+1, r) { // another is being opened or cleaned
+		return r.arrived
+	}
+	return since
 }

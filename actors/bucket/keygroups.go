@@ -9,23 +9,15 @@ type keyGroups struct {
 	round uint64 // incremented by each match
 }
 
-// keyGroup counts the waiters of one pool key. Keys that differ only in the application name share a
-// group if that name does not matter in a full pool.
+// keyGroup counts the waiters of one pool key. Equivalent keys share a group.
 type keyGroup struct {
 	waiting int
 	round   uint64 // the latest round that found an idle connection for the group
 }
 
-func groupKey(k backend.Key) backend.Key {
-	if k.OtherApps {
-		k.AppName = ""
-	}
-	return k
-}
-
 // join counts r as waiting.
 func (g *keyGroups) join(r *Request) {
-	k := groupKey(r.Key)
+	k := groupKey(r.Key, r.Negotiated)
 	if r.group = g.byKey[k]; r.group == nil {
 		r.group = &keyGroup{}
 		g.byKey[k] = r.group
@@ -48,8 +40,11 @@ func (g *keyGroups) match(idle *idleSet) (found bool) {
 		if len(stack.conns) == 0 {
 			continue
 		}
-		if group := g.byKey[groupKey(stack.conns[0].Key)]; group != nil && group.waiting > 0 {
-			group.round, found = g.round, true
+		c := stack.conns[0]
+		for _, negotiated := range [...]string{"", negotiatedBy(c)} { // a login has not negotiated yet
+			if group := g.byKey[groupKey(c.Key, negotiated)]; group != nil && group.waiting > 0 {
+				group.round, found = g.round, true
+			}
 		}
 	}
 	return found

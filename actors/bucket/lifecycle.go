@@ -24,7 +24,7 @@ func (s *state) dialed(d *dial, c *backend.Conn, err error, now time.Time) []eff
 			r.leaveServer()
 			out = append(out, s.requeue(r)...)
 			if isServerFull(err) && s.conns.closing == 0 && s.conns.idle.spare() > 0 {
-				out = append(out, s.close(s.conns.idle.takeSpare(), "evicted")) // r cannot use it
+				out = append(out, s.close(s.use.takeLeastNeeded(&s.conns.idle, now), "evicted")) // r cannot use it
 			}
 		} else {
 			out = append(out, s.refuse(r, err)...)
@@ -76,12 +76,15 @@ func (s *state) unclaimedDialEnded(d *dial, id logins.ID, c *backend.Conn, err e
 func (s *state) dial(r *Request, k *backend.Key) effect {
 	to := destinationOf(k)
 	s.reach.loginBegins(to)
-	return s.conns.dial(r, to)
+	return s.conns.dial(r, to, s.now)
 }
 
 func (s *state) dialEnded(d *dial, err error, now time.Time) []effect {
 	s.now = now
 	s.conns.dialed(d, err != nil)
+	if err == nil {
+		s.pace.loggedIn(now.Sub(d.began))
+	}
 	return s.reach.loginEnded(d, err, now)
 }
 

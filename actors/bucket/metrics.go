@@ -91,6 +91,8 @@ type Gauges struct {
 	// Keys is the number of pool keys among the connections of transaction pooling, and SharedKeys
 	// the same without regard to the database. Both are updated every second.
 	Keys, SharedKeys atomic.Int64
+	// ActiveKeys is the number of pool keys in regular use, with or without a connection.
+	ActiveKeys atomic.Int64
 	// ResetCheck is nil before the first connection; see Reset.
 	ResetCheck atomic.Pointer[ResetStatus]
 }
@@ -165,7 +167,7 @@ func (g *Governor) publishRefusal() {
 	}
 }
 
-// publishKeys updates Gauges.Keys and SharedKeys. It runs at each tick.
+// publishKeys updates Gauges.Keys, SharedKeys and ActiveKeys. It runs at each tick.
 func (g *Governor) publishKeys() {
 	keys, shared := map[backend.Key]struct{}{}, map[backend.Key]struct{}{}
 	add := func(c *backend.Conn) {
@@ -183,6 +185,7 @@ func (g *Governor) publishKeys() {
 	}
 	g.cfg.Metrics.Gauges.Keys.Store(int64(len(keys)))
 	g.cfg.Metrics.Gauges.SharedKeys.Store(int64(len(shared)))
+	g.cfg.Metrics.Gauges.ActiveKeys.Store(int64(g.state.use.active))
 }
 
 // publishSettings updates the gauges that only Configure changes.

@@ -194,7 +194,7 @@ func (m *model) believe(u Usage) {
 		}
 	}
 	inUse += m.dials - m.st.conns.unclaimedDials + len(m.st.conns.inheritors)
-	if want := (Usage{Version: f.version, Slots: m.limit, Open: m.st.conns.open, InUse: inUse, Idle: idle, Waiting: waiting, Oldest: oldest, Acquired: u.Acquired}); u != want {
+	if want := (Usage{Version: f.version, Slots: m.limit, Open: m.st.conns.open, InUse: inUse, Idle: idle, Waiting: waiting, Oldest: oldest, Acquired: u.Acquired, Keys: u.Keys}); u != want {
 		m.fail("reported %+v, in fact %+v", u, want)
 	}
 	if u.Acquired < f.told.Acquired {

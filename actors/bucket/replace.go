@@ -1,6 +1,9 @@
 package bucket
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // A full bucket serves a request that can use none of the idle connections by replacing one:
 // it closes the connection and logs in with the request's pool key. The slot serves nobody
@@ -8,6 +11,9 @@ import "time"
 // idle connection goes to the first waiter that can use it, and is replaced only at the pace
 // defined here. Each replacement goes to the waiter whose turn it is, which belongs to the key
 // that lags furthest, so every key's share of the pool follows its demand.
+//
+// If no waiter can use the idle connections, a request waits for a busy connection of its own key
+// only about as long as a replacement would cost.
 
 const (
 	// maxOvertaken is how long a request may be overtaken after it has lost its turn. Then a
@@ -23,16 +29,25 @@ const (
 	// urgentPaceFactor is how many times faster the pace is for a request that is stranded or falls further behind.
 	urgentPaceFactor = 4
 	// unusedAfter is the idle time after which a connection's own key evidently does not need it.
+	// The duration of two logins applies instead if it is shorter.
 	unusedAfter = 500 * time.Millisecond
+	// unneededFor is the candidate.neededIn from which closing a connection costs its key nothing.
+	unneededFor = duplicateFactor * unusedAfter
+	// minLoginTime is the least that a login is assumed to cost, because it also loads the server.
+	minLoginTime = 10 * time.Millisecond
 )
 
 // claim describes a request that needs a replacement, and its competition.
 type claim struct {
 	*Request
-	stranded  bool      // no connection that is open or being opened can serve it
-	contested bool      // another waiter can use an idle connection
-	needed    bool      // the competing waiter was overtaken too, or would be stranded although this request is not
+	stranded  bool // no connection that is open or being opened can serve it
+	contested bool // another waiter can use an idle connection
+	needed    bool // the competing waiter was overtaken too, or would be stranded although this request is not
+
+	// The rest is set only if the request is neither stranded nor contested.
 	idleSince time.Time // when the connection that would be closed became idle
+	unneeded  bool      // that connection's key is unlikely to miss it
+	busySince time.Time // see connections.busySince
 }
 
 // overtakenFor returns how long the request has been overtaken, and how long it may be. A short
@@ -50,6 +65,30 @@ type pace struct {
 	calls uint64        // the bucket's count of calls at that time
 	lag   time.Duration // longest wait of an overtaken request at a replacement; reset when the first waiter is not overdue
 	next  time.Time     // earliest time at which the last denied claim may succeed; zero if there is none
+	login time.Duration // moving average of the duration of logins; 0 before the first
+}
+
+// loggedIn records the duration of a successful login.
+func (p *pace) loggedIn(took time.Duration) {
+	took = min(max(took, minLoginTime), unusedAfter)
+	p.login = cmp.Or(p.login, took)
+	p.login += (took - p.login) / 4
+}
+
+// uncontestedAt returns when an idle connection that no waiter can use may be replaced for c. paced is
+// when the pace would allow that.
+func (p *pace) uncontestedAt(c claim, paced time.Time, bound time.Duration) time.Time {
+	// Taking a connection that its key needs costs two logins: this one, and one to take it back.
+	cost := min(2*cmp.Or(p.login, unusedAfter), unusedAfter, bound)
+	// A key that has just used the connection may be about to use it again, as after a stall.
+	at := c.idleSince.Add(cost)
+	if paced.Before(at) {
+		at = paced
+	}
+	if worthwhile := c.busySince.Add(cost); !c.unneeded && worthwhile.After(at) {
+		return worthwhile
+	}
+	return at
 }
 
 // admit reports whether a connection may be replaced now, in a pool of limit connections
@@ -76,29 +115,34 @@ func (p *pace) admit(c claim, limit int, calls uint64, now time.Time) bool {
 	case calls-p.calls < callsPerLogin:
 		interval = maxInterval
 	}
-	p.next = p.last.Add(interval)
+	paced := p.last.Add(interval)
+	p.next = paced
 	if !c.contested {
-		unused := c.idleSince.Add(min(unusedAfter, bound))
-		if !now.Before(unused) {
-			p.next = time.Time{}
-			return true
-		}
-		if unused.Before(p.next) {
-			p.next = unused
-		}
+		p.next = p.uncontestedAt(c, paced, bound)
 	}
 	if now.Before(p.next) {
 		return false
 	}
-	*p = pace{last: now, calls: calls, lag: max(p.lag, elapsed)}
+	p.next = time.Time{}
+	if !now.Before(paced) {
+		p.last, p.calls, p.lag = now, calls, max(p.lag, elapsed)
+	}
 	return true
 }
 
 // mayReplace reports whether an idle connection may be closed for r. Rival is the first
 // waiter that can use an idle connection, or nil.
 func (s *state) mayReplace(r, rival *Request) bool {
-	c := claim{Request: r, contested: rival != nil, idleSince: s.conns.idle.oldestSpare().IdleSince}
-	c.stranded = r.Dedicated || !s.proven(r, s.now) || !s.conns.hasAtLeast(1, r)
+	c := claim{Request: r, contested: rival != nil, stranded: s.conns.stranded(r, s.proven(r, s.now))}
+	if !c.contested && !c.stranded {
+		idle := s.use.leastNeeded(&s.conns.idle, s.now)
+		c.idleSince, c.unneeded, c.busySince = idle.conn.IdleSince, idle.neededIn >= unneededFor, s.conns.busySince(r)
+	}
 	c.needed = c.contested && (!rival.overtaken.IsZero() || !c.stranded && !s.conns.hasAtLeast(2, rival))
 	return s.pace.admit(c, s.limit(), s.conns.granted, s.now)
+}
+
+// stranded reports whether r cannot be served without a new login.
+func (cs *connections) stranded(r *Request, proven bool) bool {
+	return r.Dedicated || !proven || !cs.hasAtLeast(1, r)
 }

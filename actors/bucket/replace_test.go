@@ -344,3 +344,108 @@ func TestPace(t *testing.T) {
 		t.Errorf("after few calls, the next look is after %v", p.next.Sub(epoch))
 	}
 }
+
+// hold makes one call that keeps its connection for a given time.
+func (x *traffic) hold(user string, d time.Duration) {
+	x.sessions++
+	r := request(x.sessions, user, "db", "p")
+	r.Trusted, r.Key.Transaction, r.Login = true, true, nil
+	r.arrived, r.deadline = x.now, x.now.Add(time.Minute)
+	x.holds[r] = func(release func()) { x.after(d, release) }
+	x.carryOut(x.st.acquire(r, x.now))
+}
+
+// every calls f at random times with a mean interval.
+func (x *traffic) every(interval time.Duration, f func()) {
+	x.after(x.around(interval), func() {
+		f()
+		x.every(interval, f)
+	})
+}
+
+func waitPercentile(calls []call, percent int) time.Duration {
+	var waits []time.Duration
+	for _, c := range calls {
+		waits = append(waits, c.granted.Sub(c.arrived))
+	}
+	slices.Sort(waits)
+	return waits[len(waits)*percent/100]
+}
+
+// Each tenant has its own login, and some occupy a connection with a request that does not end.
+func TestNoLongWaitBesideIdleConnections(t *testing.T) {
+	for _, login := range []time.Duration{10 * time.Millisecond, 50 * time.Millisecond} {
+		x := newTraffic(t, 20, login, 50*time.Millisecond)
+		for i := range 8 {
+			x.hold(fmt.Sprint("user", i), time.Hour)
+		}
+		x.every(20*time.Millisecond, func() { x.send(fmt.Sprint("user", x.rng.IntN(30)), "", func() {}) })
+		x.run(10 * time.Second)
+		calls, logins := x.run(30 * time.Second)
+		median, p99 := waitPercentile(calls, 50), waitPercentile(calls, 99)
+		t.Logf("%d logins of %v for %d calls: median wait %v, p99 %v", logins, login, len(calls), median, p99)
+		if median > login*5/4 || p99 > 4*login {
+			t.Error("want a median of one login, and a p99 of four")
+		}
+	}
+}
+
+// One of ten nodes has about as many slots as pool keys. One call in 200 is slow.
+func TestFewSlotsPerKeyCauseFewLogins(t *testing.T) {
+	for slots, most := range map[int]int{4: 150, 5: 35, 6: 25} { // logins per 1,000 calls
+		x := newTraffic(t, slots, 25*time.Millisecond, 10*time.Millisecond)
+		for i, rate := range []int{19, 9, 6, 4, 4} {
+			user := fmt.Sprint("user", i)
+			x.open(rate, user)
+			x.every(200*time.Second/time.Duration(rate), func() { x.hold(user, 500*time.Millisecond) })
+		}
+		x.run(10 * time.Second)
+		calls, logins := x.run(3 * time.Minute)
+		p99 := waitPercentile(calls, 99)
+		t.Logf("%d slots: %d logins per 1,000 calls, mean wait %v, p99 %v", slots, 1000*logins/len(calls), meanWait(calls), p99)
+		if 1000*logins > most*len(calls) || p99 > 4*x.login {
+			t.Errorf("want at most %d logins per 1,000 calls, and a p99 of four logins", most)
+		}
+	}
+}
+
+// A request that waits for its key's busy connection does not delay a later one that must log in anyway.
+func TestStrandedRequestDoesNotWaitForThePace(t *testing.T) {
+	x := newTraffic(t, 3, 200*time.Millisecond, time.Millisecond)
+	for range 20 {
+		for _, user := range []string{"ann", "bob", "cy"} {
+			x.send(user, "", func() {})
+		}
+		x.run(250 * time.Millisecond)
+	}
+	x.hold("ann", time.Hour)
+	x.send("ann", "", func() {})
+	if x.st.queue.waiting != 1 {
+		t.Fatal("another key's only connection was replaced immediately")
+	}
+	x.send("dee", "", func() {})
+	if x.st.queue.waiting != 0 {
+		t.Errorf("%d requests wait beside %d idle connections", x.st.queue.waiting, x.st.conns.idle.len())
+	}
+}
+
+func TestOnlyKeysInRegularUseAreReported(t *testing.T) {
+	x := newTraffic(t, 2, 10*time.Millisecond, time.Millisecond)
+	for i := range 20 {
+		for _, user := range []string{"ann", "bob", "cy", fmt.Sprint("once", i)} {
+			x.send(user, "", func() {})
+		}
+		x.run(time.Second)
+	}
+	if got := x.st.usage().Keys; got != 3 {
+		t.Errorf("%d keys, want 3", got)
+	}
+	x.carryOut(x.st.pause())
+	if got := x.st.usage().Keys; got != 0 {
+		t.Errorf("%d keys while paused", got)
+	}
+	x.run(useWindow + tickEvery)
+	if x.st.use.active != 0 || len(x.st.use.byKey) != 0 {
+		t.Errorf("unused keys remain: %+v", x.st.use)
+	}
+}

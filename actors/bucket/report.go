@@ -20,6 +20,7 @@ type Usage struct {
 	Oldest   time.Time
 	Acquired uint64 // grants so far
 	Tenants  int    // total weight of recently active tenants; 0 without fair queuing
+	Keys     int    // pool keys in regular use, each of which needs a connection; 0 while paused
 }
 
 // usage returns the current Usage, without the bucket's name.
@@ -28,6 +29,9 @@ func (s *state) usage() Usage {
 	u := Usage{
 		Version: s.entitled.version, Slots: s.slots(), Open: s.slotsInUse(), Idle: idle, Waiting: s.demand(), Acquired: s.conns.granted, Tenants: s.accounts.active,
 		InUse: s.conns.open - idle - len(s.conns.busy) - s.conns.closing - s.conns.unclaimedDials,
+	}
+	if !s.paused && !s.closed {
+		u.Keys = s.use.active
 	}
 	if r := s.queue.head; r != nil && !s.paused {
 		u.Oldest = r.arrived

@@ -67,7 +67,7 @@ func (s *state) keptFrom(in *idleStack, r *Request) bool {
 }
 
 // serve gives r a warm connection, or starts to open one for it. If all slots are taken, it
-// replaces the connection that has been idle longest, provided that the pace allows it or the
+// replaces the idle connection that is least needed, provided that the pace allows it or the
 // chooser has chosen r. ok is false if r has to wait.
 func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok bool) {
 	if r.Pins && !chosen {
@@ -90,7 +90,7 @@ func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok 
 	}
 	may := s.mayOpen(r) && !s.rateLimited()
 	if !may || s.conns.open >= s.limit() {
-		if other := s.idleOfOtherApp(r, now); other != nil {
+		if other := s.idleEquivalent(r, now); other != nil {
 			return s.grant(r, s.conns.idle.takeFrom(other, r), true), true
 		}
 	}
@@ -109,7 +109,7 @@ func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok 
 		if !r.Dedicated {
 			s.reach.loginBegins(destinationOf(&r.Key))
 		}
-		return []effect{s.conns.closeAndTransfer(s.conns.idle.takeSpare(), r)}, true
+		return []effect{s.conns.closeAndTransfer(s.use.takeLeastNeeded(&s.conns.idle, now), r)}, true
 	}
 	return nil, false
 }
@@ -128,6 +128,10 @@ func (s *state) useSlot(r *Request) []effect {
 func (s *state) grant(r *Request, c *backend.Conn, warm bool) []effect {
 	s.accounts.serve(r, s.now)
 	l := s.conns.lease(r, c, warm)
+	l.Granted = s.now
+	if c != nil {
+		s.use.granted(c, r, s.now)
+	}
 	if r.Pins {
 		l.Pin()
 		s.pins.servedAt = s.now

@@ -39,6 +39,9 @@ type Request struct {
 	HostName string
 	// OwnAppName overrides Key.OtherApps: only a connection with Key.AppName fits.
 	OwnAppName bool
+	// Negotiated, if set, is backend.Answer.Negotiated of the session's login. A connection with the
+	// same value fits although its Key.Features differ.
+	Negotiated string
 	// LoginDatabase, if set, is the database of the stored login. Key then names the one to log
 	// in to, see backend.Key.Neutral.
 	LoginDatabase string
@@ -139,6 +142,7 @@ type state struct {
 	reach     reachability
 	rate      logins.RateLimiter
 	pace      pace
+	use       keyUse
 	loginAt   time.Time // when the latest doAwaitLogin fires
 	demandAt  time.Time // when demandDue comes
 	minIdle   minIdle
@@ -202,6 +206,7 @@ func newState(set Settings) *state {
 		pending:   map[actor.ID]*Request{},
 		conns:     newConnections(),
 		queue:     waitList{inQueue: func(f func(*queue.State[*Request])) { f(waiting) }, groups: keyGroups{byKey: map[backend.Key]*keyGroup{}}},
+		use:       keyUse{byKey: map[backend.Key]*keyRate{}},
 		accounts:  newAccounts(),
 		entitled:  entitlement{acked: true},
 		logins:    logins.NewCache(),

@@ -192,7 +192,7 @@ func (k *Keeper) Receive(c *actor.Context[Msg], m Msg) {
 	case Hint:
 		spare, needs := limits.Counts{}, map[string]limits.Need{}
 		for b, s := range m.Status {
-			spare[b], needs[b] = s.Spare, limits.Need{Slots: s.InUse + s.Waiting, Tenants: s.Tenants}
+			spare[b], needs[b] = s.Spare, limits.Need{Slots: s.InUse + s.Waiting, Tenants: s.Tenants, Keys: s.Keys}
 		}
 		k.step(c, limits.Hint{From: m.From, Spare: spare, Needs: needs})
 	case Configure:
@@ -298,7 +298,7 @@ func (k *Keeper) usage(u bucket.Usage) limits.Usage {
 	if !u.Oldest.IsZero() {
 		age = time.Since(u.Oldest)
 	}
-	return limits.Usage{Bucket: u.Bucket, Version: u.Version, Open: u.Open, InUse: u.InUse, Waiting: u.Waiting, Age: age, Tenants: u.Tenants}
+	return limits.Usage{Bucket: u.Bucket, Version: u.Version, Open: u.Open, InUse: u.InUse, Waiting: u.Waiting, Age: age, Tenants: u.Tenants, Keys: u.Keys}
 }
 
 // arm sets the timer for the node's next Tick.

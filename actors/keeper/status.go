@@ -19,8 +19,9 @@ type Status struct {
 	Spare    int `json:"spare"`
 	Borrowed int `json:"borrowed"`
 	Lent     int `json:"lent"`
-	// Tenants is defined by [limits.Need]. Older releases do not send it.
+	// Tenants and Keys are defined by [limits.Need]. Older releases do not send them.
 	Tenants int `json:"tenants,omitempty"`
+	Keys    int `json:"keys,omitempty"`
 }
 
 // ErrStatus means that bytes from another node are not a Status.
@@ -30,13 +31,13 @@ var ErrStatus = errors.New("keeper: invalid status")
 func StatusOf(b limits.BucketView) Status {
 	return Status{
 		Owned: b.Owned, Open: b.Open, InUse: b.InUse, Waiting: b.Waiting, OldestMS: int(b.Oldest.Milliseconds()),
-		Spare: b.Spare, Borrowed: b.Borrowed, Lent: b.Lent, Tenants: b.Tenants,
+		Spare: b.Spare, Borrowed: b.Borrowed, Lent: b.Lent, Tenants: b.Tenants, Keys: b.Keys,
 	}
 }
 
 // Encode returns s as a compact JSON array.
 func (s Status) Encode() []byte {
-	b, err := json.Marshal([9]int{s.Owned, s.Open, s.InUse, s.Waiting, s.OldestMS, s.Spare, s.Borrowed, s.Lent, s.Tenants})
+	b, err := json.Marshal([...]int{s.Owned, s.Open, s.InUse, s.Waiting, s.OldestMS, s.Spare, s.Borrowed, s.Lent, s.Tenants, s.Keys})
 	if err != nil {
 		panic(err) // integers always encode
 	}
@@ -58,8 +59,6 @@ func DecodeStatus(b []byte) (Status, error) {
 			return Status{}, fmt.Errorf("%w: %d is negative", ErrStatus, x)
 		}
 	}
-	if len(n) == 8 {
-		n = append(n, 0)
-	}
-	return Status{n[0], n[1], n[2], n[3], n[4], n[5], n[6], n[7], n[8]}, nil
+	n = append(n, 0, 0) // the numbers that older releases omit
+	return Status{n[0], n[1], n[2], n[3], n[4], n[5], n[6], n[7], n[8], n[9]}, nil
 }

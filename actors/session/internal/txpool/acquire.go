@@ -81,6 +81,7 @@ func (w checkout) ask(req *bucket.Request, assumed statement.LoginValues) bucket
 // send sends the bucket a request whose login fields are already set, and waits for the answer.
 func (w checkout) send(req *bucket.Request) bucket.Grant {
 	c := w.c
+	req.Negotiated = c.login.features
 	c.conn.Charge(req)
 	a := acquisitions.Get().(*acquisition)
 	a.owner, a.request = c.conn.Owner(), req

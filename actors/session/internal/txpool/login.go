@@ -31,6 +31,7 @@ type backendLogin struct {
 	governor  bucket.Ref
 	digest    bucket.Digest
 	kept      uint64
+	features  string // Answer.Negotiated
 	told      uint32 // checksum of the login response; see promises
 	protocol  serversession.Protocol
 	shareable bool // neutral backends can serve it
@@ -40,7 +41,7 @@ type backendLogin struct {
 func (l *backendLogin) learn(a *backend.Answer, hello *tds.Login7, v tds.Version) {
 	l.Traits, l.Recovers, l.Format = a.Traits, a.Recovers(), response.FormatOf(v, hello, a.Features)
 	l.told, l.protocol = promises(a), serversession.ProtocolOf(a)
-	l.shareable = a.Shareable
+	l.shareable, l.features = a.Shareable, a.Negotiated
 	odbc := hello.OptionFlags2&tds.LoginODBC != 0 || hello.TypeFlags&tds.LoginOLEDB != 0
 	l.Base = statement.LoginDefaults(odbc).WithDatabase(a.Database).WithLanguage(a.Language)
 }

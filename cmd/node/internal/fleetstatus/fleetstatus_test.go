@@ -82,6 +82,8 @@ func TestWhatIsAProblem(t *testing.T) {
 	for want, change := range map[string]func(*answers){
 		"OK at": func(a *answers) { // a short queue, an older node, and a node that is being upgraded
 			a.buckets[0]["waiting"], a.buckets[0]["oldest_wait_ms"] = "3", "200"
+			a.buckets[0]["active_keys"], a.buckets[120]["active_keys"] = "5", "5"
+			a.buckets = append(a.buckets, a.buckets[120])
 			a.health[2] = row{"node": "node-3", "node_error": "unknown command SHOW HEALTH"}
 			a.versions = append(a.versions, row{"node": "node-2", "uptime_s": "9000", "draining": "true"})
 			a.health = append(a.health, row{"node": "node-2", "uptime_s": "9000", "status": "draining", "problems": "draining"})
@@ -91,6 +93,9 @@ func TestWhatIsAProblem(t *testing.T) {
 		},
 		"node-4: the node has failed or cannot be reached, and did not shut down gracefully NODE": func(a *answers) {
 			a.health[0]["failed_nodes"], a.health[1]["failed_nodes"] = "node-4", status.JoinList([]string{"node-3", "node-4"})
+		},
+		"bucket-000: max_connections is 10, but the pool keys on 2 nodes need at least 11": func(a *answers) {
+			a.buckets[0]["active_keys"], a.buckets[120]["active_keys"] = "5", "6"
 		},
 		"node-2: the node is draining": func(a *answers) { a.versions[1]["draining"] = "true" },
 		"all nodes: the ledger is unreachable all nodes: no route": func(a *answers) {

@@ -31,6 +31,7 @@ func summarize(a answers, now time.Time) Snapshot {
 	s.addBuckets(s.answered(a.buckets), a.asked)
 	s.addPauses(s.answered(a.pauses))
 	s.addWaiters(s.answered(a.queue))
+	s.addKeyShortages(a.buckets)
 	for _, p := range s.deferred {
 		s.problem(p[0], "", p[1])
 	}

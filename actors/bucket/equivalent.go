@@ -1,0 +1,69 @@
+package bucket
+
+import (
+	"slices"
+	"time"
+
+	"sluice.internal/sluice.git/actors/backend"
+)
+
+// A request prefers a connection with its own pool key. Rather than replace a connection or wait, it
+// takes an equivalent one, whose key differs only in the application name (with Key.OtherApps) or in
+// feature extensions that the server has ignored. Otherwise, with more applications and driver versions
+// than connections, nearly every request would log in.
+
+func (r *Request) takesOtherApp() bool { return r.Key.OtherApps && !r.OwnAppName }
+
+// negotiatedBy returns Answer.Negotiated of a connection, or "" if that is unknown.
+func negotiatedBy(c *backend.Conn) string {
+	if c.Answer == nil {
+		return ""
+	}
+	return c.Answer.Negotiated
+}
+
+// serves reports whether c can serve r.
+func serves(c *backend.Conn, r *Request) bool { return equivalent(&c.Key, negotiatedBy(c), r) }
+
+// equivalent reports whether a connection with a key and negotiated features can serve r.
+func equivalent(key *backend.Key, negotiated string, r *Request) bool {
+	k := *key
+	if r.takesOtherApp() {
+		k.AppName = r.Key.AppName
+	}
+	if negotiated != "" && negotiated == r.Negotiated {
+		k.Features = r.Key.Features
+	}
+	return k == r.Key
+}
+
+// groupKey returns what the keys of equivalent connections have in common.
+func groupKey(k backend.Key, negotiated string) backend.Key {
+	if k.OtherApps {
+		k.AppName = ""
+	}
+	if negotiated != "" {
+		k.Features = negotiated
+	}
+	return k
+}
+
+func groupOf(c *backend.Conn) backend.Key { return groupKey(c.Key, negotiatedBy(c)) }
+
+// idleEquivalent returns idle connections that are equivalent to those of r's key, or nil.
+func (s *state) idleEquivalent(r *Request, now time.Time) *idleStack {
+	if !r.takesOtherApp() && r.Negotiated == "" || r.Dedicated || s.conns.idle.len() == 0 || !s.proven(r, now) {
+		return nil
+	}
+	var best *idleStack
+	for _, stack := range s.conns.idle.byKey { // prefer the longest idle
+		// After a server upgrade, the connections of one key can have different features.
+		if len(stack.conns) == 0 || slices.ContainsFunc(stack.conns, func(c *backend.Conn) bool { return !serves(c, r) }) || s.keptFrom(stack, r) {
+			continue
+		}
+		if best == nil || stack.conns[0].IdleSince.Before(best.conns[0].IdleSince) {
+			best = stack
+		}
+	}
+	return best
+}

@@ -1,0 +1,117 @@
+package bucket
+
+import (
+	"slices"
+	"time"
+
+	"sluice.internal/sluice.git/actors/backend"
+)
+
+const (
+	// useWindow is the time over which the grants of a pool key are averaged. A key without a grant
+	// for that long is forgotten.
+	useWindow = 10 * time.Second
+	// activeInterval is the longest mean time between the grants of an active key.
+	activeInterval = 2 * time.Second
+	// duplicateFactor weights the idle time of a connection whose key has another idle one. Closing
+	// it may cost the key a short wait, whereas closing the last one costs a login.
+	duplicateFactor = 8
+)
+
+// keyUse measures how often each pool key is used. Keys whose connections can replace each other in
+// a full pool count as one. It decides which idle connection to close, and how many slots the node
+// needs to avoid that.
+type keyUse struct {
+	byKey map[backend.Key]*keyRate
+	// active is the number of keys that need a connection between their requests, as of the last tick.
+	active int
+}
+
+type keyRate struct {
+	grants   float64 // decays with the time constant useWindow
+	last     time.Time
+	multiple bool          // its clients make many requests per login: transaction pooling, or background work
+	newest   *backend.Conn // set only during leastNeeded
+}
+
+// interval returns the mean time between grants.
+func (k *keyRate) interval() time.Duration {
+	return time.Duration(float64(useWindow) / max(k.grants, 1))
+}
+
+// granted records that r got c.
+func (u *keyUse) granted(c *backend.Conn, r *Request, now time.Time) {
+	key := groupOf(c)
+	k := u.byKey[key]
+	if k == nil {
+		k = &keyRate{}
+		u.byKey[key] = k
+	}
+	k.grants++
+	k.last, k.multiple = now, k.multiple || r.Trusted || r.Background
+}
+
+func (u *keyUse) tick(now time.Time) {
+	u.active = 0
+	for key, k := range u.byKey {
+		switch {
+		case now.Sub(k.last) >= useWindow:
+			delete(u.byKey, key)
+		case k.multiple && k.interval() <= activeInterval:
+			u.active++
+		}
+		k.grants *= 1 - float64(tickEvery)/float64(useWindow)
+	}
+}
+
+// candidate is an idle connection that could be closed.
+type candidate struct {
+	conn     *backend.Conn
+	neededIn time.Duration // estimated time until its key would miss it
+}
+
+// leastNeeded returns the spare connection that would be missed last, and among equals the one that
+// has been idle longest. There must be a spare connection.
+func (u *keyUse) leastNeeded(idle *idleSet, now time.Time) (best candidate) {
+	type option struct {
+		conn *backend.Conn
+		rate *keyRate
+	}
+	options := make([]option, 0, 64)
+	for _, s := range idle.byKey {
+		at := slices.IndexFunc(s.conns, func(c *backend.Conn) bool { return idle.kept[c].tenant == nil })
+		if at < 0 {
+			continue
+		}
+		top := s.conns[len(s.conns)-1]
+		k := u.byKey[groupOf(top)]
+		if k == nil {
+			k = &keyRate{}
+		}
+		if k.newest == nil || top.IdleSince.After(k.newest.IdleSince) {
+			k.newest = top
+		}
+		options = append(options, option{s.conns[at], k})
+	}
+	for _, o := range options {
+		idleFor := now.Sub(o.conn.IdleSince)
+		in := max(o.rate.interval(), idleFor)
+		if o.conn != o.rate.newest {
+			in = o.rate.interval() + duplicateFactor*idleFor
+		}
+		if best.conn == nil || in > best.neededIn || in == best.neededIn && o.conn.IdleSince.Before(best.conn.IdleSince) {
+			best = candidate{o.conn, in}
+		}
+	}
+	for _, o := range options {
+		o.rate.newest = nil
+	}
+	return best
+}
+
+// takeLeastNeeded removes the result of leastNeeded from the idle connections.
+func (u *keyUse) takeLeastNeeded(idle *idleSet, now time.Time) *backend.Conn {
+	c := u.leastNeeded(idle, now).conn
+	idle.remove(c)
+	return c
+}
