@@ -41,13 +41,15 @@ func TestOnlyManagedInstanceSharesAfterARedirect(t *testing.T) {
 		server := tdstest.NewServer(t, tdstest.Script{plain(), tdstest.LoginOK(), asEdition(tt.edition)})
 		gateway := tdstest.NewServer(t, tdstest.Script{plain(), redirect(func() (string, int) { return hostPort(t, server) }, tt.database), serveBatches()})
 		to, l := target(gateway), login()
-		to.ShareDatabases, to.Learnt, l.Database = true, nil, "app1"
-		c, err := Dial(t.Context(), to, l, Key{User: "u", Database: l.Database, Transaction: true})
+		to.ShareDatabases, to.SkipResetCheck, l.Database = true, true, "app1"
+		key := Key{User: "u", Database: l.Database}
+		ForTransactionPooling(l, &key)
+		c, err := Dial(t.Context(), to, l, key)
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
 		if c.Answer.Shareable != tt.shareable {
-			t.Errorf("%s: shareable is %t", name, c.Answer.Shareable)
+			t.Errorf("%s: shareable is %t, with traits %+v", name, c.Answer.Shareable, c.Answer.Traits)
 		}
 		c.Close()
 	}

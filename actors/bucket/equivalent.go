@@ -8,9 +8,15 @@ import (
 )
 
 // A request prefers a connection with its own pool key. Rather than replace a connection or wait, it
-// takes an equivalent one, whose key differs only in the application name (with Key.OtherApps) or in
-// feature extensions that the server has ignored. Otherwise, with more applications and driver versions
-// than connections, nearly every request would log in.
+// takes an equivalent one, whose key differs only in the application name (with Key.OtherApps), in
+// feature extensions that the server has ignored, or by having the smaller default packet size.
+// Otherwise, with more applications and drivers than connections, nearly every request would log in.
+
+// The default packet sizes of drivers. A client that chose another size always gets it.
+const (
+	smallPacket = 4096
+	largePacket = 8000
+)
 
 func (r *Request) takesOtherApp() bool { return r.Key.OtherApps && !r.OwnAppName }
 
@@ -33,6 +39,9 @@ func equivalent(key *backend.Key, negotiated string, r *Request) bool {
 	}
 	if negotiated != "" && negotiated == r.Negotiated {
 		k.Features = r.Key.Features
+		if k.PacketSize == smallPacket && r.Key.PacketSize == largePacket {
+			k.PacketSize = largePacket
+		}
 	}
 	return k == r.Key
 }
@@ -48,7 +57,25 @@ func groupKey(k backend.Key, negotiated string) backend.Key {
 	return k
 }
 
-func groupOf(c *backend.Conn) backend.Key { return groupKey(c.Key, negotiatedBy(c)) }
+// familyKey is groupKey for the larger packet size, whose requests connections of both sizes serve.
+func familyKey(k backend.Key, negotiated string) backend.Key {
+	if negotiated != "" && k.PacketSize == smallPacket {
+		k.PacketSize = largePacket
+	}
+	return groupKey(k, negotiated)
+}
+
+func familyOf(c *backend.Conn) backend.Key { return familyKey(c.Key, negotiatedBy(c)) }
+
+// hasFamily returns a function that reports whether a connection with a pool key, or one of its
+// family, is open. The function is valid until the connections change.
+func (cs *connections) hasFamily() func(k backend.Key, negotiated string) bool {
+	open := map[backend.Key]bool{}
+	for _, c := range slices.AppendSeq(cs.idle.oldestFirst(), cs.inUse()) {
+		open[familyOf(c)] = true
+	}
+	return func(k backend.Key, negotiated string) bool { return open[familyKey(k, negotiated)] }
+}
 
 // idleEquivalent returns idle connections that are equivalent to those of r's key, or nil.
 func (s *state) idleEquivalent(r *Request, now time.Time) *idleStack {

@@ -41,8 +41,9 @@ func (g *keyGroups) match(idle *idleSet) (found bool) {
 			continue
 		}
 		c := stack.conns[0]
-		for _, negotiated := range [...]string{"", negotiatedBy(c)} { // a login has not negotiated yet
-			if group := g.byKey[groupKey(c.Key, negotiated)]; group != nil && group.waiting > 0 {
+		// A client that is logging in has not negotiated anything yet.
+		for _, k := range [...]backend.Key{groupKey(c.Key, ""), groupKey(c.Key, negotiatedBy(c)), familyOf(c)} {
+			if group := g.byKey[k]; group != nil && group.waiting > 0 {
 				group.round, found = g.round, true
 			}
 		}

@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -31,7 +32,7 @@ type keyRate struct {
 	grants   float64 // decays with the time constant useWindow
 	last     time.Time
 	multiple bool          // its clients make many requests per login: transaction pooling, or background work
-	newest   *backend.Conn // set only during leastNeeded
+	keep     *backend.Conn // during leastNeeded: the newest of the idle connections that serve most clients
 }
 
 // interval returns the mean time between grants.
@@ -41,7 +42,7 @@ func (k *keyRate) interval() time.Duration {
 
 // granted records that r got c.
 func (u *keyUse) granted(c *backend.Conn, r *Request, now time.Time) {
-	key := groupOf(c)
+	key := familyOf(c)
 	k := u.byKey[key]
 	if k == nil {
 		k = &keyRate{}
@@ -84,19 +85,19 @@ func (u *keyUse) leastNeeded(idle *idleSet, now time.Time) (best candidate) {
 			continue
 		}
 		top := s.conns[len(s.conns)-1]
-		k := u.byKey[groupOf(top)]
+		k := u.byKey[familyOf(top)]
 		if k == nil {
 			k = &keyRate{}
 		}
-		if k.newest == nil || top.IdleSince.After(k.newest.IdleSince) {
-			k.newest = top
+		if k.keep == nil || cmp.Or(cmp.Compare(k.keep.Key.PacketSize, top.Key.PacketSize), top.IdleSince.Compare(k.keep.IdleSince)) > 0 {
+			k.keep = top
 		}
 		options = append(options, option{s.conns[at], k})
 	}
 	for _, o := range options {
 		idleFor := now.Sub(o.conn.IdleSince)
 		in := max(o.rate.interval(), idleFor)
-		if o.conn != o.rate.newest {
+		if o.conn != o.rate.keep {
 			in = o.rate.interval() + duplicateFactor*idleFor
 		}
 		if best.conn == nil || in > best.neededIn || in == best.neededIn && o.conn.IdleSince.Before(best.conn.IdleSince) {
@@ -104,7 +105,7 @@ func (u *keyUse) leastNeeded(idle *idleSet, now time.Time) (best candidate) {
 		}
 	}
 	for _, o := range options {
-		o.rate.newest = nil
+		o.rate.keep = nil
 	}
 	return best
 }

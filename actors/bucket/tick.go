@@ -44,7 +44,7 @@ func (s *state) tick(now time.Time, warm *backend.Key) []effect {
 	out = append(out, s.fillMinIdle(now)...)
 	s.vacancies.expire(&s.conns, now)
 	if !s.paused {
-		s.logins.PruneAnswers(s.conns.hasKey())
+		s.logins.PruneAnswers(s.conns.hasFamily())
 	}
 	s.accounts.dropInactive()
 	s.throttle.Expire(now)

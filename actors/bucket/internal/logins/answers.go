@@ -40,8 +40,8 @@ func (c *Cache) ForgetLogin(user string) {
 // PruneAnswers drops the answers of pool keys that have no open connection. A
 // database without connections may have been dropped, and a login must report that.
 // Neutral connections count for all databases that they serve: the server checks each USE.
-func (c *Cache) PruneAnswers(connected func(backend.Key) bool) {
+func (c *Cache) PruneAnswers(connected func(k backend.Key, negotiated string) bool) {
 	maps.DeleteFunc(c.answers, func(k backend.Key, a *backend.Answer) bool {
-		return !connected(k) && (a == nil || !a.Shareable || !connected(a.NeutralKey(k)))
+		return a == nil || !connected(k, a.Negotiated) && (!a.Shareable || !connected(a.NeutralKey(k), a.Negotiated))
 	})
 }

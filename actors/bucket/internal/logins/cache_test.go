@@ -98,8 +98,8 @@ func TestInvalidation(t *testing.T) {
 		{"database", func(c *Cache, _ ID) { c.ForgetDatabase("DB") }, [3]bool{true, false, true}},
 		{"all databases", func(c *Cache, _ ID) { c.ForgetDatabase("") }, [3]bool{true, false, true}},
 		{"another database", func(c *Cache, _ ID) { c.ForgetDatabase("db2") }, [3]bool{true, true, true}},
-		{"connected", func(c *Cache, id ID) { c.PruneAnswers(func(k backend.Key) bool { return k == id.Key }) }, [3]bool{true, true, true}},
-		{"not connected", func(c *Cache, _ ID) { c.PruneAnswers(func(backend.Key) bool { return false }) }, [3]bool{true, false, true}},
+		{"connected", func(c *Cache, id ID) { c.PruneAnswers(func(k backend.Key, _ string) bool { return k == id.Key }) }, [3]bool{true, true, true}},
+		{"not connected", func(c *Cache, _ ID) { c.PruneAnswers(func(backend.Key, string) bool { return false }) }, [3]bool{true, false, true}},
 	} {
 		c, id := cacheWith("App")
 		tt.do(c, id)

@@ -14,7 +14,7 @@ import (
 // answer. A connection's other defaults count as settings that every reset brings back.
 
 // Protocol is the part of a login response that determines how messages are encoded. No statement
-// changes it, so a client cannot use a connection with another Protocol.
+// changes it.
 type Protocol struct {
 	packetSize [2]byte
 	encoding   byte // the minor TDS version, followed by one bit for each feature
@@ -31,6 +31,12 @@ func ProtocolOf(a *backend.Answer) (p Protocol) {
 		}
 	}
 	return p
+}
+
+// Serves reports whether a connection with p can serve a client. Its packets may be smaller than the
+// client's: requests are split again, and a server need not fill its packets (MS-TDS 2.2.3.1.3).
+func (p Protocol) Serves(client Protocol) bool {
+	return p.encoding == client.encoding && binary.BigEndian.Uint16(p.packetSize[:]) <= binary.BigEndian.Uint16(client.packetSize[:])
 }
 
 // compareDefaults returns the options whose defaults differ between the connection and its owner.

@@ -24,7 +24,7 @@ import (
 // openLink points a link at the client's backend.
 func (c *Client) openLink(l *serversession.Link, walker *tds.Walker, by serversession.Supervisor) {
 	m := c.conn.Bucket().Metrics
-	l.Session, l.Wire, l.PacketSize, l.Walker, l.Supervisor = c.session(), c.server, c.conn.PacketSize(), walker, by
+	l.Session, l.Wire, l.PacketSize, l.Walker, l.Supervisor = c.session(), c.server, c.lease.Conn.Answer.PacketSize, walker, by
 	l.Meters = serversession.Meters{Resets: m.Resets, Replays: m.Replays, RoundTrips: m.RoundTrips}
 }
 

@@ -39,7 +39,7 @@ func (r *request) transmitLong(st tds.Status) (clientErr, serverErr error) {
 		switch {
 		case changes:
 			serverErr = out.sendRewritten(payload, last)
-		case len(out.rest) > 0, r.run.refusal != nil, r.run.fatal:
+		case len(out.rest) > 0, len(packet) > c.lease.Conn.Answer.PacketSize, r.run.refusal != nil, r.run.fatal:
 			serverErr = out.send(payload, last)
 		default:
 			serverErr = c.server.Send(packet)
@@ -112,7 +112,7 @@ type longRequest struct {
 }
 
 func (l *longRequest) send(payload []byte, last bool) error {
-	r, size := l.r, l.r.client.conn.PacketSize()
+	r, size := l.r, l.r.client.lease.Conn.Answer.PacketSize
 	if len(l.rest) > 0 {
 		l.rest = append(l.rest, payload...)
 		payload = l.rest

@@ -45,7 +45,7 @@ func (c *Client) relay(r *request) (next txstate.Decision, ended bool) {
 // transmit sends the buffered part of the request to the server, and streams any remainder from the
 // client.
 func (r *request) transmit() (clientErr, serverErr error) {
-	m, size := &r.msg, r.client.conn.PacketSize()
+	m, size := &r.msg, r.client.lease.Conn.Answer.PacketSize
 	status := m.status &^ (tds.StatusEOM | tds.StatusReset | tds.StatusResetSkipTran)
 	switch {
 	case r.ourReset():
@@ -59,7 +59,7 @@ func (r *request) transmit() (clientErr, serverErr error) {
 	if b := r.plan.Combined(); b != nil {
 		return nil, r.ask(tds.AppendMessage(nil, m.typ, status, m.spid, size, b))
 	}
-	if m.complete && m.packets == 1 {
+	if m.complete && m.packets == 1 && tds.HeaderSize+m.n <= size {
 		tds.Header{Type: m.typ, Status: status | tds.StatusEOM, Length: tds.HeaderSize + m.n, SPID: m.spid, PacketID: 1}.Append(r.msg.packet()[:0])
 		return nil, r.ask(r.msg.packet())
 	}

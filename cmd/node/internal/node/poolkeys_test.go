@@ -1,6 +1,8 @@
 package node_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
@@ -34,5 +36,28 @@ func TestOnlyAcknowledgedFeaturesSeparateClients(t *testing.T) {
 		if got := s.Stats().TotalLogins - before; tt.shared && got != 0 || !tt.shared && got < 6 {
 			t.Errorf("feature %v: %d logins for 6 requests", tt.feature.ID, got)
 		}
+	}
+}
+
+// The emulator, like SQL Server, disconnects if a packet is too large, or neither full nor the last.
+func TestSmallPacketsServeAClientWithLargeOnes(t *testing.T) {
+	t.Parallel()
+	s := nodetest.Server(t, sandbox.Options{})
+	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 1, "app1"))
+	c.Proxy.Pooling = configs.PoolingTransaction
+	n := nodetest.Start(t, c)
+	small, large := n.Conn(t, "app1", "packet size", "4096"), n.Conn(t, "app1", "packet size", "8000")
+	nodetest.One[int](t, large, "SELECT 1")
+	before := s.Stats().TotalLogins
+	nodetest.One[int](t, small, "SELECT 1")
+	for _, length := range []int{1, 2023, 2024, 3000, 3975, 3976, 10_000, 300_000} {
+		want := strings.Repeat("0123456789", length/10+1)[:length]
+		if nodetest.One[string](t, large, fmt.Sprintf("SELECT N'%s'", want)) != want || nodetest.One[string](t, large, "SELECT @p1", want) != want {
+			t.Errorf("a text of %d characters has changed", length)
+		}
+		nodetest.One[int](t, small, "SELECT 1")
+	}
+	if got := s.Stats().TotalLogins - before; got != 1 {
+		t.Errorf("%d logins, want one for the client with small packets", got)
 	}
 }
