@@ -14,9 +14,11 @@ const (
 	useWindow = 10 * time.Second
 	// activeInterval is the longest mean time between the grants of an active key.
 	activeInterval = 2 * time.Second
-	// duplicateFactor weights the idle time of a connection whose key has another idle one. Closing
+	// duplicateFactor weights the idle time of a connection whose key has another available. Closing
 	// it may cost the key a short wait, whereas closing the last one costs a login.
 	duplicateFactor = 8
+	// briefUse is how long a leased connection still counts as available, because it should return soon.
+	briefUse = 50 * time.Millisecond
 )
 
 // keyUse measures how often each pool key is used. Keys whose connections can replace each other in
@@ -32,7 +34,7 @@ type keyRate struct {
 	grants   float64 // decays with the time constant useWindow
 	last     time.Time
 	multiple bool          // its clients make many requests per login: transaction pooling, or background work
-	keep     *backend.Conn // during leastNeeded: the newest of the idle connections that serve most clients
+	keep     *backend.Conn // during leastNeeded: the newest of the available connections that serve most clients
 }
 
 // interval returns the mean time between grants.
@@ -73,7 +75,8 @@ type candidate struct {
 
 // leastNeeded returns the spare connection that would be missed last, and among equals the one that
 // has been idle longest. There must be a spare connection.
-func (u *keyUse) leastNeeded(idle *idleSet, now time.Time) (best candidate) {
+func (u *keyUse) leastNeeded(cs *connections, now time.Time) (best candidate) {
+	idle := &cs.idle
 	type option struct {
 		conn *backend.Conn
 		rate *keyRate
@@ -94,6 +97,14 @@ func (u *keyUse) leastNeeded(idle *idleSet, now time.Time) (best candidate) {
 		}
 		options = append(options, option{s.conns[at], k})
 	}
+	for _, l := range cs.leases {
+		if since, _ := l.Held(); l.Conn == nil || now.Sub(since) >= briefUse {
+			continue
+		}
+		if k := u.byKey[familyOf(l.Conn)]; k != nil && k.keep != nil && l.Conn.Key.PacketSize <= k.keep.Key.PacketSize {
+			k.keep = l.Conn
+		}
+	}
 	for _, o := range options {
 		idleFor := now.Sub(o.conn.IdleSince)
 		in := max(o.rate.interval(), idleFor)
@@ -111,8 +122,8 @@ func (u *keyUse) leastNeeded(idle *idleSet, now time.Time) (best candidate) {
 }
 
 // takeLeastNeeded removes the result of leastNeeded from the idle connections.
-func (u *keyUse) takeLeastNeeded(idle *idleSet, now time.Time) *backend.Conn {
-	c := u.leastNeeded(idle, now).conn
-	idle.remove(c)
+func (u *keyUse) takeLeastNeeded(cs *connections, now time.Time) *backend.Conn {
+	c := u.leastNeeded(cs, now).conn
+	cs.idle.remove(c)
 	return c
 }

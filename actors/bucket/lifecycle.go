@@ -24,7 +24,7 @@ func (s *state) dialed(d *dial, c *backend.Conn, err error, now time.Time) []eff
 			r.leaveServer()
 			out = append(out, s.requeue(r)...)
 			if isServerFull(err) && s.conns.closing == 0 && s.conns.idle.spare() > 0 {
-				out = append(out, s.close(s.use.takeLeastNeeded(&s.conns.idle, now), "evicted")) // r cannot use it
+				out = append(out, s.close(s.use.takeLeastNeeded(&s.conns, now), "evicted")) // r cannot use it
 			}
 		} else {
 			out = append(out, s.refuse(r, err)...)

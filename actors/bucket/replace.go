@@ -47,6 +47,7 @@ type claim struct {
 	// The rest is set only if the request is neither stranded nor contested.
 	idleSince time.Time // when the connection that would be closed became idle
 	unneeded  bool      // that connection's key is unlikely to miss it
+	imminent  bool      // that key is about to use it
 	busySince time.Time // see connections.busySince
 }
 
@@ -84,6 +85,9 @@ func (p *pace) uncontestedAt(c claim, paced time.Time, bound time.Duration) time
 	at := c.idleSince.Add(cost)
 	if paced.Before(at) {
 		at = paced
+	}
+	if c.imminent { // that key would take the connection of a third
+		cost = min(2*cost, unusedAfter, bound)
 	}
 	if worthwhile := c.busySince.Add(cost); !c.unneeded && worthwhile.After(at) {
 		return worthwhile
@@ -135,8 +139,9 @@ func (p *pace) admit(c claim, limit int, calls uint64, now time.Time) bool {
 func (s *state) mayReplace(r, rival *Request) bool {
 	c := claim{Request: r, contested: rival != nil, stranded: s.conns.stranded(r, s.proven(r, s.now))}
 	if !c.contested && !c.stranded {
-		idle := s.use.leastNeeded(&s.conns.idle, s.now)
-		c.idleSince, c.unneeded, c.busySince = idle.conn.IdleSince, idle.neededIn >= unneededFor, s.conns.busySince(r)
+		idle := s.use.leastNeeded(&s.conns, s.now)
+		c.idleSince, c.busySince = idle.conn.IdleSince, s.conns.busySince(r)
+		c.unneeded, c.imminent = idle.neededIn >= unneededFor, idle.neededIn < unusedAfter
 	}
 	c.needed = c.contested && (!rival.overtaken.IsZero() || !c.stranded && !s.conns.hasAtLeast(2, rival))
 	return s.pace.admit(c, s.limit(), s.conns.granted, s.now)

@@ -109,7 +109,7 @@ func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok 
 		if !r.Dedicated {
 			s.reach.loginBegins(destinationOf(&r.Key))
 		}
-		return []effect{s.conns.closeAndTransfer(s.use.takeLeastNeeded(&s.conns.idle, now), r)}, true
+		return []effect{s.conns.closeAndTransfer(s.use.takeLeastNeeded(&s.conns, now), r)}, true
 	}
 	return nil, false
 }

@@ -49,7 +49,7 @@ func aboutToSend(t *testing.T) (c *Client, r *request, clientEnd, serverEnd net.
 	}
 	c.analyze(r)
 	c.on(txstate.EvRequest)
-	checkout{c, new(request)}.attach(&bucket.Lease{Conn: &backend.Conn{Net: toServer, Answer: new(backend.Answer)}})
+	checkout{c, new(request)}.attach(&bucket.Lease{Conn: &backend.Conn{Net: toServer, Answer: &backend.Answer{PacketSize: tds.DefaultPacketSize}}})
 	if d := c.on(txstate.EvReady); d.Act != txstate.ActSend {
 		t.Fatal(d)
 	}
