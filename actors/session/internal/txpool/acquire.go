@@ -81,7 +81,9 @@ func (w checkout) ask(req *bucket.Request, assumed statement.LoginValues) bucket
 // send sends the bucket a request whose login fields are already set, and waits for the answer.
 func (w checkout) send(req *bucket.Request) bucket.Grant {
 	c := w.c
-	req.Negotiated = c.login.features
+	if req.Trusted { // a login to another server negotiates again
+		req.Negotiated = c.login.answer.Value().features
+	}
 	c.conn.Charge(req)
 	a := acquisitions.Get().(*acquisition)
 	a.owner, a.request = c.conn.Owner(), req

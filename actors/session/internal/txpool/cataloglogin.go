@@ -19,7 +19,7 @@ func (l catalogLogin) User() string { return l.client.Key.User }
 
 // Key implements catalogconn.Login.
 func (l catalogLogin) Key(string) backend.Key {
-	if l.client.shareable {
+	if l.client.answer.Value().shareable {
 		return l.client.Key.Neutral()
 	}
 	return l.client.Key
@@ -32,7 +32,7 @@ func (l catalogLogin) Connect(ctx context.Context, _ string) (storedcode.Conn, e
 		l.client.Own.Request(r, 0)
 		return r
 	}
-	if l.client.shareable {
+	if l.client.answer.Value().shareable {
 		r := request()
 		r.LoginDatabase, r.Key = l.client.Key.Database, l.client.Key.Neutral()
 		conn, err := catalogconn.Lease(ctx, l.client.governor, r)

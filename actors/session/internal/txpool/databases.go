@@ -64,7 +64,7 @@ func (c *Client) reportRoleError(s *serversession.Session, number int32) {
 
 // nameDatabase makes a request ask for a neutral backend, if the client uses those.
 func (w checkout) nameDatabase(req *bucket.Request) {
-	if w.c.login.shareable && w.mayShare() {
+	if w.c.login.answer.Value().shareable && w.mayShare() {
 		req.LoginDatabase, req.Key = req.Key.Database, req.Key.Neutral()
 	}
 }

@@ -159,7 +159,7 @@ func (w checkout) logIn(to *Destination, stored *tds.Login7) (*backendLogin, str
 		c.released(to.Bucket.Governor.TellHere(c.releaseOf(g.Lease, bucket.Unused)))
 	}
 	login.kept = g.Kept
-	if login.learn(answer, &hello, c.conn.Version()); login.told != c.login.told {
+	if login.learn(answer, &hello, c.conn.Version()); login.answer.Value().told != c.login.answer.Value().told {
 		login.leave(to.Bucket)
 		return nil, "", obstacle("the new server differs in collation, default database, language, version or features")
 	}

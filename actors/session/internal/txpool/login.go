@@ -1,6 +1,8 @@
 package txpool
 
 import (
+	"unique"
+
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session/internal/clientstate"
@@ -27,10 +29,15 @@ type Login struct {
 // sessions. It is immutable after Start, and is replaced when the client moves to another bucket.
 type backendLogin struct {
 	clientstate.Login
-	pending   *Login // nil after Start
-	governor  bucket.Ref
-	digest    bucket.Digest
-	kept      uint64
+	pending  *Login // nil after Start
+	governor bucket.Ref
+	digest   bucket.Digest
+	kept     uint64
+	answer   unique.Handle[loginAnswer] // set by learn; many clients share one
+}
+
+// loginAnswer is what a client keeps of the server's login response.
+type loginAnswer struct {
 	features  string // Answer.Negotiated
 	told      uint32 // checksum of the login response; see promises
 	protocol  serversession.Protocol
@@ -40,8 +47,7 @@ type backendLogin struct {
 // learn records what the server's answer to the login says about its sessions.
 func (l *backendLogin) learn(a *backend.Answer, hello *tds.Login7, v tds.Version) {
 	l.Traits, l.Recovers, l.Format = a.Traits, a.Recovers(), response.FormatOf(v, hello, a.Features)
-	l.told, l.protocol = promises(a), serversession.ProtocolOf(a)
-	l.shareable, l.features = a.Shareable, a.Negotiated
+	l.answer = unique.Make(loginAnswer{features: a.Negotiated, told: promises(a), protocol: serversession.ProtocolOf(a), shareable: a.Shareable})
 	odbc := hello.OptionFlags2&tds.LoginODBC != 0 || hello.TypeFlags&tds.LoginOLEDB != 0
 	l.Base = statement.LoginDefaults(odbc).WithDatabase(a.Database).WithLanguage(a.Language)
 }

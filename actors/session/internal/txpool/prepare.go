@@ -116,7 +116,7 @@ func (w preparation) makeReady() (answer []byte, rolledBack bool, err error) {
 // restoreSession gives the backend the client's database and settings, unless the gate stops the request.
 func (w preparation) restoreSession() (answer []byte, err error) {
 	r := w.r
-	if r.run.fresh && !serversession.ProtocolOf(w.c.lease.Conn.Answer).Serves(w.c.login.protocol) {
+	if r.run.fresh && !serversession.ProtocolOf(w.c.lease.Conn.Answer).Serves(w.c.login.answer.Value().protocol) {
 		why := w.c.conn.Error(refusal.BackendLost, nil, "the server's TDS version, packet size or features have changed since this client logged in; reconnect")
 		why.Fatal = true
 		return nil, gateError{why}
