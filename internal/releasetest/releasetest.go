@@ -16,15 +16,18 @@ type Release struct {
 	Handover int
 	// Calls means that it answers calls between nodes, and so has FLEET commands and pauses.
 	Calls bool
+	// SameSlots means that it has the slot protocol of the release before it.
+	SameSlots bool
 }
 
-// All returns the releases that tests compare with, oldest first. Of releases that have the same
-// formats, it has the latest.
+// All returns the releases that tests compare with, oldest first.
 func All() []Release {
 	return []Release{
 		{Version: "0.1.0", Commit: "991a3cf"},
 		{Version: "0.2.0", Commit: "5a2b439", Handover: 1},
 		{Version: "0.3.1", Commit: "e3a55b9d", Handover: 2, Calls: true},
+		{Version: "0.4.0", Commit: "e641f30f", Handover: 2, Calls: true, SameSlots: true},
+		{Version: "0.5.0", Commit: "04727efe", Handover: 2, Calls: true, SameSlots: true},
 	}
 }
 

@@ -279,11 +279,14 @@ func sameAnswers(t *testing.T, p programs) {
 	c.commands(func(usage string) bool { return usage == last })
 }
 
-func startCompared(t *testing.T, p programs) compared {
+func startCompared(t *testing.T, p programs, changes ...func(*Options)) compared {
 	t.Helper()
 	c := compared{t: t, consoles: map[*Node]*sql.DB{}}
 	c.Cluster = operated(t, p.old, 2, func(o *Options) {
 		o.Limit, o.Set, o.QueueTimeout = 4, []string{"proxy.pooling=transaction"}, time.Minute
+		for _, change := range changes {
+			change(o)
+		}
 	})
 	for i, n := range c.Nodes {
 		text, err := os.ReadFile(n.proxyFile())

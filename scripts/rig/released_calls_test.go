@@ -2,18 +2,21 @@ package rig
 
 import (
 	"context"
+	"database/sql"
 	"encoding/json"
 	"fmt"
+	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
 
 // startPeers starts a node of the release and one of this program, and waits until each
 // answers the other's calls.
-func startPeers(t *testing.T, p programs) compared {
+func startPeers(t *testing.T, p programs, changes ...func(*Options)) compared {
 	t.Helper()
-	c := startCompared(t, p)
+	c := startCompared(t, p, changes...)
 	for _, n := range c.Nodes {
 		becomes(t, n.Name+" reaches both nodes", shareWithin, func(context.Context) bool {
 			return slices.Equal(c.column(n, "FLEET SHOW VERSION", "node_error"), []string{"", ""})
@@ -77,6 +80,9 @@ func callsBetweenVersions(t *testing.T, p programs) {
 	for i, n := range c.Nodes {
 		other := c.Nodes[1-i]
 		c.wantColumn(n, "FLEET SHOW CLIENTS WHERE database = '"+Database(0)+"'", "node", NodeName(1), NodeName(2))
+		filter := " WHERE node = '" + other.Name + "' AND client = "
+		id := c.client(other) // its range depends on the version
+		c.wantColumn(n, "FLEET SHOW CLIENTS"+filter+id, "client", id)
 
 		c.command(n, "FLEET PAUSE "+BucketName(1))
 		c.wantColumn(other, "SHOW DATABASES "+BucketName(1), "paused", "true")
@@ -94,11 +100,12 @@ func callsBetweenVersions(t *testing.T, p programs) {
 	}
 }
 
-// pausesBetweenVersions pauses a database from one version, and resumes it from the other.
+// pausesBetweenVersions pauses a database and resumes it, from each version. RESUME
+// sends the held client's login to both versions, from 0.6.0 on with the field UserAlias.
 func pausesBetweenVersions(t *testing.T, p programs) {
 	c := startPeers(t, p)
-	for i, n := range c.Nodes {
-		other := c.Nodes[1-i]
+	for i := range 4 {
+		n, other, resuming := c.Nodes[i%2], c.Nodes[1-i%2], c.Nodes[i/2]
 		c.command(n, "PAUSE DATABASE "+Database(0))
 		db, result := open(t, other, Database(0)), make(chan error, 1)
 		go func() { result <- db.PingContext(t.Context()) }()
@@ -106,7 +113,7 @@ func pausesBetweenVersions(t *testing.T, p programs) {
 			return slices.Equal(c.column(other, "SHOW PAUSES", "waiting"), []string{"1"})
 		})
 		c.wantColumn(n, "FLEET SHOW PAUSES", "name", Database(0), Database(0))
-		c.command(other, "RESUME DATABASE "+Database(0))
+		c.command(resuming, "RESUME DATABASE "+Database(0))
 		select {
 		case err := <-result:
 			if err != nil {
@@ -117,4 +124,55 @@ func pausesBetweenVersions(t *testing.T, p programs) {
 		}
 		c.wantColumn(n, "FLEET SHOW PAUSES", "name")
 	}
+}
+
+// vacanciesBetweenVersions sends both versions of the request to close idle connections. A release
+// acknowledges a request for a login's connections, and closes nothing.
+func vacanciesBetweenVersions(t *testing.T, p programs) {
+	c := startPeers(t, p, func(o *Options) { o.Limit, o.Set = 40, nil })
+	old, now := c.Nodes[0], c.Nodes[1]
+	admin := open(t, now, Database(0))
+	run := func(db *sql.DB, batch string) (n int) {
+		t.Helper()
+		if err := db.QueryRowContext(t.Context(), batch).Scan(&n); err != nil {
+			t.Fatalf("%s: %v", batch, cause(err))
+		}
+		return n
+	}
+	sessions := func() int { return run(admin, "SELECT COUNT(*) FROM sys.dm_exec_sessions WHERE login_name = 'shop'") }
+	leaveIdleConnection := func(n *Node) {
+		db, err := sql.Open("sqlserver", "sqlserver://shop:p@"+n.Addr(n.Ports.TDS)+"?encrypt=disable&database="+Database(0))
+		if err != nil {
+			t.Fatal(err)
+		}
+		run(db, "SELECT 1")
+		_ = db.Close()
+	}
+	timeouts := func() int {
+		text, err := os.ReadFile(now.Current().log)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.Count(string(text), "timed out waiting for peers")
+	}
+	reconnect := func(from *Node) {
+		becomes(t, "RECONNECT at "+from.Name+" reaches the other version", shareWithin, func(context.Context) bool {
+			c.command(from, "RECONNECT "+BucketName(0))
+			return sessions() == 0
+		})
+	}
+	run(admin, "CREATE LOGIN shop WITH PASSWORD = 'p'; SELECT 1")
+	leaveIdleConnection(now)
+	reconnect(old)
+
+	leaveIdleConnection(old)
+	becomes(t, "the release acknowledges a request for a login", shareWithin, func(context.Context) bool {
+		before := timeouts()
+		run(admin, "ALTER LOGIN shop WITH DEFAULT_LANGUAGE = Deutsch; SELECT 1")
+		return timeouts() == before
+	})
+	if sessions() == 0 {
+		t.Error("the release has closed a connection for a request that it cannot understand")
+	}
+	reconnect(now)
 }

@@ -65,12 +65,13 @@ func TestProgramWithEarlierReleases(t *testing.T) {
 				run     func(*testing.T, programs)
 				applies bool
 			}{
-				{"nodes are replaced one by one, and back", replacedNodes, true},
+				{"nodes are replaced one by one, and back", replacedNodes, !r.SameSlots || r == releases[len(releases)-1]},
 				{"slots of killed processes come back", killedProcesses, true},
-				{"slots of vanished machines come back", vanishedMachines, true},
+				{"slots of vanished machines come back", vanishedMachines, !r.SameSlots},
 				{"commands have the former flags", sameFlags, true},
 				{"nodes answer each other's calls", callsBetweenVersions, r.Calls},
 				{"pauses apply to both versions", pausesBetweenVersions, r.Calls},
+				{"requests to close connections reach both versions", vacanciesBetweenVersions, r.Calls},
 				// These two depend on the layout of the first release's source.
 				{"answers have the former names and types", sameAnswers, r == releases[0]},
 				{"former examples start a node", formerExamples, r == releases[0]},

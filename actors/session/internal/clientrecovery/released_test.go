@@ -8,10 +8,16 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// The file is what a driver sends to recover a session that release 0.3.1 sealed with the keys
-// of begin. Never regenerate it.
+// Each file is what a driver sends to recover a session that a release sealed with the keys
+// of begin. Never regenerate them.
 func TestReleasedSessionIsRecovered(t *testing.T) {
-	brought, err := os.ReadFile("testdata/0.3.1/recovery.bin")
+	for _, release := range []string{"0.3.1", "0.4.0", "0.5.0"} {
+		t.Run(release, func(t *testing.T) { recoverFile(t, "testdata/"+release+"/recovery.bin") })
+	}
+}
+
+func recoverFile(t *testing.T, path string) {
+	brought, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -46,3 +46,22 @@ func TestReleasedCopyProtectsItsNames(t *testing.T) {
 	c.Directory.File = fileConfig(t).Directory.File
 	expectMissing(t, advance(t, s, c, "t0,b1\nclosed,\n").Mapping, "müller gmbh", "shop")
 }
+
+// These releases wrote version 2, with an unconfirmed removal. Never regenerate the files.
+func TestReleasedCopyKeepsItsRemovals(t *testing.T) {
+	for _, release := range []string{"0.4.0", "0.5.0"} {
+		c := releasedConfig(t)
+		c.DefaultBucket = "b1"
+		if err := os.CopyFS(c.Limits.StateDir, os.DirFS("testdata/"+release)); err != nil {
+			t.Fatal(err)
+		}
+		s, err := (*State)(nil).Next(t.Context(), c)
+		if err != nil {
+			t.Fatalf("%s: %v", release, err)
+		}
+		expectMissing(t, s.Mapping, "shop")
+		if got, _ := s.Mapping.Lookup("shop"); got != "b12" {
+			t.Errorf("%s: shop is in %q", release, got)
+		}
+	}
+}
