@@ -22,9 +22,10 @@ import (
 )
 
 const (
-	scrapeEvery = time.Second
-	countsAs    = 15 * time.Second
-	rulesFile   = "docker/prometheus/alerts.yml"
+	scrapeEvery   = time.Second
+	scrapeTimeout = 5 * time.Second
+	countsAs      = 15 * time.Second
+	rulesFile     = "docker/prometheus/alerts.yml"
 )
 
 // ErrUnavailable means that the rules cannot be evaluated on this machine.
@@ -44,7 +45,8 @@ type History [][]map[string]float64
 // Record scrapes the nodes until ctx ends.
 func Record(ctx context.Context, nodes int, scrape Scrape) (h History) {
 	for {
-		round, cancel := context.WithTimeout(ctx, scrapeEvery)
+		next := time.After(scrapeEvery)
+		round, cancel := context.WithTimeout(ctx, scrapeTimeout)
 		pages := make([]map[string]float64, nodes)
 		var all sync.WaitGroup
 		for i := range pages {
@@ -55,10 +57,11 @@ func Record(ctx context.Context, nodes int, scrape Scrape) (h History) {
 			})
 		}
 		all.Wait()
-		<-round.Done()
 		cancel()
 		h = append(h, pages)
-		if ctx.Err() != nil {
+		select {
+		case <-next:
+		case <-ctx.Done():
 			return h
 		}
 	}
@@ -66,9 +69,13 @@ func Record(ctx context.Context, nodes int, scrape Scrape) (h History) {
 
 // series returns promtool's input for the metrics that the rules mention.
 func (h History) series(rules string) (input []map[string]string) {
-	values := map[string][]string{}
+	values, started := map[string][]string{}, map[int]bool{}
 	for at, pages := range h {
 		for node, page := range pages {
+			if page == nil && !started[node] {
+				continue // a spare node is not lost
+			}
+			started[node] = true
 			add := func(series string, v float64) {
 				name, labels, _ := strings.Cut(strings.TrimSuffix(series, "}"), "{")
 				if !strings.Contains(rules, name) {
