@@ -34,7 +34,11 @@ func TestProgramIsUpgradedFromAnEarlierReleaseAndRolledBack(t *testing.T) {
 					upgradesDrainFirst(t, p, port, earlier, current)
 				} else {
 					upgradesOverlap(t, p, port, current, earlier)
-					pausesOutlastRestarts(t, p, current, earlier)
+					pause := "PAUSE DATABASE shop"
+					if r.Version == "0.4.0" || r.Version == "0.5.0" { // they refuse a name that only a fallback routes
+						pause += " FORCE"
+					}
+					pausesOutlastRestarts(t, p, pause, current, earlier)
 				}
 				p.stop()
 			})
@@ -89,9 +93,9 @@ func upgradesOverlap(t *testing.T, p *program, port net.Addr, binaries ...[]byte
 }
 
 // Each binary reads the pauses that the previous one has stored, in Redis or in a file.
-func pausesOutlastRestarts(t *testing.T, p *program, binaries ...[]byte) {
+func pausesOutlastRestarts(t *testing.T, p *program, pause string, binaries ...[]byte) {
 	for _, binary := range binaries {
-		p.mustCommand("PAUSE DATABASE shop")
+		p.mustCommand(pause)
 		p.stop()
 		p.installBinary(binary)
 		p.start()
