@@ -79,9 +79,10 @@ build: ## build bin/sluice and bin/loadgen
 
 ##@ Checks that CI runs
 
-# Redis failovers take as long either way, so they run once.
+# Redis failovers take as long either way, so they run once. The race detector makes
+# packages CPU-bound, so each gets a processor.
 test-full: ## run the tests at full length, shuffled, with the race detector (needs a C compiler)
-	$(RACE_TEST) -skip '$(SEPARATE)' $(CONCURRENT)
+	$(RACE_TEST) -p $$(getconf _NPROCESSORS_ONLN) -skip '$(SEPARATE)' $(CONCURRENT)
 	$(TEST) -shuffle=on -skip '$(SEPARATE)' $(SEQUENTIAL)
 	$(TEST) -shuffle=on -skip Failover $(BOTH_WAYS)
 	cd scripts/dist && $(TEST) -shuffle=on .
