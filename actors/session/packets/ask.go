@@ -21,8 +21,8 @@ type Asker interface{ Sent() }
 // skipped if Asks is false. Any error means that the message was not sent completely; read errors are
 // left to Next.
 //
-// Ask needs fewer system calls than Send and Next: a single empty read serves both as the check before
-// sending and as the attempt that must precede a wait.
+// Ask saves the empty read that Send and Next make before they wait. The check costs one again: it lets
+// a request move on if the server has closed an idle connection, which is impossible once it was sent.
 func (c *Conn) Ask(b []byte, silent bool, by Asker) error {
 	if !c.Asks() {
 		return c.sendAll(b, by)
