@@ -21,22 +21,30 @@ func TestStatementsAreCounted(t *testing.T) {
 			t.Cleanup(func() { _ = srv.Close() })
 			n := startNode(t, srv.Addr().String(), change)
 			c := n.connect(credentials())
-			query(t, c, "SELECT 1 AS one UNION ALL SELECT 2")
-			query(t, c, "SELECT 4711 AS one UNION ALL SELECT 3")
+			// A response is counted shortly after the client has received it. In session pooling, a
+			// request that arrives sooner counts as part of the same call.
+			counted := func() {
+				eventually(t, "the response is counted", func() bool {
+					running := false
+					n.srv.Work(func(d Doing) { running = running || d.Running })
+					return !running
+				})
+			}
+			for _, text := range []string{"SELECT 1 AS one UNION ALL SELECT 2", "SELECT 4711 AS one UNION ALL SELECT 3"} {
+				query(t, c, text)
+				counted()
+			}
 			rpc(t, c, tds.ProcExecuteSQL, textParam(nil, "", "SELECT 'secret' AS text"))
+			counted()
 			h := rpc(t, c, tds.ProcPrepExec, intParam(prepareParams("@a int", "SELECT @a * 2 AS r"), 7))
+			counted()
 			for range 2 {
 				rpc(t, c, tds.ProcExecute, intParam(intParam(nil, h), 7))
+				counted()
 			}
 			want := map[string][2]uint64{ // calls and rows
 				"SELECT ? AS one UNION ALL SELECT ?": {2, 4}, "SELECT ? AS text": {1, 1}, "SELECT @a * ? AS r": {3, 3},
 			}
-			// A response is counted shortly after the client has received it.
-			eventually(t, "all answers are counted", func() bool {
-				running := false
-				n.srv.Work(func(d Doing) { running = running || d.Running })
-				return !running
-			})
 			top, _, _ := n.srv.Metrics.Statements.Top("b1", 100, func(yield func(workload.Live)) {
 				n.srv.Work(func(d Doing) {
 					if d.Shape != nil {

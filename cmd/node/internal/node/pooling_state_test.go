@@ -142,7 +142,7 @@ func TestReadersAreWaitedFor(t *testing.T) {
 // A client gets its last backend again if no other client has used it.
 func TestLastBackendIsPreferred(t *testing.T) {
 	t.Parallel()
-	n := sharedNode(t, 3, sandbox.Options{}, nil)
+	n := sharedNode(t, 3, sandbox.Options{}, withoutCatalog) // a late search would be such a client
 	a, b, c := n.Conn(t, "app1"), n.Conn(t, "app1"), n.Conn(t, "app1")
 	if err := execute(t, a, "CREATE TABLE numbered (id int IDENTITY(1, 1), v int)"); err != nil {
 		t.Fatal(err)
