@@ -17,7 +17,7 @@ import (
 // was sent there for its read-only intent. The intent alone does not prevent writes.
 func (r *Routing) outdated(bucket string, who Client, home Home) bool {
 	b := r.Buckets[bucket]
-	if b == nil || b.ID == home.Bucket || !home.MayHaveLeft(b.ID, b.FormerID, b.Server) || r.leadsHome(Home{Bucket: b.ID, Server: b.Server}, home) {
+	if b == nil || b.ID == home.Bucket || !home.HasLeft(b.ID, b.FormerID, b.Server) || r.leadsHome(Home{Bucket: b.ID, Server: b.Server}, home) {
 		return false
 	}
 	writer := who

@@ -53,11 +53,11 @@ type Home struct {
 	Left string `json:"left,omitempty"`
 }
 
-// MayHaveLeft reports whether a bucket other than the home, given by its ids and its address, may
+// HasLeft reports whether a bucket other than the home, given by its ids and its address, is known to
 // have an outdated copy of the tenant. Others may have a replica, or another database of that name.
-func (h Home) MayHaveLeft(names ...string) bool {
+func (h Home) HasLeft(names ...string) bool {
 	left := strings.Fields(h.Left)
-	return len(left) == 0 || slices.ContainsFunc(names, func(name string) bool { return slices.Contains(left, strings.ToLower(name)) })
+	return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(left, strings.ToLower(name)) })
 }
 
 // Homes returns the recorded home of the database or user that a pause would select.

@@ -273,3 +273,14 @@ func TestRoutesAreHeldOnlyOnServersThatWereLeft(t *testing.T) {
 		t.Error(stored.sorted(), err)
 	}
 }
+
+// An upgrade must not hold a route to a replica, which an older record cannot tell from the old server.
+func TestOlderRecordHoldsNoRoute(t *testing.T) {
+	w := &world{t: t}
+	w.moves = moves{}.with(move{Pause: app1, Version: 1, Home: session.Home{Bucket: "new"}}).encode()
+	n := w.start("a")
+	n.setRoute(func(l *tds.Login7) string { return cmp.Or(l.AppName, "new") })
+	if why := n.polled().sessions.HoldOf(session.Client{App: "third", Database: "app1"}); why != "" {
+		t.Error(why)
+	}
+}

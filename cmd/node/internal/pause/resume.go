@@ -76,7 +76,7 @@ func (p *Pauses) Resume(ctx context.Context, o Resume) ([]Node, error) {
 
 // left returns Home.Left for a tenant with the record was, that moves from a bucket to home.
 func left(routing *session.Routing, was session.Home, from string, home session.Home) string {
-	if home.Bucket == "" || was.Bucket != "" && was.Left == "" {
+	if home.Bucket == "" {
 		return ""
 	}
 	names := []string{was.Left, was.Bucket, was.Server, from}
