@@ -1,7 +1,9 @@
 package storedcode
 
 import (
+	"cmp"
 	"container/list"
+	"crypto/rand"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -22,8 +24,12 @@ type Cache struct {
 	lru      list.List  // of cached; the front was used last
 	bytes    int
 	harmless []*statement.Module // shared by all entries with an equal summary
+	sets     map[codeKey]*codeSet
+	setBytes int // their part of bytes
+	saltText string
 
-	versions atomic.Uint64 // source of version numbers that never repeat
+	versions  atomic.Uint64 // source of version numbers that never repeat
+	evictions atomic.Uint64
 }
 
 // cached is a view, a catalog or an entry.
@@ -46,6 +52,21 @@ func (c *Cache) Bytes() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.bytes
+}
+
+// Evictions returns how many values have been dropped for lack of memory.
+func (c *Cache) Evictions() uint64 { return c.evictions.Load() }
+
+func (c *Cache) limit() int { return cmp.Or(c.MaxBytes, DefaultCacheBytes) }
+
+// salt returns the salt of all digests. It takes the lock.
+func (c *Cache) salt() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.saltText == "" {
+		c.saltText = rand.Text()
+	}
+	return c.saltText
 }
 
 // put adds or resizes a value and makes it the most recently used. The caller must
@@ -79,12 +100,9 @@ const minValues = 16
 
 // trim evicts the least recently used values until the rest fits.
 func (c *Cache) trim() {
-	limit := c.MaxBytes
-	if limit == 0 {
-		limit = DefaultCacheBytes
-	}
-	for c.bytes > limit && c.lru.Len() > minValues {
+	for c.bytes > c.limit() && c.lru.Len() > minValues {
 		c.lru.Back().Value.(cached).evict()
+		c.evictions.Add(1)
 	}
 }
 

@@ -37,7 +37,8 @@ type catalog struct {
 	// The rest is guarded by the lock.
 	slot       slot
 	evicted    bool
-	entries    map[string]*entry    // by lookup.key
+	entries    map[string]*entry // by lookup.key; they take precedence over shared summaries
+	shared     membership
 	databases  map[string]*database // that the entries come from; "" is its own
 	subscribed []string             // its keys in Library.affected
 	recheck    time.Time            // when provisional entries expire; zero: there are none
@@ -115,6 +116,7 @@ func (c *catalog) forget(event uint64) {
 	c.slowSearch = false
 	c.changed(event)
 	c.clear(everything)
+	c.shared.move(c.lib.cache(), nil)
 	if own := c.databases[""]; own != nil {
 		c.databases = map[string]*database{"": own.outdated()}
 	}
@@ -127,6 +129,7 @@ func (c *catalog) forget(event uint64) {
 func (c *catalog) evict() {
 	l := c.lib
 	c.clear(everything)
+	c.shared.move(l.cache(), nil)
 	c.databases, c.wanted, c.found, c.evicted = nil, nil, findings{}, true
 	c.names.Store(nil)
 	c.used.Store(false)
@@ -167,7 +170,10 @@ func (c *catalog) account() {
 	const mapsBytes = 600 // two maps of one group each
 	size := int(unsafe.Sizeof(*c)+unsafe.Sizeof(c.key)) + mapsBytes + 2*len(c.key.Database) + c.found.size()
 	for name, d := range c.databases {
-		size += slotBytes + len(name) + len(d.stamp) + d.names.Size()
+		size += slotBytes + len(name) + len(d.stamp)
+		if c.shared.set == nil || d.names != c.shared.set.tables {
+			size += d.names.Size()
+		}
 	}
 	cache := c.lib.cache()
 	cache.put(&c.slot, c, size)
@@ -183,11 +189,12 @@ func (c *catalog) publish() {
 
 // entry is the result of a lookup, or the record of its failure.
 type entry struct {
-	slot    slot
-	catalog *catalog
-	key     string
-	module  *statement.Module // nil: the lookup failed
-	retryAt int64             // after a failure, in Unix nanoseconds
+	slot     slot
+	catalog  *catalog
+	key      string
+	module   *statement.Module // nil: the lookup failed
+	analysis *analysis         // for a code set, if it was read before the search
+	retryAt  int64             // after a failure, in Unix nanoseconds
 	// provisional means that the result depends on something that no stamp reflects, such as
 	// a missing permission.
 	provisional bool
@@ -202,23 +209,26 @@ func (e *entry) evict() {
 }
 
 // get returns the summary for a key, nil if it is not known. It takes the lock.
-func (c *catalog) get(key []byte) (m *statement.Module, provisional bool) {
+func (c *catalog) get(key []byte) (m *statement.Module, a *analysis, provisional bool) {
 	cache := c.lib.cache()
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
-	e := c.entries[string(key)]
-	if e == nil {
-		return nil, false
+	defer cache.touch(&c.slot)
+	if e := c.entries[string(key)]; e != nil && e.module != nil {
+		cache.touch(&e.slot)
+		return e.module, e.analysis, e.provisional
 	}
-	cache.touch(&e.slot)
-	cache.touch(&c.slot)
-	return e.module, e.provisional
+	if a = c.shared.analyses()[string(key)]; a != nil {
+		m = a.module
+	}
+	return m, a, false
 }
 
 // lacks reports whether a lookup is neither known nor backing off after a failure.
 func (c *catalog) lacks(l lookup, now time.Time) bool {
-	e := c.entries[l.key()]
-	return e == nil || e.module == nil && now.UnixNano() >= e.retryAt
+	key := l.key()
+	e := c.entries[key]
+	return c.shared.analyses()[key] == nil && (e == nil || e.module == nil && now.UnixNano() >= e.retryAt)
 }
 
 // store keeps the results of a reading that began at a version of the catalog. A node without a
@@ -229,10 +239,20 @@ func (c *catalog) store(version uint64, nodes []*node, now time.Time) {
 		return // the definitions may be out of date
 	}
 	cache := c.lib.cache()
+	var adopted map[*analysis]bool
+	if c.shared.current {
+		offered := make([]*analysis, len(nodes))
+		for i, n := range nodes {
+			offered[i] = n.analysis
+		}
+		adopted = cache.adopt(c.shared.set, offered)
+	}
 	for _, n := range nodes {
 		key := n.key()
 		e := c.entries[key]
 		switch {
+		case adopted[n.analysis]:
+			continue
 		case e == nil:
 			if c.entries == nil {
 				c.entries = map[string]*entry{}
@@ -252,7 +272,10 @@ func (c *catalog) store(version uint64, nodes []*node, now time.Time) {
 		if e.provisional = n.provisional; e.provisional && c.recheck.IsZero() {
 			c.recheck = now.Add(permissionsLast)
 		}
-		cache.put(&e.slot, e, int(unsafe.Sizeof(*e))+len(key)+size)
+		if c.searchDue.Load() && !c.key.private() {
+			e.analysis = n.analysis
+		}
+		cache.put(&e.slot, e, int(unsafe.Sizeof(*e))+len(key)+size+e.analysis.size())
 	}
 	c.account()
 }

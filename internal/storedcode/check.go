@@ -30,7 +30,9 @@ type database struct {
 	hasTriggers    bool
 	singleUser     bool // it is offline to all but one session
 	severalSchemas bool // contain code
+	staleDates     bool // see rowStaleDates
 	names          *statement.Names
+	namesHash      uint64 // identifies the names
 }
 
 // gone reports whether none of the database's code can run. d may be nil.
@@ -107,7 +109,8 @@ func readStamp(ask asker, name string, withNames bool) (*database, error) {
 	if cascades != "" {
 		d.stamp = cascades + "/" + stamp
 	}
-	if _, stale := tagged(rows, rowStaleDates); stale {
+	_, d.staleDates = tagged(rows, rowStaleDates)
+	if d.staleDates {
 		if d.stamp, err = addTextStamp(ask, name, d.stamp); err != nil {
 			return nil, err
 		}
@@ -118,9 +121,11 @@ func readStamp(ask asker, name string, withNames bool) (*database, error) {
 	_, d.hasTriggers = tagged(rows, rowTriggers)
 	_, triggers := tagged(rows, rowTable)
 	var tables []string
+	d.namesHash = hashOf(d.allTables)
 	for _, r := range rows {
 		if r != "" && (r[0] == rowTable || r[0] == rowCascade && triggers) {
 			tables = append(tables, r[1:])
+			d.namesHash += hashOf(r)
 		}
 	}
 	if d.names = statement.NewNames(tables, nil); !d.allTables {

@@ -46,6 +46,7 @@ type Library struct {
 	catalogs  map[catalogKey]*catalog
 	affected  map[string][]*catalog // by a change of the database with this lower-case name
 	popular   popular
+	common    codeKey // of the code that has last been found in several databases
 	scheduler scheduler
 	rotation  rotation
 	work      background
@@ -209,11 +210,11 @@ func (l *Library) SetLogin(login Login) {
 // HasLogin reports whether the bucket has a login.
 func (l *Library) HasLogin() bool { return l.login.Load() != nil }
 
-// Len returns the number of cached summaries.
+// Len returns the number of cached summaries. Shared ones count for each database.
 func (l *Library) Len() (n int) {
 	defer l.lock()()
 	for _, c := range l.catalogs {
-		n += len(c.entries)
+		n += len(c.entries) + len(c.shared.analyses())
 	}
 	return n
 }

@@ -108,3 +108,9 @@ func (l *lookup) systemScope() scope {
 	}
 	return 0
 }
+
+// inManifest reports whether the manifest of the catalog's own database determines the lookup's result.
+// Only the server knows which names its collation equates with one that is not ASCII.
+func (l *lookup) inManifest() bool {
+	return l.database == "" && l.systemScope() == 0 && printableASCII(l.schema+l.name)
+}

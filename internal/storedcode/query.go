@@ -56,6 +56,9 @@ const (
 	rowLogin        = 'l' // followed by 1 if the login sees every object and definition
 	rowSchema       = 'h' // the login's default schema
 	rowAccess       = 'd' // HAS_DBACCESS
+	rowListed       = 'o' // in a manifest
+	rowCollation    = 'k' // in a manifest
+	rowDigest       = 'z' // of a manifest
 	rowEnd          = '.' // of a query for definitions; rowPermission may follow
 )
 

@@ -31,10 +31,11 @@ type node struct {
 	provisional bool              // see entry
 	cached      bool              // module comes from the catalog
 	fetched     bool
-	failed      bool // a query for it has failed
-	alone       bool // it must not share a query
-	optional    bool // nobody needs it yet, so it is dropped unless its first query finds it
-	exists      bool // its query has found a definition
+	failed      bool      // a query for it has failed
+	alone       bool      // it must not share a query
+	optional    bool      // nobody needs it yet, so it is dropped unless its first query finds it
+	exists      bool      // its query has found a definition
+	analysis    *analysis // nil if the summary depends on more than a manifest lists
 
 	fixed   *statement.Module // of its definitions that call nothing; nil: there are none
 	callers []definition      // its definitions that must be analyzed again once their callees are
@@ -108,6 +109,7 @@ func (g *reading) run(needed, optional []lookup) error {
 		case g.overBudget():
 			n.module = statement.Unreadable(n.name + " references more code than Sluice analyzes")
 		}
+		n.analysis = nil
 		results = append(results, n)
 	}
 	c.store(version, results, time.Now())
@@ -132,7 +134,7 @@ func (g *reading) node(l lookup) *node {
 	}
 	n = &node{lookup: l}
 	g.nodes[l] = n
-	if n.module, n.provisional = g.source.catalog.get([]byte(l.key())); n.module != nil {
+	if n.module, n.analysis, n.provisional = g.source.catalog.get([]byte(l.key())); n.module != nil {
 		n.cached = true
 		return n
 	}
@@ -208,6 +210,10 @@ func (g *reading) fetch(batch []*node) error {
 		return ErrPermission
 	}
 	for i, n := range batch {
+		n.analysis = nil
+		if n.inManifest() && (n.triggers || len(found[i]) > 0) {
+			n.analysis = &analysis{lookup: n.lookup, content: contentOf(found[i])}
+		}
 		found[i] = slices.DeleteFunc(found[i], plainDefault)
 		if n.optional && slices.ContainsFunc(found[i], func(d definition) bool { return !d.shown }) {
 			found[i] = nil // it is reported when a client calls it

@@ -75,7 +75,11 @@ func (c *catalog) lookupsFor(wanted []want) (needed, optional []lookup) {
 		}
 	}
 	if n := c.names.Load(); n != nil && (c.prefetch == prefetchDue || c.prefetch == prefetchWithLookups && len(needed) > 0) {
+		expectsShared := c.prefetch == prefetchDue && !c.key.private() && c.lib.cache().sets[c.lib.common] != nil
 		c.prefetch = prefetchWithLookups
+		if expectsShared { // the search is likely to find them analyzed
+			return needed, nil
+		}
 		optional = slices.DeleteFunc(slices.Clone(c.lib.popular.lookups), func(l lookup) bool {
 			return !c.lacks(l, now) || slices.Contains(needed, l) || l.triggers && !n.current.Has(utf16Of(l.name))
 		})
@@ -190,6 +194,7 @@ func (s source) refresh(needed bool) error {
 	switch {
 	case changed:
 		c.databases = after
+		c.shared.current = c.shared.current && own.status == offline
 		c.searchDue.Store(own.status == readable)
 		c.prefetch = prefetchWithLookups
 		if own.status == readable {

@@ -32,6 +32,7 @@ type findings struct {
 	login statement.LoginValues           // that any definition mentions
 	// denied means that definitions may be hidden from the login.
 	denied bool
+	digest string // of the database's manifest, if it was asked for
 }
 
 func (f findings) addTo(names *statement.Names) *statement.Names {
@@ -64,6 +65,15 @@ func search(ask asker, database string, first request) (f findings, err error) {
 	return f, nil
 }
 
+// searchWithDigest is a search that also asks for the digest, unless the server refuses to compute it.
+func searchWithDigest(ask asker, database string, first request, salt string) (findings, error) {
+	f, err := search(ask, database, request{first.kind, first.text + unionAll + digestSelect(database, salt)})
+	if err != nil && !transient(err) && !closed(err) {
+		return search(ask, database, first)
+	}
+	return f, err
+}
+
 // take adds the rows of a search query, and returns the uses that are new.
 func (f *findings) take(rows []string, names *statement.Names) map[string]statement.BackendUse {
 	found := map[string]statement.BackendUse{}
@@ -74,6 +84,8 @@ func (f *findings) take(rows []string, names *statement.Names) map[string]statem
 		switch row[0] {
 		case rowLogin:
 			f.denied = row[1:] != "1"
+		case rowDigest:
+			f.digest = strings.Clone(row[1:])
 		case rowNoPermission:
 			f.denied = true
 		case rowLoginValues:
@@ -116,16 +128,25 @@ func (j *searchJob) run(ctx context.Context, w *worker) error {
 		return nil
 	}
 	var found findings
+	var listing *manifest
 	var took time.Duration
 	read := false
 	err := c.withReader(ctx, w, func(r reader, ask asker) (err error) {
 		shared := r.bucket == nil && !r.partial
 		before := w.spent
-		found, err = search(ask, c.key.Database, searchQuery(c.key.Database, shared))
+		query, cache := searchQuery(c.key.Database, shared), c.lib.cache()
+		if r.partial || own.staleDates {
+			found, err = search(ask, c.key.Database, query)
+		} else {
+			found, err = searchWithDigest(ask, c.key.Database, query, cache.salt())
+		}
 		if took = w.spent - before; err == nil && !r.partial && found.denied {
 			return ErrPermission
 		}
 		read = err == nil
+		if read {
+			listing = cache.manifestFor(newCodeKey(found.digest, own, found), ask, c.key.Database)
+		}
 		return err
 	})
 
@@ -136,7 +157,7 @@ func (j *searchJob) run(ctx context.Context, w *worker) error {
 	c.search.slow = c.slowSearch || c.search.slow && !read // until one has proven quick
 	current := c.databases[""] == own
 	if current || err != nil || c.slowSearch {
-		c.searching.Store(false)
+		defer c.searching.Store(false)
 	}
 	if err != nil && w.problem != nil {
 		c.problem = w.problem
@@ -154,7 +175,10 @@ func (j *searchJob) run(ctx context.Context, w *worker) error {
 		} else {
 			c.version.Store(c.lib.cache().versions.Add(1))
 		}
-		c.account()
 	}
+	if current {
+		c.share(listing)
+	}
+	c.account()
 	return nil
 }

@@ -3,6 +3,7 @@ package storedcode
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"maps"
 	"regexp"
@@ -44,6 +45,7 @@ type server struct {
 	databases map[string]map[string][]object // by the lower-case name that finds them
 	stamps    map[string]int
 	faults    faults
+	digests   bool           // it computes them, so equal code is shared
 	asked     map[string]int // queries by kind, and by kind and database
 	logins    []string       // attempts, as user/database
 	open      int
@@ -182,12 +184,13 @@ func (c *connection) Release() { c.server.locked(func() { c.server.open-- }) }
 
 var (
 	databaseOf = regexp.MustCompile(`\[(.*?)\]`)
+	saltOf     = regexp.MustCompile(`N'(\w+)', line`)
 	condition  = regexp.MustCompile(`^(?:1 = 1|\w\.name = N'((?:[^']|'')*)')(?: AND \w\.name (?:= N'([^']*)'|IN \(N'(dbo)', N'([^']*)'\)))?`)
 )
 
 func parseQuery(sql string) query {
 	q := query{"definitions", databaseOf.FindStringSubmatch(sql)[1], sql}
-	for _, k := range [][2]string{{"HAS_DBACCESS", "diagnosis"}, {"COUNT(*)", "stamp"}, {"SCHEMA_NAME()", "schema"}, {"CHARINDEX", "search"}, {"database_permissions", "complete"}} {
+	for _, k := range [][2]string{{"HAS_DBACCESS", "diagnosis"}, {"COUNT(*)", "stamp"}, {"SCHEMA_NAME()", "schema"}, {"CHARINDEX", "search"}, {"AS line", "manifest"}, {"database_permissions", "complete"}} {
 		if strings.Contains(sql, k[0]) {
 			q.kind = k[1]
 			break
@@ -248,6 +251,11 @@ func (c *connection) answer(q query) ([]string, error) {
 		return []string{"h" + c.schema}, nil
 	case q.kind == "complete":
 		return []string{complete}, nil
+	case q.kind == "manifest":
+		return manifestRows(objects, sees), nil
+	case q.kind == "search" && s.digests && saltOf.MatchString(q.sql):
+		m, err := readManifest(func(request) ([]string, error) { return manifestRows(objects, sees), nil }, "", saltOf.FindStringSubmatch(q.sql)[1])
+		return []string{".", complete, "z" + m.digest}, err
 	case q.kind == "search" && strings.Contains(q.sql, "database_permissions"):
 		return []string{".", complete}, nil
 	case q.kind == "search":
@@ -312,6 +320,20 @@ func definitionRows(objects map[string][]object, sql string, triggers, sees bool
 				o.text, shown = "", "0"
 			}
 			rows = append(rows, fmt.Sprintf("%-2s%s%s%s\x01%s", o.kind, shown, o.schema, index, o.text))
+		}
+	}
+	return rows
+}
+
+func manifestRows(objects map[string][]object, sees bool) []string {
+	rows := []string{"k"}
+	for name, list := range objects {
+		for _, o := range list {
+			hash := ""
+			if sees && o.text != "" {
+				hash = fmt.Sprintf("%X", sha256.Sum256(utf16Of(o.text)))
+			}
+			rows = append(rows, "o"+strings.Join([]string{o.kind, o.schema, name, o.schema, hash}, "\x01"))
 		}
 	}
 	return rows

@@ -80,7 +80,24 @@ func (g *reading) summarize(component []*node) bool {
 	for _, n := range component {
 		n.module, n.provisional, n.callers = m, provisional, nil
 	}
+	completeAnalyses(component)
 	return true
+}
+
+// completeAnalyses links the analyses of a summarized component, or drops them if any part cannot be shared.
+func completeAnalyses(component []*node) {
+	unlisted := func(n *node) bool { return n.analysis == nil || n.provisional || len(n.module.Unread()) > 0 }
+	local := slices.ContainsFunc(component, func(n *node) bool { return unlisted(n) || slices.ContainsFunc(n.edges, unlisted) })
+	for _, n := range component {
+		if local {
+			n.analysis = nil
+			continue
+		}
+		n.analysis.module = n.module
+		for _, to := range n.edges {
+			n.analysis.callees = append(n.analysis.callees, to.analysis)
+		}
+	}
 }
 
 // fixedPoint returns one summary for all members of a cycle: each can reach every other.
@@ -129,7 +146,7 @@ func either(a, b *statement.Module) *statement.Module {
 
 // analyze summarizes one definition, and takes the summaries of its callees from callee.
 func (g *reading) analyze(n *node, d definition, callee func(lookup) *statement.Module) *statement.Module {
-	code := &moduleCode{g.source.catalog.key.Database, n.database, d.schema, g.databases[n.database].names, callee}
+	code := &moduleCode{g.source.catalog.key.Database, n, d.schema, g.databases[n.database].names, callee}
 	if d.kind == "SN" { // its base object is resolved with the caller's default schema
 		code.schema = ""
 	}
@@ -147,11 +164,11 @@ func (g *reading) analyze(n *node, d definition, callee func(lookup) *statement.
 
 // moduleCode is the statement.Code of a definition that is being analyzed.
 type moduleCode struct {
-	own      string // the catalog's database
-	database string // the definition's; "" is own
-	schema   string
-	names    *statement.Names
-	callee   func(lookup) *statement.Module
+	own    string // the catalog's database
+	node   *node  // of the definition
+	schema string
+	names  *statement.Names
+	callee func(lookup) *statement.Module
 }
 
 func (c *moduleCode) resolve(triggers bool, n statement.ObjectName) *statement.Module {
@@ -159,13 +176,14 @@ func (c *moduleCode) resolve(triggers bool, n statement.ObjectName) *statement.M
 	home := c.schema
 	switch ref.Database {
 	case "":
-		ref.Database = c.database
+		ref.Database = c.node.database
 	case c.own:
 		ref.Database, home = "", ""
+		c.node.analysis = nil // in another database, the same text means other code
 	default:
 		home = ""
 	}
-	if triggers && ref.Database == c.database && !c.names.Has(n.Name) {
+	if triggers && ref.Database == c.node.database && !c.names.Has(n.Name) {
 		return nothing
 	}
 	return c.callee(newLookup(ref, home))

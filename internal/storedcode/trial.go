@@ -42,7 +42,7 @@ func Try(kind roundtrip.Kind, database string, query func(string) ([]string, err
 	case roundtrip.CatalogMaster:
 		return t.master()
 	case roundtrip.CatalogSearch:
-		return t.expect(searchQuery(database, true), rowLogin, "0", "1")
+		return t.search()
 	case roundtrip.CatalogUsers:
 		return t.expect(usersQuery(database, []string{absentName}), rowEnd)
 	case roundtrip.CatalogVisibility:
@@ -96,6 +96,16 @@ func (t trial) textStamp() error {
 	}
 	_, err = addTextStamp(t.ask, t.database, "")
 	return err
+}
+
+func (t trial) search() error {
+	q := searchQuery(t.database, true)
+	rows, err := t.ask(stampQuery(t.database, noTables))
+	if _, stale := tagged(rows, rowStaleDates); stale || err != nil { // a failure is the subject of another trial
+		return t.expect(q, rowLogin, "0", "1")
+	}
+	q.text += unionAll + digestSelect(t.database, absentName) // which contains the manifestQuery
+	return t.expect(q, rowLogin, "0", "1")
 }
 
 // definitions looks up names in each way that a request can write them, and some real objects.

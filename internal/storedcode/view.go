@@ -172,7 +172,7 @@ func (v *View) summary(triggers bool, name statement.ObjectName, event uint64) (
 	}
 	var room [160]byte
 	doubtful := c.unconfirmed(event) // first, because a check drops entries before it counts
-	m, provisional := c.get(appendKeyOf(room[:0], triggers, name, schema))
+	m, _, provisional := c.get(appendKeyOf(room[:0], triggers, name, schema))
 	if doubtful && m != nil && m.CallsMissing() {
 		return nil, false
 	}

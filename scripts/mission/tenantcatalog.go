@@ -1,7 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"math/big"
 	"regexp"
 	"strconv"
 	"strings"
@@ -9,6 +14,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/sandbox/tsql"
+	"sluice.internal/sluice.git/tds"
 )
 
 // templates are the databases whose catalogs stand for those of the tenants, by revision.
@@ -43,8 +49,6 @@ func (c *tenantCatalog) migrate(database string) {
 	c.migrations[database]++
 }
 
-func (c *tenantCatalog) template(database string) string { return templates()[c.revision(database)] }
-
 func (c *tenantCatalog) revision(database string) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -53,12 +57,19 @@ func (c *tenantCatalog) revision(database string) int {
 
 // run answers a query of a login whose current database is given.
 func (c *tenantCatalog) run(ctx context.Context, login tsql.LoginOptions, database, sql string, sink tsql.Sink) error {
-	if strings.Contains(sql, lookupCondition) && !login.ExecuteOnly {
-		return sendTexts(sink, false, definitionRows(sql, c.revision(tenantSchema.FindString(sql)))...)
+	about := cmp.Or(tenantSchema.FindString(sql), database)
+	revision := c.revision(about)
+	switch {
+	case login.ExecuteOnly:
+	case strings.Contains(sql, lookupCondition):
+		return sendTexts(sink, false, definitionRows(sql, revision)...)
+	case strings.Contains(sql, manifestSelect) && !strings.Contains(sql, digestSelect):
+		return sendTexts(sink, false, manifestRows(revision)...)
 	}
-	sql = tenantSchema.ReplaceAllStringFunc(sql, c.template)
+	template := templates()[revision]
+	sql = strings.ReplaceAll(sql, about, template)
 	as := tsql.LoginOptions{
-		User: login.User, ExecuteOnly: login.ExecuteOnly, ANSIDefaults: true, Database: tenantSchema.ReplaceAllStringFunc(database, c.template),
+		User: login.User, ExecuteOnly: login.ExecuteOnly, ANSIDefaults: true, Database: template,
 	}
 	return c.responses.replay([3]string{as.User, as.Database, sql}, sink, func(k tsql.Sink) error {
 		time.Sleep(time.Until(c.settled))
@@ -67,7 +78,7 @@ func (c *tenantCatalog) run(ctx context.Context, login tsql.LoginOptions, databa
 			return err
 		}
 		defer s.Close()
-		return s.Run(context.WithoutCancel(ctx), sql, k)
+		return s.Run(context.WithoutCancel(ctx), substituteDigest(sql, revision), k)
 	})
 }
 
@@ -94,4 +105,38 @@ func definitionRows(sql string, revision int) (rows []string) {
 		rows = append(rows, kind+"1dbo"+index+"\x01"+text)
 	}
 	return append(rows, ".v")
+}
+
+// The beginnings of the node's query for the hash of each definition, and of that for their sum.
+const (
+	manifestSelect = "SELECT CONCAT(N''k''"
+	digestSelect   = "SELECT CONCAT(N''z''"
+)
+
+func hashBytes(text string) [sha256.Size]byte { return sha256.Sum256(tds.AppendUTF16(nil, text)) }
+
+func manifestRows(revision int) []string {
+	const row = "o%s\x01dbo\x01%s\x01dbo\x01%X"
+	rows := []string{"kSQL_Latin1_General_CP1_CI_AS1", fmt.Sprintf(row, "TR", "orders", hashBytes(auditTrigger))}
+	for i := range procedures {
+		rows = append(rows, fmt.Sprintf(row, "P ", procedureName(i), hashBytes("CREATE "+procedureDefinition(i, revision))))
+	}
+	return rows
+}
+
+var digestSalt = regexp.MustCompile(`N''(\w+)'', line`)
+
+// substituteDigest replaces the last part of a search with its result for all procedures.
+func substituteDigest(sql string, revision int) string {
+	search, digest, _ := strings.Cut(sql, digestSelect)
+	salt := digestSalt.FindStringSubmatch(digest)
+	if salt == nil {
+		return sql
+	}
+	rows, sum := manifestRows(revision), new(big.Int)
+	for _, row := range rows {
+		hash := hashBytes(salt[1] + row)
+		sum.Add(sum, big.NewInt(int64(binary.BigEndian.Uint64(hash[:]))))
+	}
+	return fmt.Sprintf("%sSELECT N''z%d %d'''", search, len(rows), sum)
 }

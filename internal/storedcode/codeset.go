@@ -1,0 +1,210 @@
+package storedcode
+
+import (
+	"maps"
+	"slices"
+	"unsafe"
+
+	"sluice.internal/sluice.git/actors/statement"
+)
+
+// An analysis is a summary together with all that it was computed from. It is immutable once stored.
+type analysis struct {
+	lookup
+	module  *statement.Module
+	content uint64 // the contentOf its definitions
+	callees []*analysis
+}
+
+// size estimates the memory of an analysis, which may be nil.
+func (a *analysis) size() int {
+	if a == nil {
+		return 0
+	}
+	return int(unsafe.Sizeof(*a)) + len(a.schema) + len(a.name) + 8*len(a.callees) + a.module.Size()
+}
+
+// A codeSet has the summaries of all databases with equal code, in any bucket. It accepts only analyses
+// whose definitions are those of its manifest, so a database that changes while it is read cannot
+// affect the others. It is cached as long as one of their catalogs is. The lock guards it.
+type codeSet struct {
+	key      codeKey
+	manifest *manifest
+	tables   *statement.Names     // the names of each of its databases
+	analyses map[string]*analysis // by lookup.key
+	users    int                  // catalogs
+	bytes    int
+}
+
+type codeKey struct {
+	digest string
+	names  uint64 // identifies the statement.Names with which the definitions are analyzed
+}
+
+func newCodeKey(digest string, d *database, found findings) codeKey {
+	k := codeKey{digest, d.namesHash}
+	for name, use := range found.uses {
+		k.names += hashOf([2]uint64{hashOf(name), uint64(use)})
+	}
+	return k
+}
+
+// confirmed returns those of some analyses and their callees that are valid for the set.
+func (s *codeSet) confirmed(roots []*analysis) map[*analysis]bool {
+	valid, callers := map[*analysis]bool{}, map[*analysis][]*analysis{}
+	var differing []*analysis
+	for queue := slices.Clone(roots); len(queue) > 0; queue = queue[1:] {
+		a := queue[0]
+		if a == nil || valid[a] {
+			continue
+		}
+		valid[a] = true
+		if s.analyses[a.key()] == a {
+			continue
+		}
+		if s.manifest.content(a.lookup) != a.content {
+			differing = append(differing, a)
+		}
+		for _, callee := range a.callees {
+			callers[callee], queue = append(callers[callee], a), append(queue, callee)
+		}
+	}
+	for ; len(differing) > 0; differing = differing[1:] {
+		if a := differing[0]; valid[a] {
+			delete(valid, a)
+			differing = append(differing, callers[a]...)
+		}
+	}
+	return valid
+}
+
+// Code sets are not evicted by themselves. So that they leave room for catalogs, a new one is created only
+// while they take less than 1/newSetsPart of the cache, and they grow only up to 1/allSetsPart.
+const (
+	newSetsPart = 4
+	allSetsPart = 2
+)
+
+// adopt adds the valid ones of some analyses to a set. It returns those for which the set now stands.
+func (c *Cache) adopt(s *codeSet, offered []*analysis) map[*analysis]bool {
+	valid := s.confirmed(offered)
+	for a := range valid {
+		switch key := a.key(); {
+		case s.analyses[key] != nil:
+		case c.setBytes >= c.limit()/allSetsPart:
+			delete(valid, a)
+		default:
+			s.analyses[key] = a
+			c.growSet(s, slotBytes/2+len(key)+a.size())
+		}
+	}
+	return valid
+}
+
+func (c *Cache) growSet(s *codeSet, bytes int) {
+	s.bytes += bytes
+	c.setBytes += bytes
+	c.bytes += bytes
+}
+
+// newSet caches a set, with the analyses of similar sets that its differences from them do not affect.
+func (c *Cache) newSet(key codeKey, m *manifest, tables *statement.Names, similar ...*codeSet) *codeSet {
+	s := &codeSet{key: key, manifest: m, tables: tables, analyses: map[string]*analysis{}}
+	if c.sets == nil {
+		c.sets = map[codeKey]*codeSet{}
+	}
+	c.sets[key] = s
+	c.growSet(s, 4*slotBytes+tables.Size()+len(m.objects)*int(unsafe.Sizeof(listed{})))
+	for _, o := range slices.Compact(similar) {
+		if o != nil && o.key.names == key.names && o.manifest.matching == m.matching {
+			c.adopt(s, slices.Collect(maps.Values(o.analyses)))
+		}
+	}
+	return s
+}
+
+// manifestFor returns the manifest of a database, or nil if its code is not to be shared. It asks the
+// server only for the first database with that code. It takes the lock.
+func (c *Cache) manifestFor(key codeKey, ask asker, database string) *manifest {
+	c.mu.Lock()
+	known, full := c.sets[key], c.setBytes >= c.limit()/newSetsPart
+	c.mu.Unlock()
+	if known != nil {
+		return known.manifest
+	}
+	if full || !worthListing(key.digest) {
+		return nil
+	}
+	m, _ := readManifest(ask, database, c.salt()) // the worker reports a failure, and the catalog keeps its own entries
+	return m
+}
+
+// membership is a catalog's reference to a codeSet. The lock guards it.
+type membership struct {
+	set *codeSet // nil: there is none
+	// current is false from a change until the next search, which takes the unchanged code from the set.
+	current bool
+}
+
+// analyses returns the shared analyses that apply to the catalog now.
+func (m *membership) analyses() map[string]*analysis {
+	if !m.current {
+		return nil
+	}
+	return m.set.analyses
+}
+
+// move changes the set. It may be nil.
+func (m *membership) move(c *Cache, to *codeSet) {
+	if to != nil {
+		to.users++
+	}
+	if from := m.set; from != nil {
+		from.users--
+		if from.users == 0 {
+			c.growSet(from, -from.bytes)
+			delete(c.sets, from.key)
+		}
+	}
+	*m = membership{to, to != nil}
+}
+
+// share makes a catalog that has just been searched use the set with a manifest, or with nil none.
+// The entries that it has read meanwhile move there. The lock is held.
+func (c *catalog) share(m *manifest) {
+	cache, own := c.lib.cache(), *c.databases[""]
+	if m == nil {
+		c.shared.move(cache, nil)
+		c.releaseEntries(nil)
+		return
+	}
+	key := newCodeKey(m.digest, &own, c.found)
+	s := cache.sets[key]
+	if s == nil {
+		s = cache.newSet(key, m, own.names, c.shared.set, cache.sets[c.lib.common])
+	}
+	c.shared.move(cache, s)
+	if s.users > 1 {
+		c.lib.common = key
+	}
+	own.names = s.tables
+	c.databases[""] = &own
+	c.publish()
+	var offered []*analysis
+	for _, e := range c.entries {
+		offered = append(offered, e.analysis)
+	}
+	c.releaseEntries(cache.adopt(s, offered))
+}
+
+// releaseEntries drops the entries that a set has adopted, and the analyses of the others.
+func (c *catalog) releaseEntries(adopted map[*analysis]bool) {
+	for _, e := range c.entries {
+		if adopted[e.analysis] {
+			e.evict()
+		} else if e.analysis != nil {
+			c.lib.cache().put(&e.slot, e, e.slot.size-slotBytes-e.analysis.size())
+			e.analysis = nil
+		}
+	}
+}
