@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -183,4 +184,26 @@ func TestManifestOnTheEmulator(t *testing.T) {
 	if digest("other") == m.digest {
 		t.Error("the digest ignores a definition")
 	}
+}
+
+// On a cold node, 400 tenants per second make their first request, and a query takes 25 ms.
+func TestColdNodeKeepsUpWithNewTenants(t *testing.T) {
+	sharing(t, func(r *rig, first []*client) {
+		first[0].expect("EXEC p", "")
+		r.lib.Pool = func() (size, inUse int) {
+			r.locked(func() { inUse = r.open + 15 })
+			return 50, inUse
+		}
+		r.set(faults{takes: always(25 * time.Millisecond)})
+		waits := make([]time.Duration, 600)
+		var requests sync.WaitGroup
+		for i, name := range r.tenants("cold", len(waits), proc("p", "RETURN")) {
+			requests.Go(func() { waits[i] = r.app(name).expect([]string{"EXEC p", "SELECT a FROM t"}[i%2], "") })
+			pass(time.Second / 400)
+		}
+		requests.Wait()
+		slices.Sort(waits)
+		r.t.Logf("median %v, longest %v, %d queries", waits[len(waits)/2], slices.Max(waits), r.count())
+		r.between("longest wait in ms", int(slices.Max(waits).Milliseconds()), 0, 250)
+	}, proc("p", "RETURN"))
 }

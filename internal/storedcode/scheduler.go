@@ -74,15 +74,15 @@ type scheduler struct {
 // two if that leaves one for clients.
 func maxWorkers(poolSize int) int { return max(poolSize/4, min(2, poolSize-1), 1) }
 
-// tasksPerWorker is the backlog that justifies a worker beyond maxWorkers.
-const tasksPerWorker = 16
+// usualBacklog is how many tasks may be queued before each further one justifies two workers.
+const usualBacklog = 24
 
 // workerLimit is maxWorkers, unless a cold node has a backlog. Its clients then wait without
 // connections, so workers may use the idle ones, up to three quarters of the pool. The lock is held.
 func (l *Library) workerLimit() (workers, poolSize int) {
 	s := &l.scheduler
 	size, inUse := l.pool()
-	return max(maxWorkers(size), min(s.queued()/tasksPerWorker, s.workers+size-inUse-size/16-1, size*3/4)), size
+	return max(maxWorkers(size), min(2*(s.queued()-usualBacklog), s.workers+size-inUse-size/16-1, size*3/4)), size
 }
 
 // submit has a task run, unless it is backing off. The lock is held.
