@@ -77,6 +77,13 @@ func (m measurement) notes() (all []string) {
 		all = append(all, fmt.Sprintf("%v after the end of a %v stall, median latency was %.2f times its earlier value (%.1f ms against %.1f ms).",
 			m.recovery, m.stall, after/before, after, before))
 	}
+	if m.buckets > 1 && !m.direct {
+		all = append(all, fmt.Sprintf("Resident memory: %.0f MB. Code cache: %.0f MB, with %.0f evictions.", m.last.nodes.Sum("process_resident_memory_bytes")/1e6,
+			m.last.nodes.Sum("proxy_code_cache_bytes")/1e6, m.last.nodes.Sum("proxy_code_cache_evictions_total")))
+	}
+	if m.lockTimes {
+		all = append(all, m.lockNote())
+	}
 	if m.reconnect {
 		all = append(all, fmt.Sprintf("Median latency in successive periods of %v: %.1f ms, %.1f ms and %.1f ms.",
 			m.third(0).length().Round(time.Millisecond), m.median(m.third(0)), m.median(m.third(1)), m.median(m.third(2))))

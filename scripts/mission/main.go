@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 
 	"sluice.internal/sluice.git/scripts/rig"
@@ -39,7 +40,8 @@ func measure(ctx context.Context, args []string) error {
 		return err
 	}
 	defer cleanUp()
-	if o.sluice == "" {
+	untimed := len(simple) > 0 || slices.ContainsFunc(realistic, func(v variant) bool { return !v.direct && !v.lockTimes })
+	if o.sluice == "" && untimed {
 		if o.sluice, err = rig.Build(ctx, dir, false); err != nil {
 			return err
 		}
@@ -59,6 +61,11 @@ func measure(ctx context.Context, args []string) error {
 
 	var measurements []measurement
 	for _, v := range realistic {
+		if v.lockTimes && v.sluice == "" {
+			if v.sluice, err = buildWithLockTimes(ctx, dir); err != nil {
+				return err
+			}
+		}
 		v.sluice = cmp.Or(v.sluice, o.sluice)
 		m, err := runVariant(ctx, v, dir)
 		if err != nil {

@@ -52,7 +52,7 @@ func variants() []variant {
 		{name: "ten-nodes", flags: steady + " --bucket-login --nodes 10", summary: "As `bucket-login`, on ten nodes"},
 		{
 			// Neither the node nor this program needs more than 20,000 file descriptors.
-			name: "120-buckets", flags: "--buckets 120 --tenants 30000 --connected 15000 --connections 20 --rate 500 --warm-up 65s",
+			name: "120-buckets", flags: "--buckets 120 --tenants 30000 --connected 15000 --connections 20 --rate 500 --warm-up 65s --lock-times",
 			summary: "Each bucket has 250 tenants and its own limit. Half of the tenants log in for each call",
 		},
 	}
@@ -73,7 +73,7 @@ func (v variant) withBinary(path string) variant {
 // baseline returns the run with which the variants are compared. It has no caches to fill, so it is short.
 func baseline(o options) variant {
 	o.warmUp, o.duration, o.stall, o.queue = min(o.warmUp, time.Second), min(o.duration, 10*time.Second), 0, 0
-	o.hangingCatalog, o.reconnect, o.deployers = false, false, 0
+	o.hangingCatalog, o.reconnect, o.lockTimes, o.deployers = false, false, false, 0
 	o.loginTime = 0 // all logins precede the load
 	return variant{name: "direct", summary: "No Sluice: each tenant has a server connection", direct: true, options: o}
 }

@@ -1,0 +1,85 @@
+// Package locktime has mutexes that measure how long they are held. The mission benchmark
+// substitutes them for those of package sync when it builds a node with --lock-times.
+package locktime
+
+import (
+	"fmt"
+	"io"
+	"reflect"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Names of the metrics. Each has the label site.
+const (
+	Instances   = "lock_instances"
+	Seconds     = "lock_held_seconds"
+	LongSeconds = "lock_held_long_seconds"
+)
+
+// Long is the duration from which a hold also counts in LongSeconds. On a busy machine, the
+// holder has then usually been preempted.
+const Long = 500 * time.Microsecond
+
+// totals are those of all mutexes with one declaration.
+type totals struct{ instances, held, long atomic.Int64 }
+
+var (
+	sites sync.Map // *totals, by name
+	epoch = time.Now()
+)
+
+// Mutex replaces both sync.Mutex and sync.RWMutex. Read locks are not measured. Site is a struct
+// whose only field has the name of the declaration in its tag "site".
+type Mutex[Site any] struct {
+	sync.RWMutex
+	totals *totals
+	since  time.Duration
+}
+
+// Lock locks m.
+func (m *Mutex[Site]) Lock() {
+	m.RWMutex.Lock()
+	m.begin()
+}
+
+// TryLock locks m if it is free.
+func (m *Mutex[Site]) TryLock() bool {
+	locked := m.RWMutex.TryLock()
+	if locked {
+		m.begin()
+	}
+	return locked
+}
+
+func (m *Mutex[Site]) begin() {
+	if m.totals == nil {
+		t, _ := sites.LoadOrStore(reflect.TypeFor[Site]().Field(0).Tag.Get("site"), new(totals))
+		m.totals = t.(*totals)
+		m.totals.instances.Add(1)
+	}
+	m.since = time.Since(epoch)
+}
+
+// Unlock unlocks m.
+func (m *Mutex[Site]) Unlock() {
+	held, t := time.Since(epoch)-m.since, m.totals
+	m.RWMutex.Unlock()
+	t.held.Add(int64(held))
+	if held >= Long {
+		t.long.Add(int64(held))
+	}
+}
+
+// WriteMetrics writes the totals in the format of Prometheus.
+func WriteMetrics(w io.Writer) {
+	for site, v := range sites.Range {
+		t := v.(*totals)
+		for name, value := range map[string]float64{
+			Instances: float64(t.instances.Load()), Seconds: time.Duration(t.held.Load()).Seconds(), LongSeconds: time.Duration(t.long.Load()).Seconds(),
+		} {
+			fmt.Fprintf(w, "%s{site=%q} %g\n", name, site, value)
+		}
+	}
+}
