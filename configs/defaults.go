@@ -23,7 +23,7 @@ func base() *Config {
 			QueueTimeout:        defaultQueueTimeout,
 			MaxQueueSize:        10000, // the first requests of all tenants of a bucket may come at once
 			Pooling:             PoolingSession,
-			MARSMemory:          256,
+			MARSMemory:          defaultMemoryBudget,
 			HealthCheckInterval: 15 * time.Second,
 			HealthCheckPort:     8080,
 			MetricsPort:         9090,
@@ -55,7 +55,7 @@ func base() *Config {
 			IdentityHold:      10 * time.Millisecond,
 
 			CodeChecksPerSecond: 10,
-			CodeCacheMemory:     256,
+			CodeCacheMemory:     defaultMemoryBudget,
 		},
 		Errors: Errors{Style: ErrorStyleSluice},
 		Log:    Log{Level: "info", Format: "text", ClientSlow: 5 * time.Second},

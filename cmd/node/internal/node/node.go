@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -19,7 +20,6 @@ import (
 	"sluice.internal/sluice.git/actors/idle"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session"
-	"sluice.internal/sluice.git/actors/session/mars"
 	"sluice.internal/sluice.git/actors/session/recovery"
 	"sluice.internal/sluice.git/actors/statement"
 	"sluice.internal/sluice.git/actors/workload"
@@ -118,7 +118,6 @@ func New(cfg *configs.Config, o Options) (*Node, error) {
 		upgrade: upgradeState{next: o.Next, done: make(chan struct{})}, texts: statement.NewTexts(), blind: o.BlindAnalyzer,
 		firstStart: max(cfg.Limits.HoldTime, cfg.Pool.ServerKeepAlive),
 	}
-	n.code.MaxBytes = cfg.Pool.CodeCacheMemory << 20
 	if n.sockets == nil {
 		n.sockets = &sockets.Sockets{}
 	}
@@ -131,6 +130,8 @@ func New(cfg *configs.Config, o Options) (*Node, error) {
 		n.upgrade.predecessor = o.predecessor.Link
 	}
 	n.sessions = newServer(cfg, o.Log, n.metrics, poller, console.ClientIDsAbove(cfg.Fleet(), o.lastID))
+	n.code.MaxBytes, n.sessions.MARS.Limit = cfg.MemoryBudgets(debug.SetMemoryLimit(-1))
+	n.metrics.ShowCodeCache(&n.code)
 	n.sessions.LetGo = n.Vacate
 	n.sessions.RetireLogin = func(id, login string) { vacateFleet(n, id, fleet.Vacancy{Login: login}) }
 	if n.sessions.Recovery, err = recovery.NewKeys(cfg.Gossip.ClusterName, cfg.RecoveryKeys()...); err != nil {
@@ -152,7 +153,7 @@ func newServer(cfg *configs.Config, log *telemetry.Logger, m *telemetry.Metrics,
 		Credentials: session.NewCredentials(), Encryption: offer(cfg.TLS.Mode), Strict: cfg.TLS.Strict,
 		LoginTimeout: cfg.Proxy.LoginTimeout, MaxHandshakes: cfg.Clients.MaxHandshakes, CleanTimeout: cfg.Pool.CleanTimeout,
 		ErrorStyle: errorStyle(cfg), Match: matching(cfg), Product: product, Poller: p, LoopMark: loopMark(cfg),
-		Balancers: cfg.Proxy.Balancers(), AddressAsHost: cfg.Proxy.AddressAsHost, MARS: mars.Memory{Limit: cfg.Proxy.MARSMemory << 20},
+		Balancers: cfg.Proxy.Balancers(), AddressAsHost: cfg.Proxy.AddressAsHost,
 	}
 }
 

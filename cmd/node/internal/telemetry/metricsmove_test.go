@@ -144,10 +144,13 @@ var unmoved = map[string]string{
 	"proxy_tls_client_crl_expiry_timestamp_seconds": "TestRevokedCertificatesAreRefused does",
 	"proxy_backend_reset_check_failed":              "TestFailedResetCheckStopsSharing does",
 
-	"proxy_code_check_delay_seconds":  "TestRereadAndRoutineChecks does",
-	"proxy_code_holds":                "TestFailedQueriesAreVisible does",
-	"proxy_code_problems":             "TestFailedQueriesAreVisible does",
-	"proxy_node_query_failures_total": "TestFailedQueriesAreVisible does",
+	"proxy_code_cache_bytes":           "TestCodeCacheMetrics does",
+	"proxy_code_cache_max_bytes":       "TestCodeCacheMetrics does",
+	"proxy_code_cache_evictions_total": "TestCodeCacheMetrics does",
+	"proxy_code_check_delay_seconds":   "TestRereadAndRoutineChecks does",
+	"proxy_code_holds":                 "TestFailedQueriesAreVisible does",
+	"proxy_code_problems":              "TestFailedQueriesAreVisible does",
+	"proxy_node_query_failures_total":  "TestFailedQueriesAreVisible does",
 
 	"proxy_directory_entries":                             "TestDirectoryOutage does",
 	"proxy_directory_missing_names":                       "TestRemovedNameKeepsItsServerUntilConfirmed does",

@@ -1,0 +1,28 @@
+package configs
+
+import (
+	"math"
+	"testing"
+)
+
+func TestMemoryBudgets(t *testing.T) {
+	for _, c := range []struct {
+		yaml       string
+		limit      int64
+		code, mars int
+	}{
+		{"{}", math.MaxInt64, 256, 256},
+		{"{}", 400 << 20, 100, 100},
+		{"{}", 4 << 30, 1024, 1024},
+		{"{}", 0, 1, 1},
+		{"{pool: {code_cache_memory: 256}, proxy: {mars_memory: 256}}", 400 << 20, 256, 256},
+		{"{pool: {code_cache_memory: 0}, proxy: {mars_memory: 0}}", 400 << 20, 100, 0},
+	} {
+		ps := new(problems)
+		env, _ := readEnvironment("", nativeEnvDialect())
+		cfg, _ := merge([]file{{"proxy.yaml", []byte(c.yaml)}}, env, nil, ps)
+		if code, mars := cfg.MemoryBudgets(c.limit); code != c.code<<20 || mars != c.mars<<20 || ps.err() != nil {
+			t.Errorf("%+v: %d and %d MiB, %v", c, code>>20, mars>>20, ps.err())
+		}
+	}
+}
