@@ -75,7 +75,7 @@ type scheduler struct {
 func maxWorkers(poolSize int) int { return max(poolSize/4, min(2, poolSize-1), 1) }
 
 // usualBacklog is how many tasks may be queued before each further one justifies two workers.
-const usualBacklog = 24
+const usualBacklog = 32
 
 // workerLimit is maxWorkers, unless a cold node has a backlog. Its clients then wait without
 // connections, so workers may use the idle ones, up to three quarters of the pool. The lock is held.
