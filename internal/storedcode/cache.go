@@ -14,52 +14,59 @@ import (
 // DefaultCacheBytes is the limit of a Cache without MaxBytes.
 const DefaultCacheBytes = 256 << 20
 
-// Cache is the memory of one or more libraries: an LRU list bounded by bytes. The
-// zero value is ready to use, by many goroutines.
+// Cache is the memory of one or more libraries, bounded by bytes. The zero value is ready to use, by
+// many goroutines.
 type Cache struct {
 	// MaxBytes is the limit; 0 means DefaultCacheBytes. It must not change after first use.
 	MaxBytes int
 
-	mu       sync.Mutex // also guards every library in the cache, where it is called "the lock"
-	lru      list.List  // of cached; the front was used last
-	bytes    int
-	harmless []*statement.Module // shared by all entries with an equal summary
-	sets     map[codeKey]*codeSet
-	setBytes int // their part of bytes
-	saltText string
+	mu         sync.Mutex   // may be taken under a library's lock; it also guards the code sets
+	partitions []*partition // that have values
+	sets       map[codeKey]*codeSet
+	setBytes   int // their part of bytes
+	saltText   string
 
+	bytes     atomic.Int64
+	clock     atomic.Uint64 // advances with each value that is stored
 	versions  atomic.Uint64 // source of version numbers that never repeat
 	evictions atomic.Uint64
 }
 
+// partition is one library's part of a Cache. Each has its own lock, so that buckets do not wait for each other.
+type partition struct {
+	mu       sync.Mutex // also guards the library, where it is called "the lock"
+	cache    *Cache
+	lru      list.List           // of *slot; the front was used last
+	harmless []*statement.Module // shared by all entries with an equal summary
+	oldest   atomic.Uint64       // the last use of the value that it would evict; 0: none
+}
+
 // cached is a view, a catalog or an entry.
 type cached interface {
-	// evict removes the value from its owner and from the cache. Cache.mu is held.
+	// evict removes the value from its owner and from the cache. The lock is held.
 	evict()
 }
 
 // slot is the place of a value in the cache. The zero value is not cached.
 type slot struct {
 	element *list.Element
+	value   cached
 	size    int
+	used    uint64 // by Cache.clock
 }
 
 // slotBytes is what a list element and a map slot add to each value.
 const slotBytes = 96
 
 // Bytes returns the estimated memory in use.
-func (c *Cache) Bytes() int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.bytes
-}
+func (c *Cache) Bytes() int { return int(c.bytes.Load()) }
 
 // Evictions returns how many values have been dropped for lack of memory.
 func (c *Cache) Evictions() uint64 { return c.evictions.Load() }
 
 func (c *Cache) limit() int { return cmp.Or(c.MaxBytes, DefaultCacheBytes) }
 
-// salt returns the salt of all digests. It takes the lock.
+// salt returns the salt of all digests.
 func (c *Cache) salt() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -71,55 +78,111 @@ func (c *Cache) salt() string {
 
 // put adds or resizes a value and makes it the most recently used. The caller must
 // call trim before it releases mu.
-func (c *Cache) put(s *slot, v cached, size int) {
-	if s.element == nil {
-		s.element = c.lru.PushFront(v)
+func (p *partition) put(s *slot, v cached, size int) {
+	c := p.cache
+	if p.lru.Len() == 0 {
+		c.mu.Lock()
+		c.partitions = append(c.partitions, p)
+		c.mu.Unlock()
 	}
-	c.touch(s)
+	if s.element == nil {
+		s.element, s.value = p.lru.PushFront(s), v
+	}
+	c.clock.Add(1)
+	p.touch(s)
 	size += slotBytes
-	c.bytes += size - s.size
+	c.bytes.Add(int64(size - s.size))
 	s.size = size
 }
 
-func (c *Cache) touch(s *slot) {
+func (p *partition) touch(s *slot) {
 	if s.element != nil {
-		c.lru.MoveToFront(s.element)
+		s.used = p.cache.clock.Load()
+		p.lru.MoveToFront(s.element)
+		p.publishOldest()
 	}
 }
 
-func (c *Cache) remove(s *slot) {
-	if s.element != nil {
-		c.lru.Remove(s.element)
-		c.bytes -= s.size
-		*s = slot{}
+func (p *partition) remove(s *slot) {
+	if s.element == nil {
+		return
+	}
+	c := p.cache
+	p.lru.Remove(s.element)
+	p.publishOldest()
+	c.bytes.Add(-int64(s.size))
+	*s = slot{}
+	if p.lru.Len() == 0 {
+		c.mu.Lock()
+		c.partitions = slices.DeleteFunc(c.partitions, func(o *partition) bool { return o == p })
+		c.mu.Unlock()
 	}
 }
 
-// minValues stay cached whatever their size. Otherwise code that does not fit could never be known.
+// minValues of each library stay cached whatever their size. Otherwise code that does not fit could never be known.
 const minValues = 16
 
-// trim evicts the least recently used values until the rest fits.
-func (c *Cache) trim() {
-	for c.bytes > c.limit() && c.lru.Len() > minValues {
-		c.lru.Back().Value.(cached).evict()
-		c.evictions.Add(1)
+func (p *partition) publishOldest() {
+	var used uint64
+	if p.lru.Len() > minValues {
+		used = p.lru.Back().Value.(*slot).used
 	}
+	p.oldest.Store(used)
+}
+
+// trim evicts the least recently used values of any library until the rest fits. Waiting for another
+// library's lock could deadlock, so it passes over those that are busy.
+func (p *partition) trim() {
+	var busy []*partition
+	for c := p.cache; c.Bytes() > c.limit(); {
+		switch victim := c.leastRecent(busy); {
+		case victim == nil:
+			return
+		case victim == p:
+			p.evictOldest()
+		case victim.mu.TryLock():
+			victim.evictOldest()
+			victim.mu.Unlock()
+		default:
+			busy = append(busy, victim)
+		}
+	}
+}
+
+func (p *partition) evictOldest() {
+	if p.lru.Len() > minValues {
+		p.lru.Back().Value.(*slot).value.evict()
+		p.cache.evictions.Add(1)
+	}
+}
+
+// leastRecent returns the partition with the oldest value that may be evicted, or nil.
+func (c *Cache) leastRecent(except []*partition) (found *partition) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var least uint64
+	for _, p := range c.partitions {
+		if used := p.oldest.Load(); used != 0 && (found == nil || used < least) && !slices.Contains(except, p) {
+			found, least = p, used
+		}
+	}
+	return found
 }
 
 // maxHarmless bounds the shared summaries, which differ in a few effect bits only.
 const maxHarmless = 64
 
 // intern returns a summary equal to m, and the bytes that keeping it adds.
-func (c *Cache) intern(m *statement.Module) (_ *statement.Module, size int) {
+func (p *partition) intern(m *statement.Module) (_ *statement.Module, size int) {
 	if !m.Harmless() {
 		return m, m.Size()
 	}
-	if i := slices.IndexFunc(c.harmless, m.Same); i >= 0 {
-		return c.harmless[i], 0
+	if i := slices.IndexFunc(p.harmless, m.Same); i >= 0 {
+		return p.harmless[i], 0
 	}
-	if len(c.harmless) == maxHarmless {
+	if len(p.harmless) == maxHarmless {
 		return m, m.Size()
 	}
-	c.harmless = append(c.harmless, m)
+	p.harmless = append(p.harmless, m)
 	return m, 0
 }

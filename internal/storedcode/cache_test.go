@@ -2,6 +2,7 @@ package storedcode
 
 import (
 	"fmt"
+	"sync"
 	"testing"
 
 	"sluice.internal/sluice.git/actors/statement"
@@ -32,7 +33,7 @@ func TestEviction(t *testing.T) {
 			r.lib.Close()
 			r.equal("left in a library", []int{r.lib.Len(), len(r.lib.views), len(r.lib.affected), r.lib.Status().Checked}, "[0 0 0 0]")
 		}
-		r.equal("bytes and values left", []int{cache.Bytes(), cache.lru.Len()}, "[0 0]")
+		r.equal("bytes and values left", []int{cache.Bytes(), len(cache.partitions)}, "[0 0]")
 	}, proc("hot", opensKey))
 }
 
@@ -140,4 +141,27 @@ func BenchmarkTenants(b *testing.B) {
 			}
 		})
 	}
+}
+
+// Buckets that are in use take the memory of one that is not, and of each other at the same time.
+func TestEvictionAcrossLibraries(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.digests, r.lib.Cache = true, &Cache{MaxBytes: 100 << 10}
+		names := r.tenants("t", 40, proc("p", opensKey))
+		use := func(r *rig) {
+			for _, name := range names {
+				r.app(name).expect("EXEC p", "open_key")
+			}
+		}
+		use(r)
+		var buckets sync.WaitGroup
+		for range 3 {
+			other := &rig{r.server, r.t, &Library{Cache: r.lib.Cache}}
+			defer other.lib.Close()
+			buckets.Go(func() { use(other) })
+		}
+		buckets.Wait()
+		r.between("catalogs of the idle bucket", r.lib.Status().Cached, 1, minValues)
+		r.equal("manifests", r.count("manifest"), 1)
+	})
 }

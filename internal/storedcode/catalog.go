@@ -116,7 +116,7 @@ func (c *catalog) forget(event uint64) {
 	c.slowSearch = false
 	c.changed(event)
 	c.clear(everything)
-	c.shared.move(c.lib.cache(), nil)
+	c.shared.leave(c.lib.cache())
 	if own := c.databases[""]; own != nil {
 		c.databases = map[string]*database{"": own.outdated()}
 	}
@@ -129,12 +129,12 @@ func (c *catalog) forget(event uint64) {
 func (c *catalog) evict() {
 	l := c.lib
 	c.clear(everything)
-	c.shared.move(l.cache(), nil)
+	c.shared.leave(l.cache())
 	c.databases, c.wanted, c.found, c.evicted = nil, nil, findings{}, true
 	c.names.Store(nil)
 	c.used.Store(false)
 	l.rotation.remove(&c.turn)
-	l.cache().remove(&c.slot)
+	l.part.remove(&c.slot)
 	delete(l.catalogs, c.key)
 	for _, name := range c.subscribed {
 		if l.affected[name] = slices.DeleteFunc(l.affected[name], func(o *catalog) bool { return o == c }); len(l.affected[name]) == 0 {
@@ -175,9 +175,8 @@ func (c *catalog) account() {
 			size += d.names.Size()
 		}
 	}
-	cache := c.lib.cache()
-	cache.put(&c.slot, c, size)
-	cache.trim()
+	c.lib.part.put(&c.slot, c, size)
+	c.lib.part.trim()
 }
 
 // publish makes the results of the last check and search visible to requests.
@@ -202,7 +201,7 @@ type entry struct {
 }
 
 func (e *entry) evict() {
-	e.catalog.lib.cache().remove(&e.slot)
+	e.catalog.lib.part.remove(&e.slot)
 	if delete(e.catalog.entries, e.key); len(e.catalog.entries) == 0 {
 		e.catalog.entries = nil
 	}
@@ -210,15 +209,14 @@ func (e *entry) evict() {
 
 // get returns the summary for a key, nil if it is not known. It takes the lock.
 func (c *catalog) get(key []byte) (m *statement.Module, a *analysis, provisional bool) {
-	cache := c.lib.cache()
-	cache.mu.Lock()
-	defer cache.mu.Unlock()
-	defer cache.touch(&c.slot)
+	c.lib.acquire()
+	defer c.lib.part.mu.Unlock()
+	defer c.lib.part.touch(&c.slot)
 	if e := c.entries[string(key)]; e != nil && e.module != nil {
-		cache.touch(&e.slot)
+		c.lib.part.touch(&e.slot)
 		return e.module, e.analysis, e.provisional
 	}
-	if a = c.shared.analyses()[string(key)]; a != nil {
+	if a = c.shared.get(c.lib.cache(), key); a != nil {
 		m = a.module
 	}
 	return m, a, false
@@ -228,7 +226,7 @@ func (c *catalog) get(key []byte) (m *statement.Module, a *analysis, provisional
 func (c *catalog) lacks(l lookup, now time.Time) bool {
 	key := l.key()
 	e := c.entries[key]
-	return c.shared.analyses()[key] == nil && (e == nil || e.module == nil && now.UnixNano() >= e.retryAt)
+	return c.shared.get(c.lib.cache(), []byte(key)) == nil && (e == nil || e.module == nil && now.UnixNano() >= e.retryAt)
 }
 
 // store keeps the results of a reading that began at a version of the catalog. A node without a
@@ -245,7 +243,9 @@ func (c *catalog) store(version uint64, nodes []*node, now time.Time) {
 		for i, n := range nodes {
 			offered[i] = n.analysis
 		}
+		cache.mu.Lock()
 		adopted = cache.adopt(c.shared.set, offered)
+		cache.mu.Unlock()
 	}
 	for _, n := range nodes {
 		key := n.key()
@@ -267,7 +267,7 @@ func (c *catalog) store(version uint64, nodes []*node, now time.Time) {
 			e.retryAt = now.Add(backoff(firstRetry, int(e.failures), lastRetry)).UnixNano()
 			e.failures = min(e.failures+1, maxDoublings)
 		} else {
-			e.module, size = cache.intern(n.module)
+			e.module, size = c.lib.part.intern(n.module)
 		}
 		if e.provisional = n.provisional; e.provisional && c.recheck.IsZero() {
 			c.recheck = now.Add(permissionsLast)
@@ -275,7 +275,7 @@ func (c *catalog) store(version uint64, nodes []*node, now time.Time) {
 		if c.searchDue.Load() && !c.key.private() {
 			e.analysis = n.analysis
 		}
-		cache.put(&e.slot, e, int(unsafe.Sizeof(*e))+len(key)+size+e.analysis.size())
+		c.lib.part.put(&e.slot, e, int(unsafe.Sizeof(*e))+len(key)+size+e.analysis.size())
 	}
 	c.account()
 }

@@ -26,7 +26,7 @@ func (a *analysis) size() int {
 
 // A codeSet has the summaries of all databases with equal code, in any bucket. It accepts only analyses
 // whose definitions are those of its manifest, so a database that changes while it is read cannot
-// affect the others. It is cached as long as one of their catalogs is. The lock guards it.
+// affect the others. It is cached as long as one of their catalogs is. Cache.mu guards it.
 type codeSet struct {
 	key      codeKey
 	manifest *manifest
@@ -86,6 +86,7 @@ const (
 )
 
 // adopt adds the valid ones of some analyses to a set. It returns those for which the set now stands.
+// mu is held, as for growSet and newSet.
 func (c *Cache) adopt(s *codeSet, offered []*analysis) map[*analysis]bool {
 	valid := s.confirmed(offered)
 	for a := range valid {
@@ -104,7 +105,7 @@ func (c *Cache) adopt(s *codeSet, offered []*analysis) map[*analysis]bool {
 func (c *Cache) growSet(s *codeSet, bytes int) {
 	s.bytes += bytes
 	c.setBytes += bytes
-	c.bytes += bytes
+	c.bytes.Add(int64(bytes))
 }
 
 // newSet caches a set, with the analyses of similar sets that its differences from them do not affect.
@@ -124,7 +125,7 @@ func (c *Cache) newSet(key codeKey, m *manifest, tables *statement.Names, simila
 }
 
 // manifestFor returns the manifest of a database, or nil if its code is not to be shared. It asks the
-// server only for the first database with that code. It takes the lock.
+// server only for the first database with that code.
 func (c *Cache) manifestFor(key codeKey, ask asker, database string) *manifest {
 	c.mu.Lock()
 	known, full := c.sets[key], c.setBytes >= c.limit()/newSetsPart
@@ -146,15 +147,32 @@ type membership struct {
 	current bool
 }
 
-// analyses returns the shared analyses that apply to the catalog now.
-func (m *membership) analyses() map[string]*analysis {
+// get returns the shared analysis that applies to the catalog now, or nil.
+func (m *membership) get(c *Cache, key []byte) *analysis {
 	if !m.current {
 		return nil
 	}
-	return m.set.analyses
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return m.set.analyses[string(key)]
 }
 
-// move changes the set. It may be nil.
+func (m *membership) len(c *Cache) int {
+	if !m.current {
+		return 0
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(m.set.analyses)
+}
+
+func (m *membership) leave(c *Cache) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	m.move(c, nil)
+}
+
+// move changes the set. It may be nil. Cache.mu is held.
 func (m *membership) move(c *Cache, to *codeSet) {
 	if to != nil {
 		to.users++
@@ -174,11 +192,16 @@ func (m *membership) move(c *Cache, to *codeSet) {
 func (c *catalog) share(m *manifest) {
 	cache, own := c.lib.cache(), *c.databases[""]
 	if m == nil {
-		c.shared.move(cache, nil)
+		c.shared.leave(cache)
 		c.releaseEntries(nil)
 		return
 	}
 	key := newCodeKey(m.digest, &own, c.found)
+	var offered []*analysis
+	for _, e := range c.entries {
+		offered = append(offered, e.analysis)
+	}
+	cache.mu.Lock()
 	s := cache.sets[key]
 	if s == nil {
 		s = cache.newSet(key, m, own.names, c.shared.set, cache.sets[c.lib.common])
@@ -187,14 +210,12 @@ func (c *catalog) share(m *manifest) {
 	if s.users > 1 {
 		c.lib.common = key
 	}
+	adopted := cache.adopt(s, offered)
+	cache.mu.Unlock()
 	own.names = s.tables
 	c.databases[""] = &own
 	c.publish()
-	var offered []*analysis
-	for _, e := range c.entries {
-		offered = append(offered, e.analysis)
-	}
-	c.releaseEntries(cache.adopt(s, offered))
+	c.releaseEntries(adopted)
 }
 
 // releaseEntries drops the entries that a set has adopted, and the analyses of the others.
@@ -203,7 +224,7 @@ func (c *catalog) releaseEntries(adopted map[*analysis]bool) {
 		if adopted[e.analysis] {
 			e.evict()
 		} else if e.analysis != nil {
-			c.lib.cache().put(&e.slot, e, e.slot.size-slotBytes-e.analysis.size())
+			c.lib.part.put(&e.slot, e, e.slot.size-slotBytes-e.analysis.size())
 			e.analysis = nil
 		}
 	}

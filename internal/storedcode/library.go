@@ -41,7 +41,8 @@ type Library struct {
 	holders   holders
 	room      room
 
-	// Guarded by the cache's mu.
+	// Guarded by the partition's mu.
+	part      partition
 	views     map[Place]*View
 	catalogs  map[catalogKey]*catalog
 	affected  map[string][]*catalog // by a change of the database with this lower-case name
@@ -69,11 +70,15 @@ func (l *Library) cache() *Cache {
 	return &l.own
 }
 
-// lock locks the cache's mu, and returns the function that unlocks it.
+// lock locks the library, and returns the function that unlocks it.
 func (l *Library) lock() (unlock func()) {
-	mu := &l.cache().mu
-	mu.Lock()
-	return mu.Unlock
+	l.acquire()
+	return l.part.mu.Unlock
+}
+
+func (l *Library) acquire() {
+	l.part.mu.Lock()
+	l.part.cache = l.cache() // a Library has no constructor
 }
 
 // defaultPoolSize is assumed without Library.Pool.
@@ -214,7 +219,7 @@ func (l *Library) HasLogin() bool { return l.login.Load() != nil }
 func (l *Library) Len() (n int) {
 	defer l.lock()()
 	for _, c := range l.catalogs {
-		n += len(c.entries) + len(c.shared.analyses())
+		n += len(c.entries) + c.shared.len(l.cache())
 	}
 	return n
 }

@@ -75,7 +75,7 @@ func (c *catalog) lookupsFor(wanted []want) (needed, optional []lookup) {
 		}
 	}
 	if n := c.names.Load(); n != nil && (c.prefetch == prefetchDue || c.prefetch == prefetchWithLookups && len(needed) > 0) {
-		expectsShared := c.prefetch == prefetchDue && !c.key.private() && c.lib.cache().sets[c.lib.common] != nil
+		expectsShared := c.prefetch == prefetchDue && !c.key.private() && c.lib.common != codeKey{}
 		c.prefetch = prefetchWithLookups
 		if expectsShared { // the search is likely to find them analyzed
 			return needed, nil

@@ -39,13 +39,12 @@ func newView(l *Library, p Place) *View {
 
 func (v *View) account() {
 	p := &v.place
-	cache := v.lib.cache()
-	cache.put(&v.slot, v, int(unsafe.Sizeof(*v)+unsafe.Sizeof(*p))+len(p.User)+len(p.Home)+len(p.Database))
-	cache.trim()
+	v.lib.part.put(&v.slot, v, int(unsafe.Sizeof(*v)+unsafe.Sizeof(*p))+len(p.User)+len(p.Home)+len(p.Database))
+	v.lib.part.trim()
 }
 
 func (v *View) evict() {
-	v.lib.cache().remove(&v.slot)
+	v.lib.part.remove(&v.slot)
 	v.lib.rotation.remove(&v.turn)
 	v.schema.Store(nil) // it is no longer checked
 	delete(v.lib.views, v.place)
@@ -91,8 +90,8 @@ func (v *View) use(login Login) *catalog {
 		c.changedAt.Store(v.lib.events.Add(1))
 	}
 	c.used.Store(!gone)
-	v.lib.cache().touch(&v.slot)
-	v.lib.cache().touch(&c.slot)
+	v.lib.part.touch(&v.slot)
+	v.lib.part.touch(&c.slot)
 	v.lib.keepChecking(c)
 	return c
 }
