@@ -57,6 +57,9 @@ func (c *tenantCatalog) revision(database string) int {
 
 // run answers a query of a login whose current database is given.
 func (c *tenantCatalog) run(ctx context.Context, login tsql.LoginOptions, database, sql string, sink tsql.Sink) error {
+	if i := strings.LastIndex(sql, "EXEC sp_executesql N''"); i > 0 { // in a client's transaction, it has a second scope
+		sql = strings.ReplaceAll(strings.TrimSuffix(sql[i:], "'"), "''", "'")
+	}
 	about := cmp.Or(tenantSchema.FindString(sql), database)
 	revision := c.revision(about)
 	switch {
