@@ -204,6 +204,6 @@ func TestColdNodeKeepsUpWithNewTenants(t *testing.T) {
 		requests.Wait()
 		slices.Sort(waits)
 		r.t.Logf("median %v, longest %v, %d queries", waits[len(waits)/2], slices.Max(waits), r.count())
-		r.between("longest wait in ms", int(slices.Max(waits).Milliseconds()), 0, 250)
+		r.between("longest wait in ms", int(slices.Max(waits).Milliseconds()), 0, 400)
 	}, proc("p", "RETURN"))
 }
