@@ -162,3 +162,11 @@ func TestIdleClientsCauseNoLogins(t *testing.T) {
 		k.expect("EXEC p", "open_key")
 	}, proc("p", "RETURN"), proc("x.p", "RETURN"))
 }
+
+func TestLockThatACheckAvoidsIsNoProblem(t *testing.T) {
+	simulate(t, func(r *rig) {
+		r.set(faults{fails: func(query) error { return map[bool]error{true: serverError(errorLockTimeout)}[r.asked[""] == 1] }})
+		r.app("db").expect("EXEC p", "open_key")
+		r.equal("problems", r.causes(), "")
+	}, proc("p", opensKey))
+}

@@ -125,9 +125,13 @@ func (s source) needsPermission(database string) bool {
 
 // check is the function of that name, for a database that the catalog needs.
 func (s source) check(name string, old *database, likelyChanged bool) (*database, error) {
+	earlier := s.worker.problem
 	d, err := check(s.ask, cmp.Or(name, s.catalog.key.Database), old, likelyChanged)
 	if err != nil {
 		return nil, err
+	}
+	if d.status == readable { // its second query has made up for a lock that the first met
+		s.worker.problem = earlier
 	}
 	unlock := s.catalog.lib.lock()
 	inUse := s.catalog.connected()
