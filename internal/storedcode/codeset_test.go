@@ -166,8 +166,13 @@ func TestManifestOnTheEmulator(t *testing.T) {
 	}
 	var lookups []lookup
 	for _, ref := range []statement.Reference{
-		{Name: "P"}, {Schema: "s", Name: "p"}, {Name: "y"},
-		{Triggers: true, Schema: "dbo", Name: "t"}, {Triggers: true, Name: "v"}, {Triggers: true, Name: "y"}, {Triggers: true, Name: statement.AnyName},
+		{Name: "P"},
+		{Schema: "s", Name: "p"},
+		{Name: "y"},
+		{Triggers: true, Schema: "dbo", Name: "t"},
+		{Triggers: true, Name: "v"},
+		{Triggers: true, Name: "y"},
+		{Triggers: true, Name: statement.AnyName},
 	} {
 		lookups = append(lookups, newLookup(ref, "dbo"), newLookup(ref, ""))
 	}
