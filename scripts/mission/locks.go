@@ -18,8 +18,8 @@ import (
 
 const (
 	module = "sluice.internal/sluice.git/"
-	// metricsAnchor is the statement after which the node is made to register the mutexes' metrics.
-	metricsAnchor = "m.set.RegisterMetricsWriter(n.Fleet.WriteMetrics)"
+	// metricsAnchor is the statement after which the node is made to write the mutexes' metrics.
+	metricsAnchor = "expose(w, b.Bytes())"
 )
 
 var (
@@ -33,7 +33,7 @@ func withTimedMutexes(name, source string) string {
 	for i, line := range lines {
 		lines[i] = mutexField.ReplaceAllString(line, fmt.Sprintf("${1}locktime.Mutex[struct{ _ sync.Locker `site:\"%s:%d\"` }]", name, i+1))
 	}
-	timed := strings.Replace(strings.Join(lines, "\n"), metricsAnchor, metricsAnchor+"; m.set.RegisterMetricsWriter(locktime.WriteMetrics)", 1)
+	timed := strings.Replace(strings.Join(lines, "\n"), metricsAnchor, metricsAnchor+"; locktime.WriteMetrics(w)", 1)
 	if timed == source {
 		return source
 	}
