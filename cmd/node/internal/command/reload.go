@@ -20,9 +20,9 @@ any node refused or did not answer, or with --fleet if their routing differs.`,
 		Args: rejectArguments,
 	}
 	fleet := c.Flags().Bool("fleet", false, "reload all nodes, each from its own files")
-	fallbacks := c.Flags().Int("confirm", 0, "confirm that this `number` of names fall back to another server")
+	fallbacks := c.Flags().Uint32("confirm", 0, "confirm that this `number` of names fall back to another server")
 	c.RunE = addConnectionFlags(c, 90*time.Second).run(func(ctx context.Context, client *adminclient.Client) error {
-		return reloadview.Reload(ctx, client, *fleet, *fallbacks, c.OutOrStdout())
+		return reloadview.Reload(ctx, client, *fleet, int(*fallbacks), c.OutOrStdout())
 	})
 	return c
 }

@@ -99,7 +99,7 @@ func (p *Pauses) checkClients(ctx context.Context, o Resume, home session.Home) 
 	for _, r := range replies {
 		for _, who := range r.Logins {
 			if why := p.o.Sessions.Routing.Load().Strands(who, o.Pause, home); why != "" {
-				return fmt.Errorf("nothing was changed, because a client would stay behind: %s. Change or omit the bucket of its route and reload, or add FORCE to hold only such clients", why)
+				return fmt.Errorf("nothing was changed, because a client would stay behind: %s. Change or omit the bucket of its route and reload, with --confirm if asked, or add FORCE to hold only such clients", why)
 			}
 		}
 	}

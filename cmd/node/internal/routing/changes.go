@@ -106,7 +106,7 @@ func (c Changes) Check(confirmed int) error {
 	if c.FallBack == 0 || c.FallBack == confirmed {
 		return nil
 	}
-	return fmt.Errorf("names would fall back to another server, because the setting that routes them is gone: %d, such as %s. Restore the setting, or confirm with `sluice reload --confirm %[1]d` or RELOAD FALLBACKS %[1]d",
+	return fmt.Errorf("names would fall back to another server, because the setting that routes them is gone: %d, such as %s. Restore the setting, or repeat `sluice reload` with --confirm %[1]d added (in the console: [FLEET] RELOAD FALLBACKS %[1]d)",
 		c.FallBack, strings.Join(c.examples, ", "))
 }
 
