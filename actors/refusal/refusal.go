@@ -178,7 +178,7 @@ func (c Cause) Describe() Info {
 	case NodeUnavailable:
 		return Info{"node_unavailable", 20, unavailable, "this node cannot serve clients; connect to another node or retry later", true}
 	case CodeUnread:
-		return Info{"code_unread", 16, serviceBusy, "the request was not run, because the procedures or triggers of its database could not be read within queue_timeout, and no more connections may be held for unread code", false}
+		return Info{"code_unread", 16, serviceBusy, "the request was not run, because the procedures or triggers of its database could not be read within queue_timeout", false}
 	case CredentialRejected:
 		return Info{"credential_rejected", 14, 0, "login failed, because the ticket or access token was rejected", true}
 	case CredentialUnusable:

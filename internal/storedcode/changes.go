@@ -3,6 +3,7 @@ package storedcode
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"sluice.internal/sluice.git/actors/statement"
@@ -69,6 +70,12 @@ func (d *ddl) record(in *View, v *statement.Verdict) {
 }
 
 func (d *ddl) uncommittedCode() bool { return d.pending != nil && d.pending.defines }
+
+// mayHaveChanged reports whether pending DDL may concern a database; "" is the client's current one.
+func (d *ddl) mayHaveChanged(database string) bool {
+	matches := func(name string) bool { return name == AnyDatabase || strings.EqualFold(name, database) }
+	return d.pending != nil && (database == "" || slices.ContainsFunc(d.pending.uncommitted, matches))
+}
 
 // abandon is called when the client's transaction is discarded.
 func (d *ddl) abandon() {

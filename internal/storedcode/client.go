@@ -148,19 +148,27 @@ type Doubt struct {
 	Unread     bool                  // the request runs unread code
 	Unsearched bool                  // it is not known which login values the code of its databases uses
 	Hidden     bool                  // it may fire a trigger that cannot be read
-	Used       statement.LoginValues // by any code in the databases of the unread code
+	Used       statement.LoginValues // by code that the verdict omits or, while that is unread, by any in its database
 }
 
 // Doubt has the arguments of Request.
 func (k *Client) Doubt(v *statement.Verdict, transacts bool) (d Doubt) {
-	if !k.depends(v, transacts) || k.pending != nil { // no lookup can see the client's own DDL
+	if !k.depends(v, transacts) {
 		return d
 	}
-	c := k.view.current.Load()
-	n := c.names.Load()
-	d.Unsearched = !c.searchedAt(k.event)
-	d.Hidden = n != nil && n.hiddenTriggers && (transacts || v.Effects&statement.Unseen != 0)
+	if c := k.view.current.Load(); !k.mayHaveChanged("") { // no lookup can see the client's own DDL
+		n := c.names.Load()
+		d.Unsearched = !c.searchedAt(k.event)
+		d.Hidden = n != nil && n.hiddenTriggers && (transacts || v.Effects&statement.Unseen != 0)
+	}
 	for _, ref := range v.Unread() {
+		if k.mayHaveChanged(ref.Database) {
+			continue
+		}
+		if m := k.Known(ref); m != nil { // the verdict is older, or could not rely on it
+			d.Used |= m.LoginValues()
+			continue
+		}
 		in := k.view.other(ref.Database)
 		d.Unread, d.Unsearched = true, d.Unsearched || !in.current.Load().searchedAt(k.event)
 		d.Used |= in.names(k.event).LoginValues()

@@ -147,7 +147,7 @@ func (k *Client) Follow(calls []Call, wake func()) (reading bool) {
 		if c.Hidden == nil && !observes && !k.UncommittedCode() {
 			how, next.unread = blocking, true
 		}
-		if !k.UncommittedCode() { // others cannot see it yet
+		if !k.UncommittedCode() || !k.mayHaveChanged(c.Ref.Database) { // else others cannot see it yet
 			next.awaits = c.request(how).or(progress{done: next.awaits}).done
 		}
 		next.databases = append(next.databases, c.view.place.Database, c.Ref.Database)
@@ -164,13 +164,13 @@ func (k *Client) Follow(calls []Call, wake func()) (reading bool) {
 }
 
 // Precede is Follow for a request that has a connection, and waits for its own code before it runs. It
-// returns false once an attempt has failed, unless that was only late and no search can take its place.
+// returns false once an attempt has failed, unless the server was only slow and no search can take its place.
 func (k *Client) Precede(refs []statement.Reference, wake func()) (late bool) {
 	return k.Follow(k.unreadCalls(refs), wake) || slices.ContainsFunc(refs, func(ref statement.Reference) bool {
 		c := k.view.other(ref.Database).current.Load()
 		defer c.lib.lock()()
 		p := c.problem
-		return p != nil && !c.searchedAt(k.event) && (errors.Is(p.Err, errStarved) || errors.Is(p.Err, context.DeadlineExceeded))
+		return p != nil && !c.searchedAt(k.event) && errors.Is(p.Err, context.DeadlineExceeded) && !failedToConnect(p.Err)
 	})
 }
 

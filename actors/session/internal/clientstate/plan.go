@@ -117,9 +117,9 @@ func Assumed(d storedcode.Doubt) statement.LoginValues {
 	case d.Unsearched:
 		return clientValues
 	case d.Hidden: // as audit triggers do. That lasts, so it must not cost a connection per process.
-		return statement.LoginNames
+		return statement.LoginNames | d.Used
 	}
-	return 0
+	return d.Used
 }
 
 // AwaitsLookup reports whether a request that has a backend should wait for its lookup. That may spare

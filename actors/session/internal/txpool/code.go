@@ -83,6 +83,21 @@ func (r *request) doubt() storedcode.Doubt {
 	return r.client.code.Doubt(v, r.binds(v))
 }
 
+// doubtInRest is doubt for a long request with verdict v, of which the server has all but the last
+// packet. It cannot move, so it waits for code that may use a login value which its backend lacks.
+func (r *request) doubtInRest(v *statement.Verdict) storedcode.Doubt {
+	c := r.client
+	if !r.mayRunCode() {
+		return storedcode.Doubt{}
+	}
+	if d := c.code.Doubt(v, true); d.Unread && c.state.AwaitsLookup(d) {
+		if lookup := c.code.Request(v, true); lookup != nil {
+			lookup.Wait(time.Now().Add(storedcode.MaxWait), nil)
+		}
+	}
+	return c.code.Doubt(v, true)
+}
+
 // awaitLookup waits for the request's code until a deadline.
 func (r *request) awaitLookup(deadline time.Time) error {
 	for range 2 { // the first definitions may reveal more references

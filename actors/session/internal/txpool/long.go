@@ -75,6 +75,7 @@ func (r *request) readRest(payload []byte, last bool) {
 // has all but the last packet, whose IGNORE bit makes it discard the request (MS-TDS 2.2.1.7).
 func (r *request) checkRest() {
 	c, v := r.client, r.scan.End()
+	r.run.doubt = r.doubtInRest(&v)
 	lost := r.lostInRest(&v)
 	if lost == "" {
 		return

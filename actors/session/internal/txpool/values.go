@@ -78,7 +78,7 @@ func (r *request) lostInRest(v *statement.Verdict) lastvalues.Lost {
 	switch {
 	case !r.analysis.want.Executes():
 		return ""
-	case c.state.Lacks(v.LoginValues()) != 0:
+	case c.state.Lacks(v.LoginValues()|r.run.doubt.Used) != 0:
 		return lostHostName
 	case s.Neutral() && v.UsesLoginDatabase():
 		return lostLoginDatabase

@@ -14,6 +14,8 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
 	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/storedcode"
+	"sluice.internal/sluice.git/internal/testwait"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"
 )
@@ -277,17 +279,8 @@ func TestHostNameInUnreadCodeOfAFullPool(t *testing.T) {
 			c.Proxy.Pooling, c.Proxy.QueueTimeout = configs.PoolingTransaction, time.Hour
 			n := nodetest.Start(t, c)
 			var clients []*sql.Conn
-			for len(clients) < tt.pool {
-				nodetest.Eventually(t, "a transaction begins on a shared backend", func() bool {
-					host := "till-" + rand.Text()
-					client := n.Conn(t, "app1", "workstation id", host)
-					if nodetest.One[string](t, client, "SET XACT_ABORT ON BEGIN TRAN "+backendHost) == host {
-						mustRun(t, client, "ROLLBACK") // the search of app1 was late
-						return false
-					}
-					clients = append(clients, client)
-					return true
-				})
+			for range tt.pool {
+				clients = append(clients, beginOnSharedBackend(t, n))
 			}
 			var requests sync.WaitGroup
 			for _, client := range clients {
@@ -306,4 +299,60 @@ func TestHostNameInUnreadCodeOfAFullPool(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Neither the transaction's own DDL nor the length of a request hides code of another database.
+func TestHostNameInUnreadCodeOfAnotherDatabase(t *testing.T) {
+	t.Parallel()
+	const call = "EXEC app2.dbo.audit"
+	for name, requests := range map[string][2]string{
+		"after a new table":     {"CREATE TABLE added (a int)", call},
+		"after a new procedure": {"CREATE PROCEDURE added AS RETURN", call},
+		"in a long request":     {"SELECT 1", "--" + strings.Repeat("x", 40_000) + "\n" + call},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := nodetest.Server(t, sandbox.Options{Databases: []string{"app1", "app2"}})
+			mustExec(t, nodetest.Conn(t, nodetest.DSN(s.Addr(), "app2")), "CREATE PROCEDURE audit AS SELECT HOST_NAME()")
+			c := nodetest.Config(nodetest.Bucket("bucket-001", s, 4, "app1", "app2"))
+			c.Proxy.Pooling, c.Proxy.QueueTimeout = configs.PoolingTransaction, time.Hour
+			n := nodetest.Start(t, c)
+			var search storedcode.Client // so that the result does not depend on the lookup's speed
+			mustRun(t, n.Conn(t, "app2"), "BEGIN TRAN COMMIT")
+			nodetest.Eventually(t, "app2 is searched", func() bool {
+				search.Begin(libraryOf(n), storedcode.Place{Database: "app2"}, nil)
+				search.Check()
+				return search.Names().LoginValues() != 0
+			})
+			client := beginOnSharedBackend(t, n)
+			mustRun(t, client, requests[0])
+			wantWrongHostName(t, client, requests[1])
+		})
+	}
+}
+
+// Code that no connection can be spared to read runs, as in earlier releases.
+func TestTransactionRunsIfNoLookupIsPossible(t *testing.T) {
+	t.Parallel()
+	s := executeOnlyServer(t)
+	executeAll(t, nodetest.Conn(t, nodetest.DSN(s.Addr(), "master")), "CREATE DATABASE archive", "USE archive",
+		"CREATE PROCEDURE harmless AS RETURN", "DENY VIEW DEFINITION TO "+nodetest.User)
+	c := readerConfig(s, 1, nodetest.Password)
+	c.Proxy.QueueTimeout = testwait.Timeout
+	executeAll(t, beginOnSharedBackend(t, nodetest.Start(t, c)), "EXEC archive.dbo.harmless", "COMMIT")
+}
+
+// beginOnSharedBackend returns a client with a transaction, on a backend that lacks its host name.
+func beginOnSharedBackend(t *testing.T, n *nodetest.Node) (client *sql.Conn) {
+	t.Helper()
+	nodetest.Eventually(t, "a transaction begins on a shared backend", func() bool {
+		host := "till-" + rand.Text()
+		client = n.Conn(t, "app1", "workstation id", host)
+		shares := nodetest.One[string](t, client, "SET XACT_ABORT ON BEGIN TRAN "+backendHost) != host
+		if !shares { // the search of app1 was late
+			mustRun(t, client, "ROLLBACK")
+		}
+		return shares
+	})
+	return client
 }
