@@ -41,7 +41,7 @@ var meanings = map[string]string{
 	"proxy.pooling":        "`session`: until it disconnects. `transaction`: for one request or transaction, or while the client is [pinned](pins.md). `observe`: like `session`, but Sluice also records what `transaction` would do. A change applies to new logins. See [Transaction pooling](../pooling.md).",
 	"proxy.admin_addr":     "The load balancer must be able to reach `/health`. `/debug` requires `admin.token` or a login from `admin.users`; without a token it is also open to loopback clients.",
 
-	"proxy.mars_memory": "With a [memory limit](../sizing.md#memory), the default is a quarter of that limit. This is the total for the node. One client can use a quarter of it. A command that needs more fails with error 50028. See [MARS](../pooling.md#mars).",
+	"proxy.mars_memory": "With a [memory limit](../sizing.md#memory), the default depends on that limit. This is the total for the node. One client can use a quarter of it. A command that needs more fails with error 50028. See [MARS](../pooling.md#mars).",
 
 	"proxy.address_as_host": "A shared backend keeps the address of the client that it was opened for. Set `pool.match_host_name` to give each address its own backends.",
 

@@ -6,17 +6,19 @@ import "math"
 const defaultMemoryBudget = 256
 
 // MemoryBudgets returns pool.code_cache_memory and proxy.mars_memory in bytes. Each defaults to a quarter of
-// the Go runtime's memory limit, which is math.MaxInt64 if there is none.
+// the Go runtime's memory limit, which is math.MaxInt64 if there is none. Clients fail without MARS memory, so
+// that default falls below 256 MiB only where it would not fit.
 func (c *Config) MemoryBudgets(limit int64) (codeCache, mars int) {
-	budget := func(key string, mib int, zeroIsDefault bool) int {
+	budget := func(key string, mib int, zeroIsDefault bool, least int64) int {
 		switch isDefault := mib == 0 && zeroIsDefault || mib == defaultMemoryBudget && !c.origins.has(key); {
 		case !isDefault:
 			return mib << 20
 		case limit == math.MaxInt64:
 			return defaultMemoryBudget << 20
 		default:
-			return int(min(max(limit/4, 1<<20), math.MaxInt))
+			return int(min(max(limit/4, least, 1<<20), math.MaxInt))
 		}
 	}
-	return budget("pool.code_cache_memory", c.Pool.CodeCacheMemory, true), budget("proxy.mars_memory", c.Proxy.MARSMemory, false)
+	return budget("pool.code_cache_memory", c.Pool.CodeCacheMemory, true, 0),
+		budget("proxy.mars_memory", c.Proxy.MARSMemory, false, min(defaultMemoryBudget<<20, limit/3*2))
 }

@@ -12,7 +12,8 @@ func TestMemoryBudgets(t *testing.T) {
 		code, mars int
 	}{
 		{"{}", math.MaxInt64, 256, 256},
-		{"{}", 400 << 20, 100, 100},
+		{"{}", 400 << 20, 100, 256},
+		{"{}", 120 << 20, 30, 80},
 		{"{}", 4 << 30, 1024, 1024},
 		{"{}", 0, 1, 1},
 		{"{pool: {code_cache_memory: 256}, proxy: {mars_memory: 256}}", 400 << 20, 256, 256},
