@@ -28,6 +28,7 @@ type Registry struct {
 
 	mu       sync.Mutex
 	buckets  map[string]*entry
+	entries  []*entry                // those of buckets; only appended to
 	ready    map[string]bucket.Usage // reports that the keeper has not read yet
 	notified bool
 	closed   bool
@@ -35,6 +36,7 @@ type Registry struct {
 
 // entry is the state of one bucket.
 type entry struct {
+	name       string
 	until      atomic.Int64 // when the right to the bucket's slots expires, by the keeper's clock
 	governor   bucket.Ref
 	registered bool
@@ -72,7 +74,8 @@ func (s *Registry) setNotify(notify func() error) {
 
 func (s *Registry) entry(name string) *entry {
 	if s.buckets[name] == nil {
-		s.buckets[name] = &entry{}
+		s.buckets[name] = &entry{name: name}
+		s.entries = append(s.entries, s.buckets[name])
 	}
 	return s.buckets[name]
 }
@@ -109,12 +112,11 @@ func (s *Registry) report(u bucket.Usage) {
 
 // take removes and returns the unread reports.
 func (s *Registry) take() []bucket.Usage {
+	ready := make(map[string]bucket.Usage)
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.notified = false
-	out := slices.SortedFunc(maps.Values(s.ready), func(a, b bucket.Usage) int { return strings.Compare(a.Bucket, b.Bucket) })
-	clear(s.ready)
-	return out
+	ready, s.ready, s.notified = s.ready, ready, false
+	s.mu.Unlock()
+	return slices.SortedFunc(maps.Values(ready), func(a, b bucket.Usage) int { return strings.Compare(a.Bucket, b.Bucket) })
 }
 
 // Register makes g the governor of a bucket and sends it the current entitlement. If
@@ -170,13 +172,15 @@ func (s *Registry) entitle(e limits.Entitle, until time.Duration) {
 	}
 }
 
-// setUntil publishes how long each bucket's slots may be used.
+// setUntil publishes how long each bucket's slots may be used. Only the keeper writes these times, so
+// reports need not wait for it.
 func (s *Registry) setUntil(n *limits.Node) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	entries := s.entries
+	s.mu.Unlock()
 	validUntil := max(time.Duration(s.validUntil.Load()), n.ValidUntil())
-	for name, st := range s.buckets {
-		until := n.Until(name)
+	for _, st := range entries {
+		until := n.Until(st.name)
 		st.until.Store(int64(until))
 		validUntil = max(validUntil, until)
 	}

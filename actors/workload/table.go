@@ -7,6 +7,7 @@ import (
 	"hash/fnv"
 	"hash/maphash"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -137,13 +138,18 @@ type statsShard struct {
 	capacity      int
 	began, before time.Time // start of the current and of the previous window
 	now, old      map[cellKey]*cell
+	// The cells of now and their weights, which include what an evicted statement had. Weights are
+	// contiguous, because a node with many buckets searches them on most calls.
+	cells   []*cell
+	weights []time.Duration
 }
 
 type cell struct {
-	text   string
-	weight time.Duration // includes the weight inherited from an evicted statement
-	sum    Sum
-	who    [maxCallers]caller
+	text  string
+	key   cellKey
+	index int // in cells and weights
+	sum   Sum
+	who   [maxCallers]caller
 }
 
 type caller struct {
@@ -185,7 +191,7 @@ func (t *Table) Add(now time.Time, bucket string, s *Shape, by Who, sum Sum) {
 	defer in.mu.Unlock()
 	in.rotate(now)
 	x := in.at(cellKey{bucket, s.ID}, s.Text)
-	x.weight += sum.Served + sum.Kept + time.Duration(sum.Calls)*time.Microsecond // frequent statements gain weight even if they are fast
+	in.weights[x.index] += sum.Served + sum.Kept + time.Duration(sum.Calls)*time.Microsecond // frequent statements gain weight even if they are fast
 	x.sum.Add(sum)
 	if sum.Calls > 0 {
 		x.calledBy(by, sum.Calls)
@@ -197,20 +203,15 @@ func (c *statsShard) at(p cellKey, text string) *cell {
 	if x := c.now[p]; x != nil {
 		return x
 	}
-	x := &cell{text: text}
-	if len(c.now) >= c.capacity {
-		var (
-			lightest *cell
-			of       cellKey
-		)
-		for p, y := range c.now {
-			if lightest == nil || y.weight < lightest.weight {
-				lightest, of = y, p
-			}
-		}
-		delete(c.now, of)
-		x.weight = lightest.weight
+	i := len(c.cells)
+	if i < c.capacity {
+		c.cells, c.weights = append(c.cells, new(cell)), append(c.weights, 0)
+	} else {
+		i = slices.Index(c.weights, slices.Min(c.weights))
+		delete(c.now, c.cells[i].key)
 	}
+	x := c.cells[i]
+	*x = cell{text: text, key: p, index: i}
 	c.now[p] = x
 	return x
 }
@@ -222,6 +223,7 @@ func (c *statsShard) rotate(now time.Time) {
 		return
 	}
 	c.old, c.now = c.now, map[cellKey]*cell{}
+	c.cells, c.weights = nil, nil
 	c.before, c.began = c.began, now
 	if age >= 2*window {
 		c.old, c.before = map[cellKey]*cell{}, now

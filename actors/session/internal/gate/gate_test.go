@@ -37,19 +37,19 @@ func TestElsewhere(t *testing.T) {
 }
 
 func TestHome(t *testing.T) {
-	home := Home{"new", "sql2"}
+	home := Home{Bucket: "new", Server: "sql2"}
 	for name, c := range map[string]struct {
 		routed, current Home
 		want            bool
 	}{
 		"same":                     {home, home, true},
-		"stale":                    {Home{"old", "sql1"}, home, false},
-		"stale without the bucket": {Home{"old", "sql1"}, Home{}, false},
+		"stale":                    {Home{Bucket: "old", Server: "sql1"}, home, false},
+		"stale without the bucket": {Home{Bucket: "old", Server: "sql1"}, Home{}, false},
 		"no route":                 {Home{}, home, false},
-		"failed over":              {Home{"NEW", "sql3"}, Home{"NEW", "sql3"}, true},
-		"renamed":                  {Home{"newer", "sql2"}, Home{}, true},
-		"second bucket":            {Home{"twin", "sql3"}, Home{"new", "sql3"}, true},
-		"address reused":           {Home{"other", "sql2"}, Home{"new", "sql3"}, false},
+		"failed over":              {Home{Bucket: "NEW", Server: "sql3"}, Home{Bucket: "NEW", Server: "sql3"}, true},
+		"renamed":                  {Home{Bucket: "newer", Server: "sql2"}, Home{}, true},
+		"second bucket":            {Home{Bucket: "twin", Server: "sql3"}, Home{Bucket: "new", Server: "sql3"}, true},
+		"address reused":           {Home{Bucket: "other", Server: "sql2"}, Home{Bucket: "new", Server: "sql3"}, false},
 	} {
 		if got := home.Holds(c.routed, c.current); got != c.want {
 			t.Errorf("%s: %v", name, got)

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
+	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/idle"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session"
@@ -60,7 +61,8 @@ type Node struct {
 	mu         sync.Mutex // guards what a reload changes
 	cfg        *configs.Config
 	buckets    map[string]*runningBucket
-	keytabs    *keytabs.Set // changes with both routing's lock and mu held
+	gauges     atomic.Pointer[[]*bucket.Gauges] // of buckets, published with the routing
+	keytabs    *keytabs.Set                     // changes with both routing's lock and mu held
 	entraOffer entraoffer.Survey
 	firstStart time.Duration // how long the ledger of a new fleet may take to recover
 	announcing atomic.Int32  // revocations that are being sent to other nodes

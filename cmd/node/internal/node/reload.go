@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 
+	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cmd/node/internal/console"
 	"sluice.internal/sluice.git/cmd/node/internal/directory"
@@ -140,9 +141,11 @@ func (n *Node) publishRouting() {
 		ClientSample: n.cfg.Log.ClientSample, ClientSlow: n.cfg.Log.ClientSlow,
 		Pooling: n.poolLogins(n.cfg), Buckets: map[string]*session.Bucket{},
 	}
+	var gauges []*bucket.Gauges
 	for id, b := range n.buckets {
-		r.Buckets[id] = &b.Bucket
+		r.Buckets[id], gauges = &b.Bucket, append(gauges, &b.metrics.Governor.Gauges)
 	}
+	n.gauges.Store(&gauges)
 	r.Timeouts, r.ShortestTimeout = timeouts(router), n.cfg.ShortestTimeout()
 	r.Authenticators = n.authenticators()
 	r.FedAuth, r.PreferTLS12 = n.entraOffer.For(n.cfg.Auth, r.Buckets, n.log.Logger), n.cfg.Kerberos.KeytabFile != ""

@@ -51,12 +51,11 @@ func (r *room) failed(now time.Time) (log bool, more int) {
 	return true, more
 }
 
-// backends is how many connections to servers are open.
+// backends is how many connections to servers are open. It takes no lock, so that a reload does not
+// delay new clients.
 func (n *Node) backends() (open int) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for _, b := range n.buckets {
-		open += int(b.metrics.Governor.Gauges.Open.Load())
+	for _, g := range *n.gauges.Load() {
+		open += int(g.Open.Load())
 	}
 	return open
 }
