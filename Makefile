@@ -9,7 +9,7 @@ export GOFLAGS     := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS)) -trimpa
 
 # The release number, and in a Git checkout the commit: 0.3.0+912.g0123abc.
 COMMIT   = $(shell n=$$(git rev-list --count HEAD 2>/dev/null) && echo +$$n.g$$(git describe --always --exclude '*' --dirty=.dirty))
-VERSION ?= $(shell cat cmd/node/internal/command/VERSION)$(COMMIT)
+VERSION ?= $(shell cat cmd/node/internal/cli/command/VERSION)$(COMMIT)
 
 # Time limit of one package's tests, packages tested at a time, time of each fuzz
 # target, and repetitions of `make race`. Most tests wait for something, so more of
@@ -38,8 +38,8 @@ PRODUCT := . ./actors/... ./cmd/... ./configs/... ./gossip/... ./internal/... ./
 PORTED = $(shell GOOS=$(1) $(GO) list -deps -f '{{with .Module}}{{if .Main}}{{$$.Dir}}{{end}}{{end}}' ./cmd/node/sluice)
 
 # Packages whose tests give the race detector nothing to find.
-SEQUENTIAL := . ./actors/prepared ./actors/statement ./cmd/node/internal/connstring ./configs ./docker \
-	./internal/readiness ./scripts/plot ./scripts/stats ./tds
+SEQUENTIAL := . ./actors/prepared ./actors/statement ./cmd/node/internal/cli/connstring ./configs ./docker \
+	./internal/pooling/readiness ./scripts/plot ./scripts/stats ./tds
 
 # Packages that run both ways. Without the race detector, sessions use other system
 # calls, and the simulations of buckets and limits are ten times as long.
@@ -93,7 +93,7 @@ program: ## test the binary with Redis, HAProxy and Prometheus, and inject fault
 		$$(grep -rl --include='*_test.go' --exclude-dir=bin --exclude-dir=node_modules '^func TestProgram' . | xargs -n 1 dirname | sort -u)
 
 drivers: ## compare real SQL Server drivers through a node and directly
-	$(RACE_TEST) -parallel 3 -timeout 80m -run '^TestDrivers' ./cmd/node/internal/command
+	$(RACE_TEST) -parallel 3 -timeout 80m -run '^TestDrivers' ./cmd/node/internal/cli/command
 
 # ./... does not include nested modules.
 lint: $(LINT) ## run golangci-lint with go vet, and check comments and links
@@ -110,9 +110,9 @@ lint-ports: $(LINT) ## run the same linters, with go vet, on the Windows and mac
 
 typecheck: ## check the typed Python and JavaScript files; needs mypy, and npm ci in scripts/drivers/tedious
 	cd scripts/drivers && MYPYPATH=pylib mypy --strict --allow-untyped-calls --ignore-missing-imports --follow-imports=silent --cache-dir=/dev/null odbc/odbctrips.py
-	mypy --strict --ignore-missing-imports --cache-dir=/dev/null internal/realmtest/gss.py
+	mypy --strict --ignore-missing-imports --cache-dir=/dev/null internal/testing/realmtest/gss.py
 	cd scripts/drivers/tedious && node_modules/.bin/tsc --noEmit --strict --allowJs --checkJs --skipLibCheck --module node16 --target es2022 trips.js
-	scripts/drivers/tedious/node_modules/.bin/tsc --noEmit --strict --allowJs --skipLibCheck --target es2022 --lib es2022,dom cmd/node/internal/web/page/*.js
+	scripts/drivers/tedious/node_modules/.bin/tsc --noEmit --strict --allowJs --skipLibCheck --target es2022 --lib es2022,dom cmd/node/internal/admin/web/page/*.js
 
 $(LINT):
 	GOBIN=$(CURDIR)/bin $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)
@@ -169,7 +169,7 @@ leak: ## compare a million pooled responses with those of a private connection
 	scripts/leak/run.sh
 
 day: ## compare responses during DAYS schedules of restores, migrations and restarts, starting at SEED
-	$(GO) test -count=1 -timeout 0 -parallel 16 -run '^TestOrdinaryDay$$' -v ./cmd/node/internal/leak -day.seeds=$(DAYS) -day.seed=$(or $(SEED),1) $(DAYFLAGS)
+	$(GO) test -count=1 -timeout 0 -parallel 16 -run '^TestOrdinaryDay$$' -v ./cmd/node/internal/testing/leak -day.seeds=$(DAYS) -day.seed=$(or $(SEED),1) $(DAYFLAGS)
 
 chaos: ## run SCHEDULES random schedules, DURATION each and PARALLEL at a time, of faults against real processes
 	scripts/chaos/run.sh --schedules $(SCHEDULES) --duration $(DURATION) --parallel $(PARALLEL)
@@ -195,7 +195,7 @@ bench: ## compare with a direct connection, HAProxy and PgBouncer, a local grant
 	scripts/bench/run.sh storm
 	scripts/bench/run.sh walk
 	$(GO) test -run '^$$' -bench 'GrantLocalSlot|Sync1Bucket' -benchtime 2s ./actors/bucket ./limits/redisledger
-	$(GO) test -run '^$$' -bench FleetAcquire -benchtime 10s ./cmd/node/internal/command
+	$(GO) test -run '^$$' -bench FleetAcquire -benchtime 10s ./cmd/node/internal/cli/command
 
 pooling: ## measure transaction pooling and write docs/results/pooling.md
 	scripts/bench/pooling.sh
@@ -224,7 +224,7 @@ stack-down: ## stop those containers and keep their data
 	docker/stack.sh down
 
 generate: ## write the configuration reference, the manual page, the chart's schema and, with helm, docker/kubernetes
-	$(GO) generate ./configs ./cmd/node/internal/command ./docker
+	$(GO) generate ./configs ./cmd/node/internal/cli/command ./docker
 
 clean: ## remove what was built
 	rm -rf bin

@@ -29,7 +29,7 @@ func generated(t *testing.T, file, text string) {
 
 // A chart can read only its own files, so it has copies of what it needs.
 func TestGeneratedChartFiles(t *testing.T) {
-	version := strings.TrimSpace(string(read(t, "../cmd/node/internal/command/VERSION")))
+	version := strings.TrimSpace(string(read(t, "../cmd/node/internal/cli/command/VERSION")))
 	generated(t, chart+"/Chart.yaml",
 		regexp.MustCompile(`(?m)^(version|appVersion): .*$`).ReplaceAllString(string(read(t, chart+"/Chart.yaml")), "$1: "+version))
 	generated(t, chart+"/generated/alerts.yml",

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/gossip/gossiptest"
-	"sluice.internal/sluice.git/internal/testwait"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 )
 
 // cluster is a set of members on an in-memory network, in a synctest bubble.

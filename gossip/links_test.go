@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/gossip/gossiptest"
-	"sluice.internal/sluice.git/internal/testwait"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 )
 
 // node is a peer with what it received.

@@ -10,7 +10,7 @@ import (
 
 	mssql "github.com/microsoft/go-mssqldb"
 
-	"sluice.internal/sluice.git/internal/testwait"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/sandbox/tsql"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/idle"
-	"sluice.internal/sluice.git/internal/roundtrip"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )
 

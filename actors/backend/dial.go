@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/rawio"
-	"sluice.internal/sluice.git/internal/credential"
+	"sluice.internal/sluice.git/internal/auth/credential"
 	"sluice.internal/sluice.git/tds"
 )
 

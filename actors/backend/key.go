@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"sluice.internal/sluice.git/internal/credential"
+	"sluice.internal/sluice.git/internal/auth/credential"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"sluice.internal/sluice.git/internal/roundtrip"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )
 

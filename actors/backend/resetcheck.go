@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"sluice.internal/sluice.git/internal/roundtrip"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/internal/roundtrip"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/sandbox/tsql"
 	"sluice.internal/sluice.git/tds"

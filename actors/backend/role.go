@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"sluice.internal/sluice.git/internal/roundtrip"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 )
 
 const errorReadOnly = 3906

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"sluice.internal/sluice.git/internal/roundtrip"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )
 

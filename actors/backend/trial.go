@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"sluice.internal/sluice.git/internal/roundtrip"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 )
 
 // Try sends the requests of one kind on a new connection, for sluice verify, and describes what a

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"sluice.internal/sluice.git/actors/idle"
-	"sluice.internal/sluice.git/internal/testwait"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 

@@ -8,7 +8,7 @@ import (
 	"errors"
 	"sync"
 
-	"sluice.internal/sluice.git/internal/storedcode"
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
 )
 
 // Ask runs a query that selects one column of text. An error means that the connection is

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"sluice.internal/sluice.git/internal/storedcode"
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
 )
 
 // Connector opens connections with the bucket's own login.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/internal/storedcode"
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
 )
 
 // Shelf is the stored code of one database as one login sees it. It implements statement.Code.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/rawio"
-	"sluice.internal/sluice.git/internal/testwait"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 

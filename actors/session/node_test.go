@@ -23,8 +23,8 @@ import (
 	"sluice.internal/sluice.git/actors/session/mars"
 	"sluice.internal/sluice.git/actors/workload"
 	"sluice.internal/sluice.git/configs"
-	"sluice.internal/sluice.git/internal/roundtrip"
-	"sluice.internal/sluice.git/internal/testwait"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )

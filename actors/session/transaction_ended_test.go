@@ -6,8 +6,8 @@ import (
 	"sync"
 	"testing"
 
-	"sluice.internal/sluice.git/internal/storedcode"
-	"sluice.internal/sluice.git/internal/testwait"
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )

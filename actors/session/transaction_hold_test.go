@@ -11,8 +11,8 @@ import (
 
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/internal/roundtrip"
-	"sluice.internal/sluice.git/internal/testwait"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 )
 
 // A request that arrives just as the identity hold ends is served, whichever comes first.

@@ -12,7 +12,7 @@ import (
 	_ "github.com/microsoft/go-mssqldb"
 
 	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/internal/testwait"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )

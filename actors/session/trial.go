@@ -3,7 +3,7 @@ package session
 import (
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/session/internal/trial"
-	"sluice.internal/sluice.git/internal/roundtrip"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 )
 
 // Try sends the requests of one kind that transaction pooling uses on a new connection, for sluice

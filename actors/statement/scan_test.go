@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"sluice.internal/sluice.git/internal/testwait"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 )
 
 // inParts streams a text in random parts of up to size bytes, and returns its analysis.

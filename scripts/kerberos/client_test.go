@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/internal/realmtest"
+	"sluice.internal/sluice.git/internal/testing/realmtest"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )

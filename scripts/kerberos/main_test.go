@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"sluice.internal/sluice.git/internal/realmtest"
+	"sluice.internal/sluice.git/internal/testing/realmtest"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 

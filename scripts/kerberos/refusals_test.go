@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/internal/realmtest"
-	"sluice.internal/sluice.git/internal/testwait"
+	"sluice.internal/sluice.git/internal/testing/realmtest"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/internal/testwait"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 )
 
 // clientsPerAccount is half of the clients that share a site's 10 connections.

@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
-	"sluice.internal/sluice.git/internal/realmtest"
-	"sluice.internal/sluice.git/internal/testwait"
+	"sluice.internal/sluice.git/internal/testing/realmtest"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/scripts/rig"
 )

@@ -16,8 +16,8 @@ backends=${BACKENDS:-8}
 faults=${FAULTS:-100}      # one after this number of answers
 restarts=${RESTARTS:-2000} # of a node, likewise
 bin=$PWD/bin/sluice-leak.test
-"$go" test -trimpath -c -o "$bin" ./cmd/node/internal/leak
-cd cmd/node/internal/leak # where the test finds its files
+"$go" test -trimpath -c -o "$bin" ./cmd/node/internal/testing/leak
+cd cmd/node/internal/testing/leak # where the test finds its files
 ulimit -Sn "$(ulimit -Hn)"
 
 # Without -race, which CI has: the point here is how much is compared.

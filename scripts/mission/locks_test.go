@@ -15,7 +15,7 @@ import (
 )
 
 func TestOverlayTimesMutexesAndServesThem(t *testing.T) {
-	source, err := os.ReadFile("../../cmd/node/internal/telemetry/metrics.go")
+	source, err := os.ReadFile("../../cmd/node/internal/admin/telemetry/metrics.go")
 	if err != nil {
 		t.Fatal(err)
 	}

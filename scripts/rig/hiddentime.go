@@ -21,7 +21,7 @@ import (
 var clockSource []byte
 
 const (
-	clockPackage = "sluice.internal/sluice.git/cmd/node/internal/fleet"
+	clockPackage = "sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 	clockFile    = "clock_linux.go"
 	overlayFile  = "overlay.json"
 	hiddenTime   = "RIG_HIDDEN_TIME" // in the environment of a node: path of its file

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"sluice.internal/sluice.git/internal/releasetest"
+	"sluice.internal/sluice.git/internal/testing/releasetest"
 	"sluice.internal/sluice.git/sandbox/redisd"
 )
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/internal/testwait"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 )
 
 const root = "../.."

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"sluice.internal/sluice.git/internal/testwait"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/session/internal/drain"
 	"sluice.internal/sluice.git/actors/session/internal/phase"
-	"sluice.internal/sluice.git/internal/testwait"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 

@@ -15,7 +15,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/watch"
 	"sluice.internal/sluice.git/actors/tenantstats"
 	"sluice.internal/sluice.git/actors/workload"
-	"sluice.internal/sluice.git/internal/roundtrip"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 )
 
 // Host is what all connections of a node share. Its fields do not change once it has a

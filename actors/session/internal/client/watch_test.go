@@ -7,7 +7,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/session/internal/phase"
 	"sluice.internal/sluice.git/actors/session/internal/watch"
-	"sluice.internal/sluice.git/internal/testwait"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 )
 
 // Each probe query of a request calls Watch again. The delay counts from the first call.

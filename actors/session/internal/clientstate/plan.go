@@ -3,7 +3,7 @@ package clientstate
 import (
 	"sluice.internal/sluice.git/actors/session/internal/txstate"
 	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/internal/storedcode"
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
 	"sluice.internal/sluice.git/tds"
 )
 

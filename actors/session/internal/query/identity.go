@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/internal/roundtrip"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -6,7 +6,7 @@ import (
 	"errors"
 
 	"sluice.internal/sluice.git/actors/session/internal/response"
-	"sluice.internal/sluice.git/internal/roundtrip"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/session/internal/deferred"
 	"sluice.internal/sluice.git/actors/session/internal/query"
-	"sluice.internal/sluice.git/internal/roundtrip"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -3,7 +3,7 @@ package serversession
 import (
 	"sluice.internal/sluice.git/actors/session/internal/query"
 	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/internal/roundtrip"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 )
 
 // maxCleanupResponse limits the response to a cleanup batch, in bytes.

@@ -12,8 +12,8 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/clientstate"
 	"sluice.internal/sluice.git/actors/session/internal/response"
 	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/internal/readiness"
-	"sluice.internal/sluice.git/internal/storedcode"
+	"sluice.internal/sluice.git/internal/pooling/readiness"
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
 )
 
 // Observing records, in session pooling, what transaction pooling would do. Its functions may be

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/internal/readiness"
-	"sluice.internal/sluice.git/internal/storedcode"
+	"sluice.internal/sluice.git/internal/pooling/readiness"
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/actors/prepared"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/internal/readiness"
+	"sluice.internal/sluice.git/internal/pooling/readiness"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -13,7 +13,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/internal/response"
 	"sluice.internal/sluice.git/actors/session/packets"
-	"sluice.internal/sluice.git/internal/credential"
+	"sluice.internal/sluice.git/internal/auth/credential"
 	"sluice.internal/sluice.git/tds"
 )
 

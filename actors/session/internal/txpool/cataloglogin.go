@@ -6,8 +6,8 @@ import (
 
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/internal/catalogconn"
-	"sluice.internal/sluice.git/internal/storedcode"
+	"sluice.internal/sluice.git/internal/pooling/catalogconn"
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
 )
 
 // catalogLogin is the catalogconn.Login of a client. Catalog queries use it on connections of

@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/client"
 	"sluice.internal/sluice.git/actors/session/recovery"
-	"sluice.internal/sluice.git/internal/credential"
+	"sluice.internal/sluice.git/internal/auth/credential"
 	"sluice.internal/sluice.git/tds"
 )
 

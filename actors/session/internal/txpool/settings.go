@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/clientstate"
 	"sluice.internal/sluice.git/actors/session/reclaim"
 	"sluice.internal/sluice.git/actors/statement"
-	"sluice.internal/sluice.git/internal/storedcode"
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
 )
 
 // Settings are what the clients of one bucket and configuration share in transaction pooling.

@@ -1,8 +1,8 @@
 package node
 
 import (
-	"sluice.internal/sluice.git/internal/credential"
-	"sluice.internal/sluice.git/internal/entra"
+	"sluice.internal/sluice.git/internal/auth/credential"
+	"sluice.internal/sluice.git/internal/auth/entra"
 )
 
 // authenticators returns an authenticator for each scheme whose logins the configuration pools.

@@ -13,8 +13,8 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/actors/workload"
-	"sluice.internal/sluice.git/cmd/node/internal/status"
-	"sluice.internal/sluice.git/cmd/node/internal/telemetry"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/telemetry"
 	"sluice.internal/sluice.git/configs"
 )
 

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"sluice.internal/sluice.git/internal/roundtrip"
-	"sluice.internal/sluice.git/internal/storedcode"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
 )
 
 const (

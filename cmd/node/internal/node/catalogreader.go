@@ -2,9 +2,9 @@ package node
 
 import (
 	"sluice.internal/sluice.git/configs"
-	"sluice.internal/sluice.git/internal/catalogconn"
-	"sluice.internal/sluice.git/internal/roundtrip"
-	"sluice.internal/sluice.git/internal/storedcode"
+	"sluice.internal/sluice.git/internal/pooling/catalogconn"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
 )
 
 // connectLibrary sets up how a bucket's stored code is read and reported.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/cmd/node/internal/sockets"
+	"sluice.internal/sluice.git/cmd/node/internal/platform/sockets"
 	"sluice.internal/sluice.git/configs"
 )
 

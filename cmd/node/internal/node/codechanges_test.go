@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
-	"sluice.internal/sluice.git/internal/storedcode"
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
 	"sluice.internal/sluice.git/sandbox"
 )
 

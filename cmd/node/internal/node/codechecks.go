@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/cmd/node/internal/codeevents"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/codeevents"
 	"sluice.internal/sluice.git/configs"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"sluice.internal/sluice.git/cmd/node/internal/status"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/configs"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/pires/go-proxyproto"
 
 	"sluice.internal/sluice.git/actors/session"
-	"sluice.internal/sluice.git/cmd/node/internal/console"
-	"sluice.internal/sluice.git/cmd/node/internal/web"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/console"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/web"
 	"sluice.internal/sluice.git/configs"
 )
 

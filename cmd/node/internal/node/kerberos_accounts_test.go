@@ -8,10 +8,10 @@ import (
 
 	"github.com/oiweiwei/gokrb5.fork/v9/messages"
 
-	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
-	"sluice.internal/sluice.git/internal/kerberos/kerberostest"
-	"sluice.internal/sluice.git/internal/testwait"
+	"sluice.internal/sluice.git/internal/auth/kerberos/kerberostest"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strconv"
 
-	"sluice.internal/sluice.git/cmd/node/internal/fleet"
-	"sluice.internal/sluice.git/cmd/node/internal/handover"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/handover"
 	"sluice.internal/sluice.git/configs"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/sandbox"
 )
 

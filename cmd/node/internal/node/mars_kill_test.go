@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"sluice.internal/sluice.git/actors/session"
-	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
-	"sluice.internal/sluice.git/cmd/node/internal/status"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 )
 
 // A concurrent MARS request has a SPID of its own, which leads to its client too.

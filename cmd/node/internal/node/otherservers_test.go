@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/sandbox/tsql"

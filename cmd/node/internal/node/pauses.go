@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/cmd/node/internal/fleet"
-	"sluice.internal/sluice.git/cmd/node/internal/pause"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/pause"
 )
 
 // attachPauses connects the node's pauses to its sessions and its fleet.

@@ -8,11 +8,11 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/actors/session/reclaim"
 	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/telemetry"
 	"sluice.internal/sluice.git/cmd/node/internal/routing"
-	"sluice.internal/sluice.git/cmd/node/internal/telemetry"
 	"sluice.internal/sluice.git/configs"
-	"sluice.internal/sluice.git/internal/readiness"
-	"sluice.internal/sluice.git/internal/storedcode"
+	"sluice.internal/sluice.git/internal/pooling/readiness"
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
 	"sluice.internal/sluice.git/tds"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/pires/go-proxyproto"
 
 	"sluice.internal/sluice.git/actors/session"
-	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/sandbox"
 )
 

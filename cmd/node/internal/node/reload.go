@@ -8,10 +8,10 @@ import (
 
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/session"
-	"sluice.internal/sluice.git/cmd/node/internal/console"
-	"sluice.internal/sluice.git/cmd/node/internal/directory"
-	"sluice.internal/sluice.git/cmd/node/internal/keytabs"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/console"
+	"sluice.internal/sluice.git/cmd/node/internal/auth/keytabs"
 	"sluice.internal/sluice.git/cmd/node/internal/routing"
+	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
 	"sluice.internal/sluice.git/configs"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
-	"sluice.internal/sluice.git/cmd/node/internal/remedy"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/remedy"
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/sandbox"
 	"sluice.internal/sluice.git/tds"

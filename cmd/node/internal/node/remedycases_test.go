@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
-	"sluice.internal/sluice.git/cmd/node/internal/remedy"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/remedy"
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
-	"sluice.internal/sluice.git/internal/readiness"
+	"sluice.internal/sluice.git/internal/pooling/readiness"
 	"sluice.internal/sluice.git/tds"
 	"sluice.internal/sluice.git/tds/tdstest"
 )

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"sluice.internal/sluice.git/cmd/node/internal/console"
-	"sluice.internal/sluice.git/cmd/node/internal/report"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/console"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/report"
 	"sluice.internal/sluice.git/configs"
-	"sluice.internal/sluice.git/internal/readiness"
+	"sluice.internal/sluice.git/internal/pooling/readiness"
 )
 
 // reportTopic names the fleet calls of the readiness report. The reply has its own version,

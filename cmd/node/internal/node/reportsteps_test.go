@@ -8,10 +8,10 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
-	"sluice.internal/sluice.git/cmd/node/internal/report"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/report"
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
-	"sluice.internal/sluice.git/internal/readiness"
+	"sluice.internal/sluice.git/internal/pooling/readiness"
 	"sluice.internal/sluice.git/sandbox"
 )
 

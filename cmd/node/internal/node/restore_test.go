@@ -4,7 +4,7 @@ import (
 	"database/sql"
 	"testing"
 
-	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 )
 
 // Two clients of one connection each keep their own read-only key, with its exact value.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/cmd/node/internal/fleet"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 )
 
 // A node that finds a password refused warns the other nodes, so that the failed logins of the

@@ -8,9 +8,9 @@ import (
 	"iter"
 	"time"
 
-	"sluice.internal/sluice.git/cmd/node/internal/console"
-	"sluice.internal/sluice.git/cmd/node/internal/fleet"
-	"sluice.internal/sluice.git/cmd/node/internal/status"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/console"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 	"sluice.internal/sluice.git/configs"
 )
 

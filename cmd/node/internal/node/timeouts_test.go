@@ -9,9 +9,9 @@ import (
 	mssql "github.com/microsoft/go-mssqldb"
 
 	"sluice.internal/sluice.git/actors/refusal"
-	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
-	"sluice.internal/sluice.git/internal/testwait"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/sandbox"
 )
 

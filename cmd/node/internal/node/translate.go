@@ -11,9 +11,9 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session"
-	"sluice.internal/sluice.git/cmd/node/internal/keytabs"
+	"sluice.internal/sluice.git/cmd/node/internal/auth/keytabs"
 	"sluice.internal/sluice.git/configs"
-	"sluice.internal/sluice.git/internal/credential"
+	"sluice.internal/sluice.git/internal/auth/credential"
 	"sluice.internal/sluice.git/tds"
 )
 

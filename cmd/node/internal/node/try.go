@@ -7,7 +7,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/configs"
-	"sluice.internal/sluice.git/internal/credential"
+	"sluice.internal/sluice.git/internal/auth/credential"
 )
 
 // TriedDatabases is how many of a bucket's databases TryServer logs in to.

@@ -9,7 +9,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/configs"
-	"sluice.internal/sluice.git/internal/kerberos"
+	"sluice.internal/sluice.git/internal/auth/kerberos"
 )
 
 // TryDelegation tests the SPN of each of a bucket's servers, and that the node may delegate to it.

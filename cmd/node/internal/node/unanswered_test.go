@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"sluice.internal/sluice.git/cmd/node/internal/nodetest"
-	"sluice.internal/sluice.git/internal/testwait"
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
+	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/sandbox"
 )
 

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/actor"
-	"sluice.internal/sluice.git/cmd/node/internal/fleet"
-	"sluice.internal/sluice.git/cmd/node/internal/handover"
-	"sluice.internal/sluice.git/cmd/node/internal/sockets"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/handover"
+	"sluice.internal/sluice.git/cmd/node/internal/platform/sockets"
 )
 
 // This file is the old process's side of an upgrade, and takeover.go the new one's.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/bucket"
-	"sluice.internal/sluice.git/cmd/node/internal/fleet"
-	"sluice.internal/sluice.git/internal/storedcode"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
 )
 
 // vacateWithin bounds the wait for this node's connections to be closed.

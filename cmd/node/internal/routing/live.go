@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/session"
-	"sluice.internal/sluice.git/cmd/node/internal/directory"
+	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/tds"
 )

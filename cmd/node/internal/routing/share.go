@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"sluice.internal/sluice.git/cmd/node/internal/directory"
+	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
 )
 
 // Store is a value that the nodes of a fleet share.

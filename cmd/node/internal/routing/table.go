@@ -5,7 +5,7 @@ package routing
 import (
 	"strings"
 
-	"sluice.internal/sluice.git/cmd/node/internal/directory"
+	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/tds"
 )

@@ -1,0 +1,28 @@
+package console
+
+import (
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/configs"
+)
+
+// Caller identifies an operator to other nodes, for fleet calls that are not console commands.
+type Caller struct {
+	User  string `json:"user"`
+	Rank  int    `json:"rank"`
+	Token []byte `json:"token,omitempty"` // digest of admin.token, if User is status.ByHTTP
+}
+
+// NewCaller returns an operator whom the node with these settings has authenticated.
+func NewCaller(a configs.Admin, who, role string) Caller {
+	c := Caller{User: who, Rank: ranks[role]}
+	if who == status.ByHTTP {
+		c.Token = tokenDigest(a)
+	}
+	return c
+}
+
+// Has reports whether the operator has a role on a node with these settings, by the rules of
+// FLEET commands.
+func (c Caller) Has(a configs.Admin, role string) bool {
+	return request{User: c.User, Rank: c.Rank, Token: c.Token}.rankIn(a) >= ranks[role]
+}

@@ -1,0 +1,37 @@
+package console
+
+import (
+	"strconv"
+
+	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
+)
+
+// confirm runs CONFIRM REMOVAL and CONFIRM REMOVALS.
+func (o *operator) confirm(args []token) (status.Table, *refusal.Error) {
+	var c directory.Confirmation
+	switch {
+	case len(args) < 2:
+	case args[0].is("REMOVAL"):
+		c.Name = args[1].text
+	case args[0].is("REMOVALS"):
+		c.Count, _ = strconv.Atoi(args[1].text) // 0 if it is not a number
+	}
+	if c.Name == "" && c.Count <= 0 {
+		return status.Table{}, badCommand("CONFIRM requires REMOVAL and a name, or REMOVALS and the number of names in SHOW REMOVALS")
+	}
+	confirmed, err := o.status.Routing.ConfirmRemovals(o.ctx, c)
+	if err != nil {
+		return status.Table{}, badCommand("nothing was confirmed: %v", err)
+	}
+	return said("removals confirmed: " + strconv.Itoa(confirmed) + o.missingNames()), nil
+}
+
+// missingNames returns a clause about the removals that still need confirmation, or "".
+func (o *operator) missingNames() string {
+	if s := o.status.Routing.Table().Directory; s != nil && s.Mapping.Missing() > 0 {
+		return "; " + s.Mapping.MissingWarning()
+	}
+	return ""
+}

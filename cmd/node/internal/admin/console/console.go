@@ -1,0 +1,287 @@
+// Package console implements the admin console, to which operators connect as to a database.
+package console
+
+import (
+	"context"
+	"crypto/hmac"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strconv"
+	"strings"
+
+	"sluice.internal/sluice.git/actors/actor"
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/tds"
+)
+
+// Node is the part of a node that console commands control.
+type Node interface {
+	// ReloadAndDescribe reads the configuration again. fallbacks is the number of names that the
+	// operator allows to fall back to another server.
+	ReloadAndDescribe(fallbacks int) (Reloaded, error)
+	// Vacate closes idle connections in a database of a bucket's server, "" for all
+	// of its databases, on all nodes.
+	Vacate(bucket, database string)
+	// Stop drains the node and shuts it down.
+	Stop()
+}
+
+// Console lets the logins in admin.users inspect and administer the node over TDS. It implements
+// session.Console.
+type Console struct {
+	ctx      context.Context // ends when the console closes
+	node     Node
+	status   *status.Node
+	log      *slog.Logger
+	database string
+	users    map[string]user // by name in lower case
+}
+
+type user struct {
+	name     string
+	password bucket.Digest
+	rank     int
+}
+
+// ranks orders the roles. Each role includes those of lower rank.
+var ranks = map[string]int{configs.RoleStats: 1, configs.RoleOperator: 2, configs.RoleAdmin: 3}
+
+// New returns the console, or nil if the configuration has no console users. It serves until ctx
+// ends.
+func New(ctx context.Context, cfg *configs.Config, n Node, s *status.Node, log *slog.Logger) session.Console {
+	if len(cfg.Admin.Users) == 0 {
+		return nil
+	}
+	c := &Console{ctx: ctx, node: n, status: s, log: log, database: cfg.Admin.Database, users: map[string]user{}}
+	for _, u := range cfg.Admin.Users {
+		name := strings.ToLower(u.User)
+		c.users[name] = user{name: u.User, password: s.Sessions.Credentials.Digest(realm, name, u.Password.Reveal()), rank: rankOf(u)}
+	}
+	return c
+}
+
+func rankOf(u configs.AdminUser) (rank int) {
+	for _, r := range u.Roles {
+		rank = max(rank, ranks[strings.ToLower(r)])
+	}
+	return rank
+}
+
+// realm keeps digests of the console apart from those of buckets: no bucket can have this id.
+const realm = "admin.users"
+
+// Serves implements session.Console.
+func (c *Console) Serves(l *tds.Login7) bool { return strings.EqualFold(l.Database, c.database) }
+
+// login checks a password. A digest is computed for unknown users too: the time that it takes
+// must not show which users exist.
+func (c *Console) login(name, password, from string) (u user, ok bool) {
+	key := strings.ToLower(name)
+	sum := c.status.Sessions.Credentials.Digest(realm, key, password)
+	u, known := c.users[key]
+	if right := hmac.Equal(sum[:], u.password[:]); !known || !right {
+		c.log.Warn("console login failed", "user", name, "from", from)
+		return user{}, false
+	}
+	return u, true
+}
+
+// Role returns a user's highest role, or "" if the login fails. It is for HTTP.
+func (c *Console) Role(name, password, from string) string {
+	u, _ := c.login(name, password, from)
+	for role, rank := range ranks {
+		if rank == u.rank {
+			return role
+		}
+	}
+	return ""
+}
+
+// Open implements session.Console.
+func (c *Console) Open(l *tds.Login7, id actor.ID, from string) session.Operator {
+	u, ok := c.login(l.UserName, l.Password, from)
+	if !ok {
+		return nil
+	}
+	c.log.Info("console login", "user", u.name, "from", from, "client", id, "app", l.AppName)
+	return &operator{Console: c, id: id, user: u.name, rank: u.rank, from: from}
+}
+
+// Run executes commands for a user who was authenticated over HTTP, without a console login.
+func Run(ctx context.Context, n Node, s *status.Node, log *slog.Logger, who, role, from, text string) session.ConsoleAnswer {
+	o := operator{Console: &Console{ctx: ctx, node: n, status: s, log: log}, user: who, rank: ranks[role], from: from}
+	return o.run(text)
+}
+
+// operator is one login. It implements session.Operator.
+type operator struct {
+	*Console
+	id   actor.ID
+	user string
+	rank int
+	from string
+
+	dryRun dryRun
+	remote bool // it runs this node's part of a FLEET command
+}
+
+// Run implements session.Operator. Tools print the rows on terminals as they are.
+func (o *operator) Run(batch string) session.ConsoleAnswer {
+	a := o.run(batch)
+	for _, r := range a.Results {
+		for _, row := range r.Rows {
+			for i, v := range row {
+				if s, ok := v.(string); ok {
+					row[i] = status.Printable(s)
+				}
+			}
+		}
+	}
+	return a
+}
+
+// Reset restores the SET options of a new connection.
+func (o *operator) Reset() { o.dryRun = nil }
+
+func (o *operator) run(text string) (a session.ConsoleAnswer) {
+	if o.dryRun == nil {
+		o.dryRun = dryRun{}
+	}
+	batch := parseBatch(text)
+	a.Err = checkIntent(batch)
+	parseOnly, conditional := setsParseOnly(batch), false
+	for _, st := range batch {
+		conditional = conditional || st.conditional()
+		o.dryRun.apply(st, conditional || a.Err != nil) // after an error, options can still be turned on
+		if st.verb == "" || a.Err != nil {
+			continue
+		}
+		var r session.ConsoleResult
+		if r, a.Err = o.statement(st, parseOnly, &a); a.Err == nil {
+			a.Results = append(a.Results, r)
+		}
+	}
+	return a
+}
+
+func (o *operator) statement(st piece, parseOnly bool, a *session.ConsoleAnswer) (session.ConsoleResult, *refusal.Error) {
+	switch st.verb {
+	case "SELECT":
+		return o.probe(st.args), nil
+	case "EXEC", "EXECUTE", "SP_WHO", "SP_WHO2", "HELP", "?":
+		if show, ok := sameAs(st); ok {
+			t, err := o.show(show)
+			return session.ConsoleResult(t), err
+		}
+		return session.ConsoleResult{Message: "the console does not run procedures"}, nil
+	case "SET":
+		return session.ConsoleResult{}, o.set(st.args)
+	}
+	st, err := parseClauses(st)
+	if err != nil {
+		return session.ConsoleResult{}, err
+	}
+	if roleFor(st.verb) == "" || !st.isCommand() {
+		return session.ConsoleResult{}, badCommand("unknown command %s%s; SHOW HELP lists the commands", st.verb, didYouMean(st.verb, verbs()))
+	}
+	option := o.dryRun.forbids(st.verb)
+	if parseOnly {
+		option = "PARSEONLY"
+	}
+	if option != "" {
+		return session.ConsoleResult{Message: st.verb + " was not run, because " + option + " is ON."}, nil
+	}
+	t, err := o.execute(st, a)
+	return session.ConsoleResult(t), err
+}
+
+// execute runs a command if the operator's role allows it, and logs those that change something.
+func (o *operator) execute(st piece, a *session.ConsoleAnswer) (t status.Table, err *refusal.Error) {
+	if role := roleFor(st.verb); o.rank < ranks[role] {
+		o.log.Warn("console command denied", "command", st.verb, "user", o.user, "from", o.from, "client", o.id)
+		return t, &refusal.Error{Cause: refusal.NotAllowed, Detail: fmt.Sprintf("%s requires the role %s, which user %s does not have", st.verb, role, o.user)}
+	}
+	switch {
+	case o.outdated(st):
+	case o.pausesClients(st):
+		t, err = o.pauseClients(st)
+	case st.fleet:
+		t, err = o.onAllNodes(st, a)
+	case st.verb == "SHOW":
+		t, err = o.show(st)
+	default:
+		t, err = o.order(st, a)
+	}
+	if o.outdated(st) { // also if the upgrade came while the command ran: the new version may have missed it
+		t, err = status.Table{}, badCommand("the node has been upgraded, and this session belongs to the previous version; reconnect and repeat %s", st.verb)
+	}
+	said := []any{"command", st.String(), "user", o.user, "from", o.from, "client", o.id}
+	switch {
+	case st.verb == "SHOW":
+	case err != nil:
+		o.log.Warn("console command failed", append(said, "err", err.Detail)...)
+	default:
+		o.log.Info("console command", said...)
+	}
+	return t, err
+}
+
+// outdated reports whether a command is meant for the node, but has reached a process that an
+// upgrade has replaced.
+func (o *operator) outdated(st piece) bool {
+	return o.status.Replaced.Load() && !o.remote && st.verb != "SHOW" && st.verb != "KILL"
+}
+
+func badCommand(format string, args ...any) *refusal.Error {
+	return &refusal.Error{Cause: refusal.BadCommand, Detail: fmt.Sprintf(format, args...)}
+}
+
+// show answers SHOW.
+func (o *operator) show(st piece) (status.Table, *refusal.Error) {
+	args := st.args
+	if len(args) == 0 || len(args) > 2 {
+		return status.Table{}, badCommand("SHOW requires an argument; see SHOW HELP")
+	}
+	ctx, cancel := context.WithTimeout(o.ctx, inspectWithin)
+	defer cancel()
+	q := status.Query{Rows: status.DefaultRows, Where: st.where, Limit: st.limit}
+	if len(args) == 2 && args[0].is("CLIENT") {
+		id, err := strconv.ParseUint(args[1].text, 10, 64)
+		if _, ok := o.status.Sessions.Look(actor.ID(id)); err != nil || !ok {
+			return status.Table{}, badCommand("unknown client %s; SHOW CLIENTS lists the ids", args[1].text)
+		}
+		q.Client = id
+	} else if len(args) == 2 && args[0].is("ROUTE") {
+		q.Name = args[1].text
+	} else if len(args) == 2 {
+		b, err := o.bucket(args[1])
+		if err != nil {
+			return status.Table{}, err
+		}
+		q.Bucket = b.ID
+	}
+	view, ok := o.status.Tables[strings.ToLower(args[0].text)]
+	if !ok {
+		return status.Table{}, badCommand("unknown command SHOW %s%s; SHOW HELP lists the commands", args[0].text, didYouMean(args[0].text, sorted(o.status.Tables)))
+	}
+	t, err := o.status.Show(ctx, view, q)
+	if err != nil {
+		return t, badCommand("%v", err)
+	}
+	return t, nil
+}
+
+// bucket finds a bucket by its name in any case.
+func (o *operator) bucket(t token) (status.Bucket, *refusal.Error) {
+	all := o.status.Buckets()
+	i := slices.IndexFunc(all, func(b status.Bucket) bool { return strings.EqualFold(b.ID, t.text) })
+	if i < 0 {
+		return status.Bucket{}, badCommand("unknown bucket %s%s", t.text, o.whereIs(t.text))
+	}
+	return all[i], nil
+}

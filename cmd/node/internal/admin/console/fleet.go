@@ -1,0 +1,226 @@
+package console
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/agreement"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
+	"sluice.internal/sluice.git/tds"
+)
+
+// fleetVerbs are the commands that take the prefix FLEET.
+var fleetVerbs = []string{"SHOW", "KILL", "PAUSE", "RESUME", "DISABLE", "ENABLE", "WAIT_CLOSE", "RELOAD", "CONFIRM", "REREAD"}
+
+const (
+	answerWithin = 5 * time.Second // for a node's answer, after the time that the command waits
+	reloadWithin = time.Minute
+	maxReport    = 1800 // characters in a list of nodes; drivers cut longer messages
+)
+
+// outcome is one node's result of a FLEET command.
+type outcome struct {
+	node string
+	reply
+	silent bool // it did not answer; Detail says why
+}
+
+// onAllNodes runs a command on every node and merges the results.
+func (o *operator) onAllNodes(st piece, a *session.ConsoleAnswer) (status.Table, *refusal.Error) {
+	if err := checkFleet(st); err != nil {
+		return status.Table{}, err
+	}
+	r := request{Verb: st.verb, Where: st.where, Limit: st.limit, User: o.user, Rank: o.rank, From: o.from}
+	for _, t := range st.args {
+		r.Args = append(r.Args, argument{t.text, t.quoted})
+	}
+	if o.user == status.ByHTTP {
+		r.Token = tokenDigest(o.status.Config().Admin)
+	}
+	payload, err := json.Marshal(r)
+	if err != nil {
+		return status.Table{}, badCommand("%v", err)
+	}
+	ctx, cancel := context.WithTimeout(o.ctx, o.timeFor(st))
+	defer cancel()
+	results := o.status.Fleet.CallAll(ctx, fleetTopic, payload)
+	if name, ok := st.where.Value("node"); ok {
+		if results = slices.DeleteFunc(results, func(r fleet.Result) bool { return !strings.EqualFold(r.Node, name) }); len(results) == 0 {
+			return status.Table{}, badCommand("unknown node %s; FLEET SHOW VERSION lists the nodes", name)
+		}
+	}
+	all := outcomes(results)
+	t, failure := merge(st, all)
+	if _, oneNode := st.where.Value("node"); failure == nil && st.verb == "RELOAD" && !oneNode {
+		if found := o.status.Agreement.Differences(o.ctx); len(found) > 0 {
+			t, failure = status.Table{}, badCommand("all nodes reloaded, but writes may reach different servers: %.*s. Correct the files, and reload again", maxReport, agreement.Describe(found))
+		}
+	}
+	if failure != nil {
+		a.Nodes = new(session.ConsoleResult(mergeRows(all, true)))
+	}
+	return t, failure
+}
+
+// checkFleet refuses commands that have no safe meaning on all nodes.
+func checkFleet(st piece) *refusal.Error {
+	_, oneNode := st.where.Value("node")
+	_, byID := st.where.Value("client")
+	switch {
+	case st.verb == "RECONNECT", st.verb == "FORGET", st.verb == "SHOW" && len(st.args) > 0 && wordIn(st.args[0], []string{"NODES", "HELP"}):
+		return badCommand("this command already applies to all nodes; omit FLEET")
+	case !slices.Contains(fleetVerbs, st.verb):
+		return badCommand("FLEET works with %s", strings.Join(fleetVerbs, ", "))
+	case st.verb == "KILL" && (byID || len(st.args) > 0) && !oneNode:
+		return badCommand("each node has its own client ids: use FLEET KILL WHERE node = '...' AND client = ...")
+	}
+	return nil
+}
+
+// timeFor returns how long nodes may take to answer a command.
+func (o *operator) timeFor(st piece) time.Duration {
+	switch st.verb {
+	case "RELOAD", "CONFIRM":
+		return reloadWithin
+	case "RESUME": // each node first compares its routing with the others
+		return 2 * answerWithin
+	case "PAUSE", "WAIT_CLOSE":
+		wait, _ := patience(st.verb, st.args[max(len(st.args)-1, 0):])
+		return max(wait, pauseWait) + answerWithin
+	}
+	return answerWithin
+}
+
+func outcomes(results []fleet.Result) []outcome {
+	all := make([]outcome, len(results))
+	for i, r := range results {
+		all[i].node = r.Node
+		if r.Err == nil {
+			r.Err = json.Unmarshal(r.Reply, &all[i].reply)
+		}
+		if r.Err != nil {
+			all[i].reply, all[i].silent = reply{Cause: refusal.BadCommand, Detail: r.Err.Error()}, true
+		}
+	}
+	return all
+}
+
+// merge makes one result of all nodes' outcomes. A list names the nodes that failed. A command
+// that changes something fails with them, and returns no rows: many drivers would miss an
+// error that follows rows.
+func merge(st piece, all []outcome) (status.Table, *refusal.Error) {
+	var done, failed []string
+	for _, n := range all {
+		if n.Cause != 0 {
+			failed = append(failed, n.node+": "+n.Detail)
+		} else {
+			done = append(done, n.node+": "+n.summary())
+		}
+	}
+	sameError := !slices.ContainsFunc(all, func(n outcome) bool { return n.silent || n.Cause == 0 || n.Detail != all[0].Detail })
+	switch {
+	case sameError:
+		return status.Table{}, &refusal.Error{Cause: all[0].Cause, Detail: all[0].Detail}
+	case len(done) == 0:
+		return status.Table{}, badCommand("no node confirmed FLEET %s. %s", st.verb, report(failed))
+	case len(failed) > 0 && st.verb != "SHOW":
+		return status.Table{}, badCommand("FLEET %s is incomplete, and nothing was undone. Not confirmed by %s. Done on %s", st.verb, report(failed), report(done))
+	}
+	t := mergeRows(all, st.verb == "SHOW")
+	t.Message = status.LeftOut(t.LeftOut)
+	if len(failed) > 0 {
+		t.Message = strings.TrimSpace("No rows from " + report(failed) + ". " + t.Message)
+	}
+	return t, nil
+}
+
+// summary is what a node did, in a few words.
+func (n outcome) summary() string {
+	at := slices.IndexFunc(n.Columns, func(c column) bool { return c.Name == "result" })
+	if len(n.Rows) == 1 && at >= 0 && at < len(n.Rows[0]) && n.Rows[0][at] != nil {
+		return *n.Rows[0][at]
+	}
+	return fmt.Sprintf("%d buckets", len(n.Rows))
+}
+
+// report joins the nodes' messages. If that is too long, the last nodes are only named or counted.
+func report(lines []string) string {
+	var b strings.Builder
+	for i, line := range lines {
+		if b.Len() > maxReport/2 {
+			fmt.Fprintf(&b, "; and %d more", len(lines)-i)
+			break
+		}
+		if i > 0 {
+			b.WriteString("; ")
+		}
+		fmt.Fprintf(&b, "%.*s", max(maxReport/2/len(lines)-2, 40), line)
+	}
+	return b.String()
+}
+
+// mergeRows puts the node's name before each row. With failures, a last column holds the error
+// of a node that has no rows. Columns are matched by name, as versions may differ.
+func mergeRows(all []outcome, failures bool) status.Table {
+	t := status.NewTable("node")
+	at := map[string]int{}
+	for _, n := range all {
+		for _, c := range n.Columns {
+			if _, known := at[c.Name]; !known && c.Name != "node" {
+				at[c.Name] = len(t.Columns)
+				t.Columns = append(t.Columns, tds.ResultColumn{Name: c.Name, Kind: c.Kind})
+			}
+		}
+	}
+	if failures {
+		t.Columns = append(t.Columns, tds.ResultColumn{Name: "node_error"})
+	}
+	addRow := func(node string) []any {
+		row := make([]any, len(t.Columns))
+		row[0], t.Rows = node, append(t.Rows, row)
+		return row
+	}
+	for _, n := range all {
+		if t.LeftOut += n.LeftOut; n.Cause != 0 {
+			addRow(n.node)[len(t.Columns)-1] = n.Detail
+		}
+		for _, texts := range n.Rows {
+			row := addRow(n.node)
+			for i, text := range texts[:min(len(texts), len(n.Columns))] {
+				if to, ok := at[n.Columns[i].Name]; ok && text != nil {
+					row[to] = valueOf(t.Columns[to].Kind, *text)
+				}
+			}
+		}
+	}
+	return t
+}
+
+// valueOf reverses status.Text.
+func valueOf(kind tds.ResultKind, text string) any {
+	var (
+		v   any = text
+		err error
+	)
+	switch kind {
+	case tds.ResultInt:
+		v, err = strconv.ParseInt(text, 10, 64)
+	case tds.ResultFloat:
+		v, err = strconv.ParseFloat(text, 64)
+	case tds.ResultBit:
+		v, err = strconv.ParseBool(text)
+	default:
+	}
+	if err != nil {
+		return nil
+	}
+	return v
+}

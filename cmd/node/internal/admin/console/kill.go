@@ -1,0 +1,93 @@
+package console
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"sluice.internal/sluice.git/actors/actor"
+	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+)
+
+func (o *operator) kill(st piece) (status.Table, *refusal.Error) {
+	switch {
+	case len(st.where) == 0:
+		return o.killIDs(st.args)
+	case len(st.args) > 0:
+		return status.Table{}, badCommand("KILL takes either client ids or WHERE")
+	}
+	if _, ok := st.where.Value("spid"); ok {
+		if st.where, ok = o.onOneServer(st.where); !ok {
+			return status.Table{}, badCommand("each server has its own SPIDs: add AND bucket = '...'")
+		}
+	}
+	_, byID := st.where.Value("client")
+	ended := o.status.Sessions.TerminateAll(func(c session.Info) bool { return (byID || !c.Console) && st.where.MatchesClient(c) })
+	if id, named := st.where.Value("bucket"); named && ended == 0 { // a removed bucket may still have clients
+		if _, err := o.bucket(token{text: id}); err != nil {
+			return status.Table{}, err
+		}
+	}
+	t := status.NewTable("clients:i", "result")
+	t.Add(ended, fmt.Sprintf("clients killed: %d", ended))
+	return t, nil
+}
+
+// onOneServer restricts f to one server, so that its SPID is unambiguous. ok is false if f
+// does not identify a server: databases on several servers may have the same name.
+func (o *operator) onOneServer(f status.Filter) (_ status.Filter, ok bool) {
+	all := o.status.Buckets()
+	if slices.ContainsFunc(f, func(t status.Term) bool { return t.Key == "bucket" || t.Key == "client" }) ||
+		!slices.ContainsFunc(all, func(b status.Bucket) bool { return !strings.EqualFold(b.Address, all[0].Address) }) {
+		return f, true
+	}
+	database, named := f.Value("database")
+	var listing status.Filter
+	for _, b := range o.status.Config().EffectiveBuckets() {
+		if slices.ContainsFunc(b.Databases, func(name string) bool { return strings.EqualFold(name, database) }) {
+			listing = append(listing, status.Term{Key: "bucket", Value: b.ID})
+		}
+	}
+	return append(listing, f...), named && len(listing) == 1
+}
+
+func (o *operator) killIDs(args []token) (status.Table, *refusal.Error) {
+	if len(args) == 0 {
+		return status.Table{}, badCommand("KILL requires a client id or WHERE; SHOW CLIENTS lists the ids")
+	}
+	var ids []actor.ID
+	for _, a := range args { // one invalid id means that no client is disconnected
+		id, err := strconv.ParseUint(a.text, 10, 64)
+		if err != nil {
+			return status.Table{}, badCommand("unknown client %s", a.text)
+		}
+		if id <= math.MaxInt16 {
+			return status.Table{}, badCommand("unknown client %d; if that is a SPID, use KILL WHERE spid = %[1]d AND bucket = '...'", id)
+		}
+		ids = append(ids, actor.ID(id))
+	}
+	var ended, unknown []string
+	for i, id := range ids {
+		if o.status.Sessions.Terminate(id) {
+			ended = append(ended, args[i].text)
+		} else {
+			unknown = append(unknown, args[i].text)
+		}
+	}
+	switch {
+	case len(ended) == 0 && !o.remote && !o.status.Fleet.Alone():
+		return status.Table{}, badCommand("unknown client %s on node %s; for a client of another node, use FLEET KILL WHERE node = '...' AND client = %s",
+			strings.Join(unknown, ", "), o.status.Name(), unknown[0])
+	case len(ended) == 0:
+		return status.Table{}, badCommand("unknown client %s", strings.Join(unknown, ", "))
+	case len(ended) == 1 && len(unknown) == 0:
+		return said("client " + ended[0] + " killed"), nil
+	case len(unknown) == 0:
+		return said(fmt.Sprintf("%d clients killed", len(ended))), nil
+	}
+	return said(fmt.Sprintf("%d clients killed; unknown client %s", len(ended), strings.Join(unknown, ", "))), nil
+}

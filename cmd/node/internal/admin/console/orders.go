@@ -1,0 +1,308 @@
+package console
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/agreement"
+)
+
+// The commands that change something.
+
+const (
+	inspectWithin = time.Second      // for a governor's answer
+	pauseWait     = 10 * time.Second // default wait of PAUSE
+	maxPauseWait  = 10 * time.Minute
+	pausePoll     = 10 * time.Millisecond
+)
+
+// mostArgs is the maximum number of arguments of each command.
+var mostArgs = map[string]int{"PAUSE": 2, "RESUME": 2, "DISABLE": 1, "ENABLE": 1, "RECONNECT": 2, "WAIT_CLOSE": 2, "KILL": 1000, "SHUTDOWN": 1, "CONFIRM": 2, "RELOAD": 2, "REREAD": 2, "FORGET": 3}
+
+// order executes a command that changes state.
+func (o *operator) order(st piece, a *session.ConsoleAnswer) (status.Table, *refusal.Error) {
+	if st.verb == "CONFIRM" && len(st.args) > 0 && st.args[0].is("SERVER") && len(st.where) == 0 {
+		return o.local(o.confirmServer(st.args[1:]))
+	}
+	if most := mostArgs[st.verb]; len(st.args) > most {
+		return status.Table{}, badCommand("%s: unexpected text after %q", st.verb, piece{verb: st.verb, args: st.args[:most]}.String())
+	}
+	if _, ok := st.where.Value("node"); ok {
+		return status.Table{}, badCommand("WHERE node requires the FLEET prefix")
+	}
+	if len(st.where) > 0 && st.verb != "KILL" {
+		return status.Table{}, badCommand("%s does not accept WHERE", st.verb)
+	}
+	switch st.verb {
+	case "PAUSE":
+		return o.local(o.pause(st.args))
+	case "RESUME":
+		return o.local(o.resume(st.args))
+	case "DISABLE", "ENABLE":
+		return o.local(o.disable(st))
+	case "RECONNECT":
+		return o.reconnect(st.args)
+	case "WAIT_CLOSE":
+		return o.local(o.waitClose(st.args))
+	case "FORGET":
+		return o.forgetMoves(st.args)
+	case "REREAD":
+		return o.local(o.reread(st.args))
+	case "KILL":
+		return o.local(o.kill(st))
+	case "CONFIRM":
+		return o.local(o.confirm(st.args))
+	case "RELOAD":
+		return o.local(o.reload(st.args))
+	}
+	if len(st.args) > 0 && !wordIn(st.args[0], []string{"WAIT_FOR_CLIENTS", "WAIT_FOR_SERVERS"}) {
+		return status.Table{}, badCommand("SHUTDOWN accepts only WAIT_FOR_CLIENTS; it always waits for clients, for up to shutdown_timeout")
+	}
+	a.After = o.node.Stop // after the response is sent
+	return said("the node is draining and will then stop; this console stays available until then"), nil
+}
+
+// local adds to a result that the command applied to only one node of a fleet.
+func (o *operator) local(t status.Table, err *refusal.Error) (status.Table, *refusal.Error) {
+	if !o.remote && !o.status.Fleet.Alone() {
+		t.Message = "This command applied only to node " + o.status.Name() + ". Use the FLEET prefix to run it on all nodes."
+	}
+	if !o.remote && o.status.Fleet.Overlapping() {
+		t.Message = strings.TrimSpace(t.Message + " An upgrade is in progress. The prefix FLEET includes the clients of the other version.")
+	}
+	return t, err
+}
+
+// said returns a table with a single text value.
+func said(text string) status.Table {
+	t := status.NewTable("result")
+	t.Add(text)
+	return t
+}
+
+// buckets returns a command's targets: the bucket in its first argument, or all buckets.
+func (o *operator) buckets(args []token) (about []status.Bucket, rest []token, err *refusal.Error) {
+	all := o.status.Buckets()
+	if len(args) == 0 {
+		return all, nil, nil
+	}
+	b, err := o.bucket(args[0])
+	if err == nil {
+		return []status.Bucket{b}, args[1:], nil
+	}
+	if _, bad := strconv.Atoi(args[0].text); bad != nil || args[0].quoted || len(args) > 1 {
+		return nil, nil, err
+	}
+	return all, args, nil // a number of seconds
+}
+
+// patience parses a command's timeout argument.
+func patience(verb string, args []token) (time.Duration, *refusal.Error) {
+	if len(args) == 0 {
+		return pauseWait, nil
+	}
+	n, err := strconv.Atoi(args[0].text)
+	if err != nil || n < 0 || n > int(maxPauseWait.Seconds()) {
+		return 0, badCommand("%s: %q is not a number of seconds from 0 to %d", verb, args[0].text, int(maxPauseWait.Seconds()))
+	}
+	return time.Duration(n) * time.Second, nil
+}
+
+// tell sends a message to the buckets' governors.
+func tell(to []status.Bucket, m bucket.Msg) *refusal.Error {
+	for _, b := range to {
+		if err := b.Governor.Tell(m); err != nil {
+			return badCommand("bucket %s did not accept the command: %v", b.ID, err)
+		}
+	}
+	return nil
+}
+
+// every reports whether f holds for all buckets.
+func every(all []status.Bucket, f func(*bucket.Gauges) bool) func() bool {
+	return func() bool {
+		return !slices.ContainsFunc(all, func(b status.Bucket) bool { return !f(b.Gauges) })
+	}
+}
+
+func (o *operator) pause(args []token) (status.Table, *refusal.Error) {
+	about, rest, err := o.buckets(args)
+	if err != nil {
+		return status.Table{}, err
+	}
+	wait, err := patience("PAUSE", rest)
+	if err != nil {
+		return status.Table{}, err
+	}
+	if err := tell(about, bucket.Pause{}); err != nil {
+		return status.Table{}, err
+	}
+	o.wait(inspectWithin, every(about, func(g *bucket.Gauges) bool { return g.Paused.Load() == 1 }))
+	o.wait(wait, every(about, func(g *bucket.Gauges) bool { return g.Open.Load() == 0 || g.Paused.Load() == 0 }))
+	return stand(about, func(b status.Bucket) string {
+		n := b.Gauges.Open.Load()
+		switch {
+		case b.Gauges.Paused.Load() == 0:
+			return "not paused: another operator resumed the bucket in the meantime"
+		case n > 0:
+			return "paused, but " + strconv.FormatInt(n, 10) + " backends are still in use: SHOW BACKENDS " + b.ID + " lists their clients"
+		case !o.remote && o.status.Fleet.Overlapping():
+			return "paused, but an upgrade is in progress and the other version may have connections: run FLEET PAUSE"
+		}
+		return "paused: no backend is open"
+	}), nil
+}
+
+// wait polls until f returns true, the timeout expires or the node shuts down.
+func (o *operator) wait(most time.Duration, f func() bool) {
+	ctx, cancel := context.WithTimeout(o.ctx, most)
+	defer cancel()
+	tick := time.NewTicker(pausePoll)
+	defer tick.Stop()
+	for !f() {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}
+
+func (o *operator) resume(args []token) (status.Table, *refusal.Error) {
+	force := len(args) > 0 && args[len(args)-1].is("FORCE")
+	if force && len(args) == 1 { // a bucket may have that name
+		_, unknown := o.bucket(args[0])
+		force = unknown != nil
+	}
+	if force {
+		args = args[:len(args)-1]
+	}
+	if len(args) > 1 {
+		return status.Table{}, badCommand("RESUME: unexpected text after %q", piece{verb: "RESUME", args: args[:1]}.String())
+	}
+	about, rest, err := o.buckets(args)
+	if err == nil && len(rest) > 0 {
+		err = badCommand("unknown bucket %s", rest[0].text)
+	}
+	if err == nil && !force {
+		err = o.checkAgreement(about)
+	}
+	if err == nil {
+		err = tell(about, bucket.Resume{})
+	}
+	if err != nil {
+		return status.Table{}, err
+	}
+	o.wait(inspectWithin, every(about, func(g *bucket.Gauges) bool { return g.Paused.Load() == 0 }))
+	return stand(about, func(status.Bucket) string { return "resumed" }), nil
+}
+
+// checkAgreement returns an error if nodes differ in a setting that affects one of the paused buckets.
+func (o *operator) checkAgreement(about []status.Bucket) *refusal.Error {
+	found := slices.DeleteFunc(o.status.Agreement.Differences(o.ctx), func(d agreement.Difference) bool {
+		return !slices.ContainsFunc(about, func(b status.Bucket) bool { return b.Gauges.Paused.Load() == 1 && (d.Bucket == "" || d.Bucket == b.ID) })
+	})
+	if len(found) == 0 {
+		return nil
+	}
+	return badCommand("nothing was resumed, because writes could reach different servers: %.*s. Correct the files and run FLEET RELOAD, or add FORCE", maxReport, agreement.Describe(found))
+}
+
+// disable runs DISABLE and ENABLE, which reject or admit a bucket's new clients.
+func (o *operator) disable(st piece) (status.Table, *refusal.Error) {
+	if len(st.args) == 0 {
+		return status.Table{}, badCommand("%s requires a bucket", st.verb)
+	}
+	b, err := o.bucket(st.args[0])
+	if err != nil {
+		return status.Table{}, err
+	}
+	text := "new clients are accepted"
+	if b.Disabled.Store(st.verb == "DISABLE"); b.Disabled.Load() {
+		text = "new clients are rejected; existing clients stay connected"
+	}
+	return stand([]status.Bucket{b}, func(status.Bucket) string { return text }), nil
+}
+
+// reconnect closes the idle backends of a bucket or database on all nodes. Backends in use are
+// closed when they are released.
+func (o *operator) reconnect(args []token) (status.Table, *refusal.Error) {
+	about, database, text := o.status.Buckets(), "", "idle backends are closed; busy backends will be closed on release"
+	if len(args) > 0 {
+		b, err := o.bucket(args[0])
+		if err != nil {
+			return status.Table{}, err
+		}
+		about = []status.Bucket{b}
+	}
+	if len(args) > 1 {
+		database = args[1].text
+		text = "idle backends in " + database + " are closed; busy backends will be closed on release"
+	}
+	seen := map[string]bool{} // one call covers all buckets of a server
+	for _, b := range about {
+		if server := strings.ToLower(b.Address); !seen[server] {
+			seen[server] = true
+			o.node.Vacate(b.ID, database)
+		}
+	}
+	return stand(about, func(status.Bucket) string { return text }), nil
+}
+
+// waitClose waits for the backends that were in use during RECONNECT to close.
+func (o *operator) waitClose(args []token) (status.Table, *refusal.Error) {
+	about, rest, err := o.buckets(args)
+	if err != nil {
+		return status.Table{}, err
+	}
+	wait, err := patience("WAIT_CLOSE", rest)
+	if err != nil {
+		return status.Table{}, err
+	}
+	left := func(b status.Bucket) int { return o.status.Leaving(o.ctx, b) }
+	o.wait(wait, func() bool {
+		return !slices.ContainsFunc(about, func(b status.Bucket) bool { return left(b) > 0 })
+	})
+	return stand(about, func(b status.Bucket) string {
+		if n := left(b); n > 0 {
+			return strconv.Itoa(n) + " backends opened before RECONNECT are still in use: SHOW BACKENDS " + b.ID + " lists their clients"
+		}
+		return "all backends opened before RECONNECT are closed"
+	}), nil
+}
+
+// stand returns a table of the buckets' states, with the command's result for each.
+func stand(about []status.Bucket, result func(status.Bucket) string) status.Table {
+	t := status.NewTable("bucket", "paused:b", "in_use:i", "open:i", "waiting:i", "result")
+	for _, b := range about {
+		g := b.Gauges
+		t.Add(b.ID, g.Paused.Load() == 1, g.InUse()+g.Dialing.Load(), g.Open.Load(), g.Waiting.Load(), result(b))
+	}
+	return t
+}
+
+// set rejects SET and refers to the configuration, where a change also survives a restart.
+func (o *operator) set(args []token) *refusal.Error {
+	asked := args[0].text
+	for _, v := range o.status.Config().ShortValues() {
+		if !strings.EqualFold(v.Key, asked) && !strings.HasSuffix(strings.ToLower(v.Key), "."+strings.ToLower(asked)) {
+			continue
+		}
+		how := "change it there, then RELOAD"
+		if v.From == "default" {
+			how = "set it in the configuration, then RELOAD"
+		}
+		if !v.Live {
+			how = strings.Replace(how, "RELOAD", "restart the node", 1)
+		}
+		return badCommand("SET cannot change settings. %s is %q (%s): %s", v.Key, v.Value, v.From, how)
+	}
+	return badCommand("SET cannot change settings, and %s is not a known setting; SHOW CONFIG lists them", asked)
+}

@@ -1,0 +1,194 @@
+package console
+
+import (
+	"slices"
+	"strings"
+
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+)
+
+// This file parses console input, which consists of short commands and is not T-SQL. Statements
+// that drivers and tools send automatically are recognized and ignored.
+
+// piece is one statement of a batch.
+type piece struct {
+	// verb is the command in upper case, or SELECT for a query. It is "" for an ignored statement,
+	// such as the SET statements that drivers send at login.
+	verb string
+	args []token // after the verb
+
+	all        []token
+	terminated bool // by a semicolon
+
+	// The clauses of a command; see parseClauses.
+	fleet bool
+	where status.Filter
+	limit int
+}
+
+func (st piece) isCommand() bool { return len(st.all) > 0 && beginsCommand(st.all[0]) }
+
+func beginsCommand(t token) bool {
+	return t.is("FLEET") || !t.quoted && roleFor(strings.ToUpper(t.text)) != ""
+}
+
+// token is a word, a quoted string or a punctuation character.
+type token struct {
+	text   string
+	quoted bool // by '', "" or []
+	first  bool // on its line
+	// unclosed marks a quoted text or a comment that lasts to the end of the batch.
+	unclosed bool
+}
+
+func (t token) is(word string) bool { return !t.quoted && strings.EqualFold(t.text, word) }
+
+// passedOver lists the first keywords of the statements that the console ignores.
+var passedOver = []string{"SET", "USE", "DECLARE", "IF", "BEGIN", "COMMIT", "ROLLBACK", "SAVE", "PRINT", "GO", "END", "ELSE"}
+
+func wordIn(t token, words []string) bool {
+	return !t.quoted && slices.Contains(words, strings.ToUpper(t.text))
+}
+
+// parseBatch splits a batch at semicolons, at lines that begin a new statement, and at commands
+// that follow an ignored statement.
+func parseBatch(text string) []piece {
+	var (
+		all []piece
+		cur []token
+	)
+	flush := func(terminated bool) {
+		if len(cur) > 0 {
+			st := newPiece(cur)
+			st.all, st.terminated = cur, terminated
+			all, cur = append(all, st), nil
+		}
+	}
+	for _, t := range tokens(text) {
+		command := beginsCommand(t)
+		begins := command || wordIn(t, passedOver) || t.is("SELECT") || t.is("EXEC")
+		switch {
+		case !t.quoted && t.text == ";":
+			flush(true)
+			continue
+		case len(cur) == 1 && cur[0].is("FLEET"), len(cur) > 0 && beginsCommand(cur[0]) && cur[len(cur)-1].is("="):
+		case begins && t.first, command && len(cur) > 0 && wordIn(cur[0], passedOver):
+			flush(false)
+		}
+		cur = append(cur, t)
+	}
+	flush(false)
+	return all
+}
+
+// sets reports whether a statement is SET key = value or SET key TO value. These are for a
+// pooler; the SET statements of T-SQL look different.
+func sets(ts []token) bool {
+	return len(ts) > 2 && ts[0].is("SET") && !strings.HasPrefix(ts[1].text, "@") && (ts[2].is("=") || ts[2].is("TO"))
+}
+
+func newPiece(ts []token) piece {
+	if sets(ts) {
+		return piece{verb: "SET", args: ts[1:]}
+	}
+	if wordIn(ts[0], passedOver) || ts[0].unclosed && !ts[0].quoted {
+		return piece{}
+	}
+	return piece{verb: strings.ToUpper(ts[0].text), args: ts[1:]}
+}
+
+// tokens splits a text; comments are left out.
+func tokens(text string) []token {
+	var out []token
+	first := true
+	add := func(s string, quoted bool) {
+		out = append(out, token{text: s, quoted: quoted, first: first})
+		first = false
+	}
+	for i := 0; i < len(text); {
+		rest := text[i:]
+		switch c := text[i]; {
+		case c == '\n':
+			first = true
+			i++
+		case c == ' ' || c == '\t' || c == '\r' || c == 0:
+			i++
+		case strings.HasPrefix(rest, "--"):
+			n := strings.IndexByte(rest, '\n')
+			if n < 0 {
+				return out
+			}
+			i += n
+		case strings.HasPrefix(rest, "/*"):
+			n := commentLength(rest)
+			if n < 0 {
+				return append(out, token{text: "/*", unclosed: true})
+			}
+			i += n
+		case c == '\'' || c == '"' || c == '[':
+			s, n, closed := quotedText(rest)
+			add(s, true)
+			out[len(out)-1].unclosed = !closed
+			i += n
+		case isWordByte(c):
+			n := 1
+			for n < len(rest) && isWordByte(rest[n]) {
+				n++
+			}
+			if n == 1 && (c == 'N' || c == 'n') && len(rest) > 1 && rest[1] == '\'' {
+				i++ // N'text'
+				continue
+			}
+			add(rest[:n], false)
+			i += n
+		default:
+			add(rest[:1], false)
+			i++
+		}
+	}
+	return out
+}
+
+// commentLength returns the length of the block comment that s begins with, -1 if it does not
+// end. Comments nest, as in T-SQL.
+func commentLength(s string) int {
+	depth := 0
+	for i := 0; i+1 < len(s); i++ {
+		switch s[i : i+2] {
+		case "/*":
+			depth++
+			i++
+		case "*/":
+			if depth--; depth == 0 {
+				return i + 2
+			}
+			i++
+		}
+	}
+	return -1
+}
+
+// quotedText reads the quoted text that s begins with, in which the closing
+// quote is doubled, and returns how many bytes it takes.
+func quotedText(s string) (text string, n int, closed bool) {
+	end := s[0]
+	if end == '[' {
+		end = ']'
+	}
+	var b strings.Builder
+	for n = 1; n < len(s); n++ {
+		if s[n] == end {
+			if n+1 >= len(s) || s[n+1] != end {
+				return b.String(), n + 1, true
+			}
+			n++
+		}
+		b.WriteByte(s[n])
+	}
+	return b.String(), n, false
+}
+
+// isWordByte also accepts the dots and dashes of bucket names, and the @ of server variables.
+func isWordByte(c byte) bool {
+	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c >= 0x80 || strings.IndexByte("_.-@#$*", c) >= 0
+}

@@ -1,0 +1,139 @@
+package console
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"crypto/subtle"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/tds"
+)
+
+// fleetTopic names the calls that carry FLEET commands, and the version of their JSON.
+const fleetTopic = "console/1"
+
+// request is a FLEET command on its way to all nodes.
+type request struct {
+	Verb  string        `json:"verb"`
+	Args  []argument    `json:"args,omitempty"`
+	Where status.Filter `json:"where,omitempty"`
+	Limit int           `json:"limit,omitempty"`
+
+	// The operator, as the node that checked the password knows them.
+	User  string `json:"user"`
+	Rank  int    `json:"rank"`
+	From  string `json:"from"`
+	Token []byte `json:"token,omitempty"` // digest of admin.token, if User is status.ByHTTP
+}
+
+type argument struct {
+	Text   string `json:"text"`
+	Quoted bool   `json:"quoted,omitempty"`
+}
+
+// reply is one node's result. The values are texts, since JSON does not keep number types.
+type reply struct {
+	Columns []column      `json:"columns,omitempty"`
+	Rows    [][]*string   `json:"rows,omitempty"`
+	LeftOut int           `json:"left_out,omitempty"`
+	Cause   refusal.Cause `json:"cause,omitempty"` // of a failure
+	Detail  string        `json:"detail,omitempty"`
+}
+
+type column struct {
+	Name string         `json:"name"`
+	Kind tds.ResultKind `json:"kind"`
+}
+
+// ServeFleet makes the node run the FLEET commands of all nodes, its own included.
+func ServeFleet(n Node, s *status.Node, log *slog.Logger) {
+	s.Fleet.Handle(fleetTopic, func(ctx context.Context, from string, payload []byte) ([]byte, error) {
+		var r request
+		d := json.NewDecoder(bytes.NewReader(payload))
+		d.DisallowUnknownFields() // an unknown field may restrict the command
+		if err := d.Decode(&r); err != nil {
+			return nil, fmt.Errorf("cannot parse the command: %w", err)
+		}
+		o := operator{
+			Console: &Console{ctx: ctx, node: n, status: s, log: log.With("via", from)},
+			user:    r.User, rank: r.rankIn(s.Config().Admin), from: r.From, remote: true,
+		}
+		return json.Marshal(newReply(o.serve(r)))
+	})
+}
+
+func tokenDigest(a configs.Admin) []byte {
+	sum := sha256.Sum256([]byte(a.Token.Reveal()))
+	return sum[:]
+}
+
+// rankIn returns the operator's rank on a node with these settings: the lower of its own
+// and the calling node's.
+func (r request) rankIn(a configs.Admin) int {
+	if r.User == status.ByHTTP && subtle.ConstantTimeCompare(r.Token, tokenDigest(a)) == 1 {
+		return r.Rank
+	}
+	for _, u := range a.Users {
+		if strings.EqualFold(u.User, r.User) {
+			return min(r.Rank, rankOf(u))
+		}
+	}
+	return 0
+}
+
+func (o *operator) serve(r request) (status.Table, *refusal.Error) {
+	st := piece{verb: r.Verb, limit: min(r.Limit, status.MaxRows)}
+	for _, a := range r.Args {
+		st.args = append(st.args, token{text: a.Text, quoted: a.Quoted})
+	}
+	for _, t := range r.Where {
+		term, err := status.NewTerm(t.Key, t.Value)
+		if err != nil {
+			return status.Table{}, badCommand("%v", err)
+		}
+		st.where = append(st.where, term)
+	}
+	if !slices.Contains(fleetVerbs, st.verb) {
+		return status.Table{}, badCommand("unknown command FLEET %s", st.verb)
+	}
+	if name, ok := st.where.Value("node"); ok && !strings.EqualFold(name, o.status.Name()) {
+		return status.Table{}, nil
+	}
+	if o.rank == 0 && o.user == status.ByHTTP {
+		o.log.Warn("console command denied", "command", st.verb, "user", o.user, "from", o.from)
+		return status.Table{}, &refusal.Error{Cause: refusal.NotAllowed, Detail: "its admin.token differs from that of the node that received the command; give all nodes the same token"}
+	}
+	st.where = st.where.Without("node")
+	return o.execute(st, new(session.ConsoleAnswer))
+}
+
+func newReply(t status.Table, err *refusal.Error) reply {
+	if err != nil {
+		return reply{Cause: err.Cause, Detail: err.Detail}
+	}
+	rows := t.Rows[:min(len(t.Rows), status.MaxRows)]
+	r := reply{LeftOut: t.LeftOut + len(t.Rows) - len(rows)}
+	for _, c := range t.Columns {
+		r.Columns = append(r.Columns, column{c.Name, c.Kind})
+	}
+	for _, row := range rows {
+		texts := make([]*string, len(row))
+		for i, v := range row {
+			if v != nil {
+				text := status.Text(v)
+				texts[i] = &text
+			}
+		}
+		r.Rows = append(r.Rows, texts)
+	}
+	return r
+}

@@ -1,0 +1,105 @@
+// Package remedy has the advice that the readiness report and SHOW POOLING give for a client that
+// keeps a connection, or that needs attention in transaction pooling.
+//
+// TestRemedies in package node follows every remedy on a running node, and fails for a remedy
+// without a case.
+package remedy
+
+import (
+	"iter"
+	"strings"
+
+	"sluice.internal/sluice.git/internal/pooling/readiness"
+)
+
+// Reasons for which a client keeps a connection, other than pins and logins that cannot be pooled.
+const (
+	SessionPooling    = "session_pooling"
+	Observed          = "observed"      // session pooling in observe mode
+	EarlierLogin      = "earlier_login" // session pooling, although the bucket has transaction pooling
+	IdleInTransaction = "idle_in_transaction"
+	IdentityHold      = "identity_hold"
+)
+
+// None is the text for a reason without a remedy.
+const None = "Sluice has no remedy to suggest. See docs/reference/pins.md."
+
+const (
+	useSQLLogin   = "Use a SQL Server login."
+	constantKeys  = "Use constant key names."
+	smallContext  = "Keep the session context under 1 KiB."
+	setBucketUser = "Set the bucket's username and password to a login with VIEW DEFINITION."
+)
+
+// remedies lists the alternatives for each reason. Each begins with a verb.
+var remedies = map[string][]string{
+	"temp_table":               {"Drop the temporary table after use.", "Create it inside the stored procedure that uses it."},
+	"global_temp":              {"Drop the global temporary table after use.", "Use a permanent table."},
+	"cursor":                   {"Declare the cursor LOCAL.", "Deallocate it after use.", "Run the query without a driver cursor, as a forward-only, read-only result set."},
+	"app_lock":                 {"Call sp_releaseapplock after use.", "Use @LockOwner = 'Transaction'."},
+	"execute_as":               {"Run REVERT when the work is done.", "Use a procedure WITH EXECUTE AS."},
+	"app_role":                 {"Call sp_unsetapprole when the work is done."},
+	"dtc":                      {"Use a local transaction."},
+	"xml_document":             {"Call sp_xml_removedocument after use."},
+	"trace_flag":               {"Run DBCC TRACEOFF after use.", "Use OPTION (QUERYTRACEON)."},
+	"identity_insert":          {"Run SET IDENTITY_INSERT ... OFF after the insert."},
+	"session_context":          {constantKeys, smallContext},
+	"session_context_readonly": {constantKeys, smallContext},
+	"set_option":               {"Set the option back after use.", "Set it to a constant."},
+	"open_key":                 {"Close the key after use."},
+	"prepared_statement":       {"Prepare statements through the driver, not with sp_prepare inside a batch."},
+	"unseen_code": {
+		setBucketUser,
+		"List an encrypted or CLR procedure in pool.stateless_procedures, if it leaves no session state.",
+		"Add unseen_code to pins.silence, if no unreadable code or dynamic SQL leaves session state.",
+	},
+	"too_long":    {"Send long SQL text as a batch, not as a string in EXEC."},
+	"single_user": {"Run ALTER DATABASE ... SET MULTI_USER when the work is done."},
+	"rand_seed":   {"Call RAND() without a seed.", "Seed it with CHECKSUM(NEWID())."},
+	"spid":        {"Use SESSION_CONTEXT instead of storing @@SPID.", "Add spid to pins.silence, if the value is only logged."},
+
+	"integrated_security":      {"Set kerberos.keytab_file, and let the clients use Kerberos.", useSQLLogin},
+	"federated_authentication": {"Set auth.pool_entra_id: true.", useSQLLogin},
+	"password_change":          {"Reconnect after the password has been changed."},
+	"user_instance":            {"Remove User Instance from the connection string."},
+	"attached_database_file":   {"Attach the database on the server, and remove AttachDBFilename from the connection string."},
+	"replication_login":        {"Remove Replication from the connection string, unless the client is a replication agent."},
+	"secure_enclaves":          {"Set pool.enclaves: false, if no client uses secure enclaves."},
+
+	readiness.ReasonUnread:       {setBucketUser},
+	readiness.ReasonHostName:     {"Set pool.match_host_name: true, so that HOST_NAME() in a transaction cannot fail with error 50038."},
+	readiness.ReasonSPIDReturned: {"Give the application a route with pooling: session, if it relies on a constant @@SPID."},
+	readiness.ReasonEarlierValue: {"Read @@ERROR and @@ROWCOUNT in the batch that sets them, to avoid error 50035."},
+
+	SessionPooling:    {"Set pooling: observe, reconnect the clients, and follow the steps of sluice report."},
+	Observed:          {"Follow the steps of sluice report to enable transaction pooling."},
+	EarlierLogin:      {"Reconnect the client, unless its route has another pooling mode."},
+	IdleInTransaction: {"Commit sooner.", "Set idle_transaction_timeout."},
+	IdentityHold:      {"Lower pool.identity_hold."},
+}
+
+// For returns the remedies for a reason as one text.
+func For(reason string) string {
+	alternatives := remedies[reason]
+	if len(alternatives) == 0 {
+		return None
+	}
+	text := alternatives[0]
+	for _, next := range alternatives[1:] {
+		text += " Or " + strings.ToLower(next[:1]) + next[1:]
+	}
+	return text
+}
+
+// All yields each remedy with its reason.
+func All() iter.Seq2[string, string] {
+	return func(yield func(reason, remedy string) bool) {
+		for reason, alternatives := range remedies {
+			for _, text := range alternatives {
+				if !yield(reason, text) {
+					return
+				}
+			}
+		}
+	}
+}

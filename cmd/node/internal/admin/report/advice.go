@@ -1,0 +1,141 @@
+package report
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"sluice.internal/sluice.git/cmd/node/internal/admin/remedy"
+	"sluice.internal/sluice.git/internal/pooling/readiness"
+)
+
+const (
+	// minRequests is how many requests a recommendation must be based on.
+	minRequests = 100
+	// shortPeriod is the observation time below which the peak has probably been missed.
+	shortPeriod = 24 * time.Hour
+)
+
+// withHeadroom adds 25%, and one connection for the bucket's own login.
+func withHeadroom(n int) int { return n + (n+3)/4 + 1 }
+
+// conclude sets the status, the recommendation and the remedies.
+func (b *Bucket) conclude(s settings, now time.Time) {
+	for _, a := range b.Apps {
+		for i := range a.Findings {
+			a.Findings[i].Remedy = remedy.For(a.Findings[i].Reason)
+		}
+	}
+	b.Notes, b.RecommendedConnections, b.OverheadConnections = nil, 0, b.overhead(s)
+	if b.Measures() {
+		b.concludeMeasured(s, now)
+	} else {
+		b.concludeObserved(now)
+	}
+}
+
+// overhead returns how many connections Sluice's own round trips add to the observed need.
+func (b *Bucket) overhead(s settings) int {
+	checks := float64(min(s.codeChecks, b.Pools.Databases)) * b.Overhead.RoundTrip.Seconds() // each at most once a second
+	requests := min(math.Ceil(b.Overhead.Connections(s.sharesDatabases)), float64(max(b.PeakConnections-b.Needed, 0)))
+	return int(requests + math.Round(checks))
+}
+
+// concludeObserved predicts the effect of transaction pooling.
+func (b *Bucket) concludeObserved(now time.Time) {
+	switch {
+	case b.Clients == 0 && !b.observes():
+		b.Status, b.Summary = NotObserved, "not in observe mode (pooling: "+b.Pooling+")"
+		return
+	case b.Requests < minRequests:
+		b.tooFew(b.Requests)
+	case b.ResetCheckFailed:
+		b.Status, b.Summary = NoBenefit, "keep session pooling: the server failed the reset check (see sluice verify)"
+	case 10*b.NeededP99 > 9*b.PeakConnections:
+		b.Status, b.Summary = NoBenefit, "keep session pooling: transaction pooling would save less than 10%"
+	default:
+		limit := withHeadroom(b.NeededAtMost + b.OverheadConnections)
+		if b.observes() { // otherwise, other clients have replaced the observed ones
+			limit += b.Unobserved
+		}
+		b.Status, b.RecommendedConnections = Ready, b.withinLimits(limit)
+		b.Summary = fmt.Sprintf("enable transaction pooling; later about max_connections %d (now %d)", b.RecommendedConnections, b.MaxConnections)
+	}
+	if b.Clients == 0 {
+		return
+	}
+	b.note(!b.observes(), "The bucket is no longer in observe mode (pooling: %s). These figures are from the clients that logged in while it was.", b.Pooling)
+	b.note(b.observes() && now.Sub(b.Since) < shortPeriod, "Observed for only %v. Make sure that this includes your busiest period.", age(b.Since, now))
+	b.note(b.PeakConnections >= b.MaxConnections && b.observes(), "The bucket reached max_connections (%d). Clients that were queued or rejected are not included, so the real need may be higher.", b.MaxConnections)
+	b.note(b.Unobserved > 1 && b.observes(), "%d connections are in use by clients that are not observed, because of their route or because they logged in earlier.", b.Unobserved)
+	b.note(b.Status == Ready && b.Needed > 2*b.NeededP99, briefPeak, b.NeededP99)
+	b.note(b.NeededAtMost > b.Needed, "Some procedures were not analyzed. The need is %d if they leave no session state and Sluice can read them, and %d otherwise.", b.Needed, b.NeededAtMost)
+	b.note(b.HasLogin && b.has(readiness.ReasonUnread), "The bucket's login could not read some procedures. Its password or permissions may be wrong, or the bucket had no free connection.")
+	b.note(b.Status == Ready && b.Pools.Connections > b.RecommendedConnections,
+		"A connection serves only one login and database. With fewer than %d connections, Sluice may have to reconnect when clients of different logins or databases take turns.", b.Pools.Connections)
+	b.note(b.Status == Ready && b.Pools.Logins > b.RecommendedConnections,
+		"Clients use %d logins, so most requests would need a new server login. Consider auth.mode: mapped.", b.Pools.Logins)
+}
+
+const briefPeak = "The peak was brief: %d connections would have served 99%% of the requests without a wait. A lower limit queues requests only during such peaks."
+
+// concludeMeasured recommends a limit for a bucket that has transaction pooling. The limit covers
+// the measured peak, and leaves each pool key a connection.
+func (b *Bucket) concludeMeasured(s settings, now time.Time) {
+	m := b.Measured
+	switch {
+	case b.Connections > 0:
+		b.Status, b.Summary = Switching, fmt.Sprintf("keep max_connections %d: %d clients still have session pooling", b.MaxConnections, b.Connections)
+		return
+	case b.unmeasured || s.partial:
+		b.Status, b.Summary = TooLittleData, "too little data: not every node has measured this bucket"
+		return
+	case m.Requests < minRequests:
+		b.tooFew(m.Requests)
+		return
+	}
+	keys := m.Keys
+	if s.nowSharesDatabases {
+		keys = m.SharedKeys
+	}
+	limit := b.withinLimits(withHeadroom(m.Peak) + max(keys-1, 0))
+	switch b.Status, b.RecommendedConnections = Measured, b.MaxConnections; {
+	case m.P99 > b.MaxConnections:
+		b.Summary = fmt.Sprintf("requests wait: raise max_connections (now %d) if the server can take more", b.MaxConnections)
+	case 10*limit > 9*b.MaxConnections:
+		b.Summary = fmt.Sprintf("keep max_connections %d", b.MaxConnections)
+	default:
+		b.RecommendedConnections, b.Summary = limit, fmt.Sprintf("set max_connections %d (now %d)", limit, b.MaxConnections)
+	}
+	b.note(now.Sub(m.Since) < shortPeriod, "Measured for only %v. Make sure that this includes your busiest period.", age(m.Since, now))
+	b.note(m.Peak > 2*m.P99, briefPeak, m.P99)
+	b.note(keys > m.Peak, "Clients use %d kinds of connection, which differ in login, database, application or driver. The limit allows one of each, to avoid a server login for most requests.", keys)
+	b.note(b.SessionClients > 0, "The peak includes clients in session pooling, %d at present. If they only logged in before the change of mode, restart them and run sluice report --reset.", b.SessionClients)
+}
+
+// withinLimits adds the reserve to a number of connections, and keeps the result valid. It never
+// raises the limit: only the DBA knows if the server can take more.
+func (b *Bucket) withinLimits(n int) int {
+	return max(min(max(n+b.Reserve, b.MinIdle), b.MaxConnections), 1)
+}
+
+// needsSharing reports whether clients use more databases than the bucket needs connections, and
+// pool.share_databases would help.
+func (b *Bucket) needsSharing() bool {
+	if m := b.Measured; b.Status == Measured {
+		return m.Keys > withHeadroom(m.Peak) && m.Keys >= 2*m.SharedKeys
+	}
+	return b.Status == Ready && b.Pools.Databases > b.RecommendedConnections && b.Pools.Databases >= 2*b.Pools.Logins
+}
+
+func (b *Bucket) tooFew(requests int64) {
+	b.Status, b.Summary = TooLittleData, fmt.Sprintf("too little data: %d of at least %d requests", requests, minRequests)
+}
+
+func (b *Bucket) note(applies bool, format string, args ...any) {
+	if applies {
+		b.Notes = append(b.Notes, fmt.Sprintf(format, args...))
+	}
+}
+
+func age(since, now time.Time) time.Duration { return max(now.Sub(since), 0).Round(time.Second) }

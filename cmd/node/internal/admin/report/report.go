@@ -1,0 +1,203 @@
+// Package report builds the readiness report, which predicts the effect of transaction pooling
+// from what nodes have recorded in observe mode. Once transaction pooling is on, it recommends a
+// limit from what they have measured. It does no I/O.
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/pooling/readiness"
+)
+
+// Query selects what a report covers.
+type Query struct {
+	Bucket string `json:"bucket,omitempty"` // "": all
+	Reset  bool   `json:"reset,omitempty"`  // discard the observations first
+	Local  bool   `json:"-"`                // ask no other node
+}
+
+// PartVersion is the version of a Part's JSON. Version 1 has no version field, no overhead and no
+// measurement. Its readers ignore these fields.
+const PartVersion = 2
+
+// Part is one node's contribution to a report.
+type Part struct {
+	Version         int           `json:"version"`
+	Node            string        `json:"node"`
+	Error           string        `json:"-"` // why the node has not answered
+	SharesDatabases bool          `json:"shares_databases,omitempty"`
+	MatchesHostName bool          `json:"matches_host_name,omitempty"`
+	CodeChecks      int           `json:"code_checks_per_second,omitempty"`
+	OmitsFleet      bool          `json:"-"` // the node has a fleet, which was not asked
+	Buckets         []Observation `json:"buckets"`
+}
+
+// settings are what applies to all buckets.
+type settings struct {
+	nowSharesDatabases, matchesHostName bool // on every node
+	sharesDatabases                     bool // once the report's steps have been followed
+	codeChecks                          int  // per second and bucket
+	partial                             bool // some nodes are not included
+}
+
+// Observation is a bucket's settings and what was observed of it.
+type Observation struct {
+	ID                string `json:"id"`
+	Pooling           string `json:"pooling"`
+	ObservedRoutes    bool   `json:"observed_routes,omitempty"`    // a route to it has pooling: observe
+	TransactionRoutes bool   `json:"transaction_routes,omitempty"` // a route to it has pooling: transaction
+	MaxConnections    int    `json:"max_connections"`
+	MinIdle           int    `json:"min_idle,omitempty"`            // in a report, the sum of all nodes
+	Reserve           int    `json:"reserve_connections,omitempty"` // likewise
+	HasLogin          bool   `json:"has_login"`
+	ResetCheckFailed  bool   `json:"reset_check_failed,omitempty"`
+	// Unobserved is how many connections are in use now by clients in another pooling mode.
+	Unobserved int `json:"unobserved_connections"`
+	// SessionClients is how many clients hold a connection because they have session pooling.
+	SessionClients int           `json:"session_clients,omitempty"`
+	Measured       readiness.Use `json:"measured,omitzero"`
+	readiness.Snapshot
+}
+
+// Measures reports whether the bucket has transaction pooling, and is not observed any more.
+func (o *Observation) Measures() bool {
+	return !o.observes() && (o.Pooling == string(configs.PoolingTransaction) || o.TransactionRoutes)
+}
+
+func (o *Observation) observes() bool {
+	return o.Pooling == string(configs.PoolingObserve) || o.ObservedRoutes
+}
+
+// Report is the readiness report.
+type Report struct {
+	Time    time.Time `json:"time"`
+	Nodes   []string  `json:"nodes"` // that have answered
+	Missing []Missing `json:"missing_nodes,omitempty"`
+	Notes   []string  `json:"notes,omitempty"`
+	Buckets []Bucket  `json:"buckets"`
+	Steps   []Step    `json:"steps,omitempty"`
+	// Configuration is the settings of all Steps as YAML. It contains no text from clients.
+	Configuration string `json:"configuration,omitempty"`
+}
+
+// Missing is a node whose clients the report does not include.
+type Missing struct {
+	Node  string `json:"node"`
+	Error string `json:"error"`
+}
+
+// Bucket is the report on one bucket.
+type Bucket struct {
+	Observation
+	Status  Status   `json:"status"`
+	Summary string   `json:"summary"`
+	Notes   []string `json:"notes,omitempty"`
+	// OverheadConnections is what Sluice's own round trips would add to Needed.
+	OverheadConnections int `json:"overhead_connections"`
+	// RecommendedConnections is the max_connections for transaction pooling: an estimate with Ready,
+	// and the limit to set with Measured.
+	RecommendedConnections int `json:"recommended_max_connections,omitempty"`
+
+	unmeasured bool // a node has not measured it
+}
+
+// Status is the conclusion for a bucket.
+type Status string
+
+// The values of Status.
+const (
+	NotObserved   Status = "not_observed"
+	TooLittleData Status = "too_little_data"
+	NoBenefit     Status = "no_benefit"
+	Ready         Status = "ready"
+	Switching     Status = "switching" // transaction pooling is on, but observed clients are still connected
+	Measured      Status = "measured"
+)
+
+// Build merges the nodes' parts into a report.
+func Build(parts []Part, now time.Time) Report {
+	r := Report{Time: now, Nodes: []string{}, Buckets: []Bucket{}}
+	index, s := map[string]int{}, settings{nowSharesDatabases: true, matchesHostName: true}
+	for _, p := range parts {
+		if s.partial = s.partial || p.OmitsFleet || p.Error != ""; p.Error != "" {
+			r.Missing = append(r.Missing, Missing{p.Node, p.Error})
+			r.Notes = append(r.Notes, fmt.Sprintf("The report is incomplete: it does not include %s (%s).", p.Node, p.Error))
+			continue
+		}
+		r.Nodes = append(r.Nodes, p.Node)
+		if p.Version < PartVersion {
+			r.Notes = append(r.Notes, fmt.Sprintf("%s has an older version, which neither counts Sluice's own round trips nor measures transaction pooling.", p.Node))
+		}
+		s.nowSharesDatabases = s.nowSharesDatabases && p.SharesDatabases
+		s.matchesHostName = s.matchesHostName && p.MatchesHostName
+		s.codeChecks = max(s.codeChecks, p.CodeChecks)
+		for _, o := range p.Buckets {
+			if i, ok := index[o.ID]; ok {
+				r.Buckets[i].merge(o)
+			} else {
+				index[o.ID], r.Buckets = len(r.Buckets), append(r.Buckets, Bucket{Observation: o})
+			}
+			b := &r.Buckets[index[o.ID]]
+			b.unmeasured = b.unmeasured || o.Measured.Since.IsZero()
+		}
+	}
+	s.sharesDatabases = s.nowSharesDatabases
+	r.conclude(s)
+	if !s.sharesDatabases && slices.ContainsFunc(r.Buckets, func(b Bucket) bool { return b.needsSharing() }) {
+		s.sharesDatabases = true // which costs every bucket more round trips
+		r.conclude(s)
+	}
+	slices.SortFunc(r.Buckets, func(a, b Bucket) int { return cmp.Compare(a.ID, b.ID) })
+	r.addNotes()
+	r.recommend(s)
+	return r
+}
+
+func (r *Report) conclude(s settings) {
+	for i := range r.Buckets {
+		r.Buckets[i].conclude(s, r.Time)
+	}
+}
+
+func (b *Bucket) merge(o Observation) {
+	if o.Pooling == string(configs.PoolingObserve) {
+		b.Pooling = o.Pooling
+	}
+	b.ObservedRoutes, b.ResetCheckFailed = b.ObservedRoutes || o.ObservedRoutes, b.ResetCheckFailed || o.ResetCheckFailed
+	b.HasLogin, b.MaxConnections = b.HasLogin && o.HasLogin, max(b.MaxConnections, o.MaxConnections)
+	b.TransactionRoutes = b.TransactionRoutes || o.TransactionRoutes
+	b.Unobserved += o.Unobserved
+	b.SessionClients += o.SessionClients
+	b.MinIdle += o.MinIdle
+	b.Reserve += o.Reserve
+	b.Measured.Add(o.Measured)
+	b.Add(o.Snapshot)
+}
+
+func (r *Report) addNotes() {
+	notObserved, unused := 0, 0
+	for _, b := range r.Buckets {
+		if b.Status == NotObserved {
+			notObserved++
+		} else if b.Clients == 0 && !b.Measures() {
+			unused++
+		}
+	}
+	switch {
+	case len(r.Nodes) == 0:
+	case notObserved == len(r.Buckets):
+		r.Notes = append(r.Notes, "Observe mode is off, so there is nothing to report. Set proxy.pooling (or a bucket's pooling) to observe, reload, and run your workload.")
+	case notObserved > 0:
+		r.Notes = append(r.Notes, fmt.Sprintf("Not in observe mode: %d of %d buckets.", notObserved, len(r.Buckets)))
+	}
+	if unused > 0 {
+		r.Notes = append(r.Notes, fmt.Sprintf("No clients observed yet: %d of %d buckets. Only clients that log in after observe mode is enabled are observed.", unused, len(r.Buckets)))
+	}
+	if len(r.Nodes) > 1 && notObserved+unused < len(r.Buckets) {
+		r.Notes = append(r.Notes, "Peaks are the sum of each node's peak, so they are too high if the nodes peaked at different times.")
+	}
+}

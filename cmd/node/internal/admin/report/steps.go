@@ -1,0 +1,81 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"sluice.internal/sluice.git/internal/pooling/readiness"
+)
+
+// Step is one action of the recommended procedure. Its texts contain nothing from clients.
+type Step struct {
+	Text          string `json:"text"`
+	Configuration string `json:"configuration,omitempty"` // YAML
+}
+
+// recommend sets the steps and the configuration. Connected clients keep their pooling mode, and
+// would fill a smaller pool. So a limit is printed only for a bucket that has been measured, and
+// all printed keys can be applied together.
+func (r *Report) recommend(s settings) {
+	var modes, limits, pool strings.Builder
+	hostName, switching := false, false
+	for _, b := range r.Buckets {
+		switch id := strconv.QuoteToASCII(b.ID); {
+		case b.Status == Ready:
+			fmt.Fprintf(&modes, "  - id: %s\n    pooling: transaction\n", id)
+			if b.has(readiness.ReasonUnread) && !b.HasLogin {
+				modes.WriteString("    # Also set username and password_file to a login with VIEW DEFINITION.\n")
+			}
+			if b.ObservedRoutes {
+				modes.WriteString("    # Also remove \"pooling: observe\" from the routes to this bucket.\n")
+			}
+			hostName = hostName || b.has(readiness.ReasonHostName)
+		case b.Status == Switching:
+			switching = true
+		case b.Status == Measured && b.RecommendedConnections < b.MaxConnections:
+			fmt.Fprintf(&limits, "  - id: %s\n    max_connections: %d\n", id, b.RecommendedConnections)
+		}
+	}
+	if hostName && !s.matchesHostName {
+		pool.WriteString("  match_host_name: true # clients call HOST_NAME()\n")
+	}
+	if s.sharesDatabases && !s.nowSharesDatabases {
+		pool.WriteString("  share_databases: true # more databases than connections\n")
+	}
+
+	reload := "sluice reload"
+	if len(r.Nodes)+len(r.Missing) > 1 || s.partial {
+		reload += " --fleet"
+	}
+	add := func(applies bool, text, yaml string) {
+		if applies {
+			r.Steps = append(r.Steps, Step{text, yaml})
+		}
+	}
+	add(pool.Len() > 0, "Add these keys on every node, and restart the nodes one at a time.", section("pool", pool.String()))
+	add(limits.Len() > 0, "Lower these limits on every node, and run: "+reload, section("buckets", limits.String()))
+	add(modes.Len() > 0, "Add this key to the existing entries on every node. Leave their limits unchanged. Then run: "+reload, section("buckets", modes.String()))
+	switching = switching || modes.Len() > 0
+	add(switching, "Restart the application instances one at a time. Connected clients keep session pooling until then. To see which remain, run: sluice console 'FLEET SHOW POOLING'", "")
+	add(switching, "After your busiest period, run sluice report again. It then recommends the limit from measured use.", "")
+
+	if r.Configuration = section("buckets", modes.String()+limits.String()) + section("pool", pool.String()); r.Configuration != "" {
+		r.Configuration = "# Add these keys to your existing entries.\n" + r.Configuration
+	}
+}
+
+// section returns a YAML key with its lines, or "" if there are none.
+func section(key, lines string) string {
+	if lines == "" {
+		return ""
+	}
+	return key + ":\n" + lines
+}
+
+func (b *Bucket) has(reason string) bool {
+	return slices.ContainsFunc(b.Apps, func(a readiness.App) bool {
+		return slices.ContainsFunc(a.Findings, func(f readiness.Finding) bool { return f.Reason == reason })
+	})
+}

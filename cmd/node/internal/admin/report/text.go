@@ -1,0 +1,198 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+	"unicode/utf8"
+
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/internal/pooling/readiness"
+)
+
+// The text of a report on several buckets is abridged.
+const (
+	detailedBuckets = 5
+	listedApps      = 10
+	lineWidth       = 100
+)
+
+const usageHeader = "CONNECTIONS\tPEAK\tNEEDED\tPINNED CLIENTS"
+
+// Text returns the report for a terminal. Names and statements from clients are escaped.
+func (r *Report) Text() string {
+	var w strings.Builder
+	fmt.Fprintf(&w, "Transaction pooling readiness, %s\nNodes: %s\n", timestamp(r.Time), status.Printable(cmp.Or(strings.Join(r.Nodes, ", "), "none")))
+	for _, note := range r.Notes {
+		w.WriteString("\n" + wrap("", "", note))
+	}
+	r.writeMeasured(&w)
+	r.writeObserved(&w)
+	if len(r.Steps) > 0 {
+		w.WriteString("\nRecommended configuration, in this order:\n")
+	}
+	for i, step := range r.Steps {
+		text, command, _ := strings.Cut(step.Text, "run: ")
+		if command != "" { // on a line of its own, so that it is not wrapped
+			text, command = text+"run:", "       "+command+"\n"
+		}
+		w.WriteString("\n" + wrap(strconv.Itoa(i+1)+". ", "   ", text) + command)
+		if step.Configuration != "" {
+			w.WriteString("\n" + step.Configuration)
+		}
+	}
+	return w.String()
+}
+
+// writeMeasured lists the buckets that have transaction pooling.
+func (r *Report) writeMeasured(w *strings.Builder) {
+	measured := slices.DeleteFunc(slices.Clone(r.Buckets), func(b Bucket) bool { return !b.Measures() })
+	if len(measured) == 0 {
+		return
+	}
+	rows := []string{"BUCKET\tREQUESTS\tPEAK USE\t99% USE\tRECOMMENDATION"}
+	for _, b := range measured {
+		m := b.Measured
+		rows = append(rows, fmt.Sprintf("%s\t%d\t%d\t%d\t%s", status.Printable(b.ID), m.Requests, m.Peak, m.P99, b.Summary))
+	}
+	writeTable(w, "", rows)
+	w.WriteString("\nThese buckets have transaction pooling. USE is the connections in use plus the waiting requests.\n")
+
+	measured = slices.DeleteFunc(measured, func(b Bucket) bool { return b.Status != Measured })
+	slices.SortStableFunc(measured, func(a, b Bucket) int { return b.Measured.Peak - a.Measured.Peak })
+	writeFirst(w, measured, func(b *Bucket) {
+		fmt.Fprintf(w, "\nBucket %s: measured since %s, peak at %s\n", status.Printable(b.ID), timestamp(b.Measured.Since), timestamp(b.Measured.PeakAt))
+		b.writeNotes(w)
+	})
+}
+
+// writeObserved lists the buckets for which the effect of transaction pooling is predicted.
+func (r *Report) writeObserved(w *strings.Builder) {
+	observed := slices.DeleteFunc(slices.Clone(r.Buckets), func(b Bucket) bool { return b.Clients == 0 || b.Measures() })
+	if len(observed) == 0 {
+		return
+	}
+	rows := []string{"BUCKET\t" + usageHeader + "\tOVERHEAD\tRECOMMENDATION"}
+	for _, b := range observed {
+		rows = append(rows, fmt.Sprintf("%s\t%s\t%d\t%s", status.Printable(b.ID), usageCells(b.Usage), b.OverheadConnections, status.Printable(b.Summary)))
+	}
+	writeTable(w, "", rows)
+	w.WriteString("\nCONNECTIONS are in use now. NEEDED is what transaction pooling would have used at its peak.\n" +
+		"OVERHEAD is what Sluice's own round trips would add to that.\n")
+
+	slices.SortStableFunc(observed, func(a, b Bucket) int { return cmp.Or(b.PeakPinned-a.PeakPinned, b.NeededAtMost-a.NeededAtMost) })
+	apps := listedApps
+	if len(r.Buckets) == 1 {
+		apps = len(observed[0].Apps)
+	}
+	writeFirst(w, observed, func(b *Bucket) { b.writeDetails(w, apps) })
+}
+
+// writeFirst writes the details of the first few buckets.
+func writeFirst(w *strings.Builder, buckets []Bucket, details func(*Bucket)) {
+	for i := range min(len(buckets), detailedBuckets) {
+		details(&buckets[i])
+	}
+	if more := len(buckets) - detailedBuckets; more > 0 {
+		fmt.Fprintf(w, "\nDetails of %d more buckets are not shown. Use --bucket ID or --json.\n", more)
+	}
+}
+
+func (b *Bucket) writeNotes(w *strings.Builder) {
+	for _, note := range b.Notes {
+		w.WriteString(wrap("  - ", "    ", note))
+	}
+}
+
+func (b *Bucket) writeDetails(w *strings.Builder, limit int) {
+	fmt.Fprintf(w, "\nBucket %s: %d requests since %s", status.Printable(b.ID), b.Requests, timestamp(b.Since))
+	if b.Needed > 0 {
+		fmt.Fprintf(w, ", peak at %s", timestamp(b.NeededAt))
+	}
+	w.WriteString("\n")
+	b.writeNotes(w)
+	apps := b.Apps[:min(len(b.Apps), limit)]
+	rows := []string{"APPLICATION\t" + usageHeader}
+	for _, a := range apps {
+		rows = append(rows, appName(a)+"\t"+usageCells(a.Usage))
+	}
+	writeTable(w, "  ", rows)
+	if more := len(b.Apps) - len(apps); more > 0 {
+		fmt.Fprintf(w, "  %d more applications and their findings are not shown. Use --bucket %s.\n", more, status.Printable(b.ID))
+	}
+	for _, a := range apps {
+		for _, f := range a.Findings {
+			writeFinding(w, a, f)
+		}
+	}
+}
+
+func writeFinding(w *strings.Builder, a readiness.App, f readiness.Finding) {
+	effect := "affects"
+	if f.Pins {
+		effect = "pins"
+	}
+	fmt.Fprintf(w, "\n  %s: %s %s clients: %s\n", appName(a), status.Printable(f.Reason), effect, share(f.Clients, a.Clients))
+	for _, e := range f.Examples {
+		text := e.Statement
+		if text == "" {
+			text = e.Object
+		} else if !strings.Contains(text, e.Object) {
+			text += "  (" + e.Object + ")"
+		}
+		fmt.Fprintf(w, "    %5dx  %s\n", e.Count, status.Printable(text))
+	}
+	w.WriteString(wrap("    Remedy: ", "    ", f.Remedy))
+}
+
+func appName(a readiness.App) string {
+	if a.Other {
+		return "(other applications)"
+	}
+	return cmp.Or(status.Printable(a.Name), "(no name)")
+}
+
+func usageCells(u readiness.Usage) string {
+	needed := strconv.Itoa(u.Needed)
+	if u.NeededAtMost > u.Needed {
+		needed += " to " + strconv.Itoa(u.NeededAtMost)
+	}
+	return fmt.Sprintf("%d\t%d\t%s\t%s", u.Connections, u.PeakConnections, needed, share(u.PinnedClients, u.Clients))
+}
+
+func share(n, all int64) string {
+	return fmt.Sprintf("%d of %d (%.0f%%)", n, all, 100*float64(n)/float64(max(all, 1)))
+}
+
+func timestamp(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
+
+func writeTable(w *strings.Builder, indent string, rows []string) {
+	w.WriteString("\n")
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	for _, row := range rows {
+		fmt.Fprintln(t, indent+row)
+	}
+	_ = t.Flush() // a strings.Builder cannot fail
+}
+
+// wrap breaks a text into lines. The first begins with first, and the others with rest.
+func wrap(first, rest, text string) string {
+	var lines strings.Builder
+	line := first
+	for i, word := range strings.Fields(status.Printable(text)) {
+		switch {
+		case i == 0:
+			line += word
+		case utf8.RuneCountInString(line+word) >= lineWidth:
+			lines.WriteString(line + "\n")
+			line = rest + word
+		default:
+			line += " " + word
+		}
+	}
+	return lines.String() + line + "\n"
+}

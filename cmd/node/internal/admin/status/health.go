@@ -1,0 +1,131 @@
+package status
+
+import (
+	"os"
+	"time"
+
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/agreement"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/pause"
+)
+
+// Health is the response of /health.
+type Health struct {
+	Status  string         `json:"status"`        // ok, degraded, outside, draining
+	Why     string         `json:"why,omitempty"` // it is outside or draining
+	Node    string         `json:"node"`
+	Version string         `json:"version"`
+	Uptime  string         `json:"uptime"`
+	Started time.Time      `json:"started"`
+	Clients int            `json:"clients"`
+	Ledger  string         `json:"ledger"` // memory, or of the fleet: open, recovering, unreachable, unknown
+	Fleet   *fleet.Health  `json:"fleet,omitempty"`
+	Buckets []BucketHealth `json:"buckets"`
+
+	PID       int  `json:"pid"`                 // of the serving process
+	Upgrading bool `json:"upgrading,omitempty"` // two versions are running
+
+	Directory *DirectoryHealth  `json:"directory,omitempty"`
+	Pauses    []pause.Status    `json:"pauses,omitempty"`
+	Moves     pause.MovesHealth `json:"moves,omitzero"`
+	Kerberos  []string          `json:"kerberos_problems,omitempty"`
+}
+
+// BucketHealth is the health of one of the node's buckets.
+type BucketHealth struct {
+	ID      string `json:"id"`
+	Status  string `json:"status"` // ok, unreachable, full (it takes no logins), paused, disabled, restarting
+	Address string `json:"address"`
+	Error   string `json:"error,omitempty"`
+	MinIdle string `json:"min_idle_refused,omitempty"` // why the bucket's own login is backing off
+	Open    int64  `json:"open"`
+	Idle    int64  `json:"idle"`
+	InUse   int64  `json:"in_use"`
+	Waiting int64  `json:"waiting"`
+	Paused  bool   `json:"paused,omitempty"`   // by an operator
+	Off     bool   `json:"disabled,omitempty"` // for new clients, by an operator
+	Slots   int64  `json:"slots"`              // how many this node may have open now
+	Limit   int64  `json:"limit"`              // max_connections in this node's configuration
+	// LimitInForce is the limit that the fleet applies, if it differs from Limit.
+	LimitInForce int64 `json:"limit_in_force,omitempty"`
+	// UnreadCode says why clients keep connections for stored code that cannot be read.
+	UnreadCode string `json:"unread_code,omitempty"`
+}
+
+// Health returns the node's health, based on the latest backend logins. It opens no connection.
+func (n *Node) Health() Health {
+	h := Health{
+		Status: "ok", Node: n.Name(), Version: n.Version, Uptime: time.Since(n.Started).Round(time.Second).String(), Started: n.Started,
+		Clients: n.Sessions.Connections(), Ledger: "memory", PID: os.Getpid(), Upgrading: n.Fleet.Overlapping(),
+	}
+	if !n.Fleet.Alone() {
+		h.Fleet = n.Fleet.Health()
+		if all := n.Agreement.Lasting(); len(all) > 0 {
+			h.Fleet.Problems = append(h.Fleet.Problems, "writes may reach different servers: "+agreement.Describe(all))
+		}
+		h.Ledger = h.Fleet.Ledger
+		if h.Ledger != "open" || len(h.Fleet.Problems) > 0 {
+			h.Status = "degraded"
+		}
+	}
+	if h.Directory = directoryHealth(n.Routing.Table().Directory); h.Directory != nil && h.Directory.Error+h.Directory.SaveError+h.Directory.Warning != "" {
+		h.Status = "degraded"
+	}
+	if h.Kerberos = n.Kerberos(); len(h.Kerberos) > 0 {
+		h.Status = "degraded"
+	}
+	inForce := map[string]int64{}
+	if h.Fleet != nil {
+		for _, b := range n.Fleet.View().Buckets {
+			inForce[b.Bucket] = int64(b.Limit)
+		}
+	}
+	for _, b := range n.Buckets() {
+		one := b.Health()
+		if limit := inForce[b.ID]; limit != one.Limit {
+			one.LimitInForce = limit
+		}
+		if one.Error != "" || one.MinIdle != "" || one.UnreadCode != "" {
+			h.Status = "degraded"
+		}
+		h.Buckets = append(h.Buckets, one)
+	}
+	if h.Pauses, h.Moves = n.Pauses.List(), n.Pauses.Health(); h.Moves.Held > 0 || h.Moves.SaveError != "" {
+		h.Status = "degraded"
+	}
+	if c := n.Condition(); c != OK {
+		h.Status, h.Why = string(c), n.Unready()
+	}
+	return h
+}
+
+// Health returns the bucket's health.
+func (b Bucket) Health() BucketHealth {
+	g := b.Gauges
+	h := BucketHealth{
+		ID: b.ID, Status: "ok", Address: b.Address, Open: g.Open.Load(), Idle: g.Unused(),
+		InUse: g.InUse(), Waiting: g.Waiting.Load(), Limit: g.Limit.Load(), Slots: g.Slots.Load(), Paused: g.Paused.Load() != 0,
+	}
+	if e := g.NoRoom.Load(); e != nil {
+		h.Status, h.Error = "full", *e
+	}
+	if e := g.Failure.Load(); e != nil {
+		h.Status, h.Error = "unreachable", *e
+	}
+	if e := g.Fault.Load(); e != nil {
+		h.Status, h.Error = "restarting", *e
+	}
+	if e := g.Refused.Load(); e != nil {
+		h.MinIdle = *e
+	}
+	if b.Code != nil {
+		h.UnreadCode = b.Code.Stuck()
+	}
+	if h.Off = b.Disabled.Load(); h.Off {
+		h.Status = "disabled"
+	}
+	if h.Paused {
+		h.Status = "paused"
+	}
+	return h
+}

@@ -1,0 +1,163 @@
+// Package status reads the state of a running node: its buckets, clients, actors and fleet. The
+// console and the HTTP pages both use it.
+package status
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/actors/workload"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/agreement"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/pause"
+	"sluice.internal/sluice.git/cmd/node/internal/routing"
+	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
+)
+
+// Node provides access to the state of a running node.
+type Node struct {
+	Sessions *session.Server
+	Fleet    *fleet.Fleet
+	Pauses   *pause.Pauses
+	Version  string
+	Started  time.Time
+	Buckets  func() []Bucket // in the order of their ids
+	Config   func() *configs.Config
+	Routing  *routing.Live
+	// Agreement compares the routing with that of other nodes.
+	Agreement *agreement.Monitor
+	// Condition is Draining, Outside, or OK.
+	Condition func() Condition
+	// Unready returns why the node is not ready for clients, or "".
+	Unready func() string
+	// Revocations returns the revocation lists for client certificates, or nil.
+	Revocations func() *configs.Revocations
+	// Kerberos returns the recent failures to obtain tickets.
+	Kerberos func() []string
+	// Tables are the views of SHOW, by name.
+	Tables map[string]View
+
+	Findings Findings // of audits
+	// Replaced is set when an upgrade has passed the node's ports to a new process.
+	Replaced atomic.Bool
+
+	scans    sync.Mutex // held during a scan of all sessions
+	overview cachedOverview
+	history  history
+}
+
+// Condition says if a node can serve clients.
+type Condition string
+
+// Conditions of a node.
+const (
+	OK       Condition = "ok"
+	Outside  Condition = "outside"  // not part of its fleet
+	Draining Condition = "draining" // about to end
+)
+
+// Bucket is one bucket of a running node.
+type Bucket struct {
+	ID       string
+	Address  string // of its server
+	Governor bucket.Ref
+	Gauges   *bucket.Gauges
+	Disabled *atomic.Bool // for new clients
+	Traffic  *workload.Traffic
+	Code     *storedcode.Library
+}
+
+// Name returns the node's proxy.instance_id.
+func (n *Node) Name() string { return n.Sessions.Node }
+
+// bucketsNamed returns the bucket with an id, or all for "".
+func (n *Node) bucketsNamed(id string) []Bucket {
+	all := n.Buckets()
+	if id == "" {
+		return all
+	}
+	return slices.DeleteFunc(all, func(b Bucket) bool { return b.ID != id })
+}
+
+// inspect asks a bucket's governor; the zero Info if it does not answer.
+func (n *Node) inspect(ctx context.Context, b Bucket) bucket.Info {
+	v, err := n.Sessions.System.Inspect(ctx, b.Governor.ID())
+	if err != nil {
+		return bucket.Info{Bucket: b.ID}
+	}
+	i, _ := v.(bucket.Info)
+	return i
+}
+
+// Leaving counts a bucket's connections that are in use and predate the last RECONNECT.
+func (n *Node) Leaving(ctx context.Context, b Bucket) int {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	return n.inspect(ctx, b).Leaving
+}
+
+// clients lists sessions with what their governors know of their waits, and counts the rest.
+func (n *Node) clients(ctx context.Context, q Query) (found []session.Info, more int) {
+	found, more = n.find(q, session.ByWait, nil)
+	n.explainWaits(ctx, found)
+	return found, more
+}
+
+// explainWaits adds the wait reason to each client in list that waits for a backend.
+func (n *Node) explainWaits(ctx context.Context, list []session.Info) {
+	known := map[string]bucket.Info{}
+	byID := map[string]Bucket{}
+	for _, b := range n.Buckets() {
+		byID[b.ID] = b
+	}
+	for i := range list {
+		c := &list[i]
+		b, ok := byID[c.Bucket]
+		if c.Wait.For != session.WaitBackend || !ok {
+			continue
+		}
+		g, ok := known[c.Bucket]
+		if !ok {
+			g = n.inspect(ctx, b)
+			known[c.Bucket] = g
+		}
+		c.Wait.Why = "a login to the server is in progress"
+		for at, w := range g.Waiters {
+			if w.Session == c.ID {
+				c.Wait.Position, c.Wait.Why = at+1, cmp.Or(w.Why, g.Why)
+			}
+		}
+		if c.Wait.Position == 0 && g.Waiting > len(g.Waiters) {
+			c.Wait.Why = g.Why
+		}
+	}
+}
+
+// Kinds returns the totals for each kind of actor.
+func (n *Node) Kinds() []Kind {
+	var kinds []Kind
+	for _, k := range n.Sessions.System.Totals() {
+		kinds = append(kinds, Kind(k))
+	}
+	slices.SortFunc(kinds, func(a, b Kind) int { return strings.Compare(a.Kind, b.Kind) })
+	return kinds
+}
+
+// Kind holds the totals for one kind of actor.
+type Kind struct {
+	Kind     string `json:"kind"`
+	Count    int    `json:"count"`
+	Handled  uint64 `json:"handled"`
+	Dropped  uint64 `json:"dropped"`
+	Restarts uint64 `json:"restarts"`
+}
+
+func ms(d time.Duration) int64 { return d.Milliseconds() }

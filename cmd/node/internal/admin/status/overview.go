@@ -1,0 +1,123 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
+)
+
+// Overview is the answer of /debug/actors without parameters, and what its page
+// shows. Its tables are those of the console, shortened.
+type Overview struct {
+	Node      string         `json:"node"`
+	Time      time.Time      `json:"time"`
+	Status    string         `json:"status"`
+	Version   string         `json:"version"`
+	UptimeMS  int64          `json:"uptime_ms"`
+	Pooling   string         `json:"pooling"`
+	Clients   int            `json:"clients"`
+	Kinds     []Kind         `json:"kinds"`
+	Buckets   []BucketHealth `json:"buckets"`
+	List      Table          `json:"bucket_list"`
+	LeftOut   int            `json:"buckets_left_out,omitempty"`
+	Waiters   Table          `json:"waiters"`
+	Backends  Table          `json:"backends"`
+	Pins      Table          `json:"pins"`
+	Nodes     Table          `json:"nodes"`
+	Fleet     *fleet.Report  `json:"fleet,omitempty"`
+	Held      Table          `json:"held_for"`
+	Work      Table          `json:"statements"`
+	History   History        `json:"history"`
+	pauses    Table
+	madeSince time.Time
+}
+
+// cachedOverview caches the Overview briefly, so that its cost does not grow with the number of
+// viewers.
+type cachedOverview struct {
+	mu   sync.Mutex
+	last *Overview
+	took time.Duration // to make it
+}
+
+const (
+	overviewFor     = 500 * time.Millisecond
+	overviewShare   = 20  // cache lifetime, as a multiple of the time to build it
+	overviewRows    = 12  // per list of waiting, connection-holding and pinned clients
+	overviewBuckets = 100 // the busiest ones
+)
+
+// Overview returns the node's current state, which may be briefly cached.
+func (n *Node) Overview(ctx context.Context) *Overview {
+	n.overview.mu.Lock()
+	defer n.overview.mu.Unlock()
+	if o := n.overview.last; o != nil && time.Since(o.madeSince) < max(overviewFor, overviewShare*n.overview.took) {
+		return o
+	}
+	start := time.Now()
+	o := n.newOverview(ctx)
+	n.overview.last, n.overview.took = o, time.Since(start)
+	return o
+}
+
+func (n *Node) newOverview(ctx context.Context) *Overview {
+	now := time.Now()
+	o := &Overview{
+		Node: n.Name(), Time: now, Version: n.Version, UptimeMS: ms(now.Sub(n.Started)), Pooling: string(n.Config().Proxy.Pooling),
+		Clients: n.Sessions.Connections(), Kinds: n.Kinds(), List: showBuckets(ctx, n, Query{}), madeSince: now, Status: string(n.Condition()),
+	}
+	for _, b := range n.Buckets() {
+		o.Buckets = append(o.Buckets, b.Health())
+	}
+	o.LeftOut = o.List.longest(overviewBuckets, "waiting", "in_use")
+	o.Waiters = showQueue(ctx, n, Query{})
+	o.Waiters.longest(overviewRows, "waited_ms")
+	o.Backends = showBackends(ctx, n, Query{})
+	o.Backends.Rows = slices.DeleteFunc(o.Backends.Rows, func(r []any) bool { return r[o.Backends.column("state")] != "in use" })
+	o.Backends.longest(overviewRows, "held_ms")
+	o.Pins, o.Nodes = showPins(ctx, n, Query{Rows: overviewRows}), NewTable("none")
+	o.Held, o.Work, o.History = showPooling(ctx, n, Query{}), showStatements(ctx, n, Query{Rows: overviewRows}), n.History()
+	o.pauses = showPauses(ctx, n, Query{})
+	o.Held.longest(2*overviewRows, "backends")
+	if !n.Fleet.Alone() {
+		o.Fleet = n.Fleet.Report(ctx)
+		o.Nodes = nodesTable(o.Fleet, Query{})
+		o.Nodes.Rows = o.Nodes.Rows[:min(len(o.Nodes.Rows), 2*overviewBuckets)]
+	}
+	return o
+}
+
+func (t *Table) column(name string) int {
+	for i, c := range t.Columns {
+		if c.Name == name {
+			return i
+		}
+	}
+	return -1
+}
+
+// longest keeps the n rows with the highest values in the first column; later columns break ties. A
+// table of at most n rows keeps its order. It returns the number of dropped rows.
+func (t *Table) longest(n int, columns ...string) (left int) {
+	if len(t.Rows) <= n && len(columns) > 1 {
+		return 0
+	}
+	slices.SortStableFunc(t.Rows, func(a, b []any) int {
+		for _, name := range columns {
+			i := t.column(name)
+			x, _ := a[i].(int64)
+			y, _ := b[i].(int64)
+			if c := cmp.Compare(y, x); c != 0 {
+				return c
+			}
+		}
+		return 0
+	})
+	left = max(len(t.Rows)-n, 0)
+	t.Rows = t.Rows[:len(t.Rows)-left]
+	return left
+}

@@ -1,0 +1,291 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"sluice.internal/sluice.git/actors/actor"
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
+	"sluice.internal/sluice.git/limits"
+)
+
+// View builds a table for SHOW and /debug/actors?show=.
+type View func(context.Context, *Node, Query) Table
+
+// Views returns all views by name.
+func Views() map[string]View {
+	return map[string]View{
+		"buckets": showBuckets, "pools": showPools, "clients": showClients, "backends": showBackends, "queue": showQueue,
+		"nodes": showNodes, "pins": showPins, "config": showConfig, "lists": showLists, "version": showVersion,
+		"databases": showDatabases, "users": showUsers, "servers": showBackends, "sockets": showSockets,
+		"stats": showStats, "statements": showStatements, "tenants": showTenants, "pooling": showPooling, "client": showClient,
+		"route": showRoute, "removals": showRemovals,
+		"health": showHealth, "pauses": showPauses, "moves": showMoves,
+	}
+}
+
+func showBuckets(_ context.Context, n *Node, q Query) Table {
+	t := NewTable("bucket", "status", "held:i", "in_use:i", "idle:i", "opening:i", "cleaning:i", "open:i", "waiting:i", "oldest_wait_ms:i", "limit:i",
+		"fleet_held:i", "fleet_in_use:i", "fleet_open:i", "fleet_waiting:i", "server", "error", "active_keys:i")
+	all := n.Fleet.Buckets()
+	for _, b := range n.bucketsNamed(q.Bucket) {
+		h, g := b.Health(), b.Gauges
+		f, ok := all[b.ID]
+		if !ok {
+			f = fleet.BucketReport{Owned: int(h.Slots), InUse: int(h.InUse), Open: int(h.Open), Waiting: int(h.Waiting)}
+		}
+		var oldest time.Duration
+		if at := g.Oldest.Load(); at != 0 && h.Waiting > 0 {
+			oldest = time.Since(time.Unix(0, at))
+		}
+		t.Add(b.ID, h.Status, h.Slots, h.InUse, h.Idle, g.Dialing.Load(), g.Cleaning.Load(), h.Open, h.Waiting, ms(oldest), h.Limit,
+			f.Owned, f.InUse, f.Open, f.Waiting, h.Address, h.Error, g.ActiveKeys.Load())
+	}
+	return t
+}
+
+func showPools(ctx context.Context, n *Node, q Query) Table {
+	t := NewTable("bucket", "user", "database", "app", "tds", "idle:i", "oldest_idle_ms:i")
+	for _, b := range n.bucketsNamed(q.Bucket) {
+		if b.Gauges.Unused() == 0 {
+			continue
+		}
+		for _, p := range idlePools(n.inspect(ctx, b)) {
+			t.Add(b.ID, p.User, p.Database, p.App, p.TDS, p.Idle, ms(p.Oldest))
+		}
+	}
+	return t
+}
+
+// idlePools returns the pools that a governor lists, and one for the rest.
+func idlePools(i bucket.Info) []bucket.PoolInfo {
+	rest := i.Idle
+	for _, p := range i.Pools {
+		rest -= p.Idle
+	}
+	if rest <= 0 {
+		return i.Pools
+	}
+	return append(i.Pools, bucket.PoolInfo{User: others, Database: others, Idle: rest})
+}
+
+func showQueue(ctx context.Context, n *Node, q Query) Table {
+	t := NewTable("bucket", "position:i", "of:i", "client:i", "waited_ms:i", "left_ms:i", "user", "database", "app", "address", "why")
+	longer, listed := map[string]bucket.Info{}, map[actor.ID]bool{} // queues that are longer than their lists
+	for _, b := range n.bucketsNamed(q.Bucket) {
+		if b.Gauges.Waiting.Load() == 0 {
+			continue
+		}
+		i := n.inspect(ctx, b)
+		for at, w := range i.Waiters {
+			c, _ := n.Sessions.Look(w.Session)
+			listed[c.ID] = true
+			t.Add(b.ID, at+1, i.Waiting, uint64(w.Session), ms(w.Waited), ms(w.Left), w.User, c.Database, c.App, c.Client, cmp.Or(w.Why, i.Why))
+		}
+		if i.Waiting > len(i.Waiters) {
+			longer[b.ID] = i
+			t.LeftOut += i.Waiting - len(i.Waiters)
+		}
+	}
+	if len(longer) == 0 || !q.searches() {
+		return t
+	}
+	var rest []session.Info
+	rest, t.LeftOut = n.find(q, session.ByWait, func(c session.Info) bool {
+		return c.Wait.For == session.WaitBackend && longer[c.Bucket].Waiting > 0 && !listed[c.ID]
+	})
+	for _, c := range rest {
+		t.Add(c.Bucket, nil, longer[c.Bucket].Waiting, uint64(c.ID), ms(c.Wait.Time), nil, c.User, c.Database, c.App, c.Client, longer[c.Bucket].Why)
+	}
+	return t
+}
+
+func showBackends(ctx context.Context, n *Node, q Query) Table {
+	t := NewTable("bucket", "spid:i", "state", "held_ms:i", "client:i", "phase", "in_transaction:b", "pins", "user", "database", "app", "address", "statement")
+	type lease struct {
+		client actor.ID
+		spid   uint16
+	}
+	longer, listed := map[string]bool{}, map[lease]bool{} // buckets with more leases than they list
+	add := func(c session.Info, held any) {
+		listed[lease{c.ID, c.BackendPID}] = true
+		t.Add(c.Bucket, c.BackendPID, "in use", held, uint64(c.ID), c.Phase, c.InTx, pinWords(c.Pins), c.User, c.Database, c.App, c.Client, c.Statement)
+	}
+	for _, b := range n.bucketsNamed(q.Bucket) {
+		if b.Gauges.Open.Load() == 0 {
+			continue
+		}
+		i := n.inspect(ctx, b)
+		for _, l := range i.Leases {
+			c, _ := n.Sessions.Look(l.Session) // with MARS a client may have several sessions
+			c.ID, c.Bucket, c.BackendPID = cmp.Or(c.ID, l.Session), b.ID, cmp.Or(l.SPID, c.BackendPID)
+			add(c, ms(l.Held))
+		}
+		if i.Leased > len(i.Leases) {
+			longer[b.ID] = true
+			t.LeftOut += i.Leased - len(i.Leases)
+		}
+		for _, p := range idlePools(i) {
+			for range p.Idle {
+				t.Add(b.ID, nil, "idle", nil, nil, nil, nil, nil, p.User, p.Database, p.App, nil, nil)
+			}
+		}
+	}
+	if len(longer) == 0 || !q.searches() {
+		return t
+	}
+	var rest []session.Info
+	rest, t.LeftOut = n.find(q, session.ByAge, func(c session.Info) bool {
+		return c.BackendPID != 0 && longer[c.Bucket] && !listed[lease{c.ID, c.BackendPID}]
+	})
+	for _, c := range rest {
+		add(c, nil)
+	}
+	return t
+}
+
+// pinWords returns a short description of pins.
+func pinWords(pins []session.PinInfo) string {
+	words := make([]string, len(pins))
+	for i, p := range pins {
+		if words[i] = p.Reason; p.Name != "" {
+			words[i] += " " + p.Name
+		}
+	}
+	return strings.Join(words, ", ")
+}
+
+func showPins(_ context.Context, n *Node, q Query) Table {
+	t := NewTable("bucket", "client:i", "reason", "name", "pinned_ms:i", "statement", "spid:i", "phase", "in_transaction:b", "user", "app", "address", "database")
+	found, more := n.find(q, session.ByPinned, nil)
+	t.LeftOut = more
+	for _, c := range found {
+		for _, p := range c.Pins {
+			t.Add(c.Bucket, uint64(c.ID), p.Reason, p.Name, ms(p.For), p.Statement, c.BackendPID, c.Phase, c.InTx, c.User, c.App, c.Client, c.Database)
+		}
+	}
+	return t
+}
+
+func showClients(ctx context.Context, n *Node, q Query) Table {
+	found, more := n.clients(ctx, q)
+	t := clientsTable(found)
+	t.LeftOut = more
+	return t
+}
+
+func clientsTable(found []session.Info) Table {
+	t := NewTable("client:i", "bucket", "waits_for", "wait_ms:i", "position:i", "why", "phase", "in_transaction:b", "pins", "requests:i", "age_ms:i", "spid:i",
+		"user", "database", "app", "host", "address")
+	for _, c := range found {
+		var spid, at any
+		if c.BackendPID != 0 {
+			spid = int64(c.BackendPID)
+		}
+		if c.Wait.Position > 0 {
+			at = int64(c.Wait.Position)
+		}
+		t.Add(uint64(c.ID), c.Bucket, c.Wait.For, ms(c.Wait.Time), at, c.Wait.Why, c.Phase, c.InTx, pinWords(c.Pins), c.Requests, ms(c.Age), spid,
+			c.User, c.Database, c.App, c.Host, c.Client)
+	}
+	return t
+}
+
+func newNodesTable() Table {
+	return NewTable("bucket", "node", "state", "owned_by_gossip:i", "owned_by_ledger:i", "difference:i", "lent:i", "borrowed:i", "in_use:i", "open:i", "waiting:i",
+		"oldest_wait_ms:i", "heard_ms_ago:i", "limit:i", "version")
+}
+
+func showNodes(ctx context.Context, n *Node, q Query) Table {
+	t := newNodesTable()
+	if n.Fleet.Alone() {
+		for _, b := range n.bucketsNamed(q.Bucket) {
+			h := b.Health()
+			t.Add(b.ID, n.Name(), "alone", h.Limit, nil, nil, 0, 0, h.InUse, h.Open, h.Waiting, nil, 0, h.Limit, n.Version)
+		}
+		return t
+	}
+	return nodesTable(n.Fleet.Report(ctx), q)
+}
+
+// nodesTable is SHOW NODES of a fleet.
+func nodesTable(rep *fleet.Report, q Query) Table {
+	t := newNodesTable()
+	// Keyed by process, because a restarted node is listed beside its previous process.
+	members := map[limits.Process]fleet.NodeReport{}
+	for _, m := range rep.Nodes {
+		members[limits.Process(m.Process)] = m
+	}
+	for _, b := range rep.Buckets {
+		if q.Bucket != "" && q.Bucket != b.Bucket {
+			continue
+		}
+		for _, s := range b.Nodes {
+			var ledger, difference any
+			if s.Ledger >= 0 {
+				ledger, difference = int64(s.Ledger), int64(s.Difference)
+			}
+			m := members[s.Process]
+			t.Add(b.Bucket, s.Node, m.State, s.Owned, ledger, difference, s.Lent, s.Borrowed, s.InUse, s.Open, s.Waiting, s.OldestMS, ms(s.Age), b.Limit, m.Version)
+		}
+		for _, m := range rep.Nodes { // a node reports a bucket only once it has had slots in it
+			if m.State == "alive" && !slices.ContainsFunc(b.Nodes, func(s fleet.ShareReport) bool { return s.Node == m.Node }) {
+				var ledger any
+				if b.Ledger >= 0 {
+					ledger = 0
+				}
+				t.Add(b.Bucket, m.Node, m.State, 0, ledger, ledger, 0, 0, 0, 0, 0, 0, nil, b.Limit, m.Version)
+			}
+		}
+	}
+	return t
+}
+
+func showConfig(_ context.Context, n *Node, _ Query) Table {
+	t := NewTable("key", "value", "from", "reloadable:b")
+	for _, v := range n.Config().ShortValues() {
+		t.Add(v.Key, v.Value, v.From, v.Live)
+	}
+	return t
+}
+
+func showLists(_ context.Context, n *Node, _ Query) Table {
+	t := NewTable("list", "items:i")
+	var open, idle, inUse, waiting, paused int64
+	all := n.Buckets()
+	for _, b := range all {
+		h := b.Health()
+		open, idle, inUse, waiting = open+h.Open, idle+h.Idle, inUse+h.InUse, waiting+h.Waiting
+		if h.Paused {
+			paused++
+		}
+	}
+	members := 1
+	if !n.Fleet.Alone() {
+		members = n.Fleet.Members()
+	}
+	t.Add("nodes", members)
+	t.Add("buckets", len(all))
+	t.Add("paused buckets", paused)
+	t.Add("clients", n.Sessions.Connections())
+	t.Add("waiting clients", waiting)
+	t.Add("open backends", open)
+	t.Add("backends in use", inUse)
+	t.Add("idle backends", idle)
+	for _, k := range n.Kinds() {
+		t.Add("actors: "+k.Kind, k.Count)
+	}
+	return t
+}
+
+func showVersion(_ context.Context, n *Node, _ Query) Table {
+	t := NewTable("version", "node", "uptime_s:i", "go", "draining:b")
+	t.Add("Sluice "+n.Version, n.Name(), int64(time.Since(n.Started).Seconds()), runtime.Version(), n.Condition() == Draining)
+	return t
+}

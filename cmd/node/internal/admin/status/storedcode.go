@@ -1,0 +1,71 @@
+package status
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
+)
+
+// codeRow is a row of SHOW POOLING about the reading of stored code.
+type codeRow struct {
+	why, help string
+	delay     time.Duration
+}
+
+// namedProblems is how many problems of each cause have a row of their own.
+const namedProblems = 5
+
+var codeRemedies = map[string]string{
+	"lock":       "end the transaction that has changed objects in the database",
+	"permission": "GRANT VIEW DEFINITION to the login in the database, then run REREAD",
+	"login":      "correct the login's password, or create a user for it in the database; then run REREAD",
+	"connection": "SHOW BUCKETS shows the server's last error; if the pool is full, raise max_connections or GRANT VIEW DEFINITION to the clients' login",
+	"error":      "see troubleshooting.md",
+}
+
+// codeRows describes the routine checks of a bucket, and why stored code cannot be read.
+// checksOff means that the configuration has turned routine checks off.
+func codeRows(s storedcode.Status, problems []storedcode.Problem, checksOff bool) (rows []codeRow) {
+	const help = "REREAD applies such a change now; pool.code_checks_per_second limits the checks"
+	switch {
+	case s.Checked == 0:
+	case checksOff:
+		rows = append(rows, codeRow{why: "stored code: routine checks are off, so changes that bypass Sluice go unnoticed", help: help})
+	default:
+		why := fmt.Sprintf("stored code: changes that bypass Sluice are noticed within %s (catalogs checked: %d)", s.Delay.Round(100*time.Millisecond), s.Checked)
+		rows = append(rows, codeRow{why, help, s.Delay})
+	}
+	count := map[string]int{}
+	for _, p := range problems {
+		cause := p.Cause()
+		if count[cause]++; count[cause] > namedProblems {
+			continue
+		}
+		where := fmt.Sprintf("database %q", p.Database)
+		if p.User != "" {
+			where += fmt.Sprintf(", login %q", p.User)
+		}
+		rows = append(rows, codeRow{why: fmt.Sprintf("stored code cannot be read (%s): %s: %.500s", cause, where, p.Err), help: codeRemedies[cause]})
+	}
+	for _, cause := range slices.Sorted(maps.Keys(count)) {
+		if more := count[cause] - namedProblems; more > 0 {
+			rows = append(rows, codeRow{why: fmt.Sprintf("stored code cannot be read (%s): in %d more catalogs", cause, more), help: codeRemedies[cause]})
+		}
+	}
+	return rows
+}
+
+// codeRows returns the rows of a bucket.
+func (n *Node) codeRows(b Bucket) []codeRow {
+	if b.Code == nil {
+		return nil
+	}
+	s := b.Code.Status()
+	if b.Gauges.Paused.Load() != 0 {
+		s.Checked = 0 // a paused bucket has no checks, and so no delay
+	}
+	return codeRows(s, b.Code.Problems(), n.Config().Pool.CodeChecksPerSecond == 0)
+}

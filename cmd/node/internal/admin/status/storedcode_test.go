@@ -1,0 +1,29 @@
+package status
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
+	"sluice.internal/sluice.git/tds"
+)
+
+func TestCodeRowsAreBounded(t *testing.T) {
+	t.Parallel()
+	var problems []storedcode.Problem
+	for i := range 2500 {
+		problems = append(problems, storedcode.Problem{Database: fmt.Sprint("tenant", i), User: "reader", Err: storedcode.ErrPermission})
+	}
+	problems = append(problems, storedcode.Problem{Database: "zeta", Err: &tds.ServerError{Number: 1222}})
+	rows := codeRows(storedcode.Status{Checked: 2501, Delay: 250 * time.Second}, problems, false)
+	if len(rows) != namedProblems+3 {
+		t.Errorf("%d rows", len(rows))
+	}
+	for _, want := range []string{"within 4m10s", `(permission): database "tenant0", login "reader"`, "in 2495 more", `(lock): database "zeta": SQL Server error 1222`} {
+		if got := fmt.Sprint(rows); !strings.Contains(got, want) {
+			t.Errorf("no %q in %s", want, got)
+		}
+	}
+}

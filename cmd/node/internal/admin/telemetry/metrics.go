@@ -1,0 +1,168 @@
+// Package telemetry has a node's metrics for Prometheus and its log.
+package telemetry
+
+import (
+	"bytes"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/VictoriaMetrics/metrics"
+
+	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/actors/tenantstats"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+)
+
+// Metrics holds every instrument of a node in one set; the reference explains
+// what each means.
+type Metrics struct {
+	Sessions *session.Metrics
+	Accepted *metrics.Counter // clients
+
+	set     *metrics.Set
+	reloads struct {
+		applied, refused *metrics.Counter
+		at               atomic.Int64 // of the last success, in Unix seconds
+		failed           atomic.Bool  // the last one was refused
+	}
+
+	mu    sync.Mutex
+	names map[string][]string // by bucket, to be dropped with it
+}
+
+// Histogram bounds in seconds: steps of 1, 2.5 and 5 where quantiles matter, and wider ones above.
+var (
+	waitBounds  = []float64{0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 20, 30, 60}
+	queryBounds = []float64{0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60}
+	loginBounds = []float64{0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 15}
+	redisBounds = []float64{0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1}
+	pinBounds   = []float64{0.001, 0.01, 0.1, 1, 10, 60, 600, 3600, 86400}
+)
+
+// NewMetrics returns the instruments of one node.
+func NewMetrics() *Metrics {
+	m := &Metrics{set: metrics.NewSet(), names: map[string][]string{}}
+	m.Accepted = m.set.NewCounter("proxy_clients_accepted_total")
+	m.reloads.applied = m.set.NewCounter(`proxy_config_reloads_total{result="applied"}`)
+	m.reloads.refused = m.set.NewCounter(`proxy_config_reloads_total{result="refused"}`)
+	m.reloads.at.Store(time.Now().Unix())
+	m.Sessions = &session.Metrics{
+		LoginSeconds: m.set.NewPrometheusHistogramExt("proxy_login_seconds", loginBounds),
+		Dropped: func(reason string) session.Counter {
+			return m.set.GetOrCreateCounter(fmt.Sprintf("proxy_clients_dropped_total{reason=%q}", reason))
+		},
+		MARS:    m.set.NewCounter("proxy_clients_mars_total"),
+		Tenants: tenantstats.NewTable(),
+	}
+	for _, reason := range []string{"login_timeout", "hung_up", "protocol", "tls", "encryption", "strict_disabled", "network", "no_route", "max_client_connections", "out_of_files"} {
+		m.Sessions.Dropped(reason) // starts at 0, so that the first event shows as an increase
+	}
+	return m
+}
+
+// Reloaded counts a reload of the configuration; err is why it was refused.
+func (m *Metrics) Reloaded(err error) {
+	m.reloads.failed.Store(err != nil)
+	if err != nil {
+		m.reloads.refused.Inc()
+		return
+	}
+	m.reloads.applied.Inc()
+	m.reloads.at.Store(time.Now().Unix())
+}
+
+// Redis counts a call to Redis.
+func (m *Metrics) Redis(operation, result string, took time.Duration) {
+	m.set.GetOrCreateCounter(fmt.Sprintf("proxy_redis_operations_total{operation=%q,status=%q}", operation, result)).Inc()
+	m.set.GetOrCreatePrometheusHistogramExt(fmt.Sprintf("proxy_redis_seconds{operation=%q}", operation), redisBounds).Update(took.Seconds())
+}
+
+// Watch adds the metrics that are read from the node at scrape time.
+func (m *Metrics) Watch(n *status.Node) {
+	gauge := func(name string, f func() float64) { m.set.NewGauge(name, f) }
+	gauge("proxy_clients_connected", func() float64 { return float64(m.Sessions.Clients.Load()) })
+	limit := float64(n.Config().Proxy.MaxClientConnections) // only a restart changes it
+	gauge("proxy_clients_max", func() float64 { return limit })
+	gauge("proxy_uptime_seconds", func() float64 { return time.Since(n.Started).Seconds() })
+	gauge(fmt.Sprintf("proxy_build_info{version=%q,instance_id=%q}", n.Version, n.Name()), func() float64 { return 1 })
+	gauge("proxy_node_draining", func() float64 { return bit(n.Condition() == status.Draining) })
+	gauge("proxy_pauses", func() float64 { return float64(len(n.Pauses.List())) })
+	gauge("proxy_moves_recorded", func() float64 { return float64(n.Pauses.Health().Recorded) })
+	gauge("proxy_moves_held", func() float64 { return float64(n.Pauses.Health().Held) })
+	gauge("proxy_node_ready", func() float64 { return bit(n.Unready() == "") })
+	gauge("proxy_config_last_reload_successful", func() float64 { return bit(!m.reloads.failed.Load()) })
+	gauge("proxy_config_last_reload_success_timestamp_seconds", func() float64 { return float64(m.reloads.at.Load()) })
+	n.Findings.Each(func(kind string, count *atomic.Uint64) {
+		gauge(fmt.Sprintf("proxy_audit_findings_total{kind=%q}", kind), func() float64 { return float64(count.Load()) })
+	})
+	m.watchTLS(n.Sessions.TLS())
+	m.set.RegisterMetricsWriter(func(w io.Writer) {
+		if r := n.Revocations(); r != nil && !r.Till().IsZero() {
+			fmt.Fprintf(w, "proxy_tls_client_crl_expiry_timestamp_seconds %d\n", r.Till().Unix())
+		}
+	})
+	m.set.RegisterMetricsWriter(func(w io.Writer) { writeDirectory(w, n.Routing.Table().Directory) })
+	m.set.RegisterMetricsWriter(func(w io.Writer) { writeDifferences(w, n.Agreement.Lasting()) })
+	m.set.RegisterMetricsWriter(n.Fleet.WriteMetrics)
+	m.set.RegisterMetricsWriter(func(w io.Writer) { writeSessions(w, n) })
+	m.set.RegisterMetricsWriter(func(w io.Writer) { writeActors(w, n) })
+}
+
+func bit(b bool) float64 {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+// watchTLS adds the metrics for client TLS.
+func (m *Metrics) watchTLS(c *tls.Config) {
+	if c == nil {
+		return
+	}
+	failures := m.set.NewCounter("proxy_tls_handshake_failures_total")
+	m.Sessions.Handshakes = func(version string) session.Counter {
+		if version == "" {
+			return failures
+		}
+		return m.set.GetOrCreateCounter(fmt.Sprintf("proxy_tls_handshakes_total{version=%q}", version))
+	}
+	m.set.NewGauge("proxy_tls_certificate_expiry_timestamp_seconds", func() float64 { return float64(certificateExpiry(c).Unix()) })
+}
+
+// certificateExpiry returns when the certificate presented to clients expires.
+func certificateExpiry(c *tls.Config) time.Time {
+	cert, err := c.GetCertificate(&tls.ClientHelloInfo{})
+	if err != nil || cert.Leaf == nil {
+		return time.Time{}
+	}
+	return cert.Leaf.NotAfter
+}
+
+// writeActors writes sums over the actors of each kind.
+func writeActors(w io.Writer, n *status.Node) {
+	for _, k := range n.Sessions.System.Totals() {
+		fmt.Fprintf(w, "proxy_actors{kind=%q} %d\n", k.Kind, k.Count)
+		fmt.Fprintf(w, "proxy_actor_messages_total{kind=%q} %d\n", k.Kind, k.Handled)
+		fmt.Fprintf(w, "proxy_actor_mailbox_dropped_total{kind=%q} %d\n", k.Kind, k.Dropped)
+		fmt.Fprintf(w, "proxy_actor_restarts_total{kind=%q} %d\n", k.Kind, k.Restarts)
+	}
+	governors := 0
+	for _, b := range n.Buckets() {
+		governors += b.Governor.Queued()
+	}
+	fmt.Fprintf(w, "proxy_actor_mailbox_depth{kind=\"bucket\"} %d\n", governors)
+}
+
+// Write writes all metrics in the format of Prometheus.
+func (m *Metrics) Write(w io.Writer) {
+	var b bytes.Buffer
+	m.set.WritePrometheus(&b)
+	metrics.WriteProcessMetrics(&b)
+	metrics.WriteFDMetrics(&b)
+	expose(w, b.Bytes())
+}

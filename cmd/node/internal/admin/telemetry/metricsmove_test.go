@@ -1,0 +1,231 @@
+package telemetry_test
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"sluice.internal/sluice.git/cmd/node/internal/admin/telemetry"
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
+	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/testing/testwait"
+)
+
+// moves lists the expected metric changes. A key is a metric name followed by labels that select
+// the samples to sum: "proxy_x_total status=ok". A value is "+2" for an exact increase, "+" for any
+// increase, or "=2" or ">0" for the resulting value.
+type moves map[string]string
+
+// movements checks moves on one node.
+type movements struct {
+	t    *testing.T
+	n    *nodetest.Node
+	seen *account
+}
+
+// account records the metric families that have changed.
+type account struct {
+	mu    sync.Mutex
+	moved map[string]bool
+}
+
+func (a *account) note(want moves) {
+	known := telemetry.ByFamily()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for key := range want {
+		name, _, _ := strings.Cut(key, " ")
+		a.moved[telemetry.FamilyOf(known, name)] = true
+	}
+}
+
+func (m movements) expect(what string, act func(), want moves) {
+	m.t.Helper()
+	before := scrape(m.t, m.n)
+	act()
+	m.shows(what, before, want)
+}
+
+// shows waits for the expected changes relative to before.
+func (m movements) shows(what string, before map[string]sample, want moves) {
+	m.t.Helper()
+	var wrong []string
+	for deadline := time.Now().Add(time.Minute); ; testwait.Pause(m.t.Context(), 10*time.Millisecond) {
+		now := scrape(m.t, m.n)
+		wrong = wrong[:0]
+		for key, by := range want {
+			was, is, there := total(before, key), total(now, key), has(now, key)
+			if !there || !movedBy(was, is, by) {
+				wrong = append(wrong, fmt.Sprintf("%s went from %v to %v (there: %t), want %s", key, was, is, there, by))
+			}
+		}
+		if len(wrong) == 0 {
+			break
+		}
+		if time.Now().After(deadline) {
+			slices.Sort(wrong)
+			m.t.Fatalf("%s:\n\t%s", what, strings.Join(wrong, "\n\t"))
+		}
+	}
+	m.seen.note(want)
+}
+
+func movedBy(was, is float64, by string) bool {
+	x, err := strconv.ParseFloat(strings.TrimLeft(by, "+=>"), 64)
+	switch {
+	case by == "+":
+		return is > was
+	case err != nil:
+		return false
+	case by[0] == '+':
+		return is-was == x
+	case by[0] == '>':
+		return is > x
+	}
+	return by[0] == '=' && is == x
+}
+
+func picks(s sample, key string) bool {
+	fields := strings.Fields(key)
+	if s.name != fields[0] {
+		return false
+	}
+	for _, pair := range fields[1:] {
+		label, value, _ := strings.Cut(pair, "=")
+		if s.labels[label] != value {
+			return false
+		}
+	}
+	return true
+}
+
+func total(all map[string]sample, key string) (sum float64) {
+	for _, s := range all {
+		if picks(s, key) {
+			sum += s.value
+		}
+	}
+	return sum
+}
+
+func has(all map[string]sample, key string) bool {
+	for _, s := range all {
+		if picks(s, key) {
+			return true
+		}
+	}
+	return false
+}
+
+// unmoved lists the metrics that no test here changes, and why.
+var unmoved = map[string]string{
+	"proxy_audit_findings_total":   "only a defect does; TestAuditFindsWhatLasts has some",
+	"proxy_bucket_paused":          "TestConsolePause does",
+	"proxy_pauses":                 "TestPauseCommandsOnASingleNode does",
+	"proxy_moves_recorded":         "TestOutdatedMappingHoldsAMovedTenant does",
+	"proxy_routing_differs":        "TestNodesThatDifferAreReported does",
+	"proxy_moves_held":             "TestOutdatedMappingHoldsAMovedTenant does",
+	"proxy_build_info":             "is always 1",
+	"proxy_gossip_health":          "moves when the machine starves",
+	"proxy_gossip_malformed_total": "gossip's own tests move what it shows",
+	"proxy_gossip_queue_length":    "is not 0 for milliseconds only",
+	"proxy_failovers_total":        "the failover tests of the node do: they need two servers",
+	"proxy_backends_failing_total": "tests of actors/session do: five clients in a row must get the same error",
+	"proxy_connections_closing":    "TestGaugesOfABucketAreWired does",
+	"proxy_connections_unanswered": "TestGaugesOfABucketAreWired does",
+	"proxy_peer_dropped_total":     "TestPeerTotals does",
+
+	"proxy_tls_client_crl_expiry_timestamp_seconds": "TestRevokedCertificatesAreRefused does",
+	"proxy_backend_reset_check_failed":              "TestFailedResetCheckStopsSharing does",
+
+	"proxy_code_cache_bytes":           "TestCodeCacheMetrics does",
+	"proxy_code_cache_max_bytes":       "TestCodeCacheMetrics does",
+	"proxy_code_cache_evictions_total": "TestCodeCacheMetrics does",
+	"proxy_code_check_delay_seconds":   "TestRereadAndRoutineChecks does",
+	"proxy_code_holds":                 "TestFailedQueriesAreVisible does",
+	"proxy_code_problems":              "TestFailedQueriesAreVisible does",
+	"proxy_node_query_failures_total":  "TestFailedQueriesAreVisible does",
+
+	"proxy_directory_entries":                             "TestDirectoryOutage does",
+	"proxy_directory_missing_names":                       "TestRemovedNameKeepsItsServerUntilConfirmed does",
+	"proxy_directory_saved":                               "TestDirectoryOutage does",
+	"proxy_directory_last_read_successful":                "TestDirectoryOutage does",
+	"proxy_directory_last_read_success_timestamp_seconds": "TestDirectoryOutage does",
+}
+
+// TestEveryMetricMoves runs all scenarios, and fails for each metric that none has changed.
+func TestEveryMetricMoves(t *testing.T) {
+	seen := &account{moved: map[string]bool{}}
+	t.Run("all", func(t *testing.T) { // in parallel: they wait a lot
+		for name, f := range map[string]func(*testing.T, *account){
+			"sessions": movesOfSessions, "queue": movesOfTheQueue, "backends": movesOfBackends, "idle backends": movesOfIdleBackends,
+			"transaction pooling": movesOfTransactionPooling, "observing": movesOfObserving, "node": movesOfTheNode,
+			"fleet": movesOfTheFleet, "relaying": movesOfRelaying, "fence": movesOfAFence, "queue timeout": movesOfAQueueTimeout,
+		} {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				f(t, seen)
+			})
+		}
+	})
+	if t.Failed() || strings.Contains(flag.Lookup("test.run").Value.String(), "/") {
+		return // not all of them ran
+	}
+	known := telemetry.ByFamily()
+	for _, name := range slices.Sorted(maps.Keys(known)) {
+		if strings.HasPrefix(name, "proxy_") && !seen.moved[name] && unmoved[name] == "" {
+			t.Errorf("nothing here moves %s", name)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(unmoved)) {
+		if known[name].Name == "" || seen.moved[name] {
+			t.Errorf("%s is not to be listed as unmoved", name)
+		}
+	}
+}
+
+// Gauges that change too briefly to observe are still connected to the governor.
+func TestGaugesOfABucketAreWired(t *testing.T) {
+	m := telemetry.NewMetrics()
+	g := &m.Bucket("b").Governor.Gauges
+	g.Unanswered.Store(6)
+	g.Closing.Store(7)
+	g.Cleaning.Store(8)
+	g.Dialing.Store(9)
+	var out strings.Builder
+	m.Write(&out)
+	shown := parseSamples(t, out.String())
+	for name, want := range map[string]float64{"proxy_connections_unanswered": 6, "proxy_connections_closing": 7, "proxy_connections_cleaning": 8, "proxy_connections_opening": 9} {
+		if got := shown[name+`{bucket_id="b"}`].value; got != want {
+			t.Errorf("%s is %v, not %v", name, got, want)
+		}
+	}
+}
+
+// The remaining clients of a removed bucket do not recreate its metrics.
+func TestBucketThatIsGoneHasNoMetrics(t *testing.T) {
+	m := telemetry.NewMetrics()
+	b := m.Bucket("gone")
+	m.Forget("gone")
+	b.Session.Errors("queue_full").Inc()
+	b.Governor.Closed("broken").Inc()
+	b.Pins.Pinned("temp_table")
+	b.Pins.Unpinned("temp_table", time.Second)
+	var out strings.Builder
+	m.Write(&out)
+	if strings.Contains(out.String(), "gone") {
+		t.Errorf("a bucket that is gone is shown:\n%s", out.String())
+	}
+}
+
+// tlsConfig makes a node offer encryption.
+func tlsConfig(c *configs.Config) *configs.Config {
+	c.TLS.Mode = configs.TLSOn
+	return c
+}

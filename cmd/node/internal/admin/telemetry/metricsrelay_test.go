@@ -1,0 +1,77 @@
+package telemetry_test
+
+import (
+	"io"
+	"net"
+	"sync"
+	"testing"
+
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
+)
+
+// gate relays connections until it is shut.
+type gate struct {
+	l     net.Listener
+	to    string
+	wg    sync.WaitGroup
+	mu    sync.Mutex
+	conns []net.Conn
+}
+
+func newGate(t *testing.T, to string) *gate {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	g := &gate{l: l, to: to}
+	g.wg.Go(g.accept)
+	t.Cleanup(g.shut)
+	return g
+}
+
+func (g *gate) accept() {
+	for {
+		in, err := g.l.Accept()
+		if err != nil {
+			return
+		}
+		out, err := net.Dial("tcp", g.to)
+		if err != nil {
+			_ = in.Close()
+			continue
+		}
+		g.mu.Lock()
+		g.conns = append(g.conns, in, out)
+		g.mu.Unlock()
+		for _, pair := range [][2]net.Conn{{in, out}, {out, in}} {
+			g.wg.Go(func() {
+				_, _ = io.Copy(pair[0], pair[1])
+				_ = pair[0].Close()
+			})
+		}
+	}
+}
+
+func (g *gate) shut() {
+	_ = g.l.Close()
+	g.mu.Lock()
+	for _, c := range g.conns {
+		_ = c.Close()
+	}
+	g.mu.Unlock()
+	g.wg.Wait()
+}
+
+// movesOfRelaying checks the metrics when only one node cannot reach Redis.
+func movesOfRelaying(t *testing.T, seen *account) {
+	r := nodetest.NewFleet(t, 4, "node-1", "node-2", "node-3")
+	r.Start(r.Config("node-1"))
+	first := movements{t, r.Nodes[0], seen}
+	c := r.Config("node-2")
+	way := newGate(t, c.Redis.Addr)
+	c.Redis.Addr = way.l.Addr().String()
+	r.Start(c)
+	r.Granting()
+	first.expect("one is cut off", way.shut, moves{"proxy_ledger_relayed_total": "+"})
+}

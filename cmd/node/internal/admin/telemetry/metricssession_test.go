@@ -1,0 +1,263 @@
+package telemetry_test
+
+import (
+	"context"
+	"database/sql"
+	"net"
+	"testing"
+	"time"
+
+	mssql "github.com/microsoft/go-mssqldb"
+
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
+	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/testing/testwait"
+	"sluice.internal/sluice.git/sandbox"
+	"sluice.internal/sluice.git/tds"
+	"sluice.internal/sluice.git/tds/tdstest"
+)
+
+func movesOfSessions(t *testing.T, seen *account) {
+	s := nodetest.Server(t, sandbox.Options{})
+	c := tlsConfig(nodetest.Config(nodetest.Bucket("bucket-001", s, 5, "app1")))
+	c.Proxy.MaxClientConnections, c.TLS.Strict = 50, true
+	n := nodetest.Start(t, c)
+	m := movements{t, n, seen}
+	var db *sql.Conn
+	m.expect("a client comes", func() {
+		db = n.Conn(t, "app1", "encrypt", "true", "TrustServerCertificate", "true")
+		nodetest.One[int](t, db, "SELECT 1")
+	}, moves{
+		"proxy_connections_active": "=1", "proxy_connections_open": "=1", "proxy_connections_total status=acquired": "+1",
+		"proxy_backend_dials_total result=opened": "+1", "proxy_backend_login_seconds_count": "+1",
+		"proxy_queue_wait_seconds_count": "+1", "proxy_acquire_seconds_count": "+1",
+		"proxy_requests_total type=sql_batch": "+1", "proxy_requests_total": "+1", "proxy_query_duration_seconds_count": "+1",
+		"proxy_tds_packets_total direction=client": "+1", "proxy_tds_packets_total direction=server": "+1",
+		"proxy_clients_connected": "=1", "proxy_clients_accepted_total": "+1", "proxy_login_seconds_count": "+1",
+		"proxy_sessions state=idle": "=1", "proxy_sessions": "=1", "proxy_transactions_open": "=0",
+		"proxy_tls_handshakes_total": "+1", "proxy_tls_certificate_expiry_timestamp_seconds": ">1",
+		"proxy_clients_max": "=50", "proxy_actors kind=session": "+1", "proxy_actor_messages_total kind=bucket": "+",
+	})
+	m.expect("a request has three packets", func() {
+		nodetest.One[int](t, db, "SELECT 1 --"+string(make([]byte, 5000))) // 4096 bytes per packet; the text is UTF-16
+	}, moves{"proxy_tds_packets_total type=sql_batch": "+3", "proxy_requests_total type=sql_batch": "+1"})
+	m.expect("a procedure is called", func() { nodetest.One[int](t, db, "SELECT CAST(@p1 AS int)", 1) }, moves{
+		"proxy_requests_total type=rpc": "+1", "proxy_requests_total": "+1",
+	})
+	var tx *sql.Tx
+	m.expect("a transaction begins", func() {
+		tx = nodetest.Begin(t, db)
+		nodetest.One[int](t, tx, "SELECT 1") // until something runs in it, the client is idle
+	}, moves{
+		"proxy_requests_total type=transaction_manager": "+1", "proxy_transactions_open": "=1", "proxy_transaction_oldest_seconds": ">0",
+		"proxy_sessions state=idle_in_transaction": "=1", "proxy_sessions state=idle": "=0",
+	})
+	m.expect("it ends", func() {
+		if err := tx.Rollback(); err != nil {
+			t.Fatal(err)
+		}
+	}, moves{
+		"proxy_requests_total type=transaction_manager": "+1", "proxy_transactions_open": "=0", "proxy_transaction_oldest_seconds": "=0",
+		"proxy_sessions state=idle": "=1",
+	})
+	m.expect("a client asks for MARS", func() { logIn(t, n, 1, tds.Login7{}) }, moves{"proxy_clients_mars_total": "+1"})
+	m.expect("rows are loaded in bulk", func() { loadBulk(t, db) }, moves{"proxy_requests_total type=bulk_load": "+1"})
+	m.expect("a request is cancelled", func() { cancelled(t, s, db) }, moves{"proxy_cancels_total by=client": "+1", "proxy_cancels_total by=proxy": "+0"})
+	movesOfLeaving(t, s, m)
+	m.expect("a client speaks no TDS", func() { hangUp(t, n, "GET / HTTP/1.1\r\n\r\n") }, moves{"proxy_clients_dropped_total reason=protocol": "+1"})
+	m.expect("a client trusts the certificate of nobody", func() {
+		if err := n.Open(t, "app1", "encrypt", "true", "TrustServerCertificate", "false").PingContext(t.Context()); err == nil {
+			t.Error("it does")
+		}
+	}, moves{"proxy_tls_handshake_failures_total": "+1"})
+	m.expect("a client speaks bad TLS", func() { hangUp(t, n, "\x16\x03\x01\x00\x05hello") }, moves{
+		"proxy_tls_handshake_failures_total": "+1", "proxy_clients_dropped_total reason=tls": "+1",
+	})
+}
+
+// movesOfLeaving checks the metrics when a client disconnects during a request.
+func movesOfLeaving(t *testing.T, s *sandbox.Server, m movements) {
+	var socket net.Conn
+	c, err := mssql.NewConnector(nodetest.DSN(m.n.TDS(), "app1", "app name", "leaver"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Dialer = dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		var d net.Dialer
+		conn, err := d.DialContext(ctx, network, addr)
+		socket = conn
+		return conn, err
+	})
+	db := sql.OpenDB(c)
+	t.Cleanup(func() { _ = db.Close() })
+	nodetest.One[int](t, db, "SELECT 1")
+	before := s.Stats().Requests
+	failed := make(chan error, 1)
+	m.expect("the server is at work", func() {
+		go func() {
+			_, err := db.ExecContext(context.Background(), "WAITFOR DELAY '00:00:20'")
+			failed <- err
+		}()
+		nodetest.Eventually(t, "the query runs", func() bool { return s.Stats().Requests > before })
+	}, moves{"proxy_sessions state=busy": "=1"})
+	m.expect("its client leaves", func() {
+		_ = socket.Close()
+		if err := <-failed; err == nil {
+			t.Error("its request succeeded")
+		}
+	}, moves{
+		"proxy_cancels_total by=proxy": "+1", "proxy_connections_total status=released": "+1", "proxy_connections_idle": "+1",
+		"proxy_backend_cleans_total kind=clean result=ok": "+1", "proxy_sessions state=busy": "=0",
+	})
+}
+
+// cancelled cancels a request that is running on the server.
+func cancelled(t *testing.T, s *sandbox.Server, db *sql.Conn) {
+	t.Helper()
+	ctx, cancel := context.WithCancel(t.Context())
+	before, done := s.Stats().Requests, make(chan error, 1)
+	go func() {
+		_, err := db.ExecContext(ctx, "WAITFOR DELAY '00:00:30'")
+		done <- err
+	}()
+	nodetest.Eventually(t, "the query runs", func() bool { return s.Stats().Requests > before })
+	cancel()
+	if err := <-done; err == nil {
+		t.Error("it ran to its end")
+	}
+}
+
+type dialer func(ctx context.Context, network, addr string) (net.Conn, error)
+
+func (d dialer) DialContext(ctx context.Context, network, addr string) (net.Conn, error) {
+	return d(ctx, network, addr)
+}
+
+// hangUp sends a node a few bytes and waits until it hangs up.
+func hangUp(t *testing.T, n *nodetest.Node, text string) {
+	t.Helper()
+	c, err := net.Dial("tcp", n.TDS().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := c.Write([]byte(text)); err != nil {
+		t.Fatal(err)
+	}
+	_ = c.SetReadDeadline(time.Now().Add(testwait.Timeout))
+	for buf := make([]byte, 100); err == nil; {
+		_, err = c.Read(buf)
+	}
+}
+
+func loadBulk(t *testing.T, db *sql.Conn) {
+	t.Helper()
+	if _, err := db.ExecContext(t.Context(), "CREATE TABLE loaded (a int)"); err != nil {
+		t.Fatal(err)
+	}
+	st, err := db.PrepareContext(t.Context(), mssql.CopyIn("loaded", mssql.BulkOptions{}, "a"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, args := range [][]any{{1}, {2}, {}} {
+		if _, err := st.ExecContext(t.Context(), args...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := st.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func movesOfTheQueue(t *testing.T, seen *account) {
+	s := nodetest.Server(t, sandbox.Options{})
+	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 1, "app1"))
+	c.Proxy.MaxQueueSize, c.Proxy.QueueTimeout = 1, time.Hour
+	n := nodetest.Start(t, c)
+	m := movements{t, n, seen}
+	holder := n.Open(t, "app1")
+	// The response arrives shortly before the request is counted.
+	m.expect("one has the connection", func() { nodetest.One[int](t, holder, "SELECT 1") }, moves{"proxy_queue_wait_seconds_count": "+1"})
+	ping := func(ctx context.Context) chan error {
+		done := make(chan error, 1)
+		db := n.Open(t, "app1")
+		go func() { done <- db.PingContext(ctx) }()
+		return done
+	}
+	var waiter chan error
+	ctx, leave := context.WithCancel(t.Context())
+	defer leave()
+	m.expect("one waits", func() { waiter = ping(ctx) }, moves{
+		"proxy_queue_length": "=1", "proxy_queue_oldest_wait_seconds": ">0", "proxy_queue_max": "=1", "proxy_fleet_queue_length": "=1",
+		"proxy_sessions state=login": "=1",
+	})
+	m.expect("another finds no room", func() {
+		if err := <-ping(t.Context()); err == nil {
+			t.Error("it was served")
+		}
+	}, moves{"proxy_connections_total status=rejected_queue_full": "+1", "proxy_connection_errors_total error_type=queue_full": "+1"})
+	m.expect("the first leaves the queue", func() {
+		leave()
+		if err := <-waiter; err == nil {
+			t.Error("it was served")
+		}
+	}, moves{"proxy_connections_total status=cancelled": "+1"})
+	m.expect("one waits and is served", func() {
+		waiter := ping(t.Context())
+		nodetest.Eventually(t, "it waits", func() bool { v, _ := n.Metric(t, `proxy_queue_length{bucket_id="bucket-001"}`); return v == 1 })
+		nodetest.Closing(t, holder)
+		if err := <-waiter; err != nil {
+			t.Error(err)
+		}
+	}, moves{"proxy_connections_total status=acquired_after_wait": "+1"})
+}
+
+func movesOfAQueueTimeout(t *testing.T, seen *account) {
+	c := nodetest.Config(nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{}), 1, "app1"))
+	n := nodetest.Start(t, c)
+	m := movements{t, n, seen}
+	m.expect("one has the connection", func() { nodetest.One[int](t, n.Conn(t, "app1"), "SELECT 1") }, moves{"proxy_queue_wait_seconds_count": "+1"})
+	impatient := *c
+	impatient.Proxy.QueueTimeout = 200 * time.Millisecond
+	n.ReloadWith(t, &impatient)
+	m.expect("another waits until the timeout", func() {
+		if err := n.Open(t, "app1").PingContext(t.Context()); err == nil {
+			t.Error("it was served")
+		}
+	}, moves{
+		"proxy_connections_total status=timeout": "+1", "proxy_connection_errors_total error_type=queue_timeout": "+1",
+		"proxy_queue_length": "=0", "proxy_queue_oldest_wait_seconds": "=0", "proxy_queue_wait_seconds_count": "+1", "proxy_queue_wait_seconds_sum": "+",
+	})
+}
+
+func movesOfObserving(t *testing.T, seen *account) {
+	c := nodetest.Config(nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{}), 2, "app1"))
+	c.Proxy.Pooling = configs.PoolingObserve
+	n := nodetest.Start(t, c)
+	movements{t, n, seen}.expect("a session would be pinned", func() {
+		nodetest.One[int](t, n.Conn(t, "app1", "app name", "shop"), "CREATE TABLE #t (a int) SELECT 1")
+	}, moves{"proxy_observed_requests_total app=shop": "+1", "proxy_observed_pins_total app=shop pin_reason=temp_table": "+1"})
+	movements{t, n, seen}.expect("a client is not pooled at all", func() {
+		logIn(t, n, 0, tds.Login7{AppName: "shop", AtchDBFile: "app1.mdf"})
+	}, moves{"proxy_observed_pins_total app=shop pin_reason=attached_database_file": "+1", "proxy_connections_pinned pin_reason=attached_database_file": "=1"})
+}
+
+// logIn logs a client in that stays until the test ends.
+func logIn(t *testing.T, n *nodetest.Node, mars byte, l tds.Login7) {
+	t.Helper()
+	c, err := tdstest.Dial(n.TDS().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Close() })
+	ask := tds.PreLogin{Encryption: tds.EncryptNotSupported, MARS: mars}
+	ask.Set(tds.OptVersion, tds.OptEncryption, tds.OptMARS)
+	if _, err := c.PreLogin(ask); err != nil {
+		t.Fatal(err)
+	}
+	l.Version, l.UserName, l.Password, l.Database = tds.V74, nodetest.User, nodetest.Password, "app1"
+	r, err := c.SendLogin(l)
+	if err != nil || r.Err() != nil {
+		t.Fatal(err, r.Err())
+	}
+}

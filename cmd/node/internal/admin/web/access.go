@@ -1,0 +1,165 @@
+package web
+
+import (
+	"context"
+	"crypto/subtle"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/configs"
+)
+
+// Roles that only HTTP has.
+const (
+	roleNone    = ""
+	roleMetrics = "metrics" // of admin.metrics_token
+)
+
+// roles is in ascending order. Each role includes those before it.
+var roles = []string{roleNone, roleMetrics, configs.RoleStats, configs.RoleOperator, configs.RoleAdmin}
+
+// Users are the logins of the console.
+type Users interface {
+	// Role returns the highest role of a user, or "" for a wrong name or password, which it logs.
+	Role(user, password, from string) string
+}
+
+// caller is the sender of a request.
+type caller struct {
+	name string // a user of admin.users, or status.ByHTTP
+	role string
+}
+
+func (c caller) has(role string) bool {
+	return slices.Index(roles, c.role) >= slices.Index(roles, role)
+}
+
+// credentials are what a request presents.
+type credentials struct {
+	token          string
+	user, password string
+	basic          bool // user and password were sent
+	other          bool // an authentication scheme other than Bearer was used, such as Basic
+}
+
+// credentialsOf reads a request's credentials. An empty token counts as none, because scripts
+// send one when their variable is not set.
+func credentialsOf(r *http.Request) (c credentials) {
+	header := strings.TrimSpace(r.Header.Get("Authorization"))
+	if scheme, token, _ := strings.Cut(header, " "); strings.EqualFold(scheme, "Bearer") {
+		header, c.token = "", strings.TrimSpace(token)
+	}
+	if c.token == "" {
+		c.token = r.URL.Query().Get("token")
+	}
+	c.user, c.password, c.basic = r.BasicAuth()
+	c.other = header != ""
+	return c
+}
+
+func (c credentials) any() bool { return c.token != "" || c.other }
+
+// include reports whether the credentials contain a token. It is also accepted as the password of
+// any user name, because that is all that a browser can prompt for.
+func (c credentials) include(token configs.Secret) bool {
+	want := []byte(token.Reveal())
+	return token != "" && subtle.ConstantTimeCompare([]byte(c.token), want)|subtle.ConstantTimeCompare([]byte(c.password), want) == 1
+}
+
+// authenticate is the only source of roles. A caller who presents credentials gets their role, or
+// none if they are wrong. Only a caller without credentials can get a role for being local.
+func (p *Pages) authenticate(r *http.Request, given credentials, a configs.Admin) caller {
+	if given.include(a.Token) || !given.any() && a.Token == "" && isLoopback(r) {
+		return caller{status.ByHTTP, configs.RoleAdmin}
+	}
+	if users := p.Users(); given.basic && users != nil && !given.include(a.MetricsToken) {
+		if role := users.Role(given.user, given.password, r.RemoteAddr); role != roleNone {
+			return caller{given.user, role}
+		}
+	}
+	if given.include(a.MetricsToken) {
+		return caller{status.ByHTTP, roleMetrics}
+	}
+	return caller{}
+}
+
+type callerKey struct{}
+
+// callerOf returns the caller of a request to a route that requires a role.
+func callerOf(r *http.Request) caller {
+	c, _ := r.Context().Value(callerKey{}).(caller)
+	return c
+}
+
+// guard admits the callers who have a route's role. It also keeps pages of other sites from
+// changing anything through an operator's browser.
+func (p *Pages) guard(to route) http.Handler {
+	return http.NewCrossOriginProtection().Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		a := p.Admin()
+		if to.role == roleNone || to.role == roleMetrics && a.MetricsToken == "" {
+			to.handler(w, r)
+			return
+		}
+		given := credentialsOf(r)
+		if a.Token == "" && to.role != roleMetrics && !given.include(a.MetricsToken) {
+			given.token = "" // a node without a token ignores one, so that one script works on all nodes
+		}
+		c := p.authenticate(r, given, a)
+		if c.has(to.role) && (given.any() || to.role != roleMetrics) { // admin.metrics_token applies to local callers too
+			to.handler(w, r.WithContext(context.WithValue(r.Context(), callerKey{}, c)))
+			return
+		}
+		code, hasUsers := http.StatusForbidden, p.Users() != nil
+		// Status 401 makes a browser prompt, also again after a typing error.
+		if hasUsers && r.Header.Get("Authorization") == "" || wantsHTML(r) && (hasUsers || a.Token != "") {
+			w.Header().Set("WWW-Authenticate", `Basic realm="admin.users"`)
+			code = http.StatusUnauthorized
+		}
+		http.Error(w, "access denied: "+denial(c, given, a, to.role, hasUsers), code)
+	}))
+}
+
+// denial explains why a caller lacks a role, and names only remedies that work on this node.
+func denial(c caller, given credentials, a configs.Admin, role string, hasUsers bool) string {
+	var reason string
+	switch {
+	case c.has(configs.RoleStats):
+		return "this request requires the role " + role
+	case c.role == roleMetrics:
+		reason = "admin.metrics_token is valid only for /metrics; "
+	case given.basic:
+		reason = "incorrect user name or password; "
+	case given.any():
+		reason = "incorrect token; "
+	}
+	var remedy string
+	switch {
+	case role == roleMetrics:
+		return reason + "admin.metrics_token is required"
+	case a.Token != "":
+		remedy = "send admin.token (sluice commands read SLUICE_ADMIN_TOKEN; in a browser, enter it as the password)"
+	default:
+		remedy = "admin.token is not set, so connect to localhost on the node without credentials"
+	}
+	if hasUsers {
+		remedy += ", or log in as one of admin.users with the role " + role
+	}
+	return reason + remedy
+}
+
+// isLoopback reports whether a request comes from this machine and was meant for it. The host
+// name matters because a web page could make its own name resolve to this node.
+func isLoopback(r *http.Request) bool {
+	host, _, err := net.SplitHostPort(r.RemoteAddr)
+	if err != nil || !net.ParseIP(host).IsLoopback() {
+		return false
+	}
+	name := r.Host
+	if h, _, err := net.SplitHostPort(name); err == nil {
+		name = h
+	}
+	return name == "localhost" || net.ParseIP(strings.Trim(name, "[]")).IsLoopback()
+}

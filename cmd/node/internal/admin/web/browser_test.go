@@ -1,0 +1,67 @@
+package web_test
+
+import (
+	"context"
+	"flag"
+	"strings"
+	"testing"
+
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
+)
+
+var docs = flag.Bool("docs", false, "write the pictures in docs/images again")
+
+// late connects a new client that has to wait.
+func late(t *testing.T, n *nodetest.Node, app string) {
+	db := n.Open(t, "app1", "app name", app, "connection timeout", "0")
+	ctx, cancel := context.WithCancel(t.Context())
+	t.Cleanup(cancel)
+	go func() { _ = db.PingContext(ctx) }()
+}
+
+// The page loads without browser errors, and shows a new waiting client without a reload.
+func TestDebugPageInABrowser(t *testing.T) {
+	b := startChromium(t)
+	n := nodetest.Occupied(t)
+	b.open("http://" + n.Addr("health").String() + "/debug/actors")
+	for id, texts := range map[string][]string{
+		"node": {"node-1"}, "live": {"live, "}, "buckets": {"bucket-001", "reports", "paused on node-1"},
+		"waiting": {"report of sales", "the bucket is paused", "all 5 connections", "1 of 2"},
+		"holding": {"nightly job", "pinned: app_lock", "busy"}, "pins": {"temp_table #items", "VALUES (?", "cart"},
+		"nodes": {"node-2", "alive"}, "charts": {"requests per second", "waiting"},
+		"statements": {"WAITFOR DELAY ?", "CREATE TABLE #items", "checkout"}, "pooling": {"pinned: temp_table", "running a request"}, "actors": {"session", "queue"}, "tiles": {"clients"},
+		"report": {"bucket-001", "reports"},
+	} {
+		for _, text := range texts {
+			b.shows(id, text)
+		}
+	}
+	if strings.Contains(b.eval("document.body.innerText"), "latecomer") {
+		t.Error("who has not come yet is on the page")
+	}
+	late(t, n, "report by a latecomer")
+	b.shows("waiting", "report by a latecomer")
+	// No wait has ended yet, so their average is 0.
+	b.becomes(`/^[1-9]/.test(document.querySelector("#wait-chart b").textContent)`, "true")
+	// The number is longer than a port number, because the page shows client ports.
+	if text := b.eval("document.documentElement.outerHTML"); strings.Contains(text, "471147114") || strings.Contains(text, nodetest.Password) {
+		t.Error("a literal or a password is on the page")
+	}
+	for _, width := range []int{1240, 390} {
+		b.size(width, width < 500, "light")
+		if wide := b.eval("document.documentElement.scrollWidth > innerWidth"); wide != "false" {
+			t.Errorf("at a width of %d the page is wider than the screen: %s", width, b.eval("document.documentElement.scrollWidth"))
+		}
+	}
+	if said := b.complaints(); len(said) > 0 {
+		t.Errorf("the browser complains: %s", strings.Join(said, "\n"))
+	}
+}
+
+// pictures saves screenshots of the top of the page in a directory.
+func (b *chromium) pictures(dir string) {
+	b.size(390, true, "dark")
+	b.screenshot(dir+"/debug-actors-phone.png", 390, 1120)
+	b.size(1240, false, "light")
+	b.screenshot(dir+"/debug-actors.png", 1240, 1328)
+}

@@ -1,0 +1,64 @@
+package web
+
+import (
+	"io"
+	"net/http"
+
+	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+)
+
+// maxCommand is the maximum size of the command text, in bytes.
+const maxCommand = 64 << 10
+
+// command runs console commands over HTTP, for scripts without a SQL client.
+func (p *Pages) command(w http.ResponseWriter, r *http.Request) {
+	text, err := io.ReadAll(io.LimitReader(r.Body, maxCommand+1))
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	if len(text) > maxCommand {
+		http.Error(w, "request body too large", http.StatusRequestEntityTooLarge)
+		return
+	}
+	c := callerOf(r)
+	a := p.Command(c.name, c.role, r.RemoteAddr, string(text))
+	if a.After != nil {
+		defer a.After()
+	}
+	code := http.StatusOK
+	switch {
+	case a.Err != nil && a.Err.Cause == refusal.NotAllowed:
+		code = http.StatusForbidden
+	case a.Err != nil:
+		code = http.StatusUnprocessableEntity
+	}
+	w.Header().Set("Cache-Control", "no-store")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	if q := r.URL.Query(); q.Get("format") == "json" && q.Has("envelope") {
+		writeJSON(w, code, status.NewAnswer(a))
+		return
+	}
+	if r.URL.Query().Get("format") == "json" && a.Err == nil {
+		all := make([]status.Table, len(a.Results))
+		for i, t := range a.Results {
+			all[i] = status.Table(t)
+		}
+		reportMessages(w, all...)
+		writeJSON(w, code, all)
+		return
+	}
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	w.WriteHeader(code)
+	for _, t := range a.Results {
+		if len(t.Columns) > 0 {
+			status.Table(t).WriteText(w)
+		} else if t.Message != "" {
+			_, _ = io.WriteString(w, t.Message+"\n") // the reader may have gone
+		}
+	}
+	if a.Err != nil {
+		_, _ = io.WriteString(w, a.Err.Detail+"\n")
+	}
+}

@@ -1,0 +1,156 @@
+package web_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
+	"sluice.internal/sluice.git/configs"
+)
+
+const pageToken = "0123456789abcdef0123456789abcdef"
+
+// fleetWithDirectory is three nodes with a token, a directory, and a bucket whose server is down.
+func fleetWithDirectory(t *testing.T) (nodes []*nodetest.Node, directories []string) {
+	t.Helper()
+	t.Chdir(t.TempDir()) // for short paths on the page
+	f, down := nodetest.NewFleet(t, 3), nodetest.Port(t)
+	f.Hold, f.Loan, f.Heartbeat = 3*time.Minute, time.Minute, time.Second // a browser can stall a small machine
+	for _, name := range nodetest.Names(3) {
+		file := name + "-tenants.csv"
+		writeOld(t, file, "database,bucket\napp1,bucket-001\nacme,billing\nglobex,archive\n")
+		c := f.Config(name)
+		c.Gossip.Preset, c.Admin.Token, c.Proxy.QueueTimeout, c.Directory.File = configs.GossipLAN, pageToken, 10*time.Minute, file
+		archive := nodetest.Bucket("archive", f.SQL, 20)
+		archive.Port = down
+		c.Buckets = append(c.Buckets, archive, nodetest.Bucket("billing", f.SQL, 40))
+		f.Start(c)
+		directories = append(directories, file)
+	}
+	f.Granting()
+	for _, n := range f.Nodes {
+		nodetest.Eventually(t, "the port for clients is open", func() bool { return listens(t, n.TDS().String()) })
+	}
+	return f.Nodes, directories
+}
+
+// writeOld writes a file and dates it in the past, so that it counts as completely written.
+func writeOld(t *testing.T, file, text string) {
+	t.Helper()
+	past := time.Now().Add(-time.Minute)
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Chtimes(file, past, past); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// confirm presses a button and confirms its command until the result has a text: a stalled node
+// may miss one command.
+func (b *chromium) confirm(selector, label, result string) {
+	b.t.Helper()
+	b.enter(selector, label)
+	const shown = `document.getElementById("command-result").innerText`
+	b.becomes(`document.activeElement.textContent`, "Cancel")
+	nodetest.Eventually(b.t, fmt.Sprintf("%s reports %q", label, result), func() bool {
+		b.eval(`document.getElementById("command-confirm").click()`)
+		b.becomes(shown+`.includes("Running.")`, "false")
+		return strings.Contains(b.eval(shown), result)
+	})
+	b.enter("#command button", "Close")
+}
+
+// An operator with the token follows an incident on other nodes from the page of an idle node.
+func TestIncidentInABrowser(t *testing.T) {
+	b := startChromium(t)
+	images, err := filepath.Abs("../../../../../docs/images")
+	if err != nil {
+		t.Fatal(err)
+	}
+	nodes, directories := fleetWithDirectory(t)
+	b.size(1240, false, "light")
+	b.open("http://anyone:" + pageToken + "@" + nodes[0].Addr("health").String() + "/") // as if typed into the prompt
+	b.becomes(`document.getElementById("status")?.innerText`, "ok")
+	b.shows("directory", "tenants.csv")
+
+	for _, app := range []string{"checkout", "nightly import", "Microsoft SQL Server Management Studio"} {
+		nodetest.One[int](t, nodes[1].Conn(t, "app1", "app name", app), "SELECT 1")
+	}
+	late(t, nodes[1], "webshop")
+	late(t, nodes[2], "mailer")
+	unreachable := nodes[2].Open(t, "globex")
+	nodetest.Eventually(t, "a login finds the server down", func() bool {
+		_ = unreachable.PingContext(t.Context()) // it fails
+		return nodes[2].Status().Buckets()[0].Health().Status == "unreachable"
+	})
+	for id, texts := range map[string][]string{
+		"status": {"1 bucket unreachable", "1 bucket with a queue"}, "tiles": {"2\nwaiting"}, "waiting": {"webshop", "mailer"}, "holding": {"nightly import"}, "statements": {"SELECT ?"},
+	} {
+		for _, text := range texts {
+			b.shows(id, text)
+		}
+	}
+	b.search("management studio", "1 client ")
+	if *docs {
+		b.becomes(`document.querySelectorAll('[data-name="ledger difference"] .hot').length`, "0")
+		b.pictures(images)
+	}
+	b.enter("#nodes button", "node-3")
+	b.becomes(`["webshop", "mailer"].map((app) => document.getElementById("waiting").innerText.includes(app)).join()`, "false,true")
+	b.eval(`{ const e = document.getElementById("node-filter"); e.value = ""; e.dispatchEvent(new Event("change")) }`)
+
+	b.size(390, true, "dark")
+	b.enter("#buckets .expand", "bucket-001")
+	b.becomes(`[...document.querySelectorAll('#buckets > table > tbody > tr > :is([data-name="in use"], [data-name=limit]), #buckets .actions button')].map((e) => e.getBoundingClientRect())
+		.filter((r) => r.width > 0 && r.right <= document.getElementById("buckets").getBoundingClientRect().right).length`, "8")
+	b.becomes(`document.documentElement.scrollWidth`, "390")
+	b.enter("#buckets .expand", "bucket-001")
+
+	b.enter("#buckets .expand", "billing")
+	b.enter("#buckets .actions button", "Pause")
+	b.shows("command", "FLEET PAUSE 'billing'")
+	b.enter("#command button", "Cancel")
+	if nodes[1].Status().Buckets()[1].Health().Paused {
+		t.Error("the bucket is paused without a confirmation")
+	}
+	b.confirm("#buckets .actions button", "Pause", "node-3: paused: no backend is open")
+	b.shows("status", "1 bucket paused")
+	b.confirm("#buckets .actions button", "Resume", "node-2: resumed")
+	b.becomes(`document.getElementById("status").innerText.includes("paused")`, "false")
+
+	b.typeInto("pause-name", "amce")
+	b.confirm("#pause button", "Pause", "acme") // the error suggests the name
+	b.eval(`document.getElementById("pause-kind").value = "application"`)
+	b.typeInto("pause-name", hostileName)
+	b.confirm("#pause button", "Pause", "node-2: paused: no request is running")
+	b.shows("pauses", "<img src=x")
+	b.confirm("#pauses button", "Resume", "node-1: ") // a second attempt would find no pause
+	b.shows("pauses", "No database, user or application is paused")
+
+	writeOld(t, directories[1], "\x00")
+	nodes[1].Next = nodes[1].Config
+	if nodes[1].Reload() == nil {
+		t.Error("the broken directory was accepted")
+	}
+	b.shows("directory", "the last good mapping applies")
+	b.shows("status", "directory problem")
+
+	silence(nodes[2])
+	b.shows("status", "1 node not answering")
+	b.shows("lists-note", "node-3")
+	late(t, nodes[1], "latecomer")
+	b.shows("waiting", "latecomer")
+	makeOlder(nodes[2])
+	b.shows("tiles", "3 of 3\nnodes answering")
+	b.shows("lists-note", "node-3")
+	b.search("mailer", "1 client ")
+	b.shows("search-note", "older version: node-3")
+	if said := b.complaints(); len(said) == 0 || strings.Count(strings.Join(said, ""), "status of 422") != len(said) {
+		t.Errorf("the browser must complain only of refused commands: %s", strings.Join(said, "\n"))
+	}
+}

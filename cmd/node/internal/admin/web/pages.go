@@ -1,0 +1,97 @@
+// Package web answers HTTP requests to a node: /health, /metrics and the pages
+// below /debug.
+package web
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"iter"
+	"log/slog"
+	"net/http"
+
+	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/report"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/telemetry"
+	"sluice.internal/sluice.git/configs"
+)
+
+// Pages serves a node's HTTP routes.
+type Pages struct {
+	Node    *status.Node
+	Metrics *telemetry.Metrics
+	Log     *slog.Logger
+	// Admin returns the current tokens. Without a token, /debug is open to local callers, and /metrics
+	// to all.
+	Admin func() configs.Admin
+	// Users are the logins of the console, nil if it has none.
+	Users func() Users
+	// Command runs console commands for a user with a role.
+	Command func(who, role, from, text string) session.ConsoleAnswer
+	// Report collects the readiness report for a user with a role.
+	Report func(ctx context.Context, who, role string, q report.Query) report.Report
+	// AskNodes yields each node's summary, or its result of a search, as it arrives.
+	AskNodes func(ctx context.Context, who, role string, search *status.Search) iter.Seq[status.NodeAnswer]
+	// Reload reads the configuration again.
+	Reload func() error
+	// Upgrade replaces the running version by the installed one.
+	Upgrade func(context.Context) error
+
+	waits waitHistory
+}
+
+func (p *Pages) metrics(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
+	p.Metrics.Write(w)
+}
+
+// health fails only when the node should get no traffic: one unreachable bucket must not take the
+// others down.
+func (p *Pages) health(w http.ResponseWriter, _ *http.Request) {
+	code := http.StatusOK
+	if p.Node.Condition() != status.OK && !p.Node.Replaced.Load() {
+		code = http.StatusServiceUnavailable
+	}
+	writeJSON(w, code, p.Node.Health())
+}
+
+func (p *Pages) ready(w http.ResponseWriter, _ *http.Request) {
+	// A check that reaches a replaced process is about the node, which the new process serves.
+	if why := p.Node.Unready(); why != "" && !p.Node.Replaced.Load() {
+		http.Error(w, why, http.StatusServiceUnavailable)
+		return
+	}
+	fmt.Fprintln(w, "ok")
+}
+
+// reload reads the configuration again, as SIGHUP and the console's RELOAD do.
+func (p *Pages) reload(w http.ResponseWriter, r *http.Request) {
+	if err := p.Reload(); err != nil {
+		http.Error(w, err.Error(), http.StatusUnprocessableEntity)
+		return
+	}
+	fmt.Fprintln(w, "reloaded")
+}
+
+// upgrade upgrades the node, as SIGUSR2 does. It responds when the new version accepts clients or,
+// if that cannot run beside this one, before this one drains.
+func (p *Pages) upgrade(w http.ResponseWriter, r *http.Request) {
+	if err := p.Upgrade(r.Context()); err != nil {
+		http.Error(w, err.Error(), http.StatusConflict)
+		return
+	}
+	if p.Node.Replaced.Load() {
+		fmt.Fprintln(w, "the new version accepts clients; the previous version drains in the background")
+		return
+	}
+	fmt.Fprintln(w, "the new version cannot run beside the running one (see the log); logins wait until the node has drained")
+}
+
+func writeJSON(w http.ResponseWriter, code int, v any) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(code)
+	e := json.NewEncoder(w)
+	e.SetIndent("", "  ")
+	_ = e.Encode(v) // the reader may have gone
+}

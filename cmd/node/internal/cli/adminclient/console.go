@@ -1,0 +1,118 @@
+package adminclient
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+)
+
+// MaxStatement is the longest text that a node accepts, in bytes.
+const MaxStatement = 64 << 10
+
+// CommandError means that the node has refused a console command, or that the command failed.
+type CommandError struct {
+	Text string // printable
+	// Nodes has each node's rows or node_error after a FLEET command. Versions before 0.4.0 omit it.
+	Nodes status.Table
+}
+
+func (e *CommandError) Error() string { return e.Text }
+
+// Console runs console commands. After an error, it still returns the results of earlier commands.
+func (c *Client) Console(ctx context.Context, text string) ([]status.Table, error) {
+	if len(text) > MaxStatement {
+		return nil, fmt.Errorf("the commands are longer than %d KiB", MaxStatement>>10)
+	}
+	r, err := c.Debug(ctx, http.MethodPost, "/debug/console", url.Values{"format": {"json"}, "envelope": {"1"}}, text)
+	if err != nil && !strings.HasPrefix(r.Header.Get("Content-Type"), "application/json") {
+		if text, ok := HasStatus(err, http.StatusUnprocessableEntity); ok {
+			return nil, &CommandError{Text: text}
+		}
+		return nil, err
+	}
+	tables, failure, decodeErr := decode(r)
+	switch {
+	case decodeErr == nil && failure != nil:
+		return tables, failure
+	case err != nil:
+		return nil, err
+	case decodeErr != nil:
+		return nil, fmt.Errorf("the response of %s is not that of a Sluice console: %w", c.Address(), decodeErr)
+	}
+	return tables, nil
+}
+
+func decode(r Response) (tables []status.Table, failure *CommandError, err error) {
+	var a status.Answer
+	if bytes.HasPrefix(r.Body, []byte("[")) {
+		a, err = withoutEnvelope(r)
+	} else if err = json.Unmarshal(r.Body, &a); err == nil && a.Results == nil {
+		err = errors.New("it has no results")
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, result := range a.Results {
+		t, err := result.Table()
+		if err != nil {
+			return nil, nil, err
+		}
+		tables = append(tables, t)
+	}
+	if a.Error != "" {
+		failure = &CommandError{Text: PrintableLines(a.Error)}
+		if a.Nodes != nil {
+			failure.Nodes, err = a.Nodes.Table()
+		}
+	}
+	return tables, failure, err
+}
+
+// withoutEnvelope reads the response of versions before 0.4.0: lists of rows, and messages in
+// headers that do not identify their result.
+func withoutEnvelope(r Response) (a status.Answer, err error) {
+	var all []json.RawMessage
+	if err := json.Unmarshal(r.Body, &all); err != nil {
+		return a, err
+	}
+	for _, rows := range all {
+		a.Results = append(a.Results, status.Result{Rows: rows})
+	}
+	if len(all) > 0 {
+		a.Results[len(all)-1].Message = strings.Join(r.Header.Values("Sluice-Message"), " ")
+	}
+	return a, nil
+}
+
+// Row is a row of a result, by column name. A missing or NULL value is empty.
+type Row map[string]string
+
+// Int returns a column's whole number, or 0.
+func (r Row) Int(column string) int64 {
+	n, _ := json.Number(r[column]).Int64()
+	return n
+}
+
+// NodeError is the column in which a FLEET command reports why a node has no rows.
+const NodeError = "node_error"
+
+// Rows returns the rows of tables.
+func Rows(tables ...status.Table) (rows []Row) {
+	for _, t := range tables {
+		for _, values := range t.Rows {
+			row := Row{}
+			for i, c := range t.Columns {
+				row[c.Name] = status.Text(values[i])
+			}
+			rows = append(rows, row)
+		}
+	}
+	return rows
+}

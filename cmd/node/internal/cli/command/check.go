@@ -1,0 +1,190 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"sluice.internal/sluice.git/cmd/node/internal/auth/keytabs"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
+	"sluice.internal/sluice.git/cmd/node/internal/node"
+	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
+	"sluice.internal/sluice.git/configs"
+)
+
+func checkCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "check",
+		Short: "Validate the configuration",
+		Long: `Read the configuration as serve does. Print errors first, then warnings, then
+the settings that differ from the defaults, with secrets masked. Without
+--config and --buckets, check reads the files in ` + packageDir + byPlatform(". ", ".\n") + `It also reads
+sluice.env beside the first file, as the service does.`,
+		Example: `  sluice check --config proxy.yaml --buckets buckets.yaml
+  sluice check --connect`,
+	}
+	connect := c.Flags().Bool("connect", false, "also test the connection to each SQL Server instance, the permissions in Redis, and Kerberos")
+	verbose := c.Flags().Bool("verbose", false, "print repeated messages, every bucket, and all effective settings")
+	dir := c.Flags().String("dir", "", "configuration `directory` (default "+packageDir+")")
+	addConfigFlags(c)
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		files, err := filesInDir(c, *dir)
+		if err != nil {
+			return err
+		}
+		if files != nil {
+			if _, err := enterDir(filepath.Dir(files[0])); err != nil {
+				return err
+			}
+		}
+		for _, file := range files {
+			if err := c.Flags().Set("config", file); err != nil {
+				return err
+			}
+		}
+		cfg, _, err := load(c, strict)
+		if err != nil {
+			return err
+		}
+		return check(c.Context(), cfg, *connect, *verbose, c.OutOrStdout())
+	}
+	return c
+}
+
+// check prints the findings on a valid configuration, and optionally tests its connections.
+func check(ctx context.Context, cfg *configs.Config, connect, verbose bool, out io.Writer) error {
+	if err := directory.CheckSettings(cfg.Directory); err != nil {
+		return err
+	}
+	accounts, err := keytabs.Load(cfg, nil)
+	if err != nil {
+		return err
+	}
+	f := findings{warnings: slices.Concat(cfg.Warnings, accounts.Warnings(), node.CertificateWarnings(cfg))}
+	failure := f.checkDirectory(ctx, cfg, connect, verbose)
+	if failure != nil && cfg.Directory.File != "" {
+		return failure
+	}
+	if failure != nil {
+		f.errors = append(f.errors, failure.Error())
+	}
+	if connect {
+		failure = errors.Join(failure, f.checkRedis(ctx, cfg), f.checkKerberos(ctx, cfg, accounts), f.checkServers(ctx, cfg, accounts, verbose))
+	}
+	_, err = io.WriteString(out, f.text(cfg, verbose))
+	return errors.Join(failure, err)
+}
+
+// checkDirectory reads the tenant directory. A query is run only with connect.
+func (f *findings) checkDirectory(ctx context.Context, cfg *configs.Config, connect, verbose bool) error {
+	source := directory.Describe(cfg.Directory)
+	switch {
+	case !cfg.Directory.Enabled():
+		return nil
+	case cfg.Directory.File == "" && !connect:
+		f.passed = append(f.passed, source+": not run without --connect")
+		return nil
+	}
+	m, err := directory.Preview(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	if w := m.MissingWarning(); w != "" {
+		f.warnings = append(f.warnings, source+": "+w)
+	}
+	for _, w := range m.Warnings {
+		f.warnings = append(f.warnings, source+": "+w)
+	}
+	f.passed = append(f.passed, source+": "+plural(m.Len(), "name"), "directory: "+m.Columns, "directory: sample: "+m.Sample(),
+		"directory: names per bucket: "+countsPerBucket(m, cfg.Buckets, verbose))
+	return nil
+}
+
+func countsPerBucket(m *directory.Mapping, buckets []configs.Bucket, verbose bool) string {
+	var counts []string
+	for i, b := range buckets {
+		if i == maxLines && !verbose {
+			counts = append(counts, fmt.Sprintf("and %d more with --verbose", len(buckets)-i))
+			break
+		}
+		counts = append(counts, fmt.Sprintf("%s %d", b.ID, m.Count(b.ID)))
+	}
+	return strings.Join(counts, ", ")
+}
+
+func (f *findings) checkRedis(ctx context.Context, cfg *configs.Config) error {
+	var out strings.Builder
+	err := fleet.Check(ctx, cfg, &out)
+	for line := range strings.Lines(out.String()) {
+		if text, ok := strings.CutPrefix(strings.TrimSpace(line), "warning: "); ok {
+			f.warnings = append(f.warnings, text)
+		} else {
+			f.passed = append(f.passed, text)
+		}
+	}
+	if err != nil {
+		f.errors = append(f.errors, err.Error())
+	}
+	return err
+}
+
+// concurrentTests is how many servers are tested at a time. One that does not respond takes its
+// whole connection_timeout.
+const concurrentTests = 32
+
+// checkServers tests the connection to each bucket's server.
+func (f *findings) checkServers(ctx context.Context, cfg *configs.Config, accounts *keytabs.Set, verbose bool) error {
+	buckets := cfg.EffectiveBuckets()
+	tried, errs := make([]node.Trial, len(buckets)), make([]error, len(buckets))
+	var all sync.WaitGroup
+	running := make(chan struct{}, concurrentTests)
+	for i, b := range buckets {
+		running <- struct{}{}
+		all.Go(func() {
+			defer func() { <-running }()
+			tried[i], errs[i] = node.TryServer(ctx, cfg, b, accounts.Bucket(b))
+		})
+	}
+	all.Wait()
+	var passed []string
+	logins := 0
+	for i, b := range buckets {
+		result := "connected; the login was not tested, nor the reset, because the bucket has no username and password"
+		switch {
+		case errs[i] != nil:
+			f.errors = append(f.errors, fmt.Sprintf("bucket %s: %s: %v", b.ID, b.Addr(), errs[i]))
+			continue
+		case tried[i].LoggedIn:
+			logins++
+			if keytab := accounts.Bucket(b); keytab != nil {
+				b.Username = keytab.String()
+			}
+			if result = "logged in as " + b.Username; len(b.Databases) > node.TriedDatabases {
+				result += fmt.Sprintf(" to the first %d of %d databases", node.TriedDatabases, len(b.Databases))
+			}
+		}
+		if why := tried[i].ResetFailure; why != "" {
+			f.warnings = append(f.warnings, fmt.Sprintf("bucket %s: the reset check failed, so connections are not shared between clients: %s; run sluice verify", b.ID, why))
+		}
+		for _, err := range tried[i].Unreachable {
+			f.warnings = append(f.warnings, fmt.Sprintf("bucket %s: a server is unreachable, so a failover to it would fail: %v", b.ID, err))
+		}
+		passed = append(passed, fmt.Sprintf("bucket %s: ok: %s: %s", b.ID, tried[i].Address, result))
+	}
+	f.warnings = append(f.warnings, node.SameServers(buckets, tried)...)
+	failed := len(buckets) - len(passed)
+	if len(passed) > listedBuckets && !verbose {
+		passed = []string{fmt.Sprintf("buckets: ok: connected to %d of %d servers, and logged in to the %d that have a username", len(passed), len(buckets), logins)}
+	}
+	if f.passed = append(f.passed, passed...); failed > 0 {
+		return fmt.Errorf("the connection test failed for %d of %s", failed, plural(len(buckets), "bucket"))
+	}
+	return nil
+}

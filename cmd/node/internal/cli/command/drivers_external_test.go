@@ -1,0 +1,55 @@
+package command
+
+import (
+	"flag"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
+	"sluice.internal/sluice.git/configs"
+)
+
+var flagExternal = flag.Bool("drivers.external", false, "run the driver suites against the server in "+nodetest.ExternalVariable)
+
+// The comparison of TestDriversSeeNoDifference, with a server that is already running.
+func TestDriversOnExternalServer(t *testing.T) {
+	if !*flagExternal {
+		t.Skip("needs an external server: see make external")
+	}
+	direct := nodetest.External(t)
+	port, err := strconv.Atoi(direct.Port())
+	if err != nil {
+		t.Fatal(err)
+	}
+	// One certificate cannot name both the server and the node.
+	if strings.Contains(direct.Query().Get("encrypt"), "strict") || direct.Query().Has("cert") {
+		t.Fatalf("%s: cert and encrypt=strict are not supported", nodetest.ExternalVariable)
+	}
+	for _, suite := range driverSuites(driversPython(t)) {
+		t.Run(suite.name, func(t *testing.T) {
+			suite.require(t)
+			results := filepath.Join(t.TempDir(), "results") // the same for both
+			for _, pooling := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {
+				t.Run(string(pooling), func(t *testing.T) {
+					c := nodetest.Config(configs.Bucket{ID: "bucket-001", Host: direct.Hostname(), Port: port, MaxConnections: 60})
+					c.DefaultBucket, c.Proxy.Pooling, c.Proxy.MARSMemory = "bucket-001", pooling, 256
+					c.BackendTLS.Mode, c.Log.Level = configs.BackendTLSOff, "warn"
+					pooled := *direct
+					pooled.Host = nodetest.Start(t, c).TDS().String()
+					compareDrivers(t, results, direct.String(), pooled.String(), append([]string{suite.name, "--"}, strings.Fields(os.Getenv("CASES"))...)...)
+				})
+			}
+		})
+	}
+}
+
+// needsEmbedded skips a test that an external server cannot serve.
+func needsEmbedded(t *testing.T, why string) {
+	t.Helper()
+	if *flagExternal {
+		t.Skip("needs the embedded server: " + why)
+	}
+}

@@ -1,0 +1,187 @@
+package command
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"sluice.internal/sluice.git/cmd/node/internal/cli/connstring"
+	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
+)
+
+const defaultConnections = 50
+
+func initCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "init [flags] [CONNECTION_STRING | FILE]...",
+		Short: "Create a configuration from connection strings or interactively",
+		Long: `Create buckets.yaml with one bucket per server, and proxy.yaml if it does not
+exist. Existing files are never overwritten.
+
+Each argument is a connection string, a server name, or a file with one
+connection string per line. "-" is standard input. A file keeps passwords out of
+the process list. Without arguments, init prompts for a server.
+
+init accepts ADO.NET, Entity Framework, OLE DB, ODBC and PDO connection strings,
+and JDBC, jTDS, SQLAlchemy and Go URLs. It lists the keywords that it ignores
+and that affect Sluice.`,
+		Example: `  sluice init --admin-token --dir ` + shellWord(packageDir) + `
+  sluice init ` + shellWord("Server=sql1;Database=app1;User Id=app;Password=...") + `
+  sluice init connections.txt`,
+	}
+	dir := c.Flags().String("dir", ".", "`directory` to write the files to")
+	limit := c.Flags().Int("max-connections", 0, "maximum number of connections to each server from all nodes together (0: prompt, or "+strconv.Itoa(defaultConnections)+" if connection strings are given)")
+	token := c.Flags().Bool("admin-token", false, "generate the file "+adminTokenFile+", and require its token for the status page and admin commands")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return initialize(args, *dir, *limit, *token, c.OutOrStdout())
+	}
+	return c
+}
+
+// initialize writes a configuration for the connection strings in args, or prompts for a server
+// if there are none.
+func initialize(args []string, dir string, limit int, adminToken bool, out io.Writer) error {
+	signal.Reset(os.Interrupt, syscall.SIGTERM) // there is nothing to shut down, and Ctrl-C must end a prompt
+	if limit < 0 {
+		return fmt.Errorf("--max-connections %d: must be 1 or more", limit)
+	}
+	var p plan
+	if len(args) == 0 {
+		c, err := promptForServer(bufio.NewReader(answers(os.Stdin)), out, &limit)
+		if err != nil {
+			return err
+		}
+		p.add(c, "")
+	}
+	for i, arg := range args {
+		if err := p.addArgument(arg, fmt.Sprint("connection string ", i+1)); err != nil {
+			return err
+		}
+	}
+	if len(p.buckets) == 0 {
+		return errors.New("the input contains no connection string")
+	}
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return err
+	}
+	p.finish(cmp.Or(limit, defaultConnections))
+	return writeConfiguration(dir, &p, adminToken, out)
+}
+
+// addArgument adds a connection string, or those of a file. name describes it in messages.
+func (p *plan) addArgument(arg, name string) error {
+	if arg == "-" {
+		return p.addLines(os.Stdin, "line")
+	}
+	if isFileName(arg) {
+		f, err := os.Open(arg)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		return p.addLines(f, arg+", line")
+	}
+	if strings.TrimSpace(arg) == "" {
+		return nil
+	}
+	return p.addText(arg, name)
+}
+
+// windowsPath matches a path with a drive or on a share. Names such as .\SQLEXPRESS and
+// \\host\pipe\sql\query are servers.
+var windowsPath = regexp.MustCompile(`(?i)^([a-z]:[\\/]|\.\.\\|\\\\[^\\]+\\[^=;]*\.\w+$)`)
+
+// isFileName tells files from servers. A missing file must not be mistaken for a host name.
+func isFileName(arg string) bool {
+	if info, err := os.Stat(arg); err == nil {
+		return !info.IsDir()
+	}
+	if windowsPath.MatchString(arg) {
+		return true
+	}
+	extension := strings.ToLower(filepath.Ext(arg))
+	return !strings.ContainsAny(arg, "=;:") && (strings.Contains(arg, "/") || slices.Contains([]string{".txt", ".csv", ".env", ".json", ".config"}, extension))
+}
+
+func (p *plan) addText(text, source string) error {
+	c, err := connstring.Parse(text)
+	if err != nil {
+		return fmt.Errorf("%s: %w", source, err)
+	}
+	p.add(c, source)
+	return nil
+}
+
+// answers decodes a file of answers. Decoding reads ahead, so it would delay the prompts of a
+// terminal or a pipe.
+func answers(f *os.File) io.Reader {
+	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+		return directory.Text(f)
+	}
+	return f
+}
+
+// promptForServer prompts for one server, and repeats a prompt after an invalid answer.
+func promptForServer(in *bufio.Reader, out io.Writer, limit *int) (c connstring.Connection, err error) {
+	err = prompt(in, out, "SQL Server (host, host,port or a connection string)", "", func(answer string) (err error) {
+		c, err = connstring.Parse(answer)
+		return err
+	})
+	if err == nil && c.Database == "" {
+		err = prompt(in, out, "Database that applications connect to", "any", func(answer string) error {
+			if answer != "any" {
+				c.Database = answer
+			}
+			return nil
+		})
+	}
+	if err == nil && *limit == 0 {
+		err = prompt(in, out, "Maximum number of connections to the server", strconv.Itoa(defaultConnections), func(answer string) error {
+			n, err := strconv.Atoi(answer)
+			if err != nil || n < 1 {
+				return errors.New("enter a whole number of 1 or more")
+			}
+			*limit = n
+			return nil
+		})
+	}
+	return c, err
+}
+
+func prompt(in *bufio.Reader, out io.Writer, question, defaultAnswer string, accept func(string) error) error {
+	if defaultAnswer != "" {
+		question += " [" + defaultAnswer + "]"
+	}
+	for {
+		fmt.Fprint(out, question+": ")
+		answer, err := in.ReadString('\n')
+		if err != nil && !errors.Is(err, io.EOF) {
+			return fmt.Errorf("standard input: %w", err)
+		}
+		if !utf8.ValidString(answer) || strings.ContainsRune(answer, 0) {
+			return errors.New("the answers must be UTF-8 text; to read connection strings in another encoding, run: sluice init FILE")
+		}
+		invalid := accept(cmp.Or(strings.TrimSpace(strings.TrimLeft(answer, "\ufeff")), defaultAnswer))
+		if invalid == nil {
+			return nil
+		}
+		if err != nil { // the input has ended
+			return fmt.Errorf("%s: %w; to skip the prompts, run: sluice init %s", question, invalid, shellWord("Server=sql1;Database=app1"))
+		}
+		fmt.Fprintf(out, "  %v\n", invalid)
+	}
+}

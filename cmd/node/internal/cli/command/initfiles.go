@@ -1,0 +1,195 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/cmd/node/internal/platform/fileaccess"
+	"sluice.internal/sluice.git/configs"
+)
+
+// listedBuckets is how many buckets init and check list one by one.
+const listedBuckets = 10
+
+// writeConfiguration writes buckets.yaml, its password files, and proxy.yaml if there is none. It
+// never changes an existing file.
+func writeConfiguration(dir string, p *plan, adminToken bool, out io.Writer) error {
+	proxy, buckets := filepath.Join(dir, "proxy.yaml"), filepath.Join(dir, "buckets.yaml")
+	text, err := bucketsFile(dir, p.buckets)
+	if err != nil {
+		return err
+	}
+	token := filepath.Join(dir, adminTokenFile)
+	if adminToken {
+		setting, err := adminTokenSetting(token, proxy)
+		if err != nil {
+			return err
+		}
+		text = setting + text
+	}
+	var paths, passwords []string
+	for _, b := range p.buckets {
+		if b.user != "" {
+			paths, passwords = append(paths, passwordFile(dir, b)), append(passwords, b.password)
+		}
+	}
+	for _, path := range append([]string{buckets}, paths...) {
+		if _, err := os.Lstat(path); err == nil {
+			return fmt.Errorf("%s already exists, so nothing was written; buckets.yaml would have contained:\n\n%s", path, text)
+		}
+	}
+	settings, secrets, err := fileaccess.MakeDir(dir)
+	if err != nil {
+		return err
+	}
+	for i, path := range paths {
+		if err := writeNew(path, passwords[i]+"\n", secrets); err != nil {
+			return err
+		}
+	}
+	if len(paths) > 0 {
+		fmt.Fprintf(out, "Created %s in %s\n", plural(len(paths), "password file"), dir)
+	}
+	if adminToken {
+		if err := writeAdminToken(token, secrets, out); err != nil {
+			return err
+		}
+	}
+	if err := writeNew(buckets, text, settings); err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "Created %s with %s:\n", buckets, plural(len(p.buckets), "bucket"))
+	listBuckets(out, p.buckets)
+	if err := writeNew(proxy, string(configs.ProxyExample), settings); errors.Is(err, fs.ErrExist) {
+		fmt.Fprintln(out, "Kept the existing", proxy)
+	} else if err != nil {
+		return err
+	} else {
+		fmt.Fprintln(out, "Created", proxy)
+	}
+	cfg, err := configs.Load(configs.Sources{Files: []string{proxy, buckets}})
+	if err != nil {
+		return fmt.Errorf("the files were created, but must be corrected: %w", err)
+	}
+	if cfg.TLS.Mode == configs.TLSOptional {
+		p.note("", "tls.mode is optional: each client chooses whether to encrypt. To encrypt all clients, set it to required in proxy.yaml.")
+	}
+	fmt.Fprintln(out)
+	for _, n := range p.notes {
+		fmt.Fprintln(out, "note:", n)
+	}
+	return printNextSteps(out, dir, proxy, buckets)
+}
+
+func passwordFile(dir string, b *newBucket) string { return filepath.Join(dir, b.id+".password") }
+
+func listBuckets(out io.Writer, buckets []*newBucket) {
+	for _, b := range buckets[:min(len(buckets), listedBuckets)] {
+		line := fmt.Sprintf("  %s: %s, %s", b.id, b.servers[0], plural(len(b.databases), "database"))
+		if len(b.servers) > 1 {
+			line += ", " + plural(len(b.servers)-1, "failover host")
+		}
+		if b.user != "" {
+			line += ", login " + b.user
+		}
+		fmt.Fprintln(out, status.Printable(line))
+	}
+	if more := len(buckets) - listedBuckets; more > 0 {
+		fmt.Fprintf(out, "  and %d more\n", more)
+	}
+}
+
+func plural(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprint(n, " ", noun)
+}
+
+// writeNew writes a file that must not exist yet.
+func writeNew(path, text string, readers fileaccess.Readers) error {
+	f, err := fileaccess.Create(path, readers)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(text)
+	return errors.Join(err, f.Close())
+}
+
+const bucketsHeader = `# Route logins that match no route by the database lists below.
+combine_routes: true
+
+# One bucket per SQL Server instance. max_connections limits the connections of all
+# nodes together. docs/reference/configuration.md describes every key.
+buckets:
+`
+
+// bucketsFile returns the text of buckets.yaml.
+func bucketsFile(dir string, buckets []*newBucket) (string, error) {
+	var text strings.Builder
+	text.WriteString(bucketsHeader)
+	for _, b := range buckets {
+		server, host, tls := b.servers[0], b.servers[0].Host, map[string]string{}
+		if server.Instance != "" {
+			host = server.String()
+		}
+		var failoverHosts []string
+		for _, s := range b.servers[1:] {
+			failoverHosts = append(failoverHosts, s.String())
+		}
+		if b.tls != "" {
+			tls["mode"] = string(b.tls)
+		}
+		if b.certificateName != "" {
+			tls["server_name"] = b.certificateName
+		}
+		text.WriteString("  - id: " + b.id + "\n")
+		for _, e := range []struct {
+			key   string
+			value any
+			isSet bool
+		}{
+			{"host", host, true},
+			{"port", server.Port, server.Port != 0},
+			{"failover_hosts", failoverHosts, len(failoverHosts) > 0},
+			{"databases", b.databases, len(b.databases) > 0},
+			{"max_connections", b.limit, true},
+			{"username", b.user, b.user != ""},
+			{"password_file", passwordFile(dir, b), b.user != ""},
+			{"backend_tls", tls, len(tls) > 0},
+		} {
+			if !e.isSet {
+				continue
+			}
+			value, err := yamlValue(e.value)
+			if err != nil {
+				return "", err
+			}
+			text.WriteString("    " + e.key + ": " + value + "\n")
+		}
+	}
+	return text.String(), nil
+}
+
+// yamlValue returns a value on one line, quoted if necessary.
+func yamlValue(v any) (string, error) {
+	var n yaml.Node
+	if err := n.Encode(v); err != nil {
+		return "", err
+	}
+	if n.Kind != yaml.ScalarNode {
+		n.Style = yaml.FlowStyle
+	} else if strings.ContainsAny(n.Value, "\r\n") {
+		n.Style = yaml.DoubleQuotedStyle
+	}
+	text, err := yaml.Marshal(&n)
+	return strings.TrimSpace(string(text)), err
+}

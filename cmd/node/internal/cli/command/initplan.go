@@ -1,0 +1,145 @@
+package command
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"sluice.internal/sluice.git/cmd/node/internal/cli/connstring"
+	"sluice.internal/sluice.git/configs"
+)
+
+// plan turns connection strings into buckets. Each server becomes one bucket, however many
+// databases it has, because max_connections is the limit of the server.
+type plan struct {
+	buckets  []*newBucket
+	byServer map[string]*newBucket // also by failover partner
+	notes    []*note
+}
+
+// newBucket is an entry of buckets.yaml.
+type newBucket struct {
+	id              string
+	servers         []connstring.Server // the host, then the failover hosts
+	connections     []connstring.Connection
+	databases       []string
+	user, password  string
+	tls             configs.BackendTLSMode
+	certificateName string
+	limit           int
+}
+
+// note is a message for the user, with the first input or bucket that it applies to.
+type note struct {
+	text, first string
+	others      int
+}
+
+func (n *note) String() string {
+	switch {
+	case n.first == "":
+		return n.text
+	case n.others > 0:
+		return fmt.Sprintf("%s and %d more: %s", n.first, n.others, n.text)
+	}
+	return n.first + ": " + n.text
+}
+
+func (p *plan) note(subject, text string) {
+	if i := slices.IndexFunc(p.notes, func(n *note) bool { return n.text == text }); i >= 0 {
+		p.notes[i].others++
+	} else {
+		p.notes = append(p.notes, &note{text: text, first: subject})
+	}
+}
+
+func serverKey(s connstring.Server) string { return strings.ToLower(s.String()) }
+
+// add adds a connection string to the bucket of its server. Failover partners share a bucket.
+func (p *plan) add(c connstring.Connection, source string) {
+	if p.byServer == nil {
+		p.byServer = map[string]*newBucket{}
+	}
+	b := new(newBucket)
+	p.buckets = append(p.buckets, b)
+	for _, s := range []connstring.Server{c.Server, c.FailoverPartner} {
+		switch other := p.byServer[serverKey(s)]; {
+		case s == connstring.Server{}, other == b:
+		case other == nil:
+			b.servers, p.byServer[serverKey(s)] = append(b.servers, s), b
+		default:
+			b = p.merge(b, other)
+		}
+	}
+	for _, text := range c.Notes {
+		p.note(source, text)
+	}
+	c.Notes = nil
+	b.connections = append(b.connections, c)
+}
+
+// merge moves the later of two buckets into the earlier, and returns that.
+func (p *plan) merge(a, b *newBucket) *newBucket {
+	i, j := slices.Index(p.buckets, a), slices.Index(p.buckets, b)
+	into, from := p.buckets[min(i, j)], p.buckets[max(i, j)]
+	p.buckets = slices.Delete(p.buckets, max(i, j), max(i, j)+1)
+	into.servers, into.connections = append(into.servers, from.servers...), append(into.connections, from.connections...)
+	for _, s := range from.servers {
+		p.byServer[serverKey(s)] = into
+	}
+	return into
+}
+
+// finish derives each bucket's settings from its connection strings.
+func (p *plan) finish(limit int) {
+	owners := map[string]*newBucket{} // by database
+	for i, b := range p.buckets {
+		b.id, b.limit = fmt.Sprintf("bucket-%03d", i+1), limit
+		for _, c := range b.connections {
+			if c.TLS == configs.BackendTLSStrict || b.tls == "" {
+				b.tls = c.TLS
+			}
+			if b.certificateName = cmp.Or(b.certificateName, c.CertificateName); c.CertificateName != "" && !strings.EqualFold(b.certificateName, c.CertificateName) {
+				p.note(b.id, "The connection strings have different values of HostNameInCertificate. Only the first is used.")
+			}
+			key := configs.FoldName(c.Database)
+			if c.Database == "" || owners[key] == b {
+				continue
+			}
+			if owners[key] != nil {
+				p.note(fmt.Sprintf("database %q", c.Database), "The database is on several servers, so its name cannot select a bucket. Add a route for it; see docs/tenants.md.")
+			}
+			b.databases, owners[key] = append(b.databases, c.Database), b
+		}
+		if !b.chooseLogin() {
+			p.note(b.id, "No login is given for all of its databases, so the bucket has no username. Clients use their own logins. "+
+				"For transaction pooling with procedures, add a login that has VIEW DEFINITION on each database.")
+		}
+	}
+}
+
+// chooseLogin gives the bucket the first login that is known to open all of its databases, because
+// check --connect and min_idle rely on that. It returns false if it had to reject all logins.
+func (b *newBucket) chooseLogin() bool {
+	type access struct{ user, database string }
+	seen, databases := map[access]bool{}, map[string]int{}
+	for _, c := range b.connections {
+		if a := (access{strings.ToLower(c.User), configs.FoldName(c.Database)}); c.Database != "" && !seen[a] {
+			seen[a] = true
+			databases[a.user]++
+		}
+	}
+	rejected := false
+	for _, c := range b.connections {
+		switch {
+		case c.User == "" || c.Password == "":
+		case databases[strings.ToLower(c.User)] == len(b.databases):
+			b.user, b.password = c.User, c.Password
+			return true
+		default:
+			rejected = true
+		}
+	}
+	return !rejected
+}

@@ -1,0 +1,107 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"sluice.internal/sluice.git/cmd/node/internal/cli/adminclient"
+	"sluice.internal/sluice.git/configs"
+)
+
+// addConfigFlags adds the flags that load reads: the files, and one flag per
+// configuration key.
+func addConfigFlags(c *cobra.Command) {
+	c.Flags().StringArray("config", nil, "node settings `file` (proxy.yaml); if repeated, later files override earlier ones, key by key")
+	c.Flags().StringArray("buckets", nil, "`file` that lists the SQL Server instances (buckets.yaml); read after all --config files")
+	keys := pflag.NewFlagSet("", pflag.ContinueOnError)
+	keys.SortFlags = false
+	configs.RegisterFlags(keys)
+	keys.VisitAll(func(f *pflag.Flag) {
+		f.Annotations = map[string][]string{sectionAnnotation: {keySection(f.Name)}}
+		c.Flags().AddFlag(f)
+	})
+}
+
+// strictness is how load treats input that is probably a mistake.
+type strictness int
+
+const (
+	strict  strictness = iota // report an error; for check, which runs outside the service
+	lenient                   // warn, so that a node that has run with it can restart
+)
+
+// readConfig reads the configuration from its sources.
+type readConfig = func() (*configs.Config, error)
+
+// load reads the configuration that the flags of c specify. It also returns a
+// function that reads it again.
+func load(c *cobra.Command, mode strictness) (cfg *configs.Config, read readConfig, err error) {
+	src := configs.Sources{Files: namedFiles(c), Flags: c.Flags(), Lenient: mode == lenient}
+	stray := rejectArguments(c, c.Flags().Args())
+	read = func() (*configs.Config, error) {
+		if mode == strict { // a node gets these variables from its service manager
+			src.EnvFile = adminclient.EnvFile(src.Files)
+		}
+		cfg, err := configs.Load(src)
+		if err == nil && mode == strict {
+			adaptCheck(cfg, src)
+		}
+		switch {
+		case stray == nil:
+		case err != nil:
+			err = fmt.Errorf("%w; ignored: %w", err, stray)
+		default: // see warnOfArguments
+			cfg.Warnings = append(cfg.Warnings, "ignored: "+stray.Error())
+		}
+		return cfg, err
+	}
+	cfg, err = read()
+	if err != nil && len(src.Files) == 0 {
+		if mode == strict && stray != nil {
+			return nil, nil, stray // "check my.yaml" must not validate other files instead
+		}
+		if src.Files = adminclient.Installed(packageDir); src.Files == nil {
+			return nil, nil, fmt.Errorf("%w; neither --config nor --buckets was given, and %s does not exist: run sluice init to create it", err, filepath.Join(packageDir, "buckets.yaml"))
+		}
+		if _, err := enterDir(packageDir); err != nil {
+			return nil, nil, err
+		}
+		cfg, err = read()
+	}
+	return cfg, read, err
+}
+
+// namedFiles returns the files of --config and --buckets, in the order in which they are read.
+func namedFiles(c *cobra.Command) (files []string) {
+	for _, flag := range []string{"config", "buckets"} {
+		for _, file := range c.Flag(flag).Value.(pflag.SliceValue).GetSlice() {
+			if file != "" {
+				files = append(files, file)
+			}
+		}
+	}
+	return files
+}
+
+// filesInDir returns the configuration files of --dir, or nil if dir is empty.
+func filesInDir(c *cobra.Command, dir string) ([]string, error) {
+	if dir == "" {
+		return nil, nil
+	}
+	if len(namedFiles(c)) > 0 {
+		return nil, errors.New("--dir cannot be used together with --config or --buckets")
+	}
+	if onWindows { // the names must stay valid after enterDir
+		if absolute, err := filepath.Abs(dir); err == nil {
+			dir = absolute
+		}
+	}
+	if files := adminclient.Installed(dir); files != nil {
+		return files, nil
+	}
+	return nil, fmt.Errorf("%s does not exist", filepath.Join(dir, "buckets.yaml"))
+}

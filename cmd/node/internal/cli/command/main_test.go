@@ -1,0 +1,25 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"testing"
+
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
+)
+
+func TestMain(m *testing.M) {
+	if len(os.Args) == 2 && os.Args[1] == "guard" { // started by a node that a test runs
+		if err := guard(context.Background(), os.Stderr); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+		return
+	}
+	if len(os.Args) == 2 && os.Args[1] == "init" || len(os.Args) > 2 && os.Args[1] == "__complete" {
+		Main("")
+		return
+	}
+	nodetest.Main(m)
+}

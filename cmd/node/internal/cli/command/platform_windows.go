@@ -1,0 +1,44 @@
+package command
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"sluice.internal/sluice.git/cmd/node/internal/platform/fileaccess"
+	"sluice.internal/sluice.git/cmd/node/internal/platform/winservice"
+	"sluice.internal/sluice.git/configs"
+)
+
+// packageDir is the default directory of the service.
+var packageDir = fileaccess.DefaultDir()
+
+// enterDir makes relative paths in the configuration start at its directory, as for the service.
+// It refuses a directory in ProgramData that another user has created.
+func enterDir(dir string) (leave func(), err error) {
+	if fileaccess.IsDefaultDir(dir) {
+		if err := fileaccess.CheckOwner(dir); err != nil {
+			return nil, err
+		}
+	}
+	before, err := os.Getwd()
+	if err != nil {
+		return nil, err
+	}
+	return func() { _ = os.Chdir(before) }, os.Chdir(dir) // nothing relative is opened afterward
+}
+
+// adaptCheck uses the service's state directory if there is one, and warns about secrets that every
+// account can read.
+func adaptCheck(cfg *configs.Config, src configs.Sources) {
+	state := winservice.Service{Dir: filepath.Dir(src.EnvFile)}.StateDir()
+	if _, err := os.Stat(state); err == nil && cfg.Limits.StateDir == "" {
+		cfg.Limits.StateDir = state
+	}
+	_, secrets := configuredFiles(cfg)
+	for _, file := range append(secrets, src.EnvFile) {
+		if remedy := fileaccess.Exposed(file); remedy != "" {
+			cfg.Warnings = append(cfg.Warnings, fmt.Sprintf("every local account can read the secrets in %s; %s", file, remedy))
+		}
+	}
+}

@@ -1,0 +1,230 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"runtime/debug"
+	"sync"
+	"syscall"
+
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/handover"
+	"sluice.internal/sluice.git/cmd/node/internal/node"
+	"sluice.internal/sluice.git/cmd/node/internal/platform/signals"
+	"sluice.internal/sluice.git/cmd/node/internal/platform/sockets"
+)
+
+// process is one process of `sluice serve`. The one that the service manager started is the main
+// process: it lives as long as the node, also when an upgrade has started another one to serve.
+type process struct {
+	args    []string // after "serve"
+	reload  chan os.Signal
+	upgrade chan os.Signal
+	log     *slog.Logger
+	node    *node.Node
+
+	interrupted int // clients that were still busy when the drain ended
+
+	isMain     bool
+	main       *handover.Lifeline   // nil in a main process before its first upgrade
+	supervisor *handover.Supervisor // likewise, and in other processes
+	successor  *handover.Successor  // nil unless it has taken over
+}
+
+// run serves until the node shuts down or is upgraded.
+func (p *process) run(ctx context.Context) error {
+	stopping := p.handleSignals(ctx)
+	upgraded := p.node.CancelUpgrades()
+	switch {
+	case p.successor != nil:
+		return p.retire(ctx, stopping)
+	case upgraded && !stopping:
+		return p.restart(ctx)
+	}
+	p.interrupted = p.node.Drain()
+	return p.stopped()
+}
+
+// handleSignals returns when the node must shut down, or else when it has been upgraded.
+func (p *process) handleSignals(ctx context.Context) (stopping bool) {
+	var upgrades sync.WaitGroup
+	defer upgrades.Wait()
+	defer p.node.CancelUpgrades()
+	for n := p.node; ; {
+		select {
+		case <-p.reload:
+			_ = n.Reload() // it logs errors
+		case <-p.upgrade:
+			upgrades.Go(func() { _ = n.Upgrade(ctx) }) // it logs errors
+		case <-n.Upgrading():
+			return false
+		case <-n.Stopping():
+			return true
+		case <-ctx.Done():
+			return true
+		}
+	}
+}
+
+// stopped reports a graceful shutdown.
+func (p *process) stopped() error {
+	if p.isMain {
+		return nil
+	}
+	return p.main.Stopped()
+}
+
+// startSuccessor is the node's Options.Next. It leaves successor nil if the installed binary can
+// start only after this process has drained.
+func (p *process) startSuccessor(ctx context.Context, n *node.Node) error {
+	if err := handover.Available(); err != nil {
+		return err
+	}
+	path, err := installedBinary()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, node.StartWithin, fmt.Errorf("it was not ready within %v", node.StartWithin))
+	defer cancel()
+	layout, err := checkBinary(ctx, path, p.args)
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	if why := n.Layout().Conflict(layout); why != nil {
+		p.log.Warn("the new version cannot run beside this one; logins wait until this one has drained", "why", why)
+		return nil
+	}
+	if p.main == nil {
+		if p.supervisor, p.main, err = handover.NewSupervisor(); err != nil {
+			return err
+		}
+	}
+	listening, err := n.CopySockets()
+	if err != nil {
+		return err
+	}
+	next, err := handover.Start(ctx, path, p.commandLine(), listening, p.main)
+	listening.Close()
+	if err == nil {
+		err = n.HandOver(ctx, next)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	p.successor = next
+	return nil
+}
+
+func (p *process) commandLine() []string { return append([]string{os.Args[0], "serve"}, p.args...) }
+
+// retire drains this process while its successor serves. The main process then stays, to forward
+// signals and to exit with the node.
+func (p *process) retire(ctx context.Context, stopping bool) error {
+	send := p.successor.Process.Signal
+	if p.isMain {
+		p.main.Close()
+		p.supervisor.Follow(p.successor.Process)
+		send = p.supervisor.Signal
+	} else {
+		_ = p.main.Serving(p.successor.Process.Pid) // it fails only if the main process has ended
+	}
+	forward := func(s os.Signal) { _ = send(s) } // it fails if the node is ending anyway
+	if stopping {
+		forward(syscall.SIGTERM)
+	}
+	stopForwarding := p.forwardSignals(ctx, p.node.Stopping(), forward)
+	defer stopForwarding()
+	err := p.node.Retire(p.successor, func() { forward(syscall.SIGHUP) })
+	if !p.isMain {
+		return err
+	}
+	p.node, p.successor = nil, nil
+	debug.FreeOSMemory()
+	defer reapOrphans()()
+	listening, err := p.supervisor.Wait()
+	if listening == nil {
+		return err
+	}
+	defer listening.Close()
+	return p.exec(ctx, listening, func() bool { return true })
+}
+
+func (p *process) forwardSignals(ctx context.Context, drain <-chan struct{}, forward func(os.Signal)) (stop func()) {
+	stopped := make(chan struct{})
+	var running sync.WaitGroup
+	running.Go(func() {
+		for terminate := ctx.Done(); ; {
+			select {
+			case s := <-p.reload:
+				forward(s)
+			case s := <-p.upgrade:
+				forward(s)
+			case <-drain:
+				forward(syscall.SIGTERM)
+			case <-terminate:
+				terminate = nil
+				forward(syscall.SIGTERM)
+			case <-stopped:
+				return
+			}
+		}
+	})
+	return func() {
+		close(stopped)
+		running.Wait()
+	}
+}
+
+// exitWithMain ends this process immediately when the main process has been killed. The service
+// manager then restarts the node, and the two must not both use max_connections.
+func (p *process) exitWithMain() {
+	p.main.Wait()
+	os.Exit(1)
+}
+
+// restart drains this process, and then has the main process execute the installed binary with the
+// node's listening sockets. A shutdown that is requested meanwhile takes precedence.
+func (p *process) restart(ctx context.Context) error {
+	listening, err := p.node.CopySockets()
+	if err != nil {
+		p.node.Drain()
+		return err
+	}
+	defer listening.Close()
+	drain := func() (proceed bool) {
+		p.node.Drain()
+		select {
+		case <-p.node.Stopping():
+			return false
+		default:
+			return ctx.Err() == nil
+		}
+	}
+	switch {
+	case p.isMain:
+		return p.exec(ctx, listening, drain)
+	case drain():
+		return p.main.Exec(listening)
+	}
+	return p.stopped()
+}
+
+// exec calls prepare, and replaces the main process by the installed binary. It returns nil if
+// prepare returns false, or if a shutdown was requested.
+func (p *process) exec(ctx context.Context, listening *sockets.Sockets, prepare func() bool) error {
+	// Before the new binary has installed its handlers, these would end the process.
+	if err := signals.Ignore(syscall.SIGHUP, upgradeSignal); err != nil {
+		return err
+	}
+	terminated := signals.Await(syscall.SIGINT, syscall.SIGTERM)
+	proceed := prepare()
+	if told, err := terminated(); err != nil || told || !proceed || ctx.Err() != nil {
+		return err
+	}
+	path, err := installedBinary()
+	if err != nil {
+		return err
+	}
+	return listening.Exec(path, p.commandLine())
+}

@@ -1,0 +1,112 @@
+package command
+
+import (
+	"net"
+	"os"
+	"strings"
+	"testing"
+
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
+	"sluice.internal/sluice.git/internal/testing/releasetest"
+)
+
+func TestProgramIsUpgradedFromAnEarlierReleaseAndRolledBack(t *testing.T) {
+	t.Parallel()
+	for _, r := range releasetest.All() {
+		if r.Handover == 0 {
+			continue
+		}
+		t.Run(r.Version, func(t *testing.T) {
+			t.Parallel()
+			path, _ := r.Build(t)
+			earlier, err := os.ReadFile(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			current, err := builtProgram()
+			if err != nil {
+				t.Fatal(err)
+			}
+			withAndWithoutRedis(t, func(t *testing.T, p *program, port net.Addr) {
+				p.installBinary(earlier)
+				p.start()
+				if r.Handover == 1 {
+					upgradesDrainFirst(t, p, port, earlier, current)
+				} else {
+					upgradesOverlap(t, p, port, current, earlier)
+					pause := "PAUSE DATABASE shop"
+					if r.Version == "0.4.0" || r.Version == "0.5.0" { // they refuse a name that only a fallback routes
+						pause += " FORCE"
+					}
+					pausesOutlastRestarts(t, p, pause, current, earlier)
+				}
+				p.stop()
+			})
+		})
+	}
+}
+
+// With version 1 of the handover, an upgrade and a rollback drain first, and refuse no client.
+func upgradesDrainFirst(t *testing.T, p *program, port net.Addr, earlier, current []byte) {
+	main, clients := p.cmd.Process.Pid, startNewcomers(t, port)
+	upgradeTo := func(binary []byte) int {
+		p.installBinary(binary)
+		return p.upgrade()
+	}
+	for _, overlaps := range []int{0, 1} {
+		if pid := upgradeTo(current); pid != main {
+			t.Errorf("after the upgrade process %d serves, not the main process", pid)
+		}
+		for range overlaps {
+			if p.upgrade() == main {
+				t.Error("the next upgrade has not started a new process")
+			}
+		}
+		if upgradeTo(earlier); !runs(t, main, p.binary) {
+			t.Error("after the rollback the main process does not run the earlier release")
+		}
+	}
+	clients.end()
+}
+
+// With version 2, each binary serves while the previous one still has an open transaction, and
+// takes over its pauses.
+func upgradesOverlap(t *testing.T, p *program, port net.Addr, binaries ...[]byte) {
+	clients := startNewcomers(t, port)
+	for _, binary := range binaries {
+		p.mustCommand("PAUSE USER reports")
+		previous, held := p.status().PID, hold(t, port, 1)
+		p.installBinary(binary)
+		if pid := p.upgrade(); pid == previous || !runs(t, pid, p.binary) {
+			t.Errorf("process %d serves, and is not a new one of the installed binary", pid)
+		}
+		mustSucceed(t, "a client is served during the overlap", query(t, port))
+		wantPause(t, p, "reports")
+		finish(t, held...)
+		p.awaitEndOfOverlap()
+		nodetest.Eventually(t, "the previous version has left the ledger", func() bool {
+			_, err := p.command("RESUME USER reports")
+			return err == nil
+		})
+	}
+	clients.end()
+}
+
+// Each binary reads the pauses that the previous one has stored, in Redis or in a file.
+func pausesOutlastRestarts(t *testing.T, p *program, pause string, binaries ...[]byte) {
+	for _, binary := range binaries {
+		p.mustCommand(pause)
+		p.stop()
+		p.installBinary(binary)
+		p.start()
+		wantPause(t, p, "shop")
+		p.mustCommand("RESUME DATABASE shop FORCE")
+	}
+}
+
+func wantPause(t *testing.T, p *program, name string) {
+	t.Helper()
+	if rows := p.mustCommand("SHOW PAUSES"); !strings.Contains(rows, name) {
+		t.Errorf("%s is not paused:\n%s", name, rows)
+	}
+}

@@ -1,0 +1,28 @@
+package command
+
+import (
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"sluice.internal/sluice.git/cmd/node/internal/cli/adminclient"
+	"sluice.internal/sluice.git/cmd/node/internal/cli/reloadview"
+)
+
+func reloadCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "reload",
+		Short: "Reload the configuration of a node or the fleet",
+		Long: `Make a running node read its configuration again, and print what changed. A node
+that refuses its files keeps its current configuration. The exit status is 1 if
+any node refused or did not answer, or with --fleet if their routing differs.`,
+		Args: rejectArguments,
+	}
+	fleet := c.Flags().Bool("fleet", false, "reload all nodes, each from its own files")
+	fallbacks := c.Flags().Uint32("confirm", 0, "confirm that this `number` of names fall back to another server")
+	c.RunE = addConnectionFlags(c, 90*time.Second).run(func(ctx context.Context, client *adminclient.Client) error {
+		return reloadview.Reload(ctx, client, *fleet, int(*fallbacks), c.OutOrStdout())
+	})
+	return c
+}

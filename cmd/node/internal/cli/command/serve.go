@@ -1,0 +1,123 @@
+package command
+
+import (
+	"context"
+	"io"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"sluice.internal/sluice.git/cmd/node/internal/admin/telemetry"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/handover"
+	"sluice.internal/sluice.git/cmd/node/internal/node"
+	"sluice.internal/sluice.git/cmd/node/internal/platform/sockets"
+	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/limits/redisledger"
+)
+
+func serveCommand(rawArgs []string) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "serve",
+		Short: "Run a node",
+		Long: `Run a node in the foreground. Without --config and --buckets, the node reads
+proxy.yaml and buckets.yaml from ` + packageDir + `.
+
+Flags override environment variables, which override the files. For example, the
+key proxy.listen_port is also SLUICE_PROXY_LISTEN_PORT and --proxy.listen_port.
+Secrets and lists of entries, such as buckets and routes, have no flags.
+
+` + byPlatform(`SIGHUP reloads the configuration, SIGUSR2 upgrades the node in place, and
+SIGTERM or SIGINT shuts it down gracefully.`, `"sluice reload" reloads the configuration, and Ctrl-C shuts the node down
+gracefully. To run it in the background, see "sluice service --help".`),
+		Example: `  sluice serve --config proxy.yaml --buckets buckets.yaml
+  sluice serve --buckets buckets.yaml --proxy.pooling transaction`,
+		SuggestFor: []string{"start", "run"},
+		RunE: func(c *cobra.Command, _ []string) error {
+			return serve(c.Context(), rawArgs, host{log: c.ErrOrStderr(), load: func() (*configs.Config, readConfig, error) { return load(c, lenient) }})
+		},
+	}
+	addConfigFlags(c)
+	return c
+}
+
+// host is what differs between a node in the foreground and one in the Windows service.
+type host struct {
+	load    func() (*configs.Config, readConfig, error)
+	log     io.Writer
+	serving func(*process) // called when the node accepts clients; may be nil
+}
+
+// serve runs a node until it shuts down. The new binary of an upgrade gets args.
+func serve(ctx context.Context, args []string, h host) error {
+	// First of all: by default these signals end the process.
+	p := &process{args: args, reload: make(chan os.Signal, 1), upgrade: make(chan os.Signal, 1)}
+	signal.Notify(p.reload, syscall.SIGHUP)
+	signal.Notify(p.upgrade, upgradeSignal)
+	defer signal.Stop(p.reload)
+	defer signal.Stop(p.upgrade)
+	old, err := handover.Inherited()
+	if err != nil {
+		return err
+	}
+	var given *sockets.Sockets
+	if p.isMain = old == nil; !p.isMain {
+		given, p.main = old.Sockets, old.Main
+		go p.exitWithMain()
+	} else if given, err = sockets.Inherited(); err != nil {
+		return err
+	}
+	defer given.Close()
+	defer paceCollector()()
+	configure := func() (*configs.Config, node.Options, error) { return p.configure(h, given) }
+	if p.isMain {
+		p.node, err = startConfigured(configure)
+	} else {
+		p.node, err = node.TakeOver(ctx, old, configure)
+	}
+	if err != nil {
+		return err
+	}
+	if h.serving != nil {
+		h.serving(p)
+	}
+	return p.run(ctx)
+}
+
+// configure loads the configuration, and sets up the process for it.
+func (p *process) configure(h host, given *sockets.Sockets) (*configs.Config, node.Options, error) {
+	cfg, read, err := h.load()
+	if err != nil {
+		return nil, node.Options{}, err
+	}
+	raiseFileLimit()
+	log := telemetry.NewLogger(h.log, cfg.Log)
+	if limit := limitMemory(); limit > 0 {
+		log.Info("memory limit set for the garbage collector", "bytes", limit)
+	}
+	redisledger.LogClient(log.Logger)
+	p.log = log.Logger
+	return cfg, node.Options{Log: log, Version: programVersion(), Read: read, Sockets: given, Next: p.startSuccessor}, nil
+}
+
+func startConfigured(configure func() (*configs.Config, node.Options, error)) (*node.Node, error) {
+	cfg, o, err := configure()
+	if err != nil {
+		return nil, err
+	}
+	return startedNode(cfg, o)
+}
+
+// startedNode returns a node that serves.
+func startedNode(cfg *configs.Config, o node.Options) (*node.Node, error) {
+	n, err := node.New(cfg, o)
+	if err != nil {
+		return nil, err
+	}
+	if err := n.Start(); err != nil {
+		n.Close()
+		return nil, err
+	}
+	return n, nil
+}

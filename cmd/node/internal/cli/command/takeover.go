@@ -1,0 +1,97 @@
+package command
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
+	"sluice.internal/sluice.git/cmd/node/internal/node"
+	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
+)
+
+// layoutPrefix begins the line in which `sluice takeover` prints its node.Layout.
+const layoutPrefix = "handover: "
+
+// takeoverCommand is what a running node, possibly of an older release, calls
+// with its own serve flags before it upgrades.
+func takeoverCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "takeover",
+		Short: "Verify that this binary can replace a running node (called by the node)",
+	}
+	addConfigFlags(c)
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		cfg, _, err := load(c, lenient)
+		if err != nil {
+			return err
+		}
+		layout := node.LayoutOf(cfg)
+		err = errors.Join(
+			layout.CheckHosts(), node.CheckCertificate(cfg), directory.CheckStart(c.Context(), cfg), fleet.Check(c.Context(), cfg, c.OutOrStdout()),
+		)
+		if err != nil {
+			return err
+		}
+		fmt.Fprint(c.OutOrStdout(), layoutPrefix)
+		return json.NewEncoder(c.OutOrStdout()).Encode(layout)
+	}
+	return c
+}
+
+// installedBinary returns the path that this process was started from, where a new version may
+// have been installed since.
+func installedBinary() (string, error) {
+	if path, err := exec.LookPath(os.Args[0]); err == nil {
+		return path, nil
+	}
+	return os.Executable()
+}
+
+// checkBinary runs `takeover` of a binary with this node's flags. The layout is empty if the binary
+// is too old to print one.
+func checkBinary(ctx context.Context, path string, args []string) (layout node.Layout, err error) {
+	cmd := exec.CommandContext(ctx, path, append([]string{"takeover"}, args...)...)
+	cmd.WaitDelay = time.Second // for children of a killed script that still have its output open
+	out, err := cmd.CombinedOutput()
+	text := strings.TrimSpace(string(out))
+	switch {
+	case ctx.Err() != nil:
+		return layout, context.Cause(ctx)
+	case err != nil:
+		return layout, cannotFollow(err, text)
+	}
+	for line := range strings.Lines(text) {
+		if value, ok := strings.CutPrefix(line, layoutPrefix); ok {
+			err = json.Unmarshal([]byte(value), &layout)
+			return layout, err
+		}
+	}
+	// Every release reports on Redis. Any program can exit with status 0, and the node would
+	// drain for it.
+	if !strings.Contains(text, "redis: ") {
+		return layout, errNotSluice
+	}
+	return layout, nil
+}
+
+var (
+	errFirstRelease = errors.New("the first release does not support upgrades in place; restart the node instead")
+	errNotSluice    = errors.New("it is not a Sluice binary")
+)
+
+// cannotFollow returns why a binary cannot take over, given the result and the output of its
+// `takeover` command.
+func cannotFollow(err error, text string) error {
+	if strings.HasSuffix(text, `unknown command "takeover"`) {
+		return errFirstRelease
+	}
+	return fmt.Errorf("%w: %s", err, text)
+}

@@ -1,0 +1,31 @@
+package fleetstatus
+
+import (
+	"fmt"
+
+	"sluice.internal/sluice.git/cmd/node/internal/cli/adminclient"
+)
+
+// addKeyShortages reports the buckets whose limit cannot give each node a connection for each pool
+// key that it uses. Older nodes report no keys, so the number is a lower bound.
+func (s *summary) addKeyShortages(rows []adminclient.Row) {
+	keys := map[string]map[string]int64{} // by bucket and node
+	for _, r := range rows {
+		if id, node, n := r["bucket"], r["node"], r.Int("active_keys"); n > 0 {
+			if keys[id] == nil {
+				keys[id] = map[string]int64{}
+			}
+			keys[id][node] = max(keys[id][node], n) // an upgrade's second process is temporary
+		}
+	}
+	for _, b := range s.Buckets {
+		var needed int64
+		for _, n := range keys[b.ID] {
+			needed += n
+		}
+		if needed > b.Limit {
+			s.problem("", b.ID, fmt.Sprintf("max_connections is %d, but the pool keys on %s need at least %d; connections are being closed and reopened",
+				b.Limit, count(int64(len(keys[b.ID])), "node"), needed))
+		}
+	}
+}

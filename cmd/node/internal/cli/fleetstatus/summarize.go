@@ -1,0 +1,235 @@
+package fleetstatus
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/cmd/node/internal/cli/adminclient"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
+)
+
+// summary builds a Snapshot.
+type summary struct {
+	Snapshot
+	nodes      map[string]*Node
+	problems   map[[2]string]int // index by bucket and text
+	deferred   [][2]string       // further problems of nodes, as node and text
+	incomplete bool              // a node's rows are missing
+}
+
+func summarize(a answers, now time.Time) Snapshot {
+	s := summary{
+		Snapshot: Snapshot{Status: ok, Time: now, Problems: []Problem{}, Nodes: []Node{}, Buckets: []Bucket{}, Waiters: []Waiters{}, Holders: []Holder{}},
+		nodes:    map[string]*Node{}, problems: map[[2]string]int{},
+	}
+	s.addNodes(a)
+	s.addFailedNodes(a.health)
+	s.addBuckets(s.answered(a.buckets), a.asked)
+	s.addPauses(s.answered(a.pauses))
+	s.addWaiters(s.answered(a.queue))
+	s.addKeyShortages(a.buckets)
+	for _, p := range s.deferred {
+		s.problem(p[0], "", p[1])
+	}
+	for _, n := range s.nodes {
+		s.Nodes, s.Clients = append(s.Nodes, *n), s.Clients+n.Clients
+	}
+	slices.SortFunc(s.Nodes, func(x, y Node) int {
+		return cmp.Or(firstIf(!isFine(x.Status), !isFine(y.Status)), cmp.Compare(x.Name, y.Name))
+	})
+	if !s.OK() {
+		s.Status = "degraded"
+	}
+	return s.Snapshot
+}
+
+// firstIf orders what has a property before what lacks it.
+func firstIf(x, y bool) int {
+	switch {
+	case x == y:
+		return 0
+	case x:
+		return -1
+	}
+	return 1
+}
+
+// problem records a problem once, with all nodes that have it. node may be "".
+func (s *summary) problem(node, bucket, text string) {
+	at, known := s.problems[[2]string{bucket, text}]
+	if !known {
+		at, s.Problems = len(s.Problems), append(s.Problems, Problem{Bucket: bucket, Text: text})
+		s.problems[[2]string{bucket, text}] = at
+	}
+	if p := &s.Problems[at]; node != "" && !slices.Contains(p.Nodes, node) {
+		p.Nodes = append(p.Nodes, node)
+	}
+}
+
+func (s *summary) node(name string) *Node {
+	if s.nodes[name] == nil {
+		s.nodes[name] = &Node{Name: name, Status: unknown}
+	}
+	return s.nodes[name]
+}
+
+const noAnswer = "no status: "
+
+// answered returns the rows that have values, and makes problems of the others.
+func (s *summary) answered(rows []adminclient.Row) (kept []adminclient.Row) {
+	for _, r := range rows {
+		name, why := r["node"], r[adminclient.NodeError]
+		s.incomplete = s.incomplete || why != ""
+		switch {
+		case why == "":
+			kept = append(kept, r)
+		case name == fleet.UnknownNodes:
+			s.problem("", "", why)
+		case !slices.ContainsFunc(s.Problems, func(p Problem) bool { return strings.HasPrefix(p.Text, noAnswer) && slices.Contains(p.Nodes, name) }):
+			s.problem(s.node(name).Name, "", noAnswer+why)
+		}
+	}
+	return kept
+}
+
+func (s *summary) addNodes(a answers) {
+	draining := map[string]bool{} // in all of its processes
+	for _, r := range s.answered(a.versions) {
+		n, first := s.node(r["node"]), s.node(r["node"]).Status == unknown
+		draining[n.Name] = (first || draining[n.Name]) && r["draining"] == "true"
+		if first || r.Int("uptime_s") < n.UptimeS {
+			n.Status, n.Version, n.UptimeS = up, strings.TrimPrefix(r["version"], "Sluice "), r.Int("uptime_s")
+		}
+	}
+	for _, r := range s.answered(a.lists) {
+		if r["list"] == "clients" {
+			s.node(r["node"]).Clients += r.Int("items")
+		}
+	}
+	newest := map[string]adminclient.Row{}
+	for _, r := range a.health { // older versions have a node_error
+		if was := newest[r["node"]]; r[adminclient.NodeError] == "" && (was == nil || r.Int("uptime_s") < was.Int("uptime_s")) {
+			newest[r["node"]] = r
+		}
+	}
+	for _, r := range a.versions {
+		switch name := r["node"]; {
+		case r[adminclient.NodeError] != "":
+		case draining[name]:
+			s.setHealth(name, string(status.Draining), []string{"the node is draining"})
+		case newest[name] != nil && newest[name]["status"] != string(status.Draining):
+			s.setHealth(name, newest[name]["status"], status.SplitList(newest[name]["problems"]))
+		case a.askedHealth != nil && name == a.asked:
+			s.setHealth(name, a.askedHealth.Status, a.askedHealth.Problems())
+		}
+	}
+}
+
+// addFailedNodes adds the nodes that FLEET commands no longer ask, because they hold no slots.
+func (s *summary) addFailedNodes(health []adminclient.Row) {
+	for _, r := range health {
+		for _, name := range status.SplitList(r["failed_nodes"]) {
+			if s.nodes[name] == nil {
+				s.problem(s.node(name).Name, "", "the node has failed or cannot be reached, and did not shut down gracefully")
+			}
+		}
+	}
+}
+
+func (s *summary) setHealth(node, state string, problems []string) {
+	s.node(node).Status = state
+	for i, text := range problems {
+		switch {
+		case strings.HasPrefix(text, status.FailingBuckets): // addBuckets has the details
+		case i < 2:
+			s.problem(node, "", text)
+		default: // a conflict in each of 120 buckets must not hide a server that is down
+			s.deferred = append(s.deferred, [2]string{node, text})
+		}
+	}
+}
+
+func (s *summary) addBuckets(rows []adminclient.Row, asked string) {
+	at := map[string]int{}
+	for _, r := range rows {
+		id := r["bucket"]
+		if _, known := at[id]; !known {
+			at[id], s.Buckets = len(s.Buckets), append(s.Buckets, Bucket{ID: id, Status: ok, Server: r["server"], Limit: r.Int("limit")})
+		}
+		b, n := &s.Buckets[at[id]], s.node(r["node"])
+		b.InUse, b.Open, b.Waiting = b.InUse+r.Int("in_use"), b.Open+r.Int("open"), b.Waiting+r.Int("waiting")
+		n.InUse, n.Waiting = n.InUse+r.Int("in_use"), n.Waiting+r.Int("waiting")
+		b.OldestWaitMS = max(b.OldestWaitMS, r.Int("oldest_wait_ms"))
+		if r["status"] != ok {
+			b.Status = r["status"]
+			s.problem(n.Name, id, strings.TrimSuffix(r["status"]+": "+r["error"], ": "))
+		}
+	}
+	for _, r := range rows {
+		if b := &s.Buckets[at[r["bucket"]]]; r["node"] == asked {
+			b.Limit = r.Int("limit")
+			if s.incomplete { // gossip may know more
+				b.InUse, b.Open, b.Waiting = max(b.InUse, r.Int("fleet_in_use")), max(b.Open, r.Int("fleet_open")), max(b.Waiting, r.Int("fleet_waiting"))
+			}
+		}
+	}
+	slices.SortFunc(s.Buckets, func(x, y Bucket) int {
+		return cmp.Or(firstIf(x.Status != ok, y.Status != ok), cmp.Compare(y.OldestWaitMS, x.OldestWaitMS), cmp.Compare(y.Waiting, x.Waiting),
+			cmp.Compare(y.InUse*x.Limit, x.InUse*y.Limit), cmp.Compare(y.Open, x.Open), cmp.Compare(x.ID, y.ID))
+	})
+	for _, b := range s.Buckets {
+		s.Waiting += b.Waiting
+		if b.Status == ok && b.OldestWaitMS >= longWait.Milliseconds() {
+			s.problem("", b.ID, fmt.Sprintf("%s waiting for up to %s", count(b.Waiting, "client"), age(b.OldestWaitMS)))
+		}
+	}
+}
+
+// addPauses reports paused databases, users, applications and addresses. Their clients wait outside
+// the buckets' queues.
+func (s *summary) addPauses(rows []adminclient.Row) {
+	waiting := map[[2]string]int64{}
+	for _, r := range rows {
+		waiting[[2]string{r["kind"], r["name"]}] += r.Int("waiting")
+		s.Waiting += r.Int("waiting")
+		s.node(r["node"]).Waiting += r.Int("waiting")
+	}
+	for _, r := range rows {
+		text := fmt.Sprintf("%s %s is paused, with %s waiting", r["kind"], r["name"], count(waiting[[2]string{r["kind"], r["name"]}], "client"))
+		if r["problem"] != "" {
+			s.problem(r["node"], "", text+": "+r["problem"])
+		} else {
+			s.problem("", "", text)
+		}
+	}
+}
+
+func (s *summary) addWaiters(rows []adminclient.Row) {
+	at := map[Waiters]int{}
+	for _, r := range rows {
+		key := Waiters{Bucket: r["bucket"], Node: r["node"], User: r["user"], Database: r["database"], App: r["app"], Why: r["why"]}
+		if _, known := at[key]; !known {
+			at[key], s.Waiters = len(s.Waiters), append(s.Waiters, key)
+		}
+		w := &s.Waiters[at[key]]
+		w.Clients, w.OldestWaitMS = w.Clients+1, max(w.OldestWaitMS, r.Int("waited_ms"))
+	}
+	slices.SortStableFunc(s.Waiters, func(x, y Waiters) int { return cmp.Compare(y.OldestWaitMS, x.OldestWaitMS) })
+}
+
+// addHolder adds the oldest of one bucket's rows of SHOW BACKENDS.
+func (s *Snapshot) addHolder(rows []adminclient.Row) {
+	rows = slices.DeleteFunc(rows, func(r adminclient.Row) bool { return r["state"] != "in use" })
+	if len(rows) == 0 {
+		return
+	}
+	r := slices.MaxFunc(rows, func(x, y adminclient.Row) int { return cmp.Compare(x.Int("held_ms"), y.Int("held_ms")) })
+	s.Holders = append(s.Holders, Holder{
+		Bucket: r["bucket"], Node: r["node"], Client: r.Int("client"), SPID: r.Int("spid"), User: r["user"], Database: r["database"], App: r["app"],
+		Phase: r["phase"], InTransaction: r["in_transaction"] == "true", Pins: r["pins"], HeldMS: r.Int("held_ms"),
+	})
+}

@@ -1,0 +1,249 @@
+package fleetstatus
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/cmd/node/internal/cli/tableview"
+	"sluice.internal/sluice.git/cmd/node/internal/cli/terminal"
+)
+
+// section is a list under a heading, of which the screen may have room for only the first entries.
+type section struct {
+	heading string
+	entries [][]string // each as its lines
+	rest    func(shown int) string
+	shown   int
+}
+
+// Text returns the snapshot in lines that fit the screen's width. It shortens the lists until the
+// text has at most that many lines, down to one entry each; 0 means unlimited.
+func (s Snapshot) Text(screen terminal.Screen, lines int) string {
+	v := view{screen}
+	title := v.title(s)
+	sections := slices.DeleteFunc([]*section{v.problems(s), v.waiters(s), v.holders(s), v.nodes(s), v.buckets(s)}, func(c *section) bool { return len(c.entries) == 0 })
+	used := len(title)
+	for _, c := range sections {
+		if c.shown = 1; lines == 0 {
+			c.shown = len(c.entries)
+		}
+		used += c.height()
+	}
+	for grew := lines > 0; grew; {
+		grew = false
+		for _, c := range sections {
+			// Showing the last two entries takes no more room than one and a count of the rest.
+			for _, step := range []int{1, 2} {
+				was, before := c.shown, c.height()
+				if c.shown = min(was+step, len(c.entries)); c.shown > was && used+c.height()-before <= lines {
+					used, grew = used+c.height()-before, true
+					break
+				}
+				c.shown = was
+			}
+		}
+	}
+	all := title
+	for _, c := range sections {
+		all = append(append(all, "", screen.Paint(terminal.Bold, c.heading)), slices.Concat(c.entries[:c.shown]...)...)
+		if c.shown < len(c.entries) {
+			all = append(all, screen.Paint(terminal.Dim, tableview.Shorten(c.rest(c.shown), screen.Width)))
+		}
+	}
+	return strings.Join(all, "\n") + "\n"
+}
+
+func (c *section) height() int {
+	lines := 2 // a blank line and the heading
+	for _, e := range c.entries[:c.shown] {
+		lines += len(e)
+	}
+	if c.shown < len(c.entries) {
+		lines++
+	}
+	return lines
+}
+
+type view struct{ terminal.Screen }
+
+func (v view) title(s Snapshot) []string {
+	text := fmt.Sprintf("%s at %s: %s, %s, %s, %d waiting", strings.ToUpper(s.Status), s.Time.Format(time.TimeOnly),
+		count(int64(len(s.Nodes)), "node"), count(int64(len(s.Buckets)), "bucket"), count(s.Clients, "client"), s.Waiting)
+	color := terminal.Green
+	if !s.OK() {
+		color = terminal.Red
+	}
+	lines := tableview.Wrap(text, v.Width)
+	for i := range lines {
+		lines[i] = v.Paint(color, lines[i])
+	}
+	return lines
+}
+
+// sentences makes a section of texts. Each is wrapped, and cut after three lines.
+func (v view) sentences(heading string, color terminal.Color, texts []string) *section {
+	const indent, most = "  ", 3
+	c := &section{heading: heading, rest: func(shown int) string { return fmt.Sprintf("and %d more (--all)", len(texts)-shown) }}
+	width := max(v.Width-len(indent), 0)
+	for _, text := range texts {
+		lines := tableview.Wrap(status.Printable(text), width)
+		if len(lines) > most {
+			lines = append(lines[:most-1], tableview.Shorten(strings.Join(lines[most-1:], " "), width))
+		}
+		for i := range lines {
+			if lines[i] = v.Paint(color, lines[i]); i > 0 {
+				lines[i] = indent + lines[i]
+			}
+		}
+		c.entries = append(c.entries, lines)
+	}
+	return c
+}
+
+func (v view) problems(s Snapshot) *section {
+	var texts []string
+	for _, p := range s.Problems {
+		where := strings.Join(p.Nodes, ", ")
+		switch {
+		case len(s.Nodes) == 1 && p.Bucket != "":
+			where = ""
+		case len(p.Nodes) > 1 && len(p.Nodes) == len(s.Nodes):
+			where = "all nodes"
+		case len(p.Nodes) > 3:
+			where = fmt.Sprintf("%s and %d more", strings.Join(p.Nodes[:3], ", "), len(p.Nodes)-3)
+		}
+		if p.Bucket != "" {
+			where = strings.TrimSuffix(p.Bucket+" on "+where, " on ")
+		}
+		texts = append(texts, strings.TrimPrefix(where+": "+p.Text, ": "))
+	}
+	return v.sentences("PROBLEMS", terminal.Red, texts)
+}
+
+func (v view) waiters(s Snapshot) *section {
+	var texts []string
+	for _, w := range s.Waiters {
+		texts = append(texts, fmt.Sprintf("%s on %s: %d of %s, up to %s: %s", w.Bucket, w.Node, w.Clients, identity(w.User, w.Database, w.App), age(w.OldestWaitMS), w.Why))
+	}
+	return v.sentences("WAITING", terminal.Yellow, texts)
+}
+
+func (v view) holders(s Snapshot) *section {
+	var texts []string
+	for _, h := range s.Holders {
+		text := fmt.Sprintf("%s: spid %d on %s, %s, %s, %s", h.Bucket, h.SPID, h.Node, identity(h.User, h.Database, h.App), age(h.HeldMS), h.Phase)
+		if h.InTransaction {
+			text += " in a transaction"
+		}
+		if h.Pins != "" {
+			text += ", pinned by " + h.Pins
+		}
+		texts = append(texts, text)
+	}
+	return v.sentences("HELD LONGEST", terminal.Plain, texts)
+}
+
+// identity names clients in a few columns, so that the reason after it stays visible.
+func identity(user, database, app string) string {
+	short := func(s string) string { return tableview.Shorten(status.Printable(s), 30) }
+	text := short(user)
+	if database != "" {
+		text += "@" + short(database)
+	}
+	if app != "" {
+		text += " (" + short(app) + ")"
+	}
+	return text
+}
+
+func (v view) nodes(s Snapshot) *section {
+	rows := [][]string{{"NODE", "STATUS", "VERSION", "UPTIME", "CLIENTS", "IN USE", "WAITING"}}
+	for _, n := range s.Nodes {
+		if n.Status == unknown {
+			rows = append(rows, []string{n.Name, n.Status, "-", "-", "-", "-", "-"})
+		} else {
+			rows = append(rows, []string{n.Name, n.Status, n.Version, age(n.UptimeS * 1000), number(n.Clients), number(n.InUse), number(n.Waiting)})
+		}
+	}
+	return v.table(rows)
+}
+
+func (v view) buckets(s Snapshot) *section {
+	rows := [][]string{{"BUCKET", "STATUS", "IN USE", "OPEN", "LIMIT", "WAITING", "LONGEST"}}
+	for _, b := range s.Buckets {
+		longest := "-"
+		if b.OldestWaitMS > 0 {
+			longest = age(b.OldestWaitMS)
+		}
+		rows = append(rows, []string{b.ID, b.Status, number(b.InUse), number(b.Open), number(b.Limit), number(b.Waiting), longest})
+	}
+	return v.table(rows)
+}
+
+// table makes a section of a heading and rows that begin with a name and a status.
+func (v view) table(rows [][]string) *section {
+	const gap, minName = "  ", 8
+	widths, total := make([]int, len(rows[0])), 0
+	for i := range widths {
+		for _, row := range rows {
+			row[i] = status.Printable(row[i])
+			widths[i] = max(widths[i], tableview.Width(row[i]))
+		}
+		total += len(gap) + widths[i]
+	}
+	if over := total - len(gap) - v.Width; v.Width > 0 && over > 0 {
+		widths[0] = max(widths[0]-over, min(widths[0], minName))
+	}
+	line := func(row []string) string {
+		cells := make([]string, len(row))
+		for i, cell := range row {
+			cells[i] = tableview.Pad(tableview.Shorten(cell, widths[i]), widths[i], i > 1)
+		}
+		return tableview.Shorten(strings.Join(cells, gap), v.Width)
+	}
+	c, rows := &section{heading: line(rows[0])}, rows[1:]
+	for _, row := range rows {
+		color := terminal.Plain
+		if !isFine(row[1]) {
+			color = terminal.Red
+		}
+		c.entries = append(c.entries, []string{v.Paint(color, line(row))})
+	}
+	c.rest = func(shown int) string {
+		state := "all ok"
+		if bad := len(slices.DeleteFunc(slices.Clone(rows[shown:]), func(row []string) bool { return isFine(row[1]) })); bad > 0 {
+			state = fmt.Sprintf("%d not ok", bad)
+		}
+		return fmt.Sprintf("and %d more, %s (--all)", len(rows)-shown, state)
+	}
+	return c
+}
+
+func number(n int64) string { return strconv.FormatInt(n, 10) }
+
+func count(n int64, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return number(n) + " " + noun
+}
+
+// age writes a number of milliseconds with at most two units.
+func age(ms int64) string {
+	switch s := ms / 1000; {
+	case s == 0 && ms > 0:
+		return fmt.Sprintf("%dms", ms)
+	case s < 60:
+		return fmt.Sprintf("%ds", s)
+	case s < 3600:
+		return fmt.Sprintf("%dm%02ds", s/60, s%60)
+	case s < 86400:
+		return fmt.Sprintf("%dh%02dm", s/3600, s/60%60)
+	default:
+		return fmt.Sprintf("%dd%02dh", s/86400, s/3600%24)
+	}
+}

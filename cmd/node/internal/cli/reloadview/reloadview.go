@@ -1,0 +1,86 @@
+// Package reloadview reloads nodes for `sluice reload`, and prints what each of them did.
+package reloadview
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/cmd/node/internal/cli/adminclient"
+	"sluice.internal/sluice.git/cmd/node/internal/cli/terminal"
+)
+
+// Reload reloads the node of c, or all nodes of its fleet. It fails unless each node confirmed.
+// fallbacks is the number of names that may fall back to another server.
+func Reload(ctx context.Context, c *adminclient.Client, fleet bool, fallbacks int, w io.Writer) error {
+	command := "RELOAD"
+	if fleet {
+		command = "FLEET RELOAD"
+	}
+	if fallbacks != 0 {
+		command += fmt.Sprint(" FALLBACKS ", fallbacks)
+	}
+	tables, err := c.Console(ctx, command)
+	if e, ok := errors.AsType[*adminclient.CommandError](err); ok && len(e.Nodes.Rows) > 0 {
+		tables = []status.Table{e.Nodes}
+	} else if err != nil {
+		return err
+	}
+	rows := adminclient.Rows(tables...)
+	if len(rows) == 0 {
+		return fmt.Errorf("%s did not confirm the reload", c.Address())
+	}
+	screen := terminal.Detect(w)
+	text, failed := describe(rows, screen)
+	if !fleet && strings.Contains(tables[0].Message, "FLEET") {
+		text += screen.Paint(terminal.Dim, "Only this node was reloaded. Use --fleet for all nodes.") + "\n"
+	}
+	if _, err := io.WriteString(w, text); err != nil {
+		return err
+	}
+	if failed {
+		return errors.New("not all nodes confirmed the reload; nothing was undone")
+	}
+	return err
+}
+
+// describe prints nodes with the same outcome together, and failures last, next to the prompt.
+func describe(rows []adminclient.Row, screen terminal.Screen) (text string, failed bool) {
+	var good, bad []string
+	nodes := map[string][]string{} // by outcome
+	for _, r := range rows {
+		outcome, list := success(r, screen), &good
+		if why := r[adminclient.NodeError]; why != "" {
+			outcome, list = screen.Paint(terminal.Red, "failed")+"\n  "+strings.ReplaceAll(adminclient.PrintableLines(why), "\n", "\n  ")+"\n", &bad
+		}
+		if nodes[outcome] == nil {
+			*list = append(*list, outcome)
+		}
+		nodes[outcome] = append(nodes[outcome], status.Printable(r["node"]))
+	}
+	for _, outcome := range slices.Concat(good, bad) {
+		text += strings.TrimPrefix(strings.Join(nodes[outcome], ", ")+": "+outcome, ": ")
+	}
+	return text, len(bad) > 0
+}
+
+func success(r adminclient.Row, screen terminal.Screen) string {
+	text := screen.Paint(terminal.Green, status.Printable(r["result"])) + "\n"
+	// Versions before 0.4.0 do not list changes, and refer to their log.
+	if _, lists := r["changed"]; lists && r["changed"]+r["needs_restart"] == "" && !strings.Contains(r["result"], "the log") {
+		text += "  no changes\n"
+	}
+	for _, list := range []struct {
+		column, label string
+		color         terminal.Color
+	}{{"changed", "", terminal.Plain}, {"needs_restart", "needs a restart: ", terminal.Yellow}, {"warnings", "warning: ", terminal.Yellow}} {
+		for _, entry := range status.SplitList(r[list.column]) {
+			text += "  " + screen.Paint(list.color, list.label+status.Printable(entry)) + "\n"
+		}
+	}
+	return text
+}

@@ -1,0 +1,160 @@
+package tableview
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/cmd/node/internal/cli/terminal"
+	"sluice.internal/sluice.git/tds"
+)
+
+// grid is a table as printable text.
+type grid struct {
+	columns []column
+	rows    int
+	screen  terminal.Screen
+}
+
+type column struct {
+	name    string
+	cells   []string
+	numeric bool
+	width   int // longer cells are wrapped
+}
+
+const (
+	gap = "  "
+	// minWrapped is the narrowest that wrapping makes a column. Addresses and most names fit in it.
+	minWrapped = 24
+)
+
+func newGrid(t status.Table, screen terminal.Screen) grid {
+	g := grid{rows: len(t.Rows), screen: screen}
+	for i, c := range t.Columns {
+		col := column{name: status.Printable(c.Name), numeric: c.Kind == tds.ResultInt || c.Kind == tds.ResultFloat}
+		col.width = Width(col.name)
+		for _, row := range t.Rows {
+			cell := status.Printable(status.Text(row[i]))
+			col.cells, col.width = append(col.cells, cell), max(col.width, Width(cell))
+		}
+		g.columns = append(g.columns, col)
+	}
+	return g
+}
+
+func (g grid) fits() bool {
+	total := -len(gap)
+	for _, c := range g.columns {
+		total += len(gap) + c.width
+	}
+	return total <= g.screen.Width
+}
+
+// fitted returns the first layout that fits the screen. None of them loses a value.
+func (g grid) fitted() string {
+	if g.fits() {
+		return g.table()
+	}
+	narrow, shared := g, []string(nil)
+	narrow.columns = slices.DeleteFunc(slices.Clone(g.columns), func(c column) bool { return c.isConstant() && c.cells[0] == "" })
+	if !narrow.fits() && g.rows > 1 && slices.ContainsFunc(narrow.columns, func(c column) bool { return !c.isConstant() }) {
+		for _, c := range narrow.columns {
+			if c.isConstant() {
+				shared = append(shared, c.name+"="+c.cells[0])
+			}
+		}
+		narrow.columns = slices.DeleteFunc(narrow.columns, column.isConstant)
+	}
+	var heading string
+	if len(shared) > 0 {
+		for _, line := range Wrap("All rows: "+strings.Join(shared, ", "), g.screen.Width) {
+			heading += line + "\n"
+		}
+	}
+	if (g.rows > 1 || narrow.fits()) && narrow.wrapToFit() {
+		return heading + narrow.table()
+	}
+	return heading + narrow.vertical()
+}
+
+func (c column) isConstant() bool {
+	return !slices.ContainsFunc(c.cells, func(s string) bool { return s != c.cells[0] })
+}
+
+// wrapToFit narrows the widest columns until the table fits, and reports whether it does.
+func (g grid) wrapToFit() bool {
+	for i := range g.columns {
+		g.columns[i].width = min(g.columns[i].width, max(g.screen.Width, minWrapped))
+	}
+	for !g.fits() {
+		var widest *column
+		for i := range g.columns {
+			if c := &g.columns[i]; c.width > max(minWrapped, Width(c.name)) && (widest == nil || c.width > widest.width) {
+				widest = c
+			}
+		}
+		if widest == nil {
+			return false
+		}
+		widest.width--
+	}
+	return true
+}
+
+func (g grid) table() string {
+	var b strings.Builder
+	write := func(color terminal.Color, cell func(column) string) {
+		wrapped, height := make([][]string, len(g.columns)), 0
+		for i, c := range g.columns {
+			wrapped[i] = Wrap(cell(c), c.width)
+			height = max(height, len(wrapped[i]))
+		}
+		for line := range height {
+			parts := make([]string, len(g.columns))
+			for i, c := range g.columns {
+				if line < len(wrapped[i]) {
+					parts[i] = wrapped[i][line]
+				}
+				parts[i] = Pad(parts[i], c.width, c.numeric)
+			}
+			b.WriteString(g.screen.Paint(color, strings.TrimRight(strings.Join(parts, gap), " ")) + "\n")
+		}
+	}
+	write(terminal.Bold, func(c column) string { return c.name })
+	write(terminal.Dim, func(c column) string { return strings.Repeat("-", c.width) })
+	for row := range g.rows {
+		write(terminal.Plain, func(c column) string { return c.cells[row] })
+	}
+	return b.String()
+}
+
+// vertical prints each row as a block, with a line for each value that is not empty.
+func (g grid) vertical() string {
+	var b strings.Builder
+	names := 0
+	for _, c := range g.columns {
+		names = max(names, Width(c.name))
+	}
+	values := 0
+	if g.screen.Width > 0 {
+		values = max(g.screen.Width-names-len(gap), 2)
+	}
+	for row := range g.rows {
+		if g.rows > 1 {
+			b.WriteString(g.screen.Paint(terminal.Dim, fmt.Sprintf("-- row %d of %d", row+1, g.rows)) + "\n")
+		}
+		for _, c := range g.columns {
+			if c.cells[row] == "" {
+				continue
+			}
+			label := g.screen.Paint(terminal.Bold, Pad(c.name, names, false))
+			for _, line := range Wrap(c.cells[row], values) {
+				b.WriteString(label + gap + line + "\n")
+				label = strings.Repeat(" ", names)
+			}
+		}
+	}
+	return b.String()
+}

@@ -1,0 +1,125 @@
+package verify
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/internal/pooling/catalogconn"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
+)
+
+const resetCheckID = "query-reset-check"
+
+// queryChecks has a check for each kind of query that a node can send. The package that sends a kind
+// also has its trial, so that no query is defined twice.
+func queryChecks() (checks []check) {
+	for kind := range roundtrip.Kinds() {
+		c := check{
+			id: "query-" + kind.String(), title: kind.Title(), asNode: true,
+			tds71: kind == roundtrip.BeginBatch || kind == roundtrip.TranCountKept,
+			run:   func(p *probe) { p.tryQuery(kind) },
+		}
+		c.consequence, c.remedy = impactOf(kind)
+		checks = append(checks, c)
+	}
+	return checks
+}
+
+// impactOf returns what follows if a server does not support a kind of query. The default is the worst
+// case for its sender.
+func impactOf(kind roundtrip.Kind) (consequence string, r remedy) {
+	switch kind {
+	case roundtrip.ResetCheck:
+		return "Sluice does not share connections between clients, so each change of clients costs a login.", notShared
+	case roundtrip.ReadOnly:
+		return "Sluice can take a readable secondary for the primary.", noFailoverHosts
+	case roundtrip.Sharing, roundtrip.EnterDatabase:
+		return "Databases cannot share connections.", separateDatabases
+	case roundtrip.SetupBegin, roundtrip.BeginAhead, roundtrip.RollBackSpare:
+		return "In transaction pooling, transactions that drivers begin can fail.", askTransactions
+	case roundtrip.BeginNested:
+		return "In transaction pooling, a driver's commit can fail while a nested transaction is open.", featureInSessionPooling
+	case roundtrip.BeginBatch, roundtrip.TranCountKept:
+		return "In transaction pooling, transactions of TDS 7.1 drivers, such as jTDS, can fail.", featureInSessionPooling
+	case roundtrip.PrepareStatements:
+		return "In transaction pooling, executing a prepared statement or cursor again can fail with this error.", featureInSessionPooling
+	case roundtrip.UnprepareStatements:
+		return "Prepared statements accumulate on the server for as long as a connection lives.", shorterLifetime
+	case roundtrip.ReadBack, roundtrip.ReadBackNarrow, roundtrip.ReadContext:
+		return "In transaction pooling, a client stays pinned if Sluice cannot determine its state from its requests.", featureInSessionPooling
+	case roundtrip.SaveIdentity, roundtrip.RestoreIdentity, roundtrip.SaveRowCount, roundtrip.RestoreRowCount:
+		return "In transaction pooling, reading this value in a later batch can fail with error 50035.", featureInSessionPooling
+	}
+	switch kind.Sender() {
+	case roundtrip.ByCatalog:
+		return "In transaction pooling, callers of procedures stay pinned, and session state that triggers set can be lost.", listProcedures
+	case roundtrip.BySession:
+		return "In transaction pooling, requests can fail or run with the wrong settings.", sessionPooling
+	}
+	return "Sluice closes connections instead of reusing them.", noPooling
+}
+
+func (p *probe) tryQuery(kind roundtrip.Kind) {
+	var timings roundtrip.Timings
+	finding, err := p.send(kind, &timings)
+	took, sent := timings.Longest(kind)
+	if sent {
+		p.millis, p.warning = max(float64(took.Microseconds()), 1)/1000, slowness(kind, took)
+	}
+	var notSent roundtrip.NotSent
+	switch {
+	case errors.As(err, &notSent):
+		p.decide(Skipped, "Sluice does not send this query to this server: %s", notSent)
+	case errors.Is(err, storedcode.ErrPermission):
+		p.warning, p.warningRemedy = "The login lacks VIEW DEFINITION, so in transaction pooling its callers of procedures stay pinned. "+p.warning, grantDefinitions
+	case transient(err):
+		p.err = err
+	case err != nil:
+		p.decide(Failed, "%v", err)
+	default:
+		p.require(sent, "the check sent no query of this kind")
+		p.decide(Passed, "%s", finding)
+	}
+}
+
+// send runs the trial of a kind. The timeout applies to each catalog query, and to other trials as a whole.
+func (p *probe) send(kind roundtrip.Kind, timings *roundtrip.Timings) (finding string, err error) {
+	if kind.Sender() == roundtrip.ByCatalog {
+		return "", storedcode.Try(kind, p.conn.Answer.Database, p.catalogQuery, timings)
+	}
+	err = p.within(func(ctx context.Context) error {
+		if kind.Sender() == roundtrip.BySession {
+			return session.Try(p.conn, kind, timings)
+		}
+		finding, err = p.conn.Try(ctx, kind, timings)
+		return err
+	})
+	return finding, err
+}
+
+// catalogQuery cancels the query at the timeout, so that it does not go on using the server.
+func (c *client) catalogQuery(query string) ([]string, error) {
+	ctx, cancel := limited(c.ctx, c.timeout)
+	defer cancel()
+	rows, err := catalogconn.Query(ctx, c.conn, query)
+	if err != nil && ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	return rows, err
+}
+
+// slowness returns a warning if a round trip took long enough to matter, and otherwise "".
+func slowness(kind roundtrip.Kind, took time.Duration) string {
+	limit, effect := 250*time.Millisecond, "Clients wait for this query."
+	if kind.Sender() == roundtrip.ByCatalog {
+		limit, effect = time.Second, "Sluice is slow to read stored code and to notice changes, and pins callers meanwhile."
+	}
+	if took <= limit {
+		return ""
+	}
+	return fmt.Sprintf("Slow: %v. %s", took.Round(time.Millisecond), effect)
+}

@@ -1,0 +1,203 @@
+package verify
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+
+	"sluice.internal/sluice.git/cmd/node/internal/admin/telemetry"
+	"sluice.internal/sluice.git/cmd/node/internal/node"
+	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/tds"
+)
+
+// transcript has the responses of a scenario's steps, up to the first that got none.
+type transcript struct {
+	responses []response
+	err       error // why the next step got no response
+}
+
+// playDirectly plays the scenario without a node. A skipError, or a transient failure that
+// persists, becomes the transcript's error.
+func (sc scenario) playDirectly(ctx context.Context, s Server, o Options) (t transcript, err error) {
+	o.retry(ctx, func() bool {
+		err = withObjects(ctx, s, o, sc.objects, func(s Server) error {
+			t, err = sc.play(ctx, s, o)
+			return err
+		})
+		return transient(cmp.Or(err, t.err))
+	})
+	if errors.As(err, new(skipError)) || transient(err) {
+		return transcript{err: err}, nil
+	}
+	return t, err
+}
+
+// play returns an error only if a login fails.
+func (sc scenario) play(ctx context.Context, s Server, o Options) (transcript, error) {
+	var t transcript
+	players := make([]player, sc.clients)
+	defer func() {
+		for _, p := range players {
+			if p.client != nil {
+				p.close()
+			}
+		}
+	}()
+	for _, st := range sc.steps {
+		p := &players[st.client]
+		if st.send == nil {
+			p.close()
+			p.client = nil
+		}
+		if p.client == nil {
+			var err error
+			if p.client, err = dial(ctx, s, tds.V74, o.Timeout); err != nil {
+				return t, err
+			}
+		}
+		var r response
+		if st.send != nil {
+			r = st.send(p)
+		}
+		if t.err = p.err; t.err != nil {
+			break
+		}
+		t.responses = append(t.responses, r)
+	}
+	return t, nil
+}
+
+// compare plays the scenario through a temporary node in front of s, and compares the
+// responses with those of the direct run. It returns an error if the run cannot continue.
+func (sc scenario) compare(ctx context.Context, s Server, o Options, mode configs.PoolingMode, direct transcript) (Result, error) {
+	r := Result{
+		ID: fmt.Sprintf("%s-pooling-%s", mode, sc.id), Title: fmt.Sprintf("%s: same results in %s pooling", sc.title, mode),
+		Consequence: "Applications that use this feature get different results through Sluice.", remedy: noSharing,
+	}
+	if mode == configs.PoolingTransaction {
+		r.remedy = featureInSessionPooling
+	}
+	for _, response := range direct.responses {
+		if len(response.errors) > 0 {
+			return r.with(Skipped, fmt.Sprintf("the server rejected the direct run with error %d: %q", response.errors[0].Number, response.errors[0].Text)), nil
+		}
+	}
+	if errors.As(direct.err, new(skipError)) {
+		return r.orSkipped(direct.err)
+	}
+	if direct.err != nil {
+		r = r.incomplete("the direct run", direct.err)
+		r.again = false // playDirectly has retried it
+		return r, nil
+	}
+	// Every run gets new objects, so that it starts from the same data.
+	err := withObjects(ctx, s, o, sc.objects, func(s Server) (err error) {
+		r, err = sc.playPooled(ctx, s, o, mode, direct, r)
+		return err
+	})
+	return r.orSkipped(err)
+}
+
+// playPooled plays the scenario through a node and completes r.
+func (sc scenario) playPooled(ctx context.Context, s Server, o Options, mode configs.PoolingMode, direct transcript, r Result) (Result, error) {
+	limit := sc.clients
+	if mode == configs.PoolingTransaction {
+		limit = sc.shared
+	}
+	n, front, err := startNode(s, o, mode, limit)
+	if err != nil {
+		return r, fmt.Errorf("cannot start a temporary node: %w", err)
+	}
+	defer n.Drain()
+	pooled, err := sc.play(ctx, front, o)
+	if err != nil {
+		pooled.err = err
+	}
+	for i, st := range sc.steps {
+		where := fmt.Sprintf("step %d (client %d: %s)", i+1, st.client+1, st.label)
+		if i == len(pooled.responses) {
+			if limit < sc.clients && errors.Is(pooled.err, errTimeout) { // the server has answered this step directly
+				r.again, r.Consequence = true, "Clients that use this feature keep their connection."
+				return r.with(Failed, fmt.Sprintf("%s probably waited for a pinned client's connection: %v", where, pooled.err)), nil
+			}
+			return r.incomplete(where, pooled.err), nil
+		}
+		if got, want := pooled.responses[i].String(), direct.responses[i].String(); got != want {
+			if len(pooled.responses[i].errors) == 0 { // an application would not notice
+				r.remedy = wrongResults(mode)
+			}
+			return r.with(Failed, fmt.Sprintf("%s: got %q through Sluice, %q directly", where, got, want)), nil
+		}
+	}
+	return r.with(Passed, ""), nil
+}
+
+// wrongResults returns the remedy for a pooling mode that returns wrong results without an error.
+func wrongResults(mode configs.PoolingMode) remedy {
+	if mode == configs.PoolingTransaction {
+		return sessionPooling
+	}
+	return wrongInSessionPooling
+}
+
+const resetCheckOff = "reset-check-off"
+
+// compareWithoutResetCheck tests whether a server that fails the reset check can share connections all
+// the same. Errors and pins are acceptable, as they are for the verdict; wrong results are not.
+func compareWithoutResetCheck(ctx context.Context, s Server, o Options, scenarios []scenario, direct []transcript) (Result, error) {
+	r := Result{
+		ID: resetCheckOff, Title: "With pool.reset_check: false, the scenarios return no wrong results",
+		Consequence: "Without the reset check, a client can inherit another client's session state.", remedy: keepResetCheck,
+	}
+	o.skipResetCheck = true
+	for i, sc := range scenarios {
+		for _, mode := range modes() {
+			switch got, err := sc.compare(ctx, s, o, mode, direct[i]); {
+			case err != nil:
+				return r, err
+			case got.Status == Inconclusive, got.remedy == wrongResults(mode):
+				r.again = got.again
+				return r.with(got.Status, got.ID+": "+got.Detail), nil
+			}
+		}
+	}
+	return r.with(Passed, ""), nil
+}
+
+// startNode starts a node on free loopback ports and returns how to log in through it.
+// The node has no credentials of its own, so other local users gain nothing from it.
+func startNode(s Server, o Options, mode configs.PoolingMode, maxConnections int) (*node.Node, Server, error) {
+	const loopback = "127.0.0.1"
+	c := s.config(maxConnections)
+	c.Proxy.InstanceID, c.Proxy.Pooling = "verify", mode
+	c.Proxy.ListenAddr, c.Proxy.AdminAddr = loopback, loopback
+	c.Proxy.ListenPort, c.Proxy.HealthCheckPort, c.Proxy.MetricsPort = 0, 0, 0
+	c.Admin.Token = configs.Secret(rand.Text()) // without one, /debug is open on loopback
+	c.Pool.ResetCheck = !o.skipResetCheck
+	c.ShutdownDelay, c.ShutdownTimeout = 0, o.Timeout
+	if s.User == "" { // the temporary node has no SPN, so its clients get a password that maps to the keytab
+		k := s.Kerberos.settings
+		s.User, s.Password = "verify", configs.Secret(rand.Text())
+		c.Auth.Mode, c.Kerberos.KDCs = configs.AuthMapped, k.KDCs
+		c.Auth.Users = []configs.User{{User: s.User, Password: s.Password, BackendUser: k.Principal, BackendKeytabFile: k.KeytabFile}}
+	}
+	if err := c.Validate(); err != nil {
+		return nil, s, err
+	}
+	n, err := node.New(c, node.Options{Log: telemetry.NewLogger(io.Discard, c.Log), Version: o.Version})
+	if err != nil {
+		return nil, s, err
+	}
+	if err := n.Start(); err != nil {
+		n.Close()
+		return nil, s, err
+	}
+	s.Host, s.Port = loopback, n.Addr("tds").(*net.TCPAddr).Port
+	s.TLS = configs.BackendTLS{Mode: configs.BackendTLSRequired}
+	return n, s, nil
+}

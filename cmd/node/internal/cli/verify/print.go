@@ -1,0 +1,198 @@
+package verify
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"sluice.internal/sluice.git/cmd/node/internal/cli/terminal"
+)
+
+// maxListed is how many check IDs one line names.
+const maxListed = 3
+
+// Printer writes the progress and the outcome of a run for an operator.
+type Printer struct {
+	Out    io.Writer
+	Screen terminal.Screen
+	// Verbose prints each result when it is known. Otherwise Summary prints what needs attention.
+	Verbose bool
+}
+
+// Progress is the function for Options.
+func (p Printer) Progress(r Result, n, total int) {
+	switch {
+	case p.Verbose:
+		p.results(fmt.Sprintf("[%3d/%d] ", n, total), r)
+	case p.Screen.Terminal:
+		fmt.Fprintf(p.Out, "\r%d of %d checks done", n, total)
+	}
+}
+
+// Summary prints the results that Progress has not printed, and the verdict.
+func (p Printer) Summary(report Report) {
+	if !p.Verbose {
+		if p.Screen.Terminal {
+			fmt.Fprint(p.Out, "\r\x1b[K")
+		}
+		p.abridged(report)
+	}
+	v := report.Verdict
+	if v == nil {
+		return
+	}
+	counts := fmt.Sprintf("%d passed, %d failed, %d skipped", report.Passed, report.Failed, report.Skipped)
+	if report.Inconclusive > 0 {
+		counts += fmt.Sprintf(", %d inconclusive", report.Inconclusive)
+	}
+	fmt.Fprintf(p.Out, "\n%s\n", p.Screen.Paint(terminal.Bold, "Server version "+report.Server+": "+counts))
+	p.mode("Session pooling:     ", v.Session)
+	p.mode("Transaction pooling: ", v.Transaction)
+	if len(v.Kerberos) > 0 {
+		p.line("Kerberos:            ", terminal.Red, "not ready; see "+listed(v.Kerberos))
+	}
+	label := "Settings:            "
+	if len(v.Settings) == 0 && v.Session.Safety != Unsafe {
+		p.line(label, terminal.Plain, "no changes")
+	}
+	for _, s := range v.Settings {
+		text := s.Key + ": " + s.Value
+		if s.Note != "" {
+			text += " (" + s.Note + ")"
+		}
+		p.line(label, terminal.Plain, text)
+		label = strings.Repeat(" ", len(label))
+	}
+}
+
+func (p Printer) abridged(report Report) {
+	if report.Passed > 0 {
+		p.line(label(Passed), terminal.Green, plural(report.Passed)+"; --verbose lists them")
+	}
+	p.durations(report.Results)
+	for _, group := range groups(report.Results, func(r Result) bool { return r.Status == Skipped }) {
+		p.line(label(Skipped), terminal.Dim, listed(ids(group))+": "+group[0].Detail)
+	}
+	for _, status := range []Status{Passed, Inconclusive, Failed} {
+		for _, group := range groups(report.Results, func(r Result) bool { return r.Status == status && (status != Passed || r.Warning != "") }) {
+			p.results("", group...)
+		}
+	}
+}
+
+func (p Printer) durations(results []Result) {
+	timed := slices.DeleteFunc(slices.Clone(results), func(r Result) bool { return r.Millis == 0 || r.Status != Passed })
+	if len(timed) == 0 {
+		return
+	}
+	slices.SortStableFunc(timed, func(a, b Result) int { return cmp.Compare(b.Millis, a.Millis) })
+	var slowest []string
+	for _, r := range timed[:min(len(timed), maxListed)] {
+		slowest = append(slowest, fmt.Sprintf("%s %.1f ms", r.ID, r.Millis))
+	}
+	p.line("TIME    ", terminal.Plain, fmt.Sprintf("%d kinds of Sluice's own queries: median %.1f ms; slowest: %s",
+		len(timed), timed[len(timed)/2].Millis, strings.Join(slowest, ", ")))
+}
+
+// groups returns the selected results, with those that have the same findings together.
+func groups(results []Result, selected func(Result) bool) (all [][]Result) {
+	for _, r := range results {
+		if !selected(r) {
+			continue
+		}
+		if i := slices.IndexFunc(all, func(g []Result) bool { return findings(g[0]) == findings(r) }); i >= 0 {
+			all[i] = append(all[i], r)
+		} else {
+			all = append(all, []Result{r})
+		}
+	}
+	return all
+}
+
+func findings(r Result) [4][2]string {
+	return [...][2]string{{"Found", r.Detail}, {"Warning", r.Warning}, {"Consequence", r.Consequence}, {"Remedy", r.Remedy}}
+}
+
+// results prints results that have the same status and findings.
+func (p Printer) results(prefix string, group ...Result) {
+	first := group[0]
+	heading := label(first.Status)
+	color := map[Status]terminal.Color{Passed: terminal.Green, Failed: terminal.Red, Skipped: terminal.Dim, Inconclusive: terminal.Yellow}[first.Status]
+	if first.Status == Passed && first.Warning != "" {
+		heading, color = "WARNING ", terminal.Yellow
+	}
+	for _, r := range group {
+		text := r.Title + " [" + r.ID + "]"
+		if r.Millis > 0 && r.Status == Passed {
+			text += fmt.Sprintf(" %.1f ms", r.Millis)
+		}
+		if r.Retries > 0 {
+			text += fmt.Sprintf(" (%d attempts)", r.Retries+1)
+		}
+		p.line(prefix+heading, color, text)
+	}
+	for _, f := range findings(first) {
+		if f[1] != "" {
+			p.line(strings.Repeat(" ", len(prefix+label(Passed))), terminal.Plain, f[0]+": "+f[1])
+		}
+	}
+}
+
+func (p Printer) mode(name string, v ModeVerdict) {
+	text, color := "safe", terminal.Green
+	switch v.Safety {
+	case Limited:
+		text, color = "safe with limits; see "+listed(v.Because), terminal.Yellow
+	case Unknown:
+		text, color = "not established; run the command again, perhaps with a longer --timeout", terminal.Yellow
+	case Unsafe:
+		text, color = "not safe; see "+listed(v.Because), terminal.Red
+	}
+	p.line(name, color, text)
+}
+
+// line prints a label in a color, and text that is wrapped to the right of it. The text can come from
+// the server, so its control characters are replaced.
+func (p Printer) line(label string, color terminal.Color, text string) {
+	words := strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || unicode.IsControl(r) })
+	out, column := p.Screen.Paint(color, label), len(label)
+	for i, word := range words {
+		n := utf8.RuneCountInString(word)
+		switch {
+		case i == 0:
+		case p.Screen.Width > 0 && column+1+n > p.Screen.Width:
+			out, column = out+"\n"+strings.Repeat(" ", len(label)), len(label)
+		default:
+			out, column = out+" ", column+1
+		}
+		out, column = out+word, column+n
+	}
+	fmt.Fprintln(p.Out, out)
+}
+
+func label(s Status) string { return fmt.Sprintf("%-7s ", strings.ToUpper(string(s))) }
+
+func plural(checks int) string {
+	if checks == 1 {
+		return "1 check"
+	}
+	return fmt.Sprintf("%d checks", checks)
+}
+
+func ids(results []Result) (all []string) {
+	for _, r := range results {
+		all = append(all, r.ID)
+	}
+	return all
+}
+
+func listed(ids []string) string {
+	if len(ids) <= maxListed {
+		return strings.Join(ids, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(ids[:maxListed-1], ", "), len(ids)-maxListed+1)
+}

@@ -1,0 +1,85 @@
+package verify
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"slices"
+	"time"
+
+	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/tds"
+)
+
+const (
+	maxRetries = 2
+	// errLoginFailed counts against a lockout policy, so it is never retried.
+	errLoginFailed = 18456
+)
+
+var (
+	errTimeout = errors.New("no response")
+	// errCancelIgnored is a timeout that says something about the server, if it repeats.
+	errCancelIgnored = errors.New("the cancel was not acknowledged")
+)
+
+// limited returns a context that ends after --timeout.
+func limited(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(ctx, timeout, fmt.Errorf("%w within %v (--timeout)", errTimeout, timeout))
+}
+
+// transient reports whether an error is about the current condition of the server or the network,
+// and so says nothing about how the server behaves.
+func transient(err error) bool {
+	if e, ok := errors.AsType[*backend.LoginError](err); ok {
+		rejected := slices.ContainsFunc(e.Errors, func(e *tds.ServerError) bool { return e.Number == errLoginFailed })
+		return !rejected && slices.ContainsFunc(e.Errors, transientMessage)
+	}
+	if e, ok := errors.AsType[*tds.ServerError](err); ok {
+		return transientMessage(e)
+	}
+	if e, ok := errors.AsType[*backend.DialError](err); ok && e.Stage != backend.StageTLS {
+		return !errors.As(err, new(backend.Mismatch))
+	}
+	if e, ok := errors.AsType[*net.OpError](err); ok {
+		return e.Op != "remote error" // a TLS alert
+	}
+	return slices.ContainsFunc([]error{errTimeout, io.EOF, io.ErrUnexpectedEOF, os.ErrDeadlineExceeded, net.ErrClosed},
+		func(target error) bool { return errors.Is(err, target) })
+}
+
+func transientMessage(e *tds.ServerError) bool {
+	if cause := refusal.Cause(e.Number); slices.Contains(refusal.All(), cause) { // from the temporary node
+		return cause == refusal.BackendUnavailable || cause == refusal.BackendLost
+	}
+	return roundtrip.Transient(e)
+}
+
+// retry calls attempt until it returns false, at most 1+maxRetries times, with growing pauses.
+func (o Options) retry(ctx context.Context, attempt func() (again bool)) (retries int) {
+	for ; attempt() && retries < maxRetries && ctx.Err() == nil; retries++ {
+		select {
+		case <-time.After(o.RetryPause << (2 * retries)):
+		case <-ctx.Done():
+			return retries
+		}
+	}
+	return retries
+}
+
+// settle runs a check until its result is not caused by a transient failure, or the retries are used up.
+func (o Options) settle(ctx context.Context, execute func() (Result, error)) (r Result, err error) {
+	retries := o.retry(ctx, func() bool {
+		if r, err = execute(); transient(err) {
+			r, err = r.incomplete("the check", err), nil
+		}
+		return err == nil && r.again
+	})
+	r.Retries = retries
+	return r, err
+}

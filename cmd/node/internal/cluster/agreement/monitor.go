@@ -1,0 +1,135 @@
+package agreement
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
+	"sluice.internal/sluice.git/cmd/node/internal/routing"
+	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
+	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/limits"
+)
+
+// Topic names the calls that return a Digest, and the version of its JSON.
+const Topic = "routing.digest.v1"
+
+const (
+	pollEvery    = 2 * time.Second
+	answerWithin = 5 * time.Second // less than a FLEET RESUME may take
+	// Grace is how long nodes may differ before that is reported. A directory gets two refresh
+	// intervals more, because nodes read it at different times.
+	Grace = 10 * time.Second
+)
+
+// Monitor compares a node's routing with that of the others. Set its exported fields before use.
+type Monitor struct {
+	Table   func() *routing.Table
+	CallAll func(ctx context.Context, topic string, payload []byte) []fleet.Result
+	Log     *slog.Logger
+	Servers Servers
+
+	mu      sync.Mutex // guards the cached digest and its sources
+	digest  Digest
+	router  *configs.Router
+	mapping *directory.Mapping
+
+	// Only Poll uses these two.
+	known map[limits.Process]Digest
+	since map[string]time.Time // by version of a difference
+
+	lasting atomic.Pointer[[]Difference]
+}
+
+func (m *Monitor) own() Digest {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	t := m.Table()
+	var mapping *directory.Mapping
+	if t.Directory != nil {
+		mapping = t.Directory.Mapping
+	}
+	if t.Router != m.router || mapping != m.mapping {
+		m.digest, m.router, m.mapping = digestOf(t), t.Router, mapping
+	}
+	return Digest{m.digest.Settings, m.Servers.complete(m.digest.Servers)}
+}
+
+// Answer is the handler of Topic.
+func (m *Monitor) Answer(context.Context, string, []byte) ([]byte, error) {
+	return json.Marshal(m.own())
+}
+
+// Differences asks all nodes now. It omits those that do not answer or run an older version.
+func (m *Monitor) Differences(ctx context.Context) []Difference {
+	all, _ := m.survey(ctx, nil)
+	return all
+}
+
+// survey compares the nodes' digests, and returns them too. A silent node keeps its last one.
+func (m *Monitor) survey(ctx context.Context, last map[limits.Process]Digest) ([]Difference, map[limits.Process]Digest) {
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	var members []member
+	digests := map[limits.Process]Digest{}
+	for _, r := range m.CallAll(ctx, Topic, nil) {
+		var d Digest
+		if r.Err != nil || json.Unmarshal(r.Reply, &d) != nil {
+			d = last[r.Process]
+		}
+		members, digests[r.Process] = append(members, member{r.Node, d}), d
+	}
+	return compare(m.own(), members), digests
+}
+
+// Run polls until ctx ends.
+func (m *Monitor) Run(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pollEvery):
+			m.Poll(ctx, time.Now())
+		}
+	}
+}
+
+// Poll updates Lasting. Calls must not overlap.
+func (m *Monitor) Poll(ctx context.Context, now time.Time) {
+	all, known := m.survey(ctx, m.known)
+	since := map[string]time.Time{}
+	lasting := slices.DeleteFunc(all, func(d Difference) bool {
+		grace, age := Grace, time.Duration(0)
+		if d.Setting == directorySetting {
+			grace += 2 * m.Table().Router.Config().Directory.RefreshInterval
+		}
+		for _, v := range d.versions {
+			since[v] = cmp.Or(m.since[v], now)
+			age = max(age, now.Sub(since[v]))
+		}
+		return age < grace
+	})
+	switch text := Describe(lasting); text {
+	case Describe(m.Lasting()):
+	case "":
+		m.Log.Info("routing no longer differs between nodes")
+	default:
+		m.Log.Warn("routing differs between nodes; writes may reach different servers", "differences", text)
+	}
+	m.known, m.since = known, since
+	m.lasting.Store(&lasting)
+}
+
+// Lasting returns the differences that have outlasted Grace.
+func (m *Monitor) Lasting() []Difference {
+	if all := m.lasting.Load(); all != nil {
+		return *all
+	}
+	return nil
+}

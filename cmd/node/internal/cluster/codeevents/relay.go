@@ -1,0 +1,260 @@
+// Package codeevents tells the other processes of a fleet in which databases clients have changed
+// stored code. Each process gets the changes at its own pace, so an unreachable one delays no other.
+package codeevents
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
+	"sluice.internal/sluice.git/limits"
+)
+
+// Topic identifies the calls. A message only makes its receiver check its cache, and has no reply.
+const Topic = "code.v1"
+
+// Any stands for all buckets, or all databases of a bucket.
+const Any = storedcode.AnyDatabase
+
+const (
+	sendTimeout = 3 * time.Second
+	// spacing is the pause after a message, during which further changes are collected.
+	spacing = 2 * time.Millisecond
+	// firstBackoff is the pause after a failure, which doubles with each further one.
+	firstBackoff = 100 * time.Millisecond
+	// deliveryWait is how long AwaitDelivery waits for a process, once per message.
+	deliveryWait = 100 * time.Millisecond
+	// maxBackoff is the longest pause after a failure.
+	maxBackoff = 2 * time.Second
+	// warnAfter is the number of failures in a row that is logged.
+	warnAfter = 5
+	// catchUp is the maximum age of the changes that are sent to a newly seen process.
+	catchUp = 30 * time.Second
+	// rememberFor is how long the position of a process is kept after it was last seen.
+	rememberFor = time.Hour
+	// maxName is the length in bytes above which a name cannot be that of a database.
+	maxName = 512
+)
+
+type message struct {
+	Databases map[string][]string `json:"databases,omitempty"` // by bucket
+	All       bool                `json:"all,omitempty"`
+	// Sibling marks a message between the two processes of an upgrade. Only one of them is connected
+	// to the other nodes, so it passes messages on in both directions.
+	Sibling bool `json:"sibling,omitempty"`
+}
+
+// Network is the part of a fleet.Fleet that a Relay needs.
+type Network interface {
+	// Peers returns the processes of other nodes, and this node's other process or "".
+	Peers() (others []limits.Process, sibling limits.Process)
+	Notify(ctx context.Context, to limits.Process, topic string, payload []byte) error
+}
+
+// Relay sends and receives the changes of one process.
+type Relay struct {
+	network Network
+	changed func(bucket, database string)
+	log     *slog.Logger
+	wake    chan struct{}
+
+	mu                   sync.Mutex
+	forPeers, forSibling journal
+	receivers            map[limits.Process]*receiver
+	concluded            chan struct{} // closed and replaced whenever a message completes or fails
+}
+
+// receiver is another process. Relay.mu guards it.
+type receiver struct {
+	position uint64 // in its journal
+	seen     time.Time
+	busy     bool      // a message is in flight, or the pause after it has not ended
+	failures int       // consecutive
+	sentAt   time.Time // of the message in flight; zero if there is none
+	lagging  bool      // it has not accepted the last message
+}
+
+// New returns a Relay that calls changed for each change of another process.
+func New(network Network, changed func(bucket, database string), log *slog.Logger) *Relay {
+	return &Relay{network: network, changed: changed, log: log, wake: make(chan struct{}, 1), receivers: map[limits.Process]*receiver{}, concluded: make(chan struct{})}
+}
+
+// Announce records a change for all other processes. It does not block.
+func (r *Relay) Announce(bucket, database string) {
+	r.record(bucket, database, &r.forPeers, &r.forSibling)
+}
+
+// AwaitDelivery returns when the other nodes have received all changes announced so far, or after
+// deliveryWait. It does not wait for a node that has failed, or has been silent for that long.
+func (r *Relay) AwaitDelivery() {
+	others, _ := r.network.Peers()
+	if len(others) == 0 {
+		return
+	}
+	timeout := time.NewTimer(deliveryWait)
+	defer timeout.Stop()
+	r.mu.Lock()
+	last := r.forPeers.last
+	awaited := func(p limits.Process) bool {
+		to := r.receivers[p]
+		return to == nil || to.position < last && !to.lagging && (to.sentAt.IsZero() || time.Since(to.sentAt) < deliveryWait)
+	}
+	for slices.ContainsFunc(others, awaited) {
+		concluded := r.concluded
+		r.mu.Unlock()
+		select {
+		case <-concluded:
+		case <-timeout.C:
+			return
+		}
+		r.mu.Lock()
+	}
+	r.mu.Unlock()
+}
+
+func (r *Relay) record(bucket, database string, journals ...*journal) {
+	p := place{bucket, strings.ToLower(database)}
+	if len(bucket) > maxName {
+		p.bucket = Any
+	}
+	if len(database) > maxName {
+		p.database = Any
+	}
+	r.mu.Lock()
+	for _, j := range journals {
+		j.add(p, time.Now())
+	}
+	r.mu.Unlock()
+	r.signal()
+}
+
+func (r *Relay) signal() {
+	select {
+	case r.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Receive is the fleet.Handler of Topic.
+func (r *Relay) Receive(_ context.Context, _ string, payload []byte) ([]byte, error) {
+	var m message
+	if err := json.Unmarshal(payload, &m); err != nil {
+		return nil, fmt.Errorf("invalid list of changed databases: %w", err)
+	}
+	if m.All {
+		m.Databases = map[string][]string{Any: {Any}}
+	}
+	onward := &r.forSibling
+	if m.Sibling {
+		onward = &r.forPeers
+	}
+	for bucket, databases := range m.Databases {
+		for _, database := range databases {
+			r.changed(bucket, database)
+			r.record(bucket, database, onward)
+		}
+	}
+	return nil, nil
+}
+
+// Run sends changes until ctx ends.
+func (r *Relay) Run(ctx context.Context) {
+	var sending sync.WaitGroup
+	defer sending.Wait()
+	newPeers := time.NewTicker(time.Second)
+	defer newPeers.Stop()
+	for {
+		others, sibling := r.network.Peers()
+		r.mu.Lock()
+		for _, p := range others {
+			r.serve(ctx, &sending, p, false)
+		}
+		if sibling != "" {
+			r.serve(ctx, &sending, sibling, true)
+		}
+		maps.DeleteFunc(r.receivers, func(_ limits.Process, to *receiver) bool { return time.Since(to.seen) > rememberFor })
+		r.mu.Unlock()
+		select {
+		case <-ctx.Done():
+			return
+		case <-r.wake:
+		case <-newPeers.C:
+		}
+	}
+}
+
+// serve starts to send a process its next message, if one is due. mu is held.
+func (r *Relay) serve(ctx context.Context, sending *sync.WaitGroup, p limits.Process, sibling bool) {
+	j, to, now := &r.forPeers, r.receivers[p], time.Now()
+	if sibling {
+		j = &r.forSibling
+	}
+	if to == nil {
+		to = &receiver{position: j.positionAt(now.Add(-catchUp))}
+		r.receivers[p] = to
+	}
+	if to.seen = now; to.busy || to.position == j.last {
+		return
+	}
+	m, next := j.after(to.position)
+	m.Sibling, to.busy, to.sentAt = sibling, true, now
+	sending.Go(func() {
+		err := r.send(ctx, p, m)
+		if ctx.Err() != nil {
+			return
+		}
+		pause, failures := r.conclude(to, next, err)
+		if failures == warnAfter {
+			r.log.Warn("failed to tell a node about changed stored code; retrying", "peer", p.Name(), "err", err)
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(pause):
+		}
+		r.mu.Lock()
+		to.busy = false
+		r.mu.Unlock()
+		r.signal()
+	})
+}
+
+func (r *Relay) send(ctx context.Context, to limits.Process, m message) error {
+	payload, err := json.Marshal(m)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
+	defer cancel()
+	return r.network.Notify(ctx, to, Topic, payload)
+}
+
+// conclude records the result of a message, and returns the pause before the next one.
+func (r *Relay) conclude(to *receiver, next uint64, err error) (pause time.Duration, failures int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	close(r.concluded)
+	r.concluded, to.sentAt, to.lagging = make(chan struct{}), time.Time{}, err != nil
+	switch {
+	case err == nil:
+		to.position, to.failures = next, 0
+		return spacing, 0
+	case errors.Is(err, fleet.ErrOlderVersion), errors.Is(err, fleet.ErrUntrusted):
+		// Without a key, older versions refuse all calls. A process that is starting looks older too,
+		// and has cached nothing yet.
+		to.position, to.failures = next, 0
+		return maxBackoff, 0
+	default:
+		to.failures++
+	}
+	const doublings = 10
+	return min(firstBackoff<<min(to.failures-1, doublings), maxBackoff), to.failures
+}

@@ -1,0 +1,114 @@
+package fleet
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"sluice.internal/sluice.git/cmd/node/internal/platform/signals"
+	"sluice.internal/sluice.git/configs"
+)
+
+// guardProcess is the guard of this process.
+type guardProcess struct {
+	cmd   *exec.Cmd
+	state *stateFile
+	ended chan struct{}
+
+	orders *os.File // the guard's standard input
+	order  guardOrder
+}
+
+// pidfdFile is the descriptor by which a guard finds the process it watches.
+const pidfdFile = 3
+
+// startGuard starts the guard of this process.
+func startGuard(cfg *configs.Config, s *stateFile) (*guardProcess, error) {
+	exe, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	fd, err := unix.PidfdOpen(os.Getpid(), 0)
+	if err != nil {
+		return nil, fmt.Errorf("pidfd_open: %w", err)
+	}
+	pidfd := os.NewFile(uintptr(fd), "pidfd")
+	defer pidfd.Close()
+	in, orders, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer in.Close()
+	cmd := exec.Command(exe, "guard")
+	cmd.Stdin, cmd.Stderr = in, os.Stderr
+	cmd.ExtraFiles = []*os.File{pidfd}
+	// Signals to the node's process group or terminal must not reach the guard.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if err := cmd.Start(); err != nil {
+		orders.Close()
+		return nil, err
+	}
+	g := &guardProcess{cmd: cmd, state: s, ended: make(chan struct{}), orders: orders, order: orderFor(cfg, s)}
+	go func() {
+		_ = cmd.Wait()
+		close(g.ended)
+	}()
+	return g, g.send()
+}
+
+// send sends the guard its current instructions, which replace the previous ones.
+func (g *guardProcess) send() error {
+	if err := g.orders.SetWriteDeadline(time.Now().Add(time.Second)); err != nil {
+		return err
+	}
+	return json.NewEncoder(g.orders).Encode(g.order)
+}
+
+// logIn tells the guard, if there is one, how to log in to Redis from now on.
+func (g *guardProcess) logIn(username, password string) error {
+	if g == nil || g.order.Redis.Username == username && g.order.Secrets[0] == password {
+		return nil
+	}
+	g.order.Redis.Username, g.order.Secrets[0] = username, password
+	return g.send()
+}
+
+// release ends the guard if the ledger knows that all of this process's sessions have ended, or
+// if a successor will report that. Otherwise the guard stays, and reports it when the process exits.
+func (g *guardProcess) release(hasSuccessor bool) {
+	if !hasSuccessor && !g.state.settled() {
+		return
+	}
+	_ = g.orders.Close()
+	_ = g.cmd.Process.Kill()
+	<-g.ended
+}
+
+// waitForParent waits for the end of the process whose pidfd this one was given. Signals that
+// end the parent must not end the guard.
+func waitForParent(ctx context.Context) error {
+	if err := signals.Ignore(syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP); err != nil {
+		return err
+	}
+	fds := []unix.PollFd{{Fd: pidfdFile, Events: unix.POLLIN}}
+	for ctx.Err() == nil {
+		n, err := unix.Poll(fds, -1)
+		switch {
+		case errors.Is(err, unix.EINTR):
+		case err != nil:
+			return fmt.Errorf("guard: poll: %w", err)
+		case n > 0 && fds[0].Revents&unix.POLLNVAL != 0:
+			return errors.New("guard: this is an internal command that the node starts itself")
+		case n > 0:
+			return nil
+		}
+	}
+	return ctx.Err()
+}

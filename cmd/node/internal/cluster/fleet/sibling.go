@@ -1,0 +1,234 @@
+package fleet
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"sluice.internal/sluice.git/actors/keeper"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/handover"
+	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/limits"
+)
+
+// During an upgrade a node has two processes, called siblings. Each has its own session with the
+// same ledger, so the slot protocol keeps them within the limits like any two nodes.
+
+// The kinds of messages between siblings.
+const (
+	kindNudge  = "nudge"
+	kindLedger = "ledger" // a call to the ledger in the old process's memory
+	kindCall   = "call"   // a part of CallAll
+	kindVacate = "vacate"
+)
+
+// overlap is the state of an upgrade.
+type overlap struct {
+	predecessor *Predecessor            // that started this process, or nil
+	sibling     atomic.Pointer[sibling] // nil unless it is running
+	replaced    atomic.Bool             // a successor has taken over
+
+	mu      sync.Mutex
+	settled chan struct{} // closed when no other process of this node has a session; may be nil
+}
+
+type sibling struct {
+	process limits.Process
+	link    *handover.Link
+}
+
+type nudge struct {
+	To      limits.Process `json:"to"`
+	Message []byte         `json:"message"`
+}
+
+// nudge passes a nudge to the sibling, for itself or for another node. Other messages are dropped:
+// their meaning depends on the sender.
+func (s *sibling) nudge(to limits.Process, msg []byte) {
+	if keeper.IsNudge(msg) {
+		s.link.Notify(kindNudge, nudge{to, msg})
+	}
+}
+
+// Overlapping reports whether the node's other process of an upgrade is running.
+func (f *Fleet) Overlapping() bool { return f.overlap.sibling.Load() != nil }
+
+func (f *Fleet) siblingProcess() limits.Process {
+	if s := f.overlap.sibling.Load(); s != nil {
+		return s.process
+	}
+	return ""
+}
+
+// meetSibling starts an overlap, which SiblingEnded ends.
+func (f *Fleet) meetSibling(l *handover.Link, p limits.Process) {
+	handle(l, kindNudge, func(_ context.Context, n nudge) (any, error) {
+		if n.To == f.self {
+			return nil, f.keeper.Tell(keeper.Received{From: p, Bytes: n.Message})
+		}
+		f.sendToPeer(n.To, n.Message)
+		return nil, nil
+	})
+	handle(l, kindLedger, func(ctx context.Context, request json.RawMessage) (any, error) {
+		op, err := limits.DecodeOp(request)
+		if err != nil {
+			return nil, err
+		}
+		return f.ledger.Do(ctx, op)
+	})
+	handle(l, kindCall, func(ctx context.Context, request []byte) (any, error) {
+		return f.answerTrusted(ctx, string(p), request), nil
+	})
+	handle(l, kindVacate, func(_ context.Context, r vacateRequest) (any, error) {
+		f.vacateHere(r.Vacancy)
+		return nil, nil
+	})
+	f.overlap.unsettle()
+	f.overlap.sibling.Store(&sibling{p, l})
+}
+
+func handle[Request any](l *handover.Link, kind string, h func(context.Context, Request) (any, error)) {
+	l.Handle(kind, func(ctx context.Context, body json.RawMessage) (any, error) {
+		var r Request
+		if err := json.Unmarshal(body, &r); err != nil {
+			return nil, err
+		}
+		return h(ctx, r)
+	})
+}
+
+func (f *Fleet) vacateSibling(v Vacancy) {
+	if s := f.overlap.sibling.Load(); s != nil {
+		ctx, cancel := context.WithTimeout(f.ctx, vacateWithin)
+		defer cancel()
+		_ = s.link.Call(ctx, kindVacate, vacateRequest{Vacancy: v}, nil) // it is exiting anyway
+	}
+}
+
+func (o *overlap) unsettle() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.settled = make(chan struct{})
+}
+
+func (o *overlap) settledChannel() chan struct{} {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.settled
+}
+
+// AwaitSettled waits until no other process of this node runs or holds slots.
+func (f *Fleet) AwaitSettled(ctx context.Context) error {
+	settled := f.overlap.settledChannel()
+	if settled == nil {
+		return nil
+	}
+	select {
+	case <-settled:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// settleOtherState releases what an upgraded process left behind when the node last crashed.
+func (f *Fleet) settleOtherState() {
+	f.overlap.unsettle()
+	f.settle(f.reportOtherState)
+}
+
+// SiblingEnded releases the slots of the other process in the background. That process has exited
+// or closed all its sockets, and the link to it is closed.
+func (f *Fleet) SiblingEnded(cfg *configs.Config, closedAtServers bool) {
+	f.overlap.sibling.Store(nil)
+	f.settle(func() {
+		if f.alone {
+			f.reclaim(stateRecord{Boot: bootID(), Ports: serverPorts(cfg), KeepAlive: cfg.Pool.ServerKeepAlive}, closedAtServers)
+		} else {
+			f.reportOtherState()
+		}
+		f.declareAgain()
+	})
+}
+
+func (f *Fleet) settle(release func()) {
+	settled := f.overlap.settledChannel()
+	f.background.Go(func() {
+		defer close(settled)
+		release()
+	})
+}
+
+// declareAgain repeats the configured limits. A limit that was edited before an upgrade takes effect
+// when no session declares another one.
+func (f *Fleet) declareAgain() {
+	f.declaring.Lock()
+	defer f.declaring.Unlock()
+	_ = f.keeper.Tell(keeper.Configure{Declared: f.declared})
+}
+
+// reclaimPoll is how often a ledger in memory is checked while it recovers.
+const reclaimPoll = 10 * time.Millisecond
+
+// reclaim removes all other sessions from the ledger in memory. If that ledger was the sibling's,
+// it is rebuilt like a Redis that has lost its data: it grants nothing until they are removed.
+func (f *Fleet) reclaim(r stateRecord, closedAtServers bool) {
+	f.declareAgain() // the keeper notices the empty ledger with its next call
+	for ok := true; ok; ok = f.sleep(reclaimPoll) {
+		list, err := f.ledger.Do(f.ctx, limits.List{})
+		if err != nil || list.Status != limits.OK {
+			continue
+		}
+		r.Sessions = slices.DeleteFunc(append(slices.Collect(maps.Keys(list.Sessions)), list.Missing...), func(s limits.Session) bool {
+			return s.Process() == f.self
+		})
+		switch {
+		case len(r.Sessions) == 0 && list.Open:
+			return
+		case len(r.Sessions) == 0:
+		case closedAtServers:
+			_ = leaveAll(f.ctx, f.ledger, r.Sessions) // the next round checks
+		default:
+			closedAtServers = reportDeath(f.ctx, f.ledger, r, 0, f.log) == nil
+		}
+	}
+}
+
+// memoryLedger returns the ledger of a node without Redis.
+func memoryLedger(p *Predecessor) keeper.Ledger {
+	if p == nil {
+		return keeper.NewMemory()
+	}
+	return &inheritedLedger{p.Link, keeper.NewMemory()}
+}
+
+// inheritedLedger is the predecessor's ledger while that process runs, and then an empty one.
+type inheritedLedger struct {
+	link *handover.Link
+	own  *keeper.Memory
+}
+
+// Do implements keeper.Ledger.
+func (l *inheritedLedger) Do(ctx context.Context, op limits.Op) (reply limits.Reply, err error) {
+	select {
+	case <-l.link.Done():
+		return l.own.Do(ctx, op)
+	default:
+	}
+	request, err := limits.EncodeOp(op)
+	if err != nil {
+		return reply, err
+	}
+	if err = l.link.Call(ctx, kindLedger, json.RawMessage(request), &reply); errors.Is(err, handover.ErrClosed) {
+		return l.own.Do(ctx, op)
+	} else if err != nil {
+		return reply, fmt.Errorf("ledger of the previous version: %w", err)
+	}
+	return reply, nil
+}

@@ -1,0 +1,185 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"sluice.internal/sluice.git/actors/keeper"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/handover"
+	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/gossip"
+	"sluice.internal/sluice.git/limits"
+)
+
+// Accounting is how a process counts its connections. Two processes share the limits only if they
+// count in the same ledger and under the same names.
+type Accounting struct {
+	Ledger  string            `json:"ledger"`
+	Servers map[string]string `json:"servers"` // address by the bucket's name in the ledger
+}
+
+// AccountingOf returns how a process that starts with cfg counts.
+func AccountingOf(cfg *configs.Config) Accounting { return accounting(cfg, &slotNames{}) }
+
+// Accounting returns how this process counts. cfg is its running configuration.
+func (f *Fleet) Accounting(cfg *configs.Config) Accounting { return accounting(cfg, &f.names) }
+
+func accounting(cfg *configs.Config, names *slotNames) Accounting {
+	a := Accounting{Ledger: fmt.Sprintf("%q %s", cfg.Proxy.InstanceID, paramsOf(cfg).Fingerprint()), Servers: map[string]string{}}
+	if r := cfg.Redis; cfg.Fleet() {
+		a.Ledger += fmt.Sprintf(" redis=%q db=%d master=%q state=%q", slices.Sorted(slices.Values(r.Seeds())), r.DB, r.MasterName, statePath(cfg))
+	}
+	for _, b := range cfg.EffectiveBuckets() {
+		a.Servers[names.of(b)] = strings.ToLower(b.Addr())
+	}
+	return a
+}
+
+// Conflict returns why a process that counts like next would not share the limits with this one,
+// or nil.
+func (a Accounting) Conflict(next Accounting) error {
+	if a.Ledger != next.Ledger {
+		return errors.New("proxy.instance_id, gossip.cluster_name, limits.state_dir or the Redis address has changed")
+	}
+	for _, old := range slices.Sorted(maps.Keys(a.Servers)) {
+		if _, kept := next.Servers[old]; kept {
+			continue
+		}
+		for name, address := range next.Servers {
+			if _, known := a.Servers[name]; !known && address == a.Servers[old] {
+				return fmt.Errorf("bucket %s was renamed without former_id", old)
+			}
+		}
+	}
+	return nil
+}
+
+// Offer is what the old process of an upgrade tells the new one.
+type Offer struct {
+	Process    limits.Process `json:"process"`   // the old one
+	Successor  limits.Process `json:"successor"` // the name for the new one
+	StateFile  string         `json:"state_file,omitempty"`
+	GossipPort int            `json:"gossip_port,omitempty"`
+	PeerPort   int            `json:"peer_port,omitempty"`
+}
+
+// Predecessor is the old process of an upgrade.
+type Predecessor struct {
+	Offer
+	Link *handover.Link
+}
+
+// Offer starts an overlap with a new process. It must follow AwaitSettled.
+func (f *Fleet) Offer(cfg *configs.Config, l *handover.Link) Offer {
+	o := Offer{Process: f.self, Successor: limits.NewProcess(f.self.Name(), random64())}
+	if !f.alone {
+		o.StateFile, o.GossipPort, o.PeerPort = f.state.path, cfg.Gossip.BindPort, cfg.Gossip.PeerPort
+	}
+	f.meetSibling(l, o.Successor)
+	return o
+}
+
+// tryPeerPorts verifies the gossip settings, with free ports in place of the old process's.
+func (f *Fleet) tryPeerPorts(c configs.Gossip, old Offer) error {
+	for _, port := range []*int{&c.BindPort, &c.PeerPort} {
+		if *port == old.GossipPort || *port == old.PeerPort {
+			*port = 0
+		}
+	}
+	c.Join = nil
+	l, g, err := f.openPeerPorts(c)
+	if err != nil {
+		return err
+	}
+	return errors.Join(g.Close(), l.Close())
+}
+
+// AwaitAdmission waits until the ledger may grant this process slots, and reports whether it does.
+// Every other session must first acknowledge this one, so they are nudged to do that now.
+func (f *Fleet) AwaitAdmission(ctx context.Context) bool {
+	for pause := reclaimPoll; ; pause = min(pause*3/2, f.params.Heartbeat) {
+		v := f.slots.View()
+		if v.Settled {
+			return true
+		}
+		if len(v.Buckets) > 0 {
+			msg := keeper.Nudge(v.Buckets[0].Bucket)
+			for _, s := range v.Sessions {
+				if s.Process() != f.self {
+					f.send(s.Process(), msg)
+				}
+			}
+			_ = f.keeper.Tell(keeper.Received{From: f.self, Bytes: msg})
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(pause):
+		}
+	}
+}
+
+// goodbyeWithin bounds how long the old process announces that it leaves gossip. A node that misses
+// this notices the new process at the same address.
+const goodbyeWithin = 300 * time.Millisecond
+
+// ReleasePeers gives up the node's role as a witness and its ports for other nodes, for good. It
+// returns the gossip addresses of those nodes. The process keeps its session with the ledger.
+func (f *Fleet) ReleasePeers() (seeds []string) {
+	f.overlap.replaced.Store(true)
+	if f.gossip.Load() == nil {
+		return nil
+	}
+	f.stopListen()
+	done := make(chan struct{})
+	if f.keeper.Send(f.ctx, keeper.Connected{Done: func(struct{}) error { close(done); return nil }}) == nil {
+		select {
+		case <-done:
+		case <-f.keeper.Done():
+		}
+	}
+	g := f.gossip.Load()
+	for _, m := range g.Members() {
+		if !m.Self && m.State == gossip.Alive && len(seeds) < maxSeeds {
+			seeds = append(seeds, m.Addr)
+		}
+	}
+	ctx, cancel := context.WithTimeout(f.ctx, goodbyeWithin)
+	defer cancel()
+	_ = g.Leave(ctx)
+	_ = f.gossip.Swap(nil).Close()
+	_ = f.links.Swap(nil).Close()
+	return seeds
+}
+
+// maxSeeds is how many members the new process is told to join. It learns of the rest from them.
+const maxSeeds = 3
+
+// TakePeers opens the ports that the old process has released, and takes over its role as a witness.
+// It retries until ctx ends; meanwhile the process gets its slots from Redis alone.
+func (f *Fleet) TakePeers(ctx context.Context, c configs.Gossip, seeds []string) {
+	if f.alone {
+		return
+	}
+	for pause := lockRetry; ; pause = min(2*pause, 10*time.Second) {
+		err := f.joinPeers(c)
+		if err == nil {
+			f.gossip.Load().Join(seeds...)
+			_ = f.keeper.Send(ctx, keeper.Connected{To: true})
+			return
+		}
+		if pause > time.Second { // a process that was killed takes a moment to release its ports
+			f.log.Error("failed to open the ports for other nodes; retrying", "err", err)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+	}
+}

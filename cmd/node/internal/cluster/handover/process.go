@@ -1,0 +1,172 @@
+// Package handover connects the processes of a node during and after an upgrade: the old version,
+// the new version, and the main process, which the service manager started. See DESIGN.md.
+package handover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"strconv"
+	"sync"
+	"syscall"
+
+	"sluice.internal/sluice.git/cmd/node/internal/platform/sockets"
+)
+
+// Version is the version of the handover protocol. Version 1 had no messages: the node drained,
+// and then executed the new binary with its listening sockets.
+const Version = 2
+
+// linkVariable names the descriptor on which a new process finds the old one.
+const (
+	linkVariable   = "LISTEN_HANDOVER_FD"
+	linkDescriptor = 3
+)
+
+// The records with which a link begins.
+const (
+	eventHello   = "hello"   // from the new process
+	eventSockets = "sockets" // the reply: the lifeline, then the listening sockets
+)
+
+// Successor is the new process of an upgrade, as the old process sees it.
+type Successor struct {
+	*Link
+	// Process is the one that serves. It is not the started one if the binary is a wrapper script.
+	Process *os.Process
+
+	cmd    *exec.Cmd
+	exited chan struct{}
+	kill   sync.Once
+}
+
+// Start runs a binary as the successor of this process, and passes it the listening sockets of s.
+// args includes the program name.
+func Start(ctx context.Context, path string, args []string, s *sockets.Sockets, main *Lifeline) (*Successor, error) {
+	conn, far, err := socketPair()
+	if err != nil {
+		return nil, err
+	}
+	next := &Successor{exited: make(chan struct{}), cmd: &exec.Cmd{
+		Path: path, Args: args, Env: append(os.Environ(), linkVariable+"="+strconv.Itoa(linkDescriptor)),
+		Stdout: os.Stdout, Stderr: os.Stderr, ExtraFiles: []*os.File{far},
+	}}
+	err = next.cmd.Start()
+	far.Close()
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
+	go func() {
+		_ = next.cmd.Wait() // Abort reports the status
+		close(next.exited)
+	}()
+	keep := context.AfterFunc(ctx, func() { conn.Close() })
+	err = next.greet(conn, s, main)
+	if !keep() {
+		err = context.Cause(ctx)
+	}
+	if err != nil {
+		conn.Close()
+		return nil, next.Abort(err)
+	}
+	next.Link = NewLink(conn)
+	return next, nil
+}
+
+// greet sends the sockets only to a process that has identified itself: an unknown program, or its
+// children, could keep the ports open.
+func (s *Successor) greet(conn *net.UnixConn, listening *sockets.Sockets, main *Lifeline) error {
+	hello, err := readRecord(conn)
+	if err != nil {
+		return ErrClosed
+	}
+	hello.closeDescriptors()
+	if hello.Event != eventHello || hello.Version != Version || hello.PID <= 0 {
+		return fmt.Errorf("it uses handover protocol %d, not %d", hello.Version, Version)
+	}
+	if s.Process, err = os.FindProcess(hello.PID); err != nil {
+		return err
+	}
+	raw, err := main.conn.SyscallConn()
+	if err != nil {
+		return err
+	}
+	closed := raw.Control(func(fd uintptr) {
+		err = record{Event: eventSockets, fds: []int{int(fd)}}.withSockets(listening).write(conn)
+	})
+	return errors.Join(closed, err)
+}
+
+// Abort kills the process, waits for it and closes the link. It returns cause, or the exit status
+// if the cause is that the process has exited.
+func (s *Successor) Abort(cause error) error {
+	s.kill.Do(func() {
+		if s.Process != nil {
+			_ = s.Process.Kill() // it may have exited
+		}
+		_ = s.cmd.Process.Kill()
+		<-s.exited
+		if s.Link != nil {
+			s.Close()
+		}
+	})
+	if errors.Is(cause, ErrClosed) {
+		return fmt.Errorf("it ended before it was ready (%v); see the node's log", s.cmd.ProcessState)
+	}
+	return cause
+}
+
+// Predecessor is the old process of an upgrade, as the new process sees it.
+type Predecessor struct {
+	*Link
+	Sockets *sockets.Sockets
+	Main    *Lifeline
+}
+
+// Inherited returns the process that started this one as its successor, or nil if there is none.
+func Inherited() (*Predecessor, error) {
+	value, ok := os.LookupEnv(linkVariable)
+	if !ok {
+		return nil, nil
+	}
+	if value != strconv.Itoa(linkDescriptor) {
+		return nil, fmt.Errorf("%s: %q is not the handover descriptor", linkVariable, value)
+	}
+	if err := os.Unsetenv(linkVariable); err != nil {
+		return nil, err
+	}
+	conn, err := unixConn(os.NewFile(linkDescriptor, "handover"))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", linkVariable, err)
+	}
+	p, err := meet(conn)
+	if err != nil {
+		conn.Close()
+		return nil, fmt.Errorf("receive the sockets of the running version: %w", err)
+	}
+	return p, nil
+}
+
+func meet(conn *net.UnixConn) (*Predecessor, error) {
+	if err := (record{Event: eventHello, Version: Version, PID: os.Getpid()}).write(conn); err != nil {
+		return nil, err
+	}
+	r, err := readRecord(conn)
+	if err != nil {
+		return nil, err
+	}
+	if r.Event != eventSockets || len(r.fds) == 0 {
+		r.closeDescriptors()
+		return nil, syscall.EPROTO
+	}
+	s, err := sockets.FromDescriptors(r.fds[1:], r.Systemd)
+	main, bad := unixConn(os.NewFile(uintptr(r.fds[0]), "lifeline"))
+	if err := errors.Join(err, bad); err != nil {
+		return nil, err
+	}
+	return &Predecessor{Link: NewLink(conn), Sockets: s, Main: &Lifeline{main}}, nil
+}

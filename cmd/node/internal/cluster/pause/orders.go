@@ -1,0 +1,201 @@
+package pause
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
+)
+
+const (
+	quiescePoll = 25 * time.Millisecond
+	// maxName is the length of a name in a login, in characters.
+	maxName = 128
+)
+
+// Node is one node's result of a command.
+type Node struct {
+	Name string
+	session.PausedClients
+	Bucket  string // where it routes the database; "": nowhere, or it is no database
+	Warning string // of a Pause
+
+	// The results of a Resume.
+	Recorded bool   // Bucket is in the record of moves
+	Held     string // why the node still holds the tenant
+	Err      error  // why it has not confirmed; it reads the store by itself
+}
+
+type pauseRequest struct {
+	State state         `json:"state"`
+	Pause session.Pause `json:"pause"`
+	Wait  time.Duration `json:"wait_ns"`
+}
+
+type pauseReply struct {
+	session.PausedClients
+	Bucket string `json:"bucket"`
+}
+
+func check(p session.Pause) error {
+	if n := utf8.RuneCountInString(p.Key().Name); n == 0 || utf8.RuneCountInString(p.Name) > maxName {
+		return fmt.Errorf("a name must have 1 to %d characters", maxName)
+	}
+	if _, ok := p.Network(); p.Kind == session.PauseAddress && !ok {
+		return fmt.Errorf("%q is not an IP address or a CIDR prefix", p.Name)
+	}
+	return nil
+}
+
+// Order is a PAUSE command.
+type Order struct {
+	session.Pause
+	By    string
+	Wait  time.Duration // for running requests and open transactions
+	Force bool          // even if nothing shows that the database or user exists
+}
+
+// Pause puts a pause in force on all nodes, and waits for some time until none of its clients runs
+// a request or has an open transaction. It may be repeated. An error says whether the pause is in
+// force.
+func (p *Pauses) Pause(ctx context.Context, o Order) ([]Node, error) {
+	if err := check(o.Pause); err != nil {
+		return nil, err
+	}
+	from, err := p.origin(ctx, o)
+	var warning string
+	if errors.Is(err, errOnlyFallback) {
+		warning = err.Error()
+	} else if err != nil {
+		return nil, fmt.Errorf("nothing was changed, because %w", err)
+	}
+	if err := p.begin(ctx, o, from); err != nil {
+		return nil, err
+	}
+	request, _ := json.Marshal(pauseRequest{p.snapshot().pauses, o.Pause, o.Wait})
+	var nodes []Node
+	var problems []string
+	for _, r := range p.call(ctx, o.Wait+answerWithin, topicPause, request) {
+		var reply pauseReply
+		if err := decodeReply(r, &reply); err != nil {
+			problems = append(problems, r.Node+": "+err.Error())
+		} else if reply.Active > 0 {
+			problems = append(problems, fmt.Sprintf("%s: clients with a running request or an open transaction: %d, such as client %d", r.Node, reply.Active, reply.Example))
+		}
+		nodes = append(nodes, Node{Name: r.Node, PausedClients: reply.PausedClients, Bucket: reply.Bucket, Warning: warning})
+	}
+	if len(problems) > 0 {
+		return nil, fmt.Errorf("the pause is not complete: %s. New requests stay paused: repeat PAUSE, or RESUME", strings.Join(problems, "; "))
+	}
+	return nodes, nil
+}
+
+// origin returns the bucket from which a tenant may be about to move, or "" if that is uncertain. A
+// database's move needs all nodes, so its pause fails if one is missing. Other pauses are useful
+// even on only some nodes.
+func (p *Pauses) origin(ctx context.Context, o Order) (string, error) {
+	switch o.Kind {
+	case session.PauseDatabase:
+	case session.PauseUser:
+		err := p.checkName(o, p.o.FindUser, func() bool { return len(p.survey(ctx, o.Pause, true).logins) != 1 })
+		return p.o.Sessions.BucketOf(session.LoginOf(o.Pause)), err
+	default:
+		return "", nil
+	}
+	s := survey{silent: fleet.Failures(p.exchange(ctx, answerWithin, o.Pause).results)}
+	if s.silent == "" {
+		s = p.survey(ctx, o.Pause, true)
+	}
+	if s.silent != "" {
+		return "", fmt.Errorf("not all nodes can confirm the pause: %s", s.silent)
+	}
+	if s.disagreement() != nil {
+		return "", nil //nolint:nilerr // some node knows the name, and RESUME records its bucket
+	}
+	return s.replies[0].Buckets[0], p.checkName(o, p.o.FindDatabase, func() bool { return len(s.logins) > 1 })
+}
+
+// errOnlyFallback is the error of checkName that is only a warning.
+var errOnlyFallback = errors.New("no mapping names this database and no client uses it, so check its spelling")
+
+// checkName returns an error if nothing shows that a tenant exists, so that its name may be a typo.
+func (p *Pauses) checkName(o Order, find func(string) (bool, string), mayHaveClients func() bool) error {
+	r := p.snapshot()
+	if _, pausedBefore := r.moves.byTenant[o.Key()]; o.Force || pausedBefore || r.pauses.holds(o.Pause) {
+		return nil
+	}
+	found, nearest := find(o.Name)
+	if found || mayHaveClients() {
+		return nil
+	}
+	if nearest == "" && o.Kind == session.PauseDatabase && p.o.Sessions.BucketOf(session.LoginOf(o.Pause)) != "" {
+		return errOnlyFallback
+	}
+	if nearest != "" {
+		nearest = fmt.Sprintf(" (did you mean %q?)", nearest)
+	}
+	return fmt.Errorf("no mapping names this %s and no client uses it%s. To pause it anyway, add FORCE", o.Kind, nearest)
+}
+
+// begin stores a pause. A repetition gets a new serial: a node that is now excluded may have resumed
+// the earlier one.
+func (p *Pauses) begin(ctx context.Context, o Order, from string) error {
+	err := p.update(ctx, record{})
+	r, now := p.snapshot(), time.Now().UTC()
+	_, recorded := r.moves.home(o.Pause)
+	e, known := r.pauses.find(o.Pause)
+	repeated := known && !e.Resumed
+	if !repeated {
+		e = entry{Pause: o.Pause, By: o.By, At: now, From: from}
+	}
+	switch e.Serial = r.serial(o.Pause, now.UnixMilli()); {
+	case err != nil, repeated:
+	case r.pauses.paused() >= Max:
+		return fmt.Errorf("nothing was changed: the limit of %d active pauses is reached", Max)
+	case o.Kind == session.PauseDatabase && !recorded && r.moves.recorded >= MaxMoves:
+		return fmt.Errorf("nothing was changed: the limit of %d recorded moves is reached; clear some with FORGET MOVE", MaxMoves)
+	}
+	if err == nil {
+		err = p.update(ctx, record{pauses: state{e}})
+	}
+	if err != nil {
+		return fmt.Errorf("the pause could not be stored: %w", err)
+	}
+	return nil
+}
+
+func (p *Pauses) answerPause(ctx context.Context, _ string, payload []byte) ([]byte, error) {
+	var r pauseRequest
+	if err := json.Unmarshal(payload, &r); err != nil {
+		return nil, err
+	}
+	order, _ := p.adopt(ctx, record{pauses: r.State}).pauses.find(r.Pause)
+	poll := time.NewTicker(quiescePoll)
+	defer poll.Stop()
+	deadline, reply := time.Now().Add(r.Wait), pauseReply{}
+	for {
+		if reply.PausedClients = p.o.Sessions.Quiesce(r.Pause); reply.Active == 0 || !time.Now().Before(deadline) {
+			break
+		}
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-poll.C:
+		}
+	}
+	if r.Pause.Kind == session.PauseDatabase {
+		if reply.Bucket = p.o.Sessions.BucketOf(session.LoginOf(r.Pause)); reply.Active == 0 {
+			p.o.Vacate(r.Pause.Name)
+		}
+	}
+	if last, _ := p.snapshot().pauses.find(r.Pause); last.Resumed || last.Serial != order.Serial {
+		return nil, errors.New("another operator resumed or repeated the pause in the meantime")
+	}
+	return json.Marshal(reply)
+}

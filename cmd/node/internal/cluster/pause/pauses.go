@@ -1,0 +1,307 @@
+package pause
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
+)
+
+// Fleet is what Pauses needs of a *fleet.Fleet.
+type Fleet interface {
+	Alone() bool
+	Serving() bool
+	Lapsed() bool
+	Handle(topic string, h fleet.Handler)
+	CallAll(ctx context.Context, topic string, payload []byte) []fleet.Result
+}
+
+// Options are what Pauses needs from its node.
+type Options struct {
+	Sessions *session.Server
+	Fleet    Fleet
+	// Store has the pauses, and MovesStore the moves of a fleet; that is nil for a node without one.
+	Store, MovesStore Store
+	// Copy is the node's own copy of the moves. Its Swap ignores the old value.
+	Copy Store
+	Log  *slog.Logger
+	// Vacate closes the node's idle connections in a database, and returns when they are closed.
+	Vacate func(database string)
+	// KeepVacant keeps buckets from opening min_idle connections in a database for some seconds.
+	KeepVacant func(database string)
+	// FindDatabase reports whether the mapping names a database, and otherwise the nearest name.
+	FindDatabase func(name string) (found bool, nearest string)
+	// FindUser is the same for a user. Every user is found unless the directory's names are users.
+	FindUser func(name string) (found bool, nearest string)
+}
+
+// Pauses is a node's copy of the fleet's pauses and moves. It is safe for concurrent use.
+type Pauses struct {
+	o         Options
+	store     sharedStore
+	copy      localCopy
+	misrouted misrouted
+	record    atomic.Pointer[record]
+	adopting  sync.Mutex // for writers of record
+
+	current atomic.Bool // the record is complete
+	mu      sync.Mutex
+	doubts  uint64    // calls of Doubt
+	failure error     // of the last attempt to become current
+	waiting time.Time // since when only silent nodes have kept this one from becoming current
+}
+
+const (
+	// pollEvery is how often the store is read. A node that is not current checks every eagerPoll
+	// whether it has joined the fleet, and asks silent nodes again after retryAfter.
+	pollEvery, retryAfter, eagerPoll = time.Second, 100 * time.Millisecond, 10 * time.Millisecond
+	// repairWithin is how long nodes that this one cannot call get to repair the store.
+	repairWithin = 5 * pollEvery
+)
+
+var errSilentPeers = errors.New("waiting for other nodes, because Redis may have lost data")
+
+// Attach gives Pauses its node. Doubt may be called before. A node without a fleet reads its pauses
+// now; others do in Run.
+func (p *Pauses) Attach(o Options) error {
+	p.mu.Lock()
+	p.o = o
+	p.mu.Unlock()
+	p.store.pauses, p.store.moves, p.copy.store = o.Store, o.MovesStore, o.Copy
+	ctx := context.Background()
+	saved, err := p.copy.load(ctx)
+	if err != nil && o.Fleet.Alone() {
+		return fmt.Errorf("limits.state_dir: %w", err)
+	} else if err != nil {
+		o.Log.Warn("failed to read the saved record of moves; using the fleet's", "err", err)
+	}
+	p.adopt(ctx, saved)
+	o.Fleet.Handle(topicState, p.answerState)
+	o.Fleet.Handle(topicExchange, p.answerExchange)
+	o.Fleet.Handle(topicPause, p.answerPause)
+	o.Fleet.Handle(topicRoutes, p.answerRoutes)
+	if !o.Fleet.Alone() {
+		p.Doubt()
+		o.Sessions.WatchMembership(p.lapsed)
+		return nil
+	}
+	p.current.Store(true)
+	return p.update(ctx, record{})
+}
+
+// Doubt is called before the node joins the fleet, also after it was excluded. It may have missed a
+// pause, so no request runs until it has read the pauses as a member.
+func (p *Pauses) Doubt() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.doubt()
+}
+
+// doubt marks the record as possibly outdated. mu must be held.
+func (p *Pauses) doubt() {
+	p.doubts++
+	p.waiting = time.Time{}
+	if p.current.Store(false); p.o.Sessions != nil {
+		p.o.Sessions.DoubtPauses(p.o.Fleet.Serving)
+	}
+}
+
+// lapsed reports whether other nodes may have excluded this one, and if so calls doubt. A process
+// that was frozen would otherwise run requests before it learns of its exclusion.
+func (p *Pauses) lapsed() bool {
+	if !p.o.Fleet.Lapsed() {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.current.Load() {
+		p.doubt()
+	}
+	return true
+}
+
+func (p *Pauses) isCurrent() bool { return !p.lapsed() && p.current.Load() }
+
+// Unready returns why the node must not serve clients, "" if it may.
+func (p *Pauses) Unready() string {
+	if p.current.Load() {
+		return ""
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.failure != nil {
+		return "cannot read the fleet's pauses: " + p.failure.Error()
+	}
+	return "reading the fleet's pauses"
+}
+
+// Run keeps the copy up to date until ctx ends.
+func (p *Pauses) Run(ctx context.Context) {
+	var due time.Time
+	for tried := uint64(0); ; {
+		if doubts, member := p.standing(); member && doubts != tried || !time.Now().Before(due) {
+			if member {
+				tried = doubts
+			}
+			due = time.Now().Add(pollEvery)
+			if err := p.poll(ctx); errors.Is(err, errSilentPeers) {
+				due = time.Now().Add(retryAfter)
+			}
+		}
+		wait := time.Until(due)
+		if !p.current.Load() {
+			wait = eagerPoll
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(wait):
+		}
+	}
+}
+
+// standing returns the number of calls of Doubt, and whether PAUSE would call this node. Such a
+// node either reads the stored pause or receives the call.
+func (p *Pauses) standing() (doubts uint64, member bool) {
+	p.mu.Lock()
+	doubts = p.doubts
+	p.mu.Unlock()
+	return doubts, !p.lapsed() && p.o.Fleet.Serving()
+}
+
+// poll reads the store, and other nodes if that is not enough. It returns why the node is a member,
+// but not current.
+func (p *Pauses) poll(ctx context.Context) error {
+	doubts, member := p.standing()
+	var storeErr error
+	if p.o.Fleet.Alone() {
+		p.adopt(ctx, record{}) // which repeats a save that has failed
+	} else {
+		storeErr = p.update(ctx, record{})
+	}
+	var peers peerCounts
+	catchingUp := member && !p.current.Load()
+	if catchingUp || storeErr != nil && (p.snapshot().pauses.paused() > 0 || len(p.held()) > 0) {
+		peers = p.exchange(ctx, storeTimeout, session.Pause{}).peers()
+	}
+	if member {
+		p.settleInherited(ctx)
+	}
+	p.misrouted.logChanges(p.o.Log, p.held())
+	for _, e := range p.snapshot().pauses {
+		if !e.Resumed && e.Kind == session.PauseDatabase {
+			p.o.KeepVacant(e.Name)
+		}
+	}
+	if !catchingUp {
+		return nil
+	}
+	return p.caughtUp(doubts, storeErr, peers)
+}
+
+// caughtUp marks the node current if a poll, begun at that count of doubts, has completed the
+// record. Reading the store is not enough, because it may have lost data.
+func (p *Pauses) caughtUp(doubts uint64, storeErr error, peers peerCounts) (err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if doubts != p.doubts {
+		return nil
+	}
+	switch {
+	case peers.current > 0, peers.unable > 0 && peers.behind+peers.silent == 0:
+	case storeErr != nil:
+		if err, p.waiting = storeErr, (time.Time{}); p.failure == nil || errors.Is(p.failure, errSilentPeers) {
+			p.o.Log.Warn("failed to read the fleet's pauses; not serving clients", "err", err)
+		}
+	case peers.silent == 0:
+	case p.waiting.IsZero():
+		p.waiting = time.Now()
+		fallthrough
+	case time.Since(p.waiting) < repairWithin:
+		err = errSilentPeers
+	default:
+		p.o.Log.Warn("other nodes did not answer; relying on the pauses and moves in Redis", "nodes", peers.silent)
+	}
+	if p.failure = err; err == nil {
+		p.o.Sessions.DoubtPauses(nil)
+		p.current.Store(true)
+	}
+	return err
+}
+
+// update merges the store, this node's copy and a command's changes, and writes the result to both.
+func (p *Pauses) update(ctx context.Context, order record) error {
+	merged, err := p.store.sync(ctx, p.snapshot().merge(order))
+	if err == nil {
+		p.adopt(ctx, merged)
+	}
+	return err
+}
+
+// Export returns the pauses and the moves for the new process of an upgrade. Release 0.3 reads only
+// the first.
+func (p *Pauses) Export() (pauses, moves []byte) {
+	r := p.snapshot()
+	return r.pauses.encode(), r.moves.encode()
+}
+
+// Import merges what Export returned.
+func (p *Pauses) Import(pauses, moves []byte) error {
+	s, pausesErr := decode(pauses)
+	m, movesErr := decodeMoves(moves)
+	p.adopt(context.Background(), record{s, m})
+	return errors.Join(pausesErr, movesErr)
+}
+
+func (p *Pauses) snapshot() record {
+	if r := p.record.Load(); r != nil {
+		return *r
+	}
+	return record{}
+}
+
+// adopt merges an update into the copy, and then applies, saves and returns the result.
+func (p *Pauses) adopt(ctx context.Context, news record) record {
+	p.adopting.Lock()
+	before := p.snapshot()
+	now := before.merge(news)
+	if !now.equal(before) {
+		p.enforce(before, now)
+		p.record.Store(&now)
+	}
+	p.adopting.Unlock()
+	if err := p.copy.save(ctx, p.snapshot); err != nil {
+		p.o.Log.Error("failed to save the record of moves in limits.state_dir", "err", err)
+	}
+	return now
+}
+
+// enforce gives sessions a new record, and logs the pauses that have started and ended.
+func (p *Pauses) enforce(before, now record) {
+	var pauses []session.Pause
+	for _, e := range now.pauses {
+		if e.Resumed {
+			continue
+		}
+		if pauses = append(pauses, e.Pause); !before.pauses.holds(e.Pause) {
+			p.o.Log.Info("pause started", "kind", e.Kind, "name", e.Name, "by", e.By)
+		}
+	}
+	for _, e := range before.pauses {
+		if !e.Resumed && !now.pauses.holds(e.Pause) {
+			end, _ := now.pauses.find(e.Pause)
+			p.o.Log.Info("pause ended", "kind", e.Kind, "name", e.Name, "by", end.By)
+		}
+	}
+	var homes session.Homes
+	if now.moves.recorded > 0 {
+		homes = now.moves.home
+	}
+	p.o.Sessions.SetHolds(pauses, homes)
+}

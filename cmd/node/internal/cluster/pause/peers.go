@@ -1,0 +1,146 @@
+package pause
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"time"
+
+	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
+)
+
+// The topics of calls between nodes.
+const (
+	topicState    = "pause.state.v1" // for release 0.3, which has no moves
+	topicExchange = "pause.state.v2"
+	topicPause    = "pause.quiesce.v1"
+	topicRoutes   = "pause.routes.v1"
+)
+
+// answerWithin is how long a node may take to answer, besides any wait for transactions.
+const answerWithin = 5 * time.Second
+
+func (p *Pauses) call(ctx context.Context, within time.Duration, topic string, payload []byte) []fleet.Result {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	return p.o.Fleet.CallAll(ctx, topic, payload)
+}
+
+func decodeReply(r fleet.Result, into any) error {
+	if r.Err != nil {
+		return r.Err
+	}
+	return json.Unmarshal(r.Reply, into)
+}
+
+// exchangeRequest has the caller's pauses, and only those of its moves that are new.
+type exchangeRequest struct {
+	Record encodedRecord `json:"record"`
+	Digest uint64        `json:"digest"` // of all the caller's moves
+	About  session.Pause `json:"about,omitzero"`
+}
+
+// exchangeReply has the node's pauses, and its moves if they differ from the caller's.
+type exchangeReply struct {
+	Record  encodedRecord `json:"record"`
+	Current bool          `json:"current"`
+	Held    string        `json:"held,omitempty"` // why the node holds About, although it is not paused
+}
+
+// stateReply is the reply to topicState, whose request is a state to adopt or empty.
+type stateReply struct {
+	State   state `json:"state"`
+	Current bool  `json:"current"`
+}
+
+func (p *Pauses) answerExchange(ctx context.Context, _ string, payload []byte) ([]byte, error) {
+	var request exchangeRequest
+	if err := json.Unmarshal(payload, &request); err != nil {
+		return nil, err
+	}
+	news, err := request.Record.decode()
+	if err != nil {
+		return nil, err
+	}
+	reply := exchangeReply{Current: p.isCurrent()}
+	r := p.adopt(ctx, news)
+	if home, moved := r.moves.home(request.About); moved {
+		reply.Held = p.o.Sessions.Routing.Load().Misroutes(request.About, home)
+	}
+	if r.moves.digest == request.Digest {
+		r.moves = moves{}
+	}
+	reply.Record = r.encoded()
+	return json.Marshal(reply)
+}
+
+func (p *Pauses) answerState(ctx context.Context, _ string, payload []byte) ([]byte, error) {
+	news, err := decode(payload)
+	if err != nil {
+		return nil, err
+	}
+	current := p.isCurrent()
+	return json.Marshal(stateReply{p.adopt(ctx, record{pauses: news}).pauses, current})
+}
+
+// answers are the results of an exchange, and the replies at the same positions.
+type answers struct {
+	results []fleet.Result
+	replies []exchangeReply
+}
+
+// exchange sends all nodes this node's pauses and some new moves, and adopts what they know.
+func (p *Pauses) exchange(ctx context.Context, within time.Duration, about session.Pause, news ...move) answers {
+	own := p.snapshot()
+	request, _ := json.Marshal(exchangeRequest{record{own.pauses, moves{}.with(news...)}.encoded(), own.moves.digest, about})
+	results := p.call(ctx, within, topicExchange, request)
+	a := answers{results, make([]exchangeReply, len(results))}
+	var older []fleet.Result
+	if slices.ContainsFunc(results, func(r fleet.Result) bool { return errors.Is(r.Err, fleet.ErrOlderVersion) }) {
+		older = p.call(ctx, within, topicState, own.pauses.encode())
+	}
+	for i, r := range results {
+		err := decodeReply(r, &a.replies[i])
+		if j := slices.IndexFunc(older, func(o fleet.Result) bool { return o.Process == r.Process }); j >= 0 && errors.Is(err, fleet.ErrOlderVersion) {
+			var reply stateReply
+			err = decodeReply(older[j], &reply)
+			a.replies[i] = exchangeReply{Record: record{pauses: reply.State}.encoded(), Current: reply.Current}
+		}
+		if err == nil {
+			var theirs record
+			if theirs, err = a.replies[i].Record.decode(); err == nil {
+				p.adopt(ctx, theirs)
+			}
+		}
+		results[i].Err = err
+	}
+	return a
+}
+
+// peerCounts sorts the other nodes by their part in an exchange.
+type peerCounts struct {
+	current int // answered, and are up to date
+	behind  int // answered, but may not be
+	unable  int // cannot have confirmed a pause
+	silent  int
+}
+
+func (a answers) peers() (n peerCounts) {
+	for i, r := range a.results {
+		switch {
+		case r.Self:
+		case errors.Is(r.Err, fleet.ErrOlderVersion), errors.Is(r.Err, fleet.ErrUntrusted):
+			n.unable++
+		case errors.Is(r.Err, fleet.ErrNodesUnknown):
+		case r.Err != nil:
+			n.silent++
+		case a.replies[i].Current:
+			n.current++
+		default:
+			n.behind++
+		}
+	}
+	return n
+}

@@ -1,0 +1,117 @@
+package pause
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
+)
+
+// This file compares the mappings of the nodes.
+
+// maxLogins is how many different logins of paused clients each node contributes to the comparison.
+const maxLogins = 16
+
+type routesRequest struct {
+	Pause  session.Pause    `json:"pause"`
+	Logins []session.Client `json:"logins"`
+}
+
+type routesReply struct {
+	Buckets []string         `json:"buckets"` // of the request's logins
+	Logins  []session.Client `json:"logins"`  // of the node's own paused clients
+
+	node string
+}
+
+func (p *Pauses) answerRoutes(_ context.Context, _ string, payload []byte) ([]byte, error) {
+	var r routesRequest
+	if err := json.Unmarshal(payload, &r); err != nil {
+		return nil, err
+	}
+	var reply routesReply
+	if len(r.Logins) == 0 {
+		reply.Logins = p.o.Sessions.PausedLogins(r.Pause, maxLogins)
+	}
+	for _, who := range r.Logins {
+		reply.Buckets = append(reply.Buckets, p.o.Sessions.BucketOf(who))
+	}
+	return json.Marshal(reply)
+}
+
+// routes asks all nodes for the logins of a pause's clients or, with logins, for their buckets.
+// silent describes the nodes that have no reply.
+func (p *Pauses) routes(ctx context.Context, pause session.Pause, logins []session.Client) (replies []routesReply, silent string) {
+	request, _ := json.Marshal(routesRequest{pause, logins})
+	results := p.call(ctx, answerWithin, topicRoutes, request)
+	for i, r := range results {
+		reply := routesReply{node: r.Node}
+		switch results[i].Err = decodeReply(r, &reply); {
+		case results[i].Err != nil:
+		case len(reply.Buckets) != len(logins):
+			results[i].Err = errors.New("incomplete reply")
+		default:
+			replies = append(replies, reply)
+		}
+	}
+	return replies, fleet.Failures(results)
+}
+
+// survey is where the nodes route the clients of a pause.
+type survey struct {
+	// logins begins with a login that has only the paused name. Those of connected clients follow,
+	// because routes may depend on other fields too.
+	logins  []session.Client
+	replies []routesReply
+	silent  string
+}
+
+func (p *Pauses) survey(ctx context.Context, pause session.Pause, withClients bool) (s survey) {
+	s.logins = []session.Client{session.LoginOf(pause)}
+	if withClients {
+		if s.replies, s.silent = p.routes(ctx, pause, nil); s.silent != "" {
+			return survey{silent: s.silent}
+		}
+		for _, r := range s.replies {
+			s.logins = append(s.logins, r.Logins...)
+		}
+	}
+	s.replies, s.silent = p.routes(ctx, pause, s.logins)
+	return s
+}
+
+// disagreement describes the first login that the nodes route differently.
+func (s survey) disagreement() error {
+	for i, who := range s.logins {
+		nodes := map[string][]string{}
+		for _, r := range s.replies {
+			nodes[r.Buckets[i]] = append(nodes[r.Buckets[i]], r.node)
+		}
+		if len(nodes) < 2 {
+			continue
+		}
+		var parts []string
+		for _, bucket := range slices.Sorted(maps.Keys(nodes)) {
+			parts = append(parts, describeBucket(bucket)+" on "+strings.Join(nodes[bucket], ", "))
+		}
+		login := fmt.Sprintf("database %q", who.Database)
+		if who.User != "" {
+			login += fmt.Sprintf(" of user %q", who.User)
+		}
+		return fmt.Errorf("nodes disagree on where %s is routed: %s", login, strings.Join(parts, "; "))
+	}
+	return nil
+}
+
+func describeBucket(id string) string {
+	if id == "" {
+		return "no bucket"
+	}
+	return "bucket " + id
+}

@@ -1,0 +1,199 @@
+package pause
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+
+	"sluice.internal/sluice.git/actors/session"
+	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
+	"sluice.internal/sluice.git/limits"
+	"sluice.internal/sluice.git/tds"
+)
+
+// world is a fleet whose calls, Redis and disks are in memory. Nothing in it runs by itself.
+type world struct {
+	t             *testing.T
+	nodes         []*testNode
+	pauses, moves []byte // in Redis
+	noRedis       bool
+}
+
+// testNode is one process.
+type testNode struct {
+	Pauses
+	world    *world
+	name     string
+	sessions *session.Server
+	disk     *[]byte
+	handlers map[string]fleet.Handler
+	err      error // of calls to it
+	unlisted bool  // the fleet has excluded it, so its slots have expired
+	noStore  bool
+}
+
+var testBuckets = map[string]*session.Bucket{"old": {ID: "old", Server: "sql1"}, "new": {ID: "new", Server: "sql2"}, "third": {ID: "third", Server: "sql3"}}
+
+// start starts a node that routes everything to the bucket "old".
+func (w *world) start(name string) *testNode {
+	return w.startOn(name, new([]byte), everythingOn("old"))
+}
+
+func everythingOn(bucket string) func(*tds.Login7) string {
+	return func(*tds.Login7) string { return bucket }
+}
+
+func (w *world) startOn(name string, disk *[]byte, route func(*tds.Login7) string) *testNode {
+	n := &testNode{world: w, name: name, sessions: &session.Server{}, disk: disk, handlers: map[string]fleet.Handler{}}
+	n.setRoute(route)
+	w.nodes = append(w.nodes, n)
+	if err := n.Attach(Options{
+		Sessions: n.sessions, Fleet: n, Store: register{n, &w.pauses}, MovesStore: register{n, &w.moves}, Copy: memoryFile{disk},
+		Log: slog.New(slog.DiscardHandler), Vacate: func(string) {}, KeepVacant: func(string) {},
+		FindDatabase: func(name string) (bool, string) { return strings.HasPrefix(name, "app"), "app1" },
+		FindUser:     func(name string) (bool, string) { return name != "reprots", "reports" },
+	}); err != nil {
+		w.t.Fatal(err)
+	}
+	return n
+}
+
+func (n *testNode) stop() {
+	n.world.nodes = slices.DeleteFunc(n.world.nodes, func(o *testNode) bool { return o == n })
+}
+
+func (n *testNode) setRoute(route func(*tds.Login7) string) {
+	n.sessions.Routing.Store(&session.Routing{Route: route, Buckets: testBuckets})
+}
+
+func (n *testNode) routeTo(bucket string) *testNode {
+	n.setRoute(everythingOn(bucket))
+	return n
+}
+
+func (n *testNode) polled() *testNode {
+	_ = n.poll(n.world.t.Context()) // Unready has the error
+	return n
+}
+
+// writesTo returns the bucket on which a request in a database would run now, "" if it would not.
+func (n *testNode) writesTo(database string) string {
+	who := session.Client{Database: database}
+	if n.sessions.HoldOf(who) != "" {
+		return ""
+	}
+	return n.sessions.BucketOf(who)
+}
+
+func (n *testNode) Alone() bool                          { return false }
+func (n *testNode) Serving() bool                        { return true } // as it seems after a freeze
+func (n *testNode) Lapsed() bool                         { return n.unlisted }
+func (n *testNode) Handle(topic string, h fleet.Handler) { n.handlers[topic] = h }
+
+func (n *testNode) CallAll(ctx context.Context, topic string, payload []byte) (all []fleet.Result) {
+	for _, to := range n.world.nodes {
+		r := fleet.Result{Node: to.name, Process: limits.Process(to.name), Self: to == n}
+		switch {
+		case to != n && to.unlisted:
+			continue
+		case to != n && to.err != nil:
+			r.Err = to.err
+		case to.handlers[topic] == nil:
+			r.Err = fleet.ErrOlderVersion
+		default:
+			r.Reply, r.Err = to.handlers[topic](ctx, n.name, payload)
+		}
+		all = append(all, r)
+	}
+	return all
+}
+
+// register is a key in Redis, as a node reaches it.
+type register struct {
+	from  *testNode
+	value *[]byte
+}
+
+func (r register) Load(context.Context) ([]byte, error) {
+	if r.from.noStore || r.from.world.noRedis {
+		return nil, errors.New("no Redis")
+	}
+	return *r.value, nil
+}
+
+func (r register) Swap(_ context.Context, old, next []byte) (bool, error) {
+	same := bytes.Equal(old, *r.value)
+	if same {
+		*r.value = next
+	}
+	return same, nil
+}
+
+type memoryFile struct{ value *[]byte }
+
+func (f memoryFile) Load(context.Context) ([]byte, error) { return *f.value, nil }
+
+func (f memoryFile) Swap(_ context.Context, _, next []byte) (bool, error) {
+	*f.value = next
+	return true, nil
+}
+
+func database(name string) session.Pause {
+	return session.Pause{Kind: session.PauseDatabase, Name: name}
+}
+
+var app1 = database("app1")
+
+func (n *testNode) pause(p session.Pause) error {
+	_, err := n.Pause(n.world.t.Context(), Order{Pause: p, By: "ops"})
+	return err
+}
+
+func (n *testNode) resumeAs(o Resume) error {
+	_, err := n.Resume(n.world.t.Context(), o)
+	return err
+}
+
+func (n *testNode) resume(force bool) error {
+	return n.resumeAs(Resume{Pause: database("APP1 "), By: "ops", Force: force})
+}
+
+// move moves app1 on some nodes.
+func (w *world) move(bucket string, nodes ...*testNode) {
+	w.t.Helper()
+	wantError(w.t, nodes[0].pause(app1), "")
+	for _, n := range nodes {
+		n.routeTo(bucket)
+	}
+	wantError(w.t, nodes[0].resume(false), "")
+}
+
+func wantError(t *testing.T, err error, words string) {
+	t.Helper()
+	if (err == nil) != (words == "") || err != nil && !strings.Contains(err.Error(), words) {
+		t.Fatalf("got %v, want %q", err, words)
+	}
+}
+
+func wantPaused(t *testing.T, count int, nodes ...*testNode) {
+	t.Helper()
+	for _, n := range nodes {
+		if got := n.List(); len(got) != count {
+			t.Fatalf("%s has %d pauses, want %d: %v", n.name, len(got), count, got)
+		}
+	}
+}
+
+// wantWrites checks where app1's requests run; "" means that they wait.
+func wantWrites(t *testing.T, bucket string, nodes ...*testNode) {
+	t.Helper()
+	for _, n := range nodes {
+		if got := n.writesTo("app1"); got != bucket {
+			t.Fatalf("%s writes to %q, want %q: %v, %s", n.name, got, bucket, n.List(), n.Unready())
+		}
+	}
+}

@@ -1,0 +1,113 @@
+package directory
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/microsoft/go-mssqldb/msdsn"
+
+	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/cmd/node/internal/auth/keytabs"
+	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/internal/auth/credential"
+	"sluice.internal/sluice.git/tds"
+)
+
+// This file logs the directory query in with the node's keytab. The driver cannot verify a server
+// that sends its AP-REP in the login response, so Sluice logs in and gives it the open connection.
+
+var errNoKeytab = errors.New("directory.connection_string has Integrated Security, which needs kerberos.keytab_file")
+
+// UsesKeytab reports whether a connection string asks for a Windows login without a password.
+func UsesKeytab(c msdsn.Config) bool {
+	asked := strings.ToLower(c.Parameters["integrated security"] + c.Parameters["trusted_connection"])
+	return c.User == "" && slices.Contains([]string{"true", "yes", "sspi"}, asked)
+}
+
+// windowsLogin returns a logged-in connection for a driver with the returned settings. It uses the
+// credential in ctx, with which a running node shares its tickets, or else reads the keytab.
+func windowsLogin(ctx context.Context, c *configs.Config, settings msdsn.Config) (*loggedIn, msdsn.Config, error) {
+	if credential.FromContext(ctx) == nil {
+		set, err := keytabs.Load(c, nil)
+		if err != nil {
+			return nil, settings, err
+		}
+		if set.Node() == nil {
+			return nil, settings, errNoKeytab
+		}
+		ctx = credential.NewContext(ctx, set.Node().Credential())
+	}
+	l := &tds.Login7{
+		Version: tds.V74, PacketSize: tds.DefaultPacketSize, Database: settings.Database, AppName: settings.AppName, HostName: settings.Workstation,
+		OptionFlags1: tds.LoginUseDB | tds.LoginInitDBFatal | tds.LoginSetLang, OptionFlags2: tds.LoginODBC,
+	}
+	if settings.ReadOnlyIntent {
+		l.TypeFlags = tds.LoginReadOnlyIntent
+	}
+	conn, err := backend.Dial(ctx, catalogServer(settings), l, backend.Key{})
+	if err != nil {
+		return nil, settings, err
+	}
+	context.AfterFunc(ctx, func() { _ = conn.Net.Close() }) // as closingDialer does
+	return newLoggedIn(conn, l), msdsn.Config{
+		Host: "127.0.0.1", Port: 1433, Protocols: []string{"tcp"}, // never dialed; a name would be resolved
+		Encryption: msdsn.EncryptionDisabled, PacketSize: uint16(conn.Answer.PacketSize), DisableRetry: true,
+	}, nil
+}
+
+// catalogServer always encrypts the whole connection, and validates the certificate if the driver would.
+func catalogServer(c msdsn.Config) *backend.Target {
+	t := &backend.Target{Address: c.Host + `\` + c.Instance, Encryption: backend.EncryptFull, TLS: &tls.Config{InsecureSkipVerify: true}}
+	if c.Port != 0 || c.Instance == "" {
+		t.Address = net.JoinHostPort(c.Host, strconv.FormatUint(cmp.Or(c.Port, 1433), 10))
+	}
+	if c.FailOverPartner != "" {
+		t.FailoverAddresses = []string{net.JoinHostPort(c.FailOverPartner, strconv.FormatUint(cmp.Or(c.FailOverPort, c.Port, 1433), 10))}
+	}
+	if c.Encryption == msdsn.EncryptionStrict {
+		t.Encryption = backend.EncryptStrict
+	}
+	if c.TLSConfig != nil {
+		if t.TLS = c.TLSConfig.Clone(); !c.HostInCertificateProvided {
+			t.TLS.ServerName = "" // each server's own name
+		}
+	}
+	return t
+}
+
+// loggedIn is a connection that answers the driver's PRELOGIN and LOGIN7 itself. It is also its own dialer.
+type loggedIn struct {
+	net.Conn
+	answers []byte // the driver reads them all before it sends its first request
+}
+
+func newLoggedIn(c *backend.Conn, l *tds.Login7) *loggedIn {
+	greeting := tds.PreLogin{Encryption: tds.EncryptNotSupported} // the connection is already encrypted
+	greeting.Set(tds.OptVersion, tds.OptEncryption)
+	answers := tds.AppendMessage(nil, tds.PacketReply, 0, 0, tds.DefaultPacketSize, greeting.Append(nil))
+	return &loggedIn{c.Net, tds.AppendMessage(answers, tds.PacketReply, 0, 0, tds.DefaultPacketSize, c.Answer.Append(nil, l))}
+}
+
+func (c *loggedIn) DialContext(context.Context, string, string) (net.Conn, error) { return c, nil }
+
+func (c *loggedIn) Read(b []byte) (int, error) {
+	if len(c.answers) == 0 {
+		return c.Conn.Read(b)
+	}
+	n := copy(b, c.answers)
+	c.answers = c.answers[n:]
+	return n, nil
+}
+
+func (c *loggedIn) Write(b []byte) (int, error) {
+	if len(c.answers) > 0 {
+		return len(b), nil
+	}
+	return c.Conn.Write(b)
+}

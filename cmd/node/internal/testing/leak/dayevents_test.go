@@ -1,0 +1,243 @@
+package leak
+
+import (
+	"fmt"
+	"strconv"
+
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
+	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/tds"
+)
+
+// dayEvent is something that an administrator does. It starts and ends with idle clients and
+// readable code, and lets the clients work in between.
+type dayEvent struct {
+	name string
+	run  func(*day)
+}
+
+var dayEvents = []dayEvent{
+	{"cold-start", (*day).coldStart},
+	{"reload", func(d *day) { d.work(d.reload) }},
+	{"bucket-login", (*day).toggleBucketLogin},
+	{"archive-offline", func(d *day) {
+		d.withoutArchive(d.route(), "ALTER DATABASE archive SET OFFLINE WITH ROLLBACK IMMEDIATE", "ALTER DATABASE archive SET ONLINE")
+	}},
+	{"archive-renamed", func(d *day) {
+		d.withoutArchive(d.route(), "ALTER DATABASE archive MODIFY NAME = retired", "ALTER DATABASE retired MODIFY NAME = archive")
+	}},
+	{"archive-dropped", func(d *day) {
+		d.withoutArchive(d.route(), "BACKUP DATABASE archive TO DISK = 'last'; DROP DATABASE archive", "RESTORE DATABASE archive FROM DISK = 'last'")
+	}},
+	{"archive-restored", (*day).restoreArchive},
+	{"shop-restored", func(d *day) { d.replaceShop("RESTORE DATABASE %s FROM DISK = 'staged' WITH REPLACE") }},
+	{"shop-swapped", func(d *day) { d.replaceShop("DROP DATABASE %s; ALTER DATABASE staging MODIFY NAME = %[1]s") }},
+	{"migration", (*day).migrate},
+	{"app-password", (*day).changeAppPassword},
+	{"reader-password", (*day).changeReaderPassword},
+	{"permissions", (*day).denyDefinitions},
+	{"defaults", (*day).changeDefaults},
+}
+
+func (d *day) route() route { return any1(d.r, viaNode, bypass) }
+
+func (d *day) nextVersion() int {
+	d.versions++
+	return d.versions
+}
+
+// adminSession connects to master on both servers. exec compares the responses to its batches.
+func (d *day) adminSession(via route) (exec func(batches ...string), disconnect func()) {
+	c, err := d.connect(via, tds.Login7{UserName: nodetest.User, Password: nodetest.Password, Database: "master", AppName: "admin", HostName: "admin"})
+	d.check(err)
+	return func(batches ...string) {
+		for _, text := range batches {
+			d.note("  %s: %s", via, text)
+			d.check(c.run(batchOf("%s", text)))
+		}
+	}, c.close
+}
+
+func (d *day) admin(via route, batches ...string) {
+	exec, disconnect := d.adminSession(via)
+	defer disconnect()
+	exec(batches...)
+}
+
+// announce runs REREAD after new code or a GRANT that bypassed the node, as the manual advises.
+func (d *day) announce(via route, database string) {
+	if via == viaNode {
+		return
+	}
+	d.totals.exceptions.add(exceptReread)
+	d.note("  console: REREAD DATABASE %s", database)
+	nodetest.Rows(d.t, d.node.Console(d.t, configs.RoleAdmin), "REREAD DATABASE "+database)
+}
+
+// workDisturbed is work, often with a second event that makes the node read code.
+func (d *day) workDisturbed() {
+	switch d.r.IntN(4) {
+	case 0:
+		d.coldStart()
+	case 1:
+		d.work(d.reload)
+	case 2:
+		if shop := any1(d.r, shops...); shop != d.closedShop {
+			d.work(func() { d.admin(viaNode, "USE "+shop, versioned("unused", d.nextVersion())) })
+		}
+	}
+	d.work()
+}
+
+func (d *day) coldStart() {
+	d.note("  the node starts")
+	d.disconnect(shops...)
+	if d.node != nil {
+		d.node.End(d.node.Close)
+	}
+	d.node = nodetest.Start(d.t, d.config())
+}
+
+func (d *day) reload() {
+	d.note("  reload, bucket login %t", d.bucketLogin)
+	d.node.ReloadWith(d.t, d.config())
+}
+
+func (d *day) toggleBucketLogin() {
+	d.bucketLogin = !d.bucketLogin || d.executeOnly
+	d.work(d.reload)
+}
+
+// withoutArchive makes the archive unavailable while clients call a procedure that names it in
+// a branch that they do not take.
+func (d *day) withoutArchive(via route, remove, restore string) {
+	d.archiveDown = true
+	d.work(func() { d.admin(via, remove) })
+	d.workDisturbed()
+	d.admin(via, restore)
+	d.archiveDown = false
+}
+
+// stage makes the database staging and the backup 'staged': a database's first backup with
+// another version of a procedure.
+func (d *day) stage(database, procedure string) {
+	d.admin(bypass, "RESTORE DATABASE staging FROM DISK = '"+database+"' WITH REPLACE", "USE staging",
+		versioned(procedure, d.nextVersion()), "USE master; BACKUP DATABASE staging TO DISK = 'staged' WITH INIT")
+}
+
+func (d *day) restoreArchive() {
+	via := d.route()
+	d.stage("archive", "note")
+	d.withoutArchive(via, "RESTORE DATABASE archive FROM DISK = 'staged' WITH REPLACE, NORECOVERY", "RESTORE DATABASE archive WITH RECOVERY")
+	d.announce(via, "archive")
+}
+
+// replaceShop replaces a database by one with other code, while the other's clients work.
+func (d *day) replaceShop(format string) {
+	via, shop := d.route(), any1(d.r, shops...)
+	d.stage(shop, "report")
+	d.closedShop = shop
+	d.disconnect(shop)
+	d.work(func() { d.admin(via, "ALTER DATABASE "+shop+" SET OFFLINE WITH ROLLBACK IMMEDIATE") })
+	d.workDisturbed()
+	d.admin(via, fmt.Sprintf(format, shop))
+	d.announce(via, shop)
+	d.closedShop = ""
+}
+
+// migrate keeps a procedure and a column default locked while clients use other objects.
+func (d *day) migrate() {
+	via, shop, version := d.route(), any1(d.r, shops...), d.nextVersion()
+	if d.pool == 1 || d.pool == 2 && d.executeOnly {
+		via = bypass // its transaction would take the clients' only connection
+	}
+	exec, disconnect := d.adminSession(via)
+	defer disconnect()
+	d.reportLocked = true
+	d.work(func() {
+		exec("USE "+shop, "BEGIN TRAN", "ALTER TABLE invoices ADD CONSTRAINT unpaid DEFAULT 0 FOR paid", versioned("report", version))
+	})
+	if via == bypass {
+		d.workDisturbed()
+	} else {
+		d.work()
+	}
+	if d.r.IntN(3) == 0 {
+		exec("ROLLBACK")
+	} else {
+		exec("COMMIT", "ALTER TABLE invoices DROP CONSTRAINT unpaid")
+		d.announce(via, shop)
+	}
+	d.reportLocked = false
+}
+
+func (d *day) changePassword(login string) string {
+	password := fmt.Sprint("Changed!", d.nextVersion())
+	d.admin(d.route(), fmt.Sprintf("ALTER LOGIN %s WITH PASSWORD = '%s'", login, password))
+	return password
+}
+
+func (d *day) changeAppPassword() {
+	d.appPassword = d.changePassword("app")
+	d.totals.exceptions.add(exceptNewPassword)
+	d.disconnect(shops...)
+}
+
+// changeReaderPassword leaves the node with an outdated password and no connection of the
+// bucket's login, until a reload.
+func (d *day) changeReaderPassword() {
+	password := d.changePassword("reader")
+	db := nodetest.Conn(d.t, nodetest.DSN(d.servers[0].Addr(), "master"))
+	for _, row := range nodetest.Rows(d.t, db, "SELECT session_id FROM sys.dm_exec_sessions WHERE login_name = 'reader'") {
+		id, err := strconv.Atoi(row["session_id"])
+		d.check(err)
+		d.note("  KILL %d", id)
+		d.servers[0].KillSession(id)
+	}
+	if d.executeOnly {
+		d.workPinned(d.pool - 1)
+	} else {
+		d.workDisturbed()
+	}
+	d.readerPassword = password
+	d.reload()
+}
+
+// workPinned is work while no login can read the code. Callers are then rightly pinned, so only
+// as many clients work as there are connections for them.
+func (d *day) workPinned(connections int) {
+	d.totals.exceptions.add(exceptUnreadable)
+	if d.r.IntN(2) == 0 {
+		d.coldStart()
+	}
+	d.workers = connections
+	d.work()
+	d.workers = len(d.clients)
+}
+
+// denyDefinitions takes VIEW DEFINITION from a login for a while.
+func (d *day) denyDefinitions() {
+	via, shop, login := d.route(), any1(d.r, shops...), "app"
+	if d.executeOnly || d.bucketLogin && d.r.IntN(2) == 0 {
+		login = "reader"
+	}
+	if d.pool == 1 {
+		via = bypass // a pinned client may have the only connection
+	}
+	d.admin(via, "USE "+shop, "DENY VIEW DEFINITION TO "+login)
+	if d.executeOnly || login == "app" && (!d.bucketLogin || d.pool == 1) {
+		d.workPinned(max(1, d.pool-1))
+	} else {
+		d.workDisturbed()
+	}
+	d.admin(via, "USE "+shop, "GRANT VIEW DEFINITION TO "+login)
+	d.announce(via, shop)
+}
+
+// changeDefaults changes what new sessions get. Connected clients keep their database and language.
+func (d *day) changeDefaults() {
+	d.defaultShop = any1(d.r, shops...)
+	options := fmt.Sprintf(" WITH DEFAULT_DATABASE = %s, DEFAULT_LANGUAGE = %s", d.defaultShop, any1(d.r, "us_english", "Deutsch", "British"))
+	d.admin(viaNode, "ALTER LOGIN app"+options)
+	d.admin(d.route(), "ALTER LOGIN reader WITH DEFAULT_LANGUAGE = "+any1(d.r, "us_english", "Deutsch"))
+}

@@ -1,0 +1,90 @@
+package leak
+
+import (
+	"net"
+	"strconv"
+	"testing"
+	"time"
+
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
+	"sluice.internal/sluice.git/configs"
+	"sluice.internal/sluice.git/sandbox"
+	"sluice.internal/sluice.git/tds"
+)
+
+// start starts the nodes, the server behind them and the servers for direct connections.
+func (x *trial) start(t *testing.T) *nodetest.Fleet {
+	x.t = t
+	var b configs.Bucket
+	if *flagExternal {
+		x.server = nodetest.External(t)
+	}
+	switch {
+	case x.server != nil:
+		b = x.oneServer(t)
+	case *flagServer != "":
+		b = x.twoServers(t)
+	default:
+		x.users = []account{{nodetest.User, nodetest.Password}, {"second", nodetest.Password}}
+		o := sandbox.Options{Databases: []string{"app1", "app2"}, Logins: map[string]sandbox.Login{}, Contained: namesakes}
+		for _, u := range x.users {
+			o.Logins[u.name] = sandbox.Login{Password: u.password}
+		}
+		if x.tenant != nil {
+			o.Entra = x.tenant.Entra()
+		}
+		x.behind = nodetest.Server(t, o)
+		for range 1 + x.clients/32 {
+			x.alone = append(x.alone, nodetest.Server(t, o).Addr().String())
+		}
+		b = nodetest.Bucket("bucket-001", x.behind, x.backends, "app1", "app2")
+	}
+	for _, addr := range append([]string{x.shared(b)}, x.alone...) {
+		equip(t, addr, tds.Login7{UserName: x.users[0].name, Password: x.users[0].password})
+	}
+	x.bucket = b
+	f := nodetest.NewFleet(t, x.backends)
+	f.Hold, f.Loan, f.Key = time.Minute, 20*time.Second, recoveryKey // a busy machine must not cut clients off
+	for _, name := range nodetest.Names(2) {
+		a := &place{name: name}
+		a.start(f, x)
+		x.places = append(x.places, a)
+	}
+	f.Granting()
+	return f
+}
+
+// config returns a node's configuration.
+func (x *trial) config(f *nodetest.Fleet, name string) *configs.Config {
+	c := f.Config(name)
+	c.Buckets = []configs.Bucket{x.bucket}
+	connect := patience
+	if x.faults > 0 {
+		connect = 2 * time.Second // logins stall
+	}
+	c.Buckets[0].ConnectionTimeout = &connect
+	c.Proxy.Pooling = configs.PoolingTransaction
+	c.Pool.IdentityHold, c.Pool.CleanTimeout = 30*time.Second, 2*time.Second
+	c.Proxy.QueueTimeout, c.Pool.ShareDatabases = patience, x.acrossDatabases
+	names := true // otherwise APP_NAME() may be another client's in a small pool
+	c.Pool.MatchAppName = &names
+	c.BackendTLS.Mode = configs.BackendTLSOff
+	if x.tenant != nil {
+		nodetest.PoolEntraID(x.t, c, x.behind)
+	}
+	if x.every > 0 {
+		c.ShutdownTimeout = patience
+	}
+	if x.statements > 0 {
+		c.Log.Level = "error"
+	}
+	return c
+}
+
+// recoveryKey is the fleet's key, which lets a client recover its session on any node.
+const recoveryKey = "MDEyMzQ1Njc4OWFiY2RlZg=="
+
+// shared returns the address of the server behind the nodes.
+func (x *trial) shared(b configs.Bucket) string {
+	return net.JoinHostPort(b.Host, strconv.Itoa(b.Port))
+}

@@ -1,0 +1,405 @@
+package leak
+
+import (
+	"bytes"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"strings"
+	"time"
+
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
+	"sluice.internal/sluice.git/tds"
+	"sluice.internal/sluice.git/tds/tdstest"
+)
+
+// patience is the timeout for a response.
+const patience = 5 * time.Minute
+
+// errStruck means that a server fault or a node shutdown closed a player's connection.
+var errStruck = errors.New("a fault of the server")
+
+// player is a client with a random program. It runs each step through the node and directly on a
+// server of the same kind, and compares the responses immediately.
+type player struct {
+	run   *trial
+	who   int
+	r     *rand.Rand
+	sides [2]side // through the node, direct
+	login tds.Login7
+	at    int   // index of its node's place
+	node  int32 // generation of the node at that place
+
+	life    int        // part of the table names; incremented when their contents become unknown
+	handles [][2]int32 // of prepared statements, on each side
+	cursors [][2]int32 // of open cursors
+	steps   int
+	seen    int64
+	counts  map[string]int
+	recent  []string // the latest requests
+}
+
+// side is one of a player's two connections.
+type side struct {
+	addr      string
+	encrypted bool
+	client    *tdstest.Client
+	heard     *hearing
+	recovery  *tdstest.Recovery // nil without session recovery
+}
+
+// hearing records the bytes received since the last request, to compare truncated responses.
+type hearing struct {
+	net.Conn
+	b []byte
+}
+
+func (h *hearing) Read(b []byte) (int, error) {
+	n, err := h.Conn.Read(b)
+	h.b = append(h.b, b[:n]...)
+	return n, err
+}
+
+// payload returns the bodies of the received packets. The last may be incomplete.
+func (h *hearing) payload() (p []byte) {
+	for b := h.b; len(b) > tds.HeaderSize; {
+		head, err := tds.ParseHeader(b)
+		if err != nil {
+			return p
+		}
+		n := min(head.Length, len(b))
+		p = append(p, b[tds.HeaderSize:n]...)
+		b = b[n:]
+	}
+	return p
+}
+
+func newPlayer(x *trial, who int) *player {
+	p := &player{run: x, who: who, r: rand.New(rand.NewPCG(x.seed, uint64(who))), counts: make(map[string]int)}
+	u := x.users[0]
+	p.login = tds.Login7{AppName: "oracle", HostName: fmt.Sprintf("host%d", who), Database: "app1", OptionFlags2: tds.LoginODBC, Version: tds.V74}
+	switch who % 64 { // most share; some have a pool of their own
+	case 5:
+		p.login.Version = tds.V72
+	case 6:
+		p.login.AppName = "other"
+	case 7:
+		p.login.PacketSize = 8000
+	case 8:
+		p.login.Version = tds.V71
+	case 9:
+		u = x.users[len(x.users)-1]
+	}
+	if x.legacy {
+		p.login.Version = tds.V71
+	}
+	p.login.UserName, p.login.Password = u.name, u.password
+	if kind := who / 2 % 4; x.tenant != nil && kind > 0 && p.login.Version == tds.V74 {
+		// Two of the three identities differ only in their groups. Each client has its own token.
+		g := nodetest.Grant{User: fmt.Sprintf("user%d@sluice.test", kind/2), Groups: []string{fmt.Sprint(kind)}, Shown: fmt.Sprint("identity", kind)}
+		p.login.UserName, p.login.Password, p.login.Features = "", "", []tds.Feature{nodetest.TokenFeature(x.tenant.Issue(g))}
+		p.sides[0].encrypted = true
+	}
+	if x.acrossDatabases && who/2%2 == 1 { // each node has clients of both databases
+		p.login.Database = "app2"
+	}
+	p.at, p.sides[1].addr = who%len(x.places), x.alone[who%len(x.alone)]
+	return p
+}
+
+// play runs the program.
+func (p *player) play() error {
+	if err := p.begin(); err != nil && !errors.Is(err, errStruck) {
+		return err
+	}
+	share := p.run.statements / int64(p.run.clients)
+	for p.steps = 0; !p.run.failed.Load() && (p.steps < p.run.steps && share == 0 || p.seen < share); p.steps++ {
+		o := any1(p.r, p.run.ops...)
+		p.counts[o.name]++
+		err := o.do(p)
+		if err == nil && p.run.oneWriter {
+			err = p.batch("SET IMPLICIT_TRANSACTIONS OFF IF @@TRANCOUNT > 0 ROLLBACK TRAN")
+		}
+		if err == nil && p.r.IntN(6) == 0 {
+			err = p.tidy()
+		}
+		if err == nil {
+			err = p.leaveNode()
+		}
+		if errors.Is(err, errStruck) {
+			p.run.struck.Add(1)
+			err = p.begin()
+		}
+		if err != nil && !errors.Is(err, errStruck) {
+			return err
+		}
+	}
+	return nil
+}
+
+// begin starts over with new connections and new tables.
+func (p *player) begin() error {
+	for {
+		p.run.lives.Add(1)
+		old := p.life
+		p.life++
+		err := p.connect()
+		if err == nil {
+			err = p.furnish(old)
+		}
+		if !errors.Is(err, errStruck) || p.run.failed.Load() {
+			return err
+		}
+		p.run.struck.Add(1)
+	}
+}
+
+// renew starts over on the existing connections, after a request that only one side may have run.
+// It empties the table and generates an identity value, because a session's last identity value
+// outlives its row.
+func (p *player) renew() error {
+	const text = "SET XACT_ABORT OFF SET IMPLICIT_TRANSACTIONS OFF IF @@TRANCOUNT > 0 ROLLBACK TRAN"
+	// Direct side first: a transaction that is open only there must not wait for a backend, whose
+	// holder may be waiting for that transaction.
+	a := ask{what: text, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }}
+	if _, err := p.sides[1].send(&a, 1); err != nil {
+		return fmt.Errorf("%s: alone: %w", text, err)
+	}
+	if err := p.loose(text); err != nil {
+		return err
+	}
+	t := "app1.dbo." + p.table()
+	again := fmt.Sprintf("SET IDENTITY_INSERT %s OFF TRUNCATE TABLE %s INSERT %s (v) VALUES (0)", t, t, t)
+	both, err := p.ask(ask{what: again, send: func(c *tdstest.Client, _ int) error { return c.Batch(again, 0) }})
+	if err != nil || both[0].Err() == nil {
+		return err
+	}
+	// Babelfish accepts only names in the current database here.
+	if err := p.batch("USE app1"); err != nil {
+		return err
+	}
+	if err := p.batch("DROP TABLE %s", t); err != nil {
+		return err
+	}
+	if err := p.batch("CREATE TABLE %s (id int IDENTITY PRIMARY KEY, v int)", t); err != nil {
+		return err
+	}
+	return p.batch("INSERT %s (v) VALUES (0)", t)
+}
+
+// furnish creates the player's objects and drops those of its previous start.
+func (p *player) furnish(old int) error {
+	if old > 0 {
+		if err := p.loose(fmt.Sprintf("DROP TABLE IF EXISTS app1.dbo.%s", p.named("t", old))); err != nil {
+			return err
+		}
+	}
+	return p.batch("CREATE TABLE app1.dbo.%s (id int IDENTITY PRIMARY KEY, v int)", p.table())
+}
+
+func (p *player) named(kind string, life int) string {
+	return fmt.Sprintf("%s%d_%d%s", kind, p.who, life, p.run.tag)
+}
+
+func (p *player) table() string { return p.named("t", p.life) }
+
+// connect opens both connections again.
+func (p *player) connect() error {
+	p.leave()
+	p.handles, p.cursors = nil, nil
+	p.sides[0].recovery = p.newRecovery()
+	if err := p.through(p.at); err != nil {
+		return p.lost("login", err)
+	}
+	if err := p.sides[1].connect(p.login); err != nil {
+		return fmt.Errorf("login, alone: %w", err)
+	}
+	return nil
+}
+
+// lost returns the error for a lost connection to the node.
+func (p *player) lost(what string, err error) error {
+	switch {
+	case p.run.faults > 0:
+		p.run.exceptions.add(exceptFault)
+		return errStruck
+	case p.nodeEnds():
+		p.run.exceptions.add(exceptNodeEnded)
+		return errStruck
+	}
+	return fmt.Errorf("%s: through the node: %w", what, err)
+}
+
+// leave closes both connections.
+func (p *player) leave() {
+	for i := range p.sides {
+		if c := p.sides[i].client; c != nil {
+			_ = c.Close()
+		}
+	}
+}
+
+func (s *side) connect(login tds.Login7) error {
+	raw, err := net.Dial("tcp", s.addr)
+	if err != nil {
+		return err
+	}
+	_ = raw.SetDeadline(time.Now().Add(patience))
+	if s.encrypted { // TDS 8.0, so that the recorded bytes are already decrypted
+		raw = tls.Client(raw, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"tds/8.0"}})
+	}
+	s.heard = &hearing{Conn: raw}
+	s.client = tdstest.NewClient(s.heard)
+	s.client.Recovery = s.recovery
+	if err := s.client.Connect(tdstest.ClientConfig{Encryption: tds.EncryptNotSupported, Login: login}); err != nil {
+		_ = raw.Close()
+		return err
+	}
+	return nil
+}
+
+// ask is a request, to be sent on both sides.
+type ask struct {
+	what   string
+	send   func(c *tdstest.Client, side int) error
+	handle bool  // the response contains a handle, which differs between the sides
+	loose  bool  // the answers need not be the same
+	unsure bool  // it reads a value of an earlier batch, for which the node may refuse it
+	reset  bool  // it asks for a reset
+	fatal  bool  // it ends the connection
+	own    bool  // the node generates the response: only the status of the DONE must be the same
+	number int32 // only the error number is compared, and must have this value
+}
+
+// send sends a request on one side and reads the response.
+func (s *side) send(a *ask, i int) (tdstest.Response, error) {
+	s.heard.b = s.heard.b[:0]
+	_ = s.heard.SetDeadline(time.Now().Add(patience))
+	if err := a.send(s.client, i); err != nil {
+		return tdstest.Response{}, err
+	}
+	return s.client.Read()
+}
+
+// ask sends a request on both sides and compares the responses.
+func (p *player) ask(a ask) (both [2]tdstest.Response, err error) {
+	p.note(a.what)
+	p.forgetUnbound(a.what)
+	if both[0], err = p.sides[0].send(&a, 0); err != nil || brokenOff(&both[0], &a) {
+		if err == nil {
+			err = both[0].Err()
+		}
+		return both, p.broken(&a, err)
+	}
+	if both[1], err = p.sides[1].send(&a, 1); err != nil {
+		return both, fmt.Errorf("%s: alone: %w", a.what, err)
+	}
+	if a.reset && p.run.faults > 0 && len(both[0].EnvChanges(tds.EnvResetConnection)) == 0 {
+		p.run.exceptions.add(exceptFault)
+		return both, errStruck // the server did not reset, and the node has hung up
+	}
+	err = p.compare(&a, &both)
+	return both, err
+}
+
+// note keeps the last requests for the report of a difference.
+func (p *player) note(what string) {
+	if len(p.recent) >= 20 {
+		p.recent = append(p.recent[:0], p.recent[1:]...)
+	}
+	p.recent = append(p.recent, what[:min(len(what), 90)])
+}
+
+// broken handles a pooled response that was truncated or ends with an error from the node. Up to
+// that point, it must match the direct response.
+func (p *player) broken(a *ask, cause error) error {
+	lost := p.lost(a.what, cause)
+	if !errors.Is(lost, errStruck) || a.loose || a.number != 0 {
+		return lost
+	}
+	got := upToLoss(p.sides[0].heard.payload(), p.login.Version)
+	alone, err := p.sides[1].send(a, 1)
+	if err != nil {
+		return fmt.Errorf("%s: alone: %w", a.what, err)
+	}
+	if want := blank(alone.Message.Payload, p.login.Version, a.handle); !want.begins(blank(got, p.login.Version, a.handle)) {
+		return fmt.Errorf("%s: broken off by a fault (%w)\nthrough the node %x\nalone            %x", a.what, cause, got, alone.Message.Payload)
+	}
+	return lost
+}
+
+func (p *player) compare(a *ask, both *[2]tdstest.Response) error {
+	if a.loose {
+		if !a.unsure { // insertNone compares that one
+			p.run.exceptions.add(exceptUncompared)
+		}
+		return nil
+	}
+	p.counted()
+	if a.number != 0 {
+		p.run.exceptions.add(exceptNumberOnly)
+		for i := range both {
+			if e := both[i].Errors(); len(e) != 1 || e[0].Number != a.number {
+				return fmt.Errorf("%s: side %d: %v", a.what, i, e)
+			}
+		}
+		return nil
+	}
+	if a.own {
+		p.run.exceptions.add(exceptStatusOnly)
+		mine, _ := both[0].Done()
+		if d, ok := both[1].Done(); !ok || d.Status != mine.Status {
+			return fmt.Errorf("%s: %v through the node, %v alone", a.what, mine, d)
+		}
+		return nil
+	}
+	through, alone := blank(both[0].Message.Payload, p.login.Version, a.handle), blank(both[1].Message.Payload, p.login.Version, a.handle)
+	if !bytes.Equal(through.b, alone.b) {
+		return fmt.Errorf("%s\nthrough the node %x %d rows, %v\nalone            %x %d rows, %v", a.what,
+			through.b, both[0].Rows, both[0].Errors(), alone.b, both[1].Rows, both[1].Errors())
+	}
+	if in := p.inTransaction(); in[0] != in[1] {
+		return fmt.Errorf("%s: in a transaction: %v", a.what, in)
+	}
+	return nil
+}
+
+// counted counts an answer.
+func (p *player) counted() {
+	p.seen++
+	p.run.seen.Add(1)
+}
+
+func (p *player) inTransaction() [2]bool {
+	return [2]bool{p.sides[0].client.Transaction != 0, p.sides[1].client.Transaction != 0}
+}
+
+func (p *player) batch(format string, args ...any) error {
+	text := fmt.Sprintf(format, args...)
+	long := p.padded(text)
+	_, err := p.ask(ask{what: text, send: func(c *tdstest.Client, _ int) error { return c.Batch(long, 0) }})
+	return err
+}
+
+// loose runs a batch whose answer depends on what was cancelled before.
+func (p *player) loose(text string) error {
+	_, err := p.ask(ask{what: text, loose: true, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }})
+	return err
+}
+
+// padded occasionally makes SQL text longer than the part of a request that a node buffers.
+func (p *player) padded(text string) string {
+	pad := " /*" + strings.Repeat("0123456789", 3500) + "*/ "
+	switch p.r.IntN(60) {
+	case 0:
+		if strings.Contains(text, "BULK") || strings.Contains(text, "@@ROWCOUNT") { // detected only at the start of a request
+			return text
+		}
+		return pad + text
+	case 1:
+		return text + pad
+	}
+	return text
+}

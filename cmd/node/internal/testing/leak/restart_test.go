@@ -1,0 +1,111 @@
+package leak
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
+	"sluice.internal/sluice.git/tds"
+)
+
+// place is a position in the fleet that successive nodes occupy.
+type place struct {
+	name    string
+	node    *nodetest.Node
+	leaving atomic.Bool  // the node is about to shut down, so clients connect elsewhere
+	nodes   atomic.Int32 // number started so far
+	addr    atomic.Value // string
+}
+
+// start starts a node.
+func (a *place) start(f *nodetest.Fleet, x *trial) {
+	a.node = f.Start(x.config(f, a.name))
+	a.addr.Store(a.node.TDS().String())
+	a.nodes.Add(1)
+}
+
+// through connects the player at a place, or at the next whose node is not shutting down.
+func (p *player) through(to int) error {
+	for i := to; ; i++ {
+		p.at = i % len(p.run.places)
+		a := p.run.places[p.at]
+		if a.leaving.Load() {
+			continue
+		}
+		p.sides[0].addr, p.node = a.addr.Load().(string), a.nodes.Load()
+		if err := p.sides[0].connect(p.login); err == nil || !p.nodeEnds() {
+			return err
+		}
+	}
+}
+
+// restarts replaces the nodes in turn until the players are done.
+func (x *trial) restarts(t *testing.T, f *nodetest.Fleet, done <-chan struct{}) {
+	tick := time.NewTicker(10 * time.Millisecond)
+	defer tick.Stop()
+	for n := int64(1); ; {
+		select {
+		case <-done:
+			return
+		case <-tick.C:
+		}
+		if x.every == 0 || x.seen.Load() < n*x.every {
+			continue
+		}
+		n++
+		a := x.places[int(n)%len(x.places)]
+		a.leaving.Store(true)
+		a.node.End(func() { a.node.Drain() })
+		f.Nodes = slices.DeleteFunc(f.Nodes, func(n *nodetest.Node) bool { return n == a.node })
+		f.Join = f.Nodes[0].Fleet().Addr()
+		a.start(f, x)
+		f.Granting()
+		a.leaving.Store(false)
+		x.replaced++
+	}
+}
+
+// nodeEnds reports whether the player's node is shutting down or has stopped.
+func (p *player) nodeEnds() bool {
+	a := p.run.places[p.at]
+	return a.leaving.Load() || a.nodes.Load() != p.node
+}
+
+// leaveNode handles the shutdown of a player's node. A player that is idle outside a transaction
+// finds its connection closed, and recovers on another node. In the middle of a step it starts
+// over, because a driver would prepare its statements again.
+func (p *player) leaveNode() error {
+	if !p.nodeEnds() {
+		return nil
+	}
+	if p.sides[0].client.Transaction != 0 {
+		return p.tidy()
+	}
+	if !p.login.Version.AtLeast(tds.V72) { // TDS 7.1 does not report transactions
+		if err := p.tidy(); err != nil {
+			return err
+		}
+	}
+	p.note("wait for the end of the node")
+	s := &p.sides[0]
+	// A drain leaves a client with session state alone until its timeout, for the client to finish.
+	mayHaveState, wait := s.recovery == nil || !s.recovery.Recoverable(), patience
+	if mayHaveState {
+		wait = statefulWait
+	}
+	_ = s.heard.SetDeadline(time.Now().Add(wait))
+	var b [1]byte
+	n, err := s.heard.Conn.Read(b[:])
+	if n > 0 || errors.Is(err, os.ErrDeadlineExceeded) && !mayHaveState {
+		return fmt.Errorf("a node that ends: %d bytes, %w", n, err)
+	}
+	return p.goOn(p.at + 1)
+}
+
+// statefulWait is how long a player that may have session state idles before it leaves a draining node.
+const statefulWait = time.Second

@@ -1,0 +1,152 @@
+package nodetest
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"io"
+	"net"
+	"net/url"
+	"testing"
+	"time"
+
+	mssql "github.com/microsoft/go-mssqldb"
+
+	"sluice.internal/sluice.git/internal/testing/testwait"
+)
+
+// DSN is a connection string of go-mssqldb. Options are pairs of names and values;
+// "user" and "password" replace those of the usual login.
+func DSN(addr net.Addr, database string, options ...string) string {
+	q := url.Values{"database": {database}, "encrypt": {"disable"}, "dial timeout": {"60"}, "connection timeout": {"60"}}
+	for i := 0; i+1 < len(options); i += 2 {
+		q.Set(options[i], options[i+1])
+	}
+	user, password := User, Password
+	if q.Has("user") {
+		user = q.Get("user")
+		q.Del("user")
+	}
+	if q.Has("password") {
+		password = q.Get("password")
+		q.Del("password")
+	}
+	u := url.URL{Scheme: "sqlserver", User: url.UserPassword(user, password), Host: addr.String(), RawQuery: q.Encode()}
+	return u.String()
+}
+
+// Open returns a database handle that is closed with the test.
+func Open(t *testing.T, dsn string) *sql.DB {
+	t.Helper()
+	db, err := sql.Open("sqlserver", dsn)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = db.Close() })
+	return db
+}
+
+// Conn returns one connection, with a handle of its own.
+func Conn(t *testing.T, dsn string) *sql.Conn {
+	t.Helper()
+	c, err := Open(t, dsn).Conn(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+// Open returns a database handle for the node; see DSN.
+func (n *Node) Open(t *testing.T, database string, options ...string) *sql.DB {
+	t.Helper()
+	return Open(t, DSN(n.TDS(), database, options...))
+}
+
+// Conn is one connection to the node; see DSN.
+func (n *Node) Conn(t *testing.T, database string, options ...string) *sql.Conn {
+	t.Helper()
+	return Conn(t, DSN(n.TDS(), database, options...))
+}
+
+// Beginner is a handle or a connection.
+type Beginner interface {
+	BeginTx(ctx context.Context, o *sql.TxOptions) (*sql.Tx, error)
+}
+
+// Begin starts a transaction that is rolled back when the test ends. It does not use the
+// test's context: when a cancelled context ends a transaction, go-mssqldb reuses a buffer
+// that it is still reading, and the race detector fails whichever tests are running.
+func Begin(t *testing.T, b Beginner) *sql.Tx {
+	t.Helper()
+	tx, err := b.BeginTx(context.Background(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = tx.Rollback() })
+	return tx
+}
+
+// Closing closes c and fails the test on an error. Use it with defer.
+func Closing(t *testing.T, c io.Closer) {
+	t.Helper()
+	if err := c.Close(); err != nil {
+		t.Error(err)
+	}
+}
+
+// Querier is a handle, a connection or a transaction.
+type Querier interface {
+	QueryContext(ctx context.Context, q string, args ...any) (*sql.Rows, error)
+}
+
+// One returns a query's only value. It reads the whole response, because the driver cancels a
+// request whose rows are closed early.
+func One[T any](t *testing.T, q Querier, text string, args ...any) T {
+	t.Helper()
+	var all []T
+	rows, err := q.QueryContext(t.Context(), text, args...)
+	if err != nil {
+		t.Fatalf("%s: %v", text, err)
+	}
+	defer Closing(t, rows)
+	for rows.Next() {
+		var v T
+		if err := rows.Scan(&v); err != nil {
+			t.Fatalf("%s: %v", text, err)
+		}
+		all = append(all, v)
+	}
+	if err := rows.Err(); err != nil || len(all) != 1 {
+		t.Fatalf("%s: %d rows, %v", text, len(all), err)
+	}
+	return all[0]
+}
+
+// SQLError returns the number of a SQL Server error, 0 for any other.
+func SQLError(err error) int32 {
+	var e mssql.Error
+	if errors.As(err, &e) {
+		return e.Number
+	}
+	return 0
+}
+
+// SQLErrors returns the numbers of all server errors in err.
+func SQLErrors(err error) []int32 {
+	var e mssql.Error
+	if !errors.As(err, &e) {
+		return nil
+	}
+	numbers := []int32{e.Number}
+	for _, one := range e.All {
+		numbers = append(numbers, one.Number)
+	}
+	return numbers
+}
+
+// Eventually waits until f holds, and returns how long that took.
+func Eventually(t *testing.T, what string, f func() bool) time.Duration {
+	t.Helper()
+	return testwait.Within(t, testwait.Timeout, what, f)
+}

@@ -1,0 +1,48 @@
+package nodetest
+
+import (
+	"errors"
+	"net"
+	"os"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"sluice.internal/sluice.git/internal/testing/testwait"
+	"sluice.internal/sluice.git/tds/tdstest"
+)
+
+// Dial returns a scripted client that has sent nothing yet and is closed with the test.
+// A read times out only if no such client of the node receives anything for testwait.Timeout.
+func (n *Node) Dial(t *testing.T) *tdstest.Client {
+	t.Helper()
+	c, err := net.Dial("tcp", n.TDS().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Close() })
+	return tdstest.NewClient(progressConn{c, &n.received})
+}
+
+// progressConn is a connection whose timeout counts from the last progress of any connection that
+// shares its counter. A client in the queue receives nothing while others are served.
+type progressConn struct {
+	net.Conn
+	received *atomic.Int64
+}
+
+func (c progressConn) Read(p []byte) (int, error) {
+	for {
+		before := c.received.Load()
+		_ = c.SetReadDeadline(time.Now().Add(testwait.Timeout))
+		n, err := c.Conn.Read(p)
+		if c.received.Add(int64(n)) == before || n > 0 || !errors.Is(err, os.ErrDeadlineExceeded) {
+			return n, err
+		}
+	}
+}
+
+func (c progressConn) Write(p []byte) (int, error) {
+	_ = c.SetWriteDeadline(time.Now().Add(testwait.Timeout))
+	return c.Conn.Write(p)
+}

@@ -1,0 +1,73 @@
+package entra
+
+import (
+	"bytes"
+	"context"
+	"sync"
+	"time"
+
+	"sluice.internal/sluice.git/internal/auth/credential"
+	"sluice.internal/sluice.git/tds"
+)
+
+// authorityValidFor bounds how long clients miss a change of a server's tenant.
+const authorityValidFor = 10 * time.Minute
+
+// authorities caches the FEDAUTHINFO of each bucket's server, which names the tenant that issues its
+// tokens. A client at a sign-in prompt therefore holds no server connection.
+type authorities struct {
+	byBucket sync.Map // *authority by bucket id
+}
+
+type authority struct {
+	turn chan struct{} // has an element while a client uses the other fields
+
+	server string
+	info   []byte
+	at     time.Time
+}
+
+// of returns the body of a server's FEDAUTHINFO. One client at a time asks the server, and a failure
+// affects only that client, whose login may be the cause.
+func (as *authorities) of(ctx context.Context, to credential.Destination, workflow byte) ([]byte, error) {
+	v, _ := as.byBucket.LoadOrStore(to.Bucket, &authority{turn: make(chan struct{}, 1)})
+	a := v.(*authority)
+	select {
+	case a.turn <- struct{}{}:
+		defer func() { <-a.turn }()
+	case <-ctx.Done():
+		return nil, &credential.Error{Kind: credential.Unavailable, Text: "the server has not named its Entra ID tenant yet"}
+	}
+	if a.info != nil && a.server == to.Server && time.Since(a.at) < authorityValidFor {
+		return a.info, nil
+	}
+	p := &probe{workflow: workflow}
+	if err := to.Probe(ctx, p); err != nil {
+		return nil, err
+	}
+	a.server, a.info, a.at = to.Server, p.info, time.Now()
+	return a.info, nil
+}
+
+// probe is a credential.Credential that ends its login at the server's FEDAUTHINFO.
+type probe struct {
+	workflow byte
+	info     []byte // may be read once the login has ended
+}
+
+func (*probe) Expires() time.Time { return time.Time{} }
+func (*probe) Federated() bool    { return true }
+
+func (p *probe) Begin(_ context.Context, to credential.Server, l *tds.Login7) (credential.Exchange, error) {
+	return p, federate(l, to, libraryMSAL, []byte{p.workflow})
+}
+
+func (p *probe) Challenge(t tds.Token, body []byte) ([]byte, error) {
+	if t != tds.TokenFedAuthInfo {
+		return nil, errNotFederated
+	}
+	p.info = bytes.Clone(body)
+	return nil, credential.ErrProbed
+}
+
+func (*probe) Accepted([]tds.Feature) error { return errNotFederated }

@@ -1,0 +1,128 @@
+package kerberos
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"sluice.internal/sluice.git/internal/auth/credential"
+	"sluice.internal/sluice.git/tds"
+)
+
+const (
+	hintInterval  = 10 * time.Minute
+	diagnoseAfter = time.Minute // bounds the KDC logins that unauthenticated clients can cause
+	diagnoseWait  = 2 * time.Second
+)
+
+// Authenticator is the credential.Authenticator for Windows Authentication. Set its fields before the first use.
+type Authenticator struct {
+	Acceptor       *Acceptor
+	Account        *Account
+	RequireBinding bool
+	// Mapped means that the node maps identities to other logins. Their tickets need not be
+	// delegable, and a login that is not accepted here cannot be relayed.
+	Mapped bool
+	Log    *slog.Logger
+
+	mu     sync.Mutex
+	hinted map[Cause]time.Time
+}
+
+// Authenticate implements credential.Authenticator. It leaves NTLM, and tickets for other accounts, to be relayed.
+func (a *Authenticator) Authenticate(ctx context.Context, c *credential.Client) (*credential.Login, error) {
+	if _, federated := c.Login.Feature(tds.FeatureFedAuth); federated || !c.Login.Integrated() {
+		return nil, nil
+	}
+	user, reply, err := a.Acceptor.Accept(a.Account.Keytab(), c.Login.SSPI, Channel{c.TLS, a.RequireBinding}, time.Now())
+	var p *period
+	switch cause := CauseOf(err); {
+	case cause == NotKerberos, cause == ForeignTicket:
+		return nil, a.decline(ctx, c.Login, err)
+	case err == nil && !a.Mapped:
+		if p, err = a.Account.period(user), user.Delegable(); err == nil {
+			err = a.Account.refuseDuringOutage(ctx, p)
+		}
+	}
+	if err != nil {
+		return nil, forLogin(err)
+	}
+	// go-mssqldb hangs if the token is part of the login response. No driver answers it.
+	if reply != nil {
+		if err := c.Send(tds.AppendSSPI(nil, reply)); err != nil {
+			return nil, err
+		}
+	}
+	login := &credential.Login{
+		Identity: credential.Identity{
+			Name: user.Name, Alias: user.Alias, Key: "kerberos:" + user.Key, Groups: user.Groups,
+			Foreign: !strings.EqualFold(user.principal.realm, a.Account.Keytab().account.realm),
+		},
+		Credential: initiator{a.Account, user},
+	}
+	if !a.Mapped {
+		// Each period needs a server login, and so a delegation in that period. Otherwise the ages of the
+		// cached ticket and of the cached login would add up.
+		login.Proof = strconv.FormatUint(p.id, 10)
+	}
+	return login, nil
+}
+
+// decline returns nil if the login is to be relayed.
+func (a *Authenticator) decline(ctx context.Context, l *tds.Login7, why error) error {
+	if err := a.diagnose(ctx, l, why); err != nil {
+		return forLogin(err)
+	}
+	hint := why.Error()
+	if CauseOf(why) == NotKerberos {
+		hint += "; register MSSQLSvc/HOST:PORT, with the name and port that clients connect to, on the account " + a.Account.Keytab().Principal()
+	}
+	if a.Mapped {
+		return &credential.Error{Kind: credential.Rejected, Text: hint, Err: CauseOf(why)}
+	}
+	if a.hintDue(CauseOf(why)) {
+		a.Log.Warn("Windows login cannot be pooled; relaying it", "hint", hint, "server_name", l.ServerName, "app", l.AppName)
+	}
+	return nil
+}
+
+// diagnose returns an error if a ticket is undecryptable because the keytab is outdated: the ticket
+// is for the name that the client dialed, its key is newer, and the KDC rejects the keytab.
+func (a *Authenticator) diagnose(ctx context.Context, l *tds.Login7, why error) error {
+	s := a.Account.settings.Load()
+	e, ok := errors.AsType[*Error](why)
+	if !ok || e.ticket == nil || len(e.ticket.SName.NameString) != 2 || int64(e.ticket.EncPart.KVNO) <= int64(s.Keytab.Version()) ||
+		!strings.EqualFold(firstLabel(e.ticket.SName.NameString[1]), firstLabel(strings.TrimPrefix(l.ServerName, "tcp:"))) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, diagnoseWait)
+	defer cancel()
+	if _, err := s.logIn(ctx, diagnoseAfter); CauseOf(err) == OutdatedKeytab {
+		return err
+	}
+	return nil
+}
+
+func firstLabel(host string) string {
+	if i := strings.IndexAny(host, `.,:\`); i >= 0 {
+		return host[:i]
+	}
+	return host
+}
+
+func (a *Authenticator) hintDue(c Cause) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if last, ok := a.hinted[c]; ok && time.Since(last) < hintInterval {
+		return false
+	}
+	if a.hinted == nil {
+		a.hinted = map[Cause]time.Time{}
+	}
+	a.hinted[c] = time.Now()
+	return true
+}

@@ -1,0 +1,79 @@
+package kerberos
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"sluice.internal/sluice.git/internal/auth/credential"
+)
+
+const (
+	// retryAfter is how long a failure is shared, so that a burst of logins causes one request.
+	retryAfter = time.Second
+	// retryKeyAfter applies to a rejected key instead, because each attempt counts toward a lockout.
+	retryKeyAfter = 5 * time.Minute
+	// confirmWithin is how long a ticket stays in use although no server has confirmed it. A server
+	// cannot decrypt a ticket that predates a change of its account.
+	confirmWithin = 15 * time.Second
+)
+
+// cachedTicket is one ticket and the request for it. Concurrent callers share a request, which
+// runs on the goroutine of one of them.
+type cachedTicket struct {
+	granting    bool                      // it is a ticket-granting ticket
+	unconfirmed atomic.Pointer[time.Time] // when it was first presented since the last confirmation
+	turn        chan struct{}             // its holder owns the fields below
+
+	ticket    *ticket
+	obtained  time.Time
+	err       error
+	retryAt   time.Time
+	failedFor *Client // whose ticket the failed request presented
+}
+
+func newCachedTicket(granting bool) *cachedTicket {
+	return &cachedTicket{granting: granting, turn: make(chan struct{}, 1)}
+}
+
+// get returns the ticket if it is younger than maxAge, and otherwise calls request, which presents
+// the ticket of user, if any. A refusal is shared only with callers that have the same ticket.
+func (c *cachedTicket) get(ctx context.Context, user *Client, maxAge time.Duration, request func(context.Context) (*ticket, error)) (*ticket, error) {
+	select {
+	case c.turn <- struct{}{}:
+		defer func() { <-c.turn }()
+	case <-ctx.Done():
+		return nil, fail(KDCUnreachable, "the KDC did not answer in time; check the domain controllers and kerberos.kdcs")
+	}
+	switch now := time.Now(); {
+	case c.usable(now, maxAge):
+		return c.ticket, nil
+	case now.Before(c.retryAt) && (CauseOf(c.err) == KDCUnreachable || sameTicket(user, c.failedFor)):
+		return nil, c.err
+	}
+	t, err := request(ctx)
+	switch now := time.Now(); {
+	case err == nil:
+		c.ticket, c.obtained = t, now
+		c.unconfirmed.Store(nil)
+	case errors.Is(ctx.Err(), context.Canceled): // the next caller tries again
+	case c.granting && CauseOf(err) == OutdatedKeytab:
+		c.err, c.retryAt = err, now.Add(retryKeyAfter)
+	default:
+		c.err, c.retryAt, c.failedFor = err, now.Add(retryAfter), user
+	}
+	return t, err
+}
+
+func (c *cachedTicket) usable(now time.Time, maxAge time.Duration) bool {
+	if since := c.unconfirmed.Load(); c.ticket == nil || since != nil && now.Sub(*since) > confirmWithin {
+		return false
+	}
+	return now.Sub(c.obtained) < maxAge && now.Before(credential.RetireAt(c.obtained, c.ticket.expires))
+}
+
+func sameTicket(a, b *Client) bool {
+	return a == b || a != nil && b != nil && bytes.Equal(a.evidence.EncPart.Cipher, b.evidence.EncPart.Cipher)
+}

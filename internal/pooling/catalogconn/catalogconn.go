@@ -1,0 +1,139 @@
+// Package catalogconn runs catalog queries on connections that it leases from a bucket's governor.
+// A connection is reset before the first query if a client has used it, and again after the last.
+package catalogconn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"sluice.internal/sluice.git/actors/actor"
+	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/auth/credential"
+	"sluice.internal/sluice.git/internal/pooling/storedcode"
+	"sluice.internal/sluice.git/tds"
+)
+
+// AppName is the application name of the connections with the bucket's login. It keeps them apart
+// from those of clients with the same login.
+const AppName = "Sluice catalog reader"
+
+// Login is a storedcode.Login that leases from a governor.
+type Login interface {
+	storedcode.Login
+	// Key returns the pool key of the connection that Connect tries first.
+	Key(database string) backend.Key
+}
+
+// BucketLogin is the Login with a bucket's own credentials.
+type BucketLogin struct {
+	Governor bucket.Ref
+	Login    tds.Login7
+	Holder   *credential.Holder // nil if Login has a password
+	Digest   bucket.Digest
+	Node     string // the host name that the server is shown
+}
+
+// User implements storedcode.Login.
+func (b *BucketLogin) User() string { return b.Login.UserName }
+
+func (b *BucketLogin) request(database string) (tds.Login7, backend.Key) {
+	l := b.Login
+	l.Database, l.AppName = database, AppName
+	send, key := backend.Request(&l, backend.Match{AppName: true, NodeName: b.Node})
+	key.Holder = b.Holder
+	return send, key
+}
+
+// Key implements Login.
+func (b *BucketLogin) Key(database string) backend.Key {
+	_, key := b.request(database)
+	return key
+}
+
+// Connect implements storedcode.Login.
+func (b *BucketLogin) Connect(ctx context.Context, database string) (storedcode.Conn, error) {
+	login, key := b.request(database)
+	return Lease(ctx, b.Governor, &bucket.Request{Key: key, Digest: b.Digest, Login: &login})
+}
+
+// Lease returns the connection for a request. It ranks ahead of the requests of clients.
+func Lease(ctx context.Context, governor bucket.Ref, r *bucket.Request) (storedcode.Conn, error) {
+	for {
+		c, err := acquire(ctx, governor, r)
+		if err != nil {
+			return nil, err
+		}
+		if c.backend.Session.Owner == 0 {
+			return c, nil
+		}
+		if err := c.backend.Clean(ctx); err == nil {
+			return c, nil
+		}
+		c.broken = true // the bucket has only so many connections that fail
+		c.Release()
+		r = &bucket.Request{Key: r.Key, Digest: r.Digest, Login: r.Login, Trusted: r.Trusted, HostName: r.HostName, LoginDatabase: r.LoginDatabase, DefaultDatabase: r.DefaultDatabase}
+	}
+}
+
+// holder is the actor in whose name a lease is held. When it stops, the governor takes
+// back whatever it had asked for.
+type holder struct{}
+
+// Receive implements actor.Actor.
+func (holder) Receive(*actor.Context[struct{}], struct{}) {}
+
+func acquire(ctx context.Context, governor bucket.Ref, r *bucket.Request) (*conn, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	self := actor.Spawn(governor.System(), "catalog reader", func() actor.Actor[struct{}] { return holder{} }, actor.With())
+	r.Session, r.Background, r.Tenant = self.ID(), true, bucket.Tenant{Name: AppName}
+	key, stored, granted := r.Key, r.Login == nil, make(chan bucket.Grant, 1)
+	err := governor.Tell(bucket.Acquire{
+		Request: r,
+		Watch: func(g *actor.Context[bucket.Msg], wrap func(actor.Down) bucket.Msg) func() {
+			return actor.Watch(g, self, wrap)
+		},
+		Reply: func(g bucket.Grant) error {
+			select {
+			case granted <- g:
+			default:
+			}
+			return nil
+		},
+		Died: func(*bucket.Lease) {}, // the next query fails
+	})
+	if err == nil {
+		select {
+		case g := <-granted:
+			if g.Lease != nil {
+				return &conn{governor: governor, self: self, key: key, lease: g.Lease, backend: g.Lease.Conn}, nil
+			}
+			err = classify(g.Err, stored)
+		case <-ctx.Done():
+			err = fmt.Errorf("no connection became available: %w", ctx.Err())
+		}
+	}
+	self.Stop(nil)
+	return nil, err
+}
+
+// classify marks the rejection of a login. Servers name the true reason first: 18456
+// follows 4060 too. stored means that the request relied on a login that the bucket keeps for clients.
+func classify(err error, stored bool) error {
+	var refused *backend.LoginError
+	var unavailable *refusal.Error // the server or the database is temporarily unavailable
+	switch {
+	case stored && errors.As(err, &unavailable) && (unavailable.Cause == refusal.LoginRefused || unavailable.Cause == refusal.CredentialExpired):
+		return storedcode.ErrLoginGone
+	case errors.As(err, &unavailable) || !errors.As(err, &refused) || len(refused.Errors) == 0:
+		return err
+	case slices.Contains([]int32{18456, 18470, 18486, 18487, 18488, 17892}, refused.Errors[0].Number): // 17892: a logon trigger
+		return fmt.Errorf("%w: %w", storedcode.ErrCredentials, err)
+	}
+	return fmt.Errorf("%w: %w", storedcode.ErrDatabase, err)
+}

@@ -1,0 +1,70 @@
+package storedcode
+
+import (
+	"errors"
+	"slices"
+
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/tds"
+)
+
+// Errors of a Login and its connections.
+var (
+	ErrCredentials = errors.New("the login was rejected")
+	ErrDatabase    = errors.New("the login cannot open the database")
+	ErrNoResult    = errors.New("the response is not a result set")
+	ErrTooLong     = errors.New("the response is too long")
+)
+
+// ErrLoginGone means that a client's login can no longer connect, usually because its clients have
+// disconnected. That is not a problem to report: the next client brings its own.
+var ErrLoginGone = errors.New("the client's login is no longer stored")
+
+// ErrPermission means that a login can open a database, but cannot read all of its definitions.
+var ErrPermission = errors.New("the login lacks the VIEW DEFINITION permission on the database")
+
+var errNoLogin = errors.New("no login is available for catalog queries")
+
+// connectError is the failure to get a connection.
+type connectError struct{ error }
+
+func (e connectError) Unwrap() error { return e.error }
+
+func failedToConnect(err error) bool {
+	_, ok := errors.AsType[connectError](err)
+	return ok
+}
+
+// refused reports whether the server has answered a query, although not with a result.
+func refused(err error) bool {
+	_, byServer := errors.AsType[*tds.ServerError](err)
+	return !failedToConnect(err) && (byServer || errors.Is(err, ErrNoResult) || errors.Is(err, ErrTooLong))
+}
+
+// Numbers of server errors.
+const (
+	errorSingleUser    = 924
+	errorLockTimeout   = 1222
+	errorOtherDatabase = 40515 // Azure SQL Database refuses names of other databases
+)
+
+// transient reports whether an error says nothing about what can be read later.
+func transient(err error) bool {
+	e, byServer := errors.AsType[*tds.ServerError](err)
+	return !refused(err) || byServer && roundtrip.Transient(e)
+}
+
+// offlineErrors mean that no login can open a database: it is recovering, in single use, suspect,
+// restoring, offline, damaged, in transition, a mirror, or on an unavailable replica.
+var offlineErrors = []int32{922, errorSingleUser, 926, 927, 942, 945, 952, 954, 976, 983}
+
+// closed reports whether a database does not exist, is offline, or is closed to the login. With
+// three-part names, 208 means the first too.
+func closed(err error) bool {
+	return hasNumber(err, offlineErrors...) || hasNumber(err, 208, 911, 913, 916, errorOtherDatabase)
+}
+
+func hasNumber(err error, numbers ...int32) bool {
+	e, ok := errors.AsType[*tds.ServerError](err)
+	return ok && slices.Contains(numbers, e.Number)
+}

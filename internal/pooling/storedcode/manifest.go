@@ -1,0 +1,157 @@
+package storedcode
+
+import (
+	"cmp"
+	"crypto/sha256"
+	byteorder "encoding/binary"
+	"fmt"
+	"hash/maphash"
+	"math/big"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+)
+
+// A manifest lists every definition that a lookup can find in a database, with a hash of its text. It
+// has no IDs, dates or constraint names, so it is equal for databases with equal code. It is immutable.
+type manifest struct {
+	digest  string   // as digestSelect computes it
+	objects []listed // ordered by name
+	// matching identifies what decides, beyond ASCII case, which objects a name means: the collation
+	// and all other names that it may equate.
+	matching uint64
+}
+
+// listed is one definition in a manifest. Names are those by which a lookup finds it, as nameHash.
+type listed struct {
+	name, schema    uint64
+	content         uint64 // a contentHash
+	called, written bool   // it is found by the lookup of a procedure, or of a table
+}
+
+// maxListed is the size of the largest manifest, which keeps a typical response within MaxResponse.
+const maxListed = 20_000
+
+var hashSeed = maphash.MakeSeed()
+
+func hashOf[T comparable](v T) uint64 { return maphash.Comparable(hashSeed, v) }
+
+func nameHash(name string) uint64 { return hashOf(strings.ToLower(strings.TrimRight(name, " "))) }
+
+func contentHash(kind, schema, textHash string) uint64 {
+	return hashOf([3]string{kind, schema, textHash})
+}
+
+// contentOf identifies the result of a lookup, in any order.
+func contentOf(found []definition) (sum uint64) {
+	for _, d := range found {
+		textHash := ""
+		if d.shown {
+			textHash = fmt.Sprintf("%X", sha256.Sum256(utf16Of(d.text)))
+		}
+		sum += contentHash(d.kind, d.schema, textHash)
+	}
+	return sum
+}
+
+// content returns the contentOf all definitions that a lookup finds if case is ignored.
+func (m *manifest) content(l lookup) (sum uint64) {
+	objects := m.objects
+	if !l.anyTable() {
+		name := nameHash(l.name)
+		from, _ := slices.BinarySearchFunc(objects, name, func(o listed, name uint64) int { return cmp.Compare(o.name, name) })
+		objects = objects[from:]
+		if end := slices.IndexFunc(objects, func(o listed) bool { return o.name != name }); end >= 0 {
+			objects = objects[:end]
+		}
+	}
+	schema, dbo := nameHash(l.schema), nameHash("dbo")
+	for _, o := range objects {
+		inScope := l.scope == inAnySchema || o.schema == schema || l.scope == inDefault && o.schema == dbo
+		if inScope && (l.triggers && o.written || !l.triggers && o.called) {
+			sum += o.content
+		}
+	}
+	return sum
+}
+
+// hashesLongText is false before SQL Server 2016, where HASHBYTES fails beyond 8,000 bytes. Azure's
+// editions report version 12.
+const hashesLongText = "CAST(SERVERPROPERTY(N'ProductMajorVersion') AS int) >= 13 OR CAST(SERVERPROPERTY(N'EngineEdition') AS int) >= 5"
+
+// manifestQuery returns a rowCollation, and a rowListed for each row that a definitionsQuery can have.
+// Its fields are separated by a character 1: the type, the schema and name that find it, the
+// definition's schema, and the SHA-256 hash of the text, if that is available.
+func manifestQuery(database string) request {
+	sys := bracket(database) + ".sys."
+	row := func(kind, schema, name, text string) string {
+		hash := "CONVERT(nvarchar(64), HASHBYTES('SHA2_256', CASE WHEN DATALENGTH(" + text + ") <= 8000 OR " + hashesLongText + " THEN " + text + " END), 2)"
+		return unionAll + "SELECT CONCAT(N'o', " + strings.Join([]string{kind, schema, name, "c.name", hash}, binary+", NCHAR(1), ") + ") FROM " + sys
+	}
+	inSchema := " JOIN " + sys + "schemas c ON c.schema_id = o.schema_id"
+	// A catalog need not have its database's collation, so the first row also tests whether case matters.
+	text := "SELECT CONCAT(N'k', CAST(DATABASEPROPERTYEX(" + literal(database) + ", N'Collation') AS nvarchar(128))" + binary + ", COUNT(1)) AS line" +
+		" FROM " + sys + "schemas WHERE name = N'DBO'" +
+		row("o.type", "c.name", "ISNULL(p.name, o.name)", "m.definition") + "objects o" + inSchema +
+		" LEFT JOIN " + sys + "objects p ON p.object_id = o.parent_object_id LEFT JOIN " + sys + "sql_modules m ON m.object_id = o.object_id" +
+		" WHERE o.type IN ('P', 'PC', 'X', 'RF', 'FN', 'FS', 'TR', 'TA', 'V')" +
+		row("N'SN'", "c.name", "o.name", "o.base_object_name") + "synonyms o" + inSchema +
+		row("N'D'", "c.name", "o.name", "k.definition") + "default_constraints k JOIN " + sys + "objects o ON o.object_id = k.parent_object_id" + inSchema +
+		" WHERE o.type <> 'TT'" + // the name of a table type's object contains its ID
+		row("N'FK'", "d.name", "p.name", "o.name") + "foreign_keys f JOIN " + sys + "objects o ON o.object_id = f.parent_object_id" + inSchema +
+		" JOIN " + sys + "objects p ON p.object_id = f.referenced_object_id JOIN " + sys + "schemas d ON d.schema_id = p.schema_id WHERE " + cascading
+	return request{roundtrip.CatalogSearch, text}
+}
+
+// digestSelect returns a rowDigest: the number of a manifest's rows, and the sum of their hashes. Without
+// a random salt, a tenant could write code that has the digest of another's.
+func digestSelect(database, salt string) string {
+	hash := "CAST(SUBSTRING(HASHBYTES('SHA2_256', CONCAT(" + literal(salt) + ", line)), 1, 8) AS bigint)"
+	return "SELECT CONCAT(N'z', COUNT(1), N' ', SUM(CAST(" + hash + " AS decimal(38, 0)))) FROM (" + manifestQuery(database).text + ") manifest"
+}
+
+// worthListing reports whether the database with a digest has code, but not too much.
+func worthListing(digest string) bool {
+	count, _, _ := strings.Cut(digest, " ")
+	n, err := strconv.Atoi(count)
+	return err == nil && n > 1 && n <= maxListed
+}
+
+// readManifest computes the digest from the rows, because the code may have changed since the server did.
+func readManifest(ask asker, database, salt string) (*manifest, error) {
+	rows, err := ask(manifestQuery(database))
+	if err != nil {
+		return nil, err
+	}
+	collation, ran := tagged(rows, rowCollation)
+	m, sum := &manifest{matching: hashOf(collation), objects: make([]listed, 0, len(rows))}, new(big.Int)
+	for _, row := range rows {
+		hash := sha256.Sum256(utf16Of(salt + row))
+		sum.Add(sum, big.NewInt(int64(byteorder.BigEndian.Uint64(hash[:]))))
+		rest, isListed := strings.CutPrefix(row, string(rowListed))
+		if f := strings.Split(rest, "\x01"); isListed && len(f) == 5 {
+			m.add(strings.TrimSpace(f[0]), f[1], f[2], f[3], f[4])
+		}
+	}
+	if !ran || len(m.objects) != len(rows)-1 {
+		return nil, errIncomplete
+	}
+	slices.SortFunc(m.objects, func(a, b listed) int { return cmp.Compare(a.name, b.name) })
+	m.digest = fmt.Sprintf("%d %d", len(rows), sum)
+	return m, nil
+}
+
+func (m *manifest) add(kind, schema, name, ownSchema, textHash string) {
+	written := slices.Contains([]string{"TR", "TA", "V", "SN", "FK", "D"}, kind)
+	m.objects = append(m.objects, listed{nameHash(name), nameHash(schema), contentHash(kind, ownSchema, textHash), !written || kind == "SN", written})
+	if !printableASCII(schema + name) {
+		m.matching += hashOf([3]string{kind, schema, name})
+	}
+}
+
+func printableASCII(s string) bool {
+	return !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r >= unicode.MaxASCII })
+}

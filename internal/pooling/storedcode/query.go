@@ -1,0 +1,415 @@
+package storedcode
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+)
+
+// MaxResponse is the longest response that a Conn has to keep, in bytes.
+const MaxResponse = 8 << 20
+
+// Batch wraps a query in a scope with its own SET options, because a login's defaults may
+// truncate the result, add key columns to it or begin a transaction. The query does not
+// wait for the locks of a session that changes the code.
+func Batch(query string) string {
+	return scoped(batchOptions + "SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED " + query)
+}
+
+// BatchInTransaction is Batch for a session that may have a transaction. It keeps the isolation level,
+// because a snapshot transaction fails if its first read uses another. The query has an inner scope, so
+// that XACT_ABORT is already off when it is compiled.
+func BatchInTransaction(query string) string { return scoped(batchOptions + scoped(query)) }
+
+const batchOptions = "SET IMPLICIT_TRANSACTIONS OFF SET XACT_ABORT OFF SET ROWCOUNT 0 SET TEXTSIZE 2147483647 SET LOCK_TIMEOUT 100 SET NO_BROWSETABLE OFF "
+
+func scoped(sql string) string { return "EXEC sp_executesql " + literal(sql) }
+
+// request is a query with its kind.
+type request struct {
+	kind roundtrip.Kind
+	text string
+}
+
+// Every query returns at least one row, so that an empty result is never taken for
+// an answer. The first character of a row says what it is.
+const (
+	rowStamp        = 's' // changes with any stored code
+	rowCascadeStamp = 'c' // changes with the name of any table whose changes cascade
+	rowStaleDates   = 'x' // ALTER does not change an object's date
+	rowTextStamp    = 'y' // changes with any definition
+	rowSchemas      = 'm' // several schemas contain code
+	rowTable        = 't' // has triggers or a sessionDefault, or is a view or synonym
+	rowTriggers     = 'g' // the database has triggers
+	rowNoPermission = 'n' // the login of a search lacks VIEW DEFINITION
+	rowProcedure    = 'p' // in an inventory
+	rowLoginValues  = 'w' // the statement.LoginValueCalls that a module or a column default contains
+	rowBackendUse   = 'b' // a function, view, synonym or default that contains a word of the search
+	rowCascade      = 'f' // a table whose changes cascade
+	rowAllTables    = 'a' // the login sees every table
+	rowPermission   = 'v' // the login has VIEW DEFINITION on the database
+	rowLogin        = 'l' // followed by 1 if the login sees every object and definition
+	rowSchema       = 'h' // the login's default schema
+	rowAccess       = 'd' // HAS_DBACCESS
+	rowListed       = 'o' // in a manifest
+	rowCollation    = 'k' // in a manifest
+	rowDigest       = 'z' // of a manifest
+	rowEnd          = '.' // of a query for definitions; rowPermission may follow
+)
+
+// codeTypes are the objects that may change what a request does: code, synonyms,
+// views, foreign keys, which cascade, and column defaults.
+const codeTypes = "('P', 'PC', 'X', 'RF', 'TR', 'TA', 'V', 'SN', 'FN', 'IF', 'TF', 'FS', 'FT', 'F', 'D')"
+
+// binary lets columns of different collations be combined.
+const binary = " COLLATE Latin1_General_BIN2"
+
+const (
+	unionAll  = " UNION ALL "
+	cascading = "(f.delete_referential_action > 0 OR f.update_referential_action > 0)"
+)
+
+// recentMark ends a stamp while an object's date is so recent that another change could have the same.
+const recentMark = " new"
+
+// sessionDefault is true for a column default k that may depend on the backend. The server stores
+// defaults without spaces before parentheses.
+var sessionDefault = sync.OnceValue(func() string {
+	var conditions []string
+	for _, word := range backendWords() {
+		if !strings.Contains(word, " ") {
+			conditions = append(conditions, "LOWER(k.definition"+binary+") LIKE "+literal("%"+word+"%"))
+		}
+	}
+	return "(" + strings.Join(conditions, " OR ") + ")"
+})
+
+// plainDefault reports whether a definition is a column default for which sessionDefault is false.
+func plainDefault(d definition) bool {
+	return d.kind == "D" && !slices.ContainsFunc(backendWords(), func(w string) bool { return strings.Contains(strings.ToLower(d.text), w) })
+}
+
+func bracket(s string) string { return "[" + strings.ReplaceAll(s, "]", "]]") + "]" }
+
+func escape(s string) string { return strings.ReplaceAll(s, "'", "''") }
+
+func literal(s string) string { return "N'" + escape(s) + "'" }
+
+func hasPermission(database, permission string) string {
+	return "HAS_PERMS_BY_NAME(" + literal(bracket(database)) + ", N'DATABASE', N'" + permission + "') = 1"
+}
+
+// onBabelfish is false on SQL Server, which returns NULL for a property that it does not know.
+const onBabelfish = "SERVERPROPERTY(N'Babelfish') IS NOT NULL"
+
+// viewsDefinitions is true if the login may read a database's definitions. Babelfish reports VIEW
+// DEFINITION for no login, but it has no DENY that could limit CONTROL.
+func viewsDefinitions(database string) string {
+	return "(" + hasPermission(database, "VIEW DEFINITION") + " OR " + onBabelfish + " AND " + hasPermission(database, "CONTROL") + ")"
+}
+
+func seesDefinitions(database string) string {
+	return "CASE WHEN " + viewsDefinitions(database) + " THEN N'v' ELSE N'' END"
+}
+
+// tagged returns the rest of the first row of a kind.
+func tagged(rows []string, tag byte) (rest string, ok bool) {
+	for _, r := range rows {
+		if r != "" && r[0] == tag {
+			return r[1:], true
+		}
+	}
+	return "", false
+}
+
+// completeQuery asks whether the login sees every object of a database. A DENY hides single objects
+// in spite of the permission on the database.
+func completeQuery(database string) request {
+	return request{roundtrip.CatalogVisibility, completeSelect(database)}
+}
+
+func completeSelect(database string) string {
+	return "SELECT CASE WHEN " + viewsDefinitions(database) + " AND NOT EXISTS (SELECT 1 FROM " + bracket(database) +
+		".sys.database_permissions WHERE state = 'D' AND type IN ('VW', 'CL')) THEN N'l1' ELSE N'l0' END" + binary
+}
+
+// schemaQuery asks for the login's default schema in a database, which need not be the current one.
+// Babelfish cannot call sp_executesql by a three-part name.
+func schemaQuery(database string) request {
+	const query = "SELECT CONCAT(N'h', SCHEMA_NAME())"
+	text := "IF DB_ID() = DB_ID(" + literal(database) + ") " + query + " ELSE EXEC " + bracket(database) + ".sys.sp_executesql " + literal(query)
+	return request{roundtrip.CatalogSchema, text}
+}
+
+// sumOfHashes is an aggregate that changes with any of some values in any row. CHECKSUM would miss
+// changes that cancel out, such as two objects that swap names.
+func sumOfHashes(values ...string) string {
+	return "SUM(CAST(CAST(SUBSTRING(HASHBYTES('SHA2_256', CONCAT(" + strings.Join(values, ", N' ', ") + ")), 1, 4) AS int) AS bigint))"
+}
+
+// listing says which tables a stamp query lists.
+type listing uint8
+
+const (
+	noTables    listing = iota
+	exactTables         // those at which a write may run code, which takes the text of column defaults
+	moreTables          // also all others with a default; it reads no definition, so no migration blocks it
+)
+
+// stampSelects asks for a value that changes with any of the code, and for a listing of
+// tables. It reads no definitions of modules. sys is the qualified schema of the
+// catalog views; filter is added to each WHERE clause.
+func stampSelects(database, sys, filter string, tables listing) string {
+	const recent = "o.modify_date BETWEEN DATEADD(millisecond, -100, GETDATE()) AND DATEADD(millisecond, 100, GETDATE())"
+	cascades := " FROM " + sys + ".foreign_keys f JOIN " + sys + ".objects p ON p.object_id = f.referenced_object_id WHERE " + cascading + filter
+	q := "SELECT CONCAT(N's', COUNT(*), N' ', " +
+		sumOfHashes("o.object_id", "o.schema_id", "CONVERT(nvarchar(30), o.modify_date, 126)", "o.name"+binary, "p.name"+binary) +
+		", N' ', CONVERT(nvarchar(30), MAX(o.modify_date), 126), CASE WHEN MAX(CASE WHEN " + recent + " THEN 1 ELSE 0 END) = 1 THEN " + literal(recentMark) + " END)" +
+		" FROM " + sys + ".objects o LEFT JOIN " + sys + ".objects p ON p.object_id = o.parent_object_id WHERE o.type IN " + codeTypes + filter +
+		unionAll + "SELECT CONCAT(N'c', " + sumOfHashes("p.schema_id", "p.name"+binary) + ")" + cascades +
+		unionAll + "SELECT " + seesDefinitions(database) +
+		unionAll + "SELECT CASE WHEN " + onBabelfish + " THEN N'x' ELSE N'' END" +
+		unionAll + "SELECT CASE WHEN " + hasPermission(database, "SELECT") + " OR " + hasPermission(database, "VIEW DEFINITION") + " THEN N'a' ELSE N'' END"
+	if tables == noTables {
+		return q
+	}
+	defaults, relevant := ".default_constraints", sessionDefault()
+	if tables == moreTables {
+		defaults, relevant = ".objects", "k.type = 'D'"
+	}
+	return q + unionAll + "SELECT CASE WHEN MIN(schema_id) <> MAX(schema_id) THEN N'm' ELSE N'' END FROM " + sys + ".objects WHERE type IN " + codeTypes + filter +
+		unionAll + "SELECT DISTINCT CONCAT(N't', p.name" + binary + ") FROM " + sys + ".objects t JOIN " + sys + ".objects p ON p.object_id = t.parent_object_id" +
+		" WHERE t.type IN ('TR', 'TA')" + filter +
+		unionAll + "SELECT DISTINCT N'g' FROM " + sys + ".objects WHERE type IN ('TR', 'TA')" + filter +
+		unionAll + "SELECT DISTINCT CONCAT(N't', name" + binary + ") FROM " + sys + ".objects WHERE type IN ('V', 'SN')" + filter +
+		unionAll + "SELECT DISTINCT CONCAT(N'f', p.name" + binary + ")" + cascades +
+		unionAll + "SELECT DISTINCT CONCAT(N't', p.name" + binary + ") FROM " + sys + defaults + " k JOIN " + sys + ".objects p ON p.object_id = k.parent_object_id" +
+		" WHERE " + relevant + filter
+}
+
+func stampQuery(database string, tables listing) request {
+	return request{roundtrip.CatalogStamp, stampSelects(database, bracket(database)+".sys", "", tables)}
+}
+
+// textStampQuery completes a stamp that has a rowStaleDates. It reads all definitions.
+func textStampQuery(database string) request {
+	text := "SELECT CONCAT(N'y', " + sumOfHashes("m.object_id", "m.definition"+binary) + ") FROM " + bracket(database) + ".sys.sql_modules m"
+	return request{roundtrip.CatalogTextStamp, text}
+}
+
+// diagnosisQuery finds out why a stamp query failed. It compiles wherever that does,
+// but reads no catalog rows and so meets no lock, and it does not open the database.
+func diagnosisQuery(database string) request {
+	text := stampSelects(database, "sys", " AND 1 = 0", exactTables) + unionAll + "SELECT CONCAT(N'd', HAS_DBACCESS(" + literal(database) + "))"
+	return request{roundtrip.CatalogDiagnosis, text}
+}
+
+// containsAny is true if a column contains any of the words, in any case.
+func containsAny(column string, words ...string) string {
+	conditions := make([]string, len(words))
+	for i, w := range words {
+		conditions[i] = "CHARINDEX(LOWER(" + literal(w) + binary + "), LOWER(" + column + binary + ")) > 0"
+	}
+	return "(" + strings.Join(conditions, " OR ") + ")"
+}
+
+// usersQuery asks for the functions, views, synonyms and column defaults that contain any of the
+// words. A row is rowBackendUse, the name (of its table, for a default), a character 1, and the text.
+func usersQuery(database string, words []string) request {
+	sys := bracket(database) + ".sys"
+	row := func(text string) string {
+		return "SELECT CONCAT(N'b', o.name" + binary + ", NCHAR(1), " + text + binary + ") FROM "
+	}
+	text := row("m.definition") + sys + ".objects o JOIN " + sys + ".sql_modules m ON m.object_id = o.object_id" +
+		" WHERE o.type IN ('V', 'FN', 'IF', 'TF') AND " + containsAny("m.definition", words...) + unionAll +
+		row("o.base_object_name") + sys + ".synonyms o WHERE " + containsAny("o.base_object_name", words...) + unionAll +
+		row("k.definition") + sys + ".default_constraints k JOIN " + sys + ".objects o ON o.object_id = k.parent_object_id" +
+		" WHERE " + containsAny("k.definition", words...) + " AND NOT " + sessionDefault() + unionAll + "SELECT N'.'"
+	return request{roundtrip.CatalogUsers, text}
+}
+
+// searchQuery is the first usersQuery of a search. It also asks which values that are fixed at login
+// any definition mentions, and with complete it includes completeQuery.
+func searchQuery(database string, complete bool) request {
+	last := unionAll + "SELECT CASE WHEN " + viewsDefinitions(database) + " THEN N'' ELSE N'n' END"
+	if complete {
+		last = unionAll + completeSelect(database)
+	}
+	sys := bracket(database) + ".sys."
+	from, where := loginValuesSelect()
+	text := usersQuery(database, backendWords()).text + from + sys + "sql_modules" + where + from + sys + "default_constraints" + where + last
+	return request{roundtrip.CatalogSearch, text}
+}
+
+// loginValuesSelect returns the text before and after the catalog view in a SELECT of rowLoginValues.
+var loginValuesSelect = sync.OnceValues(func() (from, where string) {
+	var calls []string
+	for _, call := range statement.LoginValueCalls {
+		calls = append(calls, "CASE WHEN "+containsAny("m.definition", call)+" THEN "+literal(" "+strings.ReplaceAll(call, " ", ""))+" END")
+	}
+	return unionAll + "SELECT DISTINCT CONCAT(N'w', " + strings.Join(calls, ", ") + ") FROM ", " m WHERE " + containsAny("m.definition", statement.LoginValueCalls...)
+})
+
+// definition is the text of one object.
+type definition struct {
+	kind   string // type in sys.objects, or FK for a table that a change cascades to
+	shown  bool   // the text is known
+	schema string
+	text   string
+}
+
+// definitionsQuery asks for up to maxBatch lookups in one database. A row is the type in two
+// characters, whether the text is shown, the schema, a character 1, and the text. With several
+// lookups, a character 2 and the index of each that the object matches follow the schema: only the
+// server can compare names in its collation.
+func definitionsQuery(database string, batch []*node) request {
+	q := definitionSelects{sys: bracket(database) + ".sys.", batch: batch}
+	kind := roundtrip.CatalogDefinitions
+	switch batch[0].scope {
+	case inSystemCode:
+		kind, q.all = roundtrip.CatalogSystem, "all_"
+	case inMaster:
+		kind = roundtrip.CatalogMaster
+	}
+	var selects []string
+	if slices.ContainsFunc(batch, func(n *node) bool { return !n.triggers }) {
+		selects = append(selects, q.objects("o", "", "('P', 'PC', 'X', 'RF', 'SN', 'FN', 'FS')"))
+	}
+	if q.triggers = true; slices.ContainsFunc(batch, func(n *node) bool { return n.triggers }) {
+		selects = append(selects, q.writes()...)
+	}
+	return request{kind, strings.Join(append(selects, "SELECT CONCAT(N'.', "+seesDefinitions(database)+")"), unionAll)}
+}
+
+// definitionSelects builds the parts of a definitionsQuery for one kind of lookup.
+type definitionSelects struct {
+	sys, all string // prefixes of the catalog views' names
+	batch    []*node
+	triggers bool
+}
+
+// match returns the indexes of a row and its condition. object and schema are the aliases of the
+// views that have the names.
+func (q definitionSelects) match(object, schema string) (indexes, where string) {
+	var names, conditions []string
+	seeks := true
+	for i, n := range q.batch {
+		if n.triggers != q.triggers {
+			continue
+		}
+		condition := n.condition(object, schema)
+		conditions, names, seeks = append(conditions, condition), append(names, literal(n.name)), seeks && !n.anyTable()
+		if len(q.batch) > 1 {
+			indexes += fmt.Sprintf(", CASE WHEN %s THEN CONCAT(NCHAR(2), %d) END", condition, i)
+		}
+	}
+	where = " AND (" + strings.Join(conditions, " OR ") + ")"
+	if len(names) > 1 && seeks {
+		where = " AND " + object + ".name IN (" + strings.Join(names, ", ") + ")" + where // for an index seek
+	}
+	return indexes, where
+}
+
+func (q definitionSelects) objects(object, join, types string) string {
+	indexes, where := q.match(object, "c")
+	return "SELECT CONCAT(o.type" + binary + ", CASE WHEN m.definition IS NULL AND y.base_object_name IS NULL THEN N'0' ELSE N'1' END, c.name" + binary +
+		indexes + ", NCHAR(1), m.definition" + binary + ", y.base_object_name" + binary + ")" +
+		" FROM " + q.sys + q.all + "objects o JOIN " + q.sys + "schemas c ON c.schema_id = o.schema_id" + join +
+		" LEFT JOIN " + q.sys + q.all + "sql_modules m ON m.object_id = o.object_id LEFT JOIN " + q.sys + "synonyms y ON y.object_id = o.object_id" +
+		" WHERE o.type IN " + types + where
+}
+
+// writes returns the selects for all that a write to a table may run.
+func (q definitionSelects) writes() []string {
+	sys := q.sys
+	indexes, where := q.match("p", "d")
+	return []string{
+		q.objects("p", " JOIN "+sys+"objects p ON p.object_id = o.parent_object_id", "('TR', 'TA')"), // a trigger has its table's schema
+		q.objects("o", "", "('V', 'SN')"),
+		"SELECT CONCAT(N'FK1', c.name" + binary + indexes + ", NCHAR(1), o.name" + binary + ") FROM " + sys + "foreign_keys f" +
+			" JOIN " + sys + "objects o ON o.object_id = f.parent_object_id JOIN " + sys + "schemas c ON c.schema_id = o.schema_id" +
+			" JOIN " + sys + "objects p ON p.object_id = f.referenced_object_id JOIN " + sys + "schemas d ON d.schema_id = p.schema_id" +
+			" WHERE " + cascading + where,
+		"SELECT CONCAT(N'D 1', d.name" + binary + indexes + ", NCHAR(1), k.definition" + binary + ") FROM " + sys + "default_constraints k" +
+			" JOIN " + sys + "objects p ON p.object_id = k.parent_object_id JOIN " + sys + "schemas d ON d.schema_id = p.schema_id" +
+			" WHERE 1 = 1" + where, // a condition on the text could meet the lock of another table's default
+	}
+}
+
+func (l *lookup) anyTable() bool { return l.triggers && l.name == statement.AnyName }
+
+// condition is true for the rows of a catalog view that the lookup means.
+func (l *lookup) condition(object, schema string) string {
+	c := object + ".name = " + literal(l.name)
+	if l.anyTable() {
+		c = "1 = 1"
+	}
+	switch l.scope {
+	case inSchema:
+		c += " AND " + schema + ".name = " + literal(l.schema)
+	case inDefault:
+		c += " AND " + schema + ".name IN (N'dbo', " + literal(l.schema) + ")"
+	case inSystemCode:
+		c += " AND " + schema + ".name = N'sys'"
+	case inMaster:
+		c += " AND " + schema + ".name = N'dbo'"
+	case inAnySchema:
+	}
+	return c
+}
+
+// parseDefinitions distributes the rows of a definitionsQuery over its n lookups. ok
+// is false unless the rows prove that the query ran, and all are well formed.
+func parseDefinitions(rows []string, n int) (found [][]definition, ok bool) {
+	found = make([][]definition, n)
+	for _, row := range rows {
+		if row != "" && row[0] == rowEnd {
+			continue
+		}
+		head, text, ok := strings.Cut(row, "\x01")
+		if !ok || len(head) < 3 {
+			return nil, false
+		}
+		fields := strings.Split(strings.Clone(head), "\x02")
+		if len(fields[0]) < 3 || (n == 1) != (len(fields) == 1) {
+			return nil, false
+		}
+		d := definition{kind: strings.TrimSpace(fields[0][:2]), shown: fields[0][2] == '1', schema: fields[0][3:], text: text}
+		if n == 1 {
+			found[0] = append(found[0], d)
+		}
+		for _, field := range fields[1:] {
+			i, err := strconv.Atoi(field)
+			if err != nil || i < 0 || i >= n {
+				return nil, false
+			}
+			found[i] = append(found[i], d)
+		}
+	}
+	return found, len(rows) > 0
+}
+
+// inventoryQuery lists procedures and tables with triggers. A row is rowProcedure or rowTable, the
+// schema, a character 1, and the name.
+func inventoryQuery(database string, limit int) request {
+	sys := bracket(database) + ".sys"
+	text := "SELECT TOP " + strconv.Itoa(limit) + " CONCAT(CASE WHEN o.type = 'P' THEN N'p' ELSE N't' END, s.name" + binary + ", NCHAR(1), o.name" + binary + ")" +
+		" FROM " + sys + ".objects o JOIN " + sys + ".schemas s ON s.schema_id = o.schema_id" +
+		" WHERE o.type = 'P' OR o.object_id IN (SELECT parent_object_id FROM " + sys + ".objects WHERE type = 'TR')" +
+		unionAll + "SELECT N'.'"
+	return request{roundtrip.CatalogInventory, text}
+}
+
+func parseInventory(rows []string) (refs []statement.Reference) {
+	for _, row := range rows {
+		if kindAndSchema, name, ok := strings.Cut(row, "\x01"); ok && kindAndSchema != "" {
+			refs = append(refs, statement.Reference{Triggers: row[0] != rowProcedure, Schema: kindAndSchema[1:], Name: name})
+		}
+	}
+	return refs
+}

@@ -1,0 +1,165 @@
+package storedcode
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"sluice.internal/sluice.git/actors/statement"
+	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+)
+
+const (
+	// absentName is looked up in trials. It does not matter if it exists after all.
+	absentName = "sp_sluice_verify_absent"
+	// maxSamples is how many of a database's own objects a trial looks up.
+	maxSamples = 4
+)
+
+// Try runs the catalog queries of one kind for a database, and parses their results as a worker
+// does. query works like Conn.Query. The error is ErrPermission if the queries work, but the login
+// cannot read all definitions.
+func Try(kind roundtrip.Kind, database string, query func(string) ([]string, error), timings *roundtrip.Timings) error {
+	t := trial{database: database, ask: func(q request) ([]string, error) {
+		defer timings.Add(q.kind, time.Now())
+		return query(q.text)
+	}}
+	switch kind {
+	case roundtrip.CatalogStamp:
+		return t.stamp()
+	case roundtrip.CatalogTextStamp:
+		return t.textStamp()
+	case roundtrip.CatalogDiagnosis:
+		return t.expect(diagnosisQuery(database), rowAccess, "1")
+	case roundtrip.CatalogInventory:
+		return t.expect(inventoryQuery(database, maxSamples), rowEnd)
+	case roundtrip.CatalogDefinitions:
+		return t.definitions()
+	case roundtrip.CatalogSystem:
+		_, err := t.lookUp(database, lookup{scope: inSystemCode, name: "sp_help"})
+		return err
+	case roundtrip.CatalogMaster:
+		return t.master()
+	case roundtrip.CatalogSearch:
+		return t.search()
+	case roundtrip.CatalogUsers:
+		return t.expect(usersQuery(database, []string{absentName}), rowEnd)
+	case roundtrip.CatalogVisibility:
+		return t.expect(completeQuery(database), rowLogin, "0", "1")
+	case roundtrip.CatalogSchema:
+		return t.expect(schemaQuery(database), rowSchema)
+	}
+	return roundtrip.ErrNoTrial
+}
+
+type trial struct {
+	database string
+	ask      asker
+}
+
+// expect requires a row with a tag and, if any are given, with one of some values.
+func (t trial) expect(q request, tag byte, values ...string) error {
+	rows, err := t.ask(q)
+	switch value, found := tagged(rows, tag); {
+	case err != nil:
+		return err
+	case !found:
+		return errIncomplete
+	case len(values) > 0 && !slices.Contains(values, value):
+		return fmt.Errorf("got %q, expected one of %q", value, values)
+	}
+	return nil
+}
+
+func (t trial) stamp() error {
+	if _, err := readStamp(t.ask, t.database, false); err != nil {
+		return err
+	}
+	if err := t.expect(stampQuery(t.database, moreTables), rowStamp); err != nil {
+		return err
+	}
+	d, err := readStamp(t.ask, t.database, true)
+	if err == nil && !d.permitted {
+		return ErrPermission
+	}
+	return err
+}
+
+func (t trial) textStamp() error {
+	rows, err := t.ask(stampQuery(t.database, noTables))
+	if err != nil {
+		return err
+	}
+	if _, stale := tagged(rows, rowStaleDates); !stale {
+		return roundtrip.NotSent("only Babelfish needs it")
+	}
+	_, err = addTextStamp(t.ask, t.database, "")
+	return err
+}
+
+func (t trial) search() error {
+	q := searchQuery(t.database, true)
+	rows, err := t.ask(stampQuery(t.database, noTables))
+	if _, stale := tagged(rows, rowStaleDates); stale || err != nil { // a failure is the subject of another trial
+		return t.expect(q, rowLogin, "0", "1")
+	}
+	q.text += unionAll + digestSelect(t.database, absentName) // which contains the manifestQuery
+	return t.expect(q, rowLogin, "0", "1")
+}
+
+// definitions looks up names in each way that a request can write them, and some real objects.
+func (t trial) definitions() error {
+	var lookups []lookup
+	for _, triggers := range []bool{false, true} {
+		ref := statement.Reference{Triggers: triggers, Name: absentName}
+		lookups = append(lookups, newLookup(ref, "dbo"), newLookup(ref, ""))
+		ref.Schema = "dbo"
+		lookups = append(lookups, newLookup(ref, ""))
+	}
+	if _, err := t.lookUp(t.database, lookups[0]); err != nil { // the rows of a single lookup have another format
+		return err
+	}
+	absent := len(lookups)
+	rows, err := t.ask(inventoryQuery(t.database, maxSamples))
+	if err != nil && transient(err) { // a refusal is the subject of another trial
+		return err
+	}
+	for _, ref := range parseInventory(rows) {
+		if l := newLookup(ref, ""); l.inCatalog() {
+			lookups = append(lookups, l)
+		}
+	}
+	found, err := t.lookUp(t.database, lookups...)
+	switch {
+	case errors.Is(err, ErrTooLong): // a worker then asks for one object at a time
+		return nil
+	case err == nil && len(found) > absent && !slices.ContainsFunc(found[absent:], func(d []definition) bool { return len(d) > 0 }):
+		return errors.New("the lookup found none of the objects that the catalog lists")
+	}
+	return err
+}
+
+func (t trial) master() error {
+	_, err := t.lookUp("master", lookup{scope: inMaster, name: absentName})
+	if closed(err) { // as on Azure SQL Database; a worker expects that
+		return nil
+	}
+	return err
+}
+
+func (t trial) lookUp(database string, lookups ...lookup) ([][]definition, error) {
+	batch := make([]*node, len(lookups))
+	for i, l := range lookups {
+		batch[i] = &node{lookup: l}
+	}
+	rows, err := t.ask(definitionsQuery(database, batch))
+	if err != nil {
+		return nil, err
+	}
+	found, ok := parseDefinitions(rows, len(batch))
+	if _, ended := tagged(rows, rowEnd); !ok || !ended {
+		return nil, fmt.Errorf("%w: its rows are malformed", ErrNoResult)
+	}
+	return found, nil
+}
