@@ -101,7 +101,10 @@ func (t trial) textStamp() error {
 func (t trial) search() error {
 	q := searchQuery(t.database, true)
 	rows, err := t.ask(stampQuery(t.database, noTables))
-	if _, stale := tagged(rows, rowStaleDates); stale || err != nil { // a failure is the subject of another trial
+	if err != nil && transient(err) {
+		return err
+	}
+	if _, stale := tagged(rows, rowStaleDates); stale || err != nil { // a refusal is the subject of another trial
 		return t.expect(q, rowLogin, "0", "1")
 	}
 	q.text += unionAll + digestSelect(t.database, absentName) // which contains the manifestQuery
