@@ -218,19 +218,25 @@ func (h *ServerHandshake) secure(g *Greeting, shim *HandshakeConn, below net.Con
 
 // ReadLogin7 reads a client's LOGIN7 of at most limit bytes, into buf if it has
 // room. What it returns does not alias buf.
-func ReadLogin7(r io.Reader, buf []byte, limit int) (Login7, error) {
+func ReadLogin7(r io.Reader, buf []byte, limit int) (l Login7, err error) {
 	m, err := ReadMessage(r, buf, limit)
 	if err != nil {
-		return Login7{}, badMessage("LOGIN7", err)
+		return l, badMessage("LOGIN7", err)
 	}
+	err = l.decodeMessage(&m)
+	return l, err
+}
+
+// decodeMessage is separate so that its large frame is not on the stack while a slow client is
+// read. The runtime shrinks a stack only if less than a quarter of it is in use.
+func (l *Login7) decodeMessage(m *Message) (err error) {
 	if m.Type != PacketLogin7 {
-		return Login7{}, fmt.Errorf("%w: %v instead of LOGIN7", ErrProtocol, m.Type)
+		return fmt.Errorf("%w: %v instead of LOGIN7", ErrProtocol, m.Type)
 	}
-	l, err := DecodeLogin7(m.Payload)
-	if err != nil {
-		return l, fmt.Errorf("%w: %w", ErrProtocol, err)
+	if *l, err = DecodeLogin7(m.Payload); err != nil {
+		return fmt.Errorf("%w: %w", ErrProtocol, err)
 	}
-	return l, nil
+	return nil
 }
 
 // badMessage tells a message that breaks the protocol from a connection that failed.
