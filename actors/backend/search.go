@@ -267,6 +267,9 @@ type searchError struct {
 func (e *searchError) Unwrap() error        { return e.cause }
 func (e *searchError) Is(target error) bool { return e.noPrimary && target == ErrNoPrimary }
 
+// Incomplete reports whether a server was not tried because it had no room.
+func (e *searchError) Incomplete() bool { return slices.ContainsFunc(e.failures, isFull) }
+
 func (e *searchError) Error() string {
 	var texts []string
 	for _, f := range e.failures {

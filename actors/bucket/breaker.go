@@ -221,7 +221,7 @@ func (s *reachability) loginEnded(d *dial, err error, now time.Time) []effect {
 		if isRefusal(err) || errors.Is(err, backend.ErrNoPrimary) {
 			s.server = breaker{} // other databases need not wait for this one
 		}
-		if !s.responded && !errors.Is(err, errNoAnswer) {
+		if !s.responded && !inconclusive(err) {
 			return nil
 		}
 		b := s.unavailable[d.to]
@@ -259,7 +259,7 @@ func (s *reachability) shouldRetry(r *Request, err error, now time.Time) bool {
 	if r.gone || !r.deadline.After(now) {
 		return false
 	}
-	if errors.Is(err, errNoAnswer) {
+	if inconclusive(err) {
 		return true
 	}
 	if !s.responded {

@@ -65,3 +65,19 @@ func TestStalledProbeDoesNotBlockTheNewPrimary(t *testing.T) {
 		t.Error("a third login may begin")
 	}
 }
+
+// A standby that a reload has just added takes one login at a time. The others wait for it.
+func TestWithheldLoginWaitsForANewServer(t *testing.T) {
+	now, target := time.Unix(1e9, 0), &backend.Target{Address: "127.0.0.1:1", Servers: backend.NewServers(func(backend.Event) {})}
+	_, full := new(backend.Census).Admit(target.Address, now)
+	search := target.Search(&tds.Login7{})
+	search.Failed(search.Next(), &backend.DialError{Stage: backend.StageConnect, Address: target.Address, Err: full})
+	s := newReach()
+	s.loginBegins(destination{})
+	if retry := s.loginEnded(&dial{}, search.Err(), now); len(retry) != 1 {
+		t.Errorf("effects %v, want a delayed retry", retry)
+	}
+	if !s.shouldRetry(&Request{deadline: now.Add(time.Hour)}, search.Err(), now) {
+		t.Error("the client is refused")
+	}
+}

@@ -79,3 +79,10 @@ func outcomeOf(err error, address string) outcome {
 	}
 	return serverUnreachable
 }
+
+// inconclusive reports whether the node itself ended or withheld a login. Such a failure does not
+// suggest that the server is misconfigured.
+func inconclusive(err error) bool {
+	var search interface{ Incomplete() bool }
+	return errors.Is(err, errNoAnswer) || errors.As(err, &search) && search.Incomplete()
+}
