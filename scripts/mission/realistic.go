@@ -51,9 +51,9 @@ func variants() []variant {
 		},
 		{name: "ten-nodes", flags: steady + " --bucket-login --nodes 10", summary: "As `bucket-login`, on ten nodes"},
 		{
-			// Neither the node nor this program needs more than 20,000 file descriptors.
-			name: "120-buckets", flags: "--buckets 120 --tenants 30000 --connected 15000 --connections 20 --rate 500 --warm-up 65s --lock-times",
-			summary: "Each bucket has 250 tenants and its own limit. Half of the tenants log in for each call",
+			// With more connected tenants, the search for a free source port overloads two cores.
+			name: "120-buckets", flags: "--buckets 120 --tenants 30000 --connected 5000 --connections 20 --rate 350 --warm-up 90s --lock-times",
+			summary: "Each bucket has 250 tenants and its own limit. Most tenants log in for each call",
 		},
 	}
 }
