@@ -142,7 +142,7 @@ func (g *Governor) publish() {
 	if n := int64(s.conns.unanswered); m.Unanswered.Load() != n {
 		m.Unanswered.Store(n)
 	}
-	m.Waiting.Store(int64(s.queue.waiting))
+	m.Waiting.Store(int64(s.queue.waiting - len(s.queue.background)))
 	oldest := int64(0)
 	if r := s.queue.head; r != nil {
 		oldest = r.arrived.UnixNano()

@@ -118,6 +118,8 @@ type BucketMetrics struct {
 	// Replays counts batches that restored a client's settings, Resets the resets that the node
 	// requested.
 	Replays, Resets Counter
+	// AwaitingCode is the number of requests that may not join the queue until stored code is read.
+	AwaitingCode atomic.Int64
 	// RoundTrips counts the node's own requests.
 	RoundTrips *roundtrip.Counters
 	// Failures counts and logs those that fail.

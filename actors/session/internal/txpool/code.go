@@ -159,7 +159,26 @@ func (w checkout) awaitCode() error {
 	if err := r.awaitLookup(begun.Add(storedcode.MaxWait)); err != nil {
 		return err
 	}
-	for !w.admitted() {
+	if !w.admitted() {
+		if err := w.awaitAdmission(begun); err != nil {
+			return err
+		}
+	}
+	r.run.assumed |= clientstate.Assumed(r.doubt())
+	return nil
+}
+
+// awaitAdmission waits ahead of the bucket's queue, and is reported as part of it.
+func (w checkout) awaitAdmission(begun time.Time) error {
+	conn, r := w.c.conn, w.r
+	waiting := &conn.Bucket().Metrics.AwaitingCode
+	waiting.Add(1)
+	conn.Usage.BeginWait(nil)
+	defer func() {
+		conn.Usage.EndWait(bucket.Grant{Err: bucket.ErrWithdrawn}, time.Now()) // counts as time in the queue
+		waiting.Add(-1)
+	}()
+	for admitted := false; !admitted; admitted = w.admitted() {
 		if e := r.codeTimeout(begun); e != nil {
 			return e
 		}
@@ -168,7 +187,6 @@ func (w checkout) awaitCode() error {
 		}
 		r.analyzeAgain(true)
 	}
-	r.run.assumed |= clientstate.Assumed(r.doubt())
 	return nil
 }
 

@@ -132,7 +132,7 @@ func (n *Node) shownBuckets() []status.Bucket {
 	all := n.bucketList()
 	shown := make([]status.Bucket, len(all))
 	for i, b := range all {
-		shown[i] = status.Bucket{ID: b.ID, Address: b.target.Address, Governor: b.Governor, Gauges: &b.metrics.Governor.Gauges, Disabled: b.Disabled, Traffic: b.Traffic, Code: &b.pool.code}
+		shown[i] = status.Bucket{ID: b.ID, Address: b.target.Address, Governor: b.Governor, Gauges: &b.metrics.Governor.Gauges, Disabled: b.Disabled, Traffic: b.Traffic, Code: &b.pool.code, Sessions: b.metrics.Session}
 		if primary := shown[i].Gauges.Primary.Load(); primary != nil {
 			shown[i].Address = *primary
 		}

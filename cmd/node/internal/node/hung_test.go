@@ -241,3 +241,33 @@ func TestConfirmedStandbyUsesTheSlotsOfAHungServer(t *testing.T) {
 		})
 	}
 }
+
+// Most of these requests wait for their code to be read, ahead of the bucket's queue.
+func TestAllWaitingClientsAreCounted(t *testing.T) {
+	t.Parallel()
+	const clients = 10
+	n, from := hostNode(t, 1, "CREATE PROCEDURE unread AS SELECT 1")
+	var conns []*sql.Conn
+	for range clients {
+		conns = append(conns, from("till"))
+	}
+	blocker := from("till")
+	mustExec(t, blocker, "BEGIN TRAN", "SELECT 1")
+	done := make(chan error, clients)
+	for _, c := range conns {
+		go func() { done <- execute(t, c, "EXEC unread") }()
+	}
+	waiting := func(want int64) func() bool {
+		return func() bool {
+			return n.Status().Buckets()[0].Health().Waiting == want && n.Metrics(t)[`proxy_queue_length{bucket_id="bucket-001"}`] == float64(want)
+		}
+	}
+	nodetest.Eventually(t, "all clients wait", waiting(clients))
+	mustExec(t, blocker, "COMMIT")
+	for range clients {
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	}
+	nodetest.Eventually(t, "no client waits", waiting(0))
+}

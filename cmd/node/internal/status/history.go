@@ -66,7 +66,7 @@ func (n *Node) record() record {
 	r := record{at: time.Now(), clients: int64(n.Sessions.Connections()), byBucket: map[string]uint64{}}
 	for _, b := range n.Buckets() {
 		g, t := b.Gauges, b.Traffic
-		r.inUse, r.open, r.waiting = r.inUse+g.InUse(), r.open+g.Open.Load(), r.waiting+g.Waiting.Load()
+		r.inUse, r.open, r.waiting = r.inUse+g.InUse(), r.open+g.Open.Load(), r.waiting+b.Health().Waiting
 		requests := t.Requests.Load()
 		r.byBucket[b.ID] = requests
 		r.requests, r.errors = r.requests+requests, r.errors+t.Errors.Load()

@@ -73,6 +73,7 @@ type Bucket struct {
 	Disabled *atomic.Bool // for new clients
 	Traffic  *workload.Traffic
 	Code     *storedcode.Library
+	Sessions *session.BucketMetrics
 }
 
 // Name returns the node's proxy.instance_id.
@@ -130,6 +131,9 @@ func (n *Node) explainWaits(ctx context.Context, list []session.Info) {
 			known[c.Bucket] = g
 		}
 		c.Wait.Why = "a login to the server is in progress"
+		if b.Sessions.AwaitingCode.Load() > 0 {
+			c.Wait.Why = "a lookup of stored code, or a login to the server, is in progress"
+		}
 		for at, w := range g.Waiters {
 			if w.Session == c.ID {
 				c.Wait.Position, c.Wait.Why = at+1, cmp.Or(w.Why, g.Why)

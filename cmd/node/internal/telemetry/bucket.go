@@ -90,6 +90,7 @@ func (m *Metrics) Bucket(id string) *BucketMetrics {
 		Pins: &pinMetrics{set: set, by: map[string]pinMetric{}},
 	}
 	b.Governor, b.Session = set.governor(b.counters), set.session(b.counters)
+	set.gaugeOf("proxy_queue_length", "", func() float64 { return float64(b.Governor.Gauges.Waiting.Load() + b.Session.AwaitingCode.Load()) })
 	return b
 }
 
@@ -129,7 +130,7 @@ func (b bucketSet) governor(lazy *counterCache) *bucket.Metrics {
 		"proxy_connections_cleaning": &v.Cleaning, "proxy_connections_closing": &v.Closing, "proxy_connections_open": &v.Open,
 		"proxy_connections_unanswered": &v.Unanswered, "proxy_connections_counted": &v.Counted,
 		"proxy_connections_max": &v.Limit, "proxy_connections_min_idle": &v.MinIdle, "proxy_slots_usable": &v.Slots,
-		"proxy_queue_length": &v.Waiting, "proxy_queue_max": &v.QueueMax, "proxy_bucket_paused": &v.Paused,
+		"proxy_queue_max": &v.QueueMax, "proxy_bucket_paused": &v.Paused,
 	} {
 		b.gauge(name, value)
 	}
