@@ -30,7 +30,7 @@ func (s *Session) greet(socket net.Conn) {
 		if conn.Greeted(greeting); hello.Login != nil {
 			conn.Wire.Fatal(conn.Error(refusal.EncryptionRequired, nil, ""))
 		}
-		srv.Metrics.Dropped(login.FailureReason(err)).Inc()
+		conn.Wire.CountFailedHandshake(login.FailureReason(err), err)
 		conn.Close(bucket.Unused, err)
 		return
 	}
@@ -38,7 +38,7 @@ func (s *Session) greet(socket net.Conn) {
 	refused := refusalOfLogin(err)
 	if err != nil && refused == nil {
 		conn.Greeted(greeting)
-		srv.Metrics.Dropped(login.FailureReason(err)).Inc()
+		conn.Wire.CountFailedHandshake(login.FailureReason(err), err)
 		conn.Close(bucket.Unused, err)
 		return
 	}

@@ -38,14 +38,6 @@ func (a account) AddStatement(at time.Time, shape *workload.Shape, sum workload.
 	a.p.host.Metrics.Statements.Add(at, a.p.Bucket().ID, shape, workload.Who{User: h.user, App: h.app}, sum)
 }
 
-// addError counts an error that the client got, or would have got.
-func (a account) addError(kind string) {
-	a.p.Bucket().Metrics.Errors(kind).Inc()
-	if t := a.p.host.Metrics.Tenants; t != nil {
-		t.Failed(a.tenant())
-	}
-}
-
 func (a account) tenant() tenantstats.Tenant {
 	h := a.p.known()
 	return tenantstats.Tenant{Bucket: a.p.bucketID(), Database: h.database, Login: h.user, App: h.app}

@@ -114,7 +114,7 @@ func (c *Conn) BackendFailed(loss *refusal.Error, notify bool) {
 		c.SetCause(cause)
 		c.Wire.Fatal(loss)
 	}
-	account{&c.Profile}.addError(loss.Cause.String())
+	account{&c.Profile}.addRefusal(loss)
 	c.Close(bucket.Broken, cause)
 }
 

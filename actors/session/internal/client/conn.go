@@ -133,6 +133,7 @@ func (c *Conn) Accept(a Acceptance) bool {
 	}
 	if !console {
 		c.host.Metrics.LoginSeconds.Update(c.Age().Seconds())
+		c.host.Metrics.Errors.LoggedIn(c.Now(), c.bucketID())
 		c.ResumeDrain()
 	}
 	return true

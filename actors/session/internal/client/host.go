@@ -15,6 +15,7 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/watch"
 	"sluice.internal/sluice.git/actors/tenantstats"
 	"sluice.internal/sluice.git/actors/workload"
+	"sluice.internal/sluice.git/internal/clienterrors"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 )
 
@@ -106,6 +107,8 @@ type Metrics struct {
 	Tenants *tenantstats.Table
 	// Statements records which statements hold connections; nil: not counted.
 	Statements *workload.Table
+	// Errors records failed logins and the errors that Sluice has sent.
+	Errors clienterrors.Log
 }
 
 // BucketMetrics are a bucket's instruments for sessions. QuerySeconds, ServerPackets and Errors

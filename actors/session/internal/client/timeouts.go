@@ -50,7 +50,7 @@ func (c *Conn) EnforceTimeouts(now time.Time) {
 	c.mu.Unlock()
 	c.enforce(d.Action, service, why, func() {
 		logTimeout(&c.Profile, d.Cause, e, text)
-		account{&c.Profile}.addError(d.Cause.String())
+		account{&c.Profile}.addRefusal(why)
 	})
 }
 

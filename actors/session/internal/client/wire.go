@@ -125,24 +125,19 @@ func (w *Wire) fatalPackets(errors []byte, kind tds.Token) []byte {
 // ReportError counts an error and returns its tokens: the server's own if the server refused a
 // login, else the node's. fatal means that drivers close their connection after this error.
 func (w *Wire) ReportError(err error) (tokens []byte, fatal bool) {
-	kind, own := "login_refused", (*refusal.Error)(nil)
-	if refused := (*backend.LoginError)(nil); errors.As(err, &refused) {
-		tokens = refused.Tokens(nil, w.to.hello.version)
-	} else {
-		if !errors.As(err, &own) {
-			own = &refusal.Error{Cause: refusal.Internal}
-		}
-		tokens, kind = w.AppendRefusal(nil, own), own.Cause.String()
-		if own.Waited > 0 {
-			account{w.to}.AddLeases(own.Waited, 0)
-		}
+	if refused, ok := errors.AsType[*backend.LoginError](err); ok {
+		w.CountRefusedLogin(refused)
+		return refused.Tokens(nil, w.to.hello.version), true
 	}
-	if w.to.Bucket() != nil {
-		account{w.to}.addError(kind)
-	} else if own != nil {
-		w.to.host.Metrics.Dropped(kind).Inc()
+	own, ok := errors.AsType[*refusal.Error](err)
+	if !ok {
+		own = &refusal.Error{Cause: refusal.Internal}
 	}
-	return tokens, own == nil || own.Closes()
+	if own.Waited > 0 {
+		account{w.to}.AddLeases(own.Waited, 0)
+	}
+	account{w.to}.addRefusal(own)
+	return w.AppendRefusal(nil, own), own.Closes()
 }
 
 // AppendRefusal appends the tokens of an error of the node, with the names of node and bucket.

@@ -345,7 +345,9 @@ func (p *Pool) endRelay(err error) {
 	var refused *backend.LoginError
 	var gone *client.LostError
 	var own *refusal.Error
-	if !errors.As(err, &refused) && !errors.As(err, &gone) && errors.As(err, &own) && !p.conn.Closed() {
+	if errors.As(err, &refused) {
+		p.conn.Wire.CountRefusedLogin(refused)
+	} else if !errors.As(err, &gone) && errors.As(err, &own) && !p.conn.Closed() {
 		p.conn.SetCause(err)
 		tokens, _ := p.conn.Wire.ReportError(own)
 		_ = p.conn.Wire.ReplyFatal(tokens, tds.TokenDone)

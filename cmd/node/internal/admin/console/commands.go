@@ -14,6 +14,7 @@ var commands = []struct {
 	verb, usage, role, about string
 }{
 	{"SHOW", "SHOW HEALTH", configs.RoleStats, "the node's status and problems, in one row"},
+	{"SHOW", "SHOW ERRORS [bucket]", configs.RoleStats, "recent failed logins and Sluice errors, by cause and client"},
 	{"SHOW", "SHOW BUCKETS", configs.RoleStats, "buckets: this node's slots, connections and limit, and the fleet's totals"},
 	{"SHOW", "SHOW DATABASES [bucket]", configs.RoleStats, "databases, with their bucket and number of connections"},
 	{"SHOW", "SHOW ROUTE name", configs.RoleStats, "the bucket that a database or directory name is routed to, and why"},

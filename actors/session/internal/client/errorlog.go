@@ -1,0 +1,57 @@
+package client
+
+import (
+	"fmt"
+
+	"sluice.internal/sluice.git/actors/backend"
+	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/clienterrors"
+)
+
+// addError counts an error that the client got, or would have got.
+func (a account) addError(cause string, number int32, message string) {
+	m, who := a.p.host.Metrics, a.tenant()
+	m.Errors.Add(a.p.Now(), clienterrors.Key{
+		Source: clienterrors.Source{Cause: cause, Bucket: who.Bucket},
+		Number: number, User: who.Login, Database: who.Database, App: who.App, Address: a.p.IP(),
+	}, message)
+	b := a.p.Bucket()
+	if b == nil {
+		m.Dropped(cause).Inc()
+		return
+	}
+	b.Metrics.Errors(cause).Inc()
+	if m.Tenants != nil {
+		m.Tenants.Failed(who)
+	}
+}
+
+func (a account) addRefusal(e *refusal.Error) {
+	a.addError(e.Cause.String(), int32(e.Cause), e.Error())
+}
+
+// CountRefusedLogin counts a login that the server has refused. It omits the server's text, which
+// may quote data.
+func (w *Wire) CountRefusedLogin(e *backend.LoginError) {
+	number := e.Errors[0].Number
+	message := fmt.Sprintf("The server refused the login with error %d.", number)
+	switch number {
+	case refusal.CannotOpenDatabase:
+		message += " It cannot open the database; check the bucket with SHOW ROUTE."
+	case refusal.LoginFailed:
+		message += " Check the credentials."
+	}
+	account{w.to}.addError("login_refused", number, message)
+}
+
+// CountFailedHandshake counts a connection that ended before its login could be routed.
+func (w *Wire) CountFailedHandshake(reason string, err error) {
+	switch reason {
+	case "hung_up", "network": // TCP health checks end like this
+		w.to.host.Metrics.Dropped(reason).Inc()
+	case "protocol": // err may quote the client's bytes
+		account{w.to}.addError(reason, 0, "The client sent an invalid TDS handshake.")
+	default:
+		account{w.to}.addError(reason, 0, "The handshake failed: "+err.Error())
+	}
+}
