@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"log/slog"
 	"strings"
 	"time"
 
@@ -25,8 +24,8 @@ func (g *Governor) dialDone(c *actor.Context[Msg], m dialed, now time.Time) {
 	switch {
 	case m.err == nil:
 		inc(g.cfg.Metrics.Dials.Opened)
-		g.markReachable()
-		g.noteResetCheck(m.conn)
+		g.events.markReachable()
+		g.events.noteResetCheck(m.conn)
 		g.publishPrimary()
 		if r != nil {
 			g.adoptLoginShape(c, r)
@@ -36,29 +35,13 @@ func (g *Governor) dialDone(c *actor.Context[Msg], m dialed, now time.Time) {
 		// The dial was canceled or never started.
 		inc(g.cfg.Metrics.Dials.CalledOff)
 	default:
-		g.dialFailed(m, now)
+		g.events.dialFailed(m, now)
 	}
 	if r == nil {
 		g.run(c, g.state.unclaimedDialEnded(m.dial, m.login, m.conn, m.err, now))
 		return
 	}
 	g.run(c, g.state.dialed(m.dial, m.conn, m.err, now))
-}
-
-// noteResetCheck publishes the reset check of the newest connection, and logs a new finding.
-func (g *Governor) noteResetCheck(c *backend.Conn) {
-	text := c.ResetCheck.Failure
-	switch {
-	case c.SingleClient():
-		text += "; connections are closed instead of passing to another client"
-	case c.ResetCheck.Cleaned != "":
-		text = "a reset does not clear " + c.ResetCheck.Cleaned + "; connections get additional cleanup"
-	}
-	g.cfg.Metrics.Gauges.ResetCheck.Store(&ResetStatus{Text: text, Failed: c.SingleClient()})
-	if text != "" && text != g.resetLogged {
-		g.resetLogged = text
-		g.cfg.Log.Warn("server failed the reset check", "bucket", g.cfg.ID, "user", c.Key.User, "result", text)
-	}
 }
 
 // adoptLoginShape copies the MinIdle login from the first client with the same
@@ -80,64 +63,6 @@ func (g *Governor) adoptLoginShape(c *actor.Context[Msg], r *Request) {
 	if r.Key != w.Key {
 		g.run(c, g.state.closeIdleOf(w.Key, "fits no client"))
 	}
-}
-
-func (g *Governor) dialFailed(m dialed, now time.Time) {
-	level, what := slog.LevelWarn, "cannot connect to server"
-	if refused := (*backend.LoginError)(nil); errors.As(m.err, &refused) {
-		// The session logs a client's wrong password.
-		level, what = slog.LevelDebug, "server rejected a login"
-		if m.dial.req == nil {
-			level = slog.LevelWarn
-		}
-		g.markReachable()
-		inc(g.cfg.Metrics.Dials.Refused)
-		if isServerFull(refused) {
-			level, what = slog.LevelWarn, "server is not accepting logins"
-			if now.Sub(g.serverFullLogged) < logRepeatInterval {
-				level = slog.LevelDebug
-			} else {
-				g.serverFullLogged = now
-			}
-			g.serverFullAt = now
-			text := refused.Error()
-			g.cfg.Metrics.Gauges.NoRoom.Store(&text)
-		}
-	} else if backend.CredentialRefusal(m.err) != nil {
-		what = "cannot use a credential to log in to the server"
-		inc(g.cfg.Metrics.Dials.CalledOff)
-		if now.Sub(g.credentialLogged) < logRepeatInterval {
-			level = slog.LevelDebug
-		} else {
-			g.credentialLogged = now
-		}
-	} else {
-		inc(g.cfg.Metrics.Dials.Unreachable)
-		text := underlyingError(m.err).Error()
-		g.cfg.Metrics.Gauges.Failure.Store(&text)
-		if text == g.failure && now.Sub(g.failedAt) < logRepeatInterval {
-			level = slog.LevelDebug
-		} else {
-			g.failure, g.failedAt = text, now
-		}
-	}
-	g.cfg.Log.Log(context.Background(), level, what, "bucket", g.cfg.ID, "user", m.login.Key.User, "database", m.login.Key.Database, "err", underlyingError(m.err))
-}
-
-// serverFullFor is how long a server is reported as full after its last such
-// refusal, because a full server may accept an occasional login.
-const serverFullFor = 10 * time.Second
-
-// logRepeatInterval is the interval at which a continuing failure is logged.
-const logRepeatInterval = time.Minute
-
-// markReachable records that the server responded.
-func (g *Governor) markReachable() {
-	if g.failure != "" {
-		g.cfg.Log.Info("server is reachable again", "bucket", g.cfg.ID)
-	}
-	g.failure = ""
-	g.cfg.Metrics.Gauges.Failure.Store(nil)
 }
 
 func (g *Governor) dial(d *dial) {

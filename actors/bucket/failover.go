@@ -2,7 +2,6 @@ package bucket
 
 import (
 	"errors"
-	"maps"
 	"slices"
 	"time"
 
@@ -24,12 +23,8 @@ func (namesChecked) bucketMsg()  {}
 // failoverState is the governor's failover state.
 type failoverState struct {
 	servers  *backend.Servers
-	checking bool                        // host names are being looked up
-	reported map[backend.Event]time.Time // when each event was last reported; keys omit the database
+	checking bool // host names are being looked up
 }
-
-// maxReported bounds the events that are reported within logRepeatInterval.
-const maxReported = 64
 
 // trackServers returns the Servers for a target. Their state survives a reload that leaves the
 // addresses unchanged, because the configured host may be down by then.
@@ -49,33 +44,6 @@ func (g *Governor) checkNames(now time.Time) {
 			return namesChecked{}
 		})
 	}
-}
-
-// reportFailover counts and logs an event. One failover causes an event for each database or
-// connection, of which only the first is reported.
-func (g *Governor) reportFailover(e backend.Event, now time.Time) {
-	f, key := &g.failovers, e
-	key.Database = ""
-	maps.DeleteFunc(f.reported, func(_ backend.Event, at time.Time) bool { return now.Sub(at) >= logRepeatInterval })
-	if _, repeated := f.reported[key]; repeated || len(f.reported) >= maxReported {
-		return
-	}
-	if f.reported == nil {
-		f.reported = map[backend.Event]time.Time{}
-	}
-	f.reported[key] = now
-	delete(f.reported, backend.Event{Kind: e.Kind, From: e.To, To: e.From}) // so that the next failback counts
-	if count := g.cfg.Metrics.Failovers; count != nil {
-		count(string(e.Kind)).Inc()
-	}
-	text := "server failover detected"
-	switch e.Kind {
-	case backend.RoleError:
-		text = "server reports that a database is read-only or not primary; replacing its connections"
-	case backend.Unresponsive:
-		text = "server stopped responding; aborting its connections"
-	}
-	g.cfg.Log.Warn(text, "bucket", g.cfg.ID, "reason", string(e.Kind), "database", e.Database, "from", e.From, "to", e.To)
 }
 
 // closeRetired closes the retired connections that are not in use. The others are closed when they

@@ -32,15 +32,7 @@ type Governor struct {
 	conns    map[*backend.Conn]struct{} // connections that are open and not being closed
 	cause    error                      // why the bucket was shut
 
-	failure  string // the last logged login failure; "" once the server responds
-	failedAt time.Time
-
-	serverFullAt     time.Time // when the server last refused a login because it was full
-	serverFullLogged time.Time
-
-	credentialLogged time.Time // when the failure of a credential was last logged
-
-	resetLogged string // the finding of the reset check that was logged last
+	events eventLog
 
 	queueFailures int // consecutive failures, each within a minute of the previous one
 	queueFailedAt time.Time
@@ -186,7 +178,7 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 	case unansweredOver:
 		g.run(c, g.state.endingOver())
 	case cleaned:
-		g.noteCleaned(m)
+		g.events.noteCleaned(m)
 		g.run(c, g.state.cleaned(m.conn, m.check, m.err, now))
 	case waitExpired:
 		g.run(c, g.state.timedOut(now))
@@ -248,7 +240,7 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 	case retry:
 		g.run(c, g.state.retry(m.breaker))
 	case failoverEvent:
-		g.reportFailover(m.Event, now)
+		g.events.reportFailover(m.Event, now)
 		g.run(c, g.state.closeRetired(now))
 	case namesChecked:
 		g.failovers.checking = false
@@ -259,9 +251,7 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 		c.After(tickEvery, tick{})
 		g.publishRefusal()
 		g.publishKeys()
-		if now.Sub(g.serverFullAt) > serverFullFor {
-			g.cfg.Metrics.Gauges.NoRoom.Store(nil)
-		}
+		g.events.expire(now)
 		return true
 	}
 	return false

@@ -1,8 +1,6 @@
 package bucket
 
 import (
-	"errors"
-	"net"
 	"strings"
 	"sync/atomic"
 
@@ -193,31 +191,4 @@ func (g *Governor) publishSettings() {
 	m := &g.cfg.Metrics.Gauges
 	m.MinIdle.Store(int64(g.cfg.Settings.MinIdle))
 	m.QueueMax.Store(int64(g.cfg.Queue.MaxSize))
-}
-
-// noteCleaned counts and logs the result of a cleaning or health check.
-func (g *Governor) noteCleaned(m cleaned) {
-	g.countCleaned(m)
-	switch {
-	case m.err == nil, errors.Is(m.err, net.ErrClosed): // aborted in the meantime
-	case errors.Is(m.err, backend.ErrKept): // routine with some applications
-		g.cfg.Log.Debug("closing backend: it has state that a reset does not clear", "bucket", g.cfg.ID)
-	default:
-		g.cfg.Metrics.CleanFailed.Inc()
-		g.cfg.Log.Warn("closing backend: reset failed", "bucket", g.cfg.ID, "check", m.check, "err", m.err)
-	}
-}
-
-func (g *Governor) countCleaned(m cleaned) {
-	switch {
-	case m.err == nil && m.check:
-		inc(g.cfg.Metrics.Checked)
-	case m.err == nil:
-		inc(g.cfg.Metrics.Cleaned)
-	case errors.Is(m.err, net.ErrClosed): // aborted in the meantime
-	case m.check:
-		inc(g.cfg.Metrics.CheckFailed)
-	default:
-		inc(g.cfg.Metrics.Unclean)
-	}
 }

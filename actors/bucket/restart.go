@@ -51,6 +51,7 @@ func (m addressed) Discarded() {
 func newGovernor(s *actor.System, cfg Config, workers *sync.WaitGroup, poller *idle.Poller, before *Governor, tell func(Msg) error) *Governor {
 	ctx, cancel := context.WithCancel(context.Background())
 	g := &Governor{cfg: cfg, state: newState(cfg.Settings), ctx: ctx, cancel: cancel, workers: workers, poller: poller, conns: map[*backend.Conn]struct{}{}}
+	g.events = eventLog{bucket: cfg.ID, log: cfg.Log, metrics: cfg.Metrics}
 	g.state.conns.rests = &restSignals{n: &cfg.Metrics.Gauges.Resting, metrics: cfg.Metrics}
 	if before == nil {
 		g.cfg.Target = g.bindTarget(cfg.Target)

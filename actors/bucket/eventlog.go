@@ -1,0 +1,169 @@
+package bucket
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"net"
+	"time"
+
+	"sluice.internal/sluice.git/actors/backend"
+)
+
+// serverFullFor is how long a server is reported as full after its last such
+// refusal, because a full server may accept an occasional login.
+const serverFullFor = 10 * time.Second
+
+// logRepeatInterval is the interval at which a continuing failure is logged.
+const logRepeatInterval = time.Minute
+
+// maxReported bounds the events that are reported within logRepeatInterval.
+const maxReported = 64
+
+// eventLog logs and counts the results of logins, resets and failovers. It suppresses repetitions.
+type eventLog struct {
+	bucket  string
+	log     *slog.Logger
+	metrics *Metrics
+
+	failure  string // the last logged login failure; "" once the server responds
+	failedAt time.Time
+
+	serverFullAt     time.Time // when the server last refused a login because it was full
+	serverFullLogged time.Time
+
+	credentialLogged time.Time // when the failure of a credential was last logged
+
+	resetLogged string // the finding of the reset check that was logged last
+
+	failovers map[backend.Event]time.Time // when each was last reported; keys omit the database
+}
+
+// expire ends the report of a full server.
+func (l *eventLog) expire(now time.Time) {
+	if now.Sub(l.serverFullAt) > serverFullFor {
+		l.metrics.Gauges.NoRoom.Store(nil)
+	}
+}
+
+// noteResetCheck publishes the reset check of the newest connection, and logs a new finding.
+func (l *eventLog) noteResetCheck(c *backend.Conn) {
+	text := c.ResetCheck.Failure
+	switch {
+	case c.SingleClient():
+		text += "; connections are closed instead of passing to another client"
+	case c.ResetCheck.Cleaned != "":
+		text = "a reset does not clear " + c.ResetCheck.Cleaned + "; connections get additional cleanup"
+	}
+	l.metrics.Gauges.ResetCheck.Store(&ResetStatus{Text: text, Failed: c.SingleClient()})
+	if text != "" && text != l.resetLogged {
+		l.resetLogged = text
+		l.log.Warn("server failed the reset check", "bucket", l.bucket, "user", c.Key.User, "result", text)
+	}
+}
+
+func (l *eventLog) dialFailed(m dialed, now time.Time) {
+	level, what := slog.LevelWarn, "cannot connect to server"
+	if refused := (*backend.LoginError)(nil); errors.As(m.err, &refused) {
+		// The session logs a client's wrong password.
+		level, what = slog.LevelDebug, "server rejected a login"
+		if m.dial.req == nil {
+			level = slog.LevelWarn
+		}
+		l.markReachable()
+		inc(l.metrics.Dials.Refused)
+		if isServerFull(refused) {
+			level, what = slog.LevelWarn, "server is not accepting logins"
+			if now.Sub(l.serverFullLogged) < logRepeatInterval {
+				level = slog.LevelDebug
+			} else {
+				l.serverFullLogged = now
+			}
+			l.serverFullAt = now
+			text := refused.Error()
+			l.metrics.Gauges.NoRoom.Store(&text)
+		}
+	} else if backend.CredentialRefusal(m.err) != nil {
+		what = "cannot use a credential to log in to the server"
+		inc(l.metrics.Dials.CalledOff)
+		if now.Sub(l.credentialLogged) < logRepeatInterval {
+			level = slog.LevelDebug
+		} else {
+			l.credentialLogged = now
+		}
+	} else {
+		inc(l.metrics.Dials.Unreachable)
+		text := underlyingError(m.err).Error()
+		l.metrics.Gauges.Failure.Store(&text)
+		if text == l.failure && now.Sub(l.failedAt) < logRepeatInterval {
+			level = slog.LevelDebug
+		} else {
+			l.failure, l.failedAt = text, now
+		}
+	}
+	l.log.Log(context.Background(), level, what, "bucket", l.bucket, "user", m.login.Key.User, "database", m.login.Key.Database, "err", underlyingError(m.err))
+}
+
+// markReachable records that the server responded.
+func (l *eventLog) markReachable() {
+	if l.failure != "" {
+		l.log.Info("server is reachable again", "bucket", l.bucket)
+	}
+	l.failure = ""
+	l.metrics.Gauges.Failure.Store(nil)
+}
+
+// noteCleaned counts and logs the result of a cleaning or health check.
+func (l *eventLog) noteCleaned(m cleaned) {
+	l.countCleaned(m)
+	switch {
+	case m.err == nil, errors.Is(m.err, net.ErrClosed): // aborted in the meantime
+	case errors.Is(m.err, backend.ErrKept): // routine with some applications
+		l.log.Debug("closing backend: it has state that a reset does not clear", "bucket", l.bucket)
+	default:
+		l.metrics.CleanFailed.Inc()
+		l.log.Warn("closing backend: reset failed", "bucket", l.bucket, "check", m.check, "err", m.err)
+	}
+}
+
+func (l *eventLog) countCleaned(m cleaned) {
+	switch {
+	case m.err == nil && m.check:
+		inc(l.metrics.Checked)
+	case m.err == nil:
+		inc(l.metrics.Cleaned)
+	case errors.Is(m.err, net.ErrClosed): // aborted in the meantime
+	case m.check:
+		inc(l.metrics.CheckFailed)
+	default:
+		inc(l.metrics.Unclean)
+	}
+}
+
+// reportFailover counts and logs an event. One failover causes an event for each database or
+// connection, of which only the first is reported.
+func (l *eventLog) reportFailover(e backend.Event, now time.Time) {
+	key := e
+	key.Database = ""
+	maps.DeleteFunc(l.failovers, func(_ backend.Event, at time.Time) bool { return now.Sub(at) >= logRepeatInterval })
+	if _, repeated := l.failovers[key]; repeated || len(l.failovers) >= maxReported {
+		return
+	}
+	if l.failovers == nil {
+		l.failovers = map[backend.Event]time.Time{}
+	}
+	l.failovers[key] = now
+	delete(l.failovers, backend.Event{Kind: e.Kind, From: e.To, To: e.From}) // so that the next failback counts
+	if count := l.metrics.Failovers; count != nil {
+		count(string(e.Kind)).Inc()
+	}
+	text := "server failover detected"
+	switch e.Kind {
+	case backend.RoleError:
+		text = "server reports that a database is read-only or not primary; replacing its connections"
+	case backend.Unresponsive:
+		text = "server stopped responding; aborting its connections"
+	}
+	l.log.Warn(text, "bucket", l.bucket, "reason", string(e.Kind), "database", e.Database, "from", e.From, "to", e.To)
+}
