@@ -68,17 +68,30 @@ type Result struct {
 	via limits.Process // its sibling, if the call must go through that; see topicSibling
 }
 
+// Calls sends calls to the fleet's processes, and answers theirs.
+type Calls struct {
+	self    limits.Process
+	trusted bool // only nodes of this fleet can reach the links
+	callees func(context.Context) []Result
+	links   func() *gossip.Links // nil before the node has joined
+	sibling func() *sibling      // nil except during an upgrade
+
+	handlers sync.Map      // topic to Handler
+	notices  sync.Map      // the topics of notices
+	calling  chan struct{} // one for each CallAll in progress
+}
+
 // Handle sets the handler of a topic. Call it before Start: until then other nodes
 // report this one as an older version.
-func (f *Fleet) Handle(topic string, h Handler) { f.handlers.Store(topic, h) }
+func (c *Calls) Handle(topic string, h Handler) { c.handlers.Store(topic, h) }
 
 // CallAll calls the handler of topic on all nodes at once, this one included, and
 // returns one result for each, sorted by name. All nodes are those that gossip
 // sees and those that may still hold slots. Nothing is retried. ctx bounds the
 // wait, up to gossip.MaxCallTime; the payload may have up to gossip.MaxRequest bytes.
-func (f *Fleet) CallAll(ctx context.Context, topic string, payload []byte) []Result {
+func (c *Calls) CallAll(ctx context.Context, topic string, payload []byte) []Result {
 	var results []Result
-	f.callEach(ctx, topic, payload, func(i int, r Result) bool {
+	c.callEach(ctx, topic, payload, func(i int, r Result) bool {
 		results = append(results, make([]Result, max(i+1-len(results), 0))...)
 		results[i] = r
 		return true
@@ -87,14 +100,14 @@ func (f *Fleet) CallAll(ctx context.Context, topic string, payload []byte) []Res
 }
 
 // CallEach is CallAll, but yields each result as it arrives. Ending the loop cancels the other calls.
-func (f *Fleet) CallEach(ctx context.Context, topic string, payload []byte) iter.Seq[Result] {
+func (c *Calls) CallEach(ctx context.Context, topic string, payload []byte) iter.Seq[Result] {
 	return func(yield func(Result) bool) {
-		f.callEach(ctx, topic, payload, func(_ int, r Result) bool { return yield(r) })
+		c.callEach(ctx, topic, payload, func(_ int, r Result) bool { return yield(r) })
 	}
 }
 
 // callEach yields each result with its index among the callees.
-func (f *Fleet) callEach(ctx context.Context, topic string, payload []byte, yield func(int, Result) bool) {
+func (c *Calls) callEach(ctx context.Context, topic string, payload []byte, yield func(int, Result) bool) {
 	deadline, bounded := ctx.Deadline()
 	if !bounded {
 		deadline = time.Now().Add(DefaultCallTime)
@@ -105,16 +118,16 @@ func (f *Fleet) callEach(ctx context.Context, topic string, payload []byte, yiel
 	defer cancel()
 	release := func() {}
 	select {
-	case f.calling <- struct{}{}:
-		release = func() { <-f.calling }
+	case c.calling <- struct{}{}:
+		release = func() { <-c.calling }
 	case <-ctx.Done():
 	}
-	results := f.callees(ctx) // never empty: it includes this node
+	results := c.callees(ctx) // never empty: it includes this node
 	done := make(chan int, len(results))
 	var ended atomic.Int64
 	for i := range results {
 		calls.Go(func() {
-			f.callOne(ctx, &results[i], topic, payload)
+			c.callOne(ctx, &results[i], topic, payload)
 			if ended.Add(1) == int64(len(results)) {
 				release() // here, so that a slow consumer does not hold up other calls
 			}
@@ -128,17 +141,17 @@ func (f *Fleet) callEach(ctx context.Context, topic string, payload []byte, yiel
 	}
 }
 
-func (f *Fleet) callOne(ctx context.Context, r *Result, topic string, payload []byte) {
+func (c *Calls) callOne(ctx context.Context, r *Result, topic string, payload []byte) {
 	switch {
 	case r.Err != nil:
 	case ctx.Err() != nil:
 		r.Err = ErrNoAnswer
 	case r.Self:
-		r.Reply, r.Err = f.handle(ctx, f.self, topic, payload)
+		r.Reply, r.Err = c.handle(ctx, c.self, topic, payload)
 	case r.via != "":
-		r.Reply, r.Err = f.callThrough(ctx, r.via, r.Process, topic, payload)
+		r.Reply, r.Err = c.callThrough(ctx, r.via, r.Process, topic, payload)
 	default:
-		r.Reply, r.Err = f.call(ctx, r.Process, topic, payload)
+		r.Reply, r.Err = c.call(ctx, r.Process, topic, payload)
 	}
 }
 
@@ -154,8 +167,8 @@ func Failures(results []Result) string {
 	return strings.Join(parts, "; ")
 }
 
-func (f *Fleet) handle(ctx context.Context, from limits.Process, topic string, payload []byte) ([]byte, error) {
-	h, ok := f.handlers.Load(topic)
+func (c *Calls) handle(ctx context.Context, from limits.Process, topic string, payload []byte) ([]byte, error) {
+	h, ok := c.handlers.Load(topic)
 	if !ok {
 		return nil, ErrOlderVersion
 	}
@@ -166,16 +179,16 @@ func (f *Fleet) handle(ctx context.Context, from limits.Process, topic string, p
 	return reply, err
 }
 
-func (f *Fleet) call(ctx context.Context, to limits.Process, topic string, payload []byte) ([]byte, error) {
+func (c *Calls) call(ctx context.Context, to limits.Process, topic string, payload []byte) ([]byte, error) {
 	var (
 		request = append([]byte(topic+"\x00"), payload...)
 		reply   []byte
 		err     error
 	)
-	switch s, l := f.overlap.sibling.Load(), f.links.Load(); {
+	switch s, l := c.sibling(), c.links(); {
 	case s != nil && to == s.process:
 		err = s.link.Call(ctx, kindCall, request, &reply)
-	case !f.trusted && !f.isNotice(request):
+	case !c.trusted && !c.isNotice(request):
 		return nil, ErrUntrusted
 	case l == nil:
 		return nil, ErrUnreachable
@@ -196,8 +209,8 @@ func (f *Fleet) call(ctx context.Context, to limits.Process, topic string, paylo
 const topicSibling = "sibling.v1"
 
 // callThrough calls a process through its sibling.
-func (f *Fleet) callThrough(ctx context.Context, via, to limits.Process, topic string, payload []byte) ([]byte, error) {
-	reply, err := f.call(ctx, via, topicSibling, append([]byte(string(to)+"\x00"+topic+"\x00"), payload...))
+func (c *Calls) callThrough(ctx context.Context, via, to limits.Process, topic string, payload []byte) ([]byte, error) {
+	reply, err := c.call(ctx, via, topicSibling, append([]byte(string(to)+"\x00"+topic+"\x00"), payload...))
 	switch {
 	case err == nil:
 		return decodeReply(reply)
@@ -208,9 +221,9 @@ func (f *Fleet) callThrough(ctx context.Context, via, to limits.Process, topic s
 	return nil, fmt.Errorf("%w: a second process of this node may still hold slots (%s)", ErrUnreachable, err.Error())
 }
 
-func (f *Fleet) forwardToSibling(ctx context.Context, _ string, payload []byte) (reply []byte, err error) {
+func (c *Calls) forwardToSibling(ctx context.Context, _ string, payload []byte) (reply []byte, err error) {
 	to, request, _ := bytes.Cut(payload, []byte{0})
-	s := f.overlap.sibling.Load()
+	s := c.sibling()
 	if s == nil || s.process != limits.Process(to) {
 		return nil, errors.New("it is not part of an upgrade in progress")
 	}
@@ -234,16 +247,16 @@ func decodeReply(reply []byte) ([]byte, error) {
 }
 
 // answer serves the call of another node.
-func (f *Fleet) answer(ctx context.Context, from string, request []byte) []byte {
-	if !f.trusted && !f.isNotice(request) {
+func (c *Calls) answer(ctx context.Context, from string, request []byte) []byte {
+	if !c.trusted && !c.isNotice(request) {
 		return []byte{replyUntrusted}
 	}
-	return f.answerTrusted(ctx, from, request)
+	return c.answerTrusted(ctx, from, request)
 }
 
-func (f *Fleet) answerTrusted(ctx context.Context, from string, request []byte) []byte {
+func (c *Calls) answerTrusted(ctx context.Context, from string, request []byte) []byte {
 	topic, payload, _ := bytes.Cut(request, []byte{0})
-	reply, err := f.handle(ctx, limits.Process(from), string(topic), payload)
+	reply, err := c.handle(ctx, limits.Process(from), string(topic), payload)
 	switch {
 	case errors.Is(err, ErrOlderVersion):
 		return []byte{replyUnknownTopic}

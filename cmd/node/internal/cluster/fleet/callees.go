@@ -106,3 +106,19 @@ func (r roster) replaced(m gossip.Member) bool {
 		return o.ID != m.ID && o.Name == m.Name && o.Addr == m.Addr && (o.Self || o.Joined.After(m.Joined))
 	})
 }
+
+// Peers returns the processes of other nodes that answer calls, including those that gossip has
+// recently found to have failed, and this node's other process of an upgrade, or "".
+func (f *Fleet) Peers() (others []limits.Process, sibling limits.Process) {
+	sibling = f.siblingProcess()
+	g := f.gossip.Load()
+	if g == nil {
+		return nil, sibling
+	}
+	for _, m := range g.Members() {
+		if m.Name != f.self.Name() && m.State != gossip.Left && slices.Contains(strings.Fields(m.Info.Settings), callFeature) {
+			others = append(others, limits.Process(m.ID))
+		}
+	}
+	return others, sibling
+}

@@ -24,6 +24,7 @@ import (
 // Fleet is the keeper of a node's slots, the ledger, and the connections to other
 // nodes. A node that is alone has only a keeper, and a ledger in memory.
 type Fleet struct {
+	*Calls
 	// Protocol is the version of the protocol between nodes. It may be changed before Start.
 	Protocol int
 	// Strangers finds nodes that gossip does not know.
@@ -57,11 +58,6 @@ type Fleet struct {
 	vacating   *vacateRequests
 	vacateHere func(Vacancy)
 	peers      peerTotals
-
-	handlers sync.Map      // topic to Handler
-	notices  sync.Map      // the topics of notices
-	calling  chan struct{} // one for each CallAll in progress
-	trusted  bool          // only nodes of this fleet can reach the links
 
 	mu    sync.Mutex
 	heard map[limits.Process]map[string]heard // by process and bucket
@@ -119,14 +115,17 @@ func New(cfg *configs.Config, o Options) (*Fleet, error) {
 		log: o.Log, self: limits.NewProcess(cfg.Proxy.InstanceID, random64()), params: paramsOf(cfg), alone: !cfg.Fleet(),
 		version: o.Version, Protocol: protocolVersion, changed: make(chan struct{}, 1),
 		vacating: newVacateRequests(), vacateHere: o.Vacate, heard: map[limits.Process]map[string]heard{},
-		calling: make(chan struct{}, maxCalling), trusted: trustsPeers(cfg.Gossip),
 	}
 	f.ctx, f.stop = context.WithCancel(context.Background())
-	f.Handle(topicSibling, f.forwardToSibling)
 	if o.Predecessor != nil {
 		// Whatever limits.bootstrap says, the predecessor may hold slots.
 		f.self, f.params.Bootstrap = o.Predecessor.Successor, false
 	}
+	f.Calls = &Calls{
+		self: f.self, trusted: trustsPeers(cfg.Gossip), calling: make(chan struct{}, maxCalling),
+		callees: f.callees, links: f.links.Load, sibling: f.overlap.sibling.Load,
+	}
+	f.Handle(topicSibling, f.forwardToSibling)
 	kc := keeper.Config{
 		Self: f.self, Params: f.params, Clock: monotonic, Tag: randomTag, CallTimeout: callTimeout(f.params), Log: o.Log,
 		Send: f.send,

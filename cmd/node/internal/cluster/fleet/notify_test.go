@@ -12,7 +12,7 @@ func TestNoticesNeedNoKey(t *testing.T) {
 		got = string(payload)
 		return []byte("a reply"), nil
 	}
-	f := new(Fleet)
+	f := new(Calls)
 	f.HandleNotices("notice", h)
 	f.Handle("call", h)
 	if reply := f.answer(t.Context(), "b#1", []byte("call\x00x")); reply[0] != replyUntrusted || got != "" {
