@@ -8,38 +8,48 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"fmt"
+	"log/slog"
 	"math/big"
 	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 	"unicode"
 
 	"sluice.internal/sluice.git/configs"
 )
 
-// clientTLS returns the TLS configuration for clients, nil for no encryption. Each
-// handshake uses the certificate that n has at that moment.
-func (n *Node) clientTLS() (*tls.Config, error) {
-	if n.cfg.TLS.Mode == configs.TLSOff {
+// clientTLS has the certificate that clients are shown, and the revocation lists for theirs.
+type clientTLS struct {
+	log         *slog.Logger
+	certificate atomic.Pointer[tls.Certificate] // nil without encryption
+	revocations atomic.Pointer[configs.Revocations]
+}
+
+// load returns the TLS configuration for clients, nil for no encryption. Each
+// handshake uses the certificate that is current at that moment.
+func (s *clientTLS) load(c *configs.Config, log *slog.Logger) (*tls.Config, error) {
+	s.log = log
+	if c.TLS.Mode == configs.TLSOff {
 		return nil, nil
 	}
-	cert, err := loadCertificate(n.cfg)
+	cert, err := loadCertificate(c)
 	if err != nil {
 		return nil, err
 	}
-	n.showCertificate(cert)
-	t, revoked, err := n.offerTLS(n.cfg)
-	n.revocations.Store(revoked)
+	s.setCertificate(cert)
+	t, revoked, err := s.config(c)
+	s.revocations.Store(revoked)
 	return t, err
 }
 
-// offerTLS returns the TLS configuration for clients, and the revocation lists for their
+// config returns the TLS configuration for clients, and the revocation lists for their
 // certificates, nil if there are none.
-func (n *Node) offerTLS(c *configs.Config) (*tls.Config, *configs.Revocations, error) {
+func (s *clientTLS) config(c *configs.Config) (*tls.Config, *configs.Revocations, error) {
 	t := &tls.Config{
 		MinVersion: c.TLS.MinTLSVersion(), CipherSuites: c.TLS.CipherSuites(),
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return n.certificate.Load(), nil },
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.certificate.Load(), nil },
 	}
 	if c.TLS.ClientCAFile == "" {
 		return t, nil, nil
@@ -58,28 +68,28 @@ func (n *Node) offerTLS(c *configs.Config) (*tls.Config, *configs.Revocations, e
 		return nil, nil, fmt.Errorf("tls.client_crl_file: %w", err)
 	}
 	if warning := revocationWarning(revoked.Till(), time.Now()); warning != "" {
-		n.log.Warn(warning)
+		s.log.Warn(warning)
 	}
-	t.VerifyConnection = func(s tls.ConnectionState) error { return revoked.Check(s.VerifiedChains, time.Now()) }
+	t.VerifyConnection = func(state tls.ConnectionState) error { return revoked.Check(state.VerifiedChains, time.Now()) }
 	return t, revoked, nil
 }
 
-// showCertificate makes cert the certificate that clients get from now on.
-func (n *Node) showCertificate(cert *tls.Certificate) {
+// setCertificate makes cert the certificate that clients get from now on.
+func (s *clientTLS) setCertificate(cert *tls.Certificate) {
 	if warning := certificateWarning(cert.Leaf, time.Now()); warning != "" {
-		n.log.Warn(warning)
+		s.log.Warn(warning)
 	}
-	n.certificate.Store(cert)
+	s.certificate.Store(cert)
 }
 
-// reloadTLS reads the files that a new configuration names. The function that it returns puts
+// reload reads the files that a new configuration names. The function that it returns puts
 // them into use.
-func (n *Node) reloadTLS(c *configs.Config) (use func(), err error) {
-	cert := n.certificate.Load()
+func (s *clientTLS) reload(old, c *configs.Config, install func(*tls.Config)) (use func(), err error) {
+	cert := s.certificate.Load()
 	if cert == nil {
 		return func() {}, nil // enabling encryption needs a restart
 	}
-	if c.TLS.CertFile != "" || n.config().TLS.CertFile != "" {
+	if c.TLS.CertFile != "" || old.TLS.CertFile != "" {
 		cert, err = loadCertificate(c)
 	} else {
 		err = suits(cert, c)
@@ -87,13 +97,13 @@ func (n *Node) reloadTLS(c *configs.Config) (use func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	t, revoked, err := n.offerTLS(c)
+	t, revoked, err := s.config(c)
 	return func() {
-		if cert != n.certificate.Load() {
-			n.showCertificate(cert)
+		if cert != s.certificate.Load() {
+			s.setCertificate(cert)
 		}
-		n.revocations.Store(revoked)
-		n.sessions.SetTLS(t)
+		s.revocations.Store(revoked)
+		install(t)
 	}, err
 }
 

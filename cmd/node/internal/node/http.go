@@ -1,13 +1,9 @@
 package node
 
 import (
-	"errors"
 	"net"
 	"net/http"
 	"strconv"
-	"time"
-
-	"github.com/pires/go-proxyproto"
 
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/console"
@@ -47,67 +43,12 @@ func (n *Node) operatorLogins() web.Users {
 	return nil
 }
 
-func (n *Node) mayNameClient(c proxyproto.ConnPolicyOptions) (proxyproto.Policy, error) {
-	if n.sessions.Trusts(c.Upstream) {
-		return proxyproto.USE, nil
-	}
-	return proxyproto.SKIP, nil
-}
-
-// httpPort is one HTTP server.
-type httpPort struct {
-	name     string
-	server   *http.Server
-	listener net.Listener
-}
-
 func (n *Node) listenHTTP(name, setting, address string, h http.Handler) error {
 	l, err := n.sockets.Listen(&net.ListenConfig{}, address)
 	if err != nil {
 		return listenError(name, setting, err)
 	}
-	s := &http.Server{Handler: h, ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute, ConnState: n.countHTTP}
-	n.httpPorts, n.addrs[name] = append(n.httpPorts, httpPort{name, s, l}), l.Addr()
+	n.http.add(name, l, h)
+	n.addrs[name] = l.Addr()
 	return nil
-}
-
-func (n *Node) countHTTP(_ net.Conn, s http.ConnState) {
-	switch s {
-	case http.StateNew:
-		n.httpClients.Add(1)
-	case http.StateClosed, http.StateHijacked:
-		n.httpClients.Add(-1)
-	default:
-	}
-}
-
-func (n *Node) serveHTTP() {
-	for _, p := range n.httpPorts {
-		// Load balancers may send a PROXY header with health checks too.
-		l := &proxyproto.Listener{Listener: p.listener, ConnPolicy: n.mayNameClient, ReadHeaderTimeout: p.server.ReadHeaderTimeout}
-		n.httpAccepts.Go(func() {
-			if err := p.server.Serve(l); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
-				n.log.Error("HTTP server stopped", "of", p.name, "err", err)
-			}
-		})
-	}
-}
-
-// closeHTTPPorts stops accepting. Unlike http.Server.Shutdown, it still answers the first request
-// of a connection that has just been accepted.
-func (n *Node) closeHTTPPorts() {
-	for _, p := range n.httpPorts {
-		_ = p.listener.Close()
-		p.server.SetKeepAlivesEnabled(false)
-	}
-	n.httpAccepts.Wait()
-}
-
-// httpGrace is how long HTTP requests may take to complete before an upgrade drains.
-const httpGrace = time.Second
-
-func (n *Node) awaitHTTPRequests() {
-	for end := time.Now().Add(httpGrace); n.httpClients.Load() > 0 && time.Now().Before(end); {
-		time.Sleep(drainPoll / 10)
-	}
 }

@@ -4,7 +4,6 @@ package node
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"maps"
@@ -67,23 +66,20 @@ type Node struct {
 	firstStart time.Duration // how long the ledger of a new fleet may take to recover
 	announcing atomic.Int32  // revocations that are being sent to other nodes
 
-	port        *clientPort
-	certificate atomic.Pointer[tls.Certificate]     // presented to clients; nil without encryption
-	revocations atomic.Pointer[configs.Revocations] // for checking client certificates
-	background  sync.WaitGroup                      // the node's background goroutines
-	httpPorts   []httpPort
-	httpAccepts sync.WaitGroup
-	httpClients atomic.Int64
-	sockets     *sockets.Sockets
-	addrs       map[string]net.Addr // see Addr
-	started     atomic.Bool         // clients are accepted
-	leaving     atomic.Bool         // the node reports that it is not ready
-	draining    atomic.Bool         // the node accepts no new clients
-	operators   context.Context     // ends when the console closes
-	dismiss     context.CancelFunc
-	stop        chan struct{} // signaled when an operator requests a drain
-	blind       bool
-	upgrade     upgradeState
+	port       *clientPort
+	tls        clientTLS
+	background sync.WaitGroup // the node's background goroutines
+	http       httpServers
+	sockets    *sockets.Sockets
+	addrs      map[string]net.Addr // see Addr
+	started    atomic.Bool         // clients are accepted
+	leaving    atomic.Bool         // the node reports that it is not ready
+	draining   atomic.Bool         // the node accepts no new clients
+	operators  context.Context     // ends when the console closes
+	dismiss    context.CancelFunc
+	stop       chan struct{} // signaled when an operator requests a drain
+	blind      bool
+	upgrade    upgradeState
 	// closedAtServers is set by Close if the servers confirmed the end of all connections.
 	closedAtServers bool
 }
@@ -161,7 +157,7 @@ func newServer(cfg *configs.Config, log *telemetry.Logger, m *telemetry.Metrics,
 
 // assemble creates the components that depend on others.
 func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
-	t, err := n.clientTLS()
+	t, err := n.tls.load(n.cfg, n.log.Logger)
 	if err != nil {
 		return err
 	}
@@ -199,7 +195,7 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 	n.fleet.HandlePublic(agreement.Topic, n.agreement.Answer)
 	n.status = &status.Node{
 		Sessions: n.sessions, Fleet: n.fleet, Version: version, Started: time.Now(), Buckets: n.shownBuckets, Config: n.config,
-		Condition: n.condition, Unready: n.unready, Tables: status.Views(), Revocations: n.revocations.Load, Routing: n.routing, Agreement: &n.agreement,
+		Condition: n.condition, Unready: n.unready, Tables: status.Views(), Revocations: n.tls.revocations.Load, Routing: n.routing, Agreement: &n.agreement,
 		Kerberos: func() []string {
 			n.mu.Lock()
 			defer n.mu.Unlock()
@@ -254,7 +250,7 @@ func (n *Node) activate() {
 	n.sessions.StartParking(parkAfter)
 	n.sessions.KeepTime()
 	n.port.serve()
-	n.serveHTTP()
+	n.http.serve(n.sessions.Trusts, n.log.Logger)
 	if idle := n.sockets.Unused(slices.Collect(maps.Values(n.addrs))...); len(idle) > 0 {
 		n.log.Warn("inherited sockets match no configured port and are not served", "addresses", idle)
 	}
@@ -379,10 +375,7 @@ func (n *Node) Close() {
 	if old := n.upgrade.predecessor; old != nil {
 		old.Close()
 	}
-	n.closeHTTPPorts()
-	for _, p := range n.httpPorts {
-		_ = p.server.Close()
-	}
+	n.http.close()
 	n.background.Wait()
 }
 

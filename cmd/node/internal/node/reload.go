@@ -42,7 +42,7 @@ func (n *Node) ReloadAndDescribe(fallbacks int) (r console.Reloaded, _ error) {
 	}
 	var useTLS func()
 	if err == nil {
-		useTLS, err = n.reloadTLS(cfg)
+		useTLS, err = n.tls.reload(n.config(), cfg, n.sessions.SetTLS)
 	}
 	var accounts *keytabs.Set
 	if err == nil {
@@ -64,7 +64,7 @@ func (n *Node) ReloadAndDescribe(fallbacks int) (r console.Reloaded, _ error) {
 		return r, err
 	}
 	dir := table.Directory
-	certificate, names := n.certificate.Load(), dir.ChangesSince(old.Directory)
+	certificate, names := n.tls.certificate.Load(), dir.ChangesSince(old.Directory)
 	useTLS()
 	n.routing.Commit(table)
 	replaced := accounts.Commit()
@@ -74,7 +74,7 @@ func (n *Node) ReloadAndDescribe(fallbacks int) (r console.Reloaded, _ error) {
 	for _, k := range replaced {
 		r.Changed = append(r.Changed, fmt.Sprintf("keytab of %s replaced (key version %d)", k.Principal(), k.Version()))
 	}
-	if now := n.certificate.Load(); now != nil && certificate != nil && !reflect.DeepEqual(now.Certificate, certificate.Certificate) {
+	if now := n.tls.certificate.Load(); now != nil && certificate != nil && !reflect.DeepEqual(now.Certificate, certificate.Certificate) {
 		r.Changed = append(r.Changed, "TLS certificate replaced")
 	}
 	if names != (directory.Changes{}) {

@@ -128,7 +128,7 @@ func (n *Node) CopySockets() (*sockets.Sockets, error) {
 		return nil, err
 	}
 	err = n.port.leave(s)
-	for _, p := range n.httpPorts {
+	for _, p := range n.http.ports {
 		err = errors.Join(err, s.Leave(p.listener))
 	}
 	if err != nil {
@@ -154,7 +154,7 @@ func (n *Node) HandOver(ctx context.Context, next *handover.Successor) error {
 		return err
 	}
 	n.port.close()
-	n.closeHTTPPorts()
+	n.http.stopAccepting()
 	n.sockets.Close()
 	if err := step(next.Link, stepPeers, n.fleet.ReleasePeers()); err != nil {
 		n.log.Warn("the new version has not opened the ports for other nodes", "err", err)
@@ -184,7 +184,7 @@ func (n *Node) Retire(next *handover.Successor, reload func()) error {
 			done(nil)
 		}
 	})
-	n.awaitHTTPRequests()
+	n.http.awaitRequests()
 	if n.upgrade.reloads.Load() > 0 { // the new process may have read the files before they changed
 		reload()
 	}
