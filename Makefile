@@ -119,7 +119,8 @@ $(LINT):
 	mv bin/golangci-lint $@
 
 apidiff: bin/apidiff $(API_BASE:%=bin/.api-%) ## check that the exported Go API is compatible with each release
-	for base in $(API_BASE); do bin/apidiff bin/.api-$$base . || exit 1; done
+	for base in $(filter-out $(lastword $(API_BASE)),$(API_BASE)); do bin/apidiff bin/.api-$$base . || exit 1; done
+	bin/apidiff bin/.api-$(lastword $(API_BASE)) . scripts/apidiff/added.txt
 
 bin/apidiff: $(wildcard scripts/apidiff/*)
 	$(GO) test -C scripts/apidiff .

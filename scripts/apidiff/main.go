@@ -1,7 +1,9 @@
 // Command apidiff fails if the exported API of a module has changed incompatibly.
 // `make apidiff` runs it.
 //
-//	apidiff OLD_DIRECTORY NEW_DIRECTORY
+//	apidiff OLD_DIRECTORY NEW_DIRECTORY [ADDITIONS]
+//
+// With ADDITIONS, it also fails for compatible changes that are not lines of that file.
 //
 // It uses the library behind golang.org/x/exp/cmd/apidiff. That command cannot be
 // used itself: it exits with status 0 whatever it finds, and it reports a type that
@@ -21,11 +23,15 @@ import (
 )
 
 func main() {
-	if len(os.Args) != 3 {
-		fmt.Fprintln(os.Stderr, "usage: apidiff OLD_DIRECTORY NEW_DIRECTORY")
+	if len(os.Args) != 3 && len(os.Args) != 4 {
+		fmt.Fprintln(os.Stderr, "usage: apidiff OLD_DIRECTORY NEW_DIRECTORY [ADDITIONS]")
 		os.Exit(2)
 	}
-	changes, err := incompatibleChanges(os.Args[1], os.Args[2])
+	changes, added, err := compare(os.Args[1], os.Args[2])
+	var unlisted []string
+	if err == nil && len(os.Args) == 4 {
+		unlisted, err = notListed(added, os.Args[3])
+	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "apidiff:", err)
 		os.Exit(2)
@@ -34,30 +40,63 @@ func main() {
 		fmt.Printf("Incompatible changes to the exported API:\n- %s\n", strings.Join(changes, "\n- "))
 		os.Exit(1)
 	}
+	if len(unlisted) > 0 {
+		fmt.Printf("Exported names can never be removed. Make these internal, or list them in %s:\n%s\n", os.Args[3], strings.Join(unlisted, "\n"))
+		os.Exit(1)
+	}
 	fmt.Println("No incompatible changes to the exported API.")
 }
 
-// incompatibleChanges compares the modules in two directories.
-func incompatibleChanges(oldDir, newDir string) (changes []string, err error) {
+// notListed returns the changes that are not lines of a file.
+func notListed(changes []string, file string) ([]string, error) {
+	text, err := os.ReadFile(file)
+	listed := strings.Split(string(text), "\n")
+	return slices.DeleteFunc(slices.Sorted(slices.Values(changes)), func(c string) bool { return slices.Contains(listed, c) }), err
+}
+
+// compare returns the differences between the modules in two directories.
+func compare(oldDir, newDir string) (incompatible, compatible []string, err error) {
 	before, err := load(oldDir)
 	if err != nil {
-		return nil, fmt.Errorf("loading %s: %w", oldDir, err)
+		return nil, nil, fmt.Errorf("loading %s: %w", oldDir, err)
 	}
 	after, err := load(newDir)
 	if err != nil {
-		return nil, fmt.Errorf("loading %s: %w", newDir, err)
+		return nil, nil, fmt.Errorf("loading %s: %w", newDir, err)
 	}
 	if before.Path != after.Path { // the library compares paths relative to the module
-		return []string{fmt.Sprintf("module path: changed from %s to %s", before.Path, after.Path)}, nil
+		return []string{fmt.Sprintf("module path: changed from %s to %s", before.Path, after.Path)}, nil, nil
 	}
-	adoptAliasedTypes(before, before)
-	adoptAliasedTypes(after, before)
+	for _, m := range []*apidiff.Module{before, after} {
+		adoptAliasedTypes(m, before)
+		ignoreInternalPaths(m)
+	}
 	for _, c := range apidiff.ModuleChanges(before, after).Changes {
-		if !c.Compatible {
-			changes = append(changes, c.Message)
+		if c.Compatible {
+			compatible = append(compatible, c.Message)
+		} else {
+			incompatible = append(incompatible, c.Message)
 		}
 	}
-	return changes, nil
+	return incompatible, compatible, nil
+}
+
+// ignoreInternalPaths identifies the internal types that m mentions by package name and type name.
+// Importers cannot write their paths, so moving such a package breaks nothing.
+func ignoreInternalPaths(m *apidiff.Module) {
+	for _, p := range m.Packages {
+		for _, imported := range p.Imports() {
+			if !isInternal(imported) || !strings.HasPrefix(imported.Path(), m.Path) {
+				continue
+			}
+			anywhere := types.NewPackage("internal/"+imported.Name(), imported.Name())
+			for _, name := range imported.Scope().Names() {
+				if t, ok := imported.Scope().Lookup(name).(*types.TypeName); ok && t.Pkg() == imported {
+					*t = *types.NewTypeName(t.Pos(), anywhere, name, t.Type())
+				}
+			}
+		}
+	}
 }
 
 // load returns the packages of a module that other modules can import.

@@ -73,7 +73,7 @@ func TestIncompatibleChanges(t *testing.T) {
 		{"moved, interface extended", moved("interface{", "interface{ Close();"), "Close: added"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			changes, err := incompatibleChanges(old, module(t, tt.edits))
+			changes, _, err := compare(old, module(t, tt.edits))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -85,7 +85,32 @@ func TestIncompatibleChanges(t *testing.T) {
 }
 
 func TestBrokenModuleIsAnError(t *testing.T) {
-	if _, err := incompatibleChanges(module(t, nil), module(t, map[string]string{"b/b.go": "package b\nvar V Missing"})); err == nil {
+	if _, _, err := compare(module(t, nil), module(t, map[string]string{"b/b.go": "package b\nvar V Missing"})); err == nil {
 		t.Error("a module that does not compile was compared")
+	}
+}
+
+func TestInternalPackageMayMove(t *testing.T) {
+	exposing := func(folder, name string) string {
+		return module(t, map[string]string{
+			folder + "/x.go": "package x\ntype T int\ntype U int",
+			"b/b.go":         "package b\nimport \"example.com/m/" + folder + "\"\nvar V x." + name,
+		})
+	}
+	for name, want := range map[string]int{"T": 0, "U": 1} {
+		if changes, _, err := compare(exposing("internal/x", "T"), exposing("internal/group/x", name)); err != nil || len(changes) != want {
+			t.Errorf("T to %s: %q, %v", name, changes, err)
+		}
+	}
+}
+
+func TestAdditionsMustBeListed(t *testing.T) {
+	dir := module(t, map[string]string{"b/new.go": "package b\nvar Listed, Other int", "added.txt": "./b.Listed: added\n"})
+	_, added, err := compare(module(t, nil), dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := notListed(added, dir+"/added.txt"); err != nil || len(got) != 1 || got[0] != "./b.Other: added" {
+		t.Errorf("got %q, %v", got, err)
 	}
 }
