@@ -15,9 +15,9 @@ import (
 
 const module = "sluice.internal/sluice.git"
 
-// layer is what the packages at and below a folder may import of this module,
+// rule is what the packages at and below a folder may import of this module,
 // directly or through others. Tests may import more.
-type layer struct {
+type rule struct {
 	folder  string
 	only    []string // of this module nothing but these (nil: no such rule)
 	never   []string
@@ -29,7 +29,8 @@ var (
 	sessionIO       = append([]string{"actors/session/internal/client", "actors/session/internal/login", "actors/session/internal/relay"}, sessionServices...)
 )
 
-var layers = []layer{
+// rules are stricter than the layers of the architecture page.
+var rules = []rule{
 	{folder: "tds", only: []string{"tds"}, stdOnly: true},
 	{folder: "actors/actor", only: []string{"actors/actor"}, stdOnly: true},
 	{folder: "configs", only: []string{"configs"}},
@@ -78,8 +79,6 @@ var layers = []layer{
 	{folder: "sandbox", never: []string{"actors", "cmd", "configs"}},
 	{folder: "cmd/node/internal/routing/directory", never: []string{"actors/session", "actors/bucket", "gossip", "limits", "cmd/node/internal/node"}},
 	{folder: "cmd/node/internal/auth/keytabs", only: []string{"cmd/node/internal/platform/fileaccess", "configs", "tds", "internal/auth/credential", "internal/auth/kerberos"}},
-	{folder: "cmd/node/internal/cluster/fleet", never: []string{"cmd/node/internal/admin/status", "cmd/node/internal/admin/telemetry", "cmd/node/internal/admin/web", "cmd/node/internal/admin/console"}},
-	{folder: "cmd/node/internal/cluster/pause", never: []string{"cmd/node/internal/admin/status", "cmd/node/internal/admin/telemetry", "cmd/node/internal/admin/web", "cmd/node/internal/admin/console"}},
 	{folder: "cmd/node/internal/admin/status", never: []string{"cmd/node/internal/admin/telemetry", "cmd/node/internal/admin/web", "cmd/node/internal/admin/console"}},
 	{folder: "cmd/node/internal/admin/telemetry", never: []string{"cmd/node/internal/node", "cmd/node/internal/admin/web", "cmd/node/internal/admin/console"}},
 	{folder: "cmd/node/internal/admin/web", never: []string{"cmd/node/internal/node", "cmd/node/internal/admin/console"}},
@@ -165,7 +164,7 @@ func TestDirectionOfDependence(t *testing.T) {
 		if !ok {
 			continue
 		}
-		for _, l := range layers {
+		for _, l := range rules {
 			if !within(folder, l.folder) {
 				continue
 			}
@@ -184,7 +183,7 @@ func TestDirectionOfDependence(t *testing.T) {
 	}
 }
 
-func (l layer) check(t *testing.T, folder, dep string, standard bool) {
+func (l rule) check(t *testing.T, folder, dep string, standard bool) {
 	t.Helper()
 	to, own := ours(dep)
 	switch {
@@ -193,6 +192,53 @@ func (l layer) check(t *testing.T, folder, dep string, standard bool) {
 	case own && l.only != nil && !within(to, l.only...):
 		t.Errorf("%s depends on %s: %s depends on nothing else of this module", folder, to, l.folder)
 	case own && within(to, l.never...):
-		t.Errorf("%s depends on %s: the direction is cmd -> session -> bucket -> queue, backend -> actor, tds, limits", folder, to)
+		t.Errorf("%s depends on %s: the rule for %s forbids it", folder, to, l.folder)
+	}
+}
+
+// documentedLayers returns the depth of each folder in the architecture page's diagram.
+func documentedLayers(t *testing.T) map[string]int {
+	t.Helper()
+	page, err := os.ReadFile("docs/dev/architecture.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, diagram, _ := strings.Cut(string(page), "```layers")
+	diagram, _, _ = strings.Cut(diagram, "```")
+	depths, depth := map[string]int{}, 0
+	for line := range strings.Lines(diagram) {
+		name, folders, _ := strings.Cut(line, "│")
+		if strings.TrimSpace(name) != "" {
+			depth++
+		}
+		for folder := range strings.FieldsSeq(folders) {
+			if _, err := os.Stat(folder); err != nil {
+				t.Error(err)
+			}
+			depths[folder] = depth
+		}
+	}
+	return depths
+}
+
+func TestLayers(t *testing.T) {
+	watchSources(t)
+	depths := documentedLayers(t)
+	depth := func(folder string) int {
+		for at := folder; at != "."; at = filepath.ToSlash(filepath.Dir(at)) {
+			if d, ok := depths[at]; ok {
+				return d
+			}
+		}
+		t.Fatalf("%s is in no layer", folder)
+		return 0
+	}
+	for path, p := range packages(t) {
+		for _, dep := range p.Imports {
+			from, _ := ours(path)
+			if to, ok := ours(dep); ok && depth(to) < depth(from) {
+				t.Errorf("%s imports %s, which is in a higher layer", from, to)
+			}
+		}
 	}
 }

@@ -1,4 +1,5 @@
 // Package console implements the admin console, to which operators connect as to a database.
+// A new command goes into commands.go; the tables that SHOW returns are in package status.
 package console
 
 import (

@@ -1,4 +1,5 @@
 // Package telemetry has a node's metrics for Prometheus and its log.
+// A metric has its name and help in reference.go, and its value in metrics.go or bucket.go.
 package telemetry
 
 import (

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"testing"
+
+	"sluice.internal/sluice.git/gossip"
 )
 
 func TestNoticesNeedNoKey(t *testing.T) {
@@ -12,7 +14,7 @@ func TestNoticesNeedNoKey(t *testing.T) {
 		got = string(payload)
 		return []byte("a reply"), nil
 	}
-	f := new(Calls)
+	f := &Calls{links: func() *gossip.Links { return nil }, sibling: func() *sibling { return nil }}
 	f.HandleNotices("notice", h)
 	f.Handle("call", h)
 	if reply := f.answer(t.Context(), "b#1", []byte("call\x00x")); reply[0] != replyUntrusted || got != "" {
