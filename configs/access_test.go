@@ -89,3 +89,11 @@ func TestAccessNeedsOnlyItsOwnKeys(t *testing.T) {
 		}
 	}
 }
+
+func TestInlineCommentInEnvFileIsReported(t *testing.T) {
+	for value, want := range map[string]int{"a # b": 1, `"a"  # b`: 1, " # b": 1, "a#b": 0, "#a": 0, `"a # b"`: 0, "'a # b'": 0} {
+		if _, warnings := parseEnvFile("SLUICE_ADMIN_TOKEN="+value, systemdEnv); len(warnings) != want {
+			t.Errorf("%s: %q", value, warnings)
+		}
+	}
+}

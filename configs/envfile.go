@@ -121,7 +121,7 @@ func parseEnvFile(text string, d envDialect) (all map[string]string, warnings []
 			if assigns = assigns && variableName.MatchString(name); assigns {
 				all[name] = value
 			}
-			if w := envLineWarning(name, value, assigns); w != "" {
+			if w := envLineWarning(line, name, value, assigns); w != "" {
 				warnings = append(warnings, fmt.Sprintf("line %d %s", number, w))
 			}
 		}
@@ -131,8 +131,11 @@ func parseEnvFile(text string, d envDialect) (all map[string]string, warnings []
 	return all, warnings
 }
 
+// inlineComment matches an assignment with a space and # outside quotation marks.
+var inlineComment = regexp.MustCompile(`^[^=]*=\s*("(\\.|[^"\\])*"|'[^']*'|[^"'\s].*)?\s+#`)
+
 // envLineWarning returns why a line may not set the variable that its author meant, or "".
-func envLineWarning(name, value string, assigns bool) string {
+func envLineWarning(line, name, value string, assigns bool) string {
 	switch {
 	case strings.Contains(value, "\nSLUICE_"):
 		return "has a value that includes the variables below it; close its quotation mark"
@@ -144,6 +147,8 @@ func envLineWarning(name, value string, assigns bool) string {
 		return "is ignored; write it as NAME=value, without export, set or $env:"
 	case !utf8.ValidString(value):
 		return notUTF8
+	case inlineComment.MatchString(line):
+		return "seems to end in a comment, which becomes part of the value; move it to its own line, or put the value in quotation marks"
 	}
 	if wrong := copied(value); wrong != "" {
 		return "has a value that " + wrong
