@@ -3,6 +3,7 @@ package report
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -177,5 +178,14 @@ func TestEveryPinHasARemedy(t *testing.T) {
 		if !without.Has(r) && remedy.For(r.String()) == remedy.None {
 			t.Errorf("%s has no remedy", r)
 		}
+	}
+}
+
+func TestTextFitsTheTerminal(t *testing.T) {
+	r := build(observation("bucket-001", 80, 8, readiness.Finding{Reason: readiness.ReasonHostName}), measurement("bucket-002"))
+	text := r.TextFor(80)
+	tooLong := func(line string) bool { return len(line) > 80 }
+	if slices.ContainsFunc(strings.Split(text, "\n"), tooLong) || !slices.Equal(strings.Fields(text), strings.Fields(r.Text())) {
+		t.Error(text)
 	}
 }

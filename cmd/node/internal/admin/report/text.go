@@ -3,6 +3,7 @@ package report
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,15 +24,25 @@ const (
 
 const usageHeader = "CONNECTIONS\tPEAK\tNEEDED\tPINNED CLIENTS"
 
-// Text returns the report for a terminal. Names and statements from clients are escaped.
-func (r *Report) Text() string {
-	var w strings.Builder
+// page is text for a terminal with width columns.
+type page struct {
+	strings.Builder
+	width int
+}
+
+// Text returns the report for a file or pipe. Names and statements from clients are escaped.
+func (r *Report) Text() string { return r.TextFor(0) }
+
+// TextFor is Text for a terminal with that many columns, or without a limit for 0.
+func (r *Report) TextFor(columns int) string {
+	w := page{width: cmp.Or(max(columns, 0), math.MaxInt)}
 	fmt.Fprintf(&w, "Transaction pooling readiness, %s\nNodes: %s\n", timestamp(r.Time), status.Printable(cmp.Or(strings.Join(r.Nodes, ", "), "none")))
 	for _, note := range r.Notes {
-		w.WriteString("\n" + wrap("", "", note))
+		w.WriteString("\n" + w.wrap("", "", note))
 	}
 	r.writeMeasured(&w)
 	r.writeObserved(&w)
+	w.fold() // not the steps, whose commands and settings are copied
 	if len(r.Steps) > 0 {
 		w.WriteString("\nRecommended configuration, in this order:\n")
 	}
@@ -40,7 +51,7 @@ func (r *Report) Text() string {
 		if command != "" { // on a line of its own, so that it is not wrapped
 			text, command = text+"run:", "       "+command+"\n"
 		}
-		w.WriteString("\n" + wrap(strconv.Itoa(i+1)+". ", "   ", text) + command)
+		w.WriteString("\n" + w.wrap(strconv.Itoa(i+1)+". ", "   ", text) + command)
 		if step.Configuration != "" {
 			w.WriteString("\n" + step.Configuration)
 		}
@@ -49,7 +60,7 @@ func (r *Report) Text() string {
 }
 
 // writeMeasured lists the buckets that have transaction pooling.
-func (r *Report) writeMeasured(w *strings.Builder) {
+func (r *Report) writeMeasured(w *page) {
 	measured := slices.DeleteFunc(slices.Clone(r.Buckets), func(b Bucket) bool { return !b.Measures() })
 	if len(measured) == 0 {
 		return
@@ -71,7 +82,7 @@ func (r *Report) writeMeasured(w *strings.Builder) {
 }
 
 // writeObserved lists the buckets for which the effect of transaction pooling is predicted.
-func (r *Report) writeObserved(w *strings.Builder) {
+func (r *Report) writeObserved(w *page) {
 	observed := slices.DeleteFunc(slices.Clone(r.Buckets), func(b Bucket) bool { return b.Clients == 0 || b.Measures() })
 	if len(observed) == 0 {
 		return
@@ -93,7 +104,7 @@ func (r *Report) writeObserved(w *strings.Builder) {
 }
 
 // writeFirst writes the details of the first few buckets.
-func writeFirst(w *strings.Builder, buckets []Bucket, details func(*Bucket)) {
+func writeFirst(w *page, buckets []Bucket, details func(*Bucket)) {
 	for i := range min(len(buckets), detailedBuckets) {
 		details(&buckets[i])
 	}
@@ -102,13 +113,13 @@ func writeFirst(w *strings.Builder, buckets []Bucket, details func(*Bucket)) {
 	}
 }
 
-func (b *Bucket) writeNotes(w *strings.Builder) {
+func (b *Bucket) writeNotes(w *page) {
 	for _, note := range b.Notes {
-		w.WriteString(wrap("  - ", "    ", note))
+		w.WriteString(w.wrap("  - ", "    ", note))
 	}
 }
 
-func (b *Bucket) writeDetails(w *strings.Builder, limit int) {
+func (b *Bucket) writeDetails(w *page, limit int) {
 	fmt.Fprintf(w, "\nBucket %s: %d requests since %s", status.Printable(b.ID), b.Requests, timestamp(b.Since))
 	if b.Needed > 0 {
 		fmt.Fprintf(w, ", peak at %s", timestamp(b.NeededAt))
@@ -131,7 +142,7 @@ func (b *Bucket) writeDetails(w *strings.Builder, limit int) {
 	}
 }
 
-func writeFinding(w *strings.Builder, a readiness.App, f readiness.Finding) {
+func writeFinding(w *page, a readiness.App, f readiness.Finding) {
 	effect := "affects"
 	if f.Pins {
 		effect = "pins"
@@ -146,7 +157,7 @@ func writeFinding(w *strings.Builder, a readiness.App, f readiness.Finding) {
 		}
 		fmt.Fprintf(w, "    %5dx  %s\n", e.Count, status.Printable(text))
 	}
-	w.WriteString(wrap("    Remedy: ", "    ", f.Remedy))
+	w.WriteString(w.wrap("    Remedy: ", "    ", f.Remedy))
 }
 
 func appName(a readiness.App) string {
@@ -170,24 +181,51 @@ func share(n, all int64) string {
 
 func timestamp(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
 
-func writeTable(w *strings.Builder, indent string, rows []string) {
-	w.WriteString("\n")
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+// writeTable aligns rows of tab-separated cells. If they do not fit, each row's last cell gets its
+// own line.
+func writeTable(w *page, indent string, rows []string) {
+	var aligned strings.Builder
+	t := tabwriter.NewWriter(&aligned, 0, 0, 2, ' ', 0)
 	for _, row := range rows {
 		fmt.Fprintln(t, indent+row)
 	}
 	_ = t.Flush() // a strings.Builder cannot fail
+	lines := strings.Split(aligned.String(), "\n")
+	if slices.ContainsFunc(lines, w.overflows) {
+		for i, row := range rows {
+			last := row[strings.LastIndexByte(row, '\t')+1:]
+			lines[i] = strings.TrimRight(strings.TrimSuffix(lines[i], last), " ") + "\n  " + indent + last
+		}
+	}
+	w.WriteString("\n" + strings.Join(lines, "\n"))
+}
+
+func (w *page) overflows(line string) bool {
+	return utf8.RuneCountInString(strings.TrimSuffix(line, "\n")) > w.width
+}
+
+// fold wraps the lines so far that are too long.
+func (w *page) fold() {
+	text := w.String()
+	w.Reset()
+	for line := range strings.Lines(text) {
+		if w.overflows(line) {
+			indent := strings.TrimSuffix(line, strings.TrimLeft(line, " "))
+			line = w.wrap(indent, indent, strings.TrimSpace(line))
+		}
+		w.WriteString(line)
+	}
 }
 
 // wrap breaks a text into lines. The first begins with first, and the others with rest.
-func wrap(first, rest, text string) string {
+func (w *page) wrap(first, rest, text string) string {
 	var lines strings.Builder
 	line := first
 	for i, word := range strings.Fields(status.Printable(text)) {
 		switch {
 		case i == 0:
 			line += word
-		case utf8.RuneCountInString(line+word) >= lineWidth:
+		case utf8.RuneCountInString(line+word) >= min(w.width, lineWidth):
 			lines.WriteString(line + "\n")
 			line = rest + word
 		default:

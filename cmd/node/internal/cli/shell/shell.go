@@ -38,6 +38,10 @@ func (s *Shell) Run(ctx context.Context, text string) error {
 	if len(tables) == 0 && err == nil {
 		return errNoCommand
 	}
+	format := s.Format
+	if format == tableview.Auto && len(s.Columns) > 0 {
+		format = tableview.Chosen
+	}
 	for i, t := range tables {
 		t, unknown := tableview.Select(t, s.Columns)
 		err = errors.Join(err, unknown) // the command has run, so its whole result is printed
@@ -45,7 +49,7 @@ func (s *Shell) Run(ctx context.Context, text string) error {
 			fmt.Fprintln(s.Out)
 		}
 		if len(t.Columns) > 0 || t.Message == "" || s.Format == tableview.JSON {
-			if err := tableview.Write(s.Out, t, s.Format, terminal.Detect(s.Out)); err != nil {
+			if err := tableview.Write(s.Out, t, format, terminal.Detect(s.Out)); err != nil {
 				return err
 			}
 		}

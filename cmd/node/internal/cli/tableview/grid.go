@@ -1,6 +1,7 @@
 package tableview
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -52,8 +53,9 @@ func (g grid) fits() bool {
 	return total <= g.screen.Width
 }
 
-// fitted returns the first layout that fits the screen. None of them loses a value.
-func (g grid) fitted() string {
+// fitted returns the first layout that fits the screen. With mayHide, it omits minor columns
+// rather than scroll.
+func (g grid) fitted(mayHide bool) string {
 	if g.fits() {
 		return g.table()
 	}
@@ -76,7 +78,33 @@ func (g grid) fitted() string {
 	if (g.rows > 1 || narrow.fits()) && narrow.wrapToFit() {
 		return heading + narrow.table()
 	}
-	return heading + narrow.vertical()
+	vertical := narrow.vertical()
+	if mayHide && g.rows > 1 && g.screen.Height > 0 && strings.Count(vertical, "\n") > g.screen.Height {
+		return heading + cmp.Or(narrow.abridged(), vertical)
+	}
+	return heading + vertical
+}
+
+// minorColumns are the columns that a list of clients can do without, the least important first.
+var minorColumns = strings.Fields("host age_ms requests of left_ms position address phase state user bucket in_transaction database pins why app")
+
+// abridged returns a list of clients as a table of its main columns, or "" if that is impossible.
+func (g grid) abridged() string {
+	index := func(name string) int {
+		return slices.IndexFunc(g.columns, func(c column) bool { return c.name == name })
+	}
+	var hidden []string
+	for _, name := range minorColumns {
+		i := index(name)
+		if i < 0 || index("client") < 0 {
+			continue
+		}
+		if g.columns, hidden = slices.Delete(g.columns, i, i+1), append(hidden, name); g.fits() {
+			note := "Not shown: " + strings.Join(hidden, ", ") + ". Use --columns, or the format vertical or wide."
+			return g.table() + strings.Join(Wrap(note, g.screen.Width), "\n") + "\n"
+		}
+	}
+	return ""
 }
 
 func (c column) isConstant() bool {

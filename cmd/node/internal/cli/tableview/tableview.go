@@ -23,6 +23,8 @@ const (
 	Vertical Format = "vertical"
 	CSV      Format = "csv"
 	JSON     Format = "json"
+	// Chosen is Auto for columns that the user has selected, so it hides none.
+	Chosen Format = "chosen"
 )
 
 // Formats are the names of all formats.
@@ -58,7 +60,7 @@ func Write(w io.Writer, t status.Table, f Format, screen terminal.Screen) error 
 	case f == Wide || screen.Width == 0:
 		text = g.table()
 	default:
-		text = g.fitted()
+		text = g.fitted(f != Chosen)
 	}
 	_, err := io.WriteString(w, text)
 	return err

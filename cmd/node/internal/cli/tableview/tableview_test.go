@@ -94,3 +94,17 @@ func TestNoRows(t *testing.T) {
 		}
 	}
 }
+
+func TestLongClientListHidesMinorColumns(t *testing.T) {
+	t.Parallel()
+	table := status.NewTable("client:i", "app", "host", "address")
+	for i := range 13 {
+		table.Add(i, fmt.Sprint("shop", i), fmt.Sprint("web", i), fmt.Sprint("192.0.2.1:500", i))
+	}
+	for f, want := range map[Format]string{Auto: "    12  shop12\nNot shown: host, address.", Chosen: "web12"} {
+		var b strings.Builder
+		if err := Write(&b, table, f, terminal.Screen{Width: 28, Height: 24}); err != nil || !strings.Contains(b.String(), want) {
+			t.Errorf("%s: %v\n%s", f, err, &b)
+		}
+	}
+}
