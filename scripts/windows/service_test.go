@@ -75,6 +75,7 @@ func testServiceLifecycle(t *testing.T, m *machine) {
 	testwait.Within(t, patience, "the server has no connections", func() bool { return s.server.Stats().Connections == 0 })
 
 	s.control(t, "start")
+	checkContains(t, s.sluice(t, "service", "restart", "--name", s.name), "Draining", "Started")
 	if got := s.connect(t, "shop").number(t, "SELECT SUM(n) FROM orders"); got != 42 {
 		t.Errorf("the committed sum is %d", got)
 	}

@@ -16,6 +16,7 @@ func (n *Node) openHTTP() error {
 	pages := web.Pages{
 		Node: n.status, Metrics: n.metrics, Log: n.log.Logger, Admin: func() configs.Admin { return n.config().Admin },
 		Reload: n.Reload, Upgrade: n.Upgrade, Users: n.operatorLogins, Report: n.report, AskNodes: n.askNodes,
+		TryReload: func() error { return tryReload(n) },
 		Command: func(who, role, from, text string) session.ConsoleAnswer {
 			return console.Run(n.operators, n, n.status, n.log.Logger, who, role, from, text)
 		},

@@ -36,37 +36,16 @@ func (n *Node) ReloadAndDescribe(fallbacks int) (r console.Reloaded, _ error) {
 	n.routing.Lock()
 	defer n.routing.Unlock()
 	old := n.routing.Table()
-	cfg, err := n.read()
-	if err == nil {
-		err = cfg.CheckReload(old.Router)
-	}
-	var useTLS func()
-	if err == nil {
-		useTLS, err = n.tls.reload(n.config(), cfg, n.sessions.SetTLS)
-	}
-	var accounts *keytabs.Set
-	if err == nil {
-		accounts, err = keytabs.Load(cfg.Running(n.cfg), n.keytabs)
-	}
-	var table *routing.Table
-	if err == nil {
-		cfg.Follow(n.cfg)
-		table, err = n.routing.Prepare(n.operators, cfg.Running(n.cfg))
-	}
-	var rerouted routing.Changes
-	if err == nil {
-		rerouted = routing.Compare(old, table)
-		err = rerouted.Check(fallbacks)
-	}
+	p, err := prepareReload(n, fallbacks)
 	n.metrics.Reloaded(err)
 	if err != nil {
 		n.log.Error("reload failed; keeping the current configuration", "err", err)
 		return r, err
 	}
-	dir := table.Directory
+	cfg, accounts, rerouted, dir := p.cfg, p.accounts, p.rerouted, p.table.Directory
 	certificate, names := n.tls.certificate.Load(), dir.ChangesSince(old.Directory)
-	useTLS()
-	n.routing.Commit(table)
+	p.useTLS()
+	n.routing.Commit(p.table)
 	replaced := accounts.Commit()
 	previous := n.cfg
 	r = n.apply(cfg, accounts)
@@ -87,6 +66,52 @@ func (n *Node) ReloadAndDescribe(fallbacks int) (r console.Reloaded, _ error) {
 		return r, fmt.Errorf("%w: %w", directory.ErrStale, dir.Err)
 	}
 	return r, nil
+}
+
+// pendingReload is a configuration that has been read and accepted, but not applied.
+type pendingReload struct {
+	cfg      *configs.Config
+	useTLS   func()
+	accounts *keytabs.Set
+	table    *routing.Table
+	rerouted routing.Changes
+}
+
+// prepareReload changes nothing. The routing lock must be held.
+func prepareReload(n *Node, fallbacks int) (p pendingReload, err error) {
+	old := n.routing.Table()
+	if p.cfg, err = n.read(); err != nil {
+		return p, err
+	}
+	if err := p.cfg.CheckReload(old.Router); err != nil {
+		return p, err
+	}
+	if p.useTLS, err = n.tls.reload(n.config(), p.cfg, n.sessions.SetTLS); err != nil {
+		return p, err
+	}
+	if p.accounts, err = keytabs.Load(p.cfg.Running(n.cfg), n.keytabs); err != nil {
+		return p, err
+	}
+	p.cfg.Follow(n.cfg)
+	if p.table, err = n.routing.Prepare(n.operators, p.cfg.Running(n.cfg)); err != nil {
+		return p, err
+	}
+	p.rerouted = routing.Compare(old, p.table)
+	return p, p.rerouted.Check(fallbacks)
+}
+
+// tryReload returns why a reload would fail. A node without files has nothing to refuse.
+func tryReload(n *Node) error {
+	if n.read == nil {
+		return nil
+	}
+	n.routing.Lock()
+	defer n.routing.Unlock()
+	p, err := prepareReload(n, 0)
+	if err == nil && p.table.Directory != nil {
+		return p.table.Directory.Err
+	}
+	return err
 }
 
 // apply puts a new configuration into use. Connections of buckets that did not change

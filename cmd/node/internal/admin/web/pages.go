@@ -35,6 +35,8 @@ type Pages struct {
 	AskNodes func(ctx context.Context, who, role string, search *status.Search) iter.Seq[status.NodeAnswer]
 	// Reload reads the configuration again.
 	Reload func() error
+	// TryReload returns why Reload would fail, and changes nothing.
+	TryReload func() error
 	// Upgrade replaces the running version by the installed one.
 	Upgrade func(context.Context) error
 
@@ -72,6 +74,14 @@ func (p *Pages) reload(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	fmt.Fprintln(w, "reloaded")
+}
+
+func (p *Pages) check(w http.ResponseWriter, _ *http.Request) {
+	if err := p.TryReload(); err != nil {
+		http.Error(w, err.Error(), http.StatusUnprocessableEntity)
+		return
+	}
+	fmt.Fprintln(w, "ok")
 }
 
 // upgrade upgrades the node, as SIGUSR2 does. It responds when the new version accepts clients or,

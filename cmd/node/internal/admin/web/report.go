@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 
 	"sluice.internal/sluice.git/cmd/node/internal/admin/report"
 )
@@ -34,5 +35,6 @@ func (p *Pages) report(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	_, _ = fmt.Fprint(w, result.Text()) // the client may have disconnected
+	width, _ := strconv.Atoi(q.Get("width"))    // 0 without a terminal
+	_, _ = fmt.Fprint(w, result.TextFor(width)) // the client may have disconnected
 }

@@ -5,14 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"sluice.internal/sluice.git/cmd/node/internal/auth/keytabs"
+	"sluice.internal/sluice.git/cmd/node/internal/cli/adminclient"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 	"sluice.internal/sluice.git/cmd/node/internal/node"
 	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
@@ -30,32 +32,38 @@ sluice.env beside the first file, as the service does.`,
 		Example: `  sluice check --config proxy.yaml --buckets buckets.yaml
   sluice check --connect`,
 	}
-	connect := c.Flags().Bool("connect", false, "also test the connection to each SQL Server instance, the permissions in Redis, and Kerberos")
+	connect := c.Flags().Bool("connect", false, "also test the connection to each SQL Server instance, the permissions in Redis, Kerberos, and whether the running node can reload")
 	verbose := c.Flags().Bool("verbose", false, "print repeated messages, every bucket, and all effective settings")
-	dir := c.Flags().String("dir", "", "configuration `directory` (default "+packageDir+")")
 	addConfigFlags(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		files, err := filesInDir(c, *dir)
+		var src configs.Sources
+		cfg, _, err := loadFrom(c, strict, &src)
 		if err != nil {
 			return err
 		}
-		if files != nil {
-			if _, err := enterDir(filepath.Dir(files[0])); err != nil {
-				return err
-			}
-		}
-		for _, file := range files {
-			if err := c.Flags().Set("config", file); err != nil {
-				return err
-			}
-		}
-		cfg, _, err := load(c, strict)
-		if err != nil {
-			return err
+		if *connect && cfg.Proxy.HealthCheckPort != 0 {
+			cfg.Warnings = append(cfg.Warnings, askRunningNode(c.Context(), src)...)
 		}
 		return check(c.Context(), cfg, *connect, *verbose, c.OutOrStdout())
 	}
 	return c
+}
+
+// askRunningNode has the node, if one runs, try a reload without applying it. A refusal is only a
+// warning: a restart can bring another version and other variables.
+func askRunningNode(ctx context.Context, src configs.Sources) (warnings []string) {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	src.EnvFile = adminclient.EnvFile(src.Files)
+	client, err := adminclient.New(adminclient.Options{Sources: src, Chosen: true})
+	if err != nil {
+		return nil
+	}
+	_, err = client.Debug(ctx, http.MethodPost, "/debug/check", nil, "")
+	if why, refused := adminclient.HasStatus(err, http.StatusUnprocessableEntity); refused {
+		return []string{fmt.Sprintf("the node that runs at %s would fail to reload its files, and may fail to restart: %s", client.Address(), why)}
+	}
+	return nil
 }
 
 // check prints the findings on a valid configuration, and optionally tests its connections.

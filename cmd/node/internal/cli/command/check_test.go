@@ -9,10 +9,13 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/cmd/node/internal/admin/telemetry"
 	"sluice.internal/sluice.git/cmd/node/internal/auth/keytabs"
+	"sluice.internal/sluice.git/cmd/node/internal/node"
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/testing/testwait"
@@ -169,7 +172,7 @@ func TestCheckConnects(t *testing.T) {
 	write(", database: app1, username: app, password: wrong")
 	try := func(more ...string) (string, error) {
 		var out bytes.Buffer
-		args := append([]string{"check", "--connect", "--buckets", buckets, "--redis.heartbeat_interval", r.Heartbeat.String(), "--gossip.cluster_name", "test"}, more...)
+		args := append([]string{"check", "--connect", "--proxy.health_check_port=0", "--buckets", buckets, "--redis.heartbeat_interval", r.Heartbeat.String(), "--gossip.cluster_name", "test"}, more...)
 		err := run(t.Context(), args, &out, io.Discard)
 		return out.String(), err
 	}
@@ -205,4 +208,28 @@ func TestCheckConnects(t *testing.T) {
 	if _, err := try(same...); err == nil || !strings.Contains(err.Error(), "refused") {
 		t.Errorf("no Redis: %v", err)
 	}
+}
+
+func TestCheckAsksTheRunningNode(t *testing.T) {
+	t.Parallel()
+	s := nodetest.Server(t, sandbox.Options{})
+	c, changed := nodetest.Config(nodetest.Bucket("b1", s, 2, "app1")), nodetest.Config(nodetest.Bucket("b1", s, 3, "app1"))
+	var unreadable atomic.Bool
+	n, err := startedNode(c, node.Options{Log: telemetry.NewLogger(io.Discard, c.Log), Read: func() (*configs.Config, error) {
+		if unreadable.Load() {
+			return nil, os.ErrPermission
+		}
+		return changed, nil
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	o := operator{t, t.TempDir()}
+	o.write("buckets.yaml", fmt.Sprintf("proxy: {health_check_port: %d}\nbuckets: [{id: b1, host: %s, port: %d, max_connections: 2, connection_timeout: 2m}]", n.Addr("health").(*net.TCPAddr).Port, c.Buckets[0].Host, c.Buckets[0].Port))
+	if out, exit := o.try("check", "--connect"); exit != 0 || strings.Contains(out, "would fail") || n.Status().Config().Buckets[0].MaxConnections != 2 {
+		t.Errorf("a valid change was refused or applied:\n%s", out)
+	}
+	unreadable.Store(true)
+	o.do(0, []string{"check", "--connect"}, "would fail to reload", "permission denied")
 }

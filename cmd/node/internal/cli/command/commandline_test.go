@@ -51,6 +51,11 @@ func TestCommandLines(t *testing.T) {
 		{line: "serve --help", stdout: `"sluice serve --help-all"`},
 		{line: "status --help-all --unknown", stdout: "--token-file"},
 
+		{line: "serve --dir $DIR.missing", err: "buckets.yaml does not exist"},
+		{line: "takeover --dir $DIR --buckets $FILE", err: "--dir cannot be used together"},
+		{line: "verify --bucket b1 --buckets $FILE", err: "has no username"},
+		{line: "verify --line 2 $FILE", err: "no usable connection string"},
+		{line: "service restart", err: "systemctl"},
 		{line: "service install", err: "systemctl"},
 		{line: "service --help", stdout: "sluice service"},
 

@@ -31,9 +31,10 @@ func initCommand() *cobra.Command {
 		Long: `Create buckets.yaml with one bucket per server, and proxy.yaml if it does not
 exist. Existing files are never overwritten.
 
-Each argument is a connection string, a server name, or a file with one
-connection string per line. "-" is standard input. A file keeps passwords out of
-the process list. Without arguments, init prompts for a server.
+Each argument is a connection string, a server name, or a file: web.config,
+appsettings.json, a Compose file, or a list with one connection string per line.
+"-" is standard input. A file keeps passwords out of the process list.
+Without arguments, init prompts for a server.
 
 init accepts ADO.NET, Entity Framework, OLE DB, ODBC and PDO connection strings,
 and JDBC, jTDS, SQLAlchemy and Go URLs. It lists the keywords that it ignores
@@ -72,7 +73,11 @@ func initialize(args []string, dir string, limit int, adminToken bool, out io.Wr
 		}
 	}
 	if len(p.buckets) == 0 {
-		return errors.New("the input contains no connection string")
+		lines := []string{"the input contains no connection string that Sluice can use"}
+		for _, n := range p.notes {
+			lines = append(lines, n.String())
+		}
+		return errors.New(strings.Join(lines, "\n  "))
 	}
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -84,22 +89,44 @@ func initialize(args []string, dir string, limit int, adminToken bool, out io.Wr
 
 // addArgument adds a connection string, or those of a file. name describes it in messages.
 func (p *plan) addArgument(arg, name string) error {
-	if arg == "-" {
-		return p.addLines(os.Stdin, "line")
-	}
-	if isFileName(arg) {
-		f, err := os.Open(arg)
-		if err != nil {
-			return err
+	switch {
+	case isFileName(arg):
+		entries, err := readConnections(arg)
+		for _, e := range entries {
+			if source := fmt.Sprint(filePrefix(arg), "line ", e.Line); e.Skipped != "" {
+				p.note(source, e.Skipped)
+			} else {
+				p.add(e.Connection, source)
+			}
 		}
-		defer f.Close()
-		return p.addLines(f, arg+", line")
-	}
-	if strings.TrimSpace(arg) == "" {
+		return err
+	case strings.TrimSpace(arg) == "":
 		return nil
 	}
-	return p.addText(arg, name)
+	c, err := connstring.Parse(arg)
+	if err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	p.add(c, name)
+	return nil
 }
+
+// readConnections reads the connection strings of a file, or of standard input for "-".
+func readConnections(path string) (entries []connstring.Entry, err error) {
+	f := os.Stdin
+	if path != "-" {
+		if f, err = os.Open(path); err != nil {
+			return nil, err
+		}
+		defer f.Close()
+	}
+	if entries, err = connstring.ReadFile(f); err != nil {
+		return nil, fmt.Errorf("%s%w", filePrefix(path), err)
+	}
+	return entries, nil
+}
+
+func filePrefix(path string) string { return strings.TrimPrefix(path+", ", "-, ") }
 
 // windowsPath matches a path with a drive or on a share. Names such as .\SQLEXPRESS and
 // \\host\pipe\sql\query are servers.
@@ -110,20 +137,11 @@ func isFileName(arg string) bool {
 	if info, err := os.Stat(arg); err == nil {
 		return !info.IsDir()
 	}
-	if windowsPath.MatchString(arg) {
+	if arg == "-" || windowsPath.MatchString(arg) {
 		return true
 	}
 	extension := strings.ToLower(filepath.Ext(arg))
-	return !strings.ContainsAny(arg, "=;:") && (strings.Contains(arg, "/") || slices.Contains([]string{".txt", ".csv", ".env", ".json", ".config"}, extension))
-}
-
-func (p *plan) addText(text, source string) error {
-	c, err := connstring.Parse(text)
-	if err != nil {
-		return fmt.Errorf("%s: %w", source, err)
-	}
-	p.add(c, source)
-	return nil
+	return !strings.ContainsAny(arg, "=;:") && (strings.Contains(arg, "/") || slices.Contains([]string{".txt", ".csv", ".env", ".json", ".config", ".xml", ".yml", ".yaml"}, extension))
 }
 
 // answers decodes a file of answers. Decoding reads ahead, so it would delay the prompts of a

@@ -68,7 +68,8 @@ func writeConfiguration(dir string, p *plan, adminToken bool, out io.Writer) err
 	}
 	fmt.Fprintf(out, "Created %s with %s:\n", buckets, plural(len(p.buckets), "bucket"))
 	listBuckets(out, p.buckets)
-	if err := writeNew(proxy, string(configs.ProxyExample), settings); errors.Is(err, fs.ErrExist) {
+	example := strings.ReplaceAll(string(configs.ProxyExample), "/etc/sluice/", packageDir+string(filepath.Separator))
+	if err := writeNew(proxy, example, settings); errors.Is(err, fs.ErrExist) {
 		fmt.Fprintln(out, "Kept the existing", proxy)
 	} else if err != nil {
 		return err
@@ -137,10 +138,7 @@ func bucketsFile(dir string, buckets []*newBucket) (string, error) {
 	var text strings.Builder
 	text.WriteString(bucketsHeader)
 	for _, b := range buckets {
-		server, host, tls := b.servers[0], b.servers[0].Host, map[string]string{}
-		if server.Instance != "" {
-			host = server.String()
-		}
+		server, host, tls := b.servers[0], b.servers[0].BucketHost(), map[string]string{}
 		var failoverHosts []string
 		for _, s := range b.servers[1:] {
 			failoverHosts = append(failoverHosts, s.String())

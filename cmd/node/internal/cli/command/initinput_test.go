@@ -129,7 +129,7 @@ func TestInitWithALoginPerTenant(t *testing.T) {
 	if b := cfg.EffectiveBuckets()[0]; b.Username != "" || len(b.Databases) != 2 || !strings.Contains(out, "has no username") {
 		t.Errorf("%+v\n%s", b, out)
 	}
-	if err := run(t.Context(), []string{"check", "--connect", "--config", files[0], "--buckets", files[1]}, io.Discard, io.Discard); err != nil {
+	if err := run(t.Context(), []string{"check", "--connect", "--proxy.health_check_port=0", "--config", files[0], "--buckets", files[1]}, io.Discard, io.Discard); err != nil {
 		t.Error(err)
 	}
 }

@@ -40,7 +40,7 @@ func TestCheckTestsKerberos(t *testing.T) {
 			t.Fatal(err)
 		}
 		var out bytes.Buffer
-		err := run(t.Context(), []string{"check", "--connect", "--config", file}, &out, io.Discard)
+		err := run(t.Context(), []string{"check", "--connect", "--proxy.health_check_port=0", "--config", file}, &out, io.Discard)
 		got := fmt.Sprintln(err, out.String())
 		if (err == nil) != (want == "") || !strings.Contains(got, want) ||
 			want == "" && (!strings.Contains(got, "may delegate to the servers of 1 bucket") || !strings.Contains(got, "logged in as bob@SLUICE.TEST")) {

@@ -15,8 +15,7 @@ import (
 // addConfigFlags adds the flags that load reads: the files, and one flag per
 // configuration key.
 func addConfigFlags(c *cobra.Command) {
-	c.Flags().StringArray("config", nil, "node settings `file` (proxy.yaml); if repeated, later files override earlier ones, key by key")
-	c.Flags().StringArray("buckets", nil, "`file` that lists the SQL Server instances (buckets.yaml); read after all --config files")
+	addFileFlags(c)
 	keys := pflag.NewFlagSet("", pflag.ContinueOnError)
 	keys.SortFlags = false
 	configs.RegisterFlags(keys)
@@ -24,6 +23,12 @@ func addConfigFlags(c *cobra.Command) {
 		f.Annotations = map[string][]string{sectionAnnotation: {keySection(f.Name)}}
 		c.Flags().AddFlag(f)
 	})
+}
+
+func addFileFlags(c *cobra.Command) {
+	c.Flags().String("dir", "", "configuration `directory` (default "+packageDir+")")
+	c.Flags().StringArray("config", nil, "node settings `file` (proxy.yaml); if repeated, later files override earlier ones, key by key")
+	c.Flags().StringArray("buckets", nil, "`file` that lists the SQL Server instances (buckets.yaml); read after all --config files")
 }
 
 // strictness is how load treats input that is probably a mistake.
@@ -40,15 +45,26 @@ type readConfig = func() (*configs.Config, error)
 // load reads the configuration that the flags of c specify. It also returns a
 // function that reads it again.
 func load(c *cobra.Command, mode strictness) (cfg *configs.Config, read readConfig, err error) {
-	src := configs.Sources{Files: namedFiles(c), Flags: c.Flags(), Lenient: mode == lenient}
+	return loadFrom(c, mode, new(configs.Sources))
+}
+
+// loadFrom is load, and stores the sources that it chose in src.
+func loadFrom(c *cobra.Command, mode strictness, src *configs.Sources) (cfg *configs.Config, read readConfig, err error) {
+	files, err := filesInDir(c, c.Flag("dir").Value.String())
+	if files != nil {
+		_, err = enterDir(filepath.Dir(files[0]))
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	*src = configs.Sources{Files: append(files, namedFiles(c)...), Flags: c.Flags(), Lenient: mode == lenient}
 	stray := rejectArguments(c, c.Flags().Args())
-	read = func() (*configs.Config, error) {
+	read = func() (cfg *configs.Config, err error) {
 		if mode == strict { // a node gets these variables from its service manager
 			src.EnvFile = adminclient.EnvFile(src.Files)
-		}
-		cfg, err := configs.Load(src)
-		if err == nil && mode == strict {
-			adaptCheck(cfg, src)
+			cfg, err = loadAsService(c.Context(), *src)
+		} else {
+			cfg, err = configs.Load(*src)
 		}
 		switch {
 		case stray == nil:

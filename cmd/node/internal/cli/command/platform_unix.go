@@ -6,8 +6,6 @@ import (
 	"errors"
 
 	"github.com/spf13/cobra"
-
-	"sluice.internal/sluice.git/configs"
 )
 
 // packageDir is where the packages keep the configuration of the service.
@@ -15,9 +13,6 @@ const packageDir = "/etc/sluice"
 
 // enterDir does nothing: relative paths in the configuration start at the working directory.
 func enterDir(string) (leave func(), err error) { return func() {}, nil }
-
-// adaptCheck has nothing to add.
-func adaptCheck(*configs.Config, configs.Sources) {}
 
 func controlService(*cobra.Command, []string, string, string) error {
 	return errors.New("sluice service is only for Windows; on Linux, use systemd: systemctl enable --now sluice")

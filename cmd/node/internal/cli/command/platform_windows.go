@@ -1,6 +1,7 @@
 package command
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -28,9 +29,13 @@ func enterDir(dir string) (leave func(), err error) {
 	return func() { _ = os.Chdir(before) }, os.Chdir(dir) // nothing relative is opened afterward
 }
 
-// adaptCheck uses the service's state directory if there is one, and warns about secrets that every
+// loadAsService uses the service's state directory if there is one, and warns about secrets that every
 // account can read.
-func adaptCheck(cfg *configs.Config, src configs.Sources) {
+func loadAsService(_ context.Context, src configs.Sources) (*configs.Config, error) {
+	cfg, err := configs.Load(src)
+	if err != nil {
+		return nil, err
+	}
 	state := winservice.Service{Dir: filepath.Dir(src.EnvFile)}.StateDir()
 	if _, err := os.Stat(state); err == nil && cfg.Limits.StateDir == "" {
 		cfg.Limits.StateDir = state
@@ -41,4 +46,5 @@ func adaptCheck(cfg *configs.Config, src configs.Sources) {
 			cfg.Warnings = append(cfg.Warnings, fmt.Sprintf("every local account can read the secrets in %s; %s", file, remedy))
 		}
 	}
+	return cfg, nil
 }

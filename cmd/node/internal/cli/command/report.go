@@ -4,11 +4,13 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"sluice.internal/sluice.git/cmd/node/internal/cli/adminclient"
+	"sluice.internal/sluice.git/cmd/node/internal/cli/terminal"
 )
 
 func reportCommand() *cobra.Command {
@@ -34,6 +36,7 @@ The nodes must have run with "pooling: observe".`,
 		method, query := http.MethodGet, url.Values{"bucket": {*bucket}}
 		if !*asJSON {
 			query.Set("format", "text")
+			query.Set("width", strconv.Itoa(terminal.Detect(c.OutOrStdout()).Width))
 		}
 		if *local {
 			query.Set("scope", "node")

@@ -22,7 +22,7 @@ func serveCommand(rawArgs []string) *cobra.Command {
 		Use:   "serve",
 		Short: "Run a node",
 		Long: `Run a node in the foreground. Without --config and --buckets, the node reads
-proxy.yaml and buckets.yaml from ` + packageDir + `.
+proxy.yaml and buckets.yaml from --dir, or ` + packageDir + `.
 
 Flags override environment variables, which override the files. For example, the
 key proxy.listen_port is also SLUICE_PROXY_LISTEN_PORT and --proxy.listen_port.

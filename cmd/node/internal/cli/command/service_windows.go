@@ -25,7 +25,7 @@ import (
 // controlService runs an action of sluice service. Only the service manager uses the action "run".
 func controlService(c *cobra.Command, args []string, name, dir string) error {
 	if len(args) != 1 || args[0] != "run" && !slices.Contains(c.ValidArgs, args[0]) {
-		return errors.New("specify one action: install, start, stop or uninstall")
+		return errors.New("specify one action: install, start, stop, restart or uninstall")
 	}
 	path, err := filepath.Abs(cmp.Or(dir, packageDir))
 	if err = errors.Join(err, winservice.CheckName(name)); err != nil {
@@ -54,13 +54,11 @@ func controlService(c *cobra.Command, args []string, name, dir string) error {
 	case "install":
 		return installService(c, installed.Service, installed)
 	case "start":
-		wasRunning, err := installed.Start(c.Context())
-		if wasRunning {
-			fmt.Fprintf(out, "The service %s is already running.\n", name)
-		} else if err == nil {
-			fmt.Fprintf(out, "Started the service %s. Its log is %s\n", name, installed.LogFile())
+		return startService(c, installed)
+	case "restart":
+		if _, _, err := loadService(installed.Service); err != nil {
+			return fmt.Errorf("the service was not restarted: %w", err)
 		}
-		return err
 	}
 	failure := installed.WatchFailure()
 	wasRunning, err := installed.Stop(c.Context(), func() {
@@ -72,6 +70,8 @@ func controlService(c *cobra.Command, args []string, name, dir string) error {
 	switch {
 	case err != nil:
 		return err
+	case action == "restart":
+		return startService(c, installed)
 	case action == "uninstall":
 		if err := installed.Uninstall(); err != nil {
 			return err
@@ -85,6 +85,16 @@ func controlService(c *cobra.Command, args []string, name, dir string) error {
 		fmt.Fprintf(out, "The service %s is not running.\n", name)
 	}
 	return nil
+}
+
+func startService(c *cobra.Command, s *winservice.Installed) error {
+	wasRunning, err := s.Start(c.Context())
+	if wasRunning {
+		fmt.Fprintf(c.OutOrStdout(), "The service %s is already running.\n", s.Name)
+	} else if err == nil {
+		fmt.Fprintf(c.OutOrStdout(), "Started the service %s. Its log is %s\n", s.Name, s.LogFile())
+	}
+	return err
 }
 
 // installService installs s. If it is already installed, it renews its permissions and settings.
@@ -104,11 +114,10 @@ func installService(c *cobra.Command, s winservice.Service, installed *winservic
 	if err := dir.Check(); err != nil {
 		return err
 	}
-	cfg, err := configs.Load(src)
+	cfg, err := loadAsService(c.Context(), src)
 	if err != nil {
 		return err
 	}
-	adaptCheck(cfg, src)
 	if err := check(c.Context(), cfg, false, false, c.OutOrStdout()); err != nil {
 		return err
 	}

@@ -23,7 +23,8 @@ var errChecksFailed = errors.New("the server failed verification")
 
 type verifyOptions struct {
 	json, verbose, allowSHA1, allowRSA bool
-	scratchDatabase, spn               string
+	line                               int
+	scratchDatabase, spn, bucket       string
 	kerberos                           configs.Kerberos
 	timeout                            time.Duration
 }
@@ -31,7 +32,7 @@ type verifyOptions struct {
 func verifyCommand() *cobra.Command {
 	var o verifyOptions
 	c := &cobra.Command{
-		Use:   "verify CONNECTION-STRING",
+		Use:   "verify CONNECTION-STRING | FILE | --bucket ID",
 		Short: "Test whether a SQL Server behaves as pooling requires",
 		Long: `Test the server behavior that pooling relies on, and every kind of query that
 Sluice sends. Compare multi-client scenarios run directly and through a
@@ -50,16 +51,19 @@ write to the server's error log.
 The exit status is 0 if no check failed, 2 if a check failed, and 1 if the
 checks could not be run or were inconclusive.`,
 		Example: `  sluice verify 'Server=sql1,1433;Database=app1;User Id=app'
-  sluice verify --json 'sqlserver://app@sql1?database=app1&encrypt=true'`,
+  sluice verify --json --bucket bucket-001`,
 		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) != 1 { // not quoted in the error: they can contain the password
-				return errors.New("verify takes one connection string, in quotation marks; see sluice verify --help")
+			if len(args) > 1 || (len(args) == 0) == (o.bucket == "") { // not quoted in the error: they can contain the password
+				return errors.New("verify takes one connection string, in quotation marks, or a file, or --bucket; see sluice verify --help")
 			}
 			return nil
 		},
-		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(c *cobra.Command, args []string) error {
-			return runVerify(c.Context(), args[0], o, c.OutOrStdout(), c.ErrOrStderr())
+			server, err := o.server(c, args)
+			if err != nil {
+				return err
+			}
+			return runVerify(c.Context(), server, o, c.OutOrStdout(), c.ErrOrStderr())
 		},
 	}
 	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
@@ -69,6 +73,10 @@ checks could not be run or were inconclusive.`,
 		return suggestFlag(c, err)
 	})
 	fs := c.Flags()
+	fs.StringVar(&o.bucket, "bucket", "", "use the server and login of the bucket with this `id`")
+	fs.IntVar(&o.line, "line", 0, "line `number` of the connection string, if FILE has several")
+	addFileFlags(c)
+	inSection(fs, connectionSection, "line", "dir", "config", "buckets")
 	fs.BoolVar(&o.json, "json", false, "print the report as JSON, and progress to standard error")
 	fs.BoolVar(&o.verbose, "verbose", false, "list every check, and the duration of every kind of query")
 	fs.StringVar(&o.scratchDatabase, "scratch-database", "", "also run the checks that create permanent objects, in this existing `database`")
@@ -79,15 +87,15 @@ checks could not be run or were inconclusive.`,
 	fs.StringVar(&o.kerberos.Principal, "principal", "", "`name` of the account, if the keytab has several")
 	fs.StringSliceVar(&o.kerberos.KDCs, "kdc", nil, "`address` of a domain controller, instead of those in DNS")
 	fs.StringVar(&o.spn, "spn", "", "also test delegation, and Sluice's own `SPN`, such as MSSQLSvc/sluice.example.com:1433")
-	for _, name := range []string{"principal", "kdc", "spn"} {
-		_ = fs.SetAnnotation(name, sectionAnnotation, []string{"Kerberos"}) // the flags exist
-	}
+	inSection(fs, "Kerberos", "principal", "kdc", "spn")
 	return c
 }
 
 // completeLogin adds the keytab and the password, which the connection string does not have to contain.
 func (o verifyOptions) completeLogin(s *verify.Server) (err error) {
 	switch {
+	case o.spn != "" && s.Port == 0:
+		return errors.New(`--spn requires the server's port: write HOST,PORT instead of HOST\INSTANCE`)
 	case o.kerberos.KeytabFile != "":
 		if s.Kerberos, err = verify.NewKerberos(o.kerberos, o.spn); err != nil || s.User == "" {
 			return err
@@ -104,28 +112,30 @@ func (o verifyOptions) completeLogin(s *verify.Server) (err error) {
 	return nil
 }
 
-func runVerify(ctx context.Context, connectionString string, o verifyOptions, out, errs io.Writer) error {
+func runVerify(ctx context.Context, server verify.Server, o verifyOptions, out, errs io.Writer) error {
 	if o.timeout <= 0 {
 		return errors.New("--timeout must be greater than 0")
-	}
-	server, err := verify.ParseServer(connectionString)
-	if err != nil {
-		return err
 	}
 	if err := o.completeLogin(&server); err != nil {
 		return err
 	}
-	server.TLS.AllowSHA1, server.TLS.AllowRSAKeyExchange = o.allowSHA1, o.allowRSA
+	server.TLS.AllowSHA1, server.TLS.AllowRSAKeyExchange = server.TLS.AllowSHA1 || o.allowSHA1, server.TLS.AllowRSAKeyExchange || o.allowRSA
 	progress := out
 	if o.json {
 		progress = errs
 	}
-	fmt.Fprintf(progress, "Verifying %s, port %d (backend_tls.mode: %s)\n", server.Host, server.Port, server.TLS.Mode)
+	address := server.Host
+	if server.Port != 0 {
+		address += fmt.Sprint(", port ", server.Port)
+	}
+	fmt.Fprintf(progress, "Verifying %s (backend_tls.mode: %s)\n", address, server.TLS.Mode)
 	printer := verify.Printer{Out: progress, Screen: terminal.Detect(progress), Verbose: o.verbose}
+	onResult, stop := printer.Start()
 	report, err := verify.Run(ctx, server, verify.Options{
 		Timeout: o.timeout, Version: programVersion(), ScratchDatabase: o.scratchDatabase,
-		RetryPause: time.Second, Progress: printer.Progress,
+		RetryPause: time.Second, Progress: onResult,
 	})
+	stop()
 	printer.Summary(report)
 	if o.json {
 		encoder := json.NewEncoder(out)

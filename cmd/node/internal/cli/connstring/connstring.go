@@ -1,6 +1,6 @@
 // Package connstring reads the connection strings of SQL Server drivers, as people copy them from
-// their applications, for sluice init. Errors and notes never quote a value: after a typing
-// mistake, any part of the string can contain the password.
+// their applications, for sluice init and verify. Errors and notes never quote a value: after a
+// typing mistake, any part of the string can contain the password.
 package connstring
 
 import (
@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,7 +29,18 @@ type Connection struct {
 	CertificateName string
 	// Notes explain the keywords that matter to Sluice but are not carried over.
 	Notes []string
+
+	settings settings
 }
+
+// Value returns the value of a keyword, by the first name in its row of synonyms.
+func (c Connection) Value(keyword string) string { return c.settings[keyword] }
+
+// Literal returns a keyword's value with its quotation marks or braces. It is empty for a URL.
+func (c Connection) Literal(keyword string) string { return c.settings[literalPrefix+keyword] }
+
+// IsTrue reports whether a Boolean keyword is true.
+func (c Connection) IsTrue(keyword string) bool { return c.settings.isTrue(keyword) }
 
 // Server is the address of an instance.
 type Server struct {
@@ -45,11 +57,19 @@ func (s Server) String() string {
 	return net.JoinHostPort(s.Host, strconv.Itoa(s.Port))
 }
 
+// BucketHost returns the value of a bucket's host key.
+func (s Server) BucketHost() string { return strings.TrimSuffix(s.Host+`\`+s.Instance, `\`) }
+
+var (
+	otherProvider = regexp.MustCompile(`(?i)\.jet\.|\.ace\.|microsoft (access|excel)|sqlite|sqlserverce|mysql|maria|npgsql|postgres|oracle|oraoledb|msdaora|db2|firebird|msolap`)
+	databaseFile  = regexp.MustCompile(`(?i)\.(mdb|accdb|sdf|sqlite3?|db3?|xlsx?)$|^:memory:$`)
+)
+
 var (
 	errNoServer = errors.New("no server is specified, as in Server=sql1;Database=app1")
 	errDSN      = errors.New("ODBC data source names are not resolved: specify the server and database instead")
 	errNoHost   = errors.New("the server must be a host name or an IP address, and keywords must be separated by semicolons, as in Server=sql1;Database=app1")
-	errNotTCP   = errors.New("only TCP connections are supported: specify the server as HOST,PORT")
+	errNotTCP   = errors.New("only TCP connections are supported, not LocalDB or named pipes: specify the server as HOST,PORT")
 	errInstance = errors.New("the instance name is invalid")
 	errPort     = errors.New("the port must be a number from 1 to 65535")
 	errEncrypt  = errors.New("the value of Encrypt must be true, false, mandatory, optional or strict")
@@ -60,28 +80,49 @@ var (
 // Parse reads an ADO.NET, Entity Framework, OLE DB, ODBC or PDO connection string, a JDBC, jTDS,
 // SQLAlchemy or Go URL, or a server name.
 func Parse(text string) (Connection, error) {
-	text, err := unwrap(text)
-	if err != nil {
-		return Connection{}, err
-	}
-	s := settings{}
-	if err := s.read(text); err != nil {
-		return Connection{}, err
-	}
-	return s.connection()
+	c, mistake, err := parse(text)
+	return c, cmp.Or(mistake, err)
 }
 
-func (s settings) connection() (c Connection, err error) {
+// ParseLenient is Parse for a string that a login is about to test. Like go-mssqldb, it accepts what
+// is only probably a mistake, such as a password that begins with a quotation mark.
+func ParseLenient(text string) (Connection, error) {
+	c, mistake, err := parse(text)
+	if err != nil || errors.Is(mistake, errURL) || errors.Is(mistake, errDSN) {
+		return c, cmp.Or(mistake, err)
+	}
+	return c, nil
+}
+
+func parse(text string) (c Connection, mistake, err error) {
+	if text, err = unwrap(text); err != nil {
+		return c, nil, err
+	}
+	s := settings{}
+	mistake = s.read(text)
+	// A host name can end in .db too, but it comes with a login or a database.
+	if otherProvider.MatchString(s["provider"]) || databaseFile.MatchString(s[literalPrefix+"server"]) && s["user"]+s["database"]+s["integratedsecurity"] == "" {
+		return c, nil, errProduct
+	}
+	if host, dedicated := strings.CutPrefix(s["server"], "admin:"); dedicated && !isNumber(host) {
+		s["server"], s["port"], mistake = host, "1434", errNotTCP
+	}
+	if partner := s["failoverpartner"]; partner != "" {
+		if c.FailoverPartner, err = parseServer(partner, "", ""); err != nil {
+			mistake = cmp.Or(mistake, fmt.Errorf("in Failover Partner: %w", err))
+		}
+	}
+	c, err = s.connection(c.FailoverPartner)
+	return c, mistake, err
+}
+
+func (s settings) connection(partner Server) (c Connection, err error) {
+	c.settings, c.FailoverPartner = s, partner
 	if s["server"] == "" && s["dsn"] != "" {
 		return c, errDSN
 	}
 	if c.Server, err = parseServer(s["server"], s["instance"], s["port"]); err != nil {
 		return c, err
-	}
-	if partner := s["failoverpartner"]; partner != "" {
-		if c.FailoverPartner, err = parseServer(partner, "", ""); err != nil {
-			return c, fmt.Errorf("in Failover Partner: %w", err)
-		}
 	}
 	if c.CertificateName, err = certificateName(s["hostnameincertificate"], c.Server.Host); err != nil {
 		return c, err
@@ -150,18 +191,20 @@ func (s settings) is(keyword string, values ...string) bool {
 	return slices.Contains(values, strings.ToLower(s[keyword]))
 }
 
-func (s settings) isTrue(keyword string) bool { return s.is(keyword, "true", "yes", "1", "sspi") }
+func (s settings) isTrue(keyword string) bool {
+	return s.is(keyword, "true", "t", "yes", "1", "sspi", "mandatory")
+}
 
 // tlsMode is never weaker than the default, which encrypts without validating the certificate.
 func (s settings) tlsMode() (configs.BackendTLSMode, error) {
 	switch {
 	case s.is("encrypt", "strict"):
 		return configs.BackendTLSStrict, nil
-	case !s.is("encrypt", "", "true", "yes", "1", "mandatory", "false", "no", "0", "optional", "disable"):
+	case !s.is("encrypt", "", "t", "f", "true", "yes", "1", "mandatory", "false", "no", "0", "optional", "disable"):
 		return "", errEncrypt
 	case s.isTrue("trust"):
 		return "", nil
-	case s.isTrue("encrypt"), s.is("encrypt", "mandatory"), s.is("ssl", "authenticate"),
+	case s.isTrue("encrypt"), s.is("ssl", "authenticate"),
 		s["encrypt"] == "" && s["hostnameincertificate"] != "": // current drivers encrypt by default
 		return configs.BackendTLSVerifyFull, nil
 	}
@@ -182,14 +225,14 @@ func (s settings) notes(c Connection) (notes []string) {
 		text    string
 	}{
 		{s.windowsLogin(), "Windows Authentication: Sluice relays these logins. To pool them, set kerberos.keytab_file; for the bucket's own login, set its keytab_file."},
-		{s.entraLogin(), "Entra ID authentication: Sluice relays these logins but cannot pool their connections, and cannot use them as the bucket's login."},
+		{s.entraLogin(), "Entra ID authentication: Sluice relays these logins, and cannot use them as the bucket's login. To pool them, see docs/security.md."},
 		{s.is("applicationintent", "readonly"), "ApplicationIntent is ignored. Keep it in the application. To send read-only clients to another bucket, add a route with read_only: true."},
 		{s.isTrue("multisubnetfailover"), "MultiSubnetFailover is ignored. See docs/failover.md for how Sluice connects to a listener."},
 		{s["maxpoolsize"] != "", "Max Pool Size is ignored: it limits one client process. max_connections limits all clients together."},
 		{s["minpoolsize"] != "" && s["minpoolsize"] != "0", "Min Pool Size is ignored. To keep server connections open, set the bucket's min_idle."},
-		{s["certificate"] != "", "The certificate file or trust store is ignored. To trust a private CA, set backend_tls.ca_file to a PEM file."},
+		{s["certificate"]+s["servercertificate"]+s["truststore"] != "", "The certificate file or trust store is ignored. To trust a private CA, set backend_tls.ca_file to a PEM file."},
 		{s["clientcertificate"] != "", "The client certificate is ignored: Sluice does not present one to SQL Server."},
-		{s["tlsmin"] != "", "The TLS version is ignored. If the server needs a version before 1.2, set backend_tls.min_version."},
+		{s["tlsmin"]+s["sslprotocol"] != "", "The TLS version is ignored. If the server needs a version before 1.2, set backend_tls.min_version."},
 		{s["serverspn"] != "", "The server SPN is ignored. Keep it in the application, which authenticates with SQL Server through Sluice."},
 		{s["attachdbfilename"] != "" || s.isTrue("userinstance"), "AttachDbFilename and User Instance are ignored. Sluice cannot pool the connections of such clients."},
 		{s.is("columnencryption", "enabled"), "Column Encryption is ignored. Keep it in the application. If the server has secure enclaves, see pool.enclaves."},

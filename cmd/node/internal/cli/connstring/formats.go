@@ -14,7 +14,7 @@ import (
 var (
 	scheme     = regexp.MustCompile(`^[A-Za-z][\w+.:-]*://`)
 	pdoPrefix  = regexp.MustCompile(`^([A-Za-z]+):\s*[A-Za-z][\w ]*=`)
-	assignment = regexp.MustCompile(`^(?:export +)?([\w.-]+) *= *(.+)$`)
+	assignment = regexp.MustCompile(`^(?s)(?:export +|- +)?([\w.-]+|(?i:ConnectionStrings):\w+) *= *(.+)$`)
 
 	errURL  = errors.New("the URL is invalid: special characters in a password must be percent-encoded")
 	errXML  = errors.New(`an XML line must be a complete element, as in <add connectionString="..." />`)
@@ -31,12 +31,13 @@ func unwrap(text string) (string, error) {
 	switch last := len(text) - 1; {
 	case strings.HasPrefix(text, "<"):
 		var add struct {
-			Value string `xml:"connectionString,attr"`
+			Value   string `xml:"connectionString,attr"`
+			Setting string `xml:"value,attr"`
 		}
-		if xml.Unmarshal([]byte(text), &add) != nil || add.Value == "" {
+		if xml.Unmarshal([]byte(text), &add) != nil || add.Value+add.Setting == "" {
 			return "", errXML
 		}
-		return trim(add.Value), nil
+		return trim(cmp.Or(add.Value, add.Setting)), nil
 	case strings.HasPrefix(text, `"`):
 		var member map[string]string
 		if json.Unmarshal([]byte("{"+strings.TrimSuffix(text, ",")+"}"), &member) == nil && len(member) == 1 {
@@ -84,6 +85,7 @@ func (s settings) read(text string) error {
 			return errProduct
 		}
 	}
+	text, _ = cutPrefixFold(text, "ODBC;") // a linked table in Access
 	return s.readPairs(text)
 }
 
@@ -91,6 +93,9 @@ func (s settings) read(text string) error {
 func hasProperties(text string) bool {
 	server, rest, _ := strings.Cut(text, ";")
 	name, _, ok := strings.Cut(rest, "=")
+	if _, port, found := strings.Cut(server, ":"); found && !isNumber(port) && server[0] != '[' && strings.Contains(rest, "@") {
+		return false // user:password, with a semicolon in the password
+	}
 	return ok && !strings.ContainsAny(server, "@?") && !strings.Contains(name, "@")
 }
 
@@ -105,15 +110,15 @@ func (s settings) readJDBC(text string) error {
 
 // readURL reads user:password@host:port/path?name=value. The path is an instance in go-mssqldb's
 // URLs, and a database in SQLAlchemy's. net/url rejects hosts and passwords that those accept.
-func (s settings) readURL(scheme, text string) error {
+func (s settings) readURL(scheme, text string) (mistake error) {
 	var invalid bool
 	decode := func(unescape func(string) (string, error), text string) string {
 		text, err := unescape(text)
 		invalid = invalid || err != nil
 		return text
 	}
-	if strings.Contains(text, " #") {
-		return errComment
+	if before, _, found := strings.Cut(text, " #"); found {
+		text, mistake = before, errComment
 	}
 	if at := userInfoEnd(text); at >= 0 {
 		user, password, _ := strings.Cut(text[:at], ":")
@@ -124,9 +129,7 @@ func (s settings) readURL(scheme, text string) error {
 	s["server"], path = decode(url.PathUnescape, server), decode(url.PathUnescape, strings.Trim(path, "/"))
 	for pair := range strings.SplitSeq(query, "&") {
 		name, value, _ := strings.Cut(pair, "=")
-		if err := s.set(decode(url.QueryUnescape, name), decode(url.QueryUnescape, value)); err != nil {
-			return err
-		}
+		mistake = cmp.Or(mistake, s.set(decode(url.QueryUnescape, name), decode(url.QueryUnescape, value)))
 	}
 	instance, database, both := strings.Cut(path, "/")
 	switch {
@@ -141,7 +144,7 @@ func (s settings) readURL(scheme, text string) error {
 	default:
 		s["database"] = path
 	}
-	return nil
+	return mistake
 }
 
 // userInfoEnd returns the index of the @ before a URL's host, or -1. Both a password and the query

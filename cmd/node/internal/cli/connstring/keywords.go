@@ -1,8 +1,10 @@
 package connstring
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"unicode"
 
@@ -36,17 +38,21 @@ var synonyms = [][]string{
 	{"multisubnetfailover"},
 	{"maxpoolsize"},
 	{"minpoolsize"},
-	{"certificate", "servercertificate", "truststore"},
+	{"certificate"},
+	{"servercertificate"},
+	{"truststore"},
 	{"clientcertificate"},
-	{"tlsmin", "sslprotocol"},
+	{"tlsmin"},
+	{"sslprotocol"},
 	{"serverspn", "failoverpartnerspn"},
 	{"attachdbfilename", "initialfilename"},
 	{"userinstance"},
 	{"columnencryption", "columnencryptionsetting"},
 	{"namedpipe"},
 	{"network", "networklibrary", "net", "protocol"},
+	{"provider", "driver"},
 	// These do not matter, but often come first.
-	{"provider", "driver", "metadata"},
+	{"metadata", "persistsecurityinfo", "applicationname"},
 }
 
 var keywords = func() map[string]string {
@@ -105,53 +111,56 @@ func (s settings) set(name, value string) error {
 	return nil
 }
 
-// readPairs reads name=value;name=value.
-func (s settings) readPairs(text string) error {
+// readPairs reads name=value;name=value. It continues after a mistake, and returns the first.
+func (s settings) readPairs(text string) (mistake error) {
 	for {
 		if text = strings.TrimLeftFunc(text, func(r rune) bool { return r == ';' || isBlank(r) }); text == "" {
-			return nil
+			return mistake
 		}
-		name, rest, ok := strings.Cut(text, "=")
-		if !ok || strings.Contains(name, ";") {
-			return errNoEquals
+		end := strings.IndexAny(text, "=;")
+		if end < 0 {
+			return cmp.Or(mistake, errNoEquals)
 		}
-		value, rest, err := cutValue(strings.TrimLeftFunc(rest, isBlank))
-		if err != nil {
-			return err
+		name, rest := text[:end], strings.TrimLeftFunc(text[end+1:], isBlank)
+		if text[end] == ';' {
+			mistake, text = cmp.Or(mistake, errNoEquals), rest
+			continue
 		}
-		if err := s.set(name, value); err != nil {
-			return err
-		}
-		text = rest
+		s[literalPrefix+keywords[normalize(name)]] = strings.TrimSpace(literalValue.FindString(rest))
+		value, rest, err := cutValue(rest)
+		mistake, text = cmp.Or(mistake, err, s.set(name, value)), rest
 	}
 }
 
+// literalPrefix marks the settings that have a value as it was written.
+const literalPrefix = "literal "
+
+var literalValue = regexp.MustCompile(`^(?:"[^"]*"?|[^;])*`)
+
 // cutValue reads a value, which may be in quotation marks (ADO.NET) or braces (ODBC, JDBC).
-// Inside them, the closing character is doubled.
+// Inside them, the closing character is doubled. With an error, it returns the value as written.
 func cutValue(text string) (value, rest string, err error) {
-	end := byte(0)
-	if text != "" {
-		end = map[byte]byte{'{': '}', '"': '"', '\'': '\''}[text[0]]
+	value, rest, more := strings.Cut(text, ";")
+	if value = trim(value); value == "" {
+		return "", rest, nil
 	}
-	if strings.HasPrefix(text, "“") || strings.HasPrefix(text, "‘") {
-		return "", "", errCurly
-	}
-	if end == 0 {
-		value, rest, more := strings.Cut(text, ";")
-		if !more && (strings.Contains(value, " #") || strings.Contains(value, "\t#")) {
-			return "", "", errComment
-		}
-		return trim(value), rest, nil
+	end := map[byte]byte{'{': '}', '"': '"', '\'': '\''}[text[0]]
+	switch {
+	case strings.HasPrefix(text, "“") || strings.HasPrefix(text, "‘"):
+		return value, rest, errCurly
+	case end == 0 && !more && (strings.Contains(value, " #") || strings.Contains(value, "\t#")):
+		return value, rest, errComment
+	case end == 0:
+		return value, rest, nil
 	}
 	var b strings.Builder
 	for i := 1; i < len(text); i++ {
 		if text[i] == end {
-			if i+1 == len(text) || text[i+1] != end {
-				return b.String(), text[i+1:], nil
+			if i++; i == len(text) || text[i] != end {
+				return b.String(), text[i:], nil
 			}
-			i++
 		}
 		b.WriteByte(text[i])
 	}
-	return "", "", errUnclosed
+	return value, rest, errUnclosed
 }

@@ -6,6 +6,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -23,17 +25,49 @@ type Printer struct {
 	Verbose bool
 }
 
-// Progress is the function for Options.
-func (p Printer) Progress(r Result, n, total int) {
-	switch {
-	case p.Verbose:
-		p.results(fmt.Sprintf("[%3d/%d] ", n, total), r)
-	case p.Screen.Terminal:
-		fmt.Fprintf(p.Out, "\r%d of %d checks done", n, total)
+// progressInterval is the time between lines of progress in a file or pipe.
+const progressInterval = 10 * time.Second
+
+// Start prints progress, also while a check waits for the server. progress is the function for
+// Options. Call stop before Summary.
+func (p Printer) Start() (progress func(r Result, n, total int), stop func()) {
+	inPlace, interval, format := p.Screen.Terminal && !p.Verbose, progressInterval, "%s (%v)\n"
+	if inPlace {
+		interval, format = time.Second, "\r%s (%v)\x1b[K"
 	}
+	var mu sync.Mutex
+	state, began, ticker := "waiting for the first check", time.Now(), time.NewTicker(interval)
+	show := func() { fmt.Fprintf(p.Out, format, state, time.Since(began).Round(time.Second)) }
+	done := make(chan struct{})
+	var ticking sync.WaitGroup
+	ticking.Go(func() {
+		defer ticker.Stop()
+		for {
+			select {
+			case <-done:
+				return
+			case <-ticker.C:
+				mu.Lock()
+				show()
+				mu.Unlock()
+			}
+		}
+	})
+	progress = func(r Result, n, total int) {
+		mu.Lock()
+		defer mu.Unlock()
+		state = fmt.Sprintf("%d of %d checks done", n, total)
+		if p.Verbose {
+			p.results(fmt.Sprintf("[%3d/%d] ", n, total), r)
+			ticker.Reset(interval)
+		} else if inPlace {
+			show()
+		}
+	}
+	return progress, func() { close(done); ticking.Wait() }
 }
 
-// Summary prints the results that Progress has not printed, and the verdict.
+// Summary prints the results that Start has not printed, and the verdict.
 func (p Printer) Summary(report Report) {
 	if !p.Verbose {
 		if p.Screen.Terminal {

@@ -2,74 +2,79 @@ package verify
 
 import (
 	"errors"
+	"os"
 	"strings"
 
-	"github.com/microsoft/go-mssqldb/msdsn"
-
-	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
+	"sluice.internal/sluice.git/cmd/node/internal/cli/connstring"
 	"sluice.internal/sluice.git/configs"
 )
 
 // Server is the SQL Server to verify, and the login to use.
 type Server struct {
-	Host     string
-	Port     int
+	Host     string // or host\instance
+	Port     int    // 0 for a named instance
 	Database string
 	User     string
 	Password configs.Secret
 	ReadOnly bool // ApplicationIntent=ReadOnly
 	TLS      configs.BackendTLS
 	Kerberos *Kerberos // nil: Kerberos is not tested
+
+	// literalPassword is set if drivers disagree: go-mssqldb sends 'a' and {a} as they are written.
+	literalPassword configs.Secret
 }
 
-// Errors never quote the connection string: after a typing mistake, any part of it
-// can contain the password.
 var (
-	errSyntax   = errors.New("invalid connection string: check its syntax, the values of Port, Encrypt and TrustServerCertificate, and that its certificate file is readable")
-	errNoServer = errors.New(`the connection string must name a host, as in "Server=sql1,1433;User Id=app;Password=..." or "sqlserver://app:...@sql1:1433"`)
-	errInstance = errors.New(`named instances are not resolved: write HOST,PORT instead of HOST\INSTANCE`)
-	errNoLogin  = errors.New("the connection string must contain a SQL login (User Id), or Integrated Security=true for the account of --keytab")
-	errPinned   = errors.New("ServerCertificate is not supported: use Certificate to name a PEM file with the certificates to trust")
+	errNoLogin = errors.New("the connection string must contain a SQL login (User Id), or Integrated Security=true for the account of --keytab")
+	errPinned  = errors.New("ServerCertificate is not supported: use Certificate to name a PEM file with the certificates to trust")
+	errCAFile  = errors.New("the value of Certificate must be a readable file")
 )
 
-// ParseServer parses a connection string in one of go-mssqldb's formats. The whole
-// session is encrypted unless the string contains Encrypt=disable.
+// ParseServer returns the server of a connection string. Errors never quote the string.
 func ParseServer(connectionString string) (Server, error) {
-	c, err := msdsn.Parse(strings.TrimSpace(connectionString))
-	switch {
-	case err != nil:
-		return Server{}, errSyntax
-	case c.Parameters[msdsn.Server] == "" || !configs.IsHost(c.Host): // msdsn defaults to localhost
-		return Server{}, errNoServer
-	case c.Instance != "" && c.Port == 0:
-		return Server{}, errInstance
-	case c.User == "" && !directory.UsesKeytab(c) || strings.Contains(c.User, `\`) || c.Parameters["fedauth"] != "":
-		return Server{}, errNoLogin
-	case c.Parameters[msdsn.ServerCertificate] != "":
-		return Server{}, errPinned
+	c, err := connstring.ParseLenient(connectionString)
+	if err != nil {
+		return Server{}, err
 	}
+	if c.IsTrue("integratedsecurity") { // go-mssqldb prefers a SQL login
+		c.User, c.Password = c.Value("user"), c.Value("password")
+	}
+	s, err := NewServer(c)
+	// Every driver removes braces in ODBC and JDBC strings, and double quotation marks in the others.
+	literal, unambiguous := c.Literal("password"), `"`+strings.ReplaceAll(c.Password, `"`, `""`)+`"`
+	if strings.Contains(connectionString, "dbc:") || c.Value("provider") != "" && strings.HasPrefix(literal, "{") {
+		literal, _, _ = strings.Cut(literal, ";")
+		unambiguous, _, _ = strings.Cut("{"+strings.ReplaceAll(c.Password, "}", "}}")+"}", ";")
+	}
+	if literal != c.Password && literal != unambiguous {
+		s.literalPassword = configs.Secret(literal)
+	}
+	return s, err
+}
+
+// NewServer returns the server of a parsed connection string. The whole session is encrypted unless
+// the string contains Encrypt=disable.
+func NewServer(c connstring.Connection) (Server, error) {
 	s := Server{
-		Host: c.Host, Port: int(c.Port), Database: c.Database, ReadOnly: c.ReadOnlyIntent,
-		User: c.User, Password: configs.Secret(c.Password),
-		TLS: configs.BackendTLS{
-			Mode:       configs.BackendTLSVerifyFull,
-			CAFile:     c.Parameters[msdsn.Certificate],
-			ServerName: c.Parameters[msdsn.HostNameInCertificate],
-			MinVersion: c.Parameters[msdsn.TLSMin],
-		},
+		Host: c.Server.BucketHost(), Port: c.Server.Port, Database: c.Database,
+		User: c.User, Password: configs.Secret(c.Password), ReadOnly: strings.EqualFold(c.Value("applicationintent"), "ReadOnly"),
+		TLS: configs.BackendTLS{Mode: configs.BackendTLSVerifyFull, CAFile: c.Value("certificate"), ServerName: c.CertificateName, MinVersion: c.Value("tlsmin")},
 	}
-	if s.Port == 0 {
-		s.Port = 1433
-	}
+	validates := c.IsTrue("encrypt") || c.Value("trust") != "" || s.TLS.CAFile != "" || strings.EqualFold(c.Value("ssl"), "authenticate")
 	switch {
-	case c.Encryption == msdsn.EncryptionDisabled:
+	case c.User == "" && !c.IsTrue("integratedsecurity") || strings.Contains(c.User, `\`):
+		return Server{}, errNoLogin
+	case c.Value("servercertificate") != "":
+		return Server{}, errPinned
+	case strings.EqualFold(c.Value("encrypt"), "disable"):
 		s.TLS = configs.BackendTLS{Mode: configs.BackendTLSOff}
-	case c.Encryption == msdsn.EncryptionStrict:
-		s.TLS.Mode = configs.BackendTLSStrict
-	case s.TLS.CAFile != "" && c.Parameters[msdsn.TrustServerCertificate] == "":
-		// Naming the certificates to trust implies validation.
-	case c.TrustServerCertificate, c.Encryption == msdsn.EncryptionOff && c.Parameters[msdsn.TrustServerCertificate] == "":
+	case c.TLS == configs.BackendTLSStrict:
+		s.TLS.Mode = c.TLS
+	case c.IsTrue("trust") || !validates:
 		s.TLS.Mode, s.TLS.CAFile = configs.BackendTLSRequired, ""
+	}
+	if _, err := os.Stat(s.TLS.CAFile); err != nil && s.TLS.CAFile != "" {
+		return Server{}, errCAFile
 	}
 	return s, nil
 }

@@ -1,11 +1,18 @@
 package verify
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+
+	"math/rand/v2"
+
+	"github.com/microsoft/go-mssqldb/msdsn"
 
 	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/sandbox"
@@ -19,10 +26,14 @@ func TestParseServer(t *testing.T) {
 		login + ";Encrypt=true":    configs.BackendTLSVerifyFull,
 		login + ";Encrypt=strict":  configs.BackendTLSStrict,
 		login + ";Encrypt=disable": configs.BackendTLSOff,
-		login + ";Encrypt=true;TrustServerCertificate=true":                      configs.BackendTLSRequired,
-		login + ";TrustServerCertificate=false":                                  configs.BackendTLSVerifyFull,
-		"sqlserver://app:secret@sql1:1444?database=app1":                         configs.BackendTLSRequired,
-		"odbc:server=sql1;port=1444;database=app1;user id=app;password={secret}": configs.BackendTLSRequired,
+		login + ";Encrypt=true;TrustServerCertificate=true":                        configs.BackendTLSRequired,
+		login + ";TrustServerCertificate=false":                                    configs.BackendTLSVerifyFull,
+		"jdbc:sqlserver://sql1:1444;databaseName=app1;user=app;password={secret}":  configs.BackendTLSRequired,
+		"Driver={SQL Server};Server=sql1,1444;Database=app1;UID=app;PWD={secret}":  configs.BackendTLSRequired,
+		login + ";Encrypt=t;TrustServerCertificate=F":                              configs.BackendTLSVerifyFull,
+		login + ";Integrated Security=true;Pooling;Failover Partner=a b;Databse=x": configs.BackendTLSRequired,
+		"sqlserver://app:secret@sql1:1444?database=app1":                           configs.BackendTLSRequired,
+		"odbc:server=sql1;port=1444;database=app1;user id=app;password={secret}":   configs.BackendTLSRequired,
 	} {
 		want := Server{Host: "sql1", Port: 1444, Database: "app1", User: "app", Password: "secret", TLS: configs.BackendTLS{Mode: mode}}
 		if got, err := ParseServer(text); err != nil || got != want {
@@ -32,20 +43,69 @@ func TestParseServer(t *testing.T) {
 }
 
 func TestParseServerRejects(t *testing.T) {
-	for text, want := range map[string]error{
-		"":                            errNoServer,
-		"User Id=app;Password=secret": errNoServer,
-		"Server=sql1 Password=secret;User Id=app":     errNoServer,
-		"jdbc:sqlserver://sql1;user=app":              errNoServer,
-		"sqlserver://app:sec%ret@sql1":                errSyntax,
-		"Server=sql1;User Id=app;Encrypt=true secret": errSyntax,
-		`Server=sql1\prod;User Id=app`:                errInstance,
-		"Server=sql1;Integrated Security=false":       errNoLogin,
-		`Server=sql1;User Id=CORP\app`:                errNoLogin,
+	for text, want := range map[string]string{
+		"":                            "no server",
+		"User Id=app;Password=secret": "no server",
+		"Server=sql1 Password=secret;User Id=app":     "must be a host name",
+		"sqlserver://app:sec%ret@sql1":                "URL is invalid",
+		"Server=sql1;User Id=app;Encrypt=true secret": "value of Encrypt",
+		"Server=sql1;User Id=app;Certificate=secret":  errCAFile.Error(),
+		"Server=sql1;Integrated Security=false":       errNoLogin.Error(),
+		`Server=sql1;User Id=CORP\app`:                errNoLogin.Error(),
 	} {
-		if _, err := ParseServer(text); !errors.Is(err, want) {
+		if _, err := ParseServer(text); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: got %v, want %v", text, err, want)
 		}
+	}
+}
+
+func TestNamedInstanceIsLookedUp(t *testing.T) {
+	s, err := ParseServer(`Server=sql1\prod;User Id=app`)
+	c := s.config(1)
+	if err := errors.Join(err, c.Validate()); err != nil || c.EffectiveBuckets()[0].Addr() != `sql1\prod` {
+		t.Errorf("%+v, %v", s, err)
+	}
+}
+
+// Releases up to 0.5 used go-mssqldb's parser.
+func TestStringsOfGoMssqldbKeepTheirMeaning(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	const characters = `ab1'"{};= #@:/?&%\,`
+	for range 2000 {
+		var p string
+		for range 1 + r.IntN(6) {
+			p += string(characters[r.IntN(len(characters))])
+		}
+		for _, text := range []string{
+			"Server=sql1,1444;Database=d;User Id=u;Password=" + p,
+			"pwd=" + p + ";addr=tcp:sql1;port=1444;initial catalog=d;uid=u",
+			`Server=sql1\a,1444;Password="` + strings.ReplaceAll(p, `"`, `""`) + `";Database=d;User=u`,
+			"odbc:server=sql1;port=1444;password=" + p + ";database=d;user id=u",
+			"odbc:server=sql1;port=1444;password={" + strings.ReplaceAll(p, "}", "}}") + "};database=d;user id=u",
+			"sqlserver://u:" + p + "@sql1:1444?database=d",
+			"sqlserver://" + url.UserPassword("u", p).String() + "@sql1:1444?database=d",
+			"sqlserver://sql1:1444?database=d&user+id=u&password=" + p,
+		} {
+			if old, err := msdsn.Parse(strings.TrimSpace(text)); err != nil || old.Password != p || old.User != "u" || old.Host != "sql1" {
+				continue
+			}
+			s, err := ParseServer(text)
+			if err != nil || s.Host != "sql1" || s.Port != 1444 || s.Database != "d" || s.User != "u" || string(s.Password) != p && string(s.literalPassword) != p {
+				t.Errorf("%s: %+v, %v", text, s, err)
+			}
+		}
+	}
+}
+
+func TestPasswordInBracesIsAlsoTriedAsWritten(t *testing.T) {
+	_, s := embedded(t, sandbox.Options{})
+	s.Password, s.literalPassword = "without braces", s.Password
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	o := options()
+	o.Progress = func(Result, int, int) { cancel() }
+	if report, err := Run(ctx, s, o); report.Passed != 1 {
+		t.Errorf("%+v, %v", report, err)
 	}
 }
 

@@ -51,6 +51,13 @@ const maxInconclusive = 5
 
 func run(ctx context.Context, s Server, o Options, report *Report) error {
 	ack, err := logIn(ctx, s, o)
+	if errors.As(err, new(*backend.LoginError)) && s.literalPassword != "" {
+		first := err
+		s.Password = s.literalPassword
+		if ack, err = logIn(ctx, s, o); err != nil {
+			err = first
+		}
+	}
 	if err != nil {
 		return fmt.Errorf("cannot log in: %w", err)
 	}

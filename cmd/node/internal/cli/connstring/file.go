@@ -1,7 +1,6 @@
-package command
+package connstring
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -12,11 +11,22 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
 )
 
-// inputLine is a line of a file that has a value.
+// Entry is a connection string in a file.
+type Entry struct {
+	Connection
+	Line    int
+	Skipped string // why there is no Connection, as a note for the user
+}
+
+const maxFileSize = 32 << 20 // bytes
+
+// inputLine is a value in a file, with its line number.
 type inputLine struct {
 	number     int
 	text       string
 	underlined bool // by dashes, as sqlcmd writes a column title
+	foreign    bool // its XML element names another product's provider
+	chosen     bool // the user has copied its XML element out of a document
 }
 
 var (
@@ -26,37 +36,46 @@ var (
 	usualTitle = regexp.MustCompile(`(?i)^"?(.*conn(ection)?[_ ]?str(ings?)?|(sql[_ ]?)?(server|host|instance)([_ ]?name|s)?|data[_ ]?source|name|value|\(no column name\))"?$`)
 )
 
-// addLines adds the connection strings of a text file, which may be the saved result of a query.
-func (p *plan) addLines(file io.Reader, name string) error {
-	lines, err := readValues(file)
+// ReadFile returns the connection strings of an XML, JSON or YAML document, or of a text file that
+// has one per line, such as the saved result of a query.
+func ReadFile(file io.Reader) (entries []Entry, _ error) {
+	data, err := io.ReadAll(io.LimitReader(directory.Text(file), maxFileSize+1))
 	if err != nil {
-		return fmt.Errorf("cannot read the connection strings: %w", err)
+		return nil, err
+	}
+	if len(data) > maxFileSize {
+		return nil, fmt.Errorf("the text is larger than %d MiB", maxFileSize>>20)
+	}
+	text := string(data)
+	lines := readValues(text)
+	if len(lines) == 0 {
+		return nil, nil
+	}
+	if values, err := documentValues(text, lines[0].text); !errors.Is(err, errNotDocument) {
+		return documentEntries(values), err
 	}
 	for i, line := range lines {
-		switch source := fmt.Sprint(name, " ", line.number); {
+		e := Entry{Line: line.number}
+		switch {
 		case i == 0 && beginsWithTitle(lines):
-			p.note(source, "Skipped as a column title. If it is a server, write it as Server=NAME.")
+			e.Skipped = "Skipped as a column title. If it is a server, write it as Server=NAME."
 		case strings.EqualFold(strings.Trim(line.text, `"`), "NULL"):
-			p.note(source, "Skipped, because the value is NULL.")
+			e.Skipped = "Skipped, because the value is NULL."
 		default:
-			if err := p.addText(line.text, source); err != nil {
-				return err
+			if e.Connection, err = Parse(line.text); err != nil {
+				return nil, fmt.Errorf("line %d: %w", line.number, err)
 			}
 		}
+		entries = append(entries, e)
 	}
-	return nil
+	return entries, nil
 }
 
 // readValues returns the lines that are not empty, comments, or messages of sqlcmd and SSMS.
-func readValues(file io.Reader) (lines []inputLine, err error) {
-	in := bufio.NewReader(directory.Text(file))
-	for number := 1; ; number++ {
-		text, err := in.ReadString('\n')
-		if errors.Is(err, io.EOF) {
-			return lines, nil
-		} else if err != nil {
-			return nil, err
-		}
+func readValues(file string) (lines []inputLine) {
+	number := 0
+	for text := range strings.Lines(file) {
+		number++
 		switch text = strings.TrimSpace(text); {
 		case text == "", text == `""`, strings.HasPrefix(text, "#"), strings.HasPrefix(text, "//"):
 		case strings.HasPrefix(text, "--"):
@@ -68,6 +87,7 @@ func readValues(file io.Reader) (lines []inputLine, err error) {
 			lines = append(lines, inputLine{number: number, text: text})
 		}
 	}
+	return lines
 }
 
 // beginsWithTitle reports whether the first line is a column title. A plain name is one if it is

@@ -1,0 +1,91 @@
+package connstring
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+const (
+	webConfig = `<?xml version="1.0" encoding="Windows-1252"?>
+<configuration>
+  <connectionStrings>
+    <!-- <add name="old" connectionString="Server=old;Database=d" /> -->
+    <add name="shop"
+         connectionString="Server=sql1;Database=café;User Id=u;Password=a&amp;b" />
+    <add name="blog" connectionString="Server=my;Database=d" providerName="MySql.Data.MySqlClient" />
+    <add name="cache" connectionString="redis:6379" />
+    <add name="test" connectionString="Data Source=(LocalDb)\v11.0" />
+  </connectionStrings>
+  <appSettings><add key="hr" value="Data Source=sql2\HR;Initial Catalog={0}" /></appSettings>
+  <property name="url">jdbc:sqlserver://sql3;databaseName=d</property>
+</configuration>
+`
+	appSettings = `{ /* "Old":
+  "Server=old;Database=d", */
+  "ConnectionStrings": {
+    "Shop": "Server=sql1\\A;Database=café;User Id=u;Password=a//b,}", // it's "live
+    "Events": "Host=pg;Database=d;Username=u",
+    "Local": "Data Source=app.db",
+    "Short": "Server=sql2",
+  },
+  "Urls": ["http://web1:80", "web2", 1e999,],
+}
+`
+	composeFile = `# production
+---
+services:
+  web:
+    image: mcr.microsoft.com/mssql/server:2022-latest
+    environment:
+      - SERVER=web1
+      - ConnectionStrings__Shop=${SHOP:-Server=sql1;Database=café;User Id=u;Password=a$$b}
+      - ConnectionStrings:Hr=Server=sql2;User Id=u;Password=$PASSWORD # from .env
+  job:
+    environment:
+      A: Server=${HOST};Database=d
+      B: >
+        Server=sql3;
+        Database=d
+`
+)
+
+func TestReadFile(t *testing.T) {
+	for text, want := range map[string]string{
+		webConfig:   `5 sql1:1433|café|u|a&b, 7 skipped, 9 skipped, 11 sql2\HR, 12 sql3:1433|d`,
+		appSettings: `4 sql1\A|café|u|a//b,}, 5 skipped, 6 skipped, 7 sql2:1433`,
+		composeFile: `8 sql1:1433|café|u|a$b, 9 sql2:1433||u, 12 skipped, 13 sql3:1433|d`,
+
+		`<add connectionString="sql1" />`:                           "1 sql1:1433",
+		`<add key="a" value="Server=sql1;Database=d" />` + "\nsql2": "1 sql1:1433|d, 2 sql2:1433",
+		"[::1]:1500\nODBC;DRIVER=SQL Server;SERVER=prod.db;UID=u":   "1 [::1]:1500, 2 prod.db:1433||u",
+
+		"Provider=Microsoft.Jet.OLEDB.4.0;Data Source=shop": "line 1: " + errProduct.Error(),
+		"<a>\n<add value='Password=a&hunter2;' /></a>":      "line 2: the file is not valid XML",
+		"{\n\"a\": \"Server=sql1;Database=d\"":              "line 2: the file is not valid JSON",
+		"a: *hunter2":                                       "line 1: the file is not valid YAML",
+	} {
+		for _, text := range []string{text, "\ufeff" + strings.ReplaceAll(text, "\n", "\r\n")} {
+			entries, err := ReadFile(strings.NewReader(text))
+			var found []string
+			for _, e := range entries {
+				if e.Skipped != "" {
+					found = append(found, fmt.Sprint(e.Line, " skipped"))
+				} else {
+					found = append(found, fmt.Sprint(e.Line, " ", summary(e.Connection)))
+				}
+			}
+			if got := cmp.Or(strings.Join(found, ", "), fmt.Sprint(err)); got != want {
+				t.Errorf("%s\n got %s\nwant %s", text, got, want)
+			}
+		}
+	}
+}
+
+func FuzzReadFile(f *testing.F) {
+	for _, s := range []string{webConfig, appSettings, composeFile, "/**/", "a: &a [*a]"} {
+		f.Add(s)
+	}
+	f.Fuzz(func(_ *testing.T, s string) { _, _ = ReadFile(strings.NewReader(s)) })
+}
