@@ -767,6 +767,33 @@ tests:
         eval_time: 15m
         exp_alerts: []
 
+  - name: SluiceProblem fires
+    interval: 15s
+    input_series:
+      - series: 'proxy_problems{instance="n1:9090",kind="client_errors"}'
+        values: '1x60'
+    alert_rule_test:
+      - alertname: SluiceProblem
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {instance: 'n1:9090', kind: client_errors, severity: warning}
+            exp_annotations:
+              summary: 'n1:9090 reports a problem: client_errors'
+              description: 'Run sluice status to see the problem and its cause.'
+              runbook_url: docs/runbook.md#sluiceproblem
+
+  - name: SluiceProblem does not fire
+    interval: 15s
+    input_series:
+      - series: 'proxy_problems{instance="n1:9090",kind="client_errors"}'
+        values: '0x55 1x4'
+      - series: 'proxy_problems{instance="n1:9090",kind="reload"}'
+        values: '1x60'
+    alert_rule_test:
+      - alertname: SluiceProblem
+        eval_time: 15m
+        exp_alerts: []
+
   - name: SluiceRoutingDiffers fires
     interval: 15s
     input_series:

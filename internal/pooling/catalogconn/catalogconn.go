@@ -115,7 +115,7 @@ func acquire(ctx context.Context, governor bucket.Ref, r *bucket.Request) (*conn
 			}
 			err = classify(g.Err, stored)
 		case <-ctx.Done():
-			err = fmt.Errorf("no connection became available: %w", ctx.Err())
+			err = storedcode.WaitError{Err: ctx.Err()}
 		}
 	}
 	self.Stop(nil)

@@ -25,6 +25,13 @@ var ErrPermission = errors.New("the login lacks the VIEW DEFINITION permission o
 
 var errNoLogin = errors.New("no login is available for catalog queries")
 
+// WaitError means that a context ended while a lookup waited for a connection, usually in a full pool.
+type WaitError struct{ Err error }
+
+func (WaitError) Error() string { return "no connection became free in time" }
+
+func (e WaitError) Unwrap() error { return e.Err }
+
 // connectError is the failure to get a connection.
 type connectError struct{ error }
 

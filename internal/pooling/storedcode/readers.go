@@ -196,7 +196,7 @@ func (b *bucketLogin) connect(ctx context.Context, database string) (Conn, error
 		case b.unproven <- struct{}{}:
 			defer func() { <-b.unproven }()
 		case <-ctx.Done():
-			return nil, ctx.Err()
+			return nil, WaitError{ctx.Err()}
 		}
 	}
 	if !b.allows(database, time.Now()) {

@@ -38,6 +38,7 @@ func (n *Node) ReloadAndDescribe(fallbacks int) (r console.Reloaded, _ error) {
 	old := n.routing.Table()
 	p, err := prepareReload(n, fallbacks)
 	n.metrics.Reloaded(err)
+	n.status.ReloadRefused.Store(err != nil)
 	if err != nil {
 		n.log.Error("reload failed; keeping the current configuration", "err", err)
 		return r, err

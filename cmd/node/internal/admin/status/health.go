@@ -29,6 +29,9 @@ type Health struct {
 	Pauses    []pause.Status    `json:"pauses,omitempty"`
 	Moves     pause.MovesHealth `json:"moves,omitzero"`
 	Kerberos  []string          `json:"kerberos_problems,omitempty"`
+
+	CertificateExpired time.Time `json:"certificate_expired,omitzero"`
+	ReloadRefused      bool      `json:"reload_refused,omitempty"`
 }
 
 // BucketHealth is the health of one of the node's buckets.
@@ -64,15 +67,10 @@ func (n *Node) Health() Health {
 			h.Fleet.Problems = append(h.Fleet.Problems, "writes may reach different servers: "+agreement.Describe(all))
 		}
 		h.Ledger = h.Fleet.Ledger
-		if h.Ledger != "open" || len(h.Fleet.Problems) > 0 {
-			h.Status = "degraded"
-		}
 	}
-	if h.Directory = directoryHealth(n.Routing.Table().Directory); h.Directory != nil && h.Directory.Error+h.Directory.SaveError+h.Directory.Warning != "" {
-		h.Status = "degraded"
-	}
-	if h.Kerberos = n.Kerberos(); len(h.Kerberos) > 0 {
-		h.Status = "degraded"
+	h.Directory, h.Kerberos, h.ReloadRefused = directoryHealth(n.Routing.Table().Directory), n.Kerberos(), n.ReloadRefused.Load()
+	if at := CertificateExpiry(n.Sessions.TLS()); at.Before(time.Now()) {
+		h.CertificateExpired = at
 	}
 	inForce := map[string]int64{}
 	if h.Fleet != nil {
@@ -85,12 +83,10 @@ func (n *Node) Health() Health {
 		if limit := inForce[b.ID]; limit != one.Limit {
 			one.LimitInForce = limit
 		}
-		if one.Error != "" || one.MinIdle != "" || one.UnreadCode != "" {
-			h.Status = "degraded"
-		}
 		h.Buckets = append(h.Buckets, one)
 	}
-	if h.Pauses, h.Moves = n.Pauses.List(), n.Pauses.Health(); h.Moves.Held > 0 || h.Moves.SaveError != "" {
+	h.Pauses, h.Moves = n.Pauses.List(), n.Pauses.Health()
+	if len(h.problems()) > 0 {
 		h.Status = "degraded"
 	}
 	if c := n.Condition(); c != OK {

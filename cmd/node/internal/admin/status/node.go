@@ -48,6 +48,8 @@ type Node struct {
 	Findings Findings // of audits
 	// Replaced is set when an upgrade has passed the node's ports to a new process.
 	Replaced atomic.Bool
+	// ReloadRefused is set from a refused reload until the next successful one.
+	ReloadRefused atomic.Bool
 
 	scans    sync.Mutex // held during a scan of all sessions
 	overview cachedOverview

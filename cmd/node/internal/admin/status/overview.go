@@ -33,6 +33,7 @@ type Overview struct {
 	Work      Table          `json:"statements"`
 	History   History        `json:"history"`
 	pauses    Table
+	errors    Table
 	madeSince time.Time
 }
 
@@ -81,7 +82,7 @@ func (n *Node) newOverview(ctx context.Context) *Overview {
 	o.Backends.longest(overviewRows, "held_ms")
 	o.Pins, o.Nodes = showPins(ctx, n, Query{Rows: overviewRows}), NewTable("none")
 	o.Held, o.Work, o.History = showPooling(ctx, n, Query{}), showStatements(ctx, n, Query{Rows: overviewRows}), n.History()
-	o.pauses = showPauses(ctx, n, Query{})
+	o.pauses, o.errors = showPauses(ctx, n, Query{}), showErrors(ctx, n, Query{Rows: 2 * overviewRows})
 	o.Held.longest(2*overviewRows, "backends")
 	if !n.Fleet.Alone() {
 		o.Fleet = n.Fleet.Report(ctx)

@@ -2,54 +2,114 @@ package status
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
+
+	"sluice.internal/sluice.git/internal/clienterrors"
 )
 
-// Problems lists why the node's status is not ok, apart from the errors of its buckets' servers.
-func (h Health) Problems() (all []string) {
-	add := func(prefix, text string) {
-		if text != "" {
-			all = append(all, prefix+text)
-		}
+// Problem is something on a node that needs an operator's attention. Nodes with the same problem
+// use the same text, so that a fleet's summary lists it once.
+type Problem struct {
+	Kind string // one of ProblemKinds
+	Text string
+}
+
+// ProblemKinds are the labels of the metric proxy_problems.
+var ProblemKinds = []string{"node", "ledger", "fleet", "certificate", "reload", "directory", "kerberos", "moves", "min_idle", "stored_code", "server", "client_errors"}
+
+// FailingBuckets begins the problem that stands for the errors in SHOW BUCKETS.
+const FailingBuckets = "buckets with an error: "
+
+// Problems is the list behind SHOW HEALTH, sluice status, the status page and proxy_problems.
+func (n *Node) Problems() []Problem { return n.problems(n.Health()) }
+
+// problems adds the clients' errors to those of h. They are not part of /health, or anyone who can
+// reach the client port could change what a load balancer reads.
+func (n *Node) problems(h Health) []Problem {
+	all := h.problems()
+	for _, s := range n.Sessions.Metrics.Errors.Failing(time.Now()) {
+		who := strings.TrimSuffix("clients of bucket "+s.Bucket, " of bucket ")
+		all = append(all, Problem{"client_errors", fmt.Sprintf("%s failed with %s at least %d times in the last minute; see SHOW ERRORS", who, s.Cause, clienterrors.Threshold)})
 	}
-	add("", h.Why)
-	if h.Fleet != nil {
-		if h.Ledger != "open" && h.Why == "" {
-			add("the ledger is ", h.Ledger)
-		}
-		all = append(all, h.Fleet.Problems...)
-	}
-	if d := h.Directory; d != nil {
-		add("the directory cannot be read: ", d.Error)
-		add("the directory cannot be saved: ", d.SaveError)
-		add("directory: ", d.Warning)
-	}
-	for _, p := range h.Kerberos {
-		add("Kerberos: ", p)
-	}
-	if h.Moves.Held > 0 {
-		add("", fmt.Sprintf("moved tenants that are held because the mapping differs: %d; see SHOW MOVES", h.Moves.Held))
-	}
-	add("the record of moves cannot be saved: ", h.Moves.SaveError)
-	for _, b := range h.Buckets {
-		add("bucket "+b.ID+" cannot keep min_idle: ", b.MinIdle)
-		add("bucket "+b.ID+": ", b.UnreadCode)
+	return all
+}
+
+// Problems lists why the node's status is not ok.
+func (h Health) Problems() []string { return texts(h.problems()) }
+
+func texts(problems []Problem) (all []string) {
+	for _, p := range problems {
+		all = append(all, p.Text)
 	}
 	return slices.Compact(all)
 }
 
-// showHealth is /health in one row.
-func showHealth(_ context.Context, n *Node, _ Query) Table {
-	t, h := NewTable("node", "status", "version", "uptime_s:i", "clients:i", "ledger", "problems", "failed_nodes"), n.Health()
-	problems := h.Problems()
-	if failing := len(slices.DeleteFunc(h.Buckets, func(b BucketHealth) bool { return b.Error == "" })); failing > 0 {
-		problems = append(problems, fmt.Sprint(FailingBuckets, failing))
+func (h Health) problems() (all []Problem) {
+	add := func(kind, prefix string, details ...string) {
+		for _, text := range details {
+			if text != "" {
+				all = append(all, Problem{kind, prefix + text})
+			}
+		}
 	}
-	t.Add(h.Node, h.Status, h.Version, int64(time.Since(h.Started).Seconds()), h.Clients, h.Ledger, JoinList(problems), JoinList(n.Fleet.Missing()))
-	return t
+	add("node", "", h.Why)
+	if h.Fleet != nil {
+		if h.Ledger != "open" && h.Why == "" {
+			add("ledger", "the ledger is ", h.Ledger)
+		}
+		add("fleet", "", h.Fleet.Problems...)
+	}
+	if !h.CertificateExpired.IsZero() {
+		add("certificate", "the TLS certificate expired at ", h.CertificateExpired.UTC().Format(time.RFC3339)+"; replace tls.cert_file and reload")
+	}
+	if h.ReloadRefused {
+		add("reload", "", "the last reload was refused, so a restart may fail; sluice check or the log shows why. Correct the files and reload")
+	}
+	if d := h.Directory; d != nil {
+		add("directory", "the directory cannot be read: ", d.Error)
+		add("directory", "the directory cannot be saved: ", d.SaveError)
+		add("directory", "directory: ", d.Warning)
+	}
+	add("kerberos", "Kerberos: ", h.Kerberos...)
+	if h.Moves.Held > 0 {
+		add("moves", "", fmt.Sprintf("moved tenants that are held because the mapping differs: %d; see SHOW MOVES", h.Moves.Held))
+	}
+	add("moves", "the record of moves cannot be saved: ", h.Moves.SaveError)
+	failing := 0
+	for _, b := range h.Buckets {
+		add("min_idle", "bucket "+b.ID+" cannot keep min_idle: ", b.MinIdle)
+		add("stored_code", "bucket "+b.ID+": ", b.UnreadCode)
+		if b.Error != "" {
+			failing++
+		}
+	}
+	if failing > 0 {
+		add("server", FailingBuckets, strconv.Itoa(failing))
+	}
+	return all
 }
 
-// FailingBuckets begins the problem in SHOW HEALTH that stands for the errors in SHOW BUCKETS.
-const FailingBuckets = "buckets with an error: "
+// CertificateExpiry returns when the certificate presented to clients expires, or zero without TLS.
+func CertificateExpiry(c *tls.Config) time.Time {
+	if c == nil {
+		return time.Time{}
+	}
+	cert, err := c.GetCertificate(&tls.ClientHelloInfo{})
+	if err != nil || cert.Leaf == nil {
+		return time.Time{}
+	}
+	return cert.Leaf.NotAfter
+}
+
+func showHealth(_ context.Context, n *Node, _ Query) Table { return n.healthTable(n.Health()) }
+
+func (n *Node) healthTable(h Health) Table {
+	t := NewTable("node", "status", "version", "uptime_s:i", "clients:i", "ledger", "problems", "failed_nodes")
+	t.Add(h.Node, h.Status, h.Version, int64(time.Since(h.Started).Seconds()), h.Clients, h.Ledger, JoinList(texts(n.problems(h))), JoinList(n.Fleet.Missing()))
+	return t
+}

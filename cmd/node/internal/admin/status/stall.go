@@ -47,16 +47,16 @@ func (s *stall) explain() (why, help string) {
 	switch {
 	case s.working > 0:
 	case s.readers > 0:
-		return fmt.Sprintf("stalled: %d clients have stopped reading their results while requests are queued", s.readers),
+		return fmt.Sprintf(whyStalled+"%d clients have stopped reading their results while requests are queued", s.readers),
 			"KILL them (SHOW CLIENTS); set idle_transaction_timeout"
 	case s.holders > 0 && s.blocked > 0:
-		return fmt.Sprintf("possible pool deadlock: %d idle clients hold a transaction or lock, %d requests are blocked, and the idle clients may be waiting for a second connection", s.holders, s.blocked),
+		return fmt.Sprintf(whyDeadlock+"%d idle clients hold a transaction or lock, %d requests are blocked, and the idle clients may be waiting for a second connection", s.holders, s.blocked),
 			"KILL the blocker (SHOW CLIENTS); set pool.reserve_connections"
 	case s.listeners > 0:
-		return fmt.Sprintf("stalled: %d connections wait in WAITFOR (RECEIVE) while requests are queued", s.listeners),
+		return fmt.Sprintf(whyStalled+"%d connections wait in WAITFOR (RECEIVE) while requests are queued", s.listeners),
 			"limit the listeners with users[].max_connections, or set pool.reserve_connections"
 	case s.dormant > 0 && s.dormant == s.holders:
-		return fmt.Sprintf("stalled: %d idle clients hold a transaction or pin while requests are queued, and may be waiting for a second connection", s.holders),
+		return fmt.Sprintf(whyStalled+"%d idle clients hold a transaction or pin while requests are queued, and may be waiting for a second connection", s.holders),
 			"set pool.reserve_connections, or raise max_connections; SHOW CLIENTS lists the holders"
 	}
 	return "", ""

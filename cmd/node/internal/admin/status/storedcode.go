@@ -1,6 +1,7 @@
 package status
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -38,8 +39,12 @@ func codeRows(s storedcode.Status, problems []storedcode.Problem, checksOff bool
 		why := fmt.Sprintf("stored code: changes that bypass Sluice are noticed within %s (catalogs checked: %d)", s.Delay.Round(100*time.Millisecond), s.Checked)
 		rows = append(rows, codeRow{why, help, s.Delay})
 	}
-	count := map[string]int{}
+	count, waiting := map[string]int{}, 0
 	for _, p := range problems {
+		if errors.As(p.Err, new(storedcode.WaitError)) {
+			waiting++
+			continue
+		}
 		cause := p.Cause()
 		if count[cause]++; count[cause] > namedProblems {
 			continue
@@ -49,6 +54,12 @@ func codeRows(s storedcode.Status, problems []storedcode.Problem, checksOff bool
 			where += fmt.Sprintf(", login %q", p.User)
 		}
 		rows = append(rows, codeRow{why: fmt.Sprintf("stored code cannot be read (%s): %s: %.500s", cause, where, p.Err), help: codeRemedies[cause]})
+	}
+	if waiting > 0 {
+		rows = append(rows, codeRow{
+			why:  fmt.Sprintf("stored code: lookups are waiting for a free connection (catalogs: %d)", waiting),
+			help: "the other rows show what holds the connections; if this lasts, raise max_connections or GRANT VIEW DEFINITION to the clients' login",
+		})
 	}
 	for _, cause := range slices.Sorted(maps.Keys(count)) {
 		if more := count[cause] - namedProblems; more > 0 {

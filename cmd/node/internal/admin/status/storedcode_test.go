@@ -1,6 +1,7 @@
 package status
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -25,5 +26,14 @@ func TestCodeRowsAreBounded(t *testing.T) {
 		if got := fmt.Sprint(rows); !strings.Contains(got, want) {
 			t.Errorf("no %q in %s", want, got)
 		}
+	}
+}
+
+func TestFullPoolIsNotAFailureToRead(t *testing.T) {
+	t.Parallel()
+	p := storedcode.Problem{Database: "app1", Err: storedcode.WaitError{Err: context.DeadlineExceeded}}
+	rows := codeRows(storedcode.Status{}, []storedcode.Problem{p, p}, false)
+	if len(rows) != 1 || rows[0].why != "stored code: lookups are waiting for a free connection (catalogs: 2)" {
+		t.Errorf("rows: %v", rows)
 	}
 }

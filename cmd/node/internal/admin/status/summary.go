@@ -19,6 +19,8 @@ type Summary struct {
 	Pins       Table            `json:"pins"`
 	Held       Table            `json:"held_for"`
 	Statements Table            `json:"statements"`
+	Health     Table            `json:"health"` // from version 0.6.0, like Errors
+	Errors     Table            `json:"errors"`
 }
 
 // NodeAnswer is one line of /debug/fleet.
@@ -35,6 +37,6 @@ func (n *Node) Summary(ctx context.Context) Summary {
 	o, h := n.Overview(ctx), n.Health()
 	return Summary{
 		Status: h.Status, Clients: h.Clients, Pooling: o.Pooling, Directory: h.Directory, Buckets: showBuckets(ctx, n, Query{}), Pauses: o.pauses,
-		Waiters: o.Waiters, Backends: o.Backends, Pins: o.Pins, Held: o.Held, Statements: o.Work,
+		Waiters: o.Waiters, Backends: o.Backends, Pins: o.Pins, Held: o.Held, Statements: o.Work, Health: n.healthTable(h), Errors: o.errors,
 	}
 }

@@ -154,19 +154,35 @@ func poolingModes(c *configs.Config) map[string]configs.PoolingMode {
 	return modes
 }
 
+// Reasons in SHOW POOLING that PreventsSharing recognizes, also in the rows of older nodes.
+const (
+	whyUnread   = "waiting for the client to read its result"
+	whyPinned   = "pinned: "
+	whyIdleInTx = "idle in a transaction"
+	whyStalled  = "stalled: "
+	whyDeadlock = "possible pool deadlock: "
+)
+
+// PreventsSharing reports whether a row of SHOW POOLING describes a stall, or clients that have kept
+// connections from others for a second or more.
+func PreventsSharing(r Row) bool {
+	is := func(why string) bool { return strings.HasPrefix(r["why"], why) }
+	return is(whyStalled) || is(whyDeadlock) || r.Int("longest_ms") >= ms(time.Second) && (is(whyUnread) || is(whyPinned) || is(whyIdleInTx))
+}
+
 // reason returns why a client has a connection, and the remedy.
 func reason(d session.Doing, mode configs.PoolingMode) (why, help string) {
 	switch {
 	case !d.Idle && d.ClientWait > 0:
-		return "waiting for the client to read its result", "SHOW CLIENTS; idle_transaction_timeout disconnects a client that has stopped reading"
+		return whyUnread, "SHOW CLIENTS; idle_transaction_timeout disconnects a client that has stopped reading"
 	case d.NotPooled != "":
 		return "dedicated connection: " + strings.ReplaceAll(d.NotPooled, "_", " "), remedy.For(d.NotPooled)
 	case !d.Pool:
 		return "session pooling: a client holds its connection until it disconnects", remedy.For(sessionReasons[mode])
 	case len(d.Pins) > 0:
-		return "pinned: " + d.Pins[0].Reason, remedy.For(d.Pins[0].Reason) + " SHOW PINS shows the statement."
+		return whyPinned + d.Pins[0].Reason, remedy.For(d.Pins[0].Reason) + " SHOW PINS shows the statement."
 	case d.InTx && d.Idle:
-		return "idle in a transaction", remedy.For(remedy.IdleInTransaction)
+		return whyIdleInTx, remedy.For(remedy.IdleInTransaction)
 	case d.InTx:
 		return "running a request in a transaction", "SHOW STATEMENTS"
 	case d.Idle:

@@ -28,7 +28,6 @@ type Metrics struct {
 	reloads struct {
 		applied, refused *metrics.Counter
 		at               atomic.Int64 // of the last success, in Unix seconds
-		failed           atomic.Bool  // the last one was refused
 	}
 
 	mu    sync.Mutex
@@ -67,7 +66,6 @@ func NewMetrics() *Metrics {
 
 // Reloaded counts a reload of the configuration; err is why it was refused.
 func (m *Metrics) Reloaded(err error) {
-	m.reloads.failed.Store(err != nil)
 	if err != nil {
 		m.reloads.refused.Inc()
 		return
@@ -95,7 +93,7 @@ func (m *Metrics) Watch(n *status.Node) {
 	gauge("proxy_moves_recorded", func() float64 { return float64(n.Pauses.Health().Recorded) })
 	gauge("proxy_moves_held", func() float64 { return float64(n.Pauses.Health().Held) })
 	gauge("proxy_node_ready", func() float64 { return bit(n.Unready() == "") })
-	gauge("proxy_config_last_reload_successful", func() float64 { return bit(!m.reloads.failed.Load()) })
+	gauge("proxy_config_last_reload_successful", func() float64 { return bit(!n.ReloadRefused.Load()) })
 	gauge("proxy_config_last_reload_success_timestamp_seconds", func() float64 { return float64(m.reloads.at.Load()) })
 	n.Findings.Each(func(kind string, count *atomic.Uint64) {
 		gauge(fmt.Sprintf("proxy_audit_findings_total{kind=%q}", kind), func() float64 { return float64(count.Load()) })
@@ -108,6 +106,7 @@ func (m *Metrics) Watch(n *status.Node) {
 	})
 	m.set.RegisterMetricsWriter(func(w io.Writer) { writeDirectory(w, n.Routing.Table().Directory) })
 	m.set.RegisterMetricsWriter(func(w io.Writer) { writeDifferences(w, n.Agreement.Lasting()) })
+	m.set.RegisterMetricsWriter(func(w io.Writer) { writeProblems(w, n.Problems()) })
 	m.set.RegisterMetricsWriter(n.Fleet.WriteMetrics)
 	m.set.RegisterMetricsWriter(func(w io.Writer) { writeSessions(w, n) })
 	m.set.RegisterMetricsWriter(func(w io.Writer) { writeActors(w, n) })
@@ -132,16 +131,17 @@ func (m *Metrics) watchTLS(c *tls.Config) {
 		}
 		return m.set.GetOrCreateCounter(fmt.Sprintf("proxy_tls_handshakes_total{version=%q}", version))
 	}
-	m.set.NewGauge("proxy_tls_certificate_expiry_timestamp_seconds", func() float64 { return float64(certificateExpiry(c).Unix()) })
+	m.set.NewGauge("proxy_tls_certificate_expiry_timestamp_seconds", func() float64 { return float64(status.CertificateExpiry(c).Unix()) })
 }
 
-// certificateExpiry returns when the certificate presented to clients expires.
-func certificateExpiry(c *tls.Config) time.Time {
-	cert, err := c.GetCertificate(&tls.ClientHelloInfo{})
-	if err != nil || cert.Leaf == nil {
-		return time.Time{}
+func writeProblems(w io.Writer, problems []status.Problem) {
+	count := map[string]int{}
+	for _, p := range problems {
+		count[p.Kind]++
 	}
-	return cert.Leaf.NotAfter
+	for _, kind := range status.ProblemKinds {
+		fmt.Fprintf(w, "proxy_problems{kind=%q} %d\n", kind, count[kind])
+	}
 }
 
 // writeActors writes sums over the actors of each kind.

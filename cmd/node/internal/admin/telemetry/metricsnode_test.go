@@ -22,10 +22,10 @@ func movesOfTheNode(t *testing.T, seen *account) {
 	m := movements{t, n, seen}
 	m.expect("time passes", func() {}, moves{"proxy_uptime_seconds": "+", "proxy_node_ready": "=1", "proxy_node_draining": "=0"})
 	m.expect("a reload is refused", func() { _ = n.Reload() }, moves{
-		"proxy_config_reloads_total result=refused": "+1", "proxy_config_last_reload_successful": "=0",
+		"proxy_config_reloads_total result=refused": "+1", "proxy_config_last_reload_successful": "=0", "proxy_problems kind=reload": "=1",
 	})
 	m.expect("a reload is applied", func() { n.ReloadWith(t, nodetest.Config(nodetest.Bucket("bucket-001", s, 2, "app1"))) }, moves{
-		"proxy_config_reloads_total result=applied": "+1", "proxy_config_last_reload_successful": "=1",
+		"proxy_config_reloads_total result=applied": "+1", "proxy_config_last_reload_successful": "=1", "proxy_problems": "=0",
 	})
 
 	full, hold := make(chan struct{}), make(chan struct{})

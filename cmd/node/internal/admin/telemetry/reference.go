@@ -1,5 +1,11 @@
 package telemetry
 
+import (
+	"strings"
+
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+)
+
 // family describes one metric: its HELP and TYPE lines, and its row in
 // docs/reference/metrics.md.
 type family struct {
@@ -153,6 +159,7 @@ var reference = []section{
 		{"proxy_routing_differs", "gauge", "setting nodes", "1 for each setting of routing in which nodes differ; 0 with empty labels if there is none.", ""},
 		{"proxy_moves_recorded", "gauge", "", "Tenants whose move is recorded.", ""},
 		{"proxy_moves_held", "gauge", "", "Moved tenants that this node holds, because its mapping differs from the record.", ""},
+		{"proxy_problems", "gauge", "kind", "Problems in SHOW HEALTH, by kind: " + strings.Join(status.ProblemKinds, ", ") + ".", ""},
 		{"proxy_node_draining", "gauge", "", "1 while the node is draining.", ""},
 		{"proxy_config_reloads_total", "counter", "result", "Configuration reloads, by result: applied, refused.", ""},
 		{"proxy_config_last_reload_successful", "gauge", "", "1 if the last reload succeeded, or if there has been none.", ""},

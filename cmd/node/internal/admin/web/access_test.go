@@ -60,7 +60,7 @@ func TestEveryRouteEnforcesCredentials(t *testing.T) {
 	const none, scraper, stats, operator, admin = 0, 1, 2, 3, 4
 	required := map[string]int{ // any other route must require admin
 		"GET /health": none, "GET /health/live": none, "GET /health/ready": none, "GET /debug": none, "GET /debug/{$}": none, "GET /metrics": scraper,
-		"GET /debug/actors": stats, "GET /debug/fleet": stats, "GET /debug/tenants": stats, "GET /debug/report": stats, "POST /debug/console": stats,
+		"GET /debug/actors": stats, "GET /debug/fleet": stats, "GET /debug/status": stats, "GET /debug/tenants": stats, "GET /debug/report": stats, "POST /debug/console": stats,
 		"DELETE /debug/actors": operator, "DELETE /debug/report": operator,
 	}
 	for _, c := range []struct {

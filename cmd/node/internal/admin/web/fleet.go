@@ -18,15 +18,21 @@ func (p *Pages) fleet(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
+	c, send := callerOf(r), streamJSON(w)
+	for a := range p.AskNodes(r.Context(), c.name, c.role, search) {
+		if !send(a) {
+			return
+		}
+	}
+}
+
+// streamJSON returns a function that sends a line at once, and reports whether the client is still connected.
+func streamJSON(w http.ResponseWriter) func(any) bool {
 	h := w.Header()
 	h.Set("Content-Type", "application/x-ndjson")
 	h.Set("Cache-Control", "no-store")
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("X-Accel-Buffering", "no") // for nginx as a reverse proxy
-	c, lines, response := callerOf(r), json.NewEncoder(w), http.NewResponseController(w)
-	for a := range p.AskNodes(r.Context(), c.name, c.role, search) {
-		if lines.Encode(a) != nil || response.Flush() != nil {
-			return // the client has disconnected
-		}
-	}
+	lines, response := json.NewEncoder(w), http.NewResponseController(w)
+	return func(v any) bool { return lines.Encode(v) == nil && response.Flush() == nil }
 }

@@ -90,11 +90,17 @@ func TestIncidentInABrowser(t *testing.T) {
 	})
 	for id, texts := range map[string][]string{
 		"status": {"1 bucket unreachable", "1 bucket with a queue"}, "tiles": {"2\nwaiting"}, "waiting": {"webshop", "mailer"}, "holding": {"nightly import"}, "statements": {"SELECT ?"},
+		"problems": {"archive on node-3: unreachable"}, "blockers": {"node-2", "Kill"},
 	} {
 		for _, text := range texts {
 			b.shows(id, text)
 		}
 	}
+	b.becomes(`[...document.querySelectorAll("#waiting, #holding, #buckets, #blockers")].map((e) => e.id).join()`, "blockers,buckets,holding,waiting")
+	nodetest.Eventually(t, "the page lists a recent error", func() bool {
+		_ = unreachable.PingContext(t.Context()) // it fails
+		return strings.Contains(b.eval(`document.getElementById("errors").innerText`), "backend_unavailable")
+	})
 	b.search("management studio", "1 client ")
 	if *docs {
 		b.becomes(`document.querySelectorAll('[data-name="ledger difference"] .hot').length`, "0")

@@ -9,6 +9,7 @@ import (
 	"iter"
 	"log/slog"
 	"net/http"
+	"sync"
 
 	"sluice.internal/sluice.git/actors/session"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/report"
@@ -40,7 +41,8 @@ type Pages struct {
 	// Upgrade replaces the running version by the installed one.
 	Upgrade func(context.Context) error
 
-	waits waitHistory
+	waits   waitHistory
+	answers sync.Map // *latestAnswers by user and role, because nodes may refuse some users
 }
 
 func (p *Pages) metrics(w http.ResponseWriter, _ *http.Request) {

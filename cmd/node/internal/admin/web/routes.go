@@ -58,6 +58,7 @@ func (p *Pages) debugRoutes() []route {
 		{"GET /debug/actors", configs.RoleStats, compressed(p.actors)},
 		{"DELETE /debug/actors", configs.RoleOperator, p.killSession},
 		{"GET /debug/fleet", configs.RoleStats, p.fleet},
+		{"GET /debug/status", configs.RoleStats, p.summary},
 		{"GET /debug/tenants", configs.RoleStats, p.tenants},
 		{"GET /debug/report", configs.RoleStats, compressed(p.report)},
 		{"DELETE /debug/report", configs.RoleOperator, p.report},

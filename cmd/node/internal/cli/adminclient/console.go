@@ -91,28 +91,11 @@ func withoutEnvelope(r Response) (a status.Answer, err error) {
 	return a, nil
 }
 
-// Row is a row of a result, by column name. A missing or NULL value is empty.
-type Row map[string]string
-
-// Int returns a column's whole number, or 0.
-func (r Row) Int(column string) int64 {
-	n, _ := json.Number(r[column]).Int64()
-	return n
-}
+// Row is a row of a table, by column name.
+type Row = status.Row
 
 // NodeError is the column in which a FLEET command reports why a node has no rows.
-const NodeError = "node_error"
+const NodeError = status.NodeError
 
 // Rows returns the rows of tables.
-func Rows(tables ...status.Table) (rows []Row) {
-	for _, t := range tables {
-		for _, values := range t.Rows {
-			row := Row{}
-			for i, c := range t.Columns {
-				row[c.Name] = status.Text(values[i])
-			}
-			rows = append(rows, row)
-		}
-	}
-	return rows
-}
+func Rows(tables ...status.Table) []Row { return status.Rows(tables...) }

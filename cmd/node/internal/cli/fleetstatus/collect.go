@@ -1,5 +1,5 @@
-// Package fleetstatus summarizes a fleet for `sluice status`. It uses only console commands, so
-// the nodes may run different versions.
+// Package fleetstatus collects and prints the summary of `sluice status`. It uses only console
+// commands, so the nodes may run different versions.
 package fleetstatus
 
 import (
@@ -10,30 +10,24 @@ import (
 	"sync"
 	"time"
 
+	"sluice.internal/sluice.git/cmd/node/internal/admin/fleetsummary"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/cmd/node/internal/cli/adminclient"
 )
 
-// answers are the rows of the FLEET SHOW commands that a Snapshot is made of.
-type answers struct {
-	versions, lists, buckets, queue, pauses []adminclient.Row
-	health                                  []adminclient.Row // only from version 0.4.0
-	asked                                   string            // the node that ran the commands
-	askedHealth                             *status.Health    // its /health, if it lacks SHOW HEALTH
-}
-
-// blockedBuckets is how many buckets with a queue are searched for their oldest holder.
-const blockedBuckets = 3
+// Snapshot is a fleet's summary that can be printed.
+type Snapshot struct{ fleetsummary.Snapshot }
 
 // Collect asks all nodes, through the node of c.
 func Collect(ctx context.Context, c *adminclient.Client) (Snapshot, error) {
 	var (
-		a     answers
+		a     fleetsummary.Answers
 		local []adminclient.Row
 	)
 	failed := query(ctx, c, map[string]*[]adminclient.Row{
-		"SHOW VERSION": &local, "FLEET SHOW VERSION": &a.versions, "FLEET SHOW LISTS": &a.lists, "FLEET SHOW BUCKETS": &a.buckets,
-		"FLEET SHOW QUEUE LIMIT 2000": &a.queue, "FLEET SHOW PAUSES": &a.pauses, "FLEET SHOW HEALTH": &a.health,
+		"SHOW VERSION": &local, "FLEET SHOW VERSION": &a.Versions, "FLEET SHOW LISTS": &a.Lists, "FLEET SHOW BUCKETS": &a.Buckets,
+		"FLEET SHOW QUEUE LIMIT 2000": &a.Queue, "FLEET SHOW PAUSES": &a.Pauses, "FLEET SHOW HEALTH": &a.Health,
+		"FLEET SHOW ERRORS": &a.Errors, "FLEET SHOW POOLING": &a.Pooling,
 	})
 	for _, command := range []string{"SHOW VERSION", "FLEET SHOW VERSION", "FLEET SHOW BUCKETS", "FLEET SHOW LISTS", "FLEET SHOW QUEUE LIMIT 2000", "FLEET SHOW PAUSES"} {
 		if err := failed[command]; err != nil {
@@ -41,27 +35,24 @@ func Collect(ctx context.Context, c *adminclient.Client) (Snapshot, error) {
 		}
 	}
 	if len(local) > 0 {
-		a.asked = local[0]["node"]
+		a.Asked = local[0]["node"]
 	}
-	if !hasAnswer(a.health, a.asked) {
+	if !hasAnswer(a.Health, a.Asked) {
 		r, _ := c.Health(ctx, "/health") // 503 has a body too; with admin.debug_addr the port may be unknown
-		if h := new(status.Health); json.Unmarshal(r.Body, h) == nil && h.Node == a.asked {
-			a.askedHealth = h
+		if h := new(status.Health); json.Unmarshal(r.Body, h) == nil && h.Node == a.Asked {
+			a.AskedHealth = h
 		}
 	}
-	s := summarize(a, time.Now())
 	commands := map[string]*[]adminclient.Row{}
-	var held [blockedBuckets][]adminclient.Row
-	for _, b := range s.Buckets {
-		if b.Waiting > 0 && b.InUse > 0 && len(commands) < blockedBuckets {
-			commands["FLEET SHOW BACKENDS '"+strings.ReplaceAll(b.ID, "'", "''")+"' LIMIT 1"] = &held[len(commands)]
-		}
+	for _, id := range fleetsummary.Summarize(a, time.Now()).BlockedBuckets() {
+		commands["FLEET SHOW BACKENDS '"+strings.ReplaceAll(id, "'", "''")+"' LIMIT 1"] = &a.Backends
 	}
 	query(ctx, c, commands) // the summary is still correct without holders
-	for _, rows := range held {
-		s.addHolder(rows)
-	}
-	return s, nil
+	return summarize(a, time.Now()), nil
+}
+
+func summarize(a fleetsummary.Answers, now time.Time) Snapshot {
+	return Snapshot{fleetsummary.Summarize(a, now)}
 }
 
 // query runs commands concurrently, because each waits several seconds for a node that hangs.
@@ -76,7 +67,7 @@ func query(ctx context.Context, c *adminclient.Client, commands map[string]*[]ad
 			tables, err := c.Console(ctx, command)
 			mu.Lock()
 			defer mu.Unlock()
-			*rows, failed[command] = adminclient.Rows(tables...), err
+			*rows, failed[command] = append(*rows, adminclient.Rows(tables...)...), err
 		})
 	}
 	running.Wait()

@@ -8,23 +8,27 @@ import (
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/cmd/node/internal/admin/fleetsummary"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/cmd/node/internal/cli/adminclient"
 	"sluice.internal/sluice.git/cmd/node/internal/cli/tableview"
 	"sluice.internal/sluice.git/cmd/node/internal/cli/terminal"
 )
 
-type row = adminclient.Row
+type (
+	row     = adminclient.Row
+	answers = fleetsummary.Answers
+)
 
 // healthy is a fleet of three nodes and 120 buckets.
 func healthy() answers {
-	a := answers{asked: "node-1"}
+	a := answers{Asked: "node-1"}
 	for _, node := range []string{"node-1", "node-2", "node-3"} {
-		a.versions = append(a.versions, row{"node": node, "version": "Sluice 0.4.0", "uptime_s": "4000"})
-		a.health = append(a.health, row{"node": node, "status": "ok"})
-		a.lists = append(a.lists, row{"node": node, "list": "clients", "items": "10"})
+		a.Versions = append(a.Versions, row{"node": node, "version": "Sluice 0.4.0", "uptime_s": "4000"})
+		a.Health = append(a.Health, row{"node": node, "status": "ok"})
+		a.Lists = append(a.Lists, row{"node": node, "list": "clients", "items": "10"})
 		for i := range 120 {
-			a.buckets = append(a.buckets, row{"node": node, "bucket": fmt.Sprintf("bucket-%03d", i), "status": "ok", "in_use": "1", "open": "2", "limit": "10"})
+			a.Buckets = append(a.Buckets, row{"node": node, "bucket": fmt.Sprintf("bucket-%03d", i), "status": "ok", "in_use": "1", "open": "2", "limit": "10"})
 		}
 	}
 	return a
@@ -46,17 +50,17 @@ func TestOneScreenWithProblemsFirst(t *testing.T) {
 	a := healthy()
 	expect(t, summarize(a, time.Time{}).Text(terminal.Screen{Width: 80}, 23), "OK", "3 nodes, 120 buckets, 30 clients, 0 waiting", "node-3 ok 0.4.0 1h06m 10 120", "bucket-000 ok 3 6 10", "more, all ok")
 
-	a.buckets[120+117]["status"], a.buckets[120+117]["error"] = "unreachable", "connection refused"
-	a.buckets[240+90]["waiting"], a.buckets[240+90]["oldest_wait_ms"] = "41", "7000"
+	a.Buckets[120+117]["status"], a.Buckets[120+117]["error"] = "unreachable", "connection refused"
+	a.Buckets[240+90]["waiting"], a.Buckets[240+90]["oldest_wait_ms"] = "41", "7000"
 	for range 41 {
-		a.queue = append(a.queue, row{"node": "node-3", "bucket": "bucket-090", "user": "app", "app": "\x1b[2J", "waited_ms": "7000", "why": "all 10 connections are in use"})
+		a.Queue = append(a.Queue, row{"node": "node-3", "bucket": "bucket-090", "user": "app", "app": "\x1b[2J", "waited_ms": "7000", "why": "all 10 connections are in use"})
 	}
+	a.Backends = []row{{"state": "idle"}, {"state": "in use", "bucket": "bucket-090", "node": "node-2", "spid": "60", "held_ms": "61000", "phase": "idle", "in_transaction": "true"}}
 	s := summarize(a, time.Time{})
-	s.addHolder([]row{{"state": "idle"}, {"state": "in use", "bucket": "bucket-090", "node": "node-2", "spid": "60", "held_ms": "61000", "phase": "idle", "in_transaction": "true"}})
 	expect(t, s.Text(terminal.Screen{Width: 80}, 23), "DEGRADED", "bucket-117 on node-2: unreachable: connection refused", "bucket-090: 41 clients waiting for up to 7s",
 		`bucket-090 on node-3: 41 of app (\x1b[2J), up to 7s: all 10 connections are in use`, "spid 60 on node-2", "1m01s, idle in a transaction", "node-3", "bucket-117 unreachable", "bucket-090 ok")
 
-	for _, r := range a.buckets {
+	for _, r := range a.Buckets {
 		r["status"], r["error"], r["bucket"] = "unreachable", strings.Repeat("a long error ", 40), r["bucket"]+strings.Repeat("界", 40)
 	}
 	for _, s := range []Snapshot{s, summarize(a, time.Time{})} {
@@ -81,33 +85,33 @@ func TestWhatIsAProblem(t *testing.T) {
 	t.Parallel()
 	for want, change := range map[string]func(*answers){
 		"OK at": func(a *answers) { // a short queue, an older node, and a node that is being upgraded
-			a.buckets[0]["waiting"], a.buckets[0]["oldest_wait_ms"] = "3", "200"
-			a.buckets[0]["active_keys"], a.buckets[120]["active_keys"] = "5", "5"
-			a.buckets = append(a.buckets, a.buckets[120])
-			a.health[2] = row{"node": "node-3", "node_error": "unknown command SHOW HEALTH"}
-			a.versions = append(a.versions, row{"node": "node-2", "uptime_s": "9000", "draining": "true"})
-			a.health = append(a.health, row{"node": "node-2", "uptime_s": "9000", "status": "draining", "problems": "draining"})
+			a.Buckets[0]["waiting"], a.Buckets[0]["oldest_wait_ms"] = "3", "200"
+			a.Buckets[0]["active_keys"], a.Buckets[120]["active_keys"] = "5", "5"
+			a.Buckets = append(a.Buckets, a.Buckets[120])
+			a.Health[2] = row{"node": "node-3", "node_error": "unknown command SHOW HEALTH"}
+			a.Versions = append(a.Versions, row{"node": "node-2", "uptime_s": "9000", "draining": "true"})
+			a.Health = append(a.Health, row{"node": "node-2", "uptime_s": "9000", "status": "draining", "problems": "draining"})
 		},
 		"node-4: no status: unreachable NODE STATUS VERSION UPTIME CLIENTS IN USE WAITING node-4 unknown": func(a *answers) {
-			a.versions, a.buckets = append(a.versions, row{"node": "node-4", "node_error": "unreachable"}), append(a.buckets, row{"node": "node-4", "node_error": "timed out"})
+			a.Versions, a.Buckets = append(a.Versions, row{"node": "node-4", "node_error": "unreachable"}), append(a.Buckets, row{"node": "node-4", "node_error": "timed out"})
 		},
 		"node-4: the node has failed or cannot be reached, and did not shut down gracefully NODE": func(a *answers) {
-			a.health[0]["failed_nodes"], a.health[1]["failed_nodes"] = "node-4", status.JoinList([]string{"node-3", "node-4"})
+			a.Health[0]["failed_nodes"], a.Health[1]["failed_nodes"] = "node-4", status.JoinList([]string{"node-3", "node-4"})
 		},
 		"bucket-000: max_connections is 10, but the pool keys on 2 nodes need at least 11": func(a *answers) {
-			a.buckets[0]["active_keys"], a.buckets[120]["active_keys"] = "5", "6"
+			a.Buckets[0]["active_keys"], a.Buckets[120]["active_keys"] = "5", "6"
 		},
-		"node-2: the node is draining": func(a *answers) { a.versions[1]["draining"] = "true" },
+		"node-2: the node is draining": func(a *answers) { a.Versions[1]["draining"] = "true" },
 		"all nodes: the ledger is unreachable all nodes: no route": func(a *answers) {
-			for _, r := range a.health {
+			for _, r := range a.Health {
 				r["status"], r["problems"] = "degraded", status.JoinList([]string{"the ledger is unreachable", "no route"})
 			}
 		},
 		"node-1: the directory cannot be read: gone": func(a *answers) {
-			a.health, a.askedHealth = nil, &status.Health{Status: "degraded", Directory: &status.DirectoryHealth{Error: "gone"}}
+			a.Health, a.AskedHealth = nil, &status.Health{Status: "degraded", Directory: &status.DirectoryHealth{Error: "gone"}}
 		},
 		"database acme is paused, with 5 clients waiting NODE": func(a *answers) {
-			a.pauses = []row{{"node": "node-1", "kind": "database", "name": "acme", "waiting": "2"}, {"node": "node-2", "kind": "database", "name": "acme", "waiting": "3"}}
+			a.Pauses = []row{{"node": "node-1", "kind": "database", "name": "acme", "waiting": "2"}, {"node": "node-2", "kind": "database", "name": "acme", "waiting": "3"}}
 		},
 	} {
 		a := healthy()
@@ -137,5 +141,35 @@ func TestWatchOutlastsErrors(t *testing.T) {
 		if expect(t, out.String(), want...); err != nil || strings.Contains(out.String(), "\x1b") {
 			t.Errorf("%v: %q", err, out.String())
 		}
+	}
+}
+
+func TestErrorsAndHeldConnectionsAreExplained(t *testing.T) {
+	t.Parallel()
+	a := healthy()
+	for _, node := range []string{"node-1", "node-1", "node-2"} {
+		a.Errors = append(a.Errors, row{"node": node, "cause": "no_route", "cause_last_minute": "2", "user": "app", "database": "acme", "message": "no bucket matches"})
+	}
+	a.Errors = append(a.Errors, row{"node": "node-1", "cause": "killed", "cause_last_minute": "0"}, row{"node": "node-3", "node_error": "unknown command"})
+	for why, ms := range map[string]string{"pinned: temp_table": "3000", "idle in a transaction": "4", "running a request": "9000"} {
+		a.Pooling = append(a.Pooling, row{"node": "node-1", "bucket": "bucket-000", "why": why, "backends": "2", "longest_ms": ms, "apps": "cart"})
+	}
+	a.Pooling = append(a.Pooling, row{"node": "node-2", "bucket": "bucket-000", "why": "stalled: 1 clients have stopped reading"})
+	a.Buckets[0]["waiting"] = "1"
+	a.Backends = []row{{"state": "in use", "bucket": "bucket-000", "phase": "busy", "held_ms": "4000", "unread_ms": "3000"}}
+	s := summarize(a, time.Time{})
+	expect(t, s.Text(terminal.Screen{}, 0), "OK at", "4 no_route, such as app@acme: no bucket matches HELD LONGEST", "4s, not reading its result",
+		"node-2: stalled", "2 connections (cart), up to 3s, pinned: temp_table. NODE")
+	if text := s.Text(terminal.Screen{Width: 80}, 12); strings.Count(text, "\n") > 12 || !strings.Contains(text, "stalled") {
+		t.Errorf("on a small screen:\n%s", text)
+	}
+}
+
+func TestFailureOutranksAPause(t *testing.T) {
+	t.Parallel()
+	a := healthy()
+	a.Buckets[0]["status"], a.Buckets[120]["status"], a.Buckets[240]["status"] = "paused", "unreachable", "disabled"
+	if b := summarize(a, time.Time{}).Buckets[0]; b.Status != "unreachable" || fmt.Sprint(b.Nodes) != "[node-2]" {
+		t.Errorf("%+v", b)
 	}
 }

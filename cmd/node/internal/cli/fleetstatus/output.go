@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"sluice.internal/sluice.git/cmd/node/internal/admin/fleetsummary"
 	"sluice.internal/sluice.git/cmd/node/internal/cli/tableview"
 	"sluice.internal/sluice.git/cmd/node/internal/cli/terminal"
 )
@@ -61,7 +62,7 @@ func (o Output) refresh(s Snapshot, failure error) error {
 	var text string
 	switch {
 	case o.JSON && failure != nil:
-		return tableview.WriteJSON(o.Writer, map[string]any{"status": unknown, "time": now, "error": failure.Error()}, "")
+		return tableview.WriteJSON(o.Writer, map[string]any{"status": fleetsummary.Unknown, "time": now, "error": failure.Error()}, "")
 	case o.JSON:
 		return tableview.WriteJSON(o.Writer, s, "")
 	case failure != nil:

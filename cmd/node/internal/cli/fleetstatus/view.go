@@ -1,12 +1,14 @@
 package fleetstatus
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"sluice.internal/sluice.git/cmd/node/internal/admin/fleetsummary"
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 	"sluice.internal/sluice.git/cmd/node/internal/cli/tableview"
 	"sluice.internal/sluice.git/cmd/node/internal/cli/terminal"
@@ -25,13 +27,20 @@ type section struct {
 func (s Snapshot) Text(screen terminal.Screen, lines int) string {
 	v := view{screen}
 	title := v.title(s)
-	sections := slices.DeleteFunc([]*section{v.problems(s), v.waiters(s), v.holders(s), v.nodes(s), v.buckets(s)}, func(c *section) bool { return len(c.entries) == 0 })
+	problems, errors, unshared := v.sentences("PROBLEMS", terminal.Red, s.ProblemTexts()), v.errors(s), v.unshared(s)
+	sections := slices.DeleteFunc([]*section{problems, errors, v.waiters(s), v.holders(s), unshared, v.nodes(s), v.buckets(s)}, func(c *section) bool { return len(c.entries) == 0 })
 	used := len(title)
 	for _, c := range sections {
 		if c.shown = 1; lines == 0 {
 			c.shown = len(c.entries)
 		}
 		used += c.height()
+	}
+	// On a small screen, the explanations matter more than the tables at the end.
+	for range 2 {
+		if last := len(sections) - 1; lines > 0 && used > lines && len(errors.entries)+len(unshared.entries) > 0 && last > 0 {
+			used, sections = used-sections[last].height(), sections[:last]
+		}
 	}
 	for grew := lines > 0; grew; {
 		grew = false
@@ -72,7 +81,7 @@ type view struct{ terminal.Screen }
 
 func (v view) title(s Snapshot) []string {
 	text := fmt.Sprintf("%s at %s: %s, %s, %s, %d waiting", strings.ToUpper(s.Status), s.Time.Format(time.TimeOnly),
-		count(int64(len(s.Nodes)), "node"), count(int64(len(s.Buckets)), "bucket"), count(s.Clients, "client"), s.Waiting)
+		fleetsummary.Count(int64(len(s.Nodes)), "node"), fleetsummary.Count(int64(len(s.Buckets)), "bucket"), fleetsummary.Count(s.Clients, "client"), s.Waiting)
 	color := terminal.Green
 	if !s.OK() {
 		color = terminal.Red
@@ -104,30 +113,31 @@ func (v view) sentences(heading string, color terminal.Color, texts []string) *s
 	return c
 }
 
-func (v view) problems(s Snapshot) *section {
+func (v view) errors(s Snapshot) *section {
 	var texts []string
-	for _, p := range s.Problems {
-		where := strings.Join(p.Nodes, ", ")
-		switch {
-		case len(s.Nodes) == 1 && p.Bucket != "":
-			where = ""
-		case len(p.Nodes) > 1 && len(p.Nodes) == len(s.Nodes):
-			where = "all nodes"
-		case len(p.Nodes) > 3:
-			where = fmt.Sprintf("%s and %d more", strings.Join(p.Nodes[:3], ", "), len(p.Nodes)-3)
-		}
-		if p.Bucket != "" {
-			where = strings.TrimSuffix(p.Bucket+" on "+where, " on ")
-		}
-		texts = append(texts, strings.TrimPrefix(where+": "+p.Text, ": "))
+	for _, e := range s.Errors {
+		text := fmt.Sprintf("%s: %d %s, such as %s: %s", e.Bucket, e.Count, e.Cause, cmp.Or(identity(e.User, e.Database, e.App), e.Address), strings.TrimPrefix(e.Message, "Sluice: "))
+		texts = append(texts, strings.TrimPrefix(text, ": "))
 	}
-	return v.sentences("PROBLEMS", terminal.Red, texts)
+	return v.sentences("ERRORS IN THE LAST MINUTE", terminal.Yellow, texts)
+}
+
+func (v view) unshared(s Snapshot) *section {
+	var texts []string
+	for _, u := range s.Unshared {
+		text := u.Why
+		if u.Connections > 0 {
+			text = fmt.Sprintf("%s%s, up to %s, %s", fleetsummary.Count(u.Connections, "connection"), identity("", "", u.Apps), fleetsummary.Age(u.LongestMS), u.Why)
+		}
+		texts = append(texts, fmt.Sprintf("%s on %s: %s. %s", u.Bucket, u.Node, text, u.Remedy))
+	}
+	return v.sentences("NOT SHARED", terminal.Plain, texts)
 }
 
 func (v view) waiters(s Snapshot) *section {
 	var texts []string
 	for _, w := range s.Waiters {
-		texts = append(texts, fmt.Sprintf("%s on %s: %d of %s, up to %s: %s", w.Bucket, w.Node, w.Clients, identity(w.User, w.Database, w.App), age(w.OldestWaitMS), w.Why))
+		texts = append(texts, fmt.Sprintf("%s on %s: %d of %s, up to %s: %s", w.Bucket, w.Node, w.Clients, identity(w.User, w.Database, w.App), fleetsummary.Age(w.OldestWaitMS), w.Why))
 	}
 	return v.sentences("WAITING", terminal.Yellow, texts)
 }
@@ -135,7 +145,10 @@ func (v view) waiters(s Snapshot) *section {
 func (v view) holders(s Snapshot) *section {
 	var texts []string
 	for _, h := range s.Holders {
-		text := fmt.Sprintf("%s: spid %d on %s, %s, %s, %s", h.Bucket, h.SPID, h.Node, identity(h.User, h.Database, h.App), age(h.HeldMS), h.Phase)
+		if h.UnreadMS > 0 {
+			h.Phase = "not reading its result"
+		}
+		text := fmt.Sprintf("%s: spid %d on %s, %s, %s, %s", h.Bucket, h.SPID, h.Node, identity(h.User, h.Database, h.App), fleetsummary.Age(h.HeldMS), h.Phase)
 		if h.InTransaction {
 			text += " in a transaction"
 		}
@@ -163,10 +176,10 @@ func identity(user, database, app string) string {
 func (v view) nodes(s Snapshot) *section {
 	rows := [][]string{{"NODE", "STATUS", "VERSION", "UPTIME", "CLIENTS", "IN USE", "WAITING"}}
 	for _, n := range s.Nodes {
-		if n.Status == unknown {
+		if n.Status == fleetsummary.Unknown {
 			rows = append(rows, []string{n.Name, n.Status, "-", "-", "-", "-", "-"})
 		} else {
-			rows = append(rows, []string{n.Name, n.Status, n.Version, age(n.UptimeS * 1000), number(n.Clients), number(n.InUse), number(n.Waiting)})
+			rows = append(rows, []string{n.Name, n.Status, n.Version, fleetsummary.Age(n.UptimeS * 1000), number(n.Clients), number(n.InUse), number(n.Waiting)})
 		}
 	}
 	return v.table(rows)
@@ -177,7 +190,7 @@ func (v view) buckets(s Snapshot) *section {
 	for _, b := range s.Buckets {
 		longest := "-"
 		if b.OldestWaitMS > 0 {
-			longest = age(b.OldestWaitMS)
+			longest = fleetsummary.Age(b.OldestWaitMS)
 		}
 		rows = append(rows, []string{b.ID, b.Status, number(b.InUse), number(b.Open), number(b.Limit), number(b.Waiting), longest})
 	}
@@ -208,14 +221,14 @@ func (v view) table(rows [][]string) *section {
 	c, rows := &section{heading: line(rows[0])}, rows[1:]
 	for _, row := range rows {
 		color := terminal.Plain
-		if !isFine(row[1]) {
+		if !fleetsummary.IsFine(row[1]) {
 			color = terminal.Red
 		}
 		c.entries = append(c.entries, []string{v.Paint(color, line(row))})
 	}
 	c.rest = func(shown int) string {
 		state := "all ok"
-		if bad := len(slices.DeleteFunc(slices.Clone(rows[shown:]), func(row []string) bool { return isFine(row[1]) })); bad > 0 {
+		if bad := len(slices.DeleteFunc(slices.Clone(rows[shown:]), func(row []string) bool { return fleetsummary.IsFine(row[1]) })); bad > 0 {
 			state = fmt.Sprintf("%d not ok", bad)
 		}
 		return fmt.Sprintf("and %d more, %s (--all)", len(rows)-shown, state)
@@ -224,26 +237,3 @@ func (v view) table(rows [][]string) *section {
 }
 
 func number(n int64) string { return strconv.FormatInt(n, 10) }
-
-func count(n int64, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return number(n) + " " + noun
-}
-
-// age writes a number of milliseconds with at most two units.
-func age(ms int64) string {
-	switch s := ms / 1000; {
-	case s == 0 && ms > 0:
-		return fmt.Sprintf("%dms", ms)
-	case s < 60:
-		return fmt.Sprintf("%ds", s)
-	case s < 3600:
-		return fmt.Sprintf("%dm%02ds", s/60, s%60)
-	case s < 86400:
-		return fmt.Sprintf("%dh%02dm", s/3600, s/60%60)
-	default:
-		return fmt.Sprintf("%dd%02dh", s/86400, s/3600%24)
-	}
-}

@@ -1,43 +1,25 @@
 // The table of buckets: one row for each, summed over all nodes.
 
 // severity orders states; an unknown one counts as a failure.
-const severity = (status) => ({ ok: 0, removed: 0, waiting: 1, paused: 2, disabled: 2 })[status] ?? 3;
+const severity = (status) => ({ ok: 0, up: 0, removed: 0, waiting: 1, paused: 2, disabled: 2 })[status] ?? 3;
 const pill = (status, label) => el("span", "pill " + ["", "warn", "warn", "bad"][severity(status)], label ?? status);
 
-// mergeBuckets returns each bucket with one share per node. A share has the node's own answer
-// (a row of SHOW BUCKETS) if there is one, and otherwise what gossip last reported.
-const mergeBuckets = (report, answers) => {
-  const buckets = new Map();
-  for (const b of report?.buckets ?? []) {
-    const shares = b.nodes.map((s) => ({ ...s, held: s.owned, oldest_wait_ms: s.oldest_wait_ms ?? 0 }));
-    buckets.set(b.bucket, { bucket: b.bucket, limit: b.limit, shares });
-  }
-  for (const a of answers) {
-    if (!buckets.has(a.bucket)) buckets.set(a.bucket, { bucket: a.bucket, limit: a.limit, shares: [] });
-    const b = buckets.get(a.bucket), share = b.shares.find((s) => s.process === a.process);
-    b.server ??= a.server;
-    if (share) Object.assign(share, a);
-    else b.shares.push(a);
-  }
-  const answered = new Set(answers.map((a) => a.process));
-  for (const b of buckets.values()) {
-    for (const s of b.shares) if (!s.status && answered.has(s.process)) s.status = "removed";
-    b.shares = b.shares.filter((s) => s.status !== "removed" || s.open > 0);
-  }
-  return [...buckets.values()].filter((b) => b.shares.length > 0).map(summarize);
+// bucketRows labels the summary's buckets. Only gossip knows a removed bucket that still has connections.
+const bucketRows = (report) => {
+  const gossip = new Map(report?.buckets?.map((b) => [b.bucket, b])), known = new Set(fleetState.buckets.map((b) => b.id));
+  const removed = [...gossip.values()].filter((b) => rounds.complete && !known.has(b.bucket) && b.open > 0).map((b) => ({ ...b, id: b.bucket, status: "removed", limit: 0, nodes: [], oldest_wait_ms: 0 }));
+  return [...fleetState.buckets, ...removed].map(({ nodes = [], ...b }) => {
+    const status = b.status === "ok" && b.waiting > 0 ? "waiting" : b.status, heard = gossip.get(b.id)?.nodes ?? [];
+    const on = nodes.length > 0 && nodes.length < fleetState.nodes.length ? " on " + (nodes.length === 1 ? nodes[0] : count(nodes.length, "node")) : "";
+    return { ...b, bucket: b.id, status, label: status + on, heard, difference: sum(heard, (s) => Math.abs(s.difference)) };
+  });
 };
 
-const summarize = (b) => {
-  for (const key of ["in_use", "open", "waiting"]) b[key] = sum(b.shares, (s) => s[key]);
-  b.difference = sum(b.shares, (s) => Math.abs(s.difference));
-  b.oldest_wait_ms = Math.max(0, ...b.shares.map((s) => (s.waiting > 0 ? s.oldest_wait_ms : 0)));
-  const known = b.shares.filter((s) => s.status);
-  b.status = known.reduce((worst, s) => (severity(s.status) > severity(worst) ? s.status : worst), b.waiting > 0 ? "waiting" : "ok");
-  if (b.shares.every((s) => s.status === "removed")) Object.assign(b, { status: "removed", limit: 0 });
-  const affected = known.filter((s) => s.status === b.status);
-  b.label = b.status;
-  if (severity(b.status) > 1 && affected.length < b.shares.length) b.label += " on " + (affected.length === 1 ? affected[0].node : count(affected.length, "node"));
-  return b;
+// sharesOf puts each node's row of SHOW BUCKETS beside what gossip last reported.
+const sharesOf = (b) => {
+  const shares = new Map(b.heard.map((s) => [s.process, { ...s, held: s.owned, status: answering().some((a) => a.process === s.process) && "removed" }]));
+  for (const row of rowsOf("buckets")) if (row.bucket === b.bucket) shares.set(row.process, { ...shares.get(row.process), ...row });
+  return [...shares.values()].filter((s) => s.status !== "removed" || s.open > 0).sort((x, y) => byName(x.node, y.node));
 };
 
 const usageBar = (b) => el("div", "bar", ...[["use", b.in_use], ["idle", b.open - b.in_use]].map(([cls, n]) => {
@@ -68,14 +50,14 @@ const bucketColumns = () => [
 ].filter(Boolean);
 
 const bucketDetails = (b, width) => {
-  const fleet = bucketView.fleet, shares = [...b.shares].sort((x, y) => byName(x.node, y.node));
+  const fleet = bucketView.fleet, shares = sharesOf(b);
   const cell = el("td", "", el("div", "contained", el("p", "narrow soft", b.server), ...shares.filter((s) => s.error).map((s) => el("p", "bad", s.node + ": " + s.error)), table(shares, [
     ["node", (s) => (fleet ? nodeButton(s.node) : s.node), "one"], ["status", (s) => (s.status ? pill(s.status) : "no answer"), "one"], ["waiting", (s) => hot(s.waiting), "n"],
     ["longest wait", (s) => s.waiting > 0 && time(s.oldest_wait_ms), "n narrow"],
     ["in use", (s) => s.in_use, "n"], ["idle", (s) => s.idle, "n"], ["opening", (s) => s.opening, "n"], ["resetting", (s) => s.cleaning, "n"], ["open", (s) => s.open, "n"], ["slots", (s) => s.held, "n"],
     fleet && ["owned: gossip", (s) => s.owned, "n"], fleet && ["owned: ledger", (s) => (s.ledger < 0 ? "?" : s.ledger), "n"], fleet && ["lent", (s) => s.lent, "n"], fleet && ["borrowed", (s) => s.borrowed, "n"],
     fleet && ["gossip age", (s) => s.age_ns >= 0 && time(Math.round(s.age_ns / 1e6)), "n"],
-  ], "", { plain: true })), el("div", "actions", button("", "List clients", {}, () => searchFor("bucket", b.bucket)), ...(mayKill && b.status !== "removed" ? pauseButtons(b) : [])));
+  ], "", { plain: true })), el("div", "actions", button("", "List clients", {}, () => searchFor("bucket", b.bucket)), ...(mayKill && b.status !== "removed" ? pauseButtons(b.bucket, shares) : [])));
   return withAttributes(el("tr", "details", withAttributes(cell, { colspan: width })), { "data-key": "details " + b.bucket });
 };
 

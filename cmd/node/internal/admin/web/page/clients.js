@@ -7,7 +7,7 @@ const clientKey = (c) => c.client + " " + nodeOf(c);
 const clientLink = (c) => (nodeOf(c) === thisNode ? c.client && withAttributes(el("a", "num", String(c.client)), { href: link({ id: c.client }) }) : String(c.client));
 const who = (c) => el("span", "name", el("bdi", "", c.app || "(no application name)"), " ",
   el("span", "soft", ...[c.user, c.database, c.host, c.address].filter(Boolean).flatMap((x, i) => [i > 0 && " · ", el("bdi", "", x)])));
-const activity = (c) => c.phase + (c.in_transaction ? ", in a transaction" : "") + (c.pins ? ", pinned: " + c.pins : "");
+const activity = (c) => (c.unread_ms > 0 ? "not reading its result" : c.phase) + (c.in_transaction ? ", in a transaction" : "") + (c.pins ? ", pinned: " + c.pins : "");
 
 const killColumn = mayKill && ["action", (c) => c.client && c.address &&
   button("danger", "Kill", { "aria-label": "Kill client " + c.client + " on " + nodeOf(c) }, () => confirmKill(c)), "act"];
@@ -72,7 +72,7 @@ const search = async () => {
     drawFound();
   };
   try {
-    await askNodes({ search: value, field }, (a) => {
+    await readLines(link({ search: value, field }, "fleet"), (a) => {
       if (a.older_version) older.add(a.node);
       else if (a.error) result.silent.push([a.node, a.error]);
       add((a.data?.clients ?? []).map((c) => ({ ...c, node: a.node })), a.data?.left_out > 0);

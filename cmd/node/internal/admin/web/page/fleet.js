@@ -1,5 +1,5 @@
 // @ts-check
-// Collects the summaries of all nodes, and merges their lists.
+// Polls the fleet's summary, and selects rows from the nodes' lists.
 
 /** @typedef {Record<string, any>} Row A row of a SHOW command. */
 /**
@@ -20,13 +20,13 @@
  */
 
 /**
- * askNodes calls receive with each node's answer as it arrives.
- * @template Data
- * @param {Record<string, string>} query
- * @param {(answer: Answer<Data>) => void} receive
+ * readLines calls receive with each line of JSON as it arrives.
+ * @template Line
+ * @param {string} address
+ * @param {(line: Line) => void} receive
  */
-const askNodes = async (query, receive) => {
-  const response = await request(link(query, "fleet"), {});
+const readLines = async (address, receive) => {
+  const response = await request(address, {});
   if (!response.body) throw new Error("empty response");
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
   let rest = "";
@@ -38,26 +38,12 @@ const askNodes = async (query, receive) => {
 };
 
 /**
- * The latest answer of each process, with the round that asked for it. Rounds overlap while a node is silent.
- * @type {Map<string, Answer<Summary> & {round: number}>}
+ * The latest line of /debug/status.
+ * @type {{complete: boolean, clients: number, waiting: number, problem_texts: string[], answers: Answer<Summary>[]} & Record<"nodes" | "buckets" | "pauses" | "holders" | "errors", Row[]>}
  */
-const summaries = new Map();
-const rounds = { started: 0, running: 0, complete: false, failure: "" };
+let fleetState = { complete: false, clients: 0, waiting: 0, problem_texts: [], answers: [], nodes: [], buckets: [], pauses: [], holders: [], errors: [] };
+const rounds = { running: 0, complete: false, failure: "" };
 const maxRunningRounds = 3; // a browser opens only six connections to a host
-
-/**
- * pollOlderNodes gets what a node without /debug/fleet can report.
- * @param {Answer<Summary>[]} older
- * @returns {Promise<Answer<Summary>[]>}
- */
-const pollOlderNodes = async (older) => {
-  /** @type {{rows: Row[]}[]} */
-  const [buckets, lists] = await Promise.all([command("FLEET SHOW BUCKETS"), command("FLEET SHOW LISTS")]);
-  return older.map((a) => {
-    const clients = lists.rows.find((r) => r.node === a.node && r.list === "clients");
-    return clients ? { ...a, data: { clients: clients.items, buckets: buckets.rows.filter((r) => r.node === a.node) } } : a;
-  });
-};
 
 /**
  * pollNodes asks all nodes once.
@@ -65,21 +51,13 @@ const pollOlderNodes = async (older) => {
  */
 const pollNodes = async (changed) => {
   if (rounds.running >= maxRunningRounds) return;
-  const round = ++rounds.started;
-  /** @param {Answer<Summary>} a */
-  const keep = (a) => {
-    if (round < (summaries.get(a.process)?.round ?? 0)) return;
-    summaries.set(a.process, { ...a, round });
-    changed();
-  };
   rounds.running++;
   try {
-    /** @type {Answer<Summary>[]} */
-    const older = [];
-    await askNodes({}, (/** @type {Answer<Summary>} */ a) => (a.older_version ? older.push(a) : keep(a)));
-    if (older.length > 0) (await pollOlderNodes(older).catch(() => older)).forEach(keep);
-    for (const [process, a] of summaries) if (a.round < round) summaries.delete(process); // it has left
-    Object.assign(rounds, { complete: true, failure: "" });
+    await readLines(link({}, "status"), (/** @type {typeof fleetState} */ line) => {
+      fleetState = line;
+      Object.assign(rounds, { complete: rounds.complete || line.complete, failure: "" });
+      changed();
+    });
   } catch (e) {
     rounds.failure = messageOf(e);
   }
@@ -91,14 +69,14 @@ const pollNodes = async (changed) => {
 const messageOf = (error) => (error instanceof Error ? error.message : String(error));
 
 /** answering returns the nodes that answered, by name. */
-const answering = () => [...summaries.values()].flatMap(({ node, process, data, older_version: older }) => (data ? [{ ...data, node, process, older }] : []))
+const answering = () => fleetState.answers.flatMap(({ node, process, data, older_version: older }) => (data ? [{ ...data, node, process, older }] : []))
   .sort((x, y) => byName(x.node, y.node));
 
 /**
  * silentNodes returns the other nodes, each with the reason.
  * @returns {[string, string][]}
  */
-const silentNodes = () => [...summaries.values()].filter((a) => !a.data).map((a) => [a.node, a.error ?? ""]);
+const silentNodes = () => fleetState.answers.filter((a) => !a.data).map((a) => [a.node, a.error ?? ""]);
 
 /**
  * rowsOf returns the rows of one list from all nodes.

@@ -14,15 +14,14 @@ const directoryProblems = (d) => [
 const drawHeader = (condition, buckets) => {
   /** @type {[string, string][]} the status that gives the color, and the label */
   const found = condition === "ok" ? [] : [[condition, condition]];
-  const nodes = answering(), silent = silentNodes().length, pauses = pausedClients().length;
+  const nodes = answering(), silent = silentNodes().length, pauses = fleetState.pauses.length;
   if (silent > 0) found.push(["silent", count(silent, "node") + " not answering"]);
   if (nodes.some((s) => directoryProblems(s.directory).length > 0)) found.push(["degraded", "directory problem"]);
   for (const status of new Set(buckets.map((b) => b.status).filter((s) => severity(s) > 0))) {
     found.push([status, count(buckets.filter((b) => b.status === status).length, "bucket") + " " + (status === "waiting" ? "with a queue" : status)]);
   }
   if (pauses > 0) found.push(["paused", count(pauses, "client pause")]);
-  const degraded = new Set(nodes.filter((s) => s.status === "degraded").map((s) => s.node)).size;
-  if (degraded > 0 && !found.some(([status]) => severity(status) > 2)) found.push(["degraded", count(degraded, "node") + " degraded"]);
+  if (fleetState.problem_texts.length > 0) found.push(["degraded", count(fleetState.problem_texts.length, "problem")]);
   if (rounds.failure) found.push(["silent", "out of date"]);
   if (found.length === 0) found.push(rounds.complete ? ["ok", "ok"] : ["waiting", "asking the nodes"]);
   fill("status", ...found.sort(([x], [y]) => severity(y) - severity(x)).map(([status, label]) => pill(status, label)));

@@ -24,32 +24,32 @@ const drawCharts = ({ history: h, longest_wait_ms: sampled }) => {
     chart("requests per second", h.requests_s), chart("response time", h.served_ms, { format: time }), chart("errors per second", h.errors_s, { isHot: true }));
 };
 
-const drawNodes = (r, buckets) => {
-  const report = r.fleet, members = report.nodes ?? [], silent = new Map(silentNodes()), answers = answering();
-  const shares = buckets.flatMap((b) => b.shares), total = (node, key) => sum(shares, (s) => s.node === node && s[key]);
+const drawNodes = (r) => {
+  const report = r.fleet, members = report.nodes ?? [], silent = new Map(silentNodes());
   const member = (node) => members.find((m) => m.node === node && m.state === "alive") ?? members.find((m) => m.node === node);
-  const names = [...new Set([r.node, ...members.map((m) => m.node), ...silent.keys(), ...answers.map((s) => s.node)])].sort(byName);
-  const answer = (node) => answers.find((s) => s.node === node);
+  const names = [...new Set([r.node, ...members.map((m) => m.node), ...fleetState.nodes.map((n) => n.name)])].sort(byName);
+  const answer = (node) => fleetState.nodes.find((n) => n.name === node && n.status !== "unknown"), total = (node, key) => answer(node)?.[key] ?? "?";
   drawNodeFilter(names);
   fill("fleet-note", "ledger " + report.view.ledger + (report.view.phase === "inside" ? "" : ", this node is " + report.view.phase));
   fill("nodes", table(names, [
     ["node", (n) => el("span", "", nodeButton(n), n === r.node && " (this)"), "one"], ["status", (n) => answer(n)?.status && pill(answer(n).status)],
     ["gossip", (n) => member(n)?.state ?? "unknown"], ["version", (n) => member(n)?.version],
-    ["clients", (n) => (answer(n) ? sum(answers, (s) => s.node === n && s.clients) : "?"), "n"], ["waiting", (n) => hot(total(n, "waiting")), "n"],
-    ["in use", (n) => total(n, "in_use"), "n"], ["open", (n) => total(n, "open"), "n"], ["slots", (n) => total(n, "held"), "n"],
+    ["clients", (n) => total(n, "clients"), "n"], ["waiting", (n) => hot(total(n, "waiting")), "n"],
+    ["in use", (n) => total(n, "in_use"), "n"], ["open", (n) => total(n, "open"), "n"], ["slots", (n) => total(n, "slots"), "n"],
     ["problem", (n) => silent.has(n) && el("span", "bad", silent.get(n)), "w"],
   ], "", { key: (n) => n }));
 };
 
 const drawFleet = (r) => {
-  const buckets = mergeBuckets(r.fleet, rowsOf("buckets")), answers = answering(), unanswered = silentNodes();
+  const buckets = bucketRows(r.fleet), problems = fleetState.problem_texts, shownProblems = 5, unanswered = silentNodes();
   const total = (key) => sum(buckets, (b) => b[key]), troubled = buckets.filter((b) => severity(b.status) > 0).length;
-  const answered = new Set(answers.map((s) => s.node)), silent = new Set(unanswered.map(([node]) => node).filter((node) => !answered.has(node))).size;
+  const answered = fleetState.nodes.filter((n) => n.status !== "unknown").length;
   drawHeader(r.status, buckets);
-  fill("tiles", r.fleet && tile("nodes answering", answered.size + " of " + Math.max(answered.size + silent, r.fleet.view.members), silent > 0),
-    tile("buckets with problems", troubled + " of " + buckets.length, troubled > 0), tile("clients", sum(answers, (s) => s.clients)),
-    tile("waiting", total("waiting"), total("waiting") > 0), tile("connections in use", total("in_use")), tile("open, limit " + total("limit").toLocaleString("en"), total("open")));
-  fill("problems", ...[...(r.fleet?.problems ?? []), r.fleet?.ledger_error && "Ledger: " + r.fleet.ledger_error,
+  fill("tiles", r.fleet && tile("nodes answering", answered + " of " + Math.max(fleetState.nodes.length, r.fleet.view.members), answered < fleetState.nodes.length),
+    tile("buckets with problems", troubled + " of " + buckets.length, troubled > 0), tile("clients", fleetState.clients),
+    tile("waiting", fleetState.waiting, fleetState.waiting > 0), tile("connections in use", total("in_use")), tile("open, limit " + total("limit").toLocaleString("en"), total("open")));
+  fill("problems", ...[...problems.slice(0, shownProblems), problems.length > shownProblems && "And " + (problems.length - shownProblems) + " more: run sluice status --all.",
+    r.fleet?.ledger_error && "Ledger: " + r.fleet.ledger_error,
     rounds.failure && "The nodes could not be asked (" + rounds.failure + "); the lists may be out of date.",
     unanswered.length > 0 && noAnswer(unanswered) + " Connection counts there come from gossip; clients and bucket status are missing.",
   ].map((p) => p && el("p", "bad", p)));
@@ -57,14 +57,14 @@ const drawFleet = (r) => {
   drawBuckets();
   $("fleet-part").hidden = !r.fleet;
   $("node-filter").hidden = !r.fleet;
-  if (r.fleet) drawNodes(r, buckets);
+  if (r.fleet) drawNodes(r);
   drawDirectory(!!r.fleet);
   drawPauses();
-  drawLists(r, buckets);
+  drawLists(r);
 };
 
-const drawLists = (r, buckets) => {
-  const waiting = sum(buckets.flatMap((b) => b.shares), (s) => isChosen(s.node) && s.waiting), waiters = topRows("waiters", "waited_ms"), missing = missingNodes();
+const drawLists = (r) => {
+  const waiting = sum(rowsOf("buckets"), (s) => isChosen(s.node) && s.waiting), waiters = topRows("waiters", "waited_ms"), missing = missingNodes();
   const bucket = ["bucket", (x) => x.bucket, "one"], client = ["client", clientLink, "n"], byClient = { key: clientKey };
   const node = r.fleet && ["node", (x) => nodeButton(x.node), "one"], pins = topRows("pins", "pinned_ms");
   fill("lists-note", missing.length > 0 && el("p", "bad", "These lists lack " + missing.join(", ") + ": no answer, or an older version."));
@@ -72,10 +72,16 @@ const drawLists = (r, buckets) => {
   fill("waiting", table(waiters, [
     ["waiting for", (x) => el("span", "hot", time(x.waited_ms)), "n"], node, bucket, ["position", (x) => x.position + " of " + x.of, "n"], client, ["who", who, "w"], ["why", (x) => x.why, "w"], killColumn,
   ], waiting > 0 ? waiting + " waiting, but not listed." : "No client is waiting.", byClient));
-  fill("holding", table(topRows("backends", "held_ms"), [
-    ["held for", (x) => time(x.held_ms), "n"], node, bucket, ["SPID", (x) => x.spid > 0 && String(x.spid), "n"], client, ["who", who, "w"],
-    ["state", activity, "w"], ["statement", (x) => code(x.statement), "w"], killColumn,
-  ], "No connection is in use.", byClient));
+  const holder = [
+    ["held for", (x) => time(x.held_ms), "n"], node, bucket, ["SPID", (x) => x.spid > 0 && String(x.spid), "n"], client, ["who", who, "w"], ["state", activity, "w"],
+  ];
+  fill("holding", table(topRows("backends", "held_ms"), [...holder, ["statement", (x) => code(x.statement), "w"], killColumn], "No connection is in use.", byClient));
+  $("blockers-part").hidden = fleetState.holders.length === 0;
+  fill("blockers", table(fleetState.holders, [...holder, killColumn], "", byClient));
+  $("errors-part").hidden = fleetState.errors.length === 0;
+  fill("errors", table(fleetState.errors.slice(0, listRows), [
+    ["errors", (x) => hot(x.count), "n"], ["cause", (x) => x.cause, "one"], bucket, ["example", who, "w"], ["message", (x) => el("span", "name", x.message), "w"],
+  ], ""));
   fill("statements", table(topStatements(), [
     [r.fleet ? "of its node" : "of the pool", (x) => x.of_pool_pct + " %", "n"], node, bucket, ["calls", (x) => x.calls, "n"], ["running", (x) => x.running, "n"], ["waiting", (x) => x.waiting, "n"], ["server time", (x) => time(x.served_ms), "n"],
     ["longest", (x) => time(x.longest_ms), "n"], ["kept idle", (x) => time(x.kept_idle_ms), "n"], ["waited", (x) => time(x.waited_ms), "n"], ["rows", (x) => x.rows, "n"],
@@ -128,4 +134,4 @@ const repeat = async (poll, ms) => {
 };
 repeat(pollThisNode, 1000);
 // A round is not awaited, because a node that is down delays its end by seconds.
-repeat(() => void ((!document.hidden || summaries.size === 0) && pollNodes(drawSoon)), 2000);
+repeat(() => void ((!document.hidden || !rounds.complete) && pollNodes(drawSoon)), 2000);

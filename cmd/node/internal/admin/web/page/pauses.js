@@ -57,39 +57,26 @@ $("command-cancel")?.addEventListener("click", () => commandDialog.close());
 
 /**
  * pauseButtons returns Pause, Resume, or both if the nodes may differ.
- * @param {{bucket: string, shares: {status?: string}[]}} b
+ * @param {string} bucket
+ * @param {{status?: string}[]} shares
  */
-const pauseButtons = ({ bucket, shares }) => [
+const pauseButtons = (bucket, shares) => [
   shares.some((s) => s.status !== "paused") && button("danger", "Pause", { "aria-label": "Pause bucket " + bucket }, () => confirmCommand("Pause", "bucket " + bucket,
     "On all nodes, running requests and transactions finish. New requests wait until you resume the bucket, and fail after queue_timeout.", "FLEET PAUSE " + quoted(bucket))),
   shares.some((s) => s.status === "paused") && button("", "Resume", { "aria-label": "Resume bucket " + bucket }, () => confirmCommand("Resume", "bucket " + bucket,
     "On all nodes, waiting requests go to the bucket's server again.", "FLEET RESUME " + quoted(bucket))),
 ];
 
-/**
- * pausedClients returns the rows of SHOW PAUSES, summed over all nodes.
- * @returns {Row[]}
- */
-const pausedClients = () => {
-  /** @type {Map<string, Row>} */
-  const all = new Map();
-  for (const p of rowsOf("pauses")) {
-    const key = p.kind + " " + p.name.toLowerCase(), known = all.get(key);
-    all.set(key, { ...p, key, active: p.active + (known?.active ?? 0), waiting: p.waiting + (known?.waiting ?? 0), problem: known?.problem || (p.problem && p.node + ": " + p.problem) });
-  }
-  return [...all.values()];
-};
-
 /** @param {Row} p */
 const resumeButton = (p) => button("", "Resume", { "aria-label": "Resume " + p.kind + " " + p.name }, () => confirmCommand("Resume", p.kind + " " + p.name,
   "On all nodes, the waiting logins and requests continue. If this tenant is being moved, resume it only after the move is complete.", "RESUME " + p.kind.toUpperCase() + " " + quoted(p.name)));
 
-const drawPauses = () => fill("pauses", table(pausedClients(), [
+const drawPauses = () => fill("pauses", table(fleetState.pauses, [
   ["paused", (/** @type {Row} */ p) => el("span", "name", p.kind + " ", el("b", "", el("bdi", "", p.name)), p.problem && el("span", "name bad", p.problem)), "w"],
   ["by", (/** @type {Row} */ p) => p.paused_by], ["since", (/** @type {Row} */ p) => new Date(p.since).toLocaleString(), "one"],
   ["still active", (/** @type {Row} */ p) => p.active, "n"], ["waiting", (/** @type {Row} */ p) => hot(p.waiting), "n"],
   mayKill && ["action", resumeButton, "act"],
-], "No database, user or application is paused.", /** @type {any} */ ({ key: (/** @type {Row} */ p) => p.key })));
+], "No database, user or application is paused.", /** @type {any} */ ({ key: (/** @type {Row} */ p) => p.kind + " " + p.name })));
 
 if (!mayKill) $("pause")?.remove();
 $("pause")?.addEventListener("submit", (e) => {

@@ -1,14 +1,14 @@
-package fleetstatus
+package fleetsummary
 
 import (
 	"fmt"
 
-	"sluice.internal/sluice.git/cmd/node/internal/cli/adminclient"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 )
 
 // addKeyShortages reports the buckets whose limit cannot give each node a connection for each pool
 // key that it uses. Older nodes report no keys, so the number is a lower bound.
-func (s *summary) addKeyShortages(rows []adminclient.Row) {
+func (s *summary) addKeyShortages(rows []status.Row) {
 	keys := map[string]map[string]int64{} // by bucket and node
 	for _, r := range rows {
 		if id, node, n := r["bucket"], r["node"], r.Int("active_keys"); n > 0 {
@@ -25,7 +25,7 @@ func (s *summary) addKeyShortages(rows []adminclient.Row) {
 		}
 		if needed > b.Limit {
 			s.problem("", b.ID, fmt.Sprintf("max_connections is %d, but the pool keys on %s need at least %d; connections are being closed and reopened",
-				b.Limit, count(int64(len(keys[b.ID])), "node"), needed))
+				b.Limit, Count(int64(len(keys[b.ID])), "node"), needed))
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package fleetstatus
+package fleetsummary
 
 import (
 	"cmp"
@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
-	"sluice.internal/sluice.git/cmd/node/internal/cli/adminclient"
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 )
 
@@ -21,17 +20,24 @@ type summary struct {
 	incomplete bool              // a node's rows are missing
 }
 
-func summarize(a answers, now time.Time) Snapshot {
+// Summarize combines the nodes' answers.
+func Summarize(a Answers, now time.Time) Snapshot {
 	s := summary{
-		Snapshot: Snapshot{Status: ok, Time: now, Problems: []Problem{}, Nodes: []Node{}, Buckets: []Bucket{}, Waiters: []Waiters{}, Holders: []Holder{}},
-		nodes:    map[string]*Node{}, problems: map[[2]string]int{},
+		Snapshot: Snapshot{
+			Status: ok, Time: now, Problems: []Problem{}, Nodes: []Node{}, Buckets: []Bucket{}, Waiters: []Waiters{}, Holders: []Holder{},
+			Pauses: []Pause{}, Unshared: []Unshared{}, Errors: []Errors{},
+		},
+		nodes: map[string]*Node{}, problems: map[[2]string]int{},
 	}
 	s.addNodes(a)
-	s.addFailedNodes(a.health)
-	s.addBuckets(s.answered(a.buckets), a.asked)
-	s.addPauses(s.answered(a.pauses))
-	s.addWaiters(s.answered(a.queue))
-	s.addKeyShortages(a.buckets)
+	s.addFailedNodes(a.Health)
+	s.addBuckets(s.answered(a.Buckets), a.Asked)
+	s.addPauses(s.answered(a.Pauses))
+	s.addWaiters(s.answered(a.Queue))
+	s.addHolders(a.Backends)
+	s.addUnshared(a.Pooling)
+	s.addErrors(a.Errors)
+	s.addKeyShortages(a.Buckets)
 	for _, p := range s.deferred {
 		s.problem(p[0], "", p[1])
 	}
@@ -39,7 +45,7 @@ func summarize(a answers, now time.Time) Snapshot {
 		s.Nodes, s.Clients = append(s.Nodes, *n), s.Clients+n.Clients
 	}
 	slices.SortFunc(s.Nodes, func(x, y Node) int {
-		return cmp.Or(firstIf(!isFine(x.Status), !isFine(y.Status)), cmp.Compare(x.Name, y.Name))
+		return cmp.Or(firstIf(!IsFine(x.Status), !IsFine(y.Status)), cmp.Compare(x.Name, y.Name))
 	})
 	if !s.OK() {
 		s.Status = "degraded"
@@ -72,7 +78,7 @@ func (s *summary) problem(node, bucket, text string) {
 
 func (s *summary) node(name string) *Node {
 	if s.nodes[name] == nil {
-		s.nodes[name] = &Node{Name: name, Status: unknown}
+		s.nodes[name] = &Node{Name: name, Status: Unknown}
 	}
 	return s.nodes[name]
 }
@@ -80,9 +86,9 @@ func (s *summary) node(name string) *Node {
 const noAnswer = "no status: "
 
 // answered returns the rows that have values, and makes problems of the others.
-func (s *summary) answered(rows []adminclient.Row) (kept []adminclient.Row) {
+func (s *summary) answered(rows []status.Row) (kept []status.Row) {
 	for _, r := range rows {
-		name, why := r["node"], r[adminclient.NodeError]
+		name, why := r["node"], r[status.NodeError]
 		s.incomplete = s.incomplete || why != ""
 		switch {
 		case why == "":
@@ -96,41 +102,41 @@ func (s *summary) answered(rows []adminclient.Row) (kept []adminclient.Row) {
 	return kept
 }
 
-func (s *summary) addNodes(a answers) {
+func (s *summary) addNodes(a Answers) {
 	draining := map[string]bool{} // in all of its processes
-	for _, r := range s.answered(a.versions) {
-		n, first := s.node(r["node"]), s.node(r["node"]).Status == unknown
+	for _, r := range s.answered(a.Versions) {
+		n, first := s.node(r["node"]), s.node(r["node"]).Status == Unknown
 		draining[n.Name] = (first || draining[n.Name]) && r["draining"] == "true"
 		if first || r.Int("uptime_s") < n.UptimeS {
 			n.Status, n.Version, n.UptimeS = up, strings.TrimPrefix(r["version"], "Sluice "), r.Int("uptime_s")
 		}
 	}
-	for _, r := range s.answered(a.lists) {
+	for _, r := range s.answered(a.Lists) {
 		if r["list"] == "clients" {
 			s.node(r["node"]).Clients += r.Int("items")
 		}
 	}
-	newest := map[string]adminclient.Row{}
-	for _, r := range a.health { // older versions have a node_error
-		if was := newest[r["node"]]; r[adminclient.NodeError] == "" && (was == nil || r.Int("uptime_s") < was.Int("uptime_s")) {
+	newest := map[string]status.Row{}
+	for _, r := range a.Health { // older versions have a node_error
+		if was := newest[r["node"]]; r[status.NodeError] == "" && (was == nil || r.Int("uptime_s") < was.Int("uptime_s")) {
 			newest[r["node"]] = r
 		}
 	}
-	for _, r := range a.versions {
+	for _, r := range a.Versions {
 		switch name := r["node"]; {
-		case r[adminclient.NodeError] != "":
+		case r[status.NodeError] != "":
 		case draining[name]:
 			s.setHealth(name, string(status.Draining), []string{"the node is draining"})
 		case newest[name] != nil && newest[name]["status"] != string(status.Draining):
 			s.setHealth(name, newest[name]["status"], status.SplitList(newest[name]["problems"]))
-		case a.askedHealth != nil && name == a.asked:
-			s.setHealth(name, a.askedHealth.Status, a.askedHealth.Problems())
+		case a.AskedHealth != nil && name == a.Asked:
+			s.setHealth(name, a.AskedHealth.Status, a.AskedHealth.Problems())
 		}
 	}
 }
 
 // addFailedNodes adds the nodes that FLEET commands no longer ask, because they hold no slots.
-func (s *summary) addFailedNodes(health []adminclient.Row) {
+func (s *summary) addFailedNodes(health []status.Row) {
 	for _, r := range health {
 		for _, name := range status.SplitList(r["failed_nodes"]) {
 			if s.nodes[name] == nil {
@@ -153,7 +159,7 @@ func (s *summary) setHealth(node, state string, problems []string) {
 	}
 }
 
-func (s *summary) addBuckets(rows []adminclient.Row, asked string) {
+func (s *summary) addBuckets(rows []status.Row, asked string) {
 	at := map[string]int{}
 	for _, r := range rows {
 		id := r["bucket"]
@@ -163,9 +169,10 @@ func (s *summary) addBuckets(rows []adminclient.Row, asked string) {
 		b, n := &s.Buckets[at[id]], s.node(r["node"])
 		b.InUse, b.Open, b.Waiting = b.InUse+r.Int("in_use"), b.Open+r.Int("open"), b.Waiting+r.Int("waiting")
 		n.InUse, n.Waiting = n.InUse+r.Int("in_use"), n.Waiting+r.Int("waiting")
+		n.Open, n.Slots = n.Open+r.Int("open"), n.Slots+r.Int("held")
 		b.OldestWaitMS = max(b.OldestWaitMS, r.Int("oldest_wait_ms"))
 		if r["status"] != ok {
-			b.Status = r["status"]
+			b.addStatus(n.Name, r["status"])
 			s.problem(n.Name, id, strings.TrimSuffix(r["status"]+": "+r["error"], ": "))
 		}
 	}
@@ -184,52 +191,44 @@ func (s *summary) addBuckets(rows []adminclient.Row, asked string) {
 	for _, b := range s.Buckets {
 		s.Waiting += b.Waiting
 		if b.Status == ok && b.OldestWaitMS >= longWait.Milliseconds() {
-			s.problem("", b.ID, fmt.Sprintf("%s waiting for up to %s", count(b.Waiting, "client"), age(b.OldestWaitMS)))
+			s.problem("", b.ID, fmt.Sprintf("%s waiting for up to %s", Count(b.Waiting, "client"), Age(b.OldestWaitMS)))
 		}
+	}
+}
+
+// addStatus records a node's status other than ok. A failure outranks an operator's command.
+func (b *Bucket) addStatus(node, state string) {
+	ordered := func(state string) bool { return state == "paused" || state == "disabled" }
+	if b.Status == ok || ordered(b.Status) && !ordered(state) {
+		b.Status, b.Nodes = state, nil
+	}
+	if b.Status == state && !slices.Contains(b.Nodes, node) {
+		b.Nodes = append(b.Nodes, node)
 	}
 }
 
 // addPauses reports paused databases, users, applications and addresses. Their clients wait outside
 // the buckets' queues.
-func (s *summary) addPauses(rows []adminclient.Row) {
-	waiting := map[[2]string]int64{}
+func (s *summary) addPauses(rows []status.Row) {
+	at := map[string]int{}
+	key := func(r status.Row) string { return r["kind"] + " " + strings.ToLower(r["name"]) }
 	for _, r := range rows {
-		waiting[[2]string{r["kind"], r["name"]}] += r.Int("waiting")
+		if _, known := at[key(r)]; !known {
+			at[key(r)], s.Pauses = len(s.Pauses), append(s.Pauses, Pause{Kind: r["kind"], Name: r["name"], By: r["paused_by"], Since: r["since"]})
+		}
+		p := &s.Pauses[at[key(r)]]
+		p.Active, p.Waiting = p.Active+r.Int("active"), p.Waiting+r.Int("waiting")
 		s.Waiting += r.Int("waiting")
 		s.node(r["node"]).Waiting += r.Int("waiting")
 	}
 	for _, r := range rows {
-		text := fmt.Sprintf("%s %s is paused, with %s waiting", r["kind"], r["name"], count(waiting[[2]string{r["kind"], r["name"]}], "client"))
+		p := &s.Pauses[at[key(r)]]
+		text := fmt.Sprintf("%s %s is paused, with %s waiting", p.Kind, p.Name, Count(p.Waiting, "client"))
 		if r["problem"] != "" {
+			p.Problem = cmp.Or(p.Problem, r["node"]+": "+r["problem"])
 			s.problem(r["node"], "", text+": "+r["problem"])
 		} else {
 			s.problem("", "", text)
 		}
 	}
-}
-
-func (s *summary) addWaiters(rows []adminclient.Row) {
-	at := map[Waiters]int{}
-	for _, r := range rows {
-		key := Waiters{Bucket: r["bucket"], Node: r["node"], User: r["user"], Database: r["database"], App: r["app"], Why: r["why"]}
-		if _, known := at[key]; !known {
-			at[key], s.Waiters = len(s.Waiters), append(s.Waiters, key)
-		}
-		w := &s.Waiters[at[key]]
-		w.Clients, w.OldestWaitMS = w.Clients+1, max(w.OldestWaitMS, r.Int("waited_ms"))
-	}
-	slices.SortStableFunc(s.Waiters, func(x, y Waiters) int { return cmp.Compare(y.OldestWaitMS, x.OldestWaitMS) })
-}
-
-// addHolder adds the oldest of one bucket's rows of SHOW BACKENDS.
-func (s *Snapshot) addHolder(rows []adminclient.Row) {
-	rows = slices.DeleteFunc(rows, func(r adminclient.Row) bool { return r["state"] != "in use" })
-	if len(rows) == 0 {
-		return
-	}
-	r := slices.MaxFunc(rows, func(x, y adminclient.Row) int { return cmp.Compare(x.Int("held_ms"), y.Int("held_ms")) })
-	s.Holders = append(s.Holders, Holder{
-		Bucket: r["bucket"], Node: r["node"], Client: r.Int("client"), SPID: r.Int("spid"), User: r["user"], Database: r["database"], App: r["app"],
-		Phase: r["phase"], InTransaction: r["in_transaction"] == "true", Pins: r["pins"], HeldMS: r.Int("held_ms"),
-	})
 }

@@ -1,0 +1,131 @@
+package fleetsummary
+
+import "time"
+
+// Snapshot is the state of a fleet. Its JSON is the output of `sluice status --json`. Each list has
+// its most urgent entries first.
+type Snapshot struct {
+	Status   string     `json:"status"` // ok, or degraded if there are problems
+	Time     time.Time  `json:"time"`
+	Clients  int64      `json:"clients"`
+	Waiting  int64      `json:"waiting"`
+	Problems []Problem  `json:"problems"`
+	Nodes    []Node     `json:"nodes"`
+	Buckets  []Bucket   `json:"buckets"`
+	Waiters  []Waiters  `json:"waiters"`
+	Holders  []Holder   `json:"holders"`
+	Pauses   []Pause    `json:"pauses"`
+	Unshared []Unshared `json:"not_shared"`
+	Errors   []Errors   `json:"errors"`
+}
+
+// Problem is something that needs an operator's attention.
+type Problem struct {
+	Nodes  []string `json:"nodes,omitempty"` // that have it
+	Bucket string   `json:"bucket,omitempty"`
+	Text   string   `json:"text"`
+}
+
+// Node is one node. During an upgrade, it is the sum of two processes.
+type Node struct {
+	Name    string `json:"name"`
+	Status  string `json:"status"` // as in /health; up if its version reports none, unknown if it did not answer
+	Version string `json:"version"`
+	UptimeS int64  `json:"uptime_s"`
+	Clients int64  `json:"clients"`
+	InUse   int64  `json:"in_use"`
+	Waiting int64  `json:"waiting"`
+	Open    int64  `json:"open"`
+	Slots   int64  `json:"slots"`
+}
+
+// Bucket is a bucket on all nodes together.
+type Bucket struct {
+	ID           string   `json:"id"`
+	Status       string   `json:"status"`          // as in SHOW BUCKETS; ok only if it is on all nodes
+	Nodes        []string `json:"nodes,omitempty"` // that have the status, unless it is ok
+	Server       string   `json:"server"`
+	InUse        int64    `json:"in_use"`
+	Open         int64    `json:"open"`
+	Limit        int64    `json:"limit"`
+	Waiting      int64    `json:"waiting"`
+	OldestWaitMS int64    `json:"oldest_wait_ms"`
+}
+
+// Waiters are the queued clients that have a bucket, a node, an identity and a reason in common.
+type Waiters struct {
+	Bucket       string `json:"bucket"`
+	Node         string `json:"node"`
+	User         string `json:"user"`
+	Database     string `json:"database"`
+	App          string `json:"app"`
+	Why          string `json:"why"`
+	Clients      int64  `json:"clients"`
+	OldestWaitMS int64  `json:"oldest_wait_ms"`
+}
+
+// Holder is the client that has held a connection longest, in a bucket with a queue.
+type Holder struct {
+	Bucket        string `json:"bucket"`
+	Node          string `json:"node"`
+	Client        int64  `json:"client"`
+	SPID          int64  `json:"spid"`
+	User          string `json:"user"`
+	Database      string `json:"database"`
+	App           string `json:"app"`
+	Phase         string `json:"phase"`
+	InTransaction bool   `json:"in_transaction"`
+	Pins          string `json:"pins"`
+	HeldMS        int64  `json:"held_ms"`
+	UnreadMS      int64  `json:"unread_ms"` // how long the client has not read its result
+	Address       string `json:"address"`
+}
+
+// Pause is a paused database, user, application or address, with its clients on all nodes.
+type Pause struct {
+	Kind    string `json:"kind"`
+	Name    string `json:"name"`
+	By      string `json:"paused_by"`
+	Since   string `json:"since"`
+	Active  int64  `json:"active"`
+	Waiting int64  `json:"waiting"`
+	Problem string `json:"problem,omitempty"`
+}
+
+// Unshared is a reason why a node cannot share connections, as in SHOW POOLING.
+type Unshared struct {
+	Bucket      string `json:"bucket"`
+	Node        string `json:"node"`
+	Why         string `json:"why"`
+	Apps        string `json:"apps"`
+	Remedy      string `json:"remedy"`
+	Connections int64  `json:"connections"` // 0 for a stall of the whole bucket
+	LongestMS   int64  `json:"longest_ms"`
+}
+
+// Errors counts the last minute's client errors of one cause and bucket, and has one as an example.
+type Errors struct {
+	Cause    string `json:"cause"`
+	Bucket   string `json:"bucket"`
+	Count    int64  `json:"count"`
+	User     string `json:"user"`
+	Database string `json:"database"`
+	App      string `json:"app"`
+	Address  string `json:"address"`
+	Message  string `json:"message"`
+}
+
+const (
+	ok = "ok"
+	up = "up"
+	// Unknown is the status of a node that did not answer.
+	Unknown = "unknown"
+	// longWait is how long a client may wait before that is a problem. Short queues are normal.
+	longWait = 5 * time.Second
+)
+
+// IsFine reports whether the status of a node or bucket needs no attention.
+func IsFine(status string) bool { return status == ok || status == up }
+
+// OK reports whether the fleet has no problems.
+func (s Snapshot) OK() bool { return len(s.Problems) == 0 }

@@ -1,0 +1,52 @@
+package fleetsummary
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// ProblemTexts returns each problem with its bucket and nodes.
+func (s Snapshot) ProblemTexts() []string {
+	texts := []string{}
+	for _, p := range s.Problems {
+		where := strings.Join(p.Nodes, ", ")
+		switch {
+		case len(s.Nodes) == 1 && p.Bucket != "":
+			where = ""
+		case len(p.Nodes) > 1 && len(p.Nodes) == len(s.Nodes):
+			where = "all nodes"
+		case len(p.Nodes) > 3:
+			where = fmt.Sprintf("%s and %d more", strings.Join(p.Nodes[:3], ", "), len(p.Nodes)-3)
+		}
+		if p.Bucket != "" {
+			where = strings.TrimSuffix(p.Bucket+" on "+where, " on ")
+		}
+		texts = append(texts, strings.TrimPrefix(where+": "+p.Text, ": "))
+	}
+	return texts
+}
+
+// Count writes a number with its noun.
+func Count(n int64, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return strconv.FormatInt(n, 10) + " " + noun
+}
+
+// Age writes a number of milliseconds with at most two units.
+func Age(ms int64) string {
+	switch s := ms / 1000; {
+	case s == 0 && ms > 0:
+		return fmt.Sprintf("%dms", ms)
+	case s < 60:
+		return fmt.Sprintf("%ds", s)
+	case s < 3600:
+		return fmt.Sprintf("%dm%02ds", s/60, s%60)
+	case s < 86400:
+		return fmt.Sprintf("%dh%02dm", s/3600, s/60%60)
+	default:
+		return fmt.Sprintf("%dd%02dh", s/86400, s/3600%24)
+	}
+}

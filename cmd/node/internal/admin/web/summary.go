@@ -1,0 +1,147 @@
+package web
+
+import (
+	"cmp"
+	"encoding/json"
+	"iter"
+	"maps"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"sluice.internal/sluice.git/cmd/node/internal/admin/fleetsummary"
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+)
+
+const (
+	interimAfter = 500 * time.Millisecond // how long a slow node may delay the others' figures
+	answerLasts  = 30 * time.Second       // longer than a round
+)
+
+// fleetState is a line of /debug/status.
+type fleetState struct {
+	fleetsummary.Snapshot
+	ProblemTexts []string            `json:"problem_texts"`
+	Answers      []status.NodeAnswer `json:"answers"`
+	Complete     bool                `json:"complete"` // false in the interim line
+}
+
+// summary answers /debug/status. If a node is slow, an interim line with that node's previous answer
+// precedes the final one.
+func (p *Pages) summary(w http.ResponseWriter, r *http.Request) {
+	c, start, done := callerOf(r), time.Now(), make(chan struct{})
+	stored, _ := p.answers.LoadOrStore([2]string{c.name, c.role}, &latestAnswers{by: map[[2]string]datedAnswer{}})
+	latest, _ := stored.(*latestAnswers)
+	latest.dropBefore(start.Add(-answerLasts))
+	go func() {
+		defer close(done)
+		for a := range p.askAllVersions(r) {
+			if r.Context().Err() != nil {
+				return // the viewer has left, which is not the node's failure
+			}
+			latest.put(a, start)
+		}
+		latest.dropBefore(start) // processes that have left
+	}()
+	send := streamJSON(w)
+	select {
+	case <-done:
+	case <-time.After(interimAfter):
+		send(latest.state(p.Node.Name(), false))
+		<-done
+	}
+	send(latest.state(p.Node.Name(), true))
+}
+
+// askAllVersions yields each node's summary. Console commands supply what older versions lack: the
+// health before 0.6.0, and the whole summary before 0.4.0.
+func (p *Pages) askAllVersions(r *http.Request) iter.Seq[status.NodeAnswer] {
+	c, tables := callerOf(r), map[string]status.Table{}
+	show := func(list, node string) status.Table {
+		t, known := tables[list]
+		if !known {
+			if a := p.Command(c.name, c.role, r.RemoteAddr, "FLEET SHOW "+list); a.Err == nil {
+				t = status.Table(a.Results[0])
+			}
+			tables[list] = t
+		}
+		// The first column is node, and the last is node_error.
+		t.Rows = slices.DeleteFunc(slices.Clone(t.Rows), func(row []any) bool { return row[0] != node || row[len(row)-1] != nil })
+		return t
+	}
+	return func(yield func(status.NodeAnswer) bool) {
+		var older []status.NodeAnswer
+		for a := range p.AskNodes(r.Context(), c.name, c.role, nil) {
+			var has struct {
+				Health json.RawMessage `json:"health"`
+			}
+			if a.Older || json.Unmarshal(a.Data, &has) == nil && has.Health == nil {
+				older = append(older, a)
+			} else if !yield(a) {
+				return
+			}
+		}
+		for _, a := range older {
+			if !yield(completed(a, show)) {
+				return
+			}
+		}
+	}
+}
+
+// completed adds the tables that an older node's answer lacks.
+func completed(a status.NodeAnswer, show func(list, node string) status.Table) status.NodeAnswer {
+	var fields map[string]json.RawMessage
+	if json.Unmarshal(a.Data, &fields) == nil && fields != nil {
+		fields["health"], _ = show("HEALTH", a.Node).MarshalJSON() // plain values cannot fail
+		a.Data, _ = json.Marshal(fields)
+		return a
+	}
+	for _, r := range status.Rows(show("LISTS", a.Node)) {
+		if r["list"] == "clients" {
+			a.Data, _ = json.Marshal(status.Summary{Clients: int(r.Int("items")), Buckets: show("BUCKETS", a.Node)})
+		}
+	}
+	return a
+}
+
+// latestAnswers has each process's latest answer to one user. Rounds overlap while a node is silent.
+type latestAnswers struct {
+	mu sync.Mutex
+	by map[[2]string]datedAnswer // by node and process
+}
+
+type datedAnswer struct {
+	status.NodeAnswer
+	asked time.Time
+}
+
+func (l *latestAnswers) put(a status.NodeAnswer, asked time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if key := [2]string{a.Node, a.Process}; !asked.Before(l.by[key].asked) {
+		l.by[key] = datedAnswer{a, asked}
+	}
+}
+
+func (l *latestAnswers) dropBefore(t time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	maps.DeleteFunc(l.by, func(_ [2]string, a datedAnswer) bool { return a.asked.Before(t) })
+}
+
+func (l *latestAnswers) state(self string, complete bool) fleetState {
+	l.mu.Lock()
+	all := slices.SortedFunc(maps.Values(l.by), func(x, y datedAnswer) int {
+		return cmp.Or(cmp.Compare(x.Node, y.Node), cmp.Compare(x.Process, y.Process))
+	})
+	l.mu.Unlock()
+	answers, rows := []status.NodeAnswer{}, fleetsummary.Answers{Asked: self}
+	for _, a := range all {
+		answers = append(answers, a.NodeAnswer)
+		rows.Add(a.NodeAnswer)
+	}
+	s := fleetsummary.Summarize(rows, time.Now())
+	return fleetState{s, s.ProblemTexts(), answers, complete}
+}
