@@ -251,6 +251,16 @@ groups:
           description: 'A client of {{ $labels.instance }} has had a transaction open in {{ $labels.bucket_id }} for more than ten minutes.'
           runbook_url: docs/runbook.md#sluicelongtransaction
 
+      # The excluded kinds have their own alerts.
+      - alert: SluiceProblem
+        expr: proxy_problems{kind!~"node|ledger|fleet|certificate|reload|directory|server"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} reports a problem: {{ $labels.kind }}'
+          description: 'Run sluice status to see the problem and its cause.'
+          runbook_url: docs/runbook.md#sluiceproblem
+
       - alert: SluiceReloadRefused
         expr: proxy_config_last_reload_successful == 0
         for: 1m

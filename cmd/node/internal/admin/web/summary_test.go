@@ -2,14 +2,22 @@ package web_test
 
 import (
 	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
 	"encoding/json"
+	"encoding/pem"
+	"errors"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"sluice.internal/sluice.git/cmd/node/internal/admin/fleetsummary"
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
+	"sluice.internal/sluice.git/configs"
 	"sluice.internal/sluice.git/internal/clienterrors"
 	"sluice.internal/sluice.git/sandbox"
 )
@@ -54,6 +62,28 @@ func TestFailingClientsAreAProblemButTheNodeStaysReady(t *testing.T) {
 	}
 	if code, body := n.Get(t, "health", "/health/ready"); code != http.StatusOK {
 		t.Errorf("/health/ready: %d %s", code, body)
+	}
+}
+
+func TestExpiredCertificateIsAProblem(t *testing.T) {
+	t.Parallel()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	template := &x509.Certificate{NotAfter: time.Date(2020, 1, 2, 0, 0, 0, 0, time.UTC)}
+	certificate, certificateErr := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	private, keyErr := x509.MarshalPKCS8PrivateKey(key)
+	if err := errors.Join(certificateErr, keyErr); err != nil {
+		t.Fatal(err)
+	}
+	c := nodetest.Config(nodetest.Bucket("b1", nodetest.Server(t, sandbox.Options{}), 2, "app1"))
+	c.TLS.Mode, c.TLS.CertFile, c.TLS.KeyFile = configs.TLSOn, filepath.Join(t.TempDir(), "cert"), filepath.Join(t.TempDir(), "key")
+	writeOld(t, c.TLS.CertFile, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate})))
+	writeOld(t, c.TLS.KeyFile, string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})))
+	code, h := nodetest.Start(t, c).Health(t)
+	if code != http.StatusOK || h.Status != "degraded" || !strings.Contains(strings.Join(h.Problems(), ""), "certificate expired at 2020-01-02") {
+		t.Errorf("/health: %d %+v", code, h)
 	}
 }
 
