@@ -34,7 +34,7 @@ func (n *Node) problems(h Health) []Problem {
 	all := h.problems()
 	for _, s := range n.Sessions.Metrics.Errors.Failing(time.Now()) {
 		who := strings.TrimSuffix("clients of bucket "+s.Bucket, " of bucket ")
-		all = append(all, Problem{"client_errors", fmt.Sprintf("%s failed with %s at least %d times in the last minute; see SHOW ERRORS", who, s.Cause, clienterrors.Threshold)})
+		all = append(all, Problem{"client_errors", fmt.Sprintf("%s failed with %s at least %d times in the last minute; see FLEET SHOW ERRORS", who, s.Cause, clienterrors.Threshold)})
 	}
 	return all
 }

@@ -125,6 +125,9 @@ func (v view) errors(s Snapshot) *section {
 func (v view) unshared(s Snapshot) *section {
 	var texts []string
 	for _, u := range s.Unshared {
+		if len(s.Nodes) > 1 { // the client may be on another node
+			u.Remedy = strings.ReplaceAll(u.Remedy, "SHOW ", "FLEET SHOW ")
+		}
 		text := u.Why
 		if u.Connections > 0 {
 			text = fmt.Sprintf("%s%s, up to %s, %s", fleetsummary.Count(u.Connections, "connection"), identity("", "", u.Apps), fleetsummary.Age(u.LongestMS), u.Why)

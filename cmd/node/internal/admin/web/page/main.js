@@ -28,14 +28,15 @@ const drawNodes = (r) => {
   const report = r.fleet, members = report.nodes ?? [], silent = new Map(silentNodes());
   const member = (node) => members.find((m) => m.node === node && m.state === "alive") ?? members.find((m) => m.node === node);
   const names = [...new Set([r.node, ...members.map((m) => m.node), ...fleetState.nodes.map((n) => n.name)])].sort(byName);
-  const answer = (node) => fleetState.nodes.find((n) => n.name === node && n.status !== "unknown"), total = (node, key) => answer(node)?.[key] ?? "?";
+  const answer = (node) => fleetState.nodes.find((n) => n.name === node && n.status !== "unknown");
+  const total = (node, key, gossipKey = key) => answer(node)?.[key] ?? sum(bucketView.all.flatMap((b) => b.heard), (s) => s.node === node && s[gossipKey]);
   drawNodeFilter(names);
   fill("fleet-note", "ledger " + report.view.ledger + (report.view.phase === "inside" ? "" : ", this node is " + report.view.phase));
   fill("nodes", table(names, [
     ["node", (n) => el("span", "", nodeButton(n), n === r.node && " (this)"), "one"], ["status", (n) => answer(n)?.status && pill(answer(n).status)],
     ["gossip", (n) => member(n)?.state ?? "unknown"], ["version", (n) => member(n)?.version],
-    ["clients", (n) => total(n, "clients"), "n"], ["waiting", (n) => hot(total(n, "waiting")), "n"],
-    ["in use", (n) => total(n, "in_use"), "n"], ["open", (n) => total(n, "open"), "n"], ["slots", (n) => total(n, "slots"), "n"],
+    ["clients", (n) => answer(n)?.clients ?? "?", "n"], ["waiting", (n) => hot(total(n, "waiting")), "n"],
+    ["in use", (n) => total(n, "in_use"), "n"], ["open", (n) => total(n, "open"), "n"], ["slots", (n) => total(n, "slots", "owned"), "n"],
     ["problem", (n) => silent.has(n) && el("span", "bad", silent.get(n)), "w"],
   ], "", { key: (n) => n }));
 };
@@ -76,8 +77,9 @@ const drawLists = (r) => {
     ["held for", (x) => time(x.held_ms), "n"], node, bucket, ["SPID", (x) => x.spid > 0 && String(x.spid), "n"], client, ["who", who, "w"], ["state", activity, "w"],
   ];
   fill("holding", table(topRows("backends", "held_ms"), [...holder, ["statement", (x) => code(x.statement), "w"], killColumn], "No connection is in use.", byClient));
-  $("blockers-part").hidden = fleetState.holders.length === 0;
-  fill("blockers", table(fleetState.holders, [...holder, killColumn], "", byClient));
+  const blockers = fleetState.holders.filter((x) => x.held_ms >= 1000); // brief queues must not make the page jump
+  $("blockers-part").hidden = blockers.length === 0;
+  fill("blockers", table(blockers, [...holder, killColumn], "", byClient));
   $("errors-part").hidden = fleetState.errors.length === 0;
   fill("errors", table(fleetState.errors.slice(0, listRows), [
     ["errors", (x) => hot(x.count), "n"], ["cause", (x) => x.cause, "one"], bucket, ["example", who, "w"], ["message", (x) => el("span", "name", x.message), "w"],
