@@ -269,7 +269,7 @@ func (s *session) conclude(ctx context.Context, err error) error {
 	case errors.Is(err, errProtocol):
 		return err
 	case errors.Is(cause, errKilled):
-		s.lastWords(596, 21, "Cannot continue the execution because the session is in the kill state.")
+		s.lastWords(596, 21, killStateText)
 		return errKilled
 	case err != nil && errors.Is(cause, errAttention):
 		k.cancelled()

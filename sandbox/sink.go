@@ -184,8 +184,16 @@ func (k *sink) Message(m tsql.Message) {
 		Server: k.ses.conn.srv.opts.ServerName, Proc: m.Proc, Line: uint32(max(m.Line, 0)),
 	}
 	k.out.buf = e.Append(k.out.buf, k.ses.version)
-	_ = k.out.flush() // finish reports the error
+	_ = k.out.flush()                       // finish reports the error
+	if m.Class >= 20 && m.Number == 50000 { // a fatal RAISERROR
+		text := fmt.Sprintf("Process ID %d has raised user error %d, severity %d. SQL Server is terminating this process.", k.ses.spid, m.Number, m.Class)
+		k.Message(tsql.Message{Number: 2745, Class: 16, State: 2, Text: text, Proc: m.Proc, Line: m.Line})
+		k.Message(tsql.Message{Number: 596, Class: 21, State: 1, Text: killStateText})
+	}
 }
+
+// killStateText is the message of error 596.
+const killStateText = "Cannot continue the execution because the session is in the kill state."
 
 // EnvChange sends a change of the session's environment.
 func (k *sink) EnvChange(e tsql.EnvChange) {

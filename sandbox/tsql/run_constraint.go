@@ -2,7 +2,6 @@ package tsql
 
 import (
 	"fmt"
-	"hash/crc32"
 	"strconv"
 	"strings"
 )
@@ -38,7 +37,7 @@ func (r *runner) addColumn(t *table, def columnDef) ([]constraintDef, error) {
 	if def.deflt != nil {
 		c.deflt, c.defltName, c.defltText = def.deflt, def.defltName, def.defltText
 		if c.defltName == "" {
-			c.defltName = autoName("DF", t.name, def.name)
+			c.defltName = r.autoName("DF", t.name)
 		}
 	}
 	t.cols = append(t.cols, c)
@@ -56,9 +55,9 @@ func (r *runner) addColumn(t *table, def columnDef) ([]constraintDef, error) {
 	return def.constraints, nil
 }
 
-// autoName makes a constraint name as the server does: prefix, table, digits.
-func autoName(prefix, table, more string) string {
-	return fmt.Sprintf("%s__%s__%08X", prefix, clip(table, 9), crc32.ChecksumIEEE([]byte(table+more)))
+// autoName generates a constraint name. As on SQL Server, its suffix is new each time.
+func (r *runner) autoName(prefix, table string) string {
+	return fmt.Sprintf("%s__%s__%08X", prefix, clip(table, 9), r.s.eng.cat.newID())
 }
 
 // addConstraint adds a constraint to the definition of a table.
@@ -89,7 +88,7 @@ func (r *runner) addConstraint(t *table, def constraintDef) error {
 			}
 		}
 		if k.name == "" {
-			k.name = autoName(prefix, t.name, strings.Join(def.cols, ","))
+			k.name = r.autoName(prefix, t.name)
 		}
 		k.sql = "i" + strconv.FormatInt(r.s.eng.cat.newID(), 10)
 		t.keys = append(t.keys, k)
@@ -99,7 +98,7 @@ func (r *runner) addConstraint(t *table, def constraintDef) error {
 			ck.col = def.cols[0]
 		}
 		if ck.name == "" {
-			ck.name = autoName("CK", t.name, def.text)
+			ck.name = r.autoName("CK", t.name)
 		}
 		t.checks = append(t.checks, ck)
 	case "DEFAULT":
@@ -110,7 +109,7 @@ func (r *runner) addConstraint(t *table, def constraintDef) error {
 		n := *c
 		n.deflt, n.defltName, n.defltText = def.deflt, def.name, def.text
 		if n.defltName == "" {
-			n.defltName = autoName("DF", t.name, def.forCol)
+			n.defltName = r.autoName("DF", t.name)
 		}
 		t.cols[i] = &n
 	case "FOREIGN KEY":
@@ -135,7 +134,7 @@ func (r *runner) addForeignKey(t *table, def constraintDef, cols []int) error {
 	}
 	fk := &foreignKey{name: def.name, cols: cols, ref: ref.id, refName: ref.name, onDelete: def.onDelete, onUpdate: def.onUpdate}
 	if fk.name == "" {
-		fk.name = autoName("FK", t.name, strings.Join(def.cols, ","))
+		fk.name = r.autoName("FK", t.name)
 	}
 	for _, name := range def.refCols {
 		n, c := ref.col(name)

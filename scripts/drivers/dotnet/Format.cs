@@ -39,7 +39,11 @@ static class Format
     };
 
     public static string Message(SqlError e) =>
-        $"{(e.Class > 10 ? "error" : "info")}({e.Number},state {e.State},class {e.Class},line {e.LineNumber},proc \"{e.Procedure}\",\"{e.Message}\")";
+        $"{(e.Class > 10 ? "error" : "info")}({e.Number},state {e.State},class {e.Class},line {e.LineNumber},proc \"{e.Procedure}\",\"{WithoutGeneratedNames(e.Message)}\")";
+
+    /// <summary>The generated name of a constraint differs in each run, and a table type cannot name its key.</summary>
+    static string WithoutGeneratedNames(string message) =>
+        System.Text.RegularExpressions.Regex.Replace(message, @"\b(PK|UQ|CK|FK|DF)__\S*__[0-9A-F]{8,16}\b", "$1__generated");
 
     /// <summary>
     /// All result sets of a reader: columns with their types, then rows. They are not read by ReadAsync, which in

@@ -24,7 +24,7 @@ func bulkTable(ctx context.Context, e endpoint, f func(c *sql.Conn, table string
 	return withConn(ctx, e.dsn(nil), func(c *sql.Conn) (string, error) {
 		for _, s := range []string{
 			"DROP TABLE IF EXISTS " + table,
-			"CREATE TABLE " + table + " (id int NOT NULL PRIMARY KEY, s nvarchar(100) NULL, f float NULL, b varbinary(100) NULL, d datetime2(7) NULL, t bit NULL, l nvarchar(max) NULL)",
+			"CREATE TABLE " + table + " (id int NOT NULL CONSTRAINT " + table + "_pk PRIMARY KEY, s nvarchar(100) NULL, f float NULL, b varbinary(100) NULL, d datetime2(7) NULL, t bit NULL, l nvarchar(max) NULL)",
 		} {
 			if _, err := c.ExecContext(ctx, s); err != nil {
 				return s, err

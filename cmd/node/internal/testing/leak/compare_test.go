@@ -2,6 +2,8 @@ package leak
 
 import (
 	"bytes"
+	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -11,7 +13,7 @@ import (
 )
 
 // blanked is a response without the parts that must differ between two servers: transaction
-// descriptors, handles and session recovery data.
+// descriptors, handles, generated names and session recovery data.
 type blanked struct {
 	b      []byte
 	spans  [][2]int // the blanked byte ranges
@@ -48,10 +50,29 @@ func (x *blanked) Token(t tds.Token, body []byte, at int) error {
 		x.later = true
 	case t == tds.TokenDoneProc:
 		x.later = false
-	case t == tds.TokenError && external() && !x.old && len(body) > 4:
-		x.clear(at+len(body)-4, 4) // the line number: Babelfish reports an earlier statement's
+	case t == tds.TokenError:
+		if m := generatedSuffix.FindIndex(body); m != nil {
+			x.clear(at+m[0], m[1]-m[0])
+		}
+		if external() && !x.old && len(body) > 4 {
+			x.clear(at+len(body)-4, 4) // the line number: Babelfish reports an earlier statement's
+		}
 	}
 	return nil
+}
+
+// generatedSuffix matches the end of a generated constraint name, in UTF-16.
+var generatedSuffix = regexp.MustCompile(`_\x00_\x00([0-9A-F]\x00){8,16}`)
+
+// withoutProcessID returns a response's errors without the text of 2745, which has the session ID.
+func withoutProcessID(r *tdstest.Response) (all []string) {
+	for _, e := range r.Errors() {
+		if e.Number == 2745 {
+			e.Text = ""
+		}
+		all = append(all, fmt.Sprintf("%d, severity %d, state %d: %s", e.Number, e.Class, e.State, e.Text))
+	}
+	return all
 }
 
 func transactional(e tds.EnvType) bool {
@@ -93,15 +114,17 @@ func (x *blanked) wasBlanked(i int) bool {
 // brokenOff reports whether a response ends with an error from the node, or with the error that the
 // server sends when it terminates a session.
 func brokenOff(r *tdstest.Response, a *ask) bool {
+	requested := false // the client's own fatal error has arrived, so 596 is expected
 	for _, e := range r.Errors() {
+		requested = requested || a.fatal && e.Number == 50000
 		if a.unsure && e.Number == int32(refusal.ValueLost) {
 			continue
 		}
-		if strings.HasPrefix(e.Text, "Sluice:") || e.Class >= 20 && !(a.fatal && e.Number == 50000) {
+		if strings.HasPrefix(e.Text, "Sluice:") || e.Class >= 20 && !requested {
 			return true
 		}
 	}
-	return bytes.Contains(r.Message.Payload, []byte(killedMidRow))
+	return !requested && bytes.Contains(r.Message.Payload, []byte(killedMidRow))
 }
 
 // killedMidRow is error 596, severity 21. A killed session can send it in the middle of a row,

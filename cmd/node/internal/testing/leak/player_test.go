@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -344,6 +345,13 @@ func (p *player) compare(a *ask, both *[2]tdstest.Response) error {
 			if e := both[i].Errors(); len(e) != 1 || e[0].Number != a.number {
 				return fmt.Errorf("%s: side %d: %v", a.what, i, e)
 			}
+		}
+		return nil
+	}
+	if a.fatal {
+		p.run.exceptions.add(exceptNumberOnly)
+		if through, alone := withoutProcessID(&both[0]), withoutProcessID(&both[1]); !slices.Equal(through, alone) {
+			return fmt.Errorf("%s: %q through the node, %q alone", a.what, through, alone)
 		}
 		return nil
 	}
