@@ -15,6 +15,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"sluice.internal/sluice.git/scripts/internal/publish"
 )
 
 // Backends to measure against.
@@ -121,13 +123,15 @@ func (o *options) run(ctx context.Context, fs *flag.FlagSet, args []string, meas
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, cmp.Or(o.timeout, longest), errTooLong)
 	defer cancel()
+	stamp := publish.NewStamp(ctx, shown)
 	r, err := measure(ctx)
 	if err != nil {
 		return errors.Join(err, context.Cause(ctx))
 	}
+	r.Stamp = stamp
 	r.print(os.Stdout)
 	if o.document != "" {
-		if err := r.saveMarkdown(o.document, o.part, shown); err != nil {
+		if err := r.saveMarkdown(o.document, o.part); err != nil {
 			return err
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 // markdown writes the report as a part of a document: its tables, and what was run.
 // A part that is not one of docs/results/pooling.md gets every figure.
-func (r *report) markdown(w io.Writer, part, command string) {
+func (r *report) markdown(w io.Writer, part string) {
 	tables := r.pageTables(part)
 	for _, p := range tables {
 		if t := r.fill(p); len(t.rows) > 0 {
@@ -25,8 +25,7 @@ func (r *report) markdown(w io.Writer, part, command string) {
 			r.tableOf(measure).markdown(w, measure)
 		}
 	}
-	fmt.Fprintf(w, "\n`%s`, %s. %s, %d cores, %s, %s; server: %s; %s.\n",
-		command, r.Time.Format("2006-01-02"), r.Machine.CPU, r.Machine.Cores, r.Machine.OS, r.Machine.Go, r.Backend, r.Took)
+	fmt.Fprintf(w, "\n%s Server: %s; %s.\n", r.Sentence(), r.Backend, r.Took)
 	for _, name := range slices.Sorted(maps.Keys(r.Skipped)) {
 		fmt.Fprintf(w, "\nWithout %s: %s.\n", name, r.Skipped[name])
 	}
@@ -54,18 +53,18 @@ func partMarks(name string) (from, to string) {
 
 // saveMarkdown puts the report into its part of the document at path, which
 // must have such a part.
-func (r *report) saveMarkdown(path, name, command string) error {
+func (r *report) saveMarkdown(path, name string) error {
 	doc, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}
 	var part bytes.Buffer
-	r.markdown(&part, name, command)
+	r.markdown(&part, name)
 	doc, err = replacePart(doc, name, part.Bytes())
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	return os.WriteFile(path, doc, 0o644)
+	return r.WritePage(path, string(doc))
 }
 
 func replacePart(doc []byte, name string, part []byte) ([]byte, error) {

@@ -31,7 +31,7 @@ func TestPeerTableComparesEachPoolerWithItsOwnHAProxy(t *testing.T) {
 		{poolerSluice, loads[2], afterWarmUp(7, 0), afterWarmUp(10, 0)},
 	})
 	var page strings.Builder
-	r.markdown(&page, "peer", "bench peer")
+	r.markdown(&page, "peer")
 	want := "| Relative to HAProxy | PgBouncer | Sluice |\n|---|--:|--:|\n| " + loads[0].row + " | 0.80 | 0.75 |\n| " +
 		loads[2].row + " |  | 0.70 |\n| " + rowPeerCPU + " | 0.90 | 1.50 |\n"
 	if !strings.Contains(page.String(), want) || strings.Count(page.String(), "|---") != 1 {

@@ -169,6 +169,7 @@ func TestWalkCompares(t *testing.T) {
 // A report replaces its own part of a document and nothing else.
 func TestDocumentParts(t *testing.T) {
 	r := &report{}
+	r.Command = "bench x"
 	r.add("a measure", "direct", "rate", "1/s", 1, 2, 3)
 	r.add("a measure", "other", "of direct", "", 0.5)
 	r.goal("more than half", "a measure", "other", "of direct", true, 0.5)
@@ -179,7 +180,7 @@ func TestDocumentParts(t *testing.T) {
 		if err := os.WriteFile(path, []byte(old), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := r.saveMarkdown(path, "x", "bench x"); err != nil {
+		if err := r.saveMarkdown(path, "x"); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -198,7 +199,7 @@ func TestDocumentParts(t *testing.T) {
 	if bytes.Contains(got, []byte("what was")) {
 		t.Error("the old part is still there")
 	}
-	if err := r.saveMarkdown(path, "y", "bench y"); err == nil {
+	if err := r.saveMarkdown(path, "y"); err == nil {
 		t.Error("a part that is not there was replaced")
 	}
 }

@@ -1,29 +1,13 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
-	"os"
-	"runtime"
 	"strings"
 	"text/tabwriter"
-	"time"
 
-	"sluice.internal/sluice.git/scripts/rig"
+	"sluice.internal/sluice.git/scripts/internal/publish"
 )
-
-// machine is where a run took place.
-type machine struct {
-	CPU   string `json:"cpu"`
-	Cores int    `json:"cores"`
-	OS    string `json:"os"`
-	Go    string `json:"go"`
-}
-
-func thisMachine() machine {
-	return machine{CPU: rig.CPUModel(), Cores: runtime.NumCPU(), OS: runtime.GOOS, Go: runtime.Version()}
-}
 
 // figure is one number of a report.
 type figure struct {
@@ -60,8 +44,7 @@ func (g goal) words() (sign, verdict string) {
 
 // report holds the results of a run.
 type report struct {
-	Time    time.Time         `json:"time"`
-	Machine machine           `json:"machine"`
+	publish.Stamp
 	Backend string            `json:"backend"`
 	Short   bool              `json:"short"`
 	Skipped map[string]string `json:"skipped,omitempty"`
@@ -73,7 +56,7 @@ type report struct {
 }
 
 func newReport(l *lab) *report {
-	return &report{Time: time.Now().UTC().Truncate(time.Second), Machine: thisMachine(), Backend: l.opts.backend, Short: l.opts.short, Skipped: l.skipped}
+	return &report{Backend: l.opts.backend, Short: l.opts.short, Skipped: l.skipped}
 }
 
 func (r *report) add(measure, target, name, unit string, values ...float64) {
@@ -110,7 +93,7 @@ func (r *report) judge() {
 // print writes the report for people: a table for each measure, with the
 // quartiles of the blocks in brackets.
 func (r *report) print(w io.Writer) {
-	fmt.Fprintf(w, "%s, %d cores, %s, %s; backend: %s; %s\n", r.Machine.CPU, r.Machine.Cores, r.Machine.OS, r.Machine.Go, r.Backend, r.Took)
+	fmt.Fprintf(w, "%s; backend: %s; %s\n", r.Machine, r.Backend, r.Took)
 	fmt.Fprintln(w, "medians of the blocks [first, third quartile]")
 	for name, why := range r.Skipped {
 		fmt.Fprintf(w, "without %s: %s\n", name, why)
@@ -224,10 +207,4 @@ func distinct(figures []figure, key func(figure) string) []string {
 	return keys
 }
 
-func (r *report) save(path string) error {
-	b, err := json.MarshalIndent(r, "", "  ")
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(path, append(b, '\n'), 0o644)
-}
+func (r *report) save(path string) error { return publish.WriteJSON(path, r) }

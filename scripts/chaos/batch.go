@@ -127,7 +127,7 @@ func conclude(ctx context.Context, o *Options, outcomes []outcome, took time.Dur
 		fmt.Printf("%d schedules were skipped: %v\n", skipped, rig.ErrNoDNS)
 	}
 	if o.Report != "" {
-		if err := newRecord(o.command(), all, broken, took, bound).write(o.Report); err != nil {
+		if err := newRecord(o.stamp, all, broken, took, bound).write(o.Report); err != nil {
 			return err
 		}
 	}

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	mssql "github.com/microsoft/go-mssqldb"
+
+	"sluice.internal/sluice.git/scripts/internal/publish"
 )
 
 // zero is the start of the times in these tests.
@@ -271,7 +273,7 @@ func TestRecord(t *testing.T) {
 	two := &result{schedule: Generate(4, testPlan(true)), healed: sec(1), recovered: 2 * time.Second}
 	two.recoveries = []recovery{{"kill", 2 * time.Second, true}}
 	two.violate("over the limit")
-	rec := newRecord("run.sh", []*result{one, two}, 0, time.Minute, 27*time.Second)
+	rec := newRecord(publish.Stamp{Command: "run.sh"}, []*result{one, two}, 0, time.Minute, 27*time.Second)
 	want := []tableRow{{afterAll, 1, 0, 2, 2, 27}, {"kill", 3, 0, 2, 3, 27}, {"leave", 0, 1, 0, 0, 27}}
 	if !slices.Equal(rec.Recoveries, want) {
 		t.Errorf("%+v", rec.Recoveries)

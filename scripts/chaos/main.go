@@ -14,6 +14,7 @@ import (
 	"strings"
 	"syscall"
 
+	"sluice.internal/sluice.git/scripts/internal/publish"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
@@ -39,7 +40,7 @@ func run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	o.args = args
+	o.stamp = publish.NewStamp(ctx, "scripts/chaos/run.sh", args...)
 	base, done, err := rig.WorkDir(o.Keep, "chaos")
 	if err != nil {
 		return err
@@ -115,11 +116,6 @@ func (o *Options) fits(s Schedule) error {
 		}
 	}
 	return nil
-}
-
-// command returns the original command line.
-func (o *Options) command() string {
-	return strings.Join(append([]string{"scripts/chaos/run.sh"}, o.args...), " ")
 }
 
 // again is the command that runs a schedule once more.

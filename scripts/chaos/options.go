@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/publish"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
@@ -46,7 +47,7 @@ type Options struct {
 	WarmUp          time.Duration // time to reach the limit at the start
 
 	knows   rig.Capabilities
-	args    []string // of the command line
+	stamp   publish.Stamp
 	changed []string // given flags that a schedule does not store
 }
 

@@ -1,16 +1,15 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/publish"
 	"sluice.internal/sluice.git/scripts/stats"
 )
 
@@ -77,7 +76,7 @@ func printTable(w io.Writer, rows []tableRow) {
 
 // record is the report as JSON.
 type record struct {
-	Command    string         `json:"command"`
+	publish.Stamp
 	Took       float64        `json:"took_s"`
 	Ok         int            `json:"requests_ok"`
 	Refused    map[string]int `json:"requests_refused"`
@@ -108,9 +107,9 @@ type runRecord struct {
 	Schedule   string   `json:"schedule"`
 }
 
-func newRecord(command string, all []*result, broken int, took, bound time.Duration) record {
+func newRecord(stamp publish.Stamp, all []*result, broken int, took, bound time.Duration) record {
 	rec := record{
-		Command: command, Took: took.Seconds(), Broken: broken, Recoveries: recoveryTable(all, bound),
+		Stamp: stamp, Took: took.Seconds(), Broken: broken, Recoveries: recoveryTable(all, bound),
 		Refused: map[string]int{}, Failed: map[string]int{},
 	}
 	for _, r := range all {
@@ -136,8 +135,8 @@ func (rec record) markdown(w io.Writer) {
 	for _, r := range rec.Runs {
 		violations, apart, odd = violations+len(r.Violations), apart+len(r.Apart), odd+len(r.Odd)
 	}
-	fmt.Fprintf(w, "# Random faults\n\n`%s`\n\n%d schedules in %v, %d violations, %d times over the limit while a node was stopped for longer than its right lasts, %d errors of clients that nothing explains, %d runs that broke.\n",
-		rec.Command, len(rec.Runs), (time.Duration(rec.Took) * time.Second), violations, apart, odd, rec.Broken)
+	fmt.Fprintf(w, "# Random faults\n\n%s\n\n%d schedules in %v, %d violations, %d times over the limit while a node was stopped for longer than its right lasts, %d errors of clients that nothing explains, %d runs that broke.\n",
+		rec.Sentence(), len(rec.Runs), (time.Duration(rec.Took) * time.Second), violations, apart, odd, rec.Broken)
 	fmt.Fprintf(w, "\n## Time until clients hold everything again\n\n| After | Median | Worst | Bound | Times | Not before the end |\n|---|---:|---:|---:|---:|---:|\n")
 	for _, r := range rec.Recoveries {
 		fmt.Fprintf(w, "| %s | %.2f s | %.2f s | %.0f s | %d | %d |\n", r.After, r.Median, r.Worst, r.Bound, r.Times, r.Never)
@@ -169,12 +168,8 @@ func (rec record) markdown(w io.Writer) {
 func (rec record) write(path string) error {
 	var text strings.Builder
 	rec.markdown(&text)
-	if err := os.WriteFile(path, []byte(text.String()), 0o644); err != nil {
+	if err := rec.WritePage(path, text.String()); err != nil {
 		return err
 	}
-	data, err := json.MarshalIndent(rec, "", "  ")
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(strings.TrimSuffix(path, filepath.Ext(path))+".json", append(data, '\n'), 0o644)
+	return publish.WriteJSON(strings.TrimSuffix(path, filepath.Ext(path))+".json", rec)
 }

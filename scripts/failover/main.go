@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/publish"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
@@ -68,6 +69,7 @@ func run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	stamp := publish.NewStamp(ctx, "go run ./scripts/failover", args...)
 	dir, _, err := rig.WorkDir(o.keep, "failover")
 	if err != nil {
 		return err
@@ -89,12 +91,12 @@ func run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	r.skipped, r.command = skipped, fmt.Sprintf("go run ./scripts/failover --rounds %d", o.rounds)
+	r.skipped, r.stamp = skipped, stamp
 	var page bytes.Buffer
 	r.write(&page)
 	fmt.Print(page.String())
 	if o.document != "" {
-		if err := os.WriteFile(o.document, page.Bytes(), 0o644); err != nil {
+		if err := stamp.WritePage(o.document, page.String()); err != nil {
 			return err
 		}
 	}

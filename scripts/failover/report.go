@@ -4,12 +4,11 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
 
-	"sluice.internal/sluice.git/scripts/rig"
+	"sluice.internal/sluice.git/scripts/internal/publish"
 )
 
 // tolerance is how much later than a direct client the first write through Sluice
@@ -67,7 +66,7 @@ func (c comparison) verdict() (missed []string) {
 
 // report is the results page.
 type report struct {
-	command     string
+	stamp       publish.Stamp
 	comparisons []comparison // those of one kind are adjacent
 	skipped     []string
 }
@@ -77,12 +76,12 @@ func (r report) write(w io.Writer) {
 
 How soon an application writes again after a server failover, directly and through Sluice. **The servers are emulated.** They are the embedded server, not Microsoft SQL Server; the drivers and Sluice are real. [scripts/failover](../../scripts/failover/README.md) explains the method, and [Server failover](../failover.md) what Sluice does.
 
-Written by `+"`%s`"+` on %s: %s, %d cores, %s, %s.
+%s
 
 Each cell shows **direct / through Sluice**. Times are in seconds from the moment the new primary is available, and are medians over a kind's failovers. Errors are totals. There are %d busy clients, which write every %v, and %d idle clients, which write once afterwards. Errors are listed by number; "driver" is an error without one, such as a closed connection or a timeout.
 
 A row passes if all busy clients recover through Sluice and no idle client gets an error. In a planned failover, the first write must also be at most %v later than the direct one.
-`, r.command, time.Now().UTC().Format(time.DateOnly), rig.CPUModel(), runtime.NumCPU(), runtime.GOOS, runtime.Version(), busyClients, pause, idleClients, tolerance)
+`, r.stamp.Sentence(), busyClients, pause, idleClients, tolerance)
 	for _, text := range r.skipped {
 		fmt.Fprintf(w, "\nNot measured: %s.\n", text)
 	}

@@ -5,11 +5,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"runtime"
+	"slices"
 	"strings"
-	"time"
-
-	"sluice.internal/sluice.git/scripts/rig"
 )
 
 // Headings of the page in docs/results.
@@ -19,9 +16,19 @@ const (
 	simpleHeading    = "\n## Simple workloads\n\n"
 )
 
-// writeSection replaces one section of the page and keeps the other.
-func writeSection(path, heading, text string) error {
-	old, err := os.ReadFile(path)
+// replacesSection reports whether a run rewrites a whole section rather than some rows.
+// A comparison does, because its conclusion is not a row.
+func (o options) replacesSection(heading string) bool {
+	names := strings.Split(o.only, ",")
+	if heading == simpleHeading {
+		return o.only == "" || slices.Contains(names, allSimple)
+	}
+	return o.only == "" || slices.Contains(names, allRealistic) || o.compare != ""
+}
+
+// writeSection updates one section of the page and keeps the other.
+func writeSection(o options, heading, text string) error {
+	old, err := os.ReadFile(o.document)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -29,6 +36,11 @@ func writeSection(path, heading, text string) error {
 	rest, simple, _ := strings.Cut(string(old), simpleHeading)
 	_, sections[realisticHeading], _ = strings.Cut(rest, realisticHeading)
 	sections[simpleHeading] = simple
+	if sections[heading] != "" && !o.replacesSection(heading) {
+		if text, err = mergeRows(sections[heading], text, o.stamp.Sentence()); err != nil {
+			return fmt.Errorf("%s: %w", o.document, err)
+		}
+	}
 	sections[heading] = text
 	page := pageHeading
 	for _, h := range []string{realisticHeading, simpleHeading} {
@@ -36,11 +48,10 @@ func writeSection(path, heading, text string) error {
 			page += h + sections[h]
 		}
 	}
-	return os.WriteFile(path, []byte(page), 0o644)
+	return o.stamp.WritePage(o.document, page)
 }
 
 // provenance states how and where a section was measured.
 func provenance(o options) string {
-	return fmt.Sprintf("Written by `go run ./scripts/mission %s` on %s: %s, %d cores, %s, %s. Tenants, nodes and server share the machine.",
-		strings.Join(o.args, " "), time.Now().Format(time.DateOnly), rig.CPUModel(), runtime.NumCPU(), runtime.GOOS, runtime.Version())
+	return o.stamp.Sentence() + " Tenants, nodes and server share the machine."
 }

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"syscall"
 
+	"sluice.internal/sluice.git/scripts/internal/publish"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
@@ -31,6 +32,7 @@ func measure(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	o.stamp = publish.NewStamp(ctx, "go run ./scripts/mission", args...)
 	realistic, simple, err := selectWorkloads(o)
 	if err != nil {
 		return err
@@ -50,7 +52,7 @@ func measure(ctx context.Context, args []string) error {
 	// finish writes a part as soon as it is measured, so that an error in the next does not lose it.
 	finish := func(heading, text string) {
 		if o.document != "" {
-			failed = append(failed, writeSection(o.document, heading, text))
+			failed = append(failed, writeSection(o, heading, text))
 		}
 	}
 	check := func(name string, f faults) {

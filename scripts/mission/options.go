@@ -9,10 +9,13 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"sluice.internal/sluice.git/scripts/internal/publish"
 )
 
 type options struct {
 	args                 []string // the original command line
+	stamp                publish.Stamp
 	sluice, nodeFlags    string
 	only                 string
 	tenants, connections int
@@ -55,7 +58,7 @@ func parseOptions(args []string) (o options, err error) {
 	f.DurationVar(&o.loginTime, "login-time", 20*time.Millisecond, "time of a login at the server")
 	f.DurationVar(&o.queryTime, "query-time", 2*time.Millisecond, "simple: minimum time of a query or commit at the server")
 	f.Uint64Var(&o.seed, "seed", 1, "seed of the arrival times, tenants and calls")
-	f.StringVar(&o.document, "document", "", "Markdown file to write the results to; a part that was not run is kept")
+	f.StringVar(&o.document, "document", "", "Markdown file to write the results to; rows that were not run are kept")
 	f.StringVar(&o.keep, "keep", "", "directory in which to keep the nodes' configuration and logs")
 
 	f.DurationVar(&o.warmUp, "warm-up", 10*time.Second, "realistic: how long calls are made before they are measured")

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/publish"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
@@ -49,6 +50,7 @@ func runAll(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	o.stamp = publish.NewStamp(ctx, "scripts/scenarios/run.sh", args...)
 	base, done, err := rig.WorkDir(o.keep, "scenarios")
 	if err != nil {
 		return err

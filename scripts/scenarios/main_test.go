@@ -14,6 +14,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"sluice.internal/sluice.git/scripts/internal/publish"
 	"sluice.internal/sluice.git/scripts/load"
 )
 
@@ -84,7 +85,7 @@ func TestVerdict(t *testing.T) {
 }
 
 func TestReport(t *testing.T) {
-	o := &options{out: t.TempDir(), short: true, command: "run.sh all --short"}
+	o := &options{out: t.TempDir(), short: true, stamp: publish.Stamp{Command: "run.sh all --short"}}
 	var rows []row
 	for _, s := range scenarios() {
 		r := row{scenario: s, record: good(s.name), took: time.Minute}

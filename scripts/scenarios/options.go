@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"sluice.internal/sluice.git/scripts/internal/publish"
 	"sluice.internal/sluice.git/scripts/load"
 	"sluice.internal/sluice.git/scripts/rig"
 )
@@ -30,12 +31,12 @@ type options struct {
 	sluice     string // path of the node's program; empty: build it
 	seed       uint64
 	knows      rig.Capabilities
-	command    string // as it was given
+	stamp      publish.Stamp
 }
 
 // parse reads a command line: names of scenarios, then flags.
 func parse(args []string, out io.Writer) (*options, error) {
-	o := &options{command: strings.Join(append([]string{"scripts/scenarios/run.sh"}, args...), " ")}
+	o := &options{}
 	var wanted []string
 	for len(args) > 0 && !strings.HasPrefix(args[0], "-") {
 		wanted, args = append(wanted, args[0]), args[1:]

@@ -1,14 +1,13 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 
+	"sluice.internal/sluice.git/scripts/internal/publish"
 	"sluice.internal/sluice.git/scripts/load"
 	"sluice.internal/sluice.git/scripts/plot"
 )
@@ -31,8 +30,8 @@ func writeReport(o *options, rows []row) error {
 	if o.short {
 		form = " This is the short form."
 	}
-	fmt.Fprintf(&b, "# Scenarios\n\nMade by `%s` on %d cores (%s/%s).%s The columns and conditions are explained in [scripts/scenarios](../../scripts/scenarios/README.md); all figures are in [%s](%s).\n\n",
-		o.command, runtime.NumCPU(), runtime.GOOS, runtime.GOARCH, form, dataFile, dataFile)
+	fmt.Fprintf(&b, "# Scenarios\n\n%s%s The columns and conditions are explained in [scripts/scenarios](../../scripts/scenarios/README.md); all figures are in [%s](%s).\n\n",
+		o.stamp.Sentence(), form, dataFile, dataFile)
 	fmt.Fprintf(&b, "Clients, servers, nodes, Redis and HAProxy share these cores, so the throughput figures are comparable only within one run and do not show a node's capacity. The database is %s.\n\n", o.database())
 	heads := heads().cells()
 	fmt.Fprintf(&b, "| %s |\n|%s\n", strings.Join(heads, " | "), strings.Repeat("---|", len(heads)))
@@ -44,7 +43,7 @@ func writeReport(o *options, rows []row) error {
 			return err
 		}
 	}
-	return errors.Join(os.WriteFile(filepath.Join(o.out, reportFile), []byte(b.String()), 0o644), writeData(o, rows))
+	return errors.Join(o.stamp.WritePage(filepath.Join(o.out, reportFile), b.String()), writeData(o, rows))
 }
 
 func (o *options) database() string {
@@ -154,13 +153,14 @@ func (r Record) memory(marks []plot.Mark) []plot.Chart {
 func writeData(o *options, rows []row) error {
 	type entry struct {
 		Record
+		publish.Stamp
 		Passed bool    `json:"passed"`
 		Error  string  `json:"error,omitempty"`
 		Checks []Check `json:"checks"`
 	}
 	var all []entry
 	for _, r := range rows {
-		e := entry{Record: r.record, Passed: r.passed(), Checks: r.checks}
+		e := entry{Record: r.record, Stamp: o.stamp, Passed: r.passed(), Checks: r.checks}
 		e.Loads = nil
 		for _, l := range r.record.Loads {
 			l.Result.Series = []load.Point{}
@@ -171,11 +171,7 @@ func writeData(o *options, rows []row) error {
 		}
 		all = append(all, e)
 	}
-	text, err := json.MarshalIndent(all, "", " ")
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(filepath.Join(o.out, dataFile), append(text, '\n'), 0o644)
+	return publish.WriteJSON(filepath.Join(o.out, dataFile), all)
 }
 
 func capital(s string) string { return strings.ToUpper(s[:1]) + s[1:] }

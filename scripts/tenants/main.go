@@ -10,10 +10,10 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"strings"
 	"syscall"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/publish"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
@@ -82,6 +82,7 @@ func measure(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	stamp := publish.NewStamp(ctx, "go run ./scripts/tenants", args...)
 	dir, cleanUp, err := rig.WorkDir(o.keep, "tenants")
 	if err != nil {
 		return err
@@ -97,10 +98,10 @@ func measure(ctx context.Context, args []string) error {
 		return fmt.Errorf("%w\nlogs are in %s", err, dir)
 	}
 	var page bytes.Buffer
-	writeDocument(&page, o, "go run ./scripts/tenants "+strings.Join(args, " "), r)
+	writeDocument(&page, o, stamp, r)
 	fmt.Print(page.String())
 	if o.document != "" {
-		if err := os.WriteFile(o.document, page.Bytes(), 0o644); err != nil {
+		if err := stamp.WritePage(o.document, page.String()); err != nil {
 			return err
 		}
 	}

@@ -4,17 +4,17 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
 
+	"sluice.internal/sluice.git/scripts/internal/publish"
 	"sluice.internal/sluice.git/scripts/rig"
 	"sluice.internal/sluice.git/scripts/stats"
 )
 
 // writeDocument writes the page of docs/results.
-func writeDocument(w io.Writer, o options, command string, r result) {
+func writeDocument(w io.Writer, o options, stamp publish.Stamp, r result) {
 	signal := "SIGTERM"
 	if o.kill {
 		signal = "SIGKILL"
@@ -23,9 +23,9 @@ func writeDocument(w io.Writer, o options, command string, r result) {
 
 Three nodes with Redis serve %d buckets of %d connections, a directory of %d tenants, and %d transaction-pooled clients that each write every %v. %d tenants with %d clients each move to another bucket, and one node is restarted with %s during a move. The servers are emulated, not Microsoft SQL Server, and there is no TLS. [scripts/tenants](../../scripts/tenants/README.md) explains the method.
 
-Written by `+"`%s`"+` on %s: %s, %d cores, %s, %s. Clients, nodes, Redis and servers share the machine, so times include waiting for a CPU.
+%s Clients, nodes, Redis and servers share the machine, so times include waiting for a CPU.
 `, o.buckets, o.connections, o.entries, o.clients, o.interval, o.moves, o.moveClients, signal,
-		strings.TrimSpace(command), time.Now().Format(time.DateOnly), rig.CPUModel(), runtime.NumCPU(), runtime.GOOS, runtime.Version())
+		stamp.Sentence())
 	r.writeVerdict(w)
 	r.writePhases(w)
 	r.writeNodes(w)

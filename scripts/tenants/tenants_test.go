@@ -10,6 +10,7 @@ import (
 	"go.uber.org/goleak"
 
 	"sluice.internal/sluice.git/sandbox/tsql"
+	"sluice.internal/sluice.git/scripts/internal/publish"
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
@@ -112,7 +113,7 @@ func TestProgramMovesTenantsUnderLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	var page strings.Builder
-	writeDocument(&page, o, "", r)
+	writeDocument(&page, o, publish.Stamp{}, r)
 	if len(r.violations) > 0 || !strings.Contains(page.String(), "Result: passed") {
 		t.Error(page.String())
 	}

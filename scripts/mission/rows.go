@@ -1,0 +1,66 @@
+package main
+
+import (
+	"errors"
+	"slices"
+	"strings"
+)
+
+// rowsLabel starts a paragraph that lists rows and gives their stamp. The other rows have the section's stamp.
+const rowsLabel = "Measured separately: "
+
+// mergeRows puts the table rows of a fresh section into the old one, and adds their stamp.
+func mergeRows(old, fresh, stamp string) (string, error) {
+	merged := paragraphs(old)
+	var names []string
+	for _, p := range paragraphs(fresh) {
+		if !strings.HasPrefix(p, "|") {
+			continue
+		}
+		lines := strings.Split(p, "\n")
+		i := slices.IndexFunc(merged, func(table string) bool { return strings.HasPrefix(table, lines[0]+"\n") })
+		if i < 0 {
+			return "", errors.New("the document has other columns; rewrite it with --only " + allRealistic + " or " + allSimple)
+		}
+		for _, row := range lines[2:] {
+			merged[i] = withRow(merged[i], row)
+			if !slices.Contains(names, rowName(row)) {
+				names = append(names, rowName(row))
+			}
+		}
+	}
+	for i, p := range merged {
+		if rest, ok := strings.CutPrefix(p, rowsLabel); ok {
+			list, earlier, _ := strings.Cut(rest, ". ")
+			kept := slices.DeleteFunc(strings.Split(list, ", "), func(name string) bool { return slices.Contains(names, name) })
+			merged[i] = stampOfRows(kept, earlier)
+		}
+	}
+	merged = slices.DeleteFunc(append(merged, stampOfRows(names, stamp)), func(p string) bool { return p == "" })
+	return strings.Join(merged, "\n\n") + "\n", nil
+}
+
+func paragraphs(text string) []string { return strings.Split(strings.TrimSpace(text), "\n\n") }
+
+func rowName(row string) string {
+	name, _, _ := strings.Cut(strings.TrimPrefix(row, "| "), " |")
+	return name
+}
+
+// withRow replaces the table's row of the same name, or appends the row.
+func withRow(table, row string) string {
+	rows := strings.Split(table, "\n")
+	i := slices.IndexFunc(rows, func(r string) bool { return rowName(r) == rowName(row) })
+	if i < 0 {
+		return table + "\n" + row
+	}
+	rows[i] = row
+	return strings.Join(rows, "\n")
+}
+
+func stampOfRows(names []string, stamp string) string {
+	if len(names) == 0 {
+		return ""
+	}
+	return rowsLabel + strings.Join(names, ", ") + ". " + stamp
+}
