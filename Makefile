@@ -67,8 +67,9 @@ API_BASE := 5a2b439df027839a3ad2f2b092953859a708e69a e3a55b9de034f5725cde9fcc030
 
 ##@ Start here
 
-demo: ## run Sluice in front of two emulated servers
-	$(GO) run ./cmd/node demo
+demo: ## pool 1,000 clients in front of an emulated server
+	$(GO) build -ldflags "-X main.version=$(VERSION)" -o bin/sluice ./cmd/node
+	bin/sluice demo --pooling transaction --clients 1000
 
 test: ## test every feature, in a few minutes
 	$(TEST) -short -skip '$(SEPARATE)' $(PRODUCT)

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -26,7 +28,7 @@ const (
 const logLevelUsage = "minimum log `level`: debug, info, warn or error"
 
 type demoOptions struct {
-	listen, logLevel, tls          string
+	listen, logLevel, tls, pooling string
 	port, httpPort, metricsPort    int
 	maxConnections, nodes, clients int
 	loginDelay, step               time.Duration
@@ -41,9 +43,13 @@ func demoCommand() *cobra.Command {
 connect. The demo needs no configuration and no other software. If a port is in
 use, the demo picks a free one. Press Ctrl-C to stop it.`,
 		Example: `  sluice demo
+  sluice demo --pooling transaction --clients 1000
   sluice demo --nodes 3`,
 		Args: warnOfArguments,
 		RunE: func(c *cobra.Command, _ []string) error {
+			if o.nodes > 1 && !c.Flags().Changed("clients") {
+				o.clients = 40
+			}
 			return demo(c.Context(), o, c.OutOrStdout(), c.ErrOrStderr())
 		},
 	}
@@ -57,7 +63,8 @@ use, the demo picks a free one. Press Ctrl-C to stop it.`,
 	fs.DurationVar(&o.loginDelay, "login-delay", 0, "delay that the emulated servers add to each login")
 	fs.StringVar(&o.tls, "tls", "on", "client encryption `mode`: off, on or required")
 	fs.IntVar(&o.nodes, "nodes", 1, "number of nodes; two or more share an embedded Redis and run a scripted failure scenario")
-	fs.IntVar(&o.clients, "clients", 40, "number of clients in the scenario (0: skip the scenario)")
+	fs.IntVar(&o.clients, "clients", 0, "number of sample clients, at most 1000 with one node; with --nodes, the default is 40, and 0 skips the scenario")
+	fs.StringVar(&o.pooling, "pooling", "session", "pooling `mode`: session, transaction or observe")
 	fs.DurationVar(&o.step, "step", 12*time.Second, "duration of each step of the scenario")
 	return c
 }
@@ -65,11 +72,14 @@ use, the demo picks a free one. Press Ctrl-C to stop it.`,
 // demo runs a node in front of two emulated servers, each a bucket with its own
 // database.
 func demo(ctx context.Context, o demoOptions, out, errs io.Writer) error {
+	if o.clients < 0 {
+		return fmt.Errorf("--clients is %d, but must not be negative", o.clients)
+	}
 	raiseFileLimit()
 	cfg := configs.Defaults()
 	cfg.Proxy.InstanceID, cfg.Proxy.ListenAddr, cfg.Proxy.AdminAddr = "demo", o.listen, o.listen
 	cfg.Proxy.ListenPort, cfg.Proxy.HealthCheckPort, cfg.Proxy.MetricsPort = freePort(o.listen, o.port), freePort(o.listen, o.httpPort), freePort(o.listen, o.metricsPort)
-	cfg.TLS.Mode = configs.TLSMode(o.tls)
+	cfg.TLS.Mode, cfg.Proxy.Pooling = configs.TLSMode(o.tls), configs.PoolingMode(o.pooling)
 	cfg.Log.Level = o.logLevel
 	cfg.ShutdownTimeout = 2 * time.Second
 	cfg.Admin.Users = []configs.AdminUser{{User: demoUser, Password: demoPassword, Roles: []string{configs.RoleAdmin}}}
@@ -89,16 +99,46 @@ func demo(ctx context.Context, o demoOptions, out, errs io.Writer) error {
 	if o.nodes > 1 {
 		return demoOfFleet(ctx, cfg, o.nodes, o.clients, o.step, out, errs)
 	}
+	return demoOfNode(ctx, cfg, o, servers[0], out, errs)
+}
+
+// demoOfNode runs one node, and the sample clients of the server.
+func demoOfNode(ctx context.Context, cfg *configs.Config, o demoOptions, server *sandbox.Server, out, errs io.Writer) error {
+	if o.clients > 0 {
+		if err := createDemoSchema(server); err != nil {
+			return fmt.Errorf("create the sample table: %w", err)
+		}
+	}
 	n, err := startedNode(cfg, node.Options{Log: telemetry.NewLogger(errs, cfg.Log), Version: programVersion()})
 	if err != nil {
 		return err
 	}
+	var running sync.WaitGroup
+	defer running.Wait() // after the drain, which ends queued logins
+	defer n.Drain()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
 	announce(out, cfg, n)
+	if o.clients > 0 {
+		db, err := openDemoDatabase(n.Addr("tds"), cfg.TLS.Mode)
+		if err != nil {
+			return err
+		}
+		count := min(o.clients, demoClientLimit(fileLimit(), o.maxConnections))
+		if count < min(o.clients, maxDemoClients) {
+			fmt.Fprintf(out, "\nThe file descriptor limit (ulimit -n) is too low for %d clients.", o.clients)
+		}
+		fmt.Fprintf(out, "\n%d clients use the table products in app1, with %s pooling. For details, run:\n\n  %s status --address %s\n\n",
+			count, o.pooling, os.Args[0], net.JoinHostPort(dialable(n.Addr("health"))))
+		running.Go(func() {
+			(&demoClients{db: db}).run(ctx, count, server, out)
+			_ = db.Close()
+		})
+	}
 	select {
 	case <-ctx.Done():
 	case <-n.Stopping():
 	}
-	n.Drain()
 	return nil
 }
 

@@ -21,6 +21,13 @@ func raiseFileLimit() {
 	}
 }
 
+// fileLimit returns the maximum number of file descriptors, or 0 if it is unknown.
+func fileLimit() int {
+	var l syscall.Rlimit
+	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l)
+	return int(min(l.Cur, 1<<30))
+}
+
 // reapOrphans collects exited processes if this is the first process of a container, which
 // inherits each version when its parent exits.
 func reapOrphans() (stop func()) {

@@ -8,5 +8,7 @@ const upgradeSignal = syscall.Signal(31)
 // raiseFileLimit has nothing to do: only memory limits the number of sockets.
 func raiseFileLimit() {}
 
+func fileLimit() int { return 0 }
+
 // reapOrphans has nothing to do: an exited process needs no parent.
 func reapOrphans() (stop func()) { return func() {} }
