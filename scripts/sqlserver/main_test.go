@@ -234,7 +234,7 @@ func TestProgramRunsAgainstTheEmulator(t *testing.T) {
 		x := newTrial(t, emulator, "STATEMENTS=50", "CASES=login/second tran/api-isolation-snapshot",
 			"GOFLAGS="+os.Getenv("GOFLAGS")+" -skip=LeakOracle.|LeakCancelled")
 		x.start()
-		x.finish(0, "**PASSED. Steps: 5 passed.**", "| Sluice | 1.2.3 |", "| Server | Microsoft SQL Server 2022",
+		x.finish(0, "**PASSED. Steps: 6 passed.**", "| sluice verify as app | passed |", "never succeeded: CREATE", "| Sluice | 1.2.3 |", "| Server | Microsoft SQL Server 2022",
 			"| Image | example/sql:2025 |", "sha256:1234", `STATEMENTS="50"`,
 			"session pooling: safe; transaction pooling: safe", "pass    transaction-trigger", "responses compared, no difference",
 			"session pooling: 2 passed, 0 failed, 0 skipped; transaction pooling: 2 passed, 0 failed, 0 skipped")

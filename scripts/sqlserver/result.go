@@ -83,6 +83,8 @@ func verifyResult(document []byte, text string, err error) result {
 
 var comparedResponses = regexp.MustCompile(`(\d+) answers compared`)
 
+var neverSucceeded = regexp.MustCompile(`never succeeded: .*`)
+
 func oracleResult(run *testRun) result {
 	res := run.judge("TestLeakOracle")
 	var list strings.Builder
@@ -103,6 +105,9 @@ func oracleResult(run *testRun) result {
 		res.Status, res.Summary = failed, "the test reported no compared responses"
 	default:
 		res.Summary = fmt.Sprintf("%d responses compared, no difference", total)
+	}
+	if t := run.find("TestLeakOracle"); t != nil {
+		res.attach("steps that never succeeded", strings.Join(neverSucceeded.FindAllString(t.output.String(), -1), "\n"))
 	}
 	res.attach("all tests", list.String())
 	return res

@@ -37,7 +37,7 @@ func (r *runner) run(ctx context.Context) {
 	fmt.Printf("Image: %s\nDocker: %s\nCompose project: %s\n\n", r.report.Image, r.report.Docker, r.container.project)
 	defer r.do(ctx, step{"Remove the container", r.remove})
 
-	tests := []step{{"sluice verify", r.verify}, {"Leak oracle", r.oracle}}
+	tests := []step{{"sluice verify", r.verifyAsAdmin}, {"sluice verify as app", r.verifyAsApp}, {"Leak oracle", r.oracle}}
 	for _, name := range r.suites {
 		tests = append(tests, step{suitePrefix + name, func(ctx context.Context) result { return r.suite(ctx, name) }})
 	}
@@ -117,7 +117,16 @@ func (r *runner) remove(ctx context.Context) result {
 	return result{Status: passed, Summary: "removed " + r.container.project + " with its volume and network"}
 }
 
-func (r *runner) verify(ctx context.Context) result {
+func (r *runner) verifyAsAdmin(ctx context.Context) result {
+	return r.verify(ctx, r.server.connectionString("sa", testDatabase), "--scratch-database", testDatabase)
+}
+
+// verifyAsApp tests Sluice's queries with an application's permissions, which exclude DDL.
+func (r *runner) verifyAsApp(ctx context.Context) result {
+	return r.verify(ctx, r.server.connectionString("app", secondDatabase))
+}
+
+func (r *runner) verify(ctx context.Context, args ...string) result {
 	dir, err := os.MkdirTemp("", "sluice-sqlserver-")
 	if err != nil {
 		return failure(err)
@@ -132,7 +141,7 @@ func (r *runner) verify(ctx context.Context) result {
 	var text excerpt
 	err = command{
 		// The timeout allows for a server under emulation.
-		args:  []string{sluice, "verify", r.server.connectionString(), "--scratch-database", testDatabase, "--timeout", "1m", "--json"},
+		args:  append([]string{sluice, "verify", "--timeout", "1m", "--json"}, args...),
 		env:   []string{"SQLCMDPASSWORD=" + r.server.password},
 		limit: verifyLimit,
 	}.run(ctx, &document, &text)

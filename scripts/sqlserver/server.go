@@ -71,8 +71,8 @@ func (s server) execute(ctx context.Context, batches []string) (version string, 
 }
 
 // connectionString is the argument of sluice verify, which reads the password from a variable.
-func (s server) connectionString() string {
-	return "sqlserver://sa@" + s.address + "?database=" + testDatabase
+func (s server) connectionString(user, database string) string {
+	return "sqlserver://" + user + "@" + s.address + "?database=" + database
 }
 
 // dsn is the value of SLUICE_TEST_SERVER.

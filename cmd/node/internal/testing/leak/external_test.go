@@ -3,6 +3,7 @@ package leak
 import (
 	"cmp"
 	"crypto/rand"
+	"fmt"
 	"net"
 	"net/url"
 	"slices"
@@ -51,6 +52,9 @@ func (x *trial) oneServer(t *testing.T) configs.Bucket {
 	t.Helper()
 	password, _ := x.server.User.Password()
 	x.users = []account{{x.server.User.Username(), password}}
+	if q := x.server.Query(); q.Get("user2") != "" {
+		x.users = append(x.users, account{q.Get("user2"), q.Get("password2")})
+	}
 	x.tag = "_leak00000000"
 	var addrs [2]string
 	for side := range addrs {
@@ -65,6 +69,7 @@ func (x *trial) oneServer(t *testing.T) configs.Bucket {
 			}
 			t.Log("created the database", db)
 			t.Cleanup(func() { x.dropDatabases(t, "name = '"+db+"'") })
+			x.admitRestricted(t, db)
 		}
 		t.Cleanup(func() { x.dropDatabases(t, "name LIKE 'own%"+tag+"'") })
 		addrs[side] = renamingRelay(t, x.server.Host, names)
@@ -75,6 +80,18 @@ func (x *trial) oneServer(t *testing.T) configs.Bucket {
 		x.ops = slices.DeleteFunc(x.ops, func(o op) bool { return o.name == "left-open" || o.name == "vanish" })
 	}
 	return x.bucketAt(t, addrs[0])
+}
+
+// admitRestricted lets the second login, if there is one, create and use tables in a database.
+func (x *trial) admitRestricted(t *testing.T, database string) {
+	t.Helper()
+	for _, u := range x.users[1:] {
+		const grants = "USE %s; CREATE USER %[2]s FOR LOGIN %[2]s; GRANT EXECUTE TO %[2]s; ALTER ROLE db_datareader ADD MEMBER %[2]s; " +
+			"ALTER ROLE db_datawriter ADD MEMBER %[2]s; ALTER ROLE db_ddladmin ADD MEMBER %[2]s"
+		if _, err := x.administer(x.server.Host, fmt.Sprintf(grants, database, "["+strings.ReplaceAll(u.name, "]", "]]")+"]")); err != nil {
+			t.Fatalf("cannot give %s access to %s: %v", u.name, database, err)
+		}
+	}
 }
 
 // sidesBlockEachOther reports whether an open transaction blocks writes to other databases,

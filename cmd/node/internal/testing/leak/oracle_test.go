@@ -66,6 +66,8 @@ type trial struct {
 	locked holders
 
 	exceptions counters
+	findings   findings
+	continues  bool // a difference does not end the run
 
 	recovered, tied atomic.Int64 // sessions that were recovered, and that were unrecoverable
 	replaced        int          // nodes
@@ -162,6 +164,7 @@ func (x *trial) run(t *testing.T) {
 
 func (x *trial) prepare() {
 	x.counts, x.hits, x.locked.by = make(map[string]int), make(map[string]int), make(map[string]int)
+	x.continues, x.findings.outcomes = external(), make(map[string]error)
 	x.ops = opsWithout(strings.Split(*flagSkip, ","))
 }
 
@@ -172,6 +175,12 @@ func (x *trial) report(t *testing.T, took time.Duration) {
 		x.seen.Load(), took.Seconds(), float64(x.seen.Load())/took.Seconds(), x.seed, x.clients, x.backends, x.lives.Load())
 	t.Logf("steps: %s", counted(x.counts))
 	t.Logf("exceptions: %s", x.exceptions.list(oracleExceptions...))
+	for _, step := range x.findings.neverSucceeded() {
+		t.Log("never succeeded:", step)
+	}
+	for _, difference := range x.findings.differences {
+		t.Error(difference)
+	}
 	if !x.calm() {
 		t.Logf("faults: %s; %d lives ended by one, or by the end of a node", counted(x.hits), x.struck.Load())
 	}

@@ -2,6 +2,7 @@ package leak
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -40,6 +41,9 @@ type player struct {
 	seen    int64
 	counts  map[string]int
 	recent  []string // the latest requests
+
+	step        string // name of the current step
+	serverError error  // the direct side's first error in that step
 }
 
 // side is one of a player's two connections.
@@ -119,7 +123,12 @@ func (p *player) play() error {
 	for p.steps = 0; !p.run.failed.Load() && (p.steps < p.run.steps && share == 0 || p.seen < share); p.steps++ {
 		o := any1(p.r, p.run.ops...)
 		p.counts[o.name]++
+		p.step, p.serverError = o.name, nil
+		before := p.seen
 		err := o.do(p)
+		if err == nil && p.seen > before {
+			p.run.findings.stepEnded(p.step, p.serverError)
+		}
 		if err == nil && p.run.oneWriter {
 			err = p.batch("SET IMPLICIT_TRANSACTIONS OFF IF @@TRANCOUNT > 0 ROLLBACK TRAN")
 		}
@@ -132,6 +141,8 @@ func (p *player) play() error {
 		if errors.Is(err, errStruck) {
 			p.run.struck.Add(1)
 			err = p.begin()
+		} else if err != nil && p.run.continues {
+			err = p.continueAfter(err)
 		}
 		if err != nil && !errors.Is(err, errStruck) {
 			return err
@@ -297,6 +308,7 @@ func (p *player) ask(a ask) (both [2]tdstest.Response, err error) {
 	if both[1], err = p.sides[1].send(&a, 1); err != nil {
 		return both, fmt.Errorf("%s: alone: %w", a.what, err)
 	}
+	p.serverError = cmp.Or(p.serverError, both[1].Err())
 	if a.reset && p.run.faults > 0 && len(both[0].EnvChanges(tds.EnvResetConnection)) == 0 {
 		p.run.exceptions.add(exceptFault)
 		return both, errStruck // the server did not reset, and the node has hung up

@@ -70,6 +70,7 @@ func (p *player) refer() error {
 		return err
 	}
 	e := any1(p.r, entries...)
+	p.step += " (" + e.entry + ")"
 	// Each client has locks of its own: which client gets a shared one differs
 	// between the two servers.
 	for _, text := range []*string{&e.sample, &e.observe, &e.undo} {

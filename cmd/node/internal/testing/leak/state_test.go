@@ -32,6 +32,16 @@ var storedCode = []string{
 	"CREATE TRIGGER leak_keys ON leak_keyed AFTER INSERT AS EXEC leak_key N'trigger'",
 }
 
+const keyPassword = "'Leak-oracle-key-1'"
+
+// symmetricKeys creates the keys that clients open. The emulator accepts any key's name.
+var symmetricKeys = []string{
+	"CREATE MASTER KEY ENCRYPTION BY PASSWORD = " + keyPassword,
+	"CREATE CERTIFICATE c WITH SUBJECT = 'leak oracle'",
+	"CREATE SYMMETRIC KEY k0 WITH ALGORITHM = AES_256 ENCRYPTION BY CERTIFICATE c",
+	"CREATE SYMMETRIC KEY k1 WITH ALGORITHM = AES_256 ENCRYPTION BY PASSWORD = " + keyPassword,
+}
+
 // namesakes are two contained users with the same name in different databases.
 var namesakes = []sandbox.ContainedUser{{Database: "app1", Name: "tenant", Password: "of the first"}, {Database: "app2", Name: "tenant", Password: "of the second"}}
 
@@ -44,11 +54,11 @@ var stateOps = []op{
 		return any1(p.r, "INSERT app1.dbo.leak_marked VALUES (1)", "DELETE m FROM app1.dbo.leak_marked m WHERE a = -1", "INSERT INTO app1.dbo.leak_keyed VALUES (1)")
 	}),
 	text("key", func(p *player) string {
-		return any1(p.r, "OPEN SYMMETRIC KEY k0 DECRYPTION BY CERTIFICATE c", "OPEN SYMMETRIC KEY k1 DECRYPTION BY PASSWORD = 'p'",
+		return any1(p.r, "OPEN SYMMETRIC KEY k0 DECRYPTION BY CERTIFICATE c", "OPEN SYMMETRIC KEY k1 DECRYPTION BY PASSWORD = "+keyPassword,
 			"CLOSE SYMMETRIC KEY k0", "CLOSE SYMMETRIC KEY k1", "CLOSE ALL SYMMETRIC KEYS")
 	}),
 	text("encrypt", func(*player) string {
-		return "SELECT ENCRYPTBYKEY(KEY_GUID('k0'), 'a'), ENCRYPTBYKEY(KEY_GUID('k1'), 'b')"
+		return "SELECT DATALENGTH(ENCRYPTBYKEY(KEY_GUID('k0'), 'a')), DATALENGTH(ENCRYPTBYKEY(KEY_GUID('k1'), 'b'))" // SQL Server's ciphertext is random
 	}),
 	text("error-in-the-middle", func(p *player) string {
 		before := any1(p.r, fmt.Sprint("SET DATEFIRST ", 1+p.r.IntN(7)), "EXEC sp_set_session_context N'k1', N'before'", "SET CONTEXT_INFO 0x61", "CREATE TABLE #mine (a int)",
@@ -75,13 +85,17 @@ func equip(t *testing.T, addr string, login tds.Login7) {
 	if err := s.connect(login); err != nil {
 		t.Fatal(err)
 	}
-	for _, text := range storedCode {
+	setup := storedCode
+	if external() {
+		setup = slices.Concat(symmetricKeys, storedCode)
+	}
+	for _, text := range setup {
 		switch r, err := s.client.Query(text); {
 		case err != nil:
 			t.Fatal(text, err)
 		case r.Err() == nil || r.Errors()[0].Number == 2714: // it already exists
 		case external(): // a call gets the same error on both
-			t.Log(addr, text, r.Err())
+			t.Logf("never succeeded: %s: %v", text, r.Err())
 		default:
 			t.Fatal(text, r.Err())
 		}
