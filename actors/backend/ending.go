@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/backend/internal/census"
+	"sluice.internal/sluice.git/actors/backend/internal/revocable"
 	"sluice.internal/sluice.git/internal/neterr"
 )
 
@@ -40,6 +41,8 @@ type Ending struct {
 	gaveUp    chan struct{} // closed by GiveUp
 	// unreachable means that the network reported an error.
 	unreachable bool
+	// serverClosed means that the server's FIN or RST was seen before the close began.
+	serverClosed bool
 	// systemLimit is how long the operating system waits for the server's FIN. expired means that
 	// the error came later than that, so it says nothing about the server.
 	systemLimit time.Duration
@@ -84,8 +87,17 @@ func (t *Target) closer(tcp *net.TCPConn, entry *census.Entry) *closer {
 // Concurrent callers wait too.
 func (c *closer) close() {
 	c.watchdog.stop()
-	c.once.Do(func() { c.ending = sendFIN(c.tcp, c.keepAlive) })
+	c.once.Do(func() { c.ending = c.begin(c.tcp) })
 	c.waited.Do(c.wait)
+}
+
+// begin starts closing tcp, which is c.tcp or its duplicate.
+func (c *closer) begin(tcp *net.TCPConn) *Ending {
+	e := sendFIN(tcp, c.keepAlive)
+	if lent, ok := c.lent.(*revocable.Conn); ok {
+		e.serverClosed = lent.PeerClosed()
+	}
+	return e
 }
 
 func (c *closer) wait() {
@@ -140,7 +152,7 @@ func (c *closer) interrupt() *Ending {
 		resetSocket(c.tcp)
 		return nil
 	}
-	return sendFIN(own, c.keepAlive)
+	return c.begin(own)
 }
 
 // wait reads for at most d, until the server closes the connection. It returns
@@ -172,7 +184,7 @@ func (e *Ending) wait(d time.Duration) bool {
 	case time.Since(e.since) >= e.systemLimit:
 		e.unreachable, e.expired = true, true
 		return e.wait(d)
-	case neterr.IsReset(err):
+	case e.closedByServer(err):
 		_ = e.tcp.Close()
 	default: // the error comes from the network, not from the server
 		e.unreachable = true
@@ -180,6 +192,11 @@ func (e *Ending) wait(d time.Duration) bool {
 	}
 	return true
 }
+
+// closedByServer reports whether a read error proves that the server has dropped the connection.
+// Windows can report a reset as WSAECONNABORTED, but uses that for local aborts too, so it needs
+// earlier evidence.
+func (e *Ending) closedByServer(err error) bool { return e.serverClosed || neterr.IsReset(err) }
 
 // Wait returns when the server can no longer have the connection: it has
 // closed it, its keep-alive has expired, or MaxUnanswered has passed. It must

@@ -5,9 +5,11 @@ import (
 	"io"
 	"net"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
+	"sluice.internal/sluice.git/actors/backend/internal/revocable"
 	"sluice.internal/sluice.git/internal/testing/testwait"
 	"sluice.internal/sluice.git/tds/tdstest"
 )
@@ -133,5 +135,23 @@ func TestClosedTwiceAtATime(t *testing.T) {
 	both.Wait()
 	if len(told) != 1 {
 		t.Errorf("told %d times that the server may still have the connection", len(told))
+	}
+}
+
+func TestAbortErrorNeedsEvidenceFromTheServer(t *testing.T) {
+	t.Parallel()
+	const wsaConnAborted = syscall.Errno(10053)
+	for name, end := range map[string]func(*net.TCPConn){"open": nil, "RST": resetSocket, "FIN": func(c *net.TCPConn) { _ = c.Close() }} {
+		ours, theirs := tdstest.Pair(t)
+		c := closer{tcp: ours, lent: revocable.New(ours)}
+		if end != nil {
+			end(theirs)
+		} else {
+			_ = c.lent.SetReadDeadline(time.Unix(1, 0))
+		}
+		_, err := c.lent.Read(make([]byte, 1))
+		if got := c.begin(ours).closedByServer(wsaConnAborted); got != (end != nil) {
+			t.Errorf("%s: after %v, the slot is free: %t", name, err, got)
+		}
 	}
 }

@@ -3,17 +3,22 @@
 package revocable
 
 import (
+	"errors"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"sluice.internal/sluice.git/internal/neterr"
 )
 
 // Conn is a connection that behaves as if it were closed once it is revoked.
 type Conn struct {
 	net.Conn
-	began    time.Time
-	lastRead atomic.Int64 // nanoseconds after began
+	began      time.Time
+	lastRead   atomic.Int64 // nanoseconds after began
+	peerClosed atomic.Bool
 
 	calls   sync.RWMutex // each Read and Write holds it for reading
 	control sync.Mutex   // orders deadlines and Close with Revoke
@@ -43,6 +48,9 @@ func (c *Conn) SinceRead() time.Duration {
 	return time.Since(c.began) - last
 }
 
+// PeerClosed reports whether a Read or Write has seen the peer's FIN or RST.
+func (c *Conn) PeerClosed() bool { return c.peerClosed.Load() }
+
 func (c *Conn) Read(b []byte) (int, error) {
 	n, err := c.transfer(net.Conn.Read, b)
 	if n > 0 {
@@ -60,6 +68,9 @@ func (c *Conn) transfer(call func(net.Conn, []byte) (int, error), b []byte) (int
 		return 0, net.ErrClosed
 	}
 	n, err := call(c.Conn, b)
+	if errors.Is(err, io.EOF) || neterr.IsReset(err) {
+		c.peerClosed.Store(true)
+	}
 	if err != nil && c.revoked.Load() {
 		err = net.ErrClosed
 	}
