@@ -292,4 +292,11 @@ func testChartUpgrades(t *testing.T, c *cluster) {
 	if got := c.field(namespace, set, "{.spec.replicas}"); got != "5" {
 		t.Errorf("%s replicas after the upgrade", got)
 	}
+
+	pods(`5, "readyReplicas": 4`)
+	refused(unsafe, "only 4 of 5 pods are ready")
+	pods(`5, "updatedReplicas": 1, "currentRevision": "old", "updateRevision": "new"`)
+	must("sluice", unsafe...) // repairs a failed rollout
+	pods(`5, "readyReplicas": 5, "currentRevision": "new"`)
+	must("sluice", unsafe...)
 }

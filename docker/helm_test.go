@@ -224,12 +224,16 @@ func TestChartRestartsOnlyForConfiguration(t *testing.T) {
 		return toJSON(t, one(t, all, "StatefulSet", "").Spec.Template), toJSON(t, one(t, all, "ConfigMap", "").Data)
 	}
 	pod, files := state("replicas=3")
+	reloading, _ := state("manualReload=true")
 	if scaled, scaledFiles := state("replicas=8"); scaled != pod || scaledFiles != files {
 		t.Errorf("scaling changes the pods or their configuration:\n%s\n%s", scaled, scaledFiles)
 	}
 	for _, set := range []string{"config.proxy.pooling=transaction", "config.buckets[0].id=main,config.buckets[0].max_connections=5"} {
 		if changed, _ := state(set); changed == pod {
 			t.Errorf("%s restarts no pod", set)
+		}
+		if changed, changedFiles := state("manualReload=true," + set); changed != reloading || changedFiles == files {
+			t.Errorf("with manualReload, %s must change only the files", set)
 		}
 	}
 }

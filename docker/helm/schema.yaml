@@ -83,6 +83,7 @@ properties:
       properties: { name: { type: string }, value: { type: string }, valueFrom: { type: object } }
   extraVolumes: { $ref: "#/definitions/objects" }
   extraVolumeMounts: { $ref: "#/definitions/objects" }
+  manualReload: { type: boolean }
   skipUpgradeCheck: { type: boolean }
   confirmFallbacks: { type: integer, minimum: 0 }
   existingStateClaim: { $ref: "#/definitions/name" }

@@ -31,6 +31,8 @@ config:
     mode: verify-full
   log:
     format: json
+# If true, a change of `config` restarts no node. Apply it with `sluice reload --fleet`.
+manualReload: false
 
 # A Secret whose keys become environment variables, such as SLUICE_GOSSIP_SECRET_KEY,
 # SLUICE_REDIS_PASSWORD and SLUICE_BUCKETS_<ID>_PASSWORD. Required with Redis.
@@ -110,7 +112,8 @@ extraVolumes: []
 extraVolumeMounts: []
 
 # Permits an upgrade that the chart refuses because old and new nodes might not
-# share one limit. Use it for one command, and do not save it in a file.
+# share one limit, or because a pod is not ready. Use it for one command, and do not
+# save it in a file.
 skipUpgradeCheck: false
 # Confirms the removal of this many settings that route tenants. The refused upgrade
 # prints the number. Use it for one command, too.

@@ -36,6 +36,17 @@ nothing in `helm template`. */}}
   {{- with $errors }}
     {{- fail (printf "this upgrade is unsafe while nodes are running, because old and new nodes would not share one connection limit:\n- %s\nFirst upgrade with only replicas=0, and wait until the pods are gone. See \"Upgrade a release\" in docs/kubernetes.md." (join "\n- " .)) }}
   {{- end }}
+
+  {{- /* With Parallel pod management, some Kubernetes versions replace a ready pod while another
+  is down. Repairs are allowed: if no pod is ready, or a rollout has stopped at its first pod. */}}
+  {{- $status := $set.status | default dict }}
+  {{- $ready := int $status.readyReplicas }}
+  {{- $needed := min $set.spec.replicas .Values.replicas }}
+  {{- $rolling := ne (toString $status.currentRevision) (toString $status.updateRevision) }}
+  {{- if and $rolling (eq (int $status.updatedReplicas) 1) }}{{ $needed = sub $needed 1 }}{{ end }}
+  {{- if and $ready (lt $ready $needed) }}
+    {{- fail (printf "only %d of %d pods are ready, so a rolling restart could stop a majority of the witnesses. Wait until all are ready. If this upgrade repairs them, add --set skipUpgradeCheck=true." $ready (int $set.spec.replicas)) }}
+  {{- end }}
 {{- end }}
 {{- end }}
 

@@ -21,7 +21,7 @@ spec:
       labels:
         {{- merge (fromYaml $selector) (.Values.podLabels | default dict) | toYaml | nindent 8 }}
       annotations:
-        {{- merge (dict "checksum/config" (include "sluice.files" . | sha256sum)) (.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
+        {{- merge (dict "checksum/config" (ternary (include "sluice.files" . | sha256sum) "manual-reload" (not .Values.manualReload))) (.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
     spec:
       automountServiceAccountToken: false
       # A Service's variables could be mistaken for SLUICE_ settings.
