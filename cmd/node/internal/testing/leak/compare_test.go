@@ -114,7 +114,7 @@ func (x *blanked) wasBlanked(i int) bool {
 // brokenOff reports whether a response ends with an error from the node, or with the error that the
 // server sends when it terminates a session.
 func brokenOff(r *tdstest.Response, a *ask) bool {
-	requested := false // the client's own fatal error has arrived, so 596 is expected
+	requested := false // the client's own fatal error has arrived, so one 596 is expected
 	for _, e := range r.Errors() {
 		requested = requested || a.fatal && e.Number == 50000
 		if a.unsure && e.Number == int32(refusal.ValueLost) {
@@ -124,7 +124,8 @@ func brokenOff(r *tdstest.Response, a *ask) bool {
 			return true
 		}
 	}
-	return !requested && bytes.Contains(r.Message.Payload, []byte(killedMidRow))
+	kills := bytes.Count(r.Message.Payload, []byte(killedMidRow))
+	return kills > 1 || kills == 1 && !requested
 }
 
 // killedMidRow is error 596, severity 21. A killed session can send it in the middle of a row,
