@@ -260,7 +260,8 @@ func TestChartAlerts(t *testing.T) {
 				t.Errorf("not restricted to the release: %s, with the labels %v", expr, ruleLabels)
 			}
 			r["expr"] = strings.NewReplacer(`{fleet="a.sluice"}`, "", `fleet="a.sluice",`, "").Replace(expr)
-			if delete(ruleLabels, "fleet"); len(ruleLabels) == 0 {
+			delete(ruleLabels, "fleet")
+			if len(ruleLabels) == 0 {
 				delete(r, "labels")
 			}
 		}

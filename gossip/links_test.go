@@ -199,7 +199,8 @@ func TestLinkCut(t *testing.T) {
 			a, b := r.listen("a", "10.0.0.1", key), r.listen("b", "10.0.0.2", key)
 			send(t, a, "b", "1")
 			testwait.Within(t, time.Second, "1", func() bool { return len(b.received()) == 1 })
-			if r.net.Cut("10.0.0.2", "10.0.0.1"); !oneWay {
+			r.net.Cut("10.0.0.2", "10.0.0.1")
+			if !oneWay {
 				r.net.Cut("10.0.0.1", "10.0.0.2")
 			}
 			d := testwait.Within(t, idleTimeout+time.Second, "noticed", func() bool { return !a.of("b").Connected })

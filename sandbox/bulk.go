@@ -39,7 +39,8 @@ func (s *session) bulkLoad(h tds.Header, first []byte) error {
 	}
 	var refused *tsql.Error
 	if errors.As(err, &refused) && ctx.Err() == nil {
-		if s.sink.Message(refused.Message); refused.Terminated {
+		s.sink.Message(refused.Message)
+		if refused.Terminated {
 			s.sink.Message(tsql.Message{Number: 3621, Line: 1, Text: "The statement has been terminated."})
 		}
 		n, err = 0, nil

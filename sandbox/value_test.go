@@ -95,7 +95,8 @@ func TestValueRoundTrip(t *testing.T) {
 				}
 				for n := range b[:min(len(b), 200)] {
 					short := valueReader{b: b[:n]}
-					if short.value(tc.t, row); short.err == nil {
+					short.value(tc.t, row)
+					if short.err == nil {
 						t.Fatalf("row %v: no error for %d of %d bytes", row, n, len(b))
 					}
 				}

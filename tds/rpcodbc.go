@@ -7,7 +7,8 @@ package tds
 // procedure, in this order.
 func ODBCCall(text []byte) (name []byte, ok bool) {
 	c := callText{text: text[:len(text)&^1]}
-	if c.skip(); c.char() != '{' {
+	c.skip()
+	if c.char() != '{' {
 		return c.nameAlone()
 	}
 	if !c.mark('{') || c.mark('?') && !c.mark('=') {

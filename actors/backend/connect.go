@@ -70,7 +70,8 @@ func (t *Target) connect(ctx context.Context, address string, entry *census.Entr
 	var mayBeOpen atomic.Bool // an abandoned attempt still holds the slot
 	d := dialer{target: *t, end: func(c *net.TCPConn) {
 		closer := t.closer(c, entry)
-		if closer.close(); closer.mayBeOpen {
+		closer.close()
+		if closer.mayBeOpen {
 			mayBeOpen.Store(true)
 		}
 	}}

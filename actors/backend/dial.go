@@ -258,7 +258,8 @@ func Redirect(l *tds.Login7, to *tds.Routing) (address string) {
 // GiveWay closes a redirected connection, so that the next one can have its slot. It fails if the
 // server may still count this one.
 func (w *Wire) GiveWay() error {
-	if w.Close(); w.closer.mayBeOpen {
+	w.Close()
+	if w.closer.mayBeOpen {
 		return &DialError{StageLogin, w.Address, errNotClosed}
 	}
 	return nil
@@ -272,7 +273,8 @@ func (c *Conn) closeForRetry(ctx context.Context, address string) error {
 	if wasCut(ctx) {
 		c.Abort()
 	}
-	if c.Close(); c.closing().mayBeOpen {
+	c.Close()
+	if c.closing().mayBeOpen {
 		return &DialError{StageLogin, address, errNotClosed}
 	}
 	return nil

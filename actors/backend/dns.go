@@ -185,7 +185,8 @@ func (t *Target) CheckNames(ctx context.Context) {
 		for _, host := range due {
 			one, cancel := context.WithTimeout(ctx, lookupTimeout)
 			_, err := t.lookup(one, host)
-			if cancel(); err != nil {
+			cancel()
+			if err != nil {
 				return // the remaining names stay due
 			}
 		}

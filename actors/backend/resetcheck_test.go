@@ -44,7 +44,8 @@ func (s *faultySession) Run(ctx context.Context, text string, sink tsql.Sink) er
 	e := s.engine
 	e.batches.Add(1)
 	if strings.Contains(text, "CREATE TABLE") && strings.Contains(text, "sp_getapplock") {
-		if e.checks.Add(1); e.hangs.Load() {
+		e.checks.Add(1)
+		if e.hangs.Load() {
 			<-ctx.Done()
 			return ctx.Err()
 		}
@@ -191,7 +192,8 @@ func TestResetCheckRunsOncePerServer(t *testing.T) {
 	if _, err := Dial(t.Context(), away, login(), Key{User: "u"}); err == nil {
 		t.Fatal("logged in to a closed server")
 	}
-	if dialShared(t, to, "u"); e.checks.Load() != 2 {
+	dialShared(t, to, "u")
+	if e.checks.Load() != 2 {
 		t.Errorf("%d checks after an outage, want 2", e.checks.Load())
 	}
 }

@@ -160,7 +160,8 @@ func (s *Search) run(ctx context.Context, key Key) (*Conn, error) {
 		if wasCanceled(ctx) || failsCredential(err) {
 			return nil, err
 		}
-		if s.Failed(at, err); ctx.Err() != nil {
+		s.Failed(at, err)
+		if ctx.Err() != nil {
 			return nil, s.Err()
 		}
 	}

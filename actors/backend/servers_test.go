@@ -74,7 +74,8 @@ func TestReadOnlyDatabaseDoesNotChurnThePool(t *testing.T) {
 	for range 3600 {
 		w.now = w.now.Add(time.Second)
 		w.roleError(neutral, "archive")
-		if w.roleError(c, "archive"); c.Retired() {
+		w.roleError(c, "archive")
+		if c.Retired() {
 			c, replaced = w.login("archive", "a:1", "A", ""), replaced+1
 		}
 	}
@@ -92,7 +93,8 @@ func TestFailoverBehindOneAddressRetiresTheOldServer(t *testing.T) {
 		other := w.login("hr", "a:1", move[0], "")
 		w.login("sales", "a:1", move[1], "")
 		c := w.login("sales", "a:1", move[0], "")
-		if w.roleError(c, "sales"); !c.Retired() || other.Retired() {
+		w.roleError(c, "sales")
+		if !c.Retired() || other.Retired() {
 			t.Fatalf("%v: after the error, retired: %v and %v", move, c.Retired(), other.Retired())
 		}
 		if fresh := w.login("sales", "a:1", move[1], ""); fresh.Retired() || !other.Retired() {

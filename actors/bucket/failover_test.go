@@ -58,10 +58,12 @@ func TestStalledProbeDoesNotBlockTheNewPrimary(t *testing.T) {
 	if s.mayDial(key, 8) {
 		t.Error("a second login may begin at once")
 	}
-	if s.markSlowLogins(dials); !s.mayDial(key, 8) {
+	s.markSlowLogins(dials)
+	if !s.mayDial(key, 8) {
 		t.Error("the stalled login blocks the next")
 	}
-	if s.markSlowLogins(append(dials, begin())); s.mayDial(key, 8) {
+	s.markSlowLogins(append(dials, begin()))
+	if s.mayDial(key, 8) {
 		t.Error("a third login may begin")
 	}
 }

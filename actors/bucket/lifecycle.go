@@ -52,7 +52,8 @@ func (s *state) unclaimedDialEnded(d *dial, id logins.ID, c *backend.Conn, err e
 		if d.req != nil {
 			return slices.Concat(out, s.loginRefused(d.req, err), s.serveNext())
 		}
-		if s.logins.Refused(id, err); isRefusal(err) {
+		s.logins.Refused(id, err)
+		if isRefusal(err) {
 			s.minIdle.refused(err, now)
 		}
 		return append(out, s.serveNext()...)

@@ -25,7 +25,8 @@ func (m *model) settle() {
 			continue
 		}
 		if m.hasLockedOutWaiter() { // the last connection that it could use has closed
-			if m.tick(); m.hasLockedOutWaiter() {
+			m.tick()
+			if m.hasLockedOutWaiter() {
 				m.fail("a tick has left a request waiting that can never be served")
 			}
 			continue

@@ -75,7 +75,8 @@ func (f *containedFleet) ask(node, tenant int, connected bool) error {
 		if _, dead := f.refusing.Load(g.Lease.Conn.Key.Database); dead {
 			how = Broken
 		}
-		if s.release(how); how == Broken {
+		s.release(how)
+		if how == Broken {
 			synctest.Wait()
 			return f.ask(node, tenant, connected)
 		}

@@ -92,7 +92,8 @@ func (g *Governor) inheritFrom(before *Governor) {
 // settle records that the connections of one failed governor are closed. Grants resume after the last
 // failed governor has settled.
 func (s *state) settle() []effect {
-	if s.conns.settled(); s.conns.recovering() {
+	s.conns.settled()
+	if s.conns.recovering() {
 		return nil
 	}
 	return s.serveNext()

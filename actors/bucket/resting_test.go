@@ -56,7 +56,8 @@ func TestLeaseRestsUntilSomebodyAsks(t *testing.T) {
 		b.wait()
 		rest(b)
 		a.ask("ann", "p")
-		if a.wait(); b.lease.Resume(time.Now()) {
+		a.wait()
+		if b.lease.Resume(time.Now()) {
 			t.Fatal("two sessions have one connection")
 		}
 		rest(a)

@@ -95,7 +95,8 @@ func TestTurnsAreNotSaved(t *testing.T) {
 		t.Errorf("%d tenants, %d active, of two", len(a.tenants), a.active)
 	}
 	a.dropInactive()
-	if a.dropInactive(); len(a.tenants) > 1 || a.active != 0 {
+	a.dropInactive()
+	if len(a.tenants) > 1 || a.active != 0 {
 		t.Errorf("%d tenants are remembered that have left", len(a.tenants))
 	}
 }

@@ -86,7 +86,8 @@ func TestLookAndRead(t *testing.T) {
 
 	version := s.Version()
 	srv.exec("ALTER PROC p AS "+seeds, "USE other", "ALTER PROC q AS "+seeds, "USE db")
-	if look(t, s, ask); s.Version() == version {
+	look(t, s, ask)
+	if s.Version() == version {
 		t.Error("the version has not changed")
 	}
 	expect(t, s, ask, "EXEC p", "rand_seed", "EXEC other..q", "rand_seed")
@@ -94,7 +95,8 @@ func TestLookAndRead(t *testing.T) {
 	srv.exec("ALTER PROC p AS RETURN")
 	l.Changed()
 	expect(t, s, ask, "EXEC p", "")
-	if l.Clear(); l.Len() != 0 || s.Known(statement.Reference{Name: "p"}) != nil {
+	l.Clear()
+	if l.Len() != 0 || s.Known(statement.Reference{Name: "p"}) != nil {
 		t.Error("summaries are left after Clear")
 	}
 }
@@ -152,7 +154,8 @@ func TestReader(t *testing.T) {
 	expect(t, s, nil, "EXEC p", "", "EXEC s.p", "rand_seed")
 	expect(t, l.ReaderShelf("db"), nil, "EXEC p", "rand_seed")
 	expect(t, l.Shelf(Place{"never looked", "db", "db"}), nil, "EXEC p", "rand_seed")
-	if l.SetReader(nil).Close(); c.open.Load() != 0 || l.HasReader() {
+	l.SetReader(nil).Close()
+	if c.open.Load() != 0 || l.HasReader() {
 		t.Error("the reader is still there")
 	}
 }
@@ -167,7 +170,8 @@ func TestRejectedReader(t *testing.T) {
 	expect(t, s, ask, "EXEC p", "unseen_code")
 	l.SetStateless([]string{"p"})
 	expect(t, s, ask, "EXEC p", "")
-	if l.Core().Close(); len(failed) != 1 || <-failed != "" || len(hidden) != 1 {
+	l.Core().Close()
+	if len(failed) != 1 || <-failed != "" || len(hidden) != 1 {
 		t.Error("the rejection and the hidden procedure are not reported once each")
 	}
 }

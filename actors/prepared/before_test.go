@@ -29,7 +29,8 @@ func TestGarbageSurvivesFailure(t *testing.T) {
 	}
 	c.tran = 0
 	two.cache.remove(key{stmt: st, scope: c.scope})
-	if c.do(two, execute(h)); two.cache.Garbage() != 0 || len(two.handles) != 3 {
+	c.do(two, execute(h))
+	if two.cache.Garbage() != 0 || len(two.handles) != 3 {
 		t.Errorf("garbage %d, %d on the server", two.cache.Garbage(), len(two.handles))
 	}
 }

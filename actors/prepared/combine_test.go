@@ -60,7 +60,8 @@ func TestCombinedMessages(t *testing.T) {
 			}
 			fresh.wantRan(one.ran...)
 			prepared := fresh.last
-			if c.send(fresh, tc.calls...); fresh.last != prepared {
+			c.send(fresh, tc.calls...)
+			if fresh.last != prepared {
 				t.Fatalf("%s: prepared again", name)
 			}
 		}

@@ -169,7 +169,8 @@ func TestFullSessionPreparesACursorAgain(t *testing.T) {
 	}
 	c.walker.Handler = handlerFunc(c.plan.Token)
 	c.feed(appendCallEnd(nil, tds.DoneFinal, c.v), c.plan.Walk)
-	if c.plan.End(); c.handles.Len() > 0 {
+	c.plan.End()
+	if c.handles.Len() > 0 {
 		t.Error("the session keeps the old handle")
 	}
 }

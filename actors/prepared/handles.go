@@ -102,7 +102,8 @@ func (h *Handles) drop(n int32) bool {
 		return false
 	}
 	h.store.release(h.held[i].stmt)
-	if delete(h.cursors, n); len(h.cursors) == 0 {
+	delete(h.cursors, n)
+	if len(h.cursors) == 0 {
 		h.cursors = nil
 	}
 	if h.held = slices.Delete(h.held, i, i+1); len(h.held) == 0 {

@@ -169,7 +169,8 @@ func (l *streamedRequest) param(w *tds.RPCWalker, at int) {
 	case role == roleParams:
 		c.Params.UTF16 = bytes.Clone(c.Params.UTF16) // it aliases the walker's buffer
 	case role == roleStmt:
-		if l.pin(c.decideLearn(l.plan.handles, l.pinned)); c.act == actLearn {
+		l.pin(c.decideLearn(l.plan.handles, l.pinned))
+		if c.act == actLearn {
 			l.plan.learn(c, l.calls-1)
 		}
 	}

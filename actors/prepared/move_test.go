@@ -18,7 +18,8 @@ func TestHandlesMoveAllOrNothing(t *testing.T) {
 	if st := h.statement(first); st != r.First.stmt || !st.noParams || string(st.Text) != "a\x00" {
 		t.Errorf("the handle has %+v, the request %+v", st, r.First.stmt)
 	}
-	if h.Close(); counts() != [3]int{} {
+	h.Close()
+	if counts() != [3]int{} {
 		t.Errorf("after the session: %v", counts())
 	}
 }

@@ -203,7 +203,8 @@ func TestPreparedCursorsOnSandbox(t *testing.T) {
 	}
 	for _, on := range []connection{one, two} {
 		on.cache.request++ // the previous request has ended
-		if on.cache.trim(1); on.cache.Garbage() == 0 {
+		on.cache.trim(1)
+		if on.cache.Garbage() == 0 {
 			t.Error("nothing is left to be freed")
 		}
 		on.tidy(t)

@@ -27,7 +27,8 @@ func (s *Session) greet(socket net.Conn) {
 	hello, err := offer.Handshake(socket, conn.Born().Add(srv.LoginTimeout))
 	greeting := client.Greeting{Login: hello.Login, From: hello.From, AsksMARS: hello.AsksMARS}
 	if err != nil {
-		if conn.Greeted(greeting); hello.Login != nil {
+		conn.Greeted(greeting)
+		if hello.Login != nil {
 			conn.Wire.Fatal(conn.Error(refusal.EncryptionRequired, nil, ""))
 		}
 		conn.Wire.CountFailedHandshake(login.FailureReason(err), err)

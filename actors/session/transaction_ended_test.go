@@ -202,7 +202,8 @@ func TestProcedureLateInALongBatch(t *testing.T) {
 	c := n.connect(credentials())
 	late := longText("SELECT 1 AS a") + "EXEC p"
 	for _, text := range []string{late, "SELECT 1 AS a", late} {
-		if query(t, c, text); pinned(n) != "" {
+		query(t, c, text)
+		if pinned(n) != "" {
 			t.Errorf("%.20s: pinned by %q", text, pinned(n))
 		}
 	}

@@ -283,7 +283,8 @@ func TestOptionsAreReadBack(t *testing.T) {
 					}
 				}
 			}
-			if count(); asked != tt.asked {
+			count()
+			if asked != tt.asked {
 				t.Errorf("asked %d times", asked)
 			}
 			if tt.want != "" {
@@ -293,7 +294,8 @@ func TestOptionsAreReadBack(t *testing.T) {
 			other := n.connect(credentials())
 			query(t, other, "CREATE TABLE #mine (a int)") // takes the backend
 			query(t, c, "SELECT 1")
-			if count(); replayed != tt.replay {
+			count()
+			if replayed != tt.replay {
 				t.Errorf("replayed %q", replayed)
 			}
 		})

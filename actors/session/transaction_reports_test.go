@@ -142,7 +142,8 @@ func TestResidueIsCleared(t *testing.T) {
 		for _, ending := range []string{"reset", "disconnect", "silence"} {
 			srv := newServer(t, (&txServer{}).script())
 			n := startNode(t, srv.Addr(), func(o *setup) {
-				if transactionPooled(1)(o); ending == "silence" {
+				transactionPooled(1)(o)
+				if ending == "silence" {
 					silence(o)
 				}
 			})
@@ -177,7 +178,8 @@ func TestErrorsThatProveNothingRan(t *testing.T) {
 		"SET STATISTICS IO ON SELECT 1/0":          "set_option",
 	} {
 		n, _, _ := startPrepared(t, 1)
-		if play(t, n.connect(credentials()), text); pinned(n) != want {
+		play(t, n.connect(credentials()), text)
+		if pinned(n) != want {
 			t.Errorf("%s: pinned by %q", text, pinned(n))
 		}
 	}

@@ -36,7 +36,8 @@ func (n *Names) BackendUseOf(definition string) (use BackendUse) {
 		r.spid.step(&t, true)
 		r.followLoginValues(&t)
 	}
-	if r.spid.endStatement(); r.spid.found {
+	r.spid.endStatement()
+	if r.spid.found {
 		use |= BySPID
 	}
 	for _, u := range loginUses {

@@ -17,7 +17,8 @@ func Digest(text []byte) string {
 	)
 	for len(out) < 2*digestLength {
 		before := l.pos
-		if l.next(&t); t.kind == tokEnd {
+		l.next(&t)
+		if t.kind == tokEnd {
 			break
 		}
 		value := call.value(&t, len(out) == 0)

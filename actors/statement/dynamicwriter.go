@@ -63,7 +63,8 @@ func (w *valueExpander) literal(s string, replaced []replacement) {
 	if len(replaced) > 0 {
 		for {
 			before, after, found := strings.Cut(s, replaced[0].placeholder)
-			if w.literal(before, replaced[1:]); !found {
+			w.literal(before, replaced[1:])
+			if !found {
 				return
 			}
 			w.value(replaced[0].variable)

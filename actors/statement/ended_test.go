@@ -164,7 +164,8 @@ func TestFailedAttemptsBindNobody(t *testing.T) {
 	for _, text := range []string{"SET IDENTITY_INSERT t ON", "SET IDENTITY_INSERT t ON INSERT t (a) VALUES (1) SET IDENTITY_INSERT t OFF", prepare + remove} {
 		var st State
 		v := batch(text)
-		if st.Apply(&v, failed); !st.Readable() {
+		st.Apply(&v, failed)
+		if !st.Readable() {
 			t.Errorf("%s: nobody asks whether %s ended", text, pinsOf(&st))
 		}
 	}
@@ -208,7 +209,8 @@ func TestTransactionManager(t *testing.T) {
 	var st State
 	manager := func(m tds.TransMgr, o Outcome, want string) {
 		t.Helper()
-		if st.ApplyManager(&m, o); pinsOf(&st) != want {
+		st.ApplyManager(&m, o)
+		if pinsOf(&st) != want {
 			t.Errorf("after request %d: %s, want %s", m.Type, pinsOf(&st), want)
 		}
 	}

@@ -178,7 +178,8 @@ func (d *databaseNames) inList(toks []token) {
 		toks = toks[2:]
 	}
 	for len(toks) > 0 && toks[0].isName() && (toks[0].kind != tokWord || !isPartOfDatabase(&toks[0])) {
-		if d.add(toks[0].value()); len(toks) < 2 || !toks[1].is(',') {
+		d.add(toks[0].value())
+		if len(toks) < 2 || !toks[1].is(',') {
 			return
 		}
 		toks = toks[2:]

@@ -46,7 +46,8 @@ func (j Judge) text(text []byte, complete bool, s Settings, nested bool) Verdict
 		}
 	}
 	var r reader
-	if r.begin(j, s, nested, 0); complete {
+	r.begin(j, s, nested, 0)
+	if complete {
 		r.analyzeCached(text, nil)
 	} else {
 		r.lex.b = text[:len(text)&^1]

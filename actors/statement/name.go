@@ -129,7 +129,8 @@ func lastPart(s string) string {
 	var toks [12]token
 	n := 0
 	for ; n < len(toks); n++ {
-		if l.next(&toks[n]); toks[n].kind == tokEnd {
+		l.next(&toks[n])
+		if toks[n].kind == tokEnd {
 			break
 		}
 	}

@@ -18,14 +18,16 @@ func declaredType(declaration []byte, name string) string {
 			return ""
 		}
 	}
-	if l.next(&t); t.kw == kwAs {
+	l.next(&t)
+	if t.kw == kwAs {
 		l.next(&t)
 	}
 	if !t.isName() {
 		return ""
 	}
 	typ := t.value()
-	switch l.next(&t); {
+	l.next(&t)
+	switch {
 	case t.is('('):
 		for ; t.kind > tokCut && !t.is(')'); l.next(&t) {
 			if t.kind == tokPunct {

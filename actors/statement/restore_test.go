@@ -101,7 +101,8 @@ func TestReadOnlyKey(t *testing.T) {
 		"BEGIN TRY EXEC sp_set_session_context 'k', 7 END TRY BEGIN CATCH END CATCH": false,
 	} {
 		v := Judge{}.Batch(u16(text), true, st.Settings)
-		if st.Apply(&v, Outcome{Errors: failed}); st.Settings != locked || st.Pinned() {
+		st.Apply(&v, Outcome{Errors: failed})
+		if st.Settings != locked || st.Pinned() {
 			t.Errorf("%s: keys %q, pins %v", text, st.Settings.keys, st.Pins())
 		}
 	}

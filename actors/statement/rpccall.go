@@ -78,7 +78,8 @@ func (c *rpc) named(text []byte) {
 	l := lexer{b: text, final: true}
 	n := 0
 	for n < len(toks) {
-		if l.next(&toks[n]); toks[n].kind == tokEnd {
+		l.next(&toks[n])
+		if toks[n].kind == tokEnd {
 			break
 		}
 		n++

@@ -54,7 +54,8 @@ func (c *rpc) beginText(params bool) {
 
 // runText analyzes a complete text. p is its cache entry, or nil.
 func (c *rpc) runText(b []byte, p *PreparedText) {
-	if c.keepHead(b); c.calls == 1 {
+	c.keepHead(b)
+	if c.calls == 1 {
 		c.inner.analyzeCached(b, p)
 	} else {
 		c.inner.analyzeWhole(b)
@@ -130,7 +131,8 @@ func (c *rpc) part(b []byte) {
 func (c *rpc) lastPart(null bool) {
 	switch p := &c.param; {
 	case p.text:
-		if c.f.finish(&c.inner, true); !null && !p.unicode() {
+		c.f.finish(&c.inner, true)
+		if !null && !p.unicode() {
 			c.outer.noteUnseenCode(c.call.name)
 		}
 	case p.arg < 0:

@@ -209,7 +209,8 @@ func TestODBCCallsOfSystemProcedures(t *testing.T) {
 	v := Judge{}.RPC(values(prepExecRPC(lock), "r", "Exclusive", "Session"), true, Settings{})
 	st.Apply(&v, Outcome{})
 	v = Judge{}.RPC(values(prepExecRPC("{call sp_releaseapplock(?, ?)}"), "r", "Session"), true, Settings{})
-	if st.Apply(&v, Outcome{}); st.Pinned() {
+	st.Apply(&v, Outcome{})
+	if st.Pinned() {
 		t.Errorf("released: %s", pinsOf(&st))
 	}
 }

@@ -27,7 +27,8 @@ func Shape(text []byte) (shown string, id uint64) {
 	)
 	for {
 		before := l.pos
-		if l.next(&t); t.kind == tokEnd {
+		l.next(&t)
+		if t.kind == tokEnd {
 			break
 		}
 		value := call.value(&t, len(out) == 0)

@@ -83,7 +83,8 @@ func (r *reader) showsSPID() bool {
 
 // pinForSPID ends a text, and pins if it depends on @@SPID.
 func (r *reader) pinForSPID() {
-	if r.spid.endStatement(); r.spid.found {
+	r.spid.endStatement()
+	if r.spid.found {
 		r.record(event{kind: pinMade, reason: SPID})
 	}
 }

@@ -69,10 +69,12 @@ func TestStateEndedOnAllPaths(t *testing.T) {
 		for _, request := range []string{words.Replace(text), "EXEC p"} {
 			v := j.Batch(u16(request), true, Settings{})
 			var st, failed State
-			if st.Apply(&v, Outcome{}); st.Pinned() != pins {
+			st.Apply(&v, Outcome{})
+			if st.Pinned() != pins {
 				t.Errorf("%s (as %.10s): pinned by %q", text, request, pinsOf(&st))
 			}
-			if failed.Apply(&v, Outcome{Errors: true}); !failed.Pinned() {
+			failed.Apply(&v, Outcome{Errors: true})
+			if !failed.Pinned() {
 				t.Errorf("%s (as %.10s): not pinned after an error", text, request)
 			}
 		}
@@ -90,7 +92,8 @@ func TestLocksOfProceduresAreAskedFor(t *testing.T) {
 	} {
 		var st State
 		v := j.Batch(u16(text), true, Settings{})
-		if st.Apply(&v, Outcome{}); pinsOf(&st) != "app_lock job" || strings.Contains(st.Question(), "APPLOCK_MODE") != asks {
+		st.Apply(&v, Outcome{})
+		if pinsOf(&st) != "app_lock job" || strings.Contains(st.Question(), "APPLOCK_MODE") != asks {
 			t.Errorf("%s: pinned by %q, asks %q", text, pinsOf(&st), st.Question())
 		}
 	}

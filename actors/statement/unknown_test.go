@@ -98,7 +98,8 @@ func TestErrorsAreNoEvidence(t *testing.T) {
 		var st State
 		st.Pin(TempTable, "#t", "", time.Time{})
 		v := Judge{}.RPC(byName("sp_reset_connection"), true, Settings{})
-		if st.Apply(&v, Outcome{Errors: errors}); pinsOf(&st) != want {
+		st.Apply(&v, Outcome{Errors: errors})
+		if pinsOf(&st) != want {
 			t.Errorf("a reset with errors %v: pinned by %q", errors, pinsOf(&st))
 		}
 	}

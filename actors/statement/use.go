@@ -36,7 +36,8 @@ func UsedDatabases(utf16 []byte, whole bool) (names []string) {
 	r.lex.b, r.lex.final, r.lex.keep = utf16, whole, len(utf16)
 	var t token
 	for afterUse := false; ; afterUse = t.kind == tokWord && t.kw == kwUse {
-		if r.lex.next(&t); t.kind <= tokCut {
+		r.lex.next(&t)
+		if t.kind <= tokCut {
 			return names
 		}
 		queryHint := t.kind == tokWord && (equalsWord(t.text, "HINT") || equalsWord(t.text, "PLAN"))

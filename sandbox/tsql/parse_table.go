@@ -171,7 +171,8 @@ func (p *parser) seed() (n int64, wide *big.Int, err error) {
 	if kind := p.cur().kind; !ok || kind != tokInt && kind != tokDecimal {
 		return 0, nil, p.unexpected()
 	}
-	if p.advance(); v.IsInt64() {
+	p.advance()
+	if v.IsInt64() {
 		return v.Int64(), nil, nil
 	}
 	return 0, v, nil

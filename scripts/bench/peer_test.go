@@ -46,7 +46,8 @@ func TestPeerNamesAMissingProgram(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out strings.Builder
-	if r.print(&out); !strings.Contains(out.String(), "haproxy is not installed") {
+	r.print(&out)
+	if !strings.Contains(out.String(), "haproxy is not installed") {
 		t.Errorf("the output does not name the program:\n%s", &out)
 	}
 }

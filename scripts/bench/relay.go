@@ -96,7 +96,8 @@ func message(from, to *packets.Conn, asks bool) error {
 		if err != nil {
 			return err
 		}
-		if from.Take(n); h.EOM() {
+		from.Take(n)
+		if h.EOM() {
 			return nil
 		}
 	}

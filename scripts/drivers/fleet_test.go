@@ -66,7 +66,8 @@ func TestProgramRestartsOutlastPools(t *testing.T) {
 	f.env = []string{fmt.Sprint("TDS_POOL_LIFETIME=", lifetime.Milliseconds())}
 	told, _ := f.run(rounds, syscall.SIGTERM)
 	for _, c := range told {
-		if t.Log(c); c.requests == 0 || c.busy+c.idle > 0 {
+		t.Log(c)
+		if c.requests == 0 || c.busy+c.idle > 0 {
 			t.Errorf("%v; none may fail", c)
 		}
 	}

@@ -60,7 +60,8 @@ func TestVerdict(t *testing.T) {
 		{comparison{planned, "idle", after(s), rounds{{idle: []string{"50007 lost"}}}}, "| 0 / 1 | none / 50007 | **idle errors** |"},
 	} {
 		var row strings.Builder
-		if c.writeRow(&row); !strings.Contains(row.String(), c.want) {
+		c.writeRow(&row)
+		if !strings.Contains(row.String(), c.want) {
 			t.Errorf("%swant %s", row.String(), c.want)
 		}
 	}

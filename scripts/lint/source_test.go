@@ -302,3 +302,23 @@ func calls(n ast.Node, name string) bool {
 	}
 	return false
 }
+
+// A call whose only purpose is its side effect is easy to miss in front of a condition.
+func TestConditionsHideNoCalls(t *testing.T) {
+	for _, sources := range sourcesByFolder(t) {
+		for _, f := range sources {
+			for n := range ast.Preorder(f) {
+				var first ast.Stmt
+				switch n := n.(type) {
+				case *ast.IfStmt:
+					first = n.Init
+				case *ast.SwitchStmt:
+					first = n.Init
+				}
+				if _, bare := first.(*ast.ExprStmt); bare {
+					t.Errorf("%s: put this call on its own line", files.Position(first.Pos()))
+				}
+			}
+		}
+	}
+}

@@ -79,7 +79,8 @@ func (f *fleet) stop() error {
 	for i, n := range f.nodes {
 		wg.Go(func() { errs[i] = n.process.End(syscall.SIGTERM, nodeStopWithin) })
 	}
-	if wg.Wait(); f.redis != nil {
+	wg.Wait()
+	if f.redis != nil {
 		f.redis.Stop(false)
 	}
 	if f.standby != nil {

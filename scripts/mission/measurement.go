@@ -159,7 +159,8 @@ func runVariant(ctx context.Context, v variant, dir string) (m measurement, err 
 		}
 	})
 	err = b.observe(ctx, l.start, &m)
-	if wg.Wait(); err != nil {
+	wg.Wait()
+	if err != nil {
 		return m, err
 	}
 	for _, t := range tenants {

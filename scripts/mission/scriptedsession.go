@@ -181,7 +181,8 @@ func (s *scriptedSession) Execute(ctx context.Context, proc string, params []tsq
 	} else if !prepares {
 		return s.Session.Execute(ctx, proc, params, sink)
 	}
-	if sink.ReturnStatus(0); prepares {
+	sink.ReturnStatus(0)
+	if prepares {
 		handle := params[0]
 		handle.Value = int64(len(s.prepared))
 		sink.ReturnValue(0, handle)
@@ -236,7 +237,8 @@ func (s *scriptedSession) statement(ctx context.Context, r request, sink tsql.Si
 		if s.identity = answer; !r.nested {
 			s.scopeIdentity = answer
 		}
-		if sink.Done(tsql.Done{CurCmd: cmdInsert, Count: 1, HasCount: true, Nested: r.nested}); !strings.Contains(r.text, "SELECT") {
+		sink.Done(tsql.Done{CurCmd: cmdInsert, Count: 1, HasCount: true, Nested: r.nested})
+		if !strings.Contains(r.text, "SELECT") {
 			return nil
 		}
 	}

@@ -23,7 +23,8 @@ func TestDNSAnswersWithTheLatestAddresses(t *testing.T) {
 	for _, want := range [][]string{{"127.0.0.5"}, {"127.0.0.6", "127.0.0.7"}} {
 		d.Set("DB.sluice.test", want...)
 		got, err := r.LookupHost(t.Context(), "db.sluice.test.")
-		if slices.Sort(got); err != nil || !slices.Equal(got, want) {
+		slices.Sort(got)
+		if err != nil || !slices.Equal(got, want) {
 			t.Errorf("%v, %v; want %v", got, err, want)
 		}
 	}

@@ -163,7 +163,8 @@ func (s *session) Execute(ctx context.Context, proc string, params []tsql.Param,
 		return ctx.Err()
 	}
 	e := event{writeID: id, bucket: s.server.bucket, database: s.database, committed: s.Transaction() == 0}
-	if s.server.shared.journal.add(e); !e.committed {
+	s.server.shared.journal.add(e)
+	if !e.committed {
 		if s.transaction != s.Transaction() { // the earlier one was rolled back
 			s.transaction, s.uncommitted = s.Transaction(), nil
 		}

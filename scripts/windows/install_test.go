@@ -30,7 +30,8 @@ func testInstallPage(t *testing.T, m *machine) {
 				t.Errorf("secrets are exposed:\n%s", output)
 			}
 			token, err := os.Stat(s.file("admin.token"))
-			if check(t, err); token.Mode()&0o007 != 0 { // Wine maps the ACL to the mode
+			check(t, err)
+			if token.Mode()&0o007 != 0 { // Wine maps the ACL to the mode
 				t.Errorf("admin.token has the mode %v", token.Mode())
 			}
 		}},

@@ -152,7 +152,8 @@ func (m *Conn) handlePacket(s *stream, packet []byte) {
 		m.consumed(s, packet)
 		m.cancelQueued(s)
 	case s.refused:
-		if m.consumed(s, packet); eom {
+		m.consumed(s, packet)
+		if eom {
 			m.sendRefusal(s)
 		}
 	default:

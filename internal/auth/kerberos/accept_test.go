@@ -198,7 +198,8 @@ func TestKeyDependsOnUserAndGroups(t *testing.T) {
 		r.Change("alice", change)
 		keys = append(keys, accept(t, r, k, login{User: "alice"}).Key)
 	}
-	if slices.Sort(keys); len(slices.Compact(slices.Clone(keys))) != len(keys) {
+	slices.Sort(keys)
+	if len(slices.Compact(slices.Clone(keys))) != len(keys) {
 		t.Errorf("different identities share a key: %q", keys)
 	}
 }

@@ -209,7 +209,8 @@ func TestFailuresNameCauseAndRemedy(t *testing.T) {
 				if p := r.auth.Account.Problem(); !strings.Contains(p, "MSSQLSvc/"+c.host) || strings.Contains(p, "alice") {
 					t.Errorf("the problem is %q", p)
 				}
-				if advance(problemLasts); r.auth.Account.Problem() != "" {
+				advance(problemLasts)
+				if r.auth.Account.Problem() != "" {
 					t.Error("the problem is reported for too long")
 				}
 			})

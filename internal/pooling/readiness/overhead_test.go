@@ -67,7 +67,8 @@ func TestMeter(t *testing.T) {
 	var m Meter
 	start := time.Unix(1000, 0)
 	m.Record(Sample{At: start, Demand: 0, Requests: 500})
-	if m.Record(Sample{At: start, Demand: 0, Requests: 510}); m.Use() != (Use{Since: start, Requests: 10, Peak: 1, PeakAt: start, P99: 1}) {
+	m.Record(Sample{At: start, Demand: 0, Requests: 510})
+	if m.Use() != (Use{Since: start, Requests: 10, Peak: 1, PeakAt: start, P99: 1}) {
 		t.Errorf("requests between samples: %+v", m.Use())
 	}
 	stall := start.Add(time.Minute)
@@ -77,7 +78,8 @@ func TestMeter(t *testing.T) {
 		t.Errorf("after a stall: %+v", m.Use())
 	}
 	m.Reset()
-	if m.Record(Sample{At: stall, Demand: 2, Requests: 1600}); m.Use() != (Use{Since: stall, Peak: 2, PeakAt: stall}) {
+	m.Record(Sample{At: stall, Demand: 2, Requests: 1600})
+	if m.Use() != (Use{Since: stall, Peak: 2, PeakAt: stall}) {
 		t.Errorf("after a reset: %+v", m.Use())
 	}
 }

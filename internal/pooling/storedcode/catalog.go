@@ -202,7 +202,8 @@ type entry struct {
 
 func (e *entry) evict() {
 	e.catalog.lib.part.remove(&e.slot)
-	if delete(e.catalog.entries, e.key); len(e.catalog.entries) == 0 {
+	delete(e.catalog.entries, e.key)
+	if len(e.catalog.entries) == 0 {
 		e.catalog.entries = nil
 	}
 }

@@ -119,7 +119,8 @@ func TestBudget(t *testing.T) {
 		k.expect("EXEC chain0 EXEC small", "unseen_code", "EXEC small", "", "EXEC chain200", "",
 			"EXEC wide", "unseen_code", "EXEC s7.wide", "", "EXEC many", "unseen_code")
 		asked := r.count("definitions")
-		if k.expect("EXEC chain0", "unseen_code"); r.count("definitions") != asked {
+		k.expect("EXEC chain0", "unseen_code")
+		if r.count("definitions") != asked {
 			r.t.Error("code past the budget was read again")
 		}
 	})

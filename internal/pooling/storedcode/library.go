@@ -173,7 +173,8 @@ func (l *Library) each(database string, f func(*catalog)) {
 
 // ChangedByClient is Changed for a change that has passed through this node.
 func (l *Library) ChangedByClient(database string) {
-	if l.Changed(database); l.Announce != nil {
+	l.Changed(database)
+	if l.Announce != nil {
 		l.Announce(database)
 	}
 }

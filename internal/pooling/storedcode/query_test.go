@@ -43,7 +43,8 @@ func TestStampOnTheEmulator(t *testing.T) {
 			{"INSERT plain VALUES (1) DROP TABLE plain", false},
 		} {
 			before := stamp()
-			if e.exec(c.sql); stamp().same(before) == c.changes {
+			e.exec(c.sql)
+			if stamp().same(before) == c.changes {
 				t.Errorf("%s: the stamp changes: %v", c.sql, !c.changes)
 			}
 		}

@@ -38,7 +38,8 @@ func TestWhatServersShow(t *testing.T) {
 			"DELETE nowhere.dbo.t", "", "SELECT * FROM marked", "",
 		)
 		asked := r.count("definitions")
-		if k.pins("EXEC quiet EXEC two EXEC no_such INSERT marked VALUES (1)"); r.count("definitions") != asked {
+		k.pins("EXEC quiet EXEC two EXEC no_such INSERT marked VALUES (1)")
+		if r.count("definitions") != asked {
 			r.t.Error("definitions were read again")
 		}
 	})

@@ -170,7 +170,8 @@ func (j *searchJob) run(ctx context.Context, w *worker) error {
 	}
 	if differs := !maps.Equal(found.uses, c.found.uses); differs || found.login != c.found.login {
 		c.found = found
-		if c.publish(); differs { // summaries depend on them
+		c.publish()
+		if differs { // summaries depend on them
 			c.clear(everything)
 		} else {
 			c.version.Store(c.lib.cache().versions.Add(1))

@@ -82,7 +82,8 @@ func (w *worker) run(ctx context.Context) {
 			w.release()
 			unlock = l.lock()
 		}
-		if l.finish(t, slow, err); w.then != nil {
+		l.finish(t, slow, err)
+		if w.then != nil {
 			w.then()
 			w.then = nil
 		}

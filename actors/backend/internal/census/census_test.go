@@ -90,7 +90,8 @@ func TestServerThatSendsDataIsResponsive(t *testing.T) {
 		t.Errorf("stopped: %v", stopped)
 	}
 	ago += time.Minute
-	if c.Review(false, timeout, epoch.Add(2*time.Minute)); c.Responsive("a") {
+	c.Review(false, timeout, epoch.Add(2*time.Minute))
+	if c.Responsive("a") {
 		t.Error("a server that has sent nothing is responsive")
 	}
 }
@@ -207,7 +208,8 @@ func TestHandshakesWaitForTheFirstOne(t *testing.T) {
 					results <- err
 				}()
 			}
-			if synctest.Wait(); len(results) > 0 {
+			synctest.Wait()
+			if len(results) > 0 {
 				t.Fatal("a second handshake began")
 			}
 			if want == nil {

@@ -64,7 +64,8 @@ func (c *Census) Review(stalled bool, timeout time.Duration, now time.Time) (sto
 	for address, s := range c.servers {
 		was := State(s.state.Load())
 		is := max(was, c.observedState(s, stalled, timeout, now))
-		if s.state.Store(int32(is)); was == Responsive && is != Responsive {
+		s.state.Store(int32(is))
+		if was == Responsive && is != Responsive {
 			c.troubleAt, stopped = now, append(stopped, address)
 		}
 		troubled = troubled || is != Responsive

@@ -45,7 +45,8 @@ func TestProofIsExactAndExpires(t *testing.T) {
 	if !c.Proven(id, epoch.Add(time.Hour-1)) || c.Proven(id, epoch.Add(time.Hour)) {
 		t.Error("the proof does not last exactly the maximum age")
 	}
-	if c.Expire(epoch.Add(time.Hour)); len(c.proofs) != 0 {
+	c.Expire(epoch.Add(time.Hour))
+	if len(c.proofs) != 0 {
 		t.Error("an expired proof is kept")
 	}
 }
@@ -119,7 +120,8 @@ func TestCredentialsAreBounded(t *testing.T) {
 	if len(c.proofs) != maxProofs {
 		t.Errorf("%d proofs", len(c.proofs))
 	}
-	if c.ForgetUser("u"); len(c.proofs) != 0 {
+	c.ForgetUser("u")
+	if len(c.proofs) != 0 {
 		t.Errorf("%d are left of a user whose password has changed", len(c.proofs))
 	}
 }

@@ -28,14 +28,16 @@ func TestSamePasswordBacksOff(t *testing.T) {
 		if !th.Throttled(a, now.Add(-1)) || th.Throttled(a, now) {
 			t.Fatalf("the back-off is not %d seconds", seconds)
 		}
-		if th.Started(a, now); !th.Throttled(a, now) {
+		th.Started(a, now)
+		if !th.Throttled(a, now) {
 			t.Fatal("a second attempt passes while the first is in progress")
 		}
 		th.Refused(a, now)
 	}
 	now = now.Add(maxBackoff + forgetAfter + 1)
 	th.Expire(now)
-	if th.Refused(a, now); th.Throttled(a, now) {
+	th.Refused(a, now)
+	if th.Throttled(a, now) {
 		t.Error("the count did not start over")
 	}
 }
@@ -74,7 +76,8 @@ func TestAcceptedPasswordIsExempt(t *testing.T) {
 		if got := th.Throttled(right, epoch); got != tt.throttled {
 			t.Errorf("%s: throttled: %v", name, got)
 		}
-		if th.Accepted(right, epoch); th.Throttled(wrong, epoch) {
+		th.Accepted(right, epoch)
+		if th.Throttled(wrong, epoch) {
 			t.Errorf("%s: a successful login does not reset the count", name)
 		}
 	}

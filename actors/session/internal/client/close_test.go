@@ -40,7 +40,8 @@ func TestFinalErrorIsTheCauseIfTheClientDisconnectsFirst(t *testing.T) {
 		c := idleConn(socket)
 		c.owner, c.phase, c.Bucket().Metrics.Errors = owner, phase.Login, func(string) Counter { return &count{} }
 		socket.disconnect = func() { c.readFailed(io.EOF) }
-		if end(c); !errors.Is(owner.err, why) {
+		end(c)
+		if !errors.Is(owner.err, why) {
 			t.Errorf("%s: the session ended with %v", name, owner.err)
 		}
 	}

@@ -102,7 +102,8 @@ func TestClientSeesOnlyItsOwnDescriptor(t *testing.T) {
 		t.Errorf("% x, want % x", got, want)
 	}
 	translator := tran.Translator(9)
-	if translator.EnvChange(fromServer[3:], 3, nil); !bytes.Equal(fromServer, want) {
+	translator.EnvChange(fromServer[3:], 3, nil)
+	if !bytes.Equal(fromServer, want) {
 		t.Errorf("in place: % x, want % x", fromServer, want)
 	}
 }

@@ -279,7 +279,8 @@ func TestSavesOnlyWhatMayHaveChanged(t *testing.T) {
 	}{{step{rows: 1}, 0}, {step{inserts: inBatch, id: "1", rows: 1}, 1}, {step{rows: 2}, 1}, {step{inserts: inProcedure, id: "2"}, 2}} {
 		g.acquire(s)
 		g.mustRun(s, tt.step)
-		if g.release(s); s.queries != tt.queries {
+		g.release(s)
+		if s.queries != tt.queries {
 			t.Errorf("%d queries after request %d, want %d", s.queries, i, tt.queries)
 		}
 	}

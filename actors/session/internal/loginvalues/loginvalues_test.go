@@ -21,7 +21,8 @@ func TestRequestedBackendHasTheValues(t *testing.T) {
 	own := Of(hello, &key, &backend.Match{DetectHost: true})
 	for needs := range all + 1 {
 		r := bucket.Request{Key: key}
-		if own.Request(&r, needs); !r.OwnAppName {
+		own.Request(&r, needs)
+		if !r.OwnAppName {
 			r.Key.AppName = "another"
 		}
 		if got := own.Lacking(all, &key, &r.Key); got != all&^needs {

@@ -176,7 +176,8 @@ func (l *Link) readMessage(cancelled *bool) error {
 		if err != nil {
 			return err
 		}
-		if l.Wire.Take(h.Length); h.EOM() {
+		l.Wire.Take(h.Length)
+		if h.EOM() {
 			return nil
 		}
 	}

@@ -87,7 +87,8 @@ func (l *Link) Apply(sql string, want *statement.Settings, begins bool) error {
 	count(l.Meters.Replays)
 	from, sent := s.next(), deferred.Now()
 	result, err := l.Run(setupBatch(sql, s.spare, begins, l.version()))
-	switch s.noteSpare(&result, sent); {
+	s.noteSpare(&result, sent)
+	switch {
 	case err != nil:
 		return err
 	case result.Transaction.Opened() && !begins:

@@ -143,7 +143,8 @@ func TestEveryNewOwnerNeedsAReset(t *testing.T) {
 		user   uint32
 		resets bool
 	}{{1, 0, false}, {1, 0, false}, {2, 0, true}, {2, 1, true}, {2, 1, false}} {
-		if r.claim(c.id, c.user, plain); r.Session.NeedsReset() != c.resets {
+		r.claim(c.id, c.user, plain)
+		if r.Session.NeedsReset() != c.resets {
 			t.Errorf("claim %d: reset due: %v", i, !c.resets)
 		}
 		_, err := r.Run(query.Batch(roundtrip.EmptyBatch, EmptyBatch, tds.V74))
@@ -171,7 +172,8 @@ func TestPlanHasOnlyWhatDiffers(t *testing.T) {
 	if sql := s.Plan(&inApp2, 0); sql != "" {
 		t.Errorf("a session that has the settings needs %q", sql)
 	}
-	if s.RequireReset(); s.Plan(&inApp2, 0) != "USE [app2]" {
+	s.RequireReset()
+	if s.Plan(&inApp2, 0) != "USE [app2]" {
 		t.Errorf("after a reset it needs %q", s.Plan(&inApp2, 0))
 	}
 	if sql := s.Plan(&strict, serializable); sql != "" {
@@ -185,10 +187,12 @@ func TestDatabaseAfterReset(t *testing.T) {
 		r := newRig(t, "app1")
 		r.login.Traits.Keeps = keeps
 		r.claim(1, 0, plain)
-		if r.claim(2, 0, plain); r.Session.Plan(&plain, 0) != "" {
+		r.claim(2, 0, plain)
+		if r.Session.Plan(&plain, 0) != "" {
 			t.Errorf("keeps %v: a USE where nobody has changed the database", keeps)
 		}
-		if r.Session.SetSettings(inApp2); r.Session.Plan(&plain, 0) != want {
+		r.Session.SetSettings(inApp2)
+		if r.Session.Plan(&plain, 0) != want {
 			t.Errorf("keeps %v: %q, want %q", keeps, r.Session.Plan(&plain, 0), want)
 		}
 	}
@@ -247,7 +251,8 @@ func TestSetupAhead(t *testing.T) {
 			t.Fatalf("sent ahead: %q", r.heard)
 		}
 		r.claim(3, 0, want)
-		if r.must(r.ReadAhead(&want)); r.Session.NeedsReset() == counts {
+		r.must(r.ReadAhead(&want))
+		if r.Session.NeedsReset() == counts {
 			t.Errorf("the reset counts: %v, want %v", !counts, counts)
 		}
 	}
@@ -275,10 +280,12 @@ func TestDetach(t *testing.T) {
 	r := newRig(t, "app1")
 	r.claim(1, 0, plain)
 	s := r.Session
-	if s.SetSettings(inApp2); s.Detach(bucket.Known) != bucket.Known || !s.conn.MayBeIn("app2") {
+	s.SetSettings(inApp2)
+	if s.Detach(bucket.Known) != bucket.Known || !s.conn.MayBeIn("app2") {
 		t.Error("the bucket is not told the database")
 	}
-	if s.RequireCleaning(); s.Detach(bucket.Known) != bucket.Used || s.conn.Kept {
+	s.RequireCleaning()
+	if s.Detach(bucket.Known) != bucket.Used || s.conn.Kept {
 		t.Error("a session that needs cleaning is not cleaned")
 	}
 	if r.login.Traits.Keeps = true; s.Detach(bucket.Known) != bucket.Used || !s.conn.Kept {

@@ -56,7 +56,8 @@ func (l *Link) DropSpare() error {
 	q := query.Batch(roundtrip.RollBackSpare, rollBackSpare, l.version())
 	tds.SetTransaction(q.Body, s.spare.Descriptor)
 	result, err := l.Run(q)
-	if s.noteSpare(&result, 0); err == nil && s.spare.Descriptor != 0 {
+	s.noteSpare(&result, 0)
+	if err == nil && s.spare.Descriptor != 0 {
 		return ErrSpareUnknown
 	}
 	return err

@@ -73,7 +73,8 @@ func TestWordWatchSeesStateUntilAReset(t *testing.T) {
 			if got := w.has(foundState); got != want {
 				t.Fatalf("%q, cut at %d: %v", text, cut, got)
 			}
-			if w.begin(tds.StatusReset); w.has(foundState) {
+			w.begin(tds.StatusReset)
+			if w.has(foundState) {
 				t.Fatalf("%q counts after a reset", text)
 			}
 		}

@@ -60,7 +60,8 @@ func (t *trial) call(handles *prepared.Handles, proc tds.ProcID, params ...[]byt
 	v := t.conn.Version
 	body := append(tds.RPCHeader{ProcID: proc}.Append(tds.AppendAllHeaders(nil, 0, v)), slices.Concat(params...)...)
 	rpc, err := prepared.Inspect(body, true, v)
-	if t.must(err); t.err != nil {
+	t.must(err)
+	if t.err != nil {
 		return r, 0
 	}
 	var plan prepared.Plan
@@ -69,7 +70,8 @@ func (t *trial) call(handles *prepared.Handles, proc tds.ProcID, params ...[]byt
 	plan.Prepare(body, &rpc, handles, t.session.Prepared, prepared.Scope{}, 0)
 	if before := plan.Before(); before != nil {
 		_, err := t.link.Run(query.Request{Kind: roundtrip.PrepareStatements, Type: tds.PacketRPC, Body: before, Token: plan.BeforeToken})
-		if t.must(err); t.err == nil {
+		t.must(err)
+		if t.err == nil {
 			_, err = plan.BeforeEnd(body, &rpc)
 			t.must(err)
 		}

@@ -127,11 +127,13 @@ func (t *trial) tranCount(keepRowCount bool) {
 		t.require(open == want, "the query reports an open transaction: %v, expected %v", open, want)
 	}
 	ask(false)
-	if t.run("BEGIN TRANSACTION"); t.transaction != 0 {
+	t.run("BEGIN TRANSACTION")
+	if t.transaction != 0 {
 		return // a node does not ask about a transaction that was announced
 	}
 	t.run(selectTwoRows)
-	if ask(true); keepRowCount {
+	ask(true)
+	if keepRowCount {
 		t.expect("after the query", readRowCount, "2")
 	}
 }

@@ -137,7 +137,8 @@ func (t *trial) send(typ tds.PacketType, body []byte) query.Result {
 	t.asClient = true
 	r, err := t.link.Run(query.Request{Kind: roundtrip.EmptyBatch, Type: typ, Body: body, Keep: 1 << 16}) // the kind is not recorded
 	t.asClient = false
-	if t.must(err); r.Transaction.Changed {
+	t.must(err)
+	if r.Transaction.Changed {
 		t.transaction = r.Transaction.Descriptor
 	}
 	return r
@@ -190,7 +191,8 @@ func (t *trial) during(what string, step func()) {
 	if t.err != nil {
 		return
 	}
-	if step(); t.err != nil && !errors.As(t.err, new(roundtrip.NotSent)) {
+	step()
+	if t.err != nil && !errors.As(t.err, new(roundtrip.NotSent)) {
 		t.err = fmt.Errorf("%s: %w", what, t.err)
 	}
 }

@@ -104,7 +104,8 @@ func (w checkout) move(id string) error {
 	from := c.conn.Bucket()
 	c.conn.Route(to.Bucket)
 	login, server, err := w.logIn(&to, stored)
-	if r.plan.End(); err == nil && !c.handles.MoveTo(to.Settings.Statements, &r.rpc) {
+	r.plan.End()
+	if err == nil && !c.handles.MoveTo(to.Settings.Statements, &r.rpc) {
 		login.leave(to.Bucket)
 		err = obstacle("the new bucket has reached its limit of prepared statements")
 	}
@@ -159,7 +160,8 @@ func (w checkout) logIn(to *Destination, stored *tds.Login7) (*backendLogin, str
 		c.released(to.Bucket.Governor.TellHere(c.releaseOf(g.Lease, bucket.Unused)))
 	}
 	login.kept = g.Kept
-	if login.learn(answer, &hello, c.conn.Version()); login.answer.Value().told != c.login.answer.Value().told {
+	login.learn(answer, &hello, c.conn.Version())
+	if login.answer.Value().told != c.login.answer.Value().told {
 		login.leave(to.Bucket)
 		return nil, "", obstacle("the new server differs in collation, default database, language, version or features")
 	}

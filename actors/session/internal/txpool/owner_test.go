@@ -37,7 +37,8 @@ func TestOwnershipEndsWithATaskThatPanics(t *testing.T) {
 		o.submit(func() { panic("task") })
 	}()
 	ran := false
-	if o.submit(func() { ran = true }); !ran {
+	o.submit(func() { ran = true })
+	if !ran {
 		t.Error("the state has an owner that is gone")
 	}
 }

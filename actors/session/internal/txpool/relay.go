@@ -284,7 +284,8 @@ func (f *relayedResponse) write(packets []byte, eom, last bool) error {
 		prefix, r.run.refusal = append(prefix, r.run.refusal...), nil
 	}
 	if r.next.wanted {
-		if f.held.take(); !eom {
+		f.held.take()
+		if !eom {
 			return nil
 		}
 		return conn.Wire.Forward(conn.Wire.Packets(c.withRecoveryState(r, r.next.appendMessage(prefix))), true)

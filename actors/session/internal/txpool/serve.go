@@ -175,7 +175,8 @@ func (c *Client) readRequest(r *request, m client.Message) error {
 		lane.Lost().Add(wrote, wrote && rows == 0)
 	}
 	r.msg.typ, r.msg.status, r.msg.spid, r.msg.pause = h.Type, h.Status, h.SPID, m.Pause
-	if c.resets.take(r); r.msg.reset {
+	c.resets.take(r)
+	if r.msg.reset {
 		c.state.Values().Reset()
 		lane.Lost().Reset()
 	}

@@ -143,7 +143,8 @@ func TestFinishedWaitsDoNotSetTheTimer(t *testing.T) {
 		a := &acquisition{signal: make(chan struct{}, 1), request: &bucket.Request{}}
 		w.begin(a, nil)
 		a.waits.Add(1)
-		if w.checkDue(time.Now()); !w.at.IsZero() {
+		w.checkDue(time.Now())
+		if !w.at.IsZero() {
 			t.Errorf("the timer is set for %v", w.at)
 		}
 	})

@@ -100,7 +100,8 @@ func (m *Meter) EndStatement(now time.Duration, rows uint64, failed, pinned bool
 	}
 	if s.shape != nil {
 		p := s.collect(now)
-		if p.Ran(cost); p.Calls >= flushCount || now-p.flushedAt >= flushAfter {
+		p.Ran(cost)
+		if p.Calls >= flushCount || now-p.flushedAt >= flushAfter {
 			u = s.flush(now)
 		}
 	}

@@ -45,7 +45,8 @@ func (p *pool) library() *storedcode.Library {
 
 // setCatalogLogin makes a bucket read stored code with its own login, if it has one.
 func (n *Node) setCatalogLogin(rb *runningBucket, b configs.EffectiveBucket) {
-	if rb.pool.failures.reset(); !b.HasLogin() {
+	rb.pool.failures.reset()
+	if !b.HasLogin() {
 		rb.pool.code.SetLogin(nil)
 		return
 	}

@@ -145,7 +145,8 @@ func TestDDLInSessionPoolingIsNoticed(t *testing.T) {
 				{"BEGIN TRAN COMMIT", false},
 				{"BEGIN TRAN DROP PROCEDURE p", true},
 			} {
-				if executeAll(t, c, step.text); seen() != step.want {
+				executeAll(t, c, step.text)
+				if seen() != step.want {
 					t.Errorf("%s: change noticed: %t", strings.TrimSpace(step.text), !step.want)
 				}
 			}
@@ -164,12 +165,14 @@ func TestSessionPooledBucketIgnoresDDL(t *testing.T) {
 	n := nodetest.Start(t, c)
 	client, seen := n.Conn(t, "app1"), changesSeen(n)
 	seen()
-	if executeAll(t, client, "CREATE"+harmlessBody); seen() {
+	executeAll(t, client, "CREATE"+harmlessBody)
+	if seen() {
 		t.Error("the request was scanned")
 	}
 	n.ReloadWith(t, withoutChecks(nodetest.Config(nodetest.Bucket("bucket-001", s, 2, "app1"))))
 	seen()
-	if executeAll(t, client, "ALTER"+pinningBody); !seen() {
+	executeAll(t, client, "ALTER"+pinningBody)
+	if !seen() {
 		t.Error("DDL of a client from before the reload was missed")
 	}
 }

@@ -265,7 +265,8 @@ func TestBranchResultsAreBufferedForQueuedRequests(t *testing.T) {
 			nodetest.Eventually(t, "another client has it", func() bool { return s.Stats().Requests > before })
 			r, err := c.Query("SELECT 5")
 			got := &tds.ServerError{}
-			if errors.As(r.Err(), &got); err != nil || got.Number != int32(want) {
+			errors.As(r.Err(), &got)
+			if err != nil || got.Number != int32(want) {
 				t.Errorf("%v, %v instead of %d", err, r.Err(), want)
 			}
 			whole(t, b)

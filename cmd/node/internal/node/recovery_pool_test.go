@@ -93,7 +93,8 @@ func TestContextIsRecoveredOnlyForItsOwnUser(t *testing.T) {
 		{"ODBC", "USE app2; " + context, false},
 	} {
 		d := pooledCarrier(t, a, tc.driver)
-		if d.do(tc.text); d.Recoverable() != tc.recoverable {
+		d.do(tc.text)
+		if d.Recoverable() != tc.recoverable {
 			t.Errorf("%s, %s: recoverable is %v", tc.driver, tc.text, !tc.recoverable)
 		}
 	}

@@ -184,7 +184,8 @@ func TestTiedSessionsAreNotRecoverable(t *testing.T) {
 		{"SET FORCEPLAN ON", false},
 		{"SET FORCEPLAN OFF", true},
 	} {
-		if d.do(step.text); d.Recoverable() != step.free {
+		d.do(step.text)
+		if d.Recoverable() != step.free {
 			t.Errorf("%s: recoverable %v", step.text, d.Recoverable())
 		}
 	}
@@ -202,12 +203,14 @@ func TestTiedSessionsAreNotRecoverable(t *testing.T) {
 		if err := d.c.TransMgr(step.m); err != nil {
 			t.Fatal(err)
 		}
-		if d.read("a transaction"); d.Recoverable() != step.free {
+		d.read("a transaction")
+		if d.Recoverable() != step.free {
 			t.Errorf("%+v: recoverable %v", step.m, d.Recoverable())
 		}
 	}
 	d.do("CREATE TABLE #t (n int)")
-	if d.send("SELECT 1", tds.StatusReset); !d.Recoverable() {
+	d.send("SELECT 1", tds.StatusReset)
+	if !d.Recoverable() {
 		t.Error("not recoverable after a reset")
 	}
 }
@@ -323,7 +326,8 @@ func TestClientsWithMARSGoOnAtAnotherNode(t *testing.T) {
 			t.Error("a session with a temporary table is recoverable")
 		}
 		d.c = first
-		if d.do("DROP TABLE #t"); !d.Recoverable() {
+		d.do("DROP TABLE #t")
+		if !d.Recoverable() {
 			t.Error("not recoverable without the table")
 		}
 	}

@@ -42,7 +42,8 @@ func TakeOver(ctx context.Context, old *handover.Predecessor, configure func() (
 		err = n.awaitAdmission(ctx)
 	}
 	var state runtimeState
-	if done(err); err == nil {
+	done(err)
+	if err == nil {
 		done, err = old.Await(ctx, stepActivate, &state)
 	}
 	if err == nil {
@@ -104,7 +105,8 @@ func (n *Node) follow(old *handover.Predecessor) {
 		if ctx.Err() != nil {
 			return
 		}
-		if do(); err == nil {
+		do()
+		if err == nil {
 			done(nil)
 		}
 	}

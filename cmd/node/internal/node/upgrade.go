@@ -180,7 +180,8 @@ func (n *Node) Retire(next *handover.Successor, reload func()) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	watching.Go(func() {
 		done, err := next.Await(ctx, stepStopping, nil)
-		if crashed.Store(errors.Is(err, handover.ErrClosed)); err == nil {
+		crashed.Store(errors.Is(err, handover.ErrClosed))
+		if err == nil {
 			done(nil)
 		}
 	})

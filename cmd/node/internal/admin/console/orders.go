@@ -225,7 +225,8 @@ func (o *operator) disable(st piece) (status.Table, *refusal.Error) {
 		return status.Table{}, err
 	}
 	text := "new clients are accepted"
-	if b.Disabled.Store(st.verb == "DISABLE"); b.Disabled.Load() {
+	b.Disabled.Store(st.verb == "DISABLE")
+	if b.Disabled.Load() {
 		text = "new clients are rejected; existing clients stay connected"
 	}
 	return stand([]status.Bucket{b}, func(status.Bucket) string { return text }), nil

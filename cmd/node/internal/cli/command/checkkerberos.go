@@ -41,7 +41,10 @@ func (f *findings) checkKerberos(ctx context.Context, cfg *configs.Config, accou
 			err := node.TryDelegation(ctx, cfg, b, a)
 			if err == nil {
 				delegated++
-			} else if test(fmt.Errorf("bucket %s: %w", b.ID, err), ""); kerberos.CauseOf(err) == kerberos.KDCUnreachable {
+				continue
+			}
+			test(fmt.Errorf("bucket %s: %w", b.ID, err), "")
+			if kerberos.CauseOf(err) == kerberos.KDCUnreachable {
 				break
 			}
 		}

@@ -62,7 +62,8 @@ func upgradesDrainFirst(t *testing.T, p *program, port net.Addr, earlier, curren
 				t.Error("the next upgrade has not started a new process")
 			}
 		}
-		if upgradeTo(earlier); !runs(t, main, p.binary) {
+		upgradeTo(earlier)
+		if !runs(t, main, p.binary) {
 			t.Error("after the rollback the main process does not run the earlier release")
 		}
 	}

@@ -117,7 +117,8 @@ func TestWhatIsAProblem(t *testing.T) {
 		a := healthy()
 		change(&a)
 		s := summarize(a, time.Time{})
-		if expect(t, s.Text(terminal.Screen{}, 30), want); s.OK() != (want == "OK at") {
+		expect(t, s.Text(terminal.Screen{}, 30), want)
+		if s.OK() != (want == "OK at") {
 			t.Errorf("%s: the status is %s", want, s.Status)
 		}
 	}
@@ -138,7 +139,8 @@ func TestWatchOutlastsErrors(t *testing.T) {
 			return summarize(healthy(), time.Time{}), nil
 		})
 		cancel()
-		if expect(t, out.String(), want...); err != nil || strings.Contains(out.String(), "\x1b") {
+		expect(t, out.String(), want...)
+		if err != nil || strings.Contains(out.String(), "\x1b") {
 			t.Errorf("%v: %q", err, out.String())
 		}
 	}

@@ -105,7 +105,8 @@ func resetChecks() []check {
 			run: func(p *probe) {
 				p.setup(p.batch(seedRandom))
 				seeded := p.setup(p.batch(readRandom)).String()
-				if p.batch(seedRandom); p.batch(readRandom).String() != seeded {
+				p.batch(seedRandom)
+				if p.batch(readRandom).String() != seeded {
 					p.decide(Skipped, "the seed does not outlast its batch on this server")
 				}
 				p.batch(seedRandom)
@@ -152,7 +153,8 @@ func cleaned(id, state, set, query, cleanup string) check {
 		before := p.change(set, query)
 		p.expect("the cleanup", p.reset(cleanup), "")
 		p.expect("after the cleanup", p.batch(query), before)
-		if p.batch(set); p.batch(query).String() != before {
+		p.batch(set)
+		if p.batch(query).String() != before {
 			p.note(p.reset(query).String() != before, keptByReset, clearedByReset)
 		}
 	}

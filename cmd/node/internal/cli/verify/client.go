@@ -264,7 +264,8 @@ func (c *client) within(use func(context.Context) error) error {
 	defer cancel()
 	stop := context.AfterFunc(ctx, c.conn.Abort)
 	err := use(ctx)
-	if stop(); ctx.Err() != nil {
+	stop()
+	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	return err

@@ -112,7 +112,8 @@ func (c check) probe(ctx context.Context, s Server, o Options, r Result) (Result
 		return dial(ctx, other, version, o.Timeout)
 	}}
 	c.run(&p)
-	if p.decide(Passed, ""); p.status == "" {
+	p.decide(Passed, "")
+	if p.status == "" {
 		return r.incomplete("the check", p.err), nil
 	}
 	if r.Millis = p.millis; p.status == Passed {

@@ -88,7 +88,8 @@ func (p *process) Notify(ctx context.Context, name limits.Process, _ string, pay
 func (p *process) want(changes ...string) {
 	p.world.t.Helper()
 	p.world.do(func() {
-		if slices.Sort(p.got); !slices.Equal(p.got, changes) {
+		slices.Sort(p.got)
+		if !slices.Equal(p.got, changes) {
 			p.world.t.Errorf("got %.300q, want %q", p.got, changes)
 		}
 		p.got = nil
@@ -157,7 +158,8 @@ func TestOlderNodesAreNotRetried(t *testing.T) {
 				b := w.start("b", "")
 				w.do(func() { b.refusal = refusal })
 				w.start("a", "", "b").Announce("b1", "x")
-				if w.pass(time.Minute); b.calls != 1 || w.log.Len() > 0 {
+				w.pass(time.Minute)
+				if b.calls != 1 || w.log.Len() > 0 {
 					t.Errorf("%d calls, log %q", b.calls, w.log.String())
 				}
 			})
@@ -205,7 +207,8 @@ func TestAwaitDelivery(t *testing.T) {
 			begun := time.Now()
 			a.Announce("b1", database)
 			a.AwaitDelivery()
-			if b.want("b1/" + database); time.Since(begun) > most {
+			b.want("b1/" + database)
+			if time.Since(begun) > most {
 				t.Errorf("%s took %v", database, time.Since(begun))
 			}
 		}

@@ -38,7 +38,8 @@ func TestVacateRequests(t *testing.T) {
 	if waits(first) {
 		t.Error("it waits for what was done")
 	}
-	if asks.receive("new", []byte(`"of a later version"`)); waits(first) {
+	asks.receive("new", []byte(`"of a later version"`))
+	if waits(first) {
 		t.Error("news that are not understood count")
 	}
 	// The value fits into a packet for any number of requests and nodes.

@@ -97,7 +97,8 @@ func TestSupervisorTellsACrashFromAShutdown(t *testing.T) {
 		if want == nil {
 			err = errors.Join(err, l.Stopped())
 		}
-		if l.Close(); err != nil {
+		l.Close()
+		if err != nil {
 			t.Fatal(err)
 		}
 		if listening, err := s.Wait(); listening != nil || !errors.Is(err, want) {
@@ -126,7 +127,8 @@ func TestSocketsArePassedOn(t *testing.T) {
 	var sent sockets.Sockets
 	err = errors.Join(sent.Leave(old), l.Exec(&sent))
 	sent.Close()
-	if l.Close(); err != nil {
+	l.Close()
+	if err != nil {
 		t.Fatal(err)
 	}
 	received, err := s.Wait()

@@ -53,7 +53,8 @@ func TestPauseWithoutAMoveLeavesNoRecord(t *testing.T) {
 	user := session.Pause{Kind: session.PauseUser, Name: "reports"}
 	wantError(t, a.pause(user), "")
 	wantError(t, a.resumeAs(Resume{Pause: user, Force: true}), "")
-	if wantWrites(t, "new", a.routeTo("new").polled()); len(a.Moves()) != 0 {
+	wantWrites(t, "new", a.routeTo("new").polled())
+	if len(a.Moves()) != 0 {
 		t.Errorf("recorded: %v", a.Moves())
 	}
 
@@ -122,7 +123,8 @@ func TestRecordSurvivesTheLossOfRedisAndOfAllProcesses(t *testing.T) {
 	w = &world{t: t}
 	w.startOn("a", a.disk, everythingOn("new"))
 	b := w.start("b").polled()
-	if wantWrites(t, "", b); b.writesTo("app2") != "" || b.writesTo("app3") != "old" {
+	wantWrites(t, "", b)
+	if b.writesTo("app2") != "" || b.writesTo("app3") != "old" {
 		t.Errorf("pauses: %v", b.List())
 	}
 }
@@ -202,7 +204,8 @@ func TestOlderNodeTakesPart(t *testing.T) {
 	wantWrites(t, "new", a, older)
 	w.noRedis, a.err = true, fleet.ErrUnreachable
 	b := w.start("b").polled()
-	if wantWrites(t, "", b); b.Unready() != "" {
+	wantWrites(t, "", b)
+	if b.Unready() != "" {
 		t.Error(b.Unready())
 	}
 }

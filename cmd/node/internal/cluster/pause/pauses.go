@@ -107,7 +107,8 @@ func (p *Pauses) Doubt() {
 func (p *Pauses) doubt() {
 	p.doubts++
 	p.waiting = time.Time{}
-	if p.current.Store(false); p.o.Sessions != nil {
+	p.current.Store(false)
+	if p.o.Sessions != nil {
 		p.o.Sessions.DoubtPauses(p.o.Fleet.Serving)
 	}
 }

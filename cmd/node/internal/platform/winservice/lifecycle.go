@@ -94,7 +94,8 @@ func supervise(serve func(ctx context.Context, serving func(Node)) error, reques
 			if now.phase == running {
 				continue
 			}
-			if advance(); now.waitHint <= 0 {
+			advance()
+			if now.waitHint <= 0 {
 				return true, fmt.Errorf("the node did not shut down within %v", node.DrainTime()+closeTime)
 			}
 			report(now)

@@ -68,7 +68,8 @@ func TestFailedStartIsExplained(t *testing.T) {
 	if _, err := crash.WriteString("panic"); err != nil || !strings.Contains(failure(), "crash.log") {
 		t.Errorf("after a crash: %q, %v", failure(), err)
 	}
-	if s.recordFailure(err); !strings.Contains(failure(), `NT SERVICE\S`) {
+	s.recordFailure(err)
+	if !strings.Contains(failure(), `NT SERVICE\S`) {
 		t.Errorf("got %q", failure())
 	}
 }
@@ -89,10 +90,12 @@ func TestSuccessfulStartRemovesTheSavedError(t *testing.T) {
 		t.Fatal(err)
 	}
 	failure := s.WatchFailure()
-	if s.recordFailure(errors.New("earlier")); failure() != "earlier" {
+	s.recordFailure(errors.New("earlier"))
+	if failure() != "earlier" {
 		t.Fatalf("the saved error is %q", failure())
 	}
-	if s.forgetFailure(); failure() != "" {
+	s.forgetFailure()
+	if failure() != "" {
 		t.Errorf("the error %q remains", failure())
 	}
 }

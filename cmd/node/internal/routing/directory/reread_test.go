@@ -73,7 +73,8 @@ func TestFloodOfUnknownNames(t *testing.T) {
 					})
 					<-tick
 				}
-				if logins.Wait(); s.begun.Load() > tt.maxReads {
+				logins.Wait()
+				if s.begun.Load() > tt.maxReads {
 					t.Errorf("%d reads", s.begun.Load())
 				}
 			})
@@ -91,7 +92,8 @@ func TestWaitingLoginsAreBounded(t *testing.T) {
 		if r.Request(false) != nil {
 			t.Error("too many logins wait")
 		}
-		if first(); r.Request(false) == nil {
+		first()
+		if r.Request(false) == nil {
 			t.Error("a login that has stopped waiting still counts")
 		}
 	})
@@ -154,7 +156,8 @@ func TestOnlyAChangedFileIsOutdated(t *testing.T) {
 		if s.Outdated(t.Context(), c.Directory) {
 			t.Errorf("outdated before %q is written", text)
 		}
-		if write(t, c.Directory.File, text); !s.Outdated(t.Context(), c.Directory) {
+		write(t, c.Directory.File, text)
+		if !s.Outdated(t.Context(), c.Directory) {
 			t.Errorf("not outdated by %q", text)
 		}
 		s = advance(t, s, c, text)

@@ -141,7 +141,8 @@ func TestSavingIsRetried(t *testing.T) {
 	c := fileConfig(t)
 	c.Limits.StateDir = filepath.Join(c.Limits.StateDir, "missing")
 	s := advance(t, nil, c, tenants(3, "b1"))
-	if expect(t, s, 3, "b1", ""); s.SaveErr == nil {
+	expect(t, s, 3, "b1", "")
+	if s.SaveErr == nil {
 		t.Error("no error from saving")
 	}
 	if err := os.Mkdir(c.Limits.StateDir, 0o700); err != nil {
