@@ -61,6 +61,8 @@ type Walker struct {
 	state   walkState
 	rows    uint64
 	fed     int // size of the payload being fed
+	total   int // size of the message so far
+	tokenAt int // see Offset
 
 	skip   uint64  // bytes of a value to pass over before anything else
 	small  [8]byte // start of a length field that straddles packets
@@ -99,6 +101,7 @@ func (w *Walker) Reset(v Version) {
 
 // toMessageStart forgets the message before; only the buffers stay.
 func (w *Walker) toMessageStart() {
+	w.total, w.tokenAt = 0, 0
 	w.state, w.skip, w.nsmall, w.phase = walkToken, 0, 0, phaseStart
 	w.known, w.current, w.scratch, w.streak = false, nil, w.scratch[:0], streak{}
 	if cap(w.columns) > keepColumns {
@@ -111,6 +114,9 @@ func (w *Walker) toMessageStart() {
 
 // Err returns the error that ended the walk, nil while it is in sync.
 func (w *Walker) Err() error { return w.err }
+
+// Offset returns where the current token, or run of rows, begins in the message's payload.
+func (w *Walker) Offset() int { return w.tokenAt }
 
 // Rows returns the number of rows begun since Reset.
 func (w *Walker) Rows() uint64 { return w.rows }
@@ -127,6 +133,7 @@ func (w *Walker) Walk(payload []byte) error {
 		return w.err
 	}
 	w.fed = len(payload)
+	w.total += len(payload)
 	b := payload
 	for len(b) > 0 {
 		if w.skip > 0 {
@@ -176,7 +183,7 @@ func (w *Walker) lose(cause error) error {
 
 // begin starts on the token at the start of b.
 func (w *Walker) begin(b []byte) []byte {
-	w.token = Token(b[0])
+	w.token, w.tokenAt = Token(b[0]), w.total-len(b)
 	if w.token != TokenRow && w.token != TokenNBCRow {
 		w.state = walkGather
 		w.parse = tokenParse{}

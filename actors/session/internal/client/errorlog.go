@@ -6,6 +6,7 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/internal/clienterrors"
+	"sluice.internal/sluice.git/internal/trace"
 )
 
 // addError counts an error that the client got, or would have got.
@@ -15,6 +16,9 @@ func (a account) addError(cause string, number int32, message string) {
 		Source: clienterrors.Source{Cause: cause, Bucket: who.Bucket},
 		Number: number, User: who.Login, Database: who.Database, App: who.App, Address: a.p.IP(),
 	}, message)
+	if a.p.Tracing() {
+		a.p.Trace(trace.Line{Event: "error", Error: number, Reason: cause})
+	}
 	b := a.p.Bucket()
 	if b == nil {
 		m.Dropped(cause).Inc()

@@ -17,6 +17,7 @@ import (
 	"sluice.internal/sluice.git/actors/workload"
 	"sluice.internal/sluice.git/internal/clienterrors"
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
+	"sluice.internal/sluice.git/internal/trace"
 )
 
 // Host is what all connections of a node share. Its fields do not change once it has a
@@ -44,7 +45,8 @@ type Host struct {
 	// Gate is passed by requests outside a transaction; nil: all pass.
 	Gate Gate
 
-	watches watch.Timer
+	watches  watch.Timer
+	unparsed logLimit
 }
 
 // Bucket is the bucket that a connection was routed to.
@@ -109,6 +111,8 @@ type Metrics struct {
 	Statements *workload.Table
 	// Errors records failed logins and the errors that Sluice has sent.
 	Errors clienterrors.Log
+	// Traces receives what clients do while an operator follows them.
+	Traces trace.Hub
 }
 
 // BucketMetrics are a bucket's instruments for sessions. QuerySeconds, ServerPackets and Errors

@@ -193,6 +193,11 @@ type Result struct {
 	Stateful bool
 	// AwaitsRows means that the server waits for the rows of a bulk load.
 	AwaitsRows bool
+
+	// These are fields of the trace.Line. An exchange without a Reason is not traced.
+	Error           int32
+	Batches, Reason string
+	Statement       string // of a request that the node has answered itself
 }
 
 // Next is what the goroutine that has ended an exchange does next.
@@ -232,6 +237,9 @@ func (c *Conn) EndRequest(r Result) Next {
 	c.setPhase(next, now)
 	c.mu.Unlock()
 	c.Usage.Publish(&update)
+	if r.Reason != "" && c.Tracing() {
+		c.Trace(requestLine(&r, &update))
+	}
 	switch {
 	case r.Last:
 	case leaves:

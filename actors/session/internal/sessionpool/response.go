@@ -1,6 +1,7 @@
 package sessionpool
 
 import (
+	"errors"
 	"sync"
 	"time"
 
@@ -71,7 +72,13 @@ func (f *follower) Token(t tds.Token, body []byte, _ int) error {
 // Follow implements relay.Follower.
 func (f *follower) Follow(b []byte, _, at int, h tds.Header) (moved int, hold bool) {
 	if f.walker.Err() == nil {
-		_ = f.walker.Walk(b[at+tds.HeaderSize : at+h.Length])
+		err := f.walker.Walk(b[at+tds.HeaderSize : at+h.Length])
+		if err == nil && h.EOM() && !f.walker.AtToken() {
+			err = f.walker.EndOfMessage()
+		}
+		if err != nil && !errors.Is(err, tds.ErrNeedsMetadata) {
+			f.pool.conn.LogUnparsed(&f.walker, err)
+		}
 	}
 	if t := &f.summary.Transaction; t.Changed {
 		state := client.NoTransaction
@@ -156,7 +163,10 @@ func (f *follower) Sent() (done, again bool) {
 		_ = p.backend.Net.SetReadDeadline(time.Time{})
 	}
 	now := p.conn.Now()
-	next := p.conn.EndRequest(client.Result{At: now, Rows: f.summary.Rows, Failed: f.summary.Failed, Seen: seen, Last: unsure || discard, Stateful: p.words.has(foundState)})
+	next := p.conn.EndRequest(client.Result{
+		At: now, Rows: f.summary.Rows, Failed: f.summary.Failed, Seen: seen, Last: unsure || discard, Stateful: p.words.has(foundState),
+		Error: f.summary.Number(), Reason: "kept: session pooling",
+	})
 	if next == client.NextResponse {
 		return false, false
 	}

@@ -68,7 +68,9 @@ func (w *conclusion) conclude() txstate.Decision {
 	if c.state.Pinned() {
 		c.lease.Pin()
 	}
-	if fate := c.machine.Fate(&w.Event); fate.Abnormal() {
+	fate := c.machine.Fate(&w.Event)
+	r.trace.fate = fate.String()
+	if fate.Abnormal() {
 		c.conn.Host().Log.Debug("backend is not reused as it is", "bucket", c.conn.Bucket().ID, "reason", fate.String())
 	}
 	d := c.step(w.Event)

@@ -94,6 +94,7 @@ func (w idler) wake(cause clientstate.Cause) bool {
 			break
 		}
 		if d := c.on(step.Event); d.Release {
+			w.traceRelease(step.Reason)
 			w.release(d.How)
 		}
 	}

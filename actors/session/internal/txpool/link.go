@@ -95,6 +95,7 @@ func (s *requestSupervisor) Overdue(cancelled bool) (cancel bool, err error) {
 // End implements serversession.Supervisor.
 func (s *requestSupervisor) End(kind roundtrip.Kind, result *query.Result, resets bool, err error) {
 	s.client.control.endQuery()
+	(*request)(s).traceBatch(kind.String())
 	s.client.reportQuery(kind.Purpose(), result, resets, err)
 }
 

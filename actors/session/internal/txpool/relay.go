@@ -50,6 +50,7 @@ func (r *request) transmit() (clientErr, serverErr error) {
 	switch {
 	case r.ourReset():
 		status |= tds.StatusReset
+		r.traceBatch("reset")
 	default:
 		status |= m.resetBits()
 	}
@@ -138,9 +139,17 @@ func (f *relayedResponse) Follow(b []byte, from, at int, h tds.Header) (moved in
 	hold = f.walk(payload) || !h.EOM() && f.holdsEnd(payload)
 	moved = f.omitted.strip(b, from, at, h)
 	if h.EOM() {
-		f.lost = f.walker.EndOfMessage() != nil || f.lost
+		f.checkParsed(f.walker.EndOfMessage())
 	}
 	return moved, hold
+}
+
+// checkParsed records the first parse error, which pins the client.
+func (f *relayedResponse) checkParsed(err error) {
+	if err != nil && !f.lost {
+		f.lost = true
+		f.r.client.conn.LogUnparsed(&f.walker, err)
+	}
 }
 
 // walk parses one payload. After an earlier response that could not be parsed, it still looks
@@ -156,7 +165,7 @@ func (f *relayedResponse) walk(payload []byte) (hold bool) {
 	} else {
 		err = f.walker.Walk(payload)
 	}
-	f.lost = f.lost || err != nil
+	f.checkParsed(err)
 	f.omitted.beginning(&f.walker, len(payload))
 	return (hold || f.translator.Unfinished(&f.walker)) && err == nil
 }

@@ -24,6 +24,7 @@ type request struct {
 	needs    clientstate.Needs
 	analysis analysis
 	run      backendRun
+	trace    requestTrace
 
 	calls    tds.RPCWalker    // reads the calls of an RPC request
 	rpc      prepared.Request // the calls' use of prepared statements
@@ -106,7 +107,7 @@ func (r *request) free() {
 	}
 	r.msg.free()
 	r.needs, r.analysis, r.run, r.queries = 0, analysis{}, backendRun{}, serversession.Link{}
-	r.client, r.err, r.next = nil, nil, nextTransaction{}
+	r.client, r.err, r.next, r.trace = nil, nil, nextTransaction{}, requestTrace{}
 	f := &r.response
 	f.found, f.held, f.translator, f.omitted = response.Summary{}, nil, deferred.Translator{}, omissions{cuts: f.omitted.cuts[:0]}
 	f.passed, f.prefixed, f.lost, f.surplus = time.Time{}, false, false, false

@@ -56,6 +56,7 @@ func (c *Client) serve(r *request) bool {
 	}
 	switch {
 	case answer != nil:
+		r.traceAnswered()
 		c.answer(r, answer)
 		return true
 	case r.asksForLost(c.conn.Lane().Lost()):
@@ -160,6 +161,9 @@ func (c *Client) endRequest(r *request) bool {
 	}
 	result := client.Result{At: at, Rows: found.Rows, Failed: found.Failed || r.err != nil, Hold: idler{c}.begin(at), Stateful: c.withholdsContext()}
 	result.AwaitsRows = c.state.PinnedBy(statement.BulkLoad)
+	if c.conn.Tracing() {
+		r.explain(&result)
+	}
 	return c.conn.EndRequest(result) == client.NextRead
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"sluice.internal/sluice.git/actors/workload"
+	"sluice.internal/sluice.git/internal/trace"
 )
 
 // A statement is charged for a backend from the start of its request until the client starts the
@@ -45,6 +46,20 @@ type Update struct {
 	cost     workload.Cost // valid if answered is set
 	shape    *workload.Shape
 	sum      workload.Sum // valid if shape is set
+
+	// These describe an answered request for traces.
+	ran  *workload.Shape
+	took time.Duration
+	spid uint16
+}
+
+// Line describes the request that EndStatement has ended.
+func (u *Update) Line() trace.Line {
+	l := trace.Line{SPID: u.spid, Waited: u.took - u.cost.Served, Served: u.cost.Served}
+	if u.ran != nil {
+		l.Statement = u.ran.Text
+	}
+	return l
 }
 
 // Publish adds an update to the Account. The caller should hold no lock.
@@ -92,8 +107,9 @@ func (m *Meter) EndStatement(now time.Duration, rows uint64, failed, pinned bool
 		return u
 	}
 	cost := workload.Cost{Rows: rows, Failed: failed, Waited: m.waits.queued - s.queuedBefore, Pinned: pinned && !s.pinnedBefore}
+	took, spid := now-s.since, uint16(0)
 	if sent := m.SentAt(); sent >= s.since {
-		cost.Served = now - sent
+		cost.Served, spid = now-sent, m.backend.spid
 	}
 	if s.state, s.since = statementHolds, now; !m.backend.attached {
 		s.state = statementOver
@@ -105,7 +121,7 @@ func (m *Meter) EndStatement(now time.Duration, rows uint64, failed, pinned bool
 			u = s.flush(now)
 		}
 	}
-	u.answered, u.cost = true, cost
+	u.answered, u.cost, u.ran, u.took, u.spid = true, cost, s.shape, took, spid
 	return u
 }
 

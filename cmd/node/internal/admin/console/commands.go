@@ -58,6 +58,7 @@ var commands = []struct {
 	{"CONFIRM", "CONFIRM REMOVAL name", configs.RoleAdmin, "on this node, let a name in SHOW REMOVALS go to another server"},
 	{"CONFIRM", "CONFIRM REMOVALS count", configs.RoleAdmin, "the same for all names in SHOW REMOVALS, if there are that many"},
 	{"CONFIRM", "CONFIRM SERVER bucket 'address'", configs.RoleAdmin, "on this node, declare a bucket's new address a different server, so that it can use the slots that a hung server holds"},
+	{"TRACE", "TRACE name [STOP] [WHERE filter]", configs.RoleAdmin, "start a trace on this node, or return its new lines; sluice trace repeats this"},
 	{"DRAIN", "DRAIN", configs.RoleAdmin, "shut this node down gracefully"},
 	{"SHUTDOWN", "SHUTDOWN", configs.RoleAdmin, "alias of DRAIN"},
 }

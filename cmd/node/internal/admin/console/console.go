@@ -215,6 +215,8 @@ func (o *operator) execute(st piece, a *session.ConsoleAnswer) (t status.Table, 
 		t, err = o.onAllNodes(st, a)
 	case st.verb == "SHOW":
 		t, err = o.show(st)
+	case st.verb == "TRACE":
+		t, err = o.trace(st)
 	default:
 		t, err = o.order(st, a)
 	}
@@ -223,7 +225,7 @@ func (o *operator) execute(st piece, a *session.ConsoleAnswer) (t status.Table, 
 	}
 	said := []any{"command", st.String(), "user", o.user, "from", o.from, "client", o.id}
 	switch {
-	case st.verb == "SHOW":
+	case st.lists():
 	case err != nil:
 		o.log.Warn("console command failed", append(said, "err", err.Detail)...)
 	default:
@@ -235,7 +237,7 @@ func (o *operator) execute(st piece, a *session.ConsoleAnswer) (t status.Table, 
 // outdated reports whether a command is meant for the node, but has reached a process that an
 // upgrade has replaced.
 func (o *operator) outdated(st piece) bool {
-	return o.status.Replaced.Load() && !o.remote && st.verb != "SHOW" && st.verb != "KILL"
+	return o.status.Replaced.Load() && !o.remote && !st.lists() && st.verb != "KILL"
 }
 
 func badCommand(format string, args ...any) *refusal.Error {

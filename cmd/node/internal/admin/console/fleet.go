@@ -18,7 +18,7 @@ import (
 )
 
 // fleetVerbs are the commands that take the prefix FLEET.
-var fleetVerbs = []string{"SHOW", "KILL", "PAUSE", "RESUME", "DISABLE", "ENABLE", "WAIT_CLOSE", "RELOAD", "CONFIRM", "REREAD"}
+var fleetVerbs = []string{"SHOW", "KILL", "PAUSE", "RESUME", "DISABLE", "ENABLE", "WAIT_CLOSE", "RELOAD", "CONFIRM", "REREAD", "TRACE"}
 
 const (
 	answerWithin = 5 * time.Second // for a node's answer, after the time that the command waits
@@ -131,10 +131,10 @@ func merge(st piece, all []outcome) (status.Table, *refusal.Error) {
 		return status.Table{}, &refusal.Error{Cause: all[0].Cause, Detail: all[0].Detail}
 	case len(done) == 0:
 		return status.Table{}, badCommand("no node confirmed FLEET %s. %s", st.verb, report(failed))
-	case len(failed) > 0 && st.verb != "SHOW":
+	case len(failed) > 0 && !st.lists():
 		return status.Table{}, badCommand("FLEET %s is incomplete, and nothing was undone. Not confirmed by %s. Done on %s", st.verb, report(failed), report(done))
 	}
-	t := mergeRows(all, st.verb == "SHOW")
+	t := mergeRows(all, st.lists())
 	t.Message = status.LeftOut(t.LeftOut)
 	if len(failed) > 0 {
 		t.Message = strings.TrimSpace("No rows from " + report(failed) + ". " + t.Message)

@@ -28,6 +28,9 @@ type piece struct {
 
 func (st piece) isCommand() bool { return len(st.all) > 0 && beginsCommand(st.all[0]) }
 
+// lists reports whether a command only returns rows, and changes nothing for clients.
+func (st piece) lists() bool { return st.verb == "SHOW" || st.verb == "TRACE" }
+
 func beginsCommand(t token) bool {
 	return t.is("FLEET") || !t.quoted && roleFor(strings.ToUpper(t.text)) != ""
 }

@@ -63,6 +63,7 @@ func (p *Pages) debugRoutes() []route {
 		{"GET /debug/report", configs.RoleStats, compressed(p.report)},
 		{"DELETE /debug/report", configs.RoleOperator, p.report},
 		{"POST /debug/console", configs.RoleStats, p.command},
+		{"GET /debug/metrics", configs.RoleAdmin, compressed(p.metrics)},
 		{"POST /debug/check", configs.RoleAdmin, p.check},
 		{"POST /debug/reload", configs.RoleAdmin, p.reload},
 		{"POST /debug/upgrade", configs.RoleAdmin, p.upgrade},

@@ -108,7 +108,7 @@ to it as if it were SQL Server, and share a limited number of connections.`,
 	help := helpCommand()
 	root.SetHelpCommand(help)
 	group("Configuration commands", initCommand(), checkCommand())
-	group("Node commands", serveCommand(rawArgs), statusCommand(), consoleCommand(), reloadCommand(), upgradeCommand(), healthCommand())
+	group("Node commands", serveCommand(rawArgs), statusCommand(), consoleCommand(), traceCommand(), bundleCommand(), reloadCommand(), upgradeCommand(), healthCommand())
 	if onWindows {
 		add("Node commands", serviceCommand())
 	} else {

@@ -1,0 +1,51 @@
+package client
+
+import (
+	"cmp"
+	"sync/atomic"
+	"time"
+
+	"sluice.internal/sluice.git/actors/session/internal/usage"
+	"sluice.internal/sluice.git/internal/trace"
+	"sluice.internal/sluice.git/tds"
+)
+
+// Tracing reports whether any of the node's clients may be traced.
+func (p *Profile) Tracing() bool { return p.host.Metrics.Traces.On() }
+
+// Trace adds a line about the client to the node's traces.
+func (p *Profile) Trace(l trace.Line) {
+	h := p.known()
+	l.At, l.Client = time.Now(), trace.Client{
+		ID: uint64(p.owner.ID()), Bucket: p.bucketID(), Database: h.database, User: h.user, UserAlias: h.userAlias(),
+		App: h.app, Host: h.host, Address: p.Address().String(),
+	}
+	p.host.Metrics.Traces.Add(l)
+}
+
+func requestLine(r *Result, u *usage.Update) trace.Line {
+	l := u.Line()
+	l.Event, l.Rows, l.Error, l.Batches, l.Reason = "request", r.Rows, r.Error, r.Batches, r.Reason
+	l.Statement = cmp.Or(l.Statement, r.Statement)
+	return l
+}
+
+// logLimit lets a message through once per second, and counts the rest.
+type logLimit struct{ second, suppressed atomic.Int64 }
+
+func (l *logLimit) allow(now time.Time) (suppressed int64, ok bool) {
+	if l.second.Swap(now.Unix()) == now.Unix() {
+		l.suppressed.Add(1)
+		return 0, false
+	}
+	return l.suppressed.Swap(0), true
+}
+
+// LogUnparsed logs the error with which w has stopped in a response. The error names the token.
+func (c *Conn) LogUnparsed(w *tds.Walker, err error) {
+	if suppressed, ok := c.host.unparsed.allow(time.Now()); ok {
+		h := c.known()
+		c.host.Log.Warn("cannot parse a server response; please report this", "bucket", c.bucketID(), "id", c.owner.ID(), "database", h.database,
+			"app", h.app, "statement", c.Usage.LastText(), "offset", w.Offset(), "err", err, "suppressed", suppressed)
+	}
+}

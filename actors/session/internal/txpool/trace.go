@@ -1,0 +1,70 @@
+package txpool
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/actors/session/internal/client"
+	"sluice.internal/sluice.git/actors/session/internal/clientstate"
+	"sluice.internal/sluice.git/internal/trace"
+)
+
+// maxTracedBatches bounds a line, because a request may run any number of catalog queries.
+const maxTracedBatches = 16
+
+// requestTrace is what a request remembers for its line in a trace.
+type requestTrace struct {
+	batches   []string
+	fate      string
+	statement string
+}
+
+// explain adds the parts of a trace line that only transaction pooling has. It omits the names of
+// pins, which may be literals.
+func (r *request) explain(result *client.Result) {
+	c := r.client
+	result.Statement, result.Batches, result.Error = r.trace.statement, strings.Join(r.trace.batches, ", "), r.response.found.Number()
+	if e, ok := errors.AsType[*refusal.Error](r.err); ok && e != nil {
+		result.Error = int32(e.Cause)
+	}
+	switch {
+	case c.lease != nil:
+		result.Reason = "kept: " + string(c.state.Reason())
+	case r.trace.fate != "":
+		result.Reason = "released: " + r.trace.fate
+	default:
+		result.Reason = "no connection was used"
+	}
+	var pins []string
+	for _, p := range c.conn.Pins.Snapshot().Pins() {
+		pins = append(pins, p.Reason)
+	}
+	if len(pins) > 0 {
+		slices.Sort(pins)
+		result.Reason += " (" + strings.Join(slices.Compact(pins), ", ") + ")"
+	}
+}
+
+// traceAnswered remembers a request that the node answers itself, and that statistics omit.
+func (r *request) traceAnswered() {
+	if !r.client.conn.Tracing() {
+		return
+	}
+	if s := r.describe().Shape; s != nil {
+		r.trace.statement = s.Text
+	}
+}
+
+func (r *request) traceBatch(name string) {
+	if r.client.conn.Tracing() && len(r.trace.batches) < maxTracedBatches {
+		r.trace.batches = append(r.trace.batches, name)
+	}
+}
+
+func (w idler) traceRelease(why clientstate.Reason) {
+	if conn := w.c.conn; conn.Tracing() {
+		conn.Trace(trace.Line{Event: "release", SPID: w.c.lease.Conn.SPID, Reason: string(why)})
+	}
+}

@@ -1,0 +1,139 @@
+// Package traceview is `sluice trace`: it repeats the console's FLEET TRACE, and prints the lines.
+package traceview
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
+	"sluice.internal/sluice.git/cmd/node/internal/cli/adminclient"
+)
+
+const interval = 250 * time.Millisecond
+
+// Trace follows the clients of a fleet.
+type Trace struct {
+	Client  *adminclient.Client
+	Timeout time.Duration // of each fetch
+	Filter  status.Filter
+	JSON    bool
+	Out     io.Writer
+
+	started  map[string]bool   // by node
+	failures map[string]string // the last one of each node, so that it is printed once
+}
+
+// Follow prints lines until ctx ends.
+func (t *Trace) Follow(ctx context.Context) error {
+	t.started, t.failures = map[string]bool{}, map[string]string{}
+	command, where, joint := "FLEET TRACE t"+rand.Text(), "", "WHERE"
+	for _, term := range t.Filter {
+		where += fmt.Sprintf(" %s %s = '%s'", joint, term.Key, strings.ReplaceAll(term.Value, "'", "''"))
+		joint = "AND"
+	}
+	for {
+		if err := t.fetch(ctx, command+where); err != nil {
+			return err
+		}
+		select {
+		case <-time.After(interval):
+		case <-ctx.Done():
+			return t.fetch(ctx, command+" STOP"+where)
+		}
+	}
+}
+
+// fetch completes even if ctx ends, because nodes do not keep the lines that they have sent.
+func (t *Trace) fetch(ctx context.Context, command string) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), t.Timeout)
+	defer cancel()
+	tables, err := t.Client.Console(ctx, command)
+	if err != nil {
+		return err
+	}
+	var lines []line
+	for _, table := range tables {
+		for _, row := range table.Rows {
+			if l := newLine(table, row); t.markGaps(l) {
+				lines = append(lines, l)
+			}
+		}
+	}
+	slices.SortStableFunc(lines, func(a, b line) int { return cmp.Compare(a.text("time"), b.text("time")) })
+	out := bufio.NewWriter(t.Out)
+	for _, l := range lines {
+		if !t.JSON {
+			fmt.Fprintln(out, status.Printable(l.String()))
+		} else if err := json.NewEncoder(out).Encode(l); err != nil {
+			return err
+		}
+	}
+	return out.Flush()
+}
+
+// markGaps turns a node's failure or second start into the event "lost". It returns false for a
+// repeated failure.
+func (t *Trace) markGaps(l line) bool {
+	node, failure := l.text("node"), l.text(status.NodeError)
+	previous := t.failures[node]
+	t.failures[node] = failure
+	switch {
+	case failure != "":
+		delete(l, status.NodeError)
+		l["time"], l["event"], l["reason"] = time.Now().UTC().Format(time.RFC3339Nano), "lost", "no lines from this node: "+failure
+		return failure != previous
+	case l["event"] != "start":
+	case t.started[node]:
+		l["event"], l["reason"] = "lost", "the trace was interrupted by a slow reader or a restart, and continues here"
+	default:
+		t.started[node] = true
+	}
+	return true
+}
+
+// line has the values of a row by column, without NULLs.
+type line map[string]any
+
+func newLine(t status.Table, row []any) line {
+	l := line{}
+	for i, v := range row {
+		if v != nil {
+			l[t.Columns[i].Name] = v
+		}
+	}
+	return l
+}
+
+func (l line) text(column string) string {
+	if v, ok := l[column]; ok {
+		return fmt.Sprint(v)
+	}
+	return ""
+}
+
+func (l line) String() string {
+	at, _ := time.Parse(time.RFC3339Nano, l.text("time"))
+	parts := []string{at.Local().Format("15:04:05.000"), l.text("node"), l.text("event")}
+	for _, column := range []string{"client", "bucket", "database", "spid", "wait_ms", "server_ms", "rows", "error"} {
+		if v := l.text(column); v != "" && v != "0" {
+			parts = append(parts, column+"="+v)
+		}
+	}
+	if batches := l.text("batches"); batches != "" {
+		parts = append(parts, "batches=["+batches+"]")
+	}
+	for _, column := range []string{"reason", "statement"} {
+		if v := l.text(column); v != "" {
+			parts = append(parts, "|", v)
+		}
+	}
+	return strings.Join(parts, " ")
+}
