@@ -3,6 +3,8 @@ package verify
 import (
 	"errors"
 	"os"
+	"regexp"
+	"strconv"
 	"strings"
 
 	"sluice.internal/sluice.git/cmd/node/internal/cli/connstring"
@@ -30,14 +32,20 @@ var (
 	errCAFile  = errors.New("the value of Certificate must be a readable file")
 )
 
+var laterPort = regexp.MustCompile(`(?i),\s*\d+\s*;(.*;)?\s*port\s*=`)
+
 // ParseServer returns the server of a connection string. Errors never quote the string.
 func ParseServer(connectionString string) (Server, error) {
 	c, err := connstring.ParseLenient(connectionString)
 	if err != nil {
 		return Server{}, err
 	}
-	if c.IsTrue("integratedsecurity") { // go-mssqldb prefers a SQL login
+	// These follow go-mssqldb, which prefers a SQL login, and takes the later of two ports.
+	if c.IsTrue("integratedsecurity") || c.Value("authentication") == "" && !strings.Contains(connectionString, "jdbc:") {
 		c.User, c.Password = c.Value("user"), c.Value("password")
+	}
+	if port, err := strconv.ParseUint(c.Value("port"), 10, 16); err == nil && laterPort.MatchString(connectionString) {
+		c.Server.Port = int(port)
 	}
 	s, err := NewServer(c)
 	// Every driver removes braces in ODBC and JDBC strings, and double quotation marks in the others.

@@ -31,8 +31,11 @@ func TestParseServer(t *testing.T) {
 		"Driver={SQL Server};Server=sql1,1444;Database=app1;UID=app;PWD={secret}":  configs.BackendTLSRequired,
 		login + ";Encrypt=t;TrustServerCertificate=F":                              configs.BackendTLSVerifyFull,
 		login + ";Integrated Security=true;Pooling;Failover Partner=a b;Databse=x": configs.BackendTLSRequired,
-		"sqlserver://app:secret@sql1:1444?database=app1":                           configs.BackendTLSRequired,
-		"odbc:server=sql1;port=1444;database=app1;user id=app;password={secret}":   configs.BackendTLSRequired,
+		login + ";Domain=CORP": configs.BackendTLSRequired,
+		"Port=2;" + login:      configs.BackendTLSRequired,
+		"Server=sql1,2;Port=1444;Database=app1;User Id=app;Password=secret":      configs.BackendTLSRequired,
+		"sqlserver://app:secret@sql1:1444?database=app1":                         configs.BackendTLSRequired,
+		"odbc:server=sql1;port=1444;database=app1;user id=app;password={secret}": configs.BackendTLSRequired,
 	} {
 		want := Server{Host: "sql1", Port: 1444, Database: "app1", User: "app", Password: "secret", TLS: configs.BackendTLS{Mode: mode}}
 		if got, err := ParseServer(text); err != nil || got != want {
