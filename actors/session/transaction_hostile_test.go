@@ -2,6 +2,7 @@ package session
 
 import (
 	"encoding/binary"
+	"slices"
 	"strings"
 	"testing"
 
@@ -42,6 +43,26 @@ func TestTransactionUnreadableResponse(t *testing.T) {
 	query(t, n.connect(credentials()), "SELECT 1")
 	_ = c.Close()
 	eventually(t, "the connection is closed", func() bool { return srv.Open() == 1 })
+}
+
+func TestUnparsableResponseIsLogged(t *testing.T) {
+	t.Parallel()
+	for _, pooling := range []func(*setup){func(*setup) {}, transactionPooled(2)} {
+		srv := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
+			if text == "odd" {
+				return c.Reply(append(tds.Done{Status: tds.DoneMore}.Append(nil, tds.V74), 0x42, 0))
+			}
+			return rows(c, m)
+		}))
+		n := startNode(t, srv.Addr(), pooling)
+		log, c := n.logged(1, 0), n.connect(credentials())
+		if err := c.Batch("odd", 0); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the token and its offset are logged", func() bool {
+			return slices.ContainsFunc(log.lines(), func(l string) bool { return strings.Contains(l, "token 0x42") && strings.Contains(l, "offset=13") })
+		})
+	}
 }
 
 // An unparsable response does not cause the server's session state to be forwarded.
