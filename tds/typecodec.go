@@ -34,8 +34,8 @@ func (c *cursor) typeInto(t *TypeInfo, rpcInput bool) error {
 	}
 	l, ok := layoutOf(t.ID)
 	if !ok || l.info == infoTVP && !rpcInput {
-		c.err = ErrUnknownType
-		return fmtTypeErr(t.ID, c.err, c.skipText)
+		c.err = fmtTypeErr(t.ID, ErrUnknownType, false) // a walker reads only c.err
+		return c.err
 	}
 	t.Size = l.size
 	switch l.info {
