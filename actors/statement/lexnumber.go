@@ -8,7 +8,9 @@ func (l *lexer) number(t *token) {
 	t.kind = tokNumber
 	if isUnit(b, i, '0') && (isUnit(b, i+2, 'x') || isUnit(b, i+2, 'X')) {
 		t.kind = tokBinary
-		for i += 4; i+1 < len(b) && b[i+1] == 0 && isHex(b[i]); i += 2 {
+		i = hexDigits(b, i+4)
+		for next := continuation(b, i); next > i; next = continuation(b, i) {
+			i, t.lost = hexDigits(b, next), true
 		}
 	} else {
 		i = digits(b, i)
@@ -51,4 +53,23 @@ func isUnit(b []byte, i int, c byte) bool { return i+1 < len(b) && b[i] == c && 
 
 func isHex(c byte) bool {
 	return c >= '0' && c <= '9' || c >= 'a' && c <= 'f' || c >= 'A' && c <= 'F'
+}
+
+func hexDigits(b []byte, i int) int {
+	for i+1 < len(b) && b[i+1] == 0 && isHex(b[i]) {
+		i += 2
+	}
+	return i
+}
+
+// continuation skips a backslash and a line break at i, after which a binary constant continues.
+func continuation(b []byte, i int) int {
+	end := i + 2
+	if isUnit(b, end, '\r') {
+		end += 2
+	}
+	if isUnit(b, i, '\\') && isUnit(b, end, '\n') {
+		return end + 2
+	}
+	return i
 }

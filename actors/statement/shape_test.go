@@ -20,6 +20,7 @@ func TestShape(t *testing.T) {
 		"SELECT * FROM t WHERE a IN (1,2)":                         "SELECT * FROM t WHERE a IN (?, ...)",
 		"INSERT t VALUES (1, 'a'), (2, 'b'), (3, 'c')":             "INSERT t VALUES (?, ...)",
 		"INSERT t VALUES (1),(2),(3),(4)":                          "INSERT t VALUES (?)",
+		"SELECT 0xaa\\\nc0ffee\\\r\nbeef AS b":                     "SELECT ? AS b",
 		"SELECT a, 1, b":                                           "SELECT a, ?, b",
 		"EXEC sp_password old, [new], 'x'":                         "EXEC sp_password ?, ...",
 		"EXEC @r = dbo.[p] @a = secret, @b = @c OUTPUT; SELECT x":  "EXEC @r = dbo.[p] @a = ?, @b = @c ?; SELECT x",
