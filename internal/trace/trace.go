@@ -26,7 +26,7 @@ type Client struct {
 type Line struct {
 	Client
 	At             time.Time
-	Event          string // request, release or error
+	Event          string // request, release, disconnect or error
 	SPID           uint16 // 0 if no server connection was used
 	Statement      string // normalized
 	Waited, Served time.Duration

@@ -27,6 +27,9 @@ func (c *Conn) Close(how bucket.GiveBack, err error) {
 	if parked {
 		c.host.Poller.Remove(ticket)
 	}
+	if c.Tracing() && c.Bucket() != nil {
+		c.Trace(disconnectLine(c.Usage.Read(now), how, err))
+	}
 	c.Usage.Close(now, c.Pins.Any())
 	how = service.Close(how)
 	c.Pins.Close()

@@ -2,9 +2,12 @@ package client
 
 import (
 	"cmp"
+	"errors"
 	"sync/atomic"
 	"time"
 
+	"sluice.internal/sluice.git/actors/bucket"
+	"sluice.internal/sluice.git/actors/refusal"
 	"sluice.internal/sluice.git/actors/session/internal/usage"
 	"sluice.internal/sluice.git/internal/trace"
 	"sluice.internal/sluice.git/tds"
@@ -27,6 +30,22 @@ func requestLine(r *Result, u *usage.Update) trace.Line {
 	l := u.Line()
 	l.Event, l.Rows, l.Error, l.Batches, l.Reason = "request", r.Rows, r.Error, r.Batches, r.Reason
 	l.Statement = cmp.Or(l.Statement, r.Statement)
+	return l
+}
+
+// disconnectLine includes the statement that was running, if any. It omits the text of err, which may
+// be the server's.
+func disconnectLine(u usage.Reading, how bucket.GiveBack, err error) trace.Line {
+	l := trace.Line{Event: "disconnect", SPID: u.Backend.SPID, Reason: "the session has ended"}
+	if s := u.Statement; s.Running {
+		l.Statement, l.Waited, l.Served, l.Reason = s.Shape.Text, s.Waited, s.Served, "the session has ended during a request"
+	}
+	if e, ok := errors.AsType[*refusal.Error](err); ok && e != nil {
+		l.Error = int32(e.Cause)
+	}
+	if how == bucket.Broken {
+		l.Reason += ", and its server connection is unusable"
+	}
 	return l
 }
 

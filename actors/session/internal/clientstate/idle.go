@@ -17,7 +17,7 @@ const (
 	InTransaction  Reason = "a transaction is open"
 	UnreadCode     Reason = "the client has run code that is not read yet"
 	Pinned         Reason = "the client is pinned"
-	AwaitsNextRead Reason = "the next request may read a value of the last one"
+	AwaitsNextRead Reason = "the next request may read a value such as @@IDENTITY or @@ERROR"
 
 	Unpinned  Reason = "the last pin has ended"
 	HoldEnded Reason = "no request has read a value of the last one"

@@ -37,6 +37,9 @@ func (r *request) explain(result *client.Result) {
 	default:
 		result.Reason = "no connection was used"
 	}
+	if r.response.found.Cancelled {
+		result.Reason = "cancelled; " + result.Reason
+	}
 	var pins []string
 	for _, p := range c.conn.Pins.Snapshot().Pins() {
 		pins = append(pins, p.Reason)

@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"os/signal"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -49,6 +52,7 @@ The keys are ` + strings.Join(status.FilterKeys, ", ") + ".",
 		if *duration > 0 {
 			defer time.AfterFunc(*duration, stop).Stop()
 		}
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // so that a closed pipe is an error, and the trace is stopped
 		t.Timeout, t.Out = n.timeout, c.OutOrStdout()
 		return t.Follow(ctx)
 	}

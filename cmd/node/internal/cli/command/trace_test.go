@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
@@ -161,5 +162,30 @@ func TestBundle(t *testing.T) {
 		if !strings.Contains(files[name], want) {
 			t.Errorf("%s lacks %q", name, want)
 		}
+	}
+}
+
+// closingPipe fails like a pipe to `grep -m1 text`.
+type closingPipe string
+
+func (p closingPipe) Write(b []byte) (int, error) {
+	if strings.Contains(string(b), string(p)) {
+		return 0, syscall.EPIPE
+	}
+	return len(b), nil
+}
+
+func TestTraceShowsADisconnectAndEndsWithItsPipe(t *testing.T) {
+	t.Parallel()
+	n, flags := tracedFleet(t, configs.PoolingTransaction)
+	traces, done := &n.Status().Sessions.Metrics.Traces, make(chan error, 1)
+	go func() {
+		done <- run(t.Context(), append([]string{"trace"}, flags...), closingPipe("unusable | RAISERROR"), io.Discard)
+	}()
+	nodetest.Eventually(t, "the trace starts", traces.On)
+	_, _ = n.Conn(t, "app1").ExecContext(t.Context(), "RAISERROR ('fatal', 20, 1) WITH LOG")
+	nodetest.Eventually(t, "the trace ends", func() bool { return len(done) > 0 })
+	if err := <-done; err != nil || traces.On() {
+		t.Errorf("error %v, still on: %v", err, traces.On())
 	}
 }

@@ -7,10 +7,12 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
@@ -41,6 +43,10 @@ func (t *Trace) Follow(ctx context.Context) error {
 	}
 	for {
 		if err := t.fetch(ctx, command+where); err != nil {
+			if errors.Is(err, syscall.EPIPE) { // as with `sluice trace | head`
+				t.Out = io.Discard
+				return t.fetch(ctx, command+" STOP"+where)
+			}
 			return err
 		}
 		select {
