@@ -109,7 +109,7 @@ func (s *Settings) setDateFormat(name string) bool {
 
 // setContextInfo sets CONTEXT_INFO to a binary literal of at most 128 bytes.
 func (s *Settings) setContextInfo(literal string) bool {
-	if len(literal) < 2 || len(literal) > 2+2*128 {
+	if len(literal) < 2 || len(literal) > 2+2*128 || strings.Contains(literal, `\`) { // a line continuation
 		return false
 	}
 	s.contextInfo = "0x" + strings.ToUpper(literal[2:])
