@@ -138,7 +138,7 @@ func TestBundle(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	nodetest.Closing(t, archive)
+	defer nodetest.Closing(t, archive)
 	files := map[string]string{}
 	for _, f := range archive.File {
 		r, err := f.Open()
