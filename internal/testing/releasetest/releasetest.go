@@ -28,6 +28,7 @@ func All() []Release {
 		{Version: "0.3.1", Commit: "e3a55b9d", Handover: 2, Calls: true},
 		{Version: "0.4.0", Commit: "e641f30f", Handover: 2, Calls: true, SameSlots: true},
 		{Version: "0.5.0", Commit: "04727efe", Handover: 2, Calls: true, SameSlots: true},
+		{Version: "0.6.0", Commit: "d8220c5b", Handover: 2, Calls: true, SameSlots: true},
 	}
 }
 

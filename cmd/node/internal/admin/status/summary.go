@@ -19,7 +19,7 @@ type Summary struct {
 	Pins       Table            `json:"pins"`
 	Held       Table            `json:"held_for"`
 	Statements Table            `json:"statements"`
-	Health     Table            `json:"health"` // from version 0.6.0, like Errors
+	Health     Table            `json:"health"` // from version 0.7.0, like Errors
 	Errors     Table            `json:"errors"`
 }
 

@@ -55,7 +55,7 @@ func (p *Pages) summary(w http.ResponseWriter, r *http.Request) {
 }
 
 // askAllVersions yields each node's summary. Console commands supply what older versions lack: the
-// health before 0.6.0, and the whole summary before 0.4.0.
+// health before 0.7.0, and the whole summary before 0.4.0.
 func (p *Pages) askAllVersions(r *http.Request) iter.Seq[status.NodeAnswer] {
 	c, tables := callerOf(r), map[string]status.Table{}
 	show := func(list, node string) status.Table {
