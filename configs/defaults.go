@@ -44,15 +44,15 @@ func base() *Config {
 			MaxLifetime:       time.Hour,
 			MaxParallelLogins: 64,
 			Enclaves:          true,
+			DeadServerTimeout: 12 * time.Second,
 			// SQL Server sends its first probe after 30 s of silence, and ten more, a
 			// second apart.
-			DeadServerTimeout: 12 * time.Second,
-			ServerKeepAlive:   40 * time.Second,
-			ResetCheck:        true,
-			CleanTimeout:      5 * time.Second,
-			Procedures:        ProceduresRead,
-			AskTransactions:   AskAuto,
-			IdentityHold:      10 * time.Millisecond,
+			ServerKeepAlive: 40 * time.Second,
+			ResetCheck:      true,
+			CleanTimeout:    5 * time.Second,
+			Procedures:      ProceduresRead,
+			AskTransactions: AskAuto,
+			IdentityHold:    10 * time.Millisecond,
 
 			CodeChecksPerSecond: 10,
 			CodeCacheMemory:     defaultMemoryBudget,

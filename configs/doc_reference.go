@@ -38,9 +38,20 @@ func WriteReference(w io.Writer) error {
 	return nil
 }
 
+// describedKeys returns all keys except the _file forms of secrets, which share
+// the row of their secret.
+func describedKeys() []Key {
+	files := map[string]bool{}
+	keys := Keys()
+	for _, k := range keys {
+		files[k.Path+"_file"] = k.Secret
+	}
+	return slices.DeleteFunc(keys, func(k Key) bool { return files[k.Path] })
+}
+
 func keysOf(prefixes []string) []Key {
 	var keys []Key
-	for _, k := range Keys() {
+	for _, k := range describedKeys() {
 		for _, prefix := range prefixes {
 			if strings.HasPrefix(k.Path, prefix) && k.Usage != usageRetired {
 				keys = append(keys, k)
@@ -101,21 +112,37 @@ func (k Key) isCommon() bool {
 	return slices.Contains(companionKeys, k.Path)
 }
 
+// table lists keys. Those with the same default and description share a row.
 func table(heading string, keys []Key) string {
 	if len(keys) == 0 {
 		return ""
 	}
-	var b strings.Builder
-	b.WriteString("| " + heading + " | Default | Description |\n|---|---|---|\n")
+	var rows []string // without their first cell
+	names := map[string][]string{}
+	add := func(name, row string) {
+		if names[row] == nil {
+			rows = append(rows, row)
+		}
+		names[row] = append(names[row], name)
+	}
 	for _, k := range keys {
-		fmt.Fprintf(&b, "| `%s` |%s| %s |\n", k.Path, k.shownDefault(), k.marks()+k.meaning())
+		row := k.shownDefault() + "| " + k.marks() + k.meaning()
+		add(k.Path, row)
+		if k.Secret {
+			add(k.Path+"_file", row)
+		}
 		for _, old := range slices.Sorted(maps.Keys(renamed)) {
-			if now := renamed[old]; now == k.Path {
-				fmt.Fprintf(&b, "| `%s` | | Former name of `%s`. Setting both to different values is an error. |\n", old, now)
+			if renamed[old] == k.Path {
+				add(old, " | Former name of `"+k.Path+"`. Setting both to different values is an error.")
 			}
 		}
 	}
-	return strings.TrimSuffix(b.String(), "\n")
+	var b strings.Builder
+	b.WriteString("| " + heading + " | Default | Description |\n|---|---|---|")
+	for _, row := range rows {
+		fmt.Fprintf(&b, "\n| `%s` |%s |", strings.Join(names[row], "`, `"), row)
+	}
+	return b.String()
 }
 
 // shownDefault returns the table cell for the default. A description such as

@@ -3,6 +3,7 @@ package configs
 import (
 	"bytes"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -35,12 +36,25 @@ func TestReferenceExplainsEveryKey(t *testing.T) {
 	if err := WriteReference(&ref); err != nil {
 		t.Fatal(err)
 	}
+	rows := map[string]int{}
+	for _, m := range regexp.MustCompile("(?m)^\\| `([^|]+)` \\|").FindAllStringSubmatch(ref.String(), -1) {
+		for path := range strings.SplitSeq(m[1], "`, `") {
+			rows[path]++
+		}
+	}
 	known := map[string]bool{}
 	for _, k := range Keys() {
 		known[k.Path] = true
-		if n := strings.Count(ref.String(), "\n| `"+k.Path+"` |"); n != 1 {
+		if n := rows[k.Path]; n != 1 {
 			t.Errorf("%s is in %d tables: see doc_reference.md", k.Path, n)
 		}
+	}
+	for path := range rows {
+		if !known[path] && renamed[path] == "" {
+			t.Errorf("the reference lists %s, which is not a key", path)
+		}
+	}
+	for _, k := range describedKeys() {
 		if k.meaning() == "" {
 			t.Errorf("%s has neither a usage nor a meaning: see doc_meanings.go", k.Path)
 		}
