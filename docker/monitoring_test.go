@@ -38,9 +38,11 @@ type metric struct {
 func reference(t *testing.T) map[string]metric {
 	t.Helper()
 	all := map[string]metric{"up": {kind: "gauge"}}
-	row := regexp.MustCompile("(?m)^\\| `([a-z_]+)` \\| (counter|gauge|histogram|summary) \\| ([^|]*) \\|")
+	row := regexp.MustCompile("(?m)^\\| `([a-z_`, ]+)` \\| (counter|gauge|histogram|summary) \\| ([^|]*) \\|")
 	for _, m := range row.FindAllStringSubmatch(read(t, "../docs/reference/metrics.md"), -1) {
-		all[m[1]] = metric{m[2], regexp.MustCompile("[a-z_]+").FindAllString(m[3], -1)}
+		for name := range strings.SplitSeq(m[1], "`, `") {
+			all[name] = metric{m[2], regexp.MustCompile("[a-z_]+").FindAllString(m[3], -1)}
+		}
 	}
 	if len(all) < 100 {
 		t.Fatalf("only %d metrics in the reference", len(all))

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -23,21 +24,42 @@ func referenceText() string {
 		if shared {
 			fmt.Fprintf(&b, "Each metric is exported only %s.\n\n", conditions[when])
 		}
+		if s.title == runtimeMetrics.title || s.title == processMetrics.title {
+			writeNames(&b, s.families)
+			continue
+		}
 		b.WriteString("| Metric | Type | Labels | Description |\n|---|---|---|---|\n")
 		for _, f := range s.families {
 			help := f.Help
 			if f.When != "" && !shared {
 				help += " Only " + conditions[f.When] + "."
 			}
-			labels := ""
-			if f.Labels != "" {
-				labels = "`" + strings.ReplaceAll(f.Labels, " ", "`, `") + "`"
-			}
-			fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", f.Name, f.Kind, labels, help)
+			fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", f.Name, f.Kind, labelsCell(f), help)
 		}
 		b.WriteString("\n")
 	}
 	return b.String()
+}
+
+// writeNames lists metrics without descriptions, in one row for each type and set of labels.
+func writeNames(b *strings.Builder, families []family) {
+	names := map[string][]string{}
+	for _, f := range families {
+		cells := f.Kind + " | " + labelsCell(f)
+		names[cells] = append(names[cells], f.Name)
+	}
+	b.WriteString("| Metrics | Type | Labels |\n|---|---|---|\n")
+	for _, cells := range slices.Sorted(maps.Keys(names)) {
+		fmt.Fprintf(b, "| `%s` | %s |\n", strings.Join(names[cells], "`, `"), cells)
+	}
+	b.WriteString("\n")
+}
+
+func labelsCell(f family) string {
+	if f.Labels == "" {
+		return ""
+	}
+	return "`" + strings.ReplaceAll(f.Labels, " ", "`, `") + "`"
 }
 
 // docs/reference/metrics.md contains the generated table, and names no other metric.
