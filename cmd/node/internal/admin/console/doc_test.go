@@ -20,6 +20,9 @@ var docs = flag.Bool("docs", false, "write the outputs in docs/reference/console
 
 const consoleDoc = "../../../../../docs/reference/console.md"
 
+// exampleRows is the most rows that the example of a list shows.
+const exampleRows = 2
+
 // outputs finds the marks in docs/reference/console.md and what is below each.
 var outputs = regexp.MustCompile("<!-- ([A-Z][A-Za-z0-9 -]*) -->\n(\n```\n(?s:.*?)\n```\n)?")
 
@@ -52,9 +55,13 @@ func TestConsoleDoc(t *testing.T) {
 		if a.Err != nil || len(a.Results) != 1 {
 			t.Fatalf("%s: %v", command, a.Err)
 		}
+		table := status.Table(a.Results[0])
+		if command != "SHOW HELP" && !strings.HasPrefix(command, "SHOW CLIENT ") {
+			table.Rows = table.Rows[:min(len(table.Rows), exampleRows)]
+		}
 		var b strings.Builder
 		b.WriteString(command + "\n\n")
-		status.Table(a.Results[0]).WriteText(&b)
+		table.WriteText(&b)
 		return strings.TrimRight(b.String(), "\n")
 	}
 	count := 0
