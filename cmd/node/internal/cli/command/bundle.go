@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"sluice.internal/sluice.git/cmd/node/internal/cli/bundle"
+	"sluice.internal/sluice.git/cmd/node/internal/cli/admincmd"
 	"sluice.internal/sluice.git/cmd/node/internal/platform/fileaccess"
 )
 
@@ -20,7 +20,7 @@ func bundleCommand() *cobra.Command {
 recent errors of all nodes, and the metrics and profiles of one.`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	var b bundle.Bundle
+	var b admincmd.Bundle
 	c.Flags().UintVar(&b.CPUSeconds, "cpu-seconds", 5, "length of the CPU profile (0: none)")
 	n := addConnectionFlags(c, 30*time.Second)
 	c.RunE = func(c *cobra.Command, args []string) (err error) {

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"sluice.internal/sluice.git/cmd/node/internal/cli/adminclient"
-	"sluice.internal/sluice.git/cmd/node/internal/cli/reloadview"
+	"sluice.internal/sluice.git/cmd/node/internal/cli/admincmd"
 )
 
 func reloadCommand() *cobra.Command {
@@ -22,7 +22,7 @@ any node refused or did not answer, or with --fleet if their routing differs.`,
 	fleet := c.Flags().Bool("fleet", false, "reload all nodes, each from its own files")
 	fallbacks := c.Flags().Uint32("confirm", 0, "confirm that this `number` of names fall back to another server")
 	c.RunE = addConnectionFlags(c, 90*time.Second).run(func(ctx context.Context, client *adminclient.Client) error {
-		return reloadview.Reload(ctx, client, *fleet, int(*fallbacks), c.OutOrStdout())
+		return admincmd.Reload(ctx, client, *fleet, int(*fallbacks), c.OutOrStdout())
 	})
 	return c
 }

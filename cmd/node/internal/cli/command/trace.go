@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
-	"sluice.internal/sluice.git/cmd/node/internal/cli/traceview"
+	"sluice.internal/sluice.git/cmd/node/internal/cli/admincmd"
 )
 
 func traceCommand() *cobra.Command {
@@ -25,7 +25,7 @@ reason why its connection was kept or released. Values and rows are never shown.
 The keys are ` + strings.Join(status.FilterKeys, ", ") + ".",
 		Example: "  sluice trace database=shop app=checkout",
 	}
-	var t traceview.Trace
+	var t admincmd.Trace
 	c.Flags().BoolVar(&t.JSON, "json", false, "print one JSON object per line")
 	duration := c.Flags().Duration("duration", 0, "stop after this time (0: when interrupted)")
 	n := addConnectionFlags(c, 30*time.Second)

@@ -1,5 +1,4 @@
-// Package reloadview reloads nodes for `sluice reload`, and prints what each of them did.
-package reloadview
+package admincmd
 
 import (
 	"context"
@@ -35,7 +34,7 @@ func Reload(ctx context.Context, c *adminclient.Client, fleet bool, fallbacks in
 		return fmt.Errorf("%s did not confirm the reload", c.Address())
 	}
 	screen := terminal.Detect(w)
-	text, failed := describe(rows, screen)
+	text, failed := describeReload(rows, screen)
 	if !fleet && strings.Contains(tables[0].Message, "FLEET") {
 		text += screen.Paint(terminal.Dim, "Only this node was reloaded. Use --fleet for all nodes.") + "\n"
 	}
@@ -48,12 +47,12 @@ func Reload(ctx context.Context, c *adminclient.Client, fleet bool, fallbacks in
 	return err
 }
 
-// describe prints nodes with the same outcome together, and failures last, next to the prompt.
-func describe(rows []adminclient.Row, screen terminal.Screen) (text string, failed bool) {
+// describeReload prints nodes with the same outcome together, and failures last, next to the prompt.
+func describeReload(rows []adminclient.Row, screen terminal.Screen) (text string, failed bool) {
 	var good, bad []string
 	nodes := map[string][]string{} // by outcome
 	for _, r := range rows {
-		outcome, list := success(r, screen), &good
+		outcome, list := describeSuccess(r, screen), &good
 		if why := r[adminclient.NodeError]; why != "" {
 			outcome, list = screen.Paint(terminal.Red, "failed")+"\n  "+strings.ReplaceAll(adminclient.PrintableLines(why), "\n", "\n  ")+"\n", &bad
 		}
@@ -68,7 +67,7 @@ func describe(rows []adminclient.Row, screen terminal.Screen) (text string, fail
 	return text, len(bad) > 0
 }
 
-func success(r adminclient.Row, screen terminal.Screen) string {
+func describeSuccess(r adminclient.Row, screen terminal.Screen) string {
 	text := screen.Paint(terminal.Green, status.Printable(r["result"])) + "\n"
 	// Versions before 0.4.0 do not list changes, and refer to their log.
 	if _, lists := r["changed"]; lists && r["changed"]+r["needs_restart"] == "" && !strings.Contains(r["result"], "the log") {

@@ -1,6 +1,4 @@
-// Package bundle is `sluice bundle`: it collects what a bug report needs in a ZIP archive. It reads
-// no files, so secrets are masked by the node, as in its console.
-package bundle
+package admincmd
 
 import (
 	"archive/zip"

@@ -1,5 +1,4 @@
-// Package traceview is `sluice trace`: it repeats the console's FLEET TRACE, and prints the lines.
-package traceview
+package admincmd
 
 import (
 	"bufio"
@@ -19,7 +18,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cli/adminclient"
 )
 
-const interval = 250 * time.Millisecond
+const tracePollInterval = 250 * time.Millisecond
 
 // Trace follows the clients of a fleet.
 type Trace struct {
@@ -50,7 +49,7 @@ func (t *Trace) Follow(ctx context.Context) error {
 			return err
 		}
 		select {
-		case <-time.After(interval):
+		case <-time.After(tracePollInterval):
 		case <-ctx.Done():
 			return t.fetch(ctx, command+" STOP"+where)
 		}
