@@ -199,7 +199,7 @@ func (n *Node) lostSession(r Reply) {
 	}
 }
 
-// renew extends the session's right to its slots. The hold time counts from when the
+// renew extends the session's right to its slots. The slot timeout counts from when the
 // call was sent, because the ledger renewed the session before the reply arrived (R5).
 func (n *Node) renew(sent time.Duration) {
 	if n.disabledRules.has(RuleSendTime) {

@@ -25,7 +25,7 @@ func newHeartbeats() heartbeats {
 	}
 }
 
-// updateExpiry recomputes until: the hold time, less the clock margin, after the latest
+// updateExpiry recomputes until: the slot timeout, less the clock margin, after the latest
 // send time that a quorum of pinned witnesses has acknowledged.
 func (b *heartbeats) updateExpiry(p Params) {
 	b.until = 0

@@ -377,7 +377,7 @@ func TestBootstrapIsForTheFirstLook(t *testing.T) {
 	r.fail()
 	r.wait(p.Hold - 2*time.Second)
 	if r.l.open || r.bucketState() != nil && r.bucketState().owned != 0 {
-		t.Fatalf("the ledger is open again after less than the hold time, the node owns %d", r.bucketState().owned)
+		t.Fatalf("the ledger is open again after less than the slot timeout, the node owns %d", r.bucketState().owned)
 	}
 	r.wait(p.Hold)
 	if !r.l.open || r.bucketState().owned != 4 {

@@ -18,7 +18,7 @@ type View struct {
 	Granting  bool          `json:"granting"`          // the ledger may grant this session slots
 	Members   int           `json:"members"`           // number of sessions in the member list
 	Sessions  []Session     `json:"sessions"`          // the member list
-	Witnesses int           `json:"witnesses_heard"`   // pinned witnesses that promised within the hold time
+	Witnesses int           `json:"witnesses_heard"`   // pinned witnesses that promised within the slot timeout
 	Quorum    int           `json:"witnesses_quorum"`  // number of witnesses in a majority
 	Witness   bool          `json:"witness,omitempty"` // this node is a witness
 	NameTaken bool          `json:"name_taken,omitempty"`

@@ -180,11 +180,11 @@ func TestUnheardNodeFencesAndComesBack(t *testing.T) {
 		n.ledger.down.Store(true)
 		r.advance(testParams.Hold / 2)
 		if !admit() || g.last().Slots != 10 {
-			t.Error("slots are gone after half of the hold time")
+			t.Error("slots are gone after half of the slot timeout")
 		}
 		took := r.eventually(testParams.Hold, "the governor must close all", func() bool { return g.last().Slots == 0 && g.last().Force })
 		if took+testParams.Hold/2 > testParams.Hold-testParams.Guard()/2 {
-			t.Errorf("told after %v, hold time %v", took+testParams.Hold/2, testParams.Hold)
+			t.Errorf("told after %v, slot timeout %v", took+testParams.Hold/2, testParams.Hold)
 		}
 		if admit() {
 			t.Error("a dial is admitted after the fence")

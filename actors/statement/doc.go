@@ -3,7 +3,10 @@
 // the client to that session, and what ends a pin. A [Judge] is the analyzer,
 // a [Verdict] is the analysis of one request, and a [State] accumulates the
 // results for one client.
-// Pin reasons are defined in reason.go, and detected in pins.go.
+//
+// Pin reasons are defined in reason.go, and listed again in configs/pins.go.
+// Statement handlers detect them (rand.go is a short example), and pins.go
+// tracks the resulting pins.
 //
 // The package reads T-SQL with a lexer over UTF-16LE bytes and recognizes
 // statements by their reserved words. It is not a parser. If the text does not

@@ -16,8 +16,8 @@ const (
 	Kill         Fault = "kill"          // SIGKILL; started again under the same name at the end
 	KillGuard    Fault = "kill-guard"    // the same, and the guard is killed too
 	Leave        Fault = "leave"         // SIGTERM; started again at the end
-	Pause        Fault = "pause"         // SIGSTOP for less than the hold time
-	LongPause    Fault = "long-pause"    // SIGSTOP for longer than the hold time
+	Pause        Fault = "pause"         // SIGSTOP for less than the slot timeout
+	LongPause    Fault = "long-pause"    // SIGSTOP for longer than the slot timeout
 	Join         Fault = "join"          // an extra node joins, and leaves at the end
 	CutRedis     Fault = "cut-redis"     // partition between a node and Redis
 	CutGossip    Fault = "cut-gossip"    // partition between a node and the other nodes

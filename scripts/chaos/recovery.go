@@ -50,7 +50,7 @@ func shortages(list []Sample, limit int, end time.Time) []shortage {
 const serverTime = 2 * time.Second
 
 // recoveries measures the time from the start and from the end of each fault until the shortage
-// that it caused is over. Unreachable nodes are declared dead only after the hold time, so a
+// that it caused is over. Unreachable nodes are declared dead only after the slot timeout, so a
 // shortage that begins soon after that also counts. It omits recoveries that another fault
 // interrupts, and faults without a shortage.
 func recoveries(list []Sample, done []Mark, limit int, hold time.Duration, end time.Time) []recovery {

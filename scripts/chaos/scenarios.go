@@ -44,7 +44,7 @@ func scenarios() map[string]scenario {
 		"kill":       {about: "a node is killed; its host still answers for it", length: 22 * s, steps: one(at(1, Kill, 2, 16*s))},
 		"kill-guard": {about: "a node is killed together with its guard: only silence tells", length: 26 * s, steps: one(at(1, KillGuard, 2, 20*s))},
 		"rejoin":     {about: "a node is killed and started again at once, twice", length: 16 * s, steps: one(at(1, Kill, 2, 300*time.Millisecond), at(8, Kill, 2, 300*time.Millisecond))},
-		"pause":      {about: "a node is stopped for less than the hold time, then for longer", length: 34 * s, steps: func(o *Options) []Step { return []Step{at(1, Pause, 2, o.Hold*6/10), at(13, LongPause, 3, o.Hold*3/2)} }},
+		"pause":      {about: "a node is stopped for less than the slot timeout, then for longer", length: 34 * s, steps: func(o *Options) []Step { return []Step{at(1, Pause, 2, o.Hold*6/10), at(13, LongPause, 3, o.Hold*3/2)} }},
 		"pause-loan": {about: "a node is stopped with borrowed slots for longer than the loan time: what it keeps is counted apart", length: 16 * s, steps: func(o *Options) []Step {
 			return []Step{at(1, RedisAway, 0, 0), at(2, LoadOn, 2, 0), at(6.95, LoadOn, 1, 0), at(7.1, Pause, 2, o.Loan*2), at(13, LoadUniform, 0, 0)}
 		}},
@@ -54,7 +54,7 @@ func scenarios() map[string]scenario {
 		"redis-old": {about: "Redis comes back with older data, after a node joined", length: 20 * s, steps: func(o *Options) []Step {
 			return []Step{at(0.5, RedisSave, 0, 0), at(1, Join, o.Nodes+1, 17*s), at(6, RedisOld, 0, 2*s)}
 		}},
-		"redis-pause": {about: "Redis is stopped for longer than the hold time", length: 22 * s, steps: func(o *Options) []Step { return []Step{at(1, RedisPause, 0, o.Hold*2)} }},
+		"redis-pause": {about: "Redis is stopped for longer than the slot timeout", length: 22 * s, steps: func(o *Options) []Step { return []Step{at(1, RedisPause, 0, o.Hold*2)} }},
 		"redis-hang":  {about: "Redis takes commands and answers late", length: 14 * s, steps: one(at(1, RedisHang, 0, 4*s))},
 		"redis-away":  {about: "Redis goes for good, a node is killed, another is started again", length: 24 * s, steps: one(at(1, RedisAway, 0, 0), at(4, Kill, 2, 8*s))},
 		"slow-redis": {about: "what a node and Redis say to each other is late, then later than it may be", length: 26 * s, steps: one(
@@ -88,12 +88,12 @@ func scenarios() map[string]scenario {
 			atServer(1, ServerHang, 45*s), at(34, LoadOn, 1, 0), at(38, Kill, 2, 2*s), at(44, LoadUniform, 0, 0))},
 		"dns-change": {about: "the host name moves to another server and back; both stay writable", servers: rig.ServersDNS, length: 24 * s, steps: one(
 			atServer(1, DNSChange, 0), atServer(13, DNSChange, 0))},
-		"cut-redis":  {about: "a node and Redis do not hear each other, for longer than the hold time", network: true, length: 24 * s, steps: func(o *Options) []Step { return []Step{at(1, CutRedis, 2, o.Hold*2)} }},
-		"cut-gossip": {about: "a node and the others do not hear each other, for longer than the hold time", network: true, length: 24 * s, steps: func(o *Options) []Step { return []Step{at(1, CutGossip, 2, o.Hold*2)} }},
+		"cut-redis":  {about: "a node and Redis do not hear each other, for longer than the slot timeout", network: true, length: 24 * s, steps: func(o *Options) []Step { return []Step{at(1, CutRedis, 2, o.Hold*2)} }},
+		"cut-gossip": {about: "a node and the others do not hear each other, for longer than the slot timeout", network: true, length: 24 * s, steps: func(o *Options) []Step { return []Step{at(1, CutGossip, 2, o.Hold*2)} }},
 		"cut-both":   {about: "a node hears nobody but its clients and the server", network: true, length: 26 * s, steps: func(o *Options) []Step { return []Step{at(1, CutBoth, 2, o.Hold*2)} }},
 		"cut-server": {about: "packets between a node and the servers vanish; the node dies, another time it closes what it cannot use", network: true, length: 26 * s, steps: one(
 			at(1, CutServer, 2, 8*s), at(1.1, Kill, 2, 4*s), at(13, CutServer, 3, 8*s), at(15, LoadOn, 1, 0))},
-		"freeze": {about: "a machine is stopped: its node, its guard and its packets; for less than the hold time, then for longer", network: true, length: 32 * s, steps: func(o *Options) []Step {
+		"freeze": {about: "a machine is stopped: its node, its guard and its packets; for less than the slot timeout, then for longer", network: true, length: 32 * s, steps: func(o *Options) []Step {
 			return []Step{at(1, Freeze, 2, o.Hold*6/10), at(12, Freeze, 3, o.Hold*3/2)}
 		}},
 		"cut-oneway": {about: "what a node sends is lost, then what is sent to it", network: true, length: 36 * s, steps: oneWay},

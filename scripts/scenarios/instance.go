@@ -13,7 +13,7 @@ import (
 func instance() scenario {
 	return scenario{
 		name: "instance", title: "a node of three is killed (SIGKILL) under load",
-		broken: "its guard is killed first and the hold time is 45 s, so that nobody can tell in time that it is gone",
+		broken: "its guard is killed first and the slot timeout is 45 s, so that nobody can tell in time that it is gone",
 		fleet:  fleet{nodes: 3, witnesses: 3, buckets: 1, limit: 30},
 		run:    runInstance,
 		judge:  judgeInstance,

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// redis: the ledger goes away for much longer than the hold time and comes back
+// redis: the ledger goes away for much longer than the slot timeout and comes back
 // without its data.
 func redis() scenario {
 	return scenario{

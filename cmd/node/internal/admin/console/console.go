@@ -1,5 +1,6 @@
 // Package console implements the admin console, to which operators connect as to a database.
-// A new command goes into commands.go; the tables that SHOW returns are in package status.
+// A new command is declared in commands.go and run from dispatch.go; fleet.go lists those that accept
+// FLEET. The tables that SHOW returns are in package status.
 package console
 
 import (

@@ -201,7 +201,7 @@ func TestCheckConnects(t *testing.T) {
 	same := append(addr, "--limits.hold_time", r.Hold.String(), "--limits.loan_time", r.Loan.String())
 	expect("matches this node's configuration", same...)
 	if _, err := try(addr...); err == nil || !strings.Contains(err.Error(), "hold=18s") || !strings.Contains(err.Error(), "hold=45s") {
-		t.Errorf("another hold time: %v", err)
+		t.Errorf("another slot timeout: %v", err)
 	}
 	r.Nodes[0].End(r.Nodes[0].Close)
 	r.Redis.Close()

@@ -159,7 +159,7 @@ func New(cfg *configs.Config, o Options) (*Fleet, error) {
 
 // callTimeout bounds a call to the ledger. A late reply still renews the node's slots, and a
 // repeated call only adds to the load of a slow Redis. But two failed calls and a third through
-// another node must fit into half of the hold time.
+// another node must fit into half of the slot timeout.
 func callTimeout(p limits.Params) time.Duration { return min(3*time.Second, p.Hold/6) }
 
 // Govern gives the governor of b its slots from this fleet.

@@ -15,7 +15,7 @@ func TestCallTimeout(t *testing.T) {
 	}
 	for hold := time.Second; hold < time.Hour; hold *= 2 {
 		if got := callTimeout(limits.Params{Hold: hold, Heartbeat: hold / 3}); got <= 0 || 3*got > hold/2 {
-			t.Errorf("three calls of %v do not fit into half of the hold time of %v", got, hold)
+			t.Errorf("three calls of %v do not fit into half of the slot timeout of %v", got, hold)
 		}
 	}
 }

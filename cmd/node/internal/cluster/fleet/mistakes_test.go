@@ -99,7 +99,7 @@ func TestMistakesOfANewNode(t *testing.T) {
 			old.Complains(t, "bucket-001", "different max_connections", "8 is in effect")
 			return n
 		}},
-		{"other hold time", func(t *testing.T) *nodetest.Node {
+		{"other slot timeout", func(t *testing.T) *nodetest.Node {
 			n := started(t, newcomer("other-hold", func(c *configs.Config) { c.Limits.HoldTime = 2 * r.Hold }))
 			n.Complains(t, "hold=45s", "hold=1m30s")
 			if _, why := n.Get(t, "health", "/health/ready"); !strings.Contains(why, "hold=45s") {
@@ -146,7 +146,7 @@ func TestMistakesOfANewNode(t *testing.T) {
 func TestKeyOfTheLedgerHoldsSomethingElse(t *testing.T) {
 	t.Parallel()
 	r := nodetest.NewFleet(t, 8)
-	r.Hurry() // the node waits for the hold time before it creates a ledger
+	r.Hurry() // the node waits for the slot timeout before it creates a ledger
 	c := redis.NewClient(&redis.Options{Addr: r.Redis.Addr()})
 	defer nodetest.Closing(t, c)
 	if err := c.Set(t.Context(), redisledger.Key("test"), "a cache", 0).Err(); err != nil {

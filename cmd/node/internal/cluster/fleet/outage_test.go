@@ -128,12 +128,12 @@ func TestUnheardNodeFences(t *testing.T) {
 	select {
 	case err = <-ran:
 	case <-time.After(5 * nodetest.ShortHold): // the keeper's tests check the exact time
-		t.Fatalf("the client is still connected long after the hold time of %v", nodetest.ShortHold)
+		t.Fatalf("the client is still connected long after the slot timeout of %v", nodetest.ShortHold)
 	}
 	took := time.Since(start)
 	t.Logf("after %v: %v", took, err)
 	if err == nil || took < nodetest.ShortHold/2 {
-		t.Errorf("the client was cut after %v (hold time %v) with %v", took, nodetest.ShortHold, err)
+		t.Errorf("the client was cut after %v (slot timeout %v) with %v", took, nodetest.ShortHold, err)
 	}
 	if nodetest.SQLError(err) != 50016 && nodetest.SQLError(err) != 0 {
 		t.Errorf("the client was told %v", err)

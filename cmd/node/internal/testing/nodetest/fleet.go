@@ -40,7 +40,7 @@ type Fleet struct {
 	t *testing.T
 }
 
-// Timings for a fleet whose test waits for the hold time. A machine that stalls for longer than
+// Timings for a fleet whose test waits for the slot timeout. A machine that stalls for longer than
 // ShortHold fences its nodes.
 const (
 	ShortHold      = 10 * time.Second
@@ -48,7 +48,7 @@ const (
 	ShortHeartbeat = 300 * time.Millisecond
 )
 
-// NewFleet returns a fleet without nodes. It has the default hold time, so that a busy machine
+// NewFleet returns a fleet without nodes. It has the default slot timeout, so that a busy machine
 // fences no node. Heartbeats and loans are shorter, because tests wait for them.
 func NewFleet(t *testing.T, limit int, witnesses ...string) *Fleet {
 	t.Helper()
