@@ -49,6 +49,9 @@ func unknownKeys(m map[string]any, path string, keys []Key, from origins, ps *pr
 			if p.Want = "unknown key"; len(ps.list) < longList { // suggestions are slow, and no more are shown
 				p.Want = unknownKey(keys, key)
 			}
+			if secret := secretOnLine(place, path, keys, from); secret != "" && place.text == "" {
+				p.Key, p.Want = secret, "shares its line with an unknown key; if this value contains a comma, put it in quotation marks"
+			}
 			ps.add(p)
 			continue
 		}
@@ -68,6 +71,21 @@ func unknownKeys(m map[string]any, path string, keys []Key, from origins, ps *pr
 			}
 		}
 	}
+}
+
+// secretOnLine returns a secret key of a group that is set on the given line, or "". Between braces,
+// YAML reads the text after a comma in an unquoted password as a key, which errors must not show.
+func secretOnLine(line origin, group string, keys []Key, from origins) string {
+	prefix := normalize(group) + "."
+	for _, k := range keys {
+		if name, inGroup := strings.CutPrefix(k.Path, prefix); k.Secret && inGroup {
+			key := joinPath(group, name)
+			if o := from[key]; o.line > 0 && o.line == line.line && o.source == line.source {
+				return key
+			}
+		}
+	}
+	return ""
 }
 
 // decodeErrors returns the errors of single keys inside a decoder's error.

@@ -261,6 +261,10 @@ func TestErrorsShowNoSecrets(t *testing.T) {
 		"redis: {password: 'hunter2}",
 		"redis: {password: hunter2, password: hunter2}",
 		"admin: {token: [hunter2]}",
+		"redis: {password: a,hunter2}",
+		"buckets: [{id: b1, password: a,hunter2, host: db}]",
+		"buckets: [{id: b1, password: a,b, hunter2.x}]",
+		"admin: {users: [{user: u, password: a,hunter2:x}]}",
 	} {
 		_, err := parse(t, text)
 		if err == nil {
