@@ -144,6 +144,7 @@ func (g *Governor) abortAll() {
 		})
 	}
 	for c := range g.conns {
+		untrack(g.conns, c)
 		cut(c)
 	}
 	for _, l := range s.conns.leases {

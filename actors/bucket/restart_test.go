@@ -9,6 +9,7 @@ import (
 
 	"sluice.internal/sluice.git/actors/queue"
 	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/auth/credential"
 )
 
 // A governor that panics is replaced, and its connections are aborted. Until the last one is closed,
@@ -28,6 +29,7 @@ func TestGovernorPanics(t *testing.T) {
 		user, idle, waiting := r.session(16), r.session(16), r.session(16)
 		own := r.session(16)
 		own.dedicated = true
+		user.transaction, user.identity = true, new(credential.Holder)
 		user.ask("ann", "p")
 		user.wait()
 		idle.ask("bob", "p")
@@ -37,6 +39,7 @@ func TestGovernorPanics(t *testing.T) {
 		waiting.ask("ann", "p")
 		synctest.Wait()
 		r.srv.most.Store(0)
+		before := user.identity.Connections.Load()
 
 		fail.Store(true)
 		idle.release(Broken) // makes a report
@@ -65,6 +68,9 @@ func TestGovernorPanics(t *testing.T) {
 		}
 		if i := r.info(); i.Open != 1 || i.Leased != 1 || r.metrics.Gauges.Fault.Load() != nil {
 			t.Errorf("afterwards: %+v", i)
+		}
+		if after := user.identity.Connections.Load(); before != 1 || after != 0 {
+			t.Errorf("the identity had %d connections before the panic and %d afterwards, want 1 and 0", before, after)
 		}
 		if most := r.srv.most.Load(); most > limit {
 			t.Errorf("%d connections at once", most)

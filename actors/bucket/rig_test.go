@@ -16,6 +16,7 @@ import (
 	"sluice.internal/sluice.git/actors/actor"
 	"sluice.internal/sluice.git/actors/backend"
 	"sluice.internal/sluice.git/actors/refusal"
+	"sluice.internal/sluice.git/internal/auth/credential"
 	"sluice.internal/sluice.git/tds"
 )
 
@@ -165,6 +166,8 @@ func (s *session) Receive(_ *actor.Context[sessionMsg], m sessionMsg) {
 }
 
 type sess struct {
+	identity *credential.Holder
+
 	rig    *rig
 	ref    actor.Ref[sessionMsg]
 	grants chan Grant
@@ -197,6 +200,7 @@ func (s *sess) askIn(database, user, password string) {
 	req := request(s.ref.ID(), user, database, password)
 	req.cancel, req.Dedicated, req.Trusted, req.Background = nil, s.dedicated, s.trusted, s.background
 	req.Tenant, req.User, req.Key.Transaction = s.tenant, s.user, s.transaction
+	req.Key.Holder = s.identity
 	req.Login.Version = tds.V74 // so that a stored login can be loaded
 	err := s.rig.gov.Tell(Acquire{
 		Request: req,
