@@ -98,7 +98,7 @@ func TestDriversDoNotPin(t *testing.T) {
 		})
 	}
 	if *pinsTable != "" && !t.Failed() {
-		if err := writePinTable(*pinsTable, rows, s.Stats().PeakSessions); err != nil {
+		if err := writePinTable(t.Context(), *pinsTable, rows, s.Stats().PeakSessions); err != nil {
 			t.Fatal(err)
 		}
 	}

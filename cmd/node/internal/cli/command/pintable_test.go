@@ -1,13 +1,15 @@
 package command
 
 import (
+	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"strings"
 )
 
 const pinTableHead = "# Pins by driver\n\n" +
-	"Written by `scripts/drivers/pins.sh`. Each row is one transaction-pooled client of the SQL Server emulator, with the driver's defaults unless its name says otherwise. Each [pattern](../../scripts/drivers/README.md) ran %d times.\n\n" +
+	"Written by `scripts/drivers/pins.sh` at commit %s. Each row is one transaction-pooled client of the SQL Server emulator, with the driver's defaults unless its name says otherwise. Each [pattern](../../scripts/drivers/README.md) ran %d times.\n\n" +
 	"| Column | Meaning |\n" +
 	"|---|---|\n" +
 	"| Requests | Requests that the server answered. |\n" +
@@ -17,9 +19,13 @@ const pinTableHead = "# Pins by driver\n\n" +
 	"| Driver | Pattern | Requests | Backends taken | Resets | Logins | Pins | Share | Reasons |\n|---|---|--:|--:|--:|--:|--:|--:|---|\n"
 
 // writePinTable writes the table of pins by driver and pattern.
-func writePinTable(path string, rows []pinRow, peak int) error {
+func writePinTable(ctx context.Context, path string, rows []pinRow, peak int) error {
+	commit, err := exec.CommandContext(ctx, "git", "rev-parse", "--short=8", "HEAD").Output()
+	if err != nil {
+		commit = []byte("unknown")
+	}
 	var b strings.Builder
-	fmt.Fprintf(&b, pinTableHead, *pinsTurns)
+	fmt.Fprintf(&b, pinTableHead, strings.TrimSpace(string(commit)), *pinsTurns)
 	for _, r := range rows {
 		reasons := strings.Join(r.reasons, ", ")
 		fmt.Fprintf(&b, "| %s | %s | %d | %d | %.0f | %.1f | %d | %.1f%% | %s |\n", r.driver, r.pattern, r.requests, r.taken,
