@@ -40,7 +40,7 @@ type Target struct {
 	// Enclaves caches whether the server has secure enclaves. If it is nil, the
 	// server is assumed to have none.
 	Enclaves       *Enclaves
-	KeepAlive      time.Duration // interval of TCP keep-alive probes; 0 leaves it to the system
+	KeepAlive      time.Duration // idle time before TCP keep-alive probes, unless DeadServerTimeout is set; 0 leaves it to the system
 	ConnectTimeout time.Duration // covers the dial, TLS and login together
 	// ServerKeepAlive is how long the server keeps a connection whose peer is
 	// unreachable. Unanswered receives each connection that is closed locally
