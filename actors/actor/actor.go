@@ -34,14 +34,14 @@ type Starter[M any] interface {
 	Started(c *Context[M])
 }
 
-// Stopper is implemented by actors that hold resources. Stopped is the last call an
-// instance gets, also after a panic, when reason is the *PanicError. It must not block.
+// Stopper is implemented by actors that hold resources. Stopped is the last call that
+// an instance gets. After a panic, reason is the *PanicError. It must not block.
 type Stopper interface {
 	Stopped(reason error)
 }
 
-// Inspector is implemented by actors that can show their state. Inspect runs as a
-// turn of the actor, ahead of its mailbox. What it returns is read by other
+// Inspector is implemented by actors that can show their state. Inspect runs as
+// a turn of the actor, ahead of its mailbox. Its result is read by other
 // goroutines and must not share memory that the actor still changes.
 type Inspector interface {
 	Inspect() any
@@ -116,7 +116,7 @@ func (r Ref[M]) Stop(reason error) {
 }
 
 // Done returns a channel that is closed once the actor has stopped: after its Stopped
-// hook, when every Inspect has come back and every watcher has been sent its Down.
+// hook, when every Inspect call has returned and every watcher has been sent its Down.
 func (r Ref[M]) Done() <-chan struct{} {
 	if r.cell == nil {
 		closed := make(chan struct{})

@@ -4,11 +4,11 @@ package actor
 // idle actor handles m on the caller's goroutine. A busy one handles it after its current turn, ahead
 // of the mailbox.
 //
-// An error means that m was not handled completely. A panic in the handler counts as the actor's, even
-// on the caller's goroutine.
+// An error means that m was not handled completely. A panic in the handler restarts or stops the
+// actor, even if the handler runs on the caller's goroutine.
 //
-// Inside Receive, an actor may ask only an actor that is quick and never waits for the asker, as a
-// governor asks its queue.
+// Inside Receive, an actor may ask only an actor that is quick and never waits for the caller.
+// For example, a governor asks its queue.
 func (r Ref[M]) Ask(m M) error {
 	if r.cell == nil {
 		return ErrStopped
@@ -46,7 +46,7 @@ func (c *cell[M]) askBusy(m M) error {
 	c.waiters.push(&wait)
 	c.enqueue(func() {
 		end := inspection{err: ErrStopped}
-		defer func() { wait.value.end(end) }() // also after a panic
+		defer func() { wait.value.end(end) }() // runs even after a panic
 		c.actor.Receive(&c.ctx, m)
 		end.err = nil
 	})

@@ -47,8 +47,8 @@ func TestAsk(t *testing.T) {
 	}
 }
 
-// A question to a busy actor comes next, ahead of its mailbox, and fails if the actor
-// stops instead.
+// A busy actor handles an Ask next, ahead of its mailbox, and the Ask fails if the
+// actor stops instead.
 func TestAskABusyActor(t *testing.T) {
 	for _, stops := range []bool{false, true} {
 		s := NewSystem()

@@ -12,7 +12,7 @@ type tick struct{}
 
 func (tick) benchMsg() {}
 
-// sink counts what it receives.
+// sink counts the messages that it receives.
 type sink struct{ n atomic.Int64 }
 
 func (s *sink) Receive(*Context[benchMsg], benchMsg) { s.n.Add(1) }
@@ -88,7 +88,7 @@ func BenchmarkSpawnParallel(b *testing.B) {
 	shutdown(b, s)
 }
 
-// memory returns heap and stacks in use, in bytes.
+// memory returns the bytes of heap and stack memory in use.
 func memory() float64 {
 	var m runtime.MemStats
 	runtime.GC()
@@ -97,8 +97,8 @@ func memory() float64 {
 	return float64(m.HeapAlloc + m.StackInuse)
 }
 
-// BenchmarkIdleMemory reports the bytes an idle actor costs, its registry entry and
-// small state included: fresh, and after it has handled 100 messages.
+// BenchmarkIdleMemory reports the memory of an idle actor, including its registry
+// entry and a small state, both when it is new and after it has handled 100 messages.
 func BenchmarkIdleMemory(b *testing.B) {
 	const actors = 100_000
 	for b.Loop() {
@@ -110,7 +110,7 @@ func BenchmarkIdleMemory(b *testing.B) {
 			refs[i] = Spawn(s, "sink", func() Actor[benchMsg] { return k }, nil)
 		}
 		b.ReportMetric((memory()-before)/actors, "B/fresh")
-		for i := range refs { // one after the other, so that no goroutines of others are counted
+		for i := range refs { // one actor at a time, so that other actors' goroutines are not counted
 			flood(100, refs[i:i+1])
 			for k.n.Load() < int64(100*(i+1)) {
 				runtime.Gosched()
@@ -123,7 +123,7 @@ func BenchmarkIdleMemory(b *testing.B) {
 	}
 }
 
-// BenchmarkTellHere is BenchmarkTellIdle on the caller's goroutine.
+// BenchmarkTellHere is like BenchmarkTellIdle, but the actor runs on the caller's goroutine.
 func BenchmarkTellHere(b *testing.B) {
 	s := NewSystem()
 	ref := Spawn(s, "sink", func() Actor[benchMsg] { return new(sink) }, nil)

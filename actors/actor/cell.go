@@ -5,8 +5,8 @@ import (
 	"runtime"
 )
 
-// burst is how many turns a goroutine takes before it yields. inlineBurst is how many the caller of
-// TellHere takes before it hands over to another goroutine.
+// A turn handles one message or control event. burst is how many turns a goroutine takes before it
+// yields. inlineBurst is how many the caller of TellHere takes before it hands over to another goroutine.
 const (
 	burst       = 64
 	inlineBurst = 4
@@ -18,12 +18,13 @@ type cell[M any] struct {
 	cellBase
 	mail     ring[M]          // guarded by mu
 	senders  list[*sender[M]] // guarded by mu; not empty only while mail is full
-	actor    Actor[M]         // nil between two instances and after the end
+	actor    Actor[M]         // nil during a restart and after the actor has stopped
 	newActor func() Actor[M]  // nil if the actor is never restarted
 	ctx      Context[M]
 }
 
-// sender is a Send that waits for room in the mailbox. done gets one value after it leaves the list.
+// sender is a Send that waits for room in the mailbox. done gets one value after
+// the sender leaves cell.senders.
 type sender[M any] struct {
 	elem elem[*sender[M]]
 	m    M
@@ -84,7 +85,7 @@ func (c *cell[M]) send(ctx context.Context, m M) error {
 	if left {
 		return ctx.Err()
 	}
-	return <-s.done // accepted or stopped just as ctx ended
+	return <-s.done // m was accepted, or the actor stopped, just as ctx ended
 }
 
 // admit gives room in the mailbox to waiting senders, so that a Tell that comes later
@@ -105,7 +106,7 @@ func (c *cell[M]) run() {
 	}
 }
 
-// burst takes up to most turns and reports whether there may be more.
+// burst runs at most the given number of turns, and reports whether more work may remain.
 func (c *cell[M]) burst(most int) bool {
 	handled := uint64(0)
 	defer func() { c.kind.handled.Add(handled) }()
@@ -155,7 +156,7 @@ func (c *cell[M]) turn() (handled uint64, more bool) {
 	return handled, true
 }
 
-// start makes the instance if there is none and calls its Started hook.
+// start creates the instance if there is none and calls its Started hook.
 func (c *cell[M]) start() {
 	if c.actor == nil {
 		c.actor = c.newActor()

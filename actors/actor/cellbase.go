@@ -14,21 +14,21 @@ type cellBase struct {
 	kind      *kind
 	opts      *Options
 	self      runner
-	spawnedAt time.Duration // System.now at the spawn
-	busySince atomic.Int64  // when the current burst began, by the system's clock, plus 1; 0: idle
+	spawnedAt time.Duration // the value of System.now when the actor was spawned
+	busySince atomic.Int64  // System.now plus 1 at the start of the current burst; 0 while idle
 
 	mu         sync.Mutex // guards the fields below
 	running    bool       // a goroutine is running the actor, or is about to
-	needsStart bool       // the instance has to be made or started before its next turn
-	backingOff bool       // in the pause before a restart
-	stopping   bool       // accepts nothing more; reason is final
+	needsStart bool       // the instance has to be created or started before its next turn
+	backingOff bool       // the actor is waiting to be restarted
+	stopping   bool       // the actor accepts no more messages; reason is final
 	dead       bool       // the last instance has had its Stopped call
 	announced  bool       // all waiters and watchers have been notified of the stop
 	restarts   uint32
 	taken      uint64 // messages taken out of the mailbox
-	dropped    uint64 // messages refused as full, or left unread at the stop
+	dropped    uint64 // messages rejected by a full mailbox, or still queued when the actor stopped
 	reason     error
-	control    *ring[func()] // turns ahead of the mailbox; nil while there are none
+	control    *ring[func()] // the control lane: turns that run before the mailbox; nil while empty
 	waiters    list[waiter]  // calls of Inspect and Ask that wait for their turn
 	watchers   list[watcher] // watches on this actor; each gets a Down when it stops
 	watching   list[watcher] // this actor's watches on others

@@ -9,8 +9,8 @@ import (
 var (
 	// ErrFull reports that the mailbox had no room; the message was not accepted.
 	ErrFull = errors.New("actor: mailbox full")
-	// ErrStopped reports that the actor stops or has stopped; the message was not
-	// accepted, or Inspect gets no answer.
+	// ErrStopped reports that the actor is stopping or has stopped; the message was
+	// not accepted, or Inspect got no result.
 	ErrStopped = errors.New("actor: stopped")
 	// ErrNotInspectable reports that the actor is not an Inspector.
 	ErrNotInspectable = errors.New("actor: not inspectable")
@@ -19,9 +19,9 @@ var (
 // errGoexit is the value of a PanicError made for runtime.Goexit.
 var errGoexit = errors.New("runtime.Goexit called in an actor")
 
-// PanicError is the reason of an actor that stopped or restarted because it panicked.
+// PanicError is the stop or restart reason of an actor that panicked.
 type PanicError struct {
-	Value any    // what was passed to panic
+	Value any    // the argument of panic
 	Stack []byte // stack of the panicking goroutine, as text
 }
 

@@ -37,7 +37,7 @@ func TestTellHereDoesNotWaitForABusyActor(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-g.entered
-	if err := ref.TellHere(2); err != nil { // would block in the gate
+	if err := ref.TellHere(2); err != nil { // would block in the gate if the actor ran on this goroutine
 		t.Fatal(err)
 	}
 	if err := ref.TellHere(3); !errors.Is(err, ErrFull) {
@@ -95,7 +95,7 @@ func TestTellHereInsideReceive(t *testing.T) {
 	shutdown(t, s)
 }
 
-// A panic in the actor is the actor's, not the caller's.
+// A panic in the actor does not propagate to the caller.
 func TestTellHereSurvivesAPanic(t *testing.T) {
 	s := NewSystem()
 	ref := spawn(s, func(*Context[int], int) { panic("bad") })
@@ -112,7 +112,7 @@ func TestTellHereTakesTurns(t *testing.T) {
 	type msg struct{ from, n int }
 	var (
 		s     = NewSystem()
-		next  [senders]int // no lock: the race detector checks that turns see each other
+		next  [senders]int // no lock: the race detector checks that turns are synchronized
 		total atomic.Int64
 	)
 	ref := spawn(s, func(_ *Context[msg], m msg) {

@@ -13,20 +13,20 @@ type Info struct {
 	Kind     string
 	Queued   int    // messages in the mailbox
 	Handled  uint64 // messages taken from the mailbox since the actor was spawned
-	Dropped  uint64 // messages refused as full, or unread when the actor stopped
+	Dropped  uint64 // messages rejected by a full mailbox, or still queued when the actor stopped
 	Restarts int
 	// BusyFor is how long the current burst of up to 64 messages has been going on, 0
 	// for an idle actor. Much over 100 ms means that a handler blocks.
 	BusyFor time.Duration
-	Age     time.Duration // since the actor was spawned
+	Age     time.Duration // time since the actor was spawned
 }
 
 // KindTotals are sums over all actors of a kind. All fields except Count only increase.
 type KindTotals struct {
 	Kind     string
 	Count    int    // actors that have not stopped
-	Handled  uint64 // as in Info; lags by at most one burst of each actor
-	Dropped  uint64 // as in Info
+	Handled  uint64 // sum of Info.Handled; lags by at most one burst of each actor
+	Dropped  uint64 // sum of Info.Dropped
 	Restarts uint64
 }
 
@@ -88,9 +88,9 @@ func (s *System) Totals() []KindTotals {
 	return out
 }
 
-// Inspect runs the Inspect method of an actor, ahead of its mailbox, and returns what
-// it returned. It waits while the actor handles a message or pauses before a restart.
-// It fails with the error of ctx, with ErrStopped if there is no such actor, with
+// Inspect runs the Inspect method of an actor, ahead of its mailbox, and returns its
+// result. It waits while the actor handles a message or pauses before a restart. It
+// fails with the error of ctx, with ErrStopped if there is no such actor, with
 // ErrNotInspectable, or with the *PanicError of a failed Inspect, which leaves the
 // actor running. It must not be called inside Receive.
 func (s *System) Inspect(ctx context.Context, id ID) (any, error) {

@@ -31,7 +31,7 @@ func TestTellIsRefusedAtTheBound(t *testing.T) {
 				if err := ref.Tell(-1); err != nil {
 					t.Fatal(err)
 				}
-				<-g.entered // taken: the mailbox is empty again
+				<-g.entered // the actor has taken the message, so the mailbox is empty again
 				for i := range tc.bound {
 					if err := ref.Tell(i); err != nil {
 						t.Fatalf("message %d refused: %v", i, err)
@@ -87,7 +87,7 @@ func TestOrderAndExclusion(t *testing.T) {
 	var (
 		s      = NewSystem()
 		inside atomic.Int32
-		next   [senders]int // no lock: the race detector checks that turns see each other
+		next   [senders]int // no lock: the race detector checks that turns are synchronized
 		total  atomic.Int64
 	)
 	ref := spawn(s, func(_ *Context[msg], m msg) {
@@ -158,7 +158,7 @@ func TestSendWaitsForRoomInOrder(t *testing.T) {
 		s, g := NewSystem(), newGate()
 		ref := g.spawn(s, Mailbox(2))
 		for i := range 3 {
-			if err := ref.Send(t.Context(), i); err != nil { // room: does not wait
+			if err := ref.Send(t.Context(), i); err != nil { // the mailbox has room, so Send does not wait
 				t.Fatal(err)
 			}
 			if i == 0 {
@@ -171,7 +171,7 @@ func TestSendWaitsForRoomInOrder(t *testing.T) {
 				if err := ref.Send(context.Background(), i); err != nil {
 					t.Error(err)
 				}
-				order = append(order, i) // one at a time: each is let in by one open
+				order = append(order, i) // no lock: each opening of the gate admits one sender
 			}()
 			synctest.Wait()
 		}
@@ -256,8 +256,8 @@ func TestSendTriesOnceWithAnEndedContext(t *testing.T) {
 	shutdown(t, s)
 }
 
-// TestSendRacesItsContext checks that Send's result is true: what it reported as
-// accepted arrives, what it reported as refused does not.
+// TestSendRacesItsContext checks that Send's result is accurate: accepted
+// messages arrive, and rejected ones do not.
 func TestSendRacesItsContext(t *testing.T) {
 	const senders = 2000
 	s := NewSystem()

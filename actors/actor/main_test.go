@@ -29,16 +29,16 @@ func (s *script[M]) Stopped(reason error) {
 	}
 }
 
-// spawn starts an actor that only receives.
+// spawn starts an actor whose only behavior is the receive function.
 func spawn[M any](s *System, receive func(c *Context[M], m M), o ...Option) Ref[M] {
 	return Spawn(s, "test", func() Actor[M] { return &script[M]{receive: receive} }, With(o...))
 }
 
-// gate is an actor that blocks in Receive until the test opens it, which real actors
-// must not do. It passes on what it receives.
+// gate is an actor that blocks in Receive until the test opens it, which real
+// actors must not do. It forwards each message to the test.
 type gate struct {
-	entered chan int      // one value as each message begins
-	open    chan struct{} // one receive lets one message end
+	entered chan int      // gets each message when its Receive call begins
+	open    chan struct{} // each value lets one Receive call return
 }
 
 func newGate() *gate { return &gate{entered: make(chan int, 1<<16), open: make(chan struct{})} }
@@ -59,7 +59,7 @@ func within(t testing.TB) context.Context {
 	return ctx
 }
 
-// advance lets d pass on the fake clock of a synctest bubble and all actors come to rest.
+// advance moves the fake clock of a synctest bubble by d, and waits until all actors are idle.
 func advance(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()

@@ -69,8 +69,8 @@ type permit struct{ unread func() }
 
 func (p permit) Discarded() { p.unread() }
 
-// TestNoGrantIsLost lets 4000 clients race their own ends for 50 permits, on real time.
-// At the end every permit must be back and the counts of both sides agree.
+// TestNoGrantIsLost lets 4000 clients compete for 50 permits while they are being stopped, in real time.
+// At the end every permit must have been returned, and the governor's and clients' counts must agree.
 func TestNoGrantIsLost(t *testing.T) {
 	const clients, permits = 4000, 50
 	s := NewSystem()
@@ -122,7 +122,7 @@ func TestNoGrantIsLost(t *testing.T) {
 	t.Logf("%d read their permit, %d did not, %d grants refused", read.Load(), unread.Load(), g.refused)
 }
 
-// TestLooksRaceTheStop: each Inspect comes back, with an answer or with ErrStopped.
+// Each Inspect that races with a stop returns either a result or ErrStopped.
 func TestLooksRaceTheStop(t *testing.T) {
 	for range 200 {
 		s := NewSystem()
@@ -141,8 +141,7 @@ func TestLooksRaceTheStop(t *testing.T) {
 	}
 }
 
-// TestLookDuringTheBackoff: a question that comes in the pause before a restart is for the
-// new instance.
+// An Inspect that arrives in the pause before a restart is handled by the new instance.
 func TestLookDuringTheBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewSystem()

@@ -1,8 +1,8 @@
 package actor
 
 const (
-	ringMin  = 4 // slots of the first allocation
-	ringKeep = 4 // slots an empty ring may keep, if it is used often
+	ringMin  = 4 // capacity of the first allocation
+	ringKeep = 4 // capacity that a frequently used ring keeps while it is empty
 )
 
 // ring is a FIFO queue that grows by doubling, so its number of slots is a power of two. The zero ring
@@ -10,7 +10,7 @@ const (
 type ring[T any] struct {
 	buf  []T
 	head uint32 // slot of the oldest element
-	n    uint32 // elements held
+	n    uint32 // number of elements
 }
 
 func (r *ring[T]) len() int { return int(r.n) }

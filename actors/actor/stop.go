@@ -26,7 +26,7 @@ func (c *cellBase) mayRestart(now time.Duration) bool {
 	return true
 }
 
-// panicked ends an instance whose code panicked and decides what follows.
+// panicked ends an instance whose code panicked and decides whether the actor restarts or stops.
 func (c *cell[M]) panicked(p *PanicError) {
 	var timers []*Timer
 	c.mu.Lock()
@@ -56,7 +56,7 @@ func (c *cell[M]) panicked(p *PanicError) {
 	c.stopped(old, p)
 }
 
-// stopped calls the hook of an instance. A panic in it is reported and changes nothing.
+// stopped calls an instance's Stopped hook. A panic in the hook is reported and otherwise ignored.
 func (c *cell[M]) stopped(a Actor[M], reason error) {
 	s, ok := a.(Stopper)
 	if !ok {
@@ -72,7 +72,7 @@ func (c *cell[M]) stopped(a Actor[M], reason error) {
 
 // finish stops the actor. It calls the Stopped hook first, which may still reply to pending requests.
 func (c *cell[M]) finish() {
-	defer c.announceStop() // also if the hook ends this goroutine
+	defer c.announceStop() // runs even if the hook ends this goroutine
 	c.stopped(c.actor, c.reason)
 }
 

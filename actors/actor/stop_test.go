@@ -48,9 +48,9 @@ func TestEndsOfAnActor(t *testing.T) {
 		name    string
 		options []Option
 		tell    []string
-		wait    time.Duration // on the fake clock
+		wait    time.Duration // how far to advance the fake clock
 		log     []string
-		down    string // reason, if the actor stopped
+		down    string // the expected stop reason, if the actor stops
 	}{
 		{
 			name: "stops itself, the rest is dropped",

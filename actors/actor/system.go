@@ -16,7 +16,7 @@ const shardCount = 64
 type System struct {
 	start    time.Time
 	lastID   atomic.Uint64
-	kinds    sync.Map // string to *kind; never shrinks: kinds are few and fixed
+	kinds    sync.Map // maps names to *kind; never shrinks, because kinds are few and fixed
 	defaults *Options
 	onPanic  func(Info, *PanicError)
 	shards   [shardCount]shard
@@ -28,7 +28,7 @@ type shard struct {
 	actors  map[ID]*cellBase
 	drained chan struct{} // nil until Shutdown, closed once actors is empty
 	reason  error         // the reason passed to Shutdown
-	_       [64 - 40]byte // shards share no cache line
+	_       [64 - 40]byte // padding, so that shards share no cache line
 }
 
 // kind holds the counters of all actors of one kind, including those that have stopped.
@@ -99,9 +99,9 @@ func Spawn[M any](s *System, kind string, mk func() Actor[M], o *Options) Ref[M]
 	return Ref[M]{c}
 }
 
-// Shutdown stops all actors with the given reason and waits until the last of them has
-// stopped, or ctx ends: then its error says how many are left. It must not be called
-// by an actor, which would wait for itself.
+// Shutdown stops all actors with the given reason and waits until the last of them
+// has stopped, or ctx ends. In that case the error says how many are left. It must
+// not be called by an actor, which would wait for itself.
 func (s *System) Shutdown(ctx context.Context, reason error) error {
 	for i := range s.shards {
 		for _, c := range s.shards[i].close(reason) {
@@ -148,7 +148,7 @@ func (s *System) remove(id ID) {
 	sh.signal()
 }
 
-// close marks the shard and returns the actors to stop. Those added later see the mark.
+// close marks the shard as closed and returns the actors to stop. Spawn stops any actor added later.
 func (sh *shard) close(reason error) []*cellBase {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -190,7 +190,7 @@ func (s *System) count() int {
 	return n
 }
 
-// panicked reports a panic. A panic of the hook itself is not reported again.
+// panicked passes a panic to the OnPanic hook. A panic in the hook itself is ignored.
 func (s *System) panicked(info Info, p *PanicError) {
 	if s.onPanic != nil {
 		_ = catchPanic(func() { s.onPanic(info, p) })

@@ -154,7 +154,7 @@ func TestInspectOfABusyActor(t *testing.T) {
 		if got := <-first; got != (answer{1, nil}) {
 			t.Errorf("got %+v, want the state after one message", got)
 		}
-		synctest.Wait() // in the second message
+		synctest.Wait() // the actor is now handling the second message
 		second := look()
 		ref.Stop(nil)
 		open <- struct{}{}
@@ -219,8 +219,8 @@ func TestShutdownGivesUp(t *testing.T) {
 	})
 }
 
-// TestSpawnsRaceShutdown: every actor gets exactly one Stopped call, whichever side of
-// the shutdown it was spawned on.
+// Every actor gets exactly one Stopped call, whether it was spawned before or after
+// the shutdown began.
 func TestSpawnsRaceShutdown(t *testing.T) {
 	for range 50 {
 		s := NewSystem()

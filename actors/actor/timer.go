@@ -20,7 +20,7 @@ func (t *Timer) Stop() bool {
 }
 
 // arm creates a timer that calls fire with mu held, and then wakes the actor. A timer fires only while
-// it is in the list of timers, because stopping its clock may come too late. mu must be held.
+// it is in the list of timers, because stopping the runtime timer may come too late. mu must be held.
 func (c *cellBase) arm(d time.Duration, fire func()) *Timer {
 	t := &Timer{owner: c}
 	t.elem.value = t

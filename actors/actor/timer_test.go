@@ -99,7 +99,7 @@ func TestTimers(t *testing.T) {
 	}
 }
 
-// TestTimerFindsPlaceInAFullMailbox: its message comes in order, though there was no room.
+// A timer's message is delivered in order even if the mailbox is full.
 func TestTimerFindsPlaceInAFullMailbox(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewSystem()
@@ -129,8 +129,8 @@ func TestTimerFindsPlaceInAFullMailbox(t *testing.T) {
 	})
 }
 
-// Timers fire while they are being stopped, in real time. A message is received exactly if Stop
-// returned false.
+// Timers fire while they are being stopped, in real time. A message is received if and only if
+// Stop returned false.
 func TestTimerStopIsTrue(t *testing.T) {
 	const timers = 5000
 	s := NewSystem()
@@ -159,7 +159,7 @@ func TestTimerStopIsTrue(t *testing.T) {
 			stopped.Add(1)
 		}
 	}
-	// The mailbox is in order: the last message comes after all that was not stopped.
+	// The mailbox is FIFO, so this message arrives after those of all timers that were not stopped.
 	if err := ref.Send(t.Context(), timers); err != nil {
 		t.Fatal(err)
 	}
@@ -170,8 +170,8 @@ func TestTimerStopIsTrue(t *testing.T) {
 	shutdown(t, s)
 }
 
-// TestTimerStoppedAsItFires holds the actor's lock, as Stop does, until the clock has
-// started its function: too late to stop the clock, in time to stop the message.
+// TestTimerStoppedAsItFires holds the actor's lock, as Stop does, until the runtime timer has
+// started its callback. It is then too late to stop that timer, but not to suppress the message.
 func TestTimerStoppedAsItFires(t *testing.T) {
 	s := NewSystem()
 	ref := spawn(s, func(*Context[int], int) {})
@@ -179,7 +179,7 @@ func TestTimerStoppedAsItFires(t *testing.T) {
 	cell, fired := ref.cell, false
 	cell.mu.Lock()
 	timer := cell.arm(0, func() { fired = true })
-	for timer.clock.Stop() { // true: it had not started yet
+	for timer.clock.Stop() { // true means that the callback had not started yet
 		timer.clock.Reset(0)
 		runtime.Gosched()
 	}

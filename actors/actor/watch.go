@@ -6,7 +6,7 @@ import "sync/atomic"
 type Down struct {
 	ID     ID     // 0 if the zero Ref was watched
 	Kind   string // empty if the zero Ref was watched
-	Reason error  // nil for an ordinary end; a *PanicError carries the stack
+	Reason error  // nil for a normal stop; a *PanicError carries the stack
 }
 
 // Watch delivers wrap(Down) to the actor of c when r stops, or immediately if r has already stopped.
@@ -41,7 +41,7 @@ func Watch[M, N any](c *Context[M], r Ref[N], wrap func(Down) M) (cancel func())
 	return w.cancel
 }
 
-// watcher is a watch of any type.
+// watcher is the interface of a watch, independent of its message type.
 type watcher interface {
 	down(Down) // the target stopped
 	detach()   // the watcher has canceled the watch or stopped
@@ -53,7 +53,7 @@ type watch[M any] struct {
 	watcher   *cell[M]
 	target    *cellBase // nil if the zero Ref is watched
 	wrap      func(Down) M
-	canceled  atomic.Bool   // cancelled: also stops a Down that is queued
+	canceled  atomic.Bool   // set by cancel; also suppresses a Down that is already queued
 	inTarget  elem[watcher] // guarded by target.mu
 	inWatcher elem[watcher] // guarded by watcher.mu
 }

@@ -117,7 +117,7 @@ func TestWatch(t *testing.T) {
 			_ = w.obs.Tell(pause{})
 			synctest.Wait()
 			w.target.Stop(errBoom)
-			synctest.Wait() // the Down waits behind the pause
+			synctest.Wait() // the Down is queued until the pause message has been handled
 			w.cancels[0]()
 			w.open <- struct{}{}
 		}, 0, nil},
@@ -175,8 +175,7 @@ func TestWatch(t *testing.T) {
 	}
 }
 
-// TestWatchesEndWithTheWatcher: a long-lived target must not collect the watches of
-// short-lived actors.
+// A long-lived target must not accumulate the watches of short-lived actors.
 func TestWatchesEndWithTheWatcher(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewSystem()
@@ -200,7 +199,7 @@ func TestWatchesEndWithTheWatcher(t *testing.T) {
 	})
 }
 
-// TestWatchOfItself ends like any watch whose watcher stops.
+// An actor's watch on itself ends like any watch whose watcher stops.
 func TestWatchOfItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewSystem()
@@ -235,9 +234,9 @@ func TestDownCarriesThePanic(t *testing.T) {
 	})
 }
 
-// TestWatchRacesTheStop has many actors watch targets that stop at that moment, some
-// cancelling, some dying themselves: never more than one Down for a watch, and exactly
-// one if nothing but the target ended.
+// Many actors watch targets that stop at the same moment. Some watchers cancel, and
+// some stop. A watch never yields more than one Down, and yields exactly one if only
+// its target stopped.
 func TestWatchRacesTheStop(t *testing.T) {
 	const rounds, watchers = 300, 8
 	for round := range rounds {
@@ -273,7 +272,7 @@ func TestWatchRacesTheStop(t *testing.T) {
 		}
 		wg.Go(func() { target.Stop(nil) })
 		wg.Wait()
-		settled.Wait() // every watch has come to its end
+		settled.Wait() // every watch has ended
 		shutdown(t, s)
 		for i := range downs {
 			want := int32(1)
