@@ -27,8 +27,8 @@ type Answer struct {
 	// Partner is the database's mirroring partner. It is withheld from clients, which would otherwise
 	// bypass the node.
 	Partner string
-	// Negotiated identifies the feature extensions that the server acknowledged. Logins that agree
-	// on it need not agree on Key.Features. It is set, and then never empty, in transaction pooling.
+	// Negotiated identifies the feature extensions that the server acknowledged. Logins with the same
+	// value may differ in Key.Features. It is set only in transaction pooling, where it is never empty.
 	Negotiated string
 
 	server string // Key.Server of the neutral connections that can serve this login
@@ -43,7 +43,7 @@ type LoginError struct {
 
 func (e *LoginError) Error() string { return "login refused: " + e.Errors[0].Error() }
 
-// Tokens appends the server's messages, errors last as servers send them.
+// Tokens appends the server's messages to dst. Errors come last, as in a server's own response.
 func (e *LoginError) Tokens(dst []byte, v tds.Version) []byte {
 	for _, m := range e.Infos {
 		dst = m.Append(dst, v)
@@ -178,8 +178,8 @@ func (a *Answer) Append(dst []byte, l *tds.Login7, own ...tds.Feature) []byte {
 	return tds.Done{CurCmd: 0}.Append(dst, v)
 }
 
-// acknowledgedFeatures returns the server's feature acknowledgments that this client
-// requested. Drivers disconnect on any other.
+// acknowledgedFeatures returns the server's feature acknowledgments that this
+// client requested. Drivers disconnect on an unrequested acknowledgment.
 func (a *Answer) acknowledgedFeatures(l *tds.Login7) []tds.Feature {
 	var fs []tds.Feature
 	for _, f := range a.Features {

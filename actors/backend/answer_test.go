@@ -28,8 +28,8 @@ func parsed(t *testing.T, payload []byte, v tds.Version) tdstest.Response {
 	return r
 }
 
-// The answer that a client of each version gets must be one that it can read,
-// in the order in which SQL Server sends it.
+// Clients of every TDS version must get a login response that they can parse,
+// with its tokens in the order in which SQL Server sends them.
 func TestAnswerRoundTrip(t *testing.T) {
 	t.Parallel()
 	for _, v := range []tds.Version{tds.V71, 0x71000000, tds.V72, tds.V73A, tds.V73B, tds.V74, tds.V80} {
@@ -129,7 +129,7 @@ func TestAnswerDropsWhatClientsMustNotSee(t *testing.T) {
 	if !slices.Equal(got, []tds.FeatureID{tds.FeatureUTF8Support}) {
 		t.Errorf("features acknowledged: %v", got)
 	}
-	// A client that asked for nothing gets no FEATUREEXTACK at all.
+	// A client that requested no features gets no FEATUREEXTACK at all.
 	for _, tok := range parsed(t, a.Append(nil, &tds.Login7{Version: tds.V74}), tds.V74).Tokens {
 		if tok.Kind == tds.TokenFeatureExtAck {
 			t.Error("an acknowledgement that nobody asked for")
@@ -137,7 +137,7 @@ func TestAnswerDropsWhatClientsMustNotSee(t *testing.T) {
 	}
 }
 
-// The same answer for the same login, byte for byte: drivers cache parts of it.
+// The same login gets the same response, byte for byte, because drivers cache parts of it.
 func TestAnswerIsStable(t *testing.T) {
 	t.Parallel()
 	l := tds.Login7{Version: tds.V74, Database: "db"}

@@ -32,7 +32,7 @@ func (a *connectingSocket) giveUp() (made *net.TCPConn) {
 	}
 	_ = unix.Shutdown(a.fd, unix.SHUT_WR)
 	if _, err := unix.Getpeername(a.fd); err != nil {
-		return nil // it was still connecting, and the shutdown has aborted it
+		return nil // the socket was still connecting, and the shutdown has aborted the attempt
 	}
 	made, _ = connOf(a.fd)
 	a.fd = 0

@@ -8,14 +8,14 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Census counts a bucket's connections against the servers that may have them.
+// Census counts how many of a bucket's connections may be open at each server.
 type Census = census.Census
 
 // Addresses returns the configured addresses, in order.
 func (t *Target) Addresses() []string { return append([]string{t.Address}, t.FailoverAddresses...) }
 
-// admit counts a connection that is about to be opened. A bucket with one server never
-// exceeds its slots in total, so only the count is needed, for a reload that adds another.
+// admit counts a connection that is about to be opened. A bucket with one server never exceeds its
+// slots in total, so no limit is checked. The count is kept in case a reload adds another server.
 func (t *Target) admit(address string) (*census.Entry, error) {
 	switch {
 	case t.Census == nil:
@@ -26,8 +26,8 @@ func (t *Target) admit(address string) (*census.Entry, error) {
 	return t.Census.Admit(address, time.Now())
 }
 
-// loggedIn tells the census that the server answered the login, and the
-// server's name if it gave one.
+// loggedIn records in the census that the server responded to the login, and its
+// name if it sent one.
 func (w *Wire) loggedIn(name string) {
 	if w.target.LoggedIn != nil {
 		w.target.LoggedIn(w.RemoteAddr().String(), name)
@@ -49,8 +49,8 @@ func (s *Search) serversToIdentify(c *Conn) []string {
 	return t.Census.DueVisits(t.Addresses(), time.Now())
 }
 
-// learnServerNames learns the names of other servers by sending them, one at a time, a
-// login that the primary has accepted. Even a refusal includes the server's
+// learnServerNames looks up the names of other servers by sending them, one at a
+// time, a login that the primary has accepted. Even a refusal includes the server's
 // name.
 func learnServerNames(ctx context.Context, t *Target, l *tds.Login7, addresses []string) {
 	limit := maxNameLookupTime
@@ -64,7 +64,7 @@ func learnServerNames(ctx context.Context, t *Target, l *tds.Login7, addresses [
 		login.ServerName = at.LoginName()
 		ctx, cancel := context.WithTimeout(ctx, limit/time.Duration(len(addresses)))
 		if c, err := dialOnce(ctx, at, address, &login); err == nil {
-			_ = c.closeForRetry(ctx, address) // if the server keeps it open, the census still counts it
+			_ = c.closeForRetry(ctx, address) // if the server keeps the connection open, the census still counts it
 		}
 		cancel()
 	}

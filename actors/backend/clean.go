@@ -13,10 +13,10 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Statements that clear what RESETCONNECTION leaves. Some servers end a
-// transaction at a reset but keep counting it, so a plain ROLLBACK fails or
+// Statements that clear the state that RESETCONNECTION leaves. Some servers end
+// a transaction at a reset but keep counting it, so a plain ROLLBACK fails or
 // leaves a wrong count. The BEGIN in EndTransaction ensures that there is
-// something to roll back, and all levels end.
+// something to roll back, so that all nesting levels end.
 const (
 	EndTransaction   = "IF @@TRANCOUNT > 0 BEGIN BEGIN TRAN ROLLBACK END"
 	setReadCommitted = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED" // MS-TDS 2.2.3.1.2
@@ -39,8 +39,8 @@ var ErrKept = errors.New("backend: the connection has state that a reset does no
 // without acknowledging the reset.
 var ErrNotReset = errors.New("backend: reset was not acknowledged")
 
-// cleanupBatch returns the batch that is sent with a reset. It clears what a
-// reset keeps or may keep: the isolation level, open keys and the seed of
+// cleanupBatch returns the batch that is sent with a reset. It clears the state
+// that a reset keeps or may keep: the isolation level, open keys and the seed of
 // RAND. Unless RESETCONNECTION is known to restore the login's database and
 // clear CONTEXT_INFO, the batch does that too. Babelfish does neither.
 func (a *Answer) cleanupBatch() string { return a.cleanupBatchWith(!a.Traits.Contextless) }
@@ -125,8 +125,8 @@ func (c *Conn) clean() error {
 	}
 	response, err := c.resetWith(c.Session.Transaction, c.Answer.cleanupBatch())
 	if err == nil && !c.Answer.Traits.Keeps && bytes.Contains(response, tds.AppendUTF16(nil, contextZeroed)) {
-		// The value may come from the reset itself, for example from a logon trigger. No client's
-		// value is left now, so any value that another reset sets can stay.
+		// The cleared CONTEXT_INFO may come from the reset itself, for example from a logon
+		// trigger. No client's value is left now, so any value that another reset sets can stay.
 		_, err = c.resetWith(0, c.Answer.cleanupBatchWith(false))
 	}
 	if err != nil {
@@ -222,7 +222,7 @@ func checkReset(payload []byte, v tds.Version) error {
 	return r.end()
 }
 
-// resetReply follows the response to a request with a reset.
+// resetReply checks the tokens of the response to a request with RESETCONNECTION.
 type resetReply struct {
 	version      tds.Version
 	acknowledged bool

@@ -63,7 +63,7 @@ func TestClean(t *testing.T) {
 		{"cut in the answer", tdstest.Script{expect, tdstest.SendRaw(half[:12]), tdstest.Hangup}, nil, "unexpected EOF", false},
 		{"hung up", tdstest.Script{expect, tdstest.Hangup}, nil, "EOF", false},
 		{"too long", tdstest.Script{answer(reset, make([]byte, maxCleanResponse)), wait}, tds.ErrMessageTooLong, "", false},
-		// One write, so that both have arrived when the first is read.
+		// Both responses are sent in one write, so that both have arrived when the first is read.
 		{"says more than was asked", tdstest.Script{expect, tdstest.SendRaw(append(half[:len(half):len(half)], half...)), wait}, ErrUnsynced, "", false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -110,7 +110,7 @@ func TestCleanCancelled(t *testing.T) {
 	}
 }
 
-// What one Clean sets must not reach the next user of the connection.
+// The deadline that Clean sets must not affect the next user of the connection.
 func TestCleanLeavesNoDeadline(t *testing.T) {
 	t.Parallel()
 	release := make(chan struct{})
@@ -200,7 +200,8 @@ func TestCleanRefusesWhatIsKept(t *testing.T) {
 	}
 }
 
-// An outstanding response is not mistaken for that of the cleaning, which names its transaction.
+// An outstanding response is not mistaken for the cleanup's response, and the
+// cleanup batch carries the transaction descriptor that it announces.
 func TestCleanReadsAnUnreadResponse(t *testing.T) {
 	t.Parallel()
 	const descriptor = 0x3300000001

@@ -37,25 +37,25 @@ type Conn struct {
 	// IDENTITY_INSERT, which a few servers keep at a reset. Clean checks for
 	// that. It has the same owner as Session.
 	Keys bool
-	// Failures belong to the session that leases the connection.
+	// Failures tracks consecutive errors. It is owned by the session that leases the connection.
 	Failures Failures
 	// ResetCheck is the result of the reset check as of the login. It is immutable.
 	ResetCheck ResetCheck
-	// resetProven means that the check has run, and the reset alone has cleared everything.
+	// resetProven means that the reset check has run, and the reset alone has cleared everything.
 	resetProven bool
 	// loginState has the results of askLoginState after the login; "" if resets are not verified.
 	loginState string
 
-	expires, retireAt time.Time // zero unless its credential expires
+	expires, retireAt time.Time // zero unless the connection's credential expires
 
 	origin       origin
 	bucket       string
 	began        uint64 // the transaction that the last probe query began
 	cleanTimeout time.Duration
-	learned      *Learnt      // shared with its target
+	learned      *Learnt      // shared with the connection's Target
 	poller       *idle.Poller // watches for a disconnect by the server; may be nil
 	ticket       idle.Ticket
-	timings      *roundtrip.Timings // nil except in a trial
+	timings      *roundtrip.Timings // nil unless Try has been called
 }
 
 // Bucket is the id of the bucket the connection belongs to.

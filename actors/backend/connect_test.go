@@ -15,14 +15,14 @@ import (
 func TestDialBeside(t *testing.T) {
 	t.Parallel()
 	type host struct {
-		after time.Duration // 0: never
+		after time.Duration // delay until the host responds; 0 means never
 		err   error
 	}
 	refused := errors.New("refused")
 	for _, tc := range []struct {
 		name  string
 		hosts []host
-		won   string // "" if no address responds
+		won   string // the address that is expected to win; "" if none responds
 		took  time.Duration
 	}{
 		{"one", []host{{time.Millisecond, nil}}, "0", time.Millisecond},

@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// A server that hangs up at any byte of its answer to a login gives an error, never a
-// connection.
+// A server that disconnects at any byte of its login response gives an error, never
+// a connection.
 func TestLoginAnswerCutAtEveryByte(t *testing.T) {
 	t.Parallel()
 	tokens := tds.Done{CurCmd: tds.CurCmdNone}.Append(tdstest.LoginTokens(*login()), tds.V74)

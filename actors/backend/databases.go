@@ -27,8 +27,8 @@ func (a *Answer) NeutralKey(k Key) Key {
 }
 
 // NeutralServer returns Key.Server of the neutral connections that can serve a database. ok is
-// false if only a login to the database can find its primary. The answer may be out of date, so
-// the user of such a connection runs PrimaryCheck.
+// false if only a login to the database can find its primary. The result may be out of date,
+// so the user of such a connection runs PrimaryCheck.
 func (t *Target) NeutralServer(database string) (address string, ok bool) {
 	s := t.Servers
 	if len(t.FailoverAddresses) == 0 || s == nil {
@@ -46,7 +46,7 @@ func (t *Target) NeutralServer(database string) (address string, ok bool) {
 // dialNeutral logs in to the neutral database of key.Server.
 func dialNeutral(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error) {
 	s := t.Search(l)
-	s.tried = 1 // share the timeout with the search that follows a failure
+	s.tried = 1 // makes this attempt leave time for the search that follows a failure
 	at := s.targetAt(key.Server)
 	c, ip, err := dialServer(ctx, at, l, key)
 	switch {
@@ -100,7 +100,7 @@ func RoleErrorOf(e *tds.ServerError) int32 {
 const ShareableQuery = beforeEditions + "2, 3, 4, 8" + afterEditions
 
 // redirectedShareableQuery is ShareableQuery for a login that was redirected. The gateway of a Managed
-// Instance sends all databases to the one instance. Any other redirect may depend on the database.
+// Instance sends all databases to the same instance. Any other redirect may depend on the database.
 const redirectedShareableQuery = beforeEditions + "8" + afterEditions
 
 const (

@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// asEdition answers the sharing query as a server with an EngineEdition would.
+// asEdition answers the sharing query as a server with the given EngineEdition would.
 func asEdition(edition int) tdstest.Step {
 	editions := regexp.MustCompile(`'EngineEdition'\) AS int\) IN \((.*?)\)`)
 	answer := func(c *tdstest.ServerConn, m tds.Message) []byte {
@@ -30,7 +30,7 @@ func TestOnlyManagedInstanceSharesAfterARedirect(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		edition   int
-		database  string // that the redirect names
+		database  string // the database that the redirect names
 		shareable bool
 	}{
 		"Managed Instance":    {8, "", true},

@@ -184,8 +184,8 @@ func wasCut(ctx context.Context) bool { return errors.Is(context.Cause(ctx), Err
 // t.ConnectTimeout. Closing a connection that has sent its login may take one
 // more second; see Close.
 //
-// A credential in ctx or in key replaces the password. Its own errors are returned as they are,
-// except that a rejection becomes a *LoginError.
+// A credential in ctx or in key replaces the password. The credential's errors are returned
+// unchanged, except that a rejection becomes a *LoginError.
 func Dial(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error) {
 	with, err := credentialFor(ctx, &key)
 	if err != nil {

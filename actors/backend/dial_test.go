@@ -17,7 +17,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// never holds a script until its server is closed.
+// never blocks a script that waits for it until the script's server is closed.
 var never = make(chan struct{})
 
 func login() *tds.Login7 {
@@ -62,7 +62,7 @@ func TestDialEncryption(t *testing.T) {
 		mode      Encryption
 		tls       *tls.Config
 		server    tdstest.Handshake
-		encrypted bool  // after the login
+		encrypted bool  // the connection stays encrypted after the login
 		stage     Stage // stage of the expected failure; "" for success
 		text      string
 	}{
@@ -91,7 +91,7 @@ func TestDialEncryption(t *testing.T) {
 			tg.Encryption, tg.TLS = tc.mode, tc.tls
 			c, err := Dial(context.Background(), tg, login(), Key{User: "u"})
 			if tc.stage != "" {
-				_ = s.Wait(1) // the server's own complaint about the handshake
+				_ = s.Wait(1) // ignore the server's own handshake error
 				var d *DialError
 				if !errors.As(err, &d) || d.Stage != tc.stage || !strings.Contains(err.Error(), tc.text) {
 					t.Fatalf("got %v, want a failure at %s about %q", err, tc.stage, tc.text)
@@ -133,8 +133,8 @@ func received(s *tdstest.Server, typ tds.PacketType) (all []tds.Message) {
 	return all
 }
 
-// A LOGIN7 of several packets with encryption of the login only: the first
-// packet is encrypted, the rest is not (MS-TDS 2.2.6.5).
+// With login-only encryption, only the first packet of a multi-packet LOGIN7 is
+// encrypted (MS-TDS 2.2.6.5).
 func TestSendLoginLargerThanAPacket(t *testing.T) {
 	t.Parallel()
 	cert := tdstest.Certificate(t, 0)
@@ -200,7 +200,7 @@ func TestDialRefused(t *testing.T) {
 	}
 }
 
-// A server that refuses may hang up instead of ending its message.
+// A server that refuses a login may disconnect without finishing its message.
 func TestDialRefusedInAnUnfinishedMessage(t *testing.T) {
 	t.Parallel()
 	refuse := func(c *tdstest.ServerConn) error {
@@ -264,7 +264,7 @@ func TestDialFailures(t *testing.T) {
 			s := tdstest.NewServer(t, tc.script)
 			tg := target(s)
 			tg.Encryption, tg.TLS = tc.mode, &tls.Config{InsecureSkipVerify: true}
-			// Shorter than the target's other timeouts: if one of those applied, the cause would differ.
+			// This is shorter than the target's other timeouts: if one of those applied, the cause would differ.
 			ctx, cancel := context.WithTimeout(t.Context(), testwait.Timeout*3/4)
 			defer cancel()
 			var err error
@@ -321,8 +321,8 @@ func TestDialCancelled(t *testing.T) {
 	}
 }
 
-// A dial that is cut off does not wait for the server, which may have a session
-// by then.
+// A dial canceled with ErrCut does not wait for the server, which may have a
+// session by then.
 func TestDialCut(t *testing.T) {
 	t.Parallel()
 	seen := make(chan error, 1)

@@ -10,30 +10,30 @@ import (
 )
 
 // A failover by DNS leaves the old server running, so the names of open connections are looked up
-// again. An address that is missing from one answer need not be gone: round-robin DNS may return one
-// address at a time, and a cache may repeat that answer for its whole TTL.
+// again. An address that is missing from one DNS response need not be gone: round-robin DNS may
+// return one address at a time, and a cache may repeat that response for its whole TTL.
 
 const (
-	// lookupEvery is the usual interval of lookups, and confirmEvery that while an address is missing.
+	// lookupEvery is the usual interval between lookups. confirmEvery applies while an address is missing.
 	lookupEvery  = 2 * time.Second
 	confirmEvery = 200 * time.Millisecond
-	// confirmations is how many equal answers in a row show that the name does not rotate quickly.
+	// confirmations is how many identical responses in a row show that the name does not rotate quickly.
 	confirmations = 10
 	lookupTimeout = 5 * time.Second
 
-	// A name rotates if addresses have returned to it rotationReturns times within rotationMemory,
-	// each after at most maxRotationGap. One return may be a failback.
+	// A name rotates if missing addresses have reappeared rotationReturns times within
+	// rotationMemory, each after at most maxRotationGap. A single reappearance may be a failback.
 	rotationReturns = 2
 	rotationMemory  = time.Hour
 	maxRotationGap  = 10 * time.Minute
-	// An address of such a name is gone after rotationMargin times the longest of these gaps.
+	// An address of a rotating name counts as gone after rotationMargin times the longest such absence.
 	rotationMargin = 4
 )
 
 // hostName is the recent history of a name's addresses.
 type hostName struct {
-	answer    []string // the latest answer, sorted
-	repeats   int      // number of consecutive lookups with this same answer
+	answer    []string // the addresses from the latest lookup, sorted
+	repeats   int      // number of consecutive lookups that returned these addresses
 	lookedUp  time.Time
 	addresses map[string]*hostAddress
 
@@ -44,7 +44,7 @@ type hostName struct {
 
 type hostAddress struct {
 	cohort       *cohort   // connections to the address; nil if none was opened since the address was last gone
-	missingSince time.Time // zero while the address is in the answer
+	missingSince time.Time // zero while lookups return the address
 }
 
 // observe records a successful lookup. It retires and returns the addresses that are gone.
@@ -130,7 +130,7 @@ func (s *Servers) ipCohort(host, ip string) *cohort {
 	return a.cohort
 }
 
-// recordLookup records a lookup. One that has failed, with no addresses, changes nothing.
+// recordLookup records the result of a lookup. A failed lookup has no addresses, and retires nothing.
 func (s *Servers) recordLookup(host string, ips []string, now time.Time) {
 	if s == nil {
 		return
@@ -201,7 +201,7 @@ func (t *Target) CheckNames(ctx context.Context) {
 	}
 }
 
-// lookup resolves a host name, and records the answer.
+// lookup resolves a host name, and records the result.
 func (t *Target) lookup(ctx context.Context, host string) ([]string, error) {
 	lookup := t.LookupHost
 	if lookup == nil {

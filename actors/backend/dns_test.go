@@ -12,8 +12,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// followName keeps a connection open to the first address of every answer for two hours, and
-// returns when addresses were retired.
+// followName keeps a connection open to the first address of every DNS response for two
+// hours, and returns the times at which addresses were retired.
 func followName(answer func(at time.Duration, lookup int) []string) (retired []time.Duration) {
 	var h hostName
 	start := time.Unix(1e9, 0)
@@ -55,7 +55,7 @@ func TestDNSChangeRetires(t *testing.T) {
 	const change = 10 * time.Minute
 	for name, tc := range map[string]struct {
 		during   func(since time.Duration, lookup int) int // the address after the change
-		from, by time.Duration                             // of the last retirement
+		from, by time.Duration                             // earliest and latest expected time of the last retirement
 		count    int
 	}{
 		"failover": {func(time.Duration, int) int { return 1 }, 0, 5 * time.Second, 1},

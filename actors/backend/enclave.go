@@ -47,7 +47,7 @@ func withoutEnclaves(fs []tds.Feature) []tds.Feature {
 }
 
 // dialPooled opens a connection for a login that may use enclaves. The first
-// one finds out whether the server has any.
+// such login detects whether the server has any.
 func dialPooled(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, error) {
 	plain := *l
 	plain.Features = withoutEnclaves(l.Features)
@@ -81,15 +81,15 @@ func dialPooled(ctx context.Context, t *Target, l *tds.Login7, key Key) (*Conn, 
 	return dial(ctx, t, &plain, key)
 }
 
-// needsEnclaveField reports whether the node's requests would be malformed on this connection. None
-// may be sent: dialPooled only reads the answer to its login, and closes it.
+// needsEnclaveField reports whether the node's requests would be malformed on this connection.
+// None may be sent: dialPooled only reads the login response, and closes the connection.
 func (c *Conn) needsEnclaveField() bool {
 	version, _ := c.Answer.columnEncryption()
 	return version > plainEncryption
 }
 
-// columnEncryption is the version of column encryption that the server has agreed to,
-// and whether it has named a type of enclave.
+// columnEncryption returns the version of column encryption that the server has
+// agreed to, and whether it has named a type of enclave.
 func (a *Answer) columnEncryption() (version byte, enclave bool) {
 	for _, f := range a.Features {
 		if f.ID == tds.FeatureColumnEncryption && len(f.Data) > 0 {

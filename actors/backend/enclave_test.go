@@ -16,7 +16,7 @@ func TestEnclavesAreLearnt(t *testing.T) {
 	vbs := []byte{3, 3, 'V', 0, 'B', 0, 'S', 0}
 	for _, tc := range []struct {
 		name   string
-		ack    []byte // nil: none
+		ack    []byte // the server's feature acknowledgment; nil if it sends none
 		learns bool
 		asked  []byte // the version requested by each login, for two connections
 		err    error
@@ -79,7 +79,7 @@ func TestEnclavesAreLearnt(t *testing.T) {
 	}
 }
 
-// Clients that speak different versions share connections.
+// Clients with different versions of column encryption share connections.
 func TestVersionsOfColumnEncryptionShareAKey(t *testing.T) {
 	t.Parallel()
 	var keys []Key

@@ -63,11 +63,11 @@ func sendFIN(tcp *net.TCPConn, keepAlive time.Duration) *Ending {
 // closer closes a connection exactly once, for any number of callers.
 type closer struct {
 	tcp        *net.TCPConn
-	lent       net.Conn // tcp, as sessions use it
+	lent       net.Conn // the wrapper around tcp that sessions use
 	keepAlive  time.Duration
 	unanswered func(*Ending) // Target.Unanswered; if nil, slow closes are not awaited
 	watchdog   *watchdog     // may be nil
-	entry      *census.Entry // held until the server cannot have the connection
+	entry      *census.Entry // released once the connection can no longer be open at the server
 
 	aborted atomic.Bool
 	once    sync.Once
@@ -143,9 +143,9 @@ func (e *Ending) GiveUp() {
 	e.released.Do(e.entry.Release)
 }
 
-// interrupt makes pending reads and writes fail immediately, and starts
-// closing the connection. If it cannot be kept open meanwhile, it is reset and
-// interrupt returns nil.
+// interrupt makes pending reads and writes fail immediately, and starts closing
+// the connection. If the socket cannot be kept open until the server closes it,
+// it is reset and interrupt returns nil.
 func (c *closer) interrupt() *Ending {
 	own, err := takeBack(c.tcp, c.lent)
 	if err != nil {
@@ -219,7 +219,8 @@ func (e *Ending) Wait() {
 	}
 }
 
-// serverVanished reports whether the server has ignored probes for as long as its own keep-alive takes.
+// serverVanished reports whether the server has ignored probes for the length of
+// its own keep-alive timeout.
 func (e *Ending) serverVanished() bool {
 	s, _ := silenceOf(e.tcp)
 	return s.unanswered && s.length >= e.keepAlive

@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// Data from a server does not prove that it receives anything. A server that missed the FIN still has
+// A server that sends data may still not be receiving any. A server that missed the FIN still has
 // the session, and would miss an RST too.
 func TestEndThatTheServerDoesNotHear(t *testing.T) {
 	t.Parallel()

@@ -115,8 +115,8 @@ func TestEndOfAnUnreachableServer(t *testing.T) {
 	ours, _ := tdstest.Pair(t)
 	start := time.Now()
 	e := sendFIN(ours, 300*time.Millisecond)
-	e.unreachable = true                // as after an error of the network
-	testwait.Returns(t, "Wait", e.Wait) // well before MaxUnanswered
+	e.unreachable = true                // simulates a network error
+	testwait.Returns(t, "Wait", e.Wait) // must return well before MaxUnanswered
 	if took := time.Since(start); took < 250*time.Millisecond {
 		t.Errorf("took %s", took)
 	}

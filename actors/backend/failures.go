@@ -6,8 +6,8 @@ package backend
 type Failures struct {
 	served  bool   // the connection has served a request; otherwise a new one would be no better
 	client  uint64 // the client that failed last
-	number  int32  // the error number that all those clients got
-	clients int    // consecutive clients that failed
+	number  int32  // the error number that the consecutive clients all got
+	clients int    // number of consecutive clients that failed
 }
 
 // Soundness is whether a connection can be used again.

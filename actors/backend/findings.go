@@ -17,14 +17,14 @@ const (
 // finding is the result of a reset check, with its scope.
 type finding struct {
 	ResetCheck
-	keeps     bool          // a reset kept something
-	allLogins bool          // otherwise it applies only to the login that ran the check
+	keeps     bool          // some state survived a reset
+	allLogins bool          // the result applies to all logins, not only to the one that ran the check
 	validFor  time.Duration // 0 means until the server is unreachable
 	at        time.Time
 	err       error // why the check could not be completed
 }
 
-// findingKey identifies what a finding applies to: a kind of server, and one user or all.
+// findingKey identifies the scope of a finding: a kind of server, and one user or all.
 type findingKey struct {
 	serverKind
 	user     string
@@ -95,7 +95,7 @@ func (fs *findings) finish(turn, server, login findingKey, f *finding) {
 	}
 }
 
-// forget is called when the server is unreachable, because another may take its place.
+// forget drops all results. It is called when the server is unreachable, because another may replace it.
 func (fs *findings) forget() {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()

@@ -11,15 +11,15 @@ import (
 )
 
 // Key is the pool key: everything that two logins must share to use the same
-// backend connection. It holds what the server fixes at login and no reset
-// changes. Credentials are verified separately.
+// backend connection. It holds the properties that the server fixes at login and
+// no reset changes. Credentials are verified separately.
 type Key struct {
 	User, Database, Language string
 	Version                  tds.Version // the backend's version; V74 for TDS 8.0 clients
 	Flags2, TypeFlags        byte
 	Flags3                   byte
 	PacketSize               int
-	Features                 string // ids and data, sorted
+	Features                 string // IDs and data of the feature extensions, sorted by ID
 	AppName, HostName        string // empty if the pool does not match on them
 	ProcessID                uint32 // set only for a client that calls HOST_ID()
 	// OtherApps means that a connection with another AppName is acceptable if
@@ -30,8 +30,8 @@ type Key struct {
 	// session-pooling connections, because their idle state is known but need
 	// not be the login state.
 	Transaction bool
-	// Server is the address of a neutral connection in a bucket with failover hosts, whose
-	// databases can have different primaries. Other connections follow their own database.
+	// Server is the server address of a connection to NeutralDatabase in a bucket with failover hosts,
+	// whose databases can have different primaries. Other connections follow their own database.
 	Server string
 	// Holder is the identity of a login without a password, and nil for a SQL login. User is then
 	// only its name.
@@ -48,8 +48,8 @@ func (k Key) Login() Key {
 	return Key{User: k.User, Database: k.Database, TypeFlags: k.TypeFlags & tds.LoginReadOnlyIntent, Transaction: true, Server: k.Server, Holder: k.Holder}
 }
 
-// Match selects the login names that clients must have in common to share
-// backend connections. A server displays these names but does not act on them.
+// Match selects the names in a login (application, host) that clients must have in common
+// to share backend connections. A server displays these names but does not act on them.
 type Match struct {
 	AppName, HostName bool
 	OtherApps         bool   // with AppName, accept another name if no connection with the client's own can be opened

@@ -42,7 +42,7 @@ func TestUnpooled(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		login  tds.Login7
-		reason string // "" if pooled
+		reason string // the expected result of Unpooled; "" if the login is pooled
 	}{
 		{"plain", tds.Login7{UserName: "u", Password: "p"}, ""},
 		{"read only", tds.Login7{TypeFlags: tds.LoginReadOnlyIntent}, ""},
@@ -90,7 +90,7 @@ func TestKeyAgreement(t *testing.T) {
 		{"connection id", func(l *tds.Login7) { l.ConnectionID = 99 }, match, true},
 		{"MAC address", func(l *tds.Login7) { l.ClientID = [6]byte{1} }, match, true},
 		{"program version", func(l *tds.Login7) { l.ClientProgVer = 9 }, match, true},
-		{"password", func(l *tds.Login7) { l.Password = "other" }, match, true}, // verified separately
+		{"password", func(l *tds.Login7) { l.Password = "other" }, match, true}, // passwords are verified separately
 		{"app, not told apart", func(l *tds.Login7) { l.AppName = "other" }, match, true},
 		{"host, not told apart", func(l *tds.Login7) { l.HostName = "other" }, match, true},
 		{"TDS 8.0 or 7.4", func(l *tds.Login7) { l.Version = tds.V80 }, match, true},

@@ -49,7 +49,7 @@ type silence struct {
 type watchdog struct {
 	tcp     *net.TCPConn
 	timeout time.Duration
-	// quiet is the longest silence of a healthy peer with an open window.
+	// quiet is the longest silence of a healthy peer with an open receive window.
 	quiet   time.Duration
 	timer   *time.Timer
 	onDead  atomic.Pointer[func()] // nil once the watchdog is stopped

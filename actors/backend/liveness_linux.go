@@ -22,7 +22,7 @@ func tuneTimeouts(tcp *net.TCPConn, t *Target) bool {
 	}) == nil
 }
 
-// silenceOf fails once the socket is closed.
+// silenceOf reads the peer's silence from TCP_INFO. ok is false once the socket is closed.
 func silenceOf(tcp *net.TCPConn) (s silence, ok bool) {
 	info := infoOf(tcp)
 	if info == nil {

@@ -25,8 +25,8 @@ func watched(t *testing.T, tg *Target) (*Conn, *net.TCPConn, chan struct{}) {
 	return c, theirs, died
 }
 
-// Silence aborts a connection only if packets go unanswered. The live ones are opened first, so
-// they have been silent for longer than the dead ones when those are detected.
+// Silence aborts a connection only if packets go unanswered. The live connections are opened
+// first, so they have been silent for longer than the dead ones when those are detected.
 func TestOnlyDeadServersAreAborted(t *testing.T) {
 	t.Parallel()
 	told := make(chan *Ending, 1)
@@ -35,7 +35,7 @@ func TestOnlyDeadServersAreAborted(t *testing.T) {
 	tg.Servers = NewServers(func(e Event) { events <- e })
 	slow, slowServer, _ := watched(t, tg)
 	blocked, blockedServer, _ := watched(t, tg)
-	const size = 64 << 20 // more than the sockets buffer
+	const size = 64 << 20 // more than the socket buffers hold
 	written := make(chan error, 1)
 	go func() {
 		_, err := blocked.Net.Write(make([]byte, size))
@@ -81,7 +81,8 @@ func TestOnlyDeadServersAreAborted(t *testing.T) {
 	}
 }
 
-// The slot of a connection that the system drops is free at once.
+// When the operating system drops a connection, its slot is free at once, so the
+// server's keep-alive must expire first.
 func TestSystemKeepAliveOutlastsTheServers(t *testing.T) {
 	t.Parallel()
 	for _, tg := range []Target{{DeadServerTimeout: 12 * time.Second, ServerKeepAlive: 40 * time.Second}, {DeadServerTimeout: time.Hour}, {DeadServerTimeout: 3 * time.Second, ServerKeepAlive: 2 * time.Hour}} {

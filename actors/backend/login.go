@@ -116,7 +116,7 @@ func (w *Wire) answerChallenges(e credential.Exchange, payload []byte, v tds.Ver
 	return others, nil
 }
 
-// describe returns the server as a credential sees it.
+// describe returns the details of the server that a credential needs to log in.
 func (w *Wire) describe() credential.Server {
 	s := credential.Server{Host: hostOf(w.Address), PreLogin: w.PreLogin, Encrypted: w.server.Encrypted()}
 	if to, ok := w.tcp.RemoteAddr().(*net.TCPAddr); ok {
@@ -128,7 +128,8 @@ func (w *Wire) describe() credential.Server {
 	return s
 }
 
-// failsCredential reports whether a credential has ended a login, which shows nothing about the server.
+// failsCredential reports whether err comes from the login's credential, and so
+// says nothing about the server.
 func failsCredential(err error) bool {
 	_, own := errors.AsType[*credential.Error](err)
 	return own || errors.Is(err, credential.ErrProbed)

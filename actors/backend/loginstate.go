@@ -10,10 +10,10 @@ import (
 )
 
 // An acknowledged reset proves little on some servers. Babelfish keeps IMPLICIT_TRANSACTIONS after
-// SET ANSI_DEFAULTS ON, and under a kept PARSEONLY it accepts a cleanup without running it. On such
-// servers, each cleanup ends with a query that must return what it returned after the login.
+// SET ANSI_DEFAULTS ON, and if PARSEONLY survives a reset it accepts a cleanup without running it. On
+// such servers, each cleanup ends with a query that must return the same values as after the login.
 
-// askLoginState is that query. Its last statement leaves @@ROWCOUNT at 0.
+// askLoginState is the query that verifies a cleanup. Its last statement leaves @@ROWCOUNT at 0.
 const askLoginState = "SELECT @@OPTIONS SELECT @@TRANCOUNT SELECT DB_NAME() " + noOpBatch
 
 // distrustsResets reports whether the connection is shared although its server keeps state at a
@@ -36,7 +36,8 @@ func (c *Conn) recordLoginState(ctx context.Context, t *Target) bool {
 	return err == nil
 }
 
-// VerifiesResets reports whether a change of clients needs CleanupBatch and VerifyCleanup.
+// VerifiesResets reports whether passing the connection to another client needs
+// CleanupBatch and VerifyCleanup.
 func (c *Conn) VerifiesResets() bool { return c.loginState != "" }
 
 // CleanupBatch returns the batch that restores the login state when it is sent with a reset.

@@ -10,5 +10,5 @@ func (m Mismatch) Error() string { return string(m) }
 
 const errLoop Mismatch = "this address leads to Sluice itself; set the bucket's host and port to those of SQL Server"
 
-// Is makes the mismatch of an address that leads to the proxy match tds.ErrLoop.
+// Is makes errLoop, the error for an address that leads back to the proxy, match tds.ErrLoop.
 func (m Mismatch) Is(target error) bool { return m == errLoop && target == tds.ErrLoop }

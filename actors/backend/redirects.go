@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// redirectValidFor bounds how long logins miss a change of the server's routing.
+	// redirectValidFor is how long a redirect is cached, and so how long a routing change can go unnoticed.
 	redirectValidFor = time.Minute
 	maxKeptRedirects = 4096
 )
@@ -52,7 +52,7 @@ func (r *Redirects) Lookup(l *tds.Login7) *tds.Routing {
 	return nil
 }
 
-// Set records where logins like l are sent. nil forgets it.
+// Set records where logins like l are redirected. If to is nil, the entry is deleted.
 func (r *Redirects) Set(l *tds.Login7, to *tds.Routing) {
 	if r == nil {
 		return

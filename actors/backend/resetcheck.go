@@ -28,12 +28,12 @@ func (c *Conn) ResetMayKeepAnything(t Traits) bool { return t.Keeps && !c.resetP
 type sessionState struct {
 	name      string
 	create    string
-	exists    string // a T-SQL condition
-	cleanable bool   // Answer.cleaning has a statement for it
+	exists    string // a T-SQL condition that is true while the state exists
+	cleanable bool   // Answer.cleanupBatch has a statement that clears the state
 }
 
-// isolatedStates need no permission beyond the public role. The transaction is tested first
-// and begun last, so that no other statement affects it or runs inside it.
+// isolatedStates returns the kinds of state to test. They need no permission beyond the public role. The
+// transaction is tested first and begun last, so that no other statement affects it or runs inside it.
 func isolatedStates() []sessionState {
 	return []sessionState{
 		{"open transactions", beginTran, "@@TRANCOUNT > 0", true},
@@ -49,17 +49,18 @@ func isolatedStates() []sessionState {
 	}
 }
 
-// unique returns s with a new name, which cannot collide with what an earlier test has left.
+// unique returns s with a new name, which cannot collide with objects left by an earlier test.
 func (s sessionState) unique() sessionState {
 	name := "sluice_" + rand.Text()
 	s.create, s.exists = strings.ReplaceAll(s.create, "{}", name), strings.ReplaceAll(s.exists, "{}", name)
 	return s
 }
 
-// ifPresent returns a row if the state exists.
+// ifPresent returns a statement that selects a row if the state exists.
 func (s sessionState) ifPresent() string { return " IF " + s.exists + " SELECT 1" }
 
-// ifAbsent returns a row unless the state exists. It proves that ifPresent can see the state.
+// ifAbsent returns a statement that selects a row unless the state exists. It
+// proves that ifPresent can see the state.
 func (s sessionState) ifAbsent() string {
 	return " IF CASE WHEN " + s.exists + " THEN 1 ELSE 0 END = 0 SELECT 1"
 }
@@ -75,7 +76,7 @@ type resetProbe struct {
 	denied   bool           // this login cannot create some state, but another might
 }
 
-// run sends a batch. A server that does not respond leaves time for another login.
+// run sends a batch. It waits at most half of the remaining time, to leave time for another login.
 func (p *resetProbe) run(status tds.Status, text string) (r probeReply) {
 	if p.err != nil {
 		return r
@@ -85,8 +86,8 @@ func (p *resetProbe) run(status tds.Status, text string) (r probeReply) {
 		timeout = min(timeout, time.Until(end)/2)
 	}
 	_ = p.conn.Net.SetDeadline(time.Now().Add(timeout))
-	if p.err = p.ctx.Err(); p.err == nil { // after SetDeadline, which would undo a cancellation
-		// Drivers name their transaction in a reset too.
+	if p.err = p.ctx.Err(); p.err == nil { // checked after SetDeadline, which would undo a cancellation
+		// Drivers also send their transaction descriptor with a reset.
 		batch := tds.SQLBatch{Headers: tds.AllHeaders{Transaction: p.conn.began}, Text: text}
 		r, p.err = p.conn.query(roundtrip.ResetCheck, tds.PacketSQLBatch, status, batch.Append(nil, p.conn.Version))
 	}

@@ -20,8 +20,8 @@ type faultyEngine struct {
 	*tsql.Engine
 	keeps   string                         // a pattern of statements whose effect survives a reset
 	rewrite func(user, text string) string // may be nil
-	hangs   atomic.Bool                    // on the check
-	checks  atomic.Int32                   // batches that create all state
+	hangs   atomic.Bool                    // the engine hangs during the reset check
+	checks  atomic.Int32                   // counts the reset check's batches that create all kinds of state
 	batches atomic.Int32
 }
 
@@ -90,7 +90,7 @@ func (e *faultyEngine) start(t *testing.T) (*sandbox.Server, *Target) {
 	return s, &Target{Address: s.Addr().String(), ConnectTimeout: time.Minute, CleanTimeout: 30 * time.Second, Learnt: &Learnt{}}
 }
 
-// dialShared opens a connection as transaction pooling does, which the server grants session recovery.
+// dialShared opens a connection as transaction pooling does, with session recovery.
 func dialShared(t *testing.T, to *Target, user string) *Conn {
 	t.Helper()
 	hello := login()
@@ -105,7 +105,7 @@ func dialShared(t *testing.T, to *Target, user string) *Conn {
 	return c
 }
 
-// replacing runs with in place of every batch that contains part.
+// replacing returns a rewrite function that replaces every batch that contains part.
 func replacing(part, with string) func(_, text string) string {
 	return func(_, text string) string {
 		if strings.Contains(text, part) {

@@ -20,8 +20,8 @@ const (
 	lastRetirement  = 10 * time.Minute
 )
 
-// searchAgainAfter is how soon the hosts are searched again for a database that none could write
-// to. It does not grow, because any of them can become primary at any time.
+// searchAgainAfter is how soon the hosts are searched again for a database that no host could
+// write to. It does not grow, because any of them can become primary at any time.
 const searchAgainAfter = 3 * time.Second
 
 // demotion is a database's history of role errors.
@@ -43,8 +43,8 @@ func (d *demotion) report(by instance, now time.Time) bool {
 // confirm records that the database has moved, so the next error is about another failover.
 func (d *demotion) confirm() { *d = demotion{} }
 
-// ReportRoleError tells the connection that a response had an error for which NotPrimary holds.
-// database is the one that the client logged in to.
+// ReportRoleError records that a response had an error for which NotPrimary is true. database
+// is the one that the client logged in to.
 func (c *Conn) ReportRoleError(number int32, database string) {
 	if o := &c.origin; o.servers != nil && !c.Retired() && !(o.key.readOnly && number == errorReadOnly) {
 		o.servers.recordRoleError(placementOf(database, c.Key.User, o.key.readOnly), o.instance, time.Now())
@@ -71,10 +71,12 @@ func (s *Servers) recordRoleError(key placementKey, by instance, now time.Time) 
 	}
 }
 
-// updateabilityQuery needs no permission. Its last statement leaves @@ROWCOUNT as a login does.
+// updateabilityQuery returns 1 if the current database is read-only. It needs no
+// permission. Its last statement leaves @@ROWCOUNT as a login does.
 var updateabilityQuery = "SELECT CASE WHEN " + readOnlyCondition("DB_NAME()") + " THEN 1 ELSE 0 END " + noOpBatch
 
-// readOnlyCondition is true if the database that an expression names is read-only.
+// readOnlyCondition returns a T-SQL condition that tests whether a database,
+// given as an expression, is read-only.
 func readOnlyCondition(database string) string {
 	return "CAST(DATABASEPROPERTYEX(" + database + ", 'Updateability') AS nvarchar(20)) = N'READ_ONLY'"
 }

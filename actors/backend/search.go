@@ -17,8 +17,8 @@ import (
 var ErrNoPrimary = errors.New("no server is primary for the database")
 
 // During a failover a database may appear absent or read-only on every server.
-// For a database that was in use, that is accepted as real only after these
-// times.
+// For a database that was in use, such a result is trusted only after these
+// grace periods.
 const (
 	refusedGrace  = 30 * time.Second
 	readOnlyGrace = 10 * time.Second
@@ -57,9 +57,9 @@ func (s *Search) Next() *Target {
 	return s.targetAt(s.plan.addresses[s.tried-1])
 }
 
-// mayContinue reports whether another server may be tried. Credentials that the primary has rejected
-// are not tried elsewhere, because a secondary could still have an old password. A full primary is
-// skipped only by a login that can prove another server to be primary.
+// mayContinue reports whether another server may be tried. Credentials that the primary has
+// rejected are not tried elsewhere, because a secondary could still have an old password. A primary
+// at its connection limit is skipped only by a login that can prove another server to be primary.
 func (s *Search) mayContinue() bool {
 	return !s.mayBeOpen.Load() && !slices.ContainsFunc(s.failures, func(f failure) bool {
 		return f.address == s.plan.home && (rejectsCredentials(f.err) || !s.verifies && isFull(f))
@@ -68,7 +68,7 @@ func (s *Search) mayContinue() bool {
 
 func isFull(f failure) bool { return errors.Is(f.err, census.ErrFull) }
 
-// mayBeWritable reports whether a server that was not asked may be able to write to the database.
+// mayBeWritable reports whether a server that was skipped may be able to write to the database.
 func (s *Search) mayBeWritable() bool {
 	return slices.ContainsFunc(s.failures, func(f failure) bool { return isFull(f) || s.plan.wasWritable && errors.Is(f.err, census.ErrSilent) })
 }
@@ -81,7 +81,7 @@ func (s *Search) targetAt(address string) *Target {
 	}
 	t.othersLeft = len(s.plan.addresses) - s.tried
 	t.searching = len(s.plan.addresses) > 1
-	if mayBeOpen, unanswered := s.mayBeOpen, t.Unanswered; unanswered != nil { // the connection must not keep s.login
+	if mayBeOpen, unanswered := s.mayBeOpen, t.Unanswered; unanswered != nil { // copied so that the closure does not keep s.login alive
 		t.Unanswered = func(e *Ending) {
 			mayBeOpen.Store(true)
 			unanswered(e)
@@ -99,7 +99,7 @@ func (s *Search) Failed(at *Target, err error) {
 }
 
 // Skip makes the next search for the database begin at another server. It is for a refused login
-// that cannot be repeated. A user who merely lacks access does not divert the others.
+// that cannot be repeated. A user who merely lacks access does not divert other users' logins.
 func (s *Search) Skip(at *Target, err error) {
 	if !rejectsCredentials(err) && (s.plan.served || !s.plan.wasWritable || hasRoleError(err)) {
 		s.target.Servers.skip(s.login, at.Address)
@@ -211,7 +211,7 @@ func (s *Search) attempt(ctx context.Context, at *Target, key Key, can databaseA
 	return c, nil
 }
 
-// lostWithin reports whether logins have found no primary for less than grace.
+// lostWithin records that no primary was found, and reports whether that has lasted less than grace.
 func (s *Search) lostWithin(grace time.Duration) bool {
 	return s.target.Servers.recordNoPrimary(s.login, time.Now()) < grace
 }
@@ -268,7 +268,7 @@ type searchError struct {
 func (e *searchError) Unwrap() error        { return e.cause }
 func (e *searchError) Is(target error) bool { return e.noPrimary && target == ErrNoPrimary }
 
-// Incomplete reports whether a server was not tried because it had no room.
+// Incomplete reports whether a server was not tried because it was at its connection limit.
 func (e *searchError) Incomplete() bool { return slices.ContainsFunc(e.failures, isFull) }
 
 func (e *searchError) Error() string {
@@ -288,7 +288,8 @@ func refusalOf(err error) (refused *LoginError) {
 	return refused
 }
 
-// rejectsCredentials looks only at the first error, because 18456 also follows other reasons.
+// rejectsCredentials reports whether the server refused the credentials. Only
+// the first error counts, because 18456 also follows errors with other causes.
 func rejectsCredentials(err error) bool {
 	refused := refusalOf(err)
 	return refused != nil && refused.Errors[0].Number >= 18450 && refused.Errors[0].Number < 18490

@@ -14,7 +14,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// EventKind is a sign of a failover. Its text is a metric label.
+// EventKind identifies a symptom of a failover. Its text is a metric label.
 type EventKind string
 
 // Signs of a failover.
@@ -35,7 +35,7 @@ type Event struct {
 
 const (
 	// maxPlacements and maxTracked bound the databases, and the servers and names, that are
-	// remembered. Clients and servers choose both.
+	// remembered. Both need a bound, because their keys come from clients and servers.
 	maxPlacements = 32 << 10
 	maxTracked    = 256
 	// unreachableFor is how long a server that could not be reached is tried last.
@@ -52,7 +52,7 @@ type Servers struct {
 	placements *simplelru.LRU[placementKey, *placement]
 	latest     string                            // the address to which a database last moved
 	current    string                            // like latest, but may be a mirroring partner
-	failedAt   *simplelru.LRU[string, time.Time] // by address; zero if the server has not failed
+	failedAt   *simplelru.LRU[string, time.Time] // time of the last failure, by address; zero if the server has not failed
 	instances  *simplelru.LRU[instance, *cohort]
 	names      *simplelru.LRU[string, *hostName]
 }
@@ -103,10 +103,11 @@ func (s *Servers) emit(events ...Event) {
 	}
 }
 
-// cohort is a set of connections that are retired together. Later ones join a new cohort.
+// cohort is a set of connections that are retired together. Connections opened
+// after that join a new cohort.
 type cohort struct {
 	retired atomic.Bool
-	expires time.Time // zero: never
+	expires time.Time // when the cohort retires automatically; zero means never
 }
 
 func (c *cohort) retire() {
@@ -136,7 +137,7 @@ func (c *Conn) Retired() bool {
 	return o.database.isRetired() || o.server.isRetired() || o.ip.isRetired() || c.closer != nil && c.closer.entry.Silent() || c.expiresSoon()
 }
 
-// instance is a server, by the address at which it was reached and the name that it gave.
+// instance identifies a server by the address at which it was reached and the name that it reported.
 type instance struct{ address, name string }
 
 // placementKey identifies a unit that can fail over independently.
@@ -157,14 +158,15 @@ func placementOf(database, user string, readOnly bool) placementKey {
 type placement struct {
 	instance
 	partner string  // address of the mirroring partner that the instance announced
-	skipped string  // address after which searches begin, until one succeeds
+	skipped string  // searches begin at the address after this one, until a search succeeds
 	cohort  *cohort // nil until the next login
 	// everywhere means that every server has this database, as with master. It follows Servers.latest.
 	everywhere bool
 	users      uint64    // a Bloom filter of the users that have logged in
-	lostAt     time.Time // since when logins have found no primary
-	readOnlyAt time.Time // when a search last found that no server can write to it
-	// primary is the address at which it was last writable, unless it has since been read-only there.
+	lostAt     time.Time // when logins began to find no primary
+	readOnlyAt time.Time // when a search last found that no server can write to the database
+	// primary is the address at which the database was last writable, unless it has
+	// since been read-only there.
 	primary  string
 	demotion demotion
 }
@@ -173,15 +175,15 @@ func (s *Servers) userBit(l *tds.Login7) uint64 {
 	return 1 << (maphash.String(s.seed, strings.ToLower(l.UserName)) % 64)
 }
 
-// loginPlan is where to try a login.
+// loginPlan lists the servers at which to try a login.
 type loginPlan struct {
 	addresses   []string // in the order to try them
 	home        string   // where the login is expected to succeed
-	primary     string   // see placement
+	primary     string   // see placement.primary
 	served      bool     // the login has succeeded before
 	wasWritable bool     // the database was writable at its last login
 	everywhere  bool     // every server has the database
-	readOnly    bool     // a recent search has found no server that can write to it
+	readOnly    bool     // a recent search has found no server that can write to the database
 }
 
 func (s *Servers) plan(t *Target, l *tds.Login7, now time.Time) loginPlan {
@@ -279,7 +281,7 @@ const (
 	accessUnknown databaseAccess = iota
 	accessWritable
 	accessReadOnly // read-only on every server that accepts the login
-	accessInterim  // the same, but its last primary is not one of them
+	accessInterim  // like accessReadOnly, but the database's last primary did not accept the login
 )
 
 // recordPrimary records the server that accepted a login, and retires the database's connections to other
@@ -295,7 +297,7 @@ func (s *Servers) recordPrimary(t *Target, l *tds.Login7, address, ip string, a 
 	key, at := placementOf(l.Database, l.UserName, l.ReadOnly()), instance{address, a.serverName()}
 	p := getOrAdd(s.placements, key)
 	p.everywhere = strings.EqualFold(a.Database, NeutralDatabase)
-	// Read-only routing may spread logins over several replicas, none of which is misplaced.
+	// Read-only routing may spread logins over several replicas, so a new server does not mean a failover.
 	if !key.readOnly {
 		events = s.move(p, at, a.Database)
 		if p.address != address && (!p.everywhere || s.current == "") {

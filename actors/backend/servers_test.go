@@ -84,8 +84,8 @@ func TestReadOnlyDatabaseDoesNotChurnThePool(t *testing.T) {
 	}
 }
 
-// At a single address, a role error followed by a new server name proves a failover. Neither does
-// alone.
+// At a single address, a role error followed by a new server name proves a failover. Neither is
+// enough alone.
 func TestFailoverBehindOneAddressRetiresTheOldServer(t *testing.T) {
 	t.Parallel()
 	w := newWorld()

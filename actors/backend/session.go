@@ -9,7 +9,7 @@ import (
 // Session is the known state of the server session behind a shared connection.
 // The zero value is the login state.
 type Session struct {
-	// State is the sharing clients' record of the session. It is nil at first.
+	// State is the record of the session that the clients sharing it maintain. It is nil at first.
 	State SessionState
 	// Print is the fingerprint of the session's settings. The bucket prefers a
 	// connection whose Print matches the client's. It is 0 for the login state.

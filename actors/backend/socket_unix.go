@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// maxKeepAliveProbes is the limit of Linux.
+	// maxKeepAliveProbes is the largest probe count that Linux accepts.
 	maxKeepAliveProbes = 127
 	// halfCloseLimit is how long the system waits for the peer's FIN while the socket is open.
 	halfCloseLimit = time.Duration(math.MaxInt64)

@@ -8,11 +8,11 @@ import (
 	"sluice.internal/sluice.git/actors/internal/winsock"
 )
 
-// Windows can report its own timeouts with the error of a reset, which otherwise proves that the
-// server has dropped the connection. So none of them may expire before the server's keep-alive.
+// Windows can report its own timeouts with the error of a reset, which otherwise proves that the server
+// has dropped the connection. So none of these timeouts may expire before the server's keep-alive.
 
 const (
-	// maxKeepAliveProbes is fixed in Windows Server 2016.
+	// maxKeepAliveProbes is the probe count of Windows Server 2016, where it cannot be changed.
 	maxKeepAliveProbes = 10
 	// halfCloseLimit is a little less than the two minutes for which Windows waits for the peer's FIN.
 	halfCloseLimit = 115 * time.Second
@@ -22,7 +22,7 @@ const (
 // runs on this system.
 func tuneTimeouts(tcp *net.TCPConn, t *Target) bool {
 	if raw, err := tcp.SyscallConn(); err == nil {
-		// It fails only if the connection is gone, and under Wine, where Linux retransmits for longer.
+		// The call fails only if the connection is gone, and under Wine, where Linux retransmits for longer.
 		_ = raw.Control(func(socket uintptr) { _ = winsock.SetRetransmissionTimeout(socket, t.systemTimeout()) })
 	}
 	return false
@@ -48,9 +48,10 @@ func peekFD(socket uintptr, _ *[1]byte) error {
 // before its cancellation takes effect.
 type connectingSocket struct{}
 
-// begin makes a closed port fail within connectAttemptTimeout. Windows also repeats refused attempts.
+// begin limits SYN retransmissions, so that connecting to a closed port fails
+// within connectAttemptTimeout. Windows retries even refused attempts.
 func (*connectingSocket) begin(c syscall.RawConn) error {
-	return c.Control(func(socket uintptr) { _ = winsock.SetSYNRetransmissions(socket, 1) }) // otherwise it times out
+	return c.Control(func(socket uintptr) { _ = winsock.SetSYNRetransmissions(socket, 1) }) // on failure, the attempt times out
 }
 
 func (*connectingSocket) giveUp() *net.TCPConn { return nil }

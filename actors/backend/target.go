@@ -13,8 +13,8 @@ type Encryption int
 // Encryption modes, in rising strictness.
 const (
 	EncryptOff    Encryption = iota // nothing is encrypted, passwords included
-	EncryptLogin                    // the first packet of the login only
-	EncryptFull                     // the whole session
+	EncryptLogin                    // only the first packet of the login is encrypted
+	EncryptFull                     // the whole session is encrypted
 	EncryptStrict                   // TDS 8.0: TLS before anything else
 )
 
@@ -24,7 +24,7 @@ type Target struct {
 	Address string // host:port or host\instance
 	// FailoverAddresses are other servers that can become primary, in the form of Address.
 	FailoverAddresses []string
-	BrowserPort       int // UDP port of SQL Server Browser; 0: 1434
+	BrowserPort       int // UDP port of SQL Server Browser; 0 means 1434
 	// ServerName is the server name in LOGIN7, by which Azure SQL routes the
 	// login. The default is the host of Address.
 	ServerName string
@@ -50,8 +50,8 @@ type Target struct {
 	ServerKeepAlive time.Duration
 	Unanswered      func(*Ending)
 	CleanTimeout    time.Duration
-	// Learnt caches what is known about the servers. If it is nil, each login
-	// detects that itself.
+	// Learnt caches the servers' detected behavior. If it is nil, each login detects
+	// the behavior again.
 	Learnt *Learnt
 	// ShareDatabases makes logins of transaction pooling determine
 	// Answer.Shareable.
@@ -65,7 +65,7 @@ type Target struct {
 	// Servers tracks where the databases are. If it is nil, each login starts
 	// at Address.
 	Servers *Servers
-	// Census admits each connection to its server. If it is nil, connections
+	// Census enforces the connection limit of each server. If it is nil, connections
 	// are not counted by server.
 	Census *Census
 	// LookupHost resolves host names. The default is the system's resolver.
@@ -78,10 +78,10 @@ type Target struct {
 	// LoopMark detects an address that leads back to the proxy; see tds.ClientHandshake.
 	LoopMark uint32
 
-	// These are set by Search for one attempt.
+	// The remaining fields are set by Search for one attempt.
 	alternate  bool // Address is not the configured one
-	searching  bool // there are other servers
-	othersLeft int  // servers that have not been tried yet
+	searching  bool // the search covers more than one server
+	othersLeft int  // number of servers that have not been tried yet
 }
 
 // LoginName is the server's name in a LOGIN7.

@@ -30,8 +30,8 @@ func TestTLSConfig(t *testing.T) {
 	}
 }
 
-// tlsServer is a step that answers PRELOGIN and performs the handshake with cfg. The function then
-// reads the rest, one decrypted record at a time.
+// tlsServer is a step that answers PRELOGIN and performs the handshake with cfg. Its callback
+// reads the remaining data, one decrypted record at a time.
 func tlsServer(cfg *tls.Config, then func(*tdstest.ServerConn, *tls.Conn) error) tdstest.Step {
 	return func(c *tdstest.ServerConn) error {
 		if err := preLoginOnly(tds.EncryptOn)(c); err != nil {
@@ -59,7 +59,7 @@ func TestOnePacketARecord(t *testing.T) {
 	records := func(c *tls.Conn) (sizes []int, payload []byte, err error) {
 		buf := make([]byte, 64<<10)
 		for {
-			n, err := c.Read(buf) // of one record at most
+			n, err := c.Read(buf) // reads at most one TLS record
 			if err != nil {
 				return nil, nil, err
 			}
@@ -136,7 +136,7 @@ func TestOldServers(t *testing.T) {
 		c.Certificate = [][]byte{bytes.Replace(c.Certificate[0], []byte{2, 1, 0x7F}, []byte{2, 1, 0xFF}, 1)}
 		return c
 	}
-	negative, another := negate(plain), negate(rsaCertificate(t, 0x7F)) // crypto/tls parses each once
+	negative, another := negate(plain), negate(rsaCertificate(t, 0x7F)) // two certificates, because crypto/tls parses each only once
 	sha1 := plain
 	sha1.SupportedSignatureAlgorithms = []tls.SignatureScheme{tls.PKCS1WithSHA1}
 	keyExchange := &tls.Config{Certificates: []tls.Certificate{plain}, CipherSuites: []uint16{tls.TLS_RSA_WITH_AES_256_CBC_SHA}}

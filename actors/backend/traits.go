@@ -133,7 +133,7 @@ func (c *Conn) detectTraits(ctx context.Context, t *Target) bool {
 
 // verifyKeysCleared returns nil if the reset that just ran cleared the session
 // context keys. No server can list them, but a server that keeps CONTEXT_INFO
-// keeps them too. It probes for that if no login has yet.
+// keeps them too. That trait is probed here if no login has probed it yet.
 func (c *Conn) verifyKeysCleared() error {
 	traits, ask := c.learned.traitsFor(c.Answer, true)
 	if ask {
@@ -212,7 +212,7 @@ type probeReply struct {
 	refused     bool             // the response has an error
 	began       bool             // the response announces a new transaction
 	transaction uint64           // that transaction's descriptor
-	rows        []string         // the values of its single column
+	rows        []string         // the values of the result's single column
 	results     bool             // the response has a result set
 	first       *tds.ServerError // the first error
 }
@@ -223,7 +223,7 @@ func (r probeReply) empty() bool { return !r.refused && !r.results }
 // yes reports whether the only value is 1.
 func (r probeReply) yes() bool { return len(r.rows) == 1 && r.rows[0] == "1" }
 
-// ask runs a batch until ctx ends.
+// ask runs a batch, and gives up when ctx ends.
 func (c *Conn) ask(ctx context.Context, kind roundtrip.Kind, text string) (probeReply, error) {
 	stop := context.AfterFunc(ctx, func() { _ = c.Net.SetDeadline(time.Unix(1, 0)) })
 	r, err := c.query(kind, tds.PacketSQLBatch, 0, tds.SQLBatch{Text: text}.Append(nil, c.Version))

@@ -13,11 +13,11 @@ import (
 type habits struct {
 	announces, keeps, lasting, inside bool
 	guid                              bool     // CONTEXT_INFO() is never NULL
-	unknown                           []string // parts of texts that are refused
+	unknown                           []string // the server refuses batches that contain any of these strings
 	hangsUp                           string   // the server disconnects when it receives this text
 }
 
-// serve answers as a session with these habits does.
+// serve responds to requests like a server session with these quirks.
 func (h *habits) serve(c *tdstest.ServerConn) error {
 	context, rowcount, count := false, false, int32(0)
 	for {

@@ -9,8 +9,8 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 )
 
-// Try sends the requests of one kind on a new connection, for sluice verify, and describes what a
-// node concludes from them. The connection must be closed afterwards.
+// Try sends the requests of one kind on a new connection, for sluice verify, and describes the
+// conclusion that a node would draw. The connection must be closed afterwards.
 func (c *Conn) Try(ctx context.Context, kind roundtrip.Kind, timings *roundtrip.Timings) (finding string, err error) {
 	c.timings = timings
 	switch kind {
@@ -30,7 +30,8 @@ func (c *Conn) Try(ctx context.Context, kind roundtrip.Kind, timings *roundtrip.
 	return "", roundtrip.ErrNoTrial
 }
 
-// tryCleanup follows a node, which adapts the batch to the server's traits once it has been refused.
+// tryCleanup cleans the connection as a node does: if the batch is refused, it
+// probes the server's traits and tries again.
 func (c *Conn) tryCleanup(ctx context.Context) error {
 	err := c.Clean(ctx)
 	if _, ask := c.learned.traitsFor(c.Answer, false); err == nil || !ask {

@@ -96,7 +96,7 @@ func TestWatcherIgnoresDataAndOwnClose(t *testing.T) {
 }
 
 // A connection that gets a closed one's descriptor must not inherit its watch,
-// and must be noticed itself.
+// and its own disconnect must be detected.
 func TestWatcherReusedDescriptor(t *testing.T) {
 	t.Parallel()
 	w := watcher(t)
@@ -112,7 +112,7 @@ func TestWatcherReusedDescriptor(t *testing.T) {
 		cb := &Conn{Net: b, tcp: b}
 		seen := make(chan struct{})
 		cb.Watch(w, func() { young.Add(1); close(seen) })
-		ca.Close() // again, late: must not end the watch of its successor
+		ca.Close() // a late second Close must not end the new connection's watch
 		bPeer.Close()
 		<-seen
 		cb.Abort()

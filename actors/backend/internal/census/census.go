@@ -1,6 +1,6 @@
-// Package census counts a bucket's connections against the servers that may have them, and
-// decides whether a server has room for another. It does no I/O. The argument is in
-// limits/DESIGN.md, under "Failover".
+// Package census counts how many of a bucket's connections may be open at each server,
+// and decides whether a server has room for another. It does no I/O. The correctness
+// argument is in limits/DESIGN.md, under "Failover".
 package census
 
 import (
@@ -28,8 +28,8 @@ const (
 )
 
 // Census has one entry for each connection of a bucket, from before its dial
-// until its server can no longer have it. The zero value is ready to use, and
-// is safe for concurrent use.
+// until it can no longer be open at its server. The zero value is ready to use,
+// and is safe for concurrent use.
 type Census struct {
 	troubled atomic.Bool  // some server is not responsive
 	declared atomic.Bool  // Declare has taken effect at least once
@@ -51,8 +51,8 @@ type server struct {
 	provenAt  time.Time    // time of the latest response on a connection whose login was answered
 	visits    visits
 	probe     *probe    // nil if none is running
-	entries   int       // its number of entries
-	apartFrom []*server // see Declare
+	entries   int       // number of entries at this address
+	apartFrom []*server // servers that an operator has declared distinct from this one; see Declare
 }
 
 // Entry is one connection. A nil *Entry is not counted.
@@ -124,7 +124,7 @@ func (c *Census) SetLimit(limit int) {
 	c.limit = limit
 }
 
-// Add counts a connection that the bucket's own count has admitted.
+// Add counts a connection without checking the limit, which the bucket has already checked.
 func (c *Census) Add(address string, now time.Time) *Entry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -204,10 +204,10 @@ func (e *Entry) update(f func()) {
 	f()
 }
 
-// Hold keeps the connection counted until one more call of Release.
+// Hold adds a reference to the entry, which keeps the connection counted until a matching Release.
 func (e *Entry) Hold() { e.update(func() { e.holders++ }) }
 
-// Release stops counting the connection, unless it is still held.
+// Release drops a reference to the entry. The connection is no longer counted once none is left.
 func (e *Entry) Release() {
 	e.update(func() {
 		if e.holders--; e.holders == 0 {
@@ -246,7 +246,7 @@ func (e *Entry) LoggedIn(name string, lastData func() time.Duration, now time.Ti
 		case name == "" || s.ambiguous:
 		case s.name == "":
 			s.name = e.name
-		case s.name != e.name: // a listener or a load balancer, whose next server is unknown
+		case s.name != e.name: // the address is a listener or load balancer, so its next server is unknown
 			s.name, s.ambiguous = "", true
 		}
 	})

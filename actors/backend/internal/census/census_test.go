@@ -55,7 +55,7 @@ func TestOnlyAServerWithAnotherNameTakesOver(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	refuses(t, c, "other", now, ErrFull) // until the first login has confirmed the name
+	refuses(t, c, "other", now, ErrFull) // refused until the first login has confirmed the name
 	first.LoggedIn("B", nil, now)
 	loggedIn(t, c, "other", "B", now)
 	refuses(t, c, "other", now, ErrFull)
@@ -84,7 +84,7 @@ func TestSilentServerGetsOneProbe(t *testing.T) {
 func TestServerThatSendsDataIsResponsive(t *testing.T) {
 	t.Parallel()
 	c, ago := &Census{limit: 2}, time.Second
-	loggedIn(t, c, "a", "A", epoch).Unanswered(epoch) // a long rollback
+	loggedIn(t, c, "a", "A", epoch).Unanswered(epoch) // the close is unanswered, as during a long rollback
 	loggedIn(t, c, "a", "A", epoch).LoggedIn("A", func() time.Duration { return ago }, epoch)
 	if stopped := c.Review(false, timeout, epoch.Add(time.Minute)); stopped != nil {
 		t.Errorf("stopped: %v", stopped)
@@ -108,8 +108,8 @@ func TestVisitsBackOffUntilOneIsAnswered(t *testing.T) {
 	}
 }
 
-// modelNode is a node of a fleet. It returns slots as the slot protocol does: it lowers its limit
-// first, and keeps as many as its heaviest server may have.
+// modelNode is a node of a fleet. It returns slots as the slot protocol does: it lowers its
+// limit first, and keeps a slot for each connection at its most loaded server.
 type modelNode struct {
 	Census
 	owned int
@@ -177,7 +177,7 @@ func TestNoServerExceedsTheLimit(t *testing.T) {
 	}
 }
 
-// advance takes a connection one step further.
+// advance moves connection i to the next stage of its life cycle.
 func (n *modelNode) advance(i int, hung map[string]bool, now time.Time) {
 	switch c := n.conns[i]; {
 	case hung[c.server]:
@@ -241,5 +241,5 @@ func TestDeclarationLastsAsLongAsTheOldConnections(t *testing.T) {
 		t.Errorf("excused %d, heaviest %d", n, c.Heaviest())
 	}
 	old.Release()
-	refuses(t, c, "hung", epoch, ErrFull) // its address may now lead to the standby
+	refuses(t, c, "hung", epoch, ErrFull) // the hung server's address may now lead to the standby
 }

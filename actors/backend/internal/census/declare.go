@@ -5,9 +5,10 @@ import (
 	"time"
 )
 
-// Declare records an operator's statement that address leads to another server than all other
+// Declare records an operator's statement that address leads to a different server from all other
 // addresses with connections, and returns the number of those connections. It overrides server
-// names, which a standby may share. For each address it lasts until its last connection has ended.
+// names, which a standby may share. It applies to each of those addresses until that address's
+// last connection has ended.
 func (c *Census) Declare(address string) (connections int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -32,7 +33,7 @@ func (c *Census) Declare(address string) (connections int) {
 // longer bounds each server, so connections need Admit instead of Add.
 func (c *Census) Declared() bool { return c.declared.Load() }
 
-// Elsewhere returns how many connections from before a time remain at other addresses than address.
+// Elsewhere counts the connections admitted before the given time whose address differs from address.
 func (c *Census) Elsewhere(address string, before time.Time) (connections int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,15 +9,15 @@ import (
 // handshakes.
 const heardWithin = 5 * time.Second
 
-// probe is the one handshake with a server that may hang.
+// probe is the single handshake allowed at a time with a server that may be hung.
 type probe struct {
 	done     chan struct{}
 	timedOut bool // set before done is closed
 }
 
 // AwaitTurn returns when a handshake with a server may begin. If the server has not responded
-// recently, only one runs at a time, and the others share its timeout. The caller must call end
-// when its own handshake is over.
+// recently, only one handshake runs at a time, and the waiting ones fail if it times out. The
+// caller must call end when its own handshake is over.
 func (c *Census) AwaitTurn(ctx context.Context, address string) (end func(timedOut bool), err error) {
 	for {
 		c.mu.Lock()

@@ -42,7 +42,7 @@ func (c *Census) Responsive(address string) bool {
 	return c.server(address).is(Responsive)
 }
 
-// jitter is the error of the operating system's time of the last data.
+// jitter is the imprecision of the time at which, according to the operating system, data last arrived.
 const jitter = 100 * time.Millisecond
 
 // Review updates the servers' states, and returns the addresses of those that have stopped
@@ -125,7 +125,7 @@ func (c *Census) Excused(addresses []string) (all, closed int) {
 	return all, closed
 }
 
-// ForgetStates makes all servers responsive. It replaces Review where that does not apply.
+// ForgetStates marks all servers as responsive. Buckets that do not call Review call it instead.
 func (c *Census) ForgetStates() {
 	if !c.troubled.Swap(false) {
 		return

@@ -20,12 +20,12 @@ type Conn struct {
 	lastRead   atomic.Int64 // nanoseconds after began
 	peerClosed atomic.Bool
 
-	calls   sync.RWMutex // each Read and Write holds it for reading
-	control sync.Mutex   // orders deadlines and Close with Revoke
+	calls   sync.RWMutex // read-locked during each Read and Write
+	control sync.Mutex   // serializes deadline changes and Close with Revoke
 	revoked atomic.Bool
 }
 
-// New returns the users' view of c.
+// New wraps c in a revocable connection for its users.
 func New(c net.Conn) *Conn { return &Conn{Conn: c, began: time.Now()} }
 
 // Revoke makes pending and future calls fail with net.ErrClosed. When it returns, none of them uses
@@ -36,7 +36,7 @@ func (c *Conn) Revoke() {
 	if c.revoked.Swap(true) {
 		return
 	}
-	_ = c.Conn.SetDeadline(time.Unix(1, 0)) // it fails only on a closed connection
+	_ = c.Conn.SetDeadline(time.Unix(1, 0)) // fails only on a closed connection
 	c.calls.Lock()
 	defer c.calls.Unlock()
 	_ = c.Conn.SetDeadline(time.Time{})
