@@ -14,9 +14,9 @@ import (
 // a small pool. So a released connection stays idle briefly if its own tenant
 // would be served next.
 
-// baseAnticipation is how long such a connection is kept. It covers a round
-// trip within one site. With slower requests, whose clients may be slower too,
-// the time grows up to maxAnticipation.
+// baseAnticipation is how long a released connection is kept for its tenant. It
+// covers a round trip within one site. With slower requests, whose clients may
+// be slower too, the time grows up to maxAnticipation.
 const (
 	baseAnticipation = 5 * time.Millisecond
 	maxAnticipation  = 50 * time.Millisecond
@@ -24,8 +24,8 @@ const (
 	minAnticipation = time.Millisecond
 )
 
-// keepFor returns how long to keep c from the next waiting request, or 0 to
-// not keep it. If that request can use c without a login, the time is at most
+// keepFor returns how long to withhold c from the next waiting request, or 0 to
+// pass it on now. If that request can use c without a login, the time is at most
 // the expected interval between releases.
 func (a *accounts) keepFor(c *backend.Conn, next *Request, limit int) time.Duration {
 	usual := time.Duration(a.meanHold * float64(time.Second))
@@ -39,14 +39,14 @@ func (a *accounts) keepFor(c *backend.Conn, next *Request, limit int) time.Durat
 	return pause
 }
 
-// reservation is an idle connection's reservation for one tenant.
+// reservation keeps an idle connection for one tenant until a deadline.
 type reservation struct {
 	tenant *tenant
 	until  time.Time
 }
 
 // keptFrom reports whether all connections of a non-empty stack are kept for
-// tenants other than n, and no idle connection is spare.
+// tenants other than n, and every other idle connection is reserved too.
 func (i *idleSet) keptFrom(in *idleStack, n *tenant) bool {
 	if len(i.kept) == 0 || n == nil || i.spare() > 0 {
 		return false

@@ -45,7 +45,7 @@ func TestOtherApplicationsConnections(t *testing.T) {
 				synctest.Wait()
 				return got
 			}
-			for _, app := range []string{"x", "y", "z"} { // each logs in once
+			for _, app := range []string{"x", "y", "z"} { // each application logs in once
 				if got := use(app); got != app {
 					t.Errorf("%s got the connection of %s before it had logged in", app, got)
 				}

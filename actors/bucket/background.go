@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// Background requests are the node's own. Clients depend on them, so they are
-// served first. But a reset destroys values that a connection's last client
-// may still read, so they avoid such connections.
+// Background requests come from the node itself, for example to read stored code.
+// Clients depend on them, so they are served first. But a reset destroys values
+// that a connection's last client may still read, so they avoid such connections.
 
 // backgroundWait is the minimum queue timeout of a background request, even if
 // clients may not wait at all.
@@ -23,9 +23,9 @@ func (c *chooser) nextBackground() *Request {
 	return nil
 }
 
-// idleForBackground returns idle connections that r can use if it is a background request, or nil.
-// Those of any driver will do. It prefers one that no client has used since its reset, and prefers
-// a free slot to the only idle connection.
+// idleForBackground returns idle connections that the background request r can use, or nil. They
+// may have been opened for any driver. It prefers one that no client has used since its reset,
+// and prefers a free slot to taking the only idle connection.
 func (s *state) idleForBackground(r *Request) (best *idleStack) {
 	if !r.Background || !s.proven(r, s.now) {
 		return nil
@@ -63,6 +63,6 @@ func (s *idleStack) forBackground() int {
 	return max(len(s.conns)-2, 0)
 }
 
-// endsPins reports whether r is served during a pause. The pause waits for pinned clients, which may
-// wait for a lookup.
+// endsPins reports whether r is served during a pause. The pause waits for pinned clients, which
+// may wait for a background lookup.
 func (s *state) endsPins(r *Request) bool { return r.Background && s.conns.pinned() > 0 }

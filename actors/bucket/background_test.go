@@ -26,7 +26,7 @@ func TestRandomSchedulesWithBackgroundRequests(t *testing.T) {
 	}
 }
 
-// A background request that may not be served does not hold up the clients behind it.
+// A background request that may not be served does not block the clients queued after it.
 func TestBackgroundRequestAtItsTenantsLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Settings{Limit: 3}, QueueSettings{Timeout: time.Minute})
@@ -45,7 +45,7 @@ func TestBackgroundRequestAtItsTenantsLimit(t *testing.T) {
 }
 
 func TestBackgroundRequestOvertakesAFullQueue(t *testing.T) {
-	for _, user := range []string{"ann", "reader"} { // with the clients' pool key, and with its own
+	for _, user := range []string{"ann", "reader"} { // the background request uses the clients' pool key, then its own
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t, Settings{Limit: 1}, QueueSettings{Timeout: time.Minute, MaxSize: 2})
 			defer r.end()

@@ -11,7 +11,7 @@ import (
 // logins for a while. Then one login probes whether they work again, while
 // other requests wait.
 type breaker struct {
-	failures int       // since the last success; 0 means that logins are unrestricted
+	failures int       // number of failures since the last success; 0 means that logins are unrestricted
 	open     bool      // no login may start yet
 	retryAt  time.Time // when the next probe may start
 	since    time.Time // time of the first failure
@@ -32,8 +32,8 @@ const (
 	serverFullRetry = 100 * time.Millisecond // doubles with each failure
 )
 
-// doRetry starts a timer that sends retry. The governor adds jitter, so that
-// nodes do not probe in lockstep.
+// doRetry starts a timer that sends the retry message. The governor adds jitter,
+// so that nodes do not probe in lockstep.
 type doRetry struct {
 	breaker *breaker
 	after   time.Duration
@@ -109,8 +109,8 @@ func newReach() reachability {
 	return reachability{unavailable: map[destination]*breaker{}, dialingTo: map[destination]int{}}
 }
 
-// loginBegins counts a backend login, from the time that a slot is sought for
-// it until loginEnds.
+// loginBegins counts a backend login as in progress, from the time that a slot
+// is sought for it until loginEnds.
 func (s *reachability) loginBegins(to destination) {
 	s.dialing++
 	s.dialingTo[to]++
@@ -253,8 +253,8 @@ func (s *reachability) outcome(r *Request, err error, now time.Time) outcome {
 // shouldRetry reports whether r, whose login has failed, waits for another
 // attempt. That is safe because nothing was sent for r yet. A client that is
 // logging in gets the server's error if it concerns the login, since many
-// clients test for a database that way. A server that has never responded is
-// more likely misconfigured than down, so nothing waits for it.
+// clients log in to test whether a database exists. A server that has never
+// responded is more likely misconfigured than down, so nothing waits for it.
 func (s *reachability) shouldRetry(r *Request, err error, now time.Time) bool {
 	if r.gone || !r.deadline.After(now) {
 		return false

@@ -23,7 +23,7 @@ type Msg interface{ bucketMsg() }
 // stops. A session has at most one request or lease at a time.
 type Acquire struct {
 	Request *Request
-	// Watch starts the death watch on the asking session.
+	// Watch starts the death watch on the requesting session.
 	Watch func(c *actor.Context[Msg], wrap func(actor.Down) Msg) (cancel func())
 	Reply actor.Reply[Grant]
 	// Died is called when the server closes the granted connection. It must not
@@ -49,7 +49,7 @@ type Grant struct {
 // has no effect after the reply, and a granted lease must still be released.
 type Withdraw struct{ Request *Request }
 
-// ErrWithdrawn answers a request that was withdrawn.
+// ErrWithdrawn is the error of a request that was withdrawn.
 var ErrWithdrawn = errors.New("bucket: the request was withdrawn")
 
 // ErrNotNow is the error of an AtOnce request that could not be served
@@ -75,7 +75,7 @@ type Configure struct {
 	Recycle bool
 }
 
-// Warm is a login with the bucket's own credentials.
+// Warm is the login, with the bucket's own credentials, that opens MinIdle connections.
 type Warm struct {
 	Login  *tds.Login7
 	Key    backend.Key
@@ -106,8 +106,8 @@ type Left struct {
 	Kept   uint64
 }
 
-// Ended reports a stopped session whose death watch should have fired. The
-// governor reclaims what the session held.
+// Ended returns a message that reports a stopped session whose death watch did
+// not fire. The governor then reclaims the session's request or lease.
 func Ended(session actor.ID) Msg { return down{session} }
 
 // Forget drops the cached credentials of a user after they have changed.
@@ -139,7 +139,7 @@ type (
 	gone   struct{ session actor.ID }
 	died   struct{ conn *backend.Conn }
 	tick   struct{}
-	// retry is the end of a breaker's pause.
+	// retry signals the end of a breaker's pause.
 	retry struct{ breaker *breaker }
 )
 
@@ -163,17 +163,17 @@ func (died) bucketMsg()        {}
 func (tick) bucketMsg()        {}
 func (retry) bucketMsg()       {}
 
-// Discarded answers a request that a stopped governor did not read.
+// Discarded fails a request that a stopped governor did not read.
 func (a Acquire) Discarded() {
 	_ = a.Reply(Grant{Err: &refusal.Error{Cause: refusal.BucketRemoved, Detail: "the bucket's governor has stopped"}})
 }
 
-// Discarded closes a connection that a stopped governor did not take.
+// Discarded closes a connection that a stopped governor never received.
 func (d dialed) Discarded() {
 	if d.conn != nil {
 		d.conn.Abort()
 	}
 }
 
-// Discarded closes a connection that a stopped governor did not take.
+// Discarded closes a connection that a stopped governor never received.
 func (c cleaned) Discarded() { c.conn.Abort() }

@@ -26,9 +26,9 @@ func (s *state) next() *Request {
 	return s.dequeueBy(c.choose)
 }
 
-// chooser decides which waiter gets an idle connection or a free slot: the one whose turn it
-// is, unless that needs a replacement which the pace denies (replace.go). Then the first waiter
-// that can use an idle connection overtakes it.
+// chooser decides which waiter gets an idle connection or a free slot: normally the next one
+// in the queue. That waiter may need a connection replaced, which the rate limit in replace.go
+// can deny. Then the first waiter that can use an idle connection overtakes it.
 type chooser struct {
 	*state
 	mayLogIn bool // there is a slot for a login, and the limits on logins allow one
@@ -43,8 +43,8 @@ func (c *chooser) init(s *state) {
 	*c = chooser{state: s, choose: c.chooseFrom, servable: c.canServe, reuses: c.canReuse}
 }
 
-// hasAnythingToOffer records what the bucket can offer, and reports whether any waiter
-// could take it.
+// hasAnythingToOffer updates mayLogIn and reusable, and reports whether any waiter
+// might be served.
 func (c *chooser) hasAnythingToOffer() bool {
 	open, limit := c.conns.open, c.limit()
 	c.mayLogIn = (open < limit || open == limit && c.conns.idle.spare() > 0) &&
@@ -58,9 +58,9 @@ func (c *chooser) canReuse(r *Request) bool {
 	return c.queue.groups.matched(r.group) && !c.atTenantLimit(r) && !c.keptFromPinning(r) && (c.hasIdleFor(r, c.now) || c.idleEquivalent(r, c.now) != nil)
 }
 
-// canServe reports whether r could be served now, by a replacement if
-// necessary. A request whose server or database is unavailable, or whose
-// tenant is at its limit, does not block others.
+// canServe reports whether r could be served now, by replacing a connection if
+// necessary. A request whose server or database is unavailable, or whose tenant
+// is at its limit, does not block others.
 func (c *chooser) canServe(r *Request) bool {
 	return c.canReuse(r) || c.mayLogIn && !c.atTenantLimit(r) && !c.keptFromPinning(r) && c.mayOpen(r)
 }
@@ -95,8 +95,9 @@ func (c *chooser) chooseFrom(q *queue.State[*Request]) *Request {
 // maxLookAhead limits how many waiters blocksStranded compares with the connections.
 const maxLookAhead = 16
 
-// blocksStranded reports whether a waiter needs a login in any case, and there are idle connections
-// to replace for it and for all before it. Slots are given in order, so those must not wait for the pace.
+// blocksStranded reports whether some waiter cannot be served without a new login, and enough idle
+// connections can be replaced for it and for all waiters ahead of it. Slots are granted in order, so
+// those waiters must not wait for the replacement rate limit.
 func (c *chooser) blocksStranded(q *queue.State[*Request]) (found bool) {
 	left := min(c.conns.idle.spare(), maxLookAhead)
 	q.Peek(func(r *Request) bool {

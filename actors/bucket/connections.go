@@ -13,12 +13,12 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// connections tracks the bucket's connections. open counts each from before
-// its dial until its close is complete.
+// connections tracks the bucket's connections. open counts each connection from
+// before its dial until its close is complete.
 type connections struct {
-	open       int                 // dialing, idle, leased, being cleaned or being closed
+	open       int                 // number of connections that are dialing, idle, leased, being cleaned or being closed
 	dials      []*dial             // logins in progress, oldest first
-	idle       idleSet             // available to the next request with their key
+	idle       idleSet             // connections available to the next request with their pool key
 	leases     map[actor.ID]*Lease // by session, including dedicated leases
 	busy       []*cleaning         // connections being cleaned or checked, oldest first
 	inheritors []*Request          // requests that each take over a slot once its old connection has closed
@@ -34,7 +34,7 @@ type connections struct {
 
 	rests   *restSignals // shared with the leases
 	nextID  uint64       // ID of the latest lease
-	granted uint64       // leases so far
+	granted uint64       // number of leases granted so far
 }
 
 // dial is a backend login in progress.
@@ -44,7 +44,7 @@ type dial struct {
 	canceled bool     // the dial has been canceled
 	to       destination
 	began    time.Time
-	ticks    int // ticks since the start
+	ticks    int // number of governor ticks since the dial began
 	cancel   context.CancelCauseFunc
 }
 
@@ -68,8 +68,8 @@ func (cs *connections) takeSlot() { cs.open++ }
 // freeSlot is called when a connection has closed, or will not be opened.
 func (cs *connections) freeSlot() { cs.open-- }
 
-// surplus returns by how many the connections will exceed limit once the
-// pending closes are complete.
+// surplus returns the number of connections above limit that will remain once
+// the pending closes are complete.
 func (cs *connections) surplus(limit int) int {
 	return cs.open - cs.closing - cs.aborting - (limit - cs.excused.closed)
 }
@@ -166,7 +166,7 @@ func (cs *connections) ungrant(l *Lease) {
 	cs.granted--
 }
 
-// clean cleans a connection, or only checks it.
+// clean cleans a connection, or runs a health check on it if check is set.
 func (cs *connections) clean(c *backend.Conn, check bool) effect {
 	cs.busy = append(cs.busy, &cleaning{conn: c})
 	return doClean{c, check}
@@ -304,8 +304,8 @@ func (cs *connections) settled() {
 	cs.inherited = 0
 }
 
-// hasKey returns a function that reports whether a connection with a pool key is
-// open. The function is valid until the connections change.
+// hasKey returns a function that reports whether a connection with a given pool
+// key is open. The function is valid until the connections change.
 func (cs *connections) hasKey() func(backend.Key) bool {
 	var inUse map[backend.Key]bool // built at most once, and only if needed
 	return func(k backend.Key) bool {
@@ -349,8 +349,8 @@ func (r *Request) opensFor(other *Request) bool {
 	return r != nil && !r.Dedicated && equivalent(&r.Key, r.Negotiated, other)
 }
 
-// busySince returns since when all connections that can serve r have been with their current
-// clients, or r's arrival if that is earlier.
+// busySince returns the time since which all connections that can serve r have been with
+// their current clients, or r's arrival if that is earlier.
 func (cs *connections) busySince(r *Request) (since time.Time) {
 	leased := 0
 	for _, l := range cs.leases {
@@ -361,7 +361,7 @@ func (cs *connections) busySince(r *Request) (since time.Time) {
 			}
 		}
 	}
-	if since.After(r.arrived) || cs.hasAtLeast(leased+1, r) { // another is being opened or cleaned
+	if since.After(r.arrived) || cs.hasAtLeast(leased+1, r) { // another connection is being opened or cleaned
 		return r.arrived
 	}
 	return since

@@ -14,14 +14,14 @@ import (
 // This file handles credentials that stop working while their clients are connected: a changed
 // password, a disabled login, or an expired ticket.
 
-// Revoked reports that the server refuses a password that it used to accept. A governor passes it
-// to Config.Revoked, and the governors of the other nodes take it as a message.
+// Revoked reports that the server refuses a password that it used to accept. A governor passes
+// it to Config.Revoked, and the governors of the other nodes receive it as a message.
 type Revoked struct {
 	User     string `json:"user"`
 	Database string `json:"database"`
 	Hint     uint32 `json:"hint"` // see logins.Hint
-	// Everywhere means that a test has shown the password to be changed, and not only refused by
-	// one contained database.
+	// Everywhere means that a test login has shown the password to be changed, and not only
+	// refused by one contained database.
 	Everywhere bool `json:"everywhere,omitempty"`
 }
 
@@ -62,7 +62,7 @@ func (r *Request) keepCredential() {
 	}
 }
 
-// expiresTooSoon reports whether the credential that opened c does not last long enough for r.
+// expiresTooSoon reports whether the credential that opened c expires too soon for r.
 func (r *Request) expiresTooSoon(c *backend.Conn) bool {
 	return !c.Expires().IsZero() && (c.Retired() || r.Outlast && credential.Outlasts(r.Credential.Expires(), c.Expires()))
 }
@@ -88,8 +88,9 @@ func untrack(open map[*backend.Conn]struct{}, c *backend.Conn) {
 }
 
 // awaitsOpenConnection reports whether r waits for an open connection because its credential has
-// expired. Pinned clients may hold them all, so r waits for only half of its time. Its login then fails,
-// which makes the client present a new credential. A timeout would only be repeated.
+// expired. Pinned clients may hold all such connections, so r waits for only half of its queue timeout.
+// Its login then fails, which makes the client present a new credential. After a timeout, the client
+// would only time out again.
 func (s *state) awaitsOpenConnection(r *Request) bool {
 	return r.Trusted && r.Key.Holder.Outlived(s.now) && s.now.Sub(r.arrived) < r.deadline.Sub(r.arrived)/2 && s.conns.hasAtLeast(1, r)
 }
@@ -102,8 +103,8 @@ func (s *state) permission(r *Request) (logins.Permission, Digest) {
 	return s.lockout.ForClient(id), id.Digest
 }
 
-// maySendPassword reports whether r's password may be sent to the server now. A slow login does not hold
-// up others: its database may be the cause.
+// maySendPassword reports whether r's password may be sent to the server now. A slow login does not
+// block other logins: its database may be the cause.
 func (s *state) maySendPassword(r *Request) bool {
 	if s.awaitsOpenConnection(r) {
 		return false
@@ -209,7 +210,7 @@ func (s *state) resetRefused(m ResetRefused) {
 	}
 }
 
-// cleanFailed handles a reset of the bucket's own that the server refused; see resetRefused.
+// cleanFailed handles the server's refusal of a reset that the bucket sent; see resetRefused.
 func (s *state) cleanFailed(c *backend.Conn, err error) {
 	if refused := (*tds.ServerError)(nil); errors.As(err, &refused) {
 		s.resetRefused(ResetRefused{User: c.Key.User, Number: refused.Number})

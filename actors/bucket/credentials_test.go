@@ -74,8 +74,8 @@ func TestMinIdleStaysInItsDatabase(t *testing.T) {
 	})
 }
 
-// While no connection can be opened, as when a KDC is down, a connected client waits for
-// a busy connection of its pool. Without one, it gets the cause.
+// While no connection can be opened, as when a KDC is down, a connected client waits
+// for a busy connection of its pool. Without one, it gets the credential's error.
 func TestRequestsOutliveAnUnavailableCredential(t *testing.T) {
 	s := newState(Settings{Limit: 5, MaxParallelLogins: 8})
 	unavailable := &credential.Error{Kind: credential.Unavailable, Text: "no KDC"}
@@ -102,7 +102,7 @@ func TestRequestsOutliveAnUnavailableCredential(t *testing.T) {
 	}
 }
 
-// only returns the one effect of a type.
+// only returns the effect of type E, of which there must be exactly one.
 func only[E effect](t *testing.T, effects []effect) E {
 	t.Helper()
 	var found []E

@@ -12,7 +12,7 @@ import (
 // itself under a dedicated lease.
 type dedicatedSocket struct {
 	admit func() bool  // Config.Admit; nil allows all dials
-	loss  func() error // makes the error of Begin after the slot is lost; nil in tests of the state
+	loss  func() error // builds the error that Begin returns once the slot is lost; nil in tests of state
 
 	answerBy time.Time // see Lease.AnswerBy
 

@@ -8,8 +8,8 @@ import "time"
 const localWait = 100 * time.Millisecond
 
 // demand returns the number of requests that wait for a slot from other nodes,
-// plus the connections that they may not use. It is 0 for a paused bucket,
-// which could not use the slots.
+// plus the reserved connections that those requests may not use. It is 0 for a
+// paused bucket, which could not use the slots.
 func (s *state) demand() int {
 	kept := s.reserved()
 	if s.pins.full {
@@ -42,7 +42,8 @@ func (s *state) waitsLocally() time.Duration {
 	return max(s.queue.head.arrived.Add(localWait).Sub(s.now), 0)
 }
 
-// demandDue starts a turn when waitsLocally may be over, so that the demand is reported.
+// demandDue wakes the governor when the time from waitsLocally may have passed,
+// so that it reports demand.
 type demandDue struct{}
 
 func (demandDue) bucketMsg() {}

@@ -45,10 +45,10 @@ func (g *Governor) dialDone(c *actor.Context[Msg], m dialed, now time.Time) {
 }
 
 // adoptLoginShape copies the MinIdle login from the first client with the same
-// credentials. What a driver fixes at login, such as the application name and
-// feature extensions, decides which clients can use a connection. Idle
-// connections with the guessed shape are closed. A client of another database
-// is ignored, because the same credentials may belong to another user there.
+// credentials. A login's shape (the properties that a driver fixes at login, such as
+// the application name and feature extensions) decides which clients can use a
+// connection. Idle connections with the guessed shape are closed. A client of another
+// database is ignored, because the same credentials may belong to another user there.
 func (g *Governor) adoptLoginShape(c *actor.Context[Msg], r *Request) {
 	w := g.cfg.Warm
 	if w == nil || r.Digest != w.Digest || w.Key.Database != "" && !strings.EqualFold(r.Key.Database, w.Key.Database) {
@@ -85,8 +85,8 @@ func (g *Governor) dial(d *dial) {
 	} else {
 		login, id = cfg.Warm.Login, logins.ID{Key: cfg.Warm.Key, Digest: cfg.Warm.Digest}
 	}
-	// This is not a child of g.ctx, whose lock all dials would share. Stopped
-	// cancels the dials.
+	// This context is not a child of g.ctx, whose lock all dials would share.
+	// Stopped cancels the dials.
 	ctx, cancel := context.WithCancelCause(context.Background())
 	d.cancel = cancel
 	if r != nil && r.Credential != nil {

@@ -167,7 +167,7 @@ func (g *Governor) mayBeDead(c *backend.Conn, now time.Time) bool {
 	return !c.Key.Transaction || now.Sub(c.IdleSince) > aliveFor || now.Sub(g.lastDeath) < suspectAfterDeath
 }
 
-// answerLogin answers a login that takes no connection.
+// answerLogin replies to a login from the cache, without granting a connection.
 func (g *Governor) answerLogin(c *actor.Context[Msg], e doAnswer) {
 	e.req.cancel()
 	e.req.keepCredential()

@@ -65,10 +65,10 @@ func (e *entitlement) share(most, configured int) int {
 	return max(1, (most*e.slots+configured-1)/configured)
 }
 
-// slots is how many connections each server may have.
+// slots returns how many connections this node may have open at each server.
 func (s *state) slots() int { return s.entitled.limit(s.settings.Limit) }
 
-// limit is how many connections may be open in all.
+// limit returns how many connections this node may have open at all of the bucket's servers together.
 func (s *state) limit() int { return s.slots() + s.conns.excused.all }
 
 // entitle applies a new number of slots.
@@ -77,7 +77,7 @@ func (s *state) entitle(e Entitle) []effect {
 		return nil
 	}
 	s.entitled = entitlement{governed: true, version: e.Version, slots: max(e.Slots, 0), reported: s.entitled.reported}
-	if e.Force { // the remainder must fit at every server; the next turn recounts
+	if e.Force { // the remaining connections must fit at every server; the next turn recounts
 		s.conns.excused.all, s.conns.excused.closed = 0, 0
 	}
 	out := append(s.recallAll(s.now), s.conns.shrink(s.limit(), e.Force)...)

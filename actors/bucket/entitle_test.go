@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// ledger collects what a governor reports.
+// ledger collects a governor's usage reports.
 type ledger struct {
 	mu  sync.Mutex
 	all []Usage

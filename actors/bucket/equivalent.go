@@ -46,7 +46,7 @@ func equivalent(key *backend.Key, negotiated string, r *Request) bool {
 	return k == r.Key
 }
 
-// groupKey returns what the keys of equivalent connections have in common.
+// groupKey returns the part that the keys of equivalent connections have in common.
 func groupKey(k backend.Key, negotiated string) backend.Key {
 	if k.OtherApps {
 		k.AppName = ""
@@ -57,7 +57,8 @@ func groupKey(k backend.Key, negotiated string) backend.Key {
 	return k
 }
 
-// familyKey is groupKey for the larger packet size, whose requests connections of both sizes serve.
+// familyKey is like groupKey, but maps the smaller default packet size to the
+// larger one, because connections of both sizes can serve a request for the larger.
 func familyKey(k backend.Key, negotiated string) backend.Key {
 	if negotiated != "" && k.PacketSize == smallPacket {
 		k.PacketSize = largePacket
@@ -67,8 +68,8 @@ func familyKey(k backend.Key, negotiated string) backend.Key {
 
 func familyOf(c *backend.Conn) backend.Key { return familyKey(c.Key, negotiatedBy(c)) }
 
-// hasFamily returns a function that reports whether a connection with a pool key, or one of its
-// family, is open. The function is valid until the connections change.
+// hasFamily returns a function that reports whether a connection with a pool key, or with the
+// same familyKey, is open. The function is valid until the connections change.
 func (cs *connections) hasFamily() func(k backend.Key, negotiated string) bool {
 	open := map[backend.Key]bool{}
 	for _, c := range slices.AppendSeq(cs.idle.oldestFirst(), cs.inUse()) {
@@ -83,7 +84,7 @@ func (s *state) idleEquivalent(r *Request, now time.Time) *idleStack {
 		return nil
 	}
 	var best *idleStack
-	for _, stack := range s.conns.idle.byKey { // prefer the longest idle
+	for _, stack := range s.conns.idle.byKey { // prefer the stack whose connection has been idle longest
 		// After a server upgrade, the connections of one key can have different features.
 		if len(stack.conns) == 0 || slices.ContainsFunc(stack.conns, func(c *backend.Conn) bool { return !serves(c, r) }) || s.keptFrom(stack, r) {
 			continue

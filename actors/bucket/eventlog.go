@@ -11,8 +11,8 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// serverFullFor is how long a server is reported as full after its last such
-// refusal, because a full server may accept an occasional login.
+// serverFullFor is how long a server is reported as full after it last refused a
+// login for that reason, because a full server may accept an occasional login.
 const serverFullFor = 10 * time.Second
 
 // logRepeatInterval is the interval at which a continuing failure is logged.
@@ -37,10 +37,10 @@ type eventLog struct {
 
 	resetLogged string // the finding of the reset check that was logged last
 
-	failovers map[backend.Event]time.Time // when each was last reported; keys omit the database
+	failovers map[backend.Event]time.Time // when each event was last reported; keys omit the database
 }
 
-// expire ends the report of a full server.
+// expire clears Gauges.NoRoom once serverFullFor has passed.
 func (l *eventLog) expire(now time.Time) {
 	if now.Sub(l.serverFullAt) > serverFullFor {
 		l.metrics.Gauges.NoRoom.Store(nil)
@@ -66,7 +66,7 @@ func (l *eventLog) noteResetCheck(c *backend.Conn) {
 func (l *eventLog) dialFailed(m dialed, now time.Time) {
 	level, what := slog.LevelWarn, "cannot connect to server"
 	if refused := (*backend.LoginError)(nil); errors.As(m.err, &refused) {
-		// The session logs a client's wrong password.
+		// A client's wrong password is logged by its session.
 		level, what = slog.LevelDebug, "server rejected a login"
 		if m.dial.req == nil {
 			level = slog.LevelWarn
@@ -118,7 +118,7 @@ func (l *eventLog) markReachable() {
 func (l *eventLog) noteCleaned(m cleaned) {
 	l.countCleaned(m)
 	switch {
-	case m.err == nil, errors.Is(m.err, net.ErrClosed): // aborted in the meantime
+	case m.err == nil, errors.Is(m.err, net.ErrClosed): // the connection was aborted in the meantime
 	case errors.Is(m.err, backend.ErrKept): // routine with some applications
 		l.log.Debug("closing backend: it has state that a reset does not clear", "bucket", l.bucket)
 	default:
@@ -133,7 +133,7 @@ func (l *eventLog) countCleaned(m cleaned) {
 		inc(l.metrics.Checked)
 	case m.err == nil:
 		inc(l.metrics.Cleaned)
-	case errors.Is(m.err, net.ErrClosed): // aborted in the meantime
+	case errors.Is(m.err, net.ErrClosed): // the connection was aborted in the meantime
 	case m.check:
 		inc(l.metrics.CheckFailed)
 	default:
@@ -154,7 +154,7 @@ func (l *eventLog) reportFailover(e backend.Event, now time.Time) {
 		l.failovers = map[backend.Event]time.Time{}
 	}
 	l.failovers[key] = now
-	delete(l.failovers, backend.Event{Kind: e.Kind, From: e.To, To: e.From}) // so that the next failback counts
+	delete(l.failovers, backend.Event{Kind: e.Kind, From: e.To, To: e.From}) // so that the next failback is reported
 	if count := l.metrics.Failovers; count != nil {
 		count(string(e.Kind)).Inc()
 	}

@@ -15,5 +15,5 @@ type Export struct {
 
 func (Export) bucketMsg() {}
 
-// Discarded answers for a governor that has stopped.
+// Discarded replies with nil if the governor stopped without reading the message.
 func (e Export) Discarded() { e.Reply(nil) }

@@ -12,7 +12,8 @@ import (
 // retired connections, schedules DNS checks and reports failovers.
 
 type (
-	// failoverEvent may be lost to a full mailbox. The next tick then closes what was retired.
+	// failoverEvent reports a sign of a failover. If it is lost to a full mailbox,
+	// the next tick closes the retired connections.
 	failoverEvent struct{ backend.Event }
 	namesChecked  struct{}
 )
@@ -20,7 +21,7 @@ type (
 func (failoverEvent) bucketMsg() {}
 func (namesChecked) bucketMsg()  {}
 
-// failoverState is the governor's failover state.
+// failoverState holds the locations of the primaries and the state of the DNS checks.
 type failoverState struct {
 	servers  *backend.Servers
 	checking bool // host names are being looked up
@@ -59,8 +60,8 @@ func (s *state) closeRetired(now time.Time) []effect {
 	return out
 }
 
-// route directs a request for a neutral connection to its database's primary. If the primary is
-// unknown, the request logs in to its own database, which discovers it.
+// route directs a request for a neutral connection to its database's primary. If the primary
+// is unknown, the request logs in to its own database, which finds the primary.
 func (s *reachability) route(r *Request) {
 	if r.LoginDatabase == "" || s.neutralServer == nil {
 		return
@@ -100,7 +101,7 @@ func (s *reachability) mayBeRecovering(err error, now time.Time) bool {
 	return first == cannotOpenDatabase || first == cannotOpenDefault
 }
 
-// isFailingOver reports whether a login failed because its database is between two primaries.
+// isFailingOver reports whether a login failed because its database has no primary during a failover.
 func isFailingOver(err error) bool {
 	const resolving = 983
 	var refused *backend.LoginError

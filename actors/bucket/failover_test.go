@@ -68,7 +68,7 @@ func TestStalledProbeDoesNotBlockTheNewPrimary(t *testing.T) {
 	}
 }
 
-// A standby that a reload has just added takes one login at a time. The others wait for it.
+// A standby that a reload has just added gets one login at a time. Other logins wait.
 func TestWithheldLoginWaitsForANewServer(t *testing.T) {
 	now, target := time.Unix(1e9, 0), &backend.Target{Address: "127.0.0.1:1", Servers: backend.NewServers(func(backend.Event) {})}
 	_, full := new(backend.Census).Admit(target.Address, now)

@@ -123,6 +123,6 @@ func (s *sess) share(login, tenant string) {
 func (r *rig) sharedLogin(login string) {
 	req := request(0, login, "db", "p")
 	req.Key.Transaction, req.Login.Version = true, tds.V74
-	synctest.Wait() // nobody uses the logins meanwhile
+	synctest.Wait() // ensures that the governor is not using the login cache
 	r.governor.state.logins.Retain(req.loginID(), req.Login)
 }

@@ -24,7 +24,7 @@ var (
 	}}
 )
 
-// request returns a session's request for a connection as a user to a database.
+// request returns a session's connection request for the given user and database.
 func request(id actor.ID, user, database, password string) *Request {
 	r := &Request{
 		Session: id,

@@ -64,7 +64,7 @@ func TestForceUnderLoad(t *testing.T) {
 	})
 }
 
-// own opens a dedicated socket in a slot for a while.
+// own keeps a socket open under a dedicated lease for a while.
 func own(srv *server, s *sess, d time.Duration) {
 	defer s.release(Gone)
 	ctx, err := s.lease.Begin(context.Background())

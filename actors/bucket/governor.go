@@ -54,8 +54,8 @@ const governorMailbox = 64 << 10
 // queuePause is the delay before a failed queue is restarted.
 const queuePause = 10 * time.Millisecond
 
-// Spawn starts the governor of a bucket and its queue. Workers counts the
-// goroutines that dial, clean and close for it; poller watches its idle connections.
+// Spawn starts the governor of a bucket and its queue. workers counts the goroutines
+// that dial, clean and close for it; poller watches its idle connections.
 func Spawn(s *actor.System, cfg Config, workers *sync.WaitGroup, poller *idle.Poller) Ref {
 	_, ref := spawn(s, cfg, workers, poller)
 	return ref
@@ -132,7 +132,7 @@ func (g *Governor) Stopped(reason error) {
 }
 
 // Receive implements actor.Actor. The most frequent messages bypass receive,
-// whose frame is too large for the initial stack of a turn.
+// whose stack frame is too large for a new goroutine's initial stack.
 func (g *Governor) Receive(c *actor.Context[Msg], m Msg) {
 	ticked, now := false, time.Now()
 	if own, ok := m.(addressed); ok {
@@ -196,8 +196,8 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 	case answer:
 		g.answer(c, m.effect)
 	case down:
-		// A session that ended gracefully sent its Release before it stopped.
-		// This message overtook that one, which is still in the mailbox.
+		// A session that ended gracefully sent its Release before it stopped. This
+		// message overtook the Release, which is still in the mailbox.
 		c.After(0, gone(m))
 	case gone:
 		g.sessionGone(c, m, now)
@@ -257,8 +257,8 @@ func (g *Governor) receive(c *actor.Context[Msg], m Msg, now time.Time) (ticked 
 	return false
 }
 
-// sessionGone reclaims what a stopped session held, once its dedicated socket,
-// if any, is closed.
+// sessionGone reclaims a stopped session's request or lease, once its dedicated
+// socket, if any, is closed.
 func (g *Governor) sessionGone(c *actor.Context[Msg], m gone, now time.Time) {
 	if l := g.state.conns.leases[m.session]; l != nil && l.socket != nil && !l.socket.abandon() {
 		g.goAndReport(func() Msg {
@@ -354,7 +354,7 @@ func (g *Governor) configure(c *actor.Context[Msg], m Configure) {
 	g.cfg.Settings, g.cfg.Queue = m.Settings, m.Queue
 	g.publishSettings()
 	if w := g.cfg.Warm; w == nil || m.Warm == nil || w.Digest != m.Warm.Digest {
-		g.cfg.Warm = m.Warm // otherwise the adopted login shape stays
+		g.cfg.Warm = m.Warm // with unchanged credentials, the login from adoptLoginShape stays
 		g.state.minIdle.renew(false)
 	}
 	g.state.queue.ask(func(q *queue.State[*Request]) { q.SetLimit(m.Queue.MaxSize) })

@@ -26,9 +26,9 @@ func TestManySessionsShareFewSlots(t *testing.T) {
 				}
 				<-time.After(time.Duration(5+i%11) * time.Millisecond)
 				switch i % 10 {
-				case 0: // crashes with its lease
+				case 0: // the session crashes while it has a lease
 					s.ref.Stop(errors.New("crash"))
-				case 1: // stops right after its release
+				case 1: // the session stops right after its release
 					s.release(Used)
 					s.ref.Stop(nil)
 				default:
@@ -77,7 +77,7 @@ func TestCrashGivesItsSlotBack(t *testing.T) {
 		a, b, c := r.session(16), r.session(16), r.session(16)
 		a.ask("ann", "p")
 		first := a.wait().Lease.Conn
-		b.ask("ann", "p") // waits, and leaves
+		b.ask("ann", "p") // b waits in the queue, and then leaves
 		c.ask("ann", "p")
 		synctest.Wait()
 		b.ref.Stop(nil)
@@ -190,7 +190,7 @@ func TestShut(t *testing.T) {
 	})
 }
 
-// heldAndWaiting returns a bucket whose one connection a holds and b waits for.
+// heldAndWaiting returns a bucket with one connection. Session a holds it, and session b waits for it.
 func heldAndWaiting(t *testing.T) (r *rig, a, b *sess) {
 	t.Helper()
 	r = newRig(t, Settings{Limit: 1}, QueueSettings{Timeout: time.Hour})

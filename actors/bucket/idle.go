@@ -79,18 +79,18 @@ const maxFitCandidates = 32
 // fit ranks an idle connection for a request, by the round trips that the request would wait for.
 type fit uint8
 
-// From best to worst.
+// Values of fit, from best to worst.
 const (
-	fitOwn        fit = iota // the session had it last
-	fitSetUp                 // the request's setup was sent ahead
-	fitOwnPending            // the session had it last and sent a reset, which may still be running
+	fitOwn        fit = iota // the requesting session used the connection last
+	fitSetUp                 // the setup that the request needs was sent in advance
+	fitOwnPending            // the session used the connection last, and its reset may still be running
 	fitPending               // the request's setup may still be running
-	fitAlike                 // its last user had the same settings
+	fitAlike                 // the connection's last user had the same settings
 	fitOther
-	fitOtherSetUp // another setup was sent ahead, and would be wasted
+	fitOtherSetUp // a different setup was sent in advance, and would be wasted
 )
 
-// setupTime is a generous estimate of how long a setup takes on a link.
+// setupTime is a generous estimate of how long a setup batch takes at a given round-trip time.
 func setupTime(roundTrip time.Duration) time.Duration { return 2*roundTrip + 2*time.Millisecond }
 
 func fitOf(c *backend.Conn, r *Request) fit {

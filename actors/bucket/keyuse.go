@@ -14,16 +14,16 @@ const (
 	useWindow = 10 * time.Second
 	// activeInterval is the longest mean time between the grants of an active key.
 	activeInterval = 2 * time.Second
-	// duplicateFactor weights the idle time of a connection whose key has another available. Closing
-	// it may cost the key a short wait, whereas closing the last one costs a login.
+	// duplicateFactor weights the idle time of a connection whose key has another connection
+	// available. Closing it may cost the key a short wait, whereas closing the last one costs a login.
 	duplicateFactor = 8
 	// briefUse is how long a leased connection still counts as available, because it should return soon.
 	briefUse = 50 * time.Millisecond
 )
 
-// keyUse measures how often each pool key is used. Keys whose connections can replace each other in
-// a full pool count as one. It decides which idle connection to close, and how many slots the node
-// needs to avoid that.
+// keyUse measures how often each pool key is used. Keys whose connections can replace each other
+// in a full pool count as one. It decides which idle connection to close, and how many slots the
+// node needs to avoid such closes.
 type keyUse struct {
 	byKey map[backend.Key]*keyRate
 	// active is the number of keys that need a connection between their requests, as of the last tick.
@@ -31,9 +31,9 @@ type keyUse struct {
 }
 
 type keyRate struct {
-	grants   float64 // decays with the time constant useWindow
+	grants   float64 // number of grants, decaying with the time constant useWindow
 	last     time.Time
-	multiple bool          // its clients make many requests per login: transaction pooling, or background work
+	multiple bool          // the key's clients make many requests per login: transaction pooling, or background work
 	keep     *backend.Conn // during leastNeeded: the newest of the available connections that serve most clients
 }
 
@@ -70,11 +70,11 @@ func (u *keyUse) tick(now time.Time) {
 // candidate is an idle connection that could be closed.
 type candidate struct {
 	conn     *backend.Conn
-	neededIn time.Duration // estimated time until its key would miss it
+	neededIn time.Duration // estimated time until its pool key needs the connection
 }
 
-// leastNeeded returns the spare connection that would be missed last, and among equals the one that
-// has been idle longest. There must be a spare connection.
+// leastNeeded returns the unreserved idle connection that will be needed last, and among equals
+// the one that has been idle longest. There must be at least one.
 func (u *keyUse) leastNeeded(cs *connections, now time.Time) (best candidate) {
 	idle := &cs.idle
 	type option struct {

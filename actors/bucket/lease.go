@@ -19,7 +19,7 @@ type Lease struct {
 	Waited time.Duration
 	// Granted is when the lease was handed over.
 	Granted time.Time
-	Target  *backend.Target // where a dedicated lease dials
+	Target  *backend.Target // the target that the session of a dedicated lease dials
 
 	session actor.ID
 	charge
@@ -30,7 +30,7 @@ type Lease struct {
 	lost      atomic.Bool
 	pinned    atomic.Bool
 	phase     atomic.Uint32 // inUse, resting or recalled
-	rests     *restSignals  // shared with the governor; nil if the lease may not rest
+	rests     *restSignals  // shared with the governor; nil if the lease may not rest (see Rest)
 	// When the lease last started resting and last resumed, relative to
 	// restEpoch.
 	restsSince, resumedAt atomic.Int64
@@ -40,12 +40,12 @@ type Lease struct {
 
 // User is the client that has a lease.
 type User interface {
-	// Busy reports whether it has a request in progress. It must not block.
+	// Busy reports whether the client has a request in progress. It must not block.
 	Busy() bool
 }
 
-// SetUser lets the bucket tell a connection that awaits a response from one whose client is idle.
-// All users must have the same type.
+// SetUser lets the bucket distinguish a connection that awaits a response from one whose client
+// is idle. All users must have the same type.
 func (l *Lease) SetUser(u User) { l.user.Store(u) }
 
 // Lost reports whether the bucket has revoked the lease. Its connection is

@@ -9,8 +9,8 @@ import (
 	"sluice.internal/sluice.git/actors/bucket/internal/logins"
 )
 
-// dialed handles the result of a doDial. The connection goes to the request.
-// If that has ended, the connection becomes idle, because logins are
+// dialed handles the result of a doDial. The connection goes to the request. If
+// the request has ended, the connection becomes idle, because logins are
 // expensive.
 func (s *state) dialed(d *dial, c *backend.Conn, err error, now time.Time) []effect {
 	r := d.req
@@ -24,7 +24,7 @@ func (s *state) dialed(d *dial, c *backend.Conn, err error, now time.Time) []eff
 			r.leaveServer()
 			out = append(out, s.requeue(r)...)
 			if isServerFull(err) && s.conns.closing == 0 && s.conns.idle.spare() > 0 {
-				out = append(out, s.close(s.use.takeLeastNeeded(&s.conns, now), "evicted")) // r cannot use it
+				out = append(out, s.close(s.use.takeLeastNeeded(&s.conns, now), "evicted")) // make room at the server for r's login
 			}
 		} else {
 			out = append(out, s.refuse(r, err)...)
@@ -45,7 +45,7 @@ func (s *state) dialed(d *dial, c *backend.Conn, err error, now time.Time) []eff
 	return append(s.grant(r, c, false), s.serveNext()...)
 }
 
-// unclaimedDialEnded handles the result of an unclaimed dial.
+// unclaimedDialEnded handles the result of a dial that no request waits for.
 func (s *state) unclaimedDialEnded(d *dial, id logins.ID, c *backend.Conn, err error, now time.Time) []effect {
 	out := s.dialEnded(d, err, now)
 	if err != nil {
@@ -73,7 +73,7 @@ func (s *state) unclaimedDialEnded(d *dial, id logins.ID, c *backend.Conn, err e
 	return out
 }
 
-// dial starts a login of key k for r, or to keep a connection warm if r is nil.
+// dial starts a login with key k for r, or for MinIdle if r is nil.
 func (s *state) dial(r *Request, k *backend.Key) effect {
 	to := destinationOf(k)
 	s.reach.loginBegins(to)
@@ -168,7 +168,7 @@ func (s *state) slotClosed(then *Request) []effect {
 	}
 	s.conns.transferred(then)
 	if !then.Dedicated {
-		s.reach.loginEnds(destinationOf(&then.Key)) // useSlot counts it again
+		s.reach.loginEnds(destinationOf(&then.Key)) // useSlot counts the login again
 	}
 	warm := then.Trusted && s.conns.idle.has(&then.Key) // a connection may have become idle during the close
 	may := s.mayOpen(then)                              // a login may have failed meanwhile

@@ -12,7 +12,7 @@ import (
 var (
 	// errLoginUnknown means that a session's login is no longer stored.
 	errLoginUnknown = errors.New("bucket: the login is no longer cached")
-	// errThrottled rejects a login that the throttle holds back.
+	// errThrottled rejects a login that is throttled after too many failures.
 	errThrottled = errors.New("bucket: too many failed logins")
 )
 
@@ -36,7 +36,7 @@ func (r *Request) attempt() logins.Attempt { return logins.Attempt{ID: r.loginID
 // the bucket sees the server's response to it.
 func (r *Request) isAttempt() bool { return !r.Trusted && !r.Dedicated }
 
-// proven reports whether r may have a connection without logging in.
+// proven reports whether r's credentials are verified, so that it may have a connection without a login.
 func (s *state) proven(r *Request, now time.Time) bool {
 	return r.Trusted || s.logins.Proven(r.loginID(), now)
 }

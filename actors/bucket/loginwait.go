@@ -45,8 +45,8 @@ func (g *Governor) slowServer(r *Request) error {
 	}
 }
 
-// Opening returns how long a connection has been opening for the request. The
-// rest of its wait was in the queue. It is safe for concurrent use.
+// Opening returns how long ago the dial for the request began, or 0. The rest of
+// its wait was in the queue. It is safe for concurrent use.
 func (r *Request) Opening() time.Duration {
 	since := r.dialing.Load()
 	if since == 0 {

@@ -19,12 +19,12 @@ const (
 	maxLeaseInfos  = 200
 )
 
-// Info is what Inspect returns.
+// Info is the snapshot of a bucket that Inspect returns.
 type Info struct {
 	Bucket   string `json:"bucket"`
 	Address  string `json:"address"`
-	Limit    int    `json:"limit"` // as configured
-	Slots    int    `json:"slots"` // how many may be open
+	Limit    int    `json:"limit"` // the configured connection limit
+	Slots    int    `json:"slots"` // how many connections this node may have open
 	Open     int    `json:"open"`
 	Leased   int    `json:"leased"`
 	Idle     int    `json:"idle"`
@@ -46,7 +46,7 @@ type Info struct {
 	// databases. MinIdle is the reason why the min_idle login is refused.
 	Away    []string `json:"away,omitempty"`
 	MinIdle string   `json:"min_idle_refused,omitempty"`
-	// ResetCheck is what the server's reset fails to clear, and the consequence.
+	// ResetCheck describes the state that the server's reset fails to clear, and the consequence.
 	ResetCheck string `json:"reset_check,omitempty"`
 	// Why is the reason why requests wait, or "" if none does.
 	Why     string       `json:"why,omitempty"`
@@ -251,7 +251,7 @@ func (cs *connections) oldestLeases() []LeaseInfo {
 	return out
 }
 
-// leaseHeap has the youngest lease on top.
+// leaseHeap is a heap with the newest lease on top.
 type leaseHeap []*Lease
 
 func (h leaseHeap) Len() int           { return len(h) }

@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// Counter and Summary are what the governor needs of a metrics library.
+// Counter and Summary are the interfaces that the governor needs from a metrics library.
 type (
 	Counter interface{ Inc() }
 	Summary interface{ Update(v float64) }
@@ -27,7 +27,7 @@ type Metrics struct {
 	// Failovers counts signs of a failover, by backend.EventKind.
 	Failovers      func(reason string) Counter
 	QueueWait      Summary // seconds; 0 for requests that did not wait
-	AcquireSeconds Summary // from the request to its grant
+	AcquireSeconds Summary // time from a request to its grant
 	LoginSeconds   Summary // duration of backend logins
 	Gauges         Gauges
 }
@@ -77,14 +77,14 @@ type Gauges struct {
 	Failure atomic.Pointer[string]
 	// NoRoom is the server's recent "server full" login error, or nil.
 	NoRoom atomic.Pointer[string]
-	// Fault is the panic of the bucket's governor while its replacement waits
-	// for the old connections to close, or nil.
+	// Fault describes the panic of the previous governor until that governor's
+	// connections have closed. Otherwise it is nil.
 	Fault atomic.Pointer[string]
 	// Refused is the reason why the MinIdle login is backing off, or nil.
 	Refused atomic.Pointer[string]
 	// DatabaseEvictions counts connections of transaction pooling that were closed to open one for
-	// the same login in another database, and DatabaseEvictedAt is when the last one was, in Unix
-	// nanoseconds. Neither moves if the target shares databases.
+	// the same login in another database, and DatabaseEvictedAt is the time of the last such
+	// close, in Unix nanoseconds. Neither changes if the target shares databases.
 	DatabaseEvictions, DatabaseEvictedAt atomic.Int64
 	// Keys is the number of pool keys among the connections of transaction pooling, and SharedKeys
 	// the same without regard to the database. Both are updated every second.

@@ -12,7 +12,7 @@ import (
 // connections open.
 type minIdle struct {
 	key      *backend.Key // the login's key as of the last tick; nil if there is no login
-	accepted bool         // the server has accepted the login; until then only one runs at a time
+	accepted bool         // the server has accepted the login; until then only one attempt runs at a time
 	refusals int          // consecutive refusals since the last renew
 	until    time.Time
 	why      error

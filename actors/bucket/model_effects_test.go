@@ -90,7 +90,7 @@ func (m *model) do(e effect) []effect {
 	return nil
 }
 
-// leave moves a connection that is idle, or that was released during this step.
+// leave records the new state of a connection that is idle, or that was released during this step.
 func (m *model) leave(c *backend.Conn, to place) { m.move(c, to, placeIdle, placeHeld) }
 
 func (m *model) answered(c *client) {
@@ -121,19 +121,19 @@ func (m *model) grant(e doGrant) []effect {
 	}
 	m.answered(c)
 	c.lease = l
-	if c.stopped && m.rng.IntN(2) == 0 { // its mailbox is closed already
+	if c.stopped && m.rng.IntN(2) == 0 { // the session's mailbox is already closed
 		c.returned = true
 		m.backFrom(c)
 		return m.st.release(c.req.Session, l.ID, Unused, m.now)
 	}
-	if m.rng.IntN(20) > 0 { // the rest stay until the end
+	if m.rng.IntN(20) > 0 { // the other clients keep their leases until the end of the run
 		m.later(func() { m.giveBack(c) })
 	}
 	return nil
 }
 
-// warm checks that a connection is granted without a login only to a request with proven credentials,
-// and to the first such request.
+// warm checks that a connection is granted without a login only to a request with verified
+// credentials, and to the first such request.
 func (m *model) warm(c *client, l *Lease) {
 	if !c.req.Trusted && !m.proven(c.req) {
 		m.fail("session %d got a warm connection with an unproven password", c.req.Session)
@@ -141,8 +141,8 @@ func (m *model) warm(c *client, l *Lease) {
 	if l.Conn.Key != c.req.Key {
 		m.fail("session %d got a connection of another key", c.req.Session)
 	}
-	// A request whose login is in progress has had its turn, perhaps while others awaited theirs to try a password.
-	// The waiters of a failed queue cannot be served until it is replaced.
+	// A request whose login is in progress has already left the queue, perhaps while others waited to try a
+	// password. The waiters of a failed queue cannot be served until it is replaced.
 	if !m.steady || m.noQueue || slices.ContainsFunc(m.st.conns.dials, func(d *dial) bool { return d.req == c.req }) {
 		return
 	}
@@ -186,7 +186,7 @@ func (m *model) heldUp(c *client) bool {
 	return m.st.reach.outageFor(c.req) != nil || m.st.reach.dialingTo[destinationOf(&c.req.Key)] >= m.st.settings.MaxParallelLogins
 }
 
-// start checks that the first in line gets the slot.
+// start checks that the first request in the queue gets the slot.
 func (m *model) start(c *client) {
 	if c.started {
 		return
@@ -233,7 +233,7 @@ func (m *model) dial(e doDial) {
 	})
 }
 
-// login is the server's answer to a login.
+// login simulates the server's response to a login.
 func (m *model) login(k backend.Key, password string, began time.Time) (*backend.Conn, error) {
 	d := request(0, k.User, k.Database, password).Digest
 	switch {
@@ -242,7 +242,7 @@ func (m *model) login(k backend.Key, password string, began time.Time) (*backend
 		return nil, errAway
 	case m.awayDB[k.Database]:
 		err := []error{errHung, errLater}[m.rng.IntN(2)]
-		m.broken = m.broken && !isRefusal(err) // the server has answered
+		m.broken = m.broken && !isRefusal(err) // a refusal shows that the server is reachable
 		return nil, err
 	case m.rng.IntN(8) == 0:
 		return nil, errDial

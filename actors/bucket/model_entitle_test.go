@@ -121,8 +121,8 @@ func (m *model) dialEnds(d *dial, k backend.Key, password string, began time.Tim
 	return m.login(k, password, began)
 }
 
-// reports checks after every step that a report is due exactly when it must be, that it is accurate,
-// and that an acknowledgement's promise holds.
+// reports checks after every step that a report is due exactly when it must be, that it is
+// accurate, and that Open stays within the acknowledged bound.
 func (m *model) reports() {
 	st, f := m.st, &m.fleet
 	kept := m.dials - len(f.offDials) + m.own - f.ownCut
@@ -177,7 +177,7 @@ func (m *model) believe(u Usage) {
 		oldest = u.Oldest
 	}
 	if m.st.sharesConnections() && u.Waiting < waiting && (u.Waiting > 0 || m.st.now.Sub(u.Oldest) < localWait) {
-		waiting = u.Waiting // the others still wait for the node's own connections
+		waiting = u.Waiting // the other requests still wait for the node's own connections
 	}
 	idle := 0
 	for _, p := range m.places {

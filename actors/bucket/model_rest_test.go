@@ -24,7 +24,7 @@ func (m *model) settle() {
 			m.step(m.st.timedOut(m.now)) // the queue triggers this call in a real bucket
 			continue
 		}
-		if m.hasLockedOutWaiter() { // the last connection that it could use has closed
+		if m.hasLockedOutWaiter() { // the last connection that the waiter could use has closed
 			m.tick()
 			if m.hasLockedOutWaiter() {
 				m.fail("a tick has left a request waiting that can never be served")

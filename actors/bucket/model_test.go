@@ -30,20 +30,20 @@ type client struct {
 	password  string
 	answers   int
 	lease     *Lease
-	returned  bool // its lease has been sent back
-	rests     bool // its lease is resting
-	cut       bool // its lease was revoked
+	returned  bool // the client has released its lease
+	rests     bool // the client's lease is resting
+	cut       bool // the client's lease was revoked
 	stopped   bool
-	queued    bool      // it is in the queue
-	waited    bool      // it has been in the queue
-	overtaken time.Time // when it was first passed over at the head of the queue
-	started   bool      // got a slot, or a dial, or a connection
+	queued    bool      // the request is in the queue
+	waited    bool      // the request has been in the queue
+	overtaken time.Time // when the request was first passed over at the head of the queue
+	started   bool      // the request got a slot, a dial or a connection
 }
 
 // model surrounds a state with a queue, a server and sessions that behave randomly, and checks the
 // invariants after every step. External events happen in any order.
 type model struct {
-	background bool // some requests are the node's own
+	background bool // this run includes background requests
 
 	rng   *rand.Rand
 	st    *state
@@ -58,23 +58,23 @@ type model struct {
 	dials     int
 	dialsTo   map[destination]int
 	yielded   map[*dial]bool    // logins that were canceled in favor of other requests
-	own       int               // dedicated connections
+	own       int               // number of dedicated connections
 	passwords map[string]string // the valid passwords, by user and database
 	proofs    map[backend.Key]proof
 	steady    bool // credentials neither expire nor change in this run
 	paused    bool
 	away      bool                 // the server is unreachable
-	awayDB    map[string]bool      // databases that do not answer
+	awayDB    map[string]bool      // databases that do not respond
 	vacates   bool                 // this run vacates databases, which leaves few idle connections
 	vacant    map[string]time.Time // the end of each database's vacancy
 	broken    bool                 // the governor has seen that the server is unreachable
-	reached   bool                 // the server had responded at least once before that
+	reached   bool                 // the server had responded at least once before the outage
 	noQueue   bool                 // the queue's actor has failed
 	deaf      func() bool          // reports whether to drop a call to the queue; may be nil
 	lastOpen  int
 	replaced  time.Time // when a connection was last replaced avoidably
 	timeout   time.Duration
-	crowded   bool // in this run connected clients with two pool keys wait long
+	crowded   bool // this run has long waits of connected clients with two pool keys
 	tenants   bool // requests have tenants in this run
 
 	// mutate, where a test sets it, breaks something on purpose. It returns

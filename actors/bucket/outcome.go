@@ -15,13 +15,13 @@ type outcome int
 
 const (
 	loginUntried           outcome = iota // no information: the login was canceled, or needs other settings
-	loginDecided                          // the server accepted or refused the login on its merits
+	loginDecided                          // the server definitely accepted or refused the login
 	destinationUnavailable                // the server responds, but this database is unavailable
 	serverUnreachable                     // the server does not respond
 )
 
-// transientErrors are the login errors that a later attempt may not get. The
-// server is starting, paused, stopping, upgrading or full, or the database is
+// transientErrors are the login errors that may go away on a retry. The server
+// is starting, paused, stopping, upgrading or full, or the database is
 // recovering, being restored, failing over or moving.
 var transientErrors = []int32{
 	921, 922, 927, 952, 954, 976, 978, 983, 4221, 6005, 17142, 17187, 17189, 17300, 17803, 17809, 18401,
@@ -74,7 +74,7 @@ func outcomeOf(err error, address string) outcome {
 		return loginUntried
 	case !errors.As(err, &failed):
 		return loginUntried
-	case errors.Is(err, backend.ErrNoPrimary), failed.Stage == backend.StageLogin, failed.Address != address: // the login was redirected
+	case errors.Is(err, backend.ErrNoPrimary), failed.Stage == backend.StageLogin, failed.Address != address: // another address means a redirect
 		return destinationUnavailable
 	}
 	return serverUnreachable

@@ -7,19 +7,20 @@ import (
 	"sluice.internal/sluice.git/actors/backend"
 )
 
-// A password in doubt is tested by one more login (see logins.Lockout). The next request may belong to
-// another dropped database, so the test goes to the database that most likely still exists: one with a
-// working connection.
+// A password that may have changed is tested by one more login (see logins.Lockout). The next request
+// may belong to another dropped database, so the test goes to the database that most likely still
+// exists: one with a working connection.
 
 const (
-	// maxChecks limits the health checks that guide the choice. After a change of password they
-	// may close connections that connected clients could still have used.
+	// maxChecks limits the health checks that help choose the database. After a change of
+	// password they may close connections that connected clients could still have used.
 	maxChecks = 4
 	// checkWait limits how long a password test waits for those health checks.
 	checkWait = time.Second
 )
 
-// checkIdleForPasswordTest checks some idle connections whose databases could serve for a test.
+// checkIdleForPasswordTest starts health checks on some idle connections whose
+// databases could be used for a test login.
 func (s *state) checkIdleForPasswordTest(user string, d Digest) []effect {
 	if _, ok := s.lockout.InDoubt(d); !ok {
 		return nil
@@ -34,16 +35,17 @@ func (s *state) checkIdleForPasswordTest(user string, d Digest) []effect {
 	return out
 }
 
-// awaitsChecks reports whether r's login would be a test, and those checks are still running.
+// awaitsChecks reports whether r's login would test a password while the health
+// checks from checkIdleForPasswordTest are still running.
 func (s *state) awaitsChecks(r *Request, d Digest) bool {
 	since, ok := s.lockout.InDoubt(d)
 	return ok && r.Trusted && s.now.Sub(since) < checkWait &&
 		slices.ContainsFunc(s.conns.busy, func(b *cleaning) bool { return b.conn.Key.User == r.Key.User })
 }
 
-// passwordTestKey returns the pool key with which to test r's password. It prefers, in this order, a database
-// with a connection checked since the doubt arose, with a connection in use, with an idle connection,
-// other than r's, and used recently.
+// passwordTestKey returns the pool key with which to test r's password. It prefers a database with a
+// connection checked since the last refusal, then one with a connection in use, then one with an idle
+// connection, then any other than r's. Among equals it takes the most recently used.
 func (s *state) passwordTestKey(r *Request, since time.Time) backend.Key {
 	const other, idle, inUse, checked = 1, 2, 3, 4
 	ranks := map[string]int{}
@@ -73,8 +75,8 @@ func (s *state) passwordTestKey(r *Request, since time.Time) backend.Key {
 	return best
 }
 
-// dialFor opens a connection for r in a slot that was taken. If r's password is in doubt, the slot
-// may go to a test in another database, and r waits for the result.
+// dialFor opens a connection for r in a slot that was taken. If r's password may have changed,
+// the slot may go to a test login in another database, and r waits for the result.
 func (s *state) dialFor(r *Request) []effect {
 	key := r.Key
 	if since, ok := s.lockout.InDoubt(r.Digest); ok && r.Trusted {

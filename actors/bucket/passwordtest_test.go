@@ -19,7 +19,7 @@ import (
 type containedFleet struct {
 	t        *testing.T
 	nodes    []*rig
-	refusing sync.Map // by database
+	refusing sync.Map // the set of databases that refuse the password
 	failed   atomic.Int64
 }
 
@@ -46,7 +46,7 @@ func newContainedFleet(t *testing.T, nodes int) *containedFleet {
 			c.Revoked = func(m Revoked) {
 				for j, other := range f.nodes {
 					if j != i {
-						_ = other.gov.Tell(m) // a lost warning fails the test by its count of logins
+						_ = other.gov.Tell(m) // if the message is lost, the test fails on its count of logins
 					}
 				}
 			}
@@ -93,7 +93,7 @@ func (f *containedFleet) end() {
 
 func TestRemovedTenantsLockOutNobody(t *testing.T) {
 	t.Parallel()
-	for _, removed := range [][]int{{0, 1}, {10, 11}, {11, 10}, {3, 11, 10, 0, 5}} { // 8 to 11 have connections
+	for _, removed := range [][]int{{0, 1}, {10, 11}, {11, 10}, {3, 11, 10, 0, 5}} { // tenants 8 to 11 have connections
 		for _, nodes := range []int{1, 3} {
 			t.Run(fmt.Sprint(removed, " on ", nodes), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
@@ -103,7 +103,7 @@ func TestRemovedTenantsLockOutNobody(t *testing.T) {
 						f.refuse(tenant)
 					}
 					for i, tenant := range removed {
-						if f.ask(i%min(nodes, 2), tenant, true) == nil { // the third node is only warned
+						if f.ask(i%min(nodes, 2), tenant, true) == nil { // the third node only receives Revoked messages
 							t.Errorf("removed tenant %d got a connection", tenant)
 						}
 					}

@@ -5,15 +5,17 @@ import (
 	"time"
 )
 
-// A pinned client may need a second connection before it can release its first, as a job does that
-// holds a lock. So requests that will pin leave a margin of connections to other requests. The bucket
-// cannot know whether pins will ever end, so it cedes the margin when waiting does not help.
+// A pinned client may need a second connection before it can release its first, for example a job
+// that holds a lock. So requests that will pin leave a margin of connections to other requests. The
+// bucket cannot know whether pins will ever end, so it lets pinning requests use the margin when
+// waiting does not help.
 
 const (
 	maxMargin = 4
-	// marginWait is how long a pinning request waits for a part of the margin that others can spare.
+	// marginWait is how long a pinning request waits for a part of the margin that
+	// other requests do not need.
 	marginWait = time.Second
-	// lastWait is how long it waits for the last connection, at most, while no pinning request is served.
+	// lastWait limits a pinning request's wait for the last connection, while no pinning request is served.
 	lastWait = 10 * time.Second
 )
 
@@ -21,22 +23,22 @@ const (
 type pinMargin struct {
 	full  bool      // pinning requests must wait, as of the last review
 	due   time.Time // when to review again; zero unless full
-	ceded int       // connections of the margin that may be pinned
+	ceded int       // number of connections in the margin that may be pinned
 
 	servedAt   time.Time // when a pinning request last got a connection
 	releasedAt time.Time // when a pinned connection was last released
 	neededAt   time.Time // when other requests last needed a connection, or pinning requests began to wait
 }
 
-// pinLoad is the use of a node's connections.
+// pinLoad describes how a node's connections are being used.
 type pinLoad struct {
-	usable  int  // the limit without the reserve
-	pinned  int  // including connections that are being opened for pinning requests
+	usable  int  // the connection limit minus the reserve
+	pinned  int  // pinned connections, including those being opened for pinning requests
 	waiting int  // pinning requests in the queue
-	others  bool // other requests have a connection, or wait for one
+	others  bool // non-pinning requests have a connection, or wait for one
 }
 
-// marginOf returns the margin of a pool. One connection can always be pinned.
+// marginOf returns how many connections are kept for non-pinning requests. One can always be pinned.
 func marginOf(usable int) int { return max(min(1+usable/8, maxMargin, usable-1), 0) }
 
 // review updates full and due. first is the oldest pinning request.
@@ -57,11 +59,11 @@ func (m *pinMargin) review(load pinLoad, first *Request, now time.Time) {
 	stuckSince := later(first.arrived, m.servedAt)
 	due, cede := stuckSince.Add(long), margin
 	switch unusedAt := later(stuckSince, m.neededAt).Add(short); {
-	case m.releasedAt.Sub(m.neededAt) >= short: // pins end without a second connection
+	case m.releasedAt.Sub(m.neededAt) >= short: // pinned clients are finishing without a second connection
 		due = now
 	case left > 1:
 		due, cede = stuckSince.Add(short), margin-1
-	case load.waiting <= 1 && unusedAt.Before(due): // the last connection satisfies every client
+	case load.waiting <= 1 && unusedAt.Before(due): // no other client needs the last connection
 		due = unusedAt
 	}
 	if now.Before(due) {
@@ -71,8 +73,8 @@ func (m *pinMargin) review(load pinLoad, first *Request, now time.Time) {
 	m.ceded = cede
 }
 
-// released records the end of a lease. Brief pins leave the margin ceded, or each of them would have
-// to wait again behind pins that never end.
+// released records the end of a lease. After a brief pin the margin stays open to pins. Otherwise
+// each brief pin would have to wait again behind pins that never end.
 func (m *pinMargin) released(l *Lease, now time.Time) {
 	if !l.pinned.Load() {
 		m.neededAt = now
@@ -94,10 +96,10 @@ func later(a, b time.Time) time.Time {
 // Pin records that the lease's client is pinned. It counts as such until the lease rests or ends.
 func (l *Lease) Pin() { l.pinned.Store(true) }
 
-// TryPin is Pin for a request that has not run yet. If it returns false, the connection may be one of
-// the last: the session should release it, and ask again with Request.Pins.
+// TryPin is Pin for a request that has not run yet. If it returns false, the connection may be one
+// of the last unpinned ones: the session should release it, and ask again with Request.Pins.
 func (l *Lease) TryPin() bool {
-	// The governor sets crowded before it counts pins, so either it counts this one or this check fails.
+	// The governor sets crowded before it counts pins, so either it counts this pin or this check fails.
 	if l.pinned.Swap(true) || l.rests == nil || !l.rests.crowded.Load() {
 		return true
 	}
@@ -125,7 +127,8 @@ func (cs *connections) pinned() (n int) {
 	return n
 }
 
-// publishCrowding tells leases whether the connections in use, and some more, reach into the margin.
+// publishCrowding sets the flag that TryPin reads: whether the connections in
+// use, plus more, leave less than the reserve and the margin free.
 func (s *state) publishCrowding(more int) {
 	crowded := s.headroom()-more < s.reserved()+marginOf(s.limit()-s.reserved())
 	if flag := &s.conns.rests.crowded; flag.Load() != crowded {
@@ -133,7 +136,8 @@ func (s *state) publishCrowding(more int) {
 	}
 }
 
-// reviewPins decides whether pinning requests can be served now. arriving is one that is not queued, or nil.
+// reviewPins decides whether pinning requests can be served now. arriving is a
+// new pinning request that is not queued yet, or nil.
 func (s *state) reviewPins(arriving *Request) {
 	first, waiting := arriving, len(s.queue.pinning)
 	if waiting > 0 {
@@ -145,7 +149,7 @@ func (s *state) reviewPins(arriving *Request) {
 	}
 	s.publishCrowding(1)
 	load := pinLoad{usable: s.limit() - s.reserved(), waiting: waiting}
-	if waiting > 0 || s.conns.rests.crowded.Load() { // otherwise any count is low enough
+	if waiting > 0 || s.conns.rests.crowded.Load() { // otherwise too few connections are in use for pins to matter
 		load.pinned = s.conns.pinned()
 	}
 	load.others = s.queue.waiting > waiting || s.limit()-s.headroom() > load.pinned
@@ -157,7 +161,7 @@ func (s *state) keptFromPinning(r *Request) bool {
 	return r.Pins && (s.pins.full || s.onlyReserveLeft())
 }
 
-// pinReason explains keptFromPinning, or returns "".
+// pinReason returns a message that explains why keptFromPinning blocks r, or "".
 func (s *state) pinReason(r *Request) string {
 	if s.paused || !s.keptFromPinning(r) || s.headroom() <= 0 {
 		return ""

@@ -27,7 +27,7 @@ func TestRareSchedules(t *testing.T) {
 	t.Parallel()
 	for _, seed := range []uint64{
 		2246,                    // a waiter with a revoked password loses the last connection with its key
-		572, 8603, 10662, 11187, // such a waiter cannot use other slots while that connection is leased
+		572, 8603, 10662, 11187, // a waiter with a revoked password cannot use other slots while its key's connection is leased
 		7847,       // a report is due while a lease rests
 		5675, 5987, // a connection is idle while the queue is being replaced
 	} {
@@ -240,7 +240,7 @@ func TestModelNotices(t *testing.T) {
 			return []effect{e}
 		})},
 		{"rests though others wait", "while others wait", once(func(m *model, e effect) []effect {
-			m.st.conns.rests = &restSignals{n: new(atomic.Int64)} // the governor and its leases see different ones
+			m.st.conns.rests = &restSignals{n: new(atomic.Int64)} // the governor and its leases no longer share their signals
 			return []effect{e}
 		})},
 		{"connection in two places", "", func() func(m *model, e effect) []effect {

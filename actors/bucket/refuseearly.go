@@ -13,7 +13,7 @@ import (
 // number does not show the bucket's capacity otherwise.
 type throughput struct {
 	served int     // requests served since the last tick
-	empty  bool    // the queue has been empty since the last tick
+	empty  bool    // the queue was empty at some time since the last tick
 	rate   float64 // moving average per second; 0 means unknown
 }
 

@@ -66,7 +66,7 @@ func TestBurstAfterQuietTimesIsServed(t *testing.T) {
 		}
 		for range 100 {
 			go serve()
-			go serve() // waits a moment
+			go serve() // this request waits briefly
 			<-time.After(100 * time.Millisecond)
 		}
 		for range 60 {

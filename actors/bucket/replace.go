@@ -7,22 +7,22 @@ import (
 
 // A full bucket serves a request that can use none of the idle connections by replacing one:
 // it closes the connection and logs in with the request's pool key. The slot serves nobody
-// meanwhile, so replacing at every mismatch would make a queue slow the pool down. Instead, an
-// idle connection goes to the first waiter that can use it, and is replaced only at the pace
-// defined here. Each replacement goes to the waiter whose turn it is, which belongs to the key
-// that lags furthest, so every key's share of the pool follows its demand.
+// meanwhile, so replacing at every mismatch would make a queue slow the pool down. Instead,
+// an idle connection goes to the first waiter that can use it, and is replaced only at the
+// rate (the pace) defined here. Each replacement goes to the waiter whose turn it is, which
+// belongs to the key that lags furthest, so every key's share of the pool follows its demand.
 //
 // If no waiter can use the idle connections, a request waits for a busy connection of its own key
 // only about as long as a replacement would cost.
 
 const (
-	// maxOvertaken is how long a request may be overtaken after it has lost its turn. Then a
-	// connection is replaced for it, whatever the pace. It is overdue after a third of that time.
+	// maxOvertaken is how long a request may be overtaken after it has lost its turn. Then a connection is
+	// replaced for it, regardless of the pace. The request counts as overdue after a third of that time.
 	maxOvertaken = 3 * time.Second
 	// poolTurnoverTime is the time in which replacements at the normal pace renew the whole pool.
 	poolTurnoverTime = 10 * time.Second
-	// callsPerLogin is how many calls share the cost of one replacement at the normal pace.
-	// Some key always lags by chance, so a standing queue uses all that this pace allows.
+	// callsPerLogin is the number of grants per replacement at the normal pace. Some key always
+	// lags by chance, so a queue that never empties uses every replacement that this pace allows.
 	callsPerLogin = 500
 	// maxInterval is the longest time between replacements, for small pools and slow calls.
 	maxInterval = time.Second
@@ -31,28 +31,28 @@ const (
 	// unusedAfter is the idle time after which a connection's own key evidently does not need it.
 	// The duration of two logins applies instead if it is shorter.
 	unusedAfter = 500 * time.Millisecond
-	// unneededFor is the candidate.neededIn from which closing a connection costs its key nothing.
+	// unneededFor is the value of candidate.neededIn at or above which a connection counts as unneeded.
 	unneededFor = duplicateFactor * unusedAfter
 	// minLoginTime is the least that a login is assumed to cost, because it also loads the server.
 	minLoginTime = 10 * time.Millisecond
 )
 
-// claim describes a request that needs a replacement, and its competition.
+// claim describes a request that needs a connection replaced, and the waiter that competes with it.
 type claim struct {
 	*Request
-	stranded  bool // no connection that is open or being opened can serve it
+	stranded  bool // no connection that is open or being opened can serve the request
 	contested bool // another waiter can use an idle connection
 	needed    bool // the competing waiter was overtaken too, or would be stranded although this request is not
 
-	// The rest is set only if the request is neither stranded nor contested.
+	// The remaining fields are set only if the request is neither stranded nor contested.
 	idleSince time.Time // when the connection that would be closed became idle
-	unneeded  bool      // that connection's key is unlikely to miss it
-	imminent  bool      // that key is about to use it
+	unneeded  bool      // that connection's pool key is unlikely to need it soon
+	imminent  bool      // that connection's pool key is about to use it
 	busySince time.Time // see connections.busySince
 }
 
-// overtakenFor returns how long the request has been overtaken, and how long it may be. A short
-// queue timeout must not expire meanwhile.
+// overtakenFor returns how long the request has been overtaken, and the limit on that time.
+// The limit is low enough that a short queue timeout does not expire first.
 func (c claim) overtakenFor(now time.Time) (elapsed, bound time.Duration) {
 	if !c.overtaken.IsZero() {
 		elapsed = now.Sub(c.overtaken)
@@ -63,7 +63,7 @@ func (c claim) overtakenFor(now time.Time) (elapsed, bound time.Duration) {
 // pace limits how often connections are replaced.
 type pace struct {
 	last  time.Time     // time of the latest paced replacement
-	calls uint64        // the bucket's count of calls at that time
+	calls uint64        // the bucket's number of grants at that time
 	lag   time.Duration // longest wait of an overtaken request at a replacement; reset when the first waiter is not overdue
 	next  time.Time     // earliest time at which the last denied claim may succeed; zero if there is none
 	login time.Duration // moving average of the duration of logins; 0 before the first
@@ -86,7 +86,7 @@ func (p *pace) uncontestedAt(c claim, paced time.Time, bound time.Duration) time
 	if paced.Before(at) {
 		at = paced
 	}
-	if c.imminent { // that key would take the connection of a third
+	if c.imminent { // the connection's key would in turn take a third key's connection
 		cost = min(2*cost, unusedAfter, bound)
 	}
 	if worthwhile := c.busySince.Add(cost); !c.unneeded && worthwhile.After(at) {
@@ -95,8 +95,8 @@ func (p *pace) uncontestedAt(c claim, paced time.Time, bound time.Duration) time
 	return at
 }
 
-// admit reports whether a connection may be replaced now, in a pool of limit connections
-// that has served a number of calls.
+// admit reports whether a connection may be replaced for c now. limit is the size of
+// the pool, and calls is its number of grants so far.
 func (p *pace) admit(c claim, limit int, calls uint64, now time.Time) bool {
 	elapsed, bound := c.overtakenFor(now)
 	overdue := elapsed >= bound/3
@@ -134,8 +134,8 @@ func (p *pace) admit(c claim, limit int, calls uint64, now time.Time) bool {
 	return true
 }
 
-// mayReplace reports whether an idle connection may be closed for r. Rival is the first
-// waiter that can use an idle connection, or nil.
+// mayReplace reports whether an idle connection may be closed for r. rival is the
+// first waiter that can use an idle connection, or nil.
 func (s *state) mayReplace(r, rival *Request) bool {
 	c := claim{Request: r, contested: rival != nil, stranded: s.conns.stranded(r, s.proven(r, s.now))}
 	if !c.contested && !c.stranded {

@@ -25,8 +25,8 @@ type traffic struct {
 	stalledUntil time.Time
 
 	sessions actor.ID
-	then     map[*Request]func()               // what a client does after its call
-	holds    map[*Request]func(release func()) // what a pinned client does with its connection
+	then     map[*Request]func()               // each client's next action after its call
+	holds    map[*Request]func(release func()) // each pinned client's use of its connection
 	calls    []call
 	logins   int
 }
@@ -42,7 +42,7 @@ type event struct {
 	do func()
 }
 
-// events is a heap.
+// events is a min-heap ordered by time.
 type events []event
 
 func (e events) Len() int           { return len(e) }
@@ -86,7 +86,7 @@ func (x *traffic) around(d time.Duration) time.Duration {
 	return time.Duration(x.rng.ExpFloat64() * float64(d))
 }
 
-// run lets d pass, and returns the calls and the number of logins in that time.
+// run advances the clock by d, and returns the calls and the number of logins in that time.
 func (x *traffic) run(d time.Duration) (calls []call, logins int) {
 	x.calls, x.logins = nil, 0
 	end := x.now.Add(d)
@@ -169,7 +169,8 @@ func share(calls []call, user string) float64 {
 	return 1 - float64(len(others))/float64(len(calls))
 }
 
-// longestOvertaken returns the longest time that a call waited after its turn in order of arrival.
+// longestOvertaken returns the longest time that a call waited beyond the time
+// when FIFO order would have served it.
 func longestOvertaken(calls []call) (longest time.Duration) {
 	inOrder := slices.SortedStableFunc(slices.Values(calls), func(a, b call) int { return a.arrived.Compare(b.arrived) })
 	for i, c := range inOrder {
@@ -184,7 +185,7 @@ func TestStandingQueueCausesFewLogins(t *testing.T) {
 		name                 string
 		limit, keys, clients int
 		tenants              bool
-		throughput           float64 // relative to connections that are never replaced
+		throughput           float64 // minimum throughput, relative to a pool that never replaces connections
 	}{
 		{"short queue", 50, 5, 65, false, 0.9},
 		{"long queue", 50, 5, 500, false, 0.9},
@@ -241,7 +242,7 @@ func TestFluctuatingDemandCausesFewLogins(t *testing.T) {
 
 func TestPoolRecoversFromAStall(t *testing.T) {
 	for _, login := range []time.Duration{20 * time.Millisecond, 200 * time.Millisecond, 900 * time.Millisecond} {
-		x := newTraffic(t, 50, login, 25*time.Millisecond) // 20% busy
+		x := newTraffic(t, 50, login, 25*time.Millisecond) // the pool is 20% busy
 		for i, rate := range []int{200, 100, 60, 30, 10} {
 			x.open(rate, fmt.Sprint("user", i))
 		}
@@ -258,7 +259,7 @@ func TestPoolRecoversFromAStall(t *testing.T) {
 
 // A key that gets a sudden load takes its share of a busy pool, and is overtaken for a bounded time meanwhile.
 func TestShareFollowsDemand(t *testing.T) {
-	// If the queue is longer than maxOvertaken, the shares keep swinging, and only the bounds hold.
+	// If the queue wait exceeds maxOvertaken, the shares oscillate, and only the bounds hold.
 	for clients, settles := range map[int]bool{40: true, 400: true, 1000: false} {
 		const limit, login = 20, 200 * time.Millisecond
 		x := newTraffic(t, limit, login, 20*time.Millisecond)
@@ -293,7 +294,7 @@ func TestTenantsWithOwnKeysShareEqually(t *testing.T) {
 	}
 }
 
-// Where every call needs a login, the pace does not delay it.
+// If every call needs a login, the replacement rate limit does not delay the logins.
 func TestUnavoidableLoginsAreNotPaced(t *testing.T) {
 	x := newTraffic(t, 10, 10*time.Millisecond, 10*time.Millisecond)
 	for i := range 1000 {
@@ -318,7 +319,7 @@ func TestPace(t *testing.T) {
 	patient, overdue := waiter(time.Minute, 0), waiter(time.Minute, maxOvertaken/3)
 	for name, tt := range map[string]struct {
 		claim claim
-		after time.Duration // since the last replacement, in a pool of 20
+		after time.Duration // time since the last replacement, in a pool of 20
 	}{
 		"contested":            {claim{Request: patient, contested: true}, 500 * ms},
 		"overdue":              {claim{Request: overdue, contested: true}, 125 * ms},
@@ -390,9 +391,9 @@ func TestNoLongWaitBesideIdleConnections(t *testing.T) {
 	}
 }
 
-// One of ten nodes has about as many slots as pool keys. One call in 200 is slow.
+// A node in a fleet of ten has about as many slots as pool keys. One call in 200 is slow.
 func TestFewSlotsPerKeyCauseFewLogins(t *testing.T) {
-	for slots, most := range map[int]int{4: 150, 5: 35, 6: 25} { // logins per 1,000 calls
+	for slots, most := range map[int]int{4: 150, 5: 35, 6: 25} { // most is the limit on logins per 1,000 calls
 		x := newTraffic(t, slots, 25*time.Millisecond, 10*time.Millisecond)
 		for i, rate := range []int{19, 9, 6, 4, 4} {
 			user := fmt.Sprint("user", i)

@@ -2,8 +2,8 @@ package bucket
 
 import "time"
 
-// Usage is what a governor reports to the owner of its slots, as of the end of
-// a turn.
+// Usage is a governor's report to the owner of its slots, as of the end of a
+// turn.
 //
 // A report with a new Version acknowledges that Entitle. Until the next
 // Entitle, Open never exceeds the larger of Slots and this report's Open.
@@ -40,8 +40,8 @@ func (s *state) usage() Usage {
 }
 
 // reportDue reports whether the turn that just ended must be reported. At a
-// tick any change is. Otherwise, a grant within the slots while no request
-// waits is not.
+// tick, any change is reported. Between ticks, a grant is not reported if it
+// stays within the slots and no request waits.
 func (s *state) reportDue(tick bool) bool {
 	t, open := &s.entitled.reported, s.slotsInUse()
 	switch {
@@ -61,7 +61,7 @@ func (s *state) report() Usage {
 
 // endTurn publishes the gauges and, if due, reports the usage.
 func (g *Governor) endTurn(ticked bool) {
-	g.limitServers() // before the report gives a slot away
+	g.limitServers() // must run before the report gives a slot away
 	g.publish()
 	if g.cfg.Report != nil && g.state.reportDue(ticked) {
 		u := g.state.report()

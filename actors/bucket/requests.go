@@ -39,7 +39,7 @@ func (s *state) acquire(r *Request, now time.Time) []effect {
 		return s.refuse(r, errLoginUnknown)
 	}
 	back := s.recallFor(r, now)
-	yielded := !r.Pins && s.pins.full && s.queue.waiting == len(s.queue.pinning) // all waiters leave the margin to r
+	yielded := !r.Pins && s.pins.full && s.queue.waiting == len(s.queue.pinning) // all waiters would pin, so r may use the margin
 	if s.queue.waiting == 0 || yielded || s.conns.open < s.limit() && s.hasIdleFor(r, now) && !(r.bounded() && r.tenant.queued > 0) || s.paused && s.endsPins(r) {
 		if out, ok := s.serve(r, now, false); ok {
 			return join(back, out)
@@ -114,14 +114,14 @@ func (s *state) serve(r *Request, now time.Time, chosen bool) (out []effect, ok 
 	return nil, false
 }
 
-// useSlot spends a slot that open already counts on r.
+// useSlot starts a dial for r, or grants it a dedicated lease, in a slot that is already taken.
 func (s *state) useSlot(r *Request) []effect {
 	if r.Dedicated {
 		return s.grant(r, nil, false)
 	}
 	id, c := s.credentials(r)
 	r.Digest, r.Credential = id.Digest, c
-	s.reach.route(r) // its database may have moved while it waited
+	s.reach.route(r) // r's database may have moved while r waited
 	return s.dialFor(r)
 }
 
@@ -203,7 +203,7 @@ func (s *state) forget(r *Request) {
 	}
 }
 
-// cancelRequest is forget, and counts a cancellation if r was still queued.
+// cancelRequest calls forget, and counts a cancellation if r was still queued.
 func (s *state) cancelRequest(r *Request) (out []effect) {
 	if r.queued {
 		out = []effect{doCancelled{r}}

@@ -12,7 +12,7 @@ const stallAfter = 2 * time.Second
 // stall tracks whether the connections outside the reserve make progress.
 type stall struct {
 	active      bool
-	lastLease   uint64    // the newest lease when the stall began
+	lastLease   uint64    // ID of the newest lease when the stall began
 	completedAt time.Time // when a request outside the reserve last completed
 }
 
@@ -43,8 +43,9 @@ func (s *state) onlyReserveLeft() bool {
 	return reserved > 0 && s.headroom() <= reserved
 }
 
-// keptFromReserve reports whether r must wait because only the reserve is left. The last of several
-// reserved connections is for a process that already holds one, as it may be the blocker.
+// keptFromReserve reports whether r must wait because only the reserve is left. The last of
+// several reserved connections is for a process that already holds a connection, as it may be
+// blocking the others.
 func (s *state) keptFromReserve(r *Request) bool {
 	if !s.onlyReserveLeft() {
 		return false
@@ -52,7 +53,7 @@ func (s *state) keptFromReserve(r *Request) bool {
 	return !s.stall.active || s.headroom() == 1 && s.reserved() > 1 && s.oldestLeases()[r.Process] == 0
 }
 
-// oldestLeases returns the id of the oldest lease of each client process that is known.
+// oldestLeases returns the id of the oldest lease of each identified client process.
 func (s *state) oldestLeases() map[uint32]uint64 {
 	oldest := map[uint32]uint64{}
 	for _, l := range s.conns.leases {
@@ -85,7 +86,7 @@ func (s *state) nextForReserve(servable func(*Request) bool) *Request {
 	return s.dequeue(servable)
 }
 
-// checkStall is called at each tick.
+// checkStall detects the start or end of a stall. It is called at each tick.
 func (s *state) checkStall(now time.Time) {
 	switch head := s.queue.head; {
 	case !s.onlyReserveLeft():

@@ -46,8 +46,8 @@ func (m addressed) Discarded() {
 	}
 }
 
-// newGovernor makes a bucket's first governor, or the replacement for before,
-// which panicked. The queue sends its messages through tell.
+// newGovernor creates a bucket's governor. before is the predecessor that
+// panicked, or nil. The queue sends its messages through tell.
 func newGovernor(s *actor.System, cfg Config, workers *sync.WaitGroup, poller *idle.Poller, before *Governor, tell func(Msg) error) *Governor {
 	ctx, cancel := context.WithCancel(context.Background())
 	g := &Governor{cfg: cfg, state: newState(cfg.Settings), ctx: ctx, cancel: cancel, workers: workers, poller: poller, conns: map[*backend.Conn]struct{}{}}

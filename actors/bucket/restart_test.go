@@ -42,7 +42,7 @@ func TestGovernorPanics(t *testing.T) {
 		before := user.identity.Connections.Load()
 
 		fail.Store(true)
-		idle.release(Broken) // makes a report
+		idle.release(Broken) // triggers a usage report
 		if g := waiting.wait(); causeOf(g.Err) != refusal.Internal {
 			t.Errorf("who waited got %+v", g)
 		}
@@ -96,7 +96,7 @@ func (r *rig) failingQueue(fail func() bool) {
 
 // A panic in any call to the queue loses no connection and no waiter's position.
 func TestQueuePanics(t *testing.T) {
-	const questions = 3 // at least
+	const questions = 3 // the minimum number of calls to the queue
 	for at, reached := 0, true; reached; at++ {
 		synctest.Test(t, func(t *testing.T) {
 			r, user, next := heldAndWaiting(t)
@@ -230,7 +230,7 @@ func TestGovernorsPanicUnderClients(t *testing.T) {
 		for i, pause := range []time.Duration{time.Second, 1500 * time.Millisecond, 2 * time.Second, 20 * time.Second, 1200 * time.Millisecond} {
 			<-time.After(pause)
 			fail.Store(true)
-			_ = r.gov.Tell(Entitle{Version: uint64(2 + i), Slots: limit}) // makes a report
+			_ = r.gov.Tell(Entitle{Version: uint64(2 + i), Slots: limit}) // triggers a usage report
 		}
 		<-time.After(2 * time.Second)
 		if r.metrics.Gauges.Fault.Load() == nil {
@@ -270,7 +270,7 @@ func TestGovernorWhoseEndFails(t *testing.T) {
 		synctest.Wait()
 		user.lease.died = func(*Lease) { panic("as the test wants, too") }
 		fail.Store(true)
-		_ = r.gov.Tell(Entitle{Version: 1, Slots: 2}) // makes a report
+		_ = r.gov.Tell(Entitle{Version: 1, Slots: 2}) // triggers a usage report
 		next := r.session(16)
 		next.ask("ann", "p")
 		<-time.After(2 * time.Minute)

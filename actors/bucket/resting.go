@@ -28,8 +28,8 @@ const (
 // restSignals is the state that a governor shares with its leases.
 type restSignals struct {
 	wanted   atomic.Bool               // leases must be released instead of resting
-	inDemand atomic.Bool               // wanted, as of the end of the governor's last turn
-	crowded  atomic.Bool               // leases must not be pinned without asking; see TryPin
+	inDemand atomic.Bool               // the value of wanted at the end of the governor's last turn
+	crowded  atomic.Bool               // leases must not be pinned without asking the governor; see TryPin
 	stopped  atomic.Bool               // the bucket is paused or closed
 	oldest   atomic.Pointer[time.Time] // connections opened before this have an outdated target; may be nil
 	lifetime atomic.Int64              // Settings.MaxLifetime
@@ -42,8 +42,8 @@ type Claim uint8
 
 const (
 	Unclaimed Claim = iota // the session may use the connection again without asking
-	Wanted                 // others wait, or the connection has reached its maximum lifetime
-	Revoking               // no further request may start on it: the bucket is paused, or the connection is retired
+	Wanted                 // other requests wait, or the connection has reached its maximum lifetime
+	Revoking               // the bucket is paused, or the connection is retired: no further request may start on it
 )
 
 // Claim returns the bucket's claim as of the end of the governor's last turn. A session must
@@ -62,7 +62,8 @@ func (l *Lease) Claim(now time.Time) Claim {
 	return Unclaimed
 }
 
-// publish updates what Claim reads. It avoids writes, because every request reads these fields.
+// publish updates the fields that Claim reads. It writes only changed values,
+// because every request reads these fields.
 func (r *restSignals) publish(wanted, stopped bool, oldest time.Time, lifetime time.Duration) {
 	if r.inDemand.Load() != wanted {
 		r.inDemand.Store(wanted)
@@ -190,7 +191,7 @@ func (cs *connections) endRests() {
 	}
 }
 
-// recall makes the connection of a lease idle if it rests.
+// recall takes back a lease if it is resting, and makes its connection idle.
 func (s *state) recall(l *Lease, now time.Time) []effect {
 	c := s.conns.takeResting(l, s.accounts)
 	if c == nil {

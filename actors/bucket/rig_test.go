@@ -38,7 +38,7 @@ type serverSocket struct {
 	net.Conn
 	server *server
 	once   sync.Once
-	gone   chan struct{} // closed when the socket is
+	gone   chan struct{} // closed when the socket is closed
 }
 
 func (s *serverSocket) Close() error {
@@ -218,7 +218,7 @@ func (s *sess) askIn(database, user, password string) {
 	}
 }
 
-// wait returns the answer.
+// wait waits for the governor's reply and returns it.
 func (s *sess) wait() Grant {
 	g := <-s.grants
 	s.lease = g.Lease

@@ -272,7 +272,7 @@ func (s *script) ofRequest(words []string, r *Request, opt map[string]string, er
 			c.Born = s.now.Add(-d)
 		}
 		return st.dialed(d, c, err, s.now), nil
-	case "closed": // the socket of a dedicated lease that was cut
+	case "closed": // the socket of a dedicated lease that was revoked
 		return st.slotClosed(nil), nil
 	case "down":
 		return st.down(r.Session, s.now), nil
@@ -343,7 +343,7 @@ func settingsOf(set Settings, opt map[string]string) (Settings, error) {
 	return set, nil
 }
 
-// opened makes the connection of a dial that did not fail.
+// opened returns a new connection for a successful dial, or nil if err is set.
 func (s *script) opened(k backend.Key, err error) *backend.Conn {
 	if err != nil {
 		return nil

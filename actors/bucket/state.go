@@ -21,31 +21,31 @@ type Request struct {
 	Key     backend.Key
 	Digest  Digest
 	Login   *tds.Login7 // sent if a new connection is needed
-	// Credential is the client's own, if Key has a Holder. A Trusted request has none: it gets the
-	// Holder's newest when it needs a connection opened.
+	// Credential is the client's credential, if Key has a Holder. A Trusted request has none: it
+	// gets the Holder's newest when it needs a connection opened.
 	Credential credential.Credential
 	// Outlast means that the connection must not expire before Credential does.
 	Outlast   bool
 	Dedicated bool // the session needs only a slot, and dials itself
-	// AnswerOnly means that the session needs only a login response. With
-	// proven credentials it gets Grant.Answer instead of a connection.
+	// AnswerOnly means that the session needs only a login response. With verified
+	// credentials it gets Grant.Answer instead of a connection.
 	AnswerOnly bool
 	// Trusted means that the session has already logged in to this bucket. Any
 	// idle connection with its key fits. Login may be nil, because the bucket
 	// stores it until the server refuses it.
 	Trusted bool
-	// HostName, if set, replaces the host name of the stored login. That login is then
-	// the one that was stored under Key without a host name.
+	// HostName, if set, replaces the host name of the stored login. The stored login
+	// is then looked up under Key without its host name.
 	HostName string
 	// OwnAppName overrides Key.OtherApps: only a connection with Key.AppName fits.
 	OwnAppName bool
 	// Negotiated, if set, is backend.Answer.Negotiated of the session's login. A connection with the
 	// same value fits although its Key.Features differ.
 	Negotiated string
-	// LoginDatabase, if set, is the database of the stored login. Key then names the one to log
-	// in to, see backend.Key.Neutral.
+	// LoginDatabase, if set, is the database of the stored login. Key then names the database
+	// to log in to; see backend.Key.Neutral.
 	LoginDatabase string
-	// DefaultDatabase is LoginDatabase for a stored login that names no database.
+	// DefaultDatabase is set instead of LoginDatabase if the stored login names no database.
 	DefaultDatabase bool
 	// Print is the fingerprint of the settings that the connection should have.
 	// The session's previous connection is preferred, then one with these
@@ -65,8 +65,8 @@ type Request struct {
 	From string
 	// Process identifies the client's process, 0 if it is unknown. See reserve.go.
 	Process uint32
-	// Tenant is the request's group for fair queuing. User is a second account
-	// with a connection limit.
+	// Tenant is the request's group for fair queuing. User is a second group, used
+	// only for its connection limit.
 	Tenant, User Tenant
 
 	arrived  time.Time
@@ -78,12 +78,12 @@ type Request struct {
 	reply    actor.Reply[Grant]
 	cancel   func()       // ends the death watch
 	died     func(*Lease) // tells the session that its backend is gone
-	gone     bool         // the session has stopped or was answered
-	yielded  bool         // cancelSlowLogin has canceled one of its logins
+	gone     bool         // the session has stopped, or has been sent a reply
+	yielded  bool         // cancelSlowLogin has canceled a login for this request
 	charge
 	group     *keyGroup    // set while the request is queued
-	overtaken time.Time    // when another request first took its turn; zero if none has
-	dialing   atomic.Int64 // start of its dial in Unix nanoseconds, or 0
+	overtaken time.Time    // when another request was first served ahead of this one; zero if never
+	dialing   atomic.Int64 // start of the request's dial in Unix nanoseconds, or 0
 }
 
 // GiveBack is the state of a released connection.
@@ -91,7 +91,7 @@ type GiveBack int
 
 // States of a returned connection.
 const (
-	Unused GiveBack = iota // nothing was sent on it
+	Unused GiveBack = iota // nothing was sent on the connection
 	Used                   // in sync with the server; must be cleaned
 	Known                  // a shared connection that is in sync, and whose state is in Conn.Session
 	Broken                 // unknown state, or dead: must be closed
@@ -103,15 +103,15 @@ const (
 type Settings struct {
 	Limit             int // maximum open connections, unless an Entitle overrides it
 	Reserve           int // part of Limit that is used only while no request completes
-	MinIdle           int // idle connections that are exempt from MaxIdleTime
+	MinIdle           int // number of idle connections that are exempt from MaxIdleTime
 	MaxIdleTime       time.Duration
 	MaxLifetime       time.Duration
 	CheckEvery        time.Duration // interval of health checks on idle connections
 	MaxParallelLogins int
 	LoginRate         int           // logins started per second; 0: unlimited
 	RefuseEarly       bool          // reject requests that are unlikely to be served in time
-	FailedLogins      int           // per user and address before throttling; 0: unlimited
-	ReverifyAfter     time.Duration // age at which credentials count as unproven
+	FailedLogins      int           // failures allowed per user and address before throttling; 0: unlimited
+	ReverifyAfter     time.Duration // age at which the server must verify cached credentials again
 }
 
 // state is the governor without goroutines, sockets or a clock: its methods
@@ -126,7 +126,7 @@ type state struct {
 	paused       bool      // grants have stopped until Resume
 
 	pending  map[actor.ID]*Request // unanswered requests, at most one per session
-	arrivals uint64                // requests so far
+	arrivals uint64                // number of requests so far
 
 	// Each of these parts has one job, and its methods take anything else that they need as
 	// arguments.
@@ -144,7 +144,7 @@ type state struct {
 	pace      pace
 	use       keyUse
 	loginAt   time.Time // when the latest doAwaitLogin fires
-	demandAt  time.Time // when demandDue comes
+	demandAt  time.Time // when the demandDue timer fires
 	minIdle   minIdle
 	vacancies vacancies
 }
@@ -158,7 +158,7 @@ type (
 		req   *Request
 		lease *Lease
 	}
-	// doAnswer answers a login without a lease.
+	// doAnswer replies to a login with a cached response instead of a lease.
 	doAnswer struct {
 		req    *Request
 		answer *backend.Answer
@@ -173,7 +173,7 @@ type (
 	// doClose closes a connection. A closed message follows.
 	doClose struct {
 		conn *backend.Conn
-		then *Request // takes over the slot; may be nil
+		then *Request // the request that takes over the slot; may be nil
 		why  string
 		cut  bool // abort instead of closing gracefully
 	}
@@ -219,7 +219,7 @@ func newState(set Settings) *state {
 	return s
 }
 
-// apply stores settings and passes them on to the parts that keep their own.
+// apply stores settings and passes them on to the parts that keep a copy.
 func (s *state) apply(set Settings) {
 	s.settings = set
 	s.logins.SetMaxAge(set.ReverifyAfter)

@@ -17,10 +17,10 @@ type serverCounts struct {
 	limit     int       // the limit last given to census
 	addresses []string  // the target's addresses
 	granted   uint64    // number of leases granted as of the last review
-	movedAt   time.Time // the last review that found the bucket idle or making progress
+	movedAt   time.Time // time of the last review that found the bucket idle or making progress
 }
 
-// excused counts the connections that are charged only to an unresponsive server.
+// excused counts the connections that count only against the limit of an unresponsive server.
 type excused struct {
 	all, closed int
 	// heaviest returns the most connections at any one server. It is nil unless connections were
@@ -28,8 +28,8 @@ type excused struct {
 	heaviest func() int
 }
 
-// limitServers tells the census how many connections each server may have. When slots are taken
-// away, a dial in progress keeps its own, provided that slotsInUse still reports it.
+// limitServers tells the census how many connections each server may have. When slots are
+// taken away, a dial in progress keeps its slot, provided that slotsInUse still reports it.
 func (g *Governor) limitServers() {
 	t, s := &g.counts, g.state
 	limit := s.slots()
@@ -63,7 +63,7 @@ func (g *Governor) recount() {
 	}
 }
 
-// reviewServers looks for servers that have stopped responding, if others could take their place.
+// reviewServers looks for servers that have stopped responding, if other servers could take their place.
 func (g *Governor) reviewServers(now time.Time) {
 	t, target := &g.counts, g.cfg.Target
 	if len(t.addresses) < 2 || target.DeadServerTimeout <= 0 {

@@ -20,7 +20,7 @@ type Tenant struct {
 // tenant that was served last.
 //
 // A request's duration is unknown when it is served, so it prepays the mean
-// and settles the difference on release.
+// duration and settles the difference on release.
 type accounts struct {
 	tenants  map[string]*tenant
 	users    map[string]*tenant // users with a connection limit
@@ -31,16 +31,16 @@ type accounts struct {
 	active   int                // total weight of recently active tenants
 }
 
-// tenant is the account of a Tenant that has active requests or has paid
-// ahead.
+// tenant is the account of a Tenant that has active requests or has paid more
+// than accounts.paid.
 type tenant struct {
 	Tenant
-	paid    float64 // seconds, divided by the weight
+	paid    float64 // connection time in seconds, divided by the weight
 	busy    int     // connections in use, or being prepared for a request
 	queued  int     // requests in the queue
-	changed bool    // it is in accounts.changed
+	changed bool    // the tenant is in accounts.changed
 
-	counted int  // its contribution to accounts.active
+	counted int  // the weight that the tenant contributes to accounts.active
 	seen    bool // active since the last dropInactive
 }
 
@@ -48,17 +48,17 @@ func newAccounts() *accounts {
 	return &accounts{tenants: map[string]*tenant{}, users: map[string]*tenant{}, meanHold: 0.01}
 }
 
-// charge is what a request or a lease is charged for.
+// charge records the accounts that pay for a request or lease, and the amount prepaid.
 type charge struct {
 	tenant  *tenant
 	user    *tenant   // nil if the user has no limit
 	charged float64   // seconds prepaid; 0 while no connection is in use
-	served  time.Time // start of the use
+	served  time.Time // when the use of the connection began
 }
 
-// lookUp looks up the accounts of a request, which may have been dropped while
-// it was neither queued nor served. A tenant's weight and limit come from its
-// latest request.
+// lookUp finds or creates the accounts of a request. They may have been dropped
+// while the request was neither queued nor served. A tenant's weight and limit
+// come from its latest request.
 func (a *accounts) lookUp(r *Request) {
 	if r.queued || r.charged > 0 {
 		return
@@ -136,7 +136,7 @@ func (a *accounts) serve(r *Request, now time.Time) {
 	a.pay(n, r.charged)
 }
 
-// done ends a use and settles its charge.
+// done ends the use of a connection, and corrects the prepaid charge to the actual time.
 func (a *accounts) done(u *charge, now time.Time) {
 	if u.charged == 0 {
 		return

@@ -24,7 +24,7 @@ func TestTenantsGetTheirShare(t *testing.T) {
 		turn bool          // fair queuing is on
 		hold time.Duration // how long a request holds its connection
 
-		limit, many, few int // connections, clients of the large tenant, and others with one each
+		limit, many, few int // numbers of connections, of the large tenant's clients, and of single-client tenants
 	}{
 		{name: "as they come", hold: 10 * time.Millisecond},
 		{name: "in turn", turn: true, hold: 10 * time.Millisecond},

@@ -10,7 +10,7 @@ import (
 
 // tick does the periodic work: it expires idle connections beyond MinIdle and
 // old connections, starts health checks, and opens connections up to MinIdle
-// with the key warm, unless that is nil.
+// with the pool key in warm, if it is not nil.
 func (s *state) tick(now time.Time, warm *backend.Key) []effect {
 	s.now, s.minIdle.key = now, warm
 	s.reach.markSlowLogins(s.conns.dials)
@@ -65,7 +65,7 @@ func (s *state) configure(set Settings) []effect {
 }
 
 // recycle retires all existing connections after their current use, and drops
-// the credentials that they proved, because the server may have changed.
+// the cached results of their logins, because the server may have changed.
 func (s *state) recycle(now time.Time) []effect {
 	s.retireBefore = now
 	s.logins.ForgetServer()

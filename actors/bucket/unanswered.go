@@ -11,10 +11,10 @@ import (
 // it. Another server can use the slot in the meantime; see tally.go.
 
 type (
-	// unanswered arrives before the closed message of the same connection, so
-	// the slot is never free in between.
+	// unanswered reports a close that the server has not acknowledged. It arrives before
+	// the closed message of the same connection, so the slot is never free in between.
 	unanswered struct{ ending *backend.Ending }
-	// unansweredOver frees the slot.
+	// unansweredOver frees the slot once the connection can no longer be open at the server.
 	unansweredOver struct{}
 )
 
@@ -26,7 +26,7 @@ func (unansweredOver) bucketMsg() {}
 func (m unanswered) Discarded() { m.ending.GiveUp() }
 
 // bindTarget returns a copy of t that reports unacknowledged closes to this
-// governor, and has learned nothing about its servers' behavior.
+// governor, and has an empty cache of its servers' behavior.
 func (g *Governor) bindTarget(t *backend.Target) *backend.Target {
 	own := *t
 	own.Learnt, own.Servers = &backend.Learnt{}, g.trackServers(t)

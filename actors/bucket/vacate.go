@@ -25,15 +25,15 @@ type Vacate struct {
 
 func (Vacate) bucketMsg() {}
 
-// Discarded answers for a governor that has stopped.
+// Discarded calls Done if the governor stopped without reading the message.
 func (v Vacate) Discarded() {
 	if v.Done != nil {
 		v.Done()
 	}
 }
 
-// vacantFor is how long after a Vacate released connections to the database
-// are closed, and none is opened for MinIdle.
+// vacantFor is how long a Vacate stays in effect. During that time, connections
+// to the database are closed on release, and none is opened for MinIdle.
 const vacantFor = 5 * time.Second
 
 // loginChangesWithin is how soon after a Vacate the server is assumed to have changed the login. It
@@ -59,7 +59,7 @@ func (s scope) has(c *backend.Conn) bool {
 	return s.all() || c.MayBeIn(s.database)
 }
 
-// mayGet reports whether a new connection may be in the scope. An empty name is unknown.
+// mayGet reports whether a new connection may be in the scope. An empty name matches any.
 func (s scope) mayGet(user, database string) bool {
 	if s.login != "" {
 		return user == "" || logins.FoldName(user) == s.login
@@ -67,14 +67,14 @@ func (s scope) mayGet(user, database string) bool {
 	return s.all() || database == "" || strings.EqualFold(database, s.database)
 }
 
-// vacancy is the period of one Vacate.
+// vacancy is the period during which one Vacate is in effect.
 type vacancy struct{ since, until time.Time }
 
 // vacancies tracks the vacated databases, and all connections that are being
 // closed.
 type vacancies struct {
 	vacant  map[scope]vacancy
-	closing map[*backend.Conn]struct{} // being closed, for any reason
+	closing map[*backend.Conn]struct{} // connections that are being closed, for any reason
 }
 
 func newVacancies() vacancies {
@@ -162,9 +162,9 @@ func (s *vacancies) expire(cs *connections, now time.Time) {
 	}
 }
 
-// mayBeConnected reports whether a connection that is closing, being cleaned
-// or unclaimed may still be in a scope. With leases, leased connections
-// count too.
+// mayBeConnected reports whether a connection that is closing, being cleaned or
+// unclaimed may still be in a scope. If leases is set, leased connections count
+// too.
 func (s *vacancies) mayBeConnected(cs *connections, which scope, leases bool) bool {
 	in := func(c *backend.Conn) bool { return c != nil && which.has(c) }
 	for c := range s.closing {
@@ -192,7 +192,7 @@ func (s *vacancies) mayBeConnected(cs *connections, which scope, leases bool) bo
 	return false
 }
 
-// vacating polls until no connection blocks a Vacate.
+// vacating is a message that the governor sends itself until no connection blocks a Vacate.
 type vacating struct {
 	Vacate
 	grace time.Time

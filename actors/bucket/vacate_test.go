@@ -21,7 +21,7 @@ func TestVacateWaitsForWhatIsClosingAlready(t *testing.T) {
 	}
 }
 
-// Vacate waits for an unclaimed login, but not for a client's.
+// Vacate waits for a login that no request waits for, but not for a client's login.
 func TestVacateWaitsForLoginsForNobody(t *testing.T) {
 	v, d := newVacancies(), &dial{req: &Request{}, to: destination{database: "App1"}}
 	cs := &connections{dials: []*dial{d}}

@@ -14,12 +14,12 @@ import (
 type waitList struct {
 	// inQueue calls f in a turn of the queue.
 	inQueue    func(f func(*queue.State[*Request]))
-	turn       func(*queue.State[*Request]) // wraps asks; allocated once
-	asks       func(*queue.State[*Request]) // the function of the current ask
+	turn       func(*queue.State[*Request]) // calls asks, and updates head; allocated once
+	asks       func(*queue.State[*Request]) // the argument of the current call of ask
 	waiting    int                          // requests in the queue
 	head       *Request                     // the longest-waiting request; nil if none waits
 	background []*Request                   // the waiting background requests, in arrival order
-	pinning    []*Request                   // likewise, the requests that will pin
+	pinning    []*Request                   // the waiting requests that will pin, in arrival order
 	groups     keyGroups
 	throughput throughput
 
@@ -143,7 +143,7 @@ func (s *state) dequeue(fits func(*Request) bool) *Request {
 	})
 }
 
-// dequeueBy takes the request that choose returns out of the queue, unless that is nil.
+// dequeueBy removes and returns the request that choose selects, or returns nil.
 func (s *state) dequeueBy(choose func(*queue.State[*Request]) *Request) (r *Request) {
 	p := &s.queue.pick
 	if p.ask == nil {
@@ -174,7 +174,7 @@ func (l *waitList) waitsFor(f func(*Request) bool) (found bool) {
 	return found
 }
 
-// nextInTurn is the request whose turn it is, whether it can be served or not.
+// nextInTurn returns the request whose turn it is, whether it can be served or not.
 func (s *state) nextInTurn() (r *Request) {
 	s.queue.ask(func(q *queue.State[*Request]) {
 		s.accounts.syncQueue(q)

@@ -24,7 +24,7 @@ type Cache struct {
 	sealed  sealedLogins
 }
 
-// proof is the password that the server last accepted for a pool key.
+// proof is the digest of the password that the server last accepted for a pool key.
 type proof struct {
 	digest     Digest
 	acceptedAt time.Time
@@ -35,12 +35,12 @@ func (p *proof) matches(d *Digest) bool { return subtle.ConstantTimeCompare(p.di
 // maxProofs limits the pool keys with a proof. The server verifies the logins of other keys.
 const maxProofs = 16 << 10
 
-// NewCache returns an empty cache, which proves nothing until SetMaxAge is called.
+// NewCache returns an empty cache, in which no login counts as verified until SetMaxAge is called.
 func NewCache() *Cache {
 	return &Cache{proofs: map[ID]proof{}, answers: map[backend.Key]*backend.Answer{}, sealed: newSealedLogins()}
 }
 
-// SetMaxAge sets how long an accepted login stays proven.
+// SetMaxAge sets how long an accepted login counts as verified.
 func (c *Cache) SetMaxAge(maxAge time.Duration) { c.maxAge = maxAge }
 
 // Accepted records that the server accepted a login.
@@ -56,10 +56,10 @@ func (c *Cache) Proven(id ID, now time.Time) bool {
 }
 
 // Refused records that a login failed with err. Any refusal by the server
-// invalidates the cached answer. Only bad credentials invalidate proofs and the
-// stored login. A wrong password does not evict the right one, but a disabled,
-// locked or expired login loses all its proofs.
-// Other errors, such as an unreachable server, change nothing.
+// invalidates the cached response. Only bad credentials invalidate proofs and
+// the stored login. A wrong password does not evict the right one, but a
+// disabled, locked or expired login loses all its proofs. Other errors, such as
+// an unreachable server, change nothing.
 func (c *Cache) Refused(id ID, err error) {
 	var refused *backend.LoginError
 	if errors.As(err, &refused) {
@@ -95,8 +95,8 @@ func (c *Cache) ForgetUser(user string) {
 	}
 }
 
-// ForgetServer drops all proofs and answers, because the bucket may now point at
-// another server. Stored logins stay: their sessions need them to connect to it.
+// ForgetServer drops all proofs and cached responses, because the bucket may now point
+// at another server. Stored logins stay: their sessions need them to connect to it.
 func (c *Cache) ForgetServer() {
 	clear(c.proofs)
 	clear(c.answers)

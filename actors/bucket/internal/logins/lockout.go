@@ -12,38 +12,39 @@ import (
 // server has not just accepted is tried by one login at a time, and one that it has stopped
 // accepting is not tried again until a client's own login succeeds with it.
 type Lockout struct {
-	acceptedAt map[Digest]time.Time // only entries within the last freshFor
+	acceptedAt map[Digest]time.Time // when each password was last accepted; entries expire after freshFor
 	revoked    map[Digest]*revocation
-	suspected  map[string]bool // by user; cleared at the next Expire
+	suspected  map[string]bool // users passed to Suspect; cleared at the next Expire
 }
 
-// revocation records where a password that used to be accepted was refused. Each contained
-// database has its own users, and refuses like a changed password once it is dropped. So refusals
-// only put the password in doubt, however many there are. One login to another database, the
-// test, then decides: with the first refusal that stays below the lowest common lockout threshold,
-// which is 3.
+// revocation records the databases that refused a previously accepted password. Each contained
+// database has its own users, and once it is dropped, logins fail as if the password had changed.
+// So any number of refusals only marks the password as unverified. One test login to another
+// database then decides. That makes two failures with the first refusal, which is below the
+// lowest common lockout threshold of 3.
 type revocation struct {
 	databases []string
 	standing  standing
-	tests     []string // databases chosen to test the password since it came into doubt
+	tests     []string // databases chosen for test logins since the password became unverified
 	at        time.Time
 }
 
-// standing is what is known of a password outside the databases that have refused it.
+// standing is the status of a password outside the databases that have refused it.
 type standing uint8
 
 const (
-	valid   standing = iota // it was accepted after the last refusal
-	inDoubt                 // no test has ended since the last refusal
-	changed                 // the test was refused
+	valid   standing = iota // the password was accepted after the last refusal
+	inDoubt                 // unverified: no test login has ended since the last refusal
+	changed                 // the test login was refused
 )
 
 const (
 	// freshFor is how long after a successful login a password may be used in parallel.
 	freshFor = time.Second
-	// maxTests limits the tests of one doubt that fail for other reasons than the password.
+	// maxTests limits the test logins of an unverified password that fail for unrelated reasons.
 	maxTests = 8
-	// revokedFor is the longest common period in which Windows counts failed logins.
+	// revokedFor is how long a revocation is kept: the longest common period in
+	// which Windows counts failed logins.
 	revokedFor = 30 * time.Minute
 	// maxRevokedDatabases limits the databases of one revocation; the oldest is dropped.
 	maxRevokedDatabases = 64
@@ -59,7 +60,7 @@ const (
 	Never                      // it must not start, because it would only count toward a lockout
 )
 
-// NewLockout returns a Lockout that knows no password.
+// NewLockout returns an empty Lockout.
 func NewLockout() *Lockout {
 	return &Lockout{acceptedAt: map[Digest]time.Time{}, revoked: map[Digest]*revocation{}, suspected: map[string]bool{}}
 }
@@ -134,8 +135,8 @@ func (l *Lockout) Revoke(d Digest, database string, everywhere bool, now time.Ti
 	return true
 }
 
-// InDoubt reports whether the node's next login with a password is a test, and returns the time
-// of the last refusal.
+// InDoubt reports whether a password is unverified after a refusal, so that the node's next
+// login with it is a test. since is the time of the last refusal.
 func (l *Lockout) InDoubt(d Digest) (since time.Time, ok bool) {
 	if r := l.revoked[d]; r != nil && r.standing == inDoubt {
 		return r.at, true
@@ -143,20 +144,20 @@ func (l *Lockout) InDoubt(d Digest) (since time.Time, ok bool) {
 	return time.Time{}, false
 }
 
-// MayTest reports whether a database is worth choosing for the test of a password in doubt.
+// MayTest reports whether a database is worth choosing for testing an unverified password.
 func (l *Lockout) MayTest(d Digest, database string) bool {
 	r, database := l.revoked[d], FoldName(database)
 	return r != nil && len(r.tests) < maxTests && !slices.Contains(r.databases, database) && !slices.Contains(r.tests, database)
 }
 
-// Testing records that a test of a password in doubt begins.
+// Testing records the start of a test login with an unverified password.
 func (l *Lockout) Testing(d Digest, database string) {
 	if r := l.revoked[d]; r != nil {
 		r.tests = append(r.tests[max(len(r.tests)+1-maxTests, 0):], FoldName(database))
 	}
 }
 
-// Tested reports whether a login to a database was a test.
+// Tested reports whether a login to a database was a password test.
 func (l *Lockout) Tested(d Digest, database string) bool {
 	r := l.revoked[d]
 	return r != nil && slices.Contains(r.tests, FoldName(database))
@@ -171,15 +172,15 @@ func (l *Lockout) Suspect(user string) {
 	}
 }
 
-// Expire ends suspicions and old revocations. Call it every second.
+// Expire ends the delays set by Suspect, and drops old revocations. Call it every second.
 func (l *Lockout) Expire(now time.Time) {
 	clear(l.suspected)
 	maps.DeleteFunc(l.acceptedAt, func(_ Digest, at time.Time) bool { return now.Sub(at) >= freshFor })
 	maps.DeleteFunc(l.revoked, func(_ Digest, r *revocation) bool { return now.Sub(r.at) >= revokedFor })
 }
 
-// Hint identifies a password among those of one user to other nodes, whose digests differ. Its
-// 24 bits are too few to recover a strong password from.
+// Hint returns a short hash by which other nodes, whose digests differ, can identify one of a
+// user's passwords. Its 24 bits are too few to recover a strong password from.
 func Hint(user, password string) uint32 {
 	sum := sha256.Sum256([]byte("sluice password hint\x00" + FoldName(user) + "\x00" + password))
 	return uint32(sum[0])<<16 | uint32(sum[1])<<8 | uint32(sum[2])

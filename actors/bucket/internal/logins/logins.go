@@ -7,8 +7,8 @@
 //   - [Lockout] keeps the node from repeating a password that has changed.
 //   - [RateLimiter] limits how many logins start per second.
 //
-// The package does no I/O and reads no clock: callers report what the server
-// answered and pass the time. Nothing in it is safe for concurrent use. Clients
+// The package does no I/O and reads no clock: callers report the server's
+// responses and pass the time. Nothing in it is safe for concurrent use. Clients
 // choose most of a pool key, so every table has a maximum size.
 package logins
 
@@ -32,8 +32,8 @@ type ID struct {
 	Digest Digest
 }
 
-// proofKey is where a login's proof is cached. A SQL login has one password, so a new proof replaces
-// the old one. An identity can have many valid credentials.
+// proofKey returns the key under which a login's proof is cached. A SQL login has one password, so
+// a new proof replaces the old one. An identity can have many valid credentials.
 func (id ID) proofKey() ID {
 	if id.Key.Holder == nil {
 		id.Digest = Digest{}
@@ -41,8 +41,8 @@ func (id ID) proofKey() ID {
 	return id
 }
 
-// storeKey is where a login's LOGIN7 is stored. That of an identity contains no credential, so all its
-// clients share it.
+// storeKey returns the key under which a login's LOGIN7 is stored. The LOGIN7 of an identity contains
+// no credential, so all its clients share it.
 func (id ID) storeKey() ID {
 	if id.Key.Holder != nil {
 		id.Digest = Digest{}
@@ -77,7 +77,7 @@ func RejectsLogin(number int32) bool {
 	return number == resetChangesLogin || slices.Contains(credentialErrors, number)
 }
 
-// wrongPassword is the one of credentialErrors that depends on the password.
+// wrongPassword is the only error in credentialErrors that depends on the password.
 const wrongPassword = 18456
 
 // putBounded sets m[k], first evicting an arbitrary entry if a new key would exceed limit.

@@ -12,9 +12,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// sealedLogins holds LOGIN7 messages, passwords included, encrypted with a random
-// key that never leaves it. A login stays while a session references it, and for
-// one or two sweeps after that.
+// sealedLogins holds LOGIN7 messages, passwords included, encrypted with a
+// random key that is never exposed. A login stays while a session references it,
+// and for one or two sweeps after that.
 type sealedLogins struct {
 	aead       cipher.AEAD
 	byID       *simplelru.LRU[ID, *sealedLogin]
@@ -51,11 +51,11 @@ func newSealedLogins() sealedLogins {
 
 // Store stores a login that the server accepted, or refreshes the stored one, in
 // which case login may be nil. It reports whether the login is now stored. Only
-// logins of transaction pooling are: other sessions keep their connection.
+// logins of transaction pooling are stored: other sessions keep their connection.
 func (c *Cache) Store(id ID, login *tds.Login7) bool { return c.sealed.store(id, login) != nil }
 
-// Retain is Store for a session, and keeps the login until the session calls
-// Release with the returned reference. It returns 0 if the login is not stored.
+// Retain is like Store, but keeps the login until the session calls Release with
+// the returned reference. It returns 0 if the login is not stored.
 func (c *Cache) Retain(id ID, login *tds.Login7) (ref uint64) {
 	s := c.sealed.store(id, login)
 	if s == nil {
@@ -65,8 +65,8 @@ func (c *Cache) Retain(id ID, login *tds.Login7) (ref uint64) {
 	return s.ref
 }
 
-// Release ends a Retain. It ignores a reference to a login that was dropped in the
-// meantime, even if the same login has been stored again.
+// Release drops a reference from Retain. It ignores a reference to a login that
+// was dropped in the meantime, even if the same login has been stored again.
 func (c *Cache) Release(id ID, ref uint64) {
 	if s, ok := c.sealed.byID.Peek(id.storeKey()); ok && s.ref == ref && s.sessions > 0 {
 		s.sessions--
@@ -137,7 +137,7 @@ func (l *sealedLogins) store(id ID, login *tds.Login7) *sealedLogin {
 	plain := login.Append(nil)
 	defer clear(plain)
 	l.lastRef++
-	l.needsSweep = true // it has no session yet
+	l.needsSweep = true // the new login has no session yet
 	s := &sealedLogin{id: id, ciphertext: l.aead.Seal(nil, nil, plain, nil), ref: l.lastRef}
 	l.byID.Add(id, s)
 	l.newest[id.Key] = id.Digest

@@ -22,7 +22,7 @@ func expire(c *Cache, times int) {
 	}
 }
 
-// A login is stored while a session has it, and not long after.
+// A login is stored while a session references it, and not long after.
 func TestLoginsAreForgotten(t *testing.T) {
 	c := NewCache()
 	a, login := pooledLogin("a", "secret")
@@ -34,7 +34,7 @@ func TestLoginsAreForgotten(t *testing.T) {
 	if l := c.Load(a); l == nil || l.Password != "secret" {
 		t.Fatalf("%+v", l)
 	}
-	if !c.Store(b, other) { // no session retains it
+	if !c.Store(b, other) { // no session retains this login
 		t.Fatal("not stored")
 	}
 	c.Release(a, first)

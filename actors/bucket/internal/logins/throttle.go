@@ -12,15 +12,15 @@ type Attempt struct {
 	From string // the client's address
 }
 
-// Throttle holds back logins that the server keeps refusing, with exponential
-// back-off. It counts failures for each database and password, and optionally for
-// each user and client address. A password that the server accepted recently is
-// never held back because of other clients' failures.
+// Throttle rejects logins that the server keeps refusing, with exponential
+// back-off. It counts failures for each database and password, and optionally
+// for each user and client address. A password that the server accepted recently
+// is never rejected because of other clients' failures.
 type Throttle struct {
 	maxPerSource int
 	trustFor     time.Duration
 	failures     map[group]*failures
-	acceptedAt   map[group]time.Time // by passwordGroup
+	acceptedAt   map[group]time.Time // time of the last successful login, by passwordGroup
 }
 
 // group is a set of attempts whose failures are counted together. Either database
@@ -35,7 +35,7 @@ func (a *Attempt) passwordGroup() group { return group{database: a.Key.Database,
 
 type failures struct {
 	count   int
-	retryAt time.Time // once count has reached the limit, no attempt passes before this
+	retryAt time.Time // once count has reached the limit, no attempt is allowed before this time
 	backoff time.Duration
 }
 
@@ -47,7 +47,7 @@ const (
 	maxBackoff = 16 * time.Second
 	// forgetAfter is how long after its back-off a group's count starts over.
 	forgetAfter = time.Minute
-	// maxGroups limits both tables. A group that does not fit is not throttled.
+	// maxGroups limits the size of each map in Throttle. A group that does not fit is not throttled.
 	maxGroups = 16 << 10
 )
 
