@@ -12,7 +12,7 @@ func TestEpollSet(t *testing.T) {
 		t.Fatal(err)
 	}
 	const pipes = 5
-	events := make([]syscall.EpollEvent, 2) // fewer slots than pending events
+	events := make([]syscall.EpollEvent, 2) // the buffer is smaller than the number of pending events
 	seen := make(chan int32)
 	over := make(chan struct{})
 	go func() {

@@ -3,7 +3,7 @@
 // whose stack would be half of an idle session's memory.
 package idle
 
-// Event is what a Poller waits for on a connection.
+// Event is the condition that a Poller waits for on a connection.
 type Event uint8
 
 // The events. A closed connection triggers both.
@@ -18,7 +18,7 @@ type Owner interface {
 	Happened()
 }
 
-// Func is an Owner that only calls this function.
+// Func adapts a function to the Owner interface.
 type Func func()
 
 // Happened implements Owner.

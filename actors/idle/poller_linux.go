@@ -86,9 +86,9 @@ func (p *Poller) take(t Ticket) Owner {
 	return owner
 }
 
-// Add watches a connection and notifies its owner once, at the event. It returns false if the Poller
-// or the connection is closed, or if the connection is not a socket. Remove must be called even after
-// the connection is closed.
+// Add watches a connection and notifies its owner once, when the event occurs. It returns false if
+// the Poller or the connection is closed, or if the connection is not a socket. Remove must be
+// called even after the connection is closed.
 func (p *Poller) Add(conn net.Conn, until Event, owner Owner) (t Ticket, ok bool) {
 	socket, ok := conn.(syscall.Conn)
 	if !ok || p == nil {
@@ -108,8 +108,8 @@ func (p *Poller) Add(conn net.Conn, until Event, owner Owner) (t Ticket, ok bool
 	return t, t != Ticket{}
 }
 
-// addition is one call of Add. It is reused, because a mostly idle client is added after each of
-// its requests, and a closure would be allocated each time.
+// addition holds the arguments and result of one call of Add. It is reused, because a mostly
+// idle client is added after each of its requests, and a closure would be allocated each time.
 type addition struct {
 	poller *Poller
 	until  Event
@@ -124,7 +124,7 @@ var additions = sync.Pool{New: func() any {
 	return a
 }}
 
-// add returns the zero Ticket if it fails.
+// add starts watching fd. It returns the zero Ticket if that fails.
 func (p *Poller) add(fd int32, until Event, owner Owner) Ticket {
 	p.mu.Lock()
 	defer p.mu.Unlock()

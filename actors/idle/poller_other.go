@@ -17,7 +17,7 @@ func NewPoller() (*Poller, error) { return &Poller{}, nil }
 // Close does nothing.
 func (*Poller) Close() {}
 
-// Len is 0.
+// Len returns 0.
 func (*Poller) Len() int { return 0 }
 
 // Add returns false.

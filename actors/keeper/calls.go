@@ -151,7 +151,7 @@ func (k *Keeper) callVia(x limits.CallLedger) {
 		k.relays[x.Call] = true
 		k.cfg.Send(x.Via, append([]byte{tagCall}, op...))
 	}
-	k.work(func() Msg { // the timeout; the node ignores it if the reply arrives first
+	k.work(func() Msg { // reports a timeout, which the node ignores if the reply arrives first
 		ctx, cancel := context.WithTimeout(k.ctx, k.cfg.CallTimeout)
 		defer cancel()
 		<-ctx.Done()
@@ -160,7 +160,7 @@ func (k *Keeper) callVia(x limits.CallLedger) {
 }
 
 // relay makes a ledger call for a peer. This is as safe as a retry by the peer: every
-// call is numbered, and its renewal counts from when the peer sent it.
+// call is numbered, and a slot renewal counts from when the peer sent the call.
 func (k *Keeper) relay(from limits.Process, call uint64, op limits.Op) {
 	if k.relaying[from] >= maxRelays {
 		return

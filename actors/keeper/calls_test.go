@@ -73,7 +73,7 @@ func TestCallsForOthersAreBounded(t *testing.T) {
 	})
 }
 
-// stuck is a ledger that never answers.
+// stuck is a ledger that never responds.
 type stuck struct{}
 
 func (stuck) Do(ctx context.Context, _ limits.Op) (limits.Reply, error) {

@@ -33,8 +33,8 @@ type Config struct {
 	// Publish announces a bucket's status to the fleet, at most once per second per
 	// bucket. It must not block, and may be nil.
 	Publish func(bucket string, s Status)
-	// Remember persists the sessions of this process that the ledger may know, and the
-	// time until which their slots may be on loan. It is called before either is
+	// Remember persists the ledger sessions that this process may have registered, and
+	// the time until which their slots may be on loan. It is called before either is
 	// disclosed to another process. An error is logged and suspends lending. Remember may
 	// be nil.
 	Remember func(sessions []limits.Session, lentUntil time.Duration) error
@@ -100,7 +100,7 @@ type (
 		Changed  []string
 	}
 	// Quit reports that all governors have stopped and all connections are closed. Done
-	// is answered once the ledger has recorded the departure.
+	// is called once the ledger has recorded the departure.
 	Quit struct{ Done actor.Reply[struct{}] }
 	// Connected sets whether this process owns the node's fleet ports, which is the
 	// default. Without them it has no peers and is not a witness. Done may be nil.
@@ -132,7 +132,7 @@ func (wake) keeperMsg()       {}
 // Ref addresses a keeper.
 type Ref = actor.Ref[Msg]
 
-// mailbox is large enough for several seconds of a fleet's messages.
+// mailbox is the size of the keeper's mailbox: enough for several seconds of a fleet's messages.
 const mailbox = 16 << 10
 
 // Spawn starts a keeper. workers counts the goroutines that make its ledger calls.
@@ -240,7 +240,7 @@ func (k *Keeper) do(c *actor.Context[Msg], x limits.Effect) (noted bool) {
 		k.registry.entitle(x, k.node.Until(x.Bucket))
 	case limits.Send:
 		if l, ok := x.Msg.(limits.Lend); ok && l.N > 0 && k.persistFailed {
-			return false // drop it: a restarted process would not wait for this loan to end
+			return false // drop the message: a restarted process would not wait for this loan to end
 		}
 		k.send(x)
 	case limits.CallLedger:
@@ -260,8 +260,8 @@ func (k *Keeper) do(c *actor.Context[Msg], x limits.Effect) (noted bool) {
 	return false
 }
 
-// persist saves what this process's guard must know. It runs before the effects of a
-// step, so before any slot is used on the basis of the new state.
+// persist saves the state that this process's guard needs. It runs before the
+// effects of a step, so before any slot is used on the basis of the new state.
 func (k *Keeper) persist() {
 	if k.cfg.Remember == nil {
 		return

@@ -60,7 +60,7 @@ func TestFirstSlotsCanBeUsedAtOnce(t *testing.T) {
 		n := r.spawn("a", testParams, nil)
 		synctest.Wait()
 		n.shared.mu.Lock()
-		n.shared.notified = true // the keeper takes no further step
+		n.shared.notified = true // suppresses notifications, so the keeper takes no further step
 		n.shared.mu.Unlock()
 		n.shared.entitle(limits.Entitle{Bucket: "new", Version: 1, Slots: 5}, time.Duration(math.MaxInt64))
 		if !n.shared.Admit("new")() {

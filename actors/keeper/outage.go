@@ -14,8 +14,7 @@ type outage struct {
 	logged map[string]bool // causes already logged during this outage
 }
 
-// failed records a failed call. isNew means that this outage has not had the cause
-// before.
+// failed records a failed call. isNew means that the cause is new in this outage.
 func (o *outage) failed(err error, within time.Duration) (cause string, isNew bool) {
 	o.cause = causeOf(err, within)
 	if o.logged[o.cause] {

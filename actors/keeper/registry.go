@@ -22,13 +22,13 @@ type Registry struct {
 	clock      func() time.Duration
 	notify     func() error
 	view       atomic.Pointer[limits.View]
-	validUntil atomic.Int64 // latest expiry so far of the right to any slot, owned or borrowed
+	validUntil atomic.Int64 // the latest time so far until which any slot, owned or borrowed, may be used
 
 	ledgerError atomic.Pointer[string]
 
 	mu       sync.Mutex
 	buckets  map[string]*entry
-	entries  []*entry                // those of buckets; only appended to
+	entries  []*entry                // the values of the buckets map; append-only
 	ready    map[string]bucket.Usage // reports that the keeper has not read yet
 	notified bool
 	closed   bool
@@ -95,7 +95,7 @@ func (s *Registry) Report(u bucket.Usage) {
 	defer s.mu.Unlock()
 	st := s.entry(u.Bucket)
 	if len(st.next) > 0 && u.Version == 0 {
-		return // from a governor that has not taken over yet, and so has nothing open
+		return // the report is from a governor that has not taken over yet, and so has nothing open
 	}
 	if st.unsent {
 		st.tell()
@@ -164,7 +164,7 @@ func (s *Registry) entitle(e limits.Entitle, until time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := s.entry(e.Bucket)
-	st.until.Store(int64(until)) // before tell: the entry may be new, and the governor may dial at once
+	st.until.Store(int64(until)) // must precede tell: the entry may be new, and the governor may dial at once
 	st.last = bucket.Entitle{Version: e.Version, Slots: e.Slots, Force: e.Force}
 	st.tell()
 	if !st.registered { // without a governor, nothing is open
@@ -172,8 +172,8 @@ func (s *Registry) entitle(e limits.Entitle, until time.Duration) {
 	}
 }
 
-// setUntil publishes how long each bucket's slots may be used. Only the keeper writes these times, so
-// reports need not wait for it.
+// setUntil publishes how long each bucket's slots may be used. Only the keeper writes these times,
+// so it releases the lock first and does not block reports.
 func (s *Registry) setUntil(n *limits.Node) {
 	s.mu.Lock()
 	entries := s.entries

@@ -175,7 +175,7 @@ func (n *testNode) noted() []string {
 	return append([]string(nil), n.told...)
 }
 
-// governor is a fake that applies entitlements immediately, unless it is stubborn.
+// governor is a fake that applies entitlements immediately, unless stubborn is set.
 type governor struct {
 	ref    bucket.Ref
 	report func(bucket.Usage)

@@ -12,8 +12,8 @@ import (
 )
 
 // Ask runs a query that selects one column of text. An error means that the connection is
-// unusable. told is false if the server has refused the query, or if its response was not a result
-// set of at most MaxResponse bytes.
+// unusable. The result told is false if the server has refused the query, or if its response was
+// not a result set of at most MaxResponse bytes.
 type Ask func(sql string) (rows []string, told bool, err error)
 
 // MaxResponse is the longest response that an Ask has to keep, in bytes.
@@ -22,15 +22,15 @@ const MaxResponse = storedcode.MaxResponse
 // Batch wraps the query of an Ask in a scope with its own SET options.
 func Batch(query string) string { return storedcode.Batch(query) }
 
-// Place is a database as one login sees it.
+// Place identifies a database and the login that accesses it.
 type Place struct {
 	User, Home string // the login's name and its own database
 	Database   string
 }
 
-// Cache is the memory of one or more libraries. The zero value is ready for concurrent use.
+// Cache holds the cached data of one or more libraries. The zero value is ready for concurrent use.
 type Cache struct {
-	// MaxBytes is the limit; 0 means the default. It must not change after first use.
+	// MaxBytes is the memory limit; 0 means the default. It must not change after first use.
 	MaxBytes int
 
 	once sync.Once
@@ -45,7 +45,7 @@ func (c *Cache) get() *storedcode.Cache {
 // Bytes returns the estimated memory in use.
 func (c *Cache) Bytes() int { return c.get().Bytes() }
 
-// Library has the stored code of a bucket. The zero value is ready for concurrent use.
+// Library caches the stored code of a bucket. The zero value is ready for concurrent use.
 type Library struct {
 	// Hidden is called once for each place with a procedure that cannot be read. It may be nil.
 	Hidden func(p Place, procedure string)
@@ -96,8 +96,8 @@ func (l *Library) failed(p storedcode.Problem) {
 // Shelf returns the stored code of a place.
 func (l *Library) Shelf(p Place) *Shelf { return &Shelf{lib: l.Core(), place: p, lent: new(loan)} }
 
-// ReaderShelf returns a shelf that only the Reader fills. An unqualified name stands for that
-// object in every schema.
+// ReaderShelf returns a shelf that only the Reader fills. An unqualified name matches the
+// objects of that name in every schema.
 func (l *Library) ReaderShelf(database string) *Shelf { return l.Shelf(Place{Database: database}) }
 
 // Changed notes that stored code may have changed in any database.
@@ -107,8 +107,8 @@ func (l *Library) Changed() { l.Core().Changed(storedcode.AnyDatabase) }
 // is name, schema.name or database.schema.name, in which * stands for any text.
 func (l *Library) SetStateless(patterns []string) { l.Core().SetStateless(patterns) }
 
-// SetReader sets the reader with the bucket's login; nil means none. It returns the previous one,
-// which the caller must close.
+// SetReader sets the Reader that uses the bucket's login; nil means none. It returns the
+// previous one, which the caller must close.
 func (l *Library) SetReader(r *Reader) (previous *Reader) {
 	l.mu.Lock()
 	previous, l.reader = l.reader, r
@@ -130,7 +130,8 @@ func (l *Library) Clear() { l.Core().Clear() }
 // Len returns the number of cached summaries.
 func (l *Library) Len() (n int) { return l.Core().Len() }
 
-// Moment was when a request began to look at stored code. Every reading now sees all changes.
+// Moment used to mark when a request began to inspect stored code. It is now
+// empty, because every read sees all changes.
 type Moment struct{}
 
 // Now returns the present Moment.

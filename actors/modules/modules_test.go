@@ -14,7 +14,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// These tests use the package as programs that were written against its releases do.
+// These tests use the package in the same way as programs written against earlier releases.
 
 const seeds = "SELECT RAND(5)"
 
@@ -30,7 +30,8 @@ func judge(s *Shelf, text string) *statement.Verdict {
 	return &v
 }
 
-// expect checks the pins of texts, given in pairs. Without an Ask, only the Reader reads.
+// expect takes pairs of a SQL text and its expected pin, and checks each. If ask
+// is nil, only the Reader fetches code.
 func expect(t *testing.T, s *Shelf, ask Ask, pairs ...string) {
 	t.Helper()
 	for pair := range slices.Chunk(pairs, 2) {
@@ -114,7 +115,7 @@ func TestFailuresAreNotFacts(t *testing.T) {
 	expect(t, s, func(string) ([]string, bool, error) { return nil, false, nil }, "EXEC q", "unread", "EXEC p", "rand_seed")
 }
 
-// connector is a bucket's login.
+// connector is a fake Connector for a bucket's own login.
 type connector struct {
 	server *emulator
 	refuse error

@@ -24,7 +24,7 @@ type Conn interface {
 	Release()
 }
 
-// Why a server has rejected a login.
+// Errors that say why a server rejected a login.
 var (
 	ErrCredentials = storedcode.ErrCredentials
 	ErrDatabase    = storedcode.ErrDatabase
@@ -35,10 +35,10 @@ type Reader struct {
 	connector Connector
 	user      string
 	failed    func(database string, err error)
-	reported  sync.Map // databases that failed was called for
+	reported  sync.Map // databases for which the failed callback has been called
 	ctx       context.Context
 	cancel    context.CancelFunc
-	open      chan struct{} // has a value while there is a connection
+	open      chan struct{} // a semaphore that is taken while a connection is open
 }
 
 // NewReader returns a Reader for the login named user. failed is called when the login is
@@ -64,7 +64,7 @@ func (r *Reader) report(database string, err error) {
 	}
 }
 
-// readerLogin is the storedcode.Login of a Reader.
+// readerLogin adapts a Reader to storedcode.Login.
 type readerLogin Reader
 
 func (r *readerLogin) User() string { return r.user }
@@ -90,7 +90,7 @@ func (r *readerLogin) Connect(ctx context.Context, database string) (storedcode.
 	}}, nil
 }
 
-// askConn is the storedcode.Conn of an Ask.
+// askConn adapts an Ask to storedcode.Conn.
 type askConn struct {
 	ask      Ask
 	release  func()

@@ -24,15 +24,15 @@ type Shelf struct {
 // maxOthers bounds the other databases that Look checks.
 const maxOthers = 32
 
-// loan is the storedcode.Login of a Shelf: the Ask of the call that is in progress.
+// loan implements storedcode.Login for a Shelf, with the Ask of the Look or Read call in progress.
 type loan struct {
-	call sync.Mutex // held by that call
+	call sync.Mutex // held during a call of Look or Read
 	mu   sync.Mutex // held during a query
 	user string
 	ask  Ask
 	err  error
 
-	others []string // databases that Read was asked for, the latest last; guarded by call
+	others []string // other databases passed to Read, most recent last; guarded by call
 }
 
 var errNoAsk = errors.New("modules: no call is in progress that could run a query")
@@ -46,7 +46,7 @@ func (l *loan) User() string {
 func (l *loan) Connect(context.Context, string) (storedcode.Conn, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.ask == nil { // so that the login of another shelf is tried
+	if l.ask == nil { // fail, so that the login of another shelf is tried
 		return nil, errNoAsk
 	}
 	return &askConn{login: l, release: func() {}, ask: func(sql string) (rows []string, told bool, err error) {
@@ -68,14 +68,14 @@ func (l *loan) lend(user string, ask Ask) (err error) {
 	return err
 }
 
-// client returns a new look at the shelf's code.
+// client returns a new storedcode.Client for the shelf's database and login.
 func (s *Shelf) client() *storedcode.Client {
 	k := new(storedcode.Client)
 	k.Begin(s.lib, storedcode.Place(s.place), nil)
 	return k
 }
 
-// Place is where the code is.
+// Place returns the shelf's database and login.
 func (s *Shelf) Place() Place { return s.place }
 
 // Version changes whenever a request must be analyzed again.
@@ -93,13 +93,13 @@ func (s *Shelf) Triggers(n statement.ObjectName) *statement.Module { return s.cl
 // Known returns the summary of code that was read, else nil.
 func (s *Shelf) Known(ref statement.Reference) *statement.Module { return s.client().Known(ref) }
 
-// How long the result of Look lasts for requests that run code, and for those that only read.
+// How long the result of Look stays valid for requests that run code, and for those that only read.
 const (
 	lookEvery    = time.Second
 	queriesTrust = 10 * time.Minute
 )
 
-// Due reports whether the caller must call Look before it relies on what is known.
+// Due reports whether the caller must call Look before it relies on cached code.
 func (s *Shelf) Due(now time.Time) bool {
 	return now.UnixNano()-s.looked.Load() >= int64(lookEvery) || !s.client().Valid()
 }
@@ -107,10 +107,10 @@ func (s *Shelf) Due(now time.Time) bool {
 // Expired is the same as Due.
 func (s *Shelf) Expired(now time.Time) bool { return s.Due(now) }
 
-// Outdated is Due for a request that only reads.
+// Outdated is like Due, for a request that only reads.
 func (s *Shelf) Outdated(now time.Time) bool { return s.Due(now.Add(-queriesTrust)) }
 
-// Look asks whether any of the code has changed, and forgets all of it if so.
+// Look queries whether any of the code has changed, and if so drops all of it from the cache.
 func (s *Shelf) Look(ask Ask) error {
 	defer func() { s.looked.Store(time.Now().UnixNano()) }()
 	return s.with(ask, func(k *storedcode.Client) {
@@ -121,7 +121,7 @@ func (s *Shelf) Look(ask Ask) error {
 	})
 }
 
-// Read fetches code that was not known, and all that it calls. What fails to be read stays unknown.
+// Read fetches uncached code, and all code that it calls. Code that cannot be read stays unknown.
 func (s *Shelf) Read(refs []statement.Reference, ask Ask) error {
 	return s.with(ask, func(k *storedcode.Client) {
 		for _, ref := range refs {
@@ -147,7 +147,7 @@ func (s *Shelf) with(ask Ask, f func(*storedcode.Client)) error {
 	return s.lent.lend(s.place.User, nil)
 }
 
-// borrower returns a look at a database, whose queries use the Ask of the call in progress.
+// borrower returns a client for a database, whose queries use the Ask of the call in progress.
 func (s *Shelf) borrower(database string) *storedcode.Client {
 	k := new(storedcode.Client)
 	k.Begin(s.lib, storedcode.Place{User: s.place.User, Home: s.place.Home, Database: database}, nil)
@@ -155,8 +155,8 @@ func (s *Shelf) borrower(database string) *storedcode.Client {
 	return k
 }
 
-// Request has the library's Reader fetch refs. The channels are closed when that work has ended,
-// successfully or not. There are none without a Reader.
+// Request makes the library's Reader fetch refs. The channels are closed when that work has
+// ended, successfully or not. There are none without a Reader.
 func (s *Shelf) Request(refs []statement.Reference, _ bool) (done []<-chan struct{}) {
 	if !s.lib.HasLogin() {
 		return nil
@@ -175,8 +175,8 @@ type Reliance uint8
 // The values of Reliance.
 const (
 	NoReliance Reliance = iota
-	ReadsOnly           // it names objects but only reads them
-	RunsCode            // it may run procedures or triggers
+	ReadsOnly           // the request names objects but only reads them
+	RunsCode            // the request may run procedures or triggers
 )
 
 // Used notes that a request has ended, so that a Reader keeps checking the database.

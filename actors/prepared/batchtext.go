@@ -86,8 +86,8 @@ func parseUnprepareBatch(text []byte) (drops []unprepareCall, ok bool) {
 	return drops, len(drops) > 0 && len(text)%2 == 0 && s.Clear()
 }
 
-// parseUnprepare parses one such EXEC statement. The scanner must be at its first word, and is
-// left at the number.
+// parseUnprepare parses one EXEC of sp_unprepare or sp_cursorunprepare. The scanner must be
+// at its first word, and is left at the number.
 func parseUnprepare(s *statement.Scanner) (x unprepareCall, ok bool) {
 	if !isExec(s) {
 		return x, false
@@ -150,8 +150,8 @@ func findCallsWithHandles(text []byte) (uses, makes bool) {
 	return uses, false
 }
 
-// mentionsHandles reports whether the name of such a procedure occurs anywhere in text.
-// It is a prefilter that is much faster than parsing.
+// mentionsHandles reports whether the name of a procedure that uses handles occurs
+// anywhere in text. It is a prefilter that is much faster than parsing.
 func mentionsHandles(text []byte) bool {
 	for at := 0; ; at++ {
 		n := bytes.IndexByte(text[at:], '_')
@@ -211,7 +211,7 @@ func dropAmongOthers(text []byte, h *Handles) (without []byte) {
 	return without
 }
 
-// isNameChar reports whether ch can continue the name of such a procedure. A non-ASCII
+// isNameChar reports whether ch can continue a system procedure's name. A non-ASCII
 // character ends the name, because servers treat many of them, such as U+00A0, as
 // spaces.
 func isNameChar(ch byte) bool {

@@ -66,7 +66,7 @@ func isTransactionChange(t tds.EnvType) bool {
 	return false
 }
 
-// keep stores a token whose length field has 16 bits.
+// keep saves a token for a possible error response. The token must have a 16-bit length field.
 func (p *Plan) keep(t tds.Token, body []byte) {
 	if len(p.kept)+len(body) > maxKept || len(body) > 0xFFFF {
 		return

@@ -6,8 +6,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// executeAgain returns a function that does a session's work, without the network, for
-// an sp_execute with named parameters whose statement the connection has.
+// executeAgain returns a function that does a session's work, without the network, for an
+// sp_execute with named parameters whose statement the connection has already prepared.
 func executeAgain(tb testing.TB) func() {
 	s := NewStore(Limits{})
 	c := newClient(tb, s)

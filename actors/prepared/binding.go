@@ -20,7 +20,7 @@ func (a binding) differs(b binding) bool {
 		a.database != 0 && b.database != 0 && a.database != b.database
 }
 
-// checksum ignores case. It is 0 for the empty name.
+// checksum returns a case-insensitive hash of name, or 0 for the empty name.
 func checksum(name string) (sum uint16) {
 	for _, r := range name {
 		sum = sum*31 + uint16(unicode.ToLower(unicode.ToUpper(r)))

@@ -25,7 +25,7 @@ type key struct {
 // entry is a statement that a connection has prepared.
 type entry struct {
 	real int32
-	used uint64 // the value of Cache.request when it was last used
+	used uint64 // the value of Cache.request when the statement was last used
 }
 
 // Evicted handles are freed in batches. Cleanup frees up to cleanupBatchSize of them, and Due reports
@@ -39,8 +39,8 @@ const (
 // current holder may use it, from one goroutine at a time.
 type Cache struct {
 	store   *Store
-	entries *simplelru.LRU[key, *entry] // each holds a reference to its statement
-	request uint64                      // counts requests
+	entries *simplelru.LRU[key, *entry] // each entry holds a reference to its statement
+	request uint64                      // sequence number of the current request
 	garbage []int32                     // handles to free on the server; those of prepared cursors are negated
 }
 
@@ -52,10 +52,10 @@ func (s *Store) NewCache() *Cache {
 	return &Cache{store: s, entries: entries}
 }
 
-// Len is the number of statements.
+// Len returns the number of cached statements.
 func (c *Cache) Len() int { return c.entries.Len() }
 
-// Garbage is the number of handles that wait for their sp_unprepare.
+// Garbage returns the number of handles that are waiting to be freed with sp_unprepare.
 func (c *Cache) Garbage() int { return len(c.garbage) }
 
 // Forget empties the cache because the connection is about to be reset or has closed.
@@ -80,7 +80,7 @@ func (c *Cache) use(k key) (real int32, ok bool) {
 	return e.real, true
 }
 
-// put records a server handle. A previous handle for the same key becomes garbage.
+// put records a server handle. A previous handle for the same key is queued to be freed.
 func (c *Cache) put(k key, real int32) {
 	e, ok := c.entries.Get(k)
 	if !ok {
@@ -154,7 +154,7 @@ func (c *Cache) Cleanup(dst []byte, v tds.Version) []byte {
 	return appendUnprepares(tds.AppendAllHeaders(dst, 0, v), free, v)
 }
 
-// takeGarbage takes up to n handles out of the garbage.
+// takeGarbage removes and returns up to n of the handles that are waiting to be freed.
 func (c *Cache) takeGarbage(n int) []int32 {
 	n = min(n, len(c.garbage))
 	if n == 0 {

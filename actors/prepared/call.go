@@ -16,7 +16,7 @@ type Request struct {
 
 	version tds.Version
 	err     error
-	pinned  *Cache // the argument of Decide
+	pinned  *Cache // the pinned connection's cache, as passed to Decide
 }
 
 // Len is the number of calls.
@@ -36,9 +36,9 @@ type Call struct {
 	// Proc is the ID of a well-known procedure, even if the message calls it by name. It
 	// is 0 for all other procedures.
 	Proc tds.ProcID
-	// Name is the name in UTF-16LE as sent, nil if a number was sent.
+	// Name is the procedure name in UTF-16LE, or nil if a procedure ID was sent.
 	Name []byte
-	// Options are the option flags, at OptionsAt.
+	// Options are the option flags, and OptionsAt is their offset.
 	Options   uint16
 	OptionsAt int
 	// Handle is the first parameter of sp_execute, sp_unprepare, sp_prepare, sp_prepexec
@@ -81,19 +81,19 @@ type HandleKind byte
 // Kinds of handles.
 const (
 	HandleNone  HandleKind = iota // no such parameter
-	HandleInt                     // four bytes, which can be overwritten
+	HandleInt                     // a four-byte integer, which can be overwritten in place
 	HandleNull                    // NULL or left to its default
 	HandleOther                   // a value of another type
 )
 
-// Handle is a parameter with a handle.
+// Handle is an RPC parameter that carries a statement or cursor handle.
 type Handle struct {
 	Kind  HandleKind
 	Value int32
-	At    int // offset of the four bytes, with HandleInt only
+	At    int // offset of the value; set only for HandleInt
 }
 
-// Text is a parameter with text.
+// Text is an RPC parameter that carries text.
 type Text struct {
 	UTF16   []byte
 	Present bool // the parameter was sent, as text or NULL

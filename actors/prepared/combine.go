@@ -21,9 +21,9 @@ type combinedCall struct {
 	call int
 }
 
-// PrepareCombined is Prepare for callers that can remove tokens from a response (see
-// Omit). If possible, Combined then returns one message that both prepares and
-// executes, and Before returns nil.
+// PrepareCombined is like Prepare, for callers that can remove tokens from a
+// response (see Omit). If possible, Combined then returns one message that both
+// prepares and executes, and Before returns nil.
 func (p *Plan) PrepareCombined(payload []byte, r *Request, h *Handles, c *Cache, scope Scope, transaction uint64) {
 	p.plan(payload, r, h, c, scope)
 	// Only Before frees evicted handles while a client keeps its connection.
@@ -99,7 +99,7 @@ func (p *Plan) hideHandle(body []byte, at int) (bool, error) {
 	if at < 0 {
 		at = -p.gathered
 	}
-	p.omitFrom, p.omitTo = at-1, at+len(body) // including the type byte
+	p.omitFrom, p.omitTo = at-1, at+len(body) // the range includes the token's type byte
 	return true, nil
 }
 

@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// walkOmitting cuts a response into packets and returns it without what Omit names.
+// walkOmitting splits a response into packets and returns it without the tokens that Omit selects.
 func (c *client) walkOmitting(response []byte) []byte {
 	c.t.Helper()
 	var omitted [][2]int
@@ -81,8 +81,8 @@ func TestCombinedEviction(t *testing.T) {
 	}
 }
 
-// endless sends a request that repeats calls until it has size bytes, and returns the most
-// that the plan held of it at once. The plan is not ended.
+// endless sends a request that repeats calls until it has size bytes, and returns the
+// largest number of bytes that the plan buffered at once. The plan is not ended.
 func (c *client) endless(b *backend, size int, calls []byte) (held int) {
 	c.t.Helper()
 	first := message(c.v, 0, executeSQL("SELECT 1"))
@@ -112,7 +112,8 @@ func (c *client) endless(b *backend, size int, calls []byte) (held int) {
 	return held
 }
 
-// endlessCalls returns a client and calls, each after a separator, that fill the lists of a plan.
+// endlessCalls returns a client and encoded calls that make a plan's lists grow.
+// Each call begins with a separator.
 func endlessCalls(tb testing.TB) (*client, *backend, map[string][]byte) {
 	s := NewStore(Limits{})
 	c, has, other := newClient(tb, s), &backend{newServer(tb), s.NewCache()}, &backend{newServer(tb), s.NewCache()}

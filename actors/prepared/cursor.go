@@ -22,7 +22,7 @@ type cursorCall struct {
 	opened       int32       // handle of a cursor, from the response
 	prepared     int32       // handle of a prepared cursor, from the response
 	isNodeHandle bool        // the prepared cursor's handle is one of the node's
-	direct       bool        // the text ran without a cursor
+	direct       bool        // the server ran the statement without a cursor
 	outputs      uint16      // output parameters seen so far
 }
 
@@ -105,8 +105,8 @@ func (c *cursorCall) end(h *Handles) {
 	case c.proc == tds.ProcCursorClose || c.proc == tds.ProcCursorUnprepare:
 		delete(h.cursors, c.handle)
 	case c.expectsMetadata() && c.columns.Known():
-		// Drivers keep prepared cursors for long, so half of the limit is reserved for open
-		// ones.
+		// Drivers keep prepared cursors for a long time, so half of the limit is reserved
+		// for open ones.
 		for i, n := range [...]int32{c.opened, c.prepared} {
 			if n == 0 || len(h.cursors) >= maxCursors>>i {
 				continue

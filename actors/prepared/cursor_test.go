@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Cursor rows without metadata are parsed with the columns of the open response.
+// Cursor rows without metadata are parsed with the columns returned when the cursor was opened.
 func TestCursorRowsWithoutMetadata(t *testing.T) {
 	c := newClient(t, NewStore(Limits{}))
 	cache := c.handles.store.NewCache()
@@ -87,8 +87,8 @@ func TestCursorRowsWithoutMetadata(t *testing.T) {
 	}
 }
 
-// The same holds for a cursor that is prepared and opened in one call, although the
-// response has a handle to translate, and at any packet boundary.
+// Rows without metadata are also parsed for a cursor that is prepared and opened in one
+// call, although the response has a handle to translate, and at any packet boundary.
 func TestColumnsOfPreparedCursors(t *testing.T) {
 	for _, v := range []tds.Version{tds.V71, tds.V74} {
 		t.Run(v.String(), func(t *testing.T) { testColumnsOfPreparedCursors(t, v) })

@@ -24,7 +24,7 @@ func (d *Verdict) pin(p Pin) {
 	}
 }
 
-// action is what Prepare must do with a call, as chosen by Decide.
+// action is the way in which Prepare must handle a call, as chosen by Decide.
 type action byte
 
 const (
@@ -55,7 +55,7 @@ func Decide(r *Request, h *Handles, pinned *Cache) Verdict {
 		case tds.ProcExecute, tds.ProcUnprepare:
 			d.pin(c.decideRun(h, pinned))
 		case tds.ProcPrepare, tds.ProcPrepExec:
-			if pin := c.decideLearn(h, pinned); pin != PinTooLong { // the text may still follow; see Plan.Pin
+			if pin := c.decideLearn(h, pinned); pin != PinTooLong { // the text may follow in a later packet; see Plan.Pin
 				d.pin(pin)
 			}
 		case tds.ProcPrepExecRPC:
@@ -87,7 +87,7 @@ func (c *Call) decideRun(h *Handles, pinned *Cache) Pin {
 	case c.unusual:
 		return PinNotUnderstood
 	case c.Handle.Kind != HandleInt:
-		return "" // the handle is still to come, or the server will report the error
+		return "" // the handle has not arrived yet, or the server will report the error
 	}
 	if c.stmt = h.usedBy(c); c.stmt != nil {
 		c.act = actRun
@@ -141,8 +141,8 @@ func isForeign(handle int32, pinned *Cache) bool {
 	return pinned != nil && handle > 0 && handle < firstHandle && !pinned.owns(handle)
 }
 
-// answerLocally builds the response to a request whose calls all either free a handle,
-// or use one that is unknown or bound to another context. It frees the former.
+// answerLocally builds the response to a request whose calls all either free a handle, or
+// use one that is unknown or bound to another context. It also frees the valid handles.
 func answerLocally(r *Request, h *Handles) []byte {
 	var out []byte
 	for i := range r.Len() {

@@ -37,11 +37,11 @@ func Poll(socket uintptr) Events {
 type Info struct {
 	_             [0]uint64 // alignment
 	State         uint32
-	_             [6]uint32 // Mss to MinRttUs
+	_             [6]uint32 // unused fields Mss to MinRttUs
 	BytesInFlight uint32
-	_             uint32 // Cwnd
+	_             uint32 // unused field Cwnd
 	SendWindow    uint32
-	_             [12]uint32 // RcvWnd to SynRetrans
+	_             [12]uint32 // unused fields RcvWnd to SynRetrans
 }
 
 // FinWait2 is the Info.State of a connection whose FIN the peer has acknowledged.
