@@ -15,11 +15,11 @@ import (
 
 const module = "sluice.internal/sluice.git"
 
-// rule is what the packages at and below a folder may import of this module,
-// directly or through others. Tests may import more.
+// rule limits which packages of this module the packages in and below a folder
+// may import, directly or indirectly. Tests may import more.
 type rule struct {
 	folder  string
-	only    []string // of this module nothing but these (nil: no such rule)
+	only    []string // the only folders of this module that may be imported; nil means no restriction
 	never   []string
 	stdOnly bool
 }
@@ -85,12 +85,12 @@ var rules = []rule{
 	{folder: "cmd/node/internal/admin/console", never: []string{"cmd/node/internal/node", "cmd/node/internal/admin/telemetry", "cmd/node/internal/admin/web"}},
 }
 
-// importers are the only folders that may import a folder directly.
+// importers maps a folder to the only folders that may import it directly.
 var importers = map[string][]string{
 	"sandbox":                             {"cmd", "sandbox", "scripts/rig", "scripts/mission", "scripts/tenants"},
 	"cmd":                                 {"cmd"},
 	"internal/testing/testwait":           {"cmd/node/internal/testing/nodetest", "internal/testing/realmtest"},
-	"internal/testing/realmtest":          {}, // only tests
+	"internal/testing/realmtest":          {}, // only tests may import it
 	"internal/auth/kerberos/kerberostest": {"cmd/node/internal/testing/nodetest"},
 	"scripts":                             {"cmd/loadgen", "scripts"},
 }
@@ -136,8 +136,8 @@ func within(folder string, roots ...string) bool {
 	})
 }
 
-// watchSources looks at every Go file, so that a cached result of this test is
-// dropped when one changes: the go command does not see what go list reads.
+// watchSources accesses every Go file, so that a cached result of this test is
+// dropped when one changes: the go command does not see which files go list reads.
 func watchSources(t *testing.T) {
 	t.Helper()
 	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {

@@ -1,4 +1,4 @@
-// Package sluice is the root of the module. The programs are in cmd, the
-// overview is in README.md; here is only the test of the direction in which
-// the packages may depend on each other.
+// Package sluice is the root of the module. It contains only the test that
+// checks which packages may import each other. The programs are in cmd, and
+// README.md has the overview.
 package sluice
