@@ -24,8 +24,8 @@ func addRequests(f *testing.F, add func([]byte)) {
 	add(message(tds.V71, 1, callSpec{proc: tds.ProcExecute, name: "sys.sp_execute", handle: ptr(int32(firstHandle + 1))}))
 }
 
-// FuzzInspect takes any bytes through Inspect, Decide and Prepare: offsets lie
-// inside, the length stays, and what was not understood changes nothing.
+// FuzzInspect passes arbitrary bytes to Inspect, Decide and Prepare. Offsets must lie inside the
+// payload, its length must not change, and an unparsable request must have no effect.
 func FuzzInspect(f *testing.F) {
 	addRequests(f, func(b []byte) { f.Add(b, true, true); f.Add(b, false, false) })
 	s := NewStore(Limits{Cached: 4, Handles: 8})
@@ -78,8 +78,8 @@ func FuzzInspect(f *testing.F) {
 	})
 }
 
-// FuzzLong takes any request through a plan that sees its beginning first and the rest in
-// packets: the server gets as many calls as the client has sent.
+// FuzzLong streams an arbitrary request through a plan: first its beginning, then the rest in
+// packets. The server must get as many calls as the client has sent.
 func FuzzLong(f *testing.F) {
 	addRequests(f, func(b []byte) { f.Add(b, 40, 16, true); f.Add(b, 60, 100, false) })
 	s := NewStore(Limits{Cached: 4, Handles: 8})
@@ -162,8 +162,7 @@ func FuzzDecideText(f *testing.F) {
 	})
 }
 
-// FuzzResponse takes any response through a plan that awaits a handle, in two
-// packets.
+// FuzzResponse feeds an arbitrary response, in two packets, to a plan that awaits a handle.
 func FuzzResponse(f *testing.F) {
 	srv := newServer(f)
 	b := srv.serve(message(tds.V74, 0, prepExec("a", nil, 1)))

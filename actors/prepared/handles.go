@@ -87,7 +87,7 @@ func (h *Handles) find(n int32) (i int, ok bool) {
 	return slices.BinarySearchFunc(h.held, n, func(a heldHandle, n int32) int { return cmp.Compare(a.number, n) })
 }
 
-// statement returns the statement of a number, nil if there is none.
+// statement returns the statement with handle n, or nil if there is none.
 func (h *Handles) statement(n int32) *Statement {
 	if i, ok := h.find(n); ok {
 		return h.held[i].stmt
@@ -95,7 +95,7 @@ func (h *Handles) statement(n int32) *Statement {
 	return nil
 }
 
-// drop forgets a number and reports whether there was one.
+// drop frees handle n and reports whether it existed.
 func (h *Handles) drop(n int32) bool {
 	i, ok := h.find(n)
 	if !ok {

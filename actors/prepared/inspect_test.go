@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// captured is the payload of a message that a real driver sent.
+// captured returns the payload of a message that a real driver sent.
 func captured(t testing.TB, name string) []byte {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join("..", "..", "tds", "testdata", "captured", name+".bin"))

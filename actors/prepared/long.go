@@ -35,7 +35,7 @@ func newStreamedRequest(p *Plan, r *Request) *streamedRequest {
 	return l
 }
 
-// takesHandle reports whether the call begins with a handle of a statement.
+// takesHandle reports whether the call has a handle as its first parameter.
 func (l *streamedRequest) takesHandle() bool {
 	roles := rolesOf(l.call.Proc)
 	return len(roles) > 0 && roles[0] == roleHandle
@@ -46,14 +46,14 @@ func (l *streamedRequest) takesHandle() bool {
 // inspected part to Take. Ready returns the bytes to send.
 func (p *Plan) Long() bool { return p.long != nil }
 
-// MaxPart is how many bytes of a long request should be added at a time. Each call in
-// them may be replaced by the text of its statement, which Ready then holds.
+// MaxPart is how many bytes of a long request should be added at a time. Each call in them may be
+// replaced by the text of its statement, which Ready then returns.
 const MaxPart = 1 << 10
 
 // Add appends the next payload. Call it before feeding the payload to the walker.
 func (p *Plan) Add(payload []byte) {
 	l := p.long
-	if l.ready > 0 { // otherwise everything is still held, possibly across many small packets
+	if l.ready > 0 { // otherwise everything is still buffered, possibly across many small packets
 		l.out = l.out[:copy(l.out, l.out[l.ready:])]
 		l.begun = max(l.begun-l.ready, -1)
 	}
@@ -202,7 +202,7 @@ func (l *streamedRequest) handle(end int) {
 		case c.stmt != nil:
 			l.run(from, end)
 		case !isCursor(c.Proc) && !c.foreign && c.Handle.Value < firstHandle:
-			setHandle(l.out, c.Handle, firstHandle) // never issued, so the server rejects it
+			setHandle(l.out, c.Handle, firstHandle) // this handle is never issued, so the server rejects it
 		}
 	}
 }

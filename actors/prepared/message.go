@@ -62,7 +62,7 @@ func appendPrepareHead(dst []byte, h tds.RPCHeader, st *Statement, v tds.Version
 	return appendTextParam(dst, st.Text, false, v)
 }
 
-// appendIntParam appends a positional parameter with a number.
+// appendIntParam appends a positional parameter with an int value.
 func appendIntParam(dst []byte, n int32) []byte {
 	return binary.LittleEndian.AppendUint32(append(tds.ParamHeader{Type: intType}.Append(dst), 4), uint32(n))
 }

@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// server is one connection to a SQL Server: handles are its own and start at 1.
+// server models one connection to a SQL Server. It numbers its own handles, starting at 1.
 type server struct {
 	t       testing.TB
 	v       tds.Version
@@ -16,9 +16,9 @@ type server struct {
 	last    int32
 	// ran are the statements that were executed, with their values.
 	ran []string
-	// keepsOld: a sp_prepexec that fails does not drop the old handle.
+	// keepsOld means that a failed sp_prepexec does not free the old handle.
 	keepsOld bool
-	// aborts: the first error ends a batch, as with XACT_ABORT.
+	// aborts means that the first error ends a batch, as with XACT_ABORT.
 	aborts bool
 	// trans are the transaction descriptors received.
 	trans []uint64
@@ -31,7 +31,7 @@ func newServer(t testing.TB) *server {
 
 func (s *server) reset() { s.handles, s.last = map[int32]string{}, 0 }
 
-// bad statements fail to prepare.
+// bad reports whether a statement fails to prepare.
 func bad(stmt string) bool { return strings.Contains(stmt, "bad") }
 
 func (s *server) run(stmt string, values []int32) []byte {
@@ -134,7 +134,7 @@ type backend struct {
 	cache *Cache
 }
 
-// client is a session: what it sends goes through a plan to a backend.
+// client models a session, whose requests pass through a plan to a backend.
 type client struct {
 	t        testing.TB
 	v        tds.Version
@@ -143,9 +143,9 @@ type client struct {
 	scope    Scope
 	tran     uint64
 	pinned   bool
-	combines bool // it prepares by PrepareCombined
+	combines bool // use PrepareCombined instead of Prepare
 	pin      Pin  // the pin of the last request
-	packet   int  // size of response packets; 0 is all in one
+	packet   int  // size of response packets; 0 means a single packet
 	walker   tds.Walker
 }
 
@@ -155,7 +155,7 @@ func newClient(t testing.TB, s *Store) *client {
 	return c
 }
 
-// handlerFunc makes a tds.Handler of a function.
+// handlerFunc adapts a function to tds.Handler.
 type handlerFunc func(t tds.Token, body []byte, at int) error
 
 func (f handlerFunc) Token(t tds.Token, body []byte, at int) error { return f(t, body, at) }
@@ -209,8 +209,8 @@ func (c *client) sendPayload(b *backend, payload []byte) []byte {
 	return c.feed(b.serve(payload), c.plan.Walk)
 }
 
-// feed cuts a response into packets and returns what the client gets of them:
-// each as it was when it was sent.
+// feed splits a response into packets and returns the bytes that the client receives. Changes to a
+// packet after it was sent are not included.
 func (c *client) feed(response []byte, feed func(*tds.Walker, []byte) (bool, error)) (got []byte) {
 	c.t.Helper()
 	size := c.packet
@@ -219,7 +219,7 @@ func (c *client) feed(response []byte, feed func(*tds.Walker, []byte) (bool, err
 	}
 	var held []byte
 	for len(response) > 0 {
-		// A buffer of its own, as packets have headers between them.
+		// Use a separate buffer, because real payloads have packet headers between them.
 		n := min(size, len(response))
 		p := append([]byte(nil), response[:n]...)
 		response = response[n:]
@@ -284,7 +284,7 @@ func readAnswer(t testing.TB, response []byte, v tds.Version) (a answer) {
 	return a
 }
 
-// do sends calls and reads the answer.
+// do sends calls and reads the response.
 func (c *client) do(b *backend, calls ...callSpec) answer {
 	c.t.Helper()
 	return readAnswer(c.t, c.send(b, calls...), c.v)

@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// A procedure that was called by sp_prepexecrpc on one connection is called again
-// on another, with the same answer.
+// A procedure that was called by sp_prepexecrpc on one connection is called again on another, with
+// the same response.
 func TestODBCCallOnAnotherConnection(t *testing.T) {
 	srv, err := sandbox.Start(sandbox.Options{})
 	if err != nil {
@@ -69,7 +69,7 @@ func TestODBCCallOnAnotherConnection(t *testing.T) {
 	one, two := connect(), connect()
 	exchange(one, tds.PacketSQLBatch, tds.SQLBatch{Text: "CREATE PROCEDURE twice @a int, @b int OUTPUT AS SET @b = 2 * @a SELECT @a AS a RETURN 7"}.Append(nil, c.v))
 
-	// prepExecRPC is the first call, again one with the handle that it gave.
+	// prepExecRPC builds the first call, and again repeats it by the returned handle.
 	values := func(b []byte, n int32) []byte { return appendInt(appendInt(b, 0, &n), tds.ParamByRef, nil) }
 	prepExecRPC := func(text string) []byte {
 		b := tds.RPCHeader{ProcID: tds.ProcPrepExecRPC}.Append(tds.AppendAllHeaders(nil, 0, c.v))
@@ -97,7 +97,7 @@ func TestODBCCallOnAnotherConnection(t *testing.T) {
 	if _, a := run(one, again(h)); len(a.errors) != 1 || a.errors[0] != errUnknownHandle {
 		t.Errorf("after it was dropped: %+v", a)
 	}
-	_, first = run(one, prepExecRPC("dbo.twice")) // as Microsoft's driver has it
+	_, first = run(one, prepExecRPC("dbo.twice")) // the form that Microsoft's driver sends
 	if here, a := run(two, again(first.handles[0])); len(a.errors) > 0 || !bytes.Equal(here, there) {
 		t.Errorf("called by its name alone, again on another connection: %x, %+v", here, a)
 	}

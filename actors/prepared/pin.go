@@ -1,8 +1,7 @@
 package prepared
 
-// Pin is the reason why a session must keep its connection from a request on. If the
-// client may receive server handles, the pin lasts until a reset or the end of the
-// session.
+// Pin is the reason why a session must keep its connection after a request. If the client may
+// receive server handles, the pin lasts until a reset or the end of the session.
 type Pin string
 
 // Reasons to pin. The empty Pin means none.

@@ -19,12 +19,12 @@ type Plan struct {
 
 	missing   []missingStatement // statements to prepare before the request
 	before    []byte
-	freed     []int32 // handles whose sp_unprepare is part of before
-	answered  int     // calls in before that have completed
-	kept      []byte  // errors and transaction changes from the response to before
-	changed   bool    // the response to before began or ended a transaction
+	freed     []int32 // handles whose sp_unprepare is in the Before message
+	answered  int     // number of completed calls in the Before message
+	kept      []byte  // errors and transaction changes from the response to the Before message
+	changed   bool    // the response to the Before message began or ended a transaction
 	learns    []expectedHandle
-	pending   int // number of learn calls whose handle has not arrived
+	pending   int // number of expected handles that have not arrived
 	used      key // the statement that a single-call request executes
 	moreUsed  []key
 	drops     []int32 // client handles to free when the request ends, sorted
@@ -43,8 +43,8 @@ type Plan struct {
 	hidden           []combinedCall // combined calls whose handle has not arrived
 	omitFrom, omitTo int
 
-	// current is the payload being walked, and held is the previous one if it was held.
-	// gathered is how many bytes of the current token arrived before current.
+	// current is the payload being walked, and held is the previous one if it was held back. gathered
+	// is how many bytes of the current token arrived before current.
 	current, held []byte
 	gathered      int
 }
@@ -143,7 +143,7 @@ func (p *Plan) finish(payload []byte, r *Request, transaction uint64) {
 // Pin returns a reason to pin the session that was found after Decide.
 func (p *Plan) Pin() Pin { return p.pin }
 
-// learn expects a new handle in the response to call i.
+// learn records that the response to call i will return a new handle.
 func (p *Plan) learn(c *Call, i int) {
 	if p.handles.Len()+len(p.learns) >= p.handles.store.limits.Handles {
 		p.pin = PinTooMany
@@ -197,7 +197,7 @@ func (p *Plan) run(payload []byte, r *Request, c *Call) {
 	}
 	if k.stmt.call {
 		if !p.single || !p.rewriteAsNamedCall(payload, r) {
-			setHandle(payload, c.Handle, firstHandle) // never issued, so the client prepares again
+			setHandle(payload, c.Handle, firstHandle) // this handle is never issued, so the client prepares again
 		}
 		return
 	}

@@ -22,7 +22,7 @@ type world struct {
 
 type modelled struct {
 	*client
-	known map[int32]string // what each live handle stands for
+	known map[int32]string // the statement of each live handle
 	stale []int32
 }
 
@@ -56,7 +56,7 @@ func (w *world) handle(s *modelled) int32 {
 	case n < 9 && len(s.stale) > 0:
 		return pick(w, s.stale)
 	}
-	return int32(w.rnd.IntN(6)) - 1 // perhaps one of a connection's own
+	return int32(w.rnd.IntN(6)) - 1 // may collide with a server handle
 }
 
 func (s *modelled) drop(h int32) {
@@ -68,12 +68,12 @@ func (s *modelled) drop(h int32) {
 
 // expected is the expected result of a call.
 type expected struct {
-	ran    string // what the server runs
+	ran    string // the statement that the server runs
 	drops  int32  // the handle that the call frees
 	learns string // the statement whose handle the call returns
 }
 
-// call invents a call.
+// call generates a random call.
 func (w *world) call(s *modelled) (callSpec, expected) {
 	v := int32(w.rnd.IntN(1000))
 	text := pick(w, w.texts)
@@ -138,13 +138,13 @@ func (w *world) request() {
 	b.ran = nil
 	var a answer
 	if payload := message(s.v, s.tran, calls...); w.rnd.IntN(4) == 0 { // send it as a streamed request
-		const least = 28 // headers and the head of a call
+		const least = 28 // size of ALL_HEADERS and one RPC header
 		a = readAnswer(w.t, s.sendLong(b, payload, least+w.rnd.IntN(len(payload)-least), 8+w.rnd.IntN(100)), s.v)
 	} else {
 		a = readAnswer(w.t, s.sendPayload(b, payload), s.v)
 	}
-	// A handle dropped by one call of a request is not asked for by the next in
-	// this model: drivers do not do it.
+	// In this model, no call uses a handle that an earlier call of the same request has freed, because
+	// drivers do not do that.
 	if !slices.Equal(b.ran, ran) {
 		w.t.Fatalf("%+v: ran %q, want %q", calls, b.ran, ran)
 	}
@@ -204,8 +204,8 @@ func (w *world) step() {
 	}
 }
 
-// Whatever sessions do on whatever connections, each execute runs the
-// statement that the session prepared under that number.
+// For any sequence of requests on any connections, each sp_execute runs the statement that its
+// session prepared under that handle.
 func TestRandom(t *testing.T) {
 	for seed := range uint64(60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

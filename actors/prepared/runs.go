@@ -16,8 +16,8 @@ func (h *Handles) Statement(c *Call) *statement.PreparedText {
 	return nil
 }
 
-// Runs returns the UTF-16LE text of the statement that such a call runs, after Decide.
-// It returns nil for other calls and unknown handles. The caller must not modify it.
+// Runs returns the UTF-16LE text of the statement that a call runs by handle, after Decide. It
+// returns nil for other calls and unknown handles. The caller must not modify it.
 func (c *Call) Runs() []byte {
 	if c.act != actRun || c.stmt == nil {
 		return nil

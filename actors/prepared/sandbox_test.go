@@ -15,7 +15,7 @@ type connection struct {
 	cache *Cache
 }
 
-// connections returns a function that opens such connections.
+// connections returns a function that opens connections to an embedded server.
 func connections(t *testing.T, s *Store) (connect func() connection) {
 	srv, err := sandbox.Start(sandbox.Options{})
 	if err != nil {
@@ -86,8 +86,8 @@ func (on connection) tidy(t *testing.T) {
 	}
 }
 
-// Two sessions and two connections to a server: what was prepared on one
-// connection is executed on the other.
+// A statement that was prepared on one server connection can be executed on another. The test uses
+// two sessions and two connections.
 func TestOnSandbox(t *testing.T) {
 	s := NewStore(Limits{Cached: 2})
 	connect := connections(t, s)
@@ -137,7 +137,7 @@ func TestPreparedCursorsOnSandbox(t *testing.T) {
 				b = appendIntParam(b, v)
 			case string:
 				b = appendTextParam(b, tds.AppendUTF16(nil, v), false, c.v)
-			default: // an output
+			default: // an output parameter
 				b = append(tds.ParamHeader{Status: tds.ParamByRef, Type: intType}.Append(b), 0)
 			}
 		}
@@ -171,8 +171,8 @@ func TestPreparedCursorsOnSandbox(t *testing.T) {
 			}
 		}
 	}
-	// What is not a query runs without a cursor. Some drivers run it again by sp_execute, some by
-	// sp_cursorexecute, and each procedure gets a handle of its own kind.
+	// A statement that is not a query runs without a cursor. Some drivers run it again by sp_execute,
+	// some by sp_cursorexecute, and each procedure gets a handle of its own kind.
 	direct := one.run(t, c, call(tds.ProcCursorPrepExec, nil, nil, "", "PRINT 'no query'", forward, readOnly|0x2000, nil))
 	if len(direct.handles) == 0 {
 		t.Fatalf("%+v", direct)

@@ -32,7 +32,7 @@ func oneHandle(t *testing.T, a answer) int32 {
 func TestExecuteElsewhere(t *testing.T) {
 	s, one, two := rig(t, Limits{})
 	c, other := newClient(t, s), newClient(t, s)
-	oneHandle(t, other.do(two, prepare("SELECT other"))) // handle 1 there
+	oneHandle(t, other.do(two, prepare("SELECT other"))) // gets server handle 1 on backend two
 	h := oneHandle(t, c.do(one, prepExec("SELECT 1", nil, 7)))
 	if h <= firstHandle {
 		t.Errorf("handle %d", h)
@@ -89,7 +89,7 @@ func TestUnprepareIsAnsweredHere(t *testing.T) {
 func TestPrepExecOldHandle(t *testing.T) {
 	s, one, _ := rig(t, Limits{})
 	c, other := newClient(t, s), newClient(t, s)
-	x := oneHandle(t, other.do(one, prepare("SELECT x"))) // 1
+	x := oneHandle(t, other.do(one, prepare("SELECT x"))) // gets server handle 1
 	h := oneHandle(t, c.do(one, prepExec("SELECT 1", ptr(int32(1)))))
 	h2 := oneHandle(t, c.do(one, prepExec("SELECT 2", &h)))
 	if a := c.do(one, execute(h)); len(a.errors) != 1 {
@@ -105,7 +105,7 @@ func TestPrepExecOldHandle(t *testing.T) {
 	if len(one.handles) != before || one.cache.Garbage() != 0 {
 		t.Errorf("%d handles on the server, %d before; garbage %d", len(one.handles), before, one.cache.Garbage())
 	}
-	oneHandle(t, other.do(one, prepExec("SELECT 2", nil))) // no room for a number
+	oneHandle(t, other.do(one, prepExec("SELECT 2", nil))) // a NULL parameter has no room for the old handle
 	if one.cache.Garbage() != 1 {
 		t.Errorf("garbage %d, want 1", one.cache.Garbage())
 	}
@@ -158,7 +158,7 @@ func TestBatches(t *testing.T) {
 		t.Errorf("answer %+v", a)
 	}
 	two.wantRan("@a int|SELECT a[1]", "@a int|SELECT b[2]", "@a int|SELECT a[3]", "@a int|SELECT c[4]")
-	// Two numbers for one statement, of which one is dropped on the way.
+	// One statement has two handles, and the request frees one of them.
 	ha2 := oneHandle(t, c.do(one, prepare("SELECT a")))
 	one.ran = nil
 	if a := c.do(one, unprepare(ha), execute(ha2, 6)); len(a.errors) != 0 || len(a.dones) != 2 {
@@ -193,7 +193,7 @@ func TestEviction(t *testing.T) {
 	if two.cache.Garbage() > 2 {
 		t.Errorf("%d handles wait", two.cache.Garbage())
 	}
-	// More statements than a connection keeps, in one request.
+	// One request uses more statements than a connection caches.
 	two.ran = nil
 	c.do(two, execute(hs[0]), execute(hs[1]), execute(hs[2]), execute(hs[3]))
 	two.wantRan("@a int|a[]", "@a int|b[]", "@a int|c[]", "@a int|d[]")
@@ -242,7 +242,7 @@ func TestPins(t *testing.T) {
 		want Pin
 	}{
 		{callSpec{proc: tds.ProcPrepExecRPC}, PinPrepExecRPC},
-		{callSpec{proc: tds.ProcCursorOpen}, ""}, // until its handle is known
+		{callSpec{proc: tds.ProcCursorOpen}, ""}, // no pin until the cursor's handle is known
 		{callSpec{name: "sp_cursorfetch"}, ""},
 		{callSpec{name: "dbo.proc"}, ""},
 		{callSpec{proc: 99}, ""},
@@ -267,7 +267,7 @@ func TestPins(t *testing.T) {
 	}
 }
 
-// A request that never got as far as its response leaves nothing behind.
+// A request that is abandoned before its response leaves no state behind.
 func TestGivenUp(t *testing.T) {
 	s, one, two := rig(t, Limits{})
 	c := newClient(t, s)
@@ -295,7 +295,7 @@ func TestGivenUp(t *testing.T) {
 	}
 }
 
-// Wherever packets end, the client gets its own handle.
+// The handle in a response is translated wherever the packet boundaries fall.
 func TestStraddlingHandle(t *testing.T) {
 	s, one, _ := rig(t, Limits{})
 	for size := range 120 {
@@ -337,7 +337,7 @@ func TestNoParameters(t *testing.T) {
 	}
 }
 
-// A text that thousands prepare is held once.
+// A statement's text is stored once, even if thousands of sessions prepare it.
 func TestTextIsShared(t *testing.T) {
 	s, one, _ := rig(t, Limits{})
 	for range 1000 {
@@ -370,15 +370,14 @@ func TestUnknownHandleInTransaction(t *testing.T) {
 	one.wantRan()
 }
 
-// Up to TDS 7.1 a RETURNVALUE has its length where later versions number the
-// parameters.
+// Up to TDS 7.1 a RETURNVALUE has its length where later versions have the parameter's ordinal.
 func TestPreparedInOldVersions(t *testing.T) {
 	for _, v := range []tds.Version{tds.V71, tds.V72} {
 		s, one, two := rig(t, Limits{})
 		c := newClient(t, s)
 		c.v, one.v, two.v = v, v, v
 		c.walker.Reset(v)
-		two.newHandle("|not that") // numbers differ
+		two.newHandle("|not that") // so that the two servers issue different handles
 		for _, spec := range []callSpec{prepare("SELECT p"), prepExec("SELECT e", nil, 1)} {
 			h := oneHandle(t, c.do(one, spec))
 			if h < firstHandle {

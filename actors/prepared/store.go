@@ -44,8 +44,8 @@ func (l Limits) withDefaults() Limits {
 // statementOverhead approximates a statement's size in bytes, excluding its text.
 const statementOverhead = 160
 
-// Statement is the text of a prepared statement, held once for all sessions
-// and connections of a Store.
+// Statement is the text of a prepared statement, stored once for all sessions and connections of a
+// Store.
 type Statement struct {
 	statement.PreparedText // Params and Text share one allocation
 	prepareForm
@@ -94,7 +94,7 @@ type StoreStats struct {
 	Bytes      int `json:"bytes"`
 }
 
-// Stats returns what the store holds now.
+// Stats returns the current number and size of the stored statements.
 func (s *Store) Stats() StoreStats {
 	s.mu.Lock()
 	defer s.mu.Unlock()

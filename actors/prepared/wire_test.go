@@ -10,9 +10,9 @@ import (
 // callSpec is a call that a test sends.
 type callSpec struct {
 	proc    tds.ProcID
-	name    string // instead of proc
+	name    string // if set, it is sent instead of proc
 	options uint16
-	handle  *int32 // nil: NULL; proc must have one
+	handle  *int32 // nil sends NULL; only for procedures that take a handle
 	params  *string
 	stmt    string
 	values  []int32
@@ -76,7 +76,7 @@ func (c callSpec) append(dst []byte) []byte {
 	return dst
 }
 
-// message is the payload of an RPC message.
+// message returns the payload of an RPC message.
 func message(v tds.Version, tran uint64, calls ...callSpec) []byte {
 	b := tds.AppendAllHeaders(nil, tran, v)
 	for i, c := range calls {
@@ -94,7 +94,7 @@ type seen struct {
 	values []int32
 }
 
-// read takes an RPC message apart as a server does.
+// read parses an RPC message as a server does.
 func read(t testing.TB, payload []byte, v tds.Version) (calls []seen) {
 	t.Helper()
 	a, err := tds.DecodeAllHeaders(payload, v)
