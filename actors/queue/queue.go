@@ -18,7 +18,7 @@ type wakeUp[R any] struct{}
 func (Turn[R]) queueMsg()   {}
 func (wakeUp[R]) queueMsg() {}
 
-// Queue is the actor around a State.
+// Queue is the actor that owns a State.
 type Queue[R any] struct {
 	state            *State[R]
 	tell             func() error

@@ -93,8 +93,8 @@ func TestTimeouts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, end := start(t, 0)
 		defer end()
-		// Each waiter comes ten milliseconds after the one before it, and
-		// neither the first nor the last to come is the first to leave.
+		// Waiters arrive ten milliseconds apart. The earliest deadline belongs to neither the first nor
+		// the last of them.
 		waits := []time.Duration{500 * time.Millisecond, 2 * time.Second, 100 * time.Millisecond, time.Second, 100 * time.Millisecond, 1500 * time.Millisecond}
 		due := map[int]time.Duration{}
 		for i, d := range waits {
@@ -148,7 +148,7 @@ func TestToldOnce(t *testing.T) {
 	})
 }
 
-// A governor whose mailbox is full is told as soon as it has room.
+// A governor whose mailbox is full is notified as soon as it has room.
 func TestFullGovernor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, end := start(t, 0)

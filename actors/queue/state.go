@@ -3,9 +3,8 @@
 // FIFO order, with fair queuing between tenants. The package knows nothing of
 // connections.
 //
-// The queue has the only list of waiters. A bucket's governor asks it synchronously for
-// the next request whenever it can serve one, so no request arrives or leaves between
-// the question and the answer.
+// The queue has the only list of waiters. A bucket's governor asks it synchronously for the next
+// request whenever it can serve one, so no request arrives or leaves during that call.
 package queue
 
 import (

@@ -1,6 +1,6 @@
-// Package rawio reads and writes TCP connections without telling Go's scheduler of each
-// system call, as package net does. The calls are for non-blocking sockets and return at
-// once; what telling costs is a fifth of all that a relayed request takes.
+// Package rawio reads and writes TCP connections without notifying Go's scheduler of each system
+// call, unlike package net. The sockets are non-blocking, so the calls return at once. The
+// notifications would be a fifth of the total cost of a relayed request.
 package rawio
 
 import (
@@ -11,8 +11,8 @@ import (
 	"syscall"
 )
 
-// Conn is a TCP connection whose Read and Write go that way. It is for what stands on a
-// connection and knows nothing but these, such as TLS.
+// Conn is a TCP connection whose Read and Write use raw system calls. It is for layers that use a
+// connection only through those methods, such as TLS.
 type Conn struct {
 	*net.TCPConn
 	raw syscall.RawConn
@@ -31,7 +31,7 @@ func Wrap(c net.Conn) net.Conn {
 	return &Conn{t, raw}
 }
 
-// Unwrap returns what Wrap was given.
+// Unwrap returns the connection that was passed to Wrap.
 func Unwrap(c net.Conn) net.Conn {
 	if w, ok := c.(*Conn); ok {
 		return w.TCPConn
@@ -39,10 +39,10 @@ func Unwrap(c net.Conn) net.Conn {
 	return c
 }
 
-// call is one Read or Write. It is kept for reuse because its method values would be
-// allocated again for each.
+// call is the state of one Read or Write. Calls are pooled, because their method values would
+// otherwise be allocated each time.
 type call struct {
-	b           []byte // what is still to be written, or room to read into
+	b           []byte // the data to write, or the buffer to read into
 	n           int
 	no          syscall.Errno
 	read, write func(fd uintptr) bool
@@ -72,7 +72,7 @@ func (c *call) writeRaw(fd uintptr) bool {
 	return true
 }
 
-// end gives c back. err is that of the syscall.RawConn.
+// end returns the call's result and puts c back in the pool. err is the syscall.RawConn's error.
 func (c *call) end(op, name string, of *net.TCPConn, err error) (int, error) {
 	n, no := c.n, c.no
 	c.b, c.n, c.no = nil, 0, 0

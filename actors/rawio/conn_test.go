@@ -27,7 +27,7 @@ func pair(t *testing.T) (wrapped net.Conn, other *net.TCPConn) {
 	return w, b
 }
 
-// More than the socket has room for arrives whole, while the other side takes its time.
+// A write that exceeds the socket buffer arrives complete, even if the peer reads slowly.
 func TestWritesWaitForRoom(t *testing.T) {
 	w, other := pair(t)
 	sent := bytes.Repeat([]byte("0123456789abcdef"), 1<<20)
@@ -59,7 +59,7 @@ func TestReads(t *testing.T) {
 	n, err := w.Read(b)
 	var temporary interface{ Temporary() bool }
 	if n != 0 || !errors.Is(err, os.ErrDeadlineExceeded) || !errors.As(err, &temporary) || !temporary.Temporary() {
-		t.Errorf("after the deadline: %d, %v", n, err) // TLS goes on only after a temporary error
+		t.Errorf("after the deadline: %d, %v", n, err) // TLS can continue only after a temporary error
 	}
 	_ = w.SetReadDeadline(time.Time{})
 	if _, err := other.Write([]byte("hello")); err != nil {

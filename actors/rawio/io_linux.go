@@ -9,16 +9,15 @@ import (
 
 const Supported = true
 
-// ReadFD and WriteFD are for non-blocking descriptors, inside the calls of a
-// syscall.RawConn. They do not go by way of read and write, which first find out that
-// the descriptor is a socket.
+// ReadFD and WriteFD are for non-blocking descriptors, inside the callbacks of a syscall.RawConn.
+// They use recvfrom and sendto, because read and write must first detect that the file is a socket.
 
-// ReadFD reads into b, which must not be empty. It returns 0, 0 at the end of
-// the stream and EAGAIN where there is nothing yet.
+// ReadFD reads into b, which must not be empty. It returns 0, 0 at the end of the stream and EAGAIN
+// if no data is available yet.
 func ReadFD(fd uintptr, b []byte) (int, syscall.Errno) { return rawIO(syscall.SYS_RECVFROM, fd, b, 0) }
 
-// WriteFD writes from b, which must not be empty, as much as there is room for,
-// and EAGAIN where there is none.
+// WriteFD writes as much of b as fits in the socket buffer, and returns EAGAIN if that buffer is
+// full. b must not be empty.
 func WriteFD(fd uintptr, b []byte) (int, syscall.Errno) {
 	return rawIO(syscall.SYS_SENDTO, fd, b, syscall.MSG_NOSIGNAL)
 }

@@ -9,8 +9,8 @@ import (
 
 const Supported = true
 
-// Package syscall tells the race detector what is ordered by a write on one
-// socket and a read on another; the calls without it do not.
+// Race builds use syscall.Read and syscall.Write, which tell the race detector that a write on one
+// socket happens before a read on another. Raw system calls do not.
 
 func ReadFD(fd uintptr, b []byte) (int, syscall.Errno) {
 	return again(func() (int, error) { return syscall.Read(int(fd), b) })

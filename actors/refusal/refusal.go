@@ -58,11 +58,11 @@ const (
 	ValueLost Cause = 50035 // a request reads @@IDENTITY or a similar value that cannot be restored
 
 	Moved        Cause = 50036 // the mapping names another bucket, and the client cannot follow
-	ClientPaused Cause = 50037 // an operator paused the client, or the node holds its moved tenant
+	ClientPaused Cause = 50037 // an operator paused the client, or its moved tenant is in quarantine
 
 	WrongHostName   Cause = 50038 // a request calls HOST_NAME(), APP_NAME() or HOST_ID() on a shared backend that it cannot leave
 	NodeUnavailable Cause = 50039 // the node cannot serve, and proxy.keep_port_open is set
-	CodeUnread      Cause = 50040 // the request has waited too long for stored code that it may not run unread
+	CodeUnread      Cause = 50040 // the request timed out waiting for stored code to be analyzed
 
 	CredentialRejected Cause = 50041 // a ticket or an access token is not acceptable
 	CredentialExpired  Cause = 50042 // a ticket or an access token has expired
@@ -79,7 +79,7 @@ const (
 	sessionNotRestored = 17897 // session recovery has failed
 )
 
-// Style is which of the two numbers of a cause a client sees first.
+// Style selects which of a cause's two error numbers a client sees first.
 type Style int
 
 // StyleSluice sends only Sluice's error number. StyleDrivers first sends a number that drivers retry
@@ -91,9 +91,9 @@ const (
 
 // Info describes a cause.
 type Info struct {
-	Name   string // label of metrics and logs
+	Name   string // the label in metrics and logs
 	Class  byte
-	Retry  int32 // number of StyleDrivers, 0 if there is none
+	Retry  int32 // the retryable error number that StyleDrivers sends; 0: none
 	Text   string
 	Closes bool // the error closes the connection; JDBC and SqlClient detect that from severity 20
 }

@@ -83,7 +83,7 @@ func TestUnwrap(t *testing.T) {
 	}
 }
 
-// TestTokens reads back what clients are sent, in each style and version.
+// TestTokens decodes the tokens that clients receive, in each style and version.
 func TestTokens(t *testing.T) {
 	type sent struct {
 		number int32
