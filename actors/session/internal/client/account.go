@@ -43,10 +43,10 @@ func (a account) tenant() tenantstats.Tenant {
 	return tenantstats.Tenant{Bucket: a.p.bucketID(), Database: h.database, Login: h.user, App: h.app}
 }
 
-// Statement is what a request runs.
+// Statement identifies the SQL that a request runs.
 type Statement = usage.Statement
 
-// Describe finds what a request runs. body is without headers, and may be only its beginning.
+// Describe identifies a request's statement. body excludes the headers, and may be truncated.
 func (c *Conn) Describe(typ tds.PacketType, body []byte) (s Statement) {
 	if table := c.host.Metrics.Statements; table != nil {
 		s = usage.Describe(table, typ, body, c.Version())
@@ -57,11 +57,11 @@ func (c *Conn) Describe(typ tds.PacketType, body []byte) (s Statement) {
 	return s
 }
 
-// Running records what the client runs in the exchange that began at some time.
+// Running records the statement of the exchange that began at the given time.
 func (c *Conn) Running(s Statement, began time.Time) { c.Usage.BeginStatement(s, began, c.Pins.Any()) }
 
-// JudgeBackend records whether a backend has served this client or failed with an error number,
-// and returns whether other clients may have it.
+// JudgeBackend records whether a backend has served this client or failed with an error number, and
+// returns whether other clients may use it.
 func (c *Conn) JudgeBackend(b *backend.Conn, failed bool, number int32) backend.Soundness {
 	if !failed {
 		b.Failures.Served()

@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/actors/tenantstats"
 )
 
-// charged is how many milliseconds the table of tenants has.
+// charged returns the milliseconds that are recorded in the tenant table.
 func charged(c *Conn) int {
 	if top := c.host.Metrics.Tenants.Top(tenantstats.Use, 1, nil).Tenants; len(top) > 0 {
 		return int(math.Round(top[0].Used * 1000))
@@ -63,7 +63,7 @@ func TestTransactionsAreTimed(t *testing.T) {
 		c := idleConn(nil)
 		c.SetTransaction(OpenTransaction)
 		<-time.After(time.Second)
-		c.SetTransaction(OpenTransaction) // the next request of the same one
+		c.SetTransaction(OpenTransaction) // the next request of the same transaction
 		<-time.After(time.Second)
 		if s := standing(c); s.InTransaction != 2*time.Second || s.State != "idle_in_transaction" {
 			t.Errorf("%+v", s)

@@ -33,7 +33,7 @@ func (c *Conn) Close(how bucket.GiveBack, err error) {
 	c.Usage.Close(now, c.Pins.Any())
 	how = service.Close(how)
 	c.Pins.Close()
-	if moves { // no TLS close_notify: SqlClient takes a readable connection for an open one
+	if moves { // no TLS close_notify: SqlClient assumes that a readable connection is open
 		_ = c.socket.Close()
 	}
 	_ = c.Wire.stream.Close()
@@ -50,8 +50,8 @@ func (c *Conn) Interrupt(cause error) {
 	c.unblock(false)
 }
 
-// SetCause records why the session ends, unless it has a cause already. It must precede a final
-// error: the client disconnects when it has that, and its reader may be the first to call Close.
+// SetCause records why the session ends, unless it has a cause already. It must precede a final error:
+// the client disconnects when it receives that error, and its reader may be the first to call Close.
 func (c *Conn) SetCause(cause error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -98,9 +98,9 @@ func (c *Conn) Left() bool {
 	return interrupted || hungUp(c.socket)
 }
 
-// BackendFailed closes the connection because of the Loss of its backend. With notify, the client
-// gets the error first. That is possible only between responses: in the middle of one, the error
-// would look like data.
+// BackendFailed closes the connection because of the Loss of its backend. If notify is set, the
+// client gets the error first. That is possible only between responses: in the middle of one, the
+// error would look like data.
 func (c *Conn) BackendFailed(loss *refusal.Error, notify bool) {
 	if c.Closed() {
 		return
@@ -121,7 +121,7 @@ func (c *Conn) BackendFailed(loss *refusal.Error, notify bool) {
 	c.Close(bucket.Broken, cause)
 }
 
-// loggedLoss is the error with which a loss is logged.
+// loggedLoss returns the error to log for a lost backend or slot.
 func loggedLoss(e *refusal.Error) error {
 	switch {
 	case e.Err == nil:

@@ -2,11 +2,12 @@ package client
 
 import "sync/atomic"
 
-// CodeChanges learns where the session-pooled clients of a bucket may have changed stored code.
+// CodeChanges is notified of the databases in which the session-pooled clients of a bucket may have
+// changed stored code.
 type CodeChanges struct {
 	// Wanted is set once any node may cache the bucket's stored code. Until then no request is scanned.
 	Wanted atomic.Bool
-	// Changed takes the name of a database. It must not block.
+	// Changed is called with the name of each such database. It must not block.
 	Changed func(database string)
 }
 

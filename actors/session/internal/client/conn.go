@@ -1,7 +1,7 @@
-// Package client is a client's connection: the goroutine that reads it, the phase it is in, and how
-// it ends. What requests mean is up to its Service.
+// Package client manages a client's connection: the goroutine that reads it, the phase it is in,
+// and how it ends. A Service interprets the requests.
 //
-// A Conn coordinates parts that have one job each and do not know it:
+// A Conn coordinates parts that have one job each and do not depend on the Conn:
 //
 //	Profile      who the client is, and its bucket
 //	Wire         its packets, and the node's own responses
@@ -9,7 +9,7 @@
 //	usage.Meter  its waits, leases and statements
 //	pins.List    why it keeps its backend
 //
-// Packages drain, timeout and watch decide when it acts, and package report describes its Status.
+// Packages drain, timeout and watch decide when a Conn acts, and package report describes its Status.
 //
 // Any goroutine may call a method unless its comment says otherwise. The Conn's mutex is private,
 // and is never held while calling a Service, an Owner or anything that parses or blocks.
@@ -34,8 +34,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Conn is a client's connection. There is one for every idle client, so its fields are ordered
-// to leave few gaps.
+// Conn is a client's connection. There is one for every idle client, so its fields are ordered to
+// minimize padding.
 type Conn struct {
 	Profile
 	Wire  Wire
@@ -44,7 +44,7 @@ type Conn struct {
 	Pins  pins.List
 
 	tran     transactionClock
-	timeouts atomic.Pointer[timeout.Limits] // nil: none
+	timeouts atomic.Pointer[timeout.Limits] // nil: no timeouts
 	closed   atomic.Bool                    // set with mu held
 
 	mu       sync.Mutex // may be held while the lock of Usage is taken
@@ -58,7 +58,7 @@ type Conn struct {
 	service  Service
 	since    time.Duration // when the phase began; all such times are ages of the connection
 	times    phase.Times
-	cause    error // why the node ends the session; nil: it does not
+	cause    error // why the node ends the session; nil if it is not ending it
 	watch    watch.State
 	drain    drain.State
 }
@@ -118,7 +118,7 @@ func (c *Conn) Accept(a Acceptance) bool {
 		c.size = int32(a.PacketSize)
 	}
 	c.movable = a.Movable
-	c.setPhase(phase.Idle, c.Age()) // first: the client may send as soon as it has the response
+	c.setPhase(phase.Idle, c.Age()) // must come first: the client may send as soon as it has the response
 	console := c.traits.Console
 	c.mu.Unlock()
 	if c.closed.Load() {
@@ -195,7 +195,7 @@ func (c *Conn) Merge(branch *Conn) {
 	c.ResumeDrain()
 }
 
-// setPhase needs mu. A connection that is done stays so.
+// setPhase enters the next phase, unless the connection is done. The caller must hold mu.
 func (c *Conn) setPhase(next phase.Phase, now time.Duration) {
 	if c.phase != phase.Done {
 		c.times.Add(c.phase, now-c.since, c.tran.open(), c.Pins.Any())

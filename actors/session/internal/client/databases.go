@@ -12,9 +12,9 @@ import (
 const maxCreated = 4
 
 // BeforeDatabaseChange prepares for a request that may create, drop, rename, restore or alter
-// databases or logins, and can wait for a bounded time. payload is the request or, without whole, its
-// beginning. in is the client's current database, "" for that of its login. pipelined means that
-// another response is in progress.
+// databases or logins, and can wait for a bounded time. payload is the request or, if whole is
+// false, its beginning. in is the client's current database, "" for that of its login. pipelined
+// means that another response is in progress.
 func (c *Conn) BeforeDatabaseChange(in string, typ tds.PacketType, payload []byte, whole, pipelined bool) {
 	exclusive, created, logins := statement.Affected(typ, payload, whole, c.Version())
 	if c.host.RetireLogin != nil {
@@ -42,8 +42,8 @@ func closeIdle(c *Profile, databases []string, in string) {
 	}
 }
 
-// warnOfMisplaced logs the databases that are created on another server than the one to which their
-// logins go. With notify, it also begins the response with a message about each.
+// warnOfMisplaced logs the databases that are created on a different server from the one to which
+// their logins go. If notify is set, it also begins the response with a message about each.
 func warnOfMisplaced(c *Profile, w *Wire, created []string, notify bool) {
 	for _, database := range created[:min(len(created), maxCreated)] {
 		home := c.host.Misplaced(c, database)

@@ -22,7 +22,7 @@ func (c *Conn) Drain(cause refusal.Cause, deadline time.Time) {
 	c.ResumeDrain()
 }
 
-// unnoticedAfter is the idle time after which a disconnect is unlikely to cross a request.
+// unnoticedAfter is the idle time after which a disconnect is unlikely to race with a request.
 const unnoticedAfter = 2 * time.Second
 
 // DrainIfUnnoticed drains a client that has been idle for some time, has nothing to lose, and whose
@@ -36,7 +36,7 @@ func (c *Conn) DrainIfUnnoticed(cause refusal.Cause) {
 	}
 }
 
-// ResumeDrain disconnects the client if a drain is waiting for it and the moment has come.
+// ResumeDrain disconnects the client if a drain is waiting for it and this is a suitable moment.
 func (c *Conn) ResumeDrain() {
 	c.mu.Lock()
 	active := c.drain.Active()
@@ -47,13 +47,13 @@ func (c *Conn) ResumeDrain() {
 	hello := c.known()
 	otherStreams, inTransit := hello.lane.Busy(), hasSent(c.socket)
 	byReset := hello.quirks.Drain == driver.DrainByReset
-	undelivered := byReset && isUndelivered(c.socket) // a TCP reset would discard it
+	undelivered := byReset && isUndelivered(c.socket) // a TCP reset would discard undelivered data
 	c.mu.Lock()
 	due := c.phase == phase.Login && !c.known().hasLogin ||
 		c.phase == phase.Idle && !c.tran.open() && !otherStreams && !c.postponeDrain(inTransit || undelivered)
 	reset := due && c.phase == phase.Idle && byReset && !undelivered
 	cause := c.drain.Cause()
-	// A driver that does not reconnect unnoticed reads the reason as the response to its next request.
+	// A driver that does not reconnect transparently reads the reason as the response to its next request.
 	if due && cause == refusal.CredentialExpired && !c.movable && !byReset && hello.lane == nil {
 		c.dismiss(c.Error(cause, nil, ""))
 		due = false
@@ -67,7 +67,8 @@ func (c *Conn) ResumeDrain() {
 	}
 }
 
-// dismiss sends an idle client an error and disconnects it. No request can begin meanwhile. It needs mu.
+// dismiss sends an idle client an error and disconnects it. No request can begin meanwhile. The
+// caller must hold mu.
 func (c *Conn) dismiss(why *refusal.Error) {
 	if c.cause != nil {
 		return
@@ -81,7 +82,7 @@ func (c *Conn) dismiss(why *refusal.Error) {
 }
 
 // postponeDrain reports whether an idle client must be left alone for now, and sets a timer to
-// check it again. It needs mu.
+// check it again. The caller must hold mu.
 func (c *Conn) postponeDrain(inTransit bool) bool {
 	postponed, timer := c.drain.Postpone(drain.Idle{
 		Session: c.sessionState(), Driver: c.Quirks().Drain, Since: c.since, BytesOut: c.Wire.bytesOut.Load(),

@@ -21,7 +21,7 @@ func TestDrainSparesRequestsThatHaveCome(t *testing.T) {
 	c := idleConn(ours)
 	c.since = -time.Hour
 	c.drain.Begin(0, 0)
-	c.drain.Postpone(drain.Idle{}, 0) // takes the only timer, so that none disconnects the client
+	c.drain.Postpone(drain.Idle{}, 0) // claims the only timer, so that no timer disconnects the client
 	rests := func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -43,7 +43,7 @@ func TestOverdueDrainEndsAfterAResponse(t *testing.T) {
 		c := idleConn(ours)
 		c.phase = phase.Busy
 		c.drain.Begin(0, time.Millisecond)
-		c.drain.Postpone(drain.Idle{}, 0) // sets the limit
+		c.drain.Postpone(drain.Idle{}, 0) // sets the drain's time limit
 		c.SetTransaction(tran)
 		if next := c.EndRequest(Result{At: c.born.Add(time.Second)}); c.Closed() != closes || (next == NextExit) != closes {
 			t.Errorf("transaction state %d: closed %v, next %d", tran, c.Closed(), next)

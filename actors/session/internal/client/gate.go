@@ -13,17 +13,17 @@ import (
 // A request that starts outside a server transaction first passes the gate: it waits while a pause
 // applies to its client, and it must not run on a bucket that the mapping no longer names.
 //
-// A connection becomes busy before it looks at the gate, and an operator's pause is published
-// before it looks at connections. So either the request sees the pause, or the pause sees the
+// A connection becomes busy before it checks the gate, and an operator's pause is published before
+// the connections are inspected. So either the request sees the pause, or the pause sees the
 // request and waits for it.
 
-// Gate knows a node's pauses and its mapping.
+// Gate checks clients against a node's pauses and its mapping.
 type Gate interface {
-	// Epoch changes whenever either does. It is never 0.
+	// Epoch changes whenever the pauses or the mapping change. It is never 0.
 	Epoch() uint32
-	// Check decides on a client.
+	// Check decides whether a client's request may run.
 	Check(c *Profile, subject gate.Client, hasBackend bool) Verdict
-	// CheckPlace decides on one database that a client enters.
+	// CheckPlace decides whether a client may enter a database.
 	CheckPlace(c *Profile, place gate.Place) Verdict
 	// Local reports whether the mapping assigns a database to the client's bucket.
 	Local(c *Profile, database string) bool
@@ -36,13 +36,13 @@ type Verdict struct {
 	Pause   string          // the pause that applies to the client; "": none
 	Wait    time.Duration   // how long a request may wait for the end of the pause
 	Changed <-chan struct{} // closed when pauses change
-	// Lapsed means that the node may have been excluded from its fleet. No pause has waited for its
-	// transactions, so they must not continue either.
+	// Lapsed means that the node may have been excluded from its fleet. Pauses have then not waited
+	// for its transactions, so even those must stop.
 	Lapsed bool
 
 	Moved string // how the mapping differs from the client's bucket; "": it does not
 	To    string // the bucket to which the client's login goes now; "": it has not changed
-	// SameServer means that To has the server of the client's bucket, so that a client that
+	// SameServer means that To uses the same server as the client's bucket, so that a client that
 	// cannot follow may stay.
 	SameServer bool
 }
@@ -50,8 +50,8 @@ type Verdict struct {
 // Open reports whether the request may run.
 func (v *Verdict) Open() bool { return v.Pause == "" && v.Moved == "" }
 
-// Pass is one client's standing with the Gate: the databases that it uses, and the epoch in which
-// it last passed. It takes no lock. Only the goroutine that serves the client's request changes it.
+// Pass is one client's state at the Gate: the databases that it uses, and the epoch in which it
+// last passed. It takes no lock. Only the goroutine that serves the client's request changes it.
 type Pass struct {
 	of      *Profile
 	usage   *usage.Meter
@@ -87,10 +87,10 @@ func (g *Pass) CannotFollow(v *Verdict, why string) *refusal.Error {
 	return g.of.Error(refusal.Moved, nil, v.Moved+", and "+why)
 }
 
-// CheckTransaction is the gate for a request inside a transaction, which has some descriptor. The
-// transaction that is open when its client is found to have moved may finish. Another one was begun
-// in the same request that ended it, and gets an error. So does a request that ends the transaction
-// by a reset.
+// CheckTransaction is the gate for a request inside the transaction with the given descriptor. The
+// transaction that is open when its client is found to have moved may finish. A later transaction,
+// begun by the request that ended the first, gets an error. So does a request that ends the
+// transaction by a reset.
 func (g *Pass) CheckTransaction(descriptor uint64, resets bool) *refusal.Error {
 	v := g.Check()
 	if v != nil && v.Lapsed {
@@ -118,7 +118,7 @@ var ErrWoken = errors.New("session: the wait for a pause has ended")
 const leftPoll = 250 * time.Millisecond
 
 // AwaitResume waits until no pause applies to the client, and returns the gate's verdict then. The
-// wait is bounded from since on. The error is ErrWoken or a *refusal.Error.
+// wait times out at since + v.Wait. The error is ErrWoken or a *refusal.Error.
 func (c *Conn) AwaitResume(v *Verdict, since time.Time, wake <-chan struct{}) (*Verdict, error) {
 	poll := time.NewTicker(leftPoll)
 	defer poll.Stop()

@@ -20,7 +20,7 @@ import (
 	"sluice.internal/sluice.git/internal/trace"
 )
 
-// Host is what all connections of a node share. Its fields do not change once it has a
+// Host holds the state that all connections of a node share. Its fields do not change once it has a
 // connection.
 type Host struct {
 	Node       string
@@ -37,12 +37,12 @@ type Host struct {
 	Terms func() (of func(Client) Terms, generation uint64)
 	// CloseIdle closes the idle connections to a database on all nodes; it may be nil.
 	CloseIdle func(bucket, database string)
-	// RetireLogin does the same for the connections of a login.
+	// RetireLogin is like CloseIdle, for the connections of a login.
 	RetireLogin func(bucket, login string)
-	// Misplaced returns the bucket of a database that a client creates, if that has another server
-	// than the client's. It may be nil, and may wait for a bounded time.
+	// Misplaced returns the bucket of a database that a client creates, if that bucket's server
+	// differs from the client's. It may be nil, and may wait for a bounded time.
 	Misplaced func(c *Profile, database string) (bucket string)
-	// Gate is passed by requests outside a transaction; nil: all pass.
+	// Gate checks requests outside a transaction; nil allows all requests.
 	Gate Gate
 
 	watches  watch.Timer
@@ -78,11 +78,11 @@ type Owner interface {
 	BackendDied(l *bucket.Lease)
 	// Stop stops the actor. The bucket then takes its lease back.
 	Stop(reason error)
-	// Watch lets a bucket's governor watch the actor, and returns the function that ends that.
+	// Watch lets a bucket's governor watch the actor, and returns a function that cancels the watch.
 	Watch(governor *actor.Context[bucket.Msg], wrap func(actor.Down) bucket.Msg) func()
 }
 
-// Counter and Summary are what sessions need of a metrics library.
+// Counter and Summary are the metric types that sessions use.
 type (
 	Counter interface{ Inc() }
 	Summary interface{ Update(v float64) }
@@ -101,7 +101,7 @@ type Metrics struct {
 	// Dropped counts clients that were disconnected before their login, by reason.
 	Dropped func(reason string) Counter
 	Clients atomic.Int64 // the number of connected clients
-	// MARS counts logins that ask for it; nil: not counted.
+	// MARS counts logins that request MARS; nil: not counted.
 	MARS Counter
 	// Handshakes counts TLS handshakes by version, "" for failed ones; nil: not counted.
 	Handshakes func(version string) Counter
@@ -111,7 +111,7 @@ type Metrics struct {
 	Statements *workload.Table
 	// Errors records failed logins and the errors that Sluice has sent.
 	Errors clienterrors.Log
-	// Traces receives what clients do while an operator follows them.
+	// Traces receives the events of clients that an operator is tracing.
 	Traces trace.Hub
 }
 
@@ -119,22 +119,22 @@ type Metrics struct {
 // must be set; the others may be nil.
 type BucketMetrics struct {
 	QuerySeconds Summary
-	Requests     [256]Counter // by packet type
+	Requests     [256]Counter // indexed by packet type
 	// Cancels counts attentions from clients, Abandoned those sent for clients that had left.
 	Cancels, Abandoned Counter
 	// Replays counts batches that restored a client's settings, Resets the resets that the node
 	// requested.
 	Replays, Resets Counter
-	// AwaitingCode is the number of requests that may not join the queue until stored code is read.
+	// AwaitingCode counts the requests that may not join the queue until stored code is analyzed.
 	AwaitingCode atomic.Int64
 	// RoundTrips counts the node's own requests.
 	RoundTrips *roundtrip.Counters
-	// Failures counts and logs those that fail.
+	// Failures counts and logs the node's own requests that fail.
 	Failures *roundtrip.Failures
 	// Failing counts backends that were closed because successive clients got nothing but the
 	// same error from them.
 	Failing       Counter
-	ClientPackets [256]Counter // by packet type
+	ClientPackets [256]Counter // indexed by packet type
 	ServerPackets Counter
 	Errors        func(kind string) Counter
 }

@@ -12,10 +12,10 @@ import (
 // parking is the state of a connection that gives up its goroutine while its client is idle. A
 // poller then waits for the client. It is guarded by the connection's mu.
 type parking struct {
-	asked  bool        // the reader is to park: its read deadline has been set to the past
+	asked  bool        // the reader must park: its read deadline has been set to the past
 	woken  bool        // unpark was called since the reader began to park
 	parked bool        // no goroutine reads the client
-	ticket idle.Ticket // valid with parked
+	ticket idle.Ticket // valid while parked is set
 }
 
 // Park makes the connection give up its goroutine if the client has been idle for some time.
@@ -38,7 +38,7 @@ func (c *Conn) parkDue(now time.Time, after time.Duration) bool {
 	return c.phase == phase.Idle && !c.parking.asked && !c.parking.parked && now.Sub(c.born)-c.since >= after
 }
 
-// cancelParking withdraws a request to park, and reports whether there was one. It needs mu.
+// cancelParking withdraws a request to park, and reports whether there was one. The caller must hold mu.
 func (c *Conn) cancelParking() bool {
 	if !c.parking.asked {
 		return false
@@ -103,7 +103,7 @@ func (c *Conn) unpark() {
 	}
 }
 
-// parkedConn is a Conn as the poller knows it.
+// parkedConn adapts a Conn to idle.Owner.
 type parkedConn Conn
 
 // Happened implements idle.Owner.

@@ -28,7 +28,7 @@ func (s *sink) Receive(m Message) bool {
 	return next == NextRead
 }
 
-// BenchmarkWakeAndPark is the connection's share of a request from a client that is mostly idle.
+// BenchmarkWakeAndPark measures a Conn's overhead per request for a mostly idle client.
 func BenchmarkWakeAndPark(b *testing.B) {
 	if !idle.Supported {
 		b.Skip("clients are not parked on this system")

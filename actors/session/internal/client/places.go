@@ -11,7 +11,7 @@ import (
 // places are the databases that a client uses besides the one that its login names. A value is
 // replaced, never changed, and only by the goroutine that serves the client's request.
 type places struct {
-	all     []gate.Place // with hasHome, the first is the login's default database
+	all     []gate.Place // if hasHome is set, the first is the login's default database
 	hasHome bool
 	current string // the current database; "": that of the login
 	// finishing is the transaction that was open when the client was found to have moved; 0: none.
@@ -39,7 +39,7 @@ func (g *Pass) loadPlaces() places {
 	return places{}
 }
 
-// storePlaces makes the gate check the client again.
+// storePlaces replaces the client's places, and makes the gate check the client again.
 func (g *Pass) storePlaces(w places) {
 	if len(w.all) == 0 && w.finishing == 0 {
 		g.places.Store(nil)
@@ -63,19 +63,19 @@ func (g *Pass) SetHome(name string) {
 // Database returns the client's current database as last recorded, "" for that of its login.
 func (g *Pass) Database() string { return g.loadPlaces().current }
 
-// Locate records the client's current database, and those that its request enters. "" is the
-// login's. With keep, those recorded before still count, because a transaction may have used them.
+// Locate records the client's current database, and those that its request enters. "" means the login's
+// database. If keep is set, earlier ones still count, because a transaction may have used them.
 func (g *Pass) Locate(current string, next []string, keep bool) {
 	if current != "" || len(next) > 0 || g.places.Load() != nil {
 		g.relocate(current, next, keep)
 	}
 }
 
-// LocateInTransaction is Locate for a request inside a transaction. That may finish in the databases
-// it has used, but gets an error for entering one that is paused or has moved.
+// LocateInTransaction is Locate for a request inside a transaction. The transaction may finish in
+// the databases it has used, but gets an error for entering one that is paused or has moved.
 func (g *Pass) LocateInTransaction(current string, next []string) *refusal.Error {
 	old := g.loadPlaces()
-	g.Locate(current, next, true) // first, so that a pause which the check misses counts the client
+	g.Locate(current, next, true) // must come first, so that a pause that the check misses still counts the client
 	for _, place := range g.loadPlaces().all {
 		if g.of.host.Gate == nil || old.index(place.Name) >= 0 {
 			continue

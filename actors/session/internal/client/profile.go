@@ -16,9 +16,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Profile is who a client is, and where it was routed. Its methods take no lock. The facts of the
-// handshake are constant once a service has the connection. Only Address, IP, Client and Login may
-// be called for them earlier, or by a goroutine that does not serve the client.
+// Profile identifies a client and its bucket. Its methods take no lock. The handshake data is
+// constant once a service has the connection. Before that, or on a goroutine that does not serve
+// the client, only Address, IP, Client and Login may be used to read it.
 type Profile struct {
 	host   *Host
 	owner  Owner
@@ -29,11 +29,11 @@ type Profile struct {
 	terms  atomic.Pointer[cachedTerms]
 
 	size    int32       // the packet size; final when the login is accepted
-	greeted atomic.Bool // hello is final; it is zero before
+	greeted atomic.Bool // set once hello is final; until then hello is zero
 	hello   handshake
 }
 
-// handshake is what the client's handshake has established.
+// handshake holds the results of the client's handshake.
 type handshake struct {
 	from *net.TCPAddr // the client's address from a load balancer; nil: none reported it
 	lane *mars.Lane   // nil without MARS
@@ -82,7 +82,7 @@ func (p *Profile) greet(g Greeting) {
 	p.greeted.Store(true)
 }
 
-// known returns the handshake for a goroutine that may run before its end.
+// known returns the handshake data, or empty data if the handshake has not finished yet.
 func (p *Profile) known() *handshake {
 	if p.greeted.Load() {
 		return &p.hello
@@ -95,7 +95,7 @@ func processOf(l *tds.Login7) uint32 {
 	return max(crc32.Update(l.ClientPID, crc32.IEEETable, []byte(l.HostName+"\x00"+l.AppName)), 1)
 }
 
-// Host returns what the connection shares with all others of the node.
+// Host returns the state that all of the node's connections share.
 func (p *Profile) Host() *Host { return p.host }
 
 // Owner returns the connection's actor.
@@ -110,7 +110,7 @@ func (p *Profile) PacketSize() int { return int(p.size) }
 // Quirks returns how the client's driver differs from others.
 func (p *Profile) Quirks() driver.Quirks { return p.hello.quirks }
 
-// Lane returns the client's MARS lane. It is nil without MARS, which its methods allow.
+// Lane returns the client's MARS lane. It is nil without MARS, and its methods accept a nil receiver.
 func (p *Profile) Lane() *mars.Lane { return p.hello.lane }
 
 // Now is time.Now with one clock read instead of two. It is called several times per request.
@@ -139,7 +139,7 @@ func (p *Profile) bucketID() string {
 	return ""
 }
 
-// Address returns the client's own address, also if a load balancer connected for it.
+// Address returns the client's own address, even if a load balancer connected for it.
 func (p *Profile) Address() net.Addr {
 	if from := p.known().from; from != nil {
 		return from
@@ -201,12 +201,12 @@ func (p *Profile) Charge(r *bucket.Request) {
 	}
 }
 
-// Error returns an error of the node that names the node and the client's bucket.
+// Error returns a Sluice error that names the node and the client's bucket.
 func (p *Profile) Error(cause refusal.Cause, err error, detail string) *refusal.Error {
 	return &refusal.Error{Cause: cause, Bucket: p.bucketID(), Node: p.host.Node, Err: err, Detail: detail}
 }
 
-// Unreachable returns the error for a bucket whose governor did not take a message.
+// Unreachable returns the error for a bucket whose governor did not accept a message.
 func (p *Profile) Unreachable(err error) *refusal.Error {
 	if errors.Is(err, actor.ErrStopped) {
 		return p.Error(refusal.BucketRemoved, nil, "")

@@ -92,7 +92,7 @@ func (c *Conn) dispatch(h tds.Header, packet []byte) bool {
 	return false
 }
 
-// admit decides on a message, and begins an exchange if the message does. It needs mu.
+// admit decides how to treat a message, which may begin an exchange. The caller must hold mu.
 func (c *Conn) admit(m *Message, validates bool) verdict {
 	request, attention := m.Header.Type.IsRequest(), m.Header.Type == tds.PacketAttention
 	switch c.phase {
@@ -114,7 +114,7 @@ func (c *Conn) admit(m *Message, validates bool) verdict {
 			return stopReading
 		case !request && !attention:
 			return unexpected
-		case request && (!c.traits.Pipelining || !c.Pass.open()): // the goroutine that serves the last request reads it
+		case request && (!c.traits.Pipelining || !c.Pass.open()): // the goroutine that serves the previous request will read this one
 			c.watch.Stop()
 			return stopReading
 		}
@@ -167,7 +167,7 @@ func (c *Conn) readFailed(err error) {
 	c.watch.Stop()
 	c.mu.Unlock()
 	switch was {
-	case phase.Done: // the goroutine that set it closes the connection
+	case phase.Done: // the goroutine that set this phase closes the connection
 	case phase.Login:
 		c.Close(bucket.Unused, ClientLost(err))
 	case phase.LoginRelay:
@@ -177,7 +177,7 @@ func (c *Conn) readFailed(err error) {
 	}
 }
 
-// Result is how an exchange has ended.
+// Result describes how an exchange has ended.
 type Result struct {
 	At     time.Time // when the client had the whole response
 	Rows   uint64
@@ -187,7 +187,7 @@ type Result struct {
 	Seen uint8
 	// Last means that the service is about to close the connection: no request may begin.
 	Last bool
-	// Hold is how long the backend waits for the client's next request. So does a drain.
+	// Hold is the length of the identity hold. A drain also waits that long for the next request.
 	Hold time.Duration
 	// Stateful means that the session has state, other than its pins, that a reconnect would lose.
 	Stateful bool
@@ -197,10 +197,10 @@ type Result struct {
 	// These are fields of the trace.Line. An exchange without a Reason is not traced.
 	Error           int32
 	Batches, Reason string
-	Statement       string // of a request that the node has answered itself
+	Statement       string // set for a request that the node has answered itself
 }
 
-// Next is what the goroutine that has ended an exchange does next.
+// Next is the next action of the goroutine that has ended an exchange.
 type Next uint8
 
 const (

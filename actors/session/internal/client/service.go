@@ -7,9 +7,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Traits are what a connection needs to know of its service. They do not change.
+// Traits are the properties of a service that its connection depends on. They do not change.
 type Traits struct {
-	// Pipelining means that the service takes a request during an exchange, if the gate is open.
+	// Pipelining means that the service accepts a request during an exchange, if the gate is open.
 	// Otherwise such a request stays unread until the exchange has ended.
 	Pipelining bool
 	// AnswersAttentions means that the service acknowledges an idle client's attention at once, so
@@ -29,7 +29,7 @@ type Traits struct {
 type Service interface {
 	// Traits describes the service. Its result must not change.
 	Traits() Traits
-	// Start answers the login with what the bucket has granted.
+	// Start answers the login with the bucket's grant.
 	Start(g bucket.Grant)
 	// Receive reads and handles a message, on the goroutine that reads the client. It returns
 	// false if that goroutine must stop reading.
@@ -46,7 +46,7 @@ type Service interface {
 	// Interrupt unblocks the service because the client's socket has been closed. final
 	// means that the actor has stopped, so that no answer from the bucket will arrive.
 	Interrupt(final bool)
-	// Park frees what a client that has been idle for a while can do without.
+	// Park frees the resources that a client does not need after it has been idle for a while.
 	Park()
 	// Close is called once, before the client's socket is closed. It gives up the backend, and
 	// returns the backend's state, which may be worse than how.
@@ -54,7 +54,7 @@ type Service interface {
 	// Finish is called after Close and the socket's close. It calls done, now or later, once the
 	// service has no open connection that the bucket does not know of.
 	Finish(done func())
-	// Stage names where the current request is, for operators; "" if that is not tracked.
+	// Stage names the stage of the current request, for operators; "" if that is not tracked.
 	Stage() string
 }
 
@@ -68,7 +68,7 @@ type Message struct {
 	// Begins means that the connection has become busy, and stays so until EndRequest.
 	Begins bool
 	At     time.Time     // when the exchange began, if there is one
-	Pause  time.Duration // with Begins: how long the client had been idle
+	Pause  time.Duration // if Begins is set: how long the client had been idle
 }
 
 // NoService is a Service that does nothing. Services embed it for the methods they do not need.

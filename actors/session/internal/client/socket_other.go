@@ -7,8 +7,8 @@ import "net"
 // hungUp cannot detect a close on this system without reading the data before it.
 func hungUp(net.Conn) bool { return false }
 
-// hasSent is not known on this system.
+// hasSent always returns false, because unread data cannot be detected on this system.
 func hasSent(net.Conn) bool { return false }
 
-// isUndelivered is not known on this system.
+// isUndelivered always returns false, because unacknowledged data cannot be detected on this system.
 func isUndelivered(net.Conn) bool { return false }

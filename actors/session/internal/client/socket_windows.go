@@ -25,7 +25,7 @@ func isUndelivered(conn net.Conn) bool {
 	return err == nil && (info.BytesInFlight > 0 || info.SendWindow == 0)
 }
 
-// poll returns Failed if the node has closed the socket.
+// poll returns the socket's current events, or Failed if the node has closed the socket.
 func poll(conn net.Conn) winsock.Events {
 	socket, ok := conn.(syscall.Conn)
 	if !ok {

@@ -8,7 +8,7 @@ import (
 
 // A client is stalled while the node waits for the rest of its request and nothing arrives. Any
 // data restarts the clock. Time in the queue, and time in which the server does not read, are not
-// the client's and do not count. It is also stalled while it accepts no more of its response.
+// the client's and do not count. A client is also stalled while it accepts no more of its response.
 
 // input is the Input of a Wire. It times the waits of its reader.
 type input struct{ w *Wire }
@@ -25,7 +25,7 @@ func (in input) Next() (tds.Header, []byte, error) {
 func (w *Wire) beginStall() { w.stalledAt.Store(int64(max(w.to.Age(), 1))) }
 
 func (w *Wire) endStall() {
-	if w.stalledAt.Load() != 0 { // much cheaper than a store, and almost always 0
+	if w.stalledAt.Load() != 0 { // a load is much cheaper than a store, and the value is almost always 0
 		w.stalledAt.Store(0)
 	}
 }
@@ -45,7 +45,7 @@ func (w *Wire) beginWrite() (at uint32) {
 	return at
 }
 
-// endWrite keeps the record of a later write: the next response may have begun already.
+// endWrite clears writingAt, unless a write of the next response has already replaced it.
 func (w *Wire) endWrite(at uint32) { w.writingAt.CompareAndSwap(at, 0) }
 
 // unreadFor returns how long a write has waited for the client, 0 if none does. A MARS client may

@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Only the time since the last byte counts, and none while the node does not read.
+// The stall time counts from the last byte received, and only while the node is reading.
 func TestSlowClientIsNotStalled(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -25,7 +25,7 @@ type Terms struct {
 	AddressClients, AddressLogins int
 }
 
-// cachedTerms are a client's Terms until the next reload.
+// cachedTerms caches a client's Terms until the next reload.
 type cachedTerms struct {
 	Terms
 	generation uint64

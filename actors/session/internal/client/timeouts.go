@@ -86,7 +86,8 @@ func (c *Conn) enforce(a timeout.Action, service Service, why *refusal.Error, re
 	}
 }
 
-// elapsed needs mu. concurrent means that other MARS requests of the client are running.
+// elapsed returns the durations that timeouts limit. concurrent means that other MARS requests of
+// the client are running. The caller must hold mu.
 func (c *Conn) elapsed(now time.Duration, concurrent bool) timeout.Elapsed {
 	e := timeout.Elapsed{Age: now, Transaction: c.tran.lasts(now), Stalled: c.Wire.stalledFor(now)}
 	if sent := c.Usage.SentAt(); c.phase == phase.Busy && sent >= c.since {
@@ -98,10 +99,10 @@ func (c *Conn) elapsed(now time.Duration, concurrent bool) timeout.Elapsed {
 	return e
 }
 
-// logTimeout logs what an operator needs to find the client's code.
+// logTimeout logs the details that an operator needs to find the client's code.
 func logTimeout(c *Profile, cause refusal.Cause, e timeout.Elapsed, statement string) {
 	if cause == refusal.ClientIdleTimeout && e.Stalled == 0 && e.Unread == 0 || cause == refusal.SessionExpired {
-		return // the line about its end has everything
+		return // the log line for the disconnect has all the details
 	}
 	c.host.Log.LogAttrs(context.Background(), slog.LevelWarn, "client exceeded a timeout", slog.String("reason", cause.String()),
 		slog.String("client", c.Address().String()), slog.Uint64("id", uint64(c.owner.ID())), slog.String("bucket", c.Bucket().ID),
@@ -111,8 +112,8 @@ func logTimeout(c *Profile, cause refusal.Cause, e timeout.Elapsed, statement st
 }
 
 // rollBack rolls back an idle client's transaction by closing its service. The client stays
-// connected to get the error: its next request may be the second half of the transaction. It
-// needs mu.
+// connected to get the error: its next request may be the second half of the transaction. The
+// caller must hold mu.
 func (c *Conn) rollBack(why *refusal.Error) {
 	c.traits = Traits{AnyMessage: true, LeasesPerRequest: c.traits.LeasesPerRequest}
 	r := &rolledBack{conn: c, was: c.service, traits: c.traits, why: why, released: make(chan struct{})}
@@ -154,7 +155,8 @@ func (r *rolledBack) ClientLost(err error, _ bool) { r.conn.Close(bucket.Unused,
 
 func (r *rolledBack) Interrupt(final bool) { r.was.Interrupt(final) }
 
-// Finish waits, or the actor could release the backend as unused, with its transaction open.
+// Finish waits for the rollback. Otherwise the actor could release the backend as unused, with its
+// transaction open.
 func (r *rolledBack) Finish(done func()) {
 	<-r.released
 	done()

@@ -9,14 +9,14 @@ import (
 type Transaction uint8
 
 const (
-	// NoTransaction means that none is open.
+	// NoTransaction means that no transaction is open.
 	NoTransaction Transaction = iota
-	// EmptyTransaction means that nothing has run in the open one, as with an idle driver that
+	// EmptyTransaction means that nothing has run in the open transaction, as with an idle driver that
 	// has autocommit off. Such a client counts as idle.
 	EmptyTransaction
-	// OpenTransaction is also the state when it is not certain.
+	// OpenTransaction means that a transaction is open, or may be.
 	OpenTransaction
-	// NewTransaction is OpenTransaction for one that has just begun, perhaps right after another.
+	// NewTransaction means that a transaction has just begun, perhaps right after another ended.
 	NewTransaction
 )
 
@@ -32,7 +32,7 @@ func (c *Conn) Transaction() Transaction { return c.tran.state() }
 
 // transactionClock holds the state and the start of a transaction.
 type transactionClock struct {
-	began atomic.Int64 // the connection's age then, plus 1; 0: none is open; -1: an empty one
+	began atomic.Int64 // the connection's age at the BEGIN, plus 1; 0: no transaction; -1: an empty one
 }
 
 func (t *transactionClock) set(state Transaction, now time.Duration) {
@@ -58,7 +58,7 @@ func (t *transactionClock) state() Transaction {
 
 func (t *transactionClock) open() bool { return t.began.Load() > 0 }
 
-// lasts is how long the transaction has been open: at least 1, or 0 if none is open.
+// lasts returns how long the transaction has been open: at least 1, or 0 if none is open.
 func (t *transactionClock) lasts(now time.Duration) time.Duration {
 	began := time.Duration(t.began.Load())
 	if began <= 0 {

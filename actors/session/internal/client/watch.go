@@ -6,9 +6,9 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/phase"
 )
 
-// Watch is called by the serving goroutine when it has read the whole request and has been
-// waiting since some time. A second goroutine then reads the client: at once if the client has
-// already sent more, else after watch.After.
+// Watch is called by the serving goroutine when it has read the whole request and has been waiting
+// since the given time. A second goroutine then reads the client: at once if the client has already
+// sent more, else after watch.After.
 func (c *Conn) Watch(since time.Time) {
 	start, add := false, false
 	c.mu.Lock()
@@ -28,7 +28,7 @@ func (c *Conn) Watch(since time.Time) {
 	}
 }
 
-// WatchIfPending is Watch if the client has already sent more, such as an attention.
+// WatchIfPending calls Watch if the client has already sent more, such as an attention.
 func (c *Conn) WatchIfPending(since time.Time) {
 	c.mu.Lock()
 	pending := !c.watch.Running() && len(c.Wire.stream.Buffered()) > 0
@@ -38,7 +38,7 @@ func (c *Conn) WatchIfPending(since time.Time) {
 	}
 }
 
-// beginWatch reports whether the caller must start the second goroutine. It needs mu.
+// beginWatch reports whether the caller must start the second goroutine. The caller must hold mu.
 func (c *Conn) beginWatch() bool {
 	if c.phase != phase.Busy || c.gone || !c.watch.Start() {
 		return false
@@ -47,7 +47,7 @@ func (c *Conn) beginWatch() bool {
 	return true
 }
 
-// watchedConn is a Conn as the watch.Timer knows it.
+// watchedConn adapts a Conn to watch.Client.
 type watchedConn Conn
 
 // CheckWatch implements watch.Client. It does not wait for the lock: one stuck connection must not

@@ -13,7 +13,7 @@ import (
 // Each probe query of a request calls Watch again. The delay counts from the first call.
 func TestClientIsWatchedDuringManyQuestions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &Conn{Profile: Profile{host: new(Host), born: time.Now()}, phase: phase.Busy, gone: true} // nothing reads it
+		c := &Conn{Profile: Profile{host: new(Host), born: time.Now()}, phase: phase.Busy, gone: true} // gone prevents a reader from starting
 		for range 2 {
 			c.Watch(time.Now())
 			<-time.After(watch.After * 3 / 4)

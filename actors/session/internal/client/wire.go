@@ -16,21 +16,21 @@ import (
 // counts that traffic, and takes no lock.
 type Wire struct {
 	to     *Profile
-	stream packets.Conn // above TLS and MARS
+	stream packets.Conn // the packet stream, on top of TLS and MARS
 
 	requests  atomic.Uint64
 	bytesOut  atomic.Uint64
-	stalledAt atomic.Int64                  // the age at which the wait for more of a request began; 0: there is none
+	stalledAt atomic.Int64                  // the connection's age at which the wait for more of a request began; 0: not waiting
 	cancelled atomic.Pointer[refusal.Error] // why a timeout has cancelled the running request; nil: none has
-	errorSent bool                          // the client has that error; owned by the response's reader
+	errorSent bool                          // the timeout's error was sent; owned by the response's reader
 	writingAt atomic.Uint32                 // see beginWrite; 0: no response is being written
 }
 
-// Input is the client's packets. Only the goroutine that reads the client may use it.
+// Input reads the client's packets. Only the goroutine that reads the client may use it.
 type Input interface {
 	// Next returns the first buffered packet, reading until it is whole.
 	Next() (tds.Header, []byte, error)
-	// Buffered returns what has been read and not taken.
+	// Buffered returns the bytes that have been read but not consumed.
 	Buffered() []byte
 	// Take consumes n buffered bytes.
 	Take(n int)
@@ -39,8 +39,8 @@ type Input interface {
 // Input returns the client's packets.
 func (w *Wire) Input() Input { return input{w} }
 
-// SkipMessage reads the rest of a request that will not be served, so that the client is ready
-// to read the reason. It returns true if the client gives the request up by an attention.
+// SkipMessage reads the rest of a request that will not be served, so that the client is ready to
+// read the reason. It returns true if the client cancels the request with an attention.
 func (w *Wire) SkipMessage() (attention bool) { return w.ScanMessage(func([]byte) {}) }
 
 // ScanMessage is SkipMessage for a caller that needs to see the payload of each packet.
@@ -68,7 +68,7 @@ func (w *Wire) SkipLastMessage() {
 // timeout has cancelled the request, the timeout's error ends the response.
 func (w *Wire) Forward(packets []byte, eom bool) error {
 	if why := w.cancelled.Load(); why != nil && (eom || w.errorSent) {
-		if w.errorSent { // what follows acknowledges the node's attention
+		if w.errorSent { // drop the rest, which only acknowledges the node's attention
 			return nil
 		}
 		w.errorSent, packets = true, w.endWith(packets, why)
@@ -83,7 +83,7 @@ func (w *Wire) Packets(tokens []byte) []byte {
 	return tds.AppendMessage(nil, tds.PacketReply, 0, 0, int(w.to.size), tokens)
 }
 
-// Reply sends a response of the node. It fails if the client does not read it in time.
+// Reply sends one of the node's own responses. It fails if the client does not read it in time.
 func (w *Wire) Reply(tokens []byte) error {
 	packets := w.Packets(tokens)
 	w.bytesOut.Add(uint64(len(packets)))
@@ -107,7 +107,7 @@ func (w *Wire) ReplyFatal(errors []byte, done tds.Token) error {
 	return w.sendInTime(w.fatalPackets(errors, done))
 }
 
-// Fatal sends an error of the node, after which the connection must be closed.
+// Fatal sends a Sluice error, after which the connection must be closed.
 func (w *Wire) Fatal(e *refusal.Error) { _ = w.ReplyFatal(w.AppendRefusal(nil, e), tds.TokenDone) }
 
 func (w *Wire) fatalPackets(errors []byte, kind tds.Token) []byte {
@@ -140,7 +140,7 @@ func (w *Wire) ReportError(err error) (tokens []byte, fatal bool) {
 	return w.AppendRefusal(nil, own), own.Closes()
 }
 
-// AppendRefusal appends the tokens of an error of the node, with the names of node and bucket.
+// AppendRefusal appends the tokens of a Sluice error, with the names of node and bucket.
 func (w *Wire) AppendRefusal(dst []byte, e *refusal.Error) []byte {
 	return e.At(w.to.host.Node, w.to.bucketID()).Tokens(dst, w.to.hello.version, w.to.host.ErrorStyle)
 }
@@ -176,7 +176,7 @@ func (w *Wire) inform(text string) {
 	packets := w.Packets(info.Append(nil, w.to.hello.version))
 	last := (len(packets) - 1) / int(w.to.size) * int(w.to.size)
 	packets[last+1] &^= byte(tds.StatusEOM)
-	_ = w.Forward(packets, false) // the rest of the response fails in the same way
+	_ = w.Forward(packets, false) // after an error, writing the rest of the response fails too
 }
 
 // TimedOut reports whether a timeout has cancelled the running request. Forward then needs the
@@ -194,7 +194,7 @@ func (w *Wire) CountRequest(typ tds.PacketType) uint64 {
 // CountPacket counts a packet of the client.
 func (w *Wire) CountPacket(typ tds.PacketType) { Inc(w.to.Bucket().Metrics.ClientPackets[typ]) }
 
-// FailedDone is the token that ends the response to a failed request of some type.
+// FailedDone returns the token that ends the response to a failed request of the given type.
 func FailedDone(typ tds.PacketType) tds.Done {
 	if typ == tds.PacketRPC {
 		return tds.Done{Kind: tds.TokenDoneProc, Status: tds.DoneError}

@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Each file is what a driver sends to recover a session that a release sealed with the keys
-// of begin. Never regenerate them.
+// Each file holds the data that a driver sends to recover a session that a release sealed with the
+// keys that the function begin uses. Never regenerate them.
 func TestReleasedSessionIsRecovered(t *testing.T) {
 	for _, release := range []string{"0.3.1", "0.4.0", "0.5.0"} {
 		t.Run(release, func(t *testing.T) { recoverFile(t, "testdata/"+release+"/recovery.bin") })

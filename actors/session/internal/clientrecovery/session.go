@@ -1,8 +1,8 @@
 // Package clientrecovery implements session recovery (MS-TDS 2.2.6.4) towards clients in
 // transaction pooling.
 //
-// A driver that asks for it reconnects by itself when it finds its idle connection closed, and
-// sends the state that it was last given. The node gives it its own sealed settings, never the
+// A driver that requests recovery reconnects by itself when it finds its idle connection closed, and
+// sends the state that it was last given. The node sends the client's settings in sealed form, never the
 // server's state, so any node of the fleet can resume the session. The package does no I/O.
 package clientrecovery
 
@@ -27,8 +27,8 @@ type Session struct {
 	sent *statement.Settings // nil means the login's settings
 	seq  uint32              // SeqNo of the last SESSIONSTATE token
 	tied bool                // the client was told that its session cannot be recovered now
-	// Drivers differ in what a recovered session goes back to at a reset, so the settings are
-	// sent again after one.
+	// Drivers differ in the state to which a reset returns a recovered session, so the settings are
+	// sent again after a reset.
 	recovered, resend bool
 	pending           driver.PendingReset
 }
@@ -36,7 +36,7 @@ type Session struct {
 // ErrNotTheUsers means that a session may belong to the previous user of a pooled connection.
 var ErrNotTheUsers = errors.New("recovery: the session state may belong to the pooled connection's previous user")
 
-// Login is a client's login, and what the node answers without recovery.
+// Login is a client's login, and the response that it would get without recovery.
 type Login struct {
 	Login7   *tds.Login7
 	Keys     recovery.Bound
@@ -105,8 +105,8 @@ func (s *Session) Withholds(settings *statement.Settings, home string) bool {
 	return s.pending == driver.PendingUnseen || !differ(settings.Database(), home)
 }
 
-// resumedAnswer returns a login's answer with the database, language and collation of the
-// session that it resumes.
+// resumedAnswer returns a login response with the database, language and collation of the session
+// that it resumes.
 func resumedAnswer(a *backend.Answer, d tds.RecoveryData, s *statement.Settings) *backend.Answer {
 	resumed := *a
 	resumed.Infos = slices.Clone(a.Infos)

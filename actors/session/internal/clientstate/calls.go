@@ -19,8 +19,8 @@ type Code interface {
 	Names() *statement.Names
 }
 
-// calls is the code that has run in the client's session, and whose effect is not known. Each call
-// stays in the list, and keeps its pin, until its code is read.
+// calls lists the stored code that has run in the client's session, and whose effect is not known.
+// Each call stays in the list, and keeps its unread-code pin, until the code is read and analyzed.
 type calls struct {
 	code Code
 	made *[]call // nil for most clients
@@ -39,16 +39,16 @@ func (c *calls) forget() { c.made = nil }
 
 type call struct {
 	storedcode.Call
-	failed  bool // it may have been interrupted by an error, or may not exist
-	changed bool // the client has changed code before or after it, so it may have been dropped
-	undone  bool // that change was rolled back, so the code that has run can no longer be read
+	failed  bool // the code may have been interrupted by an error, or may not exist
+	changed bool // the client has changed code before or after the call, so the called code may have been dropped
+	undone  bool // the client's change was rolled back, so the code that has run can no longer be read
 	dropped bool // the client has dropped a database since, which may have contained the code
 }
 
-// maxCalls bounds the list.
+// maxCalls bounds the calls that are tracked for one client.
 const maxCalls = 256
 
-// ownCode names the pin for code that the client's own changes keep from being analyzed.
+// ownCode names the pin for code that cannot be analyzed because the client itself has changed code.
 const ownCode = "a procedure that the transaction may have created"
 
 // ran records a request, and reports whether the list had room for its calls.
@@ -81,7 +81,7 @@ func (c *calls) transactionEnded(rolledBack, open bool) {
 	c.code.TransactionEnded(open)
 }
 
-// unread reports whether there is a call for which no attempt to read has had a result.
+// unread reports whether any call still awaits the first result of looking up its code.
 func (c *calls) unread() bool {
 	return slices.ContainsFunc(c.list(), func(o call) bool { return o.Hidden == nil })
 }
@@ -93,10 +93,10 @@ func (c *calls) all() (list []storedcode.Call) {
 	return list
 }
 
-// reading is what has become known of a call.
+// reading is the result of looking up a call's code.
 type reading struct {
 	call
-	summary *statement.Module // nil: nothing new
+	summary *statement.Module // nil if there is no new result
 	hidden  bool
 }
 
@@ -108,7 +108,7 @@ func (c *calls) read(o call) reading {
 	case m == nil:
 	case o.changed && m.CallsMissing(), o.undone && (!o.Ref.Triggers || !m.Same(statement.Nothing())):
 		m, hidden = statement.Unreadable(ownCode), false
-	// Code that has run and is missing now may be back when its database is.
+	// Code that has run but is missing now may reappear when its database is available again.
 	case o.Hidden != nil && (m.Same(o.Hidden) || !o.failed && m.Same(statement.Missing())):
 		m = nil
 	}
@@ -121,7 +121,7 @@ func (c *calls) resolve(session *statement.State, learn func(reading)) {
 		return
 	}
 	readings := make([]reading, len(c.list()))
-	// A pin stands for a name, which may have run in several databases: it must outlast them all.
+	// A pin covers a name, which may have run in several databases. It stays until all are resolved.
 	waiting := map[statement.Reference]bool{}
 	for i, o := range c.list() {
 		readings[i] = c.read(o)
@@ -156,7 +156,8 @@ func (c *calls) resolve(session *statement.State, learn func(reading)) {
 // Calls returns the code that must be read before the client's backend can be released.
 func (s *State) Calls() []storedcode.Call { return s.calls.all() }
 
-// CodeRead applies the code that has been read since it ran, and reports whether any is still unread.
+// CodeRead applies the effects of called code that has been analyzed since it ran, and reports
+// whether any is still unread.
 func (s *State) CodeRead(now time.Time) (unread bool) {
 	s.calls.resolve(&s.session, func(r reading) {
 		s.UsedLoginValues(r.summary.LoginValues())

@@ -11,27 +11,29 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Conclusion follows a request from the end of its response until the fate of its backend is decided.
-// The caller sets the exported fields, and calls State.Apply, Questions and Decide in that order.
+// Conclusion tracks a request from the end of its response until the decision to keep or release
+// its backend. The caller sets the exported fields, and calls State.Apply, Questions and Decide in
+// that order.
 type Conclusion struct {
 	lastvalues.Outcome
 	Verdict *statement.Verdict
 	Manager *tds.TransMgr
 	Plan    *prepared.Plan
-	Pin     prepared.Pin // that prepared statements require, if any
+	Pin     prepared.Pin // the pin that prepared statements require, if any
 	Needs   Needs
 	Now     time.Time
 
-	Reset, KeepsTransaction bool  // what the client has asked for
-	NodeReset               bool  // the request has carried a reset of the node
+	Reset, KeepsTransaction bool  // the client requested a reset, and to keep its transaction across it
+	NodeReset               bool  // the request carried a reset that the node added
 	Dropped                 bool  // the server has discarded the request with its reset
-	OutsideDatabase         bool  // it is a USE that has run although the client's database is unavailable
-	Commits                 bool  // it commits a transaction whose last request left a value
-	Prepares                bool  // it prepares statements
+	OutsideDatabase         bool  // the request is a USE that has run although the client's database is unavailable
+	Commits                 bool  // the request commits a transaction whose last request left a value
+	Prepares                bool  // the request prepares statements
 	Branch                  bool  // the backend has served one MARS request, so no value is saved
 	KeptLevel               uint8 // the isolation level before the client's reset, unless the request may set one
 
-	// Event has the facts from which the fate follows. The caller sets those about the backend's health.
+	// Event has the facts that determine what happens to the backend. The caller sets those about the
+	// backend's health.
 	Event txstate.Event
 
 	state       *State
@@ -47,7 +49,7 @@ func (s *State) Apply(c *Conclusion) (wrote bool) {
 	c.recordReset()
 	e.Unannounced = s.machine.Unannounced() && (!found.Reset || c.KeepsTransaction)
 	o := c.outcome()
-	inWrongDatabase := c.OutsideDatabase && found.Database == "" // its USE has failed
+	inWrongDatabase := c.OutsideDatabase && found.Database == "" // the request's USE has failed
 	if inWrongDatabase {
 		c.diverged |= 1 << statement.Database
 		e.OutOfSync = e.OutOfSync || o.IsOpen
@@ -103,7 +105,7 @@ func (c *Conclusion) pin(reason statement.Reason, name string) {
 	c.state.session.Pin(reason, name, c.Verdict.Digest, c.Now)
 }
 
-// recordReset notes what a reset has done to the client's session and to the server's.
+// recordReset applies the effects of a reset to the client's session and to the server's.
 func (c *Conclusion) recordReset() {
 	s := c.state
 	if c.Response.Reset || c.CallsReset() {
@@ -127,7 +129,7 @@ func (c *Conclusion) recordReset() {
 	}
 }
 
-// recordState applies what the request was predicted to do to the client's session.
+// recordState applies the request's predicted effects to the client's session.
 func (c *Conclusion) recordState(o statement.Outcome) {
 	s := c.state
 	before := s.session.Settings
@@ -213,10 +215,10 @@ func (c *Conclusion) recordResponsePins(o statement.Outcome) {
 }
 
 // recordChanges announces the client's changes of stored code again if the response has ended their
-// transaction, and applies the unread code that is known by now.
+// transaction, and applies the effects of called code that has been analyzed by now.
 func (c *Conclusion) recordChanges(open bool) {
 	s, t := c.state, &c.Response.Transaction
-	open = open || t.Depth > 0 && !t.Changed // without an announcement
+	open = open || t.Depth > 0 && !t.Changed // the server may not have announced the transaction
 	if rolledBack := t.RolledBack || t.Aborted; rolledBack || s.machine.Open() && !open || t.Changed || t.Ended {
 		s.calls.transactionEnded(rolledBack, open)
 	} else {

@@ -24,26 +24,27 @@ const (
 	Reclaimed Reason = "other clients wait, and the driver resets its connections"
 )
 
-// A client asks again for code at these intervals, because lookups pause after a failure.
+// A client retries its code lookups at these intervals, because lookups pause after a failure.
 const (
 	unreadInterval = 250 * time.Millisecond
 	hiddenInterval = time.Second
 )
 
-// Clock is a moment, also as the age of the client's connection, which is cheaper to store.
+// Clock is a point in time, both absolute and as the connection's age, which is cheaper to store.
 type Clock struct {
 	Now time.Time
 	Age time.Duration
 }
 
-// idle is the state of the time between two requests.
+// idle is a client's state between two requests.
 type idle struct {
-	// holdEnd is the age at which the identity hold ends. Before the hold has started, it is the negated length.
+	// holdEnd is the age at which the identity hold ends. Until the identity hold starts, the field
+	// stores its negated duration.
 	holdEnd time.Duration
-	since   time.Duration // age at the end of the last request
+	since   time.Duration // the connection's age at the end of the last request
 }
 
-// revision is the progress of reconsidering the pins after code has been read.
+// revision tracks the re-evaluation of pins after stored code has been analyzed.
 type revision uint8
 
 const (
@@ -52,8 +53,8 @@ const (
 	probed
 )
 
-// grantHold allows one identity hold. Only a server's response does, so requests that the node answers
-// itself cannot extend it.
+// grantHold allows one identity hold. Only a server's response grants one, so requests that the
+// node answers itself cannot extend it.
 func (i *idle) grantHold(length time.Duration) { i.holdEnd = -length }
 
 // holdLeft starts or continues the identity hold, and returns the time that remains.
@@ -90,20 +91,20 @@ func (s *State) Reason() Reason {
 	return AwaitsNextRead
 }
 
-// Rest is what an idle client waits for.
+// Rest describes why an idle client keeps its backend, and when it must wake.
 type Rest struct {
 	Reason Reason
-	Since  time.Duration // the age at which it became idle
-	Wakes  bool          // Wake is due, in After
+	Since  time.Duration // the connection's age when the client became idle
+	Wakes  bool          // Wake must be called once After has elapsed
 	After  time.Duration
-	// Lends means that a catalog query would leave the session as it is.
+	// Lends means that the backend can run a catalog query without changing the client's session.
 	Lends bool
 	// Reclaimable means that only unreadable code pins the client. Such code may have taken a
 	// session-owned lock that others rely on, so the server must be one that would report the lock.
 	Reclaimable bool
 }
 
-// Rest is called whenever the client is idle after a request or a Wake.
+// Rest returns the idle state. Call it whenever the client is idle after a request or a Wake.
 func (s *State) Rest(age time.Duration) Rest {
 	r := Rest{Reason: s.Reason(), Since: s.idle.since}
 	switch {
@@ -119,8 +120,8 @@ func (s *State) Rest(age time.Duration) Rest {
 	case len(s.calls.list()) > 0:
 		r.Wakes, r.After = true, hiddenInterval
 	}
-	// No query can preserve @@ERROR. A client that only waits for a lookup keeps it as long as a client
-	// without a pin would.
+	// No query can preserve @@ERROR. A client that only waits for a lookup keeps that value as long as
+	// a client without a pin would.
 	waitsOnly := r.Reason == UnreadCode && age-r.Since >= s.values.HoldTime(s.login.Policy.IdentityHold)
 	r.Lends = r.Reason != InTransaction && s.RunsCatalogQueries() && (s.values.SurvivesQuery() || waitsOnly)
 	r.Reclaimable = r.Reason == Pinned && !s.machine.Deferred() && !s.login.Policy.PinsUnseen && s.login.Recovers && s.server.Recovery.Recoverable() &&
@@ -129,7 +130,7 @@ func (s *State) Rest(age time.Duration) Rest {
 }
 
 // RunsCatalogQueries reports whether a catalog query would run with the login's permissions, return
-// its rows, and take its SET options with it.
+// its rows, and leave no SET options behind.
 func (s *State) RunsCatalogQueries() bool {
 	return !s.outOfStep && !s.login.Traits.Leaves() && s.session.Settings.Executes() &&
 		!s.PinnedBy(statement.BulkLoad, statement.ExecuteAs, statement.AppRole, statement.DTC, statement.OutOfStep)
@@ -140,16 +141,16 @@ type Cause uint8
 
 // The causes.
 const (
-	Due       Cause = iota // the time of Rest has come, or a lookup has ended
+	Due       Cause = iota // Rest.After has elapsed, or a lookup has ended
 	Displaced              // a request has arrived that the identity hold may not serve
 	Pressure               // other clients wait, and the driver is known to reset its connections
 )
 
-// Step is what an idle client does next. The zero value means to Rest.
+// Step is an idle client's next action. The zero value means to call Rest.
 type Step struct {
 	ReadBack bool         // call State.ReadBack
 	Reason   Reason       // if set, pass Event to the state machine
-	Event    txstate.Kind // it may release the backend
+	Event    txstate.Kind // an event that may release the backend
 }
 
 // Wake returns the next step. The caller performs it, and calls Wake again until there is none.
@@ -180,7 +181,7 @@ func (s *State) reconsider(now time.Time) bool {
 		return s.Pinned()
 	}
 	s.revision = settled
-	const context = 1<<statement.ContextInfo | 1<<statement.SessionKeys // all that stored code can change
+	const context = 1<<statement.ContextInfo | 1<<statement.SessionKeys // the only settings that stored code can change
 	had := s.server.Settings()
 	s.session.Settle(s.session.Settings.Relative(s.login.Base), now)
 	s.server.SetSettings(s.session.Settings.Forget(had.Unknown() &^ context))

@@ -9,12 +9,12 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Observed is the state that a client in session pooling would have in transaction pooling. It has
-// the rules of State for stored code and the identity hold. Nothing may be sent on its connection, so
-// it assumes the most likely answers to probes, and that unread code leaves nothing.
+// Observed is the state that a client in session pooling would have in transaction pooling. It follows
+// the rules of State for stored code and the identity hold. Nothing may be sent on its connection, so it
+// assumes the most likely probe results, and that unanalyzed code leaves no state.
 type Observed struct {
 	policy *Policy
-	// applied is told of each request and each piece of stored code.
+	// applied is called with the verdict on each request and each piece of stored code.
 	applied func(*statement.Verdict)
 
 	session         statement.State
@@ -41,8 +41,8 @@ func (s *Observed) Reset() {
 // Exchange is an observed request with its response.
 type Exchange struct {
 	statement.Outcome
-	Verdict *statement.Verdict // nil if it was not analyzed
-	Manager *tds.TransMgr      // nil for other requests
+	Verdict *statement.Verdict // nil if the request was not analyzed
+	Manager *tds.TransMgr      // nil unless this is a transaction manager request
 	Cursor  int32              // the handle that the server has returned
 	Commits bool
 }
@@ -81,7 +81,8 @@ func (s *Observed) assume(v *statement.Verdict, o statement.Outcome) {
 	}
 }
 
-// CodeRead applies the code that has been read since it ran, and returns the calls that are still unread.
+// CodeRead applies the effects of called code that has been analyzed since it ran, and returns the
+// calls that are still unread.
 func (s *Observed) CodeRead(now time.Time) (unread []storedcode.Call) {
 	s.calls.resolve(&s.session, func(r reading) {
 		v := statement.Judge{}.Run(r.Ref, r.summary, s.session.Settings)

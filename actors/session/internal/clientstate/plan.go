@@ -9,11 +9,11 @@ import (
 
 // Request describes a request that has been analyzed.
 type Request struct {
-	Verdict  *statement.Verdict // of the part that has been read
+	Verdict  *statement.Verdict // the analysis of the part that has been received
 	Type     tds.PacketType
-	Analyzed bool // Verdict covers all of it
-	Complete bool // the client has sent all of it
-	Reset    bool // it asks for a reset
+	Analyzed bool // Verdict covers the whole request
+	Complete bool // the client has sent the whole request
+	Reset    bool // the request asks for a reset
 }
 
 // Needs is the set of optional mechanisms that a request requires, beyond a backend with the client's
@@ -26,10 +26,10 @@ const (
 	NeedsEarlierValues                   // identity values, @@ROWCOUNT or @@ERROR may have to be restored
 	NeedsHandles                         // prepared statements
 	NeedsStateUpdate                     // the client's settings or pins may change
-	NeedsTransaction                     // it runs in a transaction, or may begin one
+	NeedsTransaction                     // the request runs in a transaction, or may begin one
 )
 
-// Any reports whether one of some mechanisms is needed.
+// Any reports whether any of the given mechanisms is needed.
 func (n Needs) Any(of Needs) bool { return n&of != 0 }
 
 // Plan returns what a request needs, apart from prepared statements. It is called after each analysis,
@@ -41,7 +41,7 @@ func (s *State) Plan(r Request) (n Needs) {
 	}
 	// A client that cannot change backends later needs the values that any code in its database uses.
 	used := v.LoginValues() | s.login.Policy.valueUsers.Of(&s.login.Key)
-	awaitsLookup := len(v.Unread()) > 0 && m.Stage() != txstate.Preparing // which may show that the code does not pin
+	awaitsLookup := len(v.Unread()) > 0 && m.Stage() != txstate.Preparing // the lookup may show that the code does not pin
 	if n.Any(NeedsTransaction) || v.Pins() && !awaitsLookup {
 		used |= s.calls.code.Names().LoginValues()
 	}
@@ -59,12 +59,12 @@ func (s *State) Plan(r Request) (n Needs) {
 	return n
 }
 
-// Admits decides whether a client without a backend may start a request that runs unread code, or
-// else a transaction, which may run some later. Otherwise the request waits before it runs.
+// Admits decides whether a client without a backend may start a request now, or must wait. If unread is
+// set, the request runs unanalyzed code; otherwise its transaction may run such code later.
 //
-// Such requests leave a quarter of the pool to lookups, and one database gets at most half of the
-// rest. A backlog of lookups needs those connections more, and would make the hold long.
-// Transactions wait only once their own database has most of the pool.
+// Requests with unanalyzed code leave a quarter of the pool to lookups, and one database gets at
+// most half of the rest. A backlog of lookups needs those connections more, and would prolong the
+// unread-code pin. Transactions wait only once their own database has most of the pool.
 func Admits(unread bool, p storedcode.Pressure) bool {
 	if unread {
 		return p.Holds+p.Database+p.Backlog < max(p.Pool-max(p.Pool/4, 1), 1)
@@ -83,8 +83,8 @@ func (s *State) Lacks(used statement.LoginValues) statement.LoginValues {
 	return s.login.Own.Lacking(used, &s.login.Key, s.server.Key())
 }
 
-// UsedLoginValues records that the client has run or sent code that uses these values. If its backend
-// lacked one, all clients with the same pool key get their own from now on.
+// UsedLoginValues records that the client has run or sent code that uses these values. If its
+// backend lacked one, all clients with the same pool key get their own value from now on.
 func (s *State) UsedLoginValues(used statement.LoginValues) {
 	l := s.login
 	s.ownValues |= l.Own.Detected(used)
@@ -99,8 +99,9 @@ func (s *State) MissedValue(e statement.Effects) {
 	s.shareReads(e)
 }
 
-// shareReads adds a request's reads of earlier values to those of its application, and makes the client
-// expect them all. An application that connects for each page would otherwise never be known.
+// shareReads records for the whole application which earlier values a request reads, and makes the
+// client expect all such reads. Otherwise an application that reconnects for each page would never
+// be known to read them.
 func (s *State) shareReads(e statement.Effects) {
 	l, reads := s.login, e&statement.NeedsEarlier
 	s.values.Expect(reads | l.Policy.readers.Add(application{l.Key.User, l.Key.AppName}, reads))
@@ -116,14 +117,14 @@ func Assumed(d storedcode.Doubt) statement.LoginValues {
 		return clientValues | statement.LoginDatabase
 	case d.Unsearched:
 		return clientValues
-	case d.Hidden: // as audit triggers do. That lasts, so it must not cost a connection per process.
+	case d.Hidden: // may use the names, as audit triggers do. It stays hidden, so avoid a connection per process.
 		return statement.LoginNames | d.Used
 	}
 	return d.Used
 }
 
-// AwaitsLookup reports whether a request that has a backend should wait for its lookup. That may spare
-// it a move to another backend or, if it cannot move, a wrong login value.
+// AwaitsLookup reports whether a request that has a backend should wait for its lookup. That may
+// avoid a move to another backend or, if it cannot move, a wrong login value.
 func (s *State) AwaitsLookup(d storedcode.Doubt) bool {
 	return (s.machine.Free() || d.Unread) && s.Lacks(Assumed(d)) != 0
 }

@@ -13,7 +13,7 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// Login is a client's identity, and what the server's answer says about its sessions.
+// Login is a client's identity, and the session properties from the server's login response.
 type Login struct {
 	serversession.Login
 	Policy   *Policy
@@ -22,7 +22,7 @@ type Login struct {
 	Recovers bool // the server reports state that a new login would not have
 }
 
-// Policy is the configuration that the clients of a bucket share, and what they have learned together.
+// Policy is the configuration and the observations that the clients of a bucket share.
 type Policy struct {
 	// Silenced are reasons that do not pin. Raised are kinds of requests that pin although their
 	// state could be restored.
@@ -31,14 +31,14 @@ type Policy struct {
 	// AlwaysAsks and NeverAsks override the detection of servers that do not announce transactions.
 	AlwaysAsks, NeverAsks bool
 	PinsUnseen            bool // the operator wants unreadable code to pin, so no backend is reclaimed
-	// Warn reports that a client has lacked one of its login values.
+	// Warn reports that a backend lacked one of its client's login values.
 	Warn func(text string, key *backend.Key)
 
 	readBacks      readBacks
 	levelAtReset   atomic.Int32 // see reports.go
 	narrowReadBack atomic.Bool  // see query.Prober.ReadBack
 	valueUsers     loginvalues.Users
-	readers        loginvalues.Habits[application, statement.Effects] // the values of earlier requests that are read
+	readers        loginvalues.Habits[application, statement.Effects] // which earlier values each application reads
 }
 
 // application identifies clients that probably run the same code.

@@ -26,10 +26,10 @@ const (
 // notAnnounced names the pin of a transaction whose end would go unnoticed.
 const notAnnounced = "transaction not announced"
 
-// announcements is whether the client's servers announce the transactions that T-SQL begins.
+// announcements records whether the client's servers announce the transactions that T-SQL begins.
 type announcements struct {
-	seen    bool // one was announced
-	missed  bool // one was not
+	seen    bool // a transaction was announced
+	missed  bool // a transaction began without an announcement
 	unknown bool // the last @@TRANCOUNT query was cancelled
 }
 
@@ -51,7 +51,7 @@ func (s *State) Announces() bool {
 	return s.login.BeginsSpares() && !s.login.Policy.AlwaysAsks && !s.announces.missed
 }
 
-// NotAnnounced records that such a transaction was not.
+// NotAnnounced records that the server did not announce a setup batch's transaction.
 func (s *State) NotAnnounced() { s.announces.missed = true }
 
 // Questions returns the queries that are needed to determine the session state.
@@ -105,7 +105,7 @@ func (c *Conclusion) tranDoubtful() bool {
 	case tds.PacketTransMgr:
 		return unannounced
 	case tds.PacketBulkLoad:
-		return true // nothing was asked after INSERT BULK
+		return true // no probe could run after INSERT BULK
 	}
 	may := statement.Begins | statement.Implicit | statement.Unseen | statement.Handles
 	if unannounced {
@@ -114,7 +114,7 @@ func (c *Conclusion) tranDoubtful() bool {
 	return found.Transaction.Depth > 0 || unannounced && (found.Transaction.Ended || found.Failed || found.Cancelled) || !c.Analyzed || c.Effects&may != 0
 }
 
-// AskTransaction asks whether an unannounced transaction is open. If the query fails, it assumes so.
+// AskTransaction asks whether an unannounced transaction is open. If the query fails, it assumes one is.
 func (c *Conclusion) AskTransaction(server *query.Prober) (err error) {
 	s, e := c.state, &c.Event
 	var open bool
@@ -166,8 +166,8 @@ func (c *Conclusion) unsettled() bool {
 
 // unsettled reports whether probe queries could remove the client's pins.
 func (s *State) unsettled() bool {
-	// The pins of unread code end by themselves. But with this option unknown, the client's next BEGIN
-	// could not be deferred, and that transaction would then keep the backend.
+	// Unread-code pins end by themselves. But with IMPLICIT_TRANSACTIONS unknown, the client's next
+	// BEGIN could not be deferred, and that transaction would then keep the backend.
 	beforeBegin := s.calls.unread() && s.session.Settings.Unknown().Has(statement.ImplicitTransactions)
 	return (beforeBegin || s.session.Readable()) && (s.failed == 0 || s.failed != questionOf(&s.session))
 }

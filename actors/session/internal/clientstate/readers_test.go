@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// A failed request always gets a hold, and a longer one once any client of the application has read @@ERROR.
+// A failed request always gets an identity hold, and a longer one once any client of the
+// application has read @@ERROR.
 func TestApplicationIsKnownToReadErrors(t *testing.T) {
 	first := newShell()
 	check := func(user, app string, failed bool, want time.Duration) {

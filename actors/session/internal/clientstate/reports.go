@@ -9,8 +9,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// The server is trusted over the analyzer. A change that it reports is checked against the
-// client's predicted settings before the backend is released, and read back if in doubt.
+// The server is trusted over the analyzer. A change that it reports is checked against the client's
+// predicted settings before the backend is released, and read back if it cannot be confirmed.
 
 // doubtEnvChanges marks the database and language for read-back if the response and the prediction may
 // disagree. Whether a change inside dynamic SQL outlives its scope depends on the server.
@@ -72,7 +72,8 @@ const (
 	levelCleared
 )
 
-// TestsLevel reports whether Conclusion.KeptLevel is still of interest.
+// TestsLevel reports whether a reset's effect on the isolation level is still unknown, so that
+// Conclusion.KeptLevel is needed.
 func (p *Policy) TestsLevel() bool { return p.levelAtReset.Load() == levelUntested }
 
 // AfterReset returns the settings that a client has after it has asked for a reset.

@@ -1,5 +1,5 @@
-// Package clientstate owns what a client has left in its server session, and decides whether the
-// client must keep its backend for that. It has no sockets, goroutines or timers: events go in, and
+// Package clientstate tracks the state that a client has left in its server session, and decides whether
+// the client must keep its backend for it. It has no sockets, goroutines or timers: events go in, and
 // decisions with reasons come out. Transaction pooling performs them, and observe mode counts them.
 //
 //	Plan    before a request    what it needs from its backend (plan.go)
@@ -7,9 +7,9 @@
 //	Rest    after the request   why the backend is kept, and when to wake (idle.go)
 //	Wake    while idle          the next step after a timer, a lookup or pool pressure (idle.go)
 //
-// State is never dropped on a guess. A client that has run unread code keeps its backend until the
-// code is read (calls.go), so whatever protects the pool is decided before a request runs (Admits).
-// The node's own queries go through a query.Prober that the caller provides.
+// State is never dropped on a guess. A client that has run unanalyzed stored code keeps its backend
+// until the code is read (calls.go), so the pool can be protected only before a request runs
+// (Admits). The node's own queries go through a query.Prober that the caller provides.
 package clientstate
 
 import (
@@ -26,7 +26,7 @@ import (
 // State is the session state of one client. It belongs to one goroutine at a time.
 type State struct {
 	login   *Login
-	machine *txstate.Machine       // only read here
+	machine *txstate.Machine       // this package never modifies it
 	server  *serversession.Session // nil without a backend
 
 	session   statement.State
@@ -37,7 +37,7 @@ type State struct {
 	revision  revision
 	failed    uint32 // checksum of the read-back that has failed since the client was pinned; 0: none
 	inferred  serverstate.Inferred
-	ownValues statement.LoginValues // in which its backends must match the client
+	ownValues statement.LoginValues // the login values in which backends must match the client
 	outOfStep bool                  // a response could not be parsed
 	reclaimed bool                  // the backend was released, possibly with session state
 }
@@ -47,10 +47,10 @@ func New(login *Login, machine *txstate.Machine, code Code) State {
 	return State{login: login, machine: machine, calls: calls{code: code}, values: lastvalues.New()}
 }
 
-// Adopt sets the state that the client brings along, from session recovery or from its main MARS stream.
+// Adopt sets the client's initial state, from session recovery or from its main MARS stream.
 func (s *State) Adopt(session statement.State) { s.session = session }
 
-// Moved records that the client has another bucket. It has no backend.
+// Moved records that the client has moved to another bucket. It has no backend.
 func (s *State) Moved(login *Login) { s.login = login }
 
 // Settings returns the client's settings. The caller must not change them.
@@ -62,7 +62,7 @@ func (s *State) Pins() []statement.Pin { return s.session.Pins() }
 // Pinned reports whether the client has a pin.
 func (s *State) Pinned() bool { return s.session.Pinned() }
 
-// PinnedBy reports whether one of some reasons pins the client.
+// PinnedBy reports whether any of the given reasons pins the client.
 func (s *State) PinnedBy(reasons ...statement.Reason) bool {
 	return slices.ContainsFunc(s.Pins(), func(pin statement.Pin) bool { return slices.Contains(reasons, pin.Reason) })
 }
@@ -73,7 +73,7 @@ func (s *State) Impersonating() bool { return s.session.Impersonating() }
 // OutOfStep reports whether a response could not be parsed, so that nothing about the session is certain.
 func (s *State) OutOfStep() bool { return s.outOfStep }
 
-// Values returns the values that earlier requests have left, which keep their own invariants.
+// Values returns the values that earlier requests have left. Their type maintains its own invariants.
 func (s *State) Values() *lastvalues.Client { return &s.values }
 
 // Stateless reports whether settings are all the state that the client has.
@@ -136,8 +136,8 @@ func (s *State) OutlivesReset() bool {
 	return s.outOfStep || left.Unfollowed() != 0 || s.PinnedBy(statement.ExecuteAs, statement.AppRole, statement.DTC)
 }
 
-// Reset applies a reset that the client has asked for. keepsTransaction means that the server has had
-// it, and was asked to leave the transaction open.
+// Reset applies a reset that the client has asked for. keepsTransaction means that the server has
+// received the reset, and was asked to leave the transaction open.
 func (s *State) Reset(keepsTransaction bool, now time.Time) {
 	// Servers do not announce every transaction, for example to TDS 7.1 clients.
 	unannounced := keepsTransaction && s.machine.Transaction() == 0 && s.Pinned()
@@ -162,7 +162,7 @@ func (s *State) updatePins(digest string, open bool, now time.Time) bool {
 	if s.login.Traits.Keeps && (s.session.Settings.Context() || s.PinnedBy(statement.SessionContext)) {
 		s.server.RequireClosing()
 	}
-	// An open transaction is not recoverable either, and held anyway.
+	// An open transaction is not recoverable either, but it keeps the backend anyway.
 	switch doubtful := s.server.NeedsClosing() || !s.server.Recovery.Recoverable() && !open; {
 	case !doubtful:
 		s.session.Release(statement.ServerState, "")
@@ -183,10 +183,10 @@ func (s *State) updatePins(digest string, open bool, now time.Time) bool {
 
 const anyReason = ^statement.ReasonSet(0)
 
-// noteResidue has the backend cleaned if pins with some reasons may stand for state that a reset is
-// not known to clear. On SQL Server, that is open keys and the seed of RAND, which backend.Conn.Clean
-// clears. A server whose reset keeps some state may keep any, so its backend is closed unless the
-// reset check has passed and covers that state.
+// noteResidue has the backend cleaned if pins with the given reasons may stand for state that a
+// reset is not known to clear. On SQL Server, that is open keys and the seed of RAND, which
+// backend.Conn.Clean clears. A server whose reset keeps some state may keep any, so its backend is
+// closed unless the reset check has passed and covers that state.
 func (s *State) noteResidue(among statement.ReasonSet) {
 	keeps := s.login.Traits.Keeps
 	if keeps {
@@ -200,7 +200,7 @@ func (s *State) noteResidue(among statement.ReasonSet) {
 		}
 		s.server.RequireCleaning()
 		if keeps && statement.SetOf(statement.IdentityInsert, statement.TraceFlag, statement.XMLDocument).Has(pin.Reason) {
-			s.server.RequireClosing() // the reset check cannot test these
+			s.server.RequireClosing() // the reset check cannot test these kinds of state
 		}
 	}
 }

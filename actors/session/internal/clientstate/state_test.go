@@ -24,7 +24,7 @@ import (
 
 // library is a Code whose summaries the test controls.
 type library struct {
-	summaries map[string]*statement.Module // nil: unread
+	summaries map[string]*statement.Module // nil: not analyzed yet
 	hidden    []storedcode.Call
 }
 
@@ -143,7 +143,7 @@ func TestRandomSchedules(t *testing.T) {
 	for seed := range uint64(2000) {
 		s, random := newShell(), rand.New(rand.NewPCG(seed, 0))
 		hasState, unknown := false, map[string]bool{}
-		stateful := names[2+seed%2] // one of them, because "brief" would close the key of "lasting"
+		stateful := names[2+seed%2] // only one stateful procedure, because "brief" would close the key of "lasting"
 		for range 25 {
 			name := []string{"plain", "other", "plain", "other", stateful}[random.IntN(5)]
 			switch random.IntN(9) {
@@ -156,7 +156,7 @@ func TestRandomSchedules(t *testing.T) {
 				s.run([]string{"BEGIN TRAN", "COMMIT", "COMMIT", "SELECT 1"}[random.IntN(4)], false)
 			case 4:
 				s.summaries[name], unknown[name] = truth[name], false
-			case 5: // several procedures may call the same hidden one
+			case 5: // several procedures may call the same hidden procedure
 				s.summaries[name] = []*statement.Module{nil, statement.Unreadable("hidden a"), statement.Unreadable("hidden b")}[random.IntN(3)]
 			case 6:
 				s.wake(Displaced)

@@ -33,9 +33,9 @@ type Operator interface {
 type Answer struct {
 	Results []Result
 	Err     *refusal.Error
-	// After, if not nil, is called once the answer is being sent.
+	// After, if not nil, is called once the response is being sent.
 	After func()
-	// Nodes is what each node made of a FLEET command that ended in Err. SQL clients do not get it.
+	// Nodes has each node's result for a FLEET command that ended in Err. SQL clients do not get it.
 	Nodes *Result
 }
 
@@ -75,7 +75,7 @@ func (*service) Traits() client.Traits { return client.Traits{AnyMessage: true, 
 // ClientLost implements client.Service.
 func (p *service) ClientLost(err error, _ bool) { p.conn.Close(bucket.Unused, client.ClientLost(err)) }
 
-// greeting is the login response. It imitates SQL Server's, because drivers check the product
+// greeting returns the login response. It imitates SQL Server's, because drivers check the product
 // and its version.
 func greeting(node string, p tds.ProductVersion, l *tds.Login7, packetSize int) *backend.Answer {
 	v, err := l.Version.Normalize()

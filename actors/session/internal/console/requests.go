@@ -61,7 +61,7 @@ func (p *service) Receive(m client.Message) bool {
 	return p.conn.EndRequest(client.Result{At: p.conn.Now()}) == client.NextRead
 }
 
-// answer returns the tokens that answer the request in p.reading.
+// answer returns the response tokens for the request in p.reading.
 func (p *service) answer(typ tds.PacketType, status tds.Status) (body []byte, after func()) {
 	v := p.conn.Version()
 	failed := func(err *refusal.Error) []byte {
@@ -103,8 +103,8 @@ func (p *service) badRequest(detail string) *refusal.Error {
 	return &refusal.Error{Cause: refusal.BadCommand, Node: p.conn.Host().Node, Detail: detail}
 }
 
-// runBatch runs commands. Done is the token that ends each of their
-// results; DONE at the last one means that nothing follows.
+// runBatch runs commands. done is the kind of token that ends each result. If it is DONE, the last
+// result also ends the response.
 func (p *service) runBatch(dst []byte, text string, done tds.Token) ([]byte, func()) {
 	v := p.conn.Version()
 	a := p.operator.Run(text)
@@ -150,8 +150,8 @@ func (p *service) runBatch(dst []byte, text string, done tds.Token) ([]byte, fun
 	return dst, a.After
 }
 
-// runCalls runs the commands that a driver sends as calls of sp_executesql
-// or of prepared statements. Their parameters are not looked at.
+// runCalls runs the commands that a driver sends as calls of sp_executesql or of prepared
+// statements. Their parameters are ignored.
 func (p *service) runCalls(dst []byte) ([]byte, func()) {
 	v := p.conn.Version()
 	r, err := prepared.Inspect(p.reading, true, v)

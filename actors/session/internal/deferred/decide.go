@@ -7,14 +7,14 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Action is what to do with a request that only begins or ends a transaction.
+// Action is how the node handles a request that only begins or ends a transaction.
 type Action uint8
 
 // The actions.
 const (
-	Forward    Action = iota // a server answers it
-	Begin                    // the node answers that a transaction has begun
-	End                      // the node answers that an empty transaction has ended
+	Forward    Action = iota // a server handles the request
+	Begin                    // the node responds that a transaction has begun
+	End                      // the node responds that an empty transaction has ended
 	EndAndNext               // a server ends the transaction, and the node begins the next
 )
 
@@ -22,7 +22,7 @@ const (
 type State struct {
 	Deferred bool // the client has a transaction that no server has begun
 	Open     bool // a transaction is open on a server
-	// Named means that the request names the open transaction, or none if none is open.
+	// Named means that the request has the open transaction's descriptor, or none if none is open.
 	Named bool
 	// MayDefer means that a later BEGIN has the same effect in this session as one now.
 	MayDefer bool

@@ -16,11 +16,11 @@ var issued = func() *atomic.Uint64 {
 // Mark is a position in the sequence of the clients' BEGINs.
 type Mark uint64
 
-// Now returns the Mark to take before a BEGIN is sent to a server.
+// Now returns the current Mark. Call it before a BEGIN is sent to a server.
 func Now() Mark { return Mark(issued.Load()) }
 
 // Spare is an empty, unnamed transaction that the node has begun at a server, and that belongs to
-// no client yet. The zero value is none.
+// no client yet. The zero value means no transaction.
 type Spare struct {
 	Descriptor uint64
 	Sent       Mark

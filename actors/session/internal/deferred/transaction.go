@@ -16,8 +16,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Transaction is a transaction whose BEGIN the node has answered. The zero value is none. In
-// TDS 7.1 transactions have no descriptors.
+// Transaction is a transaction whose BEGIN the node has answered. The zero value means no
+// transaction. In TDS 7.1 transactions have no descriptors.
 type Transaction struct {
 	client    uint64 // the descriptor that the client uses
 	server    uint64 // the server's descriptor; 0 until a server has begun the transaction

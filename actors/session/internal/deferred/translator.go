@@ -34,7 +34,7 @@ func (d *Translator) Packet(w *tds.Walker, payload []byte) {
 	}
 }
 
-// Unfinished reports whether the last packet ends inside an ENVCHANGE, and so must be held.
+// Unfinished reports whether the last packet ends inside an ENVCHANGE, and so must be held back.
 func (d *Translator) Unfinished(w *tds.Walker) bool {
 	if d.client == 0 {
 		return false

@@ -26,7 +26,7 @@ const (
 type State struct {
 	order       *order        // nil: the client is not being drained
 	bytesBefore uint64        // bytes sent to the client before its last request
-	holdUntil   time.Duration // when the hold on the client's backend ends
+	holdUntil   time.Duration // when the client's identity hold ends
 	stateful    bool          // the service has reported state that a reconnect would lose
 	last        Step
 }
@@ -36,7 +36,7 @@ type order struct {
 	cause    refusal.Cause
 	timerSet bool          // the client will be checked again
 	deadline time.Duration // when all clients must be disconnected; 0 means no deadline
-	by       time.Duration // when a client without state is disconnected, however short its pauses; 0 until set
+	by       time.Duration // when a client without state is disconnected, even if barely idle; 0 until set
 }
 
 // Session is the session state that the connection knows of.
@@ -74,8 +74,8 @@ func (s *State) Cause() refusal.Cause { return s.order.cause }
 // BeginExchange records how many bytes the client was sent before an exchange.
 func (s *State) BeginExchange(bytesOut uint64) { s.bytesBefore = bytesOut }
 
-// NoteRequest records a request's step. Drivers that begin by text chain a transaction with a
-// second request.
+// NoteRequest records a request's step. Drivers that begin transactions by SQL text chain the next
+// one with a separate request, which does not count as an explicit BEGIN.
 func (s *State) NoteRequest(step Step, beginsByText bool) {
 	if step == stepBegin && s.last == stepEnd && beginsByText {
 		step = stepOther
@@ -89,13 +89,13 @@ func (s *State) EndExchange(holdUntil time.Duration, stateful bool) {
 	s.holdUntil, s.stateful = holdUntil, stateful
 }
 
-// Stateful reports whether the application would lose something with its connection.
+// Stateful reports whether the application would lose state if it were disconnected.
 func (s *State) Stateful(c Session) bool {
 	return s.stateful || c.Pinned || s.last == stepBegin && c.EmptyTransaction
 }
 
-// limit returns when the client is disconnected, however short its pauses, or 0 if that is not known
-// yet.
+// limit returns when the client is disconnected, however briefly it has been idle, or 0 if that is
+// not known yet.
 func (s *State) limit(c Session) time.Duration {
 	if s.order.deadline != 0 && s.Stateful(c) {
 		return max(s.order.deadline-lastChance, 1)
@@ -142,9 +142,9 @@ func (s *State) Postpone(c Idle, now time.Duration) (postponed bool, timer time.
 // TimerFired lets Postpone ask for another timer.
 func (s *State) TimerFired() { s.order.timerSet = false }
 
-// pause is how long the client must have been idle, given the time that the drain has left for
-// it. On some systems a TCP reset discards what the application has not read yet, so a long
-// response gets longer while there is time.
+// pause is how long the client must have been idle, given the time that the drain has left for it.
+// On some systems a TCP reset discards data that the application has not read yet, so the wait
+// after a long response is extended if time allows.
 func (s *State) pause(c Idle, left time.Duration) time.Duration {
 	long := c.BytesOut-s.bytesBefore > uint64(c.PacketSize)
 	if c.Driver == driver.DrainByReset && long && left > maxPatience/2 {

@@ -10,11 +10,11 @@ type Step uint8
 
 const (
 	stepOther Step = iota
-	stepEnd        // also if it chains the next one, as drivers do with autocommit off
+	stepEnd        // ends a transaction, and may chain the next, as drivers do with autocommit off
 	stepBegin
 )
 
-// StepOf reads the first packet of a request.
+// StepOf determines a request's Step from its first packet.
 func StepOf(h tds.Header, packet []byte, v tds.Version, beginsByText bool) Step {
 	var m tds.TransMgr
 	payload, ok := packet[tds.HeaderSize:], false

@@ -24,8 +24,8 @@ type Quirks struct {
 type FatalStyle byte
 
 const (
-	// FatalPlain fits most: go-mssqldb checks the server error bit, SqlClient and JDBC also the
-	// severity, and tedious notices the closed socket by itself.
+	// FatalPlain fits most drivers: go-mssqldb checks the server error bit, SqlClient and JDBC also
+	// the severity, and tedious notices the closed socket by itself.
 	FatalPlain FatalStyle = iota
 	// FatalWithMore is for drivers that notice a closed socket only when they read. Announcing
 	// another result makes them read.
@@ -40,7 +40,7 @@ const (
 type DrainStyle byte
 
 const (
-	// DrainSoon fits most. SqlClient and ODBC check the connection before a request, except
+	// DrainSoon fits most drivers. SqlClient and ODBC check the connection before a request, except
 	// within a few milliseconds of the last response; tedious notices the close by itself.
 	DrainSoon DrainStyle = iota
 	// DrainLate is for JDBC, which checks only after 15 s of silence. Java's pools validate a
@@ -89,8 +89,8 @@ func For(l *tds.Login7) Quirks {
 	return q
 }
 
-// PendingReset is whether a recovery login reveals a reset that the driver's pool has not sent yet.
-// Drivers forget that reset when they recover a session.
+// PendingReset describes whether a recovery login reveals a reset that the driver's pool has not
+// sent yet. Drivers forget that reset when they recover a session.
 type PendingReset byte
 
 const (

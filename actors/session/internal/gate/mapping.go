@@ -13,8 +13,8 @@ type Place struct {
 	Local bool
 }
 
-// Mapping returns the bucket to which a client's login would go if it named some database, or ""
-// if there is none.
+// Mapping returns the bucket to which a client's login would go if it named the given database, or
+// "" if there is none.
 type Mapping func(database string) (bucket string)
 
 // unlisted is a name that only a catch-all rule matches.
@@ -33,8 +33,8 @@ type Evidence struct {
 }
 
 // Elsewhere returns the bucket that the mapping names for the database, if the database is not on
-// the given one. The mapping alone does not show that, because every server may have a database of
-// that name, such as one for logs.
+// the given bucket. The mapping alone does not show that, because every server may have a database
+// of that name, such as one for logs.
 func (p Place) Elsewhere(m Mapping, bucket string, e Evidence) (to string, moved bool) {
 	if p.System() {
 		return "", false
@@ -46,15 +46,16 @@ func (p Place) Elsewhere(m Mapping, bucket string, e Evidence) (to string, moved
 // Home is the bucket to which a tenant has moved.
 type Home struct {
 	Bucket string `json:"bucket,omitempty"`
-	// Server is the address that the bucket had then. It identifies a bucket that has another id.
+	// Server is the address that the bucket had at the move. It identifies the bucket if its id differs.
 	Server string `json:"server,omitempty"`
 	// Left has the ids and addresses of the buckets that the tenant has left, in lower case and
 	// separated by spaces. It is empty if they are not known.
 	Left string `json:"left,omitempty"`
 }
 
-// HasLeft reports whether a bucket other than the home, given by its ids and its address, is known to
-// have an outdated copy of the tenant. Others may have a replica, or another database of that name.
+// HasLeft reports whether a bucket other than the home, given by its ids and its address, is known
+// to have an outdated copy of the tenant. Other buckets may have a replica, or another database of
+// that name.
 func (h Home) HasLeft(names ...string) bool {
 	left := strings.Fields(h.Left)
 	return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(left, strings.ToLower(name)) })

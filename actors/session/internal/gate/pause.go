@@ -28,7 +28,7 @@ type Pause struct {
 
 func (p Pause) String() string { return fmt.Sprintf("%s %q", p.Kind, p.Name) }
 
-// Key returns the form in which equal pauses are identical.
+// Key returns a normalized form of p, so that equivalent pauses compare equal.
 func (p Pause) Key() Pause {
 	if network, ok := p.Network(); ok {
 		return Pause{Address, network.String()}
@@ -57,7 +57,7 @@ func SameName(a, b string) bool {
 	return strings.EqualFold(strings.TrimRight(a, " "), strings.TrimRight(b, " "))
 }
 
-// Client is what pauses and the mapping are matched against.
+// Client has the attributes that pauses and the mapping are matched against.
 type Client struct {
 	User, App string
 	UserAlias string // another spelling of User, or empty
@@ -89,7 +89,7 @@ type network struct {
 	pause  Pause
 }
 
-// NewSet indexes some pauses.
+// NewSet indexes the given pauses.
 func NewSet(pauses ...Pause) Set {
 	s := Set{byKey: make(map[Pause]Pause, len(pauses))}
 	for _, p := range pauses {

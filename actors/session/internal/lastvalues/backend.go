@@ -3,7 +3,7 @@ package lastvalues
 // Backend records which of its current client's values a server session has. The zero value is a
 // session that has just logged in.
 type Backend struct {
-	turn          uint64 // the client's last request, if nothing has run here since; else 0 or an older one
+	turn          uint64 // number of the client's last request if nothing has run here since; else 0 or an older number
 	identity      heldIdentities
 	writes        uint32 // how many of the client's writes the identity values here account for
 	wrongRowCount bool   // @@ROWCOUNT and @@ERROR are not those of the client's last request
@@ -23,7 +23,7 @@ func (b *Backend) Queried(selects bool) { b.turn, b.wrongRowCount = 0, b.wrongRo
 // SettingsApplied records that a batch of SET statements has left @@ROWCOUNT and @@ERROR at 0.
 func (b *Backend) SettingsApplied() { b.wrongRowCount = false }
 
-// TakeOver records that the client gets a backend which another client has used last, or none.
+// TakeOver records that the client gets a backend that is unused, or that another client used last.
 func (c *Client) TakeOver(b *Backend) { b.turn, b.writes = 0, c.writes }
 
 // BackendReset records that the server has reset the session of the client's backend.
@@ -33,7 +33,7 @@ func (c *Client) BackendReset(b *Backend) { *b = Backend{turn: b.turn, writes: c
 // The backend must then be reset, because its identity values are not the client's latest.
 func (c *Client) Outdated(b *Backend) bool { return b.writes != c.writes }
 
-// Probe calls query, which runs a query of the node and reports whether it has preserved @@ROWCOUNT.
+// Probe calls query, which runs an internal query and reports whether it has preserved @@ROWCOUNT.
 func (c *Client) Probe(b *Backend, query func() (preserved bool)) {
 	turn := b.turn
 	if query() && !c.last.hasError() { // any query clears @@ERROR

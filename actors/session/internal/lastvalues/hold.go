@@ -7,23 +7,23 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// After a request, its backend may be held for a moment, in case the next request reads a value.
-// Outside a transaction or pin, Serves alone decides whether that request may use the backend
-// without asking the bucket.
+// After a request, its backend may be kept for a moment (the identity hold), in case the next
+// request reads a value. Outside a transaction or pin, Serves alone decides whether that request
+// may use the backend without asking the bucket.
 
-// unsavableHoldFactor extends the hold for a value that the client is known to read, and that
-// cannot be saved. The default hold then covers a round trip between continents.
+// unsavableHoldFactor extends the identity hold for a value that the client is known to read, and
+// that cannot be saved. The default duration then covers a round trip between continents.
 const unsavableHoldFactor = 25
 
-// maxOvertakes is how many requests a hold can serve ahead of waiting clients, before its client
-// must queue again.
+// maxOvertakes is how many requests an identity hold can serve ahead of waiting clients, before its
+// client must queue again.
 const maxOvertakes = 4
 
-// Holds reports whether the backend is to be held after a request. leftValue means that the request
-// may have left a value that clients commonly read next, such as an identity or an error number.
+// Holds reports whether an identity hold follows a request. leftValue means that the request may
+// have left a value that clients commonly read next, such as an identity or an error number.
 func (c *Client) Holds(leftValue bool) bool { return leftValue || c.IsReader() }
 
-// HoldTime returns how long the backend is held, given pool.identity_hold.
+// HoldTime returns the duration of the identity hold, given pool.identity_hold.
 func (c *Client) HoldTime(configured time.Duration) time.Duration {
 	if c.readsUnsavable() {
 		return configured * unsavableHoldFactor
@@ -34,8 +34,8 @@ func (c *Client) HoldTime(configured time.Duration) time.Duration {
 // Acquired records that the bucket has given the client a backend.
 func (c *Client) Acquired() { c.overtakes = 0 }
 
-// Serves reports whether a held backend may serve a request. If not, the hold must end, and the
-// request must ask the bucket.
+// Serves reports whether a held backend may serve a request. If not, the identity hold must end,
+// and the request must ask the bucket.
 //
 // A backend that the bucket does not want serves any request, like a resting lease. One that it is about
 // to close serves none. Otherwise one request that reads an earlier value may overtake the waiting clients,

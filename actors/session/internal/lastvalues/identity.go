@@ -17,8 +17,8 @@ type identity struct {
 	version uint64
 	value   string // "" is NULL; valid unless unsaved
 	unsaved bool   // only the backend that holds this version has the value
-	// partial: the version was made on a backend that lacked the previous one. NULL there may mean
-	// that the previous value still applies.
+	// partial means that the version was made on a backend that lacked the previous one. NULL there
+	// may mean that the previous value still applies.
 	partial bool
 }
 
@@ -34,7 +34,7 @@ var identityEffects = [2]struct {
 	query.SessionIdentity: {statement.NeedsIdentity, statement.Identity, LostIdentity},
 }
 
-// in reports whether a backend that holds some version is certain to return the right value.
+// in reports whether a backend that holds the given version is certain to return the right value.
 func (v *identity) in(held uint64) bool {
 	return held == v.version && !v.partial || held == 0 && !v.unsaved && v.value == ""
 }
@@ -99,7 +99,7 @@ func (ids *identities) restored(read query.Identities, held *heldIdentities) {
 	}
 }
 
-// unknownVersion is held by a backend whose value is not the client's, or is not known.
+// unknownVersion is the version of a backend whose value is not the client's, or is not known.
 const unknownVersion = ^uint64(0)
 
 // missing returns a value that a request needs and a backend lacks, or "". restorable reports

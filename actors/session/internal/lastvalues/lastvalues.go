@@ -1,8 +1,8 @@
 // Package lastvalues keeps the values that one request of a client leaves for its later ones in
 // transaction pooling: SCOPE_IDENTITY(), @@IDENTITY, @@ROWCOUNT and @@ERROR.
 //
-// A Client knows what the values should be, and a Backend which of them a server session has. The
-// package decides how long a backend is held for the next request and which request may use it
+// A Client records the correct values, and a Backend records which of them a server session has.
+// The package decides how long a backend is held for the next request and which request may use it
 // (hold.go), and when values are saved and restored (restore.go). A request that is seen to read a
 // value gets the right one, or is refused. Queries go through a Server; there is no other I/O.
 package lastvalues
@@ -29,13 +29,13 @@ func (v Lost) Error() string { return string(v) + " cannot be restored" }
 
 // Client is the state of one client. Use New to create it.
 type Client struct {
-	identity       *identities       // nil until a request may have changed them
+	identity       *identities       // nil until a request may have changed the identity values
 	turn           uint64            // number of the last request
 	writes         uint32            // counts the requests that may have written
-	habits         statement.Effects // accumulated reads of its application, its own Inserts, and ownReads
+	habits         statement.Effects // accumulated effects: the application's reads, the client's Inserts, and ownReads
 	last           lastStatement
-	overtakes      uint8 // requests that the hold has served ahead of waiting clients
-	holdEndedEarly bool  // the hold has ended early since the last request ran
+	overtakes      uint8 // requests that the identity hold has served ahead of waiting clients
+	holdEndedEarly bool  // the identity hold has ended early since the last request ran
 }
 
 // ownReads marks the habits of a client that has itself read a value of an earlier request.
@@ -66,8 +66,9 @@ func (c *Client) noteReads(e statement.Effects) {
 	}
 }
 
-// Expect adds values that clients of the same application read. They are saved, or held if that is
-// impossible. Unlike the client's own reads, they do not cause a hold after every request.
+// Expect adds values that clients of the same application read. They are saved, or their backend is
+// kept if that is impossible. Unlike the client's own reads, they do not cause an identity hold
+// after every request.
 func (c *Client) Expect(reads statement.Effects) { c.habits |= reads & statement.NeedsEarlier }
 
 // RanElsewhere records requests that have run on a backend which the client cannot use again.
@@ -78,7 +79,7 @@ func (c *Client) RanElsewhere(wrote bool) {
 	}
 }
 
-// CountedElsewhere records the @@ROWCOUNT of the last such request.
+// CountedElsewhere records the @@ROWCOUNT of the last request that RanElsewhere recorded.
 func (c *Client) CountedElsewhere(rows query.RowCount) { c.last = lastStatement{rows: rows} }
 
 // Outcome describes a request that a backend has answered.
@@ -148,7 +149,7 @@ func (c *Client) IsReader() bool {
 // Blank reports whether @@ROWCOUNT and @@ERROR are both 0, as after a BEGIN.
 func (c *Client) Blank() bool { return c.last == noRows }
 
-// SurvivesQuery reports whether @@ROWCOUNT and @@ERROR can be restored after a query of the node,
+// SurvivesQuery reports whether @@ROWCOUNT and @@ERROR can be restored after an internal query,
 // provided that SaveRowCount comes first.
 func (c *Client) SurvivesQuery() bool { return !c.last.hasError() && !c.last.many }
 

@@ -15,7 +15,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// values are those of a server session.
+// values are the identity values, @@ROWCOUNT and error state of a server session.
 type values struct {
 	ids    query.Identities
 	rows   uint64
@@ -26,11 +26,11 @@ type values struct {
 type server struct {
 	Backend
 	values
-	client  *Client // that used it last; nil: another one
+	client  *Client // the client that used the backend last; nil: another client
 	queries int
 }
 
-// query has the effects of any query of the node.
+// query simulates the side effects of an internal query.
 func (s *server) query(selects bool) {
 	s.queries++
 	s.Queried(selects)
@@ -60,11 +60,11 @@ func (s *server) SetRowCount(n query.RowCount, _ *statement.Settings, _ uint64) 
 	return true, nil
 }
 
-// step is a request: it first reads, then runs one statement.
+// step is a request: it first reads earlier values, then runs one statement.
 type step struct {
 	reads   statement.Effects
-	inserts statement.Effects // what the analysis predicts
-	id      string            // that it generates; "": none
+	inserts statement.Effects // the effects that the analysis predicts
+	id      string            // the identity value that the statement generates; "": none
 	rows    uint64
 	fails   bool
 	noCount bool
@@ -88,12 +88,12 @@ func (st *step) apply(v *values) {
 	}
 }
 
-// rig drives a Client as txpool does, and compares what it reads with a private session.
+// rig drives a Client as txpool does, and compares the values that it reads with a dedicated session's.
 type rig struct {
 	t       *testing.T
 	c       Client
 	private values
-	refused bool // the last request was
+	refused bool // the last request was refused
 }
 
 func newRig(t *testing.T) *rig { return &rig{t: t, c: New()} }
@@ -173,8 +173,8 @@ func randomStep(r *rand.Rand, n int) step {
 	return st
 }
 
-// In any order of requests, backends and claims, a request reads the right value or is refused,
-// and a hold overtakes waiting clients only for a read, and only a few times.
+// In any order of requests, backends and claims, a request reads the right value or is refused, and
+// an identity hold overtakes waiting clients only for a read, and only a few times.
 func TestRandomSchedules(t *testing.T) {
 	t.Parallel()
 	var right, refused, overtakes int
@@ -225,7 +225,7 @@ func TestLoopsYieldAndKeepTheirValues(t *testing.T) {
 	readID, readRows, guard := step{reads: statement.NeedsIdentity, rows: 1}, step{reads: statement.NeedsRowCount, rows: 1}, step{reads: statement.NeedsError}
 	for name, tt := range map[string]struct {
 		loop   []step
-		grants int // in 12 requests
+		grants int // expected number of grants for 12 requests
 	}{
 		"inserts":                 {[]step{insert}, 12},
 		"insert, identity":        {[]step{insert, readID}, 6},
@@ -286,7 +286,7 @@ func TestSavesOnlyWhatMayHaveChanged(t *testing.T) {
 	}
 }
 
-// Trusted code gets the identity values that the hold would have kept for it.
+// Trusted code gets the identity values that the identity hold would have kept for it.
 func TestTrustedCodeAfterAYield(t *testing.T) {
 	t.Parallel()
 	g, s := newRig(t), new(server)
@@ -304,7 +304,7 @@ func TestTrustedCodeAfterAYield(t *testing.T) {
 	}
 }
 
-// The client's own backend has never seen an error of the node.
+// After an error from the node itself, even the client's own backend lacks the right @@ERROR.
 func TestErrorAfterARefusalIsLost(t *testing.T) {
 	t.Parallel()
 	g, s := newRig(t), new(server)
@@ -320,7 +320,7 @@ func TestErrorAfterARefusalIsLost(t *testing.T) {
 	}
 }
 
-// A client may return to a backend that has an identity value of its own which is not its latest.
+// A client may return to a backend that still has one of its older identity values.
 func TestBackendIsOutdated(t *testing.T) {
 	t.Parallel()
 	c := New()
@@ -340,7 +340,7 @@ func TestBackendIsOutdated(t *testing.T) {
 	}
 }
 
-// A hold that yields to other clients must not lose what it would have kept.
+// An identity hold that yields to other clients must not lose the values that it protects.
 func TestYieldingHoldSavesIdentity(t *testing.T) {
 	g, s := newRig(t), new(server)
 	g.acquire(s)

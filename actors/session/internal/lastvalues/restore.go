@@ -21,11 +21,11 @@ type Request struct {
 	Settings    *statement.Settings // the settings with which it runs
 	Transaction uint64              // descriptor of the open transaction
 	Effects     statement.Effects
-	Blind       bool // it cannot read earlier values: it resets the session, or is bulk rows
-	Unknown     bool // it may read any value: it is too long to buffer, or runs unknown code
-	Trusted     bool // it runs code that the configuration says not to read
+	Blind       bool // the request cannot read earlier values: it resets the session, or is bulk rows
+	Unknown     bool // the request may read any value: it is too long to buffer, or runs unknown code
+	Trusted     bool // the request runs code that the configuration exempts from analysis
 	Open        bool // a transaction is open
-	Fragile     bool // on this server an error can end a transaction, and a SET outlive its scope
+	Fragile     bool // on this server an error can end a transaction, and a SET can outlive its scope
 }
 
 const (
@@ -71,7 +71,7 @@ func (c *Client) unrestorable(r *Request, reads statement.Effects) Lost {
 	return ""
 }
 
-// QueryWouldInterfere reports whether a query of the node would destroy a value that a request reads.
+// QueryWouldInterfere reports whether an internal query would destroy a value that a request reads.
 func (c *Client) QueryWouldInterfere(b *Backend, r *Request) bool {
 	return !r.Blind && c.current(b) && c.unrestorable(r, r.Effects) != ""
 }
@@ -114,8 +114,8 @@ func (c *Client) RestoreIdentity(b *Backend, r *Request, server Server) error {
 	return nil
 }
 
-// copyIdentity sets the saved values on the backend. That overwrites both, so it first saves what
-// only this backend has.
+// copyIdentity sets the saved values on the backend. That overwrites both identity values, so it
+// first saves any that only this backend has.
 func (c *Client) copyIdentity(b *Backend, r *Request, wants statement.Effects, server Server) error {
 	ids, held := c.identity, &b.identity
 	if ids.unsavedIn(held) {
@@ -178,8 +178,8 @@ func (c *Client) ShouldSave(b *Backend) bool {
 	case c.last.failed || c.last.many: // the query irreversibly overwrites @@ERROR or @@ROWCOUNT
 		return unsaved && c.habits&readsIdentities != 0
 	}
-	// Few clients read what triggers and procedures generate, so the others do not pay for a query,
-	// unless their hold has ended early.
+	// Few clients read the identity values that triggers and procedures generate, so the others do not
+	// pay for a query, unless their identity hold has ended early.
 	return unsaved && (c.holdEndedEarly || c.habits&(statement.Inserts|readsIdentities) != 0) ||
 		c.habits&statement.NeedsRowCount != 0 && c.last.rows == 0 && c.current(b)
 }

@@ -6,7 +6,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// lastStatement is what is known of the client's @@ROWCOUNT and @@ERROR.
+// lastStatement is the known state of the client's @@ROWCOUNT and @@ERROR.
 type lastStatement struct {
 	rows    query.RowCount
 	many    bool // @@ROWCOUNT may be too large to restore

@@ -40,7 +40,7 @@ func (who Applicant) Check(t *client.Terms) *refusal.Error {
 	return nil
 }
 
-// Ticket lists the users and addresses that an admitted client counts for.
+// Ticket lists the users and addresses that an admitted client counts against.
 type Ticket []string
 
 // Admit admits a client within the limits t, which may be nil. The ticket must be passed to Leave, and
@@ -100,7 +100,7 @@ type Charge struct {
 	prepaid      bool
 }
 
-// take reports whether the user's rate allows a login now. It needs mu.
+// take reports whether the user's rate allows a login now. The caller must hold mu.
 func (a *Admission) take(c *Charge, now time.Time) bool {
 	user := a.limiter(c.user, c.perSecond, now)
 	if a.logins.Contains(c.source) {
@@ -122,7 +122,7 @@ func (a *Admission) Settle(c *Charge, accepted bool, now time.Time) {
 		user.ReserveN(now, 1)
 		a.logins.Remove(c.source)
 	} else {
-		user.ReserveN(now, -1) // a refund
+		user.ReserveN(now, -1) // refund the prepaid token
 		a.limiter(c.source, c.perSecond, now).ReserveN(now, 1)
 	}
 }
@@ -141,7 +141,7 @@ func (a *Admission) Leave(t Ticket) {
 	}
 }
 
-// limiter returns the token bucket of a user or an address. It needs mu.
+// limiter returns the token bucket of a user or an address. The caller must hold mu.
 func (a *Admission) limiter(of string, perSecond int, now time.Time) *rate.Limiter {
 	if a.logins == nil {
 		a.logins, _ = simplelru.NewLRU[string, *rate.Limiter](maxRateLimiters, nil) // fails only for sizes below 1
@@ -150,7 +150,7 @@ func (a *Admission) limiter(of string, perSecond int, now time.Time) *rate.Limit
 	if !ok {
 		l = rate.NewLimiter(rate.Limit(perSecond), perSecond)
 		a.logins.Add(of, l)
-	} else if l.Burst() != perSecond { // after a reload
+	} else if l.Burst() != perSecond { // a reload has changed the rate
 		l.SetLimitAt(now, rate.Limit(perSecond))
 		l.SetBurstAt(now, perSecond)
 	}

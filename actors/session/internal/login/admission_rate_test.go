@@ -30,7 +30,7 @@ func TestOnlyAcceptedLoginsUseUpAUsersRate(t *testing.T) {
 	}
 
 	now = now.Add(time.Second)
-	admitted("stale", 100, func(*Charge) {}) // these wait for the server
+	admitted("stale", 100, func(*Charge) {}) // these logins stay pending, as if waiting for the server
 	if n := admitted("healthy", 4, accept); n != 4 {
 		t.Errorf("%d of 4 logins were admitted while the other host's were pending", n)
 	}

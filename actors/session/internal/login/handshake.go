@@ -13,11 +13,11 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// A client that has not logged in must cost less than 64 KiB. crypto/tls holds up to 30 KiB of
-// its input, and its goroutine's stack has 8.
+// A client that has not logged in must cost less than 64 KiB. crypto/tls holds up to 30 KiB of its
+// input, and its goroutine's stack takes 8 KiB.
 const (
 	// handshakeBudget bounds the bytes of a TLS handshake. A ClientHello has about 2 KB, and a
-	// certificate with its chain up to 8.
+	// certificate with its chain up to 8 KB.
 	handshakeBudget = 16 << 10
 )
 
@@ -40,9 +40,9 @@ type Offer struct {
 	Handshaken func(version string)
 }
 
-// Hello is what a client has sent up to its login.
+// Hello holds the data that a client has sent up to its login.
 type Hello struct {
-	Login       *tds.Login7  // has a user name only if its password authenticates it
+	Login       *tds.Login7  // has a user name only if the login authenticates by password
 	Claimed     string       // the user name that came with SSPI or a token
 	From        *net.TCPAddr // the client's address from a PROXY protocol header, or nil
 	Conn        net.Conn     // carries the traffic after the login: the socket, or TLS over it

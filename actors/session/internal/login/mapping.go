@@ -28,7 +28,7 @@ type Account struct {
 // Mapping replaces clients' credentials with server credentials. The zero Mapping passes them through.
 type Mapping struct {
 	On         bool
-	Accounts   map[string]Account // by user in lower case
+	Accounts   map[string]Account // keyed by lowercase user name
 	Identities []Account          // the first match applies
 }
 
@@ -48,7 +48,7 @@ func Map(m *Mapping, c *Credentials, l *tds.Login7, identified *credential.Login
 		return nil, nil
 	case identified == nil:
 		a, ok = m.byPassword(c, l)
-	case identified.Proof != "": // only a server could verify it
+	case identified.Proof != "": // only a server could verify the token
 		return nil, &refusal.Error{Cause: refusal.LoginNotSupported, Detail: "an access token with auth.mode mapped"}
 	default:
 		if a, ok = m.byIdentity(&identified.Identity); !ok || !a.mayUse(to.Bucket) {

@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// A header is read to its end and not a byte further, whatever it says.
+// Whatever a PROXY header contains, no byte after its end is read.
 func FuzzProxyHeader(f *testing.F) {
 	for _, s := range []string{
 		"PROXY TCP4 192.0.2.7 192.0.2.1 4711 1433\r\n\x12\x01", "PROXY UNKNOWN\r\n", "PROXY \n", "\x12\x01\x00\x2f\x00\x00\x01\x00",

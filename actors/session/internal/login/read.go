@@ -17,8 +17,8 @@ const usualLogin = 20 << 10
 
 var loginBuffers = sync.Pool{New: func() any { return new([usualLogin]byte) }}
 
-// largeLogins limits how many longer logins are read at once, to 16 MiB in all. They carry the
-// Kerberos tickets of users who are in many groups.
+// largeLogins limits how many logins above that size are read at once, to 16 MiB in all. They carry
+// the Kerberos tickets of users who are in many groups.
 var largeLogins = make(chan struct{}, 128)
 
 // readLogin reads a LOGIN7. A large one waits for its buffer until the deadline.

@@ -12,10 +12,11 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// In a connection storm, thousands of concurrent TLS handshakes would all finish late. So each
-// needs a slot. It takes the slot when its ClientHello arrives, so a silent client holds none.
+// In a connection storm, thousands of concurrent TLS handshakes would all finish late. So each needs a
+// handshake slot. It takes the slot when its ClientHello arrives, so a silent client holds none.
 
-// slotTimeout is how long a client may take for the rest of its handshake while it holds a slot.
+// slotTimeout is how long a client may take for the rest of its handshake while it holds a
+// handshake slot.
 const slotTimeout = 5 * time.Second
 
 // TLS is a node's TLS configuration, which a reload can replace. The zero value offers no

@@ -14,7 +14,7 @@ const maxUsers = 4096
 // for concurrent use.
 type Habits[K comparable, Set ~uint8 | ~uint16 | ~uint32 | ~uint64] struct {
 	adding sync.Mutex
-	groups atomic.Pointer[lru.Cache[K, Set]] // nil while there are none
+	groups atomic.Pointer[lru.Cache[K, Set]] // nil until the first group is added
 }
 
 // Of returns the values that a group has used.
@@ -25,7 +25,7 @@ func (h *Habits[K, Set]) Of(group K) (used Set) {
 	return used
 }
 
-// Add records that a group uses some values, and returns those that were known before.
+// Add records that a group uses the given values, and returns those that were known before.
 func (h *Habits[K, Set]) Add(group K, used Set) (known Set) {
 	if known = h.Of(group); used&^known == 0 {
 		return known

@@ -2,8 +2,8 @@
 // name or process id, in transaction pooling. These values are fixed at a backend's login, so they
 // cannot be restored.
 //
-// A client that uses such a value gets only backends with its own from then on. A transaction or a
-// pin can keep a client on another backend at its first use. That request is refused, and all
+// A client that uses such a value gets only backends with its own value from then on. A transaction
+// or a pin can keep a client on another backend at its first use. That request is refused, and all
 // clients with the same pool key then get their own value in advance.
 package loginvalues
 
@@ -18,8 +18,8 @@ import (
 type Own struct {
 	host    string
 	process uint32
-	first   bool                  // a shared backend that is opened for the client logs in with host
-	detect  statement.LoginValues // the values that the client gets in its backends once it uses them
+	first   bool                  // a shared backend that is opened for the client logs in with its host name
+	detect  statement.LoginValues // the values that the client's backends must match once it uses them
 }
 
 // Of returns the values of a login whose pool key was made with the matching rules m.
@@ -93,7 +93,7 @@ var warnings = [...]struct {
 // Of returns the values that the clients with a pool key get in advance.
 func (u *Users) Of(k *backend.Key) statement.LoginValues { return u.keys.Of(*k) }
 
-// Add records that a client has lacked some values. It returns a warning for each that is new.
+// Add records that a backend lacked its client's values. It returns a warning for each new one.
 func (u *Users) Add(k *backend.Key, lacked statement.LoginValues) (warn []string) {
 	added := lacked &^ u.keys.Add(*k, lacked)
 	for _, w := range warnings {

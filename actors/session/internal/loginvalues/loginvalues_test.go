@@ -16,7 +16,7 @@ var (
 	key   = backend.Key{User: "app", AppName: "shop", OtherApps: true}
 )
 
-// A backend that is requested for some values lacks none of them, and a shared one lacks all.
+// A backend that is requested with specific login values has them all. A shared one has none.
 func TestRequestedBackendHasTheValues(t *testing.T) {
 	own := Of(hello, &key, &backend.Match{DetectHost: true})
 	for needs := range all + 1 {

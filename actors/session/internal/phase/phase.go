@@ -6,7 +6,7 @@ package phase
 
 import "time"
 
-// Phase is where a connection is in its life.
+// Phase is a stage in a connection's life cycle.
 type Phase uint8
 
 // The phases.

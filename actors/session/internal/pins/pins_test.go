@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// events is Metrics that lists its calls.
+// events implements Metrics by recording its calls.
 type events []string
 
 func (e *events) Pinned(reason string) { *e = append(*e, "+"+reason) }

@@ -15,7 +15,7 @@ type Identities [2]string
 
 // Indexes of Identities.
 const (
-	ScopeIdentity   = iota // SCOPE_IDENTITY() of batches
+	ScopeIdentity   = iota // SCOPE_IDENTITY() at batch scope
 	SessionIdentity        // @@IDENTITY
 )
 
@@ -45,7 +45,7 @@ func (p Prober) values(kind roundtrip.Kind, transaction uint64, text string) (id
 	return Identities{m[2], m[3]}, rows, nil
 }
 
-// SetIdentities sets the identity values of a session with some settings and transaction, and
+// SetIdentities sets the identity values of a session with the given settings and transaction, and
 // returns the values that the session has afterwards. No documentation promises that the method
 // works, so the caller must compare them. A NULL SCOPE_IDENTITY() is left as it is.
 func (p Prober) SetIdentities(ids Identities, s *statement.Settings, transaction uint64) (Identities, error) {

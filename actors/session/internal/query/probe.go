@@ -53,7 +53,7 @@ func (p Prober) valueIn(kind roundtrip.Kind, transaction uint64, text string) (s
 	return tds.ScalarText(r.Payload, p.Format.Version, p.Format.ColumnEncryption)
 }
 
-// Texts runs a batch that selects one column of text, in the open transaction or with 0 in none. ok is
+// Texts runs a batch that selects one column of text, in the given transaction (0 for none). ok is
 // false if the response has more than limit bytes.
 func (p Prober) Texts(kind roundtrip.Kind, transaction uint64, text string, limit int) (rows []string, ok bool, err error) {
 	r, err := p.Server.Run(p.batchIn(kind, transaction, text, limit))
@@ -70,20 +70,20 @@ func (p Prober) Texts(kind roundtrip.Kind, transaction uint64, text string, limi
 	return rows, true, err
 }
 
-// Answered reports whether the backend is still usable after a probe that returned err. It is after a
-// server error or an unexpected result.
+// Answered reports whether the backend is still usable after a probe that returned err. It remains
+// usable after a server error or an unexpected result.
 func Answered(err error) bool {
 	return err == nil || IsServerError(err) || errors.Is(err, tds.ErrNotScalar) || errors.Is(err, statement.ErrReadBack) || errors.Is(err, ErrCancelled)
 }
 
 const tranCount = "SELECT @@TRANCOUNT"
 
-// tranCountKept is tranCount, and restores @@ROWCOUNT for the next request in the transaction.
+// tranCountKept is like tranCount, but restores @@ROWCOUNT for the next request in the transaction.
 var tranCountKept = "DECLARE @r int, @n int SELECT @r = @@ROWCOUNT " + tranCount +
 	" IF @@TRANCOUNT > 0 SELECT TOP (@r) @n = 1 FROM " + rowSource(MaxRows)
 
-// InTransaction asks whether a transaction is open. With keepRowCount it tries to leave
-// @@ROWCOUNT unchanged if one is, and kept reports that it did.
+// InTransaction asks whether a transaction is open. With keepRowCount it tries to leave @@ROWCOUNT
+// unchanged inside a transaction, and kept reports success.
 func (p Prober) InTransaction(keepRowCount bool) (open, kept bool, err error) {
 	if keepRowCount {
 		if n, err := p.value(roundtrip.TranCountKept, tranCountKept); !IsServerError(err) {
@@ -94,11 +94,11 @@ func (p Prober) InTransaction(keepRowCount bool) (open, kept bool, err error) {
 	return n != "0", false, err
 }
 
-// ReadBack reads the options and context values that are not known, and asks whether uncertain
-// pins still exist. What the server does not return keeps its pin. No transaction may be open.
+// ReadBack reads the options and context values that are not known, and asks whether uncertain pins
+// still exist. State that the server does not return keeps its pin. No transaction may be open.
 //
 // One query reads all options, so that the server compiles few texts. If it fails, a second names
-// only those that are needed. narrow records that this helped, and the first is then skipped.
+// only those that are needed. narrow records that this helped, and the first query is then skipped.
 func (p Prober) ReadBack(state *statement.State, narrow *atomic.Bool) error {
 	if err := p.readContext(state); err != nil {
 		return err

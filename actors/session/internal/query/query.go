@@ -23,7 +23,7 @@ var ErrCancelled = errors.New("session: preparation cancelled")
 // ErrBeganTransaction means that a query has left a transaction open.
 var ErrBeganTransaction = errors.New("session: an internal query left a transaction open")
 
-// Request is a request of the node.
+// Request is one of the node's own requests to a server.
 type Request struct {
 	Kind roundtrip.Kind
 	Type tds.PacketType

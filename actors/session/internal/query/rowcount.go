@@ -12,7 +12,7 @@ import (
 // RowCount is a value of @@ROWCOUNT plus one; 0 means that the value is not known.
 type RowCount uint16
 
-// MaxRows is the largest @@ROWCOUNT that can be restored: the server has to count that far.
+// MaxRows is the largest @@ROWCOUNT that can be restored: the server has to generate that many rows.
 const MaxRows = math.MaxUint16 - 1
 
 // CountOf returns the RowCount for a number of rows.
@@ -32,8 +32,8 @@ func (p Prober) RowCount() (RowCount, error) {
 	return 0, err
 }
 
-// SetRowCount sets @@ROWCOUNT to a known value, and clears @@ERROR, in a session with some settings
-// and transaction. ok is false if the server has refused.
+// SetRowCount sets @@ROWCOUNT to a known value, and clears @@ERROR, in a session with the given
+// settings and transaction. ok is false if the server has refused.
 func (p Prober) SetRowCount(n RowCount, s *statement.Settings, transaction uint64) (ok bool, err error) {
 	text := n.Batch()
 	if s.MayBe(statement.ImplicitTransactions, false) { // @@ROWCOUNT outlives the inner scope, but the option does not

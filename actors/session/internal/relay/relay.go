@@ -9,8 +9,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Follower is a pooling mode's part in relaying. Its methods are called in the order below, until
-// the response is over.
+// Follower is the part of relaying that depends on the pooling mode. Its methods are called in the
+// order below, until the response is complete.
 type Follower interface {
 	// Follow inspects the packet at b[at:], whose header is h. It may remove bytes from the packet by
 	// shifting the preceding bytes of b[from:] forward, and returns how many it has removed. If hold
@@ -79,9 +79,9 @@ func Run(server *packets.Conn, f Follower, m *Message, count interface{ Inc() })
 	}
 }
 
-// next reads until at least one whole packet is buffered, and returns all that are, up to the end
-// of the message. It clears all status bits but EOM, because some drivers take any bit for the
-// end of the message.
+// next reads until at least one whole packet is buffered, and returns all buffered packets, up to
+// the end of the message. It clears all status bits but EOM, because some drivers treat any bit as
+// the end of the message.
 func next(server *packets.Conn, f Follower, m *Message, count interface{ Inc() }) (c Chunk, err error) {
 	h, _, err := server.Next()
 	if err != nil {

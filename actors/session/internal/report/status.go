@@ -14,7 +14,7 @@ import (
 	"sluice.internal/sluice.git/actors/workload"
 )
 
-// stoppedReading is how long a write must wait before the client is shown as its cause.
+// stoppedReading is how long a write must block before the client is reported as not reading.
 const stoppedReading = 100 * time.Millisecond
 
 // Status is a client's connection at one moment.
@@ -40,7 +40,7 @@ type Status struct {
 	Branches                    int // MARS requests that run concurrently with the connection's own
 
 	Console          bool // the node itself serves the client
-	LeasesPerRequest bool // transaction pooling
+	LeasesPerRequest bool // the client uses transaction pooling
 	Closed           bool
 	Parked           bool // the connection has no goroutine
 	Draining         bool
@@ -141,7 +141,7 @@ func (s Status) Doing() (d Doing, ok bool) {
 	return d, true
 }
 
-// Activity returns the client's state as a pause sees it.
+// Activity returns the part of the client's state that matters to a pause.
 func (s Status) Activity() Activity {
 	if s.Console {
 		return Activity{}
@@ -153,7 +153,7 @@ func (s Status) Activity() Activity {
 	}
 }
 
-// LogAttrs returns the fields of the log line about a session that has ended for a reason.
+// LogAttrs returns the fields of the log line about a session that has ended for the given reason.
 func (s Status) LogAttrs(id actor.ID, address, reason string) []slog.Attr {
 	t, w, ms := s.Times, s.Usage.Waits, Milliseconds
 	running := t.Busy

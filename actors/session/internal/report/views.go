@@ -36,7 +36,7 @@ type Info struct {
 	Pooling string      `json:"pooling,omitempty"`
 	Request string      `json:"request,omitempty"`
 	Pins    []pins.Info `json:"pins,omitempty"`
-	Console bool        `json:"console,omitempty"` // the node itself serves it
+	Console bool        `json:"console,omitempty"` // the node itself serves the client
 	// Beside is the number of MARS branches: concurrent requests, each with its own backend.
 	Beside int `json:"beside,omitempty"`
 	// Statement is the last statement without its literals, while the client holds or awaits a
@@ -54,7 +54,7 @@ type Wait struct {
 	Position int    `json:"position,omitempty"`
 }
 
-// What a session can wait for.
+// The values of Wait.For.
 const (
 	WaitLogin   = "client: its login"
 	WaitBackend = "backend"
@@ -75,7 +75,7 @@ func (i Info) BucketID() string { return i.Bucket }
 
 // Standing is a session's state at one moment.
 type Standing struct {
-	Tenant tenantstats.Tenant // without a bucket until the login is routed
+	Tenant tenantstats.Tenant // has no bucket until the login is routed
 	State  string             // one of session.States
 	Asks   bool               // the session waits for a backend, possibly to log in
 	// InTransaction is how long a transaction has been open, 0 if none is.
@@ -102,9 +102,9 @@ type Doing struct {
 	ClientWait time.Duration
 }
 
-// Activity is a client's state as a pause sees it.
+// Activity is the part of a client's state that matters to a pause.
 type Activity struct {
-	Active  bool // it has a request that has passed the gate, or an open transaction
-	Waiting bool // it waits at the gate
-	Holds   bool // it has a backend
+	Active  bool // the client has a request that has passed the gate, or an open transaction
+	Waiting bool // the client waits at the gate
+	Holds   bool // the client has a backend
 }

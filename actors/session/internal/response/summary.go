@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Format is what determines the layout of a session's tokens.
+// Format holds the options that determine the layout of a session's tokens.
 type Format struct {
 	Version          tds.Version
 	ColumnEncryption bool
@@ -37,7 +37,7 @@ func (f Format) Begin(w *tds.Walker, h tds.Handler) {
 	w.Reset(f.Version)
 }
 
-// Summary is what the tokens of a response have shown so far.
+// Summary accumulates the information from a response's tokens.
 type Summary struct {
 	Failed    bool             // an ERROR token, or a DONE with an error bit
 	Error     *tds.ServerError // the first error; nil if there was none
@@ -45,19 +45,20 @@ type Summary struct {
 	RoleError int32            // the last error for which NotPrimary holds; 0 if there was none
 	Cancelled bool             // an attention was acknowledged
 	Reset     bool             // a reset was acknowledged
-	// Raised: no row count has followed a message of RAISERROR. WITH SETERROR such a message sets
-	// @@ERROR, although its severity is too low for an error.
+	// Raised means that a RAISERROR message arrived, and no row count followed it. WITH SETERROR such
+	// a message sets @@ERROR, although its severity is too low for an error.
 	Raised bool
 
-	Rows      uint64 // the sum of all counts
+	Rows      uint64 // the sum of all row counts
 	LastCount uint64 // row count of the last statement; valid if Counted is set
 	Counted   bool
-	// HidesCount: the last statement is a call or a query, so it may set @@ROWCOUNT even without Counted.
+	// HidesCount means that the last statement is a call or a query, so it may set @@ROWCOUNT even
+	// without Counted.
 	HidesCount bool
 
 	Transaction Transaction
 
-	Database, Language string // as last reported; "" if they were not
+	Database, Language string // the last reported values; "" if none was reported
 	ReturnStatus       int32  // return status of the last procedure
 	NoDocument         bool   // sp_xml_preparedocument failed
 
@@ -177,7 +178,7 @@ func (s *Summary) RefusedReset(v tds.Version) bool {
 	case n == 4021, n == 4060, n == 4064, n == 17892, n == 18056, n == 18059, n >= 18450 && n < 18490:
 		return true
 	}
-	// The acknowledgement precedes all output of a request, so without it a message comes from the
+	// The acknowledgement precedes all output of a request, so any message before it comes from the
 	// reset. A fatal error alone proves nothing: a server may drop the output of a killed request.
 	return AcknowledgesResets(v) && s.Fatal && !s.Killed()
 }

@@ -11,7 +11,7 @@ type handler struct{ Summary }
 
 func (h *handler) Token(t tds.Token, body []byte, _ int) error { return h.Add(t, body, tds.V74) }
 
-// summarize reads tokens in parts of some size.
+// summarize parses tokens in chunks of the given size.
 func summarize(t *testing.T, size int, tokens ...[]byte) *Summary {
 	t.Helper()
 	var w tds.Walker
@@ -29,7 +29,7 @@ func message(number int32, class byte, text string) []byte {
 	return (&tds.ServerError{Number: number, Class: class, Text: text}).Append(nil, tds.V74)
 }
 
-// However a response is cut into packets, what it says about transactions is seen.
+// Transaction changes are detected however a response is split into packets.
 func TestTransaction(t *testing.T) {
 	begin := func(d uint64) []byte {
 		return tds.EnvChange{Type: tds.EnvBeginTransaction, NewBytes: tds.TransactionBytes(d)}.Append(nil)

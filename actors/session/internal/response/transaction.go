@@ -4,14 +4,14 @@ import "sluice.internal/sluice.git/tds"
 
 // Transaction tracks the session's transaction through a response.
 type Transaction struct {
-	// What the server has announced by ENVCHANGE. It announces only the outermost transaction.
+	// These fields come from ENVCHANGE tokens, which announce only the outermost transaction.
 	Changed     bool   // a transaction began or ended
 	Descriptor  uint64 // the open transaction, or 0 if there is none; valid if Changed is set
 	Began       bool   // a transaction began, and may have ended again
 	RolledBack  bool
 	Distributed bool
 
-	// What DONE tokens show. They are there even if the server announces nothing, as in TDS 7.1.
+	// These fields come from DONE tokens, which arrive even without announcements, as in TDS 7.1.
 	Depth   int  // transactions begun and not ended
 	Ended   bool // a COMMIT or ROLLBACK has run
 	Aborted bool // a ROLLBACK has run

@@ -9,9 +9,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// An owner that releases a session may send the setup that the next one is likely to need, so that
-// the round trip passes while the connection is idle. Nobody waits for the response: the next owner
-// reads it first, or else backend.Conn.Clean does.
+// An owner that releases a session may send the setup that the next owner is likely to need, so
+// that the round trip passes while the connection is idle. Nobody waits for the response: the next
+// owner reads it first, or else backend.Conn.Clean does.
 //
 // A wrong guess costs time but never isolation. A reset stays due until a client has read the
 // acknowledgement, and has found the settings to be exactly its own. A setup with USE is never sent
@@ -37,11 +37,11 @@ func (a setupAhead) kind() roundtrip.Kind {
 // checkouts is the recent ownership history of a session, from which guess predicts the next owner.
 type checkouts struct {
 	arrival  uint64 // settings fingerprint of the last client that took the session over from another
-	repeated bool   // the client before that had the same settings, and no reset was sent ahead since
+	repeated bool   // the last two such clients had the same settings, and no reset was sent ahead since
 	resumed  bool   // the current owner was also the previous one
 }
 
-// handOver records that a client with some settings has taken the session over.
+// handOver records that a client with the given settings has taken the session over.
 func (c *checkouts) handOver(settings uint64) {
 	*c = checkouts{arrival: settings, repeated: settings == c.arrival}
 }
@@ -77,7 +77,7 @@ func (s *Session) guess(settings *statement.Settings, wantsBegin bool) (resets, 
 type Departure struct {
 	Settings *statement.Settings
 	// Begins reports whether the owner's next request could adopt a spare transaction in a session
-	// with some settings.
+	// with the given settings.
 	Begins func(*statement.Settings) bool
 	// Idle means that the session is likely to stay idle for a moment.
 	Idle bool

@@ -9,9 +9,10 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// A pool key holds what a login requests, so the server may have answered a client and its connection
-// differently, for example before and after ALTER LOGIN. Settings are always relative to the owner's
-// answer. A connection's other defaults count as settings that every reset brings back.
+// A pool key holds only the values that a login requests, so the server may have given a client and
+// its connection different defaults, for example before and after ALTER LOGIN. Settings are always
+// relative to the owner's login response. A connection's differing defaults count as settings that
+// every reset brings back.
 
 // Protocol is the part of a login response that determines how messages are encoded. No statement
 // changes it.
@@ -52,8 +53,8 @@ func (s *Session) compareDefaults() (foreign statement.Options) {
 	return foreign
 }
 
-// Foreign reports whether the connection has other defaults than its owner. A request must then not
-// carry a reset, because the owner's defaults have to be restored in between.
+// Foreign reports whether the connection's defaults differ from its owner's. A request must then
+// not carry a reset, because the owner's defaults have to be restored in between.
 func (s *Session) Foreign() bool { return s.foreign != 0 }
 
 // Home returns the database of the connection's login, or "" if that is the owner's default.

@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	// ErrEnded means that the server has ended the session instead of answering.
+	// ErrEnded means that the server has ended the session instead of responding.
 	ErrEnded = errors.New("session: terminated by the server")
 	// ErrNotReset means that a response lacks the acknowledgement of a reset.
 	ErrNotReset = errors.New("session: a reset was not acknowledged")
@@ -34,7 +34,7 @@ type Supervisor interface {
 	// Begin is called before a query is sent, or before the response to one that was sent ahead is
 	// read. It sets the Wire's read deadline. An error prevents the query.
 	Begin(sends bool) error
-	// Overdue is called at that deadline. It sets the next one, or returns an error to give up.
+	// Overdue is called at the read deadline. It sets the next one, or returns an error to give up.
 	// cancel asks for an attention, and cancelled says whether one was sent.
 	Overdue(cancelled bool) (cancel bool, err error)
 	// End follows each successful Begin. resets means that the query has carried a reset.
@@ -133,8 +133,8 @@ func (l *Link) Cancel() (query.Result, error) {
 	return l.in.Result, err
 }
 
-// WithdrawCancelReport sends an empty batch. SQL Server 2022 calls a session unrecoverable in a
-// cancelled response, and withdraws that in the next one.
+// WithdrawCancelReport sends an empty batch. SQL Server 2022 reports a session as unrecoverable in
+// a cancelled response, and withdraws that report in the next one.
 func (l *Link) WithdrawCancelReport() error {
 	_, err := l.Run(query.Batch(roundtrip.EmptyBatch, EmptyBatch, l.version()))
 	return err

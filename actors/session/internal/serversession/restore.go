@@ -21,7 +21,7 @@ const EmptyBatch = "IF 1 = 0 SELECT 1"
 var (
 	// ErrSettingsRefused wraps the server's error for a setup batch.
 	ErrSettingsRefused = errors.New("session: the server rejected the session settings")
-	// ErrNotEntered means that a foreign session is not known to be in its owner's database.
+	// ErrNotEntered means that a Foreign session is not known to be in its owner's database.
 	ErrNotEntered = errors.New("session: the server did not confirm a change of database")
 )
 
@@ -132,9 +132,9 @@ func (s *Session) InDatabase(want *statement.Settings) bool {
 	return !s.needsReset && !s.lacksLanguage(want) && (want.Unknown().Has(statement.Database) || !has.Unknown().Has(statement.Database) && has.Database() == want.Database())
 }
 
-// Enter switches a foreign session to the database and language of want. transaction is the descriptor
-// of the open transaction, or 0. reset has the status bits of the owner's own reset, if that must come first.
-// wasReset reports whether the server has done the reset, even after an error.
+// Enter switches a Foreign session to the database and language of want. transaction is the descriptor
+// of the open transaction, or 0. reset has the status bits of the owner's own reset, if that must come
+// first. wasReset reports whether the server has done the reset, even after an error.
 func (l *Link) Enter(want *statement.Settings, transaction uint64, reset tds.Status) (wasReset bool, err error) {
 	s := l.Session
 	use, ok := statement.UseDatabase(*want, s.owner.Login.Base)

@@ -3,7 +3,7 @@
 //
 // A session is always reset when it passes from one client to another, and no analysis of SQL text
 // takes part in that decision. Claim makes the reset due, the next message carries the reset bit,
-// and only the server's acknowledgement settles it.
+// and only the server's acknowledgement completes it.
 //
 // A Session has the state and does no I/O. A Link runs requests for one owner over a Wire.
 package serversession
@@ -23,7 +23,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Login describes the new sessions of a client's login.
+// Login describes the initial state of the sessions that a client's login opens.
 type Login struct {
 	Format response.Format
 	Traits backend.Traits     // the server's behavior
@@ -48,7 +48,7 @@ type Session struct {
 	Values   lastvalues.Backend
 	Reports  serverstate.Tracker
 	Recovery statement.Recovery
-	Wire     packets.Conn    // its holder's buffers
+	Wire     packets.Conn    // the packet buffers, used by the connection's holder
 	Raw      syscall.RawConn // the connection's socket; nil until it is first attached
 
 	conn          *backend.Conn
@@ -57,7 +57,7 @@ type Session struct {
 	foreign       statement.Options  // see compareDefaults
 	needsReset    bool               // the next message must carry the reset bit
 	needsCleaning bool               // the bucket must run backend.Conn.Clean when it gets the connection
-	neutral       bool               // the connection logged in to another database than its owner's
+	neutral       bool               // the connection logged in to a database other than its owner's
 	owedLevel     uint8              // an isolation level that is still to be set on the server; 0: none
 	spare         deferred.Spare     // see spare.go
 	ahead         setupAhead         // valid while conn.Session.Unread is set
@@ -83,7 +83,7 @@ func (s *Session) Claim(o Owner, want *statement.Settings) {
 	if s.owner, s.checkouts.resumed = o, resumed; resumed {
 		return
 	}
-	if s.Foreign() && !s.neutral { // these were relative to the last owner's defaults
+	if s.Foreign() && !s.neutral { // the differing options were relative to the last owner's defaults
 		s.settings = s.settings.Forget(s.foreign)
 	}
 	s.neutral = c.Key.Database != o.Database
@@ -138,7 +138,7 @@ func (s *Session) RequireCleaning() { s.needsCleaning = true }
 // RequireClosing records that the session has state which no cleaning clears.
 func (s *Session) RequireClosing() { s.conn.Kept = true }
 
-// NeedsClosing reports whether it has.
+// NeedsClosing reports whether the session has state that no cleaning clears.
 func (s *Session) NeedsClosing() bool { return s.conn.Kept }
 
 // Key returns the pool key with which the connection has logged in.

@@ -21,7 +21,7 @@ import (
 // next of its replies, or else with success.
 type server struct {
 	heard   []string // "reset: " precedes a batch with the reset bit
-	replies [][]byte // tokens; nil: no answer until an attention
+	replies [][]byte // the tokens of each response; nil: no response until an attention
 	buffer  []byte
 	forgets bool // it does not acknowledge resets
 	ended   []error
@@ -79,7 +79,7 @@ func (s *server) End(_ roundtrip.Kind, _ *query.Result, _ bool, err error) {
 	s.ended = append(s.ended, err)
 }
 
-// rig is a link to a session whose connection has logged in to some database.
+// rig is a link to a session whose connection has logged in to a given database.
 type rig struct {
 	*Link
 	*server
@@ -181,7 +181,7 @@ func TestPlanHasOnlyWhatDiffers(t *testing.T) {
 	}
 }
 
-// A server that is not known to change the database at a reset is told to.
+// If a server's reset is not known to restore the database, the node sends an explicit USE.
 func TestDatabaseAfterReset(t *testing.T) {
 	for keeps, want := range map[bool]string{true: "USE [app1]", false: ""} {
 		r := newRig(t, "app1")

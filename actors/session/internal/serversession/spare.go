@@ -10,12 +10,13 @@ import (
 )
 
 // A setup batch may end with a BEGIN, so that a deferred transaction costs no round trip of its
-// own. The transaction is then spare. A request adopts it as the last step before it runs in it.
-// Any other message is preceded by its rollback, so nothing else ever runs in a spare transaction.
+// own. The transaction is then a spare: it belongs to no client yet. A request adopts it as the
+// last step before running. Any other message is preceded by its rollback, so nothing else ever
+// runs in a spare transaction.
 
 const (
 	beginSpare    = "BEGIN TRANSACTION"
-	rollBackSpare = "IF @@TRANCOUNT > 0 ROLLBACK TRANSACTION" // a reset may have ended it
+	rollBackSpare = "IF @@TRANCOUNT > 0 ROLLBACK TRANSACTION" // a reset may have ended the transaction
 )
 
 // ErrSpareUnknown means that a setup batch cannot begin transactions on this server.

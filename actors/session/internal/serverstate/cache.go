@@ -11,8 +11,8 @@ import (
 // cacheSize bounds a Cache: an entry has about 350 bytes, and applications use few combinations.
 const cacheSize = 2048
 
-// Cache remembers what was read back after a prediction and a report, so that the same pair
-// costs a round trip only once. It is safe for concurrent use.
+// Cache stores the settings that were read back for a prediction and a server report, so that the
+// same pair costs a round trip only once. It is safe for concurrent use.
 type Cache struct {
 	seed  maphash.Seed
 	known *lru.Cache[cacheKey, statement.Settings]

@@ -11,7 +11,7 @@ import "sluice.internal/sluice.git/actors/statement"
 // any other could only be known from the client's SQL, which Changed records.
 type Inferred uint16
 
-// readableFlags are the options that SESSIONSTATE id 0 is taken to stand for.
+// readableFlags are the options that SESSIONSTATE id 0 is assumed to cover.
 const readableFlags Inferred = 1<<statement.RemoteProcTransactions - 1
 
 // Changed records that a request has changed the client's settings.
@@ -24,7 +24,7 @@ func (in *Inferred) Changed(before, after *statement.Settings) {
 	})
 }
 
-// add records the options that s leaves as at login, before they are read back.
+// add records the options that s leaves at their login values, before they are read back.
 func (in *Inferred) add(s *statement.Settings) {
 	statement.Options(readableFlags).Each(func(o statement.Option) {
 		if _, stated := s.Flag(o); !stated && !s.Unknown().Has(o) {
@@ -33,7 +33,7 @@ func (in *Inferred) add(s *statement.Settings) {
 	})
 }
 
-// drop returns s with these options as at login, and forgets them.
+// drop returns s with the inferred options at their login values, and clears the set.
 func (in *Inferred) drop(s statement.Settings) statement.Settings {
 	s = s.Adopt(statement.Settings{}, statement.Options(*in)&^s.Unknown())
 	*in = 0

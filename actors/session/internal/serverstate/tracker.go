@@ -27,7 +27,7 @@ const (
 	idContextInfo = 11
 )
 
-// readableOptions returns the options behind a state id that statement.ReadBack returns.
+// readableOptions returns the options that a state id covers and that statement.ReadBack can read.
 func readableOptions(id byte) statement.Options {
 	switch id {
 	case idFlags:
@@ -47,7 +47,7 @@ func readableOptions(id byte) statement.Options {
 // unlisted are the options that a state id of unknown meaning may stand for.
 const unlisted = 1<<statement.Isolation - 1<<statement.RemoteProcTransactions | 1<<statement.RowCount | 1<<statement.CostLimit
 
-// maxValue bounds what is kept of a value. CONTEXT_INFO, the longest known one, has 128 bytes.
+// maxValue bounds the stored bytes of a value. CONTEXT_INFO, the longest known one, has 128 bytes.
 const maxValue = 256
 
 // change is the latest value of a state that has not been checked yet.
@@ -92,15 +92,15 @@ func (t *Tracker) Reset() {
 	t.doubts = 0
 }
 
-// Clear records that the session is as its login left it.
+// Clear records that the session is back in its login state.
 func (t *Tracker) Clear() { t.changes, t.doubts = t.changes[:0], 0 }
 
 // Pending reports whether Check has anything to do.
 func (t *Tracker) Pending() bool { return len(t.changes) > 0 || t.doubts != 0 }
 
 // Check returns the client's settings, given the predicted ones, and forgets the reports. The
-// options that must be read back are unknown in the result; Lesson.Learn then spares later
-// clients that round trip. login identifies the login, on which default values depend.
+// options that must be read back are unknown in the result; Lesson.Learn then saves later clients
+// that round trip. login identifies the login, on which default values depend.
 func (t *Tracker) Check(predicted statement.Settings, inferred *Inferred, login uint64, cache *Cache) (statement.Settings, Lesson) {
 	var lesson Lesson
 	s := predicted

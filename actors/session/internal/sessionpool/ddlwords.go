@@ -103,7 +103,8 @@ func (d *ddlWords) endWord(word uint64) bool {
 	return false
 }
 
-// verbOf compares the end of a word, because the length in front of a parameter may look like letters.
+// verbOf returns the verb that a word ends with. It ignores the start of the word, because a
+// parameter's length prefix may look like letters.
 func verbOf(word uint64) ddlVerb {
 	const four, five, six, seven = 1<<32 - 1, 1<<40 - 1, 1<<48 - 1, 1<<56 - 1
 	switch {

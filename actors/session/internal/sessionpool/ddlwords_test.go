@@ -12,7 +12,7 @@ func TestDDLWords(t *testing.T) {
 		"CREATE PROCEDURE p AS SELECT 1":         true,
 		"create   or\r\nalter proc[p] as return": true,
 		"SELECT 1;DROP TRIGGER g":                true,
-		"DALTER VIEW v AS SELECT 1":              true, // after the length of a parameter
+		"DALTER VIEW v AS SELECT 1":              true, // the D is a parameter's length prefix
 		"CREATE /* v2 */ FUNCTION f":             true,
 		"ALTER -- note\nPROC p":                  true,
 		"EXEC('disable trigger g on t')":         true,

@@ -52,7 +52,8 @@ func (p *Pool) checkGate(m *client.Message) (*client.Verdict, *refusal.Error) {
 	return nil, p.conn.Pass.CheckTransaction(headers.Transaction, h.Status&tds.StatusReset != 0)
 }
 
-// heldRequest is the client.Input of a request that has waited: its packets, then the client's.
+// heldRequest is the client.Input of a request that has waited at the gate. It returns the buffered
+// packets first, and then reads from the client.
 type heldRequest struct {
 	client.Input
 	packets []byte

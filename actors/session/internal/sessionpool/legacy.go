@@ -11,9 +11,10 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// legacyTransaction follows the transaction of a TDS 7.1 client, to which servers announce none.
-// A query for @@TRANCOUNT would overwrite the client's @@ERROR, so it relies on the commands that
-// DONE tokens name and on error messages. In doubt a transaction counts as open.
+// legacyTransaction tracks the transaction of a TDS 7.1 client, to which servers announce no
+// transactions. A query for @@TRANCOUNT would overwrite the client's @@ERROR, so it relies on the
+// commands that DONE tokens name and on error messages. If its state is uncertain, a transaction
+// counts as open.
 type legacyTransaction struct {
 	depth    uint16
 	outer    uint16 // depth before the current statement of the batch, or the current RPC
@@ -55,7 +56,7 @@ func (t *legacyTransaction) done(d tds.Done) {
 		t.depth, t.guarded = max(t.depth, 1)-1, false
 	case tds.CurCmdAbort:
 		switch {
-		case d.Kind == tds.TokenDoneInProc: // error 266 follows if it has ended its caller's transaction
+		case d.Kind == tds.TokenDoneInProc: // error 266 follows if the procedure has ended its caller's transaction
 			t.depth = min(t.depth, t.outer)
 		case !failed && (!t.saved || !t.named):
 			t.depth = 0
@@ -73,11 +74,11 @@ func (t *legacyTransaction) failed(e *tds.ServerError) {
 	switch e.Number {
 	case 266: // a procedure has changed @@TRANCOUNT
 		if m := currentCount.FindStringSubmatch(e.Text); m != nil {
-			n, _ := strconv.ParseUint(m[1], 10, 16) // the maximum if it is out of range
+			n, _ := strconv.ParseUint(m[1], 10, 16) // returns the maximum if the number is out of range
 			t.depth = uint16(n)
 		}
-	// These always leave no transaction: a failed conversion, a deadlock, a rollback in a trigger,
-	// COMMIT or ROLLBACK without one, an update conflict, and an uncommittable transaction.
+	// These errors always leave no transaction: a failed conversion, a deadlock, a rollback in a
+	// trigger, COMMIT or ROLLBACK without one, an update conflict, and an uncommittable transaction.
 	case 241, 245, 1205, 3609, 3902, 3903, 3960, 3998:
 		t.depth = 0
 	}

@@ -7,11 +7,11 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// outcome is a server's message during a login. If it neither accepts nor refuses the login, it
-// is the client's turn.
+// outcome summarizes a server's message during a login. If it neither accepts nor refuses the
+// login, the client sends the next message.
 type outcome struct {
 	accepted  bool
-	asksToken bool // FEDAUTHINFO
+	asksToken bool // the message has a FEDAUTHINFO token
 	routing   *tds.Routing
 	refused   *backend.LoginError
 	features  []tds.Feature

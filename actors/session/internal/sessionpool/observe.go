@@ -19,7 +19,7 @@ import (
 // Observing records, in session pooling, what transaction pooling would do. Its functions may be
 // called by any goroutine.
 type Observing struct {
-	Judge    statement.Judge // if its Code is set, Calls counts procedure calls
+	Judge    statement.Judge // if Judge.Code is set, Calls counts procedure calls
 	Requests func(app string) client.Counter
 	Pins     func(app string, r statement.Reason) client.Counter
 	Unpooled func(app, reason string) client.Counter // clients that would not be pooled at all
@@ -50,8 +50,8 @@ func (o *Observing) library() *storedcode.Library {
 	return o.Code.Core()
 }
 
-// observer follows one session as transaction pooling would, without changing or delaying
-// anything that the client or the server sends.
+// observer tracks one session as transaction pooling would, without changing or delaying anything
+// that the client or the server sends.
 type observer struct {
 	by       *Observing
 	conn     *client.Conn
@@ -147,7 +147,7 @@ func (w *observer) wake() {
 	w.publish()
 }
 
-// noteFindings records what is worth reporting although it does not pin.
+// noteFindings records findings that are worth reporting although they do not pin.
 func (w *observer) noteFindings(v *statement.Verdict) {
 	if v.LoginValues()&statement.LoginHostName != 0 {
 		w.record.Note(readiness.Cause{Reason: readiness.ReasonHostName, Statement: v.Digest})
@@ -168,7 +168,7 @@ func (w *observer) publish() {
 	if w.running || w.closed {
 		return
 	}
-	if hold, _ := w.state.Rest(w.conn.Age()); hold.Wakes { // first, because a lookup may need the timer sooner
+	if hold, _ := w.state.Rest(w.conn.Age()); hold.Wakes { // must come first, because a lookup may need the timer sooner
 		w.timer.Reset(hold.After)
 	}
 	w.readCode()
