@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// A client's connection need not be one over TCP, nor a socket at all.
+// A client's connection need not use TCP, or be a socket at all.
 func TestAcceptsAnyConnection(t *testing.T) {
 	t.Parallel()
 	unix := func(t *testing.T) (client, server net.Conn) {

@@ -19,7 +19,7 @@ type (
 	Wait = report.Wait
 	// Standing is a session's state at one moment, for Census.
 	Standing = report.Standing
-	// Doing is a client that has a backend or waits for one, for Work.
+	// Doing describes a client that has a backend or waits for one, for Work.
 	Doing = report.Doing
 	// PinInfo is a reason why a session keeps its backend.
 	PinInfo = pins.Info
@@ -44,7 +44,7 @@ type (
 
 	// TransactionSettings configure transaction pooling.
 	TransactionSettings = txpool.Settings
-	// Announcing is how to treat a server that may not announce transactions.
+	// Announcing selects how to treat a server that may not announce transactions.
 	Announcing = txpool.Announcing
 	// Observing configures observe mode, which counts in session pooling what transaction pooling
 	// would pin.
@@ -53,9 +53,9 @@ type (
 	// CodeChanges is notified of DDL from session-pooled clients.
 	CodeChanges = client.CodeChanges
 
-	// Credentials digests passwords.
+	// Credentials hashes passwords.
 	Credentials = login.Credentials
-	// Mapping replaces clients' credentials by others.
+	// Mapping replaces clients' credentials with server credentials.
 	Mapping = login.Mapping
 	// Account is a client login of a Mapping.
 	Account = login.Account
@@ -70,7 +70,7 @@ type (
 	ConsoleResult = console.Result
 )
 
-// What a session can wait for.
+// The values of Wait.For.
 const (
 	WaitLogin   = report.WaitLogin
 	WaitBackend = report.WaitBackend

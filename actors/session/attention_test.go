@@ -64,7 +64,7 @@ func TestAttentionWhileRunning(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		end  func(*tdstest.ServerConn) error
-		n    int // messages to the client
+		n    int // number of messages that the client receives
 	}{
 		{"response, then acknowledgement", inTwo, 2},
 		{"acknowledged in the response", reply(tds.DoneError | tds.DoneAttention), 1},
@@ -121,8 +121,8 @@ func TestAttentionTwice(t *testing.T) {
 	n.gauges(1, 1, 0)
 }
 
-// An attention with nothing to interrupt is acknowledged by the server, as is
-// one that meets the end of its response.
+// An attention with nothing to interrupt is acknowledged by the server, as is one that arrives just
+// as the response ends.
 func TestAttentionWhenIdle(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, sqlServer(interruptible(tdstest.AcknowledgeAttention)))
@@ -141,8 +141,8 @@ func TestAttentionWhenIdle(t *testing.T) {
 	n.gauges(1, 1, 0)
 }
 
-// Attentions race the end of their responses, over and over; the client sees
-// the response whole or cut, then one acknowledgement, and stays in step.
+// Attentions repeatedly race the end of their responses. The client gets a complete or truncated
+// response, then one acknowledgement, and stays in sync.
 func TestAttentionRacesTheResponse(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, sqlServer(interruptible(tdstest.AcknowledgeAttention)))
@@ -194,8 +194,8 @@ func TestAttentionOfPipelinedRequests(t *testing.T) {
 	n.gauges(0, 0, 0)
 }
 
-// A message given up half-way ends with the IGNORE bit and gets one answer and
-// no acknowledgement (MS-TDS 2.2.1.7).
+// A message that is abandoned halfway ends with the IGNORE bit and gets one response and no
+// acknowledgement (MS-TDS 2.2.1.7).
 func TestIgnoredRequest(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, _ string) error {
@@ -218,7 +218,7 @@ func TestIgnoredRequest(t *testing.T) {
 	query(t, c, "next")
 }
 
-// unfinished is the first packet of a message that goes on.
+// unfinished returns the first packet of a longer message.
 func unfinished(typ tds.PacketType, payload []byte) []byte {
 	h := tds.Header{Type: typ, Length: tds.HeaderSize + len(payload), PacketID: 1}
 	return append(h.Append(nil), payload...)
@@ -258,7 +258,7 @@ func TestAttentionAmidAMessage(t *testing.T) {
 				t.Errorf("%s: %d rows", tt.name, r.Rows)
 			}
 		}
-		// A bulk load, which the server waits for since INSERT BULK.
+		// Cancel a bulk load, whose rows the server expects after INSERT BULK.
 		query(t, c, "INSERT BULK t (a int)")
 		if _, err := c.Conn().Write(append(unfinished(tds.PacketBulkLoad, make([]byte, 100)), tds.AppendAttention(nil)...)); err != nil {
 			t.Fatal(err)
@@ -276,7 +276,7 @@ func TestAttentionAmidAMessage(t *testing.T) {
 	})
 }
 
-// The same applies to a long message that is refused before its end has arrived.
+// An attention also cancels a long message that is refused before its end has arrived.
 func TestAttentionAmidAMessageThatIsRefused(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, newServer(t, sqlServer(answerAll)).Addr(), transactionPooled(1))
@@ -300,7 +300,7 @@ func TestAttentionAmidAMessageThatIsRefused(t *testing.T) {
 	query(t, c, "next")
 }
 
-// unended takes the last packet off a message.
+// unended clears the EOM bit of a message's last packet.
 func unended(msg []byte) []byte {
 	notLast(msg)
 	return msg

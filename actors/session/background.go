@@ -3,7 +3,7 @@ package session
 import "sluice.internal/sluice.git/actors/session/internal/gate"
 
 // Held reports whether the clients of a database must wait, as during a pause. The node's own
-// background work then stays out of it too.
+// background work then avoids that database too.
 func (s *Server) Held(database string) bool {
 	st := (*serverGate)(s).state()
 	return st.serving != nil || st.hold(&gate.Client{Database: database}) != ""

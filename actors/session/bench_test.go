@@ -10,8 +10,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// echoServer answers every request of len(request) bytes with response, and
-// costs no allocation.
+// echoServer answers every request of len(request) bytes with response, without allocating.
 func echoServer(request, response []byte) tdstest.Script {
 	return tdstest.Script{plainBegin(), checkedLogin, func(c *tdstest.ServerConn) error {
 		got := make([]byte, len(request))
@@ -32,7 +31,7 @@ func echoServer(request, response []byte) tdstest.Script {
 	}}
 }
 
-// roundTrip is one request and its response on a client's connection.
+// roundTrip sends one request and reads its response on a client's connection.
 func roundTrip(c net.Conn, request, response []byte) error {
 	if _, err := c.Write(request); err != nil {
 		return err
@@ -47,7 +46,7 @@ func sampleExchange() (request, response []byte) {
 	return request, response
 }
 
-// A request and its response pass without an allocation.
+// Relaying a request and its response does not allocate.
 func TestRelayAllocates(t *testing.T) {
 	if raceEnabled {
 		t.Skip("the race detector makes pools forget")
@@ -75,8 +74,8 @@ func TestRelayAllocates(t *testing.T) {
 	}
 }
 
-// BenchmarkRoundTrip compares a small request and response through a node with
-// the same without one.
+// BenchmarkRoundTrip compares a small request and response through a node and over a direct
+// connection.
 func BenchmarkRoundTrip(b *testing.B) {
 	request, response := sampleExchange()
 	for _, name := range []string{"direct", "plain", "TLS", "MARS"} {

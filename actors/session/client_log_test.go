@@ -21,7 +21,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// logBook is a log that is read while it is written.
+// logBook is a log buffer that is safe for concurrent reads and writes.
 type logBook struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -98,7 +98,7 @@ func TestClientLine(t *testing.T) {
 				t.Fatalf("%d lines: %q", len(lines), lines)
 			}
 			first, second := lines[0], lines[1]
-			if value(t, first, "waits") != "0" { // they end at the same time
+			if value(t, first, "waits") != "0" { // the sessions end concurrently, so either may be logged first
 				first, second = second, first
 			}
 			for line, want := range map[string][]string{
@@ -160,7 +160,7 @@ func sampled(t *testing.T, out io.Writer, sample int, slow time.Duration) *Sessi
 	return s
 }
 
-// A client that is not logged costs no memory for it.
+// Logging allocates nothing for a client that is not sampled.
 func TestUnsampledClientsCostNothing(t *testing.T) {
 	s := sampled(t, io.Discard, 1<<30, time.Hour)
 	if n := testing.AllocsPerRun(100, func() { s.logEnd(nil) }); n != 0 {
@@ -242,7 +242,7 @@ func TestStormsAreLoggedOnceASecond(t *testing.T) {
 		"wrong passwords": &refusal.Error{Cause: refusal.TooManyFailedLogins},
 	} {
 		log, now, lines, told := logThrottle{}, time.Now(), 0, 0
-		for i := range 100 { // within two and a half seconds
+		for i := range 100 { // the rejections span 2.5 seconds
 			if skips, suppressed := log.suppresses(err, now.Add(time.Duration(i)*25*time.Millisecond)); !skips {
 				lines++
 				told += 1 + suppressed

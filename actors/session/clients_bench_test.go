@@ -17,8 +17,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// busyServer takes logins after a while, and answers every batch after 5 to
-// 10 ms. It counts resets.
+// busyServer accepts logins after a delay, and answers every batch after 5 to 10 ms. It counts
+// resets.
 func busyServer(login time.Duration, resets *atomic.Int64) tdstest.Script {
 	pause := func(*tdstest.ServerConn) error {
 		testwait.Pause(context.Background(), login)
@@ -108,7 +108,7 @@ func BenchmarkTransactionManyClients(b *testing.B) {
 							r, err := c.Query(kind.text(i, from+k))
 							d := time.Since(start)
 							if err != nil || r.Err() != nil {
-								b.Errorf("client %d: %v, %v", i, r.Err(), err) // one is enough
+								b.Errorf("client %d: %v, %v", i, r.Err(), err) // report only this client's first error
 								return
 							}
 							mu.Lock()

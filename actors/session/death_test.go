@@ -45,8 +45,8 @@ func TestClientVanishesWhileRunning(t *testing.T) {
 	}
 }
 
-// The client leaves while a response streams that it does not read: its
-// writer is blocked, and has to be freed.
+// The client disconnects during a streaming response that it does not read. The goroutine that
+// writes to it is blocked, and must be unblocked.
 func TestClientVanishesWhileItsResponseStreams(t *testing.T) {
 	t.Parallel()
 	for name, leave := range endings {
@@ -86,7 +86,7 @@ func TestClientVanishesWhileItsResponseStreams(t *testing.T) {
 				t.Fatal(err)
 			}
 			if name == "FIN" {
-				// Its receive buffer stays full: nothing else frees the writer.
+				// The client's receive buffer stays full, so only the FIN can unblock the writer.
 				_ = c.Conn().(tcpConn).CloseWrite()
 			} else {
 				leave(c.Conn())
@@ -156,7 +156,7 @@ func TestClientVanishesMidHeader(t *testing.T) {
 // otherwise.
 func TestBackendDies(t *testing.T) {
 	t.Parallel()
-	part := tds.AppendMessage(nil, tds.PacketReply, 0, 51, 4096, make([]byte, 5000))[:4096] // a first packet
+	part := tds.AppendMessage(nil, tds.PacketReply, 0, 51, 4096, make([]byte, 5000))[:4096] // the first packet of a longer response
 	for _, tc := range []struct {
 		name  string
 		first []byte
@@ -229,8 +229,7 @@ func TestBackendDiesWhileIdle(t *testing.T) {
 	}
 }
 
-// The server closed while a warm connection waited: the next login gets
-// another one and notices nothing.
+// If the server closes an idle pooled connection, the next login gets another one without an error.
 func TestBackendDiesInThePool(t *testing.T) {
 	t.Parallel()
 	die, dead := make(chan struct{}), make(chan struct{})
@@ -291,7 +290,7 @@ func TestStalledDrain(t *testing.T) {
 	n.gauges(1, 0, 1)
 }
 
-// The server dies after the client has.
+// The server dies after the client has disconnected.
 func TestBackendDiesDuringDrain(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, sqlServer(interruptible(func(c *tdstest.ServerConn) error { return c.Conn().Close() })))

@@ -40,9 +40,9 @@ func (s *Session) noteAccepted() {
 	}
 }
 
-// misplaced returns the bucket of a database that a client creates, if that bucket has another server
-// than the client's. The directory takes precedence, because a route may have chosen the server for
-// the client that provisions tenants.
+// misplaced returns the bucket of a database that a client creates, if that bucket has a different
+// server from the client's. The directory takes precedence, because a route may have chosen the
+// server for the client that provisions tenants.
 func (s *Server) misplaced(c *client.Profile, database string) (bucket string) {
 	who := c.Client()
 	who.Database = database

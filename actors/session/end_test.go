@@ -70,7 +70,7 @@ func TestDrain(t *testing.T) {
 	closed(t, idle)
 	closed(t, silent)
 	eventually(t, "three stay", func() bool { return n.srv.Connections() == 3 })
-	// In a transaction one request follows the other.
+	// A client in a transaction can keep sending requests.
 	query(t, inText, "SELECT n")
 	query(t, inText, "SELECT n")
 	close(gate)
@@ -107,7 +107,7 @@ func TestDrainRacesRequests(t *testing.T) {
 		timer := time.NewTimer(2*watch.After + time.Millisecond) // so that the client is watched
 		defer timer.Stop()
 		<-timer.C
-		// With the acknowledgement of a reset, as drivers' pools ask for.
+		// Also acknowledge a reset, which drivers' pools request.
 		b := tds.EnvChange{Type: tds.EnvResetConnection}.Append(nil)
 		return c.Reply(append(b, tdstest.IntRows(1)(c, m)...))
 	}))
@@ -152,8 +152,7 @@ func TestKill(t *testing.T) {
 	n.gauges(2, 2, 0)
 }
 
-// A request is stuck because the server does not read, and the session is to
-// end.
+// A session is killed while its request is blocked, because the server does not read.
 func TestKillWhileTheServerDoesNotRead(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, tdstest.Script{plainBegin(), checkedLogin, tdstest.WaitFor(make(chan struct{}))})

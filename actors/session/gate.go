@@ -37,7 +37,7 @@ type gateStates struct {
 	stranded strandedLog
 }
 
-// serverGate is a Server as its connections' client.Gate and txpool.Router.
+// serverGate adapts a Server to client.Gate and txpool.Router.
 type serverGate Server
 
 func (g *serverGate) state() *gateState {
@@ -91,7 +91,7 @@ func routedLogin(who Client) *tds.Login7 {
 	return l
 }
 
-// mapping returns where a client's login would go with other databases.
+// mapping returns a function that routes the client's login as if it named another database.
 func (r *Routing) mapping(who Client) gate.Mapping {
 	l := routedLogin(who)
 	return func(database string) string {

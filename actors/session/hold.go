@@ -8,15 +8,15 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/gate"
 )
 
-// A client is held while a pause applies to it, or while the node's mapping disagrees with the
-// recorded home of its database or user. The comparison uses the routing of the same epoch, so no
-// request runs between a reload and the hold. It is made once per client and epoch.
+// A client must wait while a pause applies to it, or while the node's mapping disagrees with the
+// recorded home of its database or user (quarantine). The comparison uses the routing of the same epoch,
+// so no request runs between a reload and the quarantine. It is made once per client and epoch.
 
 type (
 	// Home is the bucket to which a tenant has moved.
 	Home = gate.Home
 	// Homes returns the recorded home of the database or user that a Pause would select. It must not
-	// block, and its answers must not change.
+	// block, and its results must not change.
 	Homes = gate.Homes
 )
 
@@ -102,7 +102,7 @@ func (r *Routing) Misroutes(tenant Pause, home Home) string {
 	return fmt.Sprintf("%v has moved to bucket %s, but this node routes it to %s", tenant, home.Bucket, to)
 }
 
-// leadsHome reports whether a bucket has the server of a home.
+// leadsHome reports whether a bucket uses the same server as a tenant's home.
 func (r *Routing) leadsHome(bucket, home Home) bool {
 	var current Home
 	for _, b := range r.Buckets {

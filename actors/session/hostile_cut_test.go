@@ -21,7 +21,7 @@ func TestLoginCutAtEveryByte(t *testing.T) {
 		}
 		_ = c.Close()
 	}
-	// Some may not have been accepted yet.
+	// Some connections may not have been accepted yet.
 	eventually(t, "all are dropped", func() bool { return int(n.dropped.total()) == len(whole) })
 	eventually(t, "all but one have ended", func() bool { return n.srv.Connections() == 1 })
 	query(t, served, "SELECT n")

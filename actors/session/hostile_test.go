@@ -13,14 +13,14 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// preLogin is the bytes of a PRELOGIN packet.
+// preLogin returns the bytes of a PRELOGIN packet.
 func preLogin(e tds.Encryption) []byte {
 	p := tds.PreLogin{Encryption: e}
 	p.Set(tds.OptVersion, tds.OptEncryption)
 	return tds.AppendMessage(nil, tds.PacketPreLogin, 0, 0, 4096, p.Append(nil))
 }
 
-// login7 is the bytes of a LOGIN7 message, its payload changed by change.
+// login7 returns the bytes of a LOGIN7 message, after change has modified its payload.
 func login7(change func([]byte)) []byte {
 	l := credentials().Login
 	l.Version = tds.V74
@@ -31,8 +31,8 @@ func login7(change func([]byte)) []byte {
 
 const recordTypeHandshake = 0x16 // the first byte of a TLS handshake
 
-// helloOf is the first bytes of a TLS handshake message that claims to be of
-// size bytes, in records.
+// helloOf returns TLS records with the beginning of a handshake message whose declared length is
+// size.
 func helloOf(size, have int) []byte {
 	body := make([]byte, have)
 	body[0] = 1 // ClientHello
@@ -51,7 +51,7 @@ func wrapped(b []byte) []byte { return tds.AppendMessage(nil, tds.PacketPreLogin
 
 func TestHostileClients(t *testing.T) {
 	t.Parallel()
-	const answered = true // the client reads an answer to its PRELOGIN before it goes on
+	const answered = true // the client reads the PRELOGIN response before it continues
 	plainHello := preLogin(tds.EncryptNotSupported)
 	tlsHello := preLogin(tds.EncryptOn)
 	outside := bytes.Clone(plainHello)
@@ -110,7 +110,7 @@ func TestHostileClients(t *testing.T) {
 					}
 				})
 				c = n.dial().Conn()
-				// The node may have hung up before all is written.
+				// The node may disconnect before the write completes.
 				_, _ = c.Write(tc.first)
 				if tc.answer {
 					if _, err := tds.ReadMessage(c, nil, 4096); err != nil {
@@ -123,7 +123,7 @@ func TestHostileClients(t *testing.T) {
 			if tc.hangUp {
 				_ = c.Close()
 			} else {
-				_, _ = io.Copy(io.Discard, c) // until the node closes
+				_, _ = io.Copy(io.Discard, c) // read until the node disconnects
 			}
 			eventually(t, "dropped", func() bool { return n.dropped.total() == 1 })
 			n.gone()
@@ -153,7 +153,7 @@ func TestSlowClientIsDropped(t *testing.T) {
 	}
 }
 
-// The deadline of the login is not that of the session.
+// The login deadline does not apply once the client has logged in.
 func TestLoginTimeoutEndsWithTheLogin(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))

@@ -19,7 +19,7 @@ import (
 
 // This file handles clients that have an identity from an authenticator, instead of a SQL login.
 
-// authenticate runs the authenticators on the client's goroutine. Without a result or an error, the
+// authenticate runs the authenticators on the client's goroutine. If both results are nil, the
 // login has a password or is relayed.
 func (s *Session) authenticate(hello *login.Hello) (*credential.Login, error) {
 	r := s.srv.Routing.Load()
@@ -37,8 +37,8 @@ func (s *Session) authenticate(hello *login.Hello) (*credential.Login, error) {
 	})
 }
 
-// probe has a bucket begin a login with c. After an error the session must end, which withdraws a
-// request that is still pending.
+// probe asks a bucket to begin a login with c. After an error the session must end, which withdraws
+// a request that is still pending.
 func (s *Session) probe(ctx context.Context, b *Bucket, hello *login.Hello, c credential.Credential) error {
 	send, key := backend.Request(hello.Login, s.srv.Match)
 	send.Features = nil // with secure enclaves, the bucket would not dial
@@ -84,7 +84,7 @@ func refusalOfLogin(err error) error {
 // UTF-8, so no LOGIN7 can have it.
 func identityUser(id credential.Identity) string { return "\xff" + id.Name + "\xff" + id.Key }
 
-// identify makes a request that of an identity.
+// identify sets a request's pool key, credential and digest from an authenticated identity.
 func (s *Server) identify(req *bucket.Request, bucketID string, l *credential.Login) {
 	h := s.holders.Of(bucketID, l.Identity)
 	req.Key.Holder, req.Key.User, req.Login.UserName = h, h.String(), h.String()
@@ -120,7 +120,7 @@ func (cs *identifiedClients) add(m member, p *pendingLogin) {
 
 func (cs *identifiedClients) remove(id actor.ID) { cs.byID.Delete(id) }
 
-// of returns nil for a client that is not listed.
+// of returns the entry for a connection, or nil if it has none.
 func (cs *identifiedClients) of(conn *client.Conn) *identifiedClient {
 	v, _ := cs.byID.Load(conn.Owner().ID())
 	c, _ := v.(*identifiedClient)
@@ -142,7 +142,7 @@ func (cs *identifiedClients) drainExpired(now time.Time) {
 		case h.Outlived(now) && h.Connections.Load() > 0:
 			c.conn.DrainIfUnnoticed(refusal.CredentialExpired)
 		default:
-			_ = c.ref.Tell(Drain{refusal.CredentialExpired}) // the next sweep repeats it
+			_ = c.ref.Tell(Drain{refusal.CredentialExpired}) // on failure, the next sweep retries
 		}
 	}
 }

@@ -75,7 +75,7 @@ func (s *Server) first(bucket string, order Order, n int, match func(Info) bool)
 	return top, all
 }
 
-// ranked is a session with its place in an order.
+// ranked is a session with its sort keys.
 type ranked struct {
 	member
 	group int // lower groups come first
@@ -88,7 +88,7 @@ func (r ranked) before(o ranked) bool {
 	return c < 0
 }
 
-// rank returns the session's place. ok is false if the listing excludes it.
+// rank returns the session's sort keys. ok is false if the listing excludes it.
 func rank(s report.Status, order Order, bucket string) (r ranked, ok bool) {
 	r.age = s.Age
 	pinnedFor, pinned := s.PinnedFor()
@@ -115,7 +115,7 @@ func States() []string {
 	return []string{"login", "idle", "idle_in_transaction", "waiting", "busy", "closing"}
 }
 
-// Census calls f with every session of a bucket's client. It briefly locks each.
+// Census calls f with every session, except console sessions. It briefly locks each.
 func (s *Server) Census(f func(Standing)) {
 	s.sessions.each(func(m member) {
 		if standing, ok := m.conn.Status(m.conn.Now()).Standing(); ok {

@@ -77,7 +77,7 @@ func endReason(err error) string {
 // which reports how many were suppressed since the previous one.
 type logThrottle struct {
 	mu   sync.Mutex
-	last map[string]*throttledLine // by reason
+	last map[string]*throttledLine // keyed by reason
 }
 
 // throttledLine is the last line that was logged for a reason.

@@ -22,7 +22,7 @@ func TestLoginsAndEncryption(t *testing.T) {
 	n := startNode(t, s.Addr(), func(o *setup) { o.tls, o.strict = true, true })
 	plain := startNode(t, s.Addr(), nil)
 	optional := startNode(t, s.Addr(), func(o *setup) { o.tls, o.encryption = true, tds.OfferOptional })
-	// More than one packet, of which only the first may be encrypted.
+	// This login spans several packets, of which only the first may be encrypted.
 	long := []tds.Feature{{ID: 0x10, Data: make([]byte, 3*tds.DefaultPacketSize)}}
 	for _, tc := range []struct {
 		name       string
@@ -31,7 +31,7 @@ func TestLoginsAndEncryption(t *testing.T) {
 		strict     bool
 		version    tds.Version
 		features   []tds.Feature
-		encrypted  bool // after the login
+		encrypted  bool // whether traffic after the login is encrypted
 	}{
 		{"plain", plain, tds.EncryptNotSupported, false, 0, nil, false},
 		{"OFF, no TLS here", plain, tds.EncryptOff, false, 0, nil, false},
@@ -115,7 +115,7 @@ func TestWarmReuse(t *testing.T) {
 	if k := len(received(s, tds.PacketLogin7)); k != 1 {
 		t.Errorf("%d backend logins", k)
 	}
-	// Only the two sessions that sent something were cleaned up after.
+	// Only the two sessions that sent a request caused a cleanup batch.
 	if k := len(received(s, tds.PacketSQLBatch)); k != 4 {
 		t.Errorf("%d batches at the server", k)
 	}
@@ -242,7 +242,7 @@ func TestQueueing(t *testing.T) {
 		t.Helper()
 		eventually(t, "waiting", func() bool { return n.governor.Gauges.Waiting.Load() == k })
 	}
-	// start sends a login and does not wait for its answer.
+	// start sends a login and does not wait for its response.
 	start := func() *tdstest.Client {
 		c := n.dial()
 		p := tds.PreLogin{Encryption: tds.EncryptNotSupported}
@@ -299,8 +299,7 @@ func TestQueueTimeout(t *testing.T) {
 	closed(t, c)
 }
 
-// A login that cannot be pooled but has a password: the password must reach
-// the server.
+// The password of a login that cannot be pooled must reach the server.
 func TestDedicatedPasswordLogin(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
@@ -353,7 +352,7 @@ func TestClearLoginIsToldToEncrypt(t *testing.T) {
 	}
 }
 
-// jTDS sends no PRELOGIN unless it is to encrypt.
+// jTDS sends no PRELOGIN unless encryption is enabled.
 func TestLoginWithoutPreLogin(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))

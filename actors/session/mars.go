@@ -63,7 +63,7 @@ func (m *marsClient) Branch(lane *mars.Lane, request []byte) mars.Branch {
 	return service
 }
 
-// branch is the actor of a MARS request that runs concurrently with another of its client.
+// branch is the actor of a MARS request that runs concurrently with another request of the same client.
 type branch struct {
 	owner
 	id   actor.ID // 0 until the actor has started

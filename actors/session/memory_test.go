@@ -24,7 +24,7 @@ import (
 // inUse returns the reachable memory and the stack memory, in bytes.
 func inUse() (total, stacks int64) {
 	runtime.GC()
-	runtime.GC() // pools keep what they hold over one collection
+	runtime.GC() // the contents of a sync.Pool survive one collection
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc + m.StackInuse), int64(m.StackInuse)
@@ -58,8 +58,8 @@ func unread(t testing.TB, port int) int {
 // parked reports whether the node has read all that clients have sent.
 func (n *node) parked() bool { return unread(n.t, n.listener.Addr().(*net.TCPAddr).Port) == 0 }
 
-// A client that has not logged in costs less than 64 KiB, at whatever point it
-// stops, all of a goroutine's stack included.
+// A client that has not logged in costs less than 64 KiB, at whatever point it stops, including its
+// goroutine's whole stack.
 func TestMemoryOfClientsBeforeLogin(t *testing.T) {
 	const (
 		clients = 200
@@ -85,7 +85,7 @@ func TestMemoryOfClientsBeforeLogin(t *testing.T) {
 		_, err := tds.ReadMessage(c, nil, 4096)
 		return err
 	}
-	// handshake leaves nothing of the client's TLS behind but its socket.
+	// handshake discards the client's TLS state, and keeps only its socket.
 	handshake := func(then []byte) step {
 		return func(n *node, raw net.Conn) error {
 			c := tdstest.NewClient(raw)

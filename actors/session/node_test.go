@@ -57,7 +57,7 @@ func (c *counts) of(name string) Counter {
 
 func (c *counts) get(name string) int { return c.of(name).(*count).get() }
 
-// names are those that have been counted.
+// names returns the names of the counters that have been used.
 func (c *counts) names() (all []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -93,7 +93,7 @@ type node struct {
 	cert     tls.Certificate
 }
 
-// logOutput drops what it is written until a test sets a destination.
+// logOutput discards its input until a test sets a destination.
 type logOutput struct{ w atomic.Pointer[io.Writer] }
 
 func (l *logOutput) to(w io.Writer) { l.w.Store(&w) }
@@ -110,7 +110,7 @@ type setup struct {
 	limit        int
 	queue        bucket.QueueSettings
 	tls          bool
-	encryption   tds.Offer // with tls; 0 is OfferFull
+	encryption   tds.Offer // applies if tls is set; 0 means OfferFull
 	strict       bool
 	loginTimeout time.Duration
 	cleanTimeout time.Duration
@@ -122,7 +122,7 @@ type setup struct {
 	style        refusal.Style
 	bucket       func(*bucket.Config)
 	transaction  *TransactionSettings
-	mars         int // bytes for results that are not read
+	mars         int // memory limit for unread MARS results, in bytes
 	roundTrips   *roundtrip.Counters
 }
 
@@ -143,8 +143,8 @@ func rounds(n int) int {
 const patience = testwait.Timeout * 3 / 4
 
 // startNode serves the bucket "b1", whose server is at address; logins to the database "nowhere"
-// have no route. It has the shipped defaults, except that it is patient, encrypts nothing unless
-// asked, and leaves the sweepers to the test: see expire and park.
+// have no route. It has the shipped defaults, except that it has long timeouts, encrypts nothing
+// unless asked, and leaves the sweepers to the test: see expire and park.
 func startNode(t testing.TB, address string, change func(*setup)) *node {
 	t.Helper()
 	d := configs.Defaults()
@@ -254,7 +254,7 @@ func startNode(t testing.TB, address string, change func(*setup)) *node {
 		}
 		n.srv.StopTime()
 		n.srv.Serving.Wait()
-		poller.Close() // before the workers: it may start some
+		poller.Close() // close it first, because it may start workers
 		workers.Wait()
 		if c := n.srv.Connections(); c != 0 {
 			t.Errorf("%d clients are still counted", c)
@@ -274,7 +274,7 @@ func (n *node) expire(what string, cond func() bool) {
 	testwait.Until(n.t, what, cond)
 }
 
-// expireOne enforces the clients' timeouts until one has expired for that cause.
+// expireOne enforces the clients' timeouts until one has expired for the given cause.
 func (n *node) expireOne(cause refusal.Cause) {
 	n.t.Helper()
 	n.expire(cause.String(), func() bool { return n.errors.get(cause.String()) > 0 })
@@ -307,7 +307,7 @@ func (n *node) timesOutInQueue(c *tdstest.Client, text string, d time.Duration) 
 	})
 }
 
-// eventually waits for a condition that has no event of its own.
+// eventually polls until cond is true.
 func eventually(t testing.TB, what string, cond func() bool) {
 	t.Helper()
 	testwait.Until(t, what, cond)

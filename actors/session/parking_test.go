@@ -85,7 +85,7 @@ func TestBackendDiesWhileItsClientIsParked(t *testing.T) {
 	n.gone()
 }
 
-// Clients whose sessions are parked all the time notice nothing.
+// Clients are unaffected if their sessions are parked repeatedly.
 func TestParkingRacesRequests(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))
@@ -98,7 +98,7 @@ func TestParkingRacesRequests(t *testing.T) {
 			for j := range 60 {
 				query(t, c, "SELECT n")
 				if (i+j)%4 == 0 {
-					// About as long as it takes to be parked.
+					// Wait about as long as it takes for a session to be parked.
 					testwait.Pause(t.Context(), time.Duration(1+(i*j)%4)*time.Millisecond)
 				}
 			}

@@ -14,7 +14,7 @@ import (
 type (
 	// Pause selects clients whose logins, and requests outside a transaction, must wait.
 	Pause = gate.Pause
-	// PauseKind is the attribute by which it selects them.
+	// PauseKind is the attribute by which a Pause selects clients.
 	PauseKind = gate.Kind
 )
 
@@ -32,16 +32,16 @@ func (s *Server) SetPauses(pauses []Pause) {
 }
 
 // DoubtPauses makes all clients wait as if paused, because the node may not know all pauses.
-// serving reports whether the node has slots: without any, requests wait in their buckets as
-// usual. nil ends the doubt.
+// serving reports whether the node has slots: without any, requests wait in their buckets as usual.
+// Passing nil ends the wait.
 func (s *Server) DoubtPauses(serving func() bool) {
 	(*serverGate)(s).advance(func(st *gateState) { st.serving = serving })
 }
 
 // PausedClients counts the clients to which a pause applies.
 type PausedClients struct {
-	// Active clients run a request or have an open transaction. Once there is none, no request of
-	// the pause's clients starts until it ends.
+	// Active clients run a request or have an open transaction. Once it is 0, no paused client starts
+	// a request until the pause ends.
 	Active  int      `json:"active"`
 	Example actor.ID `json:"example,omitempty"` // one of the Active clients
 	Waiting int      `json:"waiting"`           // clients that wait for the end of the pause
@@ -59,7 +59,7 @@ func (n *PausedClients) add(id actor.ID, a report.Activity) {
 	}
 }
 
-// eachPaused calls f with the clients of some pauses that are active, wait or keep a backend.
+// eachPaused calls f with each client of the given pauses that is active, waits or keeps a backend.
 func (s *Server) eachPaused(pauses []Pause, f func(member, Pause, report.Activity)) {
 	set := gate.NewSet(pauses...)
 	s.sessions.each(func(m member) {

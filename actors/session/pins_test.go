@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// pinCounts are PinMetrics.
+// pinCounts implements PinMetrics by counting the current pins for each reason.
 type pinCounts struct {
 	mu  sync.Mutex
 	now map[string]int
@@ -79,7 +79,7 @@ func TestDotnetIsPooled(t *testing.T) {
 					}
 					_ = c.Close()
 					n.gone()
-					if !enclave { // the next client is to find it clean
+					if !enclave { // wait for the cleanup, so that the next client reuses the connection
 						n.gauges(1, 1, 0)
 					}
 					if got := pins.get(backend.UnpooledEnclaves); got != 0 {

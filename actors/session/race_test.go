@@ -2,5 +2,5 @@
 
 package session
 
-// raceEnabled means that allocations are not those of a normal build.
+// raceEnabled means that the race detector is on, which changes allocation counts.
 const raceEnabled = true

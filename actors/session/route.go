@@ -26,11 +26,11 @@ type pendingLogin struct {
 	certificate *login.Certificate
 	identified  *credential.Login     // nil for a SQL login or a relayed one
 	mapped      bool                  // the server gets a configured login instead of the client's
-	credential  credential.Credential // opens a dedicated connection; nil: the LOGIN7 does
+	credential  credential.Credential // opens a dedicated connection; nil: use the LOGIN7's credentials
 	charge      *login.Charge
 	transaction *TransactionSettings // nil: session pooling
 	observing   *Observing
-	unpooled    string // why no pooling mode can share this login's connection; "": it can
+	unpooled    string // why no pooling mode can share this login's connection; "" if it can be pooled
 	// serverRecovery means that the client may get the server's own session recovery.
 	serverRecovery bool
 	recoveryKeys   recovery.Bound // keys for the node's own session recovery in transaction pooling; may be nil
@@ -76,7 +76,7 @@ func (s *Session) openConsole(con Console, l *tds.Login7) *refusal.Error {
 		return &refusal.Error{Cause: refusal.LoginRejected, Detail: "user " + strconv.Quote(l.UserName)}
 	}
 	s.state.enterConsole()
-	s.srv.countClient(-1) // only clients of buckets count
+	s.srv.countClient(-1) // console clients are not counted
 	s.conn.Go(func() { console.Serve(s.conn, op, l, s.srv.Product) })
 	return nil
 }

@@ -18,15 +18,15 @@ type Routing struct {
 	// Route returns the id of the bucket that serves a login, "" if none does.
 	Route   func(*tds.Login7) string
 	Mapping Mapping
-	// Authenticators give clients without a SQL login an identity. A login that none handles is relayed.
+	// Authenticators identify clients that have no SQL login. A login that none handles is relayed.
 	Authenticators []credential.Authenticator
 	// FedAuth reports whether PRELOGIN offers Entra ID; nil: it does not. It may wait briefly.
 	FedAuth func() bool
 	// PreferTLS12 avoids TLS 1.3, for which the channel binding of Windows clients is not known.
 	PreferTLS12 bool
 	// Placed reports whether a login's database is known to be only where Route sends it: the
-	// directory assigns it, or its bucket has changed. Other names may exist on several servers.
-	// nil: none is.
+	// directory assigns it, or its bucket has changed. Other names may exist on several servers. nil
+	// means false for all logins.
 	Placed func(*tds.Login7) bool
 	// Timeouts returns a client's timeouts, which it may share with others; nil: no client has any.
 	Timeouts        func(Client) *Timeouts
@@ -34,13 +34,14 @@ type Routing struct {
 	// Terms returns a client's limits; nil: all clients are unlimited.
 	Terms        func(Client) Terms
 	Generation   uint64        // differs for each Routing
-	Console      Console       // nil: there is none
+	Console      Console       // nil: the node has no console
 	ClientSample int           // one in N clients is logged when it ends; 0: none
 	ClientSlow   time.Duration // a client that waited this long for a backend is always logged; 0: off
 	// Pooling returns the pooling mode of a login in a bucket; nil: the bucket's own mode applies.
 	Pooling func(*tds.Login7, *Bucket) (*TransactionSettings, *Observing)
 	Buckets map[string]*Bucket
-	// Directory is the source of Route that changes without a reload; nil: there is none.
+	// Directory is the tenant directory, which changes Route's results without a reload; nil: there is
+	// none.
 	Directory Directory
 }
 
@@ -67,11 +68,12 @@ type Bucket struct {
 	Server string
 	// FormerID is the id that the bucket had before it was renamed; "": none.
 	FormerID string
-	// PauseWait bounds how long a request waits for the end of a Pause, and LoginPauseWait a login.
+	// PauseWait bounds how long a request waits for the end of a Pause, and LoginPauseWait how long a
+	// login does.
 	PauseWait, LoginPauseWait time.Duration
 }
 
-// forClients returns the bucket as its clients' connections see it.
+// forClients converts the bucket to a client.Bucket.
 func (b *Bucket) forClients() *client.Bucket {
 	return &client.Bucket{ID: b.ID, Server: unique.Make(b.Server), Governor: b.Governor, Metrics: b.Metrics, Traffic: b.Traffic, Pins: b.Pins, CodeChanges: b.CodeChanges}
 }

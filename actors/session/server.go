@@ -51,7 +51,7 @@ type Server struct {
 	// LetGo closes the idle connections to a database on all nodes, and waits for that for a
 	// bounded time. It may be nil.
 	LetGo func(bucket, database string)
-	// RetireLogin does the same for the connections of a login.
+	// RetireLogin is like LetGo, for the connections of a login.
 	RetireLogin func(bucket, login string)
 
 	// Poller waits for parked clients, and detects closed dedicated connections.
@@ -85,8 +85,8 @@ func (s *Server) Accept(conn net.Conn) Ref { return s.accept(conn, nil) }
 // the error earlier.
 func (s *Server) TurnAway(conn net.Conn, why *refusal.Error) { s.accept(conn, why) }
 
-// SetUnavailable makes the node refuse all logins but those to its console, with a reason. An
-// empty reason ends that.
+// SetUnavailable makes the node refuse all logins but those to its console, with a reason. An empty
+// reason allows logins again.
 func (s *Server) SetUnavailable(why string) {
 	if why == "" {
 		s.unavailable.Store(nil)

@@ -26,7 +26,7 @@ func sqlServer(h handler) tdstest.Script {
 	return tdstest.Script{plainBegin(), tdstest.LoginOK(), loop(h)}
 }
 
-// resettingServer is sqlServer for a handler that knows nothing of resets: each is
+// resettingServer is sqlServer for a handler that does not handle resets: each reset is
 // acknowledged in a packet that begins the handler's response.
 func resettingServer(h handler) tdstest.Script {
 	return sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
@@ -41,7 +41,7 @@ func resettingServer(h handler) tdstest.Script {
 	})
 }
 
-// loop answers resets by itself.
+// loop answers resets itself, and passes all other requests to h.
 func loop(h handler) tdstest.Step {
 	return loopAll(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		if m.Status&tds.StatusReset != 0 && strings.Contains(text, "IF ") {
@@ -113,8 +113,8 @@ func newServer(t testing.TB, scripts ...tdstest.Script) *tdstest.Server {
 	return s
 }
 
-// passResetCheck answers all batches of the reset check if m is the first: one creates session
-// state, one looks for it after a reset, and one cleans the connection.
+// passResetCheck answers all batches of the reset check if m is the first of them: one creates
+// session state, one looks for it after a reset, and one cleans the connection.
 func passResetCheck(c *tdstest.ServerConn, m tds.Message) (handled bool, err error) {
 	if !beginsResetCheck(c, m) {
 		return false, nil
@@ -146,7 +146,7 @@ func beginsResetCheck(c *tdstest.ServerConn, m tds.Message) bool {
 }
 
 // checkedLogin accepts a node's first pooled login and passes the reset check, for scripts that do
-// not go on with Receive.
+// not call Receive afterwards.
 func checkedLogin(c *tdstest.ServerConn) error {
 	if err := tdstest.LoginOK()(c); err != nil || c.Number > 0 {
 		return err

@@ -66,8 +66,8 @@ func (connEnded) sessionMsg()    {}
 func (backendDied) sessionMsg()  {}
 func (rolledBack) sessionMsg()   {}
 
-// Discarded implements actor.Discarder: the session has stopped before it
-// learned that the bucket keeps its login.
+// Discarded implements actor.Discarder. It releases the login that the bucket has stored, because
+// the session stopped before it received the grant.
 func (m granted) Discarded() {
 	if m.leave != nil && m.Kept != 0 {
 		m.leave(m.Kept)
@@ -77,7 +77,7 @@ func (m granted) Discarded() {
 // Ref addresses a session.
 type Ref = actor.Ref[Msg]
 
-// Session is the actor.
+// Session is the actor of one client connection.
 type Session struct {
 	owner
 	id        actor.ID // 0 until the actor has started

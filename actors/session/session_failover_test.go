@@ -13,7 +13,7 @@ func refuseAsMirror() tdstest.Step {
 	return tdstest.LoginFail(tds.ServerError{Number: 954, Class: 14, Text: "mirror"})
 }
 
-// The node follows the partner within one slot. The client is never told of it.
+// The node connects to the mirroring partner in the same slot, without telling the client.
 func TestRelayedLoginFollowsTheMirroringPartner(t *testing.T) {
 	t.Parallel()
 	partner := newServer(t, tdstest.Script{plainBegin(), tdstest.LoginOK(), loop(answerAll)})
@@ -36,7 +36,7 @@ func TestRelayedLoginFollowsTheMirroringPartner(t *testing.T) {
 	}
 }
 
-// An NTLM login cannot be repeated by the node, so the client's next one goes to the other server.
+// An NTLM login cannot be repeated by the node, so the client's next login goes to the other server.
 func TestNTLMLoginFindsThePrimaryAtTheSecondAttempt(t *testing.T) {
 	t.Parallel()
 	response := tdstest.Expect(tds.PacketSSPI, nil)

@@ -8,8 +8,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// keeper is a server whose sessions keep CONTEXT_INFO and keys at a reset, if keeps
-// is set. A query for the key returns one row if there is none, else two.
+// keeper is a server whose sessions keep CONTEXT_INFO and keys at a reset, if keeps is set. A query
+// for the key returns one row if the key is not set, else two.
 func keeper(keeps bool) tdstest.Script {
 	return tdstest.Script{plainBegin(), tdstest.LoginOK(), func(c *tdstest.ServerConn) error {
 		var info, key int32
@@ -56,7 +56,7 @@ func TestKeysOfTheSessionContextStayWithTheirClient(t *testing.T) {
 			}
 			return r.Rows
 		}
-		long := strings.Repeat(" ", 3000) // the name is in the second packet
+		long := strings.Repeat(" ", 3000) // puts the procedure's name in the second packet
 		for range 3 {
 			run(long + "EXEC sp_set_session_context N'k', N'first'")
 			if run("SELECT SESSION_CONTEXT(N'k')") != 1 {

@@ -13,7 +13,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// leg sends one message of a login of several.
+// leg sends one SSPI message of a multi-step login.
 func leg(blob string) tdstest.Step {
 	return func(c *tdstest.ServerConn) error { return c.Reply(tds.AppendSSPI(nil, []byte(blob))) }
 }
@@ -65,7 +65,7 @@ func TestRelayedLogin(t *testing.T) {
 		if got := sspi(t, r, err); got != "more" {
 			t.Errorf("got %q", got)
 		}
-		// A leg of several packets.
+		// Send an SSPI message that spans several packets.
 		if err := c.Send(tds.PacketSSPI, 0, bytes.Repeat([]byte{7}, 9000)); err != nil {
 			t.Fatal(err)
 		}
@@ -90,7 +90,7 @@ func TestRelayedLogin(t *testing.T) {
 			t.Errorf("the server got %d legs", len(legs))
 		}
 		_ = c.Close()
-		n.gauges(0, 0, 0) // never pooled
+		n.gauges(0, 0, 0) // the connection is never pooled
 		eventually(t, "the server's connection ends", func() bool { return s.Open() == 0 })
 	}
 }
@@ -177,8 +177,7 @@ func TestRelayedLoginIsBounded(t *testing.T) {
 	n.gauges(0, 0, 0)
 }
 
-// The client leaves at each stage: the slot comes back once the connection is
-// closed.
+// The client disconnects at each stage of the login. The slot is freed once the connection closes.
 func TestRelayedLoginClientVanishes(t *testing.T) {
 	t.Parallel()
 	stall := tdstest.WaitFor(make(chan struct{}))
@@ -252,7 +251,7 @@ func TestRelayedLoginDrained(t *testing.T) {
 	n.gauges(0, 0, 0)
 }
 
-// The echo of what the server wants is about the server, not about this node.
+// The FEDAUTH echo bit must reflect the server's PRELOGIN response, not the node's.
 func TestFederatedLogin(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, tdstest.Script{plainBegin(), tdstest.LoginOK(), loop(answerAll)})

@@ -19,9 +19,8 @@ type exchange struct {
 	request, response, masked []byte
 }
 
-// message returns a message of packets of any size up to max, as no driver
-// would send it: statuses, SPIDs and packet ids are arbitrary. masked is what
-// a client must see of it.
+// message returns a message of packets of random sizes up to max, as no driver would send it:
+// statuses, SPIDs and packet ids are arbitrary. masked is the message as a client must receive it.
 func message(r *rand.Rand, typ tds.PacketType, size, max int, extra tds.Status) (b, masked []byte) {
 	left := size
 	for first := true; ; first = false {
@@ -137,7 +136,7 @@ func TestRelayIsByteIdentical(t *testing.T) {
 	}
 }
 
-// A client and a server that send a byte at a time, from the login on.
+// Client and server both send one byte at a time, starting with the login.
 func TestRelayDribbling(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, _ string) error {
@@ -165,13 +164,13 @@ func TestRelayDribbling(t *testing.T) {
 	}
 }
 
-// Requests sent without waiting for answers are answered in order.
+// Requests sent without waiting for responses are answered in order.
 func TestPipelining(t *testing.T) {
 	t.Parallel()
 	gate := make(chan struct{})
 	s := newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		if text == "q0" {
-			<-gate // until the node has had time to take them all
+			<-gate // wait until the node has had time to read all requests
 		}
 		var k int32
 		_, _ = fmt.Sscanf(text, "q%d", &k)
@@ -246,7 +245,7 @@ func TestPacketsThatMakeNoSense(t *testing.T) {
 			t.Errorf("%v: got %v, %v", typ, r.Errors(), err)
 		}
 		closed(t, c)
-		n.gauges(1, 1, 0) // nothing was sent on it
+		n.gauges(1, 1, 0) // nothing was sent on the server connection
 	}
 	if k := len(received(s, tds.PacketSQLBatch)); k != 0 {
 		t.Errorf("%d batches at the server", k)

@@ -18,7 +18,7 @@ func redirectTo(s *tdstest.Server) tdstest.Step {
 	return tdstest.LoginOK(tds.EnvChange{Type: tds.EnvRouting, Routing: tds.Routing{Server: to.Addr().String(), Port: to.Port()}}.Append(nil))
 }
 
-// A Kerberos ticket of the default MaxTokenSize follows a redirect within one slot.
+// A login with a Kerberos ticket of the default MaxTokenSize follows a redirect in the same slot.
 func TestRelayedLoginFollowsRedirects(t *testing.T) {
 	t.Parallel()
 	last := newServer(t, tdstest.Script{plainBegin(), tdstest.LoginOK(), loop(answerAll)})
@@ -77,7 +77,7 @@ func TestSlowTokenFollowsRedirects(t *testing.T) {
 	}
 }
 
-// ntlmLogin answers a challenge, and returns the response to that.
+// ntlmLogin answers a challenge, and returns the client and the response that it then gets.
 func ntlmLogin(t *testing.T, n *node, serverName string) (*tdstest.Client, tdstest.Response) {
 	t.Helper()
 	c, l := n.dial(), integrated()

@@ -37,8 +37,8 @@ func sockets(t *testing.T, s *tdstest.Server) int {
 	return n
 }
 
-// governed serves a bucket with that many slots, and checks at each report that connections counted as
-// closed are closed.
+// governed starts a node with the given number of slots. At each usage report, it checks that the
+// connections counted as closed really are closed.
 func governed(t *testing.T, s *tdstest.Server, slots int, change func(*setup)) *node {
 	t.Helper()
 	n := startNode(t, s.Addr(), func(o *setup) {
@@ -148,7 +148,7 @@ func TestSlotLost(t *testing.T) {
 			if k := n.errors.get("slot_lost"); k != 3 || n.errors.total() != k {
 				t.Errorf("counted %d times, with others %d", k, n.errors.total())
 			}
-			// Slots that come back serve again.
+			// Once the slots are restored, requests are served again.
 			n.entitle(101, 1, false)
 			query(t, connect(), "SELECT n")
 		})
@@ -274,7 +274,7 @@ func TestSlotLostWithAnOwnConnection(t *testing.T) {
 	})
 }
 
-// A client that does not read what streams to it cannot hold a slot.
+// A client that does not read its streaming response cannot keep a revoked slot.
 func TestSlotLostWithAClientThatDoesNotRead(t *testing.T) {
 	t.Parallel()
 	row := tds.AppendMessage(nil, tds.PacketReply, 0, 51, 4096, make([]byte, 8000))[:4096]
@@ -320,7 +320,7 @@ func TestSlotLostWithAClientThatDoesNotRead(t *testing.T) {
 	}
 }
 
-// No connection is opened without the right to dial.
+// No connection is opened while the bucket is not permitted to dial.
 func TestNoRightToDial(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, sqlServer(answerAll))

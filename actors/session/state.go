@@ -23,7 +23,7 @@ type stage uint8
 
 const (
 	stageLogin     stage = iota // the client has not sent its login yet
-	stageAcquiring              // the session waits for the bucket's answer
+	stageAcquiring              // the session waits for the bucket's reply
 	stageServing                // the client has a backend
 	stageEnded
 )

@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Every message in every stage.
+// TestStep checks every message in every stage.
 func TestStep(t *testing.T) {
 	t.Parallel()
 	pooled := &bucket.Lease{ID: 1, Conn: &backend.Conn{}}

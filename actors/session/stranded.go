@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/actors/session/internal/gate"
 )
 
-// A client is stranded if its own login leads to a server that its tenant has left, although the
-// tenant's name alone leads home. A route by application name can cause that.
+// A client is stranded if its login is routed to a server that its tenant has left, although the
+// tenant's name alone is routed correctly. A route by application name can cause that.
 
 // outdated reports whether a bucket has a server that a tenant has left. It exempts a client that
 // was sent there for its read-only intent. The intent alone does not prevent writes.
@@ -53,7 +53,7 @@ func (st *gateState) stranded(who Client) (Pause, string) {
 // reportStrandedFor is how long a stranded client is reported after its last attempt.
 const reportStrandedFor = 5 * time.Minute
 
-// strandedLog has the latest stranded client of each tenant. The record of moves bounds it.
+// strandedLog has the latest stranded client of each tenant. The record of moves bounds its size.
 type strandedLog struct {
 	mu     sync.Mutex
 	latest map[Pause]strandedClient
@@ -64,7 +64,7 @@ type strandedClient struct {
 	at  time.Time
 }
 
-// check is gateState.stranded, and remembers a stranded client.
+// check calls gateState.stranded, and records the client if it is stranded.
 func (l *strandedLog) check(st *gateState, who Client) string {
 	tenant, why := st.stranded(who)
 	if why == "" {
@@ -79,7 +79,7 @@ func (l *strandedLog) check(st *gateState, who Client) string {
 	return why
 }
 
-// Stranded returns, by tenant, a login that was recently held because of [Routing.Strands].
+// Stranded returns, by tenant, a login that was recently quarantined because of [Routing.Strands].
 func (s *Server) Stranded() map[Pause]Client {
 	l, logins := &s.gate.stranded, map[Pause]Client{}
 	l.mu.Lock()

@@ -18,8 +18,8 @@ type sweeper struct {
 	done sync.WaitGroup
 }
 
-// startSweeper stores a new sweeper in slot, unless that has one. sweep returns the time until
-// its next call.
+// startSweeper stores a new sweeper in slot, unless one is already there. sweep returns the time
+// until its next call.
 func startSweeper(slot *atomic.Pointer[sweeper], sweep func(now time.Time) time.Duration) {
 	k := &sweeper{quit: make(chan struct{})}
 	if !slot.CompareAndSwap(nil, k) {
@@ -90,7 +90,7 @@ func (s *Server) setTimeouts(c *client.Conn) {
 	if who.Bucket == "" {
 		return
 	}
-	for r := (*Routing)(nil); r != s.Routing.Load(); { // again after a concurrent reload
+	for r := (*Routing)(nil); r != s.Routing.Load(); { // repeat after a concurrent reload
 		if r = s.Routing.Load(); r.Timeouts == nil {
 			c.SetTimeouts(nil)
 		} else {

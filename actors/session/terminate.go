@@ -5,8 +5,8 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// Terminate ends a session for an operator, and reports whether there is one with that id.
-// Unlike Kill, it gives a client that would lose work the reason first.
+// Terminate ends a session for an operator, and reports whether there is one with that id. Unlike
+// Kill, it first sends the reason to a client that would lose work.
 func (s *Server) Terminate(id actor.ID) bool {
 	if m, ok := s.sessions.get(id); ok && m.conn.Terminate(refusal.Killed) {
 		return true
@@ -14,8 +14,8 @@ func (s *Server) Terminate(id actor.ID) bool {
 	return s.Kill(id, refusal.Killed)
 }
 
-// TerminateAll calls Terminate for the sessions that match, and returns their number. Each is
-// ended right after its test, because a server connection may soon serve another client.
+// TerminateAll calls Terminate for the sessions that match, and returns their number. Each is ended
+// right after it has matched, because a server connection may soon serve another client.
 func (s *Server) TerminateAll(match func(Info) bool) (n int) {
 	branches := s.matchingBranches(match)
 	s.sessions.each(func(m member) {

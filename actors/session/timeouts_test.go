@@ -36,7 +36,7 @@ func TestTimekeepingCostsNothingWithoutTimeouts(t *testing.T) {
 	}
 }
 
-// lateRig is a node with time-outs in front of one scripted server.
+// lateRig starts a node with timeouts in front of one scripted server.
 func lateRig(t *testing.T, pooled bool, limits Timeouts, slow func(*tdstest.ServerConn, []byte) error, change ...func(*setup)) (*node, *txServer, *logged) {
 	t.Helper()
 	tx := &txServer{slow: slow}

@@ -18,8 +18,8 @@ import (
 type setupServer struct {
 	mu   sync.Mutex
 	got  []string
-	last uint64 // descriptor
-	// next replaces the answer to the next setup batch.
+	last uint64 // the last transaction descriptor issued
+	// next replaces the response to the next setup batch.
 	next func(c *tdstest.ServerConn, reset []byte) error
 }
 
@@ -39,7 +39,7 @@ func (s *setupServer) onNextSetup(answer func(c *tdstest.ServerConn, reset []byt
 	s.next = answer
 }
 
-// expect waits for as many requests as it is given, compares them, and forgets them.
+// expect waits for len(want) requests, compares them with want, and clears the record.
 func (s *setupServer) expect(t *testing.T, want ...string) {
 	t.Helper()
 	var got []string
@@ -145,21 +145,21 @@ func TestBeginIsPartOfTheSetup(t *testing.T) {
 	s.expect(t, "SELECT 2", "commit", "!"+arithAbort+thenBegin)
 	play(t, a, "SELECT 3", "commit")
 	s.expect(t, "SELECT 3", "commit", "!"+arithAbort+thenBegin)
-	// Alone on its connection, a client needs only the BEGIN.
+	// A client that is its connection's only user needs only the BEGIN.
 	play(t, a, "SELECT 4", "commit", "SELECT 5", "commit")
 	s.expect(t, "SELECT 4", "commit", "BEGIN TRANSACTION", "SELECT 5", "commit", "BEGIN TRANSACTION")
-	// That transaction began before this one.
+	// The spare transaction began before the client's current one, so it is replaced.
 	play(t, a, "commit", "SELECT 6", "commit")
 	s.expect(t, rollBackFirst+thenBegin, "SELECT 6", "commit", "BEGIN TRANSACTION")
 	// Another client needs a reset first.
 	play(t, b, "SELECT 7", "commit")
 	s.expect(t, "!"+rollBackFirst+"\n"+arithAbort+thenBegin, "SELECT 7", "commit", "!"+arithAbort+thenBegin)
-	// A client in autocommit mode does not run in the transaction.
+	// A client in autocommit mode does not run in the spare transaction.
 	play(t, n.connect(credentials()), "SELECT 8")
 	s.expect(t, "!"+rollBackFirst, "SELECT 8")
 }
 
-// A client keeps its session as it is if a reset would lose a value, or if it reads such values.
+// No setup is sent ahead if its reset would lose a value such as @@ERROR, or the client reads one.
 func TestNoSetupAheadOverValues(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"EXEC p", "SELECT @@ROWCOUNT"} {
@@ -218,7 +218,7 @@ func TestSetupAheadFails(t *testing.T) {
 		}, []string{"!" + arithAbort, "SELECT 2", "!" + arithAbort}},
 		"no acknowledgement": {func(c *tdstest.ServerConn, _ []byte) error {
 			return c.Reply(tds.Done{}.Append(nil, c.Version))
-		}, []string{arithAbort, "SELECT 2"}}, // on a new connection
+		}, []string{arithAbort, "SELECT 2"}}, // the request runs on a new connection
 		"a closed connection": {func(c *tdstest.ServerConn, _ []byte) error {
 			return c.Conn().Close()
 		}, []string{arithAbort, "SELECT 2"}},
@@ -239,7 +239,7 @@ func TestBeginInSetupIsNotAnnounced(t *testing.T) {
 	t.Parallel()
 	_, s, a, b := startSetUpAhead(t)
 	play(t, b, "begin")
-	play(t, a, "EXEC p") // after which nothing is sent ahead
+	play(t, a, "EXEC p") // no setup is sent ahead after a procedure call
 	s.expect(t, "EXEC p")
 	s.onNextSetup(func(c *tdstest.ServerConn, reset []byte) error { return c.Reply(tds.Done{}.Append(reset, c.Version)) })
 	query(t, b, "SELECT 1")
@@ -268,7 +268,7 @@ func TestCancelBehindSetupAhead(t *testing.T) {
 		done, _ := r.Done()
 		acknowledged = done.Status&tds.DoneAttention != 0
 	}
-	query(t, b, "EXEC p") // after which nothing is sent ahead, whether it had to queue or not
+	query(t, b, "EXEC p") // no setup is sent ahead after this call, whether it had to queue or not
 	s.expect(t, "!cleaning", arithAbort, "EXEC p")
 }
 

@@ -187,8 +187,8 @@ func TestEmptyTransactionOutlivesRequests(t *testing.T) {
 	n.gauges(1, 1, 0)
 }
 
-// The client sees its own descriptor wherever a transaction ends, however the
-// response comes in packets.
+// The client sees its own descriptor wherever a transaction ends, however the response is split
+// into packets.
 func TestDescriptorsInPieces(t *testing.T) {
 	t.Parallel()
 	const real = 0x0102030405060708
@@ -487,7 +487,7 @@ func TestCancelWhileATransactionIsBegun(t *testing.T) {
 		if r := manage(t, c, tds.TransMgr{Type: tds.TMRollback}); r.Err() != nil {
 			t.Fatalf("turn %d: %v", i, r.Err())
 		}
-		query(t, c, "SELECT 1") // 3989 if a transaction were open that the client does not know
+		query(t, c, "SELECT 1") // this would fail with error 3989 if a transaction were open that the client does not know
 	}
 }
 

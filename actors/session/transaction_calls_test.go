@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// prepExecRPC are the parameters of sp_prepexecrpc without those of the call.
+// prepExecRPC returns the parameters of sp_prepexecrpc, without the called procedure's arguments.
 func prepExecRPC(text string) []byte {
 	return textParam(append(tds.ParamHeader{Status: tds.ParamByRef, Type: intN}.Append(nil), 0), "", text)
 }
@@ -64,15 +64,15 @@ func TestTransactionCursorEnds(t *testing.T) {
 		}
 		call(t, a, tds.ProcCursorFetch, intParam(intParam(intParam(intParam(nil, cursor), 2), 0), 1))
 		call(t, a, tds.ProcCursorClose, intParam(nil, cursor))
-		query(t, b, "SELECT 1 AS one") // on the only backend
+		query(t, b, "SELECT 1 AS one") // this needs the only backend
 	}
 	if got := pins.get(); got != "cursor,cursor,cursor" {
 		t.Errorf("pinned: %s", got)
 	}
 }
 
-// A cursor whose open was canceled does not pin. The client has no handle for it, and any remains are
-// cleared before the next request.
+// A cursor whose open was canceled does not pin. The client has no handle for it, and any leftover
+// state is cleared before the next request.
 func TestCursorThatWasCancelled(t *testing.T) {
 	t.Parallel()
 	for _, proc := range []tds.ProcID{tds.ProcCursorOpen, tds.ProcCursorExecute, tds.ProcCursorPrepExec, tds.ProcCursorPrepare} {
@@ -140,8 +140,8 @@ func call(t *testing.T, c *tdstest.Client, proc tds.ProcID, params []byte) tdste
 	return r
 }
 
-// Cursors whose rows come without metadata, as ODBC's, PHP's and jTDS' ask for, on a
-// server that leaves it out.
+// Cursor rows can arrive without metadata: ODBC, PHP and jTDS ask the server to omit it, and this
+// server does.
 func TestCursorRowsWithoutMetadata(t *testing.T) {
 	t.Parallel()
 	const cursor = 180150003

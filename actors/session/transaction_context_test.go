@@ -13,7 +13,7 @@ import (
 func TestContextIsReadBack(t *testing.T) {
 	t.Parallel()
 	const ask = "SELECT SESSION_CONTEXT(N'tenant') PRINT ''"
-	unknown := func(c *tdstest.ServerConn) []byte { // before SQL Server 2016
+	unknown := func(c *tdstest.ServerConn) []byte { // the response of versions before SQL Server 2016
 		e := tds.ServerError{Number: 195, Class: 15, Text: "'SESSION_CONTEXT' is not a recognized built-in function name."}
 		return tds.Done{Status: tds.DoneError}.Append(e.Append(nil, c.Version), c.Version)
 	}
@@ -22,7 +22,7 @@ func TestContextIsReadBack(t *testing.T) {
 		name   string
 		answer func(c *tdstest.ServerConn) []byte
 		want   string // the expected pins
-		asked  int    // probe queries in two such batches
+		asked  int    // expected probe queries after two runs of the batch
 	}{
 		{"told", textAnswer("a"), "", 2},
 		{"not known", unknown, "session_context", 1},
@@ -63,7 +63,7 @@ func TestContextIsReadBack(t *testing.T) {
 			}
 			if tt.want != "" {
 				n.gauges(1, 0, 1)
-				query(t, c, "SELECT 1") // the connection is as good as before
+				query(t, c, "SELECT 1") // the connection is still usable
 				return
 			}
 			n.gauges(1, 1, 0)

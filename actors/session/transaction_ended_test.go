@@ -103,7 +103,7 @@ func TestEndedWhilePreparing(t *testing.T) {
 	}
 }
 
-// The end of a session in a catalog query does not concern any client, with or without state.
+// No client, with or without state, is affected if the server ends a session in a catalog query.
 func TestEndedInACatalogQuery(t *testing.T) {
 	t.Parallel()
 	for _, first := range []string{"SELECT 1", "CREATE TABLE #t (a int)"} {
@@ -155,7 +155,7 @@ func TestTransactionAsksWhatErrorsLeft(t *testing.T) {
 		{"BEGIN TRY SET IDENTITY_INSERT t ON INSERT t (id, v) VALUES (6, 1) SET IDENTITY_INSERT t OFF END TRY BEGIN CATCH THROW END CATCH", ""},
 		{"BEGIN TRY SET IDENTITY_INSERT t ON INSERT t (id, v) VALUES (6, 1) SET IDENTITY_INSERT t OFF END TRY BEGIN CATCH END CATCH", "identity_insert"},
 		{"INSERT t (id, v) VALUES (7, 1)", "identity_insert"},
-		{"SET IDENTITY_INSERT u ON", "identity_insert identity_insert"}, // refused
+		{"SET IDENTITY_INSERT u ON", "identity_insert identity_insert"}, // the server rejects this
 		{"SET IDENTITY_INSERT dbo.t OFF", ""},
 		{"BEGIN DISTRIBUTED TRAN", "dtc"},
 		{"INSERT t (v) VALUES (1)", "dtc"},
@@ -172,7 +172,7 @@ func TestTransactionAsksWhatErrorsLeft(t *testing.T) {
 	n.gauges(1, 1, 0)
 }
 
-// A document that could not be prepared needs no call to remove it.
+// An XML document that could not be prepared needs no call to remove it.
 func TestTransactionDocumentNotPrepared(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, newServer(t, sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
@@ -194,7 +194,7 @@ func TestTransactionDocumentNotPrepared(t *testing.T) {
 	}
 }
 
-// A procedure that is called late in a long batch is read as soon as the batch has run.
+// A procedure that is called late in a long batch is analyzed as soon as the batch has run.
 func TestProcedureLateInALongBatch(t *testing.T) {
 	t.Parallel()
 	n, srv, _ := startPrepared(t, 1)

@@ -23,8 +23,8 @@ func tokensOf(r tdstest.Response) string {
 	return all.String()
 }
 
-// On a connection that another client has used, sp_execute takes one message, which
-// carries the reset, and is answered as on a connection of the client's own.
+// On a connection that another client has used, sp_execute takes one message, which carries the
+// reset, and is answered as on a dedicated connection.
 func TestExecuteAfterAReset(t *testing.T) {
 	t.Parallel()
 	output := append(tds.ParamHeader{Status: tds.ParamByRef, Type: intN}.Append(nil), 0)
@@ -94,7 +94,7 @@ func TestHandleIsOmittedAcrossPackets(t *testing.T) {
 		var packets []byte
 		for _, at := range ends {
 			packets = tds.AppendMessage(packets, tds.PacketReply, 0, 0, 4096, body[done:base+at])
-			packets[len(packets)-(base+at-done)-tds.HeaderSize+1] = 0 // not the last
+			packets[len(packets)-(base+at-done)-tds.HeaderSize+1] = 0 // clear the EOM bit
 			done = base + at
 		}
 		_, err := c.Conn().Write(tds.AppendMessage(packets, tds.PacketReply, 0, 0, 4096, body[done:]))

@@ -73,7 +73,7 @@ func TestHandoffResets(t *testing.T) {
 			srv := newServer(t, (&txServer{}).script())
 			n := startNode(t, srv.Addr(), func(o *setup) {
 				transactionPooled(1)(o)
-				o.transaction.IdentityHold = 0 // a hold adds queries that save the identity, depending on timing
+				o.transaction.IdentityHold = 0 // an identity hold adds queries that save the identity, depending on timing
 			})
 			clients := []*tdstest.Client{n.connect(credentials()), n.connect(credentials())}
 			for _, s := range tt.steps {
@@ -113,7 +113,7 @@ func TestHandoffByTheClientsReset(t *testing.T) {
 func TestHandoffWithoutAcknowledgement(t *testing.T) {
 	t.Parallel()
 	srv := newServer(t, tdstest.Script{plainBegin(), tdstest.LoginOK(), loopAll(func(c *tdstest.ServerConn, m tds.Message, text string) error {
-		if strings.Contains(text, "SUBSTRING(CONTEXT_INFO()") { // the probe for what a reset keeps
+		if strings.Contains(text, "SUBSTRING(CONTEXT_INFO()") { // the probe for state that survives a reset
 			return c.Reply(textAnswer("0")(c))
 		}
 		return c.Reply(tds.Done{}.Append(nil, c.Version))

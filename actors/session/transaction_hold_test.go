@@ -48,7 +48,7 @@ func (n *node) tellBucket(m bucket.Msg) {
 	}
 }
 
-// The hold never expires here, so the other client is served only if the loop yields.
+// The identity hold never expires here, so the other client is served only if the looping one yields.
 func TestLoopYieldsToAWaiter(t *testing.T) {
 	t.Parallel()
 	const insert = "INSERT t (a) VALUES (1)"
@@ -97,7 +97,7 @@ func TestLoopYieldsToAWaiter(t *testing.T) {
 	}
 }
 
-// Requests that the node answers by itself do not extend a hold.
+// Requests that the node answers by itself do not extend an identity hold.
 func TestEmptyTransactionsDoNotRenewTheHold(t *testing.T) {
 	t.Parallel()
 	n, srv, _ := startPrepared(t, 1, withHold(200*time.Millisecond))
@@ -108,8 +108,8 @@ func TestEmptyTransactionsDoNotRenewTheHold(t *testing.T) {
 	eventually(t, "the backend is released", func() bool { commits(t, c); return n.governor.Gauges.InUse() == 0 })
 }
 
-// After a change of target, neither a hold nor a resting lease keeps the old connection, even for
-// a request that reads its values.
+// After a change of target, neither an identity hold nor a resting lease keeps the old connection,
+// even for a request that reads its values.
 func TestShortcutsYieldToANewTarget(t *testing.T) {
 	t.Parallel()
 	for name, text := range map[string]string{"hold": "INSERT t (a) VALUES (1)", "rest": "BEGIN TRAN"} {
@@ -157,7 +157,7 @@ func TestHoldYieldsToAPause(t *testing.T) {
 	}
 }
 
-// A read-only procedure takes no hold, and causes no save.
+// A read-only procedure causes neither an identity hold nor a query that saves values.
 func TestReadOnlyProcedureTakesNoHold(t *testing.T) {
 	t.Parallel()
 	n, srv, _ := startPrepared(t, 1, withHold(time.Hour))
@@ -170,7 +170,8 @@ func TestReadOnlyProcedureTakesNoHold(t *testing.T) {
 	}
 }
 
-// A client's first read of what a writing procedure has left is right, although another client waits.
+// After a procedure that writes, a client's first read of @@ROWCOUNT or an identity value is
+// correct, even though another client waits.
 func TestWritingProcedureKeepsItsValues(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct{ body, read string }{

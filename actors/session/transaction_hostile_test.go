@@ -124,7 +124,7 @@ func TestTransactionServerAnswersTwice(t *testing.T) {
 	}
 }
 
-// A second answer that comes late finds the connection idle.
+// A second, unsolicited response arrives later, while the connection is idle.
 func TestTransactionServerSpeaksUnasked(t *testing.T) {
 	t.Parallel()
 	late := make(chan struct{})
@@ -141,12 +141,12 @@ func TestTransactionServerSpeaksUnasked(t *testing.T) {
 	}, loop(answerAll)})
 	n := startNode(t, srv.Addr(), transactionPooled(1))
 	c := n.connect(credentials())
-	query(t, c, "CREATE TABLE #t (a int)") // so that the client holds it
+	query(t, c, "CREATE TABLE #t (a int)") // so that the client keeps its backend
 	close(late)
 	for range 3 {
 		r, err := c.Query("SELECT 1")
 		if err != nil {
-			break // closed with the connection
+			break // the client was disconnected with its backend
 		}
 		if len(r.Errors()) == 0 && r.Rows != 1 && r.Rows != 2 {
 			t.Errorf("%+v", r)
@@ -205,7 +205,7 @@ func TestTransactionForeignHandle(t *testing.T) {
 			given, _ = rv.Int()
 		}
 	}
-	for _, number := range []int32{given, 1} { // the other client's, and the server's own
+	for _, number := range []int32{given, 1} { // the other client's handle, and the server handle
 		if err := b.RPC(tds.RPCHeader{ProcID: tds.ProcExecute}, handle(number), 0); err != nil {
 			t.Fatal(err)
 		}

@@ -32,7 +32,7 @@ func stuckServer(deaf *atomic.Bool, stuck func(c *tdstest.ServerConn, m tds.Mess
 	})
 }
 
-// preparedAs answers sp_prepare with a handle, and a request that runs the statement too.
+// preparedAs returns a response with a handle, for sp_prepare and for calls that also execute.
 func preparedAs(c *tdstest.ServerConn, handle int32) []byte {
 	b := []byte{byte(tds.TokenReturnStatus), 0, 0, 0, 0}
 	b = tds.ReturnValue{Status: tds.ParamByRef, Type: intN, Value: binary.LittleEndian.AppendUint32([]byte{4}, uint32(handle))}.Append(b, c.Version)

@@ -18,7 +18,7 @@ func learned(r tdstest.Response) string {
 	for _, tk := range r.Tokens {
 		if tk.Kind == tds.TokenEnvChange {
 			fmt.Fprint(&b, "env ", tk.Body[0], " ")
-			payload = strings.Replace(payload, string(tk.Body), "", 1) // descriptors differ
+			payload = strings.Replace(payload, string(tk.Body), "", 1) // descriptors differ between the compared clients
 		}
 	}
 	fmt.Fprint(&b, numbers(r), r.Rows)
@@ -40,7 +40,7 @@ func TestLateBeginRandom(t *testing.T) {
 		"BEGIN TRAN", "COMMIT", "ROLLBACK", "SAVE TRAN s", "ROLLBACK TRAN s", "COMMIT BEGIN TRAN", "SET XACT_ABORT ON", "SET XACT_ABORT OFF",
 		"SET IMPLICIT_TRANSACTIONS ON", "SET IMPLICIT_TRANSACTIONS OFF", "CREATE TABLE #t (a int)", "DROP TABLE #t", "SELECT 1 IF @@TRANCOUNT > 0 ROLLBACK SELECT 2",
 	}
-	// What another client leaves on the backends in between.
+	// Another client runs these batches in between, to leave state on the backends.
 	marks := []string{"SET TRANSACTION ISOLATION LEVEL SERIALIZABLE", "SET TRANSACTION ISOLATION LEVEL READ COMMITTED", "SET XACT_ABORT ON", "SET XACT_ABORT OFF", "SELECT 1"}
 	names := []string{"", "", "", "t", "s", strings.Repeat("long", 9)}
 	manager := []tds.TransMgrType{tds.TMBegin, tds.TMBegin, tds.TMBegin, tds.TMCommit, tds.TMCommit, tds.TMRollback, tds.TMSave}

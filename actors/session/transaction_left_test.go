@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// A client that cancels while its settings are restored finds nothing of the previous client
+// A client that cancels while its settings are restored sees no state of the previous client
 // afterwards.
 func TestTransactionGivenUpBeforeSent(t *testing.T) {
 	t.Parallel()
@@ -91,7 +91,7 @@ func TestTransactionIdentityOfOthers(t *testing.T) {
 			query(t, connectDirectly(t, srv), "CREATE TABLE t (id int IDENTITY(41, 1), a int)")
 			a, b := n.connect(credentials()), n.connect(credentials())
 			query(t, a, "INSERT t (a) VALUES (1)")
-			query(t, b, "SELECT 1 AS a") // on the backend as it is
+			query(t, b, "SELECT 1 AS a") // b takes over the backend without reading a value
 			if r := query(t, b, size("SELECT 1 AS a WHERE "+read+" IS NOT NULL")); r.Rows != 0 {
 				t.Errorf("%s of another client in %d bytes", read, len(size("")))
 			}
@@ -146,7 +146,7 @@ func TestTransactionIsolationAfterReset(t *testing.T) {
 			n, _ := startTransactionPooling(t, s, transactionPooled(1))
 			a, b := n.connect(credentials()), n.connect(credentials())
 			query(t, a, level)
-			if own { // with a request that does not make the node read the level back
+			if own { // the client's own reset, in a request that causes no read-back of the level
 				if err := a.Batch("SELECT 1 "+level, tds.StatusReset); err != nil {
 					t.Fatal(err)
 				}
@@ -180,7 +180,7 @@ func TestTransactionUnknownDatabaseOfOneClient(t *testing.T) {
 		t.Fatalf("got %v", got)
 	}
 	query(t, a, "BEGIN TRAN")
-	query(t, b, "SELECT 1") // on a backend that is opened for it
+	query(t, b, "SELECT 1") // this opens a new backend
 }
 
 // A session that stops before it has read its grant still releases its stored login.

@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// A client's own reset keeps its isolation level only where the server's does, as SQL Server's
-// does and Azure SQL Database's does not. The server is asked once.
+// A client's own reset keeps its isolation level only if the server's resets do: true for SQL
+// Server, but not for Azure SQL Database. The server is asked once.
 func TestOwnResetTreatsTheLevelLikeTheServer(t *testing.T) {
 	t.Parallel()
 	const set = "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE"
@@ -26,7 +26,7 @@ func TestOwnResetTreatsTheLevelLikeTheServer(t *testing.T) {
 		for range 2 {
 			c := n.connect(credentials())
 			query(t, c, set)
-			for _, text := range []string{set, "SELECT 1"} { // the first shows nothing about resets
+			for _, text := range []string{set, "SELECT 1"} { // the first batch sets the level again, which hides the reset's effect
 				if err := c.Batch(text, tds.StatusReset); err != nil {
 					t.Fatal(err)
 				}

@@ -43,8 +43,8 @@ var nextBatchReads = []nextBatchRead{
 // tally counts the outcomes of reads.
 type tally struct{ right, refused, wrong atomic.Int64 }
 
-// tryNextBatch sets and reads a value so many times, with a pause in between, from clients that
-// share few backends with each other and with a client that never pauses.
+// tryNextBatch sets and reads a value repeatedly, with a pause in between, from clients that share
+// few backends with each other and with a client that never pauses.
 func tryNextBatch(t testing.TB, v nextBatchRead, pause time.Duration, tries, clients, backends int) *tally {
 	n, srv, _ := startPrepared(t, backends, withHold(10*time.Millisecond), func(o *setup) { o.queue.MaxSize = 2 * clients })
 	query(t, connectDirectly(t, srv), identityTables+" CREATE TABLE three (n int) INSERT three VALUES (1), (2), (3)")

@@ -76,7 +76,7 @@ func TestTransactionTransactions(t *testing.T) {
 			if a.Transaction == 0 {
 				t.Fatal("no transaction")
 			}
-			query(t, a, "SELECT 0") // nothing is held for a transaction in which nothing has run
+			query(t, a, "SELECT 0") // a transaction holds no backend until a statement has run
 			n.gauges(1, 0, 1)
 			query(t, b, "SELECT 1")
 			query(t, a, "SELECT 2")
@@ -130,7 +130,7 @@ func longText(s string) string {
 	return s + strings.Repeat(more, 3*maxJudged/len(more)+1)
 }
 
-// Requests longer than what is read ahead pass too.
+// Requests that exceed the read-ahead limit are relayed too.
 func TestTransactionLongRequest(t *testing.T) {
 	t.Parallel()
 	s := &txServer{}
@@ -148,7 +148,7 @@ func TestTransactionLongRequest(t *testing.T) {
 	}
 }
 
-// Clients that leave at any time leave nothing behind.
+// A client leaks nothing, whenever it disconnects.
 func TestTransactionDisconnect(t *testing.T) {
 	t.Parallel()
 	s := &txServer{slow: untilAttention}
@@ -296,7 +296,7 @@ func TestTransactionAttentionRaces(t *testing.T) {
 	n.gauges(1, 1, 0)
 }
 
-// A client that does not wait for its answers gets them in order.
+// A client that does not wait for its responses gets them in order.
 func TestTransactionPipelining(t *testing.T) {
 	t.Parallel()
 	s := &txServer{}
@@ -321,7 +321,8 @@ func TestTransactionPipelining(t *testing.T) {
 	}
 }
 
-// A login with proven credentials needs no backend, so it succeeds while all are busy.
+// A login with already verified credentials needs no backend, so it succeeds while all backends are
+// busy.
 func TestTransactionLoginWithoutBackend(t *testing.T) {
 	t.Parallel()
 	s := &txServer{}

@@ -83,7 +83,7 @@ func prepareParams(declared, text string) []byte {
 	return textParam(textParam(b, "", declared), "", text)
 }
 
-// rpc runs one call and returns the handle that it gave, if any.
+// rpc runs one call and returns the handle from its response, if any.
 func rpc(t *testing.T, c *tdstest.Client, proc tds.ProcID, params []byte) (handle int32) {
 	t.Helper()
 	if err := c.RPC(tds.RPCHeader{ProcID: proc}, params, 0); err != nil {
@@ -174,7 +174,7 @@ func TestTransactionPreparedReadsNothingOfAnother(t *testing.T) {
 	}
 }
 
-// A streamed message is analyzed by all of its calls, not only by the prepared statement at its start.
+// All calls of a streamed message are analyzed, not only the prepared statement at its start.
 func TestTransactionLongCallBeforeAnother(t *testing.T) {
 	t.Parallel()
 	for _, more := range []bool{false, true} {

@@ -11,8 +11,8 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// A transaction that the server does not announce is detected by a probe query when in doubt, and pins
-// the client until it ends.
+// A transaction that the server does not announce is detected by a probe query whenever one may
+// have begun. It pins the client until it ends.
 func TestSilentTransactions(t *testing.T) {
 	t.Parallel()
 	const asked = " | SELECT @@TRANCOUNT"
@@ -36,21 +36,21 @@ func TestSilentTransactions(t *testing.T) {
 		}
 	}
 	step("SELECT 1", "SELECT 1", "")
-	step("BEGIN TRAN", "BEGIN TRAN", "transaction") // the question could abort it
+	step("BEGIN TRAN", "BEGIN TRAN", "transaction") // no probe, because it could abort the transaction
 	n.gauges(1, 0, 1)
-	step("SELECT 1", "SELECT 1", "transaction")     // no doubt
-	step("BEGIN TRAN", "BEGIN TRAN", "transaction") // the question could abort it
+	step("SELECT 1", "SELECT 1", "transaction")     // no probe, because the transaction is certainly open
+	step("BEGIN TRAN", "BEGIN TRAN", "transaction") // no probe, because it could abort the transaction
 	step("COMMIT", "COMMIT"+asked, "transaction")
 	step("CREATE TABLE #t (a int)", "CREATE TABLE #t (a int)", "transaction temp_table")
 	step("DROP TABLE #t", "DROP TABLE #t", "transaction temp_table")
 	step("COMMIT", "COMMIT"+asked, "")
 	n.gauges(1, 1, 0)
-	step("BEGIN TRAN SELECT 1 COMMIT", "BEGIN TRAN SELECT 1 COMMIT"+asked, "transaction") // the script's BEGIN alone
+	step("BEGIN TRAN SELECT 1 COMMIT", "BEGIN TRAN SELECT 1 COMMIT"+asked, "transaction") // the scripted server runs only the BEGIN
 	step("SELECT 1/0", "SELECT 1/0"+asked, "")
 	step("EXEC begins", "EXEC begins"+asked, "transaction")
 	step("EXEC ends", "EXEC ends"+asked, "")
 	n.gauges(1, 1, 0)
-	step("BEGIN TRAN", "BEGIN TRAN", "transaction") // the question could abort it
+	step("BEGIN TRAN", "BEGIN TRAN", "transaction") // no probe, because it could abort the transaction
 	if err := c.Batch("SELECT 2", tds.StatusResetSkipTran); err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +106,7 @@ func TestContextOutlivesReset(t *testing.T) {
 	n.gauges(1, 1, 0)
 }
 
-// If the probe query gets no answer, a transaction is assumed to be open.
+// If the probe query returns no result, a transaction is assumed to be open.
 func TestSilentTransactionsUntold(t *testing.T) {
 	t.Parallel()
 	s := &quietServer{}
@@ -160,7 +160,7 @@ func TestAnnouncingModes(t *testing.T) {
 func TestAskingIsInterrupted(t *testing.T) {
 	t.Parallel()
 	asked, answer := make(chan struct{}, 1), make(chan struct{})
-	var known atomic.Bool // the node's probes at the first login
+	var known atomic.Bool // set once the probes of the first login are done
 	srv := newServer(t, tdstest.Script{plainBegin(), tdstest.LoginOK([]byte{}), loop(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		switch {
 		case m.Type == tds.PacketAttention:
@@ -244,10 +244,10 @@ func TestOptionsAreReadBack(t *testing.T) {
 		answer func(c *tdstest.ServerConn) []byte
 		text   string
 		want   string // the expected pins
-		asked  int    // probe queries in two such batches
+		asked  int    // expected probe queries after two runs of the batch
 		replay string // expected setup on another backend
 	}{
-		{"told", textAnswer(nocount), "SET NOCOUNT ON SELECT 1/0", "", 1, "SET NOCOUNT ON"}, // the second time it holds already
+		{"told", textAnswer(nocount), "SET NOCOUNT ON SELECT 1/0", "", 1, "SET NOCOUNT ON"}, // in the second run, the option is already set
 		{"not set", textAnswer("0|2147483647|-1|7|mdy|2|us_english|app"), "SET NOCOUNT ON SELECT 1/0", "", 2, "SET NOCOUNT OFF"},
 		{"denied", denied, "SET NOCOUNT ON SELECT 1/0", "set_option", 2, ""}, // the full and the narrow query, once each
 		{"nonsense", textAnswer("what?"), "SET NOCOUNT ON SELECT 1/0", "set_option", 2, ""},

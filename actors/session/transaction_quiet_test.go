@@ -15,7 +15,7 @@ type quietServer struct {
 	mu   sync.Mutex
 	ran  []string
 	deny bool   // the query for @@TRANCOUNT is refused
-	ack  []byte // more tokens in the login's answer
+	ack  []byte // extra tokens in the login response
 	keep bool   // a reset keeps CONTEXT_INFO
 	// babelfish gives the DONE token of a BEGIN the command 2, as recorded from Babelfish 4.3.
 	babelfish bool
@@ -30,7 +30,7 @@ func (s *quietServer) texts() string {
 }
 
 func (s *quietServer) script() tdstest.Script {
-	greet := tdstest.LoginOK([]byte{}) // acknowledges nothing
+	greet := tdstest.LoginOK([]byte{}) // acknowledges no features
 	if s.ack != nil {
 		greet = tdstest.LoginOK(s.ack)
 	}

@@ -90,7 +90,7 @@ func TestReclaimedStateIsNotMissedInSilence(t *testing.T) {
 	habitual(t, n)
 	a, b := n.connect(credentials()), n.connect(credentials())
 	query(t, a, "EXEC sealed")
-	query(t, b, "SELECT 1") // which waits for the only backend
+	query(t, b, "SELECT 1") // this waits for the only backend
 	if err := a.Batch("SELECT 1", 0); err != nil {
 		t.Fatal(err)
 	}
@@ -109,7 +109,7 @@ func TestReclaimedStateIsNotMissedInSilence(t *testing.T) {
 	query(t, b, "SELECT 1")
 }
 
-// The reset may come with the begin of a transaction, which the node answers itself.
+// The reset may come with a BEGIN request, which the node answers itself.
 func TestReclaimedBeforeABeginWithReset(t *testing.T) {
 	t.Parallel()
 	n := startUnreadable(t, 1, sandbox.Options{})

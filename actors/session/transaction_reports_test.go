@@ -13,7 +13,7 @@ import (
 
 func blind(o *setup) { o.transaction.Judge.Blind = true }
 
-// What the server reports is restored for its client and hidden from the next one, even if
+// A change that the server reports is restored for its client and hidden from the next one, even if
 // the analyzer sees nothing.
 func TestReportedChangesWithoutAnalysis(t *testing.T) {
 	t.Parallel()
@@ -185,8 +185,8 @@ func TestErrorsThatProveNothingRan(t *testing.T) {
 	}
 }
 
-// A client that turns autocommit off and on again, as JDBC does, needs no setup afterwards. What it
-// has set itself meanwhile is still restored.
+// A client that turns autocommit off and on again, as JDBC does, needs no setup afterwards. Options
+// that it has set itself meanwhile are still restored.
 func TestOptionsReturnToTheirDefaults(t *testing.T) {
 	t.Parallel()
 	for between, options := range map[string]int{"SELECT 1": 0, "SET NOCOUNT ON": 512, "SET XACT_ABORT ON SET NOCOUNT OFF": 16384} {

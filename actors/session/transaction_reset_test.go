@@ -134,7 +134,7 @@ func TestResetThatReachesNoServer(t *testing.T) {
 					if way.taken {
 						for range 2 {
 							o := n.connect(credentials())
-							n.withQueueTimeout(100*time.Millisecond, func() { // c may be pinned to one of the two
+							n.withQueueTimeout(100*time.Millisecond, func() { // c may be pinned to one of the two backends
 								if r, err := o.Query("BEGIN TRAN"); err != nil {
 									t.Fatal(err)
 								} else if r.Err() == nil {
@@ -158,8 +158,8 @@ func TestResetThatReachesNoServer(t *testing.T) {
 	}
 }
 
-// Drivers name their transaction until they are told of its end, also in the
-// request that resets the connection, which may be lost.
+// Drivers send their transaction's descriptor until they are told that it has ended. They also send
+// it in the request that resets the connection, and that request may be lost.
 func TestUndoneTransactionIsTold(t *testing.T) {
 	t.Parallel()
 	n, _, _ := startPrepared(t, 1)

@@ -52,7 +52,7 @@ func TestKilledQueryCostsNobodyElse(t *testing.T) {
 	query(t, a, "SELECT 2")
 }
 
-// rowsReset is rows with the acknowledgement of a reset.
+// rowsReset is like rows, but also acknowledges a reset.
 func rowsReset(c *tdstest.ServerConn, m tds.Message) error {
 	b := tdstest.IntRows(1)(c, m)
 	if m.Status&tds.StatusReset != 0 {
@@ -70,8 +70,8 @@ func startSlowText(t *testing.T, s *tdstest.Server, c *tdstest.Client, text stri
 	s.WaitReceived(tds.PacketSQLBatch, before+1)
 }
 
-// A session that cannot be reset ends with an error instead of the request's
-// answer. The request was not run: another backend does it.
+// A session that cannot be reset ends with an error instead of the request's response. The request
+// was not run, so it is retried on another backend.
 func TestUnresettableBackend(t *testing.T) {
 	t.Parallel()
 	for _, number := range []int32{18056, 18059, 18456} {
@@ -138,7 +138,7 @@ func TestDriverDropsALostConnection(t *testing.T) {
 			switch {
 			case text == "SELECT hangup":
 				return net.ErrClosed
-			case m.Type == tds.PacketAttention: // the driver has what it wanted
+			case m.Type == tds.PacketAttention: // the driver cancels the rest of the response
 				return tdstest.AcknowledgeAttention(c)
 			}
 			return rowsReset(c, m)
@@ -168,7 +168,7 @@ func TestDriverDropsALostConnection(t *testing.T) {
 			err     error
 		}{
 			{"Core Microsoft SqlClient Data Provider", 0, 0, nil},
-			{"", freeTDS, tds.DoneMore, nil}, // its ODBC driver has no name
+			{"", freeTDS, tds.DoneMore, nil}, // FreeTDS's ODBC driver sends no name
 			{dbLibrary, freeTDS, tds.DoneMore, nil},
 			{"Python TDS Library", 0, tds.DoneMore, nil},
 			{"jTDS", 0, 0, io.ErrUnexpectedEOF},

@@ -139,7 +139,7 @@ func (s *txServer) script() tdstest.Script {
 	}}
 }
 
-// inTran is a batch that carries a transaction's descriptor.
+// inTran runs a batch that carries a transaction's descriptor.
 func inTran(t testing.TB, c *tdstest.Client, text string, descriptor uint64) tdstest.Response {
 	t.Helper()
 	b := tds.SQLBatch{Headers: tds.AllHeaders{Transaction: descriptor}, Text: text}.Append(nil, tds.V74)
@@ -153,8 +153,8 @@ func inTran(t testing.TB, c *tdstest.Client, text string, descriptor uint64) tds
 	return r
 }
 
-// untilAttention is a slow request: it ends when an attention comes, with the
-// response cut short and the acknowledgement behind it.
+// untilAttention simulates a slow request. When an attention arrives, it sends a truncated response
+// and then the acknowledgement.
 func untilAttention(c *tdstest.ServerConn, head []byte) error {
 	m, err := c.Receive()
 	if err != nil || m.Type != tds.PacketAttention {

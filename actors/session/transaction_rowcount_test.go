@@ -10,7 +10,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// answerTo is the only value in the answer to a batch.
+// answerTo runs a batch and returns the only value in its response.
 func answerTo(t *testing.T, c *tdstest.Client, text string) string {
 	t.Helper()
 	got, err := tds.Texts(query(t, c, text).Message.Payload, c.Version, false)
@@ -71,7 +71,7 @@ func TestRowCountBehindQuestions(t *testing.T) {
 	query(t, direct, "CREATE TABLE t (a int) INSERT t VALUES (1), (2), (3)")
 	c, other := n.connect(credentials()), n.connect(credentials())
 	for i, before := range []string{"SELECT a FROM t", "SELECT a FROM t SET NOCOUNT ON", "SELECT a FROM t", "SET NOCOUNT ON SELECT a FROM t", "SELECT 1 / 0 AS a"} {
-		p := "p" + strconv.Itoa(i) // a procedure that has not been read yet
+		p := "p" + strconv.Itoa(i) // a procedure that has not been analyzed yet
 		query(t, direct, "CREATE PROCEDURE "+p+" AS DELETE t WHERE 1 = 0")
 		want, read := "3", "SELECT @@ROWCOUNT AS n EXEC "+p
 		switch {
@@ -90,7 +90,7 @@ func TestRowCountBehindQuestions(t *testing.T) {
 	}
 	query(t, other, "DECLARE @s nvarchar(99) = N'SELECT 1 AS a' EXEC (@s)")
 	c = n.connect(credentials())
-	query(t, c, "SELECT a FROM t") // with a reset
+	query(t, c, "SELECT a FROM t") // this request carries a reset
 	query(t, other, "SELECT 1 AS a")
 	if got, err := tds.Texts(query(t, c, "SELECT @@ROWCOUNT AS n").Message.Payload, c.Version, false); err != nil || len(got) != 1 || got[0] != "3" {
 		t.Errorf("behind a reset: %v, %v", got, err)
@@ -137,7 +137,7 @@ func TestRowCountBehindAQuestionToItsOwn(t *testing.T) {
 	c = n.connect(credentials())
 	query(t, c, "CREATE TABLE #t (a int) INSERT #t VALUES (1), (2), (3)")
 	for text, want := range map[string]string{"SELECT a FROM #t": "3", "PRINT 'x'": "0"} {
-		query(t, c, "IF 1 = 0 DROP TABLE #t "+text) // is there a #t still?
+		query(t, c, "IF 1 = 0 DROP TABLE #t "+text) // makes the node probe whether #t still exists
 		if got := answerTo(t, c, "SELECT @@ROWCOUNT AS n"); got != want {
 			t.Errorf("%s: %s rows", text, got)
 		}
@@ -174,7 +174,7 @@ func TestRowCountOfOthersBehindARequestWithoutStatements(t *testing.T) {
 	}
 }
 
-// A streamed batch reads the same @@ROWCOUNT.
+// A streamed batch reads the same @@ROWCOUNT as a short one.
 func TestRowCountInLongBatches(t *testing.T) {
 	t.Parallel()
 	n, srv, _ := startPrepared(t, 1)

@@ -40,8 +40,8 @@ func unpinned(t *testing.T, n *node) {
 	testwait.Until(t, "no client is pinned", func() bool { return pinned(n) == "" })
 }
 
-// A client becomes free after its transaction without another request, on a node that has read no
-// code yet, and finds its state again after another client has used the only free connection.
+// On a node that has analyzed no code yet, a client releases its backend after its transaction,
+// without another request. Its state is restored after another client has used the only connection.
 func TestSettledAtTheCommit(t *testing.T) {
 	t.Parallel()
 	const (

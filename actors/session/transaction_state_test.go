@@ -10,12 +10,12 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// stateToken is a SESSIONSTATE of one state.
+// stateToken returns a SESSIONSTATE token with one value.
 func stateToken(seq uint32, good bool, id byte, size int) []byte {
 	return tds.SessionState{SeqNo: seq, Recoverable: good, States: []tds.SessionStateValue{{ID: id, Value: make([]byte, size)}}}.Append(nil)
 }
 
-// inPackets sends a response in packets with that much payload.
+// inPackets sends a response in packets with size bytes of payload.
 func inPackets(c *tdstest.ServerConn, payload []byte, size int) error {
 	var b []byte
 	for len(payload) > 0 {
@@ -104,8 +104,8 @@ func TestSessionPoolingAsksForNoRecovery(t *testing.T) {
 	}
 }
 
-// tellingServer extends its response by the first word of a batch. BAD and GOOD report a session
-// state, TRANBAD also begins a transaction, and COMMIT ends it.
+// tellingServer adds tokens to its response according to the first word of a batch. BAD and GOOD
+// report a session state, TRANBAD also begins a transaction, and COMMIT ends it.
 func tellingServer() tdstest.Script {
 	return sqlServer(func(c *tdstest.ServerConn, m tds.Message, text string) error {
 		if m.Type == tds.PacketAttention {
@@ -225,7 +225,8 @@ func pinned(n *node) string {
 	return strings.Join(all, " ")
 }
 
-// State ends when the server says so, whether or not a reset restarts the numbers of its tokens.
+// State ends when the server reports its end, whether or not a reset restarts the sequence numbers
+// of SESSIONSTATE tokens.
 func TestSessionStateNumbersAfterReset(t *testing.T) {
 	t.Parallel()
 	for _, restarts := range []bool{false, true} {

@@ -140,7 +140,7 @@ func TestValuesOfEarlierBatches(t *testing.T) {
 	}
 }
 
-// The values are restored, or the request is refused, without ending the client's transaction.
+// Earlier values are restored, or the request is refused, without ending the client's transaction.
 func TestValuesInALaterTransaction(t *testing.T) {
 	t.Parallel()
 	for hold, want := range map[time.Duration]string{0: lost, time.Microsecond: "41/41"} {

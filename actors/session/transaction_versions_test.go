@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Without a catalog every procedure of a user pins, so a call that does not pin was trusted.
+// Without a catalog every user procedure pins, so a call that does not pin was trusted.
 func TestVersionedSystemProcedures(t *testing.T) {
 	t.Parallel()
 	srv := newServer(t, sqlServer(answerAll))
@@ -37,7 +37,7 @@ func TestVersionedSystemProcedures(t *testing.T) {
 	}
 }
 
-// A user's procedure with a name like a version runs in the client's transaction.
+// A user procedure that is named like a versioned system procedure runs in the client's transaction.
 func TestProcedureNamedLikeAVersionIsRolledBack(t *testing.T) {
 	t.Parallel()
 	n, _, _ := startPrepared(t, 1)
