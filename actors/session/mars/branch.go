@@ -25,8 +25,8 @@ const (
 	attemptOverdue                     // like attemptRetry, but for longer than refuseAfter
 )
 
-// The pause between attempts doubles from minRetryPause to maxRetryPause. After refuseAfter, a request
-// that is blocked by an unread response may be refused.
+// The pause between attempts doubles from minRetryPause to maxRetryPause. After refuseAfter, a
+// request that is blocked by a response that the client has not read may be refused.
 const (
 	minRetryPause = 5 * time.Millisecond
 	maxRetryPause = 500 * time.Millisecond
@@ -167,7 +167,7 @@ func (m *Conn) tryBranch(s *stream, first *byte, request []byte, writes bool) {
 }
 
 // awaitsProgressingWrite reports whether queued requests wait for a write that will end without the
-// client reading anything. That is no deadlock, however long it takes.
+// client reading anything. Such a wait is not a deadlock, however long it takes.
 func (m *Conn) awaitsProgressingWrite() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -236,8 +236,8 @@ func (m *Conn) serveBranch(l *Lane, s *stream, first *byte, b Branch, lease *buc
 // IsBranch reports whether l is a branch.
 func (l *Lane) IsBranch() bool { return l != nil && l.branch }
 
-// AtHand takes the lease with which a branch was started. It returns nil on later calls
-// and on the main lane.
+// AtHand hands over the lease with which a branch was started. It returns nil on later calls and on
+// the main lane.
 func (l *Lane) AtHand() *bucket.Lease {
 	if l == nil || !l.branch {
 		return nil

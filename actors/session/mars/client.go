@@ -5,7 +5,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Client is what a [Conn] needs from the client's session.
+// Client is the interface through which a [Conn] uses the client's session.
 type Client interface {
 	// Go runs f in a goroutine that the session waits for.
 	Go(f func())

@@ -52,8 +52,8 @@ type Conn struct {
 	waiting      []*stream // streams that wait for their turn, in FIFO order
 	branches     []*Lane   // branches that have started and not yet called Leave
 	control      []smp.Header
-	advancedAt   time.Duration // see OthersIdleFor
-	buffered     int           // bytes of buffered responses; also counted in memory
+	advancedAt   time.Duration // when a concurrent response last made progress; see OthersIdleFor
+	buffered     int           // bytes of buffered responses; also counted in the Memory budget
 	err          error         // once set, the client can no longer be read
 }
 
@@ -146,8 +146,9 @@ func (l *Lane) Branches() int {
 	return len(l.mars.branches)
 }
 
-// OthersIdleFor returns how long ago a response last advanced while the client had concurrent
-// requests. It is 0 while another lane waits for the server, and very long if there never was one.
+// OthersIdleFor returns how long ago a response last made progress while the client had concurrent
+// requests. It is 0 while another lane waits for the server, and very long if there never was a
+// concurrent request.
 func (l *Lane) OthersIdleFor() time.Duration {
 	if l == nil {
 		return math.MaxInt64
@@ -165,7 +166,8 @@ func (l *Lane) OthersIdleFor() time.Duration {
 	return time.Since(epoch) - m.advancedAt
 }
 
-// epoch is the origin of Conn.advancedAt, which is smaller than a time.Time.
+// epoch is the origin of Conn.advancedAt, which is a Duration because that takes less memory than
+// a time.Time.
 var epoch = time.Now()
 
 // StayAwake cancels an attempt to park the client.
@@ -178,8 +180,8 @@ func (l *Lane) StayAwake() {
 	l.mars.paused, l.mars.awake = false, l.mars.receiving
 }
 
-// Rest reports whether the client can be parked, and if so frees the state that only an
-// active client needs. After true, no goroutine is reading the client.
+// Rest reports whether the client can be parked, and if so frees the state that only an active
+// client needs. If it returns true, no goroutine is reading from the client.
 func (l *Lane) Rest() bool {
 	if l == nil {
 		return true

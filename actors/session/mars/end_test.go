@@ -51,7 +51,7 @@ func TestClosingAClientWithMARSFreesWhatItHolds(t *testing.T) {
 	m, _ := framing(conn)
 	m.mu.Lock()
 	m.reserve(1000)
-	m.receiving = true // as after a panic
+	m.receiving = true // simulates the state after a panic in the reader
 	m.mu.Unlock()
 	branch, done := &Lane{Conn: conn, mars: m, branch: true, stream: &stream{}}, make(chan error)
 	go func() {
@@ -76,7 +76,7 @@ func TestClosingAClientWithMARSFreesWhatItHolds(t *testing.T) {
 func TestFramesWithoutDataAreBounded(t *testing.T) {
 	conn, other := tdstest.Pair(t)
 	m, _ := framing(conn)
-	m.flushing = true // the client is being written to, and does not read
+	m.flushing = true // simulates a blocked write to a client that does not read
 	var b []byte
 	for range 2 * maxControl {
 		b = smp.Header{Flag: smp.Syn, Length: smp.HeaderSize, Window: smp.Window}.Append(b)

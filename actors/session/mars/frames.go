@@ -35,7 +35,7 @@ func (m *Conn) awaitInput(l *Lane) {
 // readUnlocked calls readFrame with mu released. mu must be held.
 func (m *Conn) readUnlocked() error {
 	m.mu.Unlock()
-	defer m.mu.Lock() // also after a panic, because the caller's deferred call unlocks it
+	defer m.mu.Lock() // relock even after a panic, because the caller defers an Unlock
 	return m.readFrame()
 }
 
@@ -246,7 +246,7 @@ func (m *Conn) refuse(l *Lane) (refused bool) {
 		return false
 	}
 	for _, s := range slices.Clone(m.waiting) {
-		if s.attempt == attemptFirst || s.attempt == attemptRetry || s.attempt == attemptNone && m.tryAsWriter(s) { // it may still get a branch
+		if s.attempt == attemptFirst || s.attempt == attemptRetry || s.attempt == attemptNone && m.tryAsWriter(s) { // the request may still get a branch
 			continue
 		}
 		refused = true

@@ -28,7 +28,7 @@ type Lane struct {
 	branch bool // false for the main lane
 	writes bool // branch only: the request may change rows
 
-	// Guarded by the Conn's mu.
+	// The remaining fields are guarded by Conn.mu.
 	answered      bool // part of a response has been written in this turn
 	blocked       bool // a response packet waits for the client
 	closed        bool // branch only: Close has been called
@@ -106,9 +106,9 @@ func (l *Lane) served(packet []byte) bool {
 	return l.branch && l.answered && l.turn.over() && tds.PacketType(packet[0]) != tds.PacketAttention
 }
 
-// readLogin stores the next login packet in the main lane's part, or detects the first
-// SMP frame, whose first byte is not a TDS packet type. mu must be held, and is
-// released while reading.
+// readLogin stores the next login packet in the main lane's part field, or detects the first
+// SMP frame, whose first byte is not a TDS packet type. mu must be held, and is released
+// while reading.
 func (m *Conn) readLogin() (err error) {
 	m.mu.Unlock()
 	defer m.mu.Lock()
@@ -200,7 +200,7 @@ func (l *Lane) sendOrBuffer(packet []byte) error {
 	s := l.stream
 	if s != nil {
 		l.answered = true
-		l.turn.wrote(packet, m.client.Version()) // before sending: the last packet lets the client send more
+		l.turn.wrote(packet, m.client.Version()) // record before sending, because the last packet lets the client send more
 		if tds.Status(packet[1])&tds.StatusEOM != 0 {
 			m.ran, m.wrote = m.ran || l.branch, m.wrote || l.writes
 		}
@@ -221,7 +221,7 @@ func (l *Lane) sendOrBuffer(packet []byte) error {
 			}
 			continue
 		}
-		m.listen() // to receive the window update
+		m.listen() // a reader must receive the window update
 		blocking, again := m.blocksOthers(l, time.Now())
 		switch {
 		case blocking && m.reserve(len(packet)):

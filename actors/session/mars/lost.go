@@ -2,7 +2,7 @@ package mars
 
 // Lost records session state that branches left on server connections that the client
 // will not get again. A later request that reads such state would get a plausible but
-// wrong answer. A nil *Lost stands for a client without MARS.
+// wrong result. A nil *Lost stands for a client without MARS.
 type Lost struct {
 	Identity bool // a branch changed rows, and no request on the main lane has since
 	Count    bool // the last request changed rows on a branch, and its row count is unknown

@@ -21,8 +21,9 @@ type Asker interface{ Sent() }
 // skipped if Asks is false. Any error means that the message was not sent completely; read errors are
 // left to Next.
 //
-// Ask saves the empty read that Send and Next make before they wait. The check costs one again: it lets
-// a request move on if the server has closed an idle connection, which is impossible once it was sent.
+// Ask avoids the empty read that Send followed by Next makes before waiting. The silent check adds
+// one read back. It lets a request move to another connection if the server has closed an idle one,
+// which is impossible after the request is sent.
 func (c *Conn) Ask(b []byte, silent bool, by Asker) error {
 	if !c.Asks() {
 		return c.sendAll(b, by)

@@ -6,7 +6,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// BufferSize holds the largest packet that the protocol allows.
+// BufferSize is large enough for the largest packet that the protocol allows.
 const BufferSize = tds.MaxPacketSize + 1
 
 // bulkSize is the size of the buffer after ExpectBulk.
@@ -34,7 +34,7 @@ func poolFor(size int) *sync.Pool {
 
 // ExpectBulk switches to a larger buffer, so that a long message takes fewer
 // system calls. The caller must call Next afterwards. Like any buffer, this one
-// goes back to its pool when its last byte is taken.
+// goes back to its pool when its last byte is consumed.
 func (c *Conn) ExpectBulk() {
 	if c.buf != nil && len(c.buf.bytes) == bulkSize {
 		return

@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// pair returns a connected pair: ours over TCP, and the other side.
+// pair returns both ends of a TCP connection: a Conn and its peer.
 func pair(t *testing.T) (*Conn, net.Conn) {
 	t.Helper()
 	conn, other := tdstest.Pair(t)
@@ -90,7 +90,7 @@ func TestMalformedHeader(t *testing.T) {
 	}
 }
 
-// asker counts what was sent.
+// asker counts the calls of Sent.
 type asker int
 
 func (a *asker) Sent() { *a++ }

@@ -22,7 +22,7 @@ type Conn struct {
 	raw  syscall.RawConn // nil unless conn is a plain TCP connection
 
 	buf      *buffer // nil if nothing is buffered, except after ExpectBulk
-	from, to int32   // buf.bytes[from:to] has been read and not yet taken
+	from, to int32   // buf.bytes[from:to] has been read and not yet consumed
 
 	taken atomic.Uint64 // total bytes consumed; see Taken
 }
@@ -48,14 +48,13 @@ func (c *Conn) Detach() { c.conn, c.raw = nil, nil }
 // Close closes the connection, with a close_notify over TLS. It unblocks a pending read.
 func (c *Conn) Close() error { return c.conn.Close() }
 
-// Taken is how many bytes have been taken so far, on all connections that c was
-// attached to.
+// Taken returns the number of bytes consumed so far, on all connections that c was attached to.
 func (c *Conn) Taken() uint64 { return c.taken.Load() }
 
 // Count adds n bytes that were read elsewhere to Taken.
 func (c *Conn) Count(n int) { c.taken.Add(uint64(n)) }
 
-// Buffered is what has been read and not yet taken.
+// Buffered returns the bytes that have been read but not yet consumed by Take.
 func (c *Conn) Buffered() []byte {
 	if c.buf == nil {
 		return nil
@@ -63,8 +62,8 @@ func (c *Conn) Buffered() []byte {
 	return c.buf.bytes[c.from:c.to]
 }
 
-// Take marks the first n buffered bytes as used. The buffer goes back to the
-// pool with its last byte; a slice of it must not be used after that.
+// Take marks the first n buffered bytes as consumed. The buffer goes back to the pool once it is
+// empty; a slice of it must not be used after that.
 func (c *Conn) Take(n int) {
 	c.taken.Add(uint64(n))
 	c.from += int32(n)
@@ -80,19 +79,19 @@ func (c *Conn) release() {
 	}
 }
 
-// Held is a run of packets that were taken but not forwarded yet. It owns its buffer.
+// Held is a sequence of packets that were consumed but not forwarded yet. It owns its buffer.
 type Held struct {
 	buf      *buffer
 	from, to int
 }
 
-// Bytes are the packets, until Free is called.
+// Bytes returns the packets. The slice is valid until Free is called.
 func (h *Held) Bytes() []byte { return h.buf.bytes[h.from:h.to] }
 
 // Free returns the buffer to its pool.
 func (h *Held) Free() { h.buf.free() }
 
-// Hold takes the first to buffered bytes, and returns Buffered()[from:to] as a Held.
+// Hold consumes Buffered()[:to], and returns Buffered()[from:to] as a Held.
 func (c *Conn) Hold(from, to int) Held {
 	h := Held{c.buf, int(c.from) + from, int(c.from) + to}
 	c.taken.Add(uint64(to))
@@ -111,10 +110,10 @@ func (c *Conn) Hold(from, to int) Held {
 var ErrMalformed = errors.New("malformed packet")
 
 // Next reads until a whole packet is buffered, and returns its header and bytes. The packet stays
-// buffered until it is taken.
+// buffered until Take consumes it.
 func (c *Conn) Next() (tds.Header, []byte, error) { return c.Await(nil) }
 
-// Await is Next that calls waiting, unless it is nil, before each read.
+// Await is like Next, but calls waiting before each read, unless waiting is nil.
 func (c *Conn) Await(waiting func()) (tds.Header, []byte, error) {
 	for {
 		b := c.Buffered()
@@ -157,13 +156,13 @@ func (c *Conn) fill() error {
 	if n > 0 {
 		return nil
 	}
-	if c.to == 0 { // after ExpectBulk
+	if c.to == 0 { // the buffer can be empty after ExpectBulk
 		c.release()
 	}
 	return err
 }
 
-// wait waits without a buffer and takes one when there is something to read.
+// wait blocks without holding a buffer, and gets one only when there is data to read.
 func (c *Conn) wait() error {
 	op := reads.Get().(*readOp)
 	var err error
@@ -202,8 +201,8 @@ var reads = sync.Pool{New: func() any {
 	return op
 }}
 
-// readRaw is one attempt of a syscall.RawConn. It returns false to wait until the socket
-// is readable.
+// readRaw is the callback for syscall.RawConn.Read. It returns false to wait until the socket is
+// readable.
 func (o *readOp) readRaw(fd uintptr) bool {
 	if len(o.ask.rest) > 0 {
 		over, err := o.ask.raw(fd, o.head[:1])

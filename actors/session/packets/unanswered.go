@@ -3,9 +3,9 @@ package packets
 import "math/bits"
 
 // Unanswered lists, in order, the requests and attentions that the server has not answered yet. The
-// server answers a request with one message. It acknowledges an attention in a separate message, or in
-// the response that it aborts. So each message can be matched to what it answers, even if a client
-// sends its next request right after an attention.
+// server answers a request with one message. It acknowledges an attention in a separate message, or
+// in the response that it aborts. So each server message can be matched to a client message, even
+// if a client sends its next request right after an attention.
 type Unanswered struct {
 	order uint64 // one bit per message, oldest first from bit 0; 1 is an attention
 	n     int

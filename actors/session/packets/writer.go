@@ -29,8 +29,8 @@ func (c *Conn) Send(b []byte) error {
 	return err
 }
 
-// sendOp is one write that a syscall.RawConn carries out. It is kept for reuse
-// because its method value would be allocated again for each.
+// sendOp is one write that a syscall.RawConn carries out. It is pooled to avoid allocating its
+// method value for every write.
 type sendOp struct {
 	rest  []byte
 	err   error
@@ -43,7 +43,7 @@ var sends = sync.Pool{New: func() any {
 	return op
 }}
 
-// writeRaw writes until all is written, or returns false to wait for room.
+// writeRaw writes all remaining bytes, or returns false to wait until the socket is writable.
 func (o *sendOp) writeRaw(fd uintptr) bool {
 	for len(o.rest) > 0 {
 		n, no := rawio.WriteFD(fd, o.rest)

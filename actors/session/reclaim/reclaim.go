@@ -1,10 +1,11 @@
 // Package reclaim finds idle pinned clients whose connections can be taken back.
 //
-// It applies to clients that are pinned only because they ran unreadable code. Such code may have left
-// state that cannot be queried, such as a session context key. A driver's pool resets a connection
-// before reusing it, which discards that state anyway. So a waiting request gets the connection of an
-// application whose clients habitually return with a reset. A client that returns without a reset gets
-// an error that its state is lost; it never continues with different state.
+// It applies to clients that are pinned only because they ran stored code whose definition cannot
+// be read. Such code may have left state that cannot be queried, such as a session context key. A
+// driver's pool resets a connection before reusing it, which discards that state anyway. So a
+// waiting request gets the connection of an application whose clients habitually return with a
+// reset. A client that returns without a reset gets an error that its state is lost; it never
+// continues with different state.
 package reclaim
 
 import (
@@ -61,7 +62,7 @@ func (c *Clients) HabitOf(a Application) *Habit {
 	}
 	if len(c.habits) >= maxApplications {
 		for k, h := range c.habits {
-			if !h.missed.Load() { // a miss is never forgotten, or another client would get the error
+			if !h.missed.Load() { // an application with a Miss is never evicted, or another client would get the error
 				delete(c.habits, k)
 				break
 			}
@@ -96,8 +97,8 @@ func (h *Habit) Note(pause time.Duration, reset bool) {
 // application's clients keep their connections from now on. It returns true the first time.
 func (h *Habit) Miss() (first bool) { return !h.missed.Swap(true) }
 
-// idleThreshold returns the idle time after which a client is expected to return with a reset. known
-// is false after a miss, or if there have been too few resets.
+// idleThreshold returns the idle time after which a client is expected to return with a reset.
+// known is false after a call of Miss, or if there have been too few resets.
 func (h *Habit) idleThreshold(least time.Duration) (d time.Duration, known bool) {
 	return max(least, 2*time.Duration(h.longestPause.Load())), h.resets.Load() >= EnoughResets && !h.missed.Load()
 }

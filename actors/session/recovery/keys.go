@@ -67,7 +67,7 @@ func (k *Keys) Bind(l Login) Bound {
 // ErrForeign means that the session state belongs to another login, or is damaged.
 var ErrForeign = errors.New("recovery: the session state belongs to another login")
 
-// overhead is what sealing adds: a nonce and a tag, in bytes.
+// overhead is the number of bytes that sealing adds: a nonce and a tag.
 const overhead = 12 + 16
 
 func (k *Key) aead() (cipher.AEAD, error) {

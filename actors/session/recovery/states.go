@@ -7,9 +7,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Drivers store state values by ID, without interpreting them. mssql-jdbc sends back as many bytes as
-// the longest value of an ID had, and counts an unrecoverable value twice if it grows. So the values
-// of each ID have a fixed length below 255 bytes, and the unrecoverable flag has its own ID.
+// Drivers store state values by ID, without interpreting them. mssql-jdbc returns each value at the
+// greatest length that its ID has had, and counts an unrecoverable value twice if it grows. So the
+// values of each ID have a fixed length below 255 bytes, and the unrecoverable flag has its own ID.
 const (
 	tieID   = 0xD0 // marks whether the session is unrecoverable; the value is the last SeqNo
 	partID  = 0xD1 // ID of the first part of the sealed session
@@ -21,7 +21,7 @@ const (
 // ErrTooLong means that a session is too large for the client to carry.
 var ErrTooLong = errors.New("recovery: the session state is too large")
 
-// Seal returns a session as state values, sealed.
+// Seal encrypts a session and returns it as state values.
 func (k *Key) Seal(session []byte) ([]tds.SessionStateValue, error) {
 	size := headLen + len(session) + overhead
 	if size > parts*partLen {

@@ -12,8 +12,8 @@ import (
 )
 
 // An observer sends nothing on its client's connection and delays no request, so only the bucket's
-// own login can read procedures and triggers, after their first call. A procedure that stays unread
-// may or may not pin, depending on the permissions of the client's login.
+// own login can read procedures and triggers, after their first call. A procedure whose definition
+// is never read may or may not pin, depending on the permissions of the client's login.
 
 // observedCode is the statement.Code of an observer.
 type observedCode struct {
@@ -22,8 +22,8 @@ type observedCode struct {
 	home    string
 	reads   bool // the code of the current database can be read
 	called  bool // the client has called a procedure
-	counted bool // Observing.Calls has counted that
-	unsure  bool // a procedure has stayed unread since the last reset
+	counted bool // Observing.Calls has counted this client
+	unsure  bool // a procedure called since the last reset could not be read
 }
 
 // Procedure implements statement.Code.
@@ -76,8 +76,8 @@ func (w *observer) noteCode(v *statement.Verdict) {
 	}
 }
 
-// readCode applies the code that has been read, and requests the rest if the bucket can spare a
-// connection. What is not known after one attempt stays unread.
+// readCode applies the stored code that has been read, and requests the rest if the bucket has a
+// connection available. Code that is still unknown after one attempt stays unread.
 func (w *observer) readCode() {
 	unread := w.state.CodeRead(time.Now())
 	if len(unread) > 0 && w.by.MayRead() && (w.code.Follow(unread, func() { w.timer.Reset(0) }) || w.code.UncommittedCode()) {
@@ -90,7 +90,7 @@ func (w *observer) readCode() {
 	}
 }
 
-// stayedUnread notes code that could not be read. Triggers that cannot be read never pin.
+// stayedUnread records stored code that could not be read. Triggers that cannot be read never pin.
 func (w *observer) stayedUnread(ref statement.Reference) {
 	if ref.Triggers {
 		return

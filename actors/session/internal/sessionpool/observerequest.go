@@ -25,9 +25,9 @@ type observedRequest struct {
 	began    time.Time
 	cost     readiness.Cost
 
-	digest    string // the digest of its first statement
+	digest    string // digest of the request's first statement
 	namesSPID bool
-	proc      tds.ProcID                // the procedure of its first call
+	proc      tds.ProcID                // procedure of the request's first call
 	runs      []*statement.PreparedText // the prepared statement that each call runs
 	prepares  *statement.PreparedText
 	returned  []int32 // the first output parameters, which are the handles
@@ -41,7 +41,7 @@ func (r *observedRequest) Runs(i int) *statement.PreparedText {
 	return nil
 }
 
-// request analyzes a request by its first packet, or begins to.
+// request analyzes the first packet of a request. The analysis of a longer request continues later.
 func (w *observer) request(h tds.Header, packet []byte, v tds.Version) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -49,7 +49,7 @@ func (w *observer) request(h tds.Header, packet []byte, v tds.Version) {
 		w.record.Request(false)
 		return
 	}
-	w.conclude(statement.Outcome{}) // this request is pipelined behind another
+	w.conclude(statement.Outcome{}) // this request was pipelined after another
 	w.state.CodeRead(time.Now())
 	if h.Status&resetBits != 0 {
 		w.state.Reset()
@@ -58,7 +58,8 @@ func (w *observer) request(h tds.Header, packet []byte, v tds.Version) {
 	r := &w.current
 	payload := packet[tds.HeaderSize:]
 	m, controls := w.transactionRequest(h, payload, v)
-	// Unless a transaction holds a connection already, the node itself answers such a request.
+	// The node itself would answer a request that only begins or ends a transaction, unless a
+	// transaction already holds a connection.
 	w.record.Request(!controls)
 	r.typ, r.wasOpen, w.running = h.Type, w.conn.Transaction() == client.OpenTransaction, true
 	r.began, r.cost = time.Now(), w.checkoutCost(controls)
@@ -93,8 +94,8 @@ func (w *observer) request(h tds.Header, packet []byte, v tds.Version) {
 	}
 }
 
-// checkoutCost returns what transaction pooling would do before a request. It assumes a busy pool,
-// in which another client has used the connection meanwhile.
+// checkoutCost returns the work that transaction pooling would do before a request. It assumes a
+// busy pool, in which another client has used the connection meanwhile.
 func (w *observer) checkoutCost(controls bool) readiness.Cost {
 	deferredBegin := w.onlyBegun || w.conn.Transaction() == client.EmptyTransaction
 	return readiness.Cost{
@@ -152,7 +153,7 @@ func pinsFor(v *statement.Verdict, reason statement.Reason) bool {
 	return statement.SetOf(v.Reasons()...).Has(reason)
 }
 
-// observedStatements are the texts that a client has prepared, by the server's handles.
+// observedStatements are the texts that a client has prepared, keyed by server handle.
 type observedStatements struct {
 	by    map[int32]*statement.PreparedText
 	bytes int
@@ -226,7 +227,8 @@ func (w *observer) returned(n int32) {
 	}
 }
 
-// concludeHandles gives a prepared statement the handle that the server returned, and returns a cursor's.
+// concludeHandles stores a prepared statement under the handle that the server returned. It returns
+// the handle of a cursor that the request opened, if any.
 func (w *observer) concludeHandles() (cursor int32) {
 	r := &w.current
 	var handles [2]int32

@@ -1,5 +1,5 @@
-// Package sessionpool serves a client in session pooling: it has one backend from its login to
-// its disconnect, and requests and responses pass unchanged.
+// Package sessionpool serves a client in session pooling: the client has one backend from its login
+// to its disconnect, and requests and responses pass unchanged.
 package sessionpool
 
 import (
@@ -17,22 +17,22 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Login is the client's login, as far as Start needs it.
+// Login holds the parts of the client's login that Start needs.
 type Login struct {
 	Login7 *tds.Login7
-	// Credential, if set, opens a dedicated connection instead of the client's own messages.
+	// Credential, if set, authenticates a dedicated connection in place of the client's login messages.
 	Credential credential.Credential
 	Timeout    time.Duration // timeout for each server message of a relayed login
 	// Recovery means that the client may get the server's own session recovery.
 	Recovery bool
 	// Observing counts what transaction pooling would pin; nil: nothing is counted.
 	Observing *Observing
-	// Unpooled is why transaction pooling would not pool this login either; "": it would.
+	// Unpooled is the reason why transaction pooling would not pool this login, or "" if it would.
 	Unpooled string
 
 	// The state of a relayed login, guarded by Pool.mu.
 	token  []byte // the client's Entra ID token message
-	finish func() // the argument of a Finish that waits until Pool.opening is false
+	finish func() // callback of a Finish call, deferred until Pool.opening is false
 }
 
 // Pool is the client.Service of session pooling.
@@ -51,18 +51,18 @@ type Pool struct {
 
 	// Owned by the goroutine that reads the client.
 	words     wordWatch
-	owedReset tds.Status // the reset bits of a dropped request, which the next one must carry
+	owedReset tds.Status // reset bits of a dropped request, which the next request must carry
 	passing   uint16     // bytes of the client's buffer that are being sent to the server
 
 	changes changeWatch
 
-	held atomic.Pointer[heldRequest] // the request that waits at the gate, or is being sent afterwards
+	held atomic.Pointer[heldRequest] // the request that waits at the pause gate, or is being sent after that wait
 
 	mu         sync.Mutex
 	backend    *backend.Conn      // from the lease, or dialed within its slot
 	unanswered packets.Unanswered // the messages that the server has not answered yet
 	handles    *handleShapes      // nil until the client prepares a statement
-	seen       uint8              // messages of the client since the exchange began
+	seen       uint8              // number of further client messages since the exchange began
 	busy       bool               // the login or an exchange is in progress, and its reader notices a dead server
 	sent       bool               // the server has the whole request that began the exchange
 	onlyBegins bool               // the last request does nothing but begin a transaction
@@ -72,7 +72,7 @@ type Pool struct {
 	used       bool               // something was sent to the backend
 	succeeded  bool               // at least one request has succeeded
 	failed     bool               // at least one request has failed
-	opening    bool               // a relayed login holds a socket that Close cannot see; login is not nil
+	opening    bool               // a relayed login holds a socket that Close cannot reach; implies login != nil
 	closed     bool
 	legacy     legacyTransaction // used only before TDS 7.2
 	prior      priorState
@@ -137,7 +137,7 @@ func (p *Pool) attach(c *backend.Conn) bool {
 	return ok
 }
 
-// accept answers the login. features are those that the server acknowledged.
+// accept sends the login response. features lists the features that the server acknowledged.
 func (p *Pool) accept(login *Login, features []tds.Feature, a client.Acceptance) {
 	p.format = response.FormatOf(p.conn.Version(), login.Login7, features)
 	if p.observer != nil {
@@ -174,8 +174,8 @@ func (p *Pool) ClientLost(err error, busy bool) {
 	}
 }
 
-// abandonResponse cancels the running request of a client that is gone. The response's reader
-// goes on to its end, for a limited time, and then closes the session.
+// abandonResponse cancels the running request of a client that has disconnected. The reading
+// goroutine drains the response for a limited time, and then closes the session.
 func (p *Pool) abandonResponse() {
 	p.mu.Lock()
 	cancel := false
@@ -194,7 +194,7 @@ func (p *Pool) abandonResponse() {
 	}
 }
 
-// Cancel implements client.Service. The server must have exactly one request, and all of it.
+// Cancel implements client.Service. It requires exactly one outstanding request, sent in full.
 func (p *Pool) Cancel() func() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -223,7 +223,7 @@ func (p *Pool) Interrupt(final bool) {
 		_ = c.Net.SetWriteDeadline(time.Now().Add(p.conn.Host().Grace))
 	}
 	p.mu.Unlock()
-	// The bucket gives the slot away when it learns that the actor has stopped.
+	// The bucket reassigns the slot as soon as it detects that the actor has stopped.
 	if final && c != nil && p.lease.Conn == nil {
 		c.Abort()
 		p.lease.Freed()

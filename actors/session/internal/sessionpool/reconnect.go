@@ -12,9 +12,9 @@ import (
 
 var errReconnects = errors.New("the server redirected an NTLM login, and the client was asked to reconnect")
 
-// reconnect ends a login that was redirected after a challenge. The client's response is valid
-// only for the first server, so the client must log in again, and the node then goes straight to
-// the second. The client is routed back to the address that it dialed, or else gets an error.
+// reconnect ends a login that was redirected after a challenge. The client's response is valid only
+// for the first server, so the client must log in again, and the node then goes straight to the
+// second server. The client is routed back to the address that it dialed, or else gets an error.
 func (r *loginRelay) reconnect(to *tds.Routing) error {
 	r.lease.Target.Redirects().Set(r.from.Login7, to)
 	r.remembered = false
@@ -44,7 +44,7 @@ func dialedAddress(name string) (to tds.Routing, ok bool) {
 	return tds.Routing{Server: host, Port: uint16(n)}, err == nil && n != 0 && host != ""
 }
 
-// withRouting returns a login response in which to replaces every address of a server.
+// withRouting returns a login response with every server address replaced by the argument to.
 func withRouting(payload []byte, v tds.Version, to tds.Routing) (out []byte, err error) {
 	for len(payload) > 0 {
 		t, body, rest, err := tds.NextToken(payload, v)
@@ -67,8 +67,8 @@ func withRouting(payload []byte, v tds.Version, to tds.Routing) (out []byte, err
 	return out, nil
 }
 
-// withoutPartner returns the response to an accepted login, which has no routing, without the
-// mirroring partner. A driver would connect to that directly, outside the bucket's limit.
+// withoutPartner removes the mirroring partner from a successful login response, which has no
+// routing. A driver would connect to the partner directly, outside the bucket's limit.
 func withoutPartner(payload []byte, v tds.Version) ([]byte, error) {
 	return withRouting(payload, v, tds.Routing{})
 }

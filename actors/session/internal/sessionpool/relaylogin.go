@@ -20,7 +20,7 @@ const maxLoginLegs = 16
 // maxRedirects bounds the routing redirects that one relayed login follows.
 const maxRedirects = 5
 
-// secondFactorTimeout is the least time that a client has to obtain an Entra ID token, for which
+// secondFactorTimeout is the minimum time that a client has to obtain an Entra ID token, for which
 // its user may have to confirm a prompt.
 const secondFactorTimeout = 2 * time.Minute
 
@@ -35,9 +35,9 @@ type loginRelay struct {
 	target     *backend.Target // the server that is being tried
 	wire       *backend.Wire
 	challenged bool         // the client has received an SSPI message, which binds its security context to that server
-	remembered bool         // the login goes where an earlier one was redirected
+	remembered bool         // the login uses the cached redirect target of an earlier login
 	last       tds.Message  // the response with the redirect
-	unread     *tds.Message // the response to a login with from.Credential
+	unread     *tds.Message // response to a login with from.Credential, not processed yet
 }
 
 func (p *Pool) relayLogin(from *Login) {
@@ -57,7 +57,7 @@ func (p *Pool) relayLogin(from *Login) {
 	}
 }
 
-// errNextServer means that the login goes on at the next server of the search.
+// errNextServer means that the login continues at the next server of the search.
 var errNextServer = errors.New("the server is not the primary")
 
 // run logs in at the primary, and follows redirects. The client must not follow them itself, because
@@ -103,14 +103,14 @@ func (r *loginRelay) run(ctx context.Context) error {
 	}
 }
 
-// begin makes the LOGIN7 for the current target, and returns its address.
+// begin builds the LOGIN7 for the current target, and returns the target's address.
 func (r *loginRelay) begin() string {
 	r.login7 = relayedLogin(r.from.Login7, r.from.Recovery)
 	r.login7.ServerName = r.target.LoginName()
 	return r.target.Address
 }
 
-// advance records a failure, and reports whether the login can go on at another server.
+// advance records a failure, and reports whether the login can continue at another server.
 func (r *loginRelay) advance(err error) bool {
 	switch {
 	case r.remembered:
@@ -127,9 +127,9 @@ func (r *loginRelay) advance(err error) bool {
 	return next != nil
 }
 
-// open connects, sends the LOGIN7, and hands the connection to the session, whose end closes it.
-// Without a connection the slot is freed, except for errNextServer, and a nil error means that the
-// session has ended.
+// open connects, sends the LOGIN7, and hands the connection to the session, which closes it at its
+// end. If open returns no connection, it frees the slot unless the error is errNextServer. A nil
+// connection with a nil error means that the session has ended.
 func (r *loginRelay) open(ctx context.Context, address string, by time.Time) (conn *backend.Conn, err error) {
 	l := r.lease
 	if d := l.Target.ConnectTimeout; d > 0 && (by.IsZero() || time.Until(by) > d) {
@@ -146,7 +146,7 @@ func (r *loginRelay) open(ctx context.Context, address string, by time.Time) (co
 		if !l.Lost() && r.advance(err) && ctx.Err() == nil {
 			return nil, errNextServer
 		}
-		l.Freed() // first, because the client may be slow to read the error
+		l.Freed() // free the slot first, because the client may be slow to read the error
 		return nil, r.relayFailed(err)
 	}
 	abort := func() {
@@ -191,13 +191,13 @@ func (r *loginRelay) read(conn *backend.Conn, timeout time.Duration) (tds.Messag
 	}
 	_ = conn.Net.SetReadDeadline(time.Now().Add(timeout))
 	m, err := tds.ReadMessage(conn.Net, nil, tds.MaxLogin7Payload)
-	if err == nil { // after an error, the deadline may be that of a close
+	if err == nil { // after an error, keep the deadline: a close may have set it
 		_ = conn.Net.SetReadDeadline(time.Time{}) // other data may follow the last leg immediately
 	}
 	return m, err
 }
 
-// reopen takes the connection back from the session. It returns false if that has ended.
+// reopen takes the connection back from the session. It returns false if the session has ended.
 func (p *Pool) reopen() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -256,9 +256,9 @@ func (r *loginRelay) exchange(conn *backend.Conn) (*tds.Routing, error) {
 }
 
 func (r *loginRelay) accepted(conn *backend.Conn, m tds.Message, features []tds.Feature) {
-	p := r.Pool // the watch must not keep the credentials in memory
+	p := r.Pool // the Watch callback must not capture r, which holds the credentials
 	if hello := r.from.Login7; hello.NewPassword != "" {
-		// If this does not arrive, the old password keeps working until reverify_after.
+		// If this message is lost, the old password keeps working until reverify_after.
 		_ = p.conn.Bucket().Governor.Tell(bucket.Forget{User: hello.UserName})
 	}
 	p.mu.Lock()
@@ -275,8 +275,8 @@ func (r *loginRelay) savedToken() []byte {
 	return r.from.token
 }
 
-// forwardLeg sends the server an SSPI or token message of the client. It keeps a token, which the
-// next server asks for after a redirect.
+// forwardLeg forwards a client's SSPI or token message to the server. It saves a token, because the
+// next server asks for it after a redirect.
 func (p *Pool) forwardLeg(typ tds.PacketType) bool {
 	var message []byte
 	for in, eom := p.conn.Wire.Input(), false; !eom; {
@@ -302,7 +302,7 @@ func (p *Pool) forwardLeg(typ tds.PacketType) bool {
 		p.login.token = message
 	}
 	p.mu.Unlock()
-	if c == nil { // no server has asked for it
+	if c == nil { // no server has asked for this message
 		p.conn.Close(bucket.Broken, tds.ErrProtocol)
 		return false
 	}
@@ -312,8 +312,8 @@ func (p *Pool) forwardLeg(typ tds.PacketType) bool {
 	return true
 }
 
-// openingDone is called when relayLogin no longer holds a socket of its own. It completes a
-// Finish that had to wait for that.
+// openingDone is called when relayLogin no longer holds a socket of its own. It completes a Finish
+// call that was deferred until then.
 func (p *Pool) openingDone() {
 	p.mu.Lock()
 	var finish func()

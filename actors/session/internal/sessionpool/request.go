@@ -48,7 +48,7 @@ func (p *Pool) request(m client.Message) bool {
 	return p.forward(h, m.Begins, !m.Begins) && (!m.Begins || p.relay())
 }
 
-// received records a request or an attention. It needs mu.
+// received records a request or an attention. mu must be held.
 func (p *Pool) received(m client.Message) {
 	p.busy, p.used = true, true
 	if p.seen++; m.Begins {
@@ -80,15 +80,15 @@ func (p *Pool) attention(m client.Message) bool {
 	return p.relay()
 }
 
-// noteAttention records an attention to the server. repeated means that none is sent, because
-// one is on its way. It needs mu.
+// noteAttention records an attention to the server. repeated means that it is not sent, because an
+// earlier one is outstanding. mu must be held.
 func (p *Pool) noteAttention(repeated bool) {
 	if p.unanswered.Requests() > 1 || !repeated && !p.unanswered.Add(true) {
 		p.unsure = true
 	}
 }
 
-// inspect records what the first packet of a request shows.
+// inspect examines the first packet of a request and records the findings.
 func (p *Pool) inspect(m client.Message) {
 	h, packet, pipelined := m.Header, m.Packet, !m.Begins
 	c, v, payload := p.conn, p.format.Version, packet[tds.HeaderSize:]
@@ -140,13 +140,13 @@ func transactionOf(h tds.Header, payload []byte, headers tds.AllHeaders, v tds.V
 	return client.NoTransaction, onlyBegins
 }
 
-// handleShapes are the statements that the client has prepared, by the server's handles.
+// handleShapes are the statements that the client has prepared, keyed by server handle.
 type handleShapes struct {
 	by      map[int32]*workload.Shape
 	pending *workload.Shape // the statement whose handle the response will return
 }
 
-// maxHandleShapes limits the handles per client. Statistics do not name forgotten statements.
+// maxHandleShapes limits the handles per client. Statistics do not name evicted statements.
 const maxHandleShapes = 200
 
 func (h *handleShapes) prepared(handle int32) {
@@ -176,16 +176,16 @@ func (p *Pool) running(s client.Statement, began time.Time, onlyBegins bool) {
 	p.conn.Running(s, began)
 }
 
-// forward sends a message of the client to the server, and returns false if that failed. With
-// awaits, this goroutine reads the response next, and Sent is called. With overlaps, another
-// goroutine is reading a response.
+// forward sends a client message to the server, and returns false on failure. If awaits is set,
+// this goroutine reads the response next, and Sent is called. overlaps means that another goroutine
+// is reading a response.
 func (p *Pool) forward(h tds.Header, awaits, overlaps bool) bool {
 	typ, in := h.Type, p.input()
 	p.words.begin(h.Status)
 	for {
 		p.conn.Wire.CountPacket(h.Type)
 		if h.Type == tds.PacketAttention && typ.IsRequest() {
-			// The client gives up an unfinished message. One acknowledgement answers both.
+			// The client abandons an unfinished message. One acknowledgement covers it and the attention.
 			client.Inc(p.conn.Bucket().Metrics.Cancels)
 			p.mu.Lock()
 			p.noteAttention(false)
@@ -219,14 +219,14 @@ func (p *Pool) forward(h tds.Header, awaits, overlaps bool) bool {
 			return true
 		}
 		if h, _, err = in.Next(); err != nil {
-			p.conn.Close(bucket.Broken, err) // the server has a part of a request
+			p.conn.Close(bucket.Broken, err) // the server has received an incomplete request
 			return false
 		}
 	}
 }
 
-// bufferedPackets returns the packet with header h and the whole packets of the same message
-// that are buffered behind it, so that they go out in one write.
+// bufferedPackets returns the packet with header h and the whole packets of the same message that
+// are buffered after it, so that they go out in one write.
 func (p *Pool) bufferedPackets(h tds.Header) (packets []byte, eom bool) {
 	b, n, eom := p.input().Buffered(), h.Length, h.EOM()
 	for !eom && len(b)-n >= tds.HeaderSize {
@@ -252,8 +252,8 @@ func (p *Pool) Sent() {
 	p.releaseHeld()
 }
 
-// sendFailed handles a request that could not be sent; whole means that the client has sent all
-// of it. While another goroutine relays a response, only that one may write to the client.
+// sendFailed handles a request that could not be sent; whole means that the client has sent all of
+// it. While another goroutine relays a response, only that goroutine may write to the client.
 func (p *Pool) sendFailed(whole, overlaps bool, err error) {
 	if overlaps {
 		p.backend.Abort() // wakes the reader

@@ -25,13 +25,13 @@ type follower struct {
 	began   bool  // the current message has begun a transaction
 	changed bool  // the response has begun or ended a transaction
 
-	rolledBack bool // the exchange has rolled one back
+	rolledBack bool // the exchange has rolled back a transaction
 }
 
 var followers = sync.Pool{New: func() any { return new(follower) }}
 
-// relay relays responses until the exchange is over. It returns true if this goroutine is to read
-// the client again.
+// relay relays responses until the exchange is over. It returns true if this goroutine must
+// resume reading from the client.
 func (p *Pool) relay() (again bool) {
 	f := followers.Get().(*follower)
 	f.pool, f.start = p, p.conn.Now()

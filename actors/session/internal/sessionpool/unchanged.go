@@ -7,8 +7,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// While a request runs, the state of its transaction is a cautious guess. The response settles
-// it: by what the server announces, or else by what was true before the request.
+// While a request runs, the state of its transaction is a conservative estimate. After the
+// response, the state is the one that the server announced, or else the state before the request.
 
 // priorState is the state of the client's transaction if a response announces no change.
 type priorState struct {

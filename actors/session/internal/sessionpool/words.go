@@ -19,11 +19,11 @@ type wordWatch struct {
 }
 
 const (
-	// foundContext: the client may have set session context keys, IDENTITY_INSERT or a PostgreSQL
-	// setting, which some servers keep at a reset.
+	// foundContext means that the client may have set session context keys, IDENTITY_INSERT or a
+	// PostgreSQL setting, which some servers keep across a reset.
 	foundContext = 1 << iota
-	// foundState: since its last reset, it may have created a temporary table or taken an
-	// application lock. A drain then waits for it.
+	// foundState means that the client may have created a temporary table or taken an application
+	// lock since its last reset. A drain then waits for the client.
 	foundState
 )
 
@@ -89,8 +89,8 @@ func index(b []byte, c byte, from int) int {
 	return -1
 }
 
-// hasName reports whether b[at] is name[mark] in an occurrence of name, in any case, with one
-// or two bytes per letter.
+// hasName reports whether name occurs in b with name[mark] at b[at]. It ignores case, and
+// accepts one or two bytes per letter.
 func hasName(b []byte, at int, name string, mark int) bool {
 	if from := at - 2*mark; from >= 0 && utf16word.HasPrefix(b[from:], name) {
 		return true

@@ -26,7 +26,7 @@ func TestWordWatch(t *testing.T) {
 			if wide {
 				b = tds.AppendUTF16(nil, tc.text)
 			}
-			// In packets of any size: one, two, then all of this size.
+			// Split the text into packets of every possible size.
 			for size := 1; size <= len(b)+1; size++ {
 				var packets []byte
 				for rest := b; len(rest) > 0; {
@@ -45,7 +45,7 @@ func TestWordWatch(t *testing.T) {
 	}
 }
 
-// Half a name at the end of a request and half at the beginning of the next are none.
+// A name that is split between the end of one request and the start of the next does not match.
 func TestWordWatchOfTwoRequests(t *testing.T) {
 	var w wordWatch
 	for _, part := range []string{"SELECT 'session", "_context'"} {

@@ -1,4 +1,4 @@
-// Package timeout decides which of a client's timeouts has expired, and what follows from that.
+// Package timeout decides which of a client's timeouts has expired, and which action to take.
 package timeout
 
 import (
@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// Limits are how long a client may take. 0 means no timeout.
+// Limits holds a client's timeouts. 0 means no timeout.
 type Limits struct {
 	IdleTransaction time.Duration // maximum wait for the next request while a transaction is open
 	ClientIdle      time.Duration // maximum wait for the next request outside a transaction
@@ -16,13 +16,13 @@ type Limits struct {
 	Session         time.Duration // maximum age of the connection; enforced outside a transaction
 }
 
-// LogsStatement reports whether one of the limits is logged with the client's last statement.
-// l may be nil.
+// LogsStatement reports whether any enabled timeout logs the client's last statement when it
+// expires. l may be nil.
 func LogsStatement(l *Limits) bool {
 	return l != nil && (l.IdleTransaction > 0 || l.Transaction > 0 || l.Query > 0)
 }
 
-// Elapsed is how long a client has been in each state. What does not apply is 0.
+// Elapsed is how long a client has been in each state. Fields that do not apply are 0.
 type Elapsed struct {
 	Idle        time.Duration
 	Running     time.Duration // time since the server received the whole request
@@ -40,14 +40,14 @@ type Client struct {
 	Enforced  bool // the session has expired, or was interrupted during a request
 }
 
-// Action is what an expired timeout does.
+// Action is the action to take when a timeout expires.
 type Action uint8
 
 // The actions.
 const (
 	None      Action = iota
 	Drain            // disconnect outside a transaction
-	RollBack         // take an idle client's backend
+	RollBack         // take the backend away from an idle client
 	Interrupt        // disconnect now
 	Cancel           // cancel the running request, and disconnect after its response
 )
@@ -59,7 +59,7 @@ type Decision struct {
 	Detail string // text for the client's error
 }
 
-// Decide returns what to do with a client. grace is how long a cancel may take.
+// Decide returns the action to take for a client. grace is how long a cancel may take.
 func Decide(l *Limits, c Client, grace time.Duration) Decision {
 	cause, by := l.exceeded(c.Elapsed)
 	action := c.action(cause, by, grace)
@@ -73,7 +73,7 @@ func Decide(l *Limits, c Client, grace time.Duration) Decision {
 	return Decision{Action: action, Cause: cause}
 }
 
-// action returns the action for a timeout that has been exceeded by the duration by.
+// action returns the action for an expired timeout. by is the time since it expired.
 func (c *Client) action(cause refusal.Cause, by, grace time.Duration) Action {
 	switch {
 	case cause == 0, cause == refusal.SessionExpired && c.Enforced:
@@ -90,7 +90,7 @@ func (c *Client) action(cause refusal.Cause, by, grace time.Duration) Action {
 }
 
 // exceeded returns the timeout that has expired, and by how much; 0 if none has. Timeouts that
-// cost a transaction come first, because only one timeout acts on a client.
+// abort a transaction come first, because only one timeout acts on a client.
 func (l *Limits) exceeded(e Elapsed) (cause refusal.Cause, by time.Duration) {
 	over := func(took, limit time.Duration) bool {
 		by = took - limit
@@ -111,8 +111,8 @@ func (l *Limits) exceeded(e Elapsed) (cause refusal.Cause, by time.Duration) {
 	return 0, 0
 }
 
-// stalled returns the timeout that a stalled client has exceeded, 0 if none. The client is idle
-// and has a request in progress, so the timeouts for both apply.
+// stalled returns the timeout that a stalled client has exceeded, 0 if none. Such a client is
+// idle in the middle of a request, so both idle and request timeouts apply.
 func (l *Limits) stalled(e Elapsed) refusal.Cause {
 	cause, limit := refusal.Cause(0), time.Duration(0)
 	consider := func(c refusal.Cause, d time.Duration) {
@@ -121,7 +121,7 @@ func (l *Limits) stalled(e Elapsed) refusal.Cause {
 		}
 	}
 	consider(refusal.QueryTimeout, l.Query)
-	consider(refusal.IdleTransactionTimeout, l.IdleTransaction) // a statement is a transaction
+	consider(refusal.IdleTransactionTimeout, l.IdleTransaction) // a running statement counts as a transaction
 	if e.Transaction == 0 {
 		consider(refusal.ClientIdleTimeout, l.ClientIdle)
 	}

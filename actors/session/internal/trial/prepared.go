@@ -10,7 +10,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// prepare executes a statement and a cursor on a connection that has lost them to a reset.
+// prepare executes a prepared statement and a cursor after a reset has freed them on the server.
 func (t *trial) prepare() {
 	handles := t.store.NewHandles()
 	reset := func() { t.must(t.link.ApplyAfterReset(&t.state.Settings)) }
@@ -33,7 +33,7 @@ func (t *trial) prepare() {
 	})
 }
 
-// unprepare frees a statement that another has evicted from the connection's cache.
+// unprepare frees a statement that another statement has evicted from the connection's cache.
 func (t *trial) unprepare() {
 	handles := t.store.NewHandles()
 	t.prepareStatement(&handles)
@@ -81,7 +81,7 @@ func (t *trial) call(handles *prepared.Handles, proc tds.ProcID, params ...[]byt
 	}
 	w := tds.Walker{Handler: &plan}
 	w.Reset(v)
-	_, err = plan.Walk(&w, r.Payload) // which writes the node's handle into the payload
+	_, err = plan.Walk(&w, r.Payload) // Walk writes the node's handle into the payload
 	t.must(err)
 	first := firstOutput{version: v}
 	w.Handler = &first

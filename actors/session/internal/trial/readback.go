@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// readBack reads options, and then asks about each kind of state that can be uncertain.
+// readBack reads options, and then probes each kind of state that can be uncertain.
 func (t *trial) readBack(narrow bool) {
 	var isNarrow atomic.Bool
 	isNarrow.Store(narrow)
@@ -32,7 +32,7 @@ func (t *trial) eachUncertainPin(read func()) {
 	for _, c := range []struct {
 		reason statement.Reason
 		sql    string
-		ends   bool // for every login and database
+		ends   bool // the probe must end the pin, with any login and database
 	}{
 		{statement.TempTable, "CREATE TABLE #sluice_verify_absent (n int)", true},
 		{statement.Cursor, "DECLARE sluice_verify CURSOR GLOBAL FOR SELECT 1", true},

@@ -32,7 +32,7 @@ func (t *trial) setup() {
 		"SET STATISTICS IO ON", "SET TEXTSIZE 4321", "SET ROWCOUNT 70", "SET DEADLOCK_PRIORITY LOW", "SET QUERY_GOVERNOR_COST_LIMIT 1000",
 		"SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED",
 	}
-	if !t.login.Traits.Keeps { // otherwise these pin the client
+	if !t.login.Traits.Keeps { // otherwise context values pin the client
 		statements = append(statements, setContextInfo, setKey, setReadOnlyKey)
 	}
 	for _, sql := range statements {
@@ -43,14 +43,15 @@ func (t *trial) setup() {
 	t.expect("after the setup", readOptions, haveOptions)
 }
 
-// enterDatabase treats the connection as one to master on one of several failover hosts.
+// enterDatabase switches databases as if the connection had logged in to master on one of several
+// failover hosts.
 func (t *trial) enterDatabase() {
 	database := t.conn.Answer.Database
 	t.conn.Key.Database, t.conn.Key.Server, t.conn.Session.Owner = backend.NeutralDatabase, "trial", 0
 	t.claim(database)
 	_, err := t.link.Enter(&t.state.Settings, 0, 0)
 	if e, ok := errors.AsType[*tds.ServerError](err); ok && backend.RoleErrorOf(e) != 0 {
-		t.err = nil // the correct response of a read-only database
+		t.err = nil // a read-only database is expected to return this error
 		return
 	}
 	t.must(err)

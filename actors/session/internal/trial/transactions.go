@@ -19,7 +19,7 @@ func (t *trial) deferBegin(m tds.TransMgr) *deferred.Transaction {
 	return &tran
 }
 
-// eachEnd lets a driver commit one transaction that begin has begun, and roll back another.
+// eachEnd starts two transactions with begin. Like a driver, it commits one and rolls back the other.
 func (t *trial) eachEnd(begin func() *deferred.Transaction) {
 	for _, end := range []struct {
 		name string
@@ -129,7 +129,7 @@ func (t *trial) tranCount(keepRowCount bool) {
 	ask(false)
 	t.run("BEGIN TRANSACTION")
 	if t.transaction != 0 {
-		return // a node does not ask about a transaction that was announced
+		return // a node does not probe for a transaction that the server announced
 	}
 	t.run(selectTwoRows)
 	ask(true)

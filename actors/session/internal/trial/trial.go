@@ -21,8 +21,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Try runs the trial of a kind on a new connection, which must be closed afterwards. It sets no
-// deadline: the caller aborts the connection to end it.
+// Try runs the trial for one kind of request on a new connection, which must be closed afterwards.
+// It sets no deadline: the caller aborts the connection to end it.
 func Try(c *backend.Conn, kind roundtrip.Kind, timings *roundtrip.Timings) error {
 	run := trialOf(kind)
 	if run == nil {
@@ -69,7 +69,7 @@ func trialOf(kind roundtrip.Kind) func(*trial) {
 	}[kind]
 }
 
-// trial is one client with its backend. The first error stands and nothing is sent after it, so a
+// trial is one client with its backend. The first error is kept and nothing is sent after it, so a
 // trial can be written as a straight sequence of steps.
 type trial struct {
 	conn    *backend.Conn
@@ -78,12 +78,12 @@ type trial struct {
 	link    *serversession.Link
 	store   *prepared.Store
 	values  lastvalues.Client
-	state   statement.State // of the client, as the analyzer predicts it
+	state   statement.State // the client's state, as the analyzer predicts it
 	// transaction is the server's descriptor of the client's open transaction.
 	transaction uint64
 
 	timings  *roundtrip.Timings
-	began    time.Time // of the current request
+	began    time.Time // when the current request began
 	asClient bool      // the current request is the client's
 	err      error
 }
@@ -101,8 +101,8 @@ func (t *trial) Begin(bool) error {
 // Overdue implements serversession.Supervisor.
 func (*trial) Overdue(bool) (cancel bool, err error) { return false, os.ErrDeadlineExceeded }
 
-// End implements serversession.Supervisor. Any error in a request of the node fails the trial, also
-// one that a node would only log.
+// End implements serversession.Supervisor. Any error in one of the node's own requests fails the
+// trial, even an error that a node would only log.
 func (t *trial) End(kind roundtrip.Kind, result *query.Result, _ bool, err error) {
 	if !t.asClient {
 		t.timings.Add(kind, t.began)
@@ -154,8 +154,8 @@ func (t *trial) analyze(sql string, failed bool) {
 	t.state.Apply(&v, statement.Outcome{Errors: failed, Now: time.Now()})
 }
 
-// attempt runs a batch of the client, and reports whether the server has accepted it. A node never
-// has to restore or read what a client cannot set.
+// attempt runs a client batch, and reports whether the server accepted it. A node never has to
+// restore or read state that a client cannot set.
 func (t *trial) attempt(sql string) bool {
 	if r := t.batch(sql); t.err != nil || r.Error != nil {
 		return false
@@ -165,12 +165,12 @@ func (t *trial) attempt(sql string) bool {
 	return true
 }
 
-// run runs a batch of the client without which a node would not send the request.
+// run runs a client batch that is a precondition for the request under test.
 func (t *trial) run(sql string) {
 	t.sentOnlyIf(t.attempt(sql), roundtrip.NotSent("the server rejects "+sql))
 }
 
-// expect requires a query of the client to return a value.
+// expect runs a client query and requires its result to equal want.
 func (t *trial) expect(when, sql, want string) {
 	got, err := t.scalar(t.batch(sql))
 	if err != nil {
@@ -186,7 +186,7 @@ func (t *trial) scalar(r query.Result) (string, error) {
 	return tds.ScalarText(r.Payload, t.conn.Version, false)
 }
 
-// during names the step in which an error first occurs.
+// during runs step, and labels the trial's first error with what if it occurs in that step.
 func (t *trial) during(what string, step func()) {
 	if t.err != nil {
 		return

@@ -21,8 +21,8 @@ type checkout struct {
 	r *request
 }
 
-// acquire passes the gate and waits for stored code. It then resumes the client's last lease if no
-// other client has needed it, or else asks the bucket for a backend and waits.
+// acquire passes the gate and waits for stored code to be read. It then resumes the client's last
+// lease if no other client has needed it, or else asks the bucket for a backend and waits.
 func (w checkout) acquire() txstate.Decision {
 	c, r := w.c, w.r
 	if r.err = w.passGate(); r.err != nil {
@@ -32,7 +32,7 @@ func (w checkout) acquire() txstate.Decision {
 		return w.refused()
 	}
 	now := r.msg.start
-	if r.msg.packets != 1 || r.run.lookedUp { // the client may have been slow to send it
+	if r.msg.packets != 1 || r.run.lookedUp { // the start time may be stale, for example after a slow send
 		now = c.conn.Now()
 	}
 	g := bucket.Grant{Lease: c.conn.Lane().AtHand()}
@@ -52,7 +52,7 @@ func (w checkout) acquire() txstate.Decision {
 		}
 		now = c.conn.Now()
 		c.conn.Usage.EndWait(g, now)
-		r.decideNeeds() // other clients may have shown meanwhile that this one needs its own login values
+		r.decideNeeds() // other clients' requests may have shown meanwhile that this client needs its own login values
 	}
 	r.watchClient(now)
 	if g.Lease == nil {
@@ -62,7 +62,7 @@ func (w checkout) acquire() txstate.Decision {
 	return w.attach(g.Lease)
 }
 
-// ask sends the bucket a request for a backend, and waits for the answer. assumed are login values
+// ask sends the bucket a request for a backend, and waits for the reply. assumed holds login values
 // that only this request needs.
 func (w checkout) ask(req *bucket.Request, assumed statement.LoginValues) bucket.Grant {
 	c := w.c
@@ -78,7 +78,7 @@ func (w checkout) ask(req *bucket.Request, assumed statement.LoginValues) bucket
 	return g
 }
 
-// send sends the bucket a request whose login fields are already set, and waits for the answer.
+// send sends the bucket a request whose login fields are already set, and waits for the reply.
 func (w checkout) send(req *bucket.Request) bucket.Grant {
 	c := w.c
 	if req.Trusted { // a login to another server negotiates again
@@ -93,7 +93,7 @@ func (w checkout) send(req *bucket.Request) bucket.Grant {
 	}
 	err := c.conn.Bucket().Governor.TellHere(bucket.Acquire{Request: req, Watch: a.watch, Reply: a.reply, Died: c.died})
 	if err == nil && !a.answered.Load() && !w.await(a) {
-		_ = c.control.endWait() // an answer may still come, so a is not reused
+		_ = c.control.endWait() // a reply may still arrive, so the acquisition is not reused
 		return bucket.Grant{Err: bucket.ErrWithdrawn}
 	}
 	refused, g := c.control.endWait(), a.answer
@@ -107,7 +107,7 @@ func (w checkout) send(req *bucket.Request) bucket.Grant {
 	return g
 }
 
-// await waits for the bucket's answer. It returns false if the session's actor has stopped.
+// await waits for the bucket's reply. It returns false if the session's actor has stopped.
 func (w checkout) await(a *acquisition) bool {
 	c, r := w.c, w.r
 	if r != nil {
@@ -135,7 +135,7 @@ func (w checkout) await(a *acquisition) bool {
 	}
 }
 
-// watchClient lets a second goroutine read the client, so that an attention or a disconnect is
+// watchClient lets a second goroutine read from the client, so that an attention or a disconnect is
 // noticed. It does nothing while a part of the request is still unread.
 func (r *request) watchClient(since time.Time) {
 	if r.msg.complete {
@@ -143,7 +143,7 @@ func (r *request) watchClient(since time.Time) {
 	}
 }
 
-// attach makes a granted lease the client's, and claims its server session. If the request was
+// attach assigns a granted lease to the client, and claims its server session. If the request was
 // cancelled meanwhile, attach returns the lease to the bucket.
 func (w checkout) attach(l *bucket.Lease) txstate.Decision {
 	c, r := w.c, w.r
@@ -171,15 +171,15 @@ type acquisition struct {
 	owner   client.Owner
 	refused *refusal.Error // why the wait was aborted; guarded by control
 
-	answered atomic.Bool // answer is set; it comes exactly once, unless the session's actor stops
+	answered atomic.Bool // the bucket has replied, which it does exactly once unless the session's actor stops
 	answer   bucket.Grant
-	woken    atomic.Bool   // the request must be withdrawn
-	long     atomic.Bool   // the client has waited for so long that it must be watched
-	signal   chan struct{} // signals a change of answered, woken or long
+	woken    atomic.Bool   // the request must be withdrawn from the queue
+	long     atomic.Bool   // the wait is so long that the client must be watched for an attention or disconnect
+	signal   chan struct{} // signals a change of one of the three flags above
 
 	waits atomic.Uint64 // number of completed waits
 
-	// The bucket's callbacks, made once for all uses of the acquisition.
+	// The bucket's callbacks, allocated once and reused with the acquisition.
 	watch func(*actor.Context[bucket.Msg], func(actor.Down) bucket.Msg) func()
 	reply actor.Reply[bucket.Grant]
 }

@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// analyze predicts what the request does to the session. If answer is not nil, it is the complete
+// analyze predicts the request's effect on the session. If answer is not nil, it is the complete
 // response, and no server is needed.
 func (c *Client) analyze(r *request) (answer []byte) {
 	if r.msg.reset {
@@ -21,7 +21,7 @@ func (c *Client) analyze(r *request) (answer []byte) {
 		return nil
 	}
 	c.handles.Bind(&r.analysis.want, &c.login.Base)
-	var pinned *prepared.Cache // of a backend that the client cannot leave
+	var pinned *prepared.Cache // statement cache of the backend that the client is pinned to
 	if c.state.Pinned() && c.lease != nil {
 		pinned = c.session().Prepared
 	}
@@ -149,7 +149,7 @@ func (r *request) handlesKnown() bool {
 			if c.Runs() == nil {
 				return false
 			}
-		default: // a text, which may name handles
+		default: // the call runs SQL text, which may refer to handles
 			return false
 		}
 	}
@@ -165,10 +165,10 @@ func (r *request) known() *statement.Verdict {
 	return &v
 }
 
-// effects returns the effects in that verdict.
+// effects returns the effects of the request, as far as it has been analyzed.
 func (r *request) effects() statement.Effects { return r.known().Effects }
 
-// decideNeeds sets r.needs. Later steps skip the mechanisms that are not in it.
+// decideNeeds sets r.needs. Later steps skip the mechanisms that are not in that set.
 func (r *request) decideNeeds() {
 	a := &r.analysis
 	r.needs = r.client.state.Plan(clientstate.Request{Verdict: r.known(), Type: r.msg.typ, Analyzed: a.known && !a.scans, Complete: r.msg.complete, Reset: r.msg.reset})

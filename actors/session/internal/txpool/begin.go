@@ -13,8 +13,8 @@ import (
 
 // This file connects package deferred to requests.
 
-// transactionRequest returns the request as one that only begins or ends a transaction. ok is
-// false if it does anything else.
+// transactionRequest parses a request that only begins or ends a transaction. ok is false if the
+// request does anything else.
 func (r *request) transactionRequest() (m statement.TransactionText, ok bool) {
 	switch {
 	case !r.msg.complete || r.msg.ignored || r.analysis.pin != "":
@@ -26,12 +26,12 @@ func (r *request) transactionRequest() (m statement.TransactionText, ok bool) {
 	return m, false
 }
 
-// mayDefer reports whether a transaction with some isolation level can be begun later.
+// mayDefer reports whether the BEGIN of a transaction with this isolation level can be deferred.
 func (c *Client) mayDefer(want *statement.Settings, isolation byte) bool {
 	neverAsks := c.settings.Transactions == AskNever
 	switch {
 	case !want.Executes() && want.WithIsolation(isolation) != *want:
-		return false // a SET could not give the client's backend the level
+		return false // statements do not execute, so a SET could not apply the isolation level
 	case want.MayBe(statement.ImplicitTransactions, false), c.state.OutOfStep(), c.machine.Unannounced() && neverAsks:
 		return false // the BEGIN may be a nested one
 	case !c.conn.Version().AtLeast(tds.V72) && neverAsks:
@@ -42,11 +42,11 @@ func (c *Client) mayDefer(want *statement.Settings, isolation byte) bool {
 
 // transactionState returns the input for deferred.Transaction.Decide.
 func (c *Client) transactionState(r *request, isolation byte) deferred.State {
-	ended := r.msg.reset && !r.msg.keepsTransaction() // by the time that the request runs
+	ended := r.msg.reset && !r.msg.keepsTransaction() // the reset ends the transaction before the request runs
 	s := deferred.State{Deferred: c.machine.Deferred(), Open: c.machine.Open() && !ended, MayDefer: c.mayDefer(&r.analysis.want, isolation)}
 	switch named := r.msg.headers.Transaction; {
 	case !c.conn.Version().AtLeast(tds.V72):
-		s.Named = true // requests have no descriptor
+		s.Named = true // before TDS 7.2, requests have no transaction descriptor
 	case s.Deferred:
 		s.Named = r.msg.named
 	case s.Open:
@@ -97,7 +97,7 @@ func (c *Client) answerTransaction(r *request) (answer []byte) {
 	return done.Append(answer, c.conn.Version())
 }
 
-// deferBegin makes t the client's transaction, and appends the token that tells the client.
+// deferBegin makes t the client's transaction, and appends the token that announces it.
 func (c *Client) deferBegin(dst []byte, t deferred.Transaction) []byte {
 	c.on(txstate.EvDeferred)
 	c.state.SetIsolation(t.Isolation(), c.conn.Now())
@@ -128,7 +128,8 @@ func (c *Client) nameTransaction(r *request) {
 }
 
 // takesSpare reports whether the client has a deferred transaction that a plain BEGIN can start in
-// a session with some settings. The server must announce it, or its descriptor would not be known.
+// a session with these settings. The server must announce the transaction, or its descriptor would
+// be unknown.
 func (c *Client) takesSpare(settings *statement.Settings) bool {
 	if !c.machine.Deferred() || !c.tran.Unnamed() {
 		return false
@@ -141,7 +142,7 @@ func (c *Client) setupPrint(settings *statement.Settings) uint64 {
 	return serversession.Print(settings, c.takesSpare(settings))
 }
 
-// canAdopt reports whether the backend's spare transaction can be the client's.
+// canAdopt reports whether the client can adopt the transaction that the backend began in advance.
 func (w preparation) canAdopt() bool {
 	want := &w.r.analysis.want
 	return w.c.tran.Fits(w.s.Spare()) && !w.r.msg.reset && w.s.Has(want) && w.c.takesSpare(want)

@@ -10,9 +10,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// A client with MARS may send a request while another is running. If neither changes the
-// session, a branch serves the second one: a Client of its own, with the client's login and
-// settings, that lasts for one request.
+// A client with MARS may send a request while another is running. If neither changes the session, a
+// branch serves the second one: a separate Client, with the client's login and settings, that lasts
+// for one request.
 
 // changesData are the effects of requests that write, which no later request may overtake.
 const changesData = statement.Writes | statement.Identity | statement.Inserts | statement.BatchIdentity | statement.Private
@@ -27,7 +27,7 @@ func (r *request) allowsBranches() bool {
 	return c.state.Stateless() || r.msg.reset && !r.msg.keepsTransaction() && !c.state.OutlivesReset()
 }
 
-// sharedState is what a branch copies from the main Client.
+// sharedState is the state that a branch copies from the main Client.
 type sharedState struct {
 	session  statement.Settings
 	settings *Settings
@@ -61,7 +61,7 @@ func (c *Client) Branch(conn *client.Conn, message []byte) mars.Branch {
 		return nil
 	}
 	login := *shared.login
-	login.kept = 0 // the client's own session tells the bucket of its end
+	login.kept = 0 // only the main session tells the bucket to drop the stored credentials
 	b := newClient(conn, shared.settings, &login)
 	b.state.Adopt(statement.State{Settings: shared.session})
 	r := newRequest(b, conn.Now())
@@ -75,7 +75,7 @@ func (c *Client) Branch(conn *client.Conn, message []byte) mars.Branch {
 	return branch{b, b.setupPrint(&r.analysis.want), clientstate.Assumed(r.doubt())}
 }
 
-// StopWaiting refuses the client's request if it waits for others to release a backend.
+// StopWaiting refuses the client's request if it waits for other clients to release a backend.
 func (c *Client) StopWaiting(why *refusal.Error) { c.control.stopWaiting(why) }
 
 type branch struct {
@@ -84,8 +84,8 @@ type branch struct {
 	assumed statement.LoginValues
 }
 
-// Acquire implements mars.Branch. It does not wait for other clients. Nor does it wait at the
-// gate: the request then gets its turn on the client's own lane.
+// Acquire implements mars.Branch. It does not wait for other clients. Nor does it wait at the gate:
+// the request then gets its turn on the client's main lane.
 func (b branch) Acquire() *bucket.Lease {
 	c := b.client
 	if c.conn.Pass.Check() != nil {
@@ -111,7 +111,7 @@ func (b branch) Drop(l *bucket.Lease) {
 	c.conn.Close(bucket.Unused, nil)
 }
 
-// take buffers a whole message. It returns false unless that is a batch or an RPC without a
+// take buffers a whole message. It returns false unless the message is a batch or an RPC without a
 // reset, and there is room for it.
 func (m *message) take(b []byte, v tds.Version) bool {
 	for len(b) >= tds.HeaderSize {

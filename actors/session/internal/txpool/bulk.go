@@ -8,7 +8,7 @@ import (
 )
 
 // After INSERT BULK the server waits for rows although no request is running. A driver whose
-// source fails sends an attention instead, and the server must get it.
+// data source fails sends an attention instead, and the server must get it.
 
 // answerAttention answers an attention that arrived while no request was running.
 func (c *Client) answerAttention() {
@@ -28,8 +28,8 @@ func (c *Client) answerAttention() {
 	c.owner.submit(idler{c}.due)
 }
 
-// cancelLoad sends the server an attention and reads its acknowledgement. If that has ended the
-// client's transaction, as under XACT_ABORT, it returns the token that tells the client.
+// cancelLoad sends the server an attention and reads its acknowledgement. If the attention has ended
+// the client's transaction, as under XACT_ABORT, it returns the token that reports this to the client.
 func (c *Client) cancelLoad() (ended []byte, err error) {
 	link := c.idleLink(c.conn.Host().Grace)
 	in, err := link.Cancel()

@@ -60,9 +60,10 @@ func (c *Client) sendAttention(to *backend.Conn) {
 	}
 }
 
-// A client can abandon a partly sent message in two ways. It can end the message with the IGNORE bit,
-// which gets a response and no acknowledgement (MS-TDS 2.2.1.7). Or it can send an attention in the
-// middle: the server discards the partial message, and one acknowledgement answers both.
+// A client can abandon a partly sent message in two ways. It can end the message with the IGNORE
+// bit, which gets a response and no acknowledgement (MS-TDS 2.2.1.7). Or it can send an attention
+// in the middle: the server discards the partial message, and one acknowledgement covers the
+// message and the attention.
 
 // cancelLong forwards an attention that interrupts a partly forwarded message.
 func (c *Client) cancelLong(r *request) error {

@@ -73,8 +73,8 @@ func readPacket(t *testing.T, c net.Conn) tds.PacketType {
 	return h.Type
 }
 
-// An attention that comes while its request is about to be sent reaches the server after it.
-// Ahead of it, it would be answered alone, and the response would go to the next client.
+// An attention that arrives just before its request is sent must reach the server after the
+// request. Otherwise it would be acknowledged alone, and the response would go to the next client.
 func TestAttentionBeforeRequestIsSent(t *testing.T) {
 	for _, kind := range []txstate.Kind{txstate.EvAttention, txstate.EvLeft} {
 		c, r, clientEnd, serverEnd := aboutToSend(t)
@@ -102,8 +102,8 @@ func TestAttentionBeforeRequestIsSent(t *testing.T) {
 	}
 }
 
-// If the server has hung up by then, the request is not run elsewhere: its client waits for
-// the acknowledgement.
+// If the server has disconnected before a cancelled request is sent, the request is not retried on
+// another backend: its client is waiting for the acknowledgement.
 func TestAttentionBeforeRequestThatCannotBeSent(t *testing.T) {
 	c, r, _, _ := aboutToSend(t)
 	c.control.interrupt(txstate.EvAttention, 0)
@@ -113,12 +113,12 @@ func TestAttentionBeforeRequestThatCannotBeSent(t *testing.T) {
 	}
 }
 
-// If only the attention cannot be sent, the connection is closed, by another goroutine than the
-// one that reads it.
+// If the request is sent but its attention cannot be, a goroutine other than the reader closes the
+// connection.
 func TestLateAttentionThatCannotBeSent(t *testing.T) {
 	c, r, _, _ := aboutToSend(t)
 	c.control.interrupt(txstate.EvAttention, 0)
-	_ = c.lease.Conn.Net.SetWriteDeadline(longAgo) // there is room for the request, and the time is over
+	_ = c.lease.Conn.Net.SetWriteDeadline(longAgo) // the request fits in the send buffer, but the deadline has passed
 	_, err := r.transmit()
 	if err == nil {
 		_, _, err = c.server.Next()
@@ -129,8 +129,8 @@ func TestLateAttentionThatCannotBeSent(t *testing.T) {
 	c.conn.Host().Serving.Wait()
 }
 
-// A client waits for the acknowledgement of its attention while the node's own query is
-// cancelled. A server that does not answer is given up before drivers lose patience.
+// A client waits for the acknowledgement of its attention while the node's own query is cancelled.
+// The node abandons an unresponsive server before drivers time out.
 func TestSilentServerIsGivenUpInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ours, theirs := net.Pipe()
@@ -142,7 +142,7 @@ func TestSilentServerIsGivenUpInTime(t *testing.T) {
 		c.interrupt(txstate.EvAttention, 0)
 		start, attentions := time.Now(), 0
 		for waits := true; waits; {
-			_, _ = ours.Read(make([]byte, 1)) // until the deadline
+			_, _ = ours.Read(make([]byte, 1)) // blocks until the deadline
 			var cancel bool
 			if cancel, waits = c.queryOverdue(attentions > 0, time.Time{}); cancel {
 				attentions++

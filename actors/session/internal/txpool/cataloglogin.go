@@ -36,7 +36,7 @@ func (l catalogLogin) Connect(ctx context.Context, _ string) (storedcode.Conn, e
 		r := request()
 		r.LoginDatabase, r.Key = l.client.Key.Database, l.client.Key.Neutral()
 		conn, err := catalogconn.Lease(ctx, l.client.governor, r)
-		if _, refused := errors.AsType[*backend.LoginError](err); !refused { // a logon trigger may refuse a neutral login
+		if _, refused := errors.AsType[*backend.LoginError](err); !refused { // a logon trigger may refuse a login to the neutral database
 			return conn, err
 		}
 	}
@@ -47,5 +47,5 @@ func (l catalogLogin) Connect(ctx context.Context, _ string) (storedcode.Conn, e
 	return conn, err
 }
 
-// Lends reports whether catalog queries can run in the sessions of its clients.
+// Lends reports whether catalog queries can run in the sessions of this login's clients.
 func (l catalogLogin) Lends() bool { return !l.client.Traits.Leaves() }

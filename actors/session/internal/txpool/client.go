@@ -27,7 +27,7 @@ type Client struct {
 	conn     *client.Conn
 	settings *Settings
 	login    *backendLogin
-	died     func(*bucket.Lease) // the bucket calls it when a backend is lost
+	died     func(*bucket.Lease) // called by the bucket when a backend is lost
 
 	owner   ownership
 	control control
@@ -36,17 +36,17 @@ type Client struct {
 	machine    txstate.Machine // copy of control.machine as of the owner's last step
 	lease      *bucket.Lease   // nil without a backend
 	server     *packets.Conn   // the leased connection
-	resting    *bucket.Lease   // released, but can be resumed until another client needs it
+	resting    *bucket.Lease   // a released lease that can be resumed until another client needs it
 	state      clientstate.State
 	timer      *time.Timer             // wakes the idler; nil until it is first needed
-	habit      *reclaim.Habit          // the reset history of its application; nil: its backend is never reclaimed
-	code       storedcode.Client       // its view of the bucket's stored code
+	habit      *reclaim.Habit          // the application's reset history; nil if the backend is never reclaimed
+	code       storedcode.Client       // the client's view of the bucket's stored code
 	recovery   *clientrecovery.Session // nil: the client has no session recovery
 	handles    prepared.Handles
 	tran       deferred.Transaction
 	resets     resets
-	sharesFrom uint32 // connection age in seconds from which it may share again; see stopSharing
-	listed     bool   // it is in Settings.Idle
+	sharesFrom uint32 // connection age in seconds from which neutral backends are allowed again; see stopSharing
+	listed     bool   // the client is listed in Settings.Idle
 }
 
 // New returns the service of a client whose login the bucket has verified.
@@ -120,7 +120,7 @@ func (c *Client) step(e txstate.Event) (d txstate.Decision) {
 	return d
 }
 
-// on is step for an event without details.
+// on applies an event that has only a kind to the state machine.
 func (c *Client) on(kind txstate.Kind) txstate.Decision { return c.step(txstate.Event{Kind: kind}) }
 
 // BackendLost implements client.Service.

@@ -15,8 +15,9 @@ import (
 )
 
 // This file connects package storedcode to requests. Code is "unread" if the node does not have its
-// definition yet. A request waits for definitions before it acquires a backend. If they are late it may
-// run without them, and its client then keeps the backend until they are read (idle.go).
+// definition yet. A request waits for definitions before it acquires a backend. If they are late it
+// may run without them. Its client then keeps the backend until they are read (the unread-code pin;
+// see idle.go).
 
 // analyzer returns the analyzer for a request that runs with settings s.
 func (c *Client) analyzer(s *statement.Settings) statement.Judge {
@@ -38,8 +39,8 @@ func (c *Client) analyzer(s *statement.Settings) statement.Judge {
 	return j
 }
 
-// analyzeAgain analyzes the request with what is known of stored code now. A request that has
-// waited for a lookup need not see the changes that were announced meanwhile.
+// analyzeAgain analyzes the request with the stored code that is known now. A request that has
+// waited for a lookup may ignore code changes that were announced meanwhile.
 func (r *request) analyzeAgain(afterLookup bool) {
 	c := r.client
 	event := c.code.Event()
@@ -60,12 +61,14 @@ func (r *request) mayRunCode() bool {
 	return r.client.settings.library() != nil && !r.msg.ignored && r.msg.typ != tds.PacketBulkLoad
 }
 
-// binds reports whether the client may be unable to change backends before it runs more than v shows.
+// binds reports whether the request may tie the client to its backend, so that statements which v
+// does not cover must run there too.
 func (r *request) binds(v *statement.Verdict) bool {
 	return r.needs.Any(clientstate.NeedsTransaction) || !r.msg.complete || v.Pins()
 }
 
-// lookUp starts to read the code that the request needs. It returns nil if nothing is in progress.
+// lookUp starts to read the stored code that the request needs. It returns nil if no lookup is in
+// progress.
 func (r *request) lookUp() *storedcode.Lookup {
 	if !r.mayRunCode() {
 		return nil
@@ -74,7 +77,7 @@ func (r *request) lookUp() *storedcode.Lookup {
 	return r.client.code.Request(v, r.binds(v))
 }
 
-// doubt returns what is not known of the request's code.
+// doubt describes the gaps in the analysis of the stored code that the request runs.
 func (r *request) doubt() storedcode.Doubt {
 	if !r.mayRunCode() {
 		return storedcode.Doubt{}
@@ -83,8 +86,9 @@ func (r *request) doubt() storedcode.Doubt {
 	return r.client.code.Doubt(v, r.binds(v))
 }
 
-// doubtInRest is doubt for a long request with verdict v, of which the server has all but the last
-// packet. It cannot move, so it waits for code that may use a login value which its backend lacks.
+// doubtInRest describes the gaps in verdict v of a long request that has been sent except for its
+// last packet. The request cannot change backends, so this waits for the definitions of stored code
+// that may use a login value which the backend lacks.
 func (r *request) doubtInRest(v *statement.Verdict) storedcode.Doubt {
 	c := r.client
 	if !r.mayRunCode() {
@@ -98,7 +102,7 @@ func (r *request) doubtInRest(v *statement.Verdict) storedcode.Doubt {
 	return c.code.Doubt(v, true)
 }
 
-// awaitLookup waits for the request's code until a deadline.
+// awaitLookup waits until the request's stored code has been read, or until the deadline.
 func (r *request) awaitLookup(deadline time.Time) error {
 	for range 2 { // the first definitions may reveal more references
 		lookup := r.lookUp()
@@ -134,10 +138,10 @@ func (r *request) await(wait func(stop <-chan struct{})) error {
 	return bucket.ErrWithdrawn
 }
 
-// admissionInterval is how often a request that may not run yet asks again.
+// admissionInterval is how often a delayed request checks again whether it may run.
 const admissionInterval = 250 * time.Millisecond
 
-// awaitProgress waits for a step of a lookup, for at most admissionInterval.
+// awaitProgress waits for a lookup to make progress, for at most admissionInterval.
 func (r *request) awaitProgress(progress <-chan struct{}) error {
 	r.run.lookedUp = true
 	return r.await(func(stop <-chan struct{}) {
@@ -149,11 +153,12 @@ func (r *request) awaitProgress(progress <-chan struct{}) error {
 	})
 }
 
-// awaitCode waits, without a backend, until the request's code is known or may run unread.
+// awaitCode waits, without a backend, until the request's stored code has been analyzed or is
+// allowed to run without analysis.
 func (w checkout) awaitCode() error {
 	c, r := w.c, w.r
 	if c.conn.Lane().IsBranch() || !r.mayRunCode() || r.effects()&(statement.NeedsError|statement.NeedsRowCount) != 0 {
-		return nil // a lookup could reset the backend that has these values
+		return nil // a lookup could reset the backend that holds @@ERROR and @@ROWCOUNT
 	}
 	begun := c.conn.Now()
 	if err := r.awaitLookup(begun.Add(storedcode.MaxWait)); err != nil {
@@ -168,7 +173,7 @@ func (w checkout) awaitCode() error {
 	return nil
 }
 
-// awaitAdmission waits ahead of the bucket's queue, and is reported as part of it.
+// awaitAdmission delays a request before it joins the bucket's queue. The delay counts as queue time.
 func (w checkout) awaitAdmission(begun time.Time) error {
 	conn, r := w.c.conn, w.r
 	waiting := &conn.Bucket().Metrics.AwaitingCode
@@ -208,8 +213,8 @@ func (w checkout) admitted() bool {
 	return w.c.code.Admit(unread, clientstate.Admits)
 }
 
-// waitWithBackend is how long a request waits for a lookup before it moves to another backend. The lookup
-// may need its connection.
+// waitWithBackend is how long a request waits for a lookup before it moves to another backend. The
+// lookup may need the request's connection.
 const waitWithBackend = 250 * time.Millisecond
 
 // updateAnalysis brings the analysis of a request up to date once it has a backend.
@@ -218,7 +223,7 @@ func (w preparation) updateAnalysis() error {
 	if c.settings.library() != nil && (c.code.Stale() || len(r.known().Unread()) > 0) {
 		c.state.CodeRead(c.conn.Now())
 		r.analyzeAgain(r.run.lookedUp && time.Since(r.msg.start) < storedcode.MaxWait)
-		r.lookUp() // so that the code is likely to be known when the response ends
+		r.lookUp() // start now, so that the code is likely to be known when the response ends
 	}
 	r.run.doubt = r.doubt()
 	if r.run.assumed != 0 || !c.machine.Free() || !c.state.AwaitsLookup(r.run.doubt) {
@@ -231,8 +236,9 @@ func (w preparation) updateAnalysis() error {
 	return nil
 }
 
-// readBeforeRunning delays a request that cannot move, while its unread code may use a login value that
-// the backend lacks. All connections may be in this state, so it runs queries that can get no other.
+// readBeforeRunning delays a request that cannot change backends, while stored code that has not
+// been analyzed may use a login value that the backend lacks. All connections may be in this state,
+// so it runs catalog queries that cannot get another connection.
 func (w preparation) readBeforeRunning() error {
 	c, r := w.c, w.r
 	awaits := func() bool {
@@ -281,8 +287,8 @@ func (w preparation) lendOrWait(progress <-chan struct{}) error {
 	return nil
 }
 
-// leaveRoom delays a request that would bind the last connection of the pool, unless its client could
-// read stored code on that connection. It returns errPostponed if a lookup needs the connection.
+// leaveRoom delays a request that would tie up the last connection of the pool, unless its client
+// could read stored code on that connection. It returns errPostponed if a lookup needs the connection.
 func (w preparation) leaveRoom() error {
 	c, r, v := w.c, w.r, w.r.known()
 	if !r.mayRunCode() || !r.binds(v) || c.code.Occupy(!w.mayMove(v) || c.settings.Silenced.Has(statement.UnseenCode)) {

@@ -13,7 +13,8 @@ import (
 )
 
 // conclusion is the step after a response has been read completely, and before the client gets its
-// last packets. It passes the response to the client's state, and runs the queries that this asks for.
+// last packets. It passes the response to the client's state, and runs the queries that the state
+// requires.
 type conclusion struct {
 	clientstate.Conclusion
 	c *Client
@@ -29,8 +30,9 @@ func (r *request) newConclusion() conclusion {
 	}}
 }
 
-// keptLevel returns the isolation level before the request's reset, if reading it back would show
-// whether resets keep it. The request must set no level, not even the current one.
+// keptLevel returns the isolation level before the request's reset, if reading the level back would
+// show whether resets preserve it, and otherwise 0. The request must set no level, not even the
+// current one.
 func (r *request) keptLevel() uint8 {
 	a := &r.analysis
 	if !r.msg.reset || a.want.Level() == 0 || !r.client.login.Policy.TestsLevel() ||
@@ -87,9 +89,9 @@ func (w *conclusion) assessBackend() {
 		c.reportRoleError(c.session(), found.RoleError)
 	}
 	unacknowledged := (r.msg.reset || r.run.resetsFirst) && !found.Reset && !r.response.lost && !w.Dropped
-	stranded := found.RoleError != 0 && c.state.Pinned() && c.lease.Conn.Stranded() // it would never reach the primary
+	stranded := found.RoleError != 0 && c.state.Pinned() && c.lease.Conn.Stranded() // the pinned client would never reach the primary
 	e.OutOfSync = unacknowledged || stranded || found.Fatal || r.response.surplus
-	// A query ends like this if its session was killed: the server hangs up a moment later.
+	// A query fails without an error token if its session was killed; the server disconnects soon after.
 	e.Suspect = found.Failed && found.Error == nil && !found.Cancelled && !r.msg.ignored
 	e.Suspect = e.Suspect || found.Failed && c.login.Traits.Leaves()
 	if !found.Cancelled && !r.msg.ignored {
@@ -140,8 +142,8 @@ func (w *conclusion) askBackend(questions clientstate.Question, nests bool) (err
 	return err
 }
 
-// readCode reads the code that the client has run unread, if all connections are held for such
-// code. No other request can start until then.
+// readCode reads stored code that the client ran before it was analyzed, if unread-code pins occupy
+// all connections. No other request can start until the code is read.
 func (w *conclusion) readCode() error {
 	c := w.c
 	if !c.state.CodeRead(w.Now) || !c.state.RunsCatalogQueries() || !c.state.Values().SurvivesQuery() {

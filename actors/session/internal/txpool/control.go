@@ -17,12 +17,12 @@ type control struct {
 	machine txstate.Machine
 	backend *backend.Conn
 	waiting *acquisition // the wait in progress, if any
-	shared  *sharedState // for concurrent MARS requests; nil: none may run
+	shared  *sharedState // state for concurrent MARS requests; nil if none may run
 
 	// These fields describe the message that is being sent or executed.
-	sent      bool // the server has all of it, so an attention may follow
+	sent      bool // the server has the whole message, so an attention may follow
 	cancel    bool // an attention was sent or will be, and is not acknowledged yet
-	querying  bool // it is a query of the node, not the client's request
+	querying  bool // the message is the node's own query, not the client's request
 	deadline  bool // a read deadline is set on the backend
 	tolerated bool // the node's query was given time to finish before an attention
 
@@ -48,8 +48,8 @@ func (c *control) current() txstate.Machine {
 	return c.machine
 }
 
-// setBackend records the session's backend, or nil. It reports whether the one that the session
-// had must be closed.
+// setBackend records the session's backend, or nil. It reports whether the previous backend must be
+// closed.
 func (c *control) setBackend(b *backend.Conn) (broken bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -123,8 +123,8 @@ func (c *control) cancelling() bool {
 	return c.cancel
 }
 
-// messageRead records the end of a message of the response, which may acknowledge an attention.
-// Once the response is over, no attention is forwarded any more.
+// messageRead records the end of a response message, which may acknowledge an attention. Once the
+// response is over, no attention is forwarded any more.
 func (c *control) messageRead(acknowledges bool) (cancelled, over bool, m txstate.Machine) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -183,7 +183,7 @@ func (c *control) queryOverdue(cancelled bool, poll time.Time) (cancel, ok bool)
 	switch {
 	case m.Wanted():
 		next = poll
-	case probing && !c.tolerated: // probes are quick, so an attention would usually find nothing
+	case probing && !c.tolerated: // probes are quick, so they usually end before an attention would arrive
 		c.tolerated = true
 	case !cancelled:
 		cancel = true
@@ -197,7 +197,7 @@ func (c *control) queryOverdue(cancelled bool, poll time.Time) (cancel, ok bool)
 }
 
 // beginWait registers a wait that an attention or a disconnect must interrupt. It returns false if
-// that has already happened, or if the session's actor has stopped.
+// one of them has already occurred, or if the session's actor has stopped.
 func (c *control) beginWait(a *acquisition) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -208,7 +208,7 @@ func (c *control) beginWait(a *acquisition) bool {
 	return true
 }
 
-// endWait ends that wait, and returns the error of stopWaiting, if there was one.
+// endWait unregisters the wait, and returns the error passed to stopWaiting, if any.
 func (c *control) endWait() (refused *refusal.Error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -227,13 +227,13 @@ func (c *control) stopWaiting(why *refusal.Error) {
 }
 
 // unblock wakes a request that waits for the bucket, or is blocked writing to the server. stopped
-// means that the session's actor has stopped, so the bucket will not answer.
+// means that the session's actor has stopped, so the bucket will not reply.
 func (c *control) unblock(stopped bool, grace time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.stopped = c.stopped || stopped
 	switch c.machine.Stage() {
-	case txstate.Waiting: // possibly no goroutine reads the client and would notice
+	case txstate.Waiting: // there may be no goroutine reading from the client to notice the close
 		c.machine.Step(txstate.Event{Kind: txstate.EvLeft})
 	case txstate.Preparing, txstate.Running, txstate.Concluding:
 		_ = c.backend.Net.SetWriteDeadline(time.Now().Add(grace))

@@ -24,10 +24,11 @@ import (
 //   - With failover hosts, the batch with that USE also checks that the server is the database's
 //     primary. The bucket's choice of a server is only a prediction.
 //   - If a neutral backend fails the client in any way, the client uses backends that log in to
-//     its own database for a while, and gets whatever answer the server has for those.
+//     its own database for a while, and gets the server's response to those logins.
 
-// unsharedFor is how long such a client avoids neutral backends. After a database has moved to another
-// listed server, unsharedAfterMove applies, because one login locates the database for all clients.
+// unsharedFor is how long a client avoids neutral backends after one has failed it. After a
+// database has moved to another listed server, unsharedAfterMove applies, because one login locates
+// the database for all clients.
 const (
 	unsharedFor       = time.Minute
 	unsharedAfterMove = 2 * time.Second
@@ -51,7 +52,7 @@ func (c *Client) stopSharing(while time.Duration, why error) {
 }
 
 // reportRoleError handles a server that may no longer be primary. Neutral backends serve many
-// databases, so they are retired only if a login to the client's own reaches another server.
+// databases, so they are retired only if a login to the client's own database reaches another server.
 func (c *Client) reportRoleError(s *serversession.Session, number int32) {
 	c.lease.Conn.ReportRoleError(number, c.login.Key.Database)
 	switch why := fmt.Errorf("error %d", number); {
@@ -62,7 +63,7 @@ func (c *Client) reportRoleError(s *serversession.Session, number int32) {
 	}
 }
 
-// nameDatabase makes a request ask for a neutral backend, if the client uses those.
+// nameDatabase makes a request ask for a neutral backend, if the client may use one.
 func (w checkout) nameDatabase(req *bucket.Request) {
 	if w.c.login.answer.Value().shareable && w.mayShare() {
 		req.LoginDatabase, req.Key = req.Key.Database, req.Key.Neutral()
@@ -112,8 +113,8 @@ func (w preparation) leaveNeutral(err error) error {
 	return errPostponed
 }
 
-// prepareForeign restores the client's settings on a backend with other defaults, such as a neutral
-// one, whether it was just acquired or not.
+// prepareForeign restores the client's settings on a backend whose login defaults differ from the
+// client's (a foreign backend), such as a neutral one. The backend may be newly acquired or kept.
 func (w preparation) prepareForeign() (answer []byte, err error) {
 	r := w.r
 	switch {
@@ -153,8 +154,8 @@ func (w preparation) returnToDatabase() error {
 	return err
 }
 
-// finishReset records that the backend has had the reset which the request asks for. The request
-// is sent without it, and its response starts with the acknowledgement.
+// finishReset records that the backend has had the reset which the request asks for. The request is
+// sent without the reset bit, and its response starts with the acknowledgement.
 func (w preparation) finishReset() {
 	c, r := w.c, w.r
 	if c.machine.Open() && !r.msg.keepsTransaction() {

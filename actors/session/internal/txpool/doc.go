@@ -1,6 +1,7 @@
 // Package txpool serves a client in transaction pooling. The client has a backend (a server
 // connection, leased from the bucket) only during a request or a transaction, while a pin keeps its
-// session state there, or during a short hold after a request (idle.go). "The node" is Sluice itself.
+// session state there, or during the identity hold after a request (idle.go). "The node" is Sluice
+// itself.
 //
 // # Steps of a request
 //
@@ -33,10 +34,10 @@
 // client may also have sent the reset in advance (serversession.Link.SendAhead).
 //
 // INSERT with autocommit off: answerTransaction (begin.go) has answered the driver's BEGIN with a
-// descriptor of the node, and without a backend. In step 3 of the INSERT, beginDeferred begins the
-// transaction on the server, or adopts the one that the setup batch has begun. The two descriptors
-// are translated from then on. The client keeps the backend until COMMIT or ROLLBACK, and after a
-// COMMIT for the hold, in case it reads the identity value.
+// descriptor that the node issued, and without a backend. In step 3 of the INSERT, beginDeferred
+// begins the transaction on the server, or adopts the one that the setup batch has begun. The two
+// descriptors are translated from then on. The client keeps the backend until COMMIT or ROLLBACK,
+// and after a COMMIT for the identity hold, in case it reads the identity value.
 //
 // A cancelled request: while a request waits, a second goroutine reads the client
 // (client.Conn.Watch). It passes the attention through Receive to attention (cancel.go) and
@@ -47,9 +48,9 @@
 //
 // # State
 //
-// A Client is the state that lasts between requests, and a request is the state of one request. The
-// types of the steps exist only during their step. The server's session is a serversession.Session,
-// and what the client has left in it is a clientstate.State.
+// A Client is the state that lasts between requests, and a request is the state of one request.
+// Each step's own state exists only during that step. The server's session is a
+// serversession.Session, and the state that the client has left in it is a clientstate.State.
 //
 // A Client's fields belong to one goroutine at a time (owner.go), which therefore takes no lock.
 // Attentions, disconnects and timeouts reach a running request through control.go.

@@ -15,14 +15,15 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// A client without a backend follows its login to another bucket: the old bucket hands over the
-// stored login, and the new bucket verifies it like any other. Settings and prepared statements
-// are restored as on any backend.
+// When a login is mapped to another bucket, a client without a backend moves there: the old
+// bucket hands over the stored login, and the new bucket verifies it like any other. Settings
+// and prepared statements are restored as on any backend.
 
 // Router is a client.Gate that can move clients.
 type Router interface {
-	// Destination checks that a client may use a bucket, and puts the credentials for it into the
-	// client's stored login. A refusal.Moved has the reason why it may not as its Detail.
+	// Destination checks that a client may use a bucket, and puts that bucket's credentials into
+	// the client's stored login. If the error is a refusal.Moved, its Detail gives the reason for
+	// the refusal.
 	Destination(c *client.Conn, bucket string, stored *tds.Login7) (Destination, *refusal.Error)
 	// Moved is called when the client has changed buckets.
 	Moved(c *client.Conn)
@@ -54,8 +55,8 @@ func promises(a *backend.Answer) uint32 {
 	return h.Sum32()
 }
 
-// leave lets a bucket forget the login. If its mailbox is full, the bucket keeps the login until
-// newer ones take its place.
+// leave tells a bucket to drop the stored login. If its mailbox is full, the bucket keeps the
+// login until newer ones take its place.
 func (l *backendLogin) leave(b *client.Bucket) {
 	if l.kept != 0 {
 		_ = b.Governor.Tell(bucket.Left{Key: l.Key, Digest: l.digest, Kept: l.kept})
@@ -67,8 +68,8 @@ type obstacle string
 
 func (o obstacle) Error() string { return string(o) }
 
-// follow moves the client to the bucket that the mapping names. After an error it is still at
-// its old bucket.
+// follow moves the client to the bucket that the mapping names. After an error the client is
+// still at its old bucket.
 func (w checkout) follow(v *client.Verdict) error {
 	c := w.c
 	err := w.move(v.To)

@@ -12,9 +12,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// The gate (see package client) holds requests during a pause, and redirects those whose database has
-// moved. A request passes it before it asks for a backend, and again when it has one, because it may
-// have been queued for a long time. A branch passes it in Acquire.
+// The gate (see package client) delays requests during a pause, and redirects those whose database
+// has moved. A request passes the gate before it asks for a backend, and again when it has one,
+// because it may have been queued for a long time. A branch passes it in Acquire.
 
 // errRequeue withdraws a request from the bucket's queue, so that it passes the gate again.
 var errRequeue = &refusal.Error{Cause: refusal.Internal, Detail: "requeued"}
@@ -36,7 +36,7 @@ func (w checkout) refused() txstate.Decision {
 	return c.on(txstate.EvRefused)
 }
 
-// enters returns the databases that the request changes to.
+// enters returns the databases that the request switches to.
 func (r *request) enters() []string {
 	if r.msg.typ != tds.PacketSQLBatch || r.msg.ignored {
 		return nil
@@ -44,7 +44,8 @@ func (r *request) enters() []string {
 	return statement.UsedDatabases(r.msg.body(), r.msg.complete)
 }
 
-// passGate waits for the end of a pause and follows a move. The client has no backend.
+// passGate waits for the end of a pause and changes buckets if the database has moved. The client
+// has no backend.
 func (w checkout) passGate() error {
 	c, r := w.c, w.r
 	if c.conn.Lane().IsBranch() {
@@ -88,7 +89,7 @@ func (w checkout) awaitResume(v *client.Verdict) (*client.Verdict, error) {
 	return nil, bucket.ErrWithdrawn
 }
 
-// gateError is why the gate has stopped a request whose client keeps its backend.
+// gateError is the reason why the gate has stopped a request whose client keeps its backend.
 type gateError struct{ why *refusal.Error }
 
 func (e gateError) Error() string { return e.why.Error() }

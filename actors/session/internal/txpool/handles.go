@@ -34,7 +34,7 @@ func (w preparation) prepareStatements() (answer []byte, rolledBack bool, err er
 	w.planHandles()
 	if b := r.plan.Instead(); b != nil {
 		r.msg.setPayload(0, b)
-		r.msg.packets = 0 // transmit must split it into packets again
+		r.msg.packets = 0 // transmit must split the request into packets again
 	}
 	b := r.plan.Before()
 	if b == nil {
@@ -124,8 +124,8 @@ func (r *request) scope() prepared.Scope {
 	return prepared.Scope{Database: r.analysis.want.Database(), Settings: r.analysis.want.Fingerprint()}
 }
 
-// planToken passes a token of the response to the plan, and omits it if it is a handle that
-// the client has not asked for.
+// planToken passes a token of the response to the plan, and omits the token if it returns a handle
+// that the client has not asked for.
 func (f *relayedResponse) planToken(t tds.Token, body []byte, at int) error {
 	if err := f.r.plan.Token(t, body, at); err != nil {
 		return err

@@ -12,11 +12,11 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// idler performs what package clientstate decides for a client between its requests. The identity
-// hold, lookups and pool pressure all reach it through wake.
+// idler carries out the decisions of package clientstate between a client's requests. The identity
+// hold, stored-code lookups and pool pressure all trigger it through wake.
 type idler struct{ c *Client }
 
-// rest arranges for the next wake.
+// rest schedules the next call of wake, and lists the client as reclaimable if it qualifies.
 func (w idler) rest() clientstate.Rest {
 	c := w.c
 	if c.lease == nil {
@@ -44,12 +44,12 @@ func (w idler) rest() clientstate.Rest {
 	return rest
 }
 
-// begin makes the client idle after a request. It returns what is left of the identity hold.
+// begin makes the client idle after a request. It returns the remaining time of the identity hold.
 func (w idler) begin(at time.Time) (hold time.Duration) {
 	c := w.c
 	c.state.Finished(at.Sub(c.conn.Born()))
 	rest := w.rest()
-	if rest.Lends && c.code.LoanDue() { // before its next request can start
+	if rest.Lends && c.code.LoanDue() { // run the catalog query before the client's next request can start
 		c.owner.submit(w.due)
 	}
 	if rest.Reason != clientstate.AwaitsNextRead {
@@ -75,7 +75,7 @@ func (w idler) due() {
 	}
 }
 
-// wake performs the steps that follow from a cause. It returns false if the session has ended.
+// wake handles an event of an idle client. It returns false if the session has ended.
 func (w idler) wake(cause clientstate.Cause) bool {
 	c := w.c
 	for c.lease != nil {
@@ -107,7 +107,7 @@ func (w idler) query(run func(*query.Prober) error) error {
 	return run(&link.prober)
 }
 
-// survives ends the session if a query has lost the backend that holds its state.
+// survives ends the session, and returns false, if err means that the backend with its state is lost.
 func (w idler) survives(err error) bool {
 	if !query.Answered(err) {
 		w.c.conn.BackendFailed(w.c.conn.Loss(w.c.lease, err), false)
@@ -115,7 +115,7 @@ func (w idler) survives(err error) bool {
 	return query.Answered(err)
 }
 
-// release saves the client's values and releases the backend.
+// release saves the client's values, such as @@IDENTITY, and releases the backend.
 func (w idler) release(how bucket.GiveBack) {
 	c := w.c
 	w.stop()
@@ -130,7 +130,8 @@ func (w idler) release(how bucket.GiveBack) {
 	c.releaseIdle(how)
 }
 
-// lend runs a catalog query that can get no other connection. It returns false if the session has ended.
+// lend uses the client's backend for a catalog query that can get no other connection. It returns
+// false if the session has ended.
 func (w idler) lend() bool {
 	c := w.c
 	if c.lease == nil || !c.state.Rest(c.conn.Age()).Lends {
@@ -140,7 +141,7 @@ func (w idler) lend() bool {
 	return loan == nil || w.survives(c.idleLink(loan.Timeout).lend(loan))
 }
 
-// stop cancels what rest has arranged, except for lookups.
+// stop stops the timer and removes the client from the reclaimable list. Lookups continue.
 func (w idler) stop() {
 	if w.c.timer != nil {
 		w.c.timer.Stop()
@@ -173,8 +174,8 @@ func (w idler) noteHabit(r *request, first bool) {
 	}
 }
 
-// refuseReclaimed ends the session of a client that has come back without a reset after its backend
-// was reclaimed.
+// refuseReclaimed ends the session of a client that has sent a request without a reset after its
+// backend was reclaimed.
 func (w idler) refuseReclaimed(r *request) {
 	c := w.c
 	if who := c.conn.Client(); w.c.habit.Miss() {
@@ -186,14 +187,14 @@ func (w idler) refuseReclaimed(r *request) {
 	c.conn.Close(bucket.Used, e)
 }
 
-// admit ends the identity hold unless it may serve a request that has just arrived.
+// admit ends the identity hold unless the held backend may serve the request that has just arrived.
 func (w idler) admit(r *request) {
 	c := w.c
 	if c.state.Reason() != clientstate.AwaitsNextRead {
 		return
 	}
 	reads := r.reads(r.known())
-	// A request waits for stored code without a backend, unless it reads an earlier value.
+	// A request waits for stored code without a backend, unless it reads an earlier request's value.
 	awaitsCode := reads.Effects&statement.NeedsEarlier == 0 && (r.lookUp() != nil || !checkout{c, r}.admitted())
 	if awaitsCode || !c.state.Values().Serves(&c.session().Values, &reads, c.lease.Claim(r.msg.start)) {
 		w.wake(clientstate.Displaced)

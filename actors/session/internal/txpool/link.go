@@ -18,8 +18,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// The node's own queries run over a serversession.Link. During a request they take as long as the
-// client waits, because they may need a lock. Between requests they have a deadline.
+// The node's own queries run over a serversession.Link. During a request they may take as long as
+// the client waits, because they may need a lock. Between requests they have a deadline.
 
 // openLink points a link at the client's backend.
 func (c *Client) openLink(l *serversession.Link, walker *tds.Walker, by serversession.Supervisor) {
@@ -35,7 +35,7 @@ func (r *request) link() *serversession.Link {
 	return &r.queries
 }
 
-// prober returns the Prober of that link, without an allocation.
+// prober returns the Prober of the request's link, without an allocation.
 func (r *request) prober() *query.Prober {
 	r.run.prober = r.link().Prober()
 	return &r.run.prober
@@ -70,8 +70,8 @@ func (s *requestSupervisor) Begin(sends bool) error {
 	return nil
 }
 
-// pollAt returns when to check that the client is still there. That is needed only while more
-// of its request is to come, because no goroutine can read it then.
+// pollAt returns when to check that the client is still connected. That is needed only while its
+// request is incomplete, because no goroutine can read from the client then.
 func (s *requestSupervisor) pollAt() time.Time {
 	if s.msg.complete {
 		return time.Time{}
@@ -104,12 +104,12 @@ const idleQueryTimeout = 5 * time.Second
 
 var errIdleTimeout = errors.New("session: the server did not answer a query in time")
 
-// idleLink is the link of a client without a request, and its supervisor.
+// idleLink runs the node's queries while the client has no request. It is its own supervisor.
 type idleLink struct {
 	serversession.Link
 	client  *Client
 	timeout time.Duration
-	lent    bool // it runs a catalog query
+	lent    bool // the link runs a catalog query
 	walker  tds.Walker
 	prober  query.Prober
 }
@@ -145,13 +145,13 @@ func (l *idleLink) Overdue(cancelled bool) (cancel bool, err error) {
 // End implements serversession.Supervisor.
 func (l *idleLink) End(kind roundtrip.Kind, result *query.Result, resets bool, err error) {
 	_ = l.client.lease.Conn.Net.SetReadDeadline(time.Time{})
-	if !l.lent { // the library reports its own failures
+	if !l.lent { // storedcode.Library reports failed catalog queries itself
 		l.client.reportQuery(kind.Purpose(), result, resets, err)
 	}
 }
 
-// lentCancelTimeout is how long a server may take to acknowledge that a catalog query was cancelled.
-// Giving up costs the client its session.
+// lentCancelTimeout is how long a server may take to acknowledge that a catalog query was
+// cancelled. If it expires, the client loses its session.
 const lentCancelTimeout = time.Minute
 
 var errOddResult = errors.New("session: the client's options have changed the result of a catalog query")
@@ -173,7 +173,8 @@ func (l *idleLink) lend(loan *storedcode.Loan) error {
 	return err
 }
 
-// runLoan runs a loan's query as a batch, and gives the result to its worker.
+// runLoan runs a catalog query as a batch on a borrowed connection, and passes the result to the
+// lookup's worker.
 func runLoan(loan *storedcode.Loan, server *query.Prober, transaction uint64, batch func(string) string) error {
 	rows, whole, err := server.Texts(loan.Kind, transaction, batch(loan.Query), storedcode.MaxResponse)
 	switch {

@@ -25,26 +25,27 @@ type Login struct {
 	Recovery recovery.Bound
 }
 
-// backendLogin holds the credentials with which the client requests backends, and describes their new
-// sessions. It is immutable after Start, and is replaced when the client moves to another bucket.
+// backendLogin holds the credentials with which the client requests backends, and describes the
+// initial state of their sessions. It is immutable after Start, and is replaced when the client
+// moves to another bucket.
 type backendLogin struct {
 	clientstate.Login
 	pending  *Login // nil after Start
 	governor bucket.Ref
 	digest   bucket.Digest
 	kept     uint64
-	answer   unique.Handle[loginAnswer] // set by learn; many clients share one
+	answer   unique.Handle[loginAnswer] // interned, because many clients get the same login response
 }
 
-// loginAnswer is what a client keeps of the server's login response.
+// loginAnswer holds the parts of the server's login response that a client needs later.
 type loginAnswer struct {
-	features  string // Answer.Negotiated
-	told      uint32 // checksum of the login response; see promises
+	features  string // copy of backend.Answer.Negotiated
+	told      uint32 // checksum of the login response fields that the client relies on
 	protocol  serversession.Protocol
-	shareable bool // neutral backends can serve it
+	shareable bool // neutral backends can serve this login
 }
 
-// learn records what the server's answer to the login says about its sessions.
+// learn records the session properties that the server's login response reports.
 func (l *backendLogin) learn(a *backend.Answer, hello *tds.Login7, v tds.Version) {
 	l.Traits, l.Recovers, l.Format = a.Traits, a.Recovers(), response.FormatOf(v, hello, a.Features)
 	l.answer = unique.Make(loginAnswer{features: a.Negotiated, told: promises(a), protocol: serversession.ProtocolOf(a), shareable: a.Shareable})

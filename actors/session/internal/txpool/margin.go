@@ -6,8 +6,8 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// willPin reports whether the request is known to leave its client pinned. Unread code may not pin,
-// and a bulk load or a transaction ends with the client's operation.
+// willPin reports whether the request is known to leave its client pinned. Stored code that has not
+// been analyzed might not pin, and a bulk load or a transaction ends with the client's operation.
 func (r *request) willPin() bool {
 	v := r.known()
 	if !v.Pins() {
@@ -17,8 +17,8 @@ func (r *request) willPin() bool {
 	return slices.ContainsFunc(v.Reasons(), func(reason statement.Reason) bool { return !exempt.Has(reason) })
 }
 
-// leaveMargin returns errPostponed if the request would pin one of the bucket's last connections,
-// which the client got for another purpose.
+// leaveMargin returns errPostponed if the request would pin one of the bucket's last unpinned
+// connections, and the client did not acquire it for a pin.
 func (w preparation) leaveMargin() error {
 	if !w.c.machine.Free() || !w.r.willPin() || w.c.lease.TryPin() || !w.mayMove(w.r.known()) {
 		return nil

@@ -10,7 +10,7 @@ import (
 
 const (
 	// maxBuffered is how many bytes of a request's payload are read before it gets a backend. Longer
-	// requests are analyzed to their end while they are passed on.
+	// requests are analyzed to their end while they are forwarded.
 	maxBuffered = 64 << 10
 	// smallPayload is how many bytes of payload fit without a largeBuffer.
 	smallPayload = 2 << 10
@@ -23,7 +23,7 @@ var largeBuffers = sync.Pool{New: func() any { return new(largeBuffer) }}
 // message is the buffered part of a client's request.
 type message struct {
 	envelope
-	large *largeBuffer                        // nil unless the payload has outgrown small; many requests may be queued
+	large *largeBuffer                        // allocated only if the payload exceeds small, because many requests may be queued
 	small [tds.HeaderSize + smallPayload]byte // room for a header, followed by the payload
 }
 
@@ -36,13 +36,13 @@ type envelope struct {
 	packets  int           // number of buffered packets
 	n        int           // bytes of payload in the buffer
 	complete bool          // the client has sent its last packet
-	ignored  bool          // that packet has the IGNORE bit
-	givenUp  bool          // an attention came before its end
-	owesAck  bool          // that attention must be acknowledged after the node's answer
-	reset    bool          // it asks for a reset
-	named    bool          // it names its transaction by a descriptor that the node has issued
-	start    time.Time     // when it arrived
-	pause    time.Duration // how long the client was idle before it
+	ignored  bool          // the last packet has the IGNORE bit
+	givenUp  bool          // an attention arrived before the end of the message
+	owesAck  bool          // that attention must be acknowledged after the node's response
+	reset    bool          // the message asks for a reset
+	named    bool          // the message has a transaction descriptor that the node issued
+	start    time.Time     // when the message arrived
+	pause    time.Duration // how long the client was idle before the message
 }
 
 // packet returns room for a header, followed by the payload.
@@ -58,7 +58,8 @@ func (m *message) payload() []byte { return m.packet()[tds.HeaderSize:] }
 // body returns the payload after ALL_HEADERS.
 func (m *message) body() []byte { return m.payload()[m.headers.Size:] }
 
-// setPayload replaces the payload from offset at on with b. The result is cut at maxBuffered.
+// setPayload replaces the payload with b, starting at offset at. The result is truncated to
+// maxBuffered.
 func (m *message) setPayload(at int, b []byte) {
 	if m.large == nil && at+len(b) > smallPayload {
 		m.large = largeBuffers.Get().(*largeBuffer)
@@ -74,13 +75,13 @@ func (m *message) replaceText(utf16 []byte) {
 	m.packets = min(m.packets, 1)
 }
 
-// setTransaction writes a descriptor into the request.
+// setTransaction writes a transaction descriptor into the request.
 func (m *message) setTransaction(d uint64) {
 	m.headers.Transaction = d
 	tds.SetTransaction(m.payload(), d)
 }
 
-// read takes the request's packets from the client, as far as there is room for them.
+// read reads as many of the request's packets from the client as fit in the buffer.
 func (m *message) read(conn *client.Conn) error {
 	for in := conn.Wire.Input(); !m.complete; {
 		h, packet, err := in.Next()

@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// The payload is the same however its packets fall around the end of the small buffer.
+// The payload stays intact wherever the packet boundaries lie relative to the end of the small buffer.
 func TestPayloadOutgrowsSmallBuffer(t *testing.T) {
 	want := make([]byte, maxBuffered)
 	for i := range want {

@@ -11,7 +11,8 @@ import (
 )
 
 // nextTransaction is a transaction that the client begins in the request that ends another. The
-// server gets only the end. Its response is collected, so that the node can add the beginning.
+// server gets only the COMMIT or ROLLBACK. Its response is buffered, so that the node can add the
+// tokens that announce the new transaction.
 type nextTransaction struct {
 	wanted bool
 	tran   deferred.Transaction
@@ -28,14 +29,14 @@ func (r *request) splitOffNext(m *statement.TransactionText) {
 		r.msg.replaceText(r.msg.payload()[r.msg.headers.Size : r.msg.headers.Size+m.First])
 		return
 	}
-	flags := r.msg.headers.Size + 2 // after the type and the name
+	flags := r.msg.headers.Size + 2 // the flags follow the request type and the transaction name
 	flags += 1 + int(r.msg.payload()[flags])
 	r.msg.payload()[flags] &^= 1
 	r.msg.n = flags + 1
 	r.manager.BeginNext, r.manager.Isolation = false, 0
 }
 
-// nextFollows reports whether the next transaction is to begin after this response.
+// nextFollows reports whether the next transaction must begin after this response.
 func (r *request) nextFollows() bool {
 	return r.next.wanted && !r.response.found.Failed && !r.response.lost && !r.client.machine.Left()
 }

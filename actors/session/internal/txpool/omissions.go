@@ -7,22 +7,21 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// omissions are the parts of a response that the client does not get: the
-// acknowledgement of a reset that it did not ask for, and the server's SESSIONSTATE
-// tokens.
+// omissions are the parts of a response that the client does not get: the acknowledgement of a
+// reset that the client did not ask for, and the server's SESSIONSTATE tokens.
 type omissions struct {
 	cuts  []cut // ranges to remove from the current payload
 	state int   // bytes of an unfinished SESSIONSTATE that were removed from earlier packets
 }
 
-// cut is a part of a packet's payload.
+// cut is a byte range to remove from a packet's payload.
 type cut struct{ from, to int }
 
 // sessionState omits a SESSIONSTATE token whose body has size bytes and starts at offset at.
 func (o *omissions) sessionState(size, at int) {
 	const head = 1 + 4 // type and length
 	c := cut{max(at-head, 0), at + size}
-	if at < 0 { // it began in an earlier packet; omit only the remainder
+	if at < 0 { // the token began in an earlier packet; omit only the remainder
 		c = cut{0, head + size - o.state}
 	}
 	o.cuts, o.state = append(o.cuts, c), 0

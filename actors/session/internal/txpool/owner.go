@@ -3,12 +3,12 @@ package txpool
 import "sync"
 
 // ownership gives a Client's state to one goroutine at a time. A request owns it from its first
-// packet to its end. Timers and other goroutines do not wait for that: they submit a task, which
-// runs at once if the client is idle, and else when the request is over.
+// packet to its end. Timers and other goroutines do not wait for ownership: they submit a task,
+// which runs at once if the client is idle, and otherwise when the request is over.
 type ownership struct {
 	mu    sync.Mutex
 	owned bool
-	queue *ownerQueue // nil unless someone waits
+	queue *ownerQueue // nil unless a task or goroutine is waiting
 }
 
 type ownerQueue struct {

@@ -49,7 +49,8 @@ func (c *Client) prepare(r *request) txstate.Decision {
 		}
 		r.err = c.conn.Error(refusal.BackendLost, err, "failed to prepare the connection for this client")
 		c.conn.Host().Log.Warn("closing backend: failed to prepare it for a client", "bucket", c.conn.Bucket().ID, "err", err)
-		// Other backends would refuse the same settings. An earlier client's state is no fault of this request.
+		// Stale failures do not count against the retry limit. A server error counts, because other
+		// backends would refuse the same settings. State kept from an earlier client does not count.
 		return c.step(txstate.Event{Kind: txstate.EvUnready, Stale: errors.Is(err, backend.ErrKept) || r.stale() && !query.IsServerError(err)})
 	case answer != nil:
 		return w.answerEarly(answer, rolledBack)
@@ -71,7 +72,7 @@ type preparation struct {
 	link *serversession.Link
 }
 
-// makeReady runs the steps. An answer that is not nil is the whole response to the request, and
+// makeReady runs the steps. If answer is not nil, it is the whole response to the request, and
 // rolledBack means that the client's transaction has ended with it.
 func (w preparation) makeReady() (answer []byte, rolledBack bool, err error) {
 	r := w.r
@@ -108,7 +109,7 @@ func (w preparation) makeReady() (answer []byte, rolledBack bool, err error) {
 		answer, rolledBack, err = w.prepareStatements()
 	}
 	if err == nil && answer == nil && r.needs.Any(clientstate.NeedsEarlierValues) {
-		err = w.restoreRowCount() // last, because the steps above may change it
+		err = w.restoreRowCount() // last, because the steps above may change @@ROWCOUNT
 	}
 	return answer, rolledBack, err
 }
@@ -188,8 +189,8 @@ func (w preparation) answerIfClosed(err error) ([]byte, error) {
 	if why == nil {
 		return nil, err
 	}
-	// Only USE may run outside the client's database. The client stays in that database until a USE
-	// succeeds.
+	// Only USE may run outside the client's database. The client's settings keep naming that database
+	// until a USE succeeds.
 	*want = want.WithDatabase(w.s.Home())
 	if err := w.link.ApplyAfterReset(want); err != nil {
 		return nil, err
@@ -200,16 +201,16 @@ func (w preparation) answerIfClosed(err error) ([]byte, error) {
 	return client.FailedDone(r.msg.typ).Append(why.Append(nil, v), v), nil
 }
 
-// needsResetAlone reports whether a reset that is due needs a batch of its own. A long request cannot
-// be repeated if the reset fails, some servers need statements after a reset, and a foreign backend
-// needs the client's defaults between the reset and the request.
+// needsResetAlone reports whether a reset that is due needs a batch of its own. A long request
+// cannot be repeated if the reset fails, some servers need statements after a reset, and a backend
+// with other login defaults needs the client's defaults between the reset and the request.
 func (w preparation) needsResetAlone() bool {
 	r := w.r
 	return !r.msg.complete || w.s.Foreign() || !r.msg.reset && (w.c.login.Traits.Leaves() || r.msg.headers.Transaction != 0)
 }
 
-// requireLoginValues returns errPostponed if the request must move to a backend with the client's own
-// login values, and a lastvalues.Lost if it must but cannot.
+// requireLoginValues returns errPostponed if the request must move to a backend with the client's
+// own login values, such as HOST_NAME(). It returns a lastvalues.Lost if that move is impossible.
 func (w preparation) requireLoginValues() error {
 	c, run, v := w.c, &w.r.run, w.r.known()
 	needsDatabase := w.s.Neutral() && v.UsesLoginDatabase()
@@ -248,7 +249,7 @@ func (w preparation) beginTransaction() (answer []byte, err error) {
 // is bounded, so their failures do not count against the retry limit.
 func (r *request) stale() bool { return r.client.lease.Conn.Born.Before(r.msg.start) }
 
-// answerEarly answers a request that has failed while its backend was prepared.
+// answerEarly answers a request that has failed while its backend was being prepared.
 func (w preparation) answerEarly(answer []byte, rolledBack bool) txstate.Decision {
 	c, r := w.c, w.r
 	c.state.Values().Failed()

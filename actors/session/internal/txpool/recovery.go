@@ -4,7 +4,7 @@ import "sluice.internal/sluice.git/tds"
 
 // This file puts the updates of package clientrecovery into responses.
 
-// isTied reports whether the client's session would be lost with its connection.
+// isTied reports whether the client's session could not be recovered on a new connection.
 func (c *Client) isTied(r *request) bool {
 	m := &c.machine
 	return m.Open() || m.Deferred() || m.Pinned() || c.state.OutOfStep() || c.state.Settings().Unfollowed() != 0 || c.withholdsContext() ||
@@ -54,13 +54,13 @@ func (f *relayedResponse) holdsEnd(payload []byte) bool {
 	return ok && last.Status&tds.DoneMore == 0
 }
 
-// repackWithRecoveryState returns the last packets of a response with the update in them.
+// repackWithRecoveryState returns the last packets of a response with the recovery update inserted.
 func (c *Client) repackWithRecoveryState(r *request, packets []byte) []byte {
 	var tokens []byte
 	var spid uint16
 	for len(packets) >= tds.HeaderSize {
 		h, err := tds.ParseHeader(packets)
-		if err != nil || len(packets) < h.Length { // they were parsed before
+		if err != nil || len(packets) < h.Length { // not expected: the packets have already been parsed once
 			break
 		}
 		spid, tokens, packets = h.SPID, append(tokens, packets[tds.HeaderSize:h.Length]...), packets[h.Length:]

@@ -26,7 +26,7 @@ func (c *Client) relay(r *request) (next txstate.Decision, ended bool) {
 	c.offerBranches(r)
 	c.login.Format.Begin(&f.walker, f)
 	switch clientErr, serverErr := r.transmit(); {
-	case clientErr != nil: // the server has a part of a request
+	case clientErr != nil: // the server has received an incomplete request
 		c.conn.Close(bucket.Broken, client.ClientLost(clientErr))
 		return next, true
 	case r.run.fatal:
@@ -92,12 +92,12 @@ func (r *request) ask(b []byte) error {
 // Sent implements packets.Asker. It is called when the server has all of the request.
 func (r *request) Sent() {
 	c := r.client
-	attention := c.control.requestSent(false) // first: a request that is shown as running can be cancelled
+	attention := c.control.requestSent(false) // do this first, so that a request shown as running can be cancelled
 	c.conn.Usage.RequestSent(r.run.sent)
 	if attention {
 		c.sendAttention(c.lease.Conn)
 	}
-	if r.run.long || !r.run.fresh { // otherwise acquire has started the watch
+	if r.run.long || !r.run.fresh { // otherwise acquire has already started watching the client
 		c.conn.Watch(r.run.sent)
 	}
 }
@@ -127,13 +127,13 @@ type relayedResponse struct {
 	start      time.Time        // when the request was sent
 	last       packets.Held     // the end of the response, from its arrival until sendLast
 	passed     time.Time        // when the end of the response was written to the client
-	prefixed   bool             // the client must first be told of a transaction that a reset has ended
+	prefixed   bool             // the response must start by reporting that a reset ended a transaction
 	lost       bool             // the tokens cannot be parsed any more
-	surplus    bool             // the server has sent more after the end of the response
-	after      txstate.Decision // what to do when the relay has stopped
+	surplus    bool             // the server has sent data after the end of the response
+	after      txstate.Decision // the action to take when the relay has stopped
 }
 
-// Follow implements relay.Follower. It parses the packet, and removes what the client must not get.
+// Follow implements relay.Follower. It parses the packet, and removes tokens hidden from the client.
 func (f *relayedResponse) Follow(b []byte, from, at int, h tds.Header) (moved int, hold bool) {
 	payload := b[at+tds.HeaderSize : at+h.Length]
 	hold = f.walk(payload) || !h.EOM() && f.holdsEnd(payload)
@@ -152,8 +152,8 @@ func (f *relayedResponse) checkParsed(err error) {
 	}
 }
 
-// walk parses one payload. After an earlier response that could not be parsed, it still looks
-// for what the client must not get.
+// walk parses one payload. After an earlier response that could not be parsed, it still looks for
+// tokens that must be hidden from the client.
 func (f *relayedResponse) walk(payload []byte) (hold bool) {
 	if f.walker.Err() != nil {
 		return false
@@ -205,7 +205,7 @@ func (f *relayedResponse) Token(t tds.Token, body []byte, at int) error {
 func (f *relayedResponse) resetAcknowledged(size, at int) (hidden bool) {
 	const head = 3 // token and length
 	r := f.r
-	if !r.msg.keepsTransaction() && !r.ourReset() { // no transaction is open at a handoff
+	if !r.msg.keepsTransaction() && !r.ourReset() { // no transaction is open when a backend changes clients
 		f.found.Transaction.End()
 	}
 	if hidden = r.ourReset() || f.prefixed; hidden && at >= head {
@@ -281,8 +281,8 @@ func (f *relayedResponse) sendLast() {
 	f.last = packets.Held{}
 }
 
-// write sends the client any held packets, followed by packets. eom means that they end a message, and
-// last that this message ends the response.
+// write sends the client any withheld packets, and then the given ones. eom means that they end a
+// message, and last means that this message ends the response.
 func (f *relayedResponse) write(packets []byte, eom, last bool) error {
 	r, c, conn := f.r, f.r.client, f.r.client.conn
 	var prefix []byte

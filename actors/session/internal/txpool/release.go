@@ -10,8 +10,9 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/roundtrip"
 )
 
-// release returns the backend to the bucket, if the client has one. A backend in a known state usually
-// only rests: the client can resume it without asking the bucket, until another client needs it.
+// release returns the backend to the bucket, if the client has one. The lease of a backend in a
+// known state usually becomes a resting lease: the client can resume it without asking the bucket,
+// until another client needs it.
 func (c *Client) release(how bucket.GiveBack, now time.Time) {
 	switch l, how := c.detach(how, now); {
 	case l == nil:
@@ -23,7 +24,7 @@ func (c *Client) release(how bucket.GiveBack, now time.Time) {
 }
 
 // releaseIdle is release for timers and for other clients' goroutines. It only queues a message, so
-// that the caller does not run the bucket's governor, and the lease does not rest.
+// that the caller does not run the bucket's governor, and the lease cannot be resumed.
 func (c *Client) releaseIdle(how bucket.GiveBack) {
 	if l, how := c.detach(how, c.conn.Now()); l != nil {
 		c.released(c.conn.Bucket().Governor.Tell(c.releaseOf(l, how)))
@@ -73,12 +74,12 @@ func (c *Client) releaseOf(l *bucket.Lease, how bucket.GiveBack) bucket.Release 
 
 // released handles the result of sending a release.
 func (c *Client) released(err error) {
-	if err != nil { // the bucket takes back the leases of a stopped actor
+	if err != nil { // the bucket reclaims the leases of a stopped actor
 		c.conn.Owner().Stop(c.conn.Error(refusal.Internal, nil, "failed to release the server connection"))
 	}
 }
 
-// resume returns the resting lease, or nil if the client cannot have it any more.
+// resume returns the resting lease, or nil if it is no longer available to the client.
 func (c *Client) resume(now time.Time) *bucket.Lease {
 	l := c.resting
 	if c.resting = nil; l == nil || !l.Resume(now) {

@@ -18,7 +18,7 @@ import (
 // request is the state of one request while it is served. It is recycled afterwards.
 type request struct {
 	client *Client
-	err    error // why it cannot be served
+	err    error // why the request cannot be served
 
 	msg      message
 	needs    clientstate.Needs
@@ -32,7 +32,7 @@ type request struct {
 	plan     prepared.Plan
 	next     nextTransaction
 	response relayedResponse
-	queries  serversession.Link // see link
+	queries  serversession.Link // runs the node's own queries; see request.link
 
 	scan *statement.Scan // large, so allocated only to analyze an RPC request or a long request
 }
@@ -43,31 +43,31 @@ type analysis struct {
 	known   bool               // verdict is set
 	want    statement.Settings // the settings that the backend must have
 	pin     prepared.Pin       // the pin that prepared statements require, if any
-	handles bool               // it is an RPC request that was parsed into rpc, and needs a plan
-	inText  bool               // the text of the batch names handles
-	scans   bool               // it is too long to buffer, so scan analyzes it while it is sent
-	commits bool               // it commits a transaction whose last request was granted a hold, such as an INSERT
+	handles bool               // the request is an RPC that was parsed into rpc, and needs a prepared.Plan
+	inText  bool               // the batch text refers to prepared statement handles
+	scans   bool               // the request is too long to buffer, so scan analyzes it while it is sent
+	commits bool               // the request is a COMMIT during an identity hold, as after an INSERT
 }
 
 // backendRun is the state of a request's execution on a backend.
 type backendRun struct {
-	fresh           bool         // the backend was acquired for it
-	lookedUp        bool         // it has waited for stored code
+	fresh           bool         // the backend was acquired for this request
+	lookedUp        bool         // the request has waited for stored code to be read
 	unchecked       bool         // the backend's liveness check is still due
-	resetsFirst     bool         // the backend needs a reset before it, and the request carries that
-	resetAhead      bool         // the client's reset was sent before it, see finishReset
-	outsideDatabase bool         // it is a USE that runs although the client's database is unavailable
-	long            bool         // it was longer than the buffer when it was sent
+	resetsFirst     bool         // the backend needs a reset, which the request carries
+	resetAhead      bool         // the client's reset was sent before the request; see finishReset
+	outsideDatabase bool         // the request is a USE that runs although the client's database is unavailable
+	long            bool         // the request was longer than the buffer when it was sent
 	hasRowCount     bool         // the backend has the @@ROWCOUNT of the client's last request
 	fatal           bool         // a long request was refused with an error that ends the session
 	refusal         []byte       // error tokens for a long request that the server was told to ignore
-	sent            time.Time    // when the server had all of it
+	sent            time.Time    // when the request was completely sent
 	prober          query.Prober // see request.prober
 
-	doubt     storedcode.Doubt      // when it got its backend
-	assumed   statement.LoginValues // see clientstate.Assumed
-	yields    int                   // how often it has given a backend to a lookup
-	yieldedAt time.Time             // the first time
+	doubt     storedcode.Doubt      // gaps in the analysis when the request got its backend
+	assumed   statement.LoginValues // login values that the request is assumed to use; see clientstate.Assumed
+	yields    int                   // how often the request has given up a backend for a lookup
+	yieldedAt time.Time             // when it first gave one up
 }
 
 var (
@@ -103,7 +103,7 @@ func (r *request) free() {
 	r.freeScan()
 	if r.msg.typ != tds.PacketSQLBatch {
 		r.rpc, r.manager = prepared.Request{}, tds.TransMgr{}
-		r.calls = tds.RPCWalker{} // it may reference a part of a long request
+		r.calls = tds.RPCWalker{} // the walker may reference a part of a long request
 	}
 	r.msg.free()
 	r.needs, r.analysis, r.run, r.queries = 0, analysis{}, backendRun{}, serversession.Link{}

@@ -14,8 +14,8 @@ import (
 // resets tracks the resets that the client's driver asks for.
 type resets struct {
 	count  uint32     // identifies the connection's current user
-	owed   tds.Status // a reset that the client's backend has yet to get
-	undone uint64     // a transaction that a reset has ended, and whose end the client has yet to get
+	owed   tds.Status // a reset that has not been sent to the client's backend yet
+	undone uint64     // descriptor of a transaction ended by a reset, until the client is notified
 }
 
 // resetWithoutServer applies the request's reset to the client's state, and releases any backend for

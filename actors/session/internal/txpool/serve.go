@@ -38,7 +38,8 @@ func (c *Client) Receive(m client.Message) (again bool) {
 // serve analyzes a request, and either answers it without a server or passes it to carryOut. It
 // returns false if the session has ended.
 func (c *Client) serve(r *request) bool {
-	// A server that waits for the rows of a bulk load must be told that the client has abandoned them.
+	// A server that waits for the rows of a bulk load must be told that the client has abandoned the
+	// load.
 	if r.msg.givenUp && (r.msg.typ != tds.PacketBulkLoad || !c.machine.Held()) {
 		c.takeAttention(tds.HeaderSize)
 		c.acknowledge()
@@ -144,7 +145,8 @@ func (c *Client) finish(r *request) txstate.Decision {
 	return c.on(txstate.EvWritten)
 }
 
-// endRequest makes the client idle. It returns true if this goroutine is to read the client again.
+// endRequest makes the client idle. It returns true if this goroutine must resume reading from the
+// client.
 func (c *Client) endRequest(r *request) bool {
 	if r.msg.owesAck {
 		c.acknowledge()
@@ -153,7 +155,7 @@ func (c *Client) endRequest(r *request) bool {
 	r.plan.End()
 	c.settleReset(r)
 	at, found := r.response.passed, &r.response.found
-	if at.IsZero() { // the answer was the node's
+	if at.IsZero() { // the node generated the response itself
 		at = c.conn.Now()
 	}
 	if found.Database != "" {
@@ -188,7 +190,7 @@ func (c *Client) readRequest(r *request, m client.Message) error {
 	if err := r.msg.read(c.conn); err != nil {
 		return err
 	}
-	if r.msg.typ == tds.PacketBulkLoad || r.msg.ignored || r.msg.givenUp { // these may be empty
+	if r.msg.typ == tds.PacketBulkLoad || r.msg.ignored || r.msg.givenUp { // these messages may be empty
 		return nil
 	}
 	var err error
@@ -199,8 +201,8 @@ func (c *Client) readRequest(r *request, m client.Message) error {
 	return nil
 }
 
-// describe returns what the request runs, for statistics and logs. The text of a prepared
-// statement counts like that of a batch.
+// describe returns the statement that the request runs, for statistics and logs. The text of a
+// prepared statement is treated like batch text.
 func (r *request) describe() client.Statement {
 	conn, call := r.client.conn, &r.rpc.First
 	switch {

@@ -15,7 +15,7 @@ import (
 	"sluice.internal/sluice.git/internal/pooling/storedcode"
 )
 
-// Settings are what the clients of one bucket and configuration share in transaction pooling.
+// Settings holds the transaction pooling settings that clients of one bucket and configuration share.
 type Settings struct {
 	Judge      statement.Judge
 	Statements *prepared.Store
@@ -26,20 +26,21 @@ type Settings struct {
 	//
 	// Deprecated: set StoredCode.
 	Code *modules.Library
-	// QueueTimeout is how long a request waits for the definitions of code that it may not run unread.
+	// QueueTimeout is how long a request waits for the definitions of stored code that must be
+	// analyzed before it runs.
 	QueueTimeout time.Duration
-	// IdentityHold is how long a backend waits for the client's next request after an INSERT, in case
-	// that reads the identity value (pool.identity_hold). With 0 it does not wait, and
-	// identity values are not saved.
+	// IdentityHold is how long a client keeps its backend after an INSERT, in case its next request
+	// reads the identity value (pool.identity_hold). With 0 the backend is not kept, and identity
+	// values are not saved.
 	IdentityHold time.Duration
 	// Linger is used if IdentityHold is 0.
 	//
 	// Deprecated: set IdentityHold.
 	Linger time.Duration
 	Pins   client.PinMetrics // nil: not counted
-	// Transactions is how to treat a server that might not announce transactions.
+	// Transactions selects how to treat a server that might not announce transactions.
 	Transactions Announcing
-	// Silenced are reasons that do not pin. Raised are kinds of requests that pin although their
+	// Silenced lists reasons that do not pin. Raised lists kinds of requests that pin although their
 	// state could be restored.
 	Silenced, Raised statement.ReasonSet
 	Idle             *reclaim.Clients // idle clients whose backends may be reclaimed; nil: none
@@ -48,7 +49,7 @@ type Settings struct {
 	policy *clientstate.Policy
 }
 
-// Announcing is how to treat a server that may not announce the transactions which T-SQL
+// Announcing selects how to treat a server that might not announce the transactions which T-SQL
 // begins (ENVCHANGE 8 to 10). Babelfish does not, and no server does to clients of TDS 7.1.
 type Announcing uint8
 
@@ -56,11 +57,11 @@ const (
 	// AskWhereDoubtful queries @@TRANCOUNT after a request that may have begun or ended a transaction,
 	// if the server does not look like SQL Server or has failed to announce one before.
 	AskWhereDoubtful Announcing = iota
-	AskAlways                   // treats every server as one that does not announce them
+	AskAlways                   // assumes that no server announces transactions
 	AskNever                    // an unannounced transaction pins the client permanently
 )
 
-// policyFor returns the rules for the state of the bucket's clients, of which conn is one.
+// policyFor returns the session state policy that conn shares with the bucket's other clients.
 func (s *Settings) policyFor(conn *client.Conn) *clientstate.Policy {
 	s.once.Do(func() {
 		log := conn.Host().Log.With("bucket", conn.Bucket().ID)

@@ -11,10 +11,11 @@ import (
 	"sluice.internal/sluice.git/internal/trace"
 )
 
-// maxTracedBatches bounds a line, because a request may run any number of catalog queries.
+// maxTracedBatches limits the batches in a trace line, because a request may run any number of
+// catalog queries.
 const maxTracedBatches = 16
 
-// requestTrace is what a request remembers for its line in a trace.
+// requestTrace holds the data that a request collects for its trace line.
 type requestTrace struct {
 	batches   []string
 	fate      string
@@ -50,7 +51,7 @@ func (r *request) explain(result *client.Result) {
 	}
 }
 
-// traceAnswered remembers a request that the node answers itself, and that statistics omit.
+// traceAnswered records a request that the node answers itself, and that statistics omit.
 func (r *request) traceAnswered() {
 	if !r.client.conn.Tracing() {
 		return

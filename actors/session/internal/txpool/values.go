@@ -13,9 +13,10 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// This file connects package lastvalues to requests, and refuses those that would read a wrong value.
+// This file connects package lastvalues to requests, and refuses requests that would read a wrong
+// value.
 
-// These values are fixed at a backend's login, so they cannot be restored either.
+// These values are fixed at a backend's login, so they cannot be restored.
 const (
 	lostHostName      lastvalues.Lost = "HOST_NAME()"
 	lostLoginDatabase lastvalues.Lost = "ORIGINAL_DB_NAME()"
@@ -60,7 +61,7 @@ func (w preparation) restoreRowCount() (err error) {
 	return err
 }
 
-// moveToOtherBackend saves the client's values, and returns errPostponed.
+// moveToOtherBackend saves the client's values, such as @@IDENTITY, and returns errPostponed.
 func (w preparation) moveToOtherBackend() error {
 	c := w.c
 	if !w.r.msg.reset && !w.s.NeedsReset() && c.state.ShouldSave() {
@@ -72,7 +73,7 @@ func (w preparation) moveToOtherBackend() error {
 }
 
 // lostInRest returns a value that the backend lacks although a long request reads it, or "". The
-// request has verdict v, and is too far along for anything to be restored.
+// request has verdict v, and is already partly sent, so nothing can be restored.
 func (r *request) lostInRest(v *statement.Verdict) lastvalues.Lost {
 	c, s := r.client, r.client.session()
 	switch {
@@ -114,7 +115,7 @@ func (r *request) fatalIfGuard(why *refusal.Error, e statement.Effects) *refusal
 	if why.Closes() || r.msg.reset || !r.client.state.Values().ReadsFailure(statement.NeedsError) {
 		return why
 	}
-	if !r.msg.complete && r.analysis.scans && r.msg.typ == tds.PacketSQLBatch { // the check may be in the rest
+	if !r.msg.complete && r.analysis.scans && r.msg.typ == tds.PacketSQLBatch { // the @@ERROR check may be in the unread part of the request
 		r.msg.owesAck, r.msg.complete = r.client.conn.Wire.ScanMessage(r.scan.Add), true
 		r.analysis.verdict, r.analysis.scans = r.scan.End(), false
 		e |= r.analysis.verdict.Effects

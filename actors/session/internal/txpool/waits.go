@@ -10,14 +10,14 @@ import (
 )
 
 const (
-	// A waiting request reclaims a backend from an idle client at these growing intervals. The
-	// pause gives the last reclaimed backend time to be reset.
+	// A waiting request reclaims a backend from an idle client at intervals that grow from
+	// reclaimFirst to reclaimLast. The pause gives the last reclaimed backend time to be reset.
 	reclaimFirst, reclaimLast = 5 * time.Millisecond, 200 * time.Millisecond
 	// watchWaiting is how long a request waits before its client is watched. Most requests are served
 	// earlier, and a second goroutine costs more than their wait.
 	watchWaiting = 60 * time.Millisecond
-	// checksBeforeWatch are the checks that are due before watchWaiting. They are skipped if there
-	// is no backend to reclaim, so that a busy queue does not fire the timer every millisecond.
+	// checksBeforeWatch is the number of checks that are due before watchWaiting. They are skipped if
+	// there is no backend to reclaim, so that a busy queue does not fire the timer every millisecond.
 	checksBeforeWatch = 4
 )
 
@@ -37,12 +37,12 @@ type waitTimer struct {
 // waiter is a queue entry for a request that waits, or has stopped waiting.
 type waiter struct {
 	a       *acquisition
-	nth     uint64 // a.waits when this wait began; another number means that it is over
+	nth     uint64 // value of a.waits when this wait began; the wait is over once they differ
 	request *bucket.Request
 	idle    *reclaim.Clients // clients whose backends may be reclaimed; nil: none
 	since   time.Time
 	due     time.Time
-	checks  int // how often it was checked
+	checks  int // number of checks so far
 }
 
 func (w *waitTimer) begin(a *acquisition, idle *reclaim.Clients) {
@@ -64,7 +64,7 @@ func (w *waitTimer) add(r waiter, now time.Time) {
 	w.set(r.due, now)
 }
 
-// set sets the timer, unless it is set for an earlier time. mu is held.
+// set sets the timer, unless it is set for an earlier time. mu must be held.
 func (w *waitTimer) set(at, now time.Time) {
 	if !w.at.IsZero() && !at.Before(w.at) {
 		return
@@ -104,7 +104,7 @@ func (w *waitTimer) checkDue(now time.Time) (all []demand) {
 		n := 0
 		for ; n < len(w.queues[i]); n++ {
 			r := w.queues[i][n]
-			if r.a.waits.Load() != r.nth { // it does not wait any more
+			if r.a.waits.Load() != r.nth { // the request has stopped waiting
 				continue
 			}
 			if r.due.After(now) {

@@ -11,14 +11,14 @@ import (
 	"sluice.internal/sluice.git/actors/session/reclaim"
 )
 
-// wanted notes when connections of idle clients were, after begin.
+// wanted records when connections were reclaimed from idle clients, relative to begin.
 type wanted struct {
 	mu    sync.Mutex
 	begin time.Time
 	after []time.Duration
 }
 
-// givesWay is an idle client.
+// givesWay is an idle client that records when its connection is reclaimed.
 type givesWay struct{ to *wanted }
 
 func (g *givesWay) GiveWay(time.Time) {
@@ -27,7 +27,7 @@ func (g *givesWay) GiveWay(time.Time) {
 	g.to.after = append(g.to.after, time.Since(g.to.begin))
 }
 
-// clients are idle ones that give way, and tell w of it.
+// clients returns n idle clients that report to w when their connections are reclaimed.
 func (w *wanted) clients(n int) *reclaim.Clients {
 	idle := new(reclaim.Clients)
 	habit := idle.HabitOf(reclaim.Application{Name: "resets"})
@@ -40,8 +40,8 @@ func (w *wanted) clients(n int) *reclaim.Clients {
 	return idle
 }
 
-// A request that waits has connections reclaimed at growing intervals, and its client
-// watched once; a request that does not wait any more has nothing done for it.
+// While a request waits, connections are reclaimed at growing intervals, and the watch
+// of its client starts once. Neither happens after the request has stopped waiting.
 func TestPatience(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w waitTimer
@@ -55,7 +55,7 @@ func TestPatience(t *testing.T) {
 		served := waiting()
 		<-time.After(4 * time.Millisecond)
 		served.waits.Add(1)
-		<-time.After(time.Second) // the timer runs out
+		<-time.After(time.Second) // let the remaining timer checks run
 		got.mu.Lock()
 		if len(got.after) > 0 || served.long.Load() {
 			t.Errorf("%d connections were reclaimed for requests that were served", len(got.after))
@@ -87,7 +87,7 @@ func TestPatience(t *testing.T) {
 	})
 }
 
-// Requests that come at the same time have a connection reclaimed each.
+// One connection is reclaimed for each of several requests that arrive together.
 func TestPatienceOfMany(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w waitTimer
@@ -103,7 +103,7 @@ func TestPatienceOfMany(t *testing.T) {
 		for _, a := range all {
 			a.waits.Add(1)
 		}
-		<-time.After(time.Second) // the timer runs out
+		<-time.After(time.Second) // let the remaining timer checks run
 		got.mu.Lock()
 		defer got.mu.Unlock()
 		if len(got.after) != len(all) {

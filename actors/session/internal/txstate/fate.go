@@ -2,7 +2,7 @@ package txstate
 
 import "sluice.internal/sluice.git/actors/bucket"
 
-// Fate is what becomes of a backend after a response, and why.
+// Fate says whether a backend is kept, released, cleaned or closed after a response, and why.
 type Fate uint8
 
 // The fates, in the order of their precedence.
@@ -17,12 +17,13 @@ const (
 	Released
 )
 
-// Fate decides what becomes of the backend, given the event that ends a response. A backend that is kept
-// although it is failing or suspect is closed or cleaned when it is released, unless a later response
-// has cleared it. The release also cleans or closes a backend whose session state requires that.
+// Fate decides what happens to the backend, given the event that ends a response. A backend that is
+// kept although it is failing or suspect is closed or cleaned when it is released, unless a later
+// response has cleared that condition. The release also cleans or closes a backend whose session
+// state requires that.
 func (m *Machine) Fate(e *Event) Fate {
 	unannounced := e.Unannounced
-	if e.Kind == EvAnswered { // the server has not had the request
+	if e.Kind == EvAnswered { // the request was not sent to the server
 		unannounced = m.unannounced
 	}
 	switch {

@@ -6,7 +6,7 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 )
 
-// Each fact overrides those that follow it.
+// Each condition in the list takes precedence over the later ones.
 func TestPrecedenceOfFates(t *testing.T) {
 	m := Machine{left: true, tran: 1}
 	e := Event{Kind: EvDone, OutOfSync: true, Pinned: true, AwaitsNext: true, Failing: true, Suspect: true}

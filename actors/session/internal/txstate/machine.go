@@ -10,20 +10,20 @@ type Machine struct {
 	tran        uint64 // descriptor of the open transaction, 0 if there is none
 	stage       Stage
 	held        bool  // the session has a backend
-	kept        bool  // it had the backend before the current request
+	kept        bool  // the session had the backend before the current request
 	unannounced bool  // a transaction is open that the server does not announce
 	deferred    bool  // the client has a transaction that no server has begun
 	begun       bool  // the deferred transaction was begun for the current request
 	pinned      bool  // the backend holds state of the client
-	awaitsNext  bool  // the next request may read what the last one left, such as @@IDENTITY
-	suspect     bool  // after its last response, the backend must be cleaned before others get it
-	failing     bool  // after its last response, the backend must be closed
+	awaitsNext  bool  // identity hold: the next request may read a value such as @@IDENTITY
+	suspect     bool  // the last response requires cleaning the backend before another client gets it
+	failing     bool  // the last response requires closing the backend
 	cancel      bool  // an attention waits for its acknowledgement
 	left        bool  // the client is gone
-	failed      uint8 // backends that could not be prepared for the current request
+	failed      uint8 // number of backends that could not be prepared for the current request
 }
 
-// Stage returns where the current request is.
+// Stage returns the stage of the current request.
 func (m *Machine) Stage() Stage { return m.stage }
 
 // Held reports whether the session has a backend, for any reason.
@@ -47,7 +47,7 @@ func (m *Machine) Deferred() bool { return m.deferred }
 // Pinned reports whether the backend holds state of the client, apart from a transaction.
 func (m *Machine) Pinned() bool { return m.pinned }
 
-// AwaitsNext reports whether the backend is kept for a moment for the client's next request.
+// AwaitsNext reports whether the backend is kept for the client's next request (identity hold).
 func (m *Machine) AwaitsNext() bool { return m.awaitsNext }
 
 // Free reports whether the client could release its backend without losing a pin or a transaction. A
@@ -68,8 +68,8 @@ const (
 	Idle       Stage = iota // there is no request
 	Waiting                 // a backend was requested
 	Preparing               // the backend is being reset and restored
-	Running                 // the server has the request, or is being sent it
-	Concluding              // the response was read; the node finds out what the request left
+	Running                 // the request is being sent or executed
+	Concluding              // the response was read; the node determines the resulting session state
 	Replying                // the end of the response is on its way to the client
 	Over                    // the session has ended
 )
@@ -86,9 +86,9 @@ type Kind uint8
 const (
 	EvRequest      Kind = iota // the client sent a request
 	EvGranted                  // the bucket granted a backend
-	EvRefused                  // the bucket granted none
+	EvRefused                  // the bucket granted no backend
 	EvReady                    // the backend is ready for the request
-	EvUnready                  // it could not be prepared, and must be closed
+	EvUnready                  // the backend could not be prepared, and must be closed
 	EvAnswered                 // preparing the backend has produced the whole response
 	EvBegan                    // a transaction began
 	EvEnded                    // the transaction ended
@@ -100,46 +100,46 @@ const (
 	EvAttention                // the client sent an attention
 	EvLeft                     // the client is gone
 	EvDied                     // the server has closed the connection
-	EvHoldOver                 // the backend has waited long enough for the next request
+	EvHoldOver                 // the identity hold has ended
 	EvNotRun                   // the server has not started the request; the backend must be closed
 	EvPostponed                // the request gives up its backend and acquires another
 	EvUnpinned                 // the last pin of an idle client has ended
 	EvClosed                   // the session was ended for a reason outside this machine
 )
 
-// Event is something that happened, with its details.
+// Event is an input to the state machine.
 type Event struct {
-	Transaction uint64 // EvRequest, EvBegan: a descriptor
+	Transaction uint64 // EvRequest, EvBegan: the transaction descriptor
 	Kind        Kind
 
-	Bulk        bool // EvRequest: it is the rows of a bulk load
-	Ignored     bool // EvRequest: the client ended it with the IGNORE bit
+	Bulk        bool // EvRequest: the message has the rows of a bulk load
+	Ignored     bool // EvRequest: the client ended the message with the IGNORE bit
 	Unannounced bool // EvDone, EvBegan: a transaction is open that the server does not announce
 	Pinned      bool // EvDone, EvAnswered: the backend holds state of the client
-	AwaitsNext  bool // EvDone: the next request may read what this one left
-	OutOfSync   bool // EvDone: the server sent more than was asked, or less
-	Suspect     bool // EvDone: the backend must pass a check before others get it
+	AwaitsNext  bool // EvDone: the next request may read a value that this one set
+	OutOfSync   bool // EvDone: the server sent more or less data than expected
+	Suspect     bool // EvDone: the backend must pass a check before another client gets it
 	Failing     bool // EvDone: the backend must be closed
 	Interrupted bool // EvReady: an attention or a disconnect has interrupted the preparation
 	Stale       bool // EvUnready, EvNotRun: the backend was opened before the request arrived
 	Cancelled   bool // EvNotRun: the client has sent an attention
 }
 
-// Action is what must be done.
+// Action is the operation that the caller must perform after an event.
 type Action uint8
 
 // The actions.
 const (
 	ActNone     Action = iota
 	ActAcquire         // ask the bucket for a backend
-	ActWithdraw        // withdraw that request
+	ActWithdraw        // withdraw the request for a backend
 	ActPrepare         // prepare the backend for the request
 	ActSend            // send the request
-	ActConclude        // record what the request has left, and send the client the end of the response
+	ActConclude        // record the resulting session state, and send the client the end of the response
 	ActForward         // forward the attention
 	ActBreakOff        // cancel the node's own query, or end its wait
 	ActAck             // acknowledge an attention that was not forwarded
-	ActDropped         // answer a cancelled request that was never sent, and its attention
+	ActDropped         // answer a cancelled request that was never sent, and acknowledge its attention
 	ActIgnored         // answer a request that has the IGNORE bit
 	ActStray           // refuse a request that names a transaction which is not open
 	ActRefuse          // answer the request with the error that occurred
@@ -149,7 +149,8 @@ const (
 	ActCut             // end the session: the backend is gone, and the client's state with it
 )
 
-// Decision is what to do: first release the backend, then act.
+// Decision is the result of an event. The caller releases the backend if Release is set, and then
+// performs Act.
 type Decision struct {
 	Act     Action
 	Release bool

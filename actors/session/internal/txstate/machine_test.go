@@ -17,8 +17,8 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the expected actions in testdata")
 
-// TestMachineScenarios replays testdata/*.txt: a line "> event" is given to a
-// Machine, the line below it is what is to be done and what the Machine is like then.
+// TestMachineScenarios replays testdata/*.txt. Each "> event" line is applied to a
+// Machine, and the next line has the expected decision and the resulting state.
 func TestMachineScenarios(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
@@ -137,8 +137,8 @@ func replay(t *testing.T, file []byte) []byte {
 	return out.Bytes()
 }
 
-// Whatever happens in whatever order, a Machine holds a backend as long as it says
-// so, and gives none to another client that has state of its own in it.
+// For any sequence of events, a Machine reports correctly whether it holds a backend,
+// and never hands another client a backend that still has its own client's state.
 func TestMachineRandom(t *testing.T) {
 	for seed := range uint64(3000) {
 		r := rand.New(rand.NewPCG(seed, 9))
@@ -148,16 +148,16 @@ func TestMachineRandom(t *testing.T) {
 			e := Event{Kind: Kind(r.IntN(int(EvNotRun) + 1)), Pinned: r.IntN(4) == 0, AwaitsNext: r.IntN(4) == 0, OutOfSync: r.IntN(20) == 0, Unannounced: r.IntN(4) == 0}
 			e.Suspect, e.Interrupted, e.Stale, e.Cancelled = r.IntN(4) == 0, r.IntN(4) == 0, r.IntN(4) == 0, r.IntN(4) == 0
 			if e.Kind == EvBegan && m.stage != Running && (m.stage != Preparing || !m.deferred) {
-				continue // a response tells of it, or the node has begun a deferred one
+				continue // a transaction begins only in a response, or when the node begins a deferred one
 			}
 			if e.Kind == EvDeferred && (m.Open() || m.stage != Idle && m.stage != Running) {
 				continue // there is one transaction at a time
 			}
 			if e.Kind == EvNotRun && m.Open() && !m.begun && !m.kept {
-				continue // what has not run has begun nothing
+				continue // a request that did not run cannot have begun a transaction
 			}
 			if e.Kind == EvReady && m.deferred {
-				continue // the node begins it first
+				continue // the node begins a deferred transaction before the backend is ready
 			}
 			e.Unannounced = e.Unannounced && !m.deferred
 			if e.Kind == EvBegan || e.Kind == EvRequest && r.IntN(4) == 0 {
@@ -166,7 +166,7 @@ func TestMachineRandom(t *testing.T) {
 			before := *m
 			if e.Kind == EvGranted {
 				if m.stage != Waiting {
-					continue // nothing is granted that was not asked for
+					continue // the bucket grants a backend only on request
 				}
 				holds = true
 			}

@@ -2,7 +2,7 @@ package txstate
 
 import "sluice.internal/sluice.git/actors/bucket"
 
-// Step applies an event, and returns what must be done.
+// Step applies an event, and returns the resulting decision.
 func (m *Machine) Step(e Event) Decision {
 	switch e.Kind {
 	case EvRequest:
@@ -150,7 +150,7 @@ func (m *Machine) ready(e Event) Decision {
 	return Decision{Act: ActSend}
 }
 
-// maxFailed is how many backends may fail to be made ready for one request.
+// maxFailed limits the backends whose preparation may fail for one request.
 const maxFailed = 2
 
 func (m *Machine) unready(e Event) Decision {
@@ -252,7 +252,7 @@ func (m *Machine) gone() Decision {
 	case Idle:
 		return m.end(bucket.Used, ActEnd)
 	case Waiting:
-		if !m.cancel { // else it is withdrawn already
+		if !m.cancel { // otherwise the request has already been withdrawn
 			return Decision{Act: ActWithdraw}
 		}
 	case Preparing, Concluding:
@@ -263,12 +263,12 @@ func (m *Machine) gone() Decision {
 	return Decision{}
 }
 
-// died handles the loss of an idle client's backend. During a request, its reader notices.
+// died handles the loss of an idle client's backend. During a request, the response reader detects it.
 func (m *Machine) died() Decision {
 	switch {
 	case m.stage != Idle || !m.held:
 		return Decision{}
-	case m.Free(): // a later request that reads a value which was lost with it is refused
+	case m.Free(): // a later request is refused if it reads a value that was lost with the backend
 		return m.release(bucket.Broken, ActNone)
 	}
 	return m.end(bucket.Broken, ActCut)
@@ -297,8 +297,8 @@ func (m *Machine) postponed() Decision {
 	return m.release(bucket.Used, ActAcquire)
 }
 
-// whileIdle releases the backend of an idle client once neither a pin nor the wait for its
-// next request holds it.
+// whileIdle releases the backend of an idle client once neither a pin nor the identity hold keeps
+// it.
 func (m *Machine) whileIdle(ended Kind) Decision {
 	if m.stage != Idle || !m.held {
 		return Decision{}

@@ -22,14 +22,14 @@ var (
 
 // Statement identifies the SQL that a request runs.
 type Statement struct {
-	Shape    *workload.Shape // nil: not counted
+	Shape    *workload.Shape // nil if the statement is not counted
 	Handle   int32           // set for sp_execute; the service may know a better Shape for it
 	Prepares bool            // the response has a handle for Shape
-	Digest   string          // the text for the log of timeouts; "": not needed
+	Digest   string          // the text that timeouts log; "" if not needed
 }
 
-// Describe finds what a request runs, except for its Digest. body is without headers, and may be
-// only its beginning.
+// Describe identifies the statement that a request runs, but does not set its Digest. body
+// excludes the headers, and may be only the beginning of the request.
 func Describe(table *workload.Table, typ tds.PacketType, body []byte, v tds.Version) Statement {
 	switch {
 	case typ == tds.PacketSQLBatch:

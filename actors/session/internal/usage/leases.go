@@ -19,15 +19,15 @@ type backend struct {
 	since  time.Duration // when the client got the backend
 	waited time.Duration
 
-	owed      leaseCost     // not yet added to the Account
-	flushedAt time.Duration // when owed was last flushed; 0 means never
+	owed      leaseCost     // cost not yet added to the Account
+	flushedAt time.Duration // when the pending cost was last flushed; 0 means never
 
 	spid     uint16
-	leases   uint8 // how many leases owed includes; at most flushCount
+	leases   uint8 // number of leases in the pending cost; at most flushCount
 	attached bool
 	warm     bool
 	charged  bool // Detach charges the current lease
-	closed   bool // nothing will flush owed later
+	closed   bool // the Meter is closed, so no later flush will happen
 }
 
 type leaseCost struct{ waited, held time.Duration }

@@ -10,9 +10,9 @@ import (
 	"sluice.internal/sluice.git/actors/workload"
 )
 
-// Account receives what a Meter has measured. The Meter does not hold its lock while it adds to it.
+// Account receives a Meter's measurements. The Meter does not hold its lock while it adds them.
 type Account interface {
-	// Born returns when the client connected. Durations that stand for a moment count from then.
+	// Born returns when the client connected. Timestamps of type Duration are relative to that time.
 	Born() time.Time
 	// AddLeases adds time that the client has waited for backends and held them.
 	AddLeases(waited, held time.Duration)
@@ -31,7 +31,7 @@ const (
 // Meter measures one client. It is safe for concurrent use after Init.
 type Meter struct {
 	account Account
-	sentAt  atomic.Int64 // when the server had all of the last request
+	sentAt  atomic.Int64 // when the last request was completely sent
 
 	mu        sync.Mutex
 	waits     waits
@@ -44,11 +44,11 @@ func (m *Meter) Init(a Account) { m.account = a }
 
 func (m *Meter) age(at time.Time) time.Duration { return at.Sub(m.account.Born()) }
 
-// now is never 0, which stands for "not set".
+// now returns the connection's age. It never returns 0, which means "not set".
 func (m *Meter) now() time.Duration { return max(time.Since(m.account.Born()), 1) }
 
-// Close accounts for a request that the client has left unanswered, and flushes everything. A later
-// Detach is flushed immediately.
+// Close accounts for a request that was still unanswered when the client left, and flushes
+// everything. A later Detach is flushed immediately.
 func (m *Meter) Close(now time.Duration, pinned bool) {
 	last := m.EndStatement(now, 0, true, pinned)
 	m.mu.Lock()
@@ -69,18 +69,17 @@ type Reading struct {
 	Waits Waits // completed waits
 
 	Waiting    bool          // the client waits for a backend or, if Paused is set, for the end of a pause
-	Paused     bool          // the client waits at the gate
+	Paused     bool          // the client waits for the end of a pause
 	WaitingFor time.Duration // 0 unless Waiting
 
 	Attached bool    // the client has a backend
 	Backend  Backend // zero unless Attached
 
-	// Waited and Held are the cost of leases that the Account does not have yet, including the
-	// current one.
+	// Waited and Held are the cost of leases not yet added to the Account, including the current one.
 	Waited, Held time.Duration
 
-	// Statement is the one for which the client holds or awaits a backend. It has no Shape if there
-	// is none, and never a Bucket or Who.
+	// Statement is the statement for which the client holds or awaits a backend. It has no Shape if
+	// there is none, and never a Bucket or Who.
 	Statement workload.Live
 }
 

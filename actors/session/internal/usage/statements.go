@@ -13,11 +13,11 @@ import (
 
 // lastStatement is the client's last request.
 type lastStatement struct {
-	shape        *workload.Shape // nil: not counted
-	digest       string          // see Statement.Digest; that of an earlier request if this one has none
-	since        time.Duration   // when the state began
+	shape        *workload.Shape // nil if the statement is not counted
+	digest       string          // see Statement.Digest; kept from an earlier request if this one has none
+	since        time.Duration   // when the statement entered its current state
 	queuedBefore time.Duration   // the client's total time in the queue when the request began
-	pending      *pendingSum     // the cost of shape that the Account does not have yet; may be nil
+	pending      *pendingSum     // cost of shape not yet added to the Account; may be nil
 	state        statementState
 	pinnedBefore bool // the client was pinned when the request began
 }
@@ -25,9 +25,9 @@ type lastStatement struct {
 type statementState uint8
 
 const (
-	statementOver  statementState = iota // the client holds no backend for it any more
-	statementRuns                        // it runs, or waits for a backend
-	statementHolds                       // it has been answered, and the client still has the backend
+	statementOver  statementState = iota // the client no longer holds a backend for the statement
+	statementRuns                        // the statement runs, or waits for a backend
+	statementHolds                       // the statement has finished, and the client still has the backend
 )
 
 // pendingSum collects the cost of one shape, because most clients repeat a few statements.
@@ -36,7 +36,7 @@ type pendingSum struct {
 	flushedAt time.Duration
 }
 
-// pendingSums has those of parked clients, which would otherwise allocate one for each request.
+// pendingSums recycles the sums of parked clients, which would otherwise allocate one per request.
 var pendingSums = sync.Pool{New: func() any { return new(pendingSum) }}
 
 // Update holds the costs that Publish must add to the Account.
@@ -47,7 +47,7 @@ type Update struct {
 	shape    *workload.Shape
 	sum      workload.Sum // valid if shape is set
 
-	// These describe an answered request for traces.
+	// These fields describe a completed request for traces.
 	ran  *workload.Shape
 	took time.Duration
 	spid uint16
@@ -72,7 +72,7 @@ func (m *Meter) Publish(u *Update) {
 	}
 }
 
-// BeginStatement records what the client runs in the exchange that began at some time.
+// BeginStatement records the statement of the exchange that began at the given time.
 func (m *Meter) BeginStatement(next Statement, at time.Time, pinned bool) {
 	now := m.age(at)
 	var u Update
@@ -91,7 +91,7 @@ func (m *Meter) BeginStatement(next Statement, at time.Time, pinned bool) {
 	m.Publish(&u)
 }
 
-// RequestSent records when the server had all of the request.
+// RequestSent records when the request was completely sent.
 func (m *Meter) RequestSent(at time.Time) { m.sentAt.Store(int64(m.age(at))) }
 
 // SentAt returns the time of the last RequestSent.
@@ -134,7 +134,7 @@ func (m *Meter) Flush() {
 	m.Publish(&u)
 }
 
-// Park is Flush, and frees the memory that an idle client can do without.
+// Park is like Flush, but also frees the memory that an idle client does not need.
 func (m *Meter) Park() {
 	now := m.now()
 	m.mu.Lock()

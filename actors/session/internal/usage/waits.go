@@ -10,20 +10,20 @@ import (
 
 // Waits sums up a client's waits for backends.
 type Waits struct {
-	Queued     time.Duration // time in the bucket's queue, or at the gate
+	Queued     time.Duration // time in the bucket's queue, or waiting for a pause to end
 	Connecting time.Duration // time spent on logins to the server
 	Longest    time.Duration // the longest single wait in the queue
 	Count      uint32        // the number of waits in the queue
 }
 
-// waits is Waits and the wait in progress.
+// waits holds the totals for Waits, and the wait in progress.
 type waits struct {
 	queued, connecting, longest time.Duration
 
 	since  time.Duration   // when the current wait began; 0: there is none
 	login  *bucket.Request // set if the current wait is for the client's login
 	count  uint32
-	paused bool // the current wait is at the gate
+	paused bool // the current wait is for the end of a pause
 }
 
 // BeginWait records that the client has asked its bucket for a backend. login is the request if
@@ -35,7 +35,7 @@ func (m *Meter) BeginWait(login *bucket.Request) {
 	m.waits.since, m.waits.login = now, login
 }
 
-// EndWait records the bucket's answer.
+// EndWait ends the current wait with the bucket's reply.
 func (m *Meter) EndWait(g bucket.Grant, at time.Time) {
 	now := m.age(at)
 	m.mu.Lock()
@@ -43,7 +43,7 @@ func (m *Meter) EndWait(g bucket.Grant, at time.Time) {
 	m.waits.end(now, g)
 }
 
-// SetPaused records the beginning or the end of a wait at the gate, which counts as queue time.
+// SetPaused records the beginning or the end of a wait during a pause, which counts as queue time.
 func (m *Meter) SetPaused(paused bool) {
 	now := m.now()
 	m.mu.Lock()
@@ -55,7 +55,7 @@ func (m *Meter) SetPaused(paused bool) {
 	}
 }
 
-// Settle charges a client that has left for the wait that it abandoned, if any. It returns the
+// Settle accounts for the unfinished wait of a disconnected client, if any. It returns the
 // client's longest wait for a backend.
 func (m *Meter) Settle() (longest time.Duration) {
 	now := m.now()

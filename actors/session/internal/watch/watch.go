@@ -1,5 +1,5 @@
-// Package watch decides when a second goroutine must read a client whose response is slow, so that
-// its attention or disconnect is noticed.
+// Package watch decides when a second goroutine must read from a client whose response is slow, so
+// that its attention or disconnect is noticed.
 package watch
 
 import (
@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// After is the shortest wait for a response before the client is watched, and half of the longest.
-// Most responses are quicker.
+// After is the minimum wait for a response before the client is watched. The maximum is twice as
+// long. Most responses arrive sooner.
 const After = 20 * time.Millisecond
 
-// State is the watch of one client. It has no lock of its own: the watcher takes over from the
-// first goroutine in the same step in which the connection becomes idle.
+// State tracks the watcher (the second goroutine) of one client. It has no lock of its own: the
+// watcher takes over from the first goroutine in the same step in which the connection becomes idle.
 type State struct {
-	since    time.Duration // when the wait for the response began; valid with awaiting
+	since    time.Duration // when the wait for the response began; valid if awaiting is set
 	awaiting bool          // a response is awaited and no goroutine reads the client
 	running  bool          // the watcher reads the client
 	timed    bool          // the client is registered with the Timer
@@ -23,7 +23,7 @@ type State struct {
 // Running reports whether the watcher reads the client, and so owns the client's buffer.
 func (s *State) Running() bool { return s.running }
 
-// Await records that a response is awaited. The earliest call of an exchange counts.
+// Await records that a response is awaited. Only the first call in an exchange sets the time.
 func (s *State) Await(since time.Duration) {
 	if !s.running && !s.awaiting {
 		s.awaiting, s.since = true, since
@@ -39,7 +39,7 @@ func (s *State) Schedule() (add bool) {
 // Scheduled reports whether the client is registered with the Timer.
 func (s *State) Scheduled() bool { return s.timed }
 
-// Expire is called for the Timer. It returns false if the Timer must check the client again.
+// Expire handles a check by the Timer. It returns false if the Timer must check the client again.
 func (s *State) Expire(now time.Duration) bool {
 	if s.awaiting && now-s.since < After {
 		return false
@@ -81,7 +81,7 @@ type Client interface {
 type Timer struct {
 	mu       sync.Mutex
 	timer    *time.Timer
-	armed    bool // from arm until the end of fire
+	armed    bool // true from the call of arm until fire ends
 	clients  []Client
 	checking []Client // owned by fire
 }
@@ -94,7 +94,7 @@ func (t *Timer) Add(c Client) {
 	t.arm()
 }
 
-// arm needs mu.
+// arm schedules the next check, if one is needed. mu must be held.
 func (t *Timer) arm() {
 	switch {
 	case t.armed || len(t.clients) == 0:

@@ -36,7 +36,7 @@ func (c *thrice) CheckWatch() bool { return c.checks.Add(1) < 3 }
 func TestTimerChecksUntilDeclined(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var timer Timer
-		for range 2 { // the timer stops in between
+		for range 2 { // the timer stops between the two rounds
 			c := new(thrice)
 			timer.Add(c)
 			<-time.After(10 * After)
