@@ -12,12 +12,12 @@ func (s *Settings) setFlag(o Option, on bool) {
 		s.on |= bit
 	}
 	if bit&offAtLogin != 0 && !on {
-		s.known &^= bit // every login starts with these OFF
+		s.known &^= bit // these options are OFF after every login
 	}
 	if !on {
 		return
 	}
-	switch o { // at most one of these two is ON
+	switch o { // at most one of ANSI_NULL_DFLT_ON and ANSI_NULL_DFLT_OFF is ON
 	case AnsiNullDfltOn:
 		s.setFlag(AnsiNullDfltOff, false)
 	case AnsiNullDfltOff:
@@ -109,7 +109,7 @@ func (s *Settings) setDateFormat(name string) bool {
 
 // setContextInfo sets CONTEXT_INFO to a binary literal of at most 128 bytes.
 func (s *Settings) setContextInfo(literal string) bool {
-	if len(literal) < 2 || len(literal) > 2+2*128 || strings.Contains(literal, `\`) { // a line continuation
+	if len(literal) < 2 || len(literal) > 2+2*128 || strings.Contains(literal, `\`) { // a backslash is a line continuation
 		return false
 	}
 	s.contextInfo = "0x" + strings.ToUpper(literal[2:])

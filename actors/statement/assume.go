@@ -7,11 +7,11 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Observe mode cannot send probe queries, so it assumes their most likely answers. Nothing in
+// Observe mode cannot send probe queries, so it assumes their most likely results. Nothing in
 // this file may decide whether a connection is shared.
 
 // Assume is Apply for a request of which every statement is assumed to have run and succeeded.
-// Unread code pins nothing: the caller can apply it later with Judge.Run.
+// Stored code that has not been analyzed pins nothing: the caller can apply it later with Judge.Run.
 func (st *State) Assume(v *Verdict, o Outcome) {
 	certain := *v
 	certain.unread, certain.events, o.Errors = nil, slices.Clone(v.events), false
@@ -22,7 +22,8 @@ func (st *State) Assume(v *Verdict, o Outcome) {
 		}
 	}
 	st.Apply(&certain, o)
-	// A pin is uncertain now only if something has probably ended it, or one of several.
+	// A pin is now uncertain only if a statement has probably released it. A counted pin stays,
+	// because that may have released only one of several acquisitions.
 	st.drop(func(p *Pin) bool {
 		ended := p.uncertain && (p.uncounted || !p.Reason.counted())
 		p.uncertain = false

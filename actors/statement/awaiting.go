@@ -20,9 +20,9 @@ type paramBindings struct {
 	awaiting []pendingAssignment
 }
 
-// deferToParams records that a key or value comes from a parameter. That is certain
-// only if no statement can have assigned to variables, so all earlier
-// statements must be of this kind. It returns false if the value cannot be
+// deferToParams records that a key or value comes from a parameter. The parameter's
+// value is reliable only if no statement can have assigned to variables, so all earlier
+// statements must be pending assignments too. It returns false if the value cannot be
 // known.
 func (r *reader) deferToParams(p pendingAssignment) bool {
 	if !r.params || p.key.value.kind != tokVar && p.value.value.kind != tokVar || r.cond || r.noExecOptions() != 0 || r.statements != len(r.awaiting) || len(r.awaiting) == maxAwaiting {
@@ -55,7 +55,7 @@ func (r *reader) awaitedParam(name []byte) (int, string) {
 	return -1, ""
 }
 
-// bound returns a with the value of its parameter, converted to the declared
+// bound returns the argument with the value of its parameter, converted to the declared
 // type.
 func (a argument) bound(args []argument, declaration []byte) argument {
 	for _, arg := range args {
@@ -71,7 +71,7 @@ func (a argument) bound(args []argument, declaration []byte) argument {
 // their types.
 func (r *reader) bindParams(n *reader, args []argument, declaration []byte) {
 	const both = 1<<SessionKeys | 1<<ContextInfo
-	setAgain := n.v.varied&both != 0 // by a later statement of the text
+	setAgain := n.v.varied&both != 0 // a later statement of the text sets the context again
 	for i := range n.awaiting {
 		p := &n.awaiting[i]
 		key, value := p.key.bound(args, declaration), p.value.bound(args, declaration)

@@ -6,8 +6,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Functions and views change no session state, so they are not read for each request. The few
-// whose result depends on the backend are listed in Names. A text that names one depends on it too.
+// Functions and views change no session state, so they are not read for each request. The few whose
+// result depends on the backend are listed in Names. A text that names one of them depends on the
+// backend too.
 
 // BackendUse is a set of ways in which a result depends on the backend.
 type BackendUse uint8
@@ -26,7 +27,7 @@ var loginUses = [...]struct {
 }{{ByHostName, LoginHostName}, {ByAppName, LoginAppName}, {ByProcessID, LoginProcessID}}
 
 // BackendUseOf analyzes the definition of a function, view, synonym or column default, which may
-// name others that n lists.
+// refer to other objects that n lists.
 func (n *Names) BackendUseOf(definition string) (use BackendUse) {
 	var r reader
 	r.lex.b, r.lex.final = tds.AppendUTF16(nil, definition), true
@@ -48,7 +49,7 @@ func (n *Names) BackendUseOf(definition string) (use BackendUse) {
 	return use
 }
 
-// WithBackendUses returns n with more objects whose results depend on the backend.
+// WithBackendUses returns a copy of n with more objects whose results depend on the backend.
 func (n *Names) WithBackendUses(uses map[string]BackendUse) *Names {
 	with := *n
 	with.uses = map[uint32]BackendUse{}
@@ -75,7 +76,7 @@ func (n *Names) backendUse(t *token) BackendUse {
 // requires Judge.Code.
 func (v *Verdict) NamesObjects() bool { return v.namesObjects }
 
-// mentionBackendUse records a token that names one of the listed objects.
+// mentionBackendUse records a token that names an object whose result depends on the backend.
 func (r *reader) mentionBackendUse(t *token, names *Names) {
 	use := names.backendUse(t)
 	if use == 0 {

@@ -6,7 +6,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// The leak oracle's blind mode proves nothing if any entry point still analyzes.
+// With Judge.Blind set, no entry point may analyze, or the leak tests that rely on it prove nothing.
 func TestBlindJudgeFindsNothing(t *testing.T) {
 	text := tds.AppendUTF16(nil, "EXEC sp_getapplock 'r', 'Shared', 'Session'")
 	call := tds.RPCHeader{Name: "sp_setapprole"}.Append(nil)

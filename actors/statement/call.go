@@ -155,7 +155,7 @@ func (r *reader) releaseAppLock(args []argument, ok bool) {
 		return
 	}
 	if resource := findArgument(args, "@Resource", 0); resource != nil {
-		name, _ := resource.text() // "" means some lock of the session; see State.pinEndedBy
+		name, _ := resource.text() // "" stands for an unknown lock of the session; see State.pinEndedBy
 		r.notePinEnded(event{reason: AppLock, name: truncateName(name), exact: true})
 	}
 }

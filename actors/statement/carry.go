@@ -29,9 +29,9 @@ const (
 // parsed from one.
 var ErrNotCarried = errors.New("statement: settings cannot be restored")
 
-// AppendCarried serializes settings for another node. It fails for what the
-// format cannot represent: an unknown option, an option that is ON and not in
-// carriedFlags, or a read-only session context key.
+// AppendCarried serializes settings for another node. It fails for settings
+// that the format cannot represent: an unknown option, an option that is ON and
+// not in carriedFlags, or a read-only session context key.
 func (s *Settings) AppendCarried(dst []byte) ([]byte, error) {
 	if s.unknown != 0 || s.on&offAtLogin != 0 || hasReadOnly(s.keys) {
 		return dst, ErrNotCarried

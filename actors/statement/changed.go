@@ -6,7 +6,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// maxChanged is how many databases a verdict lists as changed. More count as all.
+// maxChanged limits the databases that a verdict lists as changed. Beyond it, all count as changed.
 const maxChanged = 16
 
 // ChangedDatabases lists the databases whose objects or permissions the
@@ -30,8 +30,7 @@ func (v *Verdict) addChanged(database string) {
 	}
 }
 
-// noteChange records a change to a database, given as reader.database returns
-// it.
+// noteChange records a change to a database, identified by the results of reader.database.
 func (r *reader) noteChange(database []byte, known bool) {
 	if !known {
 		r.v.addChanged(AnyName)
@@ -40,8 +39,8 @@ func (r *reader) noteChange(database []byte, known bool) {
 	r.v.addChanged(tds.DecodeUTF16(database))
 }
 
-// calleeChangesCatalog is changesCatalog for a system procedure, which acts on the database that its
-// name is qualified with.
+// calleeChangesCatalog records a catalog change by a system procedure, which acts on the database
+// that its name is qualified with.
 func (r *reader) calleeChangesCatalog() {
 	if r.j.Code != nil {
 		r.v.Effects |= Private
@@ -56,10 +55,11 @@ type databaseDDL uint8
 const (
 	outsideDatabaseDDL databaseDDL = iota
 	beforeDatabaseName
-	afterDatabaseName // a comma or MODIFY NAME = may lead to another
+	afterDatabaseName // another name may follow a comma or MODIFY NAME =
 )
 
-// noteDatabaseDDL records the databases that such a statement names. All of their code may change.
+// noteDatabaseDDL records the databases that a CREATE, ALTER, DROP or RESTORE names. All of their
+// stored code may change.
 func (r *reader) noteDatabaseDDL(t *token) {
 	switch at := &r.mentions.database; {
 	case t.kw == kwDatabase && isDefiningKeyword(r.prev) && !r.inPermissionList,

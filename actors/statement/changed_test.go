@@ -116,7 +116,7 @@ func TestLeavesState(t *testing.T) {
 	}
 }
 
-// Wrapping any batch in a definition removes all of its effects.
+// Wrapping any batch in a module definition removes all of its effects.
 func TestDefinitionsRunNothing(t *testing.T) {
 	parts := []string{
 		"UPDATE t SET a = 1", "INSERT other.dbo.t VALUES (1)", "IF @@ROWCOUNT = 0", "SELECT @@ERROR, @@IDENTITY", "SELECT SCOPE_IDENTITY()",

@@ -33,9 +33,9 @@ func (Unread) Names() *Names { return nil }
 // parts are empty.
 type ObjectName struct{ Database, Schema, Name []byte }
 
-// Reference is stored code that was not read yet.
+// Reference identifies stored code whose definition has not been read yet.
 type Reference struct {
-	Triggers               bool // it refers to the object's triggers, not to a procedure
+	Triggers               bool // refers to the object's triggers, not to a procedure
 	Database, Schema, Name string
 }
 
@@ -43,15 +43,16 @@ type Reference struct {
 // without duplicates. Each pins the client until State.Learn.
 func (v *Verdict) Unread() []Reference { return v.unread }
 
-// HidesErrors reports whether unread code ran inside TRY, so that it may have failed without an error.
+// HidesErrors reports whether stored code that has not been analyzed ran inside TRY, so that it may
+// have failed without an error in the response.
 func (v *Verdict) HidesErrors() bool { return v.hidesErrors }
 
 // Defines reports whether the request may change stored code. It requires
 // Judge.Code.
 func (v *Verdict) Defines() bool { return v.defines }
 
-// Module analyzes the CREATE statement of a procedure, trigger, function or
-// view. j.Code must be that of the module's database.
+// Module analyzes the CREATE statement of a procedure, trigger, function or view. j.Code must
+// belong to the module's database.
 func (j Judge) Module(definition string) *Module {
 	text := tds.AppendUTF16(nil, definition)
 	var r reader
@@ -136,7 +137,8 @@ func (r *reader) callStored(n ObjectName) bool {
 	if r.j.Code == nil {
 		return false
 	}
-	// The summary tells whether it writes or inserts, but not in which order its statements run.
+	// The summary shows whether the procedure writes or inserts, but not in which order its statements
+	// run.
 	r.v.Effects |= Unseen
 	r.tran, r.transacted = tranUnclear, true
 	r.noteImplicitBegin(kwExec)
@@ -151,7 +153,7 @@ func (r *reader) callStored(n ObjectName) bool {
 
 // objectName converts a parsed name of at most three parts.
 func (n *name) objectName() (o ObjectName) {
-	if n.n > len(n.parts) { // the server will refuse it
+	if n.n > len(n.parts) { // the server rejects a name with too many parts
 		return o
 	}
 	part := func(i int) []byte {

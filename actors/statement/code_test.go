@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// shelf is a Code of definitions by name; triggers are named "on TABLE".
+// shelf is a Code that looks up modules by name. Triggers are named "on TABLE".
 type shelf struct {
 	modules map[string]*Module
 	names   *Names
@@ -29,7 +29,7 @@ func (s *shelf) Triggers(n ObjectName) (all *Module) {
 	return all
 }
 
-// stock analyzes definitions, each of which may call those before it.
+// stock analyzes definitions, each of which may call the earlier ones.
 func stock(definitions ...[2]string) *shelf {
 	s := &shelf{map[string]*Module{}, NewNames(nil, nil)}
 	var tables []string

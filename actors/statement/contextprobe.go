@@ -25,8 +25,8 @@ func (p *Pin) resultColumns() int {
 	return 1
 }
 
-// learnProbed stores a key by the results of readOnlyProbe. It returns false if the
-// key cannot be restored.
+// learnProbed stores a session context key from the results of readOnlyProbe. It returns
+// false if the key cannot be restored.
 func (s *Settings) learnProbed(key, literal string, failure tds.Value) bool {
 	if failure.Raw == nil {
 		return false

@@ -80,7 +80,7 @@ func (s *Settings) learn(p *Pin, values []tds.Value) bool {
 		return s.setKey(p.Name, literal, false)
 	case p.Reason == SessionContextReadOnly:
 		return s.learnProbed(p.Name, literal, values[1])
-	case literal == "NULL": // it was never set, because no statement makes it NULL again
+	case literal == "NULL": // CONTEXT_INFO was never set, because no statement makes it NULL again
 		s.unknown &^= 1 << ContextInfo
 		return true
 	}

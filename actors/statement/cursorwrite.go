@@ -10,9 +10,9 @@ import (
 // triggers of the tables in a cursor's query are looked up when it is opened, kept
 // in the State, and applied when the client writes through any of its cursors.
 
-// cursorUse is what a request does with API cursors.
+// cursorUse describes a request's use of API cursors.
 type cursorUse struct {
-	triggers *Module // triggers of the cursors that it opens; nil without a Code
+	triggers *Module // triggers of the cursors that the request opens; nil without a Code
 	writes   bool
 }
 
@@ -24,7 +24,7 @@ func (r *reader) opensCursor(query *reader) {
 	if r.j.Code == nil {
 		return
 	}
-	r.v.Effects |= Writes // so that the session reads which tables have triggers
+	r.v.Effects |= Writes // makes the session look up which tables have triggers
 	m := unknownCursor()
 	if in, ok := r.database(); query != nil && query.cursorTriggers != nil && query.calls == 0 && !query.in.set && in == nil && ok {
 		m = query.cursorTriggers
@@ -46,7 +46,7 @@ func (r *reader) readsCursor(query []byte) {
 	}
 }
 
-// writesCursor analyzes sp_cursor, whose second argument says what it does.
+// writesCursor analyzes sp_cursor, whose second argument selects the operation.
 func (r *reader) writesCursor(optype *argument) {
 	const update, remove, insert = 1, 2, 4
 	if optype != nil && !optype.minus {
@@ -59,7 +59,7 @@ func (r *reader) writesCursor(optype *argument) {
 	r.v.cursor.writes = r.j.Code != nil
 }
 
-// useCursors is called before the events of v are applied.
+// useCursors applies the request's use of API cursors. It runs before the events of v are applied.
 func (st *State) useCursors(v *Verdict, o Outcome) {
 	if m := v.cursor.triggers; m != nil {
 		if st.cursorTriggers != nil && slices.ContainsFunc(st.pins, func(p Pin) bool { return p.Reason == Cursor }) {
@@ -76,13 +76,13 @@ func (st *State) useCursors(v *Verdict, o Outcome) {
 	}
 	st.mayHaveRun(m, Pin{Digest: "sp_cursor", uncertain: o.Errors}, o.Now)
 	for _, ref := range m.unread {
-		if !slices.ContainsFunc(st.pins, func(p Pin) bool { return p.awaits(ref) }) { // otherwise Learn applies it
+		if !slices.ContainsFunc(st.pins, func(p Pin) bool { return p.awaits(ref) }) { // otherwise Learn applies the trigger
 			st.pin(UnseenCode, truncateName(ref.Name), "sp_cursor", o.Now)
 		}
 	}
 }
 
-// learnCursor replaces a reference among the triggers of the client's cursors.
+// learnCursor replaces ref with its summary m in the triggers of the client's cursors.
 func (st *State) learnCursor(ref Reference, m *Module) {
 	if c := st.cursorTriggers; c != nil && slices.Contains(c.unread, ref) {
 		rest := *c

@@ -10,8 +10,8 @@ const (
 	others = OthersBatchIdentity | OthersRemembered
 )
 
-// Left returns what a request with effects e leaves in its server session for
-// the next user.
+// Left returns the state that a request with effects e leaves in its server
+// session for the next user.
 //
 // Deprecated: a connection is reset at every change of clients.
 func (e Effects) Left() Effects {

@@ -61,7 +61,7 @@ func tokenSize(t *token) int {
 // truncateDigest cuts a text to the length of a digest.
 func truncateDigest(s string) string { return truncateChars(s, digestLength) }
 
-// truncateChars returns the first characters of a text.
+// truncateChars truncates s to the given number of characters.
 func truncateChars(s string, most int) string {
 	n := 0
 	for i := range s {

@@ -7,11 +7,10 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Dynamic SQL is analyzed at the end of the text that runs it. The text's
-// assignments (dynamiclog.go) give each variable its possible values
-// (dynamicvalue.go, dynamicexpr.go). Values that reach an EXEC are expanded,
-// with holes for unknown parts (dynamichole.go), and analyzed as conditional
-// text.
+// Dynamic SQL is analyzed at the end of the text that runs it. The text's assignments
+// (dynamiclog.go) give each variable its possible values (dynamicvalue.go,
+// dynamicexpr.go). Values that reach an EXEC are expanded, with placeholders for
+// unknown parts (dynamichole.go), and analyzed as conditional text.
 
 // dynamicSQL names the pin for dynamic SQL that is not known.
 const dynamicSQL = "dynamic SQL"
@@ -20,9 +19,9 @@ const dynamicSQL = "dynamic SQL"
 type dynamicSites struct {
 	log     *variableLog // set only if the text is streamed
 	sites   int
-	siteIn  databaseRef // the database in which they run; unknown unless it is the same for all
-	siteTry bool        // at least one is inside TRY
-	siteAs  bool        // at least one may run as another user
+	siteIn  databaseRef // the database in which the dynamic SQL runs; unknown unless it is the same for all sites
+	siteTry bool        // at least one site is inside TRY
+	siteAs  bool        // at least one site may run as another user
 }
 
 // noteOpaqueCode records the execution of dynamic SQL, or of code that only the server
@@ -44,28 +43,28 @@ func (r *reader) noteOpaqueCode(what string) {
 type position uint8
 
 const (
-	atStart     position = iota // it may be the bare name of a procedure
-	atStatement                 // a statement begins with it
+	atStart     position = iota // the value starts the text, so it may be a bare procedure name
+	atStatement                 // the value starts a statement
 	atMiddle
 )
 
-// variableUse is a variable whose values must be read.
+// variableUse is a variable whose values must be analyzed.
 type variableUse struct {
 	variable int
 	at       position
 	before   follower
 }
 
-// follower is what comes after a value in the executed text.
+// follower classifies the text that follows a value in dynamic SQL.
 type follower uint8
 
 const (
-	anyText follower = iota // it may continue the value's last word
+	anyText follower = iota // the following text may continue the value's last word
 	newWord
 	textEnd
 )
 
-// need queues a variable with which a statement begins, or the whole text.
+// need queues a variable whose value starts a statement or, if first is set, the whole text.
 func (t *tracer) need(id int, first bool) {
 	if first {
 		t.enqueue(variableUse{variable: id, at: atStart})
@@ -139,11 +138,11 @@ func (r *reader) analyzeValue(n *reader, t *tracer, u variableUse, value []part)
 	}
 	r.analyzeFragment(n, t, text, u.at)
 	calls := n.calls > 0
-	if n.lex.unterminated { // a hole may hold a quote, or the piece begin inside a string
+	if n.lex.unterminated { // a placeholder may hide a quote, or the fragment may begin inside a string
 		r.analyzeFragment(n, t, "SELECT '"+text, atMiddle)
 	}
 	for _, h := range w.holes {
-		if !h.quoted || calls || n.lex.unterminated { // otherwise it is part of a string value
+		if !h.quoted || calls || n.lex.unterminated { // otherwise the placeholder is part of a string value
 			t.enqueue(variableUse{h.variable, atMiddle, w.after(h, end, u.before)})
 		}
 	}
@@ -152,7 +151,7 @@ func (r *reader) analyzeValue(n *reader, t *tracer, u variableUse, value []part)
 func (r *reader) analyzeFragment(n *reader, t *tracer, text string, at position) {
 	r.initInnerReader(n)
 	n.level, n.tracing = r.level+1, tracing{tracer: t, fragment: true}
-	n.mayHaveExited, n.looped, n.first = true, true, at == atStart // it may run any number of times
+	n.mayHaveExited, n.looped, n.first = true, true, at == atStart // the fragment may run any number of times
 	n.in = r.siteIn
 	if r.siteAs {
 		n.impersonations = 1

@@ -22,7 +22,7 @@ const (
 
 // dynamicCases run after DECLARE @q, @w. @p and @n are parameters.
 var dynamicCases = []row{
-	// Strings that do not reach the text do not count.
+	// Strings that do not flow into the executed text are ignored.
 	{"SET @q = 'SELECT n FROM t ORDER BY ' + @p EXEC (@q) PRINT 'End' RAISERROR ('Could not execute', 16, 1)", ""},
 	{"SET @w = 'EXEC OpenKeys' SET @q = 'SELECT 1' EXEC (@q) INSERT log VALUES (@w, 'Open', 'Declare')", ""},
 	{"SELECT @q = 'SELECT 1' FROM t WHERE state = 'Open' AND @w = 'Create' EXEC (@q)", ""},
@@ -158,7 +158,7 @@ func TestDynamicSQLOfLongRequests(t *testing.T) {
 	}
 }
 
-// Variables that double each other are expanded only up to a limit.
+// Variables whose values double at each assignment are expanded only up to a limit.
 func TestDynamicSQLThatDoubles(t *testing.T) {
 	text := "DECLARE @v0 nvarchar(max) = ' EXEC OpenKeys '"
 	for i := range int64(60) {

@@ -2,7 +2,7 @@ package statement
 
 import "strings"
 
-// expression reads the concatenation that toks begin with, and ignores the rest.
+// expression parses the concatenation at the start of toks, and ignores the rest.
 func (t *tracer) expression(toks []token) (value []part) {
 	if t.nesting++; t.nesting > maxNesting {
 		t.lost = true
@@ -28,8 +28,8 @@ func (t *tracer) expression(toks []token) (value []part) {
 	return value
 }
 
-// termLength returns the length of the operand that toks begin with, including
-// arguments, the rest of a name, and methods: dbo.f(1), (SELECT ...).value('.', 'int').
+// termLength returns the length of the operand at the start of toks, including arguments,
+// the rest of a name, and methods: dbo.f(1), (SELECT ...).value('.', 'int').
 func termLength(toks []token) int {
 	n := skipGroup(toks)
 	for n < len(toks) {
@@ -86,7 +86,7 @@ func (t *tracer) function(value []part, name string, args [][]token) []part {
 		}
 		return value
 	case "CAST", "TRY_CAST", "LTRIM", "RTRIM", "TRIM", "UPPER", "LOWER", "LEFT", "RIGHT", "SUBSTRING", "STUFF", "STRING_AGG", "MIN", "MAX", "NULLIF":
-		// The result is the first argument or a part of it, with a separator or insertion at most.
+		// The result is the first argument or a part of it, plus at most a separator or inserted text.
 		value = append(value, t.expression(args[0])...)
 		if name == "STUFF" || name == "STRING_AGG" {
 			if more := t.expression(args[len(args)-1]); !isBlank(more) {
@@ -132,14 +132,14 @@ func (t *tracer) function(value []part, name string, args [][]token) []part {
 	return append(value, t.unknownOf(values...))
 }
 
-// replace returns the parts of REPLACE(text, placeholder, with).
+// replace returns the parts of REPLACE(text, pattern, with).
 func (t *tracer) replace(args [][]token) []part {
 	text, old, with := t.expression(args[0]), t.expression(args[1]), t.expression(args[2])
 	if len(old) != 1 || !old[0].literal {
 		return append(append(text, part{variable: gap}), with...)
 	}
 	if strings.Trim(old[0].text, "'\"[] \t\r\n") == "" {
-		return text // it only escapes quotes or cleans up white space
+		return text // this REPLACE only escapes quotes or cleans up white space
 	}
 	if len(text) != 1 || text[0].literal {
 		text = []part{{variable: t.anonymous(text)}}
@@ -182,7 +182,7 @@ func (t *tracer) unknownOf(values ...[]part) part {
 	return part{variable: id}
 }
 
-// parenContents returns what is between the parentheses that toks begin with.
+// parenContents returns the tokens inside the parentheses at the start of toks.
 func parenContents(toks []token) []token {
 	n := skipGroup(toks)
 	if toks[n-1].is(')') {

@@ -6,10 +6,10 @@ import (
 	"unicode/utf16"
 )
 
-// A hole represents an unexpanded value in a traced text. It is one character
-// from the two private use planes, which the lexer reads as a name. It encodes
-// the number of a variable, in the second plane if it continues the preceding
-// word.
+// A placeholder represents an unexpanded value in a traced text. It is one character
+// from the two Unicode private use planes, which the lexer reads as a name. It encodes
+// the number of a variable. The second plane is used if the value continues the
+// preceding word.
 const (
 	firstHole   = 0xF0000
 	firstJoined = 0x100000
@@ -19,13 +19,13 @@ func isHole(c rune) bool { return c >= firstHole }
 
 func hasHole(s string) bool { return strings.ContainsFunc(s, isHole) }
 
-// withoutHoles replaces the characters of a literal that would be read as a
-// variable's hole.
+// withoutHoles replaces the characters of a literal that would be read as a variable's
+// placeholder.
 func withoutHoles(s string) string {
 	return strings.Map(func(c rune) rune { return min(c, firstHole+outside) }, s)
 }
 
-// holeAt returns the hole that UTF-16LE text begins with.
+// holeAt returns the placeholder at the start of UTF-16LE text.
 func holeAt(text []byte) (variable int, joined, ok bool) {
 	if len(text) < 4 {
 		return 0, false, false
@@ -55,14 +55,14 @@ func (r *reader) holeIn(names ...[]byte) bool {
 }
 
 // handleTracedToken examines a token of a traced text, and returns true if it needs no
-// further handling. A hole is assumed to be names and values, except at the
-// start of a statement.
+// further handling. A placeholder is assumed to contain only names and values, except
+// at the start of a statement.
 func (r *reader) handleTracedToken(t *token) bool {
 	id, joined, ok := holeAt(t.text)
 	if !ok || t.kind != tokWord {
 		switch t.kw {
 		case kwExec, kwOpen, kwDeclare, kwCreate, kwDBCC, kwUse:
-			r.paren = 0 // a hole may have closed them
+			r.paren = 0 // a placeholder may have closed the open parentheses
 		}
 		r.midway = !t.is(';') && t.kw != kwBegin && t.kw != kwTry && t.kw != kwCatch
 		return false
@@ -86,7 +86,7 @@ func (r *reader) handleTracedToken(t *token) bool {
 	case r.stmt == kwCreate && r.n == 0, r.stmt == kwExec && r.bare && id == gap,
 		r.stmt == kwOpen && r.n == 0 && id != outside && !r.tracer.variables[id].isName(),
 		r.stmt == kwOpen && r.n == 1 && (equalsWord(r.toks[0].text, "SYMMETRIC") || equalsWord(r.toks[0].text, "MASTER")):
-		r.unknownCode(dynamicSQL) // the hole hides the words that determine what the statement does
+		r.unknownCode(dynamicSQL) // the placeholder hides the words that determine what the statement does
 	}
 	return false
 }

@@ -31,11 +31,11 @@ type variableLog struct {
 // loggedStatement is a statement in a variableLog.
 type loggedStatement struct {
 	kind     keyword
-	guarded  bool // it is the body of an IF, ELSE or WHILE
+	guarded  bool // the statement is the body of an IF, ELSE or WHILE
 	branches bool // control may branch or join between the previous statement and this one
 	blocks   int  // number of enclosing blocks
 	stayed   int  // how many of those blocks have stayed open since the previous statement; 0 after a label
-	from, to int  // its range in toks
+	from, to int  // the statement's range in toks
 }
 
 // size returns the approximate memory of the log, in bytes.
@@ -50,7 +50,7 @@ func (l *variableLog) add(t *token) {
 	}
 	s := &l.next
 	if l.first && s.kind == kwBegin && (t.kw == kwTransaction || t.kw == kwDistributed || t.kw == kwDialog || t.kw == kwConversation) {
-		s.blocks-- // that BEGIN did not open a block
+		s.blocks-- // the preceding BEGIN did not open a block
 	}
 	l.first = false
 	switch {
@@ -59,7 +59,7 @@ func (l *variableLog) add(t *token) {
 	case l.depth > 0 && (t.is(')') || t.kw == kwEnd):
 		l.depth--
 	case l.depth > 0:
-	case t.is(';') && (len(l.toks) == s.from || !equalsWord(l.toks[len(l.toks)-1].text, "SP_EXECUTESQL")): // sp_executesql;1
+	case t.is(';') && (len(l.toks) == s.from || !equalsWord(l.toks[len(l.toks)-1].text, "SP_EXECUTESQL")): // the semicolon in sp_executesql;1 does not end the statement
 		l.begin(noKeyword)
 		return
 	case t.kind == tokWord && t.kw > noKeyword && t.kw < lastStarter:
@@ -132,7 +132,7 @@ func isOutput(t *token) bool {
 	return t.kind == tokWord && (equalsWord(t.text, "OUTPUT") || equalsWord(t.text, "OUT"))
 }
 
-// assignmentPrefixLen returns the number of tokens of "@v =" or "@v +=" that toks begin with, or 0.
+// assignmentPrefixLen returns the number of tokens of "@v =" or "@v +=" at the start of toks, or 0.
 func assignmentPrefixLen(toks []token) int {
 	switch {
 	case len(toks) < 3 || toks[0].kind != tokVar:
@@ -168,7 +168,7 @@ func executedText(toks []token) []token {
 	return toks[:1]
 }
 
-// skipGroup returns the length of the parentheses or CASE that toks begin with.
+// skipGroup returns the length of the parenthesized group or CASE at the start of toks.
 func skipGroup(toks []token) int {
 	depth := 0
 	for i := range toks {

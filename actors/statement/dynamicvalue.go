@@ -7,9 +7,9 @@ import (
 
 // Limits on the values that are traced in one text.
 const (
-	maxVariables    = 1<<16 - 2 // a hole can encode this many
-	maxNesting      = 24        // parentheses and CASE in an expression
-	maxAppended     = 1 << 17   // parts, counted for each value that they are appended to
+	maxVariables    = 1<<16 - 2 // the most that a placeholder can encode
+	maxNesting      = 24        // depth of parentheses and CASE in an expression
+	maxAppended     = 1 << 17   // appended parts, counted once for each value that receives them
 	maxReplacements = 16        // REPLACE calls on one variable
 )
 
@@ -22,42 +22,42 @@ const (
 // part is a literal text, or the value of a variable.
 type part struct {
 	text     string
-	variable int // if literal is false
+	variable int // valid if literal is false
 	literal  bool
 }
 
 // variable is the set of values that a variable, or an expression with
 // alternatives, may hold anywhere in a text.
 type variable struct {
-	values   [][]part // each element is an assignment, followed by what was appended to it
-	outside  bool     // it may also hold a value from outside the text
+	values   [][]part // each element is an assignment, followed by the parts appended to it
+	outside  bool     // the variable may also hold a value from outside the text
 	blank    bool     // a value may be white space only
 	replaced []replacement
 
-	// While the assignments are read:
-	declared    bool   // otherwise it is a parameter
-	initial     []part // its DECLARE value; moved to values once it may be read
+	// These fields are used while the assignments are read.
+	declared    bool   // the text declares the variable; otherwise it is a parameter
+	initial     []part // the value in DECLARE; moved to values once it may be read
 	overwritten int    // len(values) after the last overwrite that is on every path to this point
 	region      int    // the tracer.region of its last assignment
 
-	// While the values are analyzed:
-	traced   uint16 // the uses for which it was queued, one bit each
+	// These fields are used while the values are analyzed.
+	traced   uint16 // the uses for which the variable was queued, one bit each
 	inlining bool
 }
 
-// overwrite is an assignment that dominates the rest of its block.
+// overwrite is an assignment that runs on every path to the rest of its block.
 type overwrite struct {
 	variable, blocks int
 	before           int // the previous value of variable.overwritten
 }
 
-// replacement is what REPLACE puts in place of a placeholder.
+// replacement is the search string of a REPLACE call, and the variable that is substituted for it.
 type replacement struct {
 	placeholder string
 	variable    int
 }
 
-// tracer finds out which strings of a text can flow into what it executes.
+// tracer determines which strings of a text can flow into its dynamic SQL.
 type tracer struct {
 	variables  []variable
 	named      map[string]int
@@ -70,7 +70,7 @@ type tracer struct {
 	lost       bool // a limit was exceeded
 
 	queue  []variableUse
-	budget int // bytes that may still be written out in place of a variable
+	budget int // remaining bytes for the expansion of variables
 }
 
 func newTracer(l *variableLog) *tracer {
@@ -103,7 +103,7 @@ func (t *tracer) statement(k keyword, toks []token) {
 	case kwExec:
 		if text := executedText(toks); len(text) > 0 {
 			t.executed = append(t.executed, t.anonymous(t.expression(text)))
-			t.region++ // what is appended later was not part of this text
+			t.region++ // text that is appended later is not part of this execution
 		}
 		for i := 1; i < len(toks); i++ {
 			if isOutput(&toks[i]) && toks[i-1].kind == tokVar {

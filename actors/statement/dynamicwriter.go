@@ -37,7 +37,7 @@ func (w *valueExpander) variable(id int, value []part) {
 		case p.variable == gap:
 			w.gap = len(w.out) > 0
 		case len(t.variables[id].replaced) > 0 && len(t.variables[p.variable].replaced) == 0:
-			t.variables[p.variable].replaced = t.variables[id].replaced // the replacements also apply to its parts
+			t.variables[p.variable].replaced = t.variables[id].replaced // the replacements also apply to the variable's parts
 			fallthrough
 		default:
 			w.value(p.variable)
@@ -47,7 +47,7 @@ func (w *valueExpander) variable(id int, value []part) {
 	t.variables[id].inlining = false
 }
 
-// value expands a variable that has exactly one value, and writes a hole
+// value expands a variable that has exactly one value, and writes a placeholder
 // otherwise.
 func (w *valueExpander) value(id int) {
 	if v := &w.tracer.variables[id]; len(v.values) == 1 && !v.outside && !v.inlining && w.depth < maxNesting && w.tracer.budget > 0 {
@@ -80,8 +80,7 @@ func (w *valueExpander) literal(s string, replaced []replacement) {
 	w.quoted = w.quoted != (strings.Count(s, "'")%2 == 1)
 }
 
-// flushGap writes a pending gap. joins means that what follows may continue a
-// word.
+// flushGap writes a pending gap. joins means that the next text may continue a word.
 func (w *valueExpander) flushGap(joins bool) {
 	if !w.gap {
 		return
@@ -90,7 +89,7 @@ func (w *valueExpander) flushGap(joins bool) {
 		w.out = append(w.out, ' ')
 	}
 	w.hole(gap)
-	w.out = append(w.out, '\n') // what follows is code even if a comment was left open
+	w.out = append(w.out, '\n') // the next text is code even if a comment was left open
 }
 
 func (w *valueExpander) hole(id int) {
@@ -101,7 +100,8 @@ func (w *valueExpander) hole(id int) {
 	w.out = append(utf8.AppendRune(w.out, c), ' ')
 }
 
-// after returns what follows a hole in a value that ends at end, and is followed by rest.
+// after classifies the text that follows placeholder h. The enclosing value ends at
+// offset end, and rest classifies the text after that value.
 func (w *valueExpander) after(h writtenHole, end int, rest follower) follower {
 	if h.end >= end {
 		return rest

@@ -147,7 +147,7 @@ func TestServerIsAskedWhatEnded(t *testing.T) {
 	}
 }
 
-// A probe query also follows an error, except one that shows that no XML document was prepared.
+// A probe query also follows an error, unless the error shows that no XML document was prepared.
 func TestFailedAttemptsBindNobody(t *testing.T) {
 	failed, noDocument := Outcome{Errors: true}, Outcome{Errors: true, NoDocument: true}
 	const prepare, remove = "EXEC sp_xml_preparedocument @h OUTPUT, @x ", "EXEC sp_xml_removedocument @h "
@@ -172,7 +172,7 @@ func TestFailedAttemptsBindNobody(t *testing.T) {
 	var st State
 	play(t, &st, []step{
 		{"SET IDENTITY_INSERT t ON", Outcome{}, "identity_insert .t"},
-		{"SET IDENTITY_INSERT u ON", failed, "identity_insert .t, identity_insert .u"}, // refused, as t is ON
+		{"SET IDENTITY_INSERT u ON", failed, "identity_insert .t, identity_insert .u"}, // the server refuses this, because it is ON for t
 		{"SET IDENTITY_INSERT t OFF", Outcome{}, "identity_insert .u"},
 	})
 	if !st.Readable() {
@@ -192,7 +192,7 @@ func TestServerIsNotAskedOfLocksElsewhere(t *testing.T) {
 		{"EXEC b.sys.sp_executesql N'EXEC sp_getapplock ''a'', ''Shared'', ''Session'''" + release},
 		{"EXEC sp_getapplock 'a', 'Shared', 'Session', 0, 'somebody'" + release},
 		{"EXEC sp_getapplock 'a', 'Shared', 'Session', @DbPrincipal = 'somebody'" + release},
-		{"EXEC sp_getapplock 'ä', 'Shared', 'Session' IF @x = 1 EXEC sp_releaseapplock 'ä', 'Session'"}, // depends on the collation
+		{"EXEC sp_getapplock 'ä', 'Shared', 'Session' IF @x = 1 EXEC sp_releaseapplock 'ä', 'Session'"}, // whether the names match depends on the collation
 	} {
 		var st State
 		for _, text := range steps {
@@ -237,7 +237,7 @@ func TestOthersValuesAreNotShown(t *testing.T) {
 	for _, tt := range []struct {
 		left         Effects
 		text         string
-		scope, asked bool // the text has a scope of its own; clients are known to ask
+		scope, asked bool // the text has its own scope; clients are known to read the value
 		want         bool
 	}{
 		{left("INSERT t VALUES (1)"), "SELECT SCOPE_IDENTITY()", false, false, true},

@@ -2,11 +2,11 @@ package statement
 
 import "sluice.internal/sluice.git/tds"
 
-// Limits on what is kept of one request, however long it is.
+// Limits on the data that is kept for one request, however long it is.
 const (
 	maxEvents    = 1024 // beyond this, older events are replaced by their net effect
 	recentEvents = 256  // events that compact keeps unchanged, for undo
-	maxUnread    = 256  // distinct references to code that was not read yet
+	maxUnread    = 256  // distinct references to stored code that has not been read yet
 	maxSysname   = 128  // UTF-16 units of an identifier
 )
 
@@ -16,7 +16,7 @@ func (r *reader) event(e event) {
 	e.cond = e.cond || r.cond || r.noExecOptions() != 0
 	e.uncounted = e.uncounted || r.loops
 	if e.reason.counted() && r.loops && r.guarded {
-		e.loose = true // the body of a WHILE without a block: one release does not undo it
+		e.loose = true // in a WHILE body without a block, one release does not undo all iterations
 	}
 	if e.kind == pinTransient && r.inTry() {
 		e.kind, e.cond, e.endedIn = pinMade, true, r.innerTry() // the response will not show the error
@@ -58,7 +58,7 @@ func (r *reader) unknownCode(name string) {
 	r.event(event{kind: pinMade, reason: UnseenCode, name: name})
 }
 
-// noteUnreadCall records a call of code that the Code does not know yet.
+// noteUnreadCall records a call of stored code that Judge.Code does not know yet.
 func (r *reader) noteUnreadCall(n ObjectName, triggers bool) {
 	r.v.Effects |= Identity | Writes | Remembered
 	if max(len(n.Database), len(n.Schema), len(n.Name)) > 2*maxSysname {

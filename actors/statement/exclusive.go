@@ -32,7 +32,7 @@ func AffectedDatabases(typ tds.PacketType, payload []byte, whole bool, v tds.Ver
 }
 
 // Affected returns AffectedDatabases, and the logins that the request drops, disables, renames or
-// gives other defaults.
+// assigns new defaults to.
 func Affected(typ tds.PacketType, payload []byte, whole bool, v tds.Version) (exclusive, created, logins []string) {
 	found := databasesIn(typ, payload, whole, v)
 	return sorted(found.exclusive), sorted(found.created), sorted(found.logins)
@@ -88,8 +88,8 @@ func mayNeedDatabase(payload []byte) bool {
 	return false
 }
 
-// isDatabaseWord reports whether the B or G at an offset is part of one of
-// those words.
+// isDatabaseWord reports whether the B or G at an offset is part of a word that ExclusiveDatabases
+// looks for.
 func isDatabaseWord(payload []byte, at int) bool {
 	has := func(word string, letter int) bool {
 		return at >= 2*letter && utf16word.HasPrefix(payload[at-2*letter:], word)
@@ -145,9 +145,9 @@ func (d *databases) inText(text []byte, whole bool) {
 // maxLoginTokens covers all options of one ALTER LOGIN.
 const maxLoginTokens = 40
 
-// outdatesSessions reports whether an ALTER or DROP LOGIN, given from the name on, makes the login's
-// connections unfit for new clients. A new password does not, and connected clients that have the old
-// one could not replace those connections.
+// outdatesSessions reports whether an ALTER or DROP LOGIN makes the login's connections unfit for
+// new clients. toks starts at the login name. A password change does not count, and connected
+// clients that have the old password could not replace those connections.
 func outdatesSessions(drops bool, toks []token) bool {
 	if len(toks) == 0 || !toks[0].isName() {
 		return false
@@ -210,7 +210,7 @@ func (d *databases) inCall(proc string, args []argument) {
 	d.exclusive.add(name)
 }
 
-// inRPC reads the calls of an RPC message after ALL_HEADERS, which may end anywhere.
+// inRPC reads the calls of an RPC message after ALL_HEADERS, which may be truncated anywhere.
 func (d *databases) inRPC(b []byte, v tds.Version) {
 	for len(b) > 0 {
 		h, err := tds.ScanRPC(b)
@@ -236,7 +236,7 @@ func (d *databases) inRPC(b []byte, v tds.Version) {
 			d.inText(a.value.text, !a.value.lost)
 		}
 		d.inCall(proc, args)
-		b = b[min(1, len(b)):] // the separator
+		b = b[min(1, len(b)):] // skip the separator between calls
 	}
 }
 

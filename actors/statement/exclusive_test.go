@@ -101,7 +101,7 @@ func BenchmarkWanted(b *testing.B) {
 	}
 }
 
-// A request names the same database, or none yet, wherever its first packet ends.
+// Wherever its first packet ends, a request yields either the correct database or none.
 func TestExclusiveDatabasesOfRequests(t *testing.T) {
 	proc := func(id tds.ProcID) []byte { return tds.RPCHeader{ProcID: id}.Append(nil) }
 	const drop = "DROP DATABASE app12; PRINT 'done'"

@@ -33,7 +33,8 @@ func (c *rpc) callsNamed(text []byte) bool {
 	return true
 }
 
-// callsSystem is callsNamed for the text of sp_prepexecrpc.
+// callsSystem treats the text of sp_prepexecrpc as an ODBC call escape of a
+// system procedure, if it is one.
 func (c *rpc) callsSystem() bool {
 	return c.call.name == "sp_prepexecrpc" && c.heads < rpcDigest && c.callsNamed(c.head[c.begun:c.heads])
 }

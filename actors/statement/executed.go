@@ -26,8 +26,8 @@ type runText struct {
 	places []int32
 }
 
-// eachRunText visits a batch and the texts that it executes. A batch that is not whole
-// may end anywhere.
+// eachRunText visits a batch and the texts that it executes. If whole is false, the batch may be
+// truncated anywhere.
 func eachRunText(batch []byte, whole bool, visit func(*runText) bool) {
 	batch = batch[: len(batch)&^1 : len(batch)&^1]
 	if !whole {
@@ -48,7 +48,7 @@ func (e *runText) walk(level int, visit func(*runText) bool) bool {
 	if !visit(e) {
 		return false
 	}
-	if level+1 == maxLevels { // a deeper text pins
+	if level+1 == maxLevels { // a more deeply nested text pins the client
 		return true
 	}
 	for _, parts := range e.dynamicTexts() {
@@ -73,10 +73,10 @@ func definesModule(toks []token) bool {
 	return false
 }
 
-// offset is where the text of one of e's tokens begins in e.text.
+// offset returns the offset in e.text at which the text of token t begins.
 func (e *runText) offset(t *token) int { return cap(e.text) - cap(t.text) }
 
-// place is the offset in the batch of the character at an offset of e.text, or -1.
+// place converts an offset in e.text to an offset in the batch, or -1 if there is none.
 func (e *runText) place(at int) int {
 	if e.places == nil {
 		return at
@@ -93,7 +93,7 @@ func (e *runText) calls() iter.Seq2[*token, []token] {
 			switch {
 			case toks[0].kw == kwExec, toks[0].kw == kwCall && i > 0 && e.toks[i-1].kind == tokPunct:
 				if toks = toks[1:]; len(toks) > 2 && toks[0].kind == tokVar && toks[1].is('=') {
-					toks = toks[2:] // the return status
+					toks = toks[2:] // skip "@status ="
 				}
 			case i > 0:
 				continue // only the first statement needs no EXEC
@@ -104,7 +104,7 @@ func (e *runText) calls() iter.Seq2[*token, []token] {
 				proc, rest = &toks[0], toks[1:]
 			}
 			if len(rest) > 1 && rest[0].is(';') && rest[1].kind == tokNumber {
-				rest = rest[2:] // the number of a grouped procedure
+				rest = rest[2:] // skip the number of a grouped procedure
 			}
 			if proc != nil && n.n < 4 && !yield(proc, rest) {
 				return
@@ -134,8 +134,8 @@ func statementOf(proc string, args []argument) *argument {
 type ExecutedCall struct {
 	// Name is the last part of the procedure's name in UTF-16LE, without quotes.
 	Name []byte
-	// From and To are where the first argument is in the batch, if that is a number which
-	// can be replaced there without changing a value. Otherwise both are 0.
+	// From and To are the offsets of the first argument in the batch, if it is a number which can be
+	// replaced there without changing a value. Otherwise both are 0.
 	From, To int
 }
 

@@ -9,29 +9,29 @@ import (
 // textPart is an operand of the concatenation that makes a dynamic text.
 type textPart struct {
 	literal *token        // nil for a computed operand
-	holder  *textVariable // the variable that it passed through, or nil
+	holder  *textVariable // the variable that the operand passed through, or nil
 }
 
 // textVariable is a variable that may hold a dynamic text.
 type textVariable struct {
-	parts []textPart // its last assigned value, until that is executed
-	read  bool       // it is used as a value somewhere
+	parts []textPart // the last assigned value, until it is executed
+	read  bool       // the variable is used as a value somewhere
 }
 
 // textFlow follows literals through variables to where they are executed.
 type textFlow struct {
 	e         *runText
 	variables map[string]*textVariable
-	followed  map[int]bool // by offset: variable tokens that are assigned to or executed
+	followed  map[int]bool // offsets of variable tokens that are assigned to or executed
 	texts     [][]textPart
 }
 
 // dynamicTexts returns the texts that e executes. Each literal is part of at most one.
 func (e *runText) dynamicTexts() [][]textPart {
 	f := textFlow{e: e, variables: map[string]*textVariable{}, followed: map[int]bool{}}
-	statements := map[int]bool{} // by offset: arguments that are executed
+	statements := map[int]bool{} // offsets of arguments that are executed
 	for proc, rest := range e.calls() {
-		if proc.kind == tokVar { // it holds the name of a procedure
+		if proc.kind == tokVar { // the variable holds the name of a procedure
 			statements[e.offset(proc)] = true
 		} else if proc.isSystem() {
 			args, _ := arguments(nil, rest)
@@ -44,7 +44,7 @@ func (e *runText) dynamicTexts() [][]textPart {
 		switch t := &e.toks[i]; {
 		case t.kw == kwExec && i+2 < len(e.toks) && e.toks[i+1].is('('):
 			parts, rest := f.concatenation(e.toks[i+2:], nil)
-			if len(rest) < 2 || !equalsWord(rest[1].text, "AT") { // otherwise a linked server executes it
+			if len(rest) < 2 || !equalsWord(rest[1].text, "AT") { // with AT, a linked server executes the text
 				f.texts = append(f.texts, parts)
 			}
 		case t.text != nil && statements[e.offset(t)]:
@@ -76,7 +76,7 @@ func (f *textFlow) assignment(before *token, toks []token) bool {
 		if rest[0].kw == kwAs {
 			rest = rest[1:]
 		}
-		rest = afterOperand(rest) // the type
+		rest = afterOperand(rest) // skip the type
 	case before.kw != kwSet && before.kw != kwSelect:
 		return false
 	}
@@ -101,8 +101,8 @@ func (v *textVariable) take() []textPart {
 	return parts
 }
 
-// concatenation reads a + b + ..., which is assigned to the variable to, or
-// executed if that is nil. It also returns the remaining tokens.
+// concatenation parses a + b + ..., and also returns the remaining tokens. The argument
+// to is the variable that is assigned the result, or nil if the result is executed.
 func (f *textFlow) concatenation(toks []token, to *textVariable) (parts []textPart, rest []token) {
 	for len(toks) > 0 {
 		switch t := &toks[0]; {
@@ -122,7 +122,7 @@ func (f *textFlow) concatenation(toks []token, to *textVariable) (parts []textPa
 	return parts, toks
 }
 
-// afterOperand steps over one token, a name with its parentheses, or parentheses.
+// afterOperand skips one operand: a token, a function call or a parenthesized group.
 func afterOperand(toks []token) []token {
 	if len(toks) > 1 && toks[0].isName() && toks[1].is('(') {
 		toks = toks[1:]

@@ -1,7 +1,7 @@
 package statement
 
-// keyword looks at a word that may begin a statement. It returns false if the
-// word is to be kept as one more token of the statement.
+// keyword handles a word that may begin a statement. It returns false if the
+// word is an ordinary token of the current statement.
 func (r *reader) keyword(t *token) bool {
 	k := t.kw
 	if k >= kwLastRowCount {
@@ -24,7 +24,7 @@ func (r *reader) keyword(t *token) bool {
 		r.endStatement()
 		r.guard, r.loopNext = true, r.loops
 		r.nextTest = statusTest{r.lastTest.lock, !r.lastTest.held}
-	case kwThrow: // after anything but a semicolon it may be an alias
+	case kwThrow: // after anything but a semicolon THROW may be an alias
 		if r.stmt == noKeyword && !r.guard {
 			r.doThrow()
 		}
@@ -67,7 +67,7 @@ func (r *reader) innerKeyword(k keyword) {
 	case kwFunction, kwProcedure, kwTrigger, kwView:
 		if (r.stmt == kwCreate || r.stmt == kwAlter) && (r.n == 0 || r.n == 2 && r.prev == kwAlter) {
 			if r.statements > 0 || r.frameCount > 0 || r.overflowFrames > 0 {
-				r.malformed = true // it must be the only statement of its batch
+				r.malformed = true // a module definition must be the only statement of its batch
 				return
 			}
 			r.inModuleBody = true
@@ -228,7 +228,7 @@ func (r *reader) afterBeginOrEnd(t *token) bool {
 	case kwDialog, kwConversation:
 		r.start(kwSend)
 		return true
-	case kwTry: // an error inside ends the block, and no error is sent
+	case kwTry: // an error inside TRY ends the block, and is not sent to the client
 		r.tries++
 		r.push(frame{cond: true, try: r.tries})
 		return true

@@ -20,7 +20,7 @@ func addTexts(f *testing.F) {
 	}
 }
 
-// FuzzLexer: tokens cover the text in order, whatever it is.
+// FuzzLexer checks that the tokens of any text cover it in order.
 func FuzzLexer(f *testing.F) {
 	addTexts(f)
 	f.Fuzz(func(t *testing.T, b []byte, _ uint64) {
@@ -98,7 +98,7 @@ func FuzzRPC(f *testing.F) {
 	})
 }
 
-// FuzzReadBack: no panic.
+// FuzzReadBack checks that no result causes a panic.
 func FuzzReadBack(f *testing.F) {
 	f.Add("5432|4096|-1|7|mdy|2|us_english|app1")
 	f.Fuzz(func(_ *testing.T, s string) {

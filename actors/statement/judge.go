@@ -2,7 +2,7 @@ package statement
 
 import "sluice.internal/sluice.git/tds"
 
-// Judge is the T-SQL analyzer. The zero value trusts unseen code.
+// Judge is the T-SQL analyzer. The zero value trusts code that it cannot see (TrustUnseen).
 type Judge struct {
 	Unseen Policy
 	Code   Code // nil if modules are unknown
@@ -13,8 +13,8 @@ type Judge struct {
 	// outlives that scope, as on Babelfish. LastingInside means the same for
 	// dynamic SQL that another text runs.
 	Lasting, LastingInside bool
-	// Impersonating: the client may be running as another user (State.Impersonating),
-	// in whose default schema unqualified names resolve.
+	// Impersonating means that the client may be running as another user
+	// (State.Impersonating). Unqualified names then resolve in that user's default schema.
 	Impersonating bool
 	// Version is the client's TDS version, which determines the separator of
 	// RPC calls.
@@ -25,7 +25,7 @@ type Judge struct {
 }
 
 // Batch analyzes the text of a SQL batch (UTF-16LE, after ALL_HEADERS) of a client
-// with settings s. If the text is not complete, what is missing pins.
+// with settings s. If the text is not complete, the missing part pins the client.
 func (j Judge) Batch(text []byte, complete bool, s Settings) Verdict {
 	return j.text(text, complete, s, false)
 }
@@ -61,7 +61,7 @@ func (j Judge) text(text []byte, complete bool, s Settings, nested bool) Verdict
 	return r.v
 }
 
-// Procedure analyzes a procedure called by name whose parameters are not seen.
+// Procedure analyzes a call of the named procedure with unknown parameters.
 func (j Judge) Procedure(name string, s Settings) Verdict {
 	if j.Blind {
 		return j.Batch(nil, true, s)

@@ -2,7 +2,7 @@ package statement
 
 import "sluice.internal/sluice.git/internal/utf16word"
 
-// keyword is a word of T-SQL that this package looks at.
+// keyword is a word of T-SQL that this package recognizes.
 type keyword uint8
 
 // Words that start a statement, or appear to. They are reserved, so a name
@@ -50,7 +50,7 @@ const (
 	kwSet
 	kwSetuser
 	kwShutdown
-	kwThrow // not reserved, but THROW is not a name that follows a condition
+	kwThrow // not reserved, but after a condition THROW cannot be a name
 	kwTruncate
 	kwUpdate
 	kwUpdatetext

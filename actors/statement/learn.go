@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// pinUnread pins the client for code that ran before its definition was read,
-// until Learn. Each reference has a pin of its own.
+// pinUnread pins the client for stored code that ran before its definition was read, until Learn.
+// Each reference has a pin of its own.
 func (st *State) pinUnread(ref Reference, v *Verdict, o Outcome) {
 	failed := o.Errors || v.hidesErrors
 	for i := range st.pins {
@@ -28,17 +28,16 @@ func (st *State) pinUnread(ref Reference, v *Verdict, o Outcome) {
 
 func (p *Pin) awaits(ref Reference) bool { return p.unread != nil && *p.unread == ref }
 
-// AwaitsCode reports whether the pin stands for code that has not been read yet.
+// AwaitsCode reports whether this is an unread-code pin, for stored code that has not been read yet.
 func (p *Pin) AwaitsCode() bool { return p.unread != nil }
 
-// Learn applies stored code that ran before its definition was read, and drops
-// its placeholder pin. The number and order of its executions are unknown, so
-// the result is independent of both. State that the code may create pins,
-// state that it may end stays pinned, and a probe query checks both where
-// possible.
+// Learn applies stored code that ran before its definition was read, and drops its unread-code pin.
+// The number and order of its executions are unknown, so the result is independent of both. The
+// client is pinned for state that the code may create, and stays pinned for state that it may end.
+// A probe query checks both where possible.
 func (st *State) Learn(ref Reference, m *Module, now time.Time) { st.LearnCall(ref, m, false, now) }
 
-// LearnCall is Learn for code that may have no placeholder pin. failed means that an error may have
+// LearnCall is Learn for code that may have no unread-code pin. failed means that an error may have
 // interrupted it.
 func (st *State) LearnCall(ref Reference, m *Module, failed bool, now time.Time) {
 	var was Pin

@@ -53,7 +53,7 @@ const (
 // and tokens that are too long to keep are skipped incrementally (mode). Any
 // other unfinished token is read again from its start when more text arrives.
 type lexer struct {
-	b     []byte // even length
+	b     []byte // the input; its length is even
 	pos   int
 	final bool // b is the last part of the text
 	mode  mode
@@ -68,7 +68,7 @@ type lexer struct {
 	ambiguous bool
 }
 
-// next reads a token. On tokCut, pos is where it must be read again.
+// next reads a token. On tokCut, pos is the offset from which to read it again.
 func (l *lexer) next(t *token) {
 	*t = token{}
 	if l.mode != modeNone && !l.resume(t) {
@@ -130,8 +130,8 @@ func (l *lexer) next(t *token) {
 	t.kind = tokEnd
 }
 
-// punct reads what begins with a punctuation mark. It returns true after the
-// start of a comment.
+// punct reads a token that begins with a punctuation mark. It returns true after the start
+// of a comment.
 func (l *lexer) punct(t *token, c byte) bool {
 	b, i := l.b, l.pos
 	switch c {
@@ -214,7 +214,7 @@ func findClosingDelimiter(b []byte, i int, end byte, final bool) (stop, after in
 			if final {
 				return i, i + 2, doubled
 			}
-			return i, -1, doubled // it may be doubled
+			return i, -1, doubled // the next part may start with a second delimiter, which escapes this one
 		}
 		if b[i+2] != end || b[i+3] != 0 {
 			return i, i + 2, doubled

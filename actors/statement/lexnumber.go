@@ -26,7 +26,7 @@ func (l *lexer) number(t *token) {
 			case k > j:
 				i = k
 			case j+1 < len(b) && partOfName(b, j) || j > i+2:
-				// 1EXEC: a server may take "1E" for the number.
+				// In 1EXEC, a server may read "1E" as the number.
 				l.ambiguous = true
 			}
 		}

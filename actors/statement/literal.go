@@ -97,11 +97,11 @@ func variantToken(b []byte) token {
 	case tds.TypeBit, tds.TypeGUID:
 		return valueToken(tds.TypeInfo{ID: id}, value)
 	case tds.TypeNVarChar, tds.TypeNChar, tds.TypeBigVarChar, tds.TypeBigChar:
-		if props == 7 { // collation and length
+		if props == 7 { // the properties are the collation and the length
 			return valueToken(tds.TypeInfo{ID: id, Size: len(value)}, value)
 		}
 	case tds.TypeBigVarBinary, tds.TypeBigBinary:
-		if props == 2 { // length
+		if props == 2 { // the only property is the length
 			return valueToken(tds.TypeInfo{ID: id, Size: len(value)}, value)
 		}
 	case tds.TypeDecimalN, tds.TypeNumericN:

@@ -15,11 +15,11 @@ const (
 	fromText     origin = iota // a literal of SQL text
 	fromMoney                  // a money literal; the token's text omits the currency sign
 	fromValue                  // a parameter or column value, which has no escapes
-	fromFixed                  // such a value of type char, nchar or binary, at its full length
-	fromUnpadded               // such a value that is shorter than its type, so the server pads it
+	fromFixed                  // a char, nchar or binary value at its full length
+	fromUnpadded               // a char, nchar or binary value that is shorter than its type, so the server pads it
 )
 
-// originOf is the origin of a string or binary value of size bytes.
+// originOf returns the origin of a string or binary value of size bytes.
 func originOf(t tds.TypeInfo, size int) origin {
 	switch {
 	case t.ID != tds.TypeNChar && t.ID != tds.TypeBigChar && t.ID != tds.TypeBigBinary:
@@ -59,7 +59,7 @@ func (t *token) stringLiteral() (string, bool) {
 	units := len(t.text) / 2
 	switch {
 	case t.unicode && !wellFormed(t.text),
-		!t.unicode && !isASCII(s), // its bytes depend on the code page of the database
+		!t.unicode && !isASCII(s), // the string's bytes depend on the code page of the database
 		strings.Contains(s, "\x00"),
 		t.origin == fromText && hasContinuation(s):
 		return "", false

@@ -28,7 +28,7 @@ func typedToken(t tds.TypeInfo, b []byte) token {
 		switch len(b) {
 		case 4:
 			return prefixedToken("smallmoney", formatScaled(big.NewInt(int64(int32(le.Uint32(b)))), 4))
-		case 8: // the upper half comes first
+		case 8: // the high 32 bits come first
 			return prefixedToken("money", formatScaled(big.NewInt(int64(le.Uint32(b))<<32|int64(le.Uint32(b[4:]))), 4))
 		}
 	case tds.TypeDecimalN, tds.TypeDecimal:
@@ -102,7 +102,7 @@ func dateTimeToken(t tds.TypeInfo, b []byte) token {
 		return token{}
 	}
 	at := time.Date(1, 1, 1, 0, 0, 0, 0, time.UTC)
-	clock, day := clockSize[t.Scale], 3 // bytes
+	clock, day := clockSize[t.Scale], 3 // sizes in bytes
 	typ, format := "date", "2006-01-02"
 	if t.ID != tds.TypeDateN {
 		typ, format = fmt.Sprintf("datetime2(%d)", t.Scale), "2006-01-02T15:04:05"

@@ -2,7 +2,7 @@ package statement
 
 import "strings"
 
-// statusTest is what a condition implies about the return status of
+// statusTest records what a condition implies about the return status of
 // sp_getapplock. A negative status means that the lock was not granted.
 type statusTest struct {
 	lock int // event.lock of the call; 0 if the condition tests something else
@@ -12,13 +12,13 @@ type statusTest struct {
 func (t statusTest) granted(e *event) bool { return t.lock != 0 && t.lock == e.lock && t.held }
 func (t statusTest) refused(e *event) bool { return t.lock != 0 && t.lock == e.lock && !t.held }
 
-// lockStatus follows the status of the last sp_getapplock to the IF right after it.
+// lockStatus tracks the return status of the last sp_getapplock up to the IF right after it.
 type lockStatus struct {
 	statusVariable string
 	statusLock     int
-	nextTest       statusTest // guards the next statement or block
-	test           statusTest // guards the current statement
-	lastTest       statusTest // guarded the previous statement or block; used by ELSE
+	nextTest       statusTest // condition of the next statement or block
+	test           statusTest // condition of the current statement
+	lastTest       statusTest // condition of the previous statement or block; used by ELSE
 }
 
 // noteLockStatusKept records EXEC @status = sp_getapplock, whose event must be the
@@ -30,7 +30,7 @@ func (r *reader) noteLockStatusKept() {
 	}
 }
 
-// followsLock reports whether the statement comes right after a noteLockStatusKept.
+// followsLock reports whether the statement comes right after EXEC @status = sp_getapplock.
 func (r *reader) followsLock() bool { return r.statusLock != 0 && r.statusLock == r.statements }
 
 // readLockStatusTest reads the condition of an IF.

@@ -12,7 +12,7 @@ const (
 	LoginProcessID                         // HOST_ID()
 	LoginDatabase                          // ORIGINAL_DB_NAME()
 
-	// LoginNames are assumed where only UsesHostName is known.
+	// LoginNames are the values assumed to be used if only the effect UsesHostName is known.
 	LoginNames = LoginHostName | LoginAppName
 )
 
@@ -56,7 +56,7 @@ func (v *Verdict) UsesLoginDatabase() bool { return v.login&LoginDatabase != 0 }
 // LoginValues returns the values that the module, or code that it runs, uses.
 func (m *Module) LoginValues() LoginValues { return m.login }
 
-// UsesHostName reports whether the module has the effect of that name.
+// UsesHostName reports whether the module has the effect UsesHostName.
 func (m *Module) UsesHostName() bool { return m.effects&UsesHostName != 0 }
 
 // WithLoginValues returns a copy of n that also records these values as used

@@ -7,10 +7,10 @@ func (st *State) ApplyManager(m *tds.TransMgr, o Outcome) {
 	switch m.Type {
 	case tds.TMBegin, tds.TMCommit, tds.TMRollback, tds.TMSave:
 	case tds.TMGetDTCAddress:
-		return // it only returns the coordinator's address
+		return // this request only returns the coordinator's address
 	default:
 		if none := len(m.Payload) == 2 && m.Payload[0]|m.Payload[1] == 0; m.Type == tds.TMPropagate && none && !o.Errors {
-			st.Release(DTC, "") // enlisted in no transaction
+			st.Release(DTC, "") // the session is no longer enlisted in a transaction
 			return
 		}
 		st.Pin(DTC, "", "", o.Now)
@@ -27,6 +27,6 @@ func (st *State) ApplyManager(m *tds.TransMgr, o Outcome) {
 	if rollback && m.Name == "" && o.RolledBack && o.WasOpen && !o.Errors {
 		st.rolledBack()
 	}
-	// With BeginNext the transaction that is open now is another one.
+	// With BeginNext, the transaction that is open now is a new one.
 	st.TransactionDone(o.RolledBack || rollback, o.IsOpen && !m.BeginNext)
 }

@@ -9,14 +9,14 @@ import (
 
 // mentions tracks the names and statements of a text that matter for triggers.
 type mentions struct {
-	writes  bool // it has INSERT, UPDATE, DELETE or MERGE
-	defines bool // it creates, alters or drops a module or synonym
+	writes  bool // the text has INSERT, UPDATE, DELETE or MERGE
+	defines bool // the text creates, alters or drops a module or synonym
 	ddl     bool // a CREATE, ALTER or DROP is open, and no #name has followed yet
 	drops   bool // the statement is a DROP, which may list several names
 	begun   bool // a token was read
 	fired   bool // a touched table may have triggers, or a name depends on the backend
 	lost    bool // a table's database is unknown, or touched is full
-	uses    bool // it has USE
+	uses    bool // the text has a USE statement
 	touched []ObjectName
 
 	database databaseDDL
@@ -48,9 +48,8 @@ func (n *dottedName) add(text []byte) {
 	n.parts++
 }
 
-// maxTouched limits the tables that are tracked for one text. Beyond it, the
-// text is assumed to write every table of their databases, for up to as many
-// databases.
+// maxTouched limits the tables that are tracked for one text. Beyond it, the text is assumed
+// to write every table of their databases, for up to maxTouched databases.
 const maxTouched = 64
 
 // mention checks whether a token names an object with triggers. Any word can
@@ -74,9 +73,9 @@ func (r *reader) mention(t *token) {
 		return
 	case n.parts > 0 && !n.dot && r.continuesName(t):
 		if bytes.HasPrefix(n.part(n.parts-1), []byte("#\x00")) {
-			return // a temporary table, whatever the rest is
+			return // a temporary table, whatever the rest of the name is
 		}
-		n.parts-- // the hole stands for the whole part
+		n.parts-- // the placeholder stands for the whole part
 	case n.dot && t.isName() && !startsWrite(t.kw):
 		s.position.next = false
 	default:
@@ -105,8 +104,8 @@ func (r *reader) mention(t *token) {
 	n.add(text)
 }
 
-// continuesName reports whether a token of dynamic SQL is a hole that
-// continues the preceding word.
+// continuesName reports whether a token of dynamic SQL is a placeholder that continues the
+// preceding word.
 func (r *reader) continuesName(t *token) bool {
 	_, joined, ok := holeAt(t.text)
 	return ok && joined && r.tracer != nil && t.kind == tokWord
@@ -127,7 +126,7 @@ func (r *reader) noteWriteOrDefinition(t *token) {
 		s.writes = true
 	case t.kw == kwUse && s.position.depth == 0:
 		s.uses = true
-		s.lost = s.lost || s.writes && (r.loopNext || r.blockLoops()) // earlier writes run again in that database
+		s.lost = s.lost || s.writes && (r.loopNext || r.blockLoops()) // in a loop, earlier writes run again in the new database
 	case t.kw == kwProcedure, t.kw == kwFunction, t.kw == kwTrigger, t.kw == kwView:
 		if isDefiningKeyword(r.prev) {
 			s.defines = true
@@ -144,13 +143,13 @@ func (r *reader) endName() {
 	n := &r.mentions.name
 	parts, table := n.parts, n.table
 	n.parts, n.dot, n.table = 0, false, false
-	r.v.namesObjects = r.v.namesObjects || !table && parts > 1 // perhaps a function
+	r.v.namesObjects = r.v.namesObjects || !table && parts > 1 // a qualified name may be a function
 	if !table || parts == 0 || parts > 3 {
 		return
 	}
 	o := ObjectName{n.part(parts - 3), n.part(parts - 2), n.part(parts - 1)}
 	if bytes.HasPrefix(o.Name, []byte("#\x00")) || equalsWord(o.Schema, "SYS") || equalsWord(o.Schema, "INFORMATION_SCHEMA") {
-		return // they have no triggers
+		return // temporary tables and system views have no triggers
 	}
 	r.v.namesObjects = true
 	known := !r.holeIn(o.Database)
@@ -282,7 +281,7 @@ func (r *reader) analyzeIndirect() {
 	}
 	s.touched = nil
 	if r.runsDynamic {
-		r.runsDynamic, r.generatedIn = false, 0 // it may have run before any INSERT
+		r.runsDynamic, r.generatedIn = false, 0 // the dynamic SQL may have run before any INSERT
 		r.analyzeDynamicSQL()
 	}
 	if both := createsCode | callsMissing; r.v.Effects&both == both {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// written lists the tables whose triggers a verdict waits for.
+// written lists the tables whose triggers a verdict reports as unread.
 func written(v *Verdict) string {
 	var names []string
 	for _, ref := range v.Unread() {
@@ -17,8 +17,8 @@ func written(v *Verdict) string {
 	return strings.Join(names, " ")
 }
 
-// While the trigger names are not known, every table that a text may write is a reference,
-// wherever the text is split.
+// While the trigger names are not known, every table that a text may write is reported as
+// unread, wherever the text is split.
 func TestTablesOfAWrite(t *testing.T) {
 	j := Judge{Code: &shelf{}}
 	for text, want := range map[string]string{

@@ -1,13 +1,13 @@
 package statement
 
-// A call of a procedure that does not exist changes nothing, unless the procedure was
-// created after the catalog was read. These effects follow both through summaries.
+// A call of a procedure that does not exist changes nothing, unless the procedure was created after
+// the catalog was read. These effects propagate such calls and creations through module summaries.
 const (
 	callsMissing Effects = 1 << 30
 	createsCode  Effects = 1 << 29 // CREATE or ALTER of a procedure or synonym
 )
 
-// Missing is a procedure that provably does not exist.
+// Missing returns the summary of a procedure that provably does not exist.
 func Missing() *Module { return &Module{effects: callsMissing} }
 
 // CallsMissing reports whether the module is, or calls, a procedure that does not exist.

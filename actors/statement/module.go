@@ -16,10 +16,10 @@ type Module struct {
 	effects  Effects
 	changes  []change
 	context  Settings // holds only CONTEXT_INFO; valid if sets is true
-	sets     bool     // it sets CONTEXT_INFO
+	sets     bool     // the module sets CONTEXT_INFO
 	unread   []Reference
 	defines  bool // see Defines
-	replaces bool // it may replace a whole database
+	replaces bool // the module may replace a whole database
 
 	login LoginValues
 }
@@ -57,18 +57,18 @@ func (m *Module) Size() int {
 	return n + len(m.context.contextInfo)
 }
 
-// Nothing is a module that changes nothing.
+// Nothing returns a module that changes nothing.
 func Nothing() *Module { return new(Module) }
 
-// Unreadable is a module whose definition the server does not show. It pins
-// any client that runs it. name describes the module and how to avoid the pin.
+// Unreadable returns a module whose definition the server does not show. It pins any client that
+// runs it. name describes the module and how to avoid the pin.
 func Unreadable(name string) *Module {
 	unseen := change{stateKey: stateKey{UnseenCode, truncateName(name)}, holds: 1, elsewhere: true}
 	return &Module{effects: Identity | Writes | Remembered, changes: []change{unseen}}
 }
 
-// Trusted is a module whose text the server does not show, and which is assumed
-// to leave no state that its client needs.
+// Trusted returns a module whose text the server does not show, and which is assumed to leave no
+// state that its client needs.
 func Trusted() *Module { return &Module{effects: Identity | Writes | Remembered | Unseen} }
 
 // Join returns the effect of running either module or both, in any order and any
@@ -148,7 +148,7 @@ func compareReferences(a, b Reference) int {
 	return cmp.Or(kind, cmp.Compare(a.Database, b.Database), cmp.Compare(a.Schema, b.Schema), cmp.Compare(a.Name, b.Name))
 }
 
-// module is the effect of the stored code that r has read.
+// module returns the effect of the stored code that r has read.
 func (r *reader) module() *Module {
 	if r.v.cursor.writes {
 		r.unknownCode("sp_cursor")
@@ -191,7 +191,7 @@ func (r *reader) applyModule(m *Module, n ObjectName, triggers bool) {
 			e.kind = pinMayHaveEnded
 		}
 		e.inCurrentDB = e.inCurrentDB && r.runsHere(n) && !systemPrefix(n.Name)
-		e.uncounted = e.uncounted || triggers // once per statement that writes
+		e.uncounted = e.uncounted || triggers // a trigger fires once per statement that writes
 		r.event(e)
 	})
 	if m.sets {

@@ -181,7 +181,7 @@ func repeated(n int, format string) string {
 	return b.String()
 }
 
-// A module over its budget has a single pin for all its state, and none if it ends all of it.
+// A module that exceeds maxChanges has one pin for all its state, or none if it ends all that state.
 func TestModuleBudget(t *testing.T) {
 	for body, want := range map[string]string{
 		repeated(500, "SELECT 1 a INTO ##t%d"):                                               "unseen_code " + overBudget,
@@ -202,7 +202,7 @@ func TestModuleBudget(t *testing.T) {
 	}
 }
 
-// A long request keeps a bounded number of events, and is pinned only for what it leaves.
+// A long request keeps a bounded number of events, and is pinned only for the state that it leaves.
 func TestLongRequestsAreBounded(t *testing.T) {
 	const take, give = "EXEC sp_getapplock 'l', 'Shared', 'Session' ", "EXEC sp_releaseapplock 'l', 'Session' "
 	j := Judge{Code: stock([2]string{"paired", "CREATE PROC p AS " + take + give})}
@@ -221,7 +221,7 @@ func TestLongRequestsAreBounded(t *testing.T) {
 		v := j.Batch(u16(c.first+repeated(3*maxEvents, c.each)+c.last), true, Settings{})
 		got := told(&v, 0)
 		if c.want == tooMuch && strings.Contains(got, tooMuch) && strings.Contains(got, "execute_as") {
-			got = tooMuch // and the most recent ones by name
+			got = tooMuch // ignore the most recent pins, which are still listed by name
 		}
 		if got != c.want || len(v.events) > maxEvents {
 			t.Errorf("%s: %d events, got %.200q, want %q", c.each, len(v.events), got, c.want)
@@ -242,7 +242,7 @@ func TestLongRequestsAreBounded(t *testing.T) {
 	}
 }
 
-// Code that is read after it ran has the same effect in any order.
+// Stored code that is analyzed after it ran has the same effect in any order.
 func TestLearn(t *testing.T) {
 	const take, give = "EXEC sp_getapplock 'l', 'Shared', 'Session' ", "EXEC sp_releaseapplock 'l', 'Session' "
 	s := stock([2]string{"take", "CREATE PROC p AS " + take}, [2]string{"give", "CREATE PROC p AS " + give},

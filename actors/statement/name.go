@@ -38,7 +38,7 @@ func (t *token) value() string {
 	return strings.ReplaceAll(s, "''", "'")
 }
 
-// valueOr is value, but returns known without allocating if the two are equal.
+// valueOr is like value, but returns known without allocating if the two are equal.
 func (t *token) valueOr(known string) string {
 	if len(t.text) != 2*len(known) || t.doubled {
 		return t.value()
@@ -88,7 +88,7 @@ type name struct {
 	size  int // number of tokens consumed
 }
 
-// last is the last part, nil if there is no name.
+// last returns the last part of the name, or nil if there is no name.
 func (n *name) last() *token {
 	if n.n == 0 || n.n > 4 {
 		return nil
@@ -141,7 +141,7 @@ func lastPart(s string) string {
 	return s
 }
 
-// CursorName is the name of the pin of an API cursor.
+// CursorName returns the pin name for an API cursor.
 func CursorName(handle int32) string {
 	if handle == 0 {
 		return "API cursor"
@@ -149,7 +149,7 @@ func CursorName(handle int32) string {
 	return "API cursor " + itoa(int64(handle))
 }
 
-// preparedCursor is the name of the pin of a prepared API cursor.
+// preparedCursor returns the pin name for a prepared API cursor.
 func preparedCursor(handle int32) string {
 	if handle == 0 {
 		return "prepared cursor"

@@ -15,7 +15,7 @@ const anyName = AnyName + "\x00"
 type Names struct {
 	objects  map[uint32]struct{}
 	partial  bool
-	anyTable bool // every name may be among the objects
+	anyTable bool // any name may be in the set
 
 	uses  map[uint32]BackendUse
 	login LoginValues
@@ -39,7 +39,8 @@ func (n *Names) Partial() *Names {
 	return &with
 }
 
-// WithAnyTable returns n for a database that has changed, so that any table may have triggers.
+// WithAnyTable returns a copy of n in which any table may have triggers, for a database that
+// has changed.
 func (n *Names) WithAnyTable() *Names {
 	with := *n
 	with.anyTable = true

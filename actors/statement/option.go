@@ -37,7 +37,7 @@ const (
 	StatisticsXML
 	NoBrowsetable
 	FipsFlagger
-	OtherOption // any that this package does not know
+	OtherOption // any option that this package does not know
 
 	Isolation
 	DateFirst
@@ -91,7 +91,7 @@ const (
 	// because statements still run under them and return no extra result sets.
 	restoredExtras Options = 1<<ForcePlan | 1<<NoBrowsetable | 1<<StatisticsIO | 1<<StatisticsTime
 
-	// ansiDefaults are what SET ANSI_DEFAULTS stands for.
+	// ansiDefaults are the options that SET ANSI_DEFAULTS sets.
 	ansiDefaults = 1<<AnsiNulls | 1<<AnsiPadding | 1<<AnsiWarnings | 1<<QuotedIdentifier | 1<<CursorCloseOnCommit |
 		1<<AnsiNullDfltOn | 1<<ImplicitTransactions
 	// noExecMask are the options under which statements are not executed.

@@ -24,8 +24,8 @@ func (f *partReader) read(r *reader, part []byte) {
 	r.lex.b = nil
 }
 
-// finish analyzes the remaining bytes. If complete is false, the text
-// continues unseen.
+// finish analyzes the remaining bytes. If complete is false, the rest of the text
+// is unavailable.
 func (f *partReader) finish(r *reader, complete bool) {
 	r.lex.b, r.lex.pos, r.lex.final = f.carry[:len(f.carry)&^1], 0, complete
 	r.run()

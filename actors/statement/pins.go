@@ -9,7 +9,7 @@ type Pin struct {
 	Digest string // digest of the statement that created the pin
 	Since  time.Time
 
-	unread    *Reference // the code that this pin stands for until Learn
+	unread    *Reference // for an unread-code pin, the stored code that awaits Learn
 	count     int
 	uncounted bool // created an unknown number of times, so releases cannot be counted
 	inTran    bool // created in the open transaction, so a rollback ends it
@@ -18,7 +18,7 @@ type Pin struct {
 	mayBeInTran bool
 	uncertain   bool // the state may not exist, so Question probes it
 	ended       bool // a probe query showed that the state has ended
-	probed      bool // its value was probed, and the pin remains
+	probed      bool // the context value was probed, and the pin remains
 	inCurrentDB bool // a lock that APPLOCK_MODE can check in the current database
 }
 
@@ -92,8 +92,8 @@ func (st *State) pinEndedBy(e *event) int {
 	return last
 }
 
-// find returns the index of a pin, or -1. Unless the name must be exact, one
-// that differs in case only is found if there is no other.
+// find returns the index of a pin, or -1. Unless exact is set, it falls back to a case-insensitive
+// match.
 func (st *State) find(r Reason, name string, exact bool) int {
 	folded := -1
 	for i := range st.pins {

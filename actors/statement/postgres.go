@@ -7,7 +7,7 @@ func (r *reader) changesPostgresSetting(by string) {
 	r.event(event{kind: pinMade, reason: NotUnderstood, name: by})
 }
 
-// setConfigCall is how much of "[pg_catalog.]set_config(" the last tokens have matched.
+// setConfigCall tracks how much of "[pg_catalog.]set_config(" the last tokens have matched.
 type setConfigCall uint8
 
 const (

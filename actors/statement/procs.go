@@ -31,7 +31,7 @@ const (
 	procConfigure
 	procRename
 	procCursorWrite
-	procMsdb // harmless if it is the one in msdb
+	procMsdb // harmless if it resolves to the procedure in msdb
 )
 
 // systemProcedures are matched by name in any schema, because the server
@@ -85,7 +85,7 @@ type argument struct {
 }
 
 // parameters returns the documented names of the arguments that are looked up by
-// name, in their order; nil if none is.
+// name, in positional order, or nil if there are none.
 func (p procedure) parameters() []string { return parameterNames[p] }
 
 var parameterNames = [procMsdb + 1][]string{

@@ -6,9 +6,10 @@ import (
 )
 
 // Drivers call catalog procedures by versioned names, such as sp_columns_100 and
-// sp_indexes_100_rowset, and new releases of SQL Server add versions. A version does what its
-// family does. But a name that the server lacks resolves to a user's procedure, so a version is
-// trusted only in the schema sys, where users can create nothing, or if SQL Server ships it.
+// sp_indexes_100_rowset, and new releases of SQL Server add versions. A versioned procedure has
+// the same effect as the unversioned one. But a name that the server lacks resolves to a user's
+// procedure, so a version is trusted only in the schema sys, where users can create nothing, or
+// if SQL Server ships it.
 
 // shippedVersions are the versioned names that are trusted in any schema.
 var shippedVersions = strings.Fields(`
@@ -18,8 +19,8 @@ sp_provider_types_100_rowset sp_special_columns_100 sp_special_columns_90 sp_spr
 sp_statistics_100 sp_table_type_columns_100 sp_tablecollations_100 sp_tablecollations_90
 `)
 
-// familyOf returns a lowercase name without its version. It returns the name itself if that has
-// no version, or may be a user's.
+// familyOf returns a lowercase name without its version. It returns the name itself if it has
+// no version, or may name a user procedure.
 func familyOf(name string, schema []byte) string {
 	if !equalsWord(schema, "SYS") && !slices.Contains(shippedVersions, name) {
 		return name
@@ -34,7 +35,7 @@ func familyOf(name string, schema []byte) string {
 }
 
 // procedureCalled is procedureNamed for the procedure that is being called, whose database and
-// schema can decide whether it is a user's.
+// schema can decide whether it is a user procedure.
 func (r *reader) procedureCalled(name string) procedure {
 	switch p := procedureNamed(name); {
 	case p == procMsdb:

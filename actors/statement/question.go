@@ -144,7 +144,7 @@ func (st *State) Recall(answer string, now time.Time) error {
 	return st.recall(readableOptions, answer, now)
 }
 
-// RecallNarrow is Recall for the answer to NarrowQuestion.
+// RecallNarrow is Recall for the result of NarrowQuestion.
 func (st *State) RecallNarrow(answer string, now time.Time) error {
 	return st.recall(st.unknownReadable(), answer, now)
 }

@@ -5,7 +5,7 @@ package statement
 type randSeed struct {
 	seedParen int  // depth of the argument's parentheses; 0 outside
 	seeded    bool // there is an argument
-	random    bool // it calls NEWID or CRYPT_GEN_RANDOM
+	random    bool // the argument calls NEWID or CRYPT_GEN_RANDOM
 }
 
 // seedToken reads a token after "RAND(", before the token's parenthesis is counted.

@@ -18,7 +18,7 @@ var ErrReadBack = errors.New("statement: cannot parse the settings read from the
 const ReadBack = "SELECT CONCAT(@@OPTIONS, '|', @@TEXTSIZE, '|', @@LOCK_TIMEOUT, '|', @@DATEFIRST, '|', date_format, '|', " +
 	"transaction_isolation_level, '|', @@LANGUAGE, '|', DB_NAME()) FROM sys.dm_exec_sessions WHERE session_id = @@SPID"
 
-// optionBits are the flags in @@OPTIONS, bit by bit from 2.
+// optionBits lists the flags of @@OPTIONS in bit order, starting at the bit with value 2.
 var optionBits = [...]Option{
 	ImplicitTransactions, CursorCloseOnCommit, AnsiWarnings, AnsiPadding, AnsiNulls, ArithAbort, ArithIgnore, QuotedIdentifier,
 	NoCount, AnsiNullDfltOn, AnsiNullDfltOff, ConcatNullYieldsNull, NumericRoundAbort, XactAbort,
@@ -85,7 +85,7 @@ func fieldsOf(o Options) (fields []*readField) {
 	return fields
 }
 
-// readBackOf is ReadBack with only the fields that have one of the options.
+// readBackOf returns the ReadBack query reduced to the fields that report the options o.
 func readBackOf(o Options) string {
 	if o == readableOptions {
 		return ReadBack
@@ -115,7 +115,7 @@ func parseReadBackOf(o Options, answer string, s Settings) (Settings, error) {
 		return s, fmt.Errorf("%w: %d fields", ErrReadBack, len(values))
 	}
 	next := s
-	for i, f := range slices.Backward(fields) { // the language before the date options, which depend on it
+	for i, f := range slices.Backward(fields) { // parse the language before the date options, which depend on it
 		if !f.parse(&next, values[i]) {
 			return s, fmt.Errorf("%w: invalid value of %s", ErrReadBack, f.expression)
 		}
@@ -133,7 +133,7 @@ const rowSuppressing Options = 1<<FmtOnly | 1<<NoExec | 1<<ParseOnly
 // PARSEONLY and the SHOWPLAN options are OFF.
 func (s *Settings) Executes() bool { return s.noExecOptions() == 0 }
 
-// unknownReadable are the readable options whose values are not known.
+// unknownReadable returns the unknown options that ReadBack can report.
 func (st *State) unknownReadable() Options {
 	lack := st.Settings.unknown & readableOptions
 	if lack.Has(Language) {

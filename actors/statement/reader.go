@@ -2,25 +2,25 @@ package statement
 
 // Limits on the work for one text.
 const (
-	maxTokens = 32       // tokens kept of a statement
+	maxTokens = 32       // tokens kept per statement
 	maxFrames = 32       // nested blocks
-	maxLevels = 4        // EXEC('EXEC(''...'')')
+	maxLevels = 4        // nesting of dynamic SQL, as in EXEC('EXEC(''...'')')
 	maxKept   = 16 << 10 // bytes of an unfinished token that are kept
 )
 
 // frame is a BEGIN ... END or CASE ... END that is open.
 type frame struct {
 	isCase     bool
-	cond       bool       // its statements may not run, or not all of them
-	loop       bool       // it may run many times
-	isLoopBody bool       // it is the body of a WHILE
-	guarded    bool       // it is the body of an IF, ELSE or WHILE
-	test       statusTest // what that condition implies about a lock
-	try        int        // its number, if it is a TRY block
+	cond       bool       // some or all of the block's statements might not run
+	loop       bool       // the block may run many times
+	isLoopBody bool       // the block is the body of a WHILE
+	guarded    bool       // the block is the body of an IF, ELSE or WHILE
+	test       statusTest // what the block's condition implies about a lock
+	try        int        // the block's number, if it is a TRY block
 	catch      bool
 	catches    int // for a CATCH block, the number of its TRY block
-	events     int // number of events when it opened
-	loosened   int // its events before this index are loose
+	events     int // number of events when the block opened
+	loosened   int // the block's events before this index can no longer be undone
 }
 
 // reader analyzes one text, token by token.
@@ -56,26 +56,26 @@ type readerState struct {
 
 	moreUnread map[Reference]bool // the elements of v.unread after the first
 
-	// The remaining fields serve the analysis with a Code; see analyzeIndirect.
+	// The remaining fields are used if Judge.Code is set; see analyzeIndirect.
 	callee         ObjectName // the procedure of the current EXEC
 	stored         bool       // the text is a module's definition
 	runsDynamic    bool       // the text runs dynamic SQL that is not a literal
 	text           []byte     // the whole text; nil if it is streamed
 	mentions       mentions
-	cursorTriggers *Module // set if the text is an API cursor's query; see readsCursor
+	cursorTriggers *Module // set if the text is an API cursor's query; see cursorwrite.go
 }
 
 // currentStatement is the state of the statement that is being read.
 type currentStatement struct {
-	stmt      keyword // its first keyword; noKeyword between statements
+	stmt      keyword // the statement's first keyword; noKeyword between statements
 	n         int     // tokens in toks
 	saved     int     // leading tokens whose text no longer aliases the input
-	truncated bool    // it has more than maxTokens tokens
+	truncated bool    // the statement has more than maxTokens tokens
 	collect   bool
-	cond      bool // it may not run
+	cond      bool // the statement might not run
 
 	prev             keyword // keyword of the previous token
-	bare             bool    // it is a call without the word EXEC
+	bare             bool    // the statement is a call without the word EXEC
 	paren            int
 	semicolon        bool   // a semicolon ends the EXEC, unless a procedure number follows: p;1
 	brace            bool   // ODBC's {call ...} is open
@@ -86,7 +86,7 @@ type currentStatement struct {
 	access           string // the database of ALTER DATABASE ... SET
 	wait             keyword
 	into             uint8 // in SELECT INTO: 1 expects a name part, 2 an optional dot
-	target           token // last part of that name
+	target           token // last part of the name after SELECT INTO
 }
 
 // controlFlow tracks which statements of a text run, and how often.
@@ -94,7 +94,7 @@ type controlFlow struct {
 	frameCount      int
 	overflowFrames  int  // frames beyond maxFrames
 	guard           bool // the next statement is the body of an IF, ELSE or WHILE
-	guarded         bool // the current statement is such a body
+	guarded         bool // the current statement is the body of an IF, ELSE or WHILE
 	loopNext        bool // the next statement may run many times
 	nextBlockIsLoop bool // the next block is the body of a WHILE
 	loops           bool // the current statement may run many times
@@ -102,7 +102,7 @@ type controlFlow struct {
 	inEndedTry      bool // the code being analyzed ran inside a TRY block that has ended
 	tries           int  // TRY blocks so far
 	lastTry         int  // the number of the TRY block that has just ended, or 0
-	loosened        int  // the events before this index are loose
+	loosened        int  // the events before this index can no longer be undone
 	hasGoto         bool // there is a GOTO, perhaps backwards
 	tran            tranState
 	// transacted means that a transaction may have ended, so the transaction state stays unknown.
@@ -125,7 +125,7 @@ type statementEffects struct {
 	fetched         bool    // a statement has set @@FETCH_STATUS
 	opened          bool    // a statement has set @@CURSOR_ROWS
 	hasLocalCursor  bool    // a LOCAL cursor was declared
-	madeTemp        bool    // this scope, or an enclosing one that also ends, created a #table
+	madeTemp        bool    // this scope, or an enclosing scope that also ends, created a #table
 	assigned        bool    // a setting was assigned, perhaps to its existing value
 	datesSet        Options // DateFirst and DateFormat, if this text has set them
 	undone          Options // Database and Language, if an inner scope has set them
@@ -148,7 +148,7 @@ func (r *reader) run() {
 		if t.kind <= tokCut {
 			return
 		}
-		if r.inModuleBody { // nothing in it runs; only the module's name matters
+		if r.inModuleBody { // a module body does not run; only the module's name matters
 			r.add(&t)
 			continue
 		}
@@ -158,10 +158,10 @@ func (r *reader) run() {
 		r.followSetConfig(&t)
 		r.prev = t.kw
 	}
-	r.lex.pos = len(r.lex.b) // the rest of a CREATE PROCEDURE
+	r.lex.pos = len(r.lex.b) // skip the rest of a CREATE PROCEDURE
 }
 
-// end is called once after the last run.
+// end completes the analysis. It is called once, after the last call of run.
 func (r *reader) end() {
 	if r.wait == kwEnd {
 		r.wait = noKeyword
@@ -187,7 +187,7 @@ func (r *reader) end() {
 		r.event(event{kind: pinMade, reason: NotUnderstood, name: "SET PARSEONLY"})
 	}
 	if r.hasGoto && r.calls > 0 && r.j.Code != nil && r.v.varied.Has(Database) {
-		r.unknownCode("USE and GOTO") // earlier calls may have run again in that database
+		r.unknownCode("USE and GOTO") // earlier calls may have run again in the new database
 	}
 	r.v.reported, r.v.scoped = r.v.reported&^r.undone, r.undone
 	for i := range r.v.events {

@@ -1,6 +1,6 @@
 package statement
 
-// Reason is why a client must keep its backend.
+// Reason identifies why a client must keep its backend.
 type Reason uint8
 
 // Pin reasons. Each comment gives the cause and, after the colon, what ends
@@ -49,7 +49,7 @@ var reasonNames = [reasonCount]string{
 // after it.
 const DistributedTransaction = "BEGIN DISTRIBUTED TRANSACTION"
 
-// String is the value of the label pin_reason.
+// String returns the value of the metric label pin_reason.
 func (r Reason) String() string {
 	if r < reasonCount {
 		return reasonNames[r]
@@ -70,7 +70,7 @@ func ParseReason(name string) (Reason, bool) {
 // ReasonSet is a set of reasons.
 type ReasonSet uint32
 
-// SetOf makes a set.
+// SetOf returns the set of the given reasons.
 func SetOf(rs ...Reason) (s ReasonSet) {
 	for _, r := range rs {
 		s |= 1 << r

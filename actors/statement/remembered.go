@@ -30,8 +30,8 @@ func (v *Verdict) LeavesValue() bool {
 // path to the current token.
 type identityInserts struct {
 	values      bool // the current statement has a VALUES clause
-	merging     bool // it may be a clause of a MERGE
-	generatedIn int  // 1 + the block depth of such an INSERT; 0 if there is none
+	merging     bool // the INSERT may be a clause of a MERGE
+	generatedIn int  // 1 + the block depth of the tracked INSERT; 0 if there is none
 }
 
 // noteLastValueRead records a read of a value that an earlier statement left.
@@ -47,7 +47,7 @@ func (r *reader) noteLastValueRead(k keyword) {
 		r.needsIdentity(NeedsIdentity, r.hasInserted(Identity))
 		certain = r.inserted
 	case kwScopeIdentity:
-		if r.nested { // NULL before an INSERT in the same scope
+		if r.nested { // in an inner scope, SCOPE_IDENTITY() is NULL until that scope inserts
 			return
 		}
 		r.v.Effects |= ReadsScopeIdentity
@@ -57,7 +57,7 @@ func (r *reader) noteLastValueRead(k keyword) {
 		if k == kwLastFetch && !r.fetched || k == kwLastCursor && !r.opened {
 			r.v.Effects |= ReadsRemembered
 		}
-		return // no connection is held for a client that reads them
+		return // reading @@FETCH_STATUS or @@CURSOR_ROWS does not keep a client on its connection
 	}
 	if !certain {
 		r.v.Effects |= ReadsLast
@@ -92,8 +92,8 @@ func (r *reader) innerReads(e Effects) {
 	}
 }
 
-// moduleReads records which values of earlier requests a module with effects e reads. A trigger
-// sees those of the statement that fired it, except for @@IDENTITY if that inserted nothing.
+// moduleReads records which values of earlier requests a module with effects e reads. A trigger sees
+// the values of the statement that fired it, except for @@IDENTITY if that statement inserted nothing.
 func (r *reader) moduleReads(e Effects, trigger bool) {
 	switch {
 	case !trigger:
@@ -108,8 +108,8 @@ func (r *reader) moduleReads(e Effects, trigger bool) {
 // any scope, or BatchIdentity.
 func (r *reader) hasInserted(scope Effects) bool { return r.inserted && r.v.Effects&scope != 0 }
 
-// noteLastValuesSet records which of these values the completed statement
-// sets.
+// noteLastValuesSet records which values, such as @@ROWCOUNT and @@IDENTITY, the completed
+// statement sets.
 func (r *reader) noteLastValuesSet() {
 	r.counted = false
 	switch r.stmt {

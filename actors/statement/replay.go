@@ -52,12 +52,12 @@ func (s Settings) Relative(base Settings) Settings {
 	return s
 }
 
-// Replay returns one batch that changes a backend's settings from from to to,
-// or "" if they are equal. base holds the settings of a new login, for the
-// options that to leaves at their login values. ok is false if such a value is
-// unknown, or if no statement can make the change, as when from has a
-// read-only session context key that to lacks. The caller must then reset the
-// connection and replay from from.AfterReset().
+// Replay returns one batch that turns a backend's current settings (from) into the target
+// settings (to), or "" if they are equal. base holds the settings of a new login, for the options
+// that the target leaves at their login values. ok is false if such a value is unknown, or if no
+// statement can make the change, as when the backend has a read-only session context key that the
+// target lacks. The caller must then reset the connection and replay starting at
+// from.AfterReset().
 func Replay(from, to, base Settings) (sql string, ok bool) {
 	if from == to {
 		return "", to.unknown == 0
@@ -84,8 +84,8 @@ func replayChanges(from, to, base Settings) (sql string, ok bool) {
 	return strings.Join(r.out, "\n"), true
 }
 
-// UseDatabase returns the statement that enters the database of s, whose login has the settings
-// base. It is not ok if that database cannot be named.
+// UseDatabase returns the USE statement for the database of s. base holds the settings of a new
+// login. ok is false if that database cannot be named.
 func UseDatabase(s, base Settings) (sql string, ok bool) {
 	from := s.Forget(1 << Database)
 	r := replay{from: &from, to: &s, base: &base, ok: true}
@@ -116,8 +116,8 @@ func (r *replay) language() {
 		have = want
 	}
 	again := have != want || f.unknown.Has(Language)
-	// A date setting returns to the language's default by its value, if that is
-	// known, or else by setting the language again.
+	// To restore a date setting to the language's default, set the default value if it is known, or
+	// else set the language again.
 	first, format := t.dateFirst, t.dateFormat
 	if t.language == "" && !again {
 		baseFirst, baseFormat := b.dateValues()
@@ -210,7 +210,7 @@ func (r *replay) flags(on bool) {
 	if len(names) > 0 {
 		r.add("SET ", strings.Join(names, ", "), word)
 	}
-	// Some of these cannot be combined with others in one SET.
+	// Some of these options cannot be combined with others in one SET.
 	(set & restoredExtras).Each(func(o Option) { r.add("SET ", o.String(), word) })
 }
 

@@ -10,20 +10,20 @@ import (
 type nameResolution struct {
 	// in overrides the database of the settings, as for the text of db..sp_executesql.
 	in databaseRef
-	// impersonations counts those that the text has begun and not certainly
+	// impersonations counts the impersonations that the text has begun and not certainly
 	// reverted.
 	impersonations int
 }
 
-// databaseRef is a database as reader.database returns it.
+// databaseRef stores a result of reader.database.
 type databaseRef struct {
 	set, unknown bool
 	name         []byte
 }
 
-// database returns the database in which names without one resolve at this point
-// of the text, in UTF-16LE: nil if it is the one that the request or module began
-// in. ok is false if it is not known, as after a conditional USE.
+// database returns the database, in UTF-16LE, in which unqualified names resolve at
+// this point of the text. name is nil for the database that the request or module
+// began in. ok is false if the database is unknown, as after a conditional USE.
 func (r *reader) database() (name []byte, ok bool) {
 	now, first := &r.v.Settings, &r.v.initial
 	switch {
@@ -50,12 +50,12 @@ func (r *reader) calleePlace() databaseRef {
 func (r *reader) noteUse() {
 	r.in.unknown = r.in.set
 	if r.loops && r.calls > 0 && r.j.Code != nil {
-		r.unknownCode("USE in a loop") // earlier calls may run again in that database
+		r.unknownCode("USE in a loop") // earlier calls may run again in the new database
 	}
 }
 
-// resolved returns the name of a procedure with its database, if the text has changed
-// that. ok is false if it is not known which procedure the name means.
+// resolved qualifies a procedure name with its database, if the text has switched
+// databases. ok is false if it is not known which procedure the name means.
 func (r *reader) resolved(n ObjectName) (_ ObjectName, ok bool) {
 	if len(n.Schema) == 0 && (r.j.Impersonating || r.impersonations > 0) && !r.stored {
 		return n, false // the default schema belongs to another user
@@ -70,8 +70,8 @@ func (r *reader) resolved(n ObjectName) (_ ObjectName, ok bool) {
 	return n, ok
 }
 
-// runsHere reports whether code of this name runs in the database that the session
-// is in afterwards. A USE that outlasts the text is left to State.Apply.
+// runsHere reports whether the named stored code runs in the database that the
+// session is in afterwards. A USE that outlasts the text is left to State.Apply.
 func (r *reader) runsHere(n ObjectName) bool {
 	return len(n.Database) == 0 && !r.in.unknown && r.in.name == nil && (!r.nested || diff(&r.v.initial, &r.v.Settings)&(1<<Database) == 0)
 }

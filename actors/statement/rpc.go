@@ -6,9 +6,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Limits on what is examined in RPC requests.
+// Limits on the data that is examined in RPC requests.
 const (
-	maxArgs   = 8       // parameters of a system procedure, or awaited by a text
+	maxArgs   = 8       // parameters kept for a system procedure, or for a text's pending assignments
 	maxValue  = 1 << 10 // bytes of a long value of a system procedure
 	rpcDigest = 256     // bytes of text for the digest
 	// maxDeclared is how much of a declaration of parameters is kept, in bytes.
@@ -43,7 +43,7 @@ func (c *rpc) begin(j Judge, s Settings) {
 }
 
 // RPC analyzes the requests of an RPC message (after ALL_HEADERS). If the body is
-// not complete, what is missing pins.
+// not complete, the missing part pins the client.
 func (j Judge) RPC(body []byte, complete bool, s Settings) Verdict {
 	if j.Blind {
 		return j.Batch(nil, true, s)

@@ -129,7 +129,7 @@ func TestRPCInParts(t *testing.T) {
 	}
 }
 
-// A truncated request pins, unless nothing could follow the cut.
+// A truncated request pins, unless nothing could follow the point of truncation.
 func TestRPCCut(t *testing.T) {
 	for _, tc := range rpcBodies() {
 		for cut := range min(len(tc.body), 200) {
@@ -141,7 +141,7 @@ func TestRPCCut(t *testing.T) {
 	}
 }
 
-// From TDS 7.2 on, the byte that used to separate calls is the length of the longest parameter name.
+// From TDS 7.2 on, the byte that used to separate calls means a parameter name of maximum length.
 func TestLongestNameOfAParameter(t *testing.T) {
 	name := "@" + strings.Repeat("n", 127)
 	body := intParam(nvarchar(nvarchar(tds.RPCHeader{ProcID: tds.ProcExecuteSQL}.Append(nil), "", "SELECT 1"), "", name+" int"), name, 5)

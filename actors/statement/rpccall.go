@@ -72,7 +72,7 @@ func (c *rpc) beginCall(h *tds.RPCScan) {
 	}
 }
 
-// named finds the procedure of a name such as [db].dbo.[p];1.
+// named identifies the called procedure from a name such as [db].dbo.[p];1.
 func (c *rpc) named(text []byte) {
 	var toks [12]token
 	l := lexer{b: text, final: true}
@@ -225,7 +225,7 @@ func valueToken(t tds.TypeInfo, b []byte) token {
 		return token{kind: tokString, unicode: true, origin: originOf(t, len(b)), text: append([]byte(nil), b[:len(b)&^1]...)}
 	case tds.TypeBigVarChar, tds.TypeBigChar:
 		for _, c := range b {
-			if c >= 0x80 { // its code page is not looked up
+			if c >= 0x80 { // non-ASCII text depends on a code page, which is not looked up
 				return token{}
 			}
 		}

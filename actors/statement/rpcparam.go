@@ -5,14 +5,14 @@ import "sluice.internal/sluice.git/tds"
 // parameter is the RPC parameter that is being read.
 type parameter struct {
 	typ      tds.TypeInfo
-	arg      int  // its index in the request's args; -1 if it is ignored
-	text     bool // it is the SQL text
-	declared bool // it is the declaration of the text's parameters
-	parts    bool // its value comes in parts, and has not ended
+	arg      int  // index in the call's args; -1 if the parameter is ignored
+	text     bool // the parameter is the SQL text
+	declared bool // the parameter declares the text's parameters
+	parts    bool // the value arrives in parts, and is not complete yet
 	long     []byte
 }
 
-// parameter starts a parameter.
+// parameter starts reading the next parameter of the call.
 func (c *rpc) parameter(h *tds.ParamScan) {
 	p, r := &c.param, &c.call
 	p.typ, p.arg, p.long = h.Type, -1, p.long[:0]

@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// value appends a parameter of a type whose values have a length of one byte.
+// value appends a parameter of a type whose values have a one-byte length prefix.
 func value(dst []byte, name string, typ tds.TypeID, b ...byte) []byte {
 	dst = tds.ParamHeader{Name: name, Type: tds.TypeInfo{ID: typ, Size: len(b)}}.Append(dst)
 	return append(append(dst, byte(len(b))), b...)
@@ -149,7 +149,7 @@ func TestExecutedWithText(t *testing.T) {
 	judged(t, "nvarchar(max) in one chunk", executed(u16("@t nvarchar(max)"), text, nvarcharMax(slices.Clone(run), "", "it's", 99)), want)
 }
 
-// Each call of a request is analyzed by the statement that it runs.
+// Each call of a request is analyzed according to the statement that it runs.
 func TestSeveralCallsOfPreparedStatements(t *testing.T) {
 	texts := map[int][2]string{
 		1: {"@t int", "EXEC sp_set_session_context N'tenant', @t"},
@@ -215,7 +215,7 @@ func TestODBCCallsOfSystemProcedures(t *testing.T) {
 	}
 }
 
-// A prepared cursor may be any text: one that is not a query runs without a cursor.
+// A cursor may be prepared from any text. A text that is not a query runs without a cursor.
 func TestPreparedCursorRunsItsText(t *testing.T) {
 	run := intParam(intParam(tds.RPCHeader{ProcID: tds.ProcCursorExecute}.Append(nil), "", 5), "", 0)
 	const cursor = "cursor API cursor"

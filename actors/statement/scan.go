@@ -2,10 +2,10 @@ package statement
 
 import "sluice.internal/sluice.git/tds"
 
-// Kind is what a Scan reads.
+// Kind is the type of input that a Scan reads.
 type Kind uint8
 
-// Kinds of input. None includes ALL_HEADERS.
+// Kinds of input. The input never includes ALL_HEADERS.
 const (
 	BatchText  Kind = iota // the text of a SQL batch
 	ScopedText             // a text that runs in a scope of its own, see Judge.Text
@@ -24,7 +24,7 @@ type Scan struct {
 	r    reader
 	f    partReader
 	rpc  rpc
-	walk tds.RPCWalker // used by Add; callers of Take have their own
+	walk tds.RPCWalker // used by Add; callers of Take supply their own walker
 	head []byte
 	done bool
 }

@@ -77,13 +77,13 @@ func TestLongScan(t *testing.T) {
 	}
 }
 
-// repeatedUnits make texts that a careless scanner would read again and again.
+// repeatedUnits are fragments that, when repeated, would make a naive scanner rescan the text.
 var repeatedUnits = []string{
 	"'", "''", "'a", "[", "]", "\"", "/*", "*/", "--", "-- \r", "(", "EXEC('", "BEGIN ", "CASE ", "IF ", "DROP TABLE #a,", "@", "1e", ".",
 	"SELECT 1 INTO #t ", "SET ", "DBCC TRACEON(1) ", "CREATE TABLE #a ", "x:", "{call p}", "EXEC sp_set_session_context 'k',1 ", "END ",
 }
 
-// analyzeRepeated returns a function that analyzes a unit repeated to a length, and
+// analyzeRepeated returns a function that analyzes unit repeated to a length of chars, and
 // applies the result to a new session.
 func analyzeRepeated(unit string, chars int) func() *State {
 	text := u16(strings.Repeat(unit, chars/len(unit)))
@@ -95,8 +95,8 @@ func analyzeRepeated(unit string, chars int) func() *State {
 	}
 }
 
-// Work grows with the text, not with its square, whatever the text is. At this
-// length, linear work takes milliseconds and quadratic work takes minutes.
+// Analysis takes linear time for any text. At this length, linear work takes milliseconds and
+// quadratic work takes minutes.
 func TestWorkIsBounded(t *testing.T) {
 	for _, unit := range repeatedUnits {
 		var st *State

@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/sandbox/tsql"
 )
 
-// answer collects what a session of the sandbox's engine sends.
+// answer collects the response from a session of the sandbox engine.
 type answer struct {
 	rows               []string
 	errors             []string

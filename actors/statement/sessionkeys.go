@@ -42,7 +42,7 @@ func (s *Settings) setKey(key, literal string, readOnly bool) bool {
 	return s.storeKey(key, literal)
 }
 
-// storeKey replaces the entry of a key. It returns false if that cannot be stored.
+// storeKey replaces the entry of a key. It returns false if the entry cannot be stored.
 func (s *Settings) storeKey(key, literal string) bool {
 	if key == "" || strings.ContainsAny(key+literal, keyEnd+valueEnd) {
 		return false
@@ -60,7 +60,7 @@ func (s *Settings) storeKey(key, literal string) bool {
 	return true
 }
 
-// hasReadOnly reports whether keys, or one entry of them, has a key that is read-only.
+// hasReadOnly reports whether a stored context, or a single entry, has a read-only key.
 func hasReadOnly(keys string) bool { return strings.Contains(keys, keyEnd+readOnlyMark) }
 
 // maxKeyName is the longest key, in bytes. A server truncates longer ones.
@@ -84,8 +84,8 @@ func splitKeys(keys string) []string {
 	return strings.Split(keys, valueEnd)
 }
 
-// replayKeys appends the calls that turn one session context into another. It
-// returns false if a read-only key is in the way, which only a reset removes.
+// replayKeys appends the calls that turn one session context into another. It returns
+// false if a read-only key prevents that; only a reset removes such a key.
 func replayKeys(dst []string, from, to string) ([]string, bool) {
 	have, want := splitKeys(from), splitKeys(to)
 	for _, e := range have {
@@ -110,7 +110,7 @@ func setContextCall(key, literal string, n int) string {
 	literal, readOnly := strings.CutPrefix(literal, readOnlyMark)
 	declare := ""
 	if typ, value, ok := strings.Cut(literal, " "); ok && typ[0] >= 'a' && typ[0] <= 'z' {
-		literal = "@v" + itoa(int64(n)) // unique within the batch
+		literal = "@v" + itoa(int64(n)) // the variable name is unique within the batch
 		declare = "DECLARE " + literal + " " + typ + " = " + value + " "
 	}
 	if readOnly {

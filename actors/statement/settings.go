@@ -21,7 +21,7 @@ type Settings struct {
 	dateFormat                      uint8 // 0 means the language's default; otherwise 1 + an index into dateFormats
 	deadlock                        int8  // 0 means NORMAL
 
-	database, language string // "" means the login's
+	database, language string // "" means the login's default
 	contextInfo        string // a 0x... literal; "" if unset
 	keys               string // session context, see sessionkeys.go
 }
@@ -40,7 +40,7 @@ var (
 	dateFormats    = [...]string{"mdy", "dmy", "ymd", "ydm", "myd", "dym"}
 )
 
-// defaultTextSize is what SET TEXTSIZE 0 stands for.
+// defaultTextSize is the size that SET TEXTSIZE 0 selects.
 const defaultTextSize = 4096
 
 // Unknown returns the options whose value is not known.
@@ -69,10 +69,10 @@ func (s *Settings) MayBe(o Option, login bool) bool {
 	return s.unknown.Has(o) || s.on.Has(o) || login && !s.known.Has(o)
 }
 
-// Database is the database the session is in; "" is the login's.
+// Database returns the session's database, or "" for the login's default.
 func (s *Settings) Database() string { return s.database }
 
-// Language is the session's language; "" is the login's.
+// Language returns the session's language, or "" for the login's default.
 func (s *Settings) Language() string { return s.language }
 
 // Context reports whether CONTEXT_INFO or a key of the session context may be set.
@@ -80,7 +80,7 @@ func (s *Settings) Context() bool {
 	return s.contextInfo != "" || s.keys != "" || s.unknown.Has(ContextInfo) || s.unknown.Has(SessionKeys)
 }
 
-// WithDatabase returns s in another database, as ENVCHANGE 1 reports it.
+// WithDatabase returns s with the database that ENVCHANGE 1 reports.
 func (s Settings) WithDatabase(name string) Settings {
 	s.database = name
 	s.unknown &^= 1 << Database

@@ -5,16 +5,16 @@ package statement
 const maxQueryDepth = 8
 
 // spidUse decides whether a text depends on @@SPID staying the same between requests.
-// Every use does, except for two that drivers and tools send: returning the value to the
-// client, and looking up the session in system views.
+// Every use of @@SPID counts, except for two that drivers and tools send: returning the
+// value to the client, and looking up the session in system views.
 type spidUse struct {
-	found bool // the text depends on it
+	found bool // the text depends on @@SPID
 
 	depth   int // nesting of parentheses
 	n       int // open queries
 	queries [maxQueryDepth]spidQuery
 	tooDeep bool
-	// unionStored: the next SELECT continues a UNION whose result is stored.
+	// unionStored means that the next SELECT continues a UNION whose result is stored.
 	unionStored bool
 
 	itemStart bool // the next token begins an item of a select list
@@ -36,11 +36,11 @@ type spidQuery struct {
 	depth    int32
 	cases    int32 // open CASE expressions in the select list
 	clause   queryClause
-	stored   bool // its result goes to a table, a variable or another query
+	stored   bool // the result goes to a table, a variable or another query
 	variable bool // the select list has a variable
 	idColumn bool // the select list has session_id or spid
-	system   bool // it reads a system view
-	user     bool // it reads another table, or calls a user-defined function
+	system   bool // the query reads a system view
+	user     bool // the query reads another table, or calls a user-defined function
 
 	// Where the query uses @@SPID.
 	listed   bool // in the select list
@@ -57,7 +57,7 @@ type spidName struct {
 	system      bool
 }
 
-// followSPID takes a token after the reader has handled it.
+// followSPID checks a token for uses of @@SPID, after the reader has handled it.
 func (r *reader) followSPID(t *token) {
 	u := &r.spid
 	switch {
@@ -81,7 +81,7 @@ func (r *reader) showsSPID() bool {
 	return proc != nil && (equalsWord(proc.text, "SP_WHO") || equalsWord(proc.text, "SP_WHO2") || equalsWord(proc.text, "SP_LOCK"))
 }
 
-// pinForSPID ends a text, and pins if it depends on @@SPID.
+// pinForSPID runs at the end of a text, and pins the client if the text depends on @@SPID.
 func (r *reader) pinForSPID() {
 	r.spid.endStatement()
 	if r.spid.found {
@@ -91,8 +91,8 @@ func (r *reader) pinForSPID() {
 
 func isSPID(t *token) bool { return t.kind == tokVar && equalsWord(t.text, "@@SPID") }
 
-// step takes the next token. stored means that the statement does not return
-// its rows.
+// step consumes the next token. stored means that the statement does not return its
+// rows.
 func (u *spidUse) step(t *token, stored bool) {
 	if u.n > 0 {
 		u.inQuery(&u.queries[u.n-1], t)
@@ -117,7 +117,7 @@ func (u *spidUse) step(t *token, stored bool) {
 	}
 }
 
-// inQuery takes a token of the innermost query.
+// inQuery consumes a token of the innermost query.
 func (u *spidUse) inQuery(q *spidQuery, t *token) {
 	itemStart, wantTable, top := u.itemStart, u.wantTable, int(q.depth) == u.depth
 	if u.afterItem && t.kind == tokPunct && !t.is(',') && !t.is(')') {
@@ -150,7 +150,7 @@ func (u *spidUse) inQuery(q *spidQuery, t *token) {
 	}
 }
 
-// word follows the clauses of a query. top says that t is outside any parentheses of q.
+// word tracks the clauses of a query. top means that t is outside any parentheses of q.
 func (u *spidUse) word(q *spidQuery, t *token, top bool) {
 	switch {
 	case equalsWord(t.text, "JOIN"), equalsWord(t.text, "APPLY"):
@@ -201,7 +201,7 @@ func (u *spidUse) endName(q *spidQuery) {
 	u.name = spidName{}
 }
 
-// closeFrom ends the queries at a depth of parentheses and below it.
+// closeFrom ends the queries that are nested in at least depth parentheses.
 func (u *spidUse) closeFrom(depth int) {
 	for u.n > 0 && int(u.queries[u.n-1].depth) >= depth {
 		u.n--

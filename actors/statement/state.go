@@ -7,11 +7,12 @@ import "time"
 type State struct {
 	Settings Settings
 	pins     []Pin
-	// cursorTriggers is what a write through one of its API cursors may run.
+	// cursorTriggers summarizes the triggers that a write through one of the client's
+	// API cursors may fire.
 	cursorTriggers *Module
 }
 
-// Outcome is what the response showed.
+// Outcome holds the facts about a request that its response reported.
 type Outcome struct {
 	// Errors means that the response had an error or an attention, or was not
 	// read to its end. It is then unknown how much of the request ran.
@@ -80,7 +81,7 @@ func (st *State) Apply(v *Verdict, o Outcome) {
 		st.rolledBack() // the response overrides the text
 	case v.Effects&(unsure|RollsBack)&^Begins != 0:
 		for i := range st.pins {
-			st.pins[i].inTran = false // that transaction may have ended, and another begun
+			st.pins[i].inTran = false // the pin's transaction may have ended, and another begun
 		}
 	}
 	tran := o.WasOpen || o.IsOpen || v.Effects&Transactions != 0
@@ -94,7 +95,7 @@ func (st *State) settingsAfter(v *Verdict, o Outcome) Settings {
 	if o.Errors {
 		varied := v.varied
 		if v.Effects&Resets == 0 {
-			varied &^= 1 << SessionKeys // each key has its event
+			varied &^= 1 << SessionKeys // each key is handled by its own event
 		}
 		s = st.Settings.Forget(varied)
 	}
@@ -133,7 +134,7 @@ func (st *State) event(e *event, v *Verdict, o Outcome) {
 	case pinUndone:
 		if i := st.find(e.reason, e.name, true); i >= 0 && !o.Errors {
 			if e.reason.transactional() && v.Effects&RollsBack != 0 {
-				st.pins[i].uncertain = true // the rollback may have brought it back
+				st.pins[i].uncertain = true // the rollback may have restored the object
 			} else if st.pins[i].count--; st.pins[i].count <= 0 {
 				p := &st.pins[i]
 				st.drop(func(q *Pin) bool { return q == p })
@@ -154,7 +155,7 @@ func (st *State) event(e *event, v *Verdict, o Outcome) {
 		case i >= 0:
 			st.pins[i].dropped = true
 		}
-		if e.reason == IdentityInsert { // one table has many names
+		if e.reason == IdentityInsert { // another pin may name the same table differently
 			st.markUncertain(IdentityInsert)
 		}
 	case transactionRolledBack:
@@ -179,7 +180,7 @@ func (st *State) addEventPin(e *event, v *Verdict, o Outcome) {
 	p.mayBeInTran = o.WasOpen || o.IsOpen || v.Effects&Transactions != 0
 }
 
-// Reset applies what RESETCONNECTION did.
+// Reset applies the effects of RESETCONNECTION.
 func (st *State) Reset() {
 	st.Settings, st.cursorTriggers = st.Settings.AfterReset(), nil
 	st.drop(func(p *Pin) bool { return !p.Reason.survivesReset() })
@@ -193,7 +194,7 @@ func (st *State) Settle(s Settings, now time.Time) {
 	st.syncOptionPins("", now)
 }
 
-// NameCursor names the pin of the cursor that an RPC opened after its handle.
+// NameCursor puts the handle into the pin name of the cursor that an RPC opened.
 // Handle 0 means that there is no cursor, or that the server has closed it.
 func (st *State) NameCursor(handle int32) {
 	st.rename(Cursor, CursorName(0), CursorName(handle))

@@ -10,11 +10,11 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// step is a request and what its response showed.
+// step is a request and its outcome.
 type step struct {
 	text string
 	o    Outcome
-	want string // pins afterwards
+	want string // expected pins after the request
 }
 
 func pinsOf(st *State) string {
@@ -224,7 +224,7 @@ func TestReadable(t *testing.T) {
 		"SET NOCOUNT ON SELECT 1/0":                 true,
 		"SET DATEFIRST 3; USE x; SET LANGUAGE y":    true,
 		"SET NOCOUNT ON SET ROWCOUNT 5 SELECT 1/0":  false, // no function reports ROWCOUNT
-		"SET NOCOUNT ON SET NOEXEC ON SELECT 1/0":   true,  // a row in the answer proves NOEXEC OFF
+		"SET NOCOUNT ON SET NOEXEC ON SELECT 1/0":   true,  // a row in the result proves NOEXEC OFF
 		"SET SHOWPLAN_XML ON SELECT 1/0":            false,
 		"SET NOCOUNT ON CREATE TABLE #t (a int)":    true, // the table may not be there
 		"SET NOCOUNT ON EXEC sp_setapprole 'r'":     false,
@@ -247,7 +247,7 @@ func TestReadable(t *testing.T) {
 	}
 }
 
-// What comes before SET PARSEONLY ON in the same text has not run.
+// Statements before SET PARSEONLY ON in the same text do not run.
 func TestParseOnlyComesFirst(t *testing.T) {
 	for _, tt := range []struct {
 		texts  []string

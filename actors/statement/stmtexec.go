@@ -8,7 +8,7 @@ func (r *reader) doExec() {
 	r.callee = ObjectName{}
 	toks := r.toks[:r.n]
 	if len(toks) > 2 && toks[0].kind == tokVar && toks[1].is('=') {
-		toks = toks[2:] // the return status
+		toks = toks[2:] // skip "@status ="
 	}
 	if len(toks) == 0 {
 		r.noteUnseenCode("EXEC")
@@ -26,7 +26,7 @@ func (r *reader) doExec() {
 		n := parseName(toks)
 		last := n.last()
 		if last == nil || last.lost || n.n == 4 {
-			r.noteUnseenCode("EXEC") // on another server
+			r.noteUnseenCode("EXEC") // the name is incomplete, or the procedure is on another server
 			return
 		}
 		r.callee = n.objectName()
@@ -129,7 +129,7 @@ func arguments(args []argument, toks []token) (_ []argument, ok bool) {
 // executeAs analyzes EXECUTE AS, which REVERT ends unless it says NO REVERT.
 func (r *reader) executeAs(toks []token) {
 	if equalsWord(toks[0].text, "CALLER") {
-		return // it has no effect outside modules, including in dynamic SQL
+		return // EXECUTE AS CALLER has no effect outside modules, including in dynamic SQL
 	}
 	name := r.scopeName()
 	for i := range toks {
@@ -210,7 +210,7 @@ func (r *reader) newInnerReader() *reader {
 	return n
 }
 
-// initInnerReader makes n ready for a text inside r's.
+// initInnerReader prepares n for a text that is nested in r's text.
 func (r *reader) initInnerReader(n *reader) {
 	n.begin(r.j, r.v.Settings, true, r.level)
 	n.v.initial = r.v.initial

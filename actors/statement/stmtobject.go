@@ -18,7 +18,7 @@ func (r *reader) temporaryName(t *token) (reason Reason, name string, ok bool) {
 	switch {
 	case t == nil || t.kind == tokPunct:
 		return 0, "", false
-	case r.holeIn(t.text[:min(len(t.text), 4)]): // it may be any name
+	case r.holeIn(t.text[:min(len(t.text), 4)]): // the name starts with a placeholder, so it may be any name
 		return GlobalTemp, truncateName(t.value()), true
 	case !t.begins("#"):
 		return 0, "", false
@@ -67,7 +67,7 @@ func (r *reader) doCreate() {
 
 // otherTemporary returns the pin for a #x object that is neither a table nor a
 // procedure, given the words after CREATE or DROP. Such an object outlives its
-// scope. Only for a key is it known what ends it.
+// scope. The statement that ends it is known only for keys.
 func otherTemporary(toks []token) (e event, ok bool) {
 	for i := range toks {
 		t := &toks[i]
@@ -141,14 +141,14 @@ func (r *reader) doIf() {
 	if len(toks) != 4 || !toks[0].is(')') || toks[1].kw != kwIs || toks[2].kw != kwNot || toks[3].kw != kwNull {
 		return
 	}
-	// Without the database the name would be looked for in the current one.
+	// Without the tempdb prefix, the server would look for the name in the current database.
 	if full := what.value(); len(full) > len("tempdb.") && equalFold(full[:len("tempdb.")], "tempdb.") {
 		r.guardedObject = lastPart(full)
 	}
 }
 
-// intoPart follows the name after SELECT ... INTO. It returns true if the token
-// is part of it.
+// intoPart reads the name after SELECT ... INTO. It returns true if the token is
+// part of it.
 func (r *reader) intoPart(t *token) bool {
 	switch {
 	case t.is('.'):
@@ -261,7 +261,7 @@ func (r *reader) doSetuser() {
 }
 
 // harmlessDBCC are the commands that leave no session state. Some undocumented
-// commands do.
+// commands do leave state.
 var harmlessDBCC = [...]string{
 	"CHECKALLOC", "CHECKCATALOG", "CHECKCONSTRAINTS", "CHECKDB", "CHECKFILEGROUP", "CHECKIDENT", "CHECKTABLE", "CLEANTABLE",
 	"CLONEDATABASE", "DBREINDEX", "DROPCLEANBUFFERS", "FLUSHAUTHCACHE", "FREEPROCCACHE", "FREESESSIONCACHE", "FREESYSTEMCACHE",

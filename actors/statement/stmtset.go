@@ -195,8 +195,8 @@ func (r *reader) setValue(o Option, toks []token) {
 }
 
 // datesDiffer returns the date options that are not known to be equal in two settings.
-// SQL Server's SET LANGUAGE keeps those that the same batch has set, and other servers
-// override them: the result is known only where both give the same value.
+// SQL Server's SET LANGUAGE keeps the date options that the same batch has set, and
+// other servers override them: the result is known only where both give the same value.
 func datesDiffer(a, b *Settings) (differ Options) {
 	firstA, formatA := a.dateValues()
 	firstB, formatB := b.dateValues()
@@ -289,7 +289,7 @@ func (r *reader) expectEnvChange(o Option) {
 	}
 }
 
-// integer is the value of a number without fraction or exponent.
+// integer returns the value of a number without fraction or exponent.
 func (t *token) integer() (n int64, ok bool) {
 	if t.kind != tokNumber || t.lost || len(t.text) > 2*18 {
 		return 0, false

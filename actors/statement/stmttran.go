@@ -24,6 +24,6 @@ func (r *reader) noteOpenTransaction(k keyword) {
 	r.v.leavesOpen = begins || r.v.leavesOpen && (k == kwSet || k == kwDeclare)
 }
 
-// LeavesTransactionOpen reports whether a request that has no error certainly ends in a transaction
-// that it has begun, and has run no query since.
+// LeavesTransactionOpen reports whether the request, if it has no error, certainly begins a
+// transaction, runs no query after that, and leaves the transaction open.
 func (v *Verdict) LeavesTransactionOpen() bool { return v.leavesOpen && v.Effects&Cut == 0 }

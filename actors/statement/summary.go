@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// maxCount is how many holds or releases of one name a module counts. More holds
-// are uncounted: only the server, or a reset, can end their pin.
+// maxCount limits the acquisitions or releases of one name that a module counts. Further
+// acquisitions are uncounted: only the server, or a reset, can end their pin.
 const maxCount = 4
 
 // overBudget names the pin that replaces state beyond a summary's size limit.
@@ -22,14 +22,14 @@ type stateKey struct {
 // state, and then creates state that remains.
 type change struct {
 	stateKey
-	ends      int  // times it certainly ends existing state
-	mayEnd    bool // it may end existing state
-	all       bool // it ends every name of the reason
-	anyCase   bool // it ends a name that differs in case too
-	transient bool // it makes and ends the state itself, so only an error leaves it
-	holds     int  // upper bound on the times it is made and not ended
-	cond      bool // the holds may not exist
-	uncounted bool // there may be more holds than counted
+	ends      int  // how often the code certainly ends existing state
+	mayEnd    bool // the code may end existing state
+	all       bool // the code ends all state with this reason, whatever its name
+	anyCase   bool // the code also ends state whose name differs only in case
+	transient bool // the code creates and ends the state, so it remains only after an error
+	holds     int  // upper bound on the acquisitions that are not released
+	cond      bool // the acquisitions might not happen
+	uncounted bool // there may be more acquisitions than counted
 	elsewhere bool // a lock that APPLOCK_MODE cannot report, see canProbeLock
 }
 
@@ -103,11 +103,11 @@ func (s *summary) add(e *event) {
 		}
 		c := s.changeFor(stateKey{reason: e.reason})
 		c.all, c.ends = true, 1
-	case transactionRolledBack: // State.TransactionDone handles what it undoes
+	case transactionRolledBack: // State.TransactionDone handles the effects of a rollback
 	}
 }
 
-// end applies a statement that certainly ran.
+// end applies a statement that ends state and certainly ran.
 func (s *summary) end(c *change, e *event) {
 	c.anyCase = c.anyCase || !e.exact
 	switch {
@@ -119,12 +119,12 @@ func (s *summary) end(c *change, e *event) {
 	case c.uncounted:
 		c.cond = true
 	default:
-		c.mayEnd = c.mayEnd || c.cond // if the hold was not taken, an earlier one is released
+		c.mayEnd = c.mayEnd || c.cond // if the code did not acquire the state, an earlier acquisition is released
 		s.release(c, 1)
 	}
 }
 
-// release takes back n of the holds that the code itself made.
+// release cancels n of the acquisitions that the code itself made.
 func (s *summary) release(c *change, n int) {
 	if c.holds == 0 {
 		return
@@ -138,10 +138,9 @@ func (s *summary) release(c *change, n int) {
 	}
 }
 
-// limitChanges returns at most about limit changes, in canonical order. Beyond the
-// limit, lasting state is replaced by one pin with the reason overflow, and
-// transient state by one transient pin. Ends are dropped, which only keeps
-// pins longer. Both replacements absorb later additions.
+// limitChanges returns at most about limit changes, in canonical order. Beyond the limit, lasting
+// state is replaced by one pin with the reason overflow, and transient state by one transient pin.
+// Releases are dropped, which only keeps pins longer. Both replacements absorb later additions.
 func limitChanges(changes []change, limit int, overflow Reason) []change {
 	over := change{stateKey: stateKey{overflow, overBudget}, elsewhere: true}
 	held := 0
@@ -164,9 +163,8 @@ func limitChanges(changes []change, limit int, overflow Reason) []change {
 	return changes
 }
 
-// replaceCovered returns changes with over substituted for those that it covers.
-// State that survives a reset keeps its reason, so that the connection is
-// still closed.
+// replaceCovered substitutes the catch-all change over for the changes that it covers. State that
+// survives a reset keeps its reason, so that the connection is still closed.
 func replaceCovered(changes []change, over change) []change {
 	var kept summary
 	for _, c := range changes {

@@ -10,8 +10,8 @@ type tablePosition struct {
 	top   int    // depth + 1 inside the count of a TOP (n) clause
 }
 
-// step takes the next token, other than the later parts of a name, and reports whether
-// it may begin the name of a table.
+// step consumes the next token, other than the later parts of a name, and reports
+// whether it may begin the name of a table.
 func (p *tablePosition) step(t *token) (table bool) {
 	was, clause := p.next, uint64(1)<<min(p.depth, 63)
 	p.next = false
@@ -83,8 +83,8 @@ func (p *tablePosition) punct(c byte, was bool, clause uint64) {
 	}
 }
 
-// endClause ends the FROM clause at this depth. The deepest bit stands for all depths
-// from there on, and so is never cleared.
+// endClause ends the FROM clause at this depth. The deepest bit stands for all greater
+// depths too, and so is never cleared.
 func (p *tablePosition) endClause() {
 	if p.depth < 63 {
 		p.from &^= 1 << p.depth

@@ -46,8 +46,8 @@ func (t *Texts) slotsFor(hash uint64) [2]*textSlot {
 	return [2]*textSlot{&t.slots[hash%textSlots], &t.slots[hash>>32%textSlots]}
 }
 
-// add caches a text at its second miss. Most texts with inline values occur
-// only once.
+// add caches a text on its second cache miss. Most texts with inline values
+// occur only once.
 func (t *Texts) add(text []byte, hash uint64) *PreparedText {
 	if t == nil || len(text) > maxText {
 		return nil
@@ -134,10 +134,10 @@ func (j *Judge) cachedVerdict(text []byte, s *Settings, nested bool) (v Verdict,
 	return v, ok
 }
 
-// analyzeCached analyzes a complete text that nothing precedes in its request.
-// It uses the effects cached in p or in Judge.Texts, if any. The cache is
-// bypassed under SET NOEXEC ON and similar options, where the result would not
-// apply elsewhere.
+// analyzeCached analyzes a complete text that comes first in its request. It
+// uses the effects cached in p or in Judge.Texts, if any. The cache is bypassed
+// under SET NOEXEC ON and similar options, where the result would not apply
+// elsewhere.
 func (r *reader) analyzeCached(text []byte, p *PreparedText) {
 	if r.noExecOptions() != 0 || r.in.set {
 		r.analyzeWhole(text)

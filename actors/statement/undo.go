@@ -1,12 +1,11 @@
 package statement
 
-// A statement that ends state created by the same text cancels it out, even if
-// neither statement is certain to run, unless some path exits between the two.
-// Such a path starts at RETURN, GOTO, BREAK or CONTINUE, at a condition, or at
-// an error inside TRY. An error outside TRY shows in the response. An event
-// that can no longer be canceled out is loose.
+// A statement that ends state created by the same text cancels it out, even if neither statement is
+// certain to run, unless some path exits between the two. Such a path starts at RETURN, GOTO, BREAK
+// or CONTINUE, at a condition, or at an error inside TRY. An error outside TRY shows in the
+// response. An event that can no longer be canceled out is called loose.
 
-// noteEarlyExit handles statements that may skip what follows them.
+// noteEarlyExit handles statements that may skip later statements.
 func (r *reader) noteEarlyExit(k keyword) {
 	r.nextBlockIsLoop = k == kwWhile
 	switch {
@@ -24,8 +23,8 @@ func (r *reader) noteEarlyExit(k keyword) {
 	}
 }
 
-// loosen marks the events from index *from as loose, and advances the index.
-// It skips state that does not exist on this path.
+// loosen marks the events from index *from as no longer undoable, and advances the index. It skips
+// state that does not exist on this path.
 func (r *reader) loosen(from *int) {
 	next := len(r.v.events)
 	for i := next - 1; i >= *from; i-- {
@@ -96,8 +95,8 @@ func (r *reader) undo(e event) (undone bool) {
 // oldestOpen is the index of the oldest event that may still be undone.
 func (r *reader) oldestOpen() int { return max(r.loosened, len(r.v.events)-recentEvents) }
 
-// conditionsHoldSince reports whether the conditions entered since an event hold whenever its
-// state exists.
+// conditionsHoldSince reports whether the conditions of all branches entered since an event are
+// true whenever the event's state exists.
 func (r *reader) conditionsHoldSince(at int) bool {
 	e := &r.v.events[at]
 	for i := range r.frames[:r.frameCount] {
@@ -110,8 +109,8 @@ func (r *reader) conditionsHoldSince(at int) bool {
 	return !r.guarded || r.test.granted(e)
 }
 
-// undoAt ends the state of an event. Inside TRY that holds only if there is no
-// error, so the CATCH block must end it again, or pass the error on.
+// undoAt ends the state of an event. Inside TRY the state ends only if there is no error, so the
+// CATCH block must end it again, or rethrow the error.
 func (r *reader) undoAt(at int) bool {
 	m := &r.v.events[at]
 	if m.endedIn = r.innerTry(); m.endedIn != 0 {
@@ -119,7 +118,7 @@ func (r *reader) undoAt(at int) bool {
 	}
 	m.loose = true
 	e := event{kind: pinUndone, reason: m.reason, name: m.name, exact: true, inCurrentDB: m.inCurrentDB}
-	r.v.events = append(r.v.events, e) // not through record, which may move the events
+	r.v.events = append(r.v.events, e) // append directly, because record may move the events
 	return true
 }
 

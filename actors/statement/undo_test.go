@@ -27,7 +27,7 @@ func TestStateEndedOnAllPaths(t *testing.T) {
 		"TAKE IF @r >= 0 BEGIN WORK END ELSE RETURN GIVE":                 false,
 		"TAKE IF @r >= 0 RETURN GIVE":                                     true,
 		"TAKE IF @r < 0 GIVE":                                             true,
-		"TAKE IF @r <> 0 RETURN GIVE":                                     true, // 1: granted after a wait
+		"TAKE IF @r <> 0 RETURN GIVE":                                     true, // status 1 means granted after a wait
 		"TAKE IF @r < 0 OR @x = 1 RETURN GIVE":                            true,
 		"TAKE IF @x < 0 RETURN GIVE":                                      true,
 		"TAKE SET @r = -1 IF @r < 0 RETURN GIVE":                          true,
@@ -44,7 +44,7 @@ func TestStateEndedOnAllPaths(t *testing.T) {
 		"TRY{EXEC ('DECLARE c CURSOR FOR SELECT 1 DEALLOCATE c')}CATCH{THROW}END": false,
 		"TRY{EXEC ('DECLARE c CURSOR FOR SELECT 1 DEALLOCATE c')}CATCH{}END":      true,
 		"TRY{EXEC paired}CATCH{}END":                                              true,
-		"TRY{TAKE WORK GIVE}CATCH{SELECT 1 THROW}END":                             true, // an alias
+		"TRY{TAKE WORK GIVE}CATCH{SELECT 1 THROW}END":                             true, // THROW is a column alias here
 		"TRY{TAKE WORK GIVE}CATCH{IF @x = 1 THROW}END":                            true,
 		"TRY{TAKE WORK GIVE}CATCH{IF @x = 1 RETURN GIVE}END":                      true,
 		"TRY{TAKE WORK}CATCH{GIVE}END":                                            true,

@@ -1,21 +1,20 @@
 package statement
 
-// Policy is how to treat unseen code: procedures, and dynamic SQL from
-// variables.
+// Policy selects how to treat unseen code: procedures, and dynamic SQL from variables.
 type Policy uint8
 
 // The policies, which pool.procedures selects.
 const (
-	// TrustUnseen assumes that unseen code leaves no state but what the response
-	// shows (transactions). The server restores SET options when a procedure ends.
-	// The client may lose CONTEXT_INFO, session context, session-owned application
-	// locks, ##tables, global cursors, trace flags and XML documents.
+	// TrustUnseen assumes that unseen code leaves no state except transactions, which the
+	// response shows. The server restores SET options when a procedure ends. The client may
+	// lose CONTEXT_INFO, session context, session-owned application locks, ##tables, global
+	// cursors, trace flags and XML documents.
 	TrustUnseen Policy = iota
 	// PinUnseen keeps the client on its backend after the first unseen code.
 	PinUnseen
 )
 
-// Effects are what a request does besides changing settings and pins.
+// Effects is the set of a request's side effects, other than changes to settings and pins.
 type Effects uint32
 
 // Each effect's comment describes the request that has it.
@@ -25,10 +24,10 @@ const (
 	Identity Effects = 1 << iota
 	// Writes: rows were changed, so the next request may ask for @@ROWCOUNT.
 	Writes
-	// ReadsLast: it reads @@ROWCOUNT, @@ERROR, @@IDENTITY or SCOPE_IDENTITY()
-	// as the previous request left them.
+	// ReadsLast: the request reads @@ROWCOUNT, @@ERROR, @@IDENTITY or SCOPE_IDENTITY() as the
+	// previous request left them.
 	ReadsLast
-	// Unseen: it runs code that is not in its text. Triggers do not count.
+	// Unseen: the request runs code that is not in its text. Triggers do not count.
 	Unseen
 	// Begins, Commits, RollsBack, Saves: transaction statements, for servers
 	// that send no ENVCHANGE. They may be conditional.
@@ -39,29 +38,29 @@ const (
 	// Implicit: IMPLICIT_TRANSACTIONS may be ON, and a statement may begin a
 	// transaction.
 	Implicit
-	// Handles: it uses prepared statement handles, as with sp_execute or
-	// sp_unprepare inside a batch.
+	// Handles: the request uses prepared statement handles, as with sp_execute or sp_unprepare
+	// inside a batch.
 	Handles
-	// Resets: an RPC of sp_reset_connection, which resets if it has no error.
+	// Resets: the request is an RPC of sp_reset_connection, which resets the session unless it fails.
 	Resets
-	// Bulk: it has INSERT BULK, whose rows follow in a separate message.
+	// Bulk: the request has INSERT BULK, whose rows follow in a separate message.
 	Bulk
-	// OpensCursor: it is an RPC that returns a cursor handle. The pin is named
+	// OpensCursor: the request is an RPC that returns a cursor handle. The pin is named
 	// CursorName(0) until State.NameCursor renames it.
 	OpensCursor
 	// Cut: the text was not read to its end.
 	Cut
-	// Private: it may fire triggers that are not analyzed: DDL triggers, or
-	// those that the login cannot see. Such a request counts as a write when
-	// MARS runs it on another connection.
+	// Private: the request may fire triggers that are not analyzed: DDL triggers, or those
+	// that the login cannot see. Such a request counts as a write when MARS runs it on another
+	// connection.
 	Private
 	// BatchIdentity: like Identity, but at batch scope, which SCOPE_IDENTITY()
 	// in later batches shares.
 	BatchIdentity
-	// Remembered: it may change @@IDENTITY, @@FETCH_STATUS or @@CURSOR_ROWS.
+	// Remembered: the request may change @@IDENTITY, @@FETCH_STATUS or @@CURSOR_ROWS.
 	Remembered
-	// ReadsScopeIdentity, ReadsRemembered: it reads those values, which may
-	// come from an earlier request even if this one inserts rows.
+	// ReadsScopeIdentity, ReadsRemembered: the request reads SCOPE_IDENTITY(), or a value listed
+	// under Remembered. The value may come from an earlier request even if this one inserts rows.
 	ReadsScopeIdentity
 	ReadsRemembered
 	// OthersBatchIdentity, OthersRemembered: left by an earlier client; see HandOver.
@@ -73,12 +72,12 @@ const (
 	// the text has its own scope and sets NOCOUNT or may not end with a counted
 	// statement, or it ends with a system procedure.
 	Uncounted
-	// LeavesLast: it may run no statement that sets @@ROWCOUNT and @@ERROR, so
-	// they may keep the previous request's values.
+	// LeavesLast: the request may run no statement that sets @@ROWCOUNT and @@ERROR, so they
+	// may keep the previous request's values.
 	LeavesLast
 
-	// NeedsRowCount, NeedsError, NeedsIdentity, NeedsScopeIdentity: reads @@ROWCOUNT, @@ERROR,
-	// @@IDENTITY or SCOPE_IDENTITY() before any of its own statements can have set that value.
+	// NeedsRowCount, NeedsError, NeedsIdentity, NeedsScopeIdentity: the request reads @@ROWCOUNT,
+	// @@ERROR, @@IDENTITY or SCOPE_IDENTITY() before any of its own statements can have set that value.
 	NeedsRowCount
 	NeedsError
 	NeedsIdentity
@@ -86,10 +85,10 @@ const (
 	// Inserts: like Identity, by a statement of the request itself and not of stored code.
 	Inserts
 
-	// NeedsEarlier is every read of a value that an earlier request has set.
+	// NeedsEarlier combines the effects of reading a value that an earlier request has set.
 	NeedsEarlier = NeedsRowCount | NeedsError | NeedsIdentity | NeedsScopeIdentity
 
-	// Transactions is every effect on transactions that a text can have.
+	// Transactions combines all effects on transactions that a text can have.
 	Transactions = Begins | Commits | RollsBack | Saves | Implicit
 )
 
@@ -110,13 +109,13 @@ type Verdict struct {
 	unread          []Reference
 	changed         []string // see ChangedDatabases
 	defines         bool
-	replaces        bool // it may replace a whole database
+	replaces        bool // the request may replace a whole database
 	drops           bool // see DropsDatabase
 	rollsBackToName bool // see RollsBackToName
 	leavesOpen      bool // see LeavesTransactionOpen
 	namesObjects    bool
 	login           LoginValues
-	hidesErrors     bool // unread code ran inside TRY, which hides its errors
+	hidesErrors     bool // stored code that has not been analyzed ran inside TRY, which hides its errors
 	compacted       bool // events were replaced by their net effect
 	cursor          cursorUse
 	initial         Settings // the settings before the request
@@ -175,21 +174,21 @@ type eventKind uint8
 
 const (
 	pinMade               eventKind = iota
-	pinTransient                    // made and ended again, so left only if the response has an error
-	pinEnded                        // ended by name
+	pinTransient                    // the state was created and ended, so it remains only if the response has an error
+	pinEnded                        // the named pin ended
 	pinsAllEnded                    // all pins with the reason ended
-	pinMayHaveEnded                 // ended by name, if that statement ran
-	pinWithStatus                   // made unless the return status is negative
-	transactionRolledBack           // rolled back at all levels
+	pinMayHaveEnded                 // the named pin ended, if the statement ran
+	pinWithStatus                   // a pin was created, unless the return status is negative
+	transactionRolledBack           // the transaction was rolled back at all levels
 	pinUndone                       // the request ended state that it had created
 	keySet                          // a session context key was set; pins if the response has an error
 )
 
-// tranState is what a text shows about the open transaction at one point.
+// tranState is the transaction state at one point of a text, as far as the text shows it.
 type tranState uint8
 
 const (
-	tranAsBefore tranState = iota // the one that was open before the request, if any
+	tranAsBefore tranState = iota // the transaction that was open before the request, if any
 	tranInside                    // a transaction is certainly open
 	tranUnclear
 )
@@ -198,13 +197,13 @@ type event struct {
 	kind        eventKind
 	reason      Reason
 	exact       bool // the name must match case-sensitively
-	cond        bool // it may not have run
-	loose       bool // the request may exit after it, so undo cannot cancel it
-	uncounted   bool // it may have run many times
+	cond        bool // the statement might not have run
+	loose       bool // the request may exit after the event, so undo cannot cancel it
+	uncounted   bool // the statement may have run many times
 	inCurrentDB bool // a lock that APPLOCK_MODE can check; see canProbeLock
 	tran        tranState
 	lock        int // identifies a lock whose status is kept, see lockStatus
-	endedIn     int // the TRY block in which it ended, unless that had an error
-	repeats     int // how many more times than once the state was created
+	endedIn     int // the TRY block that ended the state, unless the block had an error
+	repeats     int // how often the state was created after the first time
 	name        string
 }

@@ -18,7 +18,7 @@ type Tenant struct {
 	App      string `json:"app"`
 }
 
-// Measure is what tenants are ranked by.
+// Measure is the quantity by which tenants are ranked.
 type Measure int
 
 // The measures are seconds spent waiting for a connection, seconds spent holding one,
