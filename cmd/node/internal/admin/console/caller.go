@@ -12,7 +12,7 @@ type Caller struct {
 	Token []byte `json:"token,omitempty"` // digest of admin.token, if User is status.ByHTTP
 }
 
-// NewCaller returns an operator whom the node with these settings has authenticated.
+// NewCaller returns the Caller for an operator who was authenticated with the admin settings a.
 func NewCaller(a configs.Admin, who, role string) Caller {
 	c := Caller{User: who, Rank: ranks[role]}
 	if who == status.ByHTTP {

@@ -36,7 +36,7 @@ func parseClauses(st piece) (piece, *refusal.Error) {
 	return st, err
 }
 
-// parseFilter reads what follows WHERE. Anything else than comparisons joined by AND is an
+// parseFilter parses the tokens after WHERE. Anything other than comparisons joined by AND is an
 // error: a condition that was skipped would widen a KILL.
 func parseFilter(ts []token) (f status.Filter, _ *refusal.Error) {
 	for {

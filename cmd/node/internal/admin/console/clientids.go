@@ -14,9 +14,9 @@ const (
 	firstFleetID, lastFleetStart actor.ID = 1e14, 9e14
 )
 
-// ClientIDsAbove returns where a process begins to count client ids, so that KILL with a SPID or
-// with another node's id matches no client. last is the highest id of the process that it replaces,
-// or 0. The start in a fleet is random, which also works without Redis and across restarts.
+// ClientIDsAbove returns the number above which a process assigns client ids. It is chosen so that KILL
+// with a SPID or with another node's id matches no client. last is the highest id of the process that it
+// replaces, or 0. The start in a fleet is random, which also works without Redis and across restarts.
 func ClientIDsAbove(fleet bool, last actor.ID) actor.ID {
 	if fleet && last < firstFleetID {
 		return firstFleetID + rand.N(lastFleetStart-firstFleetID)

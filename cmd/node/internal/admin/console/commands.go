@@ -9,7 +9,7 @@ import (
 )
 
 // commands lists the commands of SHOW HELP with their required roles. SHOW is implemented in
-// status.Views, and the others in orders.go.
+// status.Views, and the others in dispatch.go.
 var commands = []struct {
 	verb, usage, role, about string
 }{
@@ -72,7 +72,7 @@ func roleFor(verb string) string {
 	return ""
 }
 
-// Help is SHOW HELP.
+// Help returns the table of SHOW HELP.
 func Help(context.Context, *status.Node, status.Query) status.Table {
 	t := status.NewTable("command", "role", "what_it_does")
 	for _, c := range commands {

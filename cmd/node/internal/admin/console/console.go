@@ -26,8 +26,8 @@ type Node interface {
 	// ReloadAndDescribe reads the configuration again. fallbacks is the number of names that the
 	// operator allows to fall back to another server.
 	ReloadAndDescribe(fallbacks int) (Reloaded, error)
-	// Vacate closes idle connections in a database of a bucket's server, "" for all
-	// of its databases, on all nodes.
+	// Vacate makes all nodes close their idle connections to a database of a bucket's server. An
+	// empty database means all databases.
 	Vacate(bucket, database string)
 	// Stop drains the node and shuts it down.
 	Stop()
@@ -74,7 +74,7 @@ func rankOf(u configs.AdminUser) (rank int) {
 	return rank
 }
 
-// realm keeps digests of the console apart from those of buckets: no bucket can have this id.
+// realm separates the console's password digests from those of buckets: no bucket can have this id.
 const realm = "admin.users"
 
 // Serves implements session.Console.
@@ -93,7 +93,7 @@ func (c *Console) login(name, password, from string) (u user, ok bool) {
 	return u, true
 }
 
-// Role returns a user's highest role, or "" if the login fails. It is for HTTP.
+// Role returns a user's highest role, or "" if the login fails. HTTP authentication uses it.
 func (c *Console) Role(name, password, from string) string {
 	u, _ := c.login(name, password, from)
 	for role, rank := range ranks {
@@ -120,7 +120,7 @@ func Run(ctx context.Context, n Node, s *status.Node, log *slog.Logger, who, rol
 	return o.run(text)
 }
 
-// operator is one login. It implements session.Operator.
+// operator is one console session. It implements session.Operator.
 type operator struct {
 	*Console
 	id   actor.ID
@@ -129,10 +129,10 @@ type operator struct {
 	from string
 
 	dryRun dryRun
-	remote bool // it runs this node's part of a FLEET command
+	remote bool // true when running this node's part of a FLEET command
 }
 
-// Run implements session.Operator. Tools print the rows on terminals as they are.
+// Run implements session.Operator. It escapes text values, because tools print them to terminals as is.
 func (o *operator) Run(batch string) session.ConsoleAnswer {
 	a := o.run(batch)
 	for _, r := range a.Results {
@@ -202,7 +202,7 @@ func (o *operator) statement(st piece, parseOnly bool, a *session.ConsoleAnswer)
 	return session.ConsoleResult(t), err
 }
 
-// execute runs a command if the operator's role allows it, and logs those that change something.
+// execute runs a command if the operator's role allows it, and logs commands that change state.
 func (o *operator) execute(st piece, a *session.ConsoleAnswer) (t status.Table, err *refusal.Error) {
 	if role := roleFor(st.verb); o.rank < ranks[role] {
 		o.log.Warn("console command denied", "command", st.verb, "user", o.user, "from", o.from, "client", o.id)
@@ -221,7 +221,7 @@ func (o *operator) execute(st piece, a *session.ConsoleAnswer) (t status.Table, 
 	default:
 		t, err = o.order(st, a)
 	}
-	if o.outdated(st) { // also if the upgrade came while the command ran: the new version may have missed it
+	if o.outdated(st) { // the new version may also have missed a command that was running when the upgrade happened
 		t, err = status.Table{}, badCommand("the node has been upgraded, and this session belongs to the previous version; reconnect and repeat %s", st.verb)
 	}
 	said := []any{"command", st.String(), "user", o.user, "from", o.from, "client", o.id}
@@ -245,7 +245,7 @@ func badCommand(format string, args ...any) *refusal.Error {
 	return &refusal.Error{Cause: refusal.BadCommand, Detail: fmt.Sprintf(format, args...)}
 }
 
-// show answers SHOW.
+// show runs a SHOW command.
 func (o *operator) show(st piece) (status.Table, *refusal.Error) {
 	args := st.args
 	if len(args) == 0 || len(args) > 2 {
@@ -280,7 +280,7 @@ func (o *operator) show(st piece) (status.Table, *refusal.Error) {
 	return t, nil
 }
 
-// bucket finds a bucket by its name in any case.
+// bucket finds a bucket by name, ignoring case.
 func (o *operator) bucket(t token) (status.Bucket, *refusal.Error) {
 	all := o.status.Buckets()
 	i := slices.IndexFunc(all, func(b status.Bucket) bool { return strings.EqualFold(b.ID, t.text) })

@@ -67,13 +67,13 @@ func TestConsoleSaysWhoWaitsAndWhoHolds(t *testing.T) {
 	}
 }
 
-// The console and HTTP answer with the same rows.
+// The console and HTTP return the same rows.
 func TestConsoleAndHTTPAgree(t *testing.T) {
 	s := nodetest.Server(t, sandbox.Options{})
 	n := nodetest.Start(t, nodetest.ConsoleConfig(nodetest.Bucket("bucket-001", s, 2, "app1")))
 	db := n.Open(t, "app1")
 	nodetest.One[int](t, db, "SELECT 1")
-	_ = db.Close() // an idle backend for SHOW POOLS
+	_ = db.Close() // leaves an idle backend for SHOW POOLS
 	nodetest.Eventually(t, "one is idle", func() bool {
 		v, _ := n.Metric(t, `proxy_connections_idle{bucket_id="bucket-001"}`)
 		return v == 1
@@ -123,7 +123,7 @@ func TestConsoleLogins(t *testing.T) {
 	if err := n.Open(t, "sluice", "user", configs.RoleStats).PingContext(t.Context()); nodetest.SQLError(err) != 18456 || strings.Contains(err.Error(), "Sluice") {
 		t.Errorf("without users the login goes to the only bucket, not: %v", err)
 	}
-	nodetest.Rows(t, op, "SHOW VERSION") // operators that are connected stay
+	nodetest.Rows(t, op, "SHOW VERSION") // existing console sessions stay connected
 }
 
 func TestConsoleRoles(t *testing.T) {
@@ -273,7 +273,7 @@ func TestConsoleKillsReloadsAndDrains(t *testing.T) {
 func TestConsoleWithoutAServer(t *testing.T) {
 	s := nodetest.Server(t, sandbox.Options{})
 	b := nodetest.Bucket("bucket-001", s, 1, "app1")
-	b.Port = 1 // nobody listens there
+	b.Port = 1 // nothing listens on this port
 	n := nodetest.Start(t, nodetest.ConsoleConfig(b))
 	op := n.Console(t, configs.RoleStats)
 	if got := nodetest.One[string](t, op, "SELECT @@VERSION"); !strings.HasPrefix(got, "Microsoft SQL Server compatible console of Sluice") {
@@ -293,7 +293,7 @@ func TestConsoleWithoutAServer(t *testing.T) {
 	if got := nodetest.Rows(t, op, "SET NOCOUNT ON SHOW VERSION"); len(got) != 1 || got[0]["node"] != "node-1" {
 		t.Errorf("behind SET: %v", got)
 	}
-	// As an RPC with parameters, as a prepared statement, and in a transaction.
+	// Commands also work as an RPC with parameters, as a prepared statement, and in a transaction.
 	rows, err := op.QueryContext(t.Context(), "SHOW BUCKETS", sql.Named("p1", 1))
 	if err != nil || !rows.Next() {
 		t.Errorf("with parameters: %v", err)

@@ -14,10 +14,10 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/agreement"
 )
 
-// The commands that change something.
+// This file runs the commands that change state.
 
 const (
-	inspectWithin = time.Second      // for a governor's answer
+	inspectWithin = time.Second      // timeout for a governor's reply
 	pauseWait     = 10 * time.Second // default wait of PAUSE
 	maxPauseWait  = 10 * time.Minute
 	pausePoll     = 10 * time.Millisecond
@@ -69,7 +69,7 @@ func (o *operator) order(st piece, a *session.ConsoleAnswer) (status.Table, *ref
 	return said("the node is draining and will then stop; this console stays available until then"), nil
 }
 
-// local adds to a result that the command applied to only one node of a fleet.
+// local adds a note to a result if the command reached only one node or process of several.
 func (o *operator) local(t status.Table, err *refusal.Error) (status.Table, *refusal.Error) {
 	if !o.remote && !o.status.Fleet.Alone() {
 		t.Message = "This command applied only to node " + o.status.Name() + ". Use the FLEET prefix to run it on all nodes."
@@ -100,7 +100,7 @@ func (o *operator) buckets(args []token) (about []status.Bucket, rest []token, e
 	if _, bad := strconv.Atoi(args[0].text); bad != nil || args[0].quoted || len(args) > 1 {
 		return nil, nil, err
 	}
-	return all, args, nil // a number of seconds
+	return all, args, nil // the argument is a timeout in seconds, not a bucket
 }
 
 // patience parses a command's timeout argument.
@@ -125,7 +125,7 @@ func tell(to []status.Bucket, m bucket.Msg) *refusal.Error {
 	return nil
 }
 
-// every reports whether f holds for all buckets.
+// every returns a function that reports whether f is true for all buckets.
 func every(all []status.Bucket, f func(*bucket.Gauges) bool) func() bool {
 	return func() bool {
 		return !slices.ContainsFunc(all, func(b status.Bucket) bool { return !f(b.Gauges) })
@@ -177,7 +177,7 @@ func (o *operator) wait(most time.Duration, f func() bool) {
 
 func (o *operator) resume(args []token) (status.Table, *refusal.Error) {
 	force := len(args) > 0 && args[len(args)-1].is("FORCE")
-	if force && len(args) == 1 { // a bucket may have that name
+	if force && len(args) == 1 { // a bucket may be named FORCE
 		_, unknown := o.bucket(args[0])
 		force = unknown != nil
 	}

@@ -20,10 +20,10 @@ var docs = flag.Bool("docs", false, "write the outputs in docs/reference/console
 
 const consoleDoc = "../../../../../docs/reference/console.md"
 
-// exampleRows is the most rows that the example of a list shows.
+// exampleRows is the maximum number of rows in an example output.
 const exampleRows = 2
 
-// outputs finds the marks in docs/reference/console.md and what is below each.
+// outputs matches each marker comment in docs/reference/console.md and the code block below it.
 var outputs = regexp.MustCompile("<!-- ([A-Z][A-Za-z0-9 -]*) -->\n(\n```\n(?s:.*?)\n```\n)?")
 
 // docs/reference/console.md shows the output of the commands. With -docs the test regenerates it,
@@ -89,7 +89,7 @@ func TestConsoleDoc(t *testing.T) {
 	}
 }
 
-// columnsIn are the names above the line of dashes.
+// columnsIn returns the column names of an output block, which are above the line of dashes.
 func columnsIn(block string) string {
 	lines := strings.Split(block, "\n")
 	for i, l := range lines {

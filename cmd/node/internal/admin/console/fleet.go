@@ -21,7 +21,7 @@ import (
 var fleetVerbs = []string{"SHOW", "KILL", "PAUSE", "RESUME", "DISABLE", "ENABLE", "WAIT_CLOSE", "RELOAD", "CONFIRM", "REREAD", "TRACE"}
 
 const (
-	answerWithin = 5 * time.Second // for a node's answer, after the time that the command waits
+	answerWithin = 5 * time.Second // timeout for a node's reply, in addition to the command's own wait
 	reloadWithin = time.Minute
 	maxReport    = 1800 // characters in a list of nodes; drivers cut longer messages
 )
@@ -30,7 +30,7 @@ const (
 type outcome struct {
 	node string
 	reply
-	silent bool // it did not answer; Detail says why
+	silent bool // the node did not respond; Detail has the reason
 }
 
 // onAllNodes runs a command on every node and merges the results.
@@ -85,7 +85,7 @@ func checkFleet(st piece) *refusal.Error {
 	return nil
 }
 
-// timeFor returns how long nodes may take to answer a command.
+// timeFor returns how long nodes may take to respond to a command.
 func (o *operator) timeFor(st piece) time.Duration {
 	switch st.verb {
 	case "RELOAD", "CONFIRM":
@@ -113,9 +113,9 @@ func outcomes(results []fleet.Result) []outcome {
 	return all
 }
 
-// merge makes one result of all nodes' outcomes. A list names the nodes that failed. A command
-// that changes something fails with them, and returns no rows: many drivers would miss an
-// error that follows rows.
+// merge combines all nodes' outcomes into one result. If some nodes failed, SHOW and TRACE name
+// them in the result. A command that changes state then fails and returns no rows, because many
+// drivers would miss an error that follows rows.
 func merge(st piece, all []outcome) (status.Table, *refusal.Error) {
 	var done, failed []string
 	for _, n := range all {
@@ -142,7 +142,7 @@ func merge(st piece, all []outcome) (status.Table, *refusal.Error) {
 	return t, nil
 }
 
-// summary is what a node did, in a few words.
+// summary describes a node's result in a few words.
 func (n outcome) summary() string {
 	at := slices.IndexFunc(n.Columns, func(c column) bool { return c.Name == "result" })
 	if len(n.Rows) == 1 && at >= 0 && at < len(n.Rows[0]) && n.Rows[0][at] != nil {

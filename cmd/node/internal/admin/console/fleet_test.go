@@ -69,7 +69,7 @@ func TestFleetCommands(t *testing.T) {
 	nodetest.Rows(t, op, "FLEET RESUME bucket-001")
 	paused("ok ok")
 
-	// Only node-2 has a configuration to read.
+	// Only node-2 has a configuration to reload.
 	next := *second.Config
 	next.Buckets = []configs.Bucket{next.Buckets[0]}
 	next.Buckets[0].MaxConnections = 9
@@ -83,7 +83,7 @@ func TestFleetCommands(t *testing.T) {
 
 func TestListsFilterAndReportTruncation(t *testing.T) {
 	t.Parallel()
-	const clients = 205 // more than a governor lists
+	const clients = 205 // more clients than fit in a governor's snapshot
 	s := nodetest.Server(t, sandbox.Options{})
 	other := nodetest.Bucket("bucket-002", s, 1, "app2")
 	other.Port = 1
@@ -175,7 +175,7 @@ func TestKilledClientsAreToldWhy(t *testing.T) {
 
 func TestFilterSearchesTheWholeQueue(t *testing.T) {
 	t.Parallel()
-	const waiters = 103 // more than a governor lists
+	const waiters = 103 // more waiters than fit in a governor's snapshot
 	c := nodetest.ConsoleConfig(nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{}), 1, "app1"))
 	c.Proxy.QueueTimeout = time.Hour
 	n := nodetest.Start(t, c)

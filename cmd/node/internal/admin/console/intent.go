@@ -16,7 +16,8 @@ import (
 var controlFlow = []string{"IF", "ELSE", "WHILE", "GOTO", "RETURN", "THROW", "CATCH"}
 
 var (
-	// endsTransaction is the conditional statement of drivers. Nothing after it depends on the condition.
+	// endsTransaction matches the conditional COMMIT or ROLLBACK that drivers send. Nothing after it
+	// depends on the condition.
 	endsTransaction = regexp.MustCompile(`^IF @@TRANCOUNT > 0 (COMMIT|ROLLBACK)( TRAN| TRANSACTION)?$`)
 	// complete matches the end of a statement that the next word cannot continue.
 	complete = regexp.MustCompile(`(^| )(SET (\w+ , )*\w+( \w+)? (ON|OFF)|SET \w+ \S+|LEVEL (READ \w+|REPEATABLE READ|SNAPSHOT|SERIALIZABLE)|(USE|PRINT) \S+|GO)$`)
@@ -24,7 +25,7 @@ var (
 	completeLine = regexp.MustCompile(`(^| )(TRAN|TRANSACTION|COMMIT|ROLLBACK|BEGIN|TRY|END|'|\)|@@\w+|\d+)$`)
 )
 
-// shape returns tokens in upper case, with ' for each quoted one.
+// shape joins tokens in upper case, and replaces each quoted token with a single quote.
 func shape(ts []token) string {
 	words := make([]string, len(ts))
 	for i, t := range ts {
@@ -35,7 +36,7 @@ func shape(ts []token) string {
 	return strings.Join(words, " ")
 }
 
-// conditional reports whether what follows in the batch may depend on a T-SQL statement.
+// conditional reports whether st has T-SQL control flow that could skip the rest of the batch.
 func (st piece) conditional() bool {
 	return !st.isCommand() && !endsTransaction.MatchString(shape(st.all)) && slices.ContainsFunc(st.all, func(t token) bool {
 		return wordIn(t, controlFlow) || !t.quoted && strings.Contains(t.text, "--") // names may have dashes, but here they begin a comment
@@ -69,10 +70,10 @@ func checkIntent(batch []piece) *refusal.Error {
 // dryRunOptions are the SET options under which SQL Server does not execute statements.
 var dryRunOptions = []string{"PARSEONLY", "NOEXEC", "FMTONLY", "SHOWPLAN_ALL", "SHOWPLAN_TEXT", "SHOWPLAN_XML"}
 
-// dryRun holds those of dryRunOptions that are on in a session.
+// dryRun is the set of dryRunOptions that are on in a session.
 type dryRun map[string]bool
 
-// apply follows the SET statements in st. After a condition, ON counts and OFF does not.
+// apply records the SET statements in st. If they are conditional, it applies ON but ignores OFF.
 func (d dryRun) apply(st piece, conditional bool) {
 	var named []string
 	for i, t := range st.all {

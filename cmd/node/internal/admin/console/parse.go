@@ -15,10 +15,10 @@ type piece struct {
 	// verb is the command in upper case, or SELECT for a query. It is "" for an ignored statement,
 	// such as the SET statements that drivers send at login.
 	verb string
-	args []token // after the verb
+	args []token // the tokens after the verb
 
 	all        []token
-	terminated bool // by a semicolon
+	terminated bool // the statement ends with a semicolon
 
 	// The clauses of a command; see parseClauses.
 	fleet bool
@@ -38,8 +38,8 @@ func beginsCommand(t token) bool {
 // token is a word, a quoted string or a punctuation character.
 type token struct {
 	text   string
-	quoted bool // by '', "" or []
-	first  bool // on its line
+	quoted bool // enclosed in '', "" or []
+	first  bool // the first token on its line
 	// unclosed marks a quoted text or a comment that lasts to the end of the batch.
 	unclosed bool
 }
@@ -84,8 +84,8 @@ func parseBatch(text string) []piece {
 	return all
 }
 
-// sets reports whether a statement is SET key = value or SET key TO value. These are for a
-// pooler; the SET statements of T-SQL look different.
+// sets reports whether a statement is SET key = value or SET key TO value. Such statements are
+// meant for a pooler; the SET statements of T-SQL look different.
 func sets(ts []token) bool {
 	return len(ts) > 2 && ts[0].is("SET") && !strings.HasPrefix(ts[1].text, "@") && (ts[2].is("=") || ts[2].is("TO"))
 }
@@ -100,7 +100,7 @@ func newPiece(ts []token) piece {
 	return piece{verb: strings.ToUpper(ts[0].text), args: ts[1:]}
 }
 
-// tokens splits a text; comments are left out.
+// tokens splits text into tokens, skipping comments.
 func tokens(text string) []token {
 	var out []token
 	first := true
@@ -139,7 +139,7 @@ func tokens(text string) []token {
 				n++
 			}
 			if n == 1 && (c == 'N' || c == 'n') && len(rest) > 1 && rest[1] == '\'' {
-				i++ // N'text'
+				i++ // skip the N of N'text'
 				continue
 			}
 			add(rest[:n], false)
@@ -171,8 +171,8 @@ func commentLength(s string) int {
 	return -1
 }
 
-// quotedText reads the quoted text that s begins with, in which the closing
-// quote is doubled, and returns how many bytes it takes.
+// quotedText parses the quoted text at the start of s, and returns it with the number of bytes
+// consumed. A doubled closing quote is an escape.
 func quotedText(s string) (text string, n int, closed bool) {
 	end := s[0]
 	if end == '[' {
@@ -191,7 +191,8 @@ func quotedText(s string) (text string, n int, closed bool) {
 	return b.String(), n, false
 }
 
-// isWordByte also accepts the dots and dashes of bucket names, and the @ of server variables.
+// isWordByte reports whether c can be part of a word. That includes the dots and dashes of bucket
+// names, and the @ of server variables.
 func isWordByte(c byte) bool {
 	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c >= 0x80 || strings.IndexByte("_.-@#$*", c) >= 0
 }

@@ -19,8 +19,8 @@ var pauseKinds = map[string]session.PauseKind{
 	"application": session.PauseApplication, "app": session.PauseApplication,
 }
 
-// pausesClients reports whether a command is such a PAUSE or RESUME. A bucket may be called
-// "database": it is meant unless a name follows.
+// pausesClients reports whether a command pauses or resumes clients rather than buckets. If a
+// bucket is named "database", that word means the bucket unless a name follows.
 func (o *operator) pausesClients(st piece) bool {
 	switch {
 	case st.verb != "PAUSE" && st.verb != "RESUME":
@@ -42,8 +42,8 @@ func (o *operator) pausesClients(st piece) bool {
 // pauseCommand is a PAUSE or RESUME of clients.
 type pauseCommand struct {
 	session.Pause
-	seconds []token // of PAUSE; at most one
-	to      []token // the bucket of RESUME; at most one
+	seconds []token // the timeout of PAUSE; at most one token
+	to      []token // the target bucket of RESUME; at most one token
 	force   bool
 }
 
@@ -68,7 +68,7 @@ func parsePause(st piece) (c pauseCommand, ok bool) {
 	return c, c.Kind != "" && len(rest) == 0
 }
 
-// signature names the operator in pauses and moves.
+// signature returns "user on node", which is recorded as the author of pauses and moves.
 func (o *operator) signature() string { return o.user + " on " + o.status.Name() }
 
 func (o *operator) pauseClients(st piece) (status.Table, *refusal.Error) {

@@ -12,7 +12,7 @@ import (
 // This file answers the queries that drivers and tools send at login, as a server would. Unknown
 // values are NULL.
 
-// probe answers a SELECT. One with a FROM has no rows.
+// probe returns the result of a SELECT. A SELECT with a FROM clause returns no rows.
 func (o *operator) probe(args []token) session.ConsoleResult {
 	var r session.ConsoleResult
 	row := []any{}
@@ -97,7 +97,7 @@ func (o *operator) value(item []token) any {
 		return n
 	}
 	word := strings.ToUpper(head.text)
-	inner := func() []token { // between the parentheses
+	inner := func() []token { // returns the tokens between the parentheses
 		if len(item) < 3 || item[1].text != "(" {
 			return nil
 		}

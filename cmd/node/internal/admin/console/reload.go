@@ -10,11 +10,11 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/routing/directory"
 )
 
-// Reloaded is what a reload did.
+// Reloaded is the result of a reload.
 type Reloaded struct {
 	Changed      []string
 	NeedsRestart []string // changed keys that keep their old value
-	Warnings     []string // that the previous configuration did not have
+	Warnings     []string // only warnings that the previous configuration did not have
 }
 
 // reload runs RELOAD.

@@ -21,14 +21,14 @@ import (
 // fleetTopic names the calls that carry FLEET commands, and the version of their JSON.
 const fleetTopic = "console/1"
 
-// request is a FLEET command on its way to all nodes.
+// request is a FLEET command as it is sent to all nodes.
 type request struct {
 	Verb  string        `json:"verb"`
 	Args  []argument    `json:"args,omitempty"`
 	Where status.Filter `json:"where,omitempty"`
 	Limit int           `json:"limit,omitempty"`
 
-	// The operator, as the node that checked the password knows them.
+	// The operator's identity, according to the node that checked the password.
 	User  string `json:"user"`
 	Rank  int    `json:"rank"`
 	From  string `json:"from"`
@@ -45,7 +45,7 @@ type reply struct {
 	Columns []column      `json:"columns,omitempty"`
 	Rows    [][]*string   `json:"rows,omitempty"`
 	LeftOut int           `json:"left_out,omitempty"`
-	Cause   refusal.Cause `json:"cause,omitempty"` // of a failure
+	Cause   refusal.Cause `json:"cause,omitempty"` // set if the command failed
 	Detail  string        `json:"detail,omitempty"`
 }
 
@@ -76,8 +76,8 @@ func tokenDigest(a configs.Admin) []byte {
 	return sum[:]
 }
 
-// rankIn returns the operator's rank on a node with these settings: the lower of its own
-// and the calling node's.
+// rankIn returns the operator's rank on a node with these settings: the lower of the rank
+// configured here and the rank on the calling node.
 func (r request) rankIn(a configs.Admin) int {
 	if r.User == status.ByHTTP && subtle.ConstantTimeCompare(r.Token, tokenDigest(a)) == 1 {
 		return r.Rank

@@ -14,7 +14,7 @@ import (
 // sameAs returns the SHOW command that is equivalent to a SQL Server command.
 func sameAs(st piece) (show piece, ok bool) {
 	words := append([]token{{text: st.verb}}, st.args...)
-	for i, t := range words { // EXEC master.dbo.sp_who2 'active'
+	for i, t := range words { // for example, EXEC master.dbo.sp_who2 'active'
 		switch strings.ToUpper(t.text[strings.LastIndexByte(t.text, '.')+1:]) {
 		case "SP_WHO", "SP_WHO2":
 			return piece{verb: "SHOW", args: []token{{text: "clients"}}, where: whoFilter(words[i+1:])}, true

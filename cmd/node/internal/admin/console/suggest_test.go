@@ -31,10 +31,10 @@ func TestConsoleOrdersForAll(t *testing.T) {
 	if got := nodetest.Rows(t, op, "WAIT_CLOSE bucket-001 0")[0]["result"]; !strings.HasPrefix(got, "1 backends opened before") {
 		t.Errorf("with one in use: %s", got)
 	}
-	later := n.Conn(t, "app2") // its backend is a new one
+	later := n.Conn(t, "app2") // this client gets a new backend
 	nodetest.One[int](t, later, "SELECT 1")
 	_ = holder.Close()
-	// The other bucket's tenant has used more.
+	// The other bucket's tenant has higher usage, so the filter must apply before the row limit.
 	if _, page := n.Get(t, "health", "/debug/actors?show=tenants&format=text&n=1&bucket=bucket-002"); !strings.Contains(page, "app2") {
 		t.Errorf("the tenants of bucket-002: %s", page)
 	}
@@ -189,7 +189,7 @@ func TestConsoleSaysWhatFillsThePool(t *testing.T) {
 		t.Fatal("there is such a table")
 	}
 	rows := map[string]map[string]string{}
-	nodetest.Eventually(t, "the last request is counted", func() bool { // only after the client has its response
+	nodetest.Eventually(t, "the last request is counted", func() bool { // a request is counted only after the client has its response
 		for _, row := range nodetest.Rows(t, op, "SHOW STATEMENTS bucket-001") {
 			rows[row["statement"]] = row
 		}

@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/internal/trace"
 )
 
-// trace answers TRACE, which `sluice trace` repeats.
+// trace runs the TRACE command, which `sluice trace` polls.
 func (o *operator) trace(st piece) (status.Table, *refusal.Error) {
 	stops := len(st.args) == 2 && st.args[1].is("STOP")
 	if len(st.args) != 1 && !stops {

@@ -10,16 +10,16 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 )
 
-// Answers are the rows of the FLEET SHOW commands that a Snapshot is made of.
+// Answers holds the results of the FLEET SHOW commands from which a Snapshot is built.
 type Answers struct {
 	Versions, Lists, Buckets, Queue, Pauses []status.Row
-	Health, Errors, Pooling, Backends       []status.Row // may lack nodes, such as older ones
+	Health, Errors, Pooling, Backends       []status.Row // some nodes, such as older ones, may have no rows here
 
 	Asked       string         // the node that ran the commands
-	AskedHealth *status.Health // its /health, if it lacks SHOW HEALTH
+	AskedHealth *status.Health // that node's /health, if it does not support SHOW HEALTH
 }
 
-// Add adds the same tables from a node's status.Summary.
+// Add appends the tables of one node's status.Summary.
 func (a *Answers) Add(from status.NodeAnswer) {
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(from.Data, &fields) != nil {

@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 )
 
-// BlockedBuckets returns the first buckets in which clients wait for others.
+// BlockedBuckets returns up to three buckets that have both waiting clients and connections in use.
 func (s Snapshot) BlockedBuckets() (ids []string) {
 	const most = 3
 	for _, b := range s.Buckets {

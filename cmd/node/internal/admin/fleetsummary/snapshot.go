@@ -21,7 +21,7 @@ type Snapshot struct {
 
 // Problem is something that needs an operator's attention.
 type Problem struct {
-	Nodes  []string `json:"nodes,omitempty"` // that have it
+	Nodes  []string `json:"nodes,omitempty"` // the affected nodes
 	Bucket string   `json:"bucket,omitempty"`
 	Text   string   `json:"text"`
 }
@@ -29,7 +29,7 @@ type Problem struct {
 // Node is one node. During an upgrade, it is the sum of two processes.
 type Node struct {
 	Name    string `json:"name"`
-	Status  string `json:"status"` // as in /health; up if its version reports none, unknown if it did not answer
+	Status  string `json:"status"` // as in /health; up if its version reports none, unknown if it did not respond
 	Version string `json:"version"`
 	UptimeS int64  `json:"uptime_s"`
 	Clients int64  `json:"clients"`
@@ -39,11 +39,11 @@ type Node struct {
 	Slots   int64  `json:"slots"`
 }
 
-// Bucket is a bucket on all nodes together.
+// Bucket holds a bucket's totals over all nodes.
 type Bucket struct {
 	ID           string   `json:"id"`
-	Status       string   `json:"status"`          // as in SHOW BUCKETS; ok only if it is on all nodes
-	Nodes        []string `json:"nodes,omitempty"` // that have the status, unless it is ok
+	Status       string   `json:"status"`          // as in SHOW BUCKETS; ok only if all nodes report ok
+	Nodes        []string `json:"nodes,omitempty"` // the nodes that report Status; empty if it is ok
 	Server       string   `json:"server"`
 	InUse        int64    `json:"in_use"`
 	Open         int64    `json:"open"`
@@ -118,7 +118,7 @@ type Errors struct {
 const (
 	ok = "ok"
 	up = "up"
-	// Unknown is the status of a node that did not answer.
+	// Unknown is the status of a node that did not respond.
 	Unknown = "unknown"
 	// longWait is how long a client may wait before that is a problem. Short queues are normal.
 	longWait = 5 * time.Second

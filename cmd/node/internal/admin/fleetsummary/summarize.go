@@ -15,12 +15,12 @@ import (
 type summary struct {
 	Snapshot
 	nodes      map[string]*Node
-	problems   map[[2]string]int // index by bucket and text
-	deferred   [][2]string       // further problems of nodes, as node and text
+	problems   map[[2]string]int // index in Problems, by bucket and text
+	deferred   [][2]string       // {node, text} pairs of node problems that are listed later
 	incomplete bool              // a node's rows are missing
 }
 
-// Summarize combines the nodes' answers.
+// Summarize combines the nodes' responses.
 func Summarize(a Answers, now time.Time) Snapshot {
 	s := summary{
 		Snapshot: Snapshot{
@@ -53,7 +53,7 @@ func Summarize(a Answers, now time.Time) Snapshot {
 	return s.Snapshot
 }
 
-// firstIf orders what has a property before what lacks it.
+// firstIf is a comparison function that sorts true before false.
 func firstIf(x, y bool) int {
 	switch {
 	case x == y:
@@ -85,7 +85,7 @@ func (s *summary) node(name string) *Node {
 
 const noAnswer = "no status: "
 
-// answered returns the rows that have values, and makes problems of the others.
+// answered returns the rows without a node error, and records the errors as problems.
 func (s *summary) answered(rows []status.Row) (kept []status.Row) {
 	for _, r := range rows {
 		name, why := r["node"], r[status.NodeError]
@@ -103,7 +103,7 @@ func (s *summary) answered(rows []status.Row) (kept []status.Row) {
 }
 
 func (s *summary) addNodes(a Answers) {
-	draining := map[string]bool{} // in all of its processes
+	draining := map[string]bool{} // by node; true if all of its processes are draining
 	for _, r := range s.answered(a.Versions) {
 		n, first := s.node(r["node"]), s.node(r["node"]).Status == Unknown
 		draining[n.Name] = (first || draining[n.Name]) && r["draining"] == "true"
@@ -117,7 +117,7 @@ func (s *summary) addNodes(a Answers) {
 		}
 	}
 	newest := map[string]status.Row{}
-	for _, r := range a.Health { // older versions have a node_error
+	for _, r := range a.Health { // older versions return only a node_error
 		if was := newest[r["node"]]; r[status.NodeError] == "" && (was == nil || r.Int("uptime_s") < was.Int("uptime_s")) {
 			newest[r["node"]] = r
 		}
@@ -179,7 +179,7 @@ func (s *summary) addBuckets(rows []status.Row, asked string) {
 	for _, r := range rows {
 		if b := &s.Buckets[at[r["bucket"]]]; r["node"] == asked {
 			b.Limit = r.Int("limit")
-			if s.incomplete { // gossip may know more
+			if s.incomplete { // the totals from gossip may include the missing nodes
 				b.InUse, b.Open, b.Waiting = max(b.InUse, r.Int("fleet_in_use")), max(b.Open, r.Int("fleet_open")), max(b.Waiting, r.Int("fleet_waiting"))
 			}
 		}

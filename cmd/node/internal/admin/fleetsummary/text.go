@@ -27,7 +27,7 @@ func (s Snapshot) ProblemTexts() []string {
 	return texts
 }
 
-// Count writes a number with its noun.
+// Count formats a number with its noun.
 func Count(n int64, noun string) string {
 	if n != 1 {
 		noun += "s"
@@ -35,7 +35,7 @@ func Count(n int64, noun string) string {
 	return strconv.FormatInt(n, 10) + " " + noun
 }
 
-// Age writes a number of milliseconds with at most two units.
+// Age formats a number of milliseconds with at most two units.
 func Age(ms int64) string {
 	switch s := ms / 1000; {
 	case s == 0 && ms > 0:

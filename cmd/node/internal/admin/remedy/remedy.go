@@ -1,8 +1,8 @@
 // Package remedy has the advice that the readiness report and SHOW POOLING give for a client that
 // keeps a connection, or that needs attention in transaction pooling.
 //
-// TestRemedies in package node follows every remedy on a running node, and fails for a remedy
-// without a case.
+// TestRemedies in package node applies every remedy on a running node, and fails for a remedy
+// without a test case.
 package remedy
 
 import (

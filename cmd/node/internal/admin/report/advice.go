@@ -36,7 +36,7 @@ func (b *Bucket) conclude(s settings, now time.Time) {
 
 // overhead returns how many connections Sluice's own round trips add to the observed need.
 func (b *Bucket) overhead(s settings) int {
-	checks := float64(min(s.codeChecks, b.Pools.Databases)) * b.Overhead.RoundTrip.Seconds() // each at most once a second
+	checks := float64(min(s.codeChecks, b.Pools.Databases)) * b.Overhead.RoundTrip.Seconds() // each database is checked at most once a second
 	requests := min(math.Ceil(b.Overhead.Connections(s.sharesDatabases)), float64(max(b.PeakConnections-b.Needed, 0)))
 	return int(requests + math.Round(checks))
 }

@@ -17,7 +17,7 @@ import (
 type Query struct {
 	Bucket string `json:"bucket,omitempty"` // "": all
 	Reset  bool   `json:"reset,omitempty"`  // discard the observations first
-	Local  bool   `json:"-"`                // ask no other node
+	Local  bool   `json:"-"`                // do not query other nodes
 }
 
 // PartVersion is the version of a Part's JSON. Version 1 has no version field, no overhead and no
@@ -28,31 +28,31 @@ const PartVersion = 2
 type Part struct {
 	Version         int           `json:"version"`
 	Node            string        `json:"node"`
-	Error           string        `json:"-"` // why the node has not answered
+	Error           string        `json:"-"` // why the node did not respond
 	SharesDatabases bool          `json:"shares_databases,omitempty"`
 	MatchesHostName bool          `json:"matches_host_name,omitempty"`
 	CodeChecks      int           `json:"code_checks_per_second,omitempty"`
-	OmitsFleet      bool          `json:"-"` // the node has a fleet, which was not asked
+	OmitsFleet      bool          `json:"-"` // the node is in a fleet, but the other nodes were not queried
 	Buckets         []Observation `json:"buckets"`
 }
 
-// settings are what applies to all buckets.
+// settings holds the report inputs that apply to all buckets.
 type settings struct {
-	nowSharesDatabases, matchesHostName bool // on every node
-	sharesDatabases                     bool // once the report's steps have been followed
-	codeChecks                          int  // per second and bucket
+	nowSharesDatabases, matchesHostName bool // true only if set on every node
+	sharesDatabases                     bool // the value after the report's steps have been followed
+	codeChecks                          int  // stored code checks per second and bucket
 	partial                             bool // some nodes are not included
 }
 
-// Observation is a bucket's settings and what was observed of it.
+// Observation holds a bucket's settings and its observed usage.
 type Observation struct {
 	ID                string `json:"id"`
 	Pooling           string `json:"pooling"`
-	ObservedRoutes    bool   `json:"observed_routes,omitempty"`    // a route to it has pooling: observe
-	TransactionRoutes bool   `json:"transaction_routes,omitempty"` // a route to it has pooling: transaction
+	ObservedRoutes    bool   `json:"observed_routes,omitempty"`    // a route to the bucket has pooling: observe
+	TransactionRoutes bool   `json:"transaction_routes,omitempty"` // a route to the bucket has pooling: transaction
 	MaxConnections    int    `json:"max_connections"`
 	MinIdle           int    `json:"min_idle,omitempty"`            // in a report, the sum of all nodes
-	Reserve           int    `json:"reserve_connections,omitempty"` // likewise
+	Reserve           int    `json:"reserve_connections,omitempty"` // in a report, the sum of all nodes
 	HasLogin          bool   `json:"has_login"`
 	ResetCheckFailed  bool   `json:"reset_check_failed,omitempty"`
 	// Unobserved is how many connections are in use now by clients in another pooling mode.
@@ -75,7 +75,7 @@ func (o *Observation) observes() bool {
 // Report is the readiness report.
 type Report struct {
 	Time    time.Time `json:"time"`
-	Nodes   []string  `json:"nodes"` // that have answered
+	Nodes   []string  `json:"nodes"` // the nodes that responded
 	Missing []Missing `json:"missing_nodes,omitempty"`
 	Notes   []string  `json:"notes,omitempty"`
 	Buckets []Bucket  `json:"buckets"`
@@ -96,13 +96,13 @@ type Bucket struct {
 	Status  Status   `json:"status"`
 	Summary string   `json:"summary"`
 	Notes   []string `json:"notes,omitempty"`
-	// OverheadConnections is what Sluice's own round trips would add to Needed.
+	// OverheadConnections is how many connections Sluice's own round trips would add to Needed.
 	OverheadConnections int `json:"overhead_connections"`
-	// RecommendedConnections is the max_connections for transaction pooling: an estimate with Ready,
-	// and the limit to set with Measured.
+	// RecommendedConnections is the max_connections for transaction pooling: an estimate if the
+	// status is Ready, and the limit to set if it is Measured.
 	RecommendedConnections int `json:"recommended_max_connections,omitempty"`
 
-	unmeasured bool // a node has not measured it
+	unmeasured bool // at least one node has no measurement for the bucket
 }
 
 // Status is the conclusion for a bucket.
@@ -148,7 +148,7 @@ func Build(parts []Part, now time.Time) Report {
 	s.sharesDatabases = s.nowSharesDatabases
 	r.conclude(s)
 	if !s.sharesDatabases && slices.ContainsFunc(r.Buckets, func(b Bucket) bool { return b.needsSharing() }) {
-		s.sharesDatabases = true // which costs every bucket more round trips
+		s.sharesDatabases = true // sharing adds round trips in every bucket, so conclude again
 		r.conclude(s)
 	}
 	slices.SortFunc(r.Buckets, func(a, b Bucket) int { return cmp.Compare(a.ID, b.ID) })

@@ -33,7 +33,7 @@ type page struct {
 // Text returns the report for a file or pipe. Names and statements from clients are escaped.
 func (r *Report) Text() string { return r.TextFor(0) }
 
-// TextFor is Text for a terminal with that many columns, or without a limit for 0.
+// TextFor is like Text, but fits a terminal that is columns wide. 0 means unlimited.
 func (r *Report) TextFor(columns int) string {
 	w := page{width: cmp.Or(max(columns, 0), math.MaxInt)}
 	fmt.Fprintf(&w, "Transaction pooling readiness, %s\nNodes: %s\n", timestamp(r.Time), status.Printable(cmp.Or(strings.Join(r.Nodes, ", "), "none")))
@@ -42,7 +42,7 @@ func (r *Report) TextFor(columns int) string {
 	}
 	r.writeMeasured(&w)
 	r.writeObserved(&w)
-	w.fold() // not the steps, whose commands and settings are copied
+	w.fold() // the steps below are not folded, because users copy their commands and settings
 	if len(r.Steps) > 0 {
 		w.WriteString("\nRecommended configuration, in this order:\n")
 	}
@@ -204,7 +204,7 @@ func (w *page) overflows(line string) bool {
 	return utf8.RuneCountInString(strings.TrimSuffix(line, "\n")) > w.width
 }
 
-// fold wraps the lines so far that are too long.
+// fold wraps the overlong lines that have been written so far.
 func (w *page) fold() {
 	text := w.String()
 	w.Reset()

@@ -23,7 +23,7 @@ type Actor struct {
 	BusyFor  time.Duration `json:"busy_ns"`
 	Age      time.Duration `json:"age_ns"`
 	Bucket   string        `json:"bucket,omitempty"`
-	State    any           `json:"state,omitempty"` // if it was asked for
+	State    any           `json:"state,omitempty"` // set only on request
 }
 
 func actorOf(i actor.Info) Actor {
@@ -59,9 +59,9 @@ func (n *Node) Actor(ctx context.Context, id actor.ID) (Actor, error) {
 // ActorQuery selects actors.
 type ActorQuery struct {
 	Kind, Bucket string
-	Order        string // one of those that ErrOrder names; "" is id
+	Order        string // a sort order listed in ErrOrder; "" means id
 	Limit        int
-	State        bool // with their state
+	State        bool // include each actor's state
 }
 
 // ErrOrder is the error for an unknown sort order.
@@ -145,7 +145,7 @@ func (n *Node) sessions(ctx context.Context, q ActorQuery, by session.Order) (li
 	for _, s := range found {
 		i, ok := n.Sessions.System.Look(s.ID)
 		if !ok {
-			continue // it has ended meanwhile
+			continue // the session has ended in the meantime
 		}
 		a := actorOf(i)
 		a.Bucket = s.Bucket
@@ -157,7 +157,7 @@ func (n *Node) sessions(ctx context.Context, q ActorQuery, by session.Order) (li
 	return list, all - len(found)
 }
 
-// bucketOf is the bucket that an actor's state names.
+// bucketOf returns the bucket named in an actor's state.
 func bucketOf(state any) string {
 	switch s := state.(type) {
 	case bucket.Info:

@@ -25,7 +25,7 @@ type Result struct {
 	Message string          `json:"message,omitempty"`
 }
 
-// NewAnswer converts the console's answer.
+// NewAnswer converts a console response to its JSON form.
 func NewAnswer(a session.ConsoleAnswer) Answer {
 	out := Answer{Results: []Result{}}
 	for _, r := range a.Results {

@@ -15,13 +15,13 @@ import (
 // Two kinds can be repaired safely: sessions whose client has disconnected, and the connections
 // that they leaked. A leaked slot stays reserved, because releasing it could exceed the limit.
 
-// Finding is a kind of difference.
+// Finding is a kind of inconsistency that an audit can detect.
 type Finding int
 
-// Findings.
+// The values of Finding.
 const (
 	SlotWithoutConnection   Finding = iota // counted as open, but no such connection is known
-	ConnectionWithoutSlot                  // known, and not counted as open
+	ConnectionWithoutSlot                  // a known connection that is not counted as open
 	ConnectionWithoutClient                // leased to a session that does not exist
 	ActorWithoutSocket                     // a session whose client has gone
 	findings
@@ -31,7 +31,7 @@ var findingNames = [findings]string{"slot_without_connection", "connection_witho
 
 func (f Finding) String() string { return findingNames[f] }
 
-// Findings counts what audits have found, each difference once.
+// Findings counts the inconsistencies that audits have found, by kind. Each is counted once.
 type Findings [findings]atomic.Uint64
 
 // Each calls f with every kind and how often it was found.
@@ -77,7 +77,7 @@ func (a accounts) differences() map[difference]int {
 	return found
 }
 
-// audit is what is remembered from one audit to the next.
+// audit holds the state that is kept between audits.
 type audit struct {
 	last map[difference]int
 	told map[difference]bool
@@ -102,8 +102,8 @@ func (a *audit) lasting(found map[difference]int) map[difference]int {
 
 const (
 	auditEvery = time.Minute
-	// lostAfter is longer than a session waits for any server, unless time-outs are
-	// very long.
+	// lostAfter is how long a disconnected session may stay in one phase before it is lost. It exceeds any
+	// wait for a server, unless the configured timeouts are very long.
 	lostAfter = 5 * time.Minute
 )
 
@@ -139,7 +139,7 @@ func (n *Node) Audit(ctx context.Context, log *slog.Logger) {
 			}
 		}
 		for _, l := range now.lost {
-			if !l.Holds { // it has no backend that another client could need
+			if !l.Holds { // the session has no backend that another client could need
 				n.Sessions.Discard(l.ID)
 			}
 		}

@@ -32,7 +32,7 @@ func TestAuditFindsWhatLasts(t *testing.T) {
 	}{
 		{sound, none}, {faulty, none}, {sound, none}, // transient
 		{faulty, none}, {faulty, all}, {faulty, none}, // reported once
-		{sound, none}, {faulty, none}, {faulty, all}, // again
+		{sound, none}, {faulty, none}, {faulty, all}, // reported again when it recurs
 	} {
 		if got := a.lasting(step.now.differences()); !maps.Equal(got, step.want) {
 			t.Errorf("audit %d: %v, want %v", i, got, step.want)

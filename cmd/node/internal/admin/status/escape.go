@@ -6,7 +6,8 @@ import (
 	"unicode"
 )
 
-// Clients choose their names, and operators read them in terminals and spreadsheets.
+// Clients choose their names, and operators read them in terminals and spreadsheets, so the names
+// must be escaped.
 
 func unprintable(r rune) bool {
 	return unicode.IsControl(r) || r >= 0x61c && unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp)
@@ -28,13 +29,13 @@ func Printable(s string) string {
 	return b.String()
 }
 
-// csvCell returns a value as text that a spreadsheet does not take for a formula.
+// csvCell returns a value as text that a spreadsheet does not interpret as a formula.
 func csvCell(v any) string {
 	s, isText := v.(string)
 	if !isText {
 		return Text(v)
 	}
-	parts := strings.Split(Printable(s), ";") // the separator in many locales
+	parts := strings.Split(Printable(s), ";") // the CSV separator in many locales
 	for i, p := range parts {
 		if strings.IndexAny(strings.TrimLeft(p, ` "`), "=+-@") == 0 {
 			parts[i] = "'" + p

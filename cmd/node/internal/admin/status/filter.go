@@ -19,7 +19,7 @@ type Term struct {
 	Value string `json:"value"`
 }
 
-// FilterKeys are what a Term can compare. Each is the name of a column.
+// FilterKeys are the keys that a Term can compare. Each is the name of a column.
 var FilterKeys = []string{"database", "user", "app", "host", "address", "spid", "client", "bucket", "node"}
 
 // NewTerm checks a comparison and returns it in its normal form.
@@ -44,7 +44,7 @@ func NewTerm(key, value string) (Term, error) {
 	return Term{key, value}, nil
 }
 
-// Value returns what the filter compares key with.
+// Value returns the value that the filter requires for key.
 func (f Filter) Value(key string) (value string, ok bool) {
 	for _, t := range f {
 		if t.Key == key {
@@ -75,7 +75,7 @@ func parseAddress(s string) (network netip.Prefix, port uint16, ok bool) {
 
 func (t Term) matches(value string) bool {
 	if t.Key != "address" {
-		return strings.EqualFold(value, t.Value) || strings.EqualFold(Printable(value), t.Value) // as it was shown
+		return strings.EqualFold(value, t.Value) || strings.EqualFold(Printable(value), t.Value) // also match the escaped form that lists show
 	}
 	network, port, _ := parseAddress(t.Value)
 	host, from, ok := parseAddress(value)

@@ -12,17 +12,17 @@ import (
 // Health is the response of /health.
 type Health struct {
 	Status  string         `json:"status"`        // ok, degraded, outside, draining
-	Why     string         `json:"why,omitempty"` // it is outside or draining
+	Why     string         `json:"why,omitempty"` // why the node is outside or draining
 	Node    string         `json:"node"`
 	Version string         `json:"version"`
 	Uptime  string         `json:"uptime"`
 	Started time.Time      `json:"started"`
 	Clients int            `json:"clients"`
-	Ledger  string         `json:"ledger"` // memory, or of the fleet: open, recovering, unreachable, unknown
+	Ledger  string         `json:"ledger"` // "memory", or the state of the fleet's ledger: open, recovering, unreachable, unknown
 	Fleet   *fleet.Health  `json:"fleet,omitempty"`
 	Buckets []BucketHealth `json:"buckets"`
 
-	PID       int  `json:"pid"`                 // of the serving process
+	PID       int  `json:"pid"`                 // ID of the serving process
 	Upgrading bool `json:"upgrading,omitempty"` // two versions are running
 
 	Directory *DirectoryHealth  `json:"directory,omitempty"`
@@ -37,7 +37,7 @@ type Health struct {
 // BucketHealth is the health of one of the node's buckets.
 type BucketHealth struct {
 	ID      string `json:"id"`
-	Status  string `json:"status"` // ok, unreachable, full (it takes no logins), paused, disabled, restarting
+	Status  string `json:"status"` // ok, unreachable, full (accepts no logins), paused, disabled, restarting
 	Address string `json:"address"`
 	Error   string `json:"error,omitempty"`
 	MinIdle string `json:"min_idle_refused,omitempty"` // why the bucket's own login is backing off
@@ -45,9 +45,9 @@ type BucketHealth struct {
 	Idle    int64  `json:"idle"`
 	InUse   int64  `json:"in_use"`
 	Waiting int64  `json:"waiting"`
-	Paused  bool   `json:"paused,omitempty"`   // by an operator
-	Off     bool   `json:"disabled,omitempty"` // for new clients, by an operator
-	Slots   int64  `json:"slots"`              // how many this node may have open now
+	Paused  bool   `json:"paused,omitempty"`   // an operator has paused the bucket
+	Off     bool   `json:"disabled,omitempty"` // an operator has disabled the bucket for new clients
+	Slots   int64  `json:"slots"`              // how many connections this node may have open now
 	Limit   int64  `json:"limit"`              // max_connections in this node's configuration
 	// LimitInForce is the limit that the fleet applies, if it differs from Limit.
 	LimitInForce int64 `json:"limit_in_force,omitempty"`

@@ -33,7 +33,7 @@ type record struct {
 	inUse, open, waiting, clients int64
 	requests, errors              uint64
 	served, waited                time.Duration
-	byBucket                      map[string]uint64 // requests
+	byBucket                      map[string]uint64 // request count of each bucket
 }
 
 // history keeps the last records.
@@ -42,7 +42,7 @@ type history struct {
 	records []record
 }
 
-// Record keeps the node's history until ctx ends.
+// Record samples the node's state into its history until ctx ends.
 func (n *Node) Record(ctx context.Context) {
 	tick := time.NewTicker(recordEvery)
 	defer tick.Stop()
@@ -85,7 +85,7 @@ func (h *history) rate(bucket string, now uint64) float64 {
 	}
 	then := h.records[max(len(h.records)-int(rateOver), 0)]
 	before := then.byBucket[bucket]
-	if now < before { // another bucket with the same id
+	if now < before { // the bucket was recreated with the same id
 		return 0
 	}
 	return perSecond(now-before, time.Since(then.at))
@@ -95,7 +95,7 @@ func perSecond(n uint64, took time.Duration) float64 {
 	return float64(int(10*float64(n)/max(took, time.Second).Seconds()+0.5)) / 10
 }
 
-// History returns the last minutes up to now.
+// History returns the time series of the last minutes, up to now.
 func (n *Node) History() History {
 	now := n.record()
 	h := &n.history
@@ -113,7 +113,7 @@ func historyOf(all []record) History {
 		h.Waiting, h.Clients = append(h.Waiting, float64(r.waiting)), append(h.Clients, float64(r.clients))
 		var requests, errors uint64
 		var served, waited, took time.Duration
-		if i > 0 && r.requests >= all[i-1].requests { // else a bucket was removed
+		if i > 0 && r.requests >= all[i-1].requests { // the count drops when a bucket is removed
 			was := all[i-1]
 			requests, errors, took = r.requests-was.requests, max(r.errors, was.errors)-was.errors, r.at.Sub(was.at)
 			served, waited = max(r.served-was.served, 0), max(r.waited-was.waited, 0)

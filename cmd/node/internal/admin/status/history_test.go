@@ -25,7 +25,7 @@ func TestHistoryRate(t *testing.T) {
 	if got := h.rate("b", 10); got != 0 {
 		t.Errorf("without a record: %v", got)
 	}
-	for i := range 20 { // the first of them are older than a minute
+	for i := range 20 { // the first records are older than a minute
 		at := time.Now().Add(time.Duration(i-20) * recordEvery)
 		h.records = append(h.records, record{at: at, byBucket: map[string]uint64{"b": uint64(1000 + 50*i)}})
 	}

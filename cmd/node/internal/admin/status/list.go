@@ -5,10 +5,11 @@ import (
 	"strings"
 )
 
-// listSeparator is between the entries of a list in one cell. Messages contain commas and semicolons.
+// listSeparator separates list entries in one cell. Commas and semicolons would not work, because
+// messages contain them.
 const listSeparator = " | "
 
-// JoinList makes one cell of the first entries of a list, and counts the rest.
+// JoinList joins the first entries of a list into one cell, followed by a count of the rest.
 func JoinList(entries []string) string {
 	const most = 30
 	var kept []string

@@ -45,7 +45,7 @@ type Node struct {
 	// Tables are the views of SHOW, by name.
 	Tables map[string]View
 
-	Findings Findings // of audits
+	Findings Findings // counts of the inconsistencies that audits have found
 	// Replaced is set when an upgrade has passed the node's ports to a new process.
 	Replaced atomic.Bool
 	// ReloadRefused is set from a refused reload until the next successful one.
@@ -63,16 +63,16 @@ type Condition string
 const (
 	OK       Condition = "ok"
 	Outside  Condition = "outside"  // not part of its fleet
-	Draining Condition = "draining" // about to end
+	Draining Condition = "draining" // shutting down
 )
 
 // Bucket is one bucket of a running node.
 type Bucket struct {
 	ID       string
-	Address  string // of its server
+	Address  string // the server's address
 	Governor bucket.Ref
 	Gauges   *bucket.Gauges
-	Disabled *atomic.Bool // for new clients
+	Disabled *atomic.Bool // true if new clients are rejected
 	Traffic  *workload.Traffic
 	Code     *storedcode.Library
 	Sessions *session.BucketMetrics
@@ -90,7 +90,7 @@ func (n *Node) bucketsNamed(id string) []Bucket {
 	return slices.DeleteFunc(all, func(b Bucket) bool { return b.ID != id })
 }
 
-// inspect asks a bucket's governor; the zero Info if it does not answer.
+// inspect returns a snapshot from a bucket's governor, or the zero Info if it does not respond.
 func (n *Node) inspect(ctx context.Context, b Bucket) bucket.Info {
 	v, err := n.Sessions.System.Inspect(ctx, b.Governor.ID())
 	if err != nil {
@@ -107,7 +107,7 @@ func (n *Node) Leaving(ctx context.Context, b Bucket) int {
 	return n.inspect(ctx, b).Leaving
 }
 
-// clients lists sessions with what their governors know of their waits, and counts the rest.
+// clients returns the sessions that q selects, with their wait reasons, and the number left out.
 func (n *Node) clients(ctx context.Context, q Query) (found []session.Info, more int) {
 	found, more = n.find(q, session.ByWait, nil)
 	n.explainWaits(ctx, found)

@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 )
 
-// Overview is the answer of /debug/actors without parameters, and what its page
-// shows. Its tables are those of the console, shortened.
+// Overview is the response of /debug/actors without parameters, and the data of the status page.
+// Its tables are those of the console, shortened.
 type Overview struct {
 	Node      string         `json:"node"`
 	Time      time.Time      `json:"time"`
@@ -42,14 +42,14 @@ type Overview struct {
 type cachedOverview struct {
 	mu   sync.Mutex
 	last *Overview
-	took time.Duration // to make it
+	took time.Duration // how long it took to build last
 }
 
 const (
 	overviewFor     = 500 * time.Millisecond
 	overviewShare   = 20  // cache lifetime, as a multiple of the time to build it
 	overviewRows    = 12  // per list of waiting, connection-holding and pinned clients
-	overviewBuckets = 100 // the busiest ones
+	overviewBuckets = 100 // only the busiest buckets are listed
 )
 
 // Overview returns the node's current state, which may be briefly cached.
@@ -101,8 +101,8 @@ func (t *Table) column(name string) int {
 	return -1
 }
 
-// longest keeps the n rows with the highest values in the first column; later columns break ties. A
-// table of at most n rows keeps its order. It returns the number of dropped rows.
+// longest keeps the n rows with the highest values in the first of columns; later columns break
+// ties. A table of at most n rows keeps its order. It returns the number of dropped rows.
 func (t *Table) longest(n int, columns ...string) (left int) {
 	if len(t.Rows) <= n && len(columns) > 1 {
 		return 0

@@ -36,12 +36,12 @@ func showDatabases(_ context.Context, n *Node, q Query) Table {
 	return t
 }
 
-// databasesOf returns the names that SHOW DATABASES has for a bucket. Of the directory, these are
-// its size and the wanted name.
+// databasesOf returns the names that SHOW DATABASES lists for a bucket. The tenant directory is
+// shown only as a count, unless it maps the database wanted to this bucket.
 func databasesOf(r *routing.Table, b configs.EffectiveBucket, wanted string) []string {
 	switch {
 	case r.Directory == nil && len(b.Databases) == 0:
-		return []string{"*"} // any that clients name
+		return []string{"*"} // any database that clients request
 	case r.Directory == nil:
 		return b.Databases
 	}
@@ -54,13 +54,13 @@ func databasesOf(r *routing.Table, b configs.EffectiveBucket, wanted string) []s
 // maxUsers limits the distinct logins in a list, because clients can send any name.
 const maxUsers = 10_000
 
-// others stands for the names beyond a list's limit.
+// others is the label for all names beyond a list's limit.
 const others = "(others)"
 
 func showUsers(_ context.Context, n *Node, q Query) Table {
 	type user struct {
 		name string
-		in   map[string]int // by state
+		in   map[string]int // number of clients in each state
 		all  int
 	}
 	known := map[string]*user{}

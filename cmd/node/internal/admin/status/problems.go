@@ -22,14 +22,14 @@ type Problem struct {
 // ProblemKinds are the labels of the metric proxy_problems.
 var ProblemKinds = []string{"node", "ledger", "fleet", "certificate", "reload", "directory", "kerberos", "moves", "min_idle", "stored_code", "server", "client_errors"}
 
-// FailingBuckets begins the problem that stands for the errors in SHOW BUCKETS.
+// FailingBuckets is the prefix of the problem text that summarizes the errors in SHOW BUCKETS.
 const FailingBuckets = "buckets with an error: "
 
-// Problems is the list behind SHOW HEALTH, sluice status, the status page and proxy_problems.
+// Problems returns the problems shown by SHOW HEALTH, sluice status, the status page and proxy_problems.
 func (n *Node) Problems() []Problem { return n.problems(n.Health()) }
 
-// problems adds the clients' errors to those of h. They are not part of /health, or anyone who can
-// reach the client port could change what a load balancer reads.
+// problems returns the problems of h plus client errors. /health omits client errors, because otherwise
+// anyone who can reach the client port could change the status that a load balancer reads.
 func (n *Node) problems(h Health) []Problem {
 	all := h.problems()
 	for _, s := range n.Sessions.Metrics.Errors.Failing(time.Now()) {

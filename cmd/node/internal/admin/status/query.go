@@ -13,10 +13,10 @@ import (
 type Query struct {
 	Bucket string // "": all
 	Where  Filter
-	Rows   int    // at most, in lists that grow with the number of clients
+	Rows   int    // row limit for lists that grow with the number of clients
 	Limit  int    // replaces Rows, and applies to all lists; 0: not set
-	Client uint64 // of SHOW CLIENT; 0: all
-	Name   string // of SHOW ROUTE
+	Client uint64 // the argument of SHOW CLIENT; 0: all
+	Name   string // the argument of SHOW ROUTE
 }
 
 // DefaultRows bounds lists of clients, and MaxRows bounds Query.Limit.
@@ -66,7 +66,7 @@ func (n *Node) resolveAliases(f Filter) Filter {
 	return f
 }
 
-// LeftOut is the message about rows that a list does not show, "" for none.
+// LeftOut returns the message about omitted rows, or "" if there are none.
 func LeftOut(rows int) string {
 	if rows == 0 {
 		return ""
@@ -74,8 +74,8 @@ func LeftOut(rows int) string {
 	return fmt.Sprintf("Rows left out: %d. Narrow the list with WHERE, or raise LIMIT (at most %d).", rows, MaxRows)
 }
 
-// find returns the first q.Rows clients that q and also select, and how many more there are.
-// also may be nil.
+// find returns the first q.Rows clients that match both q and the optional predicate also, and the
+// number of further matches.
 func (n *Node) find(q Query, order session.Order, also func(session.Info) bool) (found []session.Info, more int) {
 	var match func(session.Info) bool
 	if len(q.Where) > 0 || also != nil {
@@ -87,6 +87,6 @@ func (n *Node) find(q Query, order session.Order, also func(session.Info) bool) 
 	return found, all - len(found)
 }
 
-// searches reports whether q asks for more than the first rows of each bucket, which is all
-// that a governor lists.
+// searches reports whether q has a filter or a limit. Such a query needs more than a governor's
+// snapshot, which has only the first rows of a bucket.
 func (q Query) searches() bool { return len(q.Where) > 0 || q.Limit > 0 }

@@ -18,9 +18,9 @@ type DirectoryHealth struct {
 	Entries   int       `json:"entries"`
 	Read      time.Time `json:"read"`                 // when the source last delivered the mapping in force
 	Error     string    `json:"error,omitempty"`      // why the latest read failed
-	SaveError string    `json:"save_error,omitempty"` // why there is no copy for the next start
+	SaveError string    `json:"save_error,omitempty"` // why the mapping could not be saved for the next start
 	Missing   int       `json:"missing,omitempty"`    // names that the source lacks, and that keep their last bucket
-	Warning   string    `json:"warning,omitempty"`    // describes them
+	Warning   string    `json:"warning,omitempty"`    // describes the missing names
 }
 
 func directoryHealth(s *directory.State) *DirectoryHealth {

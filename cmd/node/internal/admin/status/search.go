@@ -19,7 +19,7 @@ type Search struct {
 var searchFields = []string{"database", "user", "app", "host", "address", "spid", "client", "bucket"}
 
 const (
-	searchRows    = 50 // per node
+	searchRows    = 50 // maximum number of results per node
 	maxSearchText = 4096
 )
 
@@ -47,8 +47,8 @@ func (s Search) covers(field string) bool {
 	return s.Field == field || s.Field == "" && field != "bucket"
 }
 
-// matchers returns the tests for a field that equals the text, and for one that contains it.
-// Numbers, bucket ids and complete addresses match only in full.
+// matchers returns two predicates: whole matches a field that equals the text, and part a field
+// that contains it. Numbers, bucket ids and complete addresses match only in full.
 func (s Search) matchers() (whole, part func(session.Info) bool) {
 	var filters []Filter
 	for _, field := range searchFields {

@@ -63,7 +63,7 @@ func showPools(ctx context.Context, n *Node, q Query) Table {
 	return t
 }
 
-// idlePools returns the pools that a governor lists, and one for the rest.
+// idlePools returns the pools in a governor's snapshot, plus one entry for all other idle connections.
 func idlePools(i bucket.Info) []bucket.PoolInfo {
 	rest := i.Idle
 	for _, p := range i.Pools {
@@ -77,7 +77,7 @@ func idlePools(i bucket.Info) []bucket.PoolInfo {
 
 func showQueue(ctx context.Context, n *Node, q Query) Table {
 	t := NewTable("bucket", "position:i", "of:i", "client:i", "waited_ms:i", "left_ms:i", "user", "database", "app", "address", "why")
-	longer, listed := map[string]bucket.Info{}, map[actor.ID]bool{} // queues that are longer than their lists
+	longer, listed := map[string]bucket.Info{}, map[actor.ID]bool{} // longer: buckets whose snapshot omits some waiters
 	for _, b := range n.bucketsNamed(q.Bucket) {
 		if b.Gauges.Waiting.Load() == 0 {
 			continue
@@ -112,7 +112,7 @@ func showBackends(ctx context.Context, n *Node, q Query) Table {
 		client actor.ID
 		spid   uint16
 	}
-	longer, listed := map[string]bool{}, map[lease]bool{} // buckets with more leases than they list
+	longer, listed := map[string]bool{}, map[lease]bool{} // longer: buckets whose snapshot omits some leases
 	add := func(c session.Info, held any) {
 		listed[lease{c.ID, c.BackendPID}] = true
 		var unread any
@@ -218,10 +218,10 @@ func showNodes(ctx context.Context, n *Node, q Query) Table {
 	return nodesTable(n.Fleet.Report(ctx), q)
 }
 
-// nodesTable is SHOW NODES of a fleet.
+// nodesTable builds the SHOW NODES table for a fleet.
 func nodesTable(rep *fleet.Report, q Query) Table {
 	t := newNodesTable()
-	// Keyed by process, because a restarted node is listed beside its previous process.
+	// Keyed by process, because a restarted node is listed together with its previous process.
 	members := map[limits.Process]fleet.NodeReport{}
 	for _, m := range rep.Nodes {
 		members[limits.Process(m.Process)] = m

@@ -13,13 +13,13 @@ const stalledFor = 2 * time.Second
 
 var waitsToReceive = regexp.MustCompile(`(?i)\bWAITFOR\s*\(\s*(RECEIVE|GET\s+CONVERSATION)\b`)
 
-// stall finds out why the connections of a bucket make no progress.
+// stall counts a bucket's clients by activity, to explain why its connections make no progress.
 type stall struct {
-	holders   int // idle, in a transaction or pinned: they may hold locks
-	dormant   int // the holders that have been idle for long
-	readers   int // have stopped reading a result
-	blocked   int // running for long
-	listeners int // in WAITFOR (RECEIVE)
+	holders   int // idle clients that are in a transaction or pinned, and so may hold locks
+	dormant   int // holders that have been idle for a long time
+	readers   int // clients that have stopped reading a result
+	blocked   int // clients with a long-running request
+	listeners int // clients in WAITFOR (RECEIVE)
 	working   int
 }
 

@@ -69,7 +69,7 @@ func codeRows(s storedcode.Status, problems []storedcode.Problem, checksOff bool
 	return rows
 }
 
-// codeRows returns the rows of a bucket.
+// codeRows returns a bucket's SHOW POOLING rows about stored code.
 func (n *Node) codeRows(b Bucket) []codeRow {
 	if b.Code == nil {
 		return nil

@@ -19,17 +19,17 @@ type Summary struct {
 	Pins       Table            `json:"pins"`
 	Held       Table            `json:"held_for"`
 	Statements Table            `json:"statements"`
-	Health     Table            `json:"health"` // from version 0.7.0, like Errors
+	Health     Table            `json:"health"` // Health and Errors were added in version 0.7.0
 	Errors     Table            `json:"errors"`
 }
 
 // NodeAnswer is one line of /debug/fleet.
 type NodeAnswer struct {
 	Node    string          `json:"node"`
-	Process string          `json:"process"`        // a node has two during an upgrade
+	Process string          `json:"process"`        // a node has two processes during an upgrade
 	Data    json.RawMessage `json:"data,omitempty"` // a Summary, or Found for a search
 	Error   string          `json:"error,omitempty"`
-	Older   bool            `json:"older_version,omitempty"` // the node does not know this request
+	Older   bool            `json:"older_version,omitempty"` // the node does not support this request
 }
 
 // Summary returns the node's part of the status page.

@@ -44,7 +44,7 @@ func (t *Table) Add(values ...any) {
 	t.Rows = append(t.Rows, values)
 }
 
-// Text returns a value of a table as text.
+// Text formats a table cell as text.
 func Text(v any) string {
 	switch v := v.(type) {
 	case nil:

@@ -130,7 +130,7 @@ func (n *Node) SessionClients() map[string]int {
 	return count
 }
 
-// sessionReasons explain a client in session pooling by its bucket's mode.
+// sessionReasons maps a bucket's pooling mode to the reason why one of its clients uses session pooling.
 var sessionReasons = map[configs.PoolingMode]string{
 	configs.PoolingSession: remedy.SessionPooling, configs.PoolingObserve: remedy.Observed, configs.PoolingTransaction: remedy.EarlierLogin,
 }
@@ -163,8 +163,8 @@ const (
 	whyDeadlock = "possible pool deadlock: "
 )
 
-// PreventsSharing reports whether a row of SHOW POOLING describes a stall, or clients that have kept
-// connections from others for a second or more.
+// PreventsSharing reports whether a row of SHOW POOLING describes a stall, or clients that have
+// kept connections unavailable to other clients for a second or more.
 func PreventsSharing(r Row) bool {
 	is := func(why string) bool { return strings.HasPrefix(r["why"], why) }
 	return is(whyStalled) || is(whyDeadlock) || r.Int("longest_ms") >= ms(time.Second) && (is(whyUnread) || is(whyPinned) || is(whyIdleInTx))

@@ -79,7 +79,7 @@ func (b bucketSet) histogram(metric, labels string, bounds []float64) *metrics.P
 	return set.GetOrCreatePrometheusHistogramExt(name, bounds)
 }
 
-// Bucket returns the instruments of a bucket that is served from now on.
+// Bucket registers and returns the instruments of a newly added bucket.
 func (m *Metrics) Bucket(id string) *BucketMetrics {
 	m.mu.Lock()
 	m.names[id] = []string{}
@@ -120,7 +120,7 @@ func (b bucketSet) governor(lazy *counterCache) *bucket.Metrics {
 		AcquireSeconds: b.histogram("proxy_acquire_seconds", "", waitBounds),
 		LoginSeconds:   b.histogram("proxy_backend_login_seconds", "", loginBounds),
 	}
-	// These start at 0, or increase() would miss the first failover.
+	// These counters are created at 0; otherwise increase() would miss the first failover.
 	for _, reason := range []backend.EventKind{backend.HostChanged, backend.AddressChanged, backend.ServerChanged, backend.RoleError, backend.Unresponsive} {
 		g.Failovers(string(reason))
 	}

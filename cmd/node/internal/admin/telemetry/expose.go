@@ -37,7 +37,7 @@ func expose(w io.Writer, samples []byte) {
 			}
 		}
 	}
-	for _, line := range unknown { // a test finds them
+	for _, line := range unknown { // samples missing from the reference are written too, so that a test detects them
 		_, _ = w.Write(line)
 	}
 }

@@ -26,7 +26,7 @@ func NewLogger(w io.Writer, c configs.Log) *Logger {
 	return l
 }
 
-// SetLevel takes debug, info, warn or error; anything else is info.
+// SetLevel sets the level to debug, info, warn or error; anything else means info.
 func (l *Logger) SetLevel(name string) {
 	var level slog.Level
 	if level.UnmarshalText([]byte(name)) != nil {

@@ -22,16 +22,16 @@ import (
 // what each means.
 type Metrics struct {
 	Sessions *session.Metrics
-	Accepted *metrics.Counter // clients
+	Accepted *metrics.Counter // accepted client connections
 
 	set     *metrics.Set
 	reloads struct {
 		applied, refused *metrics.Counter
-		at               atomic.Int64 // of the last success, in Unix seconds
+		at               atomic.Int64 // time of the last successful reload, in Unix seconds
 	}
 
 	mu    sync.Mutex
-	names map[string][]string // by bucket, to be dropped with it
+	names map[string][]string // metric names by bucket, to unregister when the bucket is removed
 }
 
 // Histogram bounds in seconds: steps of 1, 2.5 and 5 where quantiles matter, and wider ones above.

@@ -15,7 +15,7 @@ import (
 func movesOfBackends(t *testing.T, seen *account) {
 	s := nodetest.Server(t, sandbox.Options{Logins: map[string]sandbox.Login{nodetest.User: {Password: nodetest.Password}, "bob": {Password: nodetest.Password}}})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, 1, "app1"))
-	c.Pool.CleanTimeout = 2 * time.Second // long enough for the cleans that are to succeed
+	c.Pool.CleanTimeout = 2 * time.Second // long enough for the cleanups that should succeed
 	patience := 5 * time.Second
 	c.Buckets[0].ConnectionTimeout = &patience
 	n := nodetest.Start(t, c)

@@ -22,7 +22,7 @@ import (
 // increase, or "=2" or ">0" for the resulting value.
 type moves map[string]string
 
-// movements checks moves on one node.
+// movements checks the expected metric changes on one node.
 type movements struct {
 	t    *testing.T
 	n    *nodetest.Node
@@ -162,7 +162,7 @@ var unmoved = map[string]string{
 // TestEveryMetricMoves runs all scenarios, and fails for each metric that none has changed.
 func TestEveryMetricMoves(t *testing.T) {
 	seen := &account{moved: map[string]bool{}}
-	t.Run("all", func(t *testing.T) { // in parallel: they wait a lot
+	t.Run("all", func(t *testing.T) { // the scenarios mostly wait, so they run in parallel
 		for name, f := range map[string]func(*testing.T, *account){
 			"sessions": movesOfSessions, "queue": movesOfTheQueue, "backends": movesOfBackends, "idle backends": movesOfIdleBackends,
 			"transaction pooling": movesOfTransactionPooling, "observing": movesOfObserving, "node": movesOfTheNode,
@@ -175,7 +175,7 @@ func TestEveryMetricMoves(t *testing.T) {
 		}
 	})
 	if t.Failed() || strings.Contains(flag.Lookup("test.run").Value.String(), "/") {
-		return // not all of them ran
+		return // not all scenarios ran
 	}
 	known := telemetry.ByFamily()
 	for _, name := range slices.Sorted(maps.Keys(known)) {
@@ -190,7 +190,7 @@ func TestEveryMetricMoves(t *testing.T) {
 	}
 }
 
-// Gauges that change too briefly to observe are still connected to the governor.
+// Gauges that change too briefly to observe are still tested for their wiring to the governor.
 func TestGaugesOfABucketAreWired(t *testing.T) {
 	m := telemetry.NewMetrics()
 	g := &m.Bucket("b").Governor.Gauges

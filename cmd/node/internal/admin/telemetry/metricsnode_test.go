@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// probe is an actor that does what it is told.
+// probe is an actor that runs each function it receives.
 type probe struct{}
 
 func (probe) Receive(_ *actor.Context[func()], f func()) { f() }
@@ -43,7 +43,7 @@ func movesOfTheNode(t *testing.T, seen *account) {
 
 	db := n.Conn(t, "app1")
 	tx := nodetest.Begin(t, db)
-	nodetest.One[int](t, tx, "SELECT 1") // an empty transaction would not keep the node from ending
+	nodetest.One[int](t, tx, "SELECT 1") // an empty transaction would not keep the node from shutting down
 	drained := make(chan struct{})
 	m.expect("the node drains", func() { go func() { n.End(func() { n.Drain() }); close(drained) }() }, moves{"proxy_node_draining": "=1", "proxy_node_ready": "=0"})
 	if err := tx.Rollback(); err != nil {

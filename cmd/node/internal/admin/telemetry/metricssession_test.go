@@ -47,7 +47,7 @@ func movesOfSessions(t *testing.T, seen *account) {
 	var tx *sql.Tx
 	m.expect("a transaction begins", func() {
 		tx = nodetest.Begin(t, db)
-		nodetest.One[int](t, tx, "SELECT 1") // until something runs in it, the client is idle
+		nodetest.One[int](t, tx, "SELECT 1") // a client with an empty transaction counts as idle
 	}, moves{
 		"proxy_requests_total type=transaction_manager": "+1", "proxy_transactions_open": "=1", "proxy_transaction_oldest_seconds": ">0",
 		"proxy_sessions state=idle_in_transaction": "=1", "proxy_sessions state=idle": "=0",
@@ -133,7 +133,7 @@ func (d dialer) DialContext(ctx context.Context, network, addr string) (net.Conn
 	return d(ctx, network, addr)
 }
 
-// hangUp sends a node a few bytes and waits until it hangs up.
+// hangUp sends a node a few bytes and waits until the node closes the connection.
 func hangUp(t *testing.T, n *nodetest.Node, text string) {
 	t.Helper()
 	c, err := net.Dial("tcp", n.TDS().String())
@@ -242,7 +242,7 @@ func movesOfObserving(t *testing.T, seen *account) {
 	}, moves{"proxy_observed_pins_total app=shop pin_reason=attached_database_file": "+1", "proxy_connections_pinned pin_reason=attached_database_file": "=1"})
 }
 
-// logIn logs a client in that stays until the test ends.
+// logIn logs in a client that stays connected until the test ends.
 func logIn(t *testing.T, n *nodetest.Node, mars byte, l tds.Login7) {
 	t.Helper()
 	c, err := tdstest.Dial(n.TDS().String())

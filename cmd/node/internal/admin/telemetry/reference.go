@@ -180,7 +180,7 @@ var reference = []section{
 	processMetrics,
 }
 
-// byFamily finds a family by its name.
+// byFamily returns all metric families, keyed by name.
 func byFamily() map[string]family {
 	all := map[string]family{}
 	for _, s := range reference {

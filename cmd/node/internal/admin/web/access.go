@@ -15,7 +15,7 @@ import (
 // Roles that only HTTP has.
 const (
 	roleNone    = ""
-	roleMetrics = "metrics" // of admin.metrics_token
+	roleMetrics = "metrics" // granted by admin.metrics_token
 )
 
 // roles is in ascending order. Each role includes those before it.
@@ -37,7 +37,7 @@ func (c caller) has(role string) bool {
 	return slices.Index(roles, c.role) >= slices.Index(roles, role)
 }
 
-// credentials are what a request presents.
+// credentials holds the token or login that a request presents.
 type credentials struct {
 	token          string
 	user, password string
@@ -62,8 +62,8 @@ func credentialsOf(r *http.Request) (c credentials) {
 
 func (c credentials) any() bool { return c.token != "" || c.other }
 
-// include reports whether the credentials contain a token. It is also accepted as the password of
-// any user name, because that is all that a browser can prompt for.
+// include reports whether the credentials contain the given token. The token is also accepted as
+// the password of any user name, because that is all that a browser can prompt for.
 func (c credentials) include(token configs.Secret) bool {
 	want := []byte(token.Reveal())
 	return token != "" && subtle.ConstantTimeCompare([]byte(c.token), want)|subtle.ConstantTimeCompare([]byte(c.password), want) == 1
@@ -105,7 +105,7 @@ func (p *Pages) guard(to route) http.Handler {
 		}
 		given := credentialsOf(r)
 		if a.Token == "" && to.role != roleMetrics && !given.include(a.MetricsToken) {
-			given.token = "" // a node without a token ignores one, so that one script works on all nodes
+			given.token = "" // a node without a token ignores a presented token, so that one script works on all nodes
 		}
 		c := p.authenticate(r, given, a)
 		if c.has(to.role) && (given.any() || to.role != roleMetrics) { // admin.metrics_token applies to local callers too
@@ -113,7 +113,7 @@ func (p *Pages) guard(to route) http.Handler {
 			return
 		}
 		code, hasUsers := http.StatusForbidden, p.Users() != nil
-		// Status 401 makes a browser prompt, also again after a typing error.
+		// Status 401 makes a browser prompt for credentials, and prompt again after a typo.
 		if hasUsers && r.Header.Get("Authorization") == "" || wantsHTML(r) && (hasUsers || a.Token != "") {
 			w.Header().Set("WWW-Authenticate", `Basic realm="admin.users"`)
 			code = http.StatusUnauthorized

@@ -156,7 +156,7 @@ func TestShortAddressesLeadToThePage(t *testing.T) {
 		{shared, "/debug", "*/*", "/debug/actors"},
 		{shared, "/debug/", "text/html", "/debug/actors"},
 		{debug, "/", "text/html", "/debug/actors"},
-		{shared, "/", "*/*", ""}, // a load balancer
+		{shared, "/", "*/*", ""}, // a load balancer's health check
 		{health, "/", "text/html", ""},
 		{health, "/debug", "text/html", ""},
 		{metrics, "/", "text/html", ""},

@@ -41,9 +41,9 @@ func TestDebugPageInABrowser(t *testing.T) {
 	}
 	late(t, n, "report by a latecomer")
 	b.shows("waiting", "report by a latecomer")
-	// No wait has ended yet, so their average is 0.
+	// No wait has ended yet, so the average wait is 0.
 	b.becomes(`/^[1-9]/.test(document.querySelector("#wait-chart b").textContent)`, "true")
-	// The number is longer than a port number, because the page shows client ports.
+	// The literal has more digits than a port, so it cannot match a client port on the page.
 	if text := b.eval("document.documentElement.outerHTML"); strings.Contains(text, "471147114") || strings.Contains(text, nodetest.Password) {
 		t.Error("a literal or a password is on the page")
 	}

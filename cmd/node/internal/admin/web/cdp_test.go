@@ -177,7 +177,7 @@ func (b *chromium) eval(expression string) string {
 	return fmt.Sprint(r.Result.Value)
 }
 
-// shows waits until a part of the page has a text.
+// shows waits until the element with the given id contains text.
 func (b *chromium) shows(id, text string) {
 	b.t.Helper()
 	nodetest.Eventually(b.t, fmt.Sprintf("%s shows %q", id, text), func() bool {

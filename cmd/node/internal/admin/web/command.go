@@ -55,7 +55,7 @@ func (p *Pages) command(w http.ResponseWriter, r *http.Request) {
 		if len(t.Columns) > 0 {
 			status.Table(t).WriteText(w)
 		} else if t.Message != "" {
-			_, _ = io.WriteString(w, t.Message+"\n") // the reader may have gone
+			_, _ = io.WriteString(w, t.Message+"\n") // the client may have disconnected
 		}
 	}
 	if a.Err != nil {

@@ -27,7 +27,7 @@ func compressed(h http.HandlerFunc) http.HandlerFunc {
 		z := gzipWriters.Get().(*gzip.Writer)
 		z.Reset(w)
 		h(gzipResponse{w, z}, r)
-		_ = z.Close() // the reader may have gone
+		_ = z.Close() // the client may have disconnected
 		gzipWriters.Put(z)
 	}
 }

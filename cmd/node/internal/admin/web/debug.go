@@ -17,7 +17,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 )
 
-// Bounds of the lists of actors.
+// The default and maximum length of a list of actors.
 const (
 	defaultActors = 50
 	maxActors     = 1000
@@ -52,7 +52,7 @@ func (p *Pages) actors(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// limitOf reads ?n=, a number from 1 to most.
+// limitOf parses the parameter ?n=, which must be between 1 and most. The default is usual.
 func limitOf(q url.Values, usual, most int) (int, error) {
 	n, err := strconv.Atoi(cmp.Or(q.Get("n"), strconv.Itoa(usual)))
 	if err != nil || n < 1 || n > most {
@@ -84,7 +84,7 @@ func reportMessages(w http.ResponseWriter, tables ...status.Table) {
 	}
 }
 
-// table answers with the rows that SHOW has on the console.
+// table responds with the same rows as the console's SHOW.
 func (p *Pages) table(ctx context.Context, w http.ResponseWriter, q url.Values) {
 	view, ok := p.Node.Tables[strings.ToLower(q.Get("show"))]
 	if !ok {
@@ -130,7 +130,7 @@ func (p *Pages) table(ctx context.Context, w http.ResponseWriter, q url.Values) 
 	}
 }
 
-// actor answers with one actor and its state.
+// actor responds with one actor and its state.
 func (p *Pages) actor(ctx context.Context, w http.ResponseWriter, text string) {
 	id, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
@@ -148,7 +148,7 @@ func (p *Pages) actor(ctx context.Context, w http.ResponseWriter, text string) {
 	}
 }
 
-// actorsOfKind answers with the first actors of a kind in some order.
+// actorsOfKind responds with the first actors of a kind in the requested order.
 func (p *Pages) actorsOfKind(ctx context.Context, w http.ResponseWriter, q url.Values) {
 	limit, err := limitOf(q, defaultActors, maxActors)
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 )
 
-// fleet answers /debug/fleet with one line of JSON per node: its summary, or with ?search= its
-// matching clients. Each line is sent as it arrives, so a silent node delays only its own line.
+// fleet serves /debug/fleet with one line of JSON per node: its summary, or with ?search= its matching
+// clients. Each line is sent as it arrives, so an unresponsive node delays only its own line.
 func (p *Pages) fleet(w http.ResponseWriter, r *http.Request) {
 	var search *status.Search
 	if q := r.URL.Query(); q.Has("search") {
@@ -32,7 +32,7 @@ func streamJSON(w http.ResponseWriter) func(any) bool {
 	h.Set("Content-Type", "application/x-ndjson")
 	h.Set("Cache-Control", "no-store")
 	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("X-Accel-Buffering", "no") // for nginx as a reverse proxy
+	h.Set("X-Accel-Buffering", "no") // disables buffering if nginx is the reverse proxy
 	lines, response := json.NewEncoder(w), http.NewResponseController(w)
 	return func(v any) bool { return lines.Encode(v) == nil && response.Flush() == nil }
 }

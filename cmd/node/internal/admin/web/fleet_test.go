@@ -26,7 +26,7 @@ func silence(n *nodetest.Node) {
 	})
 }
 
-// makeOlder makes a node answer the status page as releases before 0.4.0 do.
+// makeOlder makes a node respond to the status page as releases before 0.4.0 do.
 func makeOlder(n *nodetest.Node) {
 	n.Fleet().Handle(pageTopic, func(context.Context, string, []byte) ([]byte, error) { return nil, fleet.ErrOlderVersion })
 }
@@ -64,7 +64,7 @@ func TestFleetAnswersArriveOneByOne(t *testing.T) {
 	}
 	f.Granting()
 	slow, asked := f.Nodes[0], f.Nodes[1]
-	// The first node by name answers only after the caller has received both other lines.
+	// The first node by name responds only after the caller has received both other lines.
 	nodetest.Eventually(t, "the other nodes' lines do not wait for a slow node", func() bool {
 		received, lines := make(chan struct{}), map[string]string{}
 		slow.Fleet().Handle(pageTopic, func(ctx context.Context, _ string, _ []byte) ([]byte, error) {

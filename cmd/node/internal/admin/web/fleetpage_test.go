@@ -17,7 +17,7 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// hostileName is markup, console syntax and a character that reverses the line.
+// hostileName contains markup, console syntax and a right-to-left override.
 const hostileName = `<img src=x onerror="alert(1)">'; FLEET PAUSE --` + "\u202e"
 
 // startRedis starts redis-server. The embedded Redis is too slow for 120 buckets on a busy machine.
@@ -45,7 +45,7 @@ func listens(t *testing.T, addr string) bool {
 	return err == nil && c.Close() == nil
 }
 
-// largeFleet is two nodes with 120 buckets. Only node-1 knows the user "stats".
+// largeFleet starts two nodes with 120 buckets. Only node-1 has the user "stats".
 func largeFleet(t *testing.T) (first, second *nodetest.Node) {
 	t.Helper()
 	redis, f := startRedis(t), nodetest.NewFleet(t, 8)
@@ -76,7 +76,7 @@ func (b *chromium) openAs(n *nodetest.Node, role string) {
 	b.open("http://" + n.Addr("health").String() + "/debug/actors")
 }
 
-// becomes waits until an expression has a value.
+// becomes waits until a JavaScript expression evaluates to want.
 func (b *chromium) becomes(expression, want string) {
 	b.t.Helper()
 	nodetest.Eventually(b.t, expression+" is "+want, func() bool { return b.eval(expression) == want })
@@ -96,7 +96,7 @@ func (b *chromium) typeInto(id, text string) {
 	b.call("Input.insertText", map[string]any{"text": text}, nil)
 }
 
-// search repeats a search until its summary contains want: a stalled node may miss one.
+// search repeats a search until its summary contains want: a stalled node may miss a search.
 func (b *chromium) search(text, want string) {
 	b.t.Helper()
 	nodetest.Eventually(b.t, fmt.Sprintf("a search for %q reports %q", text, want), func() bool {
@@ -169,7 +169,7 @@ func TestFleetPageInABrowser(t *testing.T) {
 	nodetest.Eventually(t, "the client is disconnected", func() bool { return victim.PingContext(t.Context()) != nil })
 	nodetest.One[int](t, bystander, "SELECT 1")
 	b.enter("#notice button", "Dismiss")
-	b.search("127.0.0.0/8", "3 clients") // with the console session
+	b.search("127.0.0.0/8", "3 clients") // the count includes the console session
 	b.shows("found", "report of sales")
 	b.shows("found", "checkout")
 	b.typeInto("bucket-filter", "Disabled")

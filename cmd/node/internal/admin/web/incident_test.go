@@ -14,7 +14,7 @@ import (
 
 const pageToken = "0123456789abcdef0123456789abcdef"
 
-// fleetWithDirectory is three nodes with a token, a directory, and a bucket whose server is down.
+// fleetWithDirectory starts three nodes with a token, a directory, and a bucket whose server is down.
 func fleetWithDirectory(t *testing.T) (nodes []*nodetest.Node, directories []string) {
 	t.Helper()
 	t.Chdir(t.TempDir()) // for short paths on the page
@@ -50,8 +50,8 @@ func writeOld(t *testing.T, file, text string) {
 	}
 }
 
-// confirm presses a button and confirms its command until the result has a text: a stalled node
-// may miss one command.
+// confirm presses a button and confirms its command until the result contains the given text,
+// because a stalled node may miss one command.
 func (b *chromium) confirm(selector, label, result string) {
 	b.t.Helper()
 	b.enter(selector, label)
@@ -85,7 +85,7 @@ func TestIncidentInABrowser(t *testing.T) {
 	late(t, nodes[2], "mailer")
 	unreachable := nodes[2].Open(t, "globex")
 	nodetest.Eventually(t, "a login finds the server down", func() bool {
-		_ = unreachable.PingContext(t.Context()) // it fails
+		_ = unreachable.PingContext(t.Context()) // expected to fail
 		return nodes[2].Status().Buckets()[0].Health().Status == "unreachable"
 	})
 	for id, texts := range map[string][]string{
@@ -98,7 +98,7 @@ func TestIncidentInABrowser(t *testing.T) {
 	}
 	b.becomes(`[...document.querySelectorAll("#waiting, #holding, #buckets, #blockers")].map((e) => e.id).join()`, "blockers,buckets,holding,waiting")
 	nodetest.Eventually(t, "the page lists a recent error", func() bool {
-		_ = unreachable.PingContext(t.Context()) // it fails
+		_ = unreachable.PingContext(t.Context()) // expected to fail
 		return strings.Contains(b.eval(`document.getElementById("errors").innerText`), "backend_unavailable")
 	})
 	b.search("management studio", "1 client ")

@@ -34,7 +34,7 @@ var (
 	debugPage = template.Must(template.New("debug").Parse(pageHTML))
 )
 
-// page answers with the page, which fetches its data from /debug/actors, /debug/status and /debug/fleet.
+// page serves the status page, which fetches its data from /debug/actors, /debug/status and /debug/fleet.
 // Its address may contain the token, so browsers are told not to send it to other sites.
 func (p *Pages) page(w http.ResponseWriter, r *http.Request) {
 	nonce := rand.Text()

@@ -1,5 +1,4 @@
-// Package web answers HTTP requests to a node: /health, /metrics and the pages
-// below /debug.
+// Package web serves a node's HTTP endpoints: /health, /metrics and the pages below /debug.
 package web
 
 import (
@@ -61,7 +60,7 @@ func (p *Pages) health(w http.ResponseWriter, _ *http.Request) {
 }
 
 func (p *Pages) ready(w http.ResponseWriter, _ *http.Request) {
-	// A check that reaches a replaced process is about the node, which the new process serves.
+	// A replaced process reports ready, because the check is about the node, which the new process now serves.
 	if why := p.Node.Unready(); why != "" && !p.Node.Replaced.Load() {
 		http.Error(w, why, http.StatusServiceUnavailable)
 		return
@@ -87,7 +86,7 @@ func (p *Pages) check(w http.ResponseWriter, _ *http.Request) {
 }
 
 // upgrade upgrades the node, as SIGUSR2 does. It responds when the new version accepts clients or,
-// if that cannot run beside this one, before this one drains.
+// if the two versions cannot run concurrently, before this one drains.
 func (p *Pages) upgrade(w http.ResponseWriter, r *http.Request) {
 	if err := p.Upgrade(r.Context()); err != nil {
 		http.Error(w, err.Error(), http.StatusConflict)
@@ -105,5 +104,5 @@ func writeJSON(w http.ResponseWriter, code int, v any) {
 	w.WriteHeader(code)
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
-	_ = e.Encode(v) // the reader may have gone
+	_ = e.Encode(v) // the client may have disconnected
 }

@@ -9,9 +9,8 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/report"
 )
 
-// report answers /debug/report with the readiness report of all nodes, or with ?scope=node of
-// this one. ?bucket= selects one bucket, and ?format= is json or text. DELETE first discards the
-// observations.
+// report serves /debug/report with the readiness report of all nodes, or with ?scope=node of this one.
+// ?bucket= selects one bucket, and ?format= is json or text. DELETE first discards the observations.
 func (p *Pages) report(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	if !slices.Contains([]string{"", "json", "text"}, q.Get("format")) || !slices.Contains([]string{"", "fleet", "node"}, q.Get("scope")) {

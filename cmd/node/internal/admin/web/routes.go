@@ -74,7 +74,7 @@ func (p *Pages) debugRoutes() []route {
 	}
 }
 
-// root leads browsers to the status page if the port has it. Other callers get status 404, because
+// root redirects browsers to the status page if the port serves it. Other callers get status 404, because
 // a load balancer without a configured path would take a redirect for a passed health check.
 func root(paths string, hasPage bool) route {
 	return route{"GET /{$}", roleNone, func(w http.ResponseWriter, r *http.Request) {

@@ -16,7 +16,7 @@ import (
 
 const (
 	interimAfter = 500 * time.Millisecond // how long a slow node may delay the others' figures
-	answerLasts  = 30 * time.Second       // longer than a round
+	answerLasts  = 30 * time.Second       // how long a node's response is kept; longer than a round of queries
 )
 
 // fleetState is a line of /debug/status.
@@ -27,8 +27,8 @@ type fleetState struct {
 	Complete     bool                `json:"complete"` // false in the interim line
 }
 
-// summary answers /debug/status. If a node is slow, an interim line with that node's previous answer
-// precedes the final one.
+// summary serves /debug/status. If a node is slow, an interim line with that node's previous
+// response precedes the final line.
 func (p *Pages) summary(w http.ResponseWriter, r *http.Request) {
 	c, start, done := callerOf(r), time.Now(), make(chan struct{})
 	stored, _ := p.answers.LoadOrStore([2]string{c.name, c.role}, &latestAnswers{by: map[[2]string]datedAnswer{}})
@@ -38,11 +38,11 @@ func (p *Pages) summary(w http.ResponseWriter, r *http.Request) {
 		defer close(done)
 		for a := range p.askAllVersions(r) {
 			if r.Context().Err() != nil {
-				return // the viewer has left, which is not the node's failure
+				return // the viewer has disconnected; do not record that as a node failure
 			}
 			latest.put(a, start)
 		}
-		latest.dropBefore(start) // processes that have left
+		latest.dropBefore(start) // forget processes that have left the fleet
 	}()
 	send := streamJSON(w)
 	select {
@@ -90,7 +90,7 @@ func (p *Pages) askAllVersions(r *http.Request) iter.Seq[status.NodeAnswer] {
 	}
 }
 
-// completed adds the tables that an older node's answer lacks.
+// completed adds the tables that an older node's response lacks.
 func completed(a status.NodeAnswer, show func(list, node string) status.Table) status.NodeAnswer {
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(a.Data, &fields) == nil && fields != nil {
@@ -106,7 +106,8 @@ func completed(a status.NodeAnswer, show func(list, node string) status.Table) s
 	return a
 }
 
-// latestAnswers has each process's latest answer to one user. Rounds overlap while a node is silent.
+// latestAnswers caches each process's latest response for one user. Rounds of queries overlap while
+// a node is unresponsive.
 type latestAnswers struct {
 	mu sync.Mutex
 	by map[[2]string]datedAnswer // by node and process

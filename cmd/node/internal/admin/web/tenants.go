@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/actors/tenantstats"
 )
 
-// tenantsReport is the answer of /debug/tenants.
+// tenantsReport is the response of /debug/tenants.
 type tenantsReport struct {
 	Node string `json:"node"`
 	By   string `json:"by"`
@@ -51,7 +51,7 @@ func (p *Pages) tenants(w http.ResponseWriter, r *http.Request) {
 			row.Bucket, oneLine(row.Database), oneLine(row.Login), oneLine(row.App))
 	}
 	fmt.Fprintf(t, "all others by %s: %.3f of %.3f since %s\n", by, rep.Other, rep.Total, rep.Since.UTC().Format("15:04:05"))
-	_ = t.Flush() // the reader may have gone
+	_ = t.Flush() // the client may have disconnected
 }
 
 // oneLine sanitizes a client-supplied name for a table.

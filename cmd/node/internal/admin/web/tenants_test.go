@@ -14,7 +14,7 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// tenantsReport is the answer of /debug/tenants.
+// tenantsReport is the response of /debug/tenants.
 type tenantsReport struct {
 	By string `json:"by"`
 	tenantstats.Ranking
