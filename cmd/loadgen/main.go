@@ -29,7 +29,7 @@ func main() {
 	}
 }
 
-// errWrongAnswers means that clients read what they had not written.
+// errWrongAnswers means that clients read values other than those they had written.
 var errWrongAnswers = errors.New("some queries returned wrong results")
 
 // run executes a command line. Canceling ctx is not an error: the report then covers the run so
@@ -68,7 +68,7 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 	return nil
 }
 
-// write writes the files that were asked for.
+// write writes the JSON and HTML reports that the flags request.
 func (o *options) write(res load.Result) error {
 	if o.json != "" {
 		text, err := json.MarshalIndent(res, "", "  ")

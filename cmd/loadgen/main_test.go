@@ -19,7 +19,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// server is a sandbox with two databases.
+// server starts a sandbox with two databases.
 func server(t *testing.T) *sandbox.Server {
 	t.Helper()
 	s, err := sandbox.Start(sandbox.Options{
@@ -73,7 +73,7 @@ func TestARunWithBothReports(t *testing.T) {
 	}
 }
 
-// Ctrl-C ends a run with its reports.
+// A run that is interrupted with Ctrl-C still writes its reports.
 func TestInterruptedRunReports(t *testing.T) {
 	s := server(t)
 	if err := run(t.Context(), []string{"--target", s.Addr().String(), "--password", "secret", "--setup-only", "--total-connections", "4"}, &strings.Builder{}, &strings.Builder{}); err != nil {

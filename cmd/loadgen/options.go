@@ -76,7 +76,7 @@ func parse(args []string, out io.Writer) (*options, error) {
 // maxBuckets is the largest count that --buckets accepts.
 const maxBuckets = 1000
 
-// parseBuckets reads databases with weights, or their number.
+// parseBuckets parses --buckets: either a list of databases with weights, or a number of databases.
 func parseBuckets(text string) ([]load.Bucket, error) {
 	var all []load.Bucket
 	if n, err := strconv.Atoi(text); err == nil {

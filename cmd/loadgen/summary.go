@@ -18,7 +18,7 @@ func summary(w io.Writer, res load.Result) {
 		p := k.Response
 		fmt.Fprintf(t, "%s\t%d\t%d\t%d\t%.2f\t%.2f\t%.2f\t%.2f\t%.2f\t%.2f\t\n", k.Kind, k.Count, k.Errors, k.Wrong, p.P50, p.P90, p.P99, p.P999, p.Max, k.Service.P99)
 	}
-	_ = t.Flush() // to a terminal
+	_ = t.Flush() // a failed write to the terminal is ignored
 	if len(res.Buckets) > 1 {
 		fmt.Fprintln(w)
 		for _, b := range res.Buckets {
@@ -36,7 +36,7 @@ func summary(w io.Writer, res load.Result) {
 	}
 }
 
-// number is an error's number as text, empty if it has none.
+// number formats an error number, or returns "" for an error without one.
 func number(n int32) string {
 	if n == 0 {
 		return ""

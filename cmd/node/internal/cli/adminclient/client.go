@@ -22,7 +22,7 @@ type Client struct {
 	token, password configs.Secret
 	user            string
 
-	addressFrom, ifDenied string // advice in errors
+	addressFrom, ifDenied string // hints that are added to error messages
 }
 
 // Address is the host and port of the node's /debug routes.
@@ -38,7 +38,7 @@ type StatusError struct {
 
 func (e *StatusError) Error() string { return e.text }
 
-// HasStatus reports whether err is a response with that status, and returns its printable text.
+// HasStatus reports whether err is a response with the given status code, and returns its printable text.
 func HasStatus(err error, code int) (text string, ok bool) {
 	e, ok := errors.AsType[*StatusError](err)
 	if !ok || e.Code != code {
@@ -47,13 +47,13 @@ func HasStatus(err error, code int) (text string, ok bool) {
 	return PrintableLines(strings.TrimSpace(e.Body)), true
 }
 
-// Response is the result of a request, also if its status is an error.
+// Response is the result of a request, even if its status is an error.
 type Response struct {
 	Header http.Header
 	Body   []byte
 }
 
-// Health gets a route of the health port, without credentials.
+// Health sends a GET request to the health port, without credentials.
 func (c *Client) Health(ctx context.Context, path string) (Response, error) {
 	u := c.health
 	u.Path = path
@@ -89,14 +89,14 @@ func (c *Client) Debug(ctx context.Context, method, path string, query url.Value
 	return r, err
 }
 
-// Bounds of a request, besides the deadline of its context.
+// Limits of a request, in addition to its context's deadline.
 const (
 	dialTimeout = 10 * time.Second
 	maxResponse = 256 << 20 // bytes
 )
 
 func (c *Client) do(req *http.Request) (Response, error) {
-	// Neither a proxy from the environment nor a redirect may take credentials elsewhere.
+	// Neither a proxy from the environment nor a redirect may send the credentials to another host.
 	client := http.Client{
 		Transport:     &http.Transport{DisableKeepAlives: true, DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

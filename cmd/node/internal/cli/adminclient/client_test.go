@@ -34,7 +34,7 @@ func serve(t *testing.T, h http.HandlerFunc) (address string) {
 	return s.Listener.Addr().String()
 }
 
-// deny answers 403 with the credentials that it got.
+// deny responds with status 403 and echoes the request's credentials.
 func deny(w http.ResponseWriter, r *http.Request) {
 	http.Error(w, "got <"+r.Header.Get("Authorization")+">", http.StatusForbidden)
 }
@@ -97,7 +97,7 @@ func TestBadAddressesAndFiles(t *testing.T) {
 	}
 }
 
-// The responses are in the forms of version 0.3.2, and of a version without the route.
+// The responses are in the formats of version 0.3.2, and of a version without the route.
 func TestConsoleOfOlderVersions(t *testing.T) {
 	t.Parallel()
 	client, err := New(Options{Address: serve(t, func(w http.ResponseWriter, r *http.Request) {

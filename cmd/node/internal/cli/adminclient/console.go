@@ -18,7 +18,7 @@ const MaxStatement = 64 << 10
 
 // CommandError means that the node has refused a console command, or that the command failed.
 type CommandError struct {
-	Text string // printable
+	Text string // control characters are escaped
 	// Nodes has each node's rows or node_error after a FLEET command. Versions before 0.4.0 omit it.
 	Nodes status.Table
 }
@@ -97,5 +97,5 @@ type Row = status.Row
 // NodeError is the column in which a FLEET command reports why a node has no rows.
 const NodeError = status.NodeError
 
-// Rows returns the rows of tables.
+// Rows returns the rows of all tables, with values keyed by column name.
 func Rows(tables ...status.Table) []Row { return status.Rows(tables...) }

@@ -17,16 +17,16 @@ import (
 )
 
 const (
-	// DefaultAddress is that of a node whose configuration is unknown.
+	// DefaultAddress is the address to use if the node's configuration is unknown.
 	DefaultAddress = "127.0.0.1:8080"
-	// TokenVariable holds a token for whichever node is called.
+	// TokenVariable names the environment variable whose token is sent to any node that is called.
 	TokenVariable = "SLUICE_ADMIN_TOKEN"
 )
 
-// Options are what the user has specified.
+// Options are the user's settings for finding a node and authenticating to it.
 type Options struct {
 	Sources configs.Sources
-	// Chosen means that the user named Sources, so DefaultAddress is no substitute for them.
+	// Chosen means that the user specified Sources explicitly, so there is no fallback to DefaultAddress.
 	Chosen bool
 
 	Address, HealthAddress string
@@ -35,8 +35,8 @@ type Options struct {
 	Password               configs.Secret
 }
 
-// Installed returns the configuration files of a directory, nil if it names no servers. It includes
-// files that cannot be read, so that the error names them.
+// Installed returns the configuration files of a directory, or nil if it has no buckets.yaml. It
+// includes files that cannot be read, so that the error names them.
 func Installed(dir string) []string {
 	var files []string
 	for _, name := range []string{"proxy.yaml", "buckets.yaml"} {
@@ -58,8 +58,8 @@ func EnvFile(files []string) string {
 	return filepath.Join(filepath.Dir(files[0]), "sluice.env")
 }
 
-// New returns a client for the node that o leads to. A token from the configuration is used only if
-// the node's address is the one in that configuration.
+// New returns a client for the node that o specifies. A token from the configuration is used only
+// if the node's address is the one in that configuration.
 func New(o Options) (*Client, error) {
 	access, unread := configs.LoadAccess(o.Sources)
 	if unread != nil && o.Chosen && o.Address == "" {
@@ -119,7 +119,7 @@ func chooseAddress(given, listening string) (url.URL, error) {
 	}
 	u, err := url.Parse(given)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
-		return url.URL{}, errAddress // without the text, which may contain a password
+		return url.URL{}, errAddress // the error omits the address, which may contain a password
 	}
 	return url.URL{Scheme: u.Scheme, Host: u.Host}, nil
 }

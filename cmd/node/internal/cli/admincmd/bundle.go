@@ -24,11 +24,11 @@ var fleetTables = []string{
 	"clients", "users", "backends", "queue", "pins", "pauses", "moves", "removals", "lists",
 }
 
-// Bundle describes an archive.
+// Bundle holds the options for a diagnostic archive.
 type Bundle struct {
 	Client     *adminclient.Client
-	Timeout    time.Duration // of each part
-	Version    string        // of this program
+	Timeout    time.Duration // for fetching each part
+	Version    string        // this program's version
 	CPUSeconds uint          // 0: no CPU profile
 }
 
@@ -73,7 +73,7 @@ func (b Bundle) table(command string) func(context.Context) ([]byte, error) {
 	}
 }
 
-// maskPinNames hides the names of pins, because that of a lock is a literal.
+// maskPinNames hides the names of pins, because a lock's name is a literal from a client's SQL.
 func maskPinNames(t status.Table) {
 	for i, c := range t.Columns {
 		hasNames := c.Name == "pins" && c.Kind != tds.ResultInt || c.Name == "name" && i > 0 && t.Columns[i-1].Name == "reason"
@@ -85,8 +85,8 @@ func maskPinNames(t status.Table) {
 	}
 }
 
-// Write writes the archive, and returns why any parts are missing. A node in trouble may not answer
-// everything, so only the first part, which proves access, must succeed.
+// Write writes the archive, and returns why any parts are missing. A node in trouble may not
+// respond to every request, so only the first part, which proves access, must succeed.
 func (b Bundle) Write(ctx context.Context, w io.Writer) (missing []string, err error) {
 	archive, now := zip.NewWriter(w), time.Now()
 	add := func(name string, content []byte) error {

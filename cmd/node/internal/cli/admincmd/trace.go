@@ -20,16 +20,16 @@ import (
 
 const tracePollInterval = 250 * time.Millisecond
 
-// Trace follows the clients of a fleet.
+// Trace streams the activity of a fleet's clients.
 type Trace struct {
 	Client  *adminclient.Client
-	Timeout time.Duration // of each fetch
+	Timeout time.Duration // for each fetch
 	Filter  status.Filter
 	JSON    bool
 	Out     io.Writer
 
-	started  map[string]bool   // by node
-	failures map[string]string // the last one of each node, so that it is printed once
+	started  map[string]bool   // nodes that have sent their start event
+	failures map[string]string // each node's last error, so that it is printed once
 }
 
 // Follow prints lines until ctx ends.

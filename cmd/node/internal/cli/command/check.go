@@ -49,8 +49,8 @@ sluice.env beside the first file, as the service does.`,
 	return c
 }
 
-// askRunningNode has the node, if one runs, try a reload without applying it. A refusal is only a
-// warning: a restart can bring another version and other variables.
+// askRunningNode asks the running node, if any, to try a reload without applying it. A refusal is
+// only a warning: a restart may use another version and other environment variables.
 func askRunningNode(ctx context.Context, src configs.Sources) (warnings []string) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
@@ -90,7 +90,7 @@ func check(ctx context.Context, cfg *configs.Config, connect, verbose bool, out 
 	return errors.Join(failure, err)
 }
 
-// checkDirectory reads the tenant directory. A query is run only with connect.
+// checkDirectory reads the tenant directory. A directory query runs only if connect is set.
 func (f *findings) checkDirectory(ctx context.Context, cfg *configs.Config, connect, verbose bool) error {
 	source := directory.Describe(cfg.Directory)
 	switch {

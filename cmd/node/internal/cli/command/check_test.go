@@ -46,7 +46,7 @@ func TestCheckOfAnOldServer(t *testing.T) {
 	}
 }
 
-// Servers that do not answer are tried concurrently, each until its timeout.
+// Servers that do not respond are tried concurrently, each until its timeout.
 func TestCheckOfSilentServers(t *testing.T) {
 	t.Parallel()
 	c := configs.Defaults()
@@ -66,7 +66,7 @@ func TestCheckOfSilentServers(t *testing.T) {
 	const concurrent = 30
 	silentServer(1, 100*time.Millisecond)
 	l := silentServer(concurrent, time.Hour)
-	go func() { // hangs up only when all are connected at the same time
+	go func() { // closes the connections only when all are open at the same time
 		defer l.Close()
 		for range concurrent {
 			conn, err := l.Accept()

@@ -16,7 +16,7 @@ type findings struct{ errors, warnings, passed []string }
 // Limits of the output without --verbose.
 const (
 	maxSimilar = 2  // messages of one kind
-	maxLines   = 20 // of errors, of warnings, and of settings
+	maxLines   = 20 // applies separately to errors, warnings and settings
 )
 
 func (f *findings) text(cfg *configs.Config, verbose bool) string {
@@ -43,8 +43,8 @@ func (f *findings) text(cfg *configs.Config, verbose bool) string {
 	return w.String()
 }
 
-// particulars matches what differs between messages of one kind: the subject, and words that are
-// quoted or contain a digit, as addresses do.
+// particulars matches the parts that differ between messages of one kind: the subject, and words
+// that are quoted or contain a digit, as addresses do.
 var particulars = regexp.MustCompile(`^(bucket|database|user) \S+|"[^"]*"|\S*\d\S*`)
 
 func similarity(message string) string { return particulars.ReplaceAllString(message, "") }
@@ -80,7 +80,7 @@ func changedSettings(cfg *configs.Config) (lines []string) {
 // eachSetting visits the scalars of a configuration's dump, in which secrets are masked.
 func eachSetting(cfg *configs.Config, visit func(key string, value *yaml.Node)) {
 	scalars := *cfg
-	scalars.Buckets, scalars.Routes = nil, nil // they can be large
+	scalars.Buckets, scalars.Routes = nil, nil // these lists can be large
 	var document yaml.Node
 	if yaml.Unmarshal([]byte(scalars.ShortDump()), &document) != nil || len(document.Content) == 0 {
 		return

@@ -21,17 +21,17 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// unit is what the systemd unit of the packages gives a node.
+// unit holds the user and directories that the packaged systemd unit sets for a node.
 type unit struct{ user, configDir, stateDir string }
 
 func packagedUnit() unit { return unit{"sluice", packageDir, "/var/lib/sluice"} }
 
-// loadAsService loads a configuration as the packaged service would, if the files are its own.
+// loadAsService loads a configuration as the packaged service would, if the files are the service's.
 func loadAsService(ctx context.Context, src configs.Sources) (*configs.Config, error) {
 	return packagedUnit().load(ctx, src)
 }
 
-// hiddenDirs are those of ProtectHome and PrivateTmp.
+// hiddenDirs matches the directories that systemd's ProtectHome and PrivateTmp hide.
 var hiddenDirs = regexp.MustCompile(`^/(home|root|run/user|tmp|var/tmp)/`)
 
 func (u unit) load(ctx context.Context, src configs.Sources) (*configs.Config, error) {

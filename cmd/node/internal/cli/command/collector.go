@@ -31,7 +31,7 @@ const (
 	calmEvery = 60
 )
 
-// gcPercent returns by how much the heap may grow, in percent of what is live.
+// gcPercent returns by how much the heap may grow, in percent of the live heap.
 func gcPercent(live, perSecond uint64) int {
 	if live <= leastGrowth || perSecond >= fullRate {
 		return goPercent
@@ -75,7 +75,7 @@ func keepPace(ctx context.Context) {
 			debug.SetGCPercent(pace.now)
 		}
 		if calm {
-			runtime.GC() // gives up the stacks of goroutines that have ended; the next one frees them
+			runtime.GC() // releases the stacks of exited goroutines; the next collection frees their memory
 			debug.FreeOSMemory()
 		}
 	}

@@ -18,7 +18,7 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// version is what Main was given; see programVersion.
+// version is the build version passed to Main; see programVersion.
 var version string
 
 // release is the newest version in CHANGELOG.md.
@@ -26,11 +26,10 @@ var version string
 //go:embed VERSION
 var release string
 
-// programVersion returns the version that the build was given, or else the release.
+// programVersion returns the version set at build time, or else the release.
 func programVersion() string { return cmp.Or(version, strings.TrimSpace(release)) }
 
-// Main runs the subcommand that the program's arguments name. built is the version that
-// the build was given, "" for none.
+// Main runs the subcommand that the program's arguments name. built is the version set at build time, or "".
 func Main(built string) {
 	version = built
 	cobra.MousetrapHelpText, cobra.MousetrapDisplayDuration = doubleClickHelp, 0 // 0: until Enter is pressed
@@ -87,7 +86,7 @@ func newRoot(rawArgs []string) *cobra.Command {
 		Use: "sluice",
 		Long: `Sluice is a connection-pooling proxy for Microsoft SQL Server. Clients connect
 to it as if it were SQL Server, and share a limited number of connections.`,
-		SilenceErrors: true, // Main prints them
+		SilenceErrors: true, // Main prints errors
 		SilenceUsage:  true,
 	}
 	root.SetFlagErrorFunc(suggestFlag)

@@ -10,8 +10,8 @@ import (
 
 var errShell = errors.New("specify a shell: bash, zsh, fish or powershell")
 
-// completionCommand replaces cobra's, which succeeds without printing a script
-// if the shell is missing or unknown.
+// completionCommand replaces cobra's built-in command, which succeeds without printing a script if
+// the shell is missing or unknown.
 func completionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "completion bash|zsh|fish|powershell",

@@ -37,7 +37,7 @@ func addLocationFlags(c *cobra.Command, timeout time.Duration) *connection {
 	return n
 }
 
-// addConnectionFlags also adds the flags for credentials.
+// addConnectionFlags adds the flags that locate a node, and the flags for credentials.
 func addConnectionFlags(c *cobra.Command, timeout time.Duration) *connection {
 	n, f := addLocationFlags(c, timeout), c.Flags()
 	f.StringVar(&n.TokenFile, "token-file", "", "`file` that contains the node's admin.token (default: "+adminclient.TokenVariable+", or the token in the configuration)")
@@ -73,7 +73,7 @@ func (n *connection) client(c *cobra.Command) (*adminclient.Client, error) {
 				return nil, err
 			}
 		}
-		// Without permission, the client explains which other credentials it accepts.
+		// A permission error is ignored here: the client later explains which other credentials it accepts.
 		if leave, err := enterDir(filepath.Dir(files[0])); err == nil {
 			defer leave()
 		} else if !errors.Is(err, fs.ErrPermission) {

@@ -26,7 +26,7 @@ without arguments, prompt for them. SHOW HELP lists the commands.`,
 	c.Flags().Var(&format, "format", strings.Join(tableview.Formats, ", "))
 	columns := c.Flags().StringSlice("columns", nil, "print only the columns with these `names`")
 	asJSON := c.Flags().Bool("json", false, "same as --format json")
-	n := addConnectionFlags(c, 11*time.Minute) // PAUSE can wait for 10
+	n := addConnectionFlags(c, 11*time.Minute) // PAUSE can wait for 10 minutes
 	c.RunE = func(c *cobra.Command, args []string) error {
 		client, err := n.client(c)
 		if err != nil {
@@ -47,7 +47,7 @@ without arguments, prompt for them. SHOW HELP lists the commands.`,
 	return c
 }
 
-// historyFile returns "" if the user has no home directory.
+// historyFile returns the path of the console history, or "" if the user has no home directory.
 func historyFile() string {
 	dir, err := os.UserCacheDir()
 	if err != nil {

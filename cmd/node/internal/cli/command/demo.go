@@ -19,7 +19,7 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// The demo's login. It guards nothing: everything listens on loopback.
+// The demo's login. It need not be secret: by default, everything listens on loopback.
 const (
 	demoUser     = "sa"
 	demoPassword = "Sluice!123"
@@ -102,7 +102,7 @@ func demo(ctx context.Context, o demoOptions, out, errs io.Writer) error {
 	return demoOfNode(ctx, cfg, o, servers[0], out, errs)
 }
 
-// demoOfNode runs one node, and the sample clients of the server.
+// demoOfNode runs one node, and sample clients that use server through it.
 func demoOfNode(ctx context.Context, cfg *configs.Config, o demoOptions, server *sandbox.Server, out, errs io.Writer) error {
 	if o.clients > 0 {
 		if err := createDemoSchema(server); err != nil {

@@ -59,7 +59,7 @@ func demoClientLimit(files, maxConnections int) int {
 	if files == 0 {
 		return maxDemoClients
 	}
-	const reserved, perBackend = 128, 6 // for listeners and the user's clients; for two buckets
+	const reserved, perBackend = 128, 6 // reserved covers listeners and the user's clients; perBackend covers two buckets
 	return min(maxDemoClients, max(1, (files-reserved-perBackend*maxConnections)/2))
 }
 

@@ -102,8 +102,7 @@ func (d *demoFleet) announce() {
 	fmt.Fprintf(d.out, "redis=%s (embedded)\n\n", d.redis.Addr())
 }
 
-// client connects to the hot node again and again, and keeps a connection for
-// a while each time.
+// client connects to the node d.hot repeatedly, and keeps a connection for a while each time.
 func (d *demoFleet) client(ctx context.Context) {
 	for ctx.Err() == nil {
 		err := d.useOnce(ctx)

@@ -14,7 +14,7 @@ import (
 
 var flagExternal = flag.Bool("drivers.external", false, "run the driver suites against the server in "+nodetest.ExternalVariable)
 
-// The comparison of TestDriversSeeNoDifference, with a server that is already running.
+// This repeats TestDriversSeeNoDifference against a server that is already running.
 func TestDriversOnExternalServer(t *testing.T) {
 	if !*flagExternal {
 		t.Skip("needs an external server: see make external")
@@ -31,7 +31,7 @@ func TestDriversOnExternalServer(t *testing.T) {
 	for _, suite := range driverSuites(driversPython(t)) {
 		t.Run(suite.name, func(t *testing.T) {
 			suite.require(t)
-			results := filepath.Join(t.TempDir(), "results") // the same for both
+			results := filepath.Join(t.TempDir(), "results") // shared by both pooling modes
 			for _, pooling := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {
 				t.Run(string(pooling), func(t *testing.T) {
 					c := nodetest.Config(configs.Bucket{ID: "bucket-001", Host: direct.Hostname(), Port: port, MaxConnections: 60})

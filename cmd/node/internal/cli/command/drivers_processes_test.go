@@ -17,7 +17,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// bulkDrivers have the pattern "bulk".
+// bulkDrivers are the drivers whose suites implement the pattern "bulk".
 var bulkDrivers = []string{"go-mssqldb", "tedious", "mssql", "pymssql", "SqlClient", "tiberius"}
 
 // In production every client is a process of its own, and some drivers do more on the
@@ -32,7 +32,7 @@ func TestDriversInSeparateProcessesHoldNoConnection(t *testing.T) {
 		if _, lacking := d.lacks[pattern]; lacking {
 			pattern = "parameters"
 		}
-		// A pattern begins by dropping its table. After its turns it counts the rows, or disconnects.
+		// A pattern begins by dropping its table. After its iterations it counts the rows, or disconnects.
 		type stage struct {
 			name, pattern, idleBefore string
 			inserts                   bool
@@ -72,7 +72,7 @@ func TestDriversInSeparateProcessesHoldNoConnection(t *testing.T) {
 // The node therefore never sees what the driver sends when it closes, such as a rollback.
 type idlingRelay struct {
 	listener net.Listener
-	idle     chan struct{} // closed when the request has come
+	idle     chan struct{} // closed when the request with the given text arrives
 	inserted atomic.Bool   // a request with INSERT was forwarded
 }
 
@@ -111,7 +111,7 @@ func newIdlingRelay(t *testing.T, node net.Addr, idleBefore string) *idlingRelay
 			if err != nil {
 				return
 			}
-			defer client.Close() // when the listener is closed
+			defer client.Close() // runs when the listener is closed
 			server, err := net.Dial("tcp", node.String())
 			if err != nil {
 				t.Error(err)
@@ -143,7 +143,7 @@ func (r *idlingRelay) runUntilIdle(t *testing.T, suite, name string) (output str
 	go func() { ended <- cmd.Wait() }()
 	select {
 	case <-r.idle:
-		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) // run.sh and the driver
+		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) // the process group contains run.sh and the driver
 		<-ended                                             //nolint:errcheck // it was terminated
 	case err := <-ended:
 		if err != nil || out.Len() == 0 {

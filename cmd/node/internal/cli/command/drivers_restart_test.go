@@ -40,7 +40,7 @@ type restarted struct {
 	server *sandbox.Server
 	node   *nodetest.Node
 	port   int                // the same across restarts
-	asked  chan chan struct{} // closed when the node is back
+	asked  chan chan struct{} // restart requests; the inner channel is closed when the node is back
 }
 
 func startRestarted(t *testing.T) *restarted {
@@ -63,7 +63,7 @@ func (r *restarted) start() {
 	r.node = nodetest.Start(r.t, c)
 }
 
-// during runs a command, and restarts the node when it asks for that.
+// during runs a command, and restarts the node whenever the command requests it.
 func (r *restarted) during(cmd *exec.Cmd) (out string, err error) {
 	ended := make(chan struct{})
 	go func() {

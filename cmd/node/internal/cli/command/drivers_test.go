@@ -16,9 +16,9 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// Real drivers must see through a node what they see without one. The suites
-// are in scripts/drivers; each runs against the embedded server directly, then
-// through nodes in front of it, and the results are compared line by line.
+// Real drivers must get the same results through a node as without one. The suites are in
+// scripts/drivers; each runs against the embedded server directly, then through nodes in front of
+// it, and the results are compared line by line.
 func TestDriversSeeNoDifference(t *testing.T) {
 	needsEmbedded(t, "TestDriversOnExternalServer replaces it")
 	python := driversPython(t)
@@ -35,7 +35,7 @@ func TestDriversSeeNoDifference(t *testing.T) {
 				Databases: []string{"app1", "app2"}, Certificate: &cert,
 				Logins: map[string]sandbox.Login{nodetest.User: {Password: nodetest.Password}, "second": {Password: "Other!456", Database: "app2"}},
 			})
-			results := filepath.Join(t.TempDir(), "results") // the same for both
+			results := filepath.Join(t.TempDir(), "results") // shared by both pooling modes
 			for _, pooling := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {
 				t.Run(string(pooling), func(t *testing.T) {
 					c := nodetest.Config(nodetest.Bucket("bucket-001", s, 60, "app1", "app2", "master"))
@@ -61,7 +61,7 @@ func TestDriversLeaveNothingOnTheirBackend(t *testing.T) {
 	needsEmbedded(t, "it counts the server's sessions and resets")
 	python := driversPython(t)
 	for _, suite := range driverSuites(python) {
-		if suite.name == "r2dbc" || suite.name == "vertx" { // they have no such cases
+		if suite.name == "r2dbc" || suite.name == "vertx" { // these suites have no cases for leftover state
 			continue
 		}
 		t.Run(suite.name, func(t *testing.T) {
@@ -119,7 +119,7 @@ func driverSuites(python string) []driverSuite {
 		{"r2dbc", [][]string{{"java", "-version"}, {"mvn", "--version"}}},
 		{"vertx", [][]string{{"java", "-version"}, {"mvn", "--version"}}},
 		{"msodbc-wire", nil},
-		{"msodbc", [][]string{{"bash", "-c", "[[ ${ACCEPT_EULA:-} == [yY] ]]"}}}, // its licence
+		{"msodbc", [][]string{{"bash", "-c", "[[ ${ACCEPT_EULA:-} == [yY] ]]"}}}, // the driver's license must be accepted
 		{"tiberius", [][]string{{"cargo", "--version"}, {"pkg-config", "--exists", "openssl"}}},
 	}
 }
@@ -133,7 +133,7 @@ func (s driverSuite) require(t *testing.T) {
 	}
 }
 
-// driverDSN is an address as scripts/drivers/README.md describes it.
+// driverDSN returns a DSN in the format that scripts/drivers/README.md describes.
 func driverDSN(addr net.Addr, cert string) string {
 	u := url.URL{Scheme: "tds", User: url.UserPassword(nodetest.User, nodetest.Password), Host: addr.String(), Path: "app1"}
 	u.RawQuery = url.Values{
@@ -148,7 +148,7 @@ func plainDSN(addr net.Addr) string {
 	return "tds://" + nodetest.User + ":" + nodetest.Password + "@" + addr.String() + "/app1?encrypt=off"
 }
 
-// driverCases is a command that runs cases of one suite.
+// driverCases returns a command that runs cases of one suite.
 func driverCases(t *testing.T, dsn, suite, cases string) *exec.Cmd {
 	t.Helper()
 	return exec.CommandContext(t.Context(), "bash", "../../../../../scripts/drivers/run.sh", dsn, suite, "--", cases)

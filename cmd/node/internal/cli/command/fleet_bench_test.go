@@ -16,7 +16,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/node"
 )
 
-// sumOf adds up all metrics of a name over all nodes.
+// sumOf sums all series of the named metric over all nodes.
 func sumOf(b *testing.B, nodes []*node.Node, name string) (sum float64) {
 	b.Helper()
 	line := regexp.MustCompile(`(?m)^` + name + ` (\S+)$`)
@@ -93,7 +93,7 @@ func BenchmarkFleetAcquire(b *testing.B) {
 		}
 		all.Wait()
 	}
-	run(300) // the fleet has joined, the pools are warm
+	run(300) // warm-up, so that the nodes have joined and the pools are filled
 	calls, acquired := sumOf(b, d.nodes, `proxy_redis_operations_total\{[^}]*\}`), sumOf(b, d.nodes, `proxy_connections_total\{[^}]*acquired[^}]*\}`)
 	b.ResetTimer()
 	run(b.N)

@@ -22,7 +22,7 @@ import (
 	"sluice.internal/sluice.git/sandbox/redisd"
 )
 
-// program is a node that runs as users run it, with its guard.
+// program is a node that runs from the real binary, with its guard process.
 type program struct {
 	t      *testing.T
 	binary string
@@ -31,7 +31,7 @@ type program struct {
 	cmd    *exec.Cmd
 	log    string
 	exited chan error
-	socket *os.File // that systemd would hand over; nil for none
+	socket *os.File // the listening socket that systemd would pass; nil for none
 	attr   *syscall.SysProcAttr
 	server *sandbox.Server
 	redis  *redisd.Server
@@ -61,7 +61,7 @@ func (p *program) start() {
 	cmd, exited := p.cmd, p.exited
 	go func() { exited <- cmd.Wait() }()
 	p.t.Cleanup(func() {
-		_ = cmd.Process.Kill() // it has ended, if all went well
+		_ = cmd.Process.Kill() // normally the process has already exited
 		p.killGuards()
 		if p.t.Failed() {
 			text, _ := os.ReadFile(p.log)
@@ -122,7 +122,7 @@ func (p *program) kill(pid int) {
 	}
 }
 
-// wait waits for the node's end.
+// wait waits for the node to exit.
 func (p *program) wait() error {
 	p.t.Helper()
 	select {
@@ -177,7 +177,7 @@ buckets: [{id: bucket-001, host: %s, port: %d, databases: [app1], max_connection
 	return p
 }
 
-// holds waits until the node's one session owns all slots, and returns it.
+// holds waits until the node's only ledger session owns all slots, and returns that session.
 func holds(t *testing.T, l *redisledger.Ledger) (s limits.Session) {
 	t.Helper()
 	nodetest.Eventually(t, "one session owns the slots", func() bool {

@@ -19,7 +19,7 @@ import (
 
 func TestHealthCommand(t *testing.T) {
 	n := nodetest.Start(t, nodetest.Config(nodetest.Bucket("bucket-001", nodetest.Server(t, sandbox.Options{}), 2, "app1")))
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts, and answers nothing
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts connections but never responds
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,7 @@ import (
 // helpWidth is the maximum length of a line of help.
 const helpWidth = 80
 
-// helpCommand replaces cobra's, which rejects flags and prints its help for an
+// helpCommand replaces cobra's built-in command, which rejects flags and prints its help for an
 // unknown topic to standard error. This one always succeeds.
 func helpCommand() *cobra.Command {
 	return &cobra.Command{
@@ -50,7 +50,7 @@ func addHelpFlags(root *cobra.Command) {
 
 const helpAll = "help-all"
 
-// helpValue records that its flag was given.
+// helpValue is a flag value that records whether the flag was given.
 type helpValue struct{ given bool }
 
 func (v *helpValue) Set(string) error { v.given = true; return pflag.ErrHelp }
@@ -61,7 +61,7 @@ func (*helpValue) Type() string       { return "bool" }
 // in the help. Only --help-all lists such flags.
 const sectionAnnotation = "section"
 
-// mainSection is the heading of the other flags.
+// mainSection is the heading of flags without a sectionAnnotation.
 const mainSection = "Flags"
 
 // sectionTitles describe the sections of the configuration, by the prefix of their keys.

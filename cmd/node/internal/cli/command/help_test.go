@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// maxHelpLines is one screen.
+// maxHelpLines is the height of one screen.
 const maxHelpLines = 40
 
 func TestHelpListsCommandsAndFitsTheTerminal(t *testing.T) {

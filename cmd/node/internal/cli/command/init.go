@@ -87,7 +87,7 @@ func initialize(args []string, dir string, limit int, adminToken bool, out io.Wr
 	return writeConfiguration(dir, &p, adminToken, out)
 }
 
-// addArgument adds a connection string, or those of a file. name describes it in messages.
+// addArgument adds a connection string, or those of a file. name identifies the argument in messages.
 func (p *plan) addArgument(arg, name string) error {
 	switch {
 	case isFileName(arg):
@@ -132,7 +132,8 @@ func filePrefix(path string) string { return strings.TrimPrefix(path+", ", "-, "
 // \\host\pipe\sql\query are servers.
 var windowsPath = regexp.MustCompile(`(?i)^([a-z]:[\\/]|\.\.\\|\\\\[^\\]+\\[^=;]*\.\w+$)`)
 
-// isFileName tells files from servers. A missing file must not be mistaken for a host name.
+// isFileName reports whether arg names a file rather than a server. A missing file must not be
+// mistaken for a host name.
 func isFileName(arg string) bool {
 	if info, err := os.Stat(arg); err == nil {
 		return !info.IsDir()
@@ -144,8 +145,8 @@ func isFileName(arg string) bool {
 	return !strings.ContainsAny(arg, "=;:") && (strings.Contains(arg, "/") || slices.Contains([]string{".txt", ".csv", ".env", ".json", ".config", ".xml", ".yml", ".yaml"}, extension))
 }
 
-// answers decodes a file of answers. Decoding reads ahead, so it would delay the prompts of a
-// terminal or a pipe.
+// answers returns a reader for the replies to prompts. It decodes the text encoding only for a
+// regular file, because decoding reads ahead and would delay the prompts on a terminal or a pipe.
 func answers(f *os.File) io.Reader {
 	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
 		return directory.Text(f)

@@ -67,8 +67,8 @@ func TestInit(t *testing.T) {
 }
 
 func TestQuestionsEndByCtrlC(t *testing.T) {
-	// Jobs that a shell runs in the background ignore Ctrl-C, and so would the program
-	// started here. Signals with a handler have their default action there.
+	// Jobs that a shell runs in the background ignore Ctrl-C, and so would the program started here.
+	// Installing a handler gives the child the signal's default action.
 	handled := make(chan os.Signal, 1)
 	signal.Notify(handled, os.Interrupt)
 	defer signal.Stop(handled)

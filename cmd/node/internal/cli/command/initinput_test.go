@@ -122,7 +122,7 @@ Server=sql3\HR;Failover Partner=sql4\HR;Database=app2`)
 	}
 }
 
-// A tenant's login cannot open the other databases, so it must not become the bucket's.
+// A tenant's login cannot open the other databases, so it must not become the bucket's login.
 func TestInitWithALoginPerTenant(t *testing.T) {
 	s := nodetest.Server(t, sandbox.Options{Databases: []string{"t1", "t2"}})
 	cfg, out, files := initFrom(t, fmt.Sprintf("Server=%[1]s;Database=t1;User Id=u1;Password=p1\nServer=%[1]s;Database=t2;User Id=u2;Password=p2\n", s.Addr()))

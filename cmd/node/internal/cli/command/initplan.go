@@ -14,7 +14,7 @@ import (
 // databases it has, because max_connections is the limit of the server.
 type plan struct {
 	buckets  []*newBucket
-	byServer map[string]*newBucket // also by failover partner
+	byServer map[string]*newBucket // keyed by both server and failover partner
 	notes    []*note
 }
 
@@ -79,7 +79,7 @@ func (p *plan) add(c connstring.Connection, source string) {
 	b.connections = append(b.connections, c)
 }
 
-// merge moves the later of two buckets into the earlier, and returns that.
+// merge moves the later of two buckets into the earlier, and returns the earlier.
 func (p *plan) merge(a, b *newBucket) *newBucket {
 	i, j := slices.Index(p.buckets, a), slices.Index(p.buckets, b)
 	into, from := p.buckets[min(i, j)], p.buckets[max(i, j)]

@@ -15,7 +15,7 @@ func printNextSteps(out io.Writer, dir, proxy, buckets string) error {
 	switch program := shellWord(asCalled(os.Args[0])); {
 	case onWindows:
 		steps = windowsSteps(dir, files)
-	case dir == packageDir: // which check and the service read by default
+	case dir == packageDir: // check and the service read this directory by default
 		steps = []string{"sluice check --connect", "systemctl enable --now sluice"}
 	default:
 		steps = []string{program + " check --connect" + files, program + " serve" + files}

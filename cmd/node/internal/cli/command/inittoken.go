@@ -13,7 +13,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/platform/fileaccess"
 )
 
-// adminTokenFile is the file that init --admin-token creates beside the configuration.
+// adminTokenFile is the file that init --admin-token creates in the configuration directory.
 const adminTokenFile = "admin.token"
 
 // adminTokenSetting returns the lines of buckets.yaml that refer to the token's file. They are not
@@ -33,7 +33,7 @@ func adminTokenSetting(path, proxy string) (string, error) {
 		"admin:\n  token_file: " + value + "\n\n", err
 }
 
-// writeAdminToken generates a token. It keeps an existing one, which may be that of a fleet.
+// writeAdminToken generates a token. It keeps an existing one, which may be shared by a fleet.
 func writeAdminToken(path string, readers fileaccess.Readers, out io.Writer) error {
 	err := writeNew(path, rand.Text()+"\n", readers)
 	if errors.Is(err, fs.ErrExist) {

@@ -36,7 +36,7 @@ type strictness int
 
 const (
 	strict  strictness = iota // report an error; for check, which runs outside the service
-	lenient                   // warn, so that a node that has run with it can restart
+	lenient                   // warn, so that a node that has run with this input can restart
 )
 
 // readConfig reads the configuration from its sources.
@@ -48,7 +48,7 @@ func load(c *cobra.Command, mode strictness) (cfg *configs.Config, read readConf
 	return loadFrom(c, mode, new(configs.Sources))
 }
 
-// loadFrom is load, and stores the sources that it chose in src.
+// loadFrom is like load, but also stores the chosen sources in src.
 func loadFrom(c *cobra.Command, mode strictness, src *configs.Sources) (cfg *configs.Config, read readConfig, err error) {
 	files, err := filesInDir(c, c.Flag("dir").Value.String())
 	if files != nil {

@@ -46,7 +46,7 @@ func cgroupLimit(groups string, read func(file string) string) int64 {
 		switch {
 		case !ok:
 			continue
-		case controllers != "": // version 1
+		case controllers != "": // cgroup v1
 			root, file = "/sys/fs/cgroup/memory", "memory.limit_in_bytes"
 			if !strings.Contains(","+controllers+",", ",memory,") {
 				continue
@@ -61,7 +61,7 @@ func cgroupLimit(groups string, read func(file string) string) int64 {
 			}
 		}
 	}
-	if least > 1<<50 { // version 1 writes "no limit" as a number near the largest
+	if least > 1<<50 { // cgroup v1 represents "no limit" as a huge number
 		return 0
 	}
 	return least

@@ -10,7 +10,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 )
 
-// A container ends with its first process, which also has to collect exited processes.
+// A container ends with its first process, which also has to reap exited processes.
 func TestProgramIsUpgradedAsProcessOne(t *testing.T) {
 	t.Parallel()
 	p, port := patient(t, true)

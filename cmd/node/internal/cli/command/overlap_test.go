@@ -13,8 +13,8 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// More clients than connections come and go while the node is upgraded again and again. None
-// fails, and the server never has more than the limit.
+// Clients, more than there are server connections, connect and disconnect during repeated upgrades.
+// None fails, and the server's connection count never exceeds the limit.
 func TestProgramIsUpgraded(t *testing.T) {
 	t.Parallel()
 	for _, pooling := range []string{"session", "transaction"} {

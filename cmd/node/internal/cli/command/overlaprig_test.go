@@ -19,11 +19,11 @@ import (
 	"sluice.internal/sluice.git/internal/testing/testwait"
 )
 
-// limit is the max_connections of a program.
+// limit is max_connections in the configuration of the test nodes.
 const limit = 5
 
-// withAndWithoutRedis runs a test on a node that is not started yet. It pools transactions, and
-// waits for its clients for longer than any test runs.
+// withAndWithoutRedis runs a test on a node that is not started yet. The node uses transaction
+// pooling, and waits for its clients for longer than any test runs.
 func withAndWithoutRedis(t *testing.T, test func(t *testing.T, p *program, port net.Addr)) {
 	t.Helper()
 	for name, alone := range map[string]bool{"alone": true, "redis": false} {
@@ -51,7 +51,7 @@ func (p *program) checkPeak(most int) {
 	}
 }
 
-// status returns /health, which is empty if the node does not answer.
+// status returns /health, which is empty if the node does not respond.
 func (p *program) status() (h status.Health) {
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: testwait.Timeout}
 	if r, err := client.Get("http://" + p.health + "/health"); err == nil {
@@ -61,12 +61,12 @@ func (p *program) status() (h status.Health) {
 	return h
 }
 
-// tryUpgrade runs `sluice upgrade` with the code of this test, whatever is installed.
+// tryUpgrade runs `sluice upgrade` inside the test process, not from the installed binary.
 func (p *program) tryUpgrade(ctx context.Context, flags ...string) error {
 	return run(ctx, append([]string{"upgrade", "--address", p.health}, flags...), io.Discard, io.Discard)
 }
 
-// upgrade upgrades the node, and returns the id of the process that serves then.
+// upgrade upgrades the node, and returns the PID of the new serving process.
 func (p *program) upgrade() int {
 	p.t.Helper()
 	if err := p.tryUpgrade(p.t.Context()); err != nil {
@@ -91,7 +91,7 @@ func (p *program) signal(s syscall.Signal) {
 	}
 }
 
-// stop shuts the node down through its main process, and checks that nothing is left of it.
+// stop shuts the node down through its main process, and checks that none of its processes remain.
 func (p *program) stop() {
 	p.t.Helper()
 	p.signal(syscall.SIGTERM)

@@ -15,7 +15,7 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// A larger run writes its table:
+// To regenerate the table of results with a larger run:
 //
 //	go test ./cmd/node/internal/cli/command -count=1 -run TestDriversDoNotPin -pins.turns=1000 -pins.table=$PWD/docs/results/pins.md
 var (
@@ -104,9 +104,8 @@ func TestDriversDoNotPin(t *testing.T) {
 	}
 }
 
-// only reports whether a client was pinned for no other reason than this one. It is used for
-// transactions in TDS 7.1, where the server does not report them, and for cursors, through which
-// some drivers read every result.
+// only reports whether a client was pinned only for the given reason. It is used for transactions in TDS 7.1,
+// where the server does not report them, and for cursors, through which some drivers read every result.
 func only(reason string, reasons []string) bool {
 	return len(reasons) == 1 && strings.HasPrefix(reasons[0], reason+" ")
 }
@@ -130,14 +129,14 @@ func TestIdleTransactionsHoldNoConnection(t *testing.T) {
 	}
 }
 
-// pinRow is what one client did.
+// pinRow holds the measurements for one driver and pattern.
 type pinRow struct {
 	driver, pattern string
-	requests        int // that the server answered
-	taken           int // backends taken for them
+	requests        int // requests that the server responded to
+	taken           int // backends acquired for those requests
 	pins            int
 	reasons         []string
-	logins, resets  int // at the server
+	logins, resets  int // counted by the server
 }
 
 // runPattern runs one case of a suite against a node; ok is false if there is
@@ -181,7 +180,7 @@ func pinCounts(t *testing.T, n *nodetest.Node) pinCount {
 		base, labels, _ := strings.Cut(name, "{")
 		v, err := strconv.ParseFloat(value, 64)
 		if err != nil {
-			continue // a comment
+			continue // skip comment lines
 		}
 		switch {
 		case base == "proxy_query_duration_seconds_count":

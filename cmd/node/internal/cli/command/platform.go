@@ -4,7 +4,7 @@ import "runtime"
 
 const onWindows = runtime.GOOS == "windows"
 
-// byPlatform returns the text that is true on this operating system.
+// byPlatform returns the text for the current operating system.
 func byPlatform(unix, windows string) string {
 	if onWindows {
 		return windows

@@ -26,7 +26,7 @@ func enterDir(dir string) (leave func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	return func() { _ = os.Chdir(before) }, os.Chdir(dir) // nothing relative is opened afterward
+	return func() { _ = os.Chdir(before) }, os.Chdir(dir) // no relative path is opened afterward
 }
 
 // loadAsService uses the service's state directory if there is one, and warns about secrets that every

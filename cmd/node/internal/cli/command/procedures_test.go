@@ -55,7 +55,7 @@ func (o operator) try(args ...string) (string, int) {
 	return out.String(), 0
 }
 
-// expect repeats a command that changes nothing until it has that exit status and prints each text.
+// expect repeats a read-only command until it has the given exit status and prints each text.
 func (o operator) expect(exit int, args []string, texts ...string) (out string) {
 	o.t.Helper()
 	defer func() {
@@ -147,7 +147,7 @@ func TestReloadAFleet(t *testing.T) {
 		c.Buckets[0].MaxConnections, c.Log.Level, c.Proxy.MARSMemory, c.Admin.MetricsToken = 6, "info", 1, "a-new-secret-of-enough-length"
 		f.Nodes[node-1].Next = c
 	}
-	edit(1) // node-2 has nothing to read
+	edit(1) // node-2 has no configuration to reload
 	o.do(1, []string{"reload", "--fleet"}, "node-1: reloaded\n", "  bucket bucket-001: max_connections 4 -> 6\n", "  log.level debug -> info\n",
 		"  admin.metrics_token \"\" -> ********\n", "  needs a restart: proxy.mars_memory\n", "node-2: failed\n  RELOAD failed", "not all nodes confirmed")
 	edit(2)
@@ -201,10 +201,10 @@ func TestAllCommandsReadTheInstallation(t *testing.T) {
 	}
 	expectText(t, "the output of check", out.String(), "SLUICE_BUCKETS_B1_PASSWORD in "+filepath.Join(o.dir, "sluice.env"))
 	o.expect(0, []string{"check"}, "configuration is valid: 1 bucket")
-	o.write("buckets.yaml", "buckets: [{id: b1, max_connections: many}]") // being edited
+	o.write("buckets.yaml", "buckets: [{id: b1, max_connections: many}]") // an invalid file, as in the middle of an edit
 	o.expect(0, []string{"health", "--ready"}, "ok")
 	o.do(0, []string{"report"})
-	o.do(1, []string{"upgrade"}, "upgrade failed") // admitted, but this node has no binary
+	o.do(1, []string{"upgrade"}, "upgrade failed") // authorized, but this node has no binary to upgrade to
 }
 
 // Steps 6 and 7 of "Set up a fleet" in docs/fleet.md.

@@ -15,10 +15,10 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/platform/sockets"
 )
 
-// process is one process of `sluice serve`. The one that the service manager started is the main
-// process: it lives as long as the node, also when an upgrade has started another one to serve.
+// process is one process of `sluice serve`. The one that the service manager started is the main process:
+// it lives as long as the node, even after an upgrade has started another process to serve clients.
 type process struct {
-	args    []string // after "serve"
+	args    []string // the arguments after "serve"
 	reload  chan os.Signal
 	upgrade chan os.Signal
 	log     *slog.Logger
@@ -28,8 +28,8 @@ type process struct {
 
 	isMain     bool
 	main       *handover.Lifeline   // nil in a main process before its first upgrade
-	supervisor *handover.Supervisor // likewise, and in other processes
-	successor  *handover.Successor  // nil unless it has taken over
+	supervisor *handover.Supervisor // set only in the main process, from its first upgrade on
+	successor  *handover.Successor  // nil unless a new process has taken over
 }
 
 // run serves until the node shuts down or is upgraded.
@@ -54,9 +54,9 @@ func (p *process) handleSignals(ctx context.Context) (stopping bool) {
 	for n := p.node; ; {
 		select {
 		case <-p.reload:
-			_ = n.Reload() // it logs errors
+			_ = n.Reload() // Reload logs its errors
 		case <-p.upgrade:
-			upgrades.Go(func() { _ = n.Upgrade(ctx) }) // it logs errors
+			upgrades.Go(func() { _ = n.Upgrade(ctx) }) // Upgrade logs its errors
 		case <-n.Upgrading():
 			return false
 		case <-n.Stopping():
@@ -213,7 +213,7 @@ func (p *process) restart(ctx context.Context) error {
 // exec calls prepare, and replaces the main process by the installed binary. It returns nil if
 // prepare returns false, or if a shutdown was requested.
 func (p *process) exec(ctx context.Context, listening *sockets.Sockets, prepare func() bool) error {
-	// Before the new binary has installed its handlers, these would end the process.
+	// Before the new binary has installed its handlers, these signals would end the process.
 	if err := signals.Ignore(syscall.SIGHUP, upgradeSignal); err != nil {
 		return err
 	}

@@ -28,8 +28,8 @@ func fileLimit() int {
 	return int(min(l.Cur, 1<<30))
 }
 
-// reapOrphans collects exited processes if this is the first process of a container, which
-// inherits each version when its parent exits.
+// reapOrphans reaps exited processes if this is PID 1 of a container. PID 1 inherits each upgraded
+// process when that process's parent exits.
 func reapOrphans() (stop func()) {
 	if os.Getpid() != 1 {
 		return func() {}

@@ -10,5 +10,5 @@ func raiseFileLimit() {}
 
 func fileLimit() int { return 0 }
 
-// reapOrphans has nothing to do: an exited process needs no parent.
+// reapOrphans does nothing: Windows has no zombie processes.
 func reapOrphans() (stop func()) { return func() {} }

@@ -35,7 +35,7 @@ func TestProgramIsUpgradedFromAnEarlierReleaseAndRolledBack(t *testing.T) {
 				} else {
 					upgradesOverlap(t, p, port, current, earlier)
 					pause := "PAUSE DATABASE shop"
-					if r.Version == "0.4.0" || r.Version == "0.5.0" { // they refuse a name that only a fallback routes
+					if r.Version == "0.4.0" || r.Version == "0.5.0" { // these versions refuse to pause a name that only a fallback routes
 						pause += " FORCE"
 					}
 					pausesOutlastRestarts(t, p, pause, current, earlier)

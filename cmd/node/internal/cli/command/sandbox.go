@@ -70,7 +70,7 @@ func runSandbox(ctx context.Context, o sandboxOptions, out, errs io.Writer) erro
 	s, err := sandbox.Start(sandbox.Options{
 		Addr: o.listen, MaxConnections: o.maxConnections, LoginDelay: o.loginDelay, Databases: o.databases, Encryption: enc, Logger: log.Logger,
 		Logins: map[string]sandbox.Login{o.user: {Password: o.password}}, Product: product,
-		ServerName: `SANDBOX\P` + strconv.Itoa(os.Getpid()), // as with real servers, two must not have one name
+		ServerName: `SANDBOX\P` + strconv.Itoa(os.Getpid()), // like real servers, each sandbox needs a unique name
 	})
 	if err != nil {
 		return err

@@ -42,7 +42,7 @@ gracefully. To run it in the background, see "sluice service --help".`),
 	return c
 }
 
-// host is what differs between a node in the foreground and one in the Windows service.
+// host holds the parts that differ between a node in the foreground and one in the Windows service.
 type host struct {
 	load    func() (*configs.Config, readConfig, error)
 	log     io.Writer
@@ -51,7 +51,7 @@ type host struct {
 
 // serve runs a node until it shuts down. The new binary of an upgrade gets args.
 func serve(ctx context.Context, args []string, h host) error {
-	// First of all: by default these signals end the process.
+	// Install the handlers first, because by default these signals terminate the process.
 	p := &process{args: args, reload: make(chan os.Signal, 1), upgrade: make(chan os.Signal, 1)}
 	signal.Notify(p.reload, syscall.SIGHUP)
 	signal.Notify(p.upgrade, upgradeSignal)
@@ -109,7 +109,7 @@ func startConfigured(configure func() (*configs.Config, node.Options, error)) (*
 	return startedNode(cfg, o)
 }
 
-// startedNode returns a node that serves.
+// startedNode creates and starts a node.
 func startedNode(cfg *configs.Config, o node.Options) (*node.Node, error) {
 	n, err := node.New(cfg, o)
 	if err != nil {

@@ -155,7 +155,7 @@ func serviceSources(s winservice.Service) (configs.Sources, error) {
 	return configs.Sources{Files: files, EnvFile: adminclient.EnvFile(files)}, os.Chdir(s.Dir)
 }
 
-// loadService is load for the service.
+// loadService is like load, but for the Windows service.
 func loadService(s winservice.Service) (*configs.Config, readConfig, error) {
 	src, err := serviceSources(s)
 	if err != nil {
@@ -163,7 +163,8 @@ func loadService(s winservice.Service) (*configs.Config, readConfig, error) {
 	}
 	src.Lenient = true
 	read := func() (*configs.Config, error) {
-		// Load would only warn, and the node would run without a token that is set there.
+		// Fail if the environment file is unreadable. Load would only warn, and the node would run
+		// without a token that the file sets.
 		if f, err := os.Open(src.EnvFile); err == nil {
 			f.Close()
 		} else if !errors.Is(err, fs.ErrNotExist) {

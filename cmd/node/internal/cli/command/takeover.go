@@ -20,8 +20,8 @@ import (
 // layoutPrefix begins the line in which `sluice takeover` prints its node.Layout.
 const layoutPrefix = "handover: "
 
-// takeoverCommand is what a running node, possibly of an older release, calls
-// with its own serve flags before it upgrades.
+// takeoverCommand returns the command that a running node, possibly of an older release, calls with
+// its own serve flags before it upgrades.
 func takeoverCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "takeover",
@@ -55,8 +55,8 @@ func installedBinary() (string, error) {
 	return os.Executable()
 }
 
-// checkBinary runs `takeover` of a binary with this node's flags. The layout is empty if the binary
-// is too old to print one.
+// checkBinary runs a binary's `takeover` command with this node's flags. The layout is empty if the
+// binary is too old to print one.
 func checkBinary(ctx context.Context, path string, args []string) (layout node.Layout, err error) {
 	cmd := exec.CommandContext(ctx, path, append([]string{"takeover"}, args...)...)
 	cmd.WaitDelay = time.Second // for children of a killed script that still have its output open
@@ -74,8 +74,8 @@ func checkBinary(ctx context.Context, path string, args []string) (layout node.L
 			return layout, err
 		}
 	}
-	// Every release reports on Redis. Any program can exit with status 0, and the node would
-	// drain for it.
+	// Every release prints a line about Redis. Exit status 0 is not enough, because any program can
+	// return it, and the node would then drain for a program that is not Sluice.
 	if !strings.Contains(text, "redis: ") {
 		return layout, errNotSluice
 	}

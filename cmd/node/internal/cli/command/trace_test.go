@@ -19,7 +19,7 @@ import (
 
 const planted = "pl4nted"
 
-// tracedFleet starts two nodes. The flags lead to the first, and the second is for clients.
+// tracedFleet starts two nodes. The flags point to the first, and clients connect to the second.
 func tracedFleet(t *testing.T, pooling configs.PoolingMode) (second *nodetest.Node, flags []string) {
 	t.Helper()
 	const token = planted + "-token-0123456789"
@@ -52,7 +52,7 @@ func plantSecrets(t *testing.T, n *nodetest.Node) {
 		if _, err := c.ExecContext(t.Context(), batch, args...); (err != nil) != strings.HasPrefix(batch, "RAISERROR") {
 			t.Errorf("%s: %v", batch, err)
 		}
-		// In session pooling, a request that arrives before the previous one is counted shares its line.
+		// In session pooling, a request that arrives before the previous one is counted shares its trace line.
 		nodetest.Eventually(t, "the client is idle", func() bool {
 			return nodetest.Rows(t, console, "SHOW CLIENTS WHERE app = 'it''s traced'")[0]["phase"] == "idle"
 		})

@@ -55,7 +55,7 @@ func requestUpgrade(ctx context.Context, client *adminclient.Client, timeout tim
 		one, done := context.WithTimeout(ctx, 3*time.Second)
 		_, err = client.Health(one, "/health/ready")
 		done()
-		// The old version may still answer.
+		// The old version may still respond.
 		if at := started(ctx, client); err == nil && (at != before || at == "") {
 			_, err = fmt.Fprintln(out, "the new version is ready")
 			return err
@@ -68,7 +68,7 @@ func requestUpgrade(ctx context.Context, client *adminclient.Client, timeout tim
 	}
 }
 
-// started returns the start time of the process that answers, or "" for the first release.
+// started returns the start time of the responding process, or "" for the first release.
 func started(ctx context.Context, client *adminclient.Client) string {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
@@ -80,5 +80,5 @@ func started(ctx context.Context, client *adminclient.Client) string {
 	return h.Started
 }
 
-// readyPoll is how often a node that restarts is asked whether it is ready.
+// readyPoll is the interval between readiness checks of a restarting node.
 const readyPoll = 200 * time.Millisecond

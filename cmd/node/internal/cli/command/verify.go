@@ -17,8 +17,7 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// errChecksFailed gives exit status 2, which scripts can tell from a run that could not
-// be completed.
+// errChecksFailed gives exit status 2, which scripts can distinguish from a run that could not be completed.
 var errChecksFailed = errors.New("the server failed verification")
 
 type verifyOptions struct {
@@ -53,7 +52,7 @@ checks could not be run or were inconclusive.`,
 		Example: `  sluice verify 'Server=sql1,1433;Database=app1;User Id=app'
   sluice verify --json --bucket bucket-001`,
 		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) > 1 || (len(args) == 0) == (o.bucket == "") { // not quoted in the error: they can contain the password
+			if len(args) > 1 || (len(args) == 0) == (o.bucket == "") { // the error omits the arguments, which can contain the password
 				return errors.New("verify takes one connection string, in quotation marks, or a file, or --bucket; see sluice verify --help")
 			}
 			return nil

@@ -73,7 +73,7 @@ func TestVerifyABucketOrAFile(t *testing.T) {
 	o.write("buckets.yaml", fmt.Sprintf("buckets: [{id: b1, host: %[1]s, port: %[2]s, max_connections: 5, username: sa}, {id: b2, host: %[1]s, port: %[2]s, max_connections: 5}]", host, port))
 	o.write("sluice.env", "SLUICE_BUCKETS_B1_PASSWORD="+nodetest.Password)
 	file := o.write("appsettings.json", fmt.Sprintf("[\n\"Server=%[1]s;UID=sa;PWD=wrong\",\n\"Server=%[1]s;UID=sa;PWD=%[2]s\"]", s.Addr(), nodetest.Password))
-	const loggedIn = "cannot log in to the scratch database" // which ends the run after its first login
+	const loggedIn = "cannot log in to the scratch database" // this error ends the run after its first login
 	for want, args := range map[string][]string{
 		loggedIn:                     {"--bucket", "b1"},
 		loggedIn + ":":               {file, "--line", "3"},

@@ -19,12 +19,12 @@ import (
 // DefaultPort is the port of a default instance.
 const DefaultPort = 1433
 
-// Connection is what a connection string means for a bucket.
+// Connection holds the parts of a connection string that a bucket needs.
 type Connection struct {
 	Server          Server
 	FailoverPartner Server // zero: there is none
 	Database        string
-	User, Password  string                 // of a SQL Server login; empty for other authentication
+	User, Password  string                 // a SQL Server login; empty for other authentication
 	TLS             configs.BackendTLSMode // empty: the default
 	CertificateName string
 	// Notes explain the keywords that matter to Sluice but are not carried over.
@@ -33,7 +33,7 @@ type Connection struct {
 	settings settings
 }
 
-// Value returns the value of a keyword, by the first name in its row of synonyms.
+// Value returns the value of a keyword. keyword must be the first name in its row of the synonyms table.
 func (c Connection) Value(keyword string) string { return c.settings[keyword] }
 
 // Literal returns a keyword's value with its quotation marks or braces. It is empty for a URL.
@@ -45,7 +45,7 @@ func (c Connection) IsTrue(keyword string) bool { return c.settings.isTrue(keywo
 // Server is the address of an instance.
 type Server struct {
 	Host     string
-	Instance string // only without a port, which takes precedence in every driver
+	Instance string // set only if there is no port, because every driver prefers the port
 	Port     int
 }
 
@@ -84,8 +84,8 @@ func Parse(text string) (Connection, error) {
 	return c, cmp.Or(mistake, err)
 }
 
-// ParseLenient is Parse for a string that a login is about to test. Like go-mssqldb, it accepts what
-// is only probably a mistake, such as a password that begins with a quotation mark.
+// ParseLenient is Parse for a string that a login is about to test. Like go-mssqldb, it accepts input
+// that is probably but not certainly a mistake, such as a password that begins with a quotation mark.
 func ParseLenient(text string) (Connection, error) {
 	c, mistake, err := parse(text)
 	if err != nil || errors.Is(mistake, errURL) || errors.Is(mistake, errDSN) {
@@ -136,8 +136,8 @@ func (s settings) connection(partner Server) (c Connection, err error) {
 	return c, err
 }
 
-// certificateName returns the host name for HostNameInCertificate, which can be a wildcard such
-// as *.database.windows.net. The server's first label then completes it.
+// certificateName returns the host name for HostNameInCertificate, which can be a wildcard such as
+// *.database.windows.net. The first label of host then replaces the asterisk.
 func certificateName(name, host string) (string, error) {
 	if domain, wildcard := strings.CutPrefix(name, "*."); wildcard {
 		label, _, _ := strings.Cut(strings.ReplaceAll(host, ":", "0"), ".")
@@ -157,7 +157,7 @@ func parseServer(text, instance, port string) (Server, error) {
 		host, own = host[:i], host[i+1:]
 	}
 	host, named, _ := strings.Cut(strings.TrimSpace(host), `\`)
-	// Source code doubles the backslash.
+	// A string copied from source code has a doubled backslash.
 	s := Server{Host: strings.Trim(host, "[]"), Instance: cmp.Or(strings.TrimPrefix(named, `\`), instance)}
 	if port = cmp.Or(strings.TrimSpace(own), port); port != "" {
 		n, err := strconv.ParseUint(port, 10, 16)
@@ -186,7 +186,7 @@ func parseServer(text, instance, port string) (Server, error) {
 
 func isNumber(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
 
-// is reports whether a keyword has one of some values.
+// is reports whether a keyword has one of the given values.
 func (s settings) is(keyword string, values ...string) bool {
 	return slices.Contains(values, strings.ToLower(s[keyword]))
 }
@@ -195,7 +195,8 @@ func (s settings) isTrue(keyword string) bool {
 	return s.is(keyword, "true", "t", "yes", "1", "sspi", "mandatory")
 }
 
-// tlsMode is never weaker than the default, which encrypts without validating the certificate.
+// tlsMode returns the TLS mode for the server. It is never weaker than the default, which encrypts
+// without validating the certificate.
 func (s settings) tlsMode() (configs.BackendTLSMode, error) {
 	switch {
 	case s.is("encrypt", "strict"):

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// summary is the server, database, login, TLS mode, certificate name and failover partner.
+// summary formats the server, database, login, TLS mode, certificate name and failover partner.
 func summary(c Connection) string {
 	fields := []string{c.Server.String(), c.Database, c.User, c.Password, string(c.TLS), c.CertificateName, ""}
 	if c.FailoverPartner != (Server{}) {

@@ -122,7 +122,7 @@ func yamlValues(text string) (values []inputLine, _ error) {
 			break
 		} else if err != nil {
 			line := 1
-			_, _ = fmt.Sscanf(err.Error(), "yaml: line %d", &line) // not every message has one
+			_, _ = fmt.Sscanf(err.Error(), "yaml: line %d", &line) // not every message has a line number
 			return nil, syntaxError("YAML", line)
 		}
 		walk(&document)
@@ -147,16 +147,16 @@ func interpolate(variable string) string {
 }
 
 var (
-	// candidate tells connection strings from a document's other values, such as SERVER=web1.
+	// candidate distinguishes connection strings from a document's other values, such as SERVER=web1.
 	candidate = regexp.MustCompile(`^Server=|(?is)(sqlserver|mssql[+\w]*)://|\bdata source\s*=|\b(server|addr(ess)?|dsn|host)\s*=.*;.*=|=.*;\s*(server|addr(ess)?|dsn|host)\s*=`)
 	// otherDialect matches keywords and ports of PostgreSQL, MySQL and Oracle.
 	otherDialect = regexp.MustCompile(`(?i)(^|[;=])\s*(host|ssl ?mode)\s*=|(\bport\s*=\s*|:)(5432|3306|1521)\b`)
-	// placeholder matches what deployment tools and string.Format replace.
+	// placeholder matches the placeholders that deployment tools and string.Format replace.
 	placeholder = regexp.MustCompile(`[$#]\{.+\}|\$\(.+\)|\{\{.+\}\}|\{\d\}|^%\w+%$|^__\w+__$`)
 )
 
-// documentEntries returns the connection strings among a document's values. Those that Sluice cannot
-// use are no error, because applications also use other databases.
+// documentEntries returns the connection strings among a document's values. Those that Sluice
+// cannot use are not an error, because applications also use other databases.
 func documentEntries(values []inputLine) (entries []Entry) {
 	for _, v := range values {
 		if !v.chosen && !candidate.MatchString(v.text) {

@@ -24,7 +24,7 @@ const maxFileSize = 32 << 20 // bytes
 type inputLine struct {
 	number     int
 	text       string
-	underlined bool // by dashes, as sqlcmd writes a column title
+	underlined bool // a line of dashes follows, as under a column title in sqlcmd
 	foreign    bool // its XML element names another product's provider
 	chosen     bool // the user has copied its XML element out of a document
 }
@@ -90,8 +90,8 @@ func readValues(file string) (lines []inputLine) {
 	return lines
 }
 
-// beginsWithTitle reports whether the first line is a column title. A plain name is one if it is
-// underlined or a usual title, or if it heads a column of complete connection strings.
+// beginsWithTitle reports whether the first line is a column title. A plain name is a title if it
+// is underlined or a usual title, or if it heads a column of complete connection strings.
 func beginsWithTitle(lines []inputLine) bool {
 	first, rest := lines[0], lines[1:]
 	isServer := func(l inputLine) bool {

@@ -48,7 +48,7 @@ func unwrap(text string) (string, error) {
 		if last == 0 || text[last] != '"' {
 			return "", errJSON
 		}
-		return trim(strings.ReplaceAll(text[1:last], `""`, `"`)), nil // as a spreadsheet saves it
+		return trim(strings.ReplaceAll(text[1:last], `""`, `"`)), nil // CSV quoting, as saved by a spreadsheet
 	case last > 0 && text[0] == '\'' && text[last] == '\'':
 		return trim(text[1:last]), nil
 	case strings.Contains(text, "=&quot;"): // Entity Framework's attribute, without its element
@@ -62,7 +62,7 @@ func startsConnectionString(text string) bool {
 	return ok && keywords[normalize(name)] != "" || scheme.MatchString(text) || pdoPrefix.MatchString(text)
 }
 
-// read finds the format of a connection string, and reads it.
+// read detects the format of a connection string, and parses it.
 func (s settings) read(text string) error {
 	prefix := scheme.FindString(text)
 	name, rest := strings.ToLower(strings.TrimSuffix(prefix, "://")), text[len(prefix):]
@@ -89,7 +89,7 @@ func (s settings) read(text string) error {
 	return s.readPairs(text)
 }
 
-// hasProperties reports whether a sqlserver:// URL has the syntax of JDBC, as Prisma's has.
+// hasProperties reports whether a sqlserver:// URL has JDBC-style properties, as Prisma's URLs do.
 func hasProperties(text string) bool {
 	server, rest, _ := strings.Cut(text, ";")
 	name, _, ok := strings.Cut(rest, "=")
@@ -99,7 +99,7 @@ func hasProperties(text string) bool {
 	return ok && !strings.ContainsAny(server, "@?") && !strings.Contains(name, "@")
 }
 
-// readJDBC reads host\instance:port/database;name=value. Only jTDS has the database there.
+// readJDBC reads host\instance:port/database;name=value. Only jTDS has the database in the path.
 func (s settings) readJDBC(text string) error {
 	server, rest, _ := strings.Cut(text, ";")
 	server, database, _ := strings.Cut(server, "/")
@@ -108,8 +108,8 @@ func (s settings) readJDBC(text string) error {
 	return err
 }
 
-// readURL reads user:password@host:port/path?name=value. The path is an instance in go-mssqldb's
-// URLs, and a database in SQLAlchemy's. net/url rejects hosts and passwords that those accept.
+// readURL reads user:password@host:port/path?name=value. The path is an instance in go-mssqldb's URLs,
+// and a database in SQLAlchemy's. net/url rejects hosts and passwords that these drivers accept.
 func (s settings) readURL(scheme, text string) (mistake error) {
 	var invalid bool
 	decode := func(unescape func(string) (string, error), text string) string {
@@ -140,7 +140,7 @@ func (s settings) readURL(scheme, text string) (mistake error) {
 	case scheme == "sqlserver" || s["database"] != "":
 		s["instance"] = cmp.Or(path, s["instance"])
 	case path == "" && strings.HasSuffix(scheme, "odbc") && s["provider"] == "" && s["nested"] == "":
-		return errDSN // SQLAlchemy takes such a host for one
+		return errDSN // SQLAlchemy treats a host without a database as a DSN
 	default:
 		s["database"] = path
 	}
@@ -148,7 +148,7 @@ func (s settings) readURL(scheme, text string) (mistake error) {
 }
 
 // userInfoEnd returns the index of the @ before a URL's host, or -1. Both a password and the query
-// can contain one that is not encoded.
+// can contain an unencoded @.
 func userInfoEnd(text string) int {
 	first := strings.IndexByte(text, '@')
 	if first < 0 {

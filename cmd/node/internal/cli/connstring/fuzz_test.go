@@ -2,7 +2,7 @@ package connstring
 
 import "testing"
 
-// Any text is a connection string or an error.
+// For any text, Parse returns a connection or an error, and never panics.
 func FuzzParse(f *testing.F) {
 	for _, s := range []string{
 		"", "Server=tcp:db,1433;Database=app1;User Id=sa;Password='a;b';Encrypt=no", "sqlserver://sa:p%3Bw@db:1433?database=app1&encrypt=strict",

@@ -11,10 +11,11 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// settings are the values of a connection string, by the first name in each row of synonyms.
+// settings are the values of a connection string, keyed by canonical keyword: the first name in a
+// row of synonyms.
 type settings map[string]string
 
-// synonyms lists the keywords that matter, as normalize returns them.
+// synonyms lists the keywords that Sluice recognizes, in normalized form.
 var synonyms = [][]string{
 	{"server", "datasource", "address", "addr", "networkaddress", "servername", "host"},
 	{"port", "portnumber"},
@@ -51,7 +52,7 @@ var synonyms = [][]string{
 	{"namedpipe"},
 	{"network", "networklibrary", "net", "protocol"},
 	{"provider", "driver"},
-	// These do not matter, but often come first.
+	// These keywords are ignored, but often begin a connection string.
 	{"metadata", "persistsecurityinfo", "applicationname"},
 }
 
@@ -93,11 +94,11 @@ func cutPrefixFold(s, prefix string) (string, bool) {
 	return s, false
 }
 
-// set takes one keyword. As in the drivers, the last value counts.
+// set records one keyword. As in the drivers, the last value wins.
 func (s settings) set(name, value string) error {
 	plain := normalize(name)
 	switch keyword := keywords[plain]; {
-	case keyword == "nested" && s[keyword] == "": // one level is all that any driver has
+	case keyword == "nested" && s[keyword] == "": // no driver nests deeper than one level
 		s[keyword] = "seen"
 		return s.readPairs(value)
 	case keyword != "":
@@ -111,7 +112,7 @@ func (s settings) set(name, value string) error {
 	return nil
 }
 
-// readPairs reads name=value;name=value. It continues after a mistake, and returns the first.
+// readPairs reads name=value;name=value. It continues after a mistake, and returns the first error.
 func (s settings) readPairs(text string) (mistake error) {
 	for {
 		if text = strings.TrimLeftFunc(text, func(r rune) bool { return r == ';' || isBlank(r) }); text == "" {
@@ -132,7 +133,7 @@ func (s settings) readPairs(text string) (mistake error) {
 	}
 }
 
-// literalPrefix marks the settings that have a value as it was written.
+// literalPrefix is the key prefix under which settings keeps each value as it was written.
 const literalPrefix = "literal "
 
 var literalValue = regexp.MustCompile(`^(?:"[^"]*"?|[^;])*`)

@@ -18,7 +18,7 @@ import (
 // Snapshot is a fleet's summary that can be printed.
 type Snapshot struct{ fleetsummary.Snapshot }
 
-// Collect asks all nodes, through the node of c.
+// Collect queries all nodes through the node that c calls.
 func Collect(ctx context.Context, c *adminclient.Client) (Snapshot, error) {
 	var (
 		a     fleetsummary.Answers

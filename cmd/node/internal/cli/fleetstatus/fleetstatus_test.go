@@ -20,7 +20,7 @@ type (
 	answers = fleetsummary.Answers
 )
 
-// healthy is a fleet of three nodes and 120 buckets.
+// healthy returns the responses of a healthy fleet of three nodes and 120 buckets.
 func healthy() answers {
 	a := answers{Asked: "node-1"}
 	for _, node := range []string{"node-1", "node-2", "node-3"} {

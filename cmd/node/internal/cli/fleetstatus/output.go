@@ -16,7 +16,7 @@ type Output struct {
 	All, JSON bool
 }
 
-// pipedLines is the length of the text if the output is not a terminal.
+// pipedLines is the maximum number of lines if the output is not a terminal.
 const pipedLines = 40
 
 // Print prints one snapshot.

@@ -14,16 +14,16 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cli/terminal"
 )
 
-// section is a list under a heading, of which the screen may have room for only the first entries.
+// section is a list under a heading. Only its first entries are shown if the screen is too small.
 type section struct {
 	heading string
-	entries [][]string // each as its lines
+	entries [][]string // the lines of each entry
 	rest    func(shown int) string
 	shown   int
 }
 
 // Text returns the snapshot in lines that fit the screen's width. It shortens the lists until the
-// text has at most that many lines, down to one entry each; 0 means unlimited.
+// text has at most the given number of lines, down to one entry each; 0 means unlimited.
 func (s Snapshot) Text(screen terminal.Screen, lines int) string {
 	v := view{screen}
 	title := v.title(s)
@@ -163,7 +163,7 @@ func (v view) holders(s Snapshot) *section {
 	return v.sentences("HELD LONGEST", terminal.Plain, texts)
 }
 
-// identity names clients in a few columns, so that the reason after it stays visible.
+// identity returns a short label for clients, so that the reason after it stays visible.
 func identity(user, database, app string) string {
 	short := func(s string) string { return tableview.Shorten(status.Printable(s), 30) }
 	text := short(user)

@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/admin/status"
 )
 
-// vocabulary is what can be completed.
+// vocabulary holds the words for tab completion.
 type vocabulary struct {
 	// usages are the words of the commands in SHOW HELP: keywords in capitals, placeholders in lower
 	// case, and optional parts in brackets.
@@ -16,7 +16,7 @@ type vocabulary struct {
 	buckets []string
 }
 
-// complete extends the last word of text as far as all candidates agree, and returns them.
+// complete extends the last word of text to the candidates' common prefix, and also returns the candidates.
 func (v vocabulary) complete(text string) (completed string, candidates []string) {
 	start := strings.LastIndexAny(text, " ;=") + 1
 	statement := text[strings.LastIndexByte(text, ';')+1 : start]

@@ -13,8 +13,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cli/terminal"
 )
 
-// Interact runs each line that the user enters, until the user leaves. A failed command does not
-// end it.
+// Interact runs each line that the user enters, until the user exits. A failed command does not end the loop.
 func (s *Shell) Interact(ctx context.Context, in *Prompt) error {
 	version, err := s.ask(ctx, "SHOW VERSION")
 	if err != nil {
@@ -55,7 +54,7 @@ func (s *Shell) Interact(ctx context.Context, in *Prompt) error {
 
 // vocabulary asks the node for its commands and buckets, so completion fits its version.
 func (s *Shell) vocabulary(ctx context.Context) (v vocabulary) {
-	tables, _ := s.ask(ctx, "SHOW HELP; SHOW BUCKETS") // without them, less is completed
+	tables, _ := s.ask(ctx, "SHOW HELP; SHOW BUCKETS") // on failure, completion offers fewer words
 	for _, r := range adminclient.Rows(tables...) {
 		if usage := r["command"]; usage != "" && !strings.HasPrefix(usage, "FLEET") && !strings.HasPrefix(usage, "SHOW ...") {
 			v.usages = append(v.usages, strings.Fields(status.Printable(usage)))

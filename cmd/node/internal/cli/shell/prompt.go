@@ -20,7 +20,7 @@ type Prompt struct {
 	out     io.Writer
 	raw     func() (restore func(), err error) // turns off the terminal's own editing
 	editor  *term.Terminal
-	plain   *bufio.Reader // instead of editor, if out cannot move the cursor
+	plain   *bufio.Reader // used instead of editor, if out cannot move the cursor
 	history *history
 }
 
@@ -96,8 +96,8 @@ func (p *Prompt) readLine(ctx context.Context, prompt string, words vocabulary) 
 	return await(ctx, p.editor.ReadLine)
 }
 
-// keys makes Ctrl-C discard the line, as in a shell. The editor would take it for the end of input.
-// On an empty line, Ctrl-D leaves.
+// keys is a reader that makes Ctrl-C discard the line, as in a shell. The editor would treat it as
+// the end of input. On an empty line, Ctrl-D exits.
 type keys struct {
 	in      io.Reader
 	pending []byte

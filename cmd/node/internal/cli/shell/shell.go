@@ -20,9 +20,9 @@ import (
 // Shell runs commands on one node.
 type Shell struct {
 	Client  *adminclient.Client
-	Timeout time.Duration // of one request
+	Timeout time.Duration // for each request
 	Format  tableview.Format
-	Columns []string  // to print; nil: all
+	Columns []string  // the columns to print; nil: all
 	Out     io.Writer // gets only rows
 	Err     io.Writer // gets messages
 }
@@ -44,7 +44,7 @@ func (s *Shell) Run(ctx context.Context, text string) error {
 	}
 	for i, t := range tables {
 		t, unknown := tableview.Select(t, s.Columns)
-		err = errors.Join(err, unknown) // the command has run, so its whole result is printed
+		err = errors.Join(err, unknown) // the command has already run, so print its whole result despite an unknown column
 		if i > 0 && s.Format != tableview.JSON {
 			fmt.Fprintln(s.Out)
 		}
@@ -63,7 +63,7 @@ func (s *Shell) Run(ctx context.Context, text string) error {
 	return err
 }
 
-// RunAll runs the commands that r delivers, once it has ended.
+// RunAll reads r to its end, and then runs the commands in it.
 func (s *Shell) RunAll(ctx context.Context, r io.Reader) error {
 	text, err := await(ctx, func() (string, error) {
 		data, err := io.ReadAll(io.LimitReader(directory.Text(r), 2*adminclient.MaxStatement))
@@ -82,7 +82,7 @@ func (s *Shell) ask(ctx context.Context, text string) ([]status.Table, error) {
 }
 
 // await returns the result of read, or the error of ctx. A read of standard input cannot be
-// interrupted; the process exits without it.
+// interrupted; the process exits without waiting for it.
 func await(ctx context.Context, read func() (string, error)) (string, error) {
 	var (
 		text string

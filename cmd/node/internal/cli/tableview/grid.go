@@ -27,7 +27,7 @@ type column struct {
 
 const (
 	gap = "  "
-	// minWrapped is the narrowest that wrapping makes a column. Addresses and most names fit in it.
+	// minWrapped is the minimum width of a wrapped column. Addresses and most names fit in it.
 	minWrapped = 24
 )
 
@@ -85,7 +85,7 @@ func (g grid) fitted(mayHide bool) string {
 	return heading + vertical
 }
 
-// minorColumns are the columns that a list of clients can do without, the least important first.
+// minorColumns are the columns that may be hidden in a list of clients, the least important first.
 var minorColumns = strings.Fields("host age_ms requests of left_ms position address phase state user bucket in_transaction database pins why app")
 
 // abridged returns a list of clients as a table of its main columns, or "" if that is impossible.

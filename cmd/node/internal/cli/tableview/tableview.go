@@ -23,7 +23,7 @@ const (
 	Vertical Format = "vertical"
 	CSV      Format = "csv"
 	JSON     Format = "json"
-	// Chosen is Auto for columns that the user has selected, so it hides none.
+	// Chosen is like Auto, but for columns that the user has selected, so it hides none.
 	Chosen Format = "chosen"
 )
 
@@ -66,8 +66,7 @@ func Write(w io.Writer, t status.Table, f Format, screen terminal.Screen) error 
 	return err
 }
 
-// Select returns the named columns of t, in that order. Without names, or without columns, it
-// returns t.
+// Select returns the named columns of t, in that order. If names is empty or t has no columns, it returns t.
 func Select(t status.Table, names []string) (status.Table, error) {
 	if len(names) == 0 || len(t.Columns) == 0 {
 		return t, nil

@@ -28,7 +28,7 @@ func Width(s string) (columns int) {
 	return columns
 }
 
-// prefix returns the longest start of s that fits, but at least one character.
+// prefix returns the longest prefix of s that fits, but at least one character.
 func prefix(s string, columns int) string {
 	for i, r := range s {
 		if columns -= runeWidth(r); columns < 0 && i > 0 {
@@ -38,8 +38,7 @@ func prefix(s string, columns int) string {
 	return s
 }
 
-// Wrap breaks a printable text into lines of at most that many columns, at spaces if possible. 0
-// means unlimited.
+// Wrap breaks a printable text into lines of at most the given width, at spaces if possible. 0 means unlimited.
 func Wrap(s string, columns int) (lines []string) {
 	for columns > 0 {
 		line := prefix(s, columns)
@@ -57,7 +56,7 @@ func Wrap(s string, columns int) (lines []string) {
 	return append(lines, s)
 }
 
-// Shorten cuts a printable text to that many columns, and marks the cut. 0 means unlimited.
+// Shorten cuts a printable text to the given width, and marks the cut. 0 means unlimited.
 func Shorten(s string, columns int) string {
 	if columns <= 0 || Width(s) <= columns {
 		return s
@@ -65,7 +64,7 @@ func Shorten(s string, columns int) string {
 	return prefix(s, columns-1) + "…"
 }
 
-// Pad fills a text with spaces to that many columns, on the left if it is aligned to the right.
+// Pad pads s with spaces to the given width, on the left if alignRight is set.
 func Pad(s string, columns int, alignRight bool) string {
 	spaces := strings.Repeat(" ", max(columns-Width(s), 0))
 	if alignRight {

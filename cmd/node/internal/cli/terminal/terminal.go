@@ -1,5 +1,4 @@
-// Package terminal decides whether output goes to a terminal, how wide that is, and whether to use
-// color.
+// Package terminal decides whether output goes to a terminal, how wide it is, and whether to use color.
 package terminal
 
 import (

@@ -10,7 +10,7 @@ import (
 
 const readPrincipal = readDatabase + " SELECT SUSER_SNAME() SELECT USER_NAME() SELECT SCHEMA_NAME() SELECT @@LANGUAGE SELECT @@OPTIONS"
 
-// shareDatabases tests what pool.share_databases relies on.
+// shareDatabases returns a check of the behavior that pool.share_databases relies on.
 func shareDatabases() check {
 	return check{
 		id: "share-databases", title: "A login to master and USE equal a login to the database",

@@ -14,8 +14,8 @@ import (
 
 const resetCheckID = "query-reset-check"
 
-// queryChecks has a check for each kind of query that a node can send. The package that sends a kind
-// also has its trial, so that no query is defined twice.
+// queryChecks returns a check for each kind of query that a node can send. The package that sends a
+// query also provides the function that tests it (its trial), so that no query is defined twice.
 func queryChecks() (checks []check) {
 	for kind := range roundtrip.Kinds() {
 		c := check{
@@ -29,8 +29,8 @@ func queryChecks() (checks []check) {
 	return checks
 }
 
-// impactOf returns what follows if a server does not support a kind of query. The default is the worst
-// case for its sender.
+// impactOf returns the consequence and the remedy if a server does not support a kind of query. The
+// default is the worst case for the package that sends the query.
 func impactOf(kind roundtrip.Kind) (consequence string, r remedy) {
 	switch kind {
 	case roundtrip.ResetCheck:
@@ -86,7 +86,8 @@ func (p *probe) tryQuery(kind roundtrip.Kind) {
 	}
 }
 
-// send runs the trial of a kind. The timeout applies to each catalog query, and to other trials as a whole.
+// send runs the trial for a kind of query. The timeout applies to each catalog query, and to other
+// trials as a whole.
 func (p *probe) send(kind roundtrip.Kind, timings *roundtrip.Timings) (finding string, err error) {
 	if kind.Sender() == roundtrip.ByCatalog {
 		return "", storedcode.Try(kind, p.conn.Answer.Database, p.catalogQuery, timings)
@@ -101,7 +102,7 @@ func (p *probe) send(kind roundtrip.Kind, timings *roundtrip.Timings) (finding s
 	return finding, err
 }
 
-// catalogQuery cancels the query at the timeout, so that it does not go on using the server.
+// catalogQuery runs a query and cancels it at the timeout, so that it does not go on using the server.
 func (c *client) catalogQuery(query string) ([]string, error) {
 	ctx, cancel := limited(c.ctx, c.timeout)
 	defer cancel()

@@ -6,7 +6,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// requestChecks test what transaction pooling concludes from a request and its response.
+// requestChecks test the conclusions that transaction pooling draws from a request and its response.
 func requestChecks() []check {
 	return []check{
 		transaction("transaction-commit", "BEGIN TRAN and COMMIT are announced", "BEGIN TRAN", "COMMIT"),
@@ -28,7 +28,7 @@ func requestChecks() []check {
 			id: "cancel-acknowledged", title: "A cancel is acknowledged and leaves the connection usable",
 			consequence: "A cancelled or timed-out request keeps running, or costs its connection.", remedy: noPooling,
 			run: func(p *probe) {
-				p.batch(readDatabase) // a server that answers nothing says nothing about cancels
+				p.batch(readDatabase) // first check that the server responds at all, or a missing acknowledgement would prove nothing
 				p.cancel()
 				p.expect("the request after the cancel", p.batch("SELECT 1"), "1")
 			},
@@ -120,7 +120,7 @@ func scoped(id, title, query string, request func(*probe) response) check {
 	}
 }
 
-// use returns a check that a USE which outlasts its request is announced.
+// use returns a check that a USE which outlasts its request is reported by an ENVCHANGE token.
 func use(id, where string, send func(*client, string) response) check {
 	return check{
 		id: id, title: "USE in " + where + " is announced if it lasts",

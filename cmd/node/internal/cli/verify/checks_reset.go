@@ -28,7 +28,7 @@ const (
 	readOpenKeys  = "SELECT COUNT(*) FROM sys.openkeys"
 )
 
-// resetChecks test what one client can leave behind for the next.
+// resetChecks test which session state one client can leave behind for the next.
 func resetChecks() []check {
 	lock := "N'sluice_verify_" + rand.Text() + "'" // unique, so that it blocks no other session
 	// The password protects a temporary key that encrypts nothing.

@@ -9,10 +9,10 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// errTranCount is raised when a procedure returns with another @@TRANCOUNT than it began with.
+// errTranCount is raised when a procedure returns with a different @@TRANCOUNT than it began with.
 const errTranCount = 266
 
-// scratchChecks need permanent objects.
+// scratchChecks returns the checks that need permanent objects.
 func scratchChecks() []check {
 	table := newTable()
 	insert := "INSERT " + table.name + " (n) VALUES (1)"
@@ -75,10 +75,10 @@ func (c check) needs(objects ...object) check {
 	return c
 }
 
-// tryReset sends a reset that the server may refuse. The check passes if the server closes
-// the connection, which leaves nothing to another client.
+// tryReset sends a reset that the server may refuse. The check passes if the server closes the
+// connection, because no state can then reach another client.
 func (p *probe) tryReset(send func() response) (r response, refused bool) {
-	const fatal = 20 // severity
+	const fatal = 20 // the lowest severity of a fatal error
 	if p.status != "" || p.err != nil {
 		return r, true // the setup failed
 	}

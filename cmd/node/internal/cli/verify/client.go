@@ -29,7 +29,7 @@ type client struct {
 	ctx         context.Context
 	conn        *backend.Conn
 	timeout     time.Duration // per request
-	transaction uint64        // descriptor that the server last announced
+	transaction uint64        // the transaction descriptor that the server last sent
 	err         error
 }
 
@@ -38,7 +38,7 @@ func dial(ctx context.Context, s Server, version tds.Version, timeout time.Durat
 	return dialAs(ctx, s, version, timeout, false)
 }
 
-// dialAs is dial. With asNode, it also detects the server's traits if a node would.
+// dialAs is like dial. With asNode, it also detects the server's traits if a node would.
 func dialAs(ctx context.Context, s Server, version tds.Version, timeout time.Duration, asNode bool) (*client, error) {
 	cfg := s.config(1)
 	if err := cfg.Validate(); err != nil {
@@ -77,9 +77,9 @@ func dialAs(ctx context.Context, s Server, version tds.Version, timeout time.Dur
 
 func (c *client) close() { c.conn.Close() }
 
-// response is what the checks need from a response message.
+// response holds the parts of a response message that the checks need.
 type response struct {
-	rows      []string // of single-column result sets
+	rows      []string // the values of single-column result sets
 	errors    []*tds.ServerError
 	envs      []tds.EnvChange
 	states    []tds.SessionState
@@ -258,7 +258,7 @@ func (c *client) exchange(request []byte, untilAttention bool) response {
 	return r
 }
 
-// within calls use, and aborts the connection if that outlasts the timeout or the run.
+// within calls use, and aborts the connection if the timeout expires or the run ends first.
 func (c *client) within(use func(context.Context) error) error {
 	ctx, cancel := limited(c.ctx, c.timeout)
 	defer cancel()

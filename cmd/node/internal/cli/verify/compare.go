@@ -37,7 +37,7 @@ func (sc scenario) playDirectly(ctx context.Context, s Server, o Options) (t tra
 	return t, err
 }
 
-// play returns an error only if a login fails.
+// play runs the scenario's steps. It returns an error only if a login fails.
 func (sc scenario) play(ctx context.Context, s Server, o Options) (transcript, error) {
 	var t transcript
 	players := make([]player, sc.clients)
@@ -92,7 +92,7 @@ func (sc scenario) compare(ctx context.Context, s Server, o Options, mode config
 	}
 	if direct.err != nil {
 		r = r.incomplete("the direct run", direct.err)
-		r.again = false // playDirectly has retried it
+		r.again = false // playDirectly has already retried
 		return r, nil
 	}
 	// Every run gets new objects, so that it starts from the same data.
@@ -121,14 +121,14 @@ func (sc scenario) playPooled(ctx context.Context, s Server, o Options, mode con
 	for i, st := range sc.steps {
 		where := fmt.Sprintf("step %d (client %d: %s)", i+1, st.client+1, st.label)
 		if i == len(pooled.responses) {
-			if limit < sc.clients && errors.Is(pooled.err, errTimeout) { // the server has answered this step directly
+			if limit < sc.clients && errors.Is(pooled.err, errTimeout) { // this step got a response on the direct connection
 				r.again, r.Consequence = true, "Clients that use this feature keep their connection."
 				return r.with(Failed, fmt.Sprintf("%s probably waited for a pinned client's connection: %v", where, pooled.err)), nil
 			}
 			return r.incomplete(where, pooled.err), nil
 		}
 		if got, want := pooled.responses[i].String(), direct.responses[i].String(); got != want {
-			if len(pooled.responses[i].errors) == 0 { // an application would not notice
+			if len(pooled.responses[i].errors) == 0 { // a wrong result without an error, which an application would not notice
 				r.remedy = wrongResults(mode)
 			}
 			return r.with(Failed, fmt.Sprintf("%s: got %q through Sluice, %q directly", where, got, want)), nil
@@ -147,8 +147,8 @@ func wrongResults(mode configs.PoolingMode) remedy {
 
 const resetCheckOff = "reset-check-off"
 
-// compareWithoutResetCheck tests whether a server that fails the reset check can share connections all
-// the same. Errors and pins are acceptable, as they are for the verdict; wrong results are not.
+// compareWithoutResetCheck tests whether a server that fails the reset check can still share
+// connections. Errors and pins are acceptable, as they are for the verdict; wrong results are not.
 func compareWithoutResetCheck(ctx context.Context, s Server, o Options, scenarios []scenario, direct []transcript) (Result, error) {
 	r := Result{
 		ID: resetCheckOff, Title: "With pool.reset_check: false, the scenarios return no wrong results",
@@ -177,7 +177,7 @@ func startNode(s Server, o Options, mode configs.PoolingMode, maxConnections int
 	c.Proxy.InstanceID, c.Proxy.Pooling = "verify", mode
 	c.Proxy.ListenAddr, c.Proxy.AdminAddr = loopback, loopback
 	c.Proxy.ListenPort, c.Proxy.HealthCheckPort, c.Proxy.MetricsPort = 0, 0, 0
-	c.Admin.Token = configs.Secret(rand.Text()) // without one, /debug is open on loopback
+	c.Admin.Token = configs.Secret(rand.Text()) // without a token, /debug is open on loopback
 	c.Pool.ResetCheck = !o.skipResetCheck
 	c.ShutdownDelay, c.ShutdownTimeout = 0, o.Timeout
 	if s.User == "" { // the temporary node has no SPN, so its clients get a password that maps to the keytab

@@ -16,7 +16,7 @@ import (
 // Kerberos is a keytab to test. It is also the login of a Server that has no User.
 type Kerberos struct {
 	settings configs.Kerberos
-	spn      string // of the node; "": only logins use the keytab
+	spn      string // the node's SPN; "": only logins use the keytab
 	account  *kerberos.Account
 }
 

@@ -21,15 +21,15 @@ const maxListed = 3
 type Printer struct {
 	Out    io.Writer
 	Screen terminal.Screen
-	// Verbose prints each result when it is known. Otherwise Summary prints what needs attention.
+	// Verbose prints each result when it is known. Otherwise Summary prints the results that need attention.
 	Verbose bool
 }
 
 // progressInterval is the time between lines of progress in a file or pipe.
 const progressInterval = 10 * time.Second
 
-// Start prints progress, also while a check waits for the server. progress is the function for
-// Options. Call stop before Summary.
+// Start prints progress, even while a check waits for the server. Use progress as Options.Progress,
+// and call stop before Summary.
 func (p Printer) Start() (progress func(r Result, n, total int), stop func()) {
 	inPlace, interval, format := p.Screen.Terminal && !p.Verbose, progressInterval, "%s (%v)\n"
 	if inPlace {
@@ -132,7 +132,7 @@ func (p Printer) durations(results []Result) {
 		len(timed), timed[len(timed)/2].Millis, strings.Join(slowest, ", ")))
 }
 
-// groups returns the selected results, with those that have the same findings together.
+// groups returns the selected results, grouped by identical findings.
 func groups(results []Result, selected func(Result) bool) (all [][]Result) {
 	for _, r := range results {
 		if !selected(r) {

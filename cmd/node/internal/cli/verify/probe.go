@@ -16,12 +16,12 @@ type check struct {
 	remedy      remedy
 	asNode      bool // the connection adapts to the server, as a node's does
 	tds71       bool
-	objects     []object // in the scratch database
+	objects     []object // objects that the check needs in the scratch database
 	run         func(*probe)
 }
 
-// probe is a client with a verdict. The first verdict stands, so a check can be written
-// as a straight sequence of steps.
+// probe is a client that records a check's outcome. The first outcome is final, so a check can be
+// written as a straight sequence of steps.
 type probe struct {
 	*client
 	status Status
@@ -40,7 +40,7 @@ func (p *probe) decide(status Status, format string, args ...any) {
 	}
 }
 
-// setup skips the check if the server rejected a statement that only prepares it.
+// setup skips the check if the server rejected a statement that only prepares the check.
 func (p *probe) setup(r response) response {
 	if len(r.errors) > 0 {
 		p.decide(Skipped, "the server rejected the setup with error %d: %q", r.errors[0].Number, r.errors[0].Text)
@@ -60,8 +60,8 @@ func (p *probe) expect(what string, r response, want string) {
 	p.require(r.String() == want, "%s: got %q, expected %q", what, r, want)
 }
 
-// change runs set and returns what query returned before. It skips the check unless query
-// shows the change, because the check could then never fail.
+// change runs the statement set, and returns the earlier result of query. It skips the check if
+// query does not show the change, because the check could then never fail.
 func (p *probe) change(set, query string) (before string) {
 	before = p.setup(p.batch(query)).String()
 	p.setup(p.batch(set))
@@ -71,7 +71,7 @@ func (p *probe) change(set, query string) (before string) {
 	return before
 }
 
-// note passes the check with a finding that Sluice handles either way.
+// note passes the check, and records which of two supported behaviors the server has.
 func (p *probe) note(condition bool, ifTrue, ifFalse string) {
 	if !condition {
 		ifTrue = ifFalse
@@ -79,7 +79,7 @@ func (p *probe) note(condition bool, ifTrue, ifFalse string) {
 	p.decide(Passed, "%s", ifTrue)
 }
 
-// execute returns an error only if the run cannot continue, as after a failed login.
+// execute runs the check. It returns an error only if the run cannot continue, as after a failed login.
 func (c check) execute(ctx context.Context, s Server, o Options) (Result, error) {
 	r := Result{ID: c.id, Title: c.title, Consequence: c.consequence, remedy: c.remedy}
 	err := withObjects(ctx, s, o, c.objects, func(s Server) (err error) {

@@ -22,7 +22,7 @@ func rewrite(old, replacement string) func(*tds.Message, tds.Version) {
 	}
 }
 
-// onBabelfish makes the catalog queries take the embedded server for Babelfish.
+// onBabelfish makes the catalog queries detect the embedded server as Babelfish.
 func onBabelfish(m *tds.Message, v tds.Version) { rewrite("SERVERPROPERTY(N''Babelfish'')", "1")(m, v) }
 
 const refused = "EXEC no_such_procedure"
@@ -50,8 +50,8 @@ func refuseCall(proc tds.ProcID) func(*tds.Message, tds.Version) {
 	})
 }
 
-// A kind that is added to roundtrip fails here until its sender has a trial that really sends it,
-// and until a server exists on which that trial fails.
+// This test fails for a new roundtrip.Kind until the sending package has a trial that really sends
+// the query, and the test has a faulty server on which that trial fails.
 func TestEveryKindOfQueryIsChecked(t *testing.T) {
 	t.Parallel()
 	type change = func(*tds.Message, tds.Version)

@@ -18,7 +18,7 @@ type violation struct {
 	response func(payload []byte, v tds.Version) []byte
 }
 
-// relay returns s behind an unencrypted relay that applies the violation.
+// relay starts an unencrypted relay to s that applies the violation, and returns it as a Server.
 func relay(t *testing.T, s Server, v violation) Server {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -87,7 +87,7 @@ func (v violation) serve(front, back net.Conn) {
 	wg.Wait()
 }
 
-// ignoreReset is a server whose reset clears nothing.
+// ignoreReset simulates a server whose reset clears nothing.
 func ignoreReset(m *tds.Message, _ tds.Version) { m.Status &^= tds.StatusReset }
 
 // replaceBatch runs sql in place of batches that contain old.
@@ -132,7 +132,7 @@ func chain(changes ...func(*tds.Message, tds.Version)) func(*tds.Message, tds.Ve
 	}
 }
 
-// keysAndSeed emulates what the embedded server lacks: a temporary key by a temporary
+// keysAndSeed emulates two features that the embedded server lacks: a temporary key by a temporary
 // table, and the seed of RAND by CONTEXT_INFO.
 func keysAndSeed(m *tds.Message, v tds.Version) {
 	chain(
@@ -151,7 +151,7 @@ func (f tokenFunc) Token(t tds.Token, body []byte, at int) error {
 	return nil
 }
 
-// dropTokens removes tokens whose type and length take header bytes.
+// dropTokens removes the matching tokens. header is the size of a token's type and length fields.
 func dropTokens(header int, match func(tds.Token, []byte) bool) func([]byte, tds.Version) []byte {
 	return func(payload []byte, v tds.Version) []byte {
 		var kept []byte
@@ -162,7 +162,7 @@ func dropTokens(header int, match func(tds.Token, []byte) bool) func([]byte, tds
 			}
 		})}
 		w.Reset(v)
-		_ = w.Walk(payload) // the client reports what cannot be parsed
+		_ = w.Walk(payload) // the client reports parse errors
 		return append(kept, payload[from:]...)
 	}
 }

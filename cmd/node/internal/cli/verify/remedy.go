@@ -1,6 +1,6 @@
 package verify
 
-// remedy is what to do about a failed check. It also determines the check's part in the verdict.
+// remedy is the recommended action for a failed check. It also determines the check's effect on the verdict.
 type remedy uint8
 
 const (
@@ -28,9 +28,10 @@ const (
 // advice describes a remedy.
 type advice struct {
 	text string
-	// session and transaction are how safe the pooling modes are after the failure, with the setting.
+	// session and transaction are how safe the pooling modes are if the check fails and the
+	// recommended setting is applied.
 	session, transaction Safety
-	key, value           string // of a setting to recommend; may be empty
+	key, value           string // a setting to recommend; may be empty
 }
 
 func (r remedy) advice() advice {

@@ -23,11 +23,11 @@ type Result struct {
 	Warning     string  `json:"warning,omitempty"`
 	Consequence string  `json:"consequence,omitempty"`
 	Remedy      string  `json:"remedy,omitempty"`
-	Millis      float64 `json:"duration_ms,omitempty"` // of the longest round trip of a kind of query
+	Millis      float64 `json:"duration_ms,omitempty"` // the longest round trip, in a query check
 	Retries     int     `json:"retries,omitempty"`
 
 	remedy remedy
-	again  bool // the outcome counts only if it repeats
+	again  bool // retry the check: this outcome counts only if it repeats
 }
 
 func (r Result) with(status Status, detail string) Result {
@@ -49,7 +49,7 @@ func (r Result) incomplete(what string, err error) Result {
 	return r.with(status, what+" did not complete: "+err.Error())
 }
 
-// orSkipped turns a skipError into the result.
+// orSkipped converts a skipError into a Skipped result.
 func (r Result) orSkipped(err error) (Result, error) {
 	if reason := skipError(""); errors.As(err, &reason) {
 		return r.with(Skipped, string(reason)), nil

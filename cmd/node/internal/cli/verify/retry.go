@@ -24,7 +24,7 @@ const (
 
 var (
 	errTimeout = errors.New("no response")
-	// errCancelIgnored is a timeout that says something about the server, if it repeats.
+	// errCancelIgnored is a timeout that counts as a server fault if it repeats.
 	errCancelIgnored = errors.New("the cancel was not acknowledged")
 )
 

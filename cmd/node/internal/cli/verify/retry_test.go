@@ -14,7 +14,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// failFirst answers with a server error in place of the first n responses.
+// failFirst responds with a server error in place of the first n responses.
 func failFirst(n int32, number int32) violation {
 	var seen atomic.Int32
 	return violation{response: func(payload []byte, v tds.Version) []byte {

@@ -11,11 +11,11 @@ import (
 type scenario struct {
 	id, title string
 	clients   int
-	// shared is max_connections in transaction pooling. It is less than clients, which
-	// forces connections to change hands.
+	// shared is max_connections in transaction pooling. It is less than clients, which forces clients
+	// to reuse each other's connections.
 	shared  int
 	steps   []step
-	objects []object // in the scratch database
+	objects []object // objects that the scenario needs in the scratch database
 }
 
 // step is one action of one client.
@@ -28,7 +28,7 @@ type step struct {
 // player is a scenario's client.
 type player struct {
 	*client
-	handle int32 // of its prepared statement
+	handle int32 // the handle of the client's prepared statement
 }
 
 func batch(client int, sql string) step {
@@ -57,8 +57,8 @@ func execute(client int, arg int32) step {
 	return step{client, "sp_execute", func(p *player) response { return p.execute(p.handle, arg) }}
 }
 
-// private returns a scenario in which client 0 creates state. It must keep the state,
-// other clients must not see it, and it must end with a reset and with the session.
+// private returns a scenario in which client 0 creates state. That client must keep the state,
+// other clients must not see it, and the state must end with a reset and with the session.
 func private(id, title string, shared int, set, query string) scenario {
 	s := scenario{id: id, title: title, clients: shared + 1, shared: shared}
 	everyoneReads := func() {
@@ -89,8 +89,8 @@ func (sc scenario) needs(objects ...object) scenario {
 
 func scenarios() []scenario { return slices.Concat(sessionScenarios(), scratchScenarios()) }
 
-// scratchScenarios need permanent objects. A login that can create a module can also read
-// it, so the node does not pin clients for unseen code.
+// scratchScenarios returns the scenarios that need permanent objects. A login that can create a
+// module can also read it, so the node does not pin clients for stored code that it cannot read.
 func scratchScenarios() []scenario {
 	table, audit, procedure := newTable(), newObject("TABLE", "(id int IDENTITY(500, 1), n int)"), newProcedure(setContext)
 	insert := "INSERT " + table.name + " (n) VALUES (1)"

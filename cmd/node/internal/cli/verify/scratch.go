@@ -16,7 +16,7 @@ const needsScratch = "needs --scratch-database, because it creates permanent obj
 
 // object is a permanent object that a check or a scenario needs in the scratch database.
 type object struct {
-	kind       string // as in CREATE and DROP
+	kind       string // the object type, as in CREATE and DROP
 	name       string
 	definition string
 }
@@ -103,7 +103,7 @@ func withObjects(ctx context.Context, s Server, o Options, objects []object, use
 	return err
 }
 
-// dropObjects uses a new connection, because a check can leave its own in any state.
+// dropObjects drops the objects on a new connection, because a check can leave its own connection in any state.
 func dropObjects(ctx context.Context, s Server, o Options, objects []object) error {
 	c, err := dial(ctx, s, tds.V74, o.Timeout)
 	if err != nil {

@@ -85,7 +85,7 @@ func TestObjectsAreDroppedAfterFailure(t *testing.T) {
 	}
 }
 
-// The report names what could not be dropped, even if the run was also interrupted.
+// The report names the objects that could not be dropped, even if the run was also interrupted.
 func TestLeftoversAreReported(t *testing.T) {
 	_, s := embedded(t, sandbox.Options{})
 	ctx, interrupt := context.WithCancel(t.Context())

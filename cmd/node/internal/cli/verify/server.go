@@ -13,7 +13,7 @@ import (
 
 // Server is the SQL Server to verify, and the login to use.
 type Server struct {
-	Host     string // or host\instance
+	Host     string // host or host\instance
 	Port     int    // 0 for a named instance
 	Database string
 	User     string
@@ -22,7 +22,8 @@ type Server struct {
 	TLS      configs.BackendTLS
 	Kerberos *Kerberos // nil: Kerberos is not tested
 
-	// literalPassword is set if drivers disagree: go-mssqldb sends 'a' and {a} as they are written.
+	// literalPassword is the password with its quotes or braces. It is set if drivers parse it
+	// differently: go-mssqldb sends 'a' and {a} as they are written.
 	literalPassword configs.Secret
 }
 
@@ -40,7 +41,7 @@ func ParseServer(connectionString string) (Server, error) {
 	if err != nil {
 		return Server{}, err
 	}
-	// These follow go-mssqldb, which prefers a SQL login, and takes the later of two ports.
+	// These rules follow go-mssqldb, which prefers a SQL login, and takes the later of two ports.
 	if c.IsTrue("integratedsecurity") || c.Value("authentication") == "" && !strings.Contains(connectionString, "jdbc:") {
 		c.User, c.Password = c.Value("user"), c.Value("password")
 	}

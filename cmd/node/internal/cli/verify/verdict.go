@@ -9,7 +9,7 @@ type Safety string
 const (
 	Safe    Safety = "safe"
 	Limited Safety = "limited" // safe except for the features of the failed checks
-	Unknown Safety = "unknown" // a check that matters was inconclusive
+	Unknown Safety = "unknown" // a relevant check was inconclusive
 	Unsafe  Safety = "unsafe"
 )
 
@@ -52,8 +52,8 @@ func (m *ModeVerdict) lower(to Safety, r Result) {
 	}
 }
 
-// resetCheckOffNote has the conditions that no scenario can test. Session pooling reads no stored code, so
-// it would pass on the state that a procedure leaves.
+// resetCheckOffNote states the conditions for turning off the reset check that no scenario can test.
+// Session pooling reads no stored code, so it would pass on the state that a procedure leaves.
 const resetCheckOffNote = "only if every bucket and route uses transaction pooling, and Sluice can read all procedures and triggers; unsafe in session pooling"
 
 // verdictOn derives the verdict from the remedies of the checks that have not passed.
@@ -70,7 +70,7 @@ func verdictOn(results []Result) *Verdict {
 		}
 		s := Setting{Key: a.key, Value: a.value}
 		switch {
-		case r.ID == resetCheckOff && r.Status == Passed && v.Transaction.Safety.rank() <= Limited.rank(): // it is the last check
+		case r.ID == resetCheckOff && r.Status == Passed && v.Transaction.Safety.rank() <= Limited.rank(): // this check runs last, so the safety level is final
 			s = Setting{"pool.reset_check", "false", resetCheckOffNote}
 		case r.Remedy == "" || s.Key == "":
 			continue
@@ -80,7 +80,7 @@ func verdictOn(results []Result) *Verdict {
 		}
 	}
 	if v.Session.Safety == Unsafe && v.Transaction.Safety == Unsafe {
-		v.Settings = v.Settings[:0] // none helps
+		v.Settings = v.Settings[:0] // no setting would help
 	}
 	return v
 }

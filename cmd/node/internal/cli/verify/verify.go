@@ -20,15 +20,15 @@ import (
 // Options control a run.
 type Options struct {
 	Timeout    time.Duration // per request
-	RetryPause time.Duration // before the first retry after a transient failure
-	Version    string        // of Sluice
+	RetryPause time.Duration // the delay before the first retry after a transient failure
+	Version    string        // Sluice's version
 	// ScratchDatabase is where permanent objects may be created. Without it, the checks
 	// and scenarios that need them are skipped.
 	ScratchDatabase string
-	// Progress is called with each result, its position from 1, and the number of checks.
+	// Progress is called with each result, its 1-based position, and the number of checks.
 	Progress func(r Result, n, total int)
 
-	skipResetCheck bool // in the temporary node
+	skipResetCheck bool // turns off pool.reset_check in the temporary node
 }
 
 // Run runs all checks and scenarios. It stops at the first direct login that is rejected, so

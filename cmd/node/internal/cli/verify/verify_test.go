@@ -230,7 +230,7 @@ func TestEveryScenarioFailsOnDifference(t *testing.T) {
 	}
 }
 
-// Scenarios must make connections change hands, or they could never see a leak.
+// Scenarios must pass connections between clients, or they could never detect a leak.
 func TestScenariosFindALeak(t *testing.T) {
 	_, s := embedded(t, sandbox.Options{})
 	sc := private("leak", "Leak", 1, setContext, readContext)
