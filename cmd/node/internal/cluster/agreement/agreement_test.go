@@ -58,7 +58,8 @@ func TestOnlyDestinationsMustBeEqual(t *testing.T) {
 }
 
 func TestAddressesOfOneServer(t *testing.T) {
-	// A node has had some hosts, and has logged in to the last unless remote is empty.
+	// node simulates a node that was configured with each host in turn, and has logged in to the last
+	// one unless remote is empty.
 	node := func(remote, name string, hosts ...string) Server {
 		var s Servers
 		var loggedIn func(string, string)
@@ -91,8 +92,8 @@ func TestAddressesOfOneServer(t *testing.T) {
 	}
 }
 
-// A node that is always one tenant behind is not reported. A lasting difference is, even while the
-// directory keeps changing and the node is sometimes silent.
+// A node that is always one tenant behind is not reported. A persistent difference is reported,
+// even while the directory keeps changing and the node is sometimes unresponsive.
 func TestBusyDirectory(t *testing.T) {
 	c := table(nil).Router.Config()
 	c.Directory.File = filepath.Join(t.TempDir(), "tenants.csv")

@@ -11,7 +11,7 @@ import (
 type Difference struct {
 	Setting string
 	Bucket  string // set if the setting is that bucket's address
-	Nodes   string // grouped by their values, as in "node-1, node-2 vs. node-3"
+	Nodes   string // node names grouped by value, as in "node-1, node-2 vs. node-3"
 
 	// versions identifies the conflicting values of each shard, whichever nodes have them.
 	versions []string
@@ -40,7 +40,7 @@ type member struct {
 	Digest
 }
 
-// groups has the names of nodes by their value.
+// groups maps each value of a setting to the nodes that have it.
 type groups map[string][]string
 
 func (g groups) add(value any, node string) {
@@ -59,7 +59,7 @@ func (g groups) nodes() string {
 	return strings.Join(parts, " vs. ")
 }
 
-// compare returns the differences between members in the settings and buckets that own has.
+// compare returns the differences between members. It covers only the settings and buckets in the digest own.
 func compare(own Digest, members []member) (all []Difference) {
 	for _, setting := range slices.Sorted(maps.Keys(own.Settings)) {
 		all = append(all, compareSetting(setting, len(own.Settings[setting]), members))

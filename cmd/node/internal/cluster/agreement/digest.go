@@ -1,6 +1,6 @@
 // Package agreement finds nodes that would send one database's writes to different servers. Nodes
-// exchange digests of their routing. A difference is reported, and holds no client, because nothing
-// shows which node is right. docs/fleet.md describes the rules.
+// exchange digests of their routing. A difference is reported, but blocks no client, because
+// nothing shows which node is right. docs/fleet.md describes the rules.
 package agreement
 
 import (
@@ -12,8 +12,8 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// Digest is what must be equal on all nodes. Apart from bucket ids it has only hashes, because it is
-// also exchanged without gossip.secret_key.
+// Digest summarizes the routing settings that must be equal on all nodes. Apart from bucket ids it
+// has only hashes, because it is also exchanged without gossip.secret_key.
 type Digest struct {
 	Settings map[string][]uint64 `json:"settings"` // one hash for each shard of a setting
 	Servers  map[string]Server   `json:"servers"`  // by the bucket's name in the ledger, which a rename keeps
@@ -21,13 +21,14 @@ type Digest struct {
 
 const (
 	directorySetting = "directory"
-	// directoryShards separates a lasting difference from the new tenants of a busy directory.
+	// directoryShards is the number of separately hashed parts of the directory. Sharding
+	// distinguishes a persistent difference from the new tenants of a frequently changing directory.
 	directoryShards = 64
 )
 
 func hash(parts ...string) uint64 {
 	h := fnv.New64a()
-	_, _ = h.Write([]byte(configs.FoldName(strings.Join(parts, "\x00")))) // a hash does not fail
+	_, _ = h.Write([]byte(configs.FoldName(strings.Join(parts, "\x00")))) // writing to a hash never fails
 	return h.Sum64()
 }
 
@@ -38,8 +39,8 @@ func mix(h uint64) uint64 {
 	return h ^ h>>29
 }
 
-// digestOf hashes what decides the server of a writable login. Options, read-only routes and the
-// buckets that only those use may differ, as for a replica in each zone.
+// digestOf hashes the settings that determine the server of a writable login. Options, read-only
+// routes and the buckets that only such routes use may differ, as for a replica in each zone.
 func digestOf(t *routing.Table) Digest {
 	c := t.Router.Config()
 	buckets, names := c.EffectiveBuckets(), map[string]string{}
@@ -62,7 +63,7 @@ func digestOf(t *routing.Table) Digest {
 	}
 	for _, b := range buckets {
 		for _, name := range b.Databases {
-			// A name counts only if its list has an effect. That also covers combine_routes.
+			// A name is hashed only if a database list decides its route. That also covers combine_routes.
 			if d := t.Router.Route(configs.Login{Database: name}, nil); d.By == configs.ByDatabaseList {
 				lists += mix(hash(name, target(b.ID)))
 			}

@@ -22,7 +22,7 @@ const Topic = "routing.digest.v1"
 
 const (
 	pollEvery    = 2 * time.Second
-	answerWithin = 5 * time.Second // less than a FLEET RESUME may take
+	answerWithin = 5 * time.Second // shorter than the timeout of FLEET RESUME
 	// Grace is how long nodes may differ before that is reported. A directory gets two refresh
 	// intervals more, because nodes read it at different times.
 	Grace = 10 * time.Second
@@ -40,9 +40,9 @@ type Monitor struct {
 	router  *configs.Router
 	mapping *directory.Mapping
 
-	// Only Poll uses these two.
+	// Only Poll uses known and since.
 	known map[limits.Process]Digest
-	since map[string]time.Time // by version of a difference
+	since map[string]time.Time // when each version of a difference was first seen
 
 	lasting atomic.Pointer[[]Difference]
 }
@@ -66,13 +66,14 @@ func (m *Monitor) Answer(context.Context, string, []byte) ([]byte, error) {
 	return json.Marshal(m.own())
 }
 
-// Differences asks all nodes now. It omits those that do not answer or run an older version.
+// Differences queries all nodes now. It omits those that do not respond or run an older version.
 func (m *Monitor) Differences(ctx context.Context) []Difference {
 	all, _ := m.survey(ctx, nil)
 	return all
 }
 
-// survey compares the nodes' digests, and returns them too. A silent node keeps its last one.
+// survey compares the nodes' digests, and returns them too. For an unresponsive node, it uses the
+// digest in last.
 func (m *Monitor) survey(ctx context.Context, last map[limits.Process]Digest) ([]Difference, map[limits.Process]Digest) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
@@ -100,7 +101,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	}
 }
 
-// Poll updates Lasting. Calls must not overlap.
+// Poll queries the nodes and updates the result of Lasting. Calls must not overlap.
 func (m *Monitor) Poll(ctx context.Context, now time.Time) {
 	all, known := m.survey(ctx, m.known)
 	since := map[string]time.Time{}

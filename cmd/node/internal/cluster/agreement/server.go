@@ -7,14 +7,14 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// Server is what a node knows of a bucket's server. Different addresses may lead to one server.
+// Server holds a node's identifying data for a bucket's server. Different addresses may lead to one server.
 type Server struct {
 	ID        string   `json:"id"`
 	Host      uint64   `json:"host"`
 	AllHosts  uint64   `json:"all_hosts"`           // including failover_hosts, in any order
 	Former    []uint64 `json:"former,omitempty"`    // hosts that reloads have replaced
 	Endpoints []uint64 `json:"endpoints,omitempty"` // IP addresses and ports that logins have reached
-	Names     []uint64 `json:"names,omitempty"`     // @@SERVERNAME in their responses
+	Names     []uint64 `json:"names,omitempty"`     // @@SERVERNAME as returned to those logins
 }
 
 func serverOf(b configs.EffectiveBucket) Server {
@@ -41,7 +41,7 @@ func (s Server) differs(o Server) bool {
 		return false
 	case slices.Contains(s.Former, o.Host), slices.Contains(o.Former, s.Host):
 		return true // one node missed a change, and a cloned server keeps its name
-	case len(s.Endpoints) == 0, len(o.Endpoints) == 0: // one has sent nothing, so only an edit is suspect
+	case len(s.Endpoints) == 0, len(o.Endpoints) == 0: // one node has not logged in yet, so only an edited host counts as a difference
 		return len(s.Former)+len(o.Former) > 0
 	}
 	return !sameName
@@ -50,7 +50,7 @@ func (s Server) differs(o Server) bool {
 // maxRemembered bounds each list of a Server. An availability group has up to nine replicas.
 const maxRemembered = 9
 
-// remember returns a list that has v. It does not change its argument.
+// remember returns list with v included. It does not change its argument.
 func remember(list []uint64, v uint64) []uint64 {
 	if slices.Contains(list, v) {
 		return list
@@ -58,13 +58,14 @@ func remember(list []uint64, v uint64) []uint64 {
 	return append([]uint64{v}, list[:min(len(list), maxRemembered-1)]...)
 }
 
-// Servers collects what logins show of each bucket's server. The zero value is ready for concurrent use.
+// Servers collects the endpoints and names of each bucket's server from logins. The zero value is
+// ready for concurrent use.
 type Servers struct {
 	mu   sync.Mutex
 	byID map[string]*Server
 }
 
-// Track notes a bucket's current address, and returns the function to call after each login there.
+// Track records a bucket's current address, and returns the function to call after each login there.
 func (s *Servers) Track(b configs.EffectiveBucket) (loggedIn func(remote, name string)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -88,7 +89,7 @@ func (s *Servers) Track(b configs.EffectiveBucket) (loggedIn func(remote, name s
 	}
 }
 
-// complete returns the configured servers with what is known of them.
+// complete returns the configured servers with their recorded former hosts, endpoints and names.
 func (s *Servers) complete(configured map[string]Server) map[string]Server {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -23,10 +23,10 @@ type entry struct {
 // journal holds the latest change of each database, in order. A reader needs only the number of the
 // last change that it has received, so repeated changes and slow readers take no memory.
 type journal struct {
-	entries   list.List // of entry, oldest first
+	entries   list.List // the values have type entry, oldest first
 	index     map[place]*list.Element
 	last      uint64 // number of the latest change
-	dropped   uint64 // number of the latest change that no longer fits
+	dropped   uint64 // number of the latest change that was evicted
 	droppedAt time.Time
 }
 

@@ -19,7 +19,8 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// Topic identifies the calls. A message only makes its receiver check its cache, and has no reply.
+// Topic names the fleet calls that carry changes. A message only makes its receiver check its
+// cache, and has no reply.
 const Topic = "code.v1"
 
 // Any stands for all buckets, or all databases of a bucket.
@@ -35,13 +36,13 @@ const (
 	deliveryWait = 100 * time.Millisecond
 	// maxBackoff is the longest pause after a failure.
 	maxBackoff = 2 * time.Second
-	// warnAfter is the number of failures in a row that is logged.
+	// warnAfter is the number of consecutive failures after which a warning is logged.
 	warnAfter = 5
 	// catchUp is the maximum age of the changes that are sent to a newly seen process.
 	catchUp = 30 * time.Second
 	// rememberFor is how long the position of a process is kept after it was last seen.
 	rememberFor = time.Hour
-	// maxName is the length in bytes above which a name cannot be that of a database.
+	// maxName is an upper bound on the length of a database name, in bytes.
 	maxName = 512
 )
 
@@ -75,12 +76,12 @@ type Relay struct {
 
 // receiver is another process. Relay.mu guards it.
 type receiver struct {
-	position uint64 // in its journal
+	position uint64 // the receiver's position in its journal
 	seen     time.Time
 	busy     bool      // a message is in flight, or the pause after it has not ended
-	failures int       // consecutive
-	sentAt   time.Time // of the message in flight; zero if there is none
-	lagging  bool      // it has not accepted the last message
+	failures int       // consecutive failed messages
+	sentAt   time.Time // when the message in flight was sent; zero if there is none
+	lagging  bool      // the receiver has not accepted the last message
 }
 
 // New returns a Relay that calls changed for each change of another process.
@@ -94,7 +95,7 @@ func (r *Relay) Announce(bucket, database string) {
 }
 
 // AwaitDelivery returns when the other nodes have received all changes announced so far, or after
-// deliveryWait. It does not wait for a node that has failed, or has been silent for that long.
+// deliveryWait. It does not wait for a node that has failed, or has been unresponsive for that long.
 func (r *Relay) AwaitDelivery() {
 	others, _ := r.network.Peers()
 	if len(others) == 0 {
@@ -248,8 +249,8 @@ func (r *Relay) conclude(to *receiver, next uint64, err error) (pause time.Durat
 		to.position, to.failures = next, 0
 		return spacing, 0
 	case errors.Is(err, fleet.ErrOlderVersion), errors.Is(err, fleet.ErrUntrusted):
-		// Without a key, older versions refuse all calls. A process that is starting looks older too,
-		// and has cached nothing yet.
+		// Skip these changes. Without gossip.secret_key, older versions refuse all calls. A starting
+		// process also appears to be an older version, and has cached nothing yet.
 		to.position, to.failures = next, 0
 		return maxBackoff, 0
 	default:

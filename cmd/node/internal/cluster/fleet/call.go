@@ -29,7 +29,7 @@ const (
 	replyUntrusted    byte = 3
 )
 
-// Bounds of calls.
+// Size, time and concurrency limits of calls.
 const (
 	// MaxReply is the largest reply of a Handler, in bytes.
 	MaxReply = gossip.MaxReply - 1
@@ -39,8 +39,8 @@ const (
 	maxCalling = 16 // concurrent CallAll calls; further ones wait
 )
 
-// Why a node has no reply. After ErrNoAnswer and ErrUnreachable it may still have
-// carried out the request.
+// The errors of a call that got no reply. After ErrNoAnswer and ErrUnreachable the node may still
+// have carried out the request.
 var (
 	ErrNoAnswer     = errors.New("timed out waiting for a response")
 	ErrUnreachable  = errors.New("unreachable")
@@ -50,14 +50,14 @@ var (
 	ErrNodesUnknown = errors.New("this node has not joined the ledger, so the list of nodes is unknown")
 )
 
-// UnknownNodes is the Node of the result that stands for nodes that cannot be listed.
+// UnknownNodes is the Result.Node of a placeholder result for nodes that cannot be listed.
 const UnknownNodes = "(other nodes)"
 
-// Handler answers a call from the node named from. It may block until ctx ends,
-// which it does when the caller gives up. Handlers run concurrently.
+// Handler handles a call from the node named from. It may block until ctx ends, which it does when
+// the caller gives up. Handlers run concurrently.
 type Handler func(ctx context.Context, from string, payload []byte) ([]byte, error)
 
-// Result is one node's part in a CallAll.
+// Result is one node's result of a CallAll.
 type Result struct {
 	Node    string         // proxy.instance_id
 	Process limits.Process // a node that was restarted may be listed twice for a while
@@ -65,10 +65,10 @@ type Result struct {
 	Reply   []byte
 	Err     error // one of the errors above, or the handler's (from another node, only its text)
 
-	via limits.Process // its sibling, if the call must go through that; see topicSibling
+	via limits.Process // the sibling process that must forward the call, if any; see topicSibling
 }
 
-// Calls sends calls to the fleet's processes, and answers theirs.
+// Calls sends calls to the fleet's processes, and handles incoming calls.
 type Calls struct {
 	self    limits.Process
 	trusted bool // only nodes of this fleet can reach the links
@@ -77,18 +77,17 @@ type Calls struct {
 	sibling func() *sibling      // nil except during an upgrade
 
 	handlers sync.Map      // topic to Handler
-	notices  sync.Map      // the topics of notices
-	calling  chan struct{} // one for each CallAll in progress
+	notices  sync.Map      // the set of topics that need no trusted caller
+	calling  chan struct{} // semaphore with one element for each CallAll in progress
 }
 
 // Handle sets the handler of a topic. Call it before Start: until then other nodes
 // report this one as an older version.
 func (c *Calls) Handle(topic string, h Handler) { c.handlers.Store(topic, h) }
 
-// CallAll calls the handler of topic on all nodes at once, this one included, and
-// returns one result for each, sorted by name. All nodes are those that gossip
-// sees and those that may still hold slots. Nothing is retried. ctx bounds the
-// wait, up to gossip.MaxCallTime; the payload may have up to gossip.MaxRequest bytes.
+// CallAll calls the handler of topic on all nodes at once, this one included, and returns one result for each,
+// sorted by name. The callees are the gossip members and all nodes that may still hold slots. Nothing is
+// retried. ctx bounds the wait, up to gossip.MaxCallTime; the payload may have up to gossip.MaxRequest bytes.
 func (c *Calls) CallAll(ctx context.Context, topic string, payload []byte) []Result {
 	var results []Result
 	c.callEach(ctx, topic, payload, func(i int, r Result) bool {
@@ -99,7 +98,7 @@ func (c *Calls) CallAll(ctx context.Context, topic string, payload []byte) []Res
 	return results
 }
 
-// CallEach is CallAll, but yields each result as it arrives. Ending the loop cancels the other calls.
+// CallEach is like CallAll, but yields each result as it arrives. Ending the loop cancels the other calls.
 func (c *Calls) CallEach(ctx context.Context, topic string, payload []byte) iter.Seq[Result] {
 	return func(yield func(Result) bool) {
 		c.callEach(ctx, topic, payload, func(_ int, r Result) bool { return yield(r) })
@@ -129,7 +128,7 @@ func (c *Calls) callEach(ctx context.Context, topic string, payload []byte, yiel
 		calls.Go(func() {
 			c.callOne(ctx, &results[i], topic, payload)
 			if ended.Add(1) == int64(len(results)) {
-				release() // here, so that a slow consumer does not hold up other calls
+				release() // release here, so that a slow consumer does not delay other calls
 			}
 			done <- i
 		})
@@ -204,8 +203,8 @@ func (c *Calls) call(ctx context.Context, to limits.Process, topic string, paylo
 	return decodeReply(reply)
 }
 
-// topicSibling carries a call for the process of an upgrade that has no ports for other nodes. Its
-// payload is that process's name, a zero byte and the request. Its reply is that process's.
+// topicSibling forwards a call, during an upgrade, to the process that does not own the peer ports.
+// The payload is that process's name, a zero byte and the request. The reply is passed back as is.
 const topicSibling = "sibling.v1"
 
 // callThrough calls a process through its sibling.
@@ -217,7 +216,7 @@ func (c *Calls) callThrough(ctx context.Context, via, to limits.Process, topic s
 	case errors.Is(err, ErrUntrusted):
 		return nil, err
 	}
-	// The error is the sibling's, so it must not be taken for ErrOlderVersion of the callee.
+	// The error comes from the sibling, so it must not be mistaken for ErrOlderVersion of the callee.
 	return nil, fmt.Errorf("%w: a second process of this node may still hold slots (%s)", ErrUnreachable, err.Error())
 }
 

@@ -18,15 +18,15 @@ import (
 // call itself, and the last known list can take its place.
 const listTimeout = time.Second
 
-// roster is what a node knows of the fleet's processes.
+// roster is a node's view of the fleet's processes.
 type roster struct {
 	self     limits.Process
 	sibling  limits.Process // this node's other process during an upgrade, or ""
 	members  []gossip.Member
 	sessions []limits.Session
-	// current means that sessions is what the ledger has just answered. Otherwise it is
-	// this node's last list. No session is granted slots before every other one has it in
-	// its list, so that list is complete if joined is set.
+	// current means that sessions was just read from the ledger. Otherwise sessions is this node's
+	// cached list. No session is granted slots before every other session has it in its list, so the
+	// cached list is complete if joined is set.
 	current, joined bool
 }
 
@@ -59,7 +59,7 @@ func (r roster) callees() []Result {
 		_, listed := all[p]
 		switch {
 		case m.State == gossip.Left:
-		case !listed && r.current && (m.State == gossip.Failed || r.replaced(m)): // it could borrow slots while the ledger is unreachable
+		case !listed && r.current && (m.State == gossip.Failed || r.replaced(m)): // skip it only if the list is current: it could borrow slots while the ledger is unreachable
 		case slices.Contains(strings.Fields(m.Info.Settings), callFeature):
 			all[p] = nil
 		default:
@@ -85,8 +85,8 @@ func (r roster) callees() []Result {
 	return results
 }
 
-// gossipsFor returns the process that has the ports of p's node, unless that is p. During an upgrade
-// only one of a node's two processes has them.
+// gossipsFor returns the process that owns the peer ports of p's node, or "" if that is p. During
+// an upgrade only one of a node's two processes owns them.
 func (r roster) gossipsFor(p limits.Process) limits.Process {
 	for _, m := range r.members {
 		if m.Name == p.Name() && m.State == gossip.Alive && !r.replaced(m) {
@@ -107,7 +107,7 @@ func (r roster) replaced(m gossip.Member) bool {
 	})
 }
 
-// Peers returns the processes of other nodes that answer calls, including those that gossip has
+// Peers returns the processes of other nodes that support calls, including those that gossip has
 // recently found to have failed, and this node's other process of an upgrade, or "".
 func (f *Fleet) Peers() (others []limits.Process, sibling limits.Process) {
 	sibling = f.siblingProcess()

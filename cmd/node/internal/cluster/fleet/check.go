@@ -18,7 +18,7 @@ func Check(ctx context.Context, cfg *configs.Config, out io.Writer) error {
 		_, err := fmt.Fprintln(out, "redis: not configured, skipped")
 		return err
 	}
-	redisledger.LogClient(slog.New(slog.DiscardHandler)) // the errors have the same information
+	redisledger.LogClient(slog.New(slog.DiscardHandler)) // the returned errors have the same information
 	rc, err := redisConfig(cfg)
 	if err != nil {
 		return err

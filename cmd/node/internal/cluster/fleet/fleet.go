@@ -21,28 +21,28 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// Fleet is the keeper of a node's slots, the ledger, and the connections to other
-// nodes. A node that is alone has only a keeper, and a ledger in memory.
+// Fleet combines the keeper of a node's slots, the ledger, and the connections to other nodes. A
+// standalone node has only a keeper, and a ledger in memory.
 type Fleet struct {
 	*Calls
 	// Protocol is the version of the protocol between nodes. It may be changed before Start.
 	Protocol int
-	// Strangers finds nodes that gossip does not know.
+	// Strangers finds nodes that use the ledger but are not gossip members.
 	Strangers strangers
 
 	log     *slog.Logger
 	self    limits.Process
 	params  limits.Params
 	alone   bool
-	version string // of the binary
+	version string // the binary's version
 	ledger  keeper.Ledger
-	shared  sharedLedger // the same, nil if alone
+	shared  sharedLedger // the same object as ledger; nil on a standalone node
 	keeper  keeper.Ref
 	names   slotNames
 	slots   *keeper.Registry
-	gossip  atomic.Pointer[gossip.Gossip] // both nil before Start, and if alone
+	gossip  atomic.Pointer[gossip.Gossip] // gossip and links are nil before Start, and on a standalone node
 	links   atomic.Pointer[gossip.Links]
-	state   *stateFile // nil if alone
+	state   *stateFile // nil on a standalone node
 	guard   *guardProcess
 	overlap overlap
 
@@ -63,12 +63,12 @@ type Fleet struct {
 	heard map[limits.Process]map[string]heard // by process and bucket
 }
 
-// Options are what a Fleet needs from its node.
+// Options holds the dependencies that a node passes to its Fleet.
 type Options struct {
 	System  *actor.System
 	Workers *sync.WaitGroup // counts the goroutines of the keeper
 	Log     *slog.Logger
-	Version string // of the binary
+	Version string // the binary's version
 	// Observe is called for each Redis call.
 	Observe func(operation, status string, took time.Duration)
 	// Vacate closes this node's idle connections of a database or login, for
@@ -118,7 +118,7 @@ func New(cfg *configs.Config, o Options) (*Fleet, error) {
 	}
 	f.ctx, f.stop = context.WithCancel(context.Background())
 	if o.Predecessor != nil {
-		// Whatever limits.bootstrap says, the predecessor may hold slots.
+		// Ignore limits.bootstrap, because the predecessor may hold slots.
 		f.self, f.params.Bootstrap = o.Predecessor.Successor, false
 	}
 	f.Calls = &Calls{
@@ -162,7 +162,7 @@ func New(cfg *configs.Config, o Options) (*Fleet, error) {
 // another node must fit into half of the slot timeout.
 func callTimeout(p limits.Params) time.Duration { return min(3*time.Second, p.Hold/6) }
 
-// Govern gives the governor of b its slots from this fleet.
+// Govern configures the governor of b to get its slots from this fleet.
 func (f *Fleet) Govern(c *bucket.Config, b configs.EffectiveBucket) {
 	name := f.names.of(b)
 	c.Governed = true
@@ -233,8 +233,7 @@ func (f *Fleet) declare(cfg *configs.Config, changed []string) {
 }
 
 // Attach assigns a bucket's slots to governor g until g stops. After a graceful shutdown, all its
-// connections are closed by then. After a crash, which crashed reports, canceled logins may take a
-// moment longer.
+// connections are closed by then. If crashed returns true, canceled logins may take a moment longer.
 func (f *Fleet) Attach(b configs.EffectiveBucket, g bucket.Ref, crashed func() bool) {
 	name := f.names.of(b)
 	f.slots.Register(name, g)

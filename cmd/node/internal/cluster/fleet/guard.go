@@ -14,11 +14,11 @@ import (
 )
 
 // guardOrder is a node's instructions to its guard. It is sent on standard input because it
-// contains a password, and is sent again when that changes.
+// contains a password, and is sent again when the password changes.
 type guardOrder struct {
 	State   string        `json:"state"` // path of the node's state file
 	Redis   configs.Redis `json:"redis"`
-	Secrets [2]string     `json:"secrets"` // for Redis and its Sentinels; configs.Secret would be masked
+	Secrets [2]string     `json:"secrets"` // passwords for Redis and its Sentinels; configs.Secret would be masked
 	Cluster string        `json:"cluster"`
 	Loan    time.Duration `json:"loan"`
 	GiveUp  time.Duration `json:"give_up"`

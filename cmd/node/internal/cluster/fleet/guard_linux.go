@@ -71,7 +71,7 @@ func (g *guardProcess) send() error {
 	return json.NewEncoder(g.orders).Encode(g.order)
 }
 
-// logIn tells the guard, if there is one, how to log in to Redis from now on.
+// logIn sends new Redis credentials to the guard, if there is one.
 func (g *guardProcess) logIn(username, password string) error {
 	if g == nil || g.order.Redis.Username == username && g.order.Secrets[0] == password {
 		return nil
@@ -80,8 +80,8 @@ func (g *guardProcess) logIn(username, password string) error {
 	return g.send()
 }
 
-// release ends the guard if the ledger knows that all of this process's sessions have ended, or
-// if a successor will report that. Otherwise the guard stays, and reports it when the process exits.
+// release ends the guard if the ledger has recorded that all of this process's sessions have ended, or if
+// a successor will report that. Otherwise the guard stays, and reports it when the process exits.
 func (g *guardProcess) release(hasSuccessor bool) {
 	if !hasSuccessor && !g.state.settled() {
 		return
@@ -91,8 +91,8 @@ func (g *guardProcess) release(hasSuccessor bool) {
 	<-g.ended
 }
 
-// waitForParent waits for the end of the process whose pidfd this one was given. Signals that
-// end the parent must not end the guard.
+// waitForParent waits for the node to exit, using the inherited pidfd. Signals that end the parent
+// must not end the guard.
 func waitForParent(ctx context.Context) error {
 	if err := signals.Ignore(syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP); err != nil {
 		return err

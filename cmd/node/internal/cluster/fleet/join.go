@@ -15,8 +15,8 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// Start joins the other nodes. In an upgrade it only verifies that it could: the old process has
-// the ports until TakePeers.
+// Start joins the other nodes. In an upgrade it only verifies that joining is possible, because the
+// old process owns the ports until TakePeers.
 func (f *Fleet) Start(cfg *configs.Config) error {
 	if f.alone {
 		return nil
@@ -79,7 +79,7 @@ func (f *Fleet) openPeerPorts(c configs.Gossip) (*gossip.Links, *gossip.Gossip, 
 	return l, g, nil
 }
 
-// openLinks listens for messages that are meant for this node alone.
+// openLinks listens for messages that other nodes send directly to this one.
 func (f *Fleet) openLinks(c configs.Gossip, key []byte) (*gossip.Links, error) {
 	return gossip.Listen(gossip.LinkConfig{
 		ID: string(f.self), Cluster: c.ClusterName, Protocol: f.Protocol, SecretKey: key, BindAddr: c.BindAddr, Port: c.PeerPort,
@@ -94,7 +94,7 @@ func (f *Fleet) openLinks(c configs.Gossip, key []byte) (*gossip.Links, error) {
 			return g != nil && g.Alive(id)
 		},
 		Handle: func(from string, msg []byte) {
-			_ = f.keeper.Tell(keeper.Received{From: limits.Process(from), Bytes: msg}) // a full mailbox loses it, as a network might
+			_ = f.keeper.Tell(keeper.Received{From: limits.Process(from), Bytes: msg}) // a full mailbox drops the message, as a network might
 			if s := f.overlap.sibling.Load(); s != nil {
 				s.nudge(s.process, msg)
 			}
@@ -123,7 +123,7 @@ func (f *Fleet) startGossip(c configs.Gossip, key []byte, l *gossip.Links) (*gos
 	})
 }
 
-// Addr is where this node gossips, for others to join; "" before Start.
+// Addr returns the gossip address at which other nodes can join, or "" before Start.
 func (f *Fleet) Addr() string {
 	if g := f.gossip.Load(); g != nil {
 		return g.Addr()

@@ -13,7 +13,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if len(os.Args) == 2 && os.Args[1] == "guard" { // as a node would start it
+	if len(os.Args) == 2 && os.Args[1] == "guard" { // the test binary was started as a guard
 		discard := func(configs.Log) *slog.Logger { return slog.New(slog.DiscardHandler) }
 		if err := fleet.Guard(context.Background(), os.Stdin, discard); err != nil {
 			fmt.Fprintln(os.Stderr, err)

@@ -21,7 +21,7 @@ func TestPeerTotals(t *testing.T) {
 		{[]gossip.PeerStats{peer("a", 7)}, 8, 1},
 		{nil, 8, 0},
 		{[]gossip.PeerStats{peer("a", 2)}, 10, 1}, // the peer reconnected
-		{[]gossip.PeerStats{peer("a", 1)}, 11, 1}, // and again, between two samples
+		{[]gossip.PeerStats{peer("a", 1)}, 11, 1}, // it reconnected again, between two samples
 	}
 	for i, s := range steps {
 		sum, connected := p.add(s.now)

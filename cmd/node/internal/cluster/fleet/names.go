@@ -33,7 +33,7 @@ func (n *slotNames) of(b configs.EffectiveBucket) string {
 	return name
 }
 
-// keep forgets all other buckets.
+// keep removes the names of buckets that are not in all.
 func (n *slotNames) keep(all []configs.EffectiveBucket) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -66,7 +66,7 @@ func (n *slotNames) configured(name string) bool {
 	return known
 }
 
-// shown returns v with this node's ids.
+// shown returns v with the ledger's bucket names replaced by this node's bucket ids.
 func (n *slotNames) shown(v limits.View) limits.View {
 	v.Buckets = slices.Clone(v.Buckets)
 	for i, b := range v.Buckets {

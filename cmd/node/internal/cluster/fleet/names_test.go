@@ -23,7 +23,7 @@ func TestRenamedBucketKeepsItsLimit(t *testing.T) {
 	nodetest.Eventually(t, "clients of the first use the limit", func() bool { return r.Nodes[0].InUse() == limit })
 	second := l.Run(2*limit, 1)
 	nodetest.Eventually(t, "both have a part", func() bool { return r.Nodes[0].InUse() > 0 && renamed.InUse() > 0 })
-	testwait.Pause(t.Context(), time.Second) // of load on both nodes
+	testwait.Pause(t.Context(), time.Second) // let the load run on both nodes
 	second()
 	first()
 	r.PeakWithin(limit)

@@ -10,7 +10,7 @@ import (
 // A notice is a call to one process that has no reply. It must neither reveal nor change anything
 // that a client could notice, so it works without gossip.secret_key too.
 
-// HandleNotices is Handle for a topic of notices.
+// HandleNotices is like Handle, but for a topic whose calls are notices.
 func (c *Calls) HandleNotices(topic string, h Handler) {
 	c.HandlePublic(topic, func(ctx context.Context, from string, payload []byte) ([]byte, error) {
 		_, err := h(ctx, from, payload)
@@ -18,7 +18,7 @@ func (c *Calls) HandleNotices(topic string, h Handler) {
 	})
 }
 
-// HandlePublic is Handle for a topic that is as harmless as a notice, but has a reply.
+// HandlePublic is like Handle, for a topic that is as harmless as a notice, but has a reply.
 func (c *Calls) HandlePublic(topic string, h Handler) {
 	c.notices.Store(topic, true)
 	c.Handle(topic, h)
@@ -30,7 +30,7 @@ func (c *Calls) isNotice(request []byte) bool {
 	return ok
 }
 
-// Notify sends a notice to one of the Peers, and returns when that has handled it.
+// Notify sends a notice to one of the Peers, and returns when the peer has handled it.
 func (c *Calls) Notify(ctx context.Context, to limits.Process, topic string, payload []byte) error {
 	_, err := c.call(ctx, to, topic, payload)
 	return err

@@ -9,18 +9,19 @@ import (
 // orphans tracks the connections that the kernel closes for a dead process. They keep their slots
 // for as long as those of a running process would (backend.Ending).
 type orphans struct {
-	since     time.Duration // when the death was noticed
-	keepAlive time.Duration // after which a server drops a peer that it cannot reach
-	dropAfter time.Duration // after which the system forgets an acknowledged close
+	since     time.Duration // when the process's exit was noticed
+	keepAlive time.Duration // time after which a server drops an unreachable peer
+	dropAfter time.Duration // time after which the kernel drops a socket whose FIN was acknowledged
 
 	cutOff bool // packets have been lost
-	hung   bool // the system has forgotten closes that a server had not answered
+	hung   bool // the kernel has dropped sockets that a server had not closed on its side
 }
 
-// dropMargin covers the delay in noticing the death, and the interval between socket checks.
+// dropMargin covers the delay in noticing the process's exit, and the interval between socket checks.
 const dropMargin = 5 * time.Second
 
-// pending reports whether a server may still have a connection, given a result of unended.
+// pending reports whether a server may still have a connection. all counts the half-closed sockets,
+// and unheard those whose close was retransmitted.
 func (o *orphans) pending(all, unheard int, now time.Duration) bool {
 	elapsed, acknowledged := now-o.since, all > unheard
 	// A connection with unread data is closed with a reset, which is never retransmitted. If packets

@@ -10,7 +10,7 @@ func TestOrphansKeepTheirSlots(t *testing.T) {
 	const s = time.Second
 	for name, tc := range map[string]struct {
 		unheard    int
-		seen, want time.Duration // for how long the system shows the close, and the slots are kept
+		seen, want time.Duration // how long the kernel lists the closing socket, and how long the slots must be kept
 	}{
 		"answered":                 {0, 2 * s, 2 * s},
 		"packets vanish":           {1, 2 * s, 40 * s},

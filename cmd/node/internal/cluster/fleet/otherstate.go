@@ -51,7 +51,7 @@ func lockState(path string) (*os.File, stateRecord, error) {
 	return f, r, nil
 }
 
-// lockRetry is how often a lock is tried whose owner is exiting.
+// lockRetry is the interval between attempts to lock a file whose owner is exiting.
 const lockRetry = 20 * time.Millisecond
 
 // reportOtherState tells the ledger that the sessions in the other state file have ended, once
@@ -68,13 +68,13 @@ func (f *Fleet) reportOtherState() {
 		return
 	}
 	defer file.Close()
-	r.Started = 0 // the lock proves that it has closed its connections, though it may live on as the main process
+	r.Started = 0 // the lock proves that the process has closed its connections, though it may live on as the main process
 	if len(r.Sessions) > 0 && reportDeath(f.ctx, f.ledger, r, f.params.Loan, f.log) == nil {
-		_, _ = file.WriteAt([]byte("{}\n"), 0) // otherwise the sessions are reported once more
+		_, _ = file.WriteAt([]byte("{}\n"), 0) // if this fails, the sessions are reported again
 	}
 }
 
-// sleep reports whether d has passed before the fleet was closed.
+// sleep waits for d, and returns false if the fleet is closed first.
 func (f *Fleet) sleep(d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()

@@ -17,7 +17,7 @@ import (
 // never exceeds the limit.
 func TestFleetThroughAnOutageOfRedis(t *testing.T) {
 	t.Parallel()
-	const limit, most = 20, 19 // 95 %
+	const limit, most = 20, 19 // most is 95% of the limit
 	r := nodetest.NewFleet(t, limit, nodetest.Names(3)...)
 	r.StartAll(nodetest.Names(3)...)
 	l := r.Traffic("WAITFOR DELAY '00:00:00.300'")
@@ -76,7 +76,7 @@ func TestFleetThroughAnOutageOfRedis(t *testing.T) {
 	r.PeakWithin(limit)
 }
 
-// leaveUnderLoad lets a node leave while it and another share the slots.
+// leaveUnderLoad shuts a node down while it and another node share the slots.
 func leaveUnderLoad(t *testing.T, r *nodetest.Fleet, l *nodetest.Traffic) {
 	first, second := r.Nodes[0], r.Nodes[1]
 	stopFirst, stopSecond := l.Run(30, 0), l.Run(30, 1)
@@ -182,7 +182,7 @@ func TestNodeThatCannotTellLeavesWord(t *testing.T) {
 	}
 }
 
-// stateFiles returns what nodes have left behind in a directory.
+// stateFiles returns the contents of the nodes' state files in a directory.
 func stateFiles(t *testing.T, dir string) string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(dir, "*.state"))

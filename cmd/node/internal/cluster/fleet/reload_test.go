@@ -15,7 +15,7 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// withLimit is a configuration with another max_connections.
+// withLimit returns the node's configuration with a different max_connections.
 func withLimit(n *nodetest.Node, limit int) *configs.Config {
 	c := *n.Config
 	c.Buckets = []configs.Bucket{c.Buckets[0]}
@@ -197,7 +197,7 @@ func TestRemovedBucketLeavesTheFleetViews(t *testing.T) {
 		n.ReloadWith(t, &c)
 	}
 	listed := func(n *nodetest.Node) (views int) {
-		var page struct{ Fleet json.RawMessage } // the statements of the last minutes stay
+		var page struct{ Fleet json.RawMessage } // only the fleet section, because recent statements still name the bucket
 		if _, body := n.Get(t, "health", "/debug/actors"); json.Unmarshal([]byte(body), &page) != nil {
 			t.Fatal(body)
 		}

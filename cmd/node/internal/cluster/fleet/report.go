@@ -18,7 +18,7 @@ type Health struct {
 	Error    string   `json:"ledger_error,omitempty"` // why the last call to the ledger failed
 	Phase    string   `json:"phase"`                  // outside, inside, fencing
 	ValidMS  int64    `json:"valid_for_ms"`
-	Members  int      `json:"members"` // alive according to gossip, including this node
+	Members  int      `json:"members"` // nodes that are alive according to gossip, including this one
 	Problems []string `json:"problems,omitempty"`
 }
 
@@ -26,7 +26,7 @@ type Health struct {
 func (f *Fleet) View() limits.View { return f.names.shown(f.currentView(nil)) }
 
 // currentView returns the node's slots without the buckets that were removed, which the slot
-// protocol never forgets. A removed bucket stays in view while this node or one of others has
+// protocol never forgets. A removed bucket stays in view while this node or a node in others has
 // connections or waiting requests in it.
 func (f *Fleet) currentView(others map[limits.Process]map[string]heard) limits.View {
 	used := func(s keeper.Status) bool { return s.Open+s.Waiting > 0 }
@@ -42,7 +42,7 @@ func (f *Fleet) currentView(others map[limits.Process]map[string]heard) limits.V
 	return v
 }
 
-// Health returns what /health shows.
+// Health returns the fleet section of /health.
 func (f *Fleet) Health() *Health {
 	v := f.slots.View()
 	return &Health{
@@ -103,7 +103,7 @@ func (f *Fleet) problems() []string {
 // Serving reports whether the node may have backend connections, or can expect to soon.
 func (f *Fleet) Serving() bool {
 	if f.alone {
-		return true // its ledger is in its own memory
+		return true // a standalone node's ledger is in its own memory
 	}
 	v := f.slots.View()
 	if v.Phase == "inside" && v.Settled {
@@ -117,9 +117,9 @@ func (f *Fleet) Serving() bool {
 	return false
 }
 
-// Lapsed reports whether the node's right to its slots has run out, so that other nodes may have
-// stopped counting it as a member. Unlike Serving it reads the clock, so it is also true in the
-// first instant after the process was frozen.
+// Lapsed reports whether the node's slot timeout has expired, so that other nodes may have stopped
+// counting it as a member. Unlike Serving it reads the clock, so it is also true immediately after
+// a frozen process resumes.
 func (f *Fleet) Lapsed() bool { return !f.alone && f.slots.Lapsed() }
 
 // Report describes the fleet, based on local state, gossip and a fresh ledger query.
@@ -141,8 +141,7 @@ type NodeReport struct {
 	Since   time.Duration `json:"since_ns"`
 }
 
-// BucketReport sums a bucket over all nodes. Ledger is -1 where the ledger did not
-// answer.
+// BucketReport sums a bucket over all nodes. Ledger is -1 where the ledger did not respond.
 type BucketReport struct {
 	Bucket  string        `json:"bucket"`
 	Limit   int           `json:"limit"`
@@ -160,12 +159,12 @@ type ShareReport struct {
 	Process limits.Process `json:"process"`
 	Self    bool           `json:"self,omitempty"`
 	keeper.Status
-	Ledger     int           `json:"ledger"`     // slots owned according to the ledger; -1 if it did not answer
-	Difference int           `json:"difference"` // between the ledger and the node's report
-	Age        time.Duration `json:"age_ns"`     // of the node's report
+	Ledger     int           `json:"ledger"`     // slots owned according to the ledger; -1 if it did not respond
+	Difference int           `json:"difference"` // the gap between the ledger's count and the node's
+	Age        time.Duration `json:"age_ns"`     // age of the node's report
 }
 
-// Report asks the ledger, and returns all that is known of the fleet.
+// Report queries the ledger, and returns the full state of the fleet.
 func (f *Fleet) Report(ctx context.Context) *Report {
 	others := f.heardOf()
 	v := f.currentView(others)
@@ -198,7 +197,7 @@ func (f *Fleet) Buckets() map[string]BucketReport {
 	return out
 }
 
-// heldByLedger queries the ledger for each process's slots. It returns nil without an answer.
+// heldByLedger queries the ledger for each process's slots. It returns nil if the query fails.
 func (f *Fleet) heldByLedger(ctx context.Context) (map[limits.Process]limits.Counts, error) {
 	reply, err := f.ledger.Do(ctx, limits.List{})
 	if err != nil {
@@ -242,7 +241,7 @@ func (f *Fleet) bucketReport(b limits.BucketView, others map[limits.Process]map[
 	}
 	for p, c := range held {
 		if _, known := others[p]; !known && p != f.self && c[b.Bucket] > 0 {
-			add(p, keeper.Status{}, 0) // gossip does not know it
+			add(p, keeper.Status{}, 0) // the process owns slots but has no gossiped status
 		}
 	}
 	slices.SortFunc(out.Nodes, func(x, y ShareReport) int { return cmp.Compare(x.Node, y.Node) })

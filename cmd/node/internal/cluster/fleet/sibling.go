@@ -24,14 +24,14 @@ import (
 const (
 	kindNudge  = "nudge"
 	kindLedger = "ledger" // a call to the ledger in the old process's memory
-	kindCall   = "call"   // a part of CallAll
+	kindCall   = "call"   // a call made by CallAll
 	kindVacate = "vacate"
 )
 
 // overlap is the state of an upgrade.
 type overlap struct {
-	predecessor *Predecessor            // that started this process, or nil
-	sibling     atomic.Pointer[sibling] // nil unless it is running
+	predecessor *Predecessor            // the process that started this one, or nil
+	sibling     atomic.Pointer[sibling] // nil unless the other process is running
 	replaced    atomic.Bool             // a successor has taken over
 
 	mu      sync.Mutex
@@ -48,15 +48,15 @@ type nudge struct {
 	Message []byte         `json:"message"`
 }
 
-// nudge passes a nudge to the sibling, for itself or for another node. Other messages are dropped:
-// their meaning depends on the sender.
+// nudge sends the sibling a keeper.Nudge message, addressed to the sibling or to another node.
+// Other messages are dropped, because their meaning depends on the sender.
 func (s *sibling) nudge(to limits.Process, msg []byte) {
 	if keeper.IsNudge(msg) {
 		s.link.Notify(kindNudge, nudge{to, msg})
 	}
 }
 
-// Overlapping reports whether the node's other process of an upgrade is running.
+// Overlapping reports whether an upgrade is in progress and the node's other process is running.
 func (f *Fleet) Overlapping() bool { return f.overlap.sibling.Load() != nil }
 
 func (f *Fleet) siblingProcess() limits.Process {
@@ -66,7 +66,7 @@ func (f *Fleet) siblingProcess() limits.Process {
 	return ""
 }
 
-// meetSibling starts an overlap, which SiblingEnded ends.
+// meetSibling registers the other process of an upgrade. The overlap lasts until SiblingEnded.
 func (f *Fleet) meetSibling(l *handover.Link, p limits.Process) {
 	handle(l, kindNudge, func(_ context.Context, n nudge) (any, error) {
 		if n.To == f.self {
@@ -107,7 +107,7 @@ func (f *Fleet) vacateSibling(v Vacancy) {
 	if s := f.overlap.sibling.Load(); s != nil {
 		ctx, cancel := context.WithTimeout(f.ctx, vacateWithin)
 		defer cancel()
-		_ = s.link.Call(ctx, kindVacate, vacateRequest{Vacancy: v}, nil) // it is exiting anyway
+		_ = s.link.Call(ctx, kindVacate, vacateRequest{Vacancy: v}, nil) // if the call fails, the sibling is exiting anyway
 	}
 }
 
@@ -137,7 +137,7 @@ func (f *Fleet) AwaitSettled(ctx context.Context) error {
 	}
 }
 
-// settleOtherState releases what an upgraded process left behind when the node last crashed.
+// settleOtherState releases the slots that an upgraded process left behind when the node last crashed.
 func (f *Fleet) settleOtherState() {
 	f.overlap.unsettle()
 	f.settle(f.reportOtherState)
@@ -165,19 +165,19 @@ func (f *Fleet) settle(release func()) {
 	})
 }
 
-// declareAgain repeats the configured limits. A limit that was edited before an upgrade takes effect
-// when no session declares another one.
+// declareAgain sends the configured limits to the keeper again. A limit that was edited before an
+// upgrade takes effect when no session declares a different limit.
 func (f *Fleet) declareAgain() {
 	f.declaring.Lock()
 	defer f.declaring.Unlock()
 	_ = f.keeper.Tell(keeper.Configure{Declared: f.declared})
 }
 
-// reclaimPoll is how often a ledger in memory is checked while it recovers.
+// reclaimPoll is how often an in-memory ledger is checked while it recovers.
 const reclaimPoll = 10 * time.Millisecond
 
-// reclaim removes all other sessions from the ledger in memory. If that ledger was the sibling's,
-// it is rebuilt like a Redis that has lost its data: it grants nothing until they are removed.
+// reclaim removes all other sessions from the in-memory ledger. If that ledger was the sibling's, it is
+// rebuilt like a Redis that has lost its data: it grants nothing until those sessions are removed.
 func (f *Fleet) reclaim(r stateRecord, closedAtServers bool) {
 	f.declareAgain() // the keeper notices the empty ledger with its next call
 	for ok := true; ok; ok = f.sleep(reclaimPoll) {
@@ -193,7 +193,7 @@ func (f *Fleet) reclaim(r stateRecord, closedAtServers bool) {
 			return
 		case len(r.Sessions) == 0:
 		case closedAtServers:
-			_ = leaveAll(f.ctx, f.ledger, r.Sessions) // the next round checks
+			_ = leaveAll(f.ctx, f.ledger, r.Sessions) // the next iteration checks the result
 		default:
 			closedAtServers = reportDeath(f.ctx, f.ledger, r, 0, f.log) == nil
 		}

@@ -19,10 +19,9 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// stateFile tells a node's guard, and the next node with the same name on this machine,
-// which sessions with the ledger end with the node. The process keeps it locked, so that
-// another process can lock it only after this one has ended. It is not synced to disk: it
-// is of no use after a restart of the machine.
+// stateFile records a node's ledger sessions, so that its guard, or the next node with the same name on this
+// machine, can report them as ended. The process keeps it locked, so that another process can lock it only
+// after this one has ended. It is not synced to disk: it is of no use after a restart of the machine.
 type stateFile struct {
 	path string
 	file *os.File
@@ -38,23 +37,23 @@ type stateFile struct {
 type stateRecord struct {
 	PID       int              `json:"pid"`
 	Started   uint64           `json:"started"` // process start time, in clock ticks since boot
-	Boot      string           `json:"boot"`    // of the machine
+	Boot      string           `json:"boot"`    // the machine's boot ID
 	Sessions  []limits.Session `json:"sessions"`
-	LentUntil time.Duration    `json:"lent_until_ns"` // by the clock of this boot
+	LentUntil time.Duration    `json:"lent_until_ns"` // when the last loan of slots expires, on this boot's monotonic clock
 	// Ports are the servers' ports. KeepAlive is how long the servers take to drop a dead connection.
 	// Older versions write neither.
 	Ports     []int         `json:"server_ports,omitempty"`
 	KeepAlive time.Duration `json:"server_keep_alive_ns,omitempty"`
 }
 
-// freeAfterReboot returns when the slots of a record from an earlier boot are free, by the clock of
-// this one. Loans may still be in use, and servers that missed the end of the connections keep them
-// until their keep-alive expires.
+// freeAfterReboot returns when the slots of a record from an earlier boot are free, on this boot's
+// clock. Lent slots may still be in use, and servers that missed the end of the connections keep
+// them until their keep-alive expires.
 func (r stateRecord) freeAfterReboot(now, loan time.Duration) time.Duration {
 	return max(now+loan, r.KeepAlive)
 }
 
-// ErrNameTaken means that another process on this machine runs under the name.
+// ErrNameTaken means that another process on this machine uses the same node name.
 var ErrNameTaken = errors.New("the node name is already in use")
 
 // statePath returns the path of the node's state file.
@@ -83,7 +82,7 @@ func openStateAt(cfg *configs.Config, path string) (*stateFile, error) {
 		}
 		return nil, fmt.Errorf("lock %s: %w", path, err)
 	}
-	// Read it again, since the last owner may have written until it lost the lock. An empty or
+	// Read the file again, since the last owner may have written until it lost the lock. An empty or
 	// damaged file names no sessions.
 	if old, err = readState(f); err != nil {
 		old = stateRecord{}
@@ -121,7 +120,7 @@ func (s *stateFile) write() error {
 }
 
 // remember records the sessions that end with this process. The predecessor's sessions stay in the
-// file until the ledger knows that they have ended.
+// file until the ledger has recorded that they have ended.
 func (s *stateFile) remember(sessions []limits.Session, lentUntil time.Duration) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -137,17 +136,17 @@ func (s *stateFile) reload(cfg *configs.Config) {
 	defer s.mu.Unlock()
 	s.record.Ports = slices.Compact(slices.Sorted(slices.Values(append(s.record.Ports, serverPorts(cfg)...))))
 	s.record.KeepAlive = cfg.Pool.ServerKeepAlive
-	_ = s.write() // the next remember retries, and reports the error
+	_ = s.write() // the next write of the sessions retries, and reports the error
 }
 
-// notePort adds a port that is about to be connected to. The configuration does not name those of
-// named instances, mirroring partners and redirects.
+// notePort records a server port before the node connects to it. The configuration does not list
+// the ports of named instances, mirroring partners and redirects.
 func (s *stateFile) notePort(port int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if i, known := slices.BinarySearch(s.record.Ports, port); !known {
 		s.record.Ports = slices.Insert(s.record.Ports, i, port)
-		_ = s.write() // the next remember retries, and reports the error
+		_ = s.write() // the next write of the sessions retries, and reports the error
 	}
 }
 
@@ -160,7 +159,7 @@ func serverPorts(cfg *configs.Config) []int {
 	return slices.Compact(ports)
 }
 
-// clear records that the ledger knows that this process's sessions have ended.
+// clear removes this process's sessions from the file, after their end was reported to the ledger.
 func (s *stateFile) clear() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -168,7 +167,7 @@ func (s *stateFile) clear() {
 	_ = s.write() // on failure, the guard reports the sessions again
 }
 
-// settled reports whether there is nothing left to tell the ledger.
+// settled reports whether no sessions remain to be reported to the ledger.
 func (s *stateFile) settled() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -15,7 +15,7 @@ func startedAt(pid int) uint64 {
 	if err != nil {
 		return 0
 	}
-	// The name, in parentheses, may hold anything.
+	// The process name, in parentheses, may contain any character.
 	fields := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
 	if len(fields) < 20 || fields[0] == "Z" || fields[0] == "X" {
 		return 0

@@ -2,8 +2,8 @@
 
 package fleet
 
-// This system tells nothing about the sockets of an earlier process, so each start is treated like
-// a restart of the machine.
+// This operating system provides no information about the sockets of an earlier process, so each
+// start is treated like a restart of the machine.
 
 func startedAt(int) uint64 { return 0 }
 

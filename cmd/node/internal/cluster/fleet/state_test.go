@@ -35,7 +35,7 @@ func opened(t *testing.T, c *configs.Config) *stateFile {
 	return s
 }
 
-// recorded is what a guard would read.
+// recorded returns the state record as a guard would read it.
 func recorded(t *testing.T, c *configs.Config) stateRecord {
 	t.Helper()
 	f, err := os.Open(statePath(c))
@@ -62,7 +62,7 @@ func TestStateOfANodeInOrder(t *testing.T) {
 	if err := s.remember([]limits.Session{"a-session-with-a-long-name", "another"}, time.Hour); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.remember([]limits.Session{"s"}, 0); err != nil { // shorter than what the file has
+	if err := s.remember([]limits.Session{"s"}, 0); err != nil { // shorter than the record that it overwrites
 		t.Fatal(err)
 	}
 	if r := recorded(t, c); !slices.Equal(r.Sessions, []limits.Session{"s"}) || r.LentUntil != 0 || s.settled() {
@@ -179,10 +179,10 @@ func TestStateFileThatCannotBe(t *testing.T) {
 	}
 }
 
-// deaths is a ledger that notes which sessions were ended.
+// deaths is a fake ledger that records which sessions were ended.
 type deaths struct {
 	mu     sync.Mutex
-	fail   int // how many calls get no answer
+	fail   int // how many calls get no reply
 	refuse int // how many further calls get a reply other than OK
 	ended  []limits.Session
 }
@@ -281,6 +281,6 @@ func FuzzState(f *testing.F) {
 	f.Add(`{"pid":1,"started":2,"boot":"b","sessions":["x"],"lent_until_ns":3}` + "\n" + `ns":9}`)
 	f.Add("{}")
 	f.Fuzz(func(t *testing.T, text string) {
-		_, _ = readState(strings.NewReader(text)) // an error, never a panic
+		_, _ = readState(strings.NewReader(text)) // may return an error, but must not panic
 	})
 }

@@ -20,8 +20,8 @@ type strangers struct {
 	since map[limits.Process]time.Time
 }
 
-// look returns the names of processes that have been in the ledger for longer
-// than a dead one would be, and that gossip does not know.
+// look returns the names of processes that have been in the ledger for longer than a dead one would
+// be, and that are not gossip members.
 func (s *strangers) look(ledger []limits.Session, known map[limits.Process]bool, now time.Time) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -46,7 +46,7 @@ func (s *strangers) look(ledger []limits.Session, known map[limits.Process]bool,
 	return names
 }
 
-// strangersProblem describes the result of look for /health, or returns "".
+// strangersProblem describes the strangers for /health, or returns "".
 func (f *Fleet) strangersProblem() string {
 	g := f.gossip.Load()
 	if g == nil {

@@ -21,11 +21,11 @@ func TestStrangersInTheLedger(t *testing.T) {
 	}
 	look(0)
 	look(59 * time.Second)
-	ledger = ledger[:3] // the crashed one is declared dead
+	ledger = ledger[:3] // the crashed process is declared dead
 	look(time.Minute, "other-1")
-	known["other-1#7"] = true // gossip has found it
+	known["other-1#7"] = true // other-1 becomes a gossip member
 	look(2 * time.Minute)
 	delete(known, "other-1#7")
-	look(3 * time.Minute) // counted from now on
+	look(3 * time.Minute) // the waiting period starts again
 	look(4*time.Minute, "other-1")
 }

@@ -19,7 +19,7 @@ func unended(ports []int) (all, unheard int, err error) {
 	for _, name := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
 		f, err := os.Open(name)
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // without IPv6
+			continue // the file is missing without IPv6
 		}
 		if err != nil {
 			return 0, 0, err
@@ -59,8 +59,8 @@ func countUnended(r io.Reader, ports []int) (all, unheard int, err error) {
 	return all, unheard, lines.Err()
 }
 
-// orphanTimeout returns how long the system waits for a server to answer the close of a dead
-// process, once the server's host has acknowledged it.
+// orphanTimeout returns how long the kernel keeps a dead process's socket while it waits for the
+// server's FIN, after the server's host has acknowledged the close.
 func orphanTimeout() time.Duration {
 	text, _ := os.ReadFile("/proc/sys/net/ipv4/tcp_fin_timeout") // empty after an error
 	if seconds, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil {

@@ -11,5 +11,5 @@ func unended([]int) (all, unheard int, err error) {
 	return 0, 0, errors.New("not supported on this operating system")
 }
 
-// orphanTimeout does not matter where unended finds nothing.
+// orphanTimeout is arbitrary here, because this platform cannot list closing connections.
 func orphanTimeout() time.Duration { return time.Minute }

@@ -16,17 +16,17 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// Accounting is how a process counts its connections. Two processes share the limits only if they
-// count in the same ledger and under the same names.
+// Accounting identifies the ledger and bucket names under which a process counts its connections.
+// Two processes share the limits only if they count in the same ledger and under the same names.
 type Accounting struct {
 	Ledger  string            `json:"ledger"`
 	Servers map[string]string `json:"servers"` // address by the bucket's name in the ledger
 }
 
-// AccountingOf returns how a process that starts with cfg counts.
+// AccountingOf returns the Accounting of a process that starts with cfg.
 func AccountingOf(cfg *configs.Config) Accounting { return accounting(cfg, &slotNames{}) }
 
-// Accounting returns how this process counts. cfg is its running configuration.
+// Accounting returns this process's Accounting. cfg is its running configuration.
 func (f *Fleet) Accounting(cfg *configs.Config) Accounting { return accounting(cfg, &f.names) }
 
 func accounting(cfg *configs.Config, names *slotNames) Accounting {
@@ -40,8 +40,7 @@ func accounting(cfg *configs.Config, names *slotNames) Accounting {
 	return a
 }
 
-// Conflict returns why a process that counts like next would not share the limits with this one,
-// or nil.
+// Conflict returns why a process with the accounting next would not share the limits with this one, or nil.
 func (a Accounting) Conflict(next Accounting) error {
 	if a.Ledger != next.Ledger {
 		return errors.New("proxy.instance_id, gossip.cluster_name, limits.state_dir or the Redis address has changed")
@@ -59,10 +58,10 @@ func (a Accounting) Conflict(next Accounting) error {
 	return nil
 }
 
-// Offer is what the old process of an upgrade tells the new one.
+// Offer is the message that the old process of an upgrade sends to the new one.
 type Offer struct {
-	Process    limits.Process `json:"process"`   // the old one
-	Successor  limits.Process `json:"successor"` // the name for the new one
+	Process    limits.Process `json:"process"`   // the old process
+	Successor  limits.Process `json:"successor"` // the name for the new process
 	StateFile  string         `json:"state_file,omitempty"`
 	GossipPort int            `json:"gossip_port,omitempty"`
 	PeerPort   int            `json:"peer_port,omitempty"`
@@ -99,8 +98,8 @@ func (f *Fleet) tryPeerPorts(c configs.Gossip, old Offer) error {
 	return errors.Join(g.Close(), l.Close())
 }
 
-// AwaitAdmission waits until the ledger may grant this process slots, and reports whether it does.
-// Every other session must first acknowledge this one, so they are nudged to do that now.
+// AwaitAdmission waits until the ledger may grant this process slots, and reports whether that happened before
+// ctx ended. Every other session must first acknowledge this one, so they are nudged to do that now.
 func (f *Fleet) AwaitAdmission(ctx context.Context) bool {
 	for pause := reclaimPoll; ; pause = min(pause*3/2, f.params.Heartbeat) {
 		v := f.slots.View()
@@ -124,11 +123,11 @@ func (f *Fleet) AwaitAdmission(ctx context.Context) bool {
 	}
 }
 
-// goodbyeWithin bounds how long the old process announces that it leaves gossip. A node that misses
-// this notices the new process at the same address.
+// goodbyeWithin is the timeout for the old process's gossip leave message. A node that misses it
+// notices the new process at the same address.
 const goodbyeWithin = 300 * time.Millisecond
 
-// ReleasePeers gives up the node's role as a witness and its ports for other nodes, for good. It
+// ReleasePeers permanently gives up the node's role as a witness and its ports for other nodes. It
 // returns the gossip addresses of those nodes. The process keeps its session with the ledger.
 func (f *Fleet) ReleasePeers() (seeds []string) {
 	f.overlap.replaced.Store(true)
@@ -157,7 +156,7 @@ func (f *Fleet) ReleasePeers() (seeds []string) {
 	return seeds
 }
 
-// maxSeeds is how many members the new process is told to join. It learns of the rest from them.
+// maxSeeds is how many members the new process is given to join. It discovers the rest through them.
 const maxSeeds = 3
 
 // TakePeers opens the ports that the old process has released, and takes over its role as a witness.

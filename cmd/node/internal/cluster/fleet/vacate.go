@@ -17,11 +17,11 @@ import (
 // the value.
 const vacateKey = "/let-go"
 
-// vacateNews is what a node gossips: its own requests, and those of others that it
-// has carried out. A node that has published nothing yet is not waited for.
+// vacateNews is a node's gossip value: its own vacate requests, and those of other nodes that it
+// has completed. A node that has published nothing yet is not waited for.
 type vacateNews struct {
 	Asked []vacateRequest           `json:"asked,omitempty"` // newest last
-	Done  map[limits.Process]uint64 `json:"done,omitempty"`  // number of the last request of each node
+	Done  map[limits.Process]uint64 `json:"done,omitempty"`  // number of each node's last completed request
 }
 
 // Vacancy selects the connections to close: those to a database of the server at Address, or those of
@@ -40,8 +40,8 @@ type vacateRequest struct {
 	at time.Time
 }
 
-// Bounds of what a node gossips about vacating: how long a request is repeated,
-// how many requests, and the answers to how many nodes.
+// Limits of the gossip about vacating: how long a request is repeated, the number of requests, and
+// the number of nodes whose requests are acknowledged.
 const (
 	vacateRepeated    = 10 * time.Second
 	maxVacateRequests = 4
@@ -58,7 +58,7 @@ type vacateRequests struct {
 	last     uint64
 	answered []limits.Process // keys of here.Done, oldest first
 	others   map[limits.Process]vacateNews
-	changed  chan struct{} // closed, and replaced, when others changes
+	changed  chan struct{} // closed, and replaced, when the map others changes
 }
 
 func newVacateRequests() *vacateRequests {
@@ -95,7 +95,7 @@ func (l *vacateRequests) receive(from limits.Process, value []byte) []vacateRequ
 	return slices.DeleteFunc(slices.Clone(n.Asked), func(a vacateRequest) bool { return a.N <= had })
 }
 
-// done notes that a request of another node was carried out.
+// done records that another node's request was completed.
 func (l *vacateRequests) done(from limits.Process, n uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -26,7 +26,7 @@ func TestVacateRequests(t *testing.T) {
 	if !waits(first) {
 		t.Error("it does not wait for a node that takes part")
 	}
-	for range 2 { // gossip repeats itself
+	for range 2 { // gossip delivers duplicates
 		for _, a := range does.receive("me", asks.encode()) {
 			if a.Database != "app1" || a.Address != "db:1433" || does.here.Done["me"] != 0 {
 				t.Errorf("asked for %+v", a)
@@ -53,7 +53,7 @@ func TestVacateRequests(t *testing.T) {
 	}
 }
 
-// Older nodes read a request without a database as "all databases", so one for a login names no address.
+// Older nodes read a request without a database as "all databases", so a request for a login names no address.
 func TestVacateFormats(t *testing.T) {
 	for wire, v := range map[string]Vacancy{
 		`{"asked":[{"n":1,"address":"db:1433","database":"app1"}]}`:            {Address: "db:1433", Database: "app1"},

@@ -50,7 +50,7 @@ func TestCalls(t *testing.T) {
 	}
 }
 
-// A process that fails reports why and exits. The reason must win over the end of the link.
+// A process that fails reports why and exits. The caller must get that reason, not ErrClosed.
 func TestResultOfTheLastStepArrives(t *testing.T) {
 	for range 100 {
 		a, b := linked(t)
@@ -156,7 +156,7 @@ func TestSocketsArePassedOn(t *testing.T) {
 	}
 }
 
-// The main process and the old process of an upgrade run earlier code, so these must not change.
+// The main process and the old process of an upgrade run earlier code, so these records must not change.
 func TestRecordFormat(t *testing.T) {
 	got, err := json.Marshal([]any{
 		record{Event: eventHello, Version: Version, PID: 7},

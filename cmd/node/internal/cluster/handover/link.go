@@ -12,11 +12,11 @@ import (
 // ErrClosed means that the other process has exited or closed the link.
 var ErrClosed = errors.New("the other process has ended")
 
-// Handler answers a call or receives a notification. Handlers run concurrently.
+// Handler handles a call or a notification. Handlers run concurrently.
 type Handler func(ctx context.Context, request json.RawMessage) (reply any, err error)
 
-// Link connects the old and the new process of an upgrade. Either side can call a handler of the
-// other, or ask it to take a step, which the other side awaits in sequence.
+// Link connects the old and the new process of an upgrade. Either side can call a handler of the other,
+// or ask it to perform a step of the upgrade. The other side receives steps in order, with Await.
 type Link struct {
 	conn     io.ReadWriteCloser
 	ctx      context.Context // ends with the link
@@ -42,7 +42,7 @@ type frame struct {
 	written chan struct{} // if not nil, it is closed when the frame has been written
 }
 
-// queued is how many frames may wait to be written, and how many steps to be awaited.
+// queued is the capacity of the queues of outgoing frames and of incoming steps.
 const queued = 256
 
 // NewLink returns a link that owns conn.
@@ -82,7 +82,7 @@ func (l *Link) Call(ctx context.Context, kind string, request, reply any) error 
 	return l.exchange(ctx, frame{Kind: kind}, request, reply)
 }
 
-// Step asks the other process to take a step, and waits until it has.
+// Step asks the other process to perform a step of the upgrade, and waits until it is done.
 func (l *Link) Step(ctx context.Context, step string, request any) error {
 	return l.exchange(ctx, frame{Kind: step, Step: true}, request, nil)
 }
@@ -138,7 +138,7 @@ func (l *Link) exchange(ctx context.Context, f frame, request, reply any) (err e
 	return decode(r.Body, reply)
 }
 
-// receive returns the next frame of c. One that arrived before the link ended still counts.
+// receive returns the next frame of c. Frames that arrived before the link ended are still returned.
 func (l *Link) receive(ctx context.Context, c <-chan frame) (frame, error) {
 	select {
 	case f := <-c:
@@ -219,7 +219,7 @@ func (l *Link) read() {
 		}
 		select {
 		case to <- f:
-		default: // nobody waits for it any more
+		default: // the caller is no longer waiting for this reply
 		}
 	}
 }

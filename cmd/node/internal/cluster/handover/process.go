@@ -20,7 +20,7 @@ import (
 // and then executed the new binary with its listening sockets.
 const Version = 2
 
-// linkVariable names the descriptor on which a new process finds the old one.
+// linkVariable is the environment variable that gives a new process the descriptor of its link to the old one.
 const (
 	linkVariable   = "LISTEN_HANDOVER_FD"
 	linkDescriptor = 3
@@ -35,7 +35,7 @@ const (
 // Successor is the new process of an upgrade, as the old process sees it.
 type Successor struct {
 	*Link
-	// Process is the one that serves. It is not the started one if the binary is a wrapper script.
+	// Process is the serving process. It differs from the started process if the binary is a wrapper script.
 	Process *os.Process
 
 	cmd    *exec.Cmd

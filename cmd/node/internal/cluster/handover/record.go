@@ -14,7 +14,7 @@ type record struct {
 	Event   string `json:"event"`
 	Version int    `json:"version,omitempty"`
 	PID     int    `json:"pid,omitempty"`
-	// Systemd tells for each attached listening socket whether systemd holds it too.
+	// Systemd reports for each attached listening socket whether systemd holds it too.
 	Systemd []bool `json:"systemd,omitempty"`
 
 	fds []int

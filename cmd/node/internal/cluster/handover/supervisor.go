@@ -11,15 +11,15 @@ import (
 )
 
 // The records on a lifeline. The main process keeps the code that it started with, so later
-// versions must go on sending these.
+// versions must go on sending these events.
 const (
-	eventServing = "serving" // PID accepts the clients now
+	eventServing = "serving" // the process PID now accepts clients
 	eventStopped = "stopped" // the node has shut down gracefully
 	eventExec    = "exec"    // the main process is to execute the installed binary, with the attached sockets
 )
 
 // Lifeline connects a serving process to the main process. Each version passes it to the next, so
-// the main process reads the end of the stream when the last of them has exited.
+// the main process reads EOF when the last of them has exited.
 type Lifeline struct{ conn *net.UnixConn }
 
 // Serving tells the main process where to forward signals.

@@ -25,8 +25,8 @@ var modelSeeds = flag.Uint64("model.seeds", 0, "schedules of TestModel; 0: a few
 // The model runs the real Pauses, gate, router and removal rule. It simulates the ledger's list of
 // nodes, the network, Redis and the disks. Every server accepts every write.
 //
-// It keeps to the one assumption of the guarantee: when Redis loses data, a node that is up to date
-// runs until it has repaired Redis, or restarts from its disk together with the others.
+// The model respects the only assumption of the safety guarantee: when Redis loses data, a node that is
+// up to date runs until it has repaired Redis, or restarts from its disk together with the others.
 
 // modelTenants are in the order of the directory file. The first never moves.
 var (
@@ -34,12 +34,12 @@ var (
 	modelBuckets = []string{"old", "new", "third"}
 )
 
-// machine is what outlasts a node's processes.
+// machine holds the state that outlasts a node's processes.
 type machine struct {
 	disk    []byte
 	file    map[string]string // the directory's source
-	mapping map[string]string // in force, and saved
-	procs   []*testNode       // the last accepts clients; one before it drains
+	mapping map[string]string // the mapping in force, which is also saved
+	procs   []*testNode       // the last process accepts clients; an earlier one is draining
 	frozen  bool
 }
 
@@ -54,7 +54,7 @@ type model struct {
 	home     map[string]string   // where each tenant's data is
 	exports  []map[string]string // every version of the directory
 	copying  map[string]bool     // PAUSE has succeeded, and RESUME has not
-	copied   map[string]bool     // during this pause
+	copied   map[string]bool     // the tenant's data was copied during this pause
 	damaged  bool                // Redis has lost data, and has not been repaired
 	history  []string
 	coverage map[string]int
@@ -154,7 +154,7 @@ func (m *model) running(except *machine) (all []*testNode) {
 
 func upToDate(n *testNode) bool { return !n.unlisted && n.current.Load() }
 
-// dispensable reports whether the record survives without a machine.
+// dispensable reports whether the record of moves survives the loss of a machine.
 func (m *model) dispensable(box *machine) bool {
 	return !m.damaged || slices.ContainsFunc(m.running(box), upToDate)
 }
@@ -222,7 +222,7 @@ func (m *model) operate() {
 func (m *model) reload(box *machine, file map[string]string) {
 	box.file = maps.Clone(file)
 	if len(box.procs) > 0 && !box.frozen {
-		box.procs[len(box.procs)-1].setRoute(m.read(box)) // one that drains keeps its mapping
+		box.procs[len(box.procs)-1].setRoute(m.read(box)) // a draining process keeps its mapping
 	}
 }
 
@@ -317,11 +317,11 @@ func (m *model) disturbRedis() {
 			m.halt(box)
 			m.boot(box)
 		}
-		m.wait() // the ledger of a fleet without memory waits before it admits anyone
+		m.wait() // a ledger that has lost all state waits before it admits any node
 	}
 }
 
-// wait lets time pass, in which every process that runs polls.
+// wait simulates the passing of time, during which every running process polls.
 func (m *model) wait() {
 	m.note("wait")
 	pollAll := func() {

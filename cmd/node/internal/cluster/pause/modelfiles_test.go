@@ -18,12 +18,12 @@ import (
 
 // files is a node's configuration. Buckets are indexes into modelBuckets.
 type files struct {
-	listedBy [4]int // for each of modelTenants; -1: no bucket
+	listedBy [4]int // the bucket that lists each of modelTenants; -1: none
 	host     [3]int // how often each bucket's server was replaced
-	billing  string // the bucket of that application's route, or ""
+	billing  string // the bucket of the billing application's route, or ""
 }
 
-// filesNode reaches every server by an address of its own.
+// filesNode is a node that uses its own address for each server.
 type filesNode struct {
 	*testNode
 	files    files
@@ -32,7 +32,7 @@ type filesNode struct {
 	loggedIn map[string]func(remote, name string)
 }
 
-// load puts files in force, unless a reload refuses them.
+// load applies configuration files, unless a reload refuses them.
 func (n *filesNode) load(f files) bool {
 	c := configs.Defaults()
 	c.DefaultBucket, c.CombineRoutes, c.Routes = "old", new(true), []configs.Route{{AppName: "billing", Bucket: f.billing}}
@@ -70,7 +70,7 @@ func (n *filesNode) write(who session.Client) string {
 type filesModel struct {
 	*model
 	fleet    [3]*filesNode
-	versions []files // the last is the intended one
+	versions []files // the last version is the intended one
 	now      time.Time
 }
 

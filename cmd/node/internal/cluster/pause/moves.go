@@ -26,16 +26,16 @@ const (
 	maxMovesSize = 256 << 20
 )
 
-// move is the outcome of the last RESUME of a database or user. Without a bucket it holds no node:
-// the tenant has not moved, or an operator has cleared the record.
+// move is the outcome of the last RESUME of a database or user. A move without a bucket causes no
+// quarantine: the tenant has not moved, or an operator has cleared the record.
 type move struct {
 	session.Pause
 	session.Home
 	Version int64     `json:"version"` // the serial of that RESUME
 	By      string    `json:"by"`
 	At      time.Time `json:"at"`
-	// Inherited marks what a RESUME of release 0.3 has stored. That release stored the bucket even
-	// if nothing had moved, and did not enforce it, so it may be out of date.
+	// Inherited marks a move that a RESUME of release 0.3 has stored. That release stored the bucket
+	// even if nothing had moved, and did not enforce it, so it may be out of date.
 	Inherited bool `json:"inherited,omitempty"`
 }
 
@@ -62,17 +62,17 @@ func compareBools(a, b bool) int {
 
 func (m move) hash() uint64 {
 	h := fnv.New64a()
-	_, _ = fmt.Fprintln(h, m.Version, m.Inherited, m.Kind, m.Name, m.Bucket, m.Server, m.By+m.Left) // a hash does not fail
+	_, _ = fmt.Fprintln(h, m.Version, m.Inherited, m.Kind, m.Name, m.Bucket, m.Server, m.By+m.Left) // writing to a hash never fails
 	return h.Sum64()
 }
 
-// moves has the last record of each tenant. It is never changed in place, and the zero value is
-// empty. Like states, moves can be merged in any order and any number of times.
+// moves holds the latest record of each tenant. It is never changed in place, and the zero value is
+// empty. Like values of type state, moves can be merged in any order and any number of times.
 type moves struct {
 	byTenant  map[session.Pause]move
-	recorded  int    // those with a bucket
-	inherited int    // those that are unsettled
-	digest    uint64 // equal for equal moves
+	recorded  int    // number of records with a bucket
+	inherited int    // number of unsettled records
+	digest    uint64 // a hash of all records
 	encoded   func() []byte
 }
 
@@ -92,7 +92,7 @@ func (s moves) merge(other moves) moves {
 	return s.with(slices.Collect(maps.Values(other.byTenant))...)
 }
 
-// with returns s merged with the entries of news that are newer.
+// with returns s merged with the given moves. For each tenant, the newer record wins.
 func (s moves) with(news ...move) moves {
 	changed := false
 	for _, m := range news {
@@ -133,7 +133,8 @@ func (s *moves) remove(key session.Pause) {
 	}
 }
 
-// trim drops the oldest records without a bucket while there are too many. It never drops a move.
+// trim drops the oldest records without a bucket while there are too many. It never drops a record
+// that has a bucket.
 func (s *moves) trim() {
 	if len(s.byTenant) <= MaxMoves {
 		return
@@ -185,7 +186,7 @@ func decodeMoves(b []byte) (moves, error) {
 	var stored storedMoves
 	r, err := gzip.NewReader(bytes.NewReader(b))
 	if err == nil {
-		text, err = io.ReadAll(io.LimitReader(r, maxMovesSize)) // to its end, where the checksum is
+		text, err = io.ReadAll(io.LimitReader(r, maxMovesSize)) // read to the end, so that the checksum is verified
 	}
 	if err == nil {
 		err = json.Unmarshal(text, &stored)

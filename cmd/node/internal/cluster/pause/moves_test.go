@@ -26,7 +26,7 @@ func TestNodeHoldsAMovedTenantWhileItsMappingDiffers(t *testing.T) {
 	wantError(t, a.resume(false), "")
 	wantWrites(t, "new", a, b)
 
-	wantWrites(t, "", away) // before it has read anything
+	wantWrites(t, "", away) // the node has not read the record yet
 	away.unlisted = false
 	wantWrites(t, "", away, away.polled(), w.start("later").polled())
 	if got := away.List(); len(got) != 1 || !strings.Contains(got[0].Problem, "has moved to bucket new, but this node routes it to bucket old") || away.writesTo("app2") != "old" {
@@ -36,7 +36,7 @@ func TestNodeHoldsAMovedTenantWhileItsMappingDiffers(t *testing.T) {
 	wantWrites(t, "new", away.routeTo("new"))
 	wantWrites(t, "", a.routeTo("old"))
 
-	wantError(t, a.pause(app1), "") // while the nodes disagree, so the move back needs TO
+	wantError(t, a.pause(app1), "") // paused while the nodes disagree, so the move back needs TO
 	for _, n := range w.nodes {
 		n.routeTo("old")
 	}
@@ -277,7 +277,8 @@ func TestRoutesAreHeldOnlyOnServersThatWereLeft(t *testing.T) {
 	}
 }
 
-// An upgrade must not hold a route to a replica, which an older record cannot tell from the old server.
+// An upgrade must not quarantine a route to a replica. An older record cannot distinguish the
+// replica from the old server.
 func TestOlderRecordHoldsNoRoute(t *testing.T) {
 	w := &world{t: t}
 	w.moves = moves{}.with(move{Pause: app1, Version: 1, Home: session.Home{Bucket: "new"}}).encode()

@@ -15,7 +15,7 @@ import (
 
 const (
 	quiescePoll = 25 * time.Millisecond
-	// maxName is the length of a name in a login, in characters.
+	// maxName is the maximum length of a name in a login, in characters.
 	maxName = 128
 )
 
@@ -23,13 +23,13 @@ const (
 type Node struct {
 	Name string
 	session.PausedClients
-	Bucket  string // where it routes the database; "": nowhere, or it is no database
-	Warning string // of a Pause
+	Bucket  string // where the node routes the database; "" if nowhere, or if the pause is not of a database
+	Warning string // set only by Pause
 
 	// The results of a Resume.
 	Recorded bool   // Bucket is in the record of moves
-	Held     string // why the node still holds the tenant
-	Err      error  // why it has not confirmed; it reads the store by itself
+	Held     string // why the node still quarantines the tenant
+	Err      error  // why the node has not confirmed; it reads the store by itself
 }
 
 type pauseRequest struct {
@@ -57,13 +57,12 @@ func check(p session.Pause) error {
 type Order struct {
 	session.Pause
 	By    string
-	Wait  time.Duration // for running requests and open transactions
-	Force bool          // even if nothing shows that the database or user exists
+	Wait  time.Duration // how long to wait for running requests and open transactions
+	Force bool          // pause even if the database or user is not known to exist
 }
 
-// Pause puts a pause in force on all nodes, and waits for some time until none of its clients runs
-// a request or has an open transaction. It may be repeated. An error says whether the pause is in
-// force.
+// Pause puts a pause in force on all nodes, and waits up to o.Wait until none of its clients runs a
+// request or has an open transaction. It may be repeated. An error says whether the pause is in force.
 func (p *Pauses) Pause(ctx context.Context, o Order) ([]Node, error) {
 	if err := check(o.Pause); err != nil {
 		return nil, err
@@ -121,10 +120,10 @@ func (p *Pauses) origin(ctx context.Context, o Order) (string, error) {
 	return s.replies[0].Buckets[0], p.checkName(o, p.o.FindDatabase, func() bool { return len(s.logins) > 1 })
 }
 
-// errOnlyFallback is the error of checkName that is only a warning.
+// errOnlyFallback means that only a fallback routes the database. It is reported as a warning.
 var errOnlyFallback = errors.New("no mapping names this database and no client uses it, so check its spelling")
 
-// checkName returns an error if nothing shows that a tenant exists, so that its name may be a typo.
+// checkName returns an error if a tenant is not known to exist, because its name may be a typo.
 func (p *Pauses) checkName(o Order, find func(string) (bool, string), mayHaveClients func() bool) error {
 	r := p.snapshot()
 	if _, pausedBefore := r.moves.byTenant[o.Key()]; o.Force || pausedBefore || r.pauses.holds(o.Pause) {
@@ -143,8 +142,8 @@ func (p *Pauses) checkName(o Order, find func(string) (bool, string), mayHaveCli
 	return fmt.Errorf("no mapping names this %s and no client uses it%s. To pause it anyway, add FORCE", o.Kind, nearest)
 }
 
-// begin stores a pause. A repetition gets a new serial: a node that is now excluded may have resumed
-// the earlier one.
+// begin stores a pause. A repeated PAUSE gets a new serial number, because a node that is now
+// excluded may have resumed the earlier one.
 func (p *Pauses) begin(ctx context.Context, o Order, from string) error {
 	err := p.update(ctx, record{})
 	r, now := p.snapshot(), time.Now().UTC()

@@ -13,7 +13,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 )
 
-// Fleet is what Pauses needs of a *fleet.Fleet.
+// Fleet is the part of *fleet.Fleet that Pauses uses.
 type Fleet interface {
 	Alone() bool
 	Serving() bool
@@ -22,11 +22,11 @@ type Fleet interface {
 	CallAll(ctx context.Context, topic string, payload []byte) []fleet.Result
 }
 
-// Options are what Pauses needs from its node.
+// Options holds the dependencies that a node passes to Pauses.
 type Options struct {
 	Sessions *session.Server
 	Fleet    Fleet
-	// Store has the pauses, and MovesStore the moves of a fleet; that is nil for a node without one.
+	// Store holds the pauses, and MovesStore the fleet's moves. MovesStore is nil on a standalone node.
 	Store, MovesStore Store
 	// Copy is the node's own copy of the moves. Its Swap ignores the old value.
 	Copy Store
@@ -35,9 +35,9 @@ type Options struct {
 	Vacate func(database string)
 	// KeepVacant keeps buckets from opening min_idle connections in a database for some seconds.
 	KeepVacant func(database string)
-	// FindDatabase reports whether the mapping names a database, and otherwise the nearest name.
+	// FindDatabase reports whether the mapping names a database, and otherwise returns the most similar name.
 	FindDatabase func(name string) (found bool, nearest string)
-	// FindUser is the same for a user. Every user is found unless the directory's names are users.
+	// FindUser is like FindDatabase, for a user. Every user is found unless the directory is keyed by user.
 	FindUser func(name string) (found bool, nearest string)
 }
 
@@ -48,27 +48,27 @@ type Pauses struct {
 	copy      localCopy
 	misrouted misrouted
 	record    atomic.Pointer[record]
-	adopting  sync.Mutex // for writers of record
+	adopting  sync.Mutex // serializes writers of record
 
-	current atomic.Bool // the record is complete
+	current atomic.Bool // the record is known to be up to date
 	mu      sync.Mutex
-	doubts  uint64    // calls of Doubt
-	failure error     // of the last attempt to become current
-	waiting time.Time // since when only silent nodes have kept this one from becoming current
+	doubts  uint64    // how often the record was marked as possibly outdated
+	failure error     // the error of the last attempt to catch up
+	waiting time.Time // since when only unresponsive nodes have kept this one from catching up
 }
 
 const (
-	// pollEvery is how often the store is read. A node that is not current checks every eagerPoll
-	// whether it has joined the fleet, and asks silent nodes again after retryAfter.
+	// pollEvery is how often the store is read. A node that is not up to date checks every eagerPoll
+	// whether it has joined the fleet, and retries unresponsive nodes after retryAfter.
 	pollEvery, retryAfter, eagerPoll = time.Second, 100 * time.Millisecond, 10 * time.Millisecond
-	// repairWithin is how long nodes that this one cannot call get to repair the store.
+	// repairWithin is how long this node waits for unreachable nodes to repair the store.
 	repairWithin = 5 * pollEvery
 )
 
 var errSilentPeers = errors.New("waiting for other nodes, because Redis may have lost data")
 
-// Attach gives Pauses its node. Doubt may be called before. A node without a fleet reads its pauses
-// now; others do in Run.
+// Attach connects Pauses to its node. Doubt may be called before Attach. A standalone node reads
+// its pauses now; a fleet member reads them in Run.
 func (p *Pauses) Attach(o Options) error {
 	p.mu.Lock()
 	p.o = o
@@ -95,8 +95,8 @@ func (p *Pauses) Attach(o Options) error {
 	return p.update(ctx, record{})
 }
 
-// Doubt is called before the node joins the fleet, also after it was excluded. It may have missed a
-// pause, so no request runs until it has read the pauses as a member.
+// Doubt marks the node's pauses as possibly outdated. It is called before the node joins or rejoins the
+// fleet. The node may have missed a pause, so no request runs until it has read them as a member.
 func (p *Pauses) Doubt() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -113,8 +113,8 @@ func (p *Pauses) doubt() {
 	}
 }
 
-// lapsed reports whether other nodes may have excluded this one, and if so calls doubt. A process
-// that was frozen would otherwise run requests before it learns of its exclusion.
+// lapsed reports whether other nodes may have excluded this one, and if so marks the record as possibly
+// outdated. A process that was frozen would otherwise run requests before it detects its exclusion.
 func (p *Pauses) lapsed() bool {
 	if !p.o.Fleet.Lapsed() {
 		return false
@@ -142,7 +142,7 @@ func (p *Pauses) Unready() string {
 	return "reading the fleet's pauses"
 }
 
-// Run keeps the copy up to date until ctx ends.
+// Run keeps the node's copy of the pauses and moves up to date until ctx ends.
 func (p *Pauses) Run(ctx context.Context) {
 	var due time.Time
 	for tried := uint64(0); ; {
@@ -167,8 +167,8 @@ func (p *Pauses) Run(ctx context.Context) {
 	}
 }
 
-// standing returns the number of calls of Doubt, and whether PAUSE would call this node. Such a
-// node either reads the stored pause or receives the call.
+// standing returns how often the record was marked as possibly outdated, and whether this node is a
+// member that PAUSE would call. A member either reads the stored pause or receives the call.
 func (p *Pauses) standing() (doubts uint64, member bool) {
 	p.mu.Lock()
 	doubts = p.doubts
@@ -176,13 +176,13 @@ func (p *Pauses) standing() (doubts uint64, member bool) {
 	return doubts, !p.lapsed() && p.o.Fleet.Serving()
 }
 
-// poll reads the store, and other nodes if that is not enough. It returns why the node is a member,
-// but not current.
+// poll reads the store, and queries other nodes if that is not enough. It returns an error if the
+// node is a member but could not catch up.
 func (p *Pauses) poll(ctx context.Context) error {
 	doubts, member := p.standing()
 	var storeErr error
 	if p.o.Fleet.Alone() {
-		p.adopt(ctx, record{}) // which repeats a save that has failed
+		p.adopt(ctx, record{}) // an empty update retries a failed save
 	} else {
 		storeErr = p.update(ctx, record{})
 	}
@@ -206,8 +206,8 @@ func (p *Pauses) poll(ctx context.Context) error {
 	return p.caughtUp(doubts, storeErr, peers)
 }
 
-// caughtUp marks the node current if a poll, begun at that count of doubts, has completed the
-// record. Reading the store is not enough, because it may have lost data.
+// caughtUp marks the node as up to date if a poll has completed the record, and the counter doubts has
+// not changed since the poll began. Reading the store is not enough, because it may have lost data.
 func (p *Pauses) caughtUp(doubts uint64, storeErr error, peers peerCounts) (err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -245,14 +245,13 @@ func (p *Pauses) update(ctx context.Context, order record) error {
 	return err
 }
 
-// Export returns the pauses and the moves for the new process of an upgrade. Release 0.3 reads only
-// the first.
+// Export returns the pauses and the moves for the new process of an upgrade. Release 0.3 reads only the pauses.
 func (p *Pauses) Export() (pauses, moves []byte) {
 	r := p.snapshot()
 	return r.pauses.encode(), r.moves.encode()
 }
 
-// Import merges what Export returned.
+// Import merges the pauses and moves that Export returned in the old process.
 func (p *Pauses) Import(pauses, moves []byte) error {
 	s, pausesErr := decode(pauses)
 	m, movesErr := decodeMoves(moves)

@@ -37,7 +37,7 @@ func TestPausesSurviveTheLossOfTheStore(t *testing.T) {
 	w.pauses = nil
 	wantPaused(t, 1, b.polled(), w.start("c").polled())
 	wantError(t, b.resume(false), "")
-	w.pauses = paused // a replica that lagged
+	w.pauses = paused // Redis reverts to the data of a lagging replica
 	wantPaused(t, 0, a.polled(), w.start("d").polled())
 }
 
@@ -87,7 +87,7 @@ func TestPauseOfAnUnknownDatabase(t *testing.T) {
 	wantPaused(t, 0, a, b)
 	_, err := a.Pause(t.Context(), Order{Pause: typo, Force: true})
 	wantError(t, err, "")
-	wantError(t, b.pause(typo), "") // a repetition
+	wantError(t, b.pause(typo), "") // PAUSE may be repeated
 	wantError(t, a.resumeAs(Resume{Pause: typo}), "")
 	wantError(t, b.pause(typo), "") // a name that an operator has confirmed
 	b.routeTo("new")
@@ -106,7 +106,7 @@ func TestResumeWithoutTheStore(t *testing.T) {
 	wantWrites(t, "new", a, b)
 	wantWrites(t, "", w.start("stale").polled())
 
-	w.noRedis = false // it still has the pause
+	w.noRedis = false // Redis still has the pause
 	wantWrites(t, "new", a.polled(), w.start("c").routeTo("new").polled())
 }
 

@@ -19,7 +19,7 @@ const (
 	topicRoutes   = "pause.routes.v1"
 )
 
-// answerWithin is how long a node may take to answer, besides any wait for transactions.
+// answerWithin is how long a node may take to respond, in addition to any wait for transactions.
 const answerWithin = 5 * time.Second
 
 func (p *Pauses) call(ctx context.Context, within time.Duration, topic string, payload []byte) []fleet.Result {
@@ -38,7 +38,7 @@ func decodeReply(r fleet.Result, into any) error {
 // exchangeRequest has the caller's pauses, and only those of its moves that are new.
 type exchangeRequest struct {
 	Record encodedRecord `json:"record"`
-	Digest uint64        `json:"digest"` // of all the caller's moves
+	Digest uint64        `json:"digest"` // hash of all the caller's moves
 	About  session.Pause `json:"about,omitzero"`
 }
 
@@ -46,10 +46,10 @@ type exchangeRequest struct {
 type exchangeReply struct {
 	Record  encodedRecord `json:"record"`
 	Current bool          `json:"current"`
-	Held    string        `json:"held,omitempty"` // why the node holds About, although it is not paused
+	Held    string        `json:"held,omitempty"` // why the node quarantines the request's About tenant, which is not paused
 }
 
-// stateReply is the reply to topicState, whose request is a state to adopt or empty.
+// stateReply is the reply to topicState, whose request is either empty or a state to merge.
 type stateReply struct {
 	State   state `json:"state"`
 	Current bool  `json:"current"`
@@ -85,13 +85,13 @@ func (p *Pauses) answerState(ctx context.Context, _ string, payload []byte) ([]b
 	return json.Marshal(stateReply{p.adopt(ctx, record{pauses: news}).pauses, current})
 }
 
-// answers are the results of an exchange, and the replies at the same positions.
+// answers holds the call results of an exchange, and the decoded reply for each at the same index.
 type answers struct {
 	results []fleet.Result
 	replies []exchangeReply
 }
 
-// exchange sends all nodes this node's pauses and some new moves, and adopts what they know.
+// exchange sends this node's pauses and the given moves to all nodes, and merges their replies.
 func (p *Pauses) exchange(ctx context.Context, within time.Duration, about session.Pause, news ...move) answers {
 	own := p.snapshot()
 	request, _ := json.Marshal(exchangeRequest{record{own.pauses, moves{}.with(news...)}.encoded(), own.moves.digest, about})
@@ -119,11 +119,11 @@ func (p *Pauses) exchange(ctx context.Context, within time.Duration, about sessi
 	return a
 }
 
-// peerCounts sorts the other nodes by their part in an exchange.
+// peerCounts counts the other nodes by their result in an exchange.
 type peerCounts struct {
-	current int // answered, and are up to date
-	behind  int // answered, but may not be
-	unable  int // cannot have confirmed a pause
+	current int // responded, and are up to date
+	behind  int // responded, but may be outdated
+	unable  int // too old or untrusted, so they cannot have confirmed a pause
 	silent  int
 }
 

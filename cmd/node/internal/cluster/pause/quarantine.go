@@ -10,9 +10,9 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 )
 
-// The gate holds a tenant that the node's mapping misroutes. This file only reports such tenants.
+// The session gate quarantines a tenant that the node's mapping misroutes. This file only reports such tenants.
 
-// heldTenant is a move with which the node's mapping disagrees.
+// heldTenant is a quarantined tenant: the node's mapping disagrees with its recorded move.
 type heldTenant struct {
 	move
 	routed string // the mapping's bucket
@@ -46,7 +46,7 @@ func (c *misrouted) find(routing *session.Routing, all moves) []heldTenant {
 	return c.tenants
 }
 
-// maxLogged bounds the log lines about tenants that become held at the same time.
+// maxLogged bounds the log lines about tenants that are quarantined at the same time.
 const maxLogged = 10
 
 func (c *misrouted) logChanges(log *slog.Logger, held []heldTenant) {
@@ -66,7 +66,8 @@ func (c *misrouted) logChanges(log *slog.Logger, held []heldTenant) {
 	c.logged = now
 }
 
-// held returns the tenants that wait only because of the mapping. During a move it differs anyway.
+// held returns the quarantined tenants. It omits paused ones, whose mapping is expected to differ
+// during a move.
 func (p *Pauses) held() []heldTenant {
 	r, paused := p.snapshot(), map[session.Pause]bool{}
 	for _, e := range r.pauses {
@@ -83,7 +84,7 @@ func (p *Pauses) held() []heldTenant {
 	return slices.DeleteFunc(all, func(t heldTenant) bool { return paused[t.Key()] })
 }
 
-// Status describes a pause that is in force on this node, or a tenant that it holds.
+// Status describes a pause that is in force on this node, or a tenant that it quarantines.
 type Status struct {
 	Kind  session.PauseKind `json:"kind"`
 	Name  string            `json:"name"`
@@ -93,7 +94,7 @@ type Status struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-// List returns the pauses that are in force, oldest first, and then up to Max held tenants.
+// List returns the pauses that are in force, oldest first, and then up to Max quarantined tenants.
 func (p *Pauses) List() (all []Status) {
 	held := p.held()
 	for _, e := range p.snapshot().pauses {
@@ -107,7 +108,7 @@ func (p *Pauses) List() (all []Status) {
 	return all
 }
 
-// MovesHealth is the record of moves in /health.
+// MovesHealth summarizes the record of moves in /health.
 type MovesHealth struct {
 	Recorded  int    `json:"recorded"`
 	Held      int    `json:"held"`
@@ -131,10 +132,10 @@ type Move struct {
 	By      string
 	At      time.Time
 	Routed  string // the bucket of this node's mapping
-	Problem string // why this node holds the tenant; "": it does not
+	Problem string // why this node quarantines the tenant, or ""
 }
 
-// Moves returns the recorded moves: first those of held tenants, and then the latest.
+// Moves returns the recorded moves: first those of quarantined tenants, and then the latest.
 func (p *Pauses) Moves() []Move {
 	routing, problems := p.o.Sessions.Routing.Load(), map[session.Pause]string{}
 	for _, t := range p.held() {
@@ -152,9 +153,9 @@ func (p *Pauses) Moves() []Move {
 	return append(held, others...)
 }
 
-// settleInherited confirms the inherited moves that every node's mapping agrees with, and clears
-// those that none does. Under release 0.3 a mapping could change after RESUME, and an upgrade must
-// not hold that tenant. Once confirmed, a move outlasts an outdated mapping like any other.
+// settleInherited confirms the inherited moves that every node's mapping agrees with, and clears those that no
+// mapping agrees with. Under release 0.3 a mapping could change after RESUME, and an upgrade must not
+// quarantine that tenant. Once confirmed, such a move overrides an outdated mapping, as any other move does.
 func (p *Pauses) settleInherited(ctx context.Context) {
 	r, routing := p.snapshot(), p.o.Sessions.Routing.Load()
 	if r.moves.inherited == 0 {

@@ -8,13 +8,13 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 )
 
-// record is all that a node knows of the fleet's pauses and moves. It is never changed in place.
+// record is a node's copy of the fleet's pauses and moves. It is never changed in place.
 type record struct {
 	pauses state
 	moves  moves
 }
 
-// isTenant reports whether moves are recorded for what a pause selects.
+// isTenant reports whether p selects a database or user. Moves are recorded only for those.
 func isTenant(p session.Pause) bool {
 	return p.Kind == session.PauseDatabase || p.Kind == session.PauseUser
 }
@@ -42,8 +42,8 @@ func (r record) merge(other record) record {
 	return r
 }
 
-// serial returns a serial for a new command on a pause, higher than all known ones. It leaves a
-// gap, so that it also follows a RESUME of a known pause that this node has missed.
+// serial returns a serial number for a new command on a pause, higher than all known ones. It leaves a
+// gap, so that the command also sorts after a RESUME of a known pause that this node has missed.
 func (r record) serial(p session.Pause, nowMilli int64) int64 {
 	serial := max(nowMilli, r.moves.byTenant[p.Key()].Version+2)
 	if n := len(r.pauses); n > 0 {
@@ -70,7 +70,7 @@ func (r record) encoded() encodedRecord {
 }
 
 func (r record) encode() []byte {
-	b, _ := json.Marshal(r.encoded()) // it has no value that could fail
+	b, _ := json.Marshal(r.encoded()) // this type always marshals
 	return b
 }
 

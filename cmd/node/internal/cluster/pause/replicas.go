@@ -22,7 +22,7 @@ var errContended = errors.New("other nodes keep changing the pauses")
 // anything else that was stored with them.
 type sharedStore struct {
 	pauses Store
-	moves  Store // nil: only the node's file has them
+	moves  Store // nil if only the node's file stores the moves
 
 	mu sync.Mutex
 	// The last value of the moves' store, so that an unchanged one is not decoded again.
@@ -43,7 +43,7 @@ func (s *sharedStore) sync(ctx context.Context, r record) (record, error) {
 		}
 		r = r.merge(stored)
 		swapped := true
-		// The moves go first: a pause that has ended may be dropped from the store.
+		// Write the moves first, because a pause that has ended may be dropped from the store.
 		if s.moves != nil && r.moves.digest != stored.moves.digest {
 			if swapped, err = s.moves.Swap(ctx, s.last, r.moves.encode()); swapped {
 				s.last, s.decoded = r.moves.encode(), r.moves
@@ -59,7 +59,7 @@ func (s *sharedStore) sync(ctx context.Context, r record) (record, error) {
 	return r, errContended
 }
 
-// load returns the stored record, and its pauses as they are encoded. It needs mu.
+// load returns the stored record, and its pauses as they are encoded. mu must be held.
 func (s *sharedStore) load(ctx context.Context) (pauses []byte, r record, err error) {
 	if pauses, err = s.pauses.Load(ctx); err != nil {
 		return nil, r, err
@@ -86,7 +86,7 @@ func (s *sharedStore) load(ctx context.Context) (pauses []byte, r record, err er
 // loss of Redis together with a restart of all nodes.
 type localCopy struct {
 	store   Store
-	failure atomic.Pointer[string] // of the last save
+	failure atomic.Pointer[string] // the error of the last save
 
 	mu    sync.Mutex
 	saved record
@@ -108,7 +108,8 @@ func (c *localCopy) save(ctx context.Context, latest func() record) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r := latest()
-	// No move would end the other kinds, so a node that was down for long could bring them back.
+	// Save only active pauses of tenants. No move record ends the other kinds, so a node that was
+	// down for a long time could revive them.
 	r.pauses = slices.DeleteFunc(slices.Clone(r.pauses), func(e entry) bool { return e.Resumed || !isTenant(e.Pause) })
 	if !r.equal(c.saved) {
 		if _, err := c.store.Swap(ctx, nil, r.encode()); err != nil {

@@ -16,8 +16,8 @@ import (
 type Resume struct {
 	session.Pause
 	By    string
-	To    string // the bucket on which the tenant is now; "": where the mapping says
-	Force bool   // even if nodes are silent or route the tenant elsewhere; those then hold it
+	To    string // the tenant's new bucket; "": use the mapping
+	Force bool   // resume even if nodes are unresponsive or route the tenant elsewhere; they then block its requests
 }
 
 // Resume ends a pause on all nodes, and records the bucket of a tenant that has moved. It returns no
@@ -74,7 +74,8 @@ func (p *Pauses) Resume(ctx context.Context, o Resume) ([]Node, error) {
 	return p.exchange(ctx, answerWithin, o.Pause, news...).nodes(home.Bucket, end.Bucket != ""), nil
 }
 
-// left returns Home.Left for a tenant with the record was, that moves from a bucket to home.
+// left computes Home.Left, the buckets and servers that a tenant has left. was is the tenant's
+// previous record, from is the bucket it is leaving, and home is its destination.
 func left(routing *session.Routing, was session.Home, from string, home session.Home) string {
 	if home.Bucket == "" {
 		return ""
@@ -90,12 +91,12 @@ func left(routing *session.Routing, was session.Home, from string, home session.
 	return strings.Join(slices.Compact(names), " ")
 }
 
-// checkClients returns an error if the record of a move would hold a connected client.
+// checkClients returns an error if the record of a move would quarantine a connected client.
 func (p *Pauses) checkClients(ctx context.Context, o Resume, home session.Home) error {
 	if o.Force || home.Bucket == "" {
 		return nil
 	}
-	replies, _ := p.routes(ctx, o.Pause, nil) // a silent node still holds its own clients
+	replies, _ := p.routes(ctx, o.Pause, nil) // an unresponsive node still blocks its own clients
 	for _, r := range replies {
 		for _, who := range r.Logins {
 			if why := p.o.Sessions.Routing.Load().Strands(who, o.Pause, home); why != "" {
@@ -115,8 +116,8 @@ func (o Resume) moves(pause entry, home session.Home) bool {
 	return o.To != "" || o.Force || pause.From != home.Bucket
 }
 
-// changedTo reports whether the mapping has certainly changed to some bucket during a pause. Only
-// that shows a move: a mapping that differed from the record before may be outdated.
+// changedTo reports whether the mapping has certainly changed to another bucket during a pause.
+// Only such a change proves a move: a mapping that differed from the record before may be outdated.
 func changedTo(home session.Home, pause entry) bool {
 	return pause.From != "" && home.Bucket != "" && home.Bucket != pause.From
 }
@@ -154,8 +155,8 @@ func (p *Pauses) destination(ctx context.Context, o Resume, pause entry) (sessio
 	return home, nil
 }
 
-// alreadyResumed answers a RESUME without a pause. That never changes a record: a script that
-// repeats the command must not approve an outdated mapping.
+// alreadyResumed handles a RESUME for which no pause is in force. It never changes a record: a
+// script that repeats the command must not approve an outdated mapping.
 func alreadyResumed(o Resume, r record, a answers, known bool) ([]Node, error) {
 	home, recorded := r.moves.home(o.Pause)
 	if o.To != "" && !strings.EqualFold(o.To, home.Bucket) {
@@ -180,7 +181,7 @@ func (a answers) nodes(bucket string, recorded bool) (nodes []Node) {
 	return nodes
 }
 
-// Forget clears the record of a tenant's move on all nodes, or with nil that of all moves. It
+// Forget clears the record of a tenant's move on all nodes, or all records if tenant is nil. It
 // returns how many it has cleared.
 func (p *Pauses) Forget(ctx context.Context, tenant *session.Pause, by string) (int, error) {
 	if err := p.update(ctx, record{}); err != nil {

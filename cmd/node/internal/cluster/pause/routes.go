@@ -24,8 +24,8 @@ type routesRequest struct {
 }
 
 type routesReply struct {
-	Buckets []string         `json:"buckets"` // of the request's logins
-	Logins  []session.Client `json:"logins"`  // of the node's own paused clients
+	Buckets []string         `json:"buckets"` // the bucket for each login in the request
+	Logins  []session.Client `json:"logins"`  // the logins of the node's own paused clients
 
 	node string
 }
@@ -45,8 +45,8 @@ func (p *Pauses) answerRoutes(_ context.Context, _ string, payload []byte) ([]by
 	return json.Marshal(reply)
 }
 
-// routes asks all nodes for the logins of a pause's clients or, with logins, for their buckets.
-// silent describes the nodes that have no reply.
+// routes asks all nodes for the logins of a pause's clients or, if logins are given, for their
+// buckets. silent describes the nodes that did not reply.
 func (p *Pauses) routes(ctx context.Context, pause session.Pause, logins []session.Client) (replies []routesReply, silent string) {
 	request, _ := json.Marshal(routesRequest{pause, logins})
 	results := p.call(ctx, answerWithin, topicRoutes, request)
@@ -63,10 +63,10 @@ func (p *Pauses) routes(ctx context.Context, pause session.Pause, logins []sessi
 	return replies, fleet.Failures(results)
 }
 
-// survey is where the nodes route the clients of a pause.
+// survey records where each node routes the clients of a pause.
 type survey struct {
-	// logins begins with a login that has only the paused name. Those of connected clients follow,
-	// because routes may depend on other fields too.
+	// logins begins with a login that has only the paused name. The logins of connected clients
+	// follow, because routes may depend on other fields too.
 	logins  []session.Client
 	replies []routesReply
 	silent  string

@@ -1,4 +1,4 @@
-// Package pause keeps the pauses that bind all nodes of a fleet and the record of moved tenants. It
+// Package pause keeps the pauses that apply to all nodes of a fleet, and the record of moved tenants. It
 // carries out PAUSE and RESUME by database, user, application and address. See DESIGN.md.
 package pause
 
@@ -14,7 +14,7 @@ import (
 	"sluice.internal/sluice.git/actors/session"
 )
 
-// Bounds of a state.
+// Limits on the number of entries in a state.
 const (
 	// Max is the number of pauses that can be in force at a time.
 	Max = 256
@@ -33,11 +33,11 @@ type entry struct {
 	Resumed bool      `json:"resumed,omitempty"`
 	// From is where the tenant was routed when it was paused; "": not known.
 	From string `json:"from,omitempty"`
-	// Home is where it has moved, if the pause has ended. Release 0.3 stores no server.
+	// Home is where the tenant has moved, if the pause has ended. Release 0.3 stores no server.
 	session.Home
 }
 
-// move returns the record that the end of a tenant's pause leaves.
+// move returns the move record that results from ending a tenant's pause.
 func (e entry) move() move {
 	return move{Pause: e.Pause, Home: e.Home, Version: e.Serial, By: e.By, At: e.At, Inherited: e.Bucket != "" && e.Server == ""}
 }
@@ -101,7 +101,7 @@ func (s state) equal(other state) bool {
 }
 
 func (s state) encode() []byte {
-	b, _ := json.Marshal(s) // it has no value that could fail
+	b, _ := json.Marshal(s) // this type always marshals
 	return b
 }
 

@@ -7,16 +7,16 @@ import (
 	"path/filepath"
 )
 
-// Store keeps the pauses or the moves where a node that starts finds them.
+// Store persists the pauses or the moves, so that a starting node can load them.
 type Store interface {
 	// Load returns the stored value, which is empty at first.
 	Load(ctx context.Context) ([]byte, error)
-	// Swap replaces the value. It returns false if the stored one is not old.
+	// Swap is a compare-and-swap: it stores next, or returns false if the stored value differs from old.
 	Swap(ctx context.Context, old, next []byte) (bool, error)
 }
 
-// File is a Store that no other node writes. The empty File stores nothing, so that its content
-// ends with the process.
+// File is a Store that no other node writes. The empty File stores nothing, so the data is lost
+// when the process exits.
 type File string
 
 // Load implements Store.

@@ -15,11 +15,11 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// world is a fleet whose calls, Redis and disks are in memory. Nothing in it runs by itself.
+// world is a fleet whose calls, Redis and disks are in memory. Nothing in it runs in the background.
 type world struct {
 	t             *testing.T
 	nodes         []*testNode
-	pauses, moves []byte // in Redis
+	pauses, moves []byte // the values stored in Redis
 	noRedis       bool
 }
 
@@ -31,7 +31,7 @@ type testNode struct {
 	sessions *session.Server
 	disk     *[]byte
 	handlers map[string]fleet.Handler
-	err      error // of calls to it
+	err      error // the error that calls to this node return
 	unlisted bool  // the fleet has excluded it, so its slots have expired
 	noStore  bool
 }
@@ -76,7 +76,7 @@ func (n *testNode) routeTo(bucket string) *testNode {
 }
 
 func (n *testNode) polled() *testNode {
-	_ = n.poll(n.world.t.Context()) // Unready has the error
+	_ = n.poll(n.world.t.Context()) // Unready reports the error
 	return n
 }
 
@@ -90,7 +90,7 @@ func (n *testNode) writesTo(database string) string {
 }
 
 func (n *testNode) Alone() bool                          { return false }
-func (n *testNode) Serving() bool                        { return true } // as it seems after a freeze
+func (n *testNode) Serving() bool                        { return true } // always true, as in a process that resumes after a freeze
 func (n *testNode) Lapsed() bool                         { return n.unlisted }
 func (n *testNode) Handle(topic string, h fleet.Handler) { n.handlers[topic] = h }
 
@@ -112,7 +112,7 @@ func (n *testNode) CallAll(ctx context.Context, topic string, payload []byte) (a
 	return all
 }
 
-// register is a key in Redis, as a node reaches it.
+// register is one node's access to a simulated Redis key.
 type register struct {
 	from  *testNode
 	value *[]byte
@@ -162,7 +162,7 @@ func (n *testNode) resume(force bool) error {
 	return n.resumeAs(Resume{Pause: database("APP1 "), By: "ops", Force: force})
 }
 
-// move moves app1 on some nodes.
+// move moves app1 to a bucket on the given nodes.
 func (w *world) move(bucket string, nodes ...*testNode) {
 	w.t.Helper()
 	wantError(w.t, nodes[0].pause(app1), "")
