@@ -138,8 +138,8 @@ type statsShard struct {
 	capacity      int
 	began, before time.Time // start of the current and of the previous window
 	now, old      map[cellKey]*cell
-	// The cells of now and their weights, which include what an evicted statement had. Weights are
-	// contiguous, because a node with many buckets searches them on most calls.
+	// cells lists the values of the map now, and weights has their weights, including any inherited from an
+	// evicted statement. Weights are contiguous, because a node with many buckets searches them on most calls.
 	cells   []*cell
 	weights []time.Duration
 }
@@ -147,7 +147,7 @@ type statsShard struct {
 type cell struct {
 	text  string
 	key   cellKey
-	index int // in cells and weights
+	index int // position in statsShard.cells and statsShard.weights
 	sum   Sum
 	who   [maxCallers]caller
 }
@@ -166,7 +166,7 @@ type Sum struct {
 	Kept time.Duration
 }
 
-// Ran adds a request.
+// Ran adds the cost of one request to the sum.
 func (s *Sum) Ran(c Cost) {
 	s.Add(Sum{Calls: 1, Rows: c.Rows, Served: c.Served, Waited: c.Waited, Longest: c.Served})
 	if c.Failed {

@@ -15,7 +15,7 @@ type Row struct {
 	Who     []Who // the most frequent callers first
 	Running int   // clients whose request is at the server
 	Queued  int   // clients whose request waits for a connection
-	Keeping int   // clients that ran it last and still hold an idle connection
+	Keeping int   // clients that ran this statement last and still hold an idle connection
 }
 
 // Live is a request in progress, or the idle time after one, that has not been added to
@@ -31,12 +31,12 @@ type Live struct {
 // Holds returns the total time for which the statement held connections.
 func (r *Row) Holds() time.Duration { return r.Served + r.Kept }
 
-// Top returns up to n statements that held connections longest in a bucket, or in all
-// buckets if bucket is "". It includes the requests that each yields. holds is the
+// Top returns up to n statements that held connections longest in a bucket, or in all buckets if
+// bucket is "". It includes the requests in progress that the iterator each yields. holds is the
 // total for all tracked statements that match bucket.
 func (t *Table) Top(bucket string, n int, each func(yield func(Live))) (top []Row, holds time.Duration, since time.Time) {
 	var live []Live
-	each(func(l Live) { // first, because inspecting a client may add its latest costs to the table
+	each(func(l Live) { // this runs first, because inspecting a client may add its latest costs to the table
 		if bucket == "" || l.Bucket == bucket {
 			live = append(live, l)
 		}

@@ -11,9 +11,9 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// Three application names share two connections. Below the limit, each name gets its own. In
-// transaction pooling, requests rarely need a new login, unless names are matched strictly or
-// clients call APP_NAME().
+// Three application names share two connections. Below the limit, each name gets its own
+// connection. In transaction pooling, requests rarely need a new login, unless names are matched
+// strictly or clients call APP_NAME().
 func TestApplicationNamesShareWhereThereIsNoRoom(t *testing.T) {
 	t.Parallel()
 	const rounds, names = 20, 3
@@ -27,7 +27,7 @@ func TestApplicationNamesShareWhereThereIsNoRoom(t *testing.T) {
 		query       string
 		match       *bool
 		limit       int
-		most, least int  // logins at the server
+		most, least int  // bounds on the number of logins at the server
 		own         bool // every request sees its own name
 	}{
 		{transaction, uncalled, nil, 2, 2 * names, 2, false},

@@ -23,11 +23,12 @@ type runningBucket struct {
 	metrics *telemetry.BucketMetrics
 	target  *backend.Target
 	pool    *pool
-	// warmDatabase is the one that min_idle connections name; "": there are none, or they name none.
+	// warmDatabase is the database that min_idle connections log in to. It is "" if there are no such
+	// connections, or they specify no database.
 	warmDatabase string
 }
 
-// locate sets what pauses and moves need to know of the bucket.
+// locate sets the bucket's fields that pauses and moves use, such as its address and wait limits.
 func (rb *runningBucket) locate(b configs.EffectiveBucket) {
 	rb.Server, rb.PauseWait, rb.LoginPauseWait = strings.ToLower(b.Addr()), b.QueueTimeout, b.QueueTimeout
 	rb.FormerID = b.SlotsID
@@ -70,7 +71,7 @@ func (n *Node) addBucket(cfg *configs.Config, b configs.EffectiveBucket) error {
 	return nil
 }
 
-// changeBucket is called with mu held.
+// changeBucket applies a configuration change to a running bucket. mu must be held.
 func (n *Node) changeBucket(now *configs.Config, ch configs.BucketChange) {
 	rb := n.buckets[ch.Old.ID]
 	t, err := target(now, ch.New)
@@ -90,7 +91,7 @@ func (n *Node) changeBucket(now *configs.Config, ch configs.BucketChange) {
 	}
 }
 
-// removeBucket is called with mu held.
+// removeBucket takes a bucket out of service. mu must be held.
 func (n *Node) removeBucket(id string) {
 	rb := n.buckets[id]
 	if rb == nil {
@@ -102,7 +103,7 @@ func (n *Node) removeBucket(id string) {
 	n.metrics.Forget(id)
 }
 
-// warm is the login for a bucket's min_idle connections, nil if it has no
+// warm returns the login for a bucket's min_idle connections, or nil if the bucket has no
 // credentials of its own.
 func (n *Node) warm(b configs.EffectiveBucket) *bucket.Warm {
 	keytab := n.keytabs.Bucket(b)

@@ -11,25 +11,26 @@ import (
 )
 
 const (
-	// sameRejection is how long further rejections belong to the one that was logged. The login is not
-	// tried again for longer.
+	// sameRejection is how long further login rejections count as repeats of the logged one. The
+	// delay before the login is retried is longer than this.
 	sameRejection = time.Minute
-	// maxUnreadable bounds the databases that are logged once. Others share the usual rate limit.
+	// maxUnreadable limits how many unreadable databases get a one-time warning. Others share the
+	// usual rate limit.
 	maxUnreadable = 10_000
 )
 
-// catalogFailures logs and counts the failed catalog queries of a bucket. Two failures of the bucket's
-// own login have warnings with a remedy.
+// catalogFailures logs and counts the failed catalog queries of a bucket. Two kinds of failure of
+// the bucket's own login get warnings with a remedy.
 type catalogFailures struct {
 	log      *slog.Logger
 	failures *roundtrip.Failures
 
 	mu         sync.Mutex
 	rejectedAt time.Time
-	unreadable map[string]bool // databases
+	unreadable map[string]bool // databases that have been logged as unreadable
 }
 
-// reset is called when the bucket gets another login.
+// reset forgets the logged failures. It is called when the bucket's login changes.
 func (c *catalogFailures) reset() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -44,7 +45,8 @@ func (c *catalogFailures) report(p storedcode.Problem) {
 	c.failures.Report(roundtrip.Failure{Purpose: roundtrip.Catalog, Database: p.Database, User: p.User, Err: p.Err, Cause: p.Cause(), Expected: p.Expected})
 }
 
-// warn reports whether a warning, now or earlier, covers a failure of the bucket's login.
+// warn logs a failure of the bucket's login, unless it is a repeat. It returns false if no warning,
+// new or earlier, covers the failure.
 func (c *catalogFailures) warn(p storedcode.Problem) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,6 +1,6 @@
 // Package entraoffer decides whether a node's PRELOGIN response offers Entra ID (FEDAUTHREQUIRED,
-// MS-TDS 2.2.6.5). Drivers choose their kind of login by it. It precedes routing, so one answer must
-// stand for all servers.
+// MS-TDS 2.2.6.5). Drivers choose their kind of login based on this offer. PRELOGIN precedes
+// routing, so one value must apply to all servers.
 package entraoffer
 
 import (
@@ -19,8 +19,8 @@ const (
 	answerValidFor  = time.Hour
 )
 
-// Survey asks each server whether it offers Entra ID, once a client wants to know. The zero value is
-// ready. It is safe for concurrent use, and has no goroutine.
+// Survey asks each server whether it offers Entra ID, when a client first needs the result. The
+// zero value is ready. It is safe for concurrent use, and has no goroutine.
 type Survey struct {
 	probe func(b *session.Bucket, done func(answer)) // nil: probeBucket
 
@@ -44,10 +44,10 @@ type server struct {
 	bucket  *session.Bucket
 	answer  answer
 	probing bool
-	due     time.Time // of the next probe
+	due     time.Time // time of the next probe
 }
 
-// For returns the session.Routing.FedAuth of a configuration. Known answers are kept.
+// For returns the session.Routing.FedAuth of a configuration. Earlier probe results are kept.
 func (s *Survey) For(auth configs.Auth, buckets map[string]*session.Bucket, log *slog.Logger) func() bool {
 	switch {
 	case auth.OfferEntraID != nil:
@@ -70,8 +70,8 @@ func (s *Survey) For(auth configs.Auth, buckets map[string]*session.Bucket, log 
 	return s.offers
 }
 
-// offers reports whether all servers that have answered offer Entra ID. An offer would break the
-// clients of any other server that rely on the fallback to Windows Authentication.
+// offers reports whether all servers that have responded offer Entra ID. An offer would break
+// clients that use a server without Entra ID and rely on the fallback to Windows Authentication.
 func (s *Survey) offers() bool {
 	for srv, b := range s.takeDue(time.Now()) {
 		s.probe(b, func(a answer) { s.record(srv, a) })
@@ -112,7 +112,7 @@ func (s *Survey) takeDue(now time.Time) map[*server]*session.Bucket {
 	return due
 }
 
-// tally returns a bucket for each answer, and whether a probe is in progress. It needs mu.
+// tally returns an example bucket for each probe result, and whether a probe is in progress. mu must be held.
 func (s *Survey) tally() (example [notOffered + 1]string, pending bool) {
 	for _, srv := range s.servers {
 		example[srv.answer], pending = srv.bucket.ID, pending || srv.probing

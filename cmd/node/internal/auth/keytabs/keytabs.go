@@ -15,8 +15,8 @@ import (
 	"sluice.internal/sluice.git/internal/auth/kerberos"
 )
 
-// Set is the accounts of one configuration. Keytabs of the same principal share an account, which has
-// the keys of the first one.
+// Set holds the Kerberos accounts of one configuration. Keytabs of the same principal share an
+// account, which has the keys of the first one.
 type Set struct {
 	settings configs.Kerberos
 	mapped   bool
