@@ -35,8 +35,9 @@ func (n *Node) connectLibrary(bucketID string, p *pool) {
 	}
 }
 
-// library returns the bucket's library for clients that need it. From then on the DDL of all other
-// clients is noticed, even after a reload, because connected clients keep their settings.
+// library returns the bucket's library of stored code, for clients that need it. It also turns on
+// DDL detection for all other clients. A reload does not undo that, because connected clients keep
+// their settings.
 func (p *pool) library() *storedcode.Library {
 	p.changes.Wanted.Store(true)
 	p.metrics.ShowStoredCode(&p.code)
@@ -54,7 +55,7 @@ func (n *Node) setCatalogLogin(rb *runningBucket, b configs.EffectiveBucket) {
 	login := bucketLogin(b, keytab)
 	rb.pool.code.SetLogin(&catalogconn.BucketLogin{
 		Governor: rb.Governor, Login: *login, Holder: keytab, Node: n.sessions.Node,
-		// Use another digest than min_idle, whose connections would otherwise copy this login's options.
+		// The digest differs from that of min_idle connections, which would otherwise copy this login's options.
 		Digest: n.sessions.Credentials.Digest(b.ID+"/"+catalogconn.AppName, login.UserName, login.Password),
 	})
 }

@@ -69,12 +69,13 @@ func TestBucketLoginReadsDefinitions(t *testing.T) {
 	if got := nodetest.One[int](t, a, "SELECT CAST(SESSION_CONTEXT(N'tenant') AS int)"); got != 7 {
 		t.Errorf("the client is tenant %d", got)
 	}
-	if got := s.PeakSessions(); got > 2 { // with the test's own
+	if got := s.PeakSessions(); got > 2 { // including the test's direct connection
 		t.Errorf("%d sessions at the server", got)
 	}
 }
 
-// On a cold node more clients than connections call unread procedures in transactions at once.
+// On a cold node, more clients than connections run concurrent transactions that call procedures
+// which have not been analyzed yet.
 func TestBucketLoginUnderABurst(t *testing.T) {
 	t.Parallel()
 	s := executeOnlyServer(t)
@@ -95,7 +96,7 @@ func TestBucketLoginUnderABurst(t *testing.T) {
 }
 
 // Clients that commit before their code has been read keep their connections, and are released
-// while they are idle, unless their code did leave something.
+// while they are idle, unless their code left session state.
 func TestIdleClientsAreReleasedAfterTheLookup(t *testing.T) {
 	t.Parallel()
 	s := executeOnlyServer(t)
@@ -164,7 +165,7 @@ func TestProceduresThatDoNotExist(t *testing.T) {
 	}
 }
 
-// tenantAfterATurn is the tenant in a client's session context after another client has had a turn.
+// tenantAfterATurn returns the tenant in a client's session context after another client has run a request.
 func tenantAfterATurn(t *testing.T, n *nodetest.Node, c *sql.Conn) int {
 	t.Helper()
 	nodetest.One[int](t, n.Conn(t, "app1"), "SELECT 1")
@@ -236,7 +237,7 @@ func TestPauseLetsTheBucketsLoginEndAHold(t *testing.T) {
 	n := nodetest.Start(t, config)
 	c := n.Conn(t, "app1")
 	executeAll(t, c, "BEGIN TRAN")
-	_ = execute(t, n.Console(t, configs.RoleOperator), "PAUSE bucket-001 0") // it reports the open transaction
+	_ = execute(t, n.Console(t, configs.RoleOperator), "PAUSE bucket-001 0") // the error only reports the open transaction
 	executeAll(t, c, "EXEC SetTenant 7", "COMMIT")
 	nodetest.Eventually(t, "the paused bucket has no connection", func() bool { return n.Gauges().Paused.Load() != 0 && n.Gauges().Open.Load() == 0 })
 }

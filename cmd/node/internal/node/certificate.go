@@ -20,7 +20,7 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// clientTLS has the certificate that clients are shown, and the revocation lists for theirs.
+// clientTLS holds the node's certificate, and the revocation lists for client certificates.
 type clientTLS struct {
 	log         *slog.Logger
 	certificate atomic.Pointer[tls.Certificate] // nil without encryption

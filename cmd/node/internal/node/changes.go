@@ -20,7 +20,7 @@ func describeChanges(old, now *configs.Config, d configs.Diff) (lines []string) 
 		}
 	}
 	var order []string
-	buckets := map[string][]string{} // by change
+	buckets := map[string][]string{} // bucket ids, by description of the change
 	add := func(id, change string) {
 		if buckets[change] == nil {
 			order = append(order, change)
@@ -52,7 +52,8 @@ func valuesByKey(c *configs.Config) map[string]string {
 	return values
 }
 
-// transition describes a changed value. Masked secrets and lists of entries have equal texts.
+// transition describes a changed value. It omits the values if they are long or print identically,
+// as masked secrets and lists of entries do.
 func transition(key string, before, after any) string {
 	from, to := fmt.Sprint(before), fmt.Sprint(after)
 	if from == to || len(from)+len(to) > 120 {

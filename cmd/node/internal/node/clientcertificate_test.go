@@ -40,7 +40,7 @@ func (a authority) issue(t *testing.T, name string, serial int64, after time.Dur
 	return c
 }
 
-// install writes a to file as the only CA.
+// install writes the authority's certificate to file, as the only trusted CA.
 func (a authority) install(t *testing.T, file string) {
 	t.Helper()
 	if err := os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.Certificate.Certificate[0]}), 0o600); err != nil {

@@ -26,8 +26,8 @@ type clientPort struct {
 	mu        sync.Mutex
 	address   string
 	listener  net.Listener // nil while closed
-	accepting bool         // from listener
-	refusing  bool         // with keep, while the node cannot serve
+	accepting bool         // the accept loop has been started for listener
+	refusing  bool         // logins are refused: keep is set and the node cannot serve
 	stopped   bool
 	stop      chan struct{}
 	accepts   sync.WaitGroup
@@ -97,7 +97,7 @@ func (p *clientPort) close() {
 	p.accepts.Wait()
 }
 
-// leave adds the socket to those for the next version.
+// leave adds the listening socket to those that the next version inherits.
 func (p *clientPort) leave(s *sockets.Sockets) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -129,7 +129,8 @@ func (p *clientPort) watch() {
 	}
 }
 
-// set opens the port if why is "". Otherwise it closes the port or, with keep, refuses logins.
+// set opens the port if why, the reason that the node cannot serve, is "". Otherwise it closes the
+// port, or refuses logins if proxy.keep_port_open is set.
 func (p *clientPort) set(why string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -19,8 +19,8 @@ const (
 	pinningBody  = " PROCEDURE p AS OPEN SYMMETRIC KEY k DECRYPTION BY CERTIFICATE c"
 )
 
-// withoutChecks makes a configuration in which only events reveal changes. The application
-// "migrate" gets session pooling, and "observed" observe mode.
+// withoutChecks disables routine code checks, so that only events reveal code changes. The
+// application "migrate" gets session pooling, and "observed" observe mode.
 func withoutChecks(c *configs.Config) *configs.Config {
 	c.Admin = nodetest.ConsoleConfig().Admin
 	c.Proxy.Pooling, c.Pool.IdentityHold, c.Pool.CodeChecksPerSecond = configs.PoolingTransaction, 0, 0
@@ -42,7 +42,7 @@ func serverWithP(t *testing.T, s *sandbox.Server) *sql.Conn {
 
 func libraryOf(n *nodetest.Node) *storedcode.Library { return n.Status().Buckets()[0].Code }
 
-// analysisOfP waits until a node has read p, and returns the pins of its caller.
+// analysisOfP waits until a node has analyzed procedure p, and returns the pins that a call causes.
 func analysisOfP(t *testing.T, n *nodetest.Node) (pins string) {
 	t.Helper()
 	nodetest.Eventually(t, "the procedure is read", func() bool {
@@ -344,7 +344,7 @@ func TestNodeWithOnlySessionPoolingAnnouncesChanges(t *testing.T) {
 	executeAll(t, c, "ALTER"+pinningBody)
 	awaitAnalysisOfP(t, caching, "open_key")
 
-	// Older nodes send only this before a restore.
+	// Before a restore, older nodes send only a request to vacate the database.
 	executeAll(t, direct, "ALTER"+harmlessBody)
 	f.Nodes[0].Vacate("bucket-001", "app1")
 	awaitAnalysisOfP(t, caching, "")

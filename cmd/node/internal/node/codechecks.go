@@ -10,14 +10,14 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// codeChecks decides how often and where a bucket's stored code gets routine checks. The library asks
-// with its lock held, so nothing here takes Node.mu.
+// codeChecks decides how often and where a bucket's stored code gets routine checks. The library
+// calls it with its lock held, so nothing here takes Node.mu.
 type codeChecks struct {
 	node   *Node
 	bucket string
 	gauges *bucket.Gauges
 
-	perSecond  atomic.Int64 // for the whole fleet
+	perSecond  atomic.Int64 // checks per second for the whole fleet
 	byDatabase atomic.Bool  // a database's name alone decides whether logins go to the bucket
 }
 
@@ -29,12 +29,12 @@ func (k *codeChecks) configure(c *configs.Config) {
 	k.byDatabase.Store(!byOthers && c.Directory.Key != configs.DirectoryByUser && c.Directory.Key != configs.DirectoryByServerName)
 }
 
-// budget returns this node's part of the checks per second.
+// budget returns this node's share of the checks per second.
 func (k *codeChecks) budget() float64 {
 	return float64(k.perSecond.Load()) / float64(max(k.node.fleet.Members(), 1))
 }
 
-// paused reports whether routine checks must stay out of a database.
+// paused reports whether routine checks must skip a database.
 func (k *codeChecks) paused(database string) bool {
 	r := k.node.sessions.Routing.Load()
 	if r == nil || k.node.draining.Load() || k.gauges.Paused.Load() != 0 {

@@ -50,7 +50,7 @@ func TestFleetTriesAChangedPasswordOnce(t *testing.T) {
 			t.Errorf("a client with the old password gets %v", err)
 		}
 	}
-	// Once one client has logged in with the new password, those that are connected carry on.
+	// Once one client has logged in with the new password, connected clients keep working.
 	f.Nodes[2].Conn(t, "app1", "user", "joe", "password", "new")
 	f.SQL.KillAll()
 	nodetest.Eventually(t, "the node has no connection", func() bool { return f.Nodes[2].Gauges().Unused() == 0 })

@@ -16,7 +16,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// directoryConfig has the buckets b1 and b2, and a directory file with that text.
+// directoryConfig returns a configuration with the buckets b1 and b2, and a directory file that
+// contains text.
 func directoryConfig(t *testing.T, text string) *configs.Config {
 	s := nodetest.Server(t, sandbox.Options{})
 	c := nodetest.ConsoleConfig(nodetest.Bucket("b1", s, 2), nodetest.Bucket("b2", s, 2))

@@ -32,13 +32,13 @@ func (n *Node) Stopping() <-chan struct{} { return n.stop }
 func (n *Node) Drain() (interrupted int) {
 	n.leaving.Store(true) // the health check fails from now on
 	if old := n.upgrade.predecessor; old != nil {
-		_ = step(old, stepStopping, nil) // it has usually ended long ago
+		_ = step(old, stepStopping, nil) // the old process has usually exited long ago
 	}
 	if delay := n.config().ShutdownDelay; delay > 0 {
 		n.log.Info("readiness check now fails; client port closes after shutdown_delay", "in", delay)
 		time.Sleep(delay)
 	}
-	// After an upgrade the HTTP ports, and with them the console, stay until both versions have drained.
+	// After an upgrade, the HTTP ports and their console stay open until both versions have drained.
 	return n.drain(func() bool { return n.sessions.Connections() > 0 || n.fleet.Overlapping() }, func() bool { return false })
 }
 

@@ -18,12 +18,12 @@ func TestClientsEncryptAsConfigured(t *testing.T) {
 	certFile, keyFile := nodetest.CertificateFiles(t)
 	type way struct {
 		encrypt string
-		trusts  bool // the certificate
+		trusts  bool // the client trusts the node's certificate
 	}
 	ways := []way{{"disable", false}, {"false", false}, {"false", true}, {"true", false}, {"true", true}, {"strict", true}}
 	for _, tc := range []struct {
 		mode   configs.TLSMode
-		served []bool // by encryption mode
+		served []bool // whether the login succeeds, by encryption mode
 	}{
 		{configs.Defaults().TLS.Mode, []bool{true, false, true, false, true, true}},
 		{configs.TLSOff, []bool{true, true, true, false, false, false}},

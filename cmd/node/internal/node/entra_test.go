@@ -30,7 +30,7 @@ const (
 	bob   = "bob@sluice.test"
 )
 
-// entraWorld is a node that pools the tokens of a tenant.
+// entraWorld is a test node that pools the token logins of an Entra ID tenant.
 type entraWorld struct {
 	*nodetest.Node
 	nodetest.Tenant
@@ -45,7 +45,7 @@ func startEntra(t *testing.T, mode configs.PoolingMode, changes ...func(*entraWo
 	c := nodetest.Config(nodetest.Bucket("b", w.server, 4))
 	nodetest.PoolEntraID(t, c, w.server)
 	c.Proxy.Pooling, c.Proxy.QueueTimeout, c.Proxy.LoginTimeout = mode, 5*time.Minute, 5*time.Minute
-	c.Pool.CodeChecksPerSecond = 0 // they would add to the server's logins
+	c.Pool.CodeChecksPerSecond = 0 // code checks would add to the server's login count
 	for _, change := range changes {
 		change(w, c)
 	}
@@ -60,7 +60,8 @@ func (w *entraWorld) newServer(o sandbox.Options) *sandbox.Server {
 	return nodetest.Server(w.t, o)
 }
 
-// open returns a go-mssqldb handle. With asked, the driver waits for FEDAUTHINFO before it sends its token.
+// open returns a go-mssqldb handle. If asked is set, the driver waits for FEDAUTHINFO before it
+// sends its token.
 func (w *entraWorld) open(token string, asked bool, options ...string) *sql.DB {
 	w.t.Helper()
 	dsn, err := msdsn.Parse(nodetest.DSN(w.TDS(), "app1", append([]string{"encrypt", "true", "TrustServerCertificate", "true"}, options...)...))
@@ -139,7 +140,7 @@ func TestEntraClientsSharePoolsByIdentity(t *testing.T) {
 		w := startEntra(t, mode)
 		grants := []nodetest.Grant{
 			{User: alice, Shown: "alice 1"},
-			{User: alice, Shown: "alice 1"}, // another replica
+			{User: alice, Shown: "alice 1"}, // another instance of the same application
 			{User: alice, Shown: "alice 2", Groups: []string{"hr"}},
 			{User: bob, Shown: "bob"},
 		}
@@ -315,7 +316,7 @@ func TestTransactionOutlivesItsToken(t *testing.T) {
 		if r, err := c.Query("BEGIN TRAN SELECT COUNT(*) FROM sys.objects"); errors.Join(err, r.Err()) != nil {
 			return errors.Join(err, r.Err())
 		}
-		// The second client is disconnected by a sweep that has also seen the first.
+		// The sweep that disconnects the second client has also examined the first.
 		idle, _ := w.shortLived(nodetest.Grant{User: alice})
 		wantRefusal(t, idle, refusal.CredentialExpired, "has expired")
 		wantUser(t, c, alice)

@@ -45,7 +45,7 @@ func TestSharedConnectionsFollowEachDatabasesPrimary(t *testing.T) {
 	}
 	settles("one", "two")
 
-	// The shared connections survive, as those do that are outside the group's databases.
+	// The shared connections survive the failover, like any connection outside the group's databases.
 	one.SetSecondary(databases...)
 	two.SetSecondary()
 	round("two", "two")

@@ -18,7 +18,7 @@ import (
 // replicas are two servers, "one" and "two", with the same data and a table t in app1.
 type replicas struct {
 	one, two *sandbox.Server
-	config   *configs.Config // of a bucket whose host is one
+	config   *configs.Config // has one bucket, whose host is server "one"
 }
 
 func newReplicas(t *testing.T, standby sandbox.Role) replicas {
@@ -143,7 +143,7 @@ func TestBackendLostDuringIdentityHold(t *testing.T) {
 	}
 	r.one.KillAll()
 	noBackends(t, n)
-	var id int // it is right if the node had saved it in time
+	var id int // correct if the node saved the value in time
 	if err := c.QueryRowContext(t.Context(), "SELECT @@IDENTITY").Scan(&id); id != 7 && !strings.Contains(fmt.Sprint(err), "cannot be restored") {
 		t.Errorf("@@IDENTITY is %d, error %v", id, err)
 	}
@@ -273,7 +273,7 @@ func TestRequestsWaitForAHostThatHasVanished(t *testing.T) {
 	}
 	lost := <-writeLater(t, busy)
 	writesTo(t, idle, "two")
-	// The request fails if it was sent, and waits if the node already doubted the connection.
+	// The request fails if it was sent, and waits if the node already suspected a dead connection.
 	want := 3
 	if lost == "two 1234" {
 		want++

@@ -23,7 +23,7 @@ import (
 // backendHost returns the backend's host name without calling HOST_NAME().
 const backendHost = "SELECT RTRIM(hostname) FROM sys.sysprocesses WHERE spid = @@SPID"
 
-// Without pool.match_host_name, a backend has the address of the client that it was opened for.
+// Without pool.match_host_name, a backend's host name is the address of the client that it was opened for.
 func TestAddressAsHost(t *testing.T) {
 	t.Parallel()
 	for _, pooling := range []configs.PoolingMode{configs.PoolingSession, configs.PoolingTransaction} {
@@ -63,7 +63,7 @@ var hostNameObjects = []string{
 	"CREATE TABLE seen (a int, host nvarchar(128) DEFAULT dbo.till())",
 }
 
-// A node that has seen only queries knows the functions and views too.
+// A node detects HOST_NAME() in functions and views, even if its clients have sent only queries.
 func TestHostNameInFunctionsAndViews(t *testing.T) {
 	t.Parallel()
 	for _, query := range []string{"SELECT dbo.till()", "SELECT host FROM here", "EXEC ('SELECT host FROM dbo.[Over Here]')"} {
@@ -94,7 +94,7 @@ func wantWrongHostName(t *testing.T, c *sql.Conn, query string, args ...any) {
 	}
 }
 
-// A call beyond the buffered part of a request is refused, and the retry succeeds.
+// A HOST_NAME() call beyond the buffered part of a request is refused, and the retry succeeds.
 func TestHostNameLateInALongRequest(t *testing.T) {
 	t.Parallel()
 	query := "/*" + strings.Repeat(" ", 40000) + "*/ INSERT seen VALUES (HOST_NAME())"
@@ -155,7 +155,8 @@ func TestIdentitySurvivesMoveToOwnHost(t *testing.T) {
 	}
 }
 
-// A client that cannot move gets an error, and the node gives later clients their own name in advance.
+// A client that cannot switch backends gets an error. Later clients get a backend with their own
+// host name in advance.
 func TestHostNameInTransactionIsLearned(t *testing.T) {
 	t.Parallel()
 	n, from := hostNode(t, 2)
@@ -183,7 +184,7 @@ func TestHostNameAfterASavepoint(t *testing.T) {
 	t.Parallel()
 	n, from := hostNode(t, 2, "CREATE TABLE seen (host nvarchar(128))", "CREATE PROC note AS INSERT seen VALUES (HOST_NAME())")
 	other := from("till-2")
-	mustExec(t, other, "BEGIN TRAN", "EXEC note", "ROLLBACK") // the node now knows the database's code
+	mustExec(t, other, "BEGIN TRAN", "EXEC note", "ROLLBACK") // the node has now analyzed the database's code
 	l := login("app1")
 	l.HostName = "till-1"
 	c := loginTo(t, n, l)
@@ -202,7 +203,8 @@ func TestHostNameAfterASavepoint(t *testing.T) {
 	}
 }
 
-// What the node learns while a transaction's first request is queued applies to that transaction.
+// A use of HOST_NAME() that is detected while a transaction's first request is queued applies to
+// that transaction.
 func TestHostNameIsLearnedWhileQueued(t *testing.T) {
 	t.Parallel()
 	n, from := hostNode(t, 1)
@@ -244,7 +246,7 @@ func TestSPIDInFunctionsAndViews(t *testing.T) {
 	tea, rum := from("pc"), from("pc")
 	mustExec(t, tea, "INSERT work VALUES ('tea', dbo.me())")
 	mustExec(t, rum, "EXEC add_work 'rum'")
-	for range 3 { // these share the last backend
+	for range 3 { // these clients share the last backend
 		mustExec(t, from("pc"), "SELECT loginame FROM my_login")
 	}
 	for c, want := range map[*sql.Conn]string{tea: "1tea", rum: "1rum", from("pc"): "0"} {
@@ -254,7 +256,8 @@ func TestSPIDInFunctionsAndViews(t *testing.T) {
 	}
 }
 
-// Transactions on all connections first use code of another database, directly or through their own.
+// Transactions occupy all connections, and then use another database's code before it has been
+// analyzed, either directly or through a procedure of their own database.
 func TestHostNameInUnreadCodeOfAFullPool(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -331,7 +334,7 @@ func TestHostNameInUnreadCodeOfAnotherDatabase(t *testing.T) {
 	}
 }
 
-// Code that no connection can be spared to read runs, as in earlier releases.
+// If no connection is available to read stored code, the code runs unanalyzed, as in earlier releases.
 func TestTransactionRunsIfNoLookupIsPossible(t *testing.T) {
 	t.Parallel()
 	s := executeOnlyServer(t)
@@ -349,7 +352,7 @@ func beginOnSharedBackend(t *testing.T, n *nodetest.Node) (client *sql.Conn) {
 		host := "till-" + rand.Text()
 		client = n.Conn(t, "app1", "workstation id", host)
 		shares := nodetest.One[string](t, client, "SET XACT_ABORT ON BEGIN TRAN "+backendHost) != host
-		if !shares { // the search of app1 was late
+		if !shares { // the search of app1 for HOST_NAME() finished too late
 			mustRun(t, client, "ROLLBACK")
 		}
 		return shares

@@ -36,7 +36,7 @@ func (n *Node) openHTTP() error {
 	return n.listenHTTP("debug", "admin.debug_addr", n.cfg.Admin.DebugAddr, debug)
 }
 
-// operatorLogins are those of the console, nil if there are none.
+// operatorLogins returns the console's logins, or nil if there are none.
 func (n *Node) operatorLogins() web.Users {
 	if c, ok := n.sessions.Routing.Load().Console.(*console.Console); ok {
 		return c

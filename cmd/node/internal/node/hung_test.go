@@ -19,7 +19,7 @@ import (
 
 const hungLimit = 3
 
-// newHangingReplicas returns replicas whose primary can hang, and short times to notice that.
+// newHangingReplicas returns replicas whose primary can hang, and with short timeouts to detect the hang.
 func newHangingReplicas(t *testing.T) replicas {
 	t.Helper()
 	if runtime.GOOS != "linux" {
@@ -39,7 +39,7 @@ func (r replicas) tune(c *configs.Config) {
 	c.Pool.DeadServerTimeout, c.Pool.ServerKeepAlive = 3*time.Second, time.Second
 }
 
-// hang stops the primary. It wakes at the latest when the test ends.
+// hang freezes the primary until wake is called or the test ends.
 func (r replicas) hang(t *testing.T) (wake func()) {
 	t.Helper()
 	wake, err := r.one.Hang()
@@ -113,7 +113,7 @@ func TestHungPrimaryWithABusyPoolDoesNotBlockTheNewOne(t *testing.T) {
 	r.withinLimit(t)
 }
 
-// The node cannot tell slow queries from a hang. It must not turn to a secondary because of them.
+// The node cannot distinguish slow queries from a hang, and must not switch to a secondary because of them.
 func TestStalledPrimaryKeepsItsRequests(t *testing.T) {
 	t.Parallel()
 	r := newHangingReplicas(t)
@@ -193,7 +193,8 @@ func TestSlotsOfAHungServerStayWithTheirNode(t *testing.T) {
 	r.withinLimit(t)
 }
 
-// countedWithinLimit waits for a moment at which only the count per server is within the limit.
+// countedWithinLimit waits until the total of open connections exceeds the limit, while the count
+// per server equals it.
 func countedWithinLimit(t *testing.T, n *nodetest.Node) {
 	t.Helper()
 	nodetest.Eventually(t, "a full pool at both servers", func() bool {

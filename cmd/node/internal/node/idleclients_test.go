@@ -23,7 +23,7 @@ func TestIdleClientsHoldNoConnection(t *testing.T) {
 		conn := n.Conn(t, "app1")
 		all = append(all, conn)
 		if i%2 == 0 {
-			continue // it has only logged in
+			continue // this client only logs in
 		}
 		tx := nodetest.Begin(t, conn)
 		if _, err := tx.ExecContext(t.Context(), "SELECT @p1", i); err != nil {

@@ -210,7 +210,7 @@ func TestMappedKerberosClients(t *testing.T) {
 		for user, want := range map[string]string{"carol": nodetest.User, "alice": `SLUICE\sales`, "admin": `SLUICE\node`} {
 			wantServerLogin(t, w.client(user), want)
 		}
-		w.wantRefused(w.token("bob"), "bob@SLUICE.TEST") // its entry is for a password
+		w.wantRefused(w.token("bob"), "bob@SLUICE.TEST") // bob's entry in auth.users is for a password login
 		w.wantRefused([]byte("NTLMSSP\x00"), "NTLM")
 		w.domain.Change("alice", func(a *kerberostest.Account) { a.Groups = nil })
 		w.wantRefused(w.token("alice"), "alice@SLUICE.TEST")

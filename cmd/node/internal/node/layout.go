@@ -14,9 +14,9 @@ import (
 
 // Layout is what two processes must agree on to run side by side during an upgrade.
 type Layout struct {
-	Version    int               `json:"version"` // of the handover protocol
+	Version    int               `json:"version"` // version of the handover protocol
 	Accounting fleet.Accounting  `json:"accounting"`
-	Listen     map[string]string `json:"listen"` // host by port
+	Listen     map[string]string `json:"listen"` // listening host, by port
 }
 
 // LayoutOf returns the layout of a process that starts with cfg.
@@ -43,7 +43,7 @@ func listenHosts(cfg *configs.Config) map[string]string {
 	return hosts
 }
 
-// Conflict returns why a process with the layout next cannot run beside this one, or nil.
+// Conflict returns why a process with the layout next cannot run at the same time as this one, or nil.
 func (l Layout) Conflict(next Layout) error {
 	if l.Version != next.Version {
 		return fmt.Errorf("the installed binary does not support handover protocol %d", l.Version)

@@ -65,7 +65,7 @@ func TestFullQueueAndTimeoutSayWhy(t *testing.T) {
 	for range 2 {
 		nodetest.One[int](t, n.Conn(t, "app1"), "SELECT 1")
 	}
-	// refused starts logins, and awaits the first of them that fail.
+	// refused starts logins, and waits until the given number of them have failed.
 	refused := func(ctx context.Context, logins, failures int, number int32, after time.Duration) {
 		t.Helper()
 		results, start := make(chan error, logins), time.Now()
@@ -185,7 +185,7 @@ func TestWarmBackendCostsNoLogin(t *testing.T) {
 	if st := s.Stats(); st.TotalLogins != 1 || len(spids) != 1 {
 		t.Errorf("%d logins, sessions %v; one was to be expected", st.TotalLogins, spids)
 	}
-	// A wrong password must be refused although a warm backend is there.
+	// A wrong password must be refused even if an idle backend is available.
 	err := n.Open(t, "app1", "password", "wrong").PingContext(t.Context())
 	if nodetest.SQLError(err) != 18456 {
 		t.Errorf("wrong password: %v", err)

@@ -10,8 +10,8 @@ import (
 )
 
 // loopMark identifies a fleet or a standalone node, so that it recognizes its own connections
-// behind any alias or load balancer. Another Sluice installation remains a valid server.
-// The mark is derived from settings that a reload cannot change, so sluice check has it too.
+// behind any alias or load balancer. Another Sluice installation remains a valid server. The mark
+// is derived from settings that a reload cannot change, so sluice check computes the same one.
 func loopMark(c *configs.Config) uint32 {
 	sum := func(parts ...any) uint32 { return crc32.ChecksumIEEE(fmt.Appendln(nil, parts...)) }
 	sorted := func(list []string) []string { return slices.Sorted(slices.Values(list)) }
@@ -21,6 +21,6 @@ func loopMark(c *configs.Config) uint32 {
 	case c.Proxy.ListenPort == 0: // any free port, so several nodes may have the same settings
 		return 0
 	}
-	machine, _ := os.Hostname() // the other parts suffice without it
+	machine, _ := os.Hostname() // the mark's other inputs suffice without a host name
 	return sum(machine, c.Proxy.InstanceID, c.Proxy.ListenAddr, c.Proxy.ListenPort)
 }

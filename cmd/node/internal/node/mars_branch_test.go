@@ -23,7 +23,7 @@ func shared(t *testing.T, connections, memory int, changes ...func(*configs.Conf
 	s := nodetest.Server(t, sandbox.Options{NoMARS: true})
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s, connections, "app1"))
 	c.Proxy.Pooling, c.Proxy.MARSMemory, c.Pool.MaxParallelLogins = configs.PoolingTransaction, memory, 8
-	c.Pool.CodeChecksPerSecond = 0   // they would add to the server's sessions
+	c.Pool.CodeChecksPerSecond = 0   // code checks would add to the server's session count
 	c.Proxy.QueueTimeout = time.Hour // a client may queue behind many large results
 	for _, change := range changes {
 		change(c)
@@ -31,7 +31,7 @@ func shared(t *testing.T, connections, memory int, changes ...func(*configs.Conf
 	return nodetest.Start(t, c), s
 }
 
-// unread begins a result of 8 MB on a stream of its own.
+// unread starts a query with an 8 MB result on a new stream, and leaves the result open.
 func unread(t *testing.T, open func() *tdstest.Client) *tdstest.Client {
 	t.Helper()
 	c := open()
@@ -199,7 +199,7 @@ func TestCancelsOnBranches(t *testing.T) {
 // Clients that each have an open result and send further requests never deadlock.
 func TestClientsWithResultsOpenShareAFullBucket(t *testing.T) {
 	t.Parallel()
-	for memory, rounds := range map[int]int{256: 3, 4: 1} { // the results fit, or do not
+	for memory, rounds := range map[int]int{256: 3, 4: 1} { // the results fit into 256 MiB, but not into 4
 		t.Run(fmt.Sprint(memory, " MiB"), func(t *testing.T) {
 			t.Parallel()
 			n, s := shared(t, 2, memory)
@@ -316,8 +316,8 @@ func TestServerSessionOfABranchDies(t *testing.T) {
 // One client's concurrent requests cannot exhaust a bucket's connections.
 func TestOneClientTakesFewConnections(t *testing.T) {
 	t.Parallel()
-	// One for the client's own requests, one for each of eight branches, and one for each
-	// parallel login that was still being opened when another came free.
+	// The maximum is one connection for the client's own requests, one for each of eight branches,
+	// and one for each parallel login that was still being opened when another came free.
 	const requests, most = 40, 1 + 2*8
 	n, s := shared(t, 2*requests, 64)
 	open := multiplexed(t, n, "app1")

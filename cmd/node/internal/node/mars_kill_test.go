@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/testing/nodetest"
 )
 
-// A concurrent MARS request has a SPID of its own, which leads to its client too.
+// A concurrent MARS request has a SPID of its own, by which its client can also be found.
 func TestClientIsFoundByTheSPIDOfAMARSRequest(t *testing.T) {
 	t.Parallel()
 	n, s := shared(t, 2, 4)

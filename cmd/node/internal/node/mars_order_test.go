@@ -42,8 +42,8 @@ func TestQueriesDoNotOvertakeWrites(t *testing.T) {
 	}
 }
 
-// The first query of a pooled connection's next user allows concurrent queries like that of a new
-// connection, and they get nothing of the former user's session.
+// After a driver's pool resets a connection, the first query allows concurrent queries, as on a new
+// connection. They inherit nothing from the previous user's session.
 func TestQueriesRunConcurrentlyAfterAReset(t *testing.T) {
 	t.Parallel()
 	n, _ := shared(t, 3, 4)

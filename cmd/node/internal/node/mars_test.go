@@ -22,7 +22,7 @@ func login(database string) tds.Login7 {
 	return tds.Login7{Version: tds.V74, UserName: nodetest.User, Password: nodetest.Password, Database: database}
 }
 
-// greet asks a node for MARS.
+// greet sends a node a PRELOGIN that requests MARS.
 func greet(t *testing.T, n *nodetest.Node) (*tdstest.Client, tds.PreLogin) {
 	t.Helper()
 	c := n.Dial(t)
@@ -41,7 +41,7 @@ func multiplexed(t *testing.T, n *nodetest.Node, database string) (open func() *
 	return resumed(t, n, database, nil)
 }
 
-// resumed is multiplexed for a client with session recovery.
+// resumed is like multiplexed, but for a client with session recovery.
 func resumed(t *testing.T, n *nodetest.Node, database string, session *tdstest.Recovery) (open func() *tdstest.Client) {
 	t.Helper()
 	c, answer := greet(t, n)
@@ -79,7 +79,7 @@ func run(t *testing.T, c *tdstest.Client, text string) tdstest.Response {
 	return r
 }
 
-// number is the only value of a response, an int.
+// number runs a query that returns a single int, and returns that value as text.
 func number(t *testing.T, c *tdstest.Client, text string) string {
 	t.Helper()
 	got, err := tds.Texts(run(t, c, text).Message.Payload, tds.V74, false)
@@ -104,7 +104,7 @@ func bothPoolings(t *testing.T, memory int, test func(t *testing.T, n *nodetest.
 	}
 }
 
-// withoutCatalog is for tests that count the server's sessions, to which catalog queries would add.
+// withoutCatalog disables catalog queries, which would disturb tests that count the server's sessions.
 func withoutCatalog(c *configs.Config) { c.Pool.Procedures = configs.ProceduresTrust }
 
 // rows makes a table of 4096 rows of 2000 characters.
@@ -228,7 +228,7 @@ func TestAttentionMeetsItsStream(t *testing.T) {
 		}
 		send(running, "WAITFOR DELAY '00:01:00'")
 		nodetest.Eventually(t, "it runs", func() bool { return s.Stats().Requests > before })
-		send(waiting, "SET DATEFIRST 3") // which has to wait
+		send(waiting, "SET DATEFIRST 3") // this request has to wait
 		send(third, "SELECT 3")
 		for _, c := range []*tdstest.Client{waiting, running} {
 			if err := c.Attention(); err != nil {

@@ -15,7 +15,7 @@ func TestPausedDatabaseCannotBeEntered(t *testing.T) {
 		open, passing := w.client("app2"), w.client("app2")
 		w.pause(pauseApp1)
 		run(t, open, "BEGIN TRAN")
-		for range 2 { // a refusal does not count as having entered
+		for range 2 { // a refused attempt does not count as entering the database
 			sendBatch(t, open, "USE app1", 0)
 			wantRefusal(t, open, refusal.ClientPaused, "cannot wait")
 		}

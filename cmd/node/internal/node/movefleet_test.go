@@ -227,7 +227,7 @@ func TestNodesThatDifferAreReported(t *testing.T) {
 		})
 	}
 	untilDone(t, console, "RESUME b1 FORCE")
-	if !testing.Short() { // it takes agreement.Grace
+	if !testing.Short() { // this part waits for agreement.Grace
 		b.Complains(t, want)
 		if v, _ := b.Metric(t, `proxy_routing_differs{setting="host or port of bucket b1",nodes="node-1 vs. node-2"}`); v != 1 {
 			t.Error("the metric does not name the difference")

@@ -80,8 +80,8 @@ func TestOutdatedMappingHoldsAMovedTenant(t *testing.T) {
 	})
 }
 
-// A process that wakes from a freeze has requests to read and connections to run them on, before
-// its keeper has noticed anything.
+// A process that resumes after a freeze has pending requests and open connections before its slot
+// keeper notices the freeze. It must not run those requests.
 func TestNodeWhoseRightHasLapsedRunsNothing(t *testing.T) {
 	t.Parallel()
 	inBothModes(t, func(t *testing.T, mode configs.PoolingMode) {
@@ -122,7 +122,7 @@ func TestUseOfADatabaseThatAnotherBucketLists(t *testing.T) {
 		}
 		w := startWithConsole(t, mode, func(c *configs.Config) { c.Directory.File = file })
 		c := w.client("app3")
-		run(t, c, "USE app2") // which the bucket "old" lists
+		run(t, c, "USE app2") // the bucket "old" lists app2
 		wantServer(t, c, "NEW")
 
 		c = w.client("app2")

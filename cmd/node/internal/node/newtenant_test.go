@@ -30,7 +30,7 @@ func TestNewTenantIsFoundByItsLogin(t *testing.T) {
 			replaceDirectory(t, c, "other,b1\napp1,b2\n")
 			began := time.Now()
 			err := n.Open(t, "app1").PingContext(t.Context())
-			gaveUp := time.Since(began) >= 3*time.Second // as it must if the machine stalls the read
+			gaveUp := time.Since(began) >= 3*time.Second // the login must stop waiting if a busy machine stalls the read
 			if !gaveUp && (err != nil || len(n.Sessions(t, "b2")) != 1) {
 				t.Errorf("the client is not in bucket b2: %v", err)
 			}

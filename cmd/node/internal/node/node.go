@@ -51,17 +51,17 @@ type Node struct {
 	pauses    pause.Pauses
 	agreement agreement.Monitor
 	texts     *statement.Texts
-	code      storedcode.Cache // of all buckets
+	code      storedcode.Cache // stored code cache, shared by all buckets
 	changes   *codeevents.Relay
-	workers   sync.WaitGroup // of the governors and the keeper
+	workers   sync.WaitGroup // goroutines of the governors, the slot keeper and their tasks
 
 	routing    *routing.Live // its lock also serializes reloads
 	read       func() (*configs.Config, error)
-	mu         sync.Mutex // guards what a reload changes
+	mu         sync.Mutex // guards the fields that a reload changes
 	cfg        *configs.Config
 	buckets    map[string]*runningBucket
-	gauges     atomic.Pointer[[]*bucket.Gauges] // of buckets, published with the routing
-	keytabs    *keytabs.Set                     // changes with both routing's lock and mu held
+	gauges     atomic.Pointer[[]*bucket.Gauges] // gauges of all buckets, published with the routing
+	keytabs    *keytabs.Set                     // written only with both the routing lock and mu held
 	entraOffer entraoffer.Survey
 	firstStart time.Duration // how long the ledger of a new fleet may take to recover
 	announcing atomic.Int32  // revocations that are being sent to other nodes
@@ -87,8 +87,8 @@ type Node struct {
 // Options are a node's inputs other than its configuration.
 type Options struct {
 	Log     *telemetry.Logger
-	Version string // of the binary
-	// Read reads the configuration again; nil: there is nothing to read.
+	Version string // version of the binary
+	// Read rereads the configuration. It is nil if there are no files to reload.
 	Read func() (*configs.Config, error)
 	// Sockets are the inherited listening sockets, or nil.
 	Sockets *sockets.Sockets
@@ -182,7 +182,7 @@ func (n *Node) assemble(version string, predecessor *fleet.Predecessor) error {
 	n.routing, err = routing.Open(n.operators, n.cfg, routing.Options{
 		Sessions: n.sessions, Log: n.log.Logger, Names: names,
 		WithCredential: func(ctx context.Context) context.Context {
-			if a := n.keytabs.Node(); a != nil { // its cache keeps an outdated keytab from locking the account
+			if a := n.keytabs.Node(); a != nil { // the account's cache keeps an outdated keytab from causing a lockout
 				return credential.NewContext(ctx, a.Credential())
 			}
 			return ctx
@@ -286,8 +286,8 @@ func (n *Node) logStart() {
 	})
 }
 
-// Addr is where the node listens: for clients with "tds", for HTTP with "health",
-// "metrics" and, if it has a port of its own, "debug".
+// Addr returns the address of a port: "tds" for clients, or "health", "metrics" or "debug" for
+// HTTP. "debug" exists only if it has a port of its own.
 func (n *Node) Addr(port string) net.Addr { return n.addrs[port] }
 
 // Status returns the node's state, for the console and the HTTP pages.
@@ -380,8 +380,8 @@ func (n *Node) Close() {
 }
 
 const (
-	// parkAfter is how long a client is idle before its session gives up its
-	// goroutine. Shorter saves little memory and costs busy clients time.
+	// parkAfter is how long a client is idle before its session gives up its goroutine. A shorter
+	// time saves little memory and costs busy clients time.
 	parkAfter = time.Second
 	// closeTimeout limits a graceful close.
 	closeTimeout = 10 * time.Second

@@ -9,7 +9,8 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// A changed password of a login with many databases costs the first refusal and one test.
+// A changed password causes only two failed server logins, however many databases the login uses:
+// the first refusal, and one test of the password.
 func TestChangedPasswordIsTestedOnce(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{Databases: tenantDatabases})

@@ -126,7 +126,7 @@ func TestDyingServerIsNoticedWhileIdle(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})
 	n := nodetest.Start(t, nodetest.Config(nodetest.Bucket("bucket-001", s, 5, "app1")))
-	nodetest.One[int](t, n.Conn(t, "app1"), "SELECT 1") // keeps its backend, idle
+	nodetest.One[int](t, n.Conn(t, "app1"), "SELECT 1") // the idle client keeps its backend
 	pooled := n.Open(t, "app1")
 	nodetest.One[int](t, pooled, "SELECT 1")
 	_ = pooled.Close()

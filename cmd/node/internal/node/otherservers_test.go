@@ -15,7 +15,7 @@ import (
 	"sluice.internal/sluice.git/sandbox/tsql"
 )
 
-// alteredEngine is the emulator with another reset, or without a feature.
+// alteredEngine is the emulator with different reset behavior, or with a feature missing.
 type alteredEngine struct {
 	*tsql.Engine
 	logon   string         // runs at each login and reset, as a logon trigger does
@@ -148,7 +148,8 @@ func TestKeptIdentityInsertReachesNoOtherClient(t *testing.T) {
 	}
 }
 
-// A server that lacks one part of the read-back still frees the clients that do not need that part.
+// A server that supports only part of the query that reads session state back does not pin clients
+// that do not need the rest.
 func TestReadBackWithoutAVariable(t *testing.T) {
 	t.Parallel()
 	for _, lacks := range []string{"@@TEXTSIZE", "@@DATEFIRST", "sys.dm_exec_sessions"} {

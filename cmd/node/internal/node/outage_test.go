@@ -38,9 +38,9 @@ func TestServerAwayUnderLoad(t *testing.T) {
 			var (
 				mu         sync.Mutex
 				gone, back time.Time // start and end of the outage
-				noticed    time.Time // when the node had dropped its connections to it
+				noticed    time.Time // when the node had dropped its connections to the server
 				served     = map[int]time.Time{}
-				hit        int // errors of those whose request or connection was at the server
+				hit        int // errors of clients that had a request or connection at the server
 			)
 			stop, wg := make(chan struct{}), sync.WaitGroup{}
 			end := sync.OnceFunc(func() { close(stop); wg.Wait() })

@@ -36,7 +36,7 @@ func (n *Node) stateFile(name string) pause.File {
 	return pause.File(filepath.Join(n.cfg.Limits.StateDir, "sluice-"+name))
 }
 
-// keepVacant keeps the buckets whose min_idle connections are in a database from opening them.
+// keepVacant stops buckets from opening min_idle connections in a database.
 func (n *Node) keepVacant(database string) {
 	for _, rb := range n.bucketList() {
 		if strings.EqualFold(rb.warmDatabase, database) {

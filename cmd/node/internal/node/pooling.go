@@ -16,7 +16,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// pool is what the sessions of a bucket share, whatever route they have.
+// pool holds the state that all sessions of a bucket share, whatever their route.
 type pool struct {
 	metrics    *telemetry.BucketMetrics
 	statements *prepared.Store // one for all sessions, as they share their backends
@@ -25,7 +25,7 @@ type pool struct {
 	failures   catalogFailures
 	changes    session.CodeChanges
 	idle       reclaim.Clients
-	texts      *statement.Texts // the node's
+	texts      *statement.Texts // shared by all buckets of the node
 	observed   readiness.Recorder
 	measured   readiness.Meter
 	measures   atomic.Bool // see report.Observation.Measures
@@ -37,7 +37,7 @@ func (n *Node) newPool(bucketID string, m *telemetry.BucketMetrics) *pool {
 	return p
 }
 
-// use returns the settings for a kind of pooling; both are nil in session pooling.
+// use returns the session settings for a pooling mode. Both results are nil in session pooling.
 func (p *pool) use(c *configs.Config, mode configs.PoolingMode, pins configs.Pins) (*session.TransactionSettings, *session.Observing) {
 	silenced, raised := reasons(pins.Silence), reasons(pins.Raise)
 	j := judge(c, silenced, raised)

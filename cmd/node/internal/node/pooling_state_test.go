@@ -37,7 +37,7 @@ func pinnedFor(t *testing.T, n *nodetest.Node, r statement.Reason) float64 {
 	return v
 }
 
-// pinnedBy is the metric of clients that keep a backend for r.
+// pinnedBy returns the name of the metric that counts clients pinned for reason r.
 func pinnedBy(r statement.Reason) string {
 	return `proxy_connections_pinned{bucket_id="bucket-001",pin_reason="` + r.String() + `"}`
 }
@@ -142,12 +142,12 @@ func TestReadersAreWaitedFor(t *testing.T) {
 // A client gets its last backend again if no other client has used it.
 func TestLastBackendIsPreferred(t *testing.T) {
 	t.Parallel()
-	n := sharedNode(t, 3, sandbox.Options{}, withoutCatalog) // a late search would be such a client
+	n := sharedNode(t, 3, sandbox.Options{}, withoutCatalog) // a late catalog query would act as another client
 	a, b, c := n.Conn(t, "app1"), n.Conn(t, "app1"), n.Conn(t, "app1")
 	if err := execute(t, a, "CREATE TABLE numbered (id int IDENTITY(1, 1), v int)"); err != nil {
 		t.Fatal(err)
 	}
-	for _, db := range []*sql.Conn{b, c} { // two more backends, idle later than a's
+	for _, db := range []*sql.Conn{b, c} { // two more backends, which become idle after client a's
 		if err := execute(t, db, "CREATE TABLE #own (a int)"); err != nil {
 			t.Fatal(err)
 		}

@@ -39,7 +39,8 @@ func TestOnlyAcknowledgedFeaturesSeparateClients(t *testing.T) {
 	}
 }
 
-// The emulator, like SQL Server, disconnects if a packet is too large, or neither full nor the last.
+// The emulator, like SQL Server, disconnects if a packet is too large, or if a packet other than
+// the last is not full.
 func TestSmallPacketsServeAClientWithLargeOnes(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})

@@ -19,7 +19,7 @@ func procedureConfig(s *sandbox.Server, mode configs.PoolingMode, limit int) *co
 	return c
 }
 
-// "Cut over" and "Roll back" in docs/install.md.
+// This test follows "Cut over" and "Roll back" in docs/install.md.
 func TestCutOverAndRollBack(t *testing.T) {
 	t.Parallel()
 	s := nodetest.Server(t, sandbox.Options{})
@@ -62,7 +62,7 @@ func TestCutOverAndRollBack(t *testing.T) {
 	}
 }
 
-// "Enable" and "Return to session pooling" in docs/pooling.md.
+// This test follows "Enable" and "Return to session pooling" in docs/pooling.md.
 func TestSwitchToTransactionPoolingAndBack(t *testing.T) {
 	t.Parallel()
 	const clients, lowered = 4, 2
@@ -124,7 +124,7 @@ func TestSwitchToTransactionPoolingAndBack(t *testing.T) {
 	work(all, clients)
 }
 
-// "Change a password" and "Revoke access" in docs/security.md.
+// This test follows "Change a password" and "Revoke access" in docs/security.md.
 func TestChangePasswordAndRevokeAccess(t *testing.T) {
 	t.Parallel()
 	inBothModes(t, func(t *testing.T, mode configs.PoolingMode) {

@@ -83,8 +83,8 @@ func (c productClient) expectBoundHandle() {
 	}
 }
 
-// TestProducts runs what differs between servers through a node. The second client shares the
-// first one's only connection: at once in transaction pooling, afterwards in session pooling.
+// TestProducts tests the behavior that differs between server products through a node. The second client
+// shares the first one's only connection: at once in transaction pooling, afterwards in session pooling.
 func TestProducts(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"2022", "2025", "azure"} {

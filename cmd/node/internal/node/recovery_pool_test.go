@@ -99,7 +99,7 @@ func TestContextIsRecoveredOnlyForItsOwnUser(t *testing.T) {
 		}
 	}
 
-	// An older node seals the context for any driver.
+	// An older node puts the session context into the recovery data for every driver.
 	d := pooledCarrier(t, a, "")
 	d.do(context)
 	d.login.CltIntName = sqlClient

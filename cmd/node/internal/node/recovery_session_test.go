@@ -41,7 +41,7 @@ func TestTheServersRecoveryPasses(t *testing.T) {
 			if got := d.sees(); got != fresh || !d.Recoverable() {
 				t.Errorf("the next client begins with %s, recoverable %v", got, d.Recoverable())
 			}
-			if err := d.resume(b); err != nil { // without a change
+			if err := d.resume(b); err != nil { // recovers a session whose state is unchanged
 				t.Fatal(err)
 			}
 			if got := d.sees(); got != fresh {

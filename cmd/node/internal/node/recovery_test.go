@@ -89,7 +89,7 @@ func (d *carrier) resume(n *nodetest.Node) error {
 	return d.connect(n)
 }
 
-// sees returns the session as its client sees it.
+// sees queries the session's database, settings and context.
 func (d *carrier) sees() string {
 	d.t.Helper()
 	texts, err := tds.Texts(d.do(`SELECT CONCAT(DB_NAME(), '|', @@LANGUAGE, '|', @@DATEFIRST, '|', @@OPTIONS & 512, '|', @@LOCK_TIMEOUT, '|',
@@ -189,7 +189,7 @@ func TestTiedSessionsAreNotRecoverable(t *testing.T) {
 			t.Errorf("%s: recoverable %v", step.text, d.Recoverable())
 		}
 	}
-	// Transactions that the node begins by itself.
+	// Now test the transactions that the node itself begins.
 	for _, step := range []struct {
 		m    tds.TransMgr
 		free bool

@@ -78,7 +78,7 @@ type pendingReload struct {
 	rerouted routing.Changes
 }
 
-// prepareReload changes nothing. The routing lock must be held.
+// prepareReload reads and validates the configuration without applying it. The routing lock must be held.
 func prepareReload(n *Node, fallbacks int) (p pendingReload, err error) {
 	old := n.routing.Table()
 	if p.cfg, err = n.read(); err != nil {
@@ -101,7 +101,7 @@ func prepareReload(n *Node, fallbacks int) (p pendingReload, err error) {
 	return p, p.rerouted.Check(fallbacks)
 }
 
-// tryReload returns why a reload would fail. A node without files has nothing to refuse.
+// tryReload returns why a reload would fail. It returns nil for a node without configuration files.
 func tryReload(n *Node) error {
 	if n.read == nil {
 		return nil
@@ -158,7 +158,7 @@ func (n *Node) apply(cfg *configs.Config, accounts *keytabs.Set) console.Reloade
 	return r
 }
 
-// publishRouting makes sessions see the current configuration.
+// publishRouting makes the current configuration visible to sessions.
 func (n *Node) publishRouting() {
 	router := n.routing.Table().Router
 	r := session.Routing{

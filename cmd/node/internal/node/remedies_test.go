@@ -14,7 +14,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// problem is a way to cause a reason, with an attempt for each remedy that removes it.
+// problem is a test case that triggers one reason, such as a pin, with an attempt for each remedy.
 type problem struct {
 	reason string
 	schema []string
@@ -26,7 +26,7 @@ type problem struct {
 	symptom func(*trial) bool
 }
 
-// attempt is a node's configuration and what one client does. Its default is transaction pooling.
+// attempt is a node's configuration and the actions of one client. It defaults to transaction pooling.
 type attempt struct {
 	config  func(*configs.Config)
 	login   func(*tds.Login7)
@@ -54,7 +54,7 @@ type trial struct {
 	node     *nodetest.Node
 	login    tds.Login7
 	loginErr error
-	last     tdstest.Response // for a symptom to examine
+	last     tdstest.Response // the latest response, which problem.symptom may examine
 }
 
 // executeOnly is a login without VIEW DEFINITION.
@@ -126,7 +126,7 @@ func (r *trial) mustQuery(c *tdstest.Client, text string) tdstest.Response {
 	return response
 }
 
-// confirm waits until the cause has its symptom.
+// confirm runs the attempt that causes the problem, and waits for the symptom.
 func (p *problem) confirm(t *testing.T) {
 	r := p.try(t, p.cause)
 	if p.symptom != nil {
@@ -155,7 +155,7 @@ func (p *problem) follow(t *testing.T, fix attempt) {
 	})
 }
 
-// Each problem occurs without a remedy, and not with any one of them.
+// Each problem occurs without a remedy, and each of its remedies removes it.
 func TestRemedies(t *testing.T) {
 	t.Parallel()
 	for _, p := range problems() {
@@ -169,7 +169,7 @@ func TestRemedies(t *testing.T) {
 	}
 }
 
-// followedElsewhere has the tests of the remedies that need more than an attempt can set up.
+// followedElsewhere lists separate tests for remedies whose setup does not fit the attempt type.
 var followedElsewhere = map[[2]string]func(*testing.T){
 	{"integrated_security", "Set kerberos.keytab_file, and let the clients use Kerberos."}: TestKerberosClientsShareConnections,
 	{"federated_authentication", "Set auth.pool_entra_id: true."}:                          TestEntraClientsSharePoolsByIdentity,

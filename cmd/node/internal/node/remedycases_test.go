@@ -23,12 +23,12 @@ func problems() []problem {
 
 type fixes = map[string]attempt
 
-// released is a problem that one statement causes and another ends.
+// released returns a problem that the statement cause triggers and the statement release ends.
 func released(reason, cause, text, release string, schema ...string) problem {
 	return problem{reason: reason, schema: schema, cause: batches(cause), fixes: fixes{text: batches(cause, release)}}
 }
 
-// or adds a remedy that replaces the cause.
+// or adds a remedy, with the attempt to run in place of the one that causes the problem.
 func (p problem) or(text string, instead attempt) problem {
 	p.fixes[text] = instead
 	return p
@@ -125,7 +125,8 @@ func codePins() []problem {
 	}
 }
 
-// unpooledLogins use the log as their symptom, because the emulator rejects some of these logins.
+// unpooledLogins returns the problems of logins that are not pooled. Their symptom is a log entry,
+// because the emulator rejects some of these logins.
 func unpooledLogins() []problem {
 	login := func(reason, text string, change func(*tds.Login7)) problem {
 		return problem{reason: reason, cause: attempt{login: change}, fixes: fixes{text: {}}, symptom: func(r *trial) bool {
@@ -158,7 +159,7 @@ func unpooledLogins() []problem {
 	}
 }
 
-// gotError returns the symptom that the last response has an error of Sluice.
+// gotError returns a symptom function that checks the last response for a Sluice error.
 func gotError(cause refusal.Cause) func(*trial) bool {
 	return func(r *trial) bool {
 		e, failed := errors.AsType[*tds.ServerError](r.last.Err())
@@ -219,8 +220,8 @@ func findings() []problem {
 	}
 }
 
-// otherHolds are the reasons of SHOW POOLING that are not pins. TestReportStepsCanBeFollowed covers
-// the steps of the report.
+// otherHolds returns the problems for the reasons in SHOW POOLING that are not pins.
+// TestReportStepsCanBeFollowed covers the steps of the report.
 func otherHolds() []problem {
 	query, open := batches("SELECT 1"), batches("BEGIN TRAN SELECT 1")
 	enable := func(r *trial) {

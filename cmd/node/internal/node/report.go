@@ -27,7 +27,7 @@ func (n *Node) report(ctx context.Context, who, role string, q report.Query) rep
 	if q.Local {
 		return report.Build([]report.Part{n.observations(q)}, time.Now())
 	}
-	payload, _ := json.Marshal(reportRequest{console.NewCaller(n.config().Admin, who, role), q}) // plain values cannot fail
+	payload, _ := json.Marshal(reportRequest{console.NewCaller(n.config().Admin, who, role), q}) // encoding plain values cannot fail
 	var parts []report.Part
 	for _, r := range n.fleet.CallAll(ctx, reportTopic, payload) {
 		var part report.Part
@@ -120,7 +120,7 @@ func (n *Node) measureUse(ctx context.Context) {
 }
 
 // sampleUse records the bucket's demand. A measurement begins when the last observed client has
-// left, because those keep session pooling.
+// left, because observed clients stay in session pooling.
 func (rb *runningBucket) sampleUse(now time.Time) {
 	p, g := rb.pool, &rb.metrics.Governor.Gauges
 	if !p.measures.Load() || p.observed.Connected() > 0 {

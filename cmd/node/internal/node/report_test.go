@@ -118,7 +118,7 @@ func TestReportAgreesWithTransactionPooling(t *testing.T) {
 			if _, text := observing.Get(t, "health", "/debug/report"); strings.Contains(text, "hunter2") || strings.Contains(text, "471147114") {
 				t.Errorf("the report shows a literal:\n%s", text)
 			}
-			// After a reset, the peak is what clients hold now.
+			// After a reset of the report, the peak is the number of connections that clients hold now.
 			nodetest.Eventually(t, "the report has the same need", func() bool {
 				b := resetReport(t, observing).Buckets[0]
 				return b.Connections == 1 && (b.Needed == 1) == tc.held && b.NeededAtMost == b.Needed
@@ -146,7 +146,7 @@ func resetReport(t *testing.T, n *nodetest.Node) (r report.Report) {
 	return r
 }
 
-// Without a login for the bucket, procedures are not analyzed and the need is a range.
+// Without a login for the bucket, procedures are not analyzed and the connection estimate is a range.
 func TestReportOfUnreadProcedures(t *testing.T) {
 	t.Parallel()
 	n, s := observingNode(t, func(*configs.Config) {})

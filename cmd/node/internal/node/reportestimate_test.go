@@ -30,8 +30,8 @@ func newStage(t *testing.T, mode configs.PoolingMode, limit int) *stage {
 	s := &stage{t: t, server: nodetest.Server(t, sandbox.Options{Logins: logins})}
 	c := nodetest.Config(nodetest.Bucket("bucket-001", s.server, limit, "app1"))
 	c.Proxy.Pooling, c.Log.Level = mode, "info"
-	c.Pool.IdentityHold = 0 // it would make the result depend on timing
-	withoutCatalog(c)       // as would the connections of late lookups
+	c.Pool.IdentityHold = 0 // the identity hold would make the result depend on timing
+	withoutCatalog(c)       // late catalog lookups would also make it depend on timing
 	s.node, s.direct = nodetest.Start(t, c), nodetest.Conn(t, nodetest.DSN(s.server.Addr(), "app1"))
 	mustRun(t, s.direct, "CREATE TABLE barrier (arrived int) INSERT barrier VALUES (0)")
 	return s
@@ -103,8 +103,8 @@ func temporaryTablesOfSeveralLogins(s *stage) {
 	s.together(slices.Concat(second, first[:1]))
 }
 
-// The estimate is within 20% of the connections that transaction pooling opens when it may open
-// any number, and the workload also completes with the estimate as the limit.
+// The estimate is within 20% of the connections that transaction pooling opens without a limit, and
+// the workload also completes with the estimate as the limit.
 func TestReportEstimate(t *testing.T) {
 	t.Parallel()
 	for name, workload := range map[string]func(*stage){

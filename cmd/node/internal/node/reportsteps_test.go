@@ -15,7 +15,8 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// paste adds the keys of a report to the configuration of a node with one bucket, and reloads.
+// paste adds the settings that a report recommends to the configuration of a node with one bucket,
+// and reloads.
 func paste(t *testing.T, n *nodetest.Node, r report.Report) {
 	t.Helper()
 	var keys struct {

@@ -45,7 +45,8 @@ func TestReserveResolvesAPoolDeadlock(t *testing.T) {
 	}
 }
 
-// The client has just used the last connection, so its lease rests or is held for an identity value.
+// A new pin must not take the last connection, even if the client still has it from its previous
+// request, through a resting lease or an identity hold.
 func TestPinLeavesTheLastConnection(t *testing.T) {
 	t.Parallel()
 	for _, before := range []string{"SELECT 1", "INSERT t (a) VALUES (1)"} {

@@ -23,7 +23,7 @@ func (e unresettable) NewSession(spid int, o tsql.LoginOptions) (sandbox.EngineS
 
 func (unresettableSession) Reset(bool) {}
 
-// The analyzer is blind, so only the reset check stands between the clients.
+// The analyzer treats every request as harmless, so only the reset check isolates the clients.
 func TestFailedResetCheckStopsSharing(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -50,7 +50,7 @@ func TestFailedResetCheckStopsSharing(t *testing.T) {
 				if (inherited == 1) != (tc.off && i > 0) {
 					t.Errorf("client %d: inherited is %d", i, inherited)
 				}
-				if tc.pooling == configs.PoolingSession { // in transaction pooling, an idle client must give way
+				if tc.pooling == configs.PoolingSession { // in transaction pooling, the node must reclaim an idle client's connection
 					nodetest.Closing(t, db)
 				}
 			}

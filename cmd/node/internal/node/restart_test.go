@@ -33,7 +33,7 @@ func TestTheGoPoolGoesOnAfterARestart(t *testing.T) {
 					fill(t, db, 5)
 					n.End(func() { n.Drain() })
 					n = start()
-					for i := range 10 { // more than there are connections that the node has closed
+					for i := range 10 { // more requests than connections that the node has closed
 						var got int
 						if err := db.QueryRowContext(t.Context(), "SELECT @p1", i).Scan(&got); err != nil || got != i {
 							t.Errorf("%d, %v", got, err)
@@ -45,7 +45,7 @@ func TestTheGoPoolGoesOnAfterARestart(t *testing.T) {
 	}
 }
 
-// fill opens that number of connections in the pool.
+// fill opens the given number of connections in the pool.
 func fill(t *testing.T, db *sql.DB, connections int) {
 	t.Helper()
 	all := make([]*sql.Tx, connections)

@@ -34,8 +34,8 @@ func TestReadOnlyKeysAreRestored(t *testing.T) {
 	}
 }
 
-// A client in browse mode shares its connection, also after the node has read definitions
-// and options there.
+// A client in browse mode shares its connection, also after the node has read definitions and
+// options on that connection.
 func TestBrowseModeDoesNotPin(t *testing.T) {
 	t.Parallel()
 	n, _ := codeNode(t, 1, "CREATE PROCEDURE Answer AS SELECT 42")

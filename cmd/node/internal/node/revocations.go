@@ -11,16 +11,15 @@ import (
 	"sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 )
 
-// A node that finds a password refused warns the other nodes, so that the failed logins of the
-// whole fleet stay below the account lockout threshold.
+// When a server refuses a password, the node warns the other nodes, so that the failed logins of
+// the whole fleet stay below the account lockout threshold.
 
 const (
 	// topicRevoked reports one refusal. topicRevokedV2 adds that a test has shown the password
 	// to be changed. Releases that lack the second topic conclude that from two refusals.
 	topicRevoked   = "revoked.v1"
 	topicRevokedV2 = "revoked.v2"
-	// announceWithin bounds the wait for other nodes. One that misses the warning tries the
-	// password itself.
+	// announceWithin bounds the wait for other nodes. A node that misses the warning tries the password itself.
 	announceWithin = 2 * time.Second
 	// maxAnnouncing limits the warnings in progress; more are dropped.
 	maxAnnouncing = 64
@@ -42,7 +41,7 @@ func (r revocation) versions() map[string]revocation {
 	return all
 }
 
-// announceRevoked does not block.
+// announceRevoked warns the other nodes of a refused password. It does not block.
 func (n *Node) announceRevoked(r revocation) {
 	if n.announcing.Add(1) > maxAnnouncing {
 		n.announcing.Add(-1)

@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/actors/bucket"
 )
 
-// Every warning also goes out exactly as 0.3.1 writes it, and one from 0.3.1 is a single refusal.
+// Every warning is also sent in the exact format of 0.3.1. A warning from 0.3.1 counts as a single refusal.
 func TestReleasedPasswordWarning(t *testing.T) {
 	const released = `{"user":"app","database":"acme","hint":7,"bucket":"b1"}`
 	var r revocation

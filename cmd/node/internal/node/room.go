@@ -14,7 +14,7 @@ type room struct {
 	files   int // maximum file descriptors; 0: unlimited
 
 	lastError time.Time // when an error was last logged
-	errors    int       // since then
+	errors    int       // errors suppressed since lastError
 }
 
 const (

@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// serverIdentity is what a connection shows of its server.
+// serverIdentity identifies the server that a connection has reached.
 type serverIdentity struct {
 	endpoint netip.AddrPort
 	name     string // @@SERVERNAME in lower case; "" without a login
@@ -18,7 +18,7 @@ type serverIdentity struct {
 func identify(remote net.Addr, name string) serverIdentity {
 	endpoint, _ := netip.ParseAddrPort(remote.String()) // always valid for TCP
 	ip := endpoint.Addr().Unmap()
-	if ip == netip.IPv6Loopback() { // localhost is both
+	if ip == netip.IPv6Loopback() { // localhost resolves to both ::1 and 127.0.0.1
 		ip = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	}
 	return serverIdentity{netip.AddrPortFrom(ip, endpoint.Port()), strings.ToLower(name)}
@@ -36,7 +36,7 @@ func SameServers(buckets []configs.EffectiveBucket, tried []Trial) (warnings []s
 			x, y := tried[j].server, tried[i].server
 			named := x.name != "" && y.name != ""
 			switch {
-			case strings.EqualFold(a.Addr(), b.Addr()): // the configuration has a warning for that
+			case strings.EqualFold(a.Addr(), b.Addr()): // package configs already warns of identical addresses
 				continue
 			case !x.endpoint.IsValid() || x.endpoint.Port() != y.endpoint.Port(), named && x.name != y.name:
 				continue

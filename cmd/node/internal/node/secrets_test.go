@@ -26,7 +26,7 @@ func planted(what string) string { return "Planted-" + what + "-7Qz!" }
 // shapesOf returns the encodings in which a secret could leak.
 func shapesOf(secret string) []string {
 	wide := tds.AppendUTF16(nil, secret)
-	obfuscated := bytes.Clone(wide) // as LOGIN7 has it (MS-TDS 2.2.6.4)
+	obfuscated := bytes.Clone(wide) // LOGIN7's password encoding (MS-TDS 2.2.6.4)
 	for i, b := range obfuscated {
 		obfuscated[i] = (b<<4 | b>>4) ^ 0xA5
 	}
@@ -137,7 +137,7 @@ func fetch(t *testing.T, n *nodetest.Node, port, path, token string) string {
 	if resp.StatusCode != want && path != "/health" {
 		t.Errorf("%s answered %d, want %d", path, resp.StatusCode, want)
 	}
-	if zipped, err := gzip.NewReader(bytes.NewReader(b.Bytes())); err == nil { // a profile
+	if zipped, err := gzip.NewReader(bytes.NewReader(b.Bytes())); err == nil { // profiles are compressed
 		text, err := io.ReadAll(zipped)
 		if err != nil {
 			t.Fatal(err)

@@ -86,7 +86,7 @@ func TestOneConnectionServesAllDatabases(t *testing.T) {
 	}
 }
 
-// Whatever a client holds, and however it resets, it ends up in its login's database.
+// Whatever session state a client has, every kind of reset returns it to its login's database.
 func TestResetReturnsToOwnDatabase(t *testing.T) {
 	t.Parallel()
 	n, _ := sharingNode(t, sandbox.Options{}, true)
@@ -128,7 +128,7 @@ func TestResetReturnsToOwnDatabase(t *testing.T) {
 	}
 }
 
-// A contained user is not the server login of the same name and password.
+// A contained user does not share connections with a server login of the same name and password.
 func TestContainedUserDoesNotShare(t *testing.T) {
 	t.Parallel()
 	n, s := sharingNode(t, sandbox.Options{Contained: []sandbox.ContainedUser{{Database: "app2", Name: nodetest.User, Password: nodetest.Password}}}, true)
@@ -144,7 +144,7 @@ func TestContainedUserDoesNotShare(t *testing.T) {
 	}
 }
 
-// A request of a tenant whose database is gone runs nowhere.
+// A request of a tenant whose database is gone does not run in any other database.
 func TestSharedConnectionDoesNotOutliveADatabase(t *testing.T) {
 	t.Parallel()
 	n, s := sharingNode(t, sandbox.Options{}, true)

@@ -18,8 +18,8 @@ import (
 const pageTopic = "page/1"
 
 const (
-	pageAnswerWithin  = 5 * time.Second // for a node's answer
-	pageInspectWithin = time.Second     // for the actors and the ledger that a node asks
+	pageAnswerWithin  = 5 * time.Second // timeout for another node's response
+	pageInspectWithin = time.Second     // timeout for a node's queries to its actors and the ledger
 )
 
 type pageRequest struct {
@@ -32,7 +32,7 @@ func (n *Node) askNodes(ctx context.Context, who, role string, search *status.Se
 	return func(yield func(status.NodeAnswer) bool) {
 		ctx, cancel := context.WithTimeout(ctx, pageAnswerWithin)
 		defer cancel()
-		payload, _ := json.Marshal(pageRequest{console.NewCaller(n.config().Admin, who, role), search}) // plain values cannot fail
+		payload, _ := json.Marshal(pageRequest{console.NewCaller(n.config().Admin, who, role), search}) // encoding plain values cannot fail
 		for r := range n.fleet.CallEach(ctx, pageTopic, payload) {
 			a := status.NodeAnswer{Node: r.Node, Process: string(r.Process), Older: errors.Is(r.Err, fleet.ErrOlderVersion)}
 			switch {
@@ -58,7 +58,7 @@ func (n *Node) servePage(ctx context.Context, _ string, payload []byte) ([]byte,
 	if !r.Caller.Has(n.config().Admin, configs.RoleStats) {
 		return nil, errors.New("permission denied: the user or token does not have the role stats on this node")
 	}
-	// The overview is cached for all viewers, so one who leaves must not cut it short.
+	// The overview is cached for all viewers, so a viewer who disconnects must not cancel it.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pageInspectWithin)
 	defer cancel()
 	if r.Search == nil {

@@ -32,7 +32,7 @@ func codeNode(t *testing.T, limit int, definitions ...string) (*nodetest.Node, *
 	return nodetest.Start(t, c), direct
 }
 
-// pinsOf are the reasons for which clients keep a backend.
+// pinsOf returns the reasons for which clients keep a backend.
 func pinsOf(t *testing.T, n *nodetest.Node) string {
 	t.Helper()
 	var out []string
@@ -341,7 +341,7 @@ func TestUnreadCodeOfADroppedDatabase(t *testing.T) {
 	}
 }
 
-// With a single connection, code that ran unread in a transaction is read on that connection.
+// With a single connection, code that ran in a transaction before it was analyzed is read on that connection.
 func TestUnreadCodeIsReadOnItsOwnConnection(t *testing.T) {
 	t.Parallel()
 	n, _ := codeNode(t, 1, "CREATE PROCEDURE quiet AS SELECT 1", "CREATE PROCEDURE enter AS EXEC sp_set_session_context N'tenant', 7",
@@ -369,13 +369,13 @@ func TestUnreadCodeIsReadOnItsOwnConnection(t *testing.T) {
 	}
 }
 
-// A definition that was rolled back cannot be read any more, so what it has left is kept.
+// A definition that was rolled back cannot be read any more, so the session state that it left is kept.
 func TestRolledBackDefinition(t *testing.T) {
 	t.Parallel()
 	n, _ := codeNode(t, 4, "CREATE PROCEDURE p AS SELECT 1")
 	c := n.Conn(t, "app1")
 	executeAll(t, c, "BEGIN TRAN", "ALTER PROCEDURE p AS EXEC sp_set_session_context N'tenant', 7", "EXEC p", "ROLLBACK")
-	executeAll(t, n.Conn(t, "app1"), "EXEC p") // which reads the restored definition
+	executeAll(t, n.Conn(t, "app1"), "EXEC p") // makes the node read the restored definition
 	if got := tenantAfterATurn(t, n, c); got != 7 || pinsOf(t, n) != "unseen_code" {
 		t.Errorf("the client is tenant %d, and pinned by %q", got, pinsOf(t, n))
 	}
@@ -394,7 +394,7 @@ func TestDefinitionRolledBackByAnError(t *testing.T) {
 	if _, err := c.Query("SELECT 1/0"); err != nil {
 		t.Fatal(err)
 	}
-	executeAll(t, n.Conn(t, "app1"), "EXEC p") // which reads the restored definition
+	executeAll(t, n.Conn(t, "app1"), "EXEC p") // makes the node read the restored definition
 	run(t, c, "IF ISNULL(CAST(SESSION_CONTEXT(N'tenant') AS int), 0) <> 7 RAISERROR('the context is lost', 16, 1)")
 	if got := pinsOf(t, n); got != "unseen_code" {
 		t.Errorf("the client is pinned by %q", got)

@@ -18,10 +18,11 @@ import (
 )
 
 const (
-	// admitWithin is shorter than StartWithin, so that the old process learns the reason.
+	// admitWithin limits the wait for admission to the fleet. It is shorter than StartWithin, so that
+	// the old process receives the reason for a failure.
 	admitWithin = StartWithin - 10*time.Second
-	// idGap is more clients than the old process can accept while the new one starts. Both use
-	// different client ids, so KILL cannot hit the wrong client.
+	// idGap separates the client ids of the two processes, so that KILL cannot hit the wrong client.
+	// It exceeds the number of clients that the old process can accept while the new one starts.
 	idGap actor.ID = 1_000_000
 )
 
@@ -97,7 +98,7 @@ func (n *Node) awaitAdmission(ctx context.Context) error {
 	return nil
 }
 
-// follow takes over what the old process still has, as it releases it or when it dies.
+// follow takes over the old process's remaining resources, when it releases them or dies.
 func (n *Node) follow(old *handover.Predecessor) {
 	ctx := n.operators
 	await := func(step string, request any, do func()) {
@@ -123,11 +124,11 @@ func (n *Node) follow(old *handover.Predecessor) {
 	}
 }
 
-// runtimeState is what operators have changed on the console.
+// runtimeState holds the changes that operators have made on the console.
 type runtimeState struct {
 	Paused   []string        `json:"paused,omitempty"` // bucket ids in lower case
 	Disabled []string        `json:"disabled,omitempty"`
-	Pauses   json.RawMessage `json:"pauses"` // of clients
+	Pauses   json.RawMessage `json:"pauses"` // pauses of clients, as opposed to buckets
 	Moves    []byte          `json:"moves,omitempty"`
 }
 

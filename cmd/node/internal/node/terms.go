@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// terms returns the function that gives a session its client's limits; nil if the
-// configuration has none. verifiesNames means that users also applies to Windows or Entra ID accounts.
+// terms returns the function that gives a session its client's limits; nil if the configuration has
+// none. verifiesNames means that the users list also applies to Windows or Entra ID accounts.
 func terms(r *configs.Router, verifiesNames bool) func(session.Client) session.Terms {
 	c := r.Config()
 	bounded := c.Fairness.Tenant != configs.TenantOff || c.Clients.MaxPerAddress > 0 || c.Clients.LoginsPerAddress > 0
@@ -38,7 +38,7 @@ func terms(r *configs.Router, verifiesNames bool) func(session.Client) session.T
 			t.UserClients, t.UserLogins = u.MaxClients, u.LoginsPerSecond
 			t.User = bucket.Tenant{Name: bucket.FoldName(who.User), Most: u.MaxConnections}
 		}
-		if who.User == "" { // it could be any of these accounts, such as one that has chosen NTLM
+		if who.User == "" { // an unnamed client, such as one using NTLM, could be any of the accounts
 			t.Forbidden = t.Forbidden || slices.ContainsFunc(accounts, func(u configs.UserRule) bool {
 				return !u.MayUse(who.Bucket, who.Database) || u.Certificate != "" && u.Certificate != t.Certificate
 			})
@@ -47,8 +47,8 @@ func terms(r *configs.Router, verifiesNames bool) func(session.Client) session.T
 	}
 }
 
-// accountRules returns the entries of users, before the one for everyone, that can match the name of a
-// Windows or Entra ID account.
+// accountRules returns the entries of the users list that precede the catch-all entry and can match
+// the name of a Windows or Entra ID account.
 func accountRules(r *configs.Router) []configs.UserRule {
 	rules := r.Config().Users
 	if everyone := r.MatchUser(""); everyone >= 0 {

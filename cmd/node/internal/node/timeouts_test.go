@@ -32,7 +32,7 @@ func TestTimeoutsThroughDriver(t *testing.T) {
 		c.Users = []configs.UserRule{{User: "S*", Timeouts: configs.Timeouts{IdleTransactionTimeout: &short}}}
 		n := nodetest.Start(t, c)
 
-		db := n.Open(t, "app1", "app name", "patient") // only the statement that is to time out can do so
+		db := n.Open(t, "app1", "app name", "patient") // this route keeps the setup statements from timing out
 		db.SetMaxOpenConns(1)
 		if _, err := db.ExecContext(t.Context(), "CREATE TABLE late (n int)"); err != nil {
 			t.Fatal(err)

@@ -35,10 +35,10 @@ func target(c *configs.Config, b configs.EffectiveBucket) (*backend.Target, erro
 	}
 	name := b.BackendTLS.ServerName
 	if name == b.Host {
-		name = "" // a redirect changes the name
+		name = "" // use the dialed host's name, which a redirect can change
 	}
 	if net.ParseIP(b.Host) != nil {
-		t.ServerName = name // Azure SQL finds the server by its name, wherever it was reached
+		t.ServerName = name // Azure SQL needs the server's name even if it is dialed by IP address
 	}
 	switch b.BackendTLS.Mode {
 	case configs.BackendTLSOff:
@@ -122,7 +122,7 @@ func bucketLogin(b configs.EffectiveBucket, keytab *credential.Holder) *tds.Logi
 	}
 }
 
-// offer is the encryption that clients of TDS 7.x get.
+// offer returns the encryption that is offered to TDS 7.x clients.
 func offer(m configs.TLSMode) tds.Offer {
 	switch m {
 	case configs.TLSOff:
@@ -142,7 +142,7 @@ func errorStyle(c *configs.Config) refusal.Style {
 	return refusal.StyleSluice
 }
 
-// mapping keeps the digests of configured passwords, not the passwords.
+// mapping converts auth.users for the sessions. It stores digests in place of the clients' passwords.
 func mapping(c *configs.Config, creds *session.Credentials, k *keytabs.Set) session.Mapping {
 	m := session.Mapping{On: c.Auth.Mode == configs.AuthMapped, Accounts: map[string]session.Account{}}
 	for _, u := range c.Auth.Users {

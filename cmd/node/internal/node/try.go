@@ -15,7 +15,7 @@ const TriedDatabases = 100
 
 // Trial is the result of TryServer.
 type Trial struct {
-	Address  string // of the server that answered
+	Address  string // address of the server that responded
 	LoggedIn bool
 	// Unreachable has an error for each of the bucket's other servers that did not answer.
 	Unreachable []error
@@ -26,7 +26,8 @@ type Trial struct {
 }
 
 // TryServer connects to each of a bucket's servers. If the bucket has credentials, it also logs in
-// to its first databases as a node does, and runs the reset check. keytab is its login, if it has a keytab.
+// to its first databases as a node does, and runs the reset check. keytab is the bucket's Kerberos
+// credential, or nil.
 func TryServer(ctx context.Context, c *configs.Config, b configs.EffectiveBucket, keytab *credential.Holder) (tried Trial, err error) {
 	t, err := target(c, b)
 	if err != nil {

@@ -18,10 +18,10 @@ import (
 
 // The steps of an upgrade, in order. The old process asks for all but the last.
 const (
-	stepPrepare  = "prepare"  // start and join the ledger, but accept nothing; with an upgradeOffer
-	stepActivate = "activate" // accept clients; with the runtimeState
-	stepPeers    = "peers"    // open the ports for other nodes; with gossip addresses
-	stepLeft     = "left"     // the old process has ended; with whether servers confirmed all its disconnects
+	stepPrepare  = "prepare"  // start and join the ledger, but accept nothing; carries an upgradeOffer
+	stepActivate = "activate" // accept clients; carries the runtimeState
+	stepPeers    = "peers"    // open the ports for other nodes; carries gossip addresses
+	stepLeft     = "left"     // the old process has ended; reports whether servers confirmed all its disconnects
 	stepStopping = "stopping" // the new process shuts down gracefully
 )
 
@@ -39,20 +39,20 @@ type upgradeOffer struct {
 	State  runtimeState `json:"state"`
 }
 
-// upgradeState is a node's part in upgrades.
+// upgradeState holds a node's state for upgrades.
 type upgradeState struct {
 	next    func(context.Context, *Node) error // see Options.Next
 	running sync.Mutex                         // held during Upgrade
 	done    chan struct{}                      // closed when Upgrade has succeeded
 	ctx     context.Context                    // ends with CancelUpgrades
 	cancel  context.CancelFunc
-	reloads atomic.Uint64 // started since the new process was
+	reloads atomic.Uint64 // reloads begun since the new process was started
 
 	predecessor *handover.Link // nil unless an upgrade started this process
-	following   sync.WaitGroup // counts the goroutine that follows the predecessor
+	following   sync.WaitGroup // counts the goroutine that takes over from the predecessor
 }
 
-// Why there is no upgrade.
+// Errors that prevent an upgrade.
 var (
 	ErrNoNext    = errors.New("this node does not support in-place upgrades")
 	ErrUpgrading = errors.New("an upgrade or a shutdown is already in progress")
@@ -192,7 +192,7 @@ func (n *Node) Retire(next *handover.Successor, reload func()) error {
 	n.drain(func() bool { return n.sessions.Connections() > 0 }, crashed.Load)
 	cancel()
 	watching.Wait()
-	_ = step(next.Link, stepLeft, n.closedAtServers) // otherwise the new process assumes a crash
+	_ = step(next.Link, stepLeft, n.closedAtServers) // without this step, the new process assumes a crash
 	next.Close()
 	if crashed.Load() {
 		return handover.ErrCrashed

@@ -86,7 +86,7 @@ func TestStormsHaveTheirBounds(t *testing.T) {
 					t.Fatalf("only %d clients are let in: %v", served, err)
 				}
 			}
-			// One at a time, logins on a busy machine would stay below the rate limit.
+			// Log in concurrently, because sequential logins on a busy machine would stay below the rate limit.
 			results := make([]error, 48)
 			var burst sync.WaitGroup
 			for i := range results {

@@ -14,8 +14,8 @@ import (
 // vacateWithin bounds the wait for this node's connections to be closed.
 const vacateWithin = 2 * time.Second
 
-// Vacate has all nodes close their idle connections in a database of a bucket's
-// server, "" for all databases. It returns when they have, or after a while.
+// Vacate has all nodes close their idle connections in a database of a bucket's server, "" for all
+// databases. It returns when they have, or after a timeout.
 func (n *Node) Vacate(id, database string) { vacateFleet(n, id, fleet.Vacancy{Database: database}) }
 
 // vacateFleet is Vacate for a database or a login. It fills in the server's address.
