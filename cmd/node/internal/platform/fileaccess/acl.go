@@ -25,8 +25,8 @@ const (
 // Access rights of files and directories.
 const (
 	readData     = 0x1
-	writeData    = 0x2 // of a directory: add a file
-	appendData   = 0x4 // of a directory: add a subdirectory
+	writeData    = 0x2 // on a directory, the right to add a file
+	appendData   = 0x4 // on a directory, the right to add a subdirectory
 	deleteChild  = 0x40
 	deleteSelf   = 0x10000
 	writeACL     = 0x40000
@@ -40,7 +40,7 @@ const (
 	modifyAccess = 0x1301bf
 	fullAccess   = 0x1f01ff
 
-	// Any one of these is enough to get at a file's content, or to change it.
+	// Any one right in these masks is enough to read a file's content, or to change it.
 	reading = readData | genericRead | genericAll
 	writing = writeData | appendData | deleteChild | deleteSelf | writeACL | writeOwner | genericWrite | genericAll
 )
@@ -56,7 +56,7 @@ type entry struct {
 	sid         string
 	rights      uint32
 	deny        bool
-	inheritOnly bool // it applies only to what a directory contains
+	inheritOnly bool // the entry applies only to a directory's contents
 }
 
 // ServiceSID returns the SID of the virtual account NT SERVICE\name. Windows derives it from the
@@ -87,7 +87,7 @@ func (a acl) allows(rights uint32, sids ...string) bool {
 	return false
 }
 
-// public returns the groups of all local accounts that get any of the rights.
+// public returns the broad groups, such as Everyone and Users, that get any of the rights.
 func (a acl) public(rights uint32) (groups []string) {
 	for _, sid := range []string{sidEveryone, sidAuthenticated, sidUsers, sidInteractive} {
 		if a.allows(rights, sid) {
@@ -102,7 +102,7 @@ func (a acl) allowsService(rights uint32, sid string) bool {
 	return a.allows(rights, sid, sidEveryone, sidAuthenticated, sidUsers)
 }
 
-// isTrusted reports whether a SID administers the machine or is one of others.
+// isTrusted reports whether a SID administers the machine or is listed in others.
 func isTrusted(sid string, others []string) bool {
 	return sid == sidSystem || sid == sidAdministrators || sid == sidTrustedInstaller || slices.Contains(others, sid)
 }

@@ -31,10 +31,10 @@ func decode(sd *windows.SECURITY_DESCRIPTOR) (a acl, err error) {
 		a.owner = owner.String()
 	}
 	list, _, err := sd.DACL()
-	if err != nil || list == nil { // without a list, Windows allows everything
+	if err != nil || list == nil { // without an ACL, Windows allows everything
 		return acl{a.owner, []entry{{sid: sidEveryone, rights: fullAccess}}}, nil
 	}
-	const allowedIfCondition = 9 // ACCESS_ALLOWED_CALLBACK_ACE_TYPE, which begins like the others
+	const allowedIfCondition = 9 // ACCESS_ALLOWED_CALLBACK_ACE_TYPE; its first fields match the other ACE types
 	for i := range uint32(list.AceCount) {
 		var ace *windows.ACCESS_ALLOWED_ACE
 		if err := windows.GetAce(list, i, &ace); err != nil {
@@ -51,7 +51,7 @@ func decode(sd *windows.SECURITY_DESCRIPTOR) (a acl, err error) {
 	return a, nil
 }
 
-// grant adds an entry to an ACL. What a directory contains inherits it.
+// grant adds an entry to an ACL. A directory's contents inherit the entry.
 func grant(path string, isDir bool, e entry) (err error) {
 	defer func() {
 		if err != nil {
@@ -62,7 +62,7 @@ func grant(path string, isDir bool, e entry) (err error) {
 	if err != nil {
 		return err
 	}
-	var pinner runtime.Pinner // TrusteeValue hides the pointer
+	var pinner runtime.Pinner // TrusteeValue hides the pointer from the garbage collector
 	pinner.Pin(sid)
 	defer pinner.Unpin()
 	access := windows.EXPLICIT_ACCESS{
@@ -77,7 +77,7 @@ func grant(path string, isDir bool, e entry) (err error) {
 		return err
 	}
 	list, _, err := sd.DACL()
-	if err != nil || list == nil { // without a list, everyone has access already
+	if err != nil || list == nil { // without an ACL, everyone has access already
 		return err
 	}
 	what, private := windows.SECURITY_INFORMATION(windows.DACL_SECURITY_INFORMATION), !inherits(list)

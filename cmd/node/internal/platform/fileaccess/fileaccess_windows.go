@@ -71,7 +71,7 @@ func Create(path string, readers Readers) (*os.File, error) {
 	return open(path, windows.GENERIC_WRITE, sa, windows.CREATE_NEW)
 }
 
-// open opens a link itself, not its target.
+// open opens a file without following a link.
 func open(path string, access uint32, sa *windows.SecurityAttributes, disposition uint32) (*os.File, error) {
 	name, err := windows.UTF16PtrFromString(path)
 	if err != nil {
@@ -110,7 +110,7 @@ func hasTrustedOwner(f *os.File) bool {
 
 // Exposed returns the remedy if every local account can read a file, and otherwise "".
 func Exposed(path string) (remedy string) {
-	if absolute, err := filepath.Abs(path); err == nil && path != "" { // the user's prompt may be elsewhere
+	if absolute, err := filepath.Abs(path); err == nil && path != "" { // the user may run the remedy in another directory
 		path = absolute
 	}
 	if a, err := readACL(path); err == nil && a.public(reading) != nil {

@@ -39,7 +39,7 @@ type ServiceDir struct {
 	Service string
 }
 
-// maxEntries limits the size of a ServiceDir, all of which the service can read.
+// maxEntries limits the number of entries in a ServiceDir, because the service can read them all.
 const maxEntries = 5000
 
 // create creates the directory, or checks an existing one.
@@ -69,7 +69,7 @@ func (d ServiceDir) Check() error {
 		if count++; count > maxEntries {
 			return fmt.Errorf("%s contains more than %d files; give the service a directory of its own", d.Path, maxEntries)
 		}
-		if !e.IsDir() && !e.Type().IsRegular() { // its owner could redirect it later
+		if !e.IsDir() && !e.Type().IsRegular() { // a link's owner could redirect it later
 			return fmt.Errorf("%s is a link; replace it by a real file or directory", path)
 		}
 		a, err := readACL(path)
@@ -104,7 +104,7 @@ func (d ServiceDir) Grant(files, writable []string) error {
 			return err
 		}
 	}
-	for _, file := range files { // those that are elsewhere, or inherit nothing
+	for _, file := range files { // needed for files that are outside the directory, or inherit no permissions
 		a, err := readACL(file)
 		if err == nil && !a.allowsService(reading, sid) {
 			err = grant(file, false, entry{sid: sid, rights: readAccess})

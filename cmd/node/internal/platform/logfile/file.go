@@ -15,7 +15,7 @@ const (
 	retryRotation = 10 * time.Second
 )
 
-// file is a log file with its older parts. After any failure, the next write opens it again.
+// file is a log file with its rotated copies (parts). After any failure, the next write opens it again.
 type file struct {
 	path    string
 	maxSize int64
@@ -24,7 +24,7 @@ type file struct {
 
 	f         *os.File // nil if closed
 	size      int64
-	rotatedAt time.Time // of the last attempt
+	rotatedAt time.Time // time of the last attempt to rotate
 	rotateErr error
 }
 
@@ -46,7 +46,7 @@ func (l *file) write(p []byte) (int, error) {
 		}
 	}
 	if l.size >= 2*l.maxSize && l.rotateErr != nil {
-		l.close() // it may be truncated meanwhile
+		l.close() // someone may truncate the file before the next write
 		return 0, l.rotateErr
 	}
 	n, err := l.f.Write(p)

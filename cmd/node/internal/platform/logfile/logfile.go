@@ -22,7 +22,7 @@ type Writer struct {
 
 	mu      sync.Mutex
 	pending []byte
-	dropped int // lines
+	dropped int // number of dropped lines
 	closed  bool
 }
 

@@ -11,9 +11,9 @@ import (
 // underWay is longer than a thread takes to deliver a signal that it has received.
 const underWay = 20 * time.Millisecond
 
-// Await records terminating signals. came reports whether one has arrived, and restores their
-// default action where the kernel allows it: a binary that is executed next would not know of a
-// signal that this one has caught.
+// Await starts recording terminating signals. The returned function reports whether one has
+// arrived. It also restores their default action where the kernel allows it, because a signal that
+// this process catches would be lost when it executes the next binary.
 func Await(signals ...syscall.Signal) (came func() (bool, error)) {
 	c := make(chan os.Signal, 1)
 	for _, s := range signals {

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// action is the kernel's struct sigaction where the handler comes first.
+// action is the kernel's struct sigaction on architectures where the handler is the first field.
 type action struct {
 	handler, flags, restorer uintptr
 	mask                     uint64

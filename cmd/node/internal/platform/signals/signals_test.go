@@ -76,7 +76,8 @@ func awaitOne(before bool) (told bool, err error) {
 	return told, errors.Join(err, failed)
 }
 
-// toldAfterRestore gets SIGTERM between restore and the moment when Await looks.
+// toldAfterRestore receives SIGTERM after the default action is restored, but before Await checks
+// for signals.
 func toldAfterRestore() bool {
 	c := make(chan os.Signal, 1)
 	signal.Notify(c, syscall.SIGTERM)

@@ -37,7 +37,7 @@ func (one socket) keep() (word string, err error) {
 	}
 	var refused error
 	err = raw.Control(func(fd uintptr) {
-		_, refused = unix.FcntlInt(fd, unix.F_SETFD, 0) // without FD_CLOEXEC
+		_, refused = unix.FcntlInt(fd, unix.F_SETFD, 0) // clears FD_CLOEXEC
 		word = strconv.Itoa(int(fd))
 	})
 	if one.systemd {

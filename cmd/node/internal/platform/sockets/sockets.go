@@ -16,8 +16,8 @@ import (
 	"syscall"
 )
 
-// The variables with which systemd passes sockets, from descriptor 3 on, and the one with which
-// Exec does: a list of descriptors, with the suffix "s" for those that systemd holds too.
+// Environment variables that pass sockets. systemd passes them from descriptor 3 on. Exec sets
+// keptVariable to a list of descriptors, with the suffix "s" for those that systemd holds too.
 const (
 	systemdPID   = "LISTEN_PID"
 	systemdCount = "LISTEN_FDS"
@@ -109,7 +109,7 @@ func open(fd int) (socket, error) {
 	return socket{file: f, addr: addr}, nil
 }
 
-// Listen returns the socket that was given for the port of address, or opens the port.
+// Listen returns the inherited socket for the port of address, or opens the port.
 func (s *Sockets) Listen(lc *net.ListenConfig, address string) (net.Listener, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -123,7 +123,7 @@ func (s *Sockets) Listen(lc *net.ListenConfig, address string) (net.Listener, er
 	}
 	one := s.given[i]
 	if !one.systemd {
-		// From now on the listener alone keeps it open.
+		// From now on, only the listener keeps the socket open.
 		s.given = slices.Delete(s.given, i, i+1)
 		defer one.file.Close()
 		if !covers(one.addr.IP, host) {
@@ -138,8 +138,8 @@ func (s *Sockets) Listen(lc *net.ListenConfig, address string) (net.Listener, er
 	return &listener{l.(*net.TCPListener), lc.KeepAliveConfig}, nil
 }
 
-// covers reports whether a socket bound to have satisfies the configured host. It does not resolve
-// host names.
+// covers reports whether a socket bound to the address have satisfies the configured host. It does
+// not resolve host names.
 func covers(have net.IP, host string) bool {
 	want := net.ParseIP(host)
 	switch {

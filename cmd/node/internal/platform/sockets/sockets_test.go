@@ -153,7 +153,7 @@ func TestMistakesOfAHandover(t *testing.T) {
 			t.Errorf("%s=%s: %v", bad.variable, bad.value, err)
 		}
 	}
-	// Meant for another process, such as the shell that started this one.
+	// These variables are meant for another process, such as the shell that started this one.
 	t.Setenv(systemdPID, "1")
 	t.Setenv(systemdCount, "1000000")
 	if _, err := Inherited(); err != nil {

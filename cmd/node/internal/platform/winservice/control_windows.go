@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/windows/svc/mgr"
 )
 
-// Installed is a service that the service manager knows.
+// Installed is a service that is registered with the service manager.
 type Installed struct {
 	Service
 	Program string
@@ -50,7 +50,7 @@ func Open(name string) (*Installed, error) {
 func commandLine(s *mgr.Service) ([]string, error) {
 	var buffer struct {
 		windows.QUERY_SERVICE_CONFIG
-		_ [8000]byte // for its strings; the whole may be at most 8 KiB
+		_ [8000]byte // space for the strings; the whole structure may be at most 8 KiB
 	}
 	var needed uint32
 	if err := windows.QueryServiceConfig(s.Handle, &buffer.QUERY_SERVICE_CONFIG, uint32(unsafe.Sizeof(buffer)), &needed); err != nil {
@@ -106,7 +106,7 @@ func (i *Installed) Stop(ctx context.Context, draining func()) (wasRunning bool,
 		if s.State != svc.StopPending && s.Accepts&svc.AcceptStop != 0 {
 			_, refused = i.handle.Control(svc.Stop)
 			if errors.Is(refused, windows.ERROR_SERVICE_CANNOT_ACCEPT_CTRL) || errors.Is(refused, windows.ERROR_SERVICE_NOT_ACTIVE) {
-				refused = nil // its state has just changed
+				refused = nil // the service's state has just changed
 			}
 		}
 		return s.State == svc.Stopped || refused != nil

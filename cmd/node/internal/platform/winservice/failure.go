@@ -45,7 +45,7 @@ func watch(path string) func() bool {
 	}
 }
 
-// maxCrashSize is the size above which the crash file is set aside, in place of the previous one.
+// maxCrashSize is the size above which the crash file is renamed, replacing the previous .old file.
 const maxCrashSize = 4 << 20
 
 func (s Service) openCrashFile() (*os.File, error) {

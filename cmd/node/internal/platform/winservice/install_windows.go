@@ -56,7 +56,7 @@ func (i *Installed) Configure(drainTime time.Duration) (warnings []string, err e
 		{"restart after a crash", i.handle.SetRecoveryActions(restarts, uint32(time.Hour/time.Second))},
 		{"restart after an error", i.handle.SetRecoveryActionsOnNonCrashFailures(true)},
 		{"the preshutdown timeout", change(windows.SERVICE_CONFIG_PRESHUTDOWN_INFO, milliseconds(max(drainTime+closeTime, minPreshutdown)))},
-		// With this, the permissions of the files still apply if the service is given another account.
+		// With a service SID, the file permissions still apply if the service is given another account.
 		{"the service SID", change(windows.SERVICE_CONFIG_SERVICE_SID_INFO, windows.SERVICE_SID_TYPE_UNRESTRICTED)},
 	} {
 		if errors.Is(setting.err, windows.ERROR_INVALID_LEVEL) {
@@ -65,7 +65,7 @@ func (i *Installed) Configure(drainTime time.Duration) (warnings []string, err e
 			return nil, fmt.Errorf("cannot configure %s: %w", setting.name, explain(setting.err))
 		}
 	}
-	// The package has no error value for a source that exists.
+	// Package eventlog has no sentinel error for a source that already exists.
 	if err := eventlog.InstallAsEventCreate(i.Name, eventlog.Info|eventlog.Warning|eventlog.Error); err != nil && !strings.HasSuffix(err.Error(), "already exists") {
 		return nil, fmt.Errorf("cannot register the event source: %w", err)
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Node is a node that serves.
+// Node is the service's handle on a running node.
 type Node struct {
 	// Reload asks for a reload, without waiting for it.
 	Reload func()
@@ -16,7 +16,7 @@ type Node struct {
 	DrainTime func() time.Duration
 }
 
-// request is what the service manager asks for.
+// request is a command from the service manager.
 type request int
 
 const (
@@ -32,17 +32,17 @@ const (
 	stopping
 )
 
-// progress is what the service tells the service manager.
+// progress is the status that the service reports to the service manager.
 type progress struct {
 	phase      phase
 	checkpoint uint32        // it increases while the service starts or stops
-	waitHint   time.Duration // how much longer that can take
+	waitHint   time.Duration // how much longer the start or stop may take
 }
 
 const (
 	checkpointInterval = time.Second
 	startHint          = 30 * time.Second
-	// closeTime is allowed after the drain, for closing backends and releasing slots.
+	// closeTime is the time allowed after the drain, for closing backends and releasing slots.
 	closeTime = 30 * time.Second
 )
 

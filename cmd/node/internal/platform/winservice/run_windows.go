@@ -103,7 +103,7 @@ func (h handler) event(write func(*eventlog.Log, uint32, string) error, id uint3
 }
 
 // translate passes on the service manager's requests until done is closed. An interrogation needs
-// no answer, because every change of status is reported.
+// no response, because every change of status is reported.
 func translate(changes <-chan svc.ChangeRequest, done <-chan struct{}) <-chan request {
 	meanings := map[svc.Cmd]request{svc.Stop: stopRequest, svc.PreShutdown: stopRequest, svc.Shutdown: stopRequest, svc.ParamChange: reloadRequest}
 	requests := make(chan request)

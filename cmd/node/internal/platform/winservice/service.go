@@ -43,7 +43,7 @@ func CheckName(name string) error {
 	return nil
 }
 
-// arguments returns what the service manager passes to the binary.
+// arguments returns the command-line arguments with which the service manager starts the binary.
 func (s Service) arguments() []string {
 	return []string{"service", "run", "--name", s.Name, "--dir", s.Dir}
 }
