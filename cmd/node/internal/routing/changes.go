@@ -13,8 +13,8 @@ import (
 // in the directory, and routes.
 type Changes struct {
 	Moved int // names that reach another server
-	// FallBack counts those of them that no setting reassigns: their own has disappeared, and a more
-	// general one applies. An incomplete file looks the same, so an operator must confirm them.
+	// FallBack counts the moved names that no setting reassigns: their own setting was removed, and a more
+	// general one applies. An incomplete file has the same effect, so an operator must confirm them.
 	FallBack int
 	examples []string
 }
@@ -24,7 +24,7 @@ const maxExamples = 3
 // precedence has the steps of routing, from the most specific.
 var precedence = []configs.RoutedBy{configs.ByRoute, configs.ByDirectory, configs.ByDatabaseList, configs.ByServerName, configs.ByDefaultBucket, configs.ByOnlyBucket}
 
-// Compare returns the effect of replacing old with next. A refusal is not another server.
+// Compare returns the effect of replacing old with next. A refused login does not count as moved.
 func Compare(old, next *Table) Changes {
 	c := comparison{old: old, next: next, routes: map[configs.Login]bool{}}
 	for _, r := range next.Router.Config().Routes {
@@ -32,9 +32,9 @@ func Compare(old, next *Table) Changes {
 			c.routes[sample(r)] = true
 		}
 	}
-	// A name counts under the step that decides it, so it counts once.
+	// Count each name only for the routing step that decides it, to avoid counting it twice.
 	cfg := old.Router.Config()
-	typical := map[string]configs.Login{"": {}} // one known name for each new bucket
+	typical := map[string]configs.Login{"": {}} // one sample login for each bucket of the new table
 	known := func(l configs.Login, by configs.RoutedBy) {
 		from, to := old.Resolve(l), next.Resolve(l)
 		typical[to.Bucket] = l

@@ -7,8 +7,8 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// FindDatabase reports whether the directory, a bucket's list or a route names a database. A rule
-// that matches every name does not count. Otherwise it returns the nearest name that they have.
+// FindDatabase reports whether the directory, a bucket's list or a route names a database. A rule that
+// matches every name does not count. If the name is not found, nearest is the most similar known name.
 func (t *Table) FindDatabase(name string) (found bool, nearest string) {
 	c := t.Router.Config()
 	var names []string
@@ -33,8 +33,8 @@ func (t *Table) FindDatabase(name string) (found bool, nearest string) {
 	return false, configs.Nearest(name, names)
 }
 
-// FindUser is FindDatabase for a user. Only a directory of users is a list of them, so without one
-// every name is found.
+// FindUser is like FindDatabase, for a user name. Only a directory keyed by user lists all users,
+// so without such a directory every name counts as found.
 func (t *Table) FindUser(name string) (found bool, nearest string) {
 	c := t.Router.Config()
 	if t.Directory == nil || c.Directory.Key != configs.DirectoryByUser {
@@ -48,7 +48,8 @@ func (t *Table) FindUser(name string) (found bool, nearest string) {
 	return t.findInDirectory(name, nil)
 }
 
-// findInDirectory looks for a name, and otherwise for the nearest one there or among some others.
+// findInDirectory looks a name up in the directory. If it is missing, nearest is the most similar
+// name in the directory or in others.
 func (t *Table) findInDirectory(name string, others []string) (found bool, nearest string) {
 	if _, found := t.Directory.Lookup()(name); found {
 		return true, ""

@@ -15,11 +15,11 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Options are what Live needs from its node.
+// Options are the dependencies that Live gets from its node.
 type Options struct {
 	Sessions *session.Server
 	Log      *slog.Logger
-	Names    Store // for the directory's names; nil without a fleet
+	Names    Store // shares the directory's names with the fleet; nil without a fleet
 	// WithCredential adds the node's Kerberos credential, if any, for a query of the directory. It is
 	// called with the lock held.
 	WithCredential func(context.Context) context.Context
@@ -29,7 +29,7 @@ type Options struct {
 type Live struct {
 	o     Options
 	table atomic.Pointer[Table]
-	first *configs.Router // of the configuration at startup
+	first *configs.Router // router for the configuration at startup
 
 	// updating is held from a read until its result is in force, so that a slow read never replaces
 	// the result of a later one.
@@ -59,8 +59,8 @@ func Open(ctx context.Context, c *configs.Config, o Options) (*Live, error) {
 // Table returns the table in force.
 func (l *Live) Table() *Table { return l.table.Load() }
 
-// Lock excludes other updates, for an operator's command. It cancels a read for logins, so that
-// clients cannot make an operator wait for a hung query.
+// Lock excludes other updates, for an operator's command. It cancels a directory read that logins
+// have triggered, so that clients cannot make an operator wait for a hung query.
 func (l *Live) Lock() {
 	if cancel := l.cancelReread.Load(); cancel != nil {
 		(*cancel)()
@@ -85,7 +85,7 @@ func (l *Live) Prepare(ctx context.Context, c *configs.Config) (*Table, error) {
 	case state.MissingBucket(c) != "":
 		return nil, fmt.Errorf("%w; the last good mapping still uses bucket %s", state.Err, state.MissingBucket(c))
 	case slices.ContainsFunc(configs.Compare(l.Table().Router.Config(), c).Changed, func(c configs.BucketChange) bool { return c.Databases }):
-		// A name that has gone from a list into the directory would be refused.
+		// A name that has moved from a bucket's list into the directory would be refused.
 		return nil, fmt.Errorf("%w; buckets[].databases cannot change until the directory can be read", state.Err)
 	}
 	return NewTable(c, state), nil

@@ -10,7 +10,7 @@ import (
 // Store is a value that the nodes of a fleet share.
 type Store interface {
 	Load(ctx context.Context) ([]byte, error)
-	// Swap returns false if the stored value is not old.
+	// Swap stores next if the stored value equals old, and otherwise returns false.
 	Swap(ctx context.Context, old, next []byte) (bool, error)
 }
 

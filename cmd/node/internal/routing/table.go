@@ -1,6 +1,6 @@
-// Package routing answers which server a login reaches. A Table is the answer at one time, and
-// Live keeps a node's table current.
-// The rules and their precedence are in [configs.Router]; package directory adds those of the tenant directory.
+// Package routing determines which server a login reaches. A Table is a snapshot of the routing,
+// and Live keeps a node's table current. The rules and their precedence are in [configs.Router];
+// package directory adds those of the tenant directory.
 package routing
 
 import (

@@ -19,7 +19,7 @@ const headLines = 50
 // null is how SSMS and sqlcmd write NULL.
 const null = "NULL"
 
-// What sqlcmd and SSMS write around a result, in any language.
+// Patterns for the lines that sqlcmd and SSMS write around a result, in any language.
 var (
 	dashes = regexp.MustCompile(`^-+$`)
 	// trailer matches a whole line with the row count or the completion time.
@@ -53,7 +53,7 @@ func parseCSV(r io.Reader, key configs.DirectoryKey, bucketIDs []string) (*Mappi
 	}
 	var data strings.Builder
 	for i, line := range head {
-		if i >= l.skip { // skipped lines stay as empty ones, for the line numbers
+		if i >= l.skip { // skipped lines become empty lines, to preserve line numbers
 			data.WriteString(line)
 		}
 		data.WriteByte('\n')
@@ -86,9 +86,9 @@ type csvParser struct {
 	layout
 	*builder
 	rivals     rivals
-	lastLine   int    // of the latest entry
-	lastBucket string // as written there
-	lastColumn int    // the last one in that line
+	lastLine   int    // line number of the latest entry
+	lastBucket string // bucket of that entry, as written
+	lastColumn int    // index of the last column in that line
 }
 
 func (p *csvParser) readRows(r *csv.Reader) error {

@@ -98,7 +98,7 @@ func TestNamesWithSpacesInAlignedText(t *testing.T) {
 	}
 }
 
-// These were read correctly before ambiguous columns became an error.
+// These files were read correctly before ambiguous columns became an error.
 func TestOtherColumnsThatAreNotAmbiguous(t *testing.T) {
 	for text, warnings := range map[string]int{
 		"Name,DatabaseServer,db_size,Bucket\na,s1,1,b1\nb,s2,2,b2\n": 0,
@@ -165,7 +165,7 @@ func TestRejectedFiles(t *testing.T) {
 	}
 }
 
-// Wherever a file is cut off, no name gets another bucket than in the whole file.
+// Wherever a file is cut off, no name gets a different bucket than in the whole file.
 func TestTruncationNeverMisroutes(t *testing.T) {
 	const rows = "database,bucket\r\nt1,b12\r\n\"t12\",\"b12\"\r\nü,b1\r\nt3,b12\r\n"
 	for _, text := range []string{rows, utf16(unicode.LittleEndian, unicode.UseBOM, rows), "db      bucket\n------- ------\nt1 b1 x b12\nt2      b12\n", "bucket,database\nb1,t1\nb12,t23\nb1,t2\n", "b,t,bucket,name\n,,b1,t1\n,,b12,t23\n,,b1,t2\n"} {

@@ -70,8 +70,8 @@ func sameVersion(a, b os.FileInfo) bool {
 	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
 }
 
-// Outdated reports whether the source may have changed since the latest read. A query always may
-// have. A changed file is given time to settle.
+// Outdated reports whether the source may have changed since the latest read. That is always true
+// of a query. A changed file is given time to settle.
 func (s *State) Outdated(ctx context.Context, d configs.Directory) bool {
 	if s == nil || d.File == "" {
 		return s != nil

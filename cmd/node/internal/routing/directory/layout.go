@@ -64,8 +64,8 @@ func detectLayout(lines []string, key configs.DirectoryKey, isBucket func(string
 	return l, nil
 }
 
-// skipMessages returns the first line from some position on that is neither blank nor the message
-// of a USE.
+// skipMessages returns the index of the first line, starting at from, that is neither blank nor the
+// message of a USE.
 func skipMessages(lines []string, from int) int {
 	for from < len(lines) && (trim(lines[from]) == "" || contextChange.MatchString(trim(lines[from]))) {
 		from++
@@ -81,7 +81,7 @@ func isHeader(cells []string, key configs.DirectoryKey) bool {
 func newCSVReader(r io.Reader, delimiter rune) *csv.Reader {
 	c := csv.NewReader(r)
 	c.Comma, c.FieldsPerRecord, c.ReuseRecord = delimiter, -1, true
-	c.TrimLeadingSpace = delimiter != '\t' // it would swallow empty cells
+	c.TrimLeadingSpace = delimiter != '\t' // with tabs, trimming would drop empty cells
 	return c
 }
 

@@ -11,8 +11,8 @@ type Logins struct {
 	Unlisted *Unlisted
 }
 
-// unknown returns the name that a login lacks a bucket for in the directory, or "" if a newer
-// directory is not expected to route it. refused means that nothing else routes it either.
+// unknown returns the login's name if the directory has no bucket for it, or "" if a newer
+// directory is not expected to route it. refused means that no other rule routes it either.
 func (d Logins) unknown(l configs.Login) (name string, refused bool) {
 	c, decision := d.Router.Config().Directory, d.Router.Route(l, d.Mapping.Lookup)
 	switch {

@@ -32,7 +32,7 @@ var errEmpty = errors.New("no entries")
 // Mapping is the content of a directory. It is immutable once it has been read.
 type Mapping struct {
 	entries map[string]entry // by folded name
-	buckets []string         // ids; the first is "", for unassigned names
+	buckets []string         // bucket ids; the first is "", for unassigned names
 	counts  []int            // names per bucket
 	// missing has the last bucket of names that the source lacks, by folded name; see KeepMissing.
 	missing map[string]string

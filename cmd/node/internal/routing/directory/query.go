@@ -77,7 +77,7 @@ func runQuery(ctx context.Context, db *sql.DB, d configs.Directory, bucketIDs []
 		return nil, err
 	}
 	defer func() { _ = conn.Close() }()
-	// Only closingDialer interrupts the query, so that a timeout takes one path.
+	// Only closingDialer interrupts the query, so that every timeout is handled the same way.
 	rows, err := conn.QueryContext(context.WithoutCancel(ctx), d.Query)
 	if err != nil {
 		return nil, err

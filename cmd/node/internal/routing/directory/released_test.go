@@ -17,7 +17,7 @@ func releasedConfig(t *testing.T) *configs.Config {
 // Release 0.3.1 wrote the copy, and chose its name. Never regenerate it.
 func TestReleasedCopyStartsANode(t *testing.T) {
 	c := releasedConfig(t)
-	// A node accepts only a copy that its own user owns, which a checkout need not be.
+	// A node accepts only a copy that its own user owns, and the checkout may belong to another user.
 	if err := os.CopyFS(c.Limits.StateDir, os.DirFS("testdata/0.3.1")); err != nil {
 		t.Fatal(err)
 	}

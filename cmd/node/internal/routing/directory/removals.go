@@ -28,8 +28,9 @@ func KeepMissing(previous iter.Seq2[string, string], listed func(name string) bo
 	return kept
 }
 
-// Reroutes returns the last argument of KeepMissing for a configuration. A refusal is not another
-// server. For a name without a configured bucket, whose logins are refused, every server is.
+// Reroutes returns the reroutes function that KeepMissing needs. A login that would be refused does
+// not count as rerouted. If a name has no configured bucket, its logins are refused now, so
+// reaching any server counts as rerouted.
 func Reroutes(c *configs.Config) func(name, bucket string) bool {
 	router, servers := configs.NewRouter(c), map[string]string{}
 	for _, b := range c.EffectiveBuckets() {
@@ -63,13 +64,13 @@ func (m *Mapping) keepFrom(previous *Mapping, c *configs.Config) error {
 // Missing returns the number of names that the source lacks, and that keep their last bucket.
 func (m *Mapping) Missing() int { return len(m.missing) }
 
-// IsMissing reports whether name is one of them.
+// IsMissing reports whether the source lacks name, and the name keeps its last bucket.
 func (m *Mapping) IsMissing(name string) bool {
 	_, found := m.missing[keyOf(name)]
 	return found
 }
 
-// MissingNames returns them in order, and in lower case.
+// MissingNames returns the missing names, sorted and in lower case.
 func (m *Mapping) MissingNames() []string {
 	names := slices.Sorted(maps.Keys(m.missing))
 	for i, name := range names {
@@ -78,7 +79,7 @@ func (m *Mapping) MissingNames() []string {
 	return names
 }
 
-// MissingWarning describes them for an operator. It is "" if there are none.
+// MissingWarning describes the missing names for an operator. It is "" if there are none.
 func (m *Mapping) MissingWarning() string {
 	if len(m.missing) == 0 {
 		return ""
@@ -87,8 +88,8 @@ func (m *Mapping) MissingWarning() string {
 		len(m.missing), examples(maps.Keys(m.missing)))
 }
 
-// Confirmation is an operator's consent to removals: to that of Name, or else to all of them if
-// there are Count. The count keeps it from covering names that the operator has not seen.
+// Confirmation is an operator's consent to remove Name or, without a Name, all missing names if
+// their number equals Count. The count keeps it from covering names that the operator has not seen.
 type Confirmation struct {
 	Name  string
 	Count int

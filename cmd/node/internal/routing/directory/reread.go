@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// maxWait is how long a login waits for a read, and maxWaiting how many do at a time. A waiting
-	// login counts as a client, so a flood of unknown names must not wait in full.
+	// maxWait is how long a login waits for a read, and maxWaiting how many logins may wait at once.
+	// A waiting login counts as a client, so only part of a flood of unknown names may wait.
 	maxWait    = 3 * time.Second
 	maxWaiting = 256
 	// A read is followed by a pause of pauseFactor times its duration, within these limits.
@@ -26,12 +26,12 @@ type Rereader struct {
 	mu        sync.Mutex
 	next      chan struct{} // closed after the next read; nil: none is requested
 	waiting   int
-	began     time.Time     // of the read in progress; zero: there is none
-	took      time.Duration // the last read
-	notBefore time.Time     // the end of its pause
+	began     time.Time     // start of the read in progress; zero if there is none
+	took      time.Duration // duration of the last read
+	notBefore time.Time     // end of the pause after the last read
 }
 
-// NewRereader returns a Rereader, which needs Run.
+// NewRereader returns a Rereader. The caller must call Run.
 func NewRereader() *Rereader { return &Rereader{requested: make(chan struct{}, 1)} }
 
 func pauseAfter(took time.Duration) time.Duration {
@@ -39,8 +39,8 @@ func pauseAfter(took time.Duration) time.Duration {
 }
 
 // Request asks for a read. It returns a function that waits for it and must be called, or nil if
-// waiting is pointless because the read would end too late. With hurry, it also returns nil if the
-// read cannot begin now.
+// waiting is pointless because the read would end too late. If hurry is set, it also returns nil if
+// the read cannot begin now.
 func (r *Rereader) Request(hurry bool) (wait func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// slowSource is a query in virtual time.
+// slowSource simulates a slow directory query in virtual time.
 type slowSource struct {
 	*Rereader
 	begun, ended atomic.Int64
@@ -60,7 +60,7 @@ func TestFloodOfUnknownNames(t *testing.T) {
 				s := startSource(t, tt.takes, tt.result)
 				var logins sync.WaitGroup
 				tick := time.Tick(20 * time.Millisecond)
-				for i := range 3000 { // a minute
+				for i := range 3000 { // lasts one minute of virtual time
 					logins.Go(func() {
 						before := s.begun.Load()
 						d := waited(s.Request(false))

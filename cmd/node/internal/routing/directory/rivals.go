@@ -8,21 +8,21 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// rivalEndings end the titles of columns that may hold what a login names.
+// rivalEndings are the title suffixes of columns that may contain the name used in logins.
 var rivalEndings = map[configs.DirectoryKey][]string{
 	configs.DirectoryByDatabase:   {"database", "databasename", "db", "dbname", "catalog", "catalogname"},
 	configs.DirectoryByUser:       {"user", "username", "login", "loginname"},
 	configs.DirectoryByServerName: {"servername", "host", "hostname"},
 }
 
-// A rival is a column such as CatalogName, beside a name column with a generic title such as
-// TenantName. Its values decide whether the source is ambiguous: it is not if they equal the names,
-// or if they repeat and so do not identify a tenant.
+// A rival is a second candidate for the name column, such as CatalogName when the chosen column has
+// a generic title such as TenantName. Its values decide whether the source is ambiguous: it is not
+// if they equal the names, or if they repeat and so do not identify a tenant.
 type rival struct {
 	column        int
 	title, chosen string
-	names         map[string]string // folded, by the rival's folded value; nil once a value has repeated
-	difference    string            // the first one; "": there is none
+	names         map[string]string // folded names, by the rival's folded value; nil once a value has repeated
+	difference    string            // the first name and value that differ; "" if there are none
 }
 
 type rivals []rival
@@ -39,7 +39,7 @@ func rivalsOf(header []string, at columns, key configs.DirectoryKey) (found riva
 	return found
 }
 
-// see notes the rival's value in the row of a name.
+// see records the rival column's value in the row of a name.
 func (r *rival) see(name, value string) {
 	if r.names == nil || value == "" || value == null {
 		return
@@ -49,7 +49,7 @@ func (r *rival) see(name, value string) {
 		r.names = nil
 		return
 	}
-	r.names[strings.Clone(valueKey)] = strings.Clone(nameKey) // they may be part of a long record
+	r.names[strings.Clone(valueKey)] = strings.Clone(nameKey) // the strings may be slices of a long record
 	if valueKey != nameKey && r.difference == "" {
 		r.difference = fmt.Sprintf("%.130q or %.130q", name, value)
 	}

@@ -76,7 +76,7 @@ func save(path, source string, m *Mapping, read time.Time) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.Remove(f.Name()) }() // unless it was renamed
+	defer func() { _ = os.Remove(f.Name()) }() // has no effect after the rename
 	if err := errors.Join(m.encode(f, source, read), f.Sync(), f.Close()); err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func save(path, source string, m *Mapping, read time.Time) error {
 	return dir.Close()
 }
 
-// loadSaved reads the copy of a source's mapping, and when that was read from the source.
+// loadSaved returns the saved copy of a mapping, and the time when it was read from the source.
 // Unless anyOwner is set, the copy must belong to this user: the default for limits.state_dir is
 // the temporary directory, where anyone can create files.
 func loadSaved(path, source string, anyOwner bool) (*Mapping, time.Time, error) {

@@ -12,7 +12,7 @@ import (
 )
 
 // A node without a saved copy, such as a new pod, cannot tell which names its source has lost. So a
-// fleet shares a copy. That may be outdated, so it never overrides or replaces the source.
+// fleet shares a copy. The copy may be outdated, so it never overrides or replaces the source.
 
 // Bounds of the shared copy, which must not delay the ledger in the same Redis.
 const (
@@ -31,8 +31,8 @@ func (s *State) Export() ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// Inherit keeps the missing names of another node's Export, unless s had a saved copy to compare
-// with. Call it before Commit.
+// Inherit keeps the names that are in another node's Export but missing from the source, unless s
+// had its own saved copy to compare with. Call it before Commit.
 func (s *State) Inherit(c *configs.Config, load func() ([]byte, error)) error {
 	if s == nil || !s.first {
 		return nil

@@ -48,7 +48,7 @@ func Preview(ctx context.Context, c *configs.Config) (*Mapping, error) {
 	}
 	id := fingerprint(c.Directory)
 	path := savedPath(c, id)
-	// Root checks the files of a service that runs as another user.
+	// Accept any owner for root, who may be checking a service that runs as another user.
 	previous, _, err := loadSaved(path, id, fileaccess.Privileged())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		m.Warnings = append(m.Warnings, fmt.Sprintf("removed names were not checked, because the node's saved copy %s cannot be used: %v", path, err))

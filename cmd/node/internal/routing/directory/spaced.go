@@ -16,12 +16,13 @@ import (
 
 var ruler = regexp.MustCompile(`^-+( -+)+ *$`)
 
-// spacing is the layout of such text.
+// spacing is the layout of text with space-separated columns.
 type spacing struct {
-	starts []int // of the columns after the first, in characters; nil without a header
+	starts []int // character offsets of the columns after the first; nil without a header
 }
 
-// detectSpacing returns a layout without spacing if the lines are not such text.
+// detectSpacing finds the layout of space-separated columns. For other text, the layout's spaced
+// field is nil.
 func detectSpacing(lines []string, key configs.DirectoryKey, isBucket func(string) bool) (layout, error) {
 	l := layout{delimiter: ' ', columns: columns{0, 1}}
 	if at := slices.IndexFunc(lines, ruler.MatchString); at > 0 {

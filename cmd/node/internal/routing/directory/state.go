@@ -21,15 +21,15 @@ var ErrStale = errors.New("the configuration was reloaded, but the directory kee
 // State is a node's directory after one attempt to read it. It does not change once it has been
 // committed. A nil State means that no directory is configured.
 type State struct {
-	Mapping   *Mapping  // the last good one
-	Read      time.Time // when the source last delivered it
+	Mapping   *Mapping  // the last good mapping
+	Read      time.Time // when Mapping was last read from the source
 	Err       error     // why the latest read failed; nil if it succeeded
 	SaveErr   error     // why Mapping has no saved copy
-	Source    string    // for messages
+	Source    string    // name of the source, for messages
 	changes   Changes   // made by the latest read
 	key       configs.DirectoryKey
 	id, saved string      // fingerprint of the source, and path of the copy
-	file      os.FileInfo // before the latest read; nil if there is none
+	file      os.FileInfo // the source file's state before the latest read; nil without a file
 	noCopy    error       // why the saved copy was of no use at startup; nil also if there is none
 	unsaved   bool
 	first     bool // no earlier mapping was known at the latest read
@@ -112,7 +112,7 @@ func (s *State) Commit(previous *State, log *slog.Logger) {
 	}
 	if s.unsaved {
 		if s.SaveErr = save(s.saved, s.id, s.Mapping, s.Read); s.SaveErr != nil {
-			_ = os.Remove(s.saved) // it is outdated
+			_ = os.Remove(s.saved) // the saved copy is outdated
 			if previous.SaveErr == nil {
 				log.Error("failed to save directory in limits.state_dir; the next start requires the source", "err", s.SaveErr)
 			}
@@ -132,7 +132,7 @@ func (s *State) Commit(previous *State, log *slog.Logger) {
 	}
 }
 
-// ChangesSince counts what the read that made s changed. previous is the state before it.
+// ChangesSince counts the changes made by the read that produced s. previous is the state before that read.
 func (s *State) ChangesSince(previous *State) Changes {
 	if s == nil || previous != nil && s.Mapping == previous.Mapping {
 		return Changes{}

@@ -25,7 +25,7 @@ func fileConfig(tb testing.TB) *configs.Config {
 	return c
 }
 
-// write writes a file that has already settled.
+// write writes a file with a modification time old enough to count as completely written.
 func write(tb testing.TB, path, text string) {
 	tb.Helper()
 	past := time.Now().Add(-time.Hour)

@@ -21,7 +21,7 @@ var errWorkbook = errors.New("this is an Excel workbook or an archive: save it a
 type textReader struct {
 	lines   *bufio.Scanner
 	line    []byte
-	unread  []byte // of line
+	unread  []byte // the part of line that Read has not returned yet
 	err     error
 	count   int
 	ansi    int  // the first line that was read as Windows-1252
@@ -35,7 +35,7 @@ func newTextReader(r io.Reader) *textReader {
 	in := bufio.NewReader(r)
 	r = in
 	t := &textReader{}
-	switch head, _ := in.Peek(4); { // an error comes again with the first read
+	switch head, _ := in.Peek(4); { // the first read reports any error again
 	case len(head) < 2:
 	case string(head) == "PK\x03\x04", string(head) == "\xd0\xcf\x11\xe0":
 		t.err = errWorkbook

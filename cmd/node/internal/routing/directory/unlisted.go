@@ -9,7 +9,7 @@ import (
 const (
 	// generationSize bounds Unlisted, which has two generations of names.
 	generationSize = 1 << 18
-	// commonNames new names within commonWithin mean that unlisted names are common at this site.
+	// commonNames is how many new names within the period below make unlisted names count as common.
 	commonNames  = 5
 	commonWithin = time.Minute
 )
@@ -22,7 +22,7 @@ var nameSeed = maphash.MakeSeed()
 type Unlisted struct {
 	mu            sync.Mutex
 	recent, older map[uint64]struct{}
-	added         [commonNames]time.Time // of the latest new names, oldest first
+	added         [commonNames]time.Time // when the latest new names were added, oldest first
 }
 
 // Add records a successful login.
@@ -39,7 +39,7 @@ func (u *Unlisted) Add(name string) {
 	u.recent[key] = struct{}{}
 }
 
-// Has reports whether a name was added, and whether many others have been lately.
+// Has reports whether a name was added, and whether many names were added recently.
 func (u *Unlisted) Has(name string) (found, common bool) {
 	key := maphash.String(nameSeed, keyOf(name))
 	u.mu.Lock()

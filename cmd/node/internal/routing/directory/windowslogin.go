@@ -61,7 +61,8 @@ func windowsLogin(ctx context.Context, c *configs.Config, settings msdsn.Config)
 	}, nil
 }
 
-// catalogServer always encrypts the whole connection, and validates the certificate if the driver would.
+// catalogServer returns the connection settings for the directory's server. They always encrypt the
+// whole connection, and validate the certificate if the driver would.
 func catalogServer(c msdsn.Config) *backend.Target {
 	t := &backend.Target{Address: c.Host + `\` + c.Instance, Encryption: backend.EncryptFull, TLS: &tls.Config{InsecureSkipVerify: true}}
 	if c.Port != 0 || c.Instance == "" {
@@ -75,7 +76,7 @@ func catalogServer(c msdsn.Config) *backend.Target {
 	}
 	if c.TLSConfig != nil {
 		if t.TLS = c.TLSConfig.Clone(); !c.HostInCertificateProvided {
-			t.TLS.ServerName = "" // each server's own name
+			t.TLS.ServerName = "" // use the name of whichever server is dialed
 		}
 	}
 	return t
@@ -84,7 +85,7 @@ func catalogServer(c msdsn.Config) *backend.Target {
 // loggedIn is a connection that answers the driver's PRELOGIN and LOGIN7 itself. It is also its own dialer.
 type loggedIn struct {
 	net.Conn
-	answers []byte // the driver reads them all before it sends its first request
+	answers []byte // canned responses; the driver reads them all before its first request
 }
 
 func newLoggedIn(c *backend.Conn, l *tds.Login7) *loggedIn {
