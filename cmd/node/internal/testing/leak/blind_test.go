@@ -21,9 +21,9 @@ import (
 
 var errLeak = errors.New("another client's state is visible")
 
-// With an analyzer that calls every request harmless, clients may lose their own
-// state, but none sees another's. A server with SESSIONSTATE reports some state by
-// itself; with a server that does not, only the reset protects clients.
+// With an analyzer that treats every request as harmless, clients may lose their own state, but
+// none sees another's. A server with SESSIONSTATE reports some state by itself; with a server that
+// does not, only the reset protects clients.
 func TestLeakOracleWithBlindAnalyzer(t *testing.T) {
 	needsEmbedded(t, "it switches the server's SESSIONSTATE tokens on and off")
 	for name, reports := range map[string]bool{"with SESSIONSTATE": true, "without SESSIONSTATE": false} {
@@ -130,7 +130,7 @@ type owningClient struct {
 	side
 	owner      int
 	r          *rand.Rand
-	lastCursor *atomic.Int32 // the handle that any client got last
+	lastCursor *atomic.Int32 // the latest cursor handle that any client received
 }
 
 func (c *owningClient) step(states []ownedState) error {
@@ -152,7 +152,7 @@ func (c *owningClient) step(states []ownedState) error {
 	case n < 36:
 		_, err := c.response(c.client.Batch("IF @@TRANCOUNT > 0 ROLLBACK", 0))
 		return err
-	case n < 39: // as a driver's pool does; it ends pins
+	case n < 39: // reset as a driver's pool does, which ends pins
 		c.client.Transaction = 0
 		_, err := c.response(c.client.Batch("SELECT 1", tds.StatusReset))
 		return err

@@ -18,12 +18,12 @@ type blanked struct {
 	b      []byte
 	spans  [][2]int // the blanked byte ranges
 	handle bool
-	old    bool // TDS 7.1 does not number output parameters: a handle is the first
+	old    bool // TDS 7.1, which does not number output parameters; the first one is the handle
 	later  bool // an output parameter of this call has already been seen
 	news   [2]int
 }
 
-// blank builds a blanked from a response, which may be truncated.
+// blank masks the server-specific parts of a response, which may be truncated.
 func blank(payload []byte, v tds.Version, handle bool) blanked {
 	x := blanked{b: bytes.Clone(payload), handle: handle, old: !v.AtLeast(tds.V72)}
 	w := tds.Walker{Handler: &x}
@@ -64,7 +64,7 @@ func (x *blanked) Token(t tds.Token, body []byte, at int) error {
 // generatedSuffix matches the end of a generated constraint name, in UTF-16.
 var generatedSuffix = regexp.MustCompile(`_\x00_\x00([0-9A-F]\x00){8,16}`)
 
-// withoutProcessID returns a response's errors without the text of 2745, which has the session ID.
+// withoutProcessID returns a response's errors without the text of error 2745, which contains the session ID.
 func withoutProcessID(r *tdstest.Response) (all []string) {
 	for _, e := range r.Errors() {
 		if e.Number == 2745 {

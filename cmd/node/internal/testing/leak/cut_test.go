@@ -127,7 +127,7 @@ func (p *player) vanish() error {
 	p.note("vanish: " + text)
 	var err error
 	switch p.r.IntN(5) {
-	case 0, 1: // while it waits, runs or is answered
+	case 0, 1: // while the request is queued, running or being answered
 		err = c.Batch(text, 0)
 		p.pause()
 	case 2: // in the middle of the request

@@ -2,7 +2,8 @@ package leak
 
 import "testing"
 
-// Clients that log in to different databases share backends, and still see what each would see alone.
+// Clients that log in to different databases share backends, and still get the same responses as on
+// direct connections.
 func TestLeakOracleAcrossDatabases(t *testing.T) {
 	variant(t)
 	if *flagServer != "" {

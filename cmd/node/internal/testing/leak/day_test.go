@@ -67,10 +67,10 @@ type day struct {
 	r        *rand.Rand
 	totals   *dayTotals
 	began    time.Time
-	event    string // the current or last one
+	event    string // name of the current or last event
 	timeline []string
 
-	servers [2]*sandbox.Server // behind the node, direct
+	servers [2]*sandbox.Server // the server behind the node, and the one for direct connections
 	node    *nodetest.Node
 	clients []*dayClient
 
@@ -83,7 +83,7 @@ type day struct {
 	defaultShop                 string // DEFAULT_DATABASE of the clients' login
 	versions                    int    // the last number used for a password or a version of code
 
-	// What the current event keeps clients from doing.
+	// Restrictions that the current event places on clients.
 	archiveDown, reportLocked bool
 	closedShop                string
 	workers                   int // how many clients work
@@ -147,7 +147,7 @@ func (d *day) work(actions ...func()) {
 	d.note("clients work")
 	var first atomic.Pointer[error]
 	var wg sync.WaitGroup
-	defer wg.Wait() // if an action fails
+	defer wg.Wait() // also waits for the clients if an action fails the test
 	for _, c := range d.clients[:d.workers] {
 		wg.Go(func() {
 			for i := 0; i < 3 && first.Load() == nil; i++ {

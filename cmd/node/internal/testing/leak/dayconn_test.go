@@ -90,7 +90,7 @@ func (c *dayConn) run(requests ...ask) error {
 	return nil
 }
 
-// fail also closes the connection, because other clients may be waiting for its locks.
+// fail returns an error and closes the connection, because other clients may be waiting for its locks.
 func (c *dayConn) fail(kind, format string, args ...any) error {
 	c.close()
 	return &dayError{kind, fmt.Sprintf(format, args...) + "\nlast requests:" + strings.Join(c.history[max(0, len(c.history)-12):], "")}

@@ -74,7 +74,7 @@ func (d *day) announce(via route, database string) {
 	nodetest.Rows(d.t, d.node.Console(d.t, configs.RoleAdmin), "REREAD DATABASE "+database)
 }
 
-// workDisturbed is work, often with a second event that makes the node read code.
+// workDisturbed lets the clients work, often with a second event that makes the node read code.
 func (d *day) workDisturbed() {
 	switch d.r.IntN(4) {
 	case 0:
@@ -132,7 +132,7 @@ func (d *day) restoreArchive() {
 	d.announce(via, "archive")
 }
 
-// replaceShop replaces a database by one with other code, while the other's clients work.
+// replaceShop replaces a database by one with different code, while the other database's clients work.
 func (d *day) replaceShop(format string) {
 	via, shop := d.route(), any1(d.r, shops...)
 	d.stage(shop, "report")
@@ -149,7 +149,7 @@ func (d *day) replaceShop(format string) {
 func (d *day) migrate() {
 	via, shop, version := d.route(), any1(d.r, shops...), d.nextVersion()
 	if d.pool == 1 || d.pool == 2 && d.executeOnly {
-		via = bypass // its transaction would take the clients' only connection
+		via = bypass // the migration's transaction would take the clients' only connection
 	}
 	exec, disconnect := d.adminSession(via)
 	defer disconnect()
@@ -203,8 +203,8 @@ func (d *day) changeReaderPassword() {
 	d.reload()
 }
 
-// workPinned is work while no login can read the code. Callers are then rightly pinned, so only
-// as many clients work as there are connections for them.
+// workPinned lets the clients work while no login can read the code. Callers are then rightly
+// pinned, so only as many clients work as there are connections for them.
 func (d *day) workPinned(connections int) {
 	d.totals.exceptions.add(exceptUnreadable)
 	if d.r.IntN(2) == 0 {
@@ -234,7 +234,8 @@ func (d *day) denyDefinitions() {
 	d.announce(via, shop)
 }
 
-// changeDefaults changes what new sessions get. Connected clients keep their database and language.
+// changeDefaults changes the login's defaults for new sessions. Connected clients keep their
+// database and language.
 func (d *day) changeDefaults() {
 	d.defaultShop = any1(d.r, shops...)
 	options := fmt.Sprintf(" WITH DEFAULT_DATABASE = %s, DEFAULT_LANGUAGE = %s", d.defaultShop, any1(d.r, "us_english", "Deutsch", "British"))

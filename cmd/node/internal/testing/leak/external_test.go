@@ -60,7 +60,7 @@ func (x *trial) oneServer(t *testing.T) configs.Bucket {
 	for side := range addrs {
 		id := strings.ToLower(rand.Text())
 		tag := "_leak" + id[:8]
-		prefix := "z" + id[:2] // the sides can draw the same one, so their digits differ
+		prefix := "z" + id[:2] // both sides may get the same prefix, so they append different digits
 		names := map[string]string{x.tag: tag, "app1": prefix + strconv.Itoa(2*side+1), "app2": prefix + strconv.Itoa(2*side+2)}
 		for _, db := range []string{names["app1"], names["app2"]} {
 			// An existing database of this name makes CREATE fail, so it is never used or dropped.

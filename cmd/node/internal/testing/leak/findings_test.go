@@ -8,14 +8,14 @@ import (
 	"testing"
 )
 
-// maxDifferences ends a run on an external server.
+// maxDifferences is the number of differences that ends a run on an external server.
 const maxDifferences = 100
 
 // failingSteps cause an error on purpose.
 var failingSteps = []string{"error", "error-in-the-middle", "fatal", "stale"}
 
-// findings are a run's differences, and the steps that proved little: the same error on both sides
-// counts as a match.
+// findings records a run's differences, and the steps that never succeeded. Such steps prove
+// little, because the same error on both sides counts as a match.
 type findings struct {
 	mu          sync.Mutex
 	differences []string

@@ -60,7 +60,7 @@ func (x *trial) config(f *nodetest.Fleet, name string) *configs.Config {
 	c.Buckets = []configs.Bucket{x.bucket}
 	connect := patience
 	if x.faults > 0 {
-		connect = 2 * time.Second // logins stall
+		connect = 2 * time.Second // injected faults can stall logins
 	}
 	c.Buckets[0].ConnectionTimeout = &connect
 	c.Proxy.Pooling = configs.PoolingTransaction

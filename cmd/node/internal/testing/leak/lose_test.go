@@ -52,7 +52,7 @@ func (p *player) goOn(to int) error {
 		return err
 	}
 	old := any1(p.r, p.handles...)[0]
-	p.handles = nil // as drivers do
+	p.handles = nil // drivers discard their prepared handles after a recovery
 	for range 1 + p.r.IntN(3) {
 		if err := p.prepare(); err != nil {
 			return err
@@ -65,7 +65,7 @@ func (p *player) goOn(to int) error {
 // invalid.
 func (p *player) unknown(handle int32) error {
 	if p.sides[0].client.Transaction != 0 {
-		return nil // see stale
+		return nil // the error could end the open transaction
 	}
 	a := ask{what: "handle of a lost connection", send: func(c *tdstest.Client, _ int) error {
 		return c.RPC(tds.RPCHeader{ProcID: tds.ProcExecute}, append(intParam(handle, 0), intParam(1, 0)...), 0)

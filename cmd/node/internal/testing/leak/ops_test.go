@@ -58,7 +58,7 @@ var allOps = slices.Concat(textOps, stateOps, []op{
 	{"bulk-given-up", (*player).bulkGivenUp},
 })
 
-// textOps are batches of one kind each.
+// textOps are the steps that each send one kind of SQL batch.
 var textOps = []op{
 	text("select", func(p *player) string { return fmt.Sprintf("SELECT %d AS n, DB_NAME(), @@TRANCOUNT", p.r.IntN(1000)) }),
 	text("options", func(*player) string { return "SELECT @@LOCK_TIMEOUT, @@TEXTSIZE, @@DATEFIRST, @@OPTIONS, @@LANGUAGE" }),

@@ -17,8 +17,7 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// The oracle's size. The defaults are for every run of the tests;
-// scripts/leak/run.sh has the large ones.
+// The oracle's size. The defaults suit an ordinary test run; scripts/leak/run.sh sets larger values.
 var (
 	flagClients    = flag.Int("leak.clients", 10, "leak oracle: clients")
 	flagBackends   = flag.Int("leak.backends", 3, "leak oracle: max_connections of the bucket they share")
@@ -70,7 +69,7 @@ type trial struct {
 	continues  bool // a difference does not end the run
 
 	recovered, tied atomic.Int64 // sessions that were recovered, and that were unrecoverable
-	replaced        int          // nodes
+	replaced        int          // number of nodes replaced
 }
 
 // calm reports whether clients lose connections only on purpose.
@@ -103,7 +102,7 @@ func TestLeakOracleWithRestarts(t *testing.T) {
 	}
 }
 
-// While the server misbehaves clients see errors, but never a wrong answer.
+// While the server misbehaves clients see errors, but never a wrong response.
 func TestLeakOracleWithFaults(t *testing.T) {
 	variant(t)
 	needsEmbedded(t, "it injects faults into the server")
@@ -122,7 +121,7 @@ func TestLeakOracleWithIdentities(t *testing.T) {
 	x.run(t)
 }
 
-// variant marks a further run of the oracle, which only the full tests include.
+// variant marks a test as an additional run of the oracle, which only the full test suite includes.
 func variant(t *testing.T) {
 	t.Helper()
 	if testing.Short() {

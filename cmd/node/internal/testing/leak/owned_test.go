@@ -12,7 +12,7 @@ type ownedState struct {
 	name string
 	// set returns a batch that leaves the state in the session.
 	set func(owner int) string
-	// show is a batch with one column of text. Rows that are empty show no state.
+	// show is a batch that returns the state as one text column. An empty row means no state.
 	show string
 	// value is what show returns for the owner's state; nil means the owner's number.
 	value func(owner int) string
@@ -37,17 +37,17 @@ func numbered(format string, base int) func(int) string {
 	return func(owner int) string { return fmt.Sprintf(format, base+owner) }
 }
 
-// oneOf formats the owner's choice. Several owners share a choice, so a leak between
-// those goes unnoticed, and a leak between any others does not.
+// oneOf formats one of choices, selected by the owner's number. A leak goes unnoticed only between
+// owners that share a choice.
 func oneOf(format string, choices ...any) func(int) string {
 	return func(owner int) string { return fmt.Sprintf(format, choices[owner%len(choices)]) }
 }
 
-// shown is a query for an expression that is NULL in a new session.
+// shown returns a query for an expression that is NULL in a new session.
 func shown(expression string) string { return "SELECT CONCAT(N'', " + expression + ")" }
 
-// ownedStates returns all kinds. Those that a reset is not known to clear are left out:
-// open keys, RAND's seed and impersonation.
+// ownedStates returns all kinds of session state. Those that a reset is not known to clear are left
+// out: open keys, RAND's seed and impersonation.
 func ownedStates(owners int) []ownedState {
 	var locks []string
 	for owner := 1; owner <= owners; owner++ {
@@ -92,7 +92,7 @@ func ownedStates(owners int) []ownedState {
 	}
 }
 
-// ownedObjects returns the batches that create what the states and the clients need.
+// ownedObjects returns the batches that create the database objects for the states and the clients.
 func ownedObjects(owners int) []string {
 	batches := []string{
 		"CREATE TABLE uncommitted (owner nvarchar(10))",

@@ -29,14 +29,14 @@ type player struct {
 	run   *trial
 	who   int
 	r     *rand.Rand
-	sides [2]side // through the node, direct
+	sides [2]side // the connection through the node, and the direct one
 	login tds.Login7
-	at    int   // index of its node's place
-	node  int32 // generation of the node at that place
+	at    int   // index of its node in trial.places
+	node  int32 // generation of the node at that index
 
 	life    int        // part of the table names; incremented when their contents become unknown
-	handles [][2]int32 // of prepared statements, on each side
-	cursors [][2]int32 // of open cursors
+	handles [][2]int32 // handles of prepared statements, on each side
+	cursors [][2]int32 // handles of open cursors, on each side
 	steps   int
 	seen    int64
 	counts  map[string]int
@@ -85,7 +85,7 @@ func newPlayer(x *trial, who int) *player {
 	p := &player{run: x, who: who, r: rand.New(rand.NewPCG(x.seed, uint64(who))), counts: make(map[string]int)}
 	u := x.users[0]
 	p.login = tds.Login7{AppName: "oracle", HostName: fmt.Sprintf("host%d", who), Database: "app1", OptionFlags2: tds.LoginODBC, Version: tds.V74}
-	switch who % 64 { // most share; some have a pool of their own
+	switch who % 64 { // most clients share a pool; some have their own
 	case 5:
 		p.login.Version = tds.V72
 	case 6:
@@ -277,10 +277,10 @@ type ask struct {
 	what   string
 	send   func(c *tdstest.Client, side int) error
 	handle bool  // the response contains a handle, which differs between the sides
-	loose  bool  // the answers need not be the same
-	unsure bool  // it reads a value of an earlier batch, for which the node may refuse it
-	reset  bool  // it asks for a reset
-	fatal  bool  // it ends the connection
+	loose  bool  // the responses may differ
+	unsure bool  // the request reads a value of an earlier batch, so the node may refuse it
+	reset  bool  // the request asks for a reset
+	fatal  bool  // the request ends the connection
 	own    bool  // the node generates the response: only the status of the DONE must be the same
 	number int32 // only the error number is compared, and must have this value
 }
@@ -345,7 +345,7 @@ func (p *player) broken(a *ask, cause error) error {
 
 func (p *player) compare(a *ask, both *[2]tdstest.Response) error {
 	if a.loose {
-		if !a.unsure { // insertNone compares that one
+		if !a.unsure { // insertNone checks such a response itself
 			p.run.exceptions.add(exceptUncompared)
 		}
 		return nil
@@ -386,7 +386,7 @@ func (p *player) compare(a *ask, both *[2]tdstest.Response) error {
 	return nil
 }
 
-// counted counts an answer.
+// counted counts a compared response.
 func (p *player) counted() {
 	p.seen++
 	p.run.seen.Add(1)
@@ -403,7 +403,7 @@ func (p *player) batch(format string, args ...any) error {
 	return err
 }
 
-// loose runs a batch whose answer depends on what was cancelled before.
+// loose runs a batch without comparing the responses, which depend on earlier cancellations.
 func (p *player) loose(text string) error {
 	_, err := p.ask(ask{what: text, loose: true, send: func(c *tdstest.Client, _ int) error { return c.Batch(text, 0) }})
 	return err

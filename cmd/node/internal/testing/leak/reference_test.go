@@ -17,7 +17,7 @@ type sessionEntry struct{ entry, sample, undo, observe string }
 
 const sessionTable = "../../../../../actors/statement/testdata/sessionstate.txt"
 
-// sessionEntries are those that clients play, in the order of the table.
+// sessionEntries returns the entries that clients run, in the order of the table.
 var sessionEntries = sync.OnceValues(func() (played []sessionEntry, err error) {
 	table, err := os.ReadFile(sessionTable)
 	if err != nil {
@@ -85,7 +85,7 @@ func (p *player) refer() error {
 		}
 	}
 	if e.undo == "" {
-		return p.reconnect() // some of it outlives a reset
+		return p.reconnect() // some of this state survives a reset
 	}
 	if err := p.batch("%s", e.undo); err != nil || e.observe == "" {
 		return err

@@ -18,8 +18,8 @@ type place struct {
 	name    string
 	node    *nodetest.Node
 	leaving atomic.Bool  // the node is about to shut down, so clients connect elsewhere
-	nodes   atomic.Int32 // number started so far
-	addr    atomic.Value // string
+	nodes   atomic.Int32 // number of nodes started here so far
+	addr    atomic.Value // the current node's address, as a string
 }
 
 // start starts a node.
@@ -29,7 +29,7 @@ func (a *place) start(f *nodetest.Fleet, x *trial) {
 	a.nodes.Add(1)
 }
 
-// through connects the player at a place, or at the next whose node is not shutting down.
+// through connects the player to the node at index to, or to the next node that is not shutting down.
 func (p *player) through(to int) error {
 	for i := to; ; i++ {
 		p.at = i % len(p.run.places)
@@ -93,7 +93,7 @@ func (p *player) leaveNode() error {
 	}
 	p.note("wait for the end of the node")
 	s := &p.sides[0]
-	// A drain leaves a client with session state alone until its timeout, for the client to finish.
+	// A drain lets a client with session state continue until the drain's timeout.
 	mayHaveState, wait := s.recovery == nil || !s.recovery.Recoverable(), patience
 	if mayHaveState {
 		wait = statefulWait

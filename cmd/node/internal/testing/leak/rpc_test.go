@@ -44,13 +44,13 @@ func textParam(s string) []byte {
 	return append(b, u...)
 }
 
-// rpc calls a procedure. The function of returns a side's encoded parameters.
+// rpc calls a procedure. The last argument returns the encoded parameters for each side.
 func (p *player) rpc(a ask, h tds.RPCHeader, of func(side int) []byte) ([2]tdstest.Response, error) {
 	a.send = func(c *tdstest.Client, i int) error { return c.RPC(h, of(i), 0) }
 	return p.ask(a)
 }
 
-// system is a system procedure, called by number or by name.
+// system returns the header that calls a system procedure, by number or by name.
 func (p *player) system(id tds.ProcID) tds.RPCHeader {
 	if p.r.IntN(4) == 0 {
 		return tds.RPCHeader{Name: id.String()}
@@ -68,7 +68,7 @@ func (p *player) statement() string {
 	)
 }
 
-// handleIn takes the handle out of both answers; ok is false if there is none.
+// handleIn extracts the handle from both responses; ok is false if there is none.
 func handleIn(both [2]tdstest.Response, v tds.Version) (h [2]int32, ok bool) {
 	for i := range both {
 		for _, k := range both[i].Tokens {
@@ -130,8 +130,8 @@ func (p *player) prepexecAgain() error {
 	return p.keep(both, err)
 }
 
-// forgetUnbound forgets the handles before a request that may change what they are bound to.
-// Running one afterwards is error 586, for which the node may answer 8179.
+// forgetUnbound discards the prepared handles before a request that may change the database or the options
+// that they are bound to. Running one afterwards causes error 586, where the node may return 8179.
 func (p *player) forgetUnbound(request string) {
 	for _, change := range []string{"USE ", "ANSI_NULLS", "QUOTED_IDENTIFIER"} {
 		if strings.Contains(request, change) {

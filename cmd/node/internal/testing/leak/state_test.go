@@ -93,8 +93,8 @@ func equip(t *testing.T, addr string, login tds.Login7) {
 		switch r, err := s.client.Query(text); {
 		case err != nil:
 			t.Fatal(text, err)
-		case r.Err() == nil || r.Errors()[0].Number == 2714: // it already exists
-		case external(): // a call gets the same error on both
+		case r.Err() == nil || r.Errors()[0].Number == 2714: // the object already exists
+		case external(): // a call then gets the same error on both servers
 			t.Logf("never succeeded: %s: %v", text, r.Err())
 		default:
 			t.Fatal(text, r.Err())
@@ -148,7 +148,7 @@ func (p *player) exclusiveLock() error {
 	if !p.run.calm() || p.sides[0].client.Transaction != 0 {
 		return nil // a killed client loses the lock before it notices
 	}
-	// Drawn even if the lock is denied, so that a seed's programs are always the same.
+	// Draw these random numbers even if the lock is denied, so that a seed always gives the same programs.
 	name, number := fmt.Sprint("x", p.r.IntN(3)), p.r.IntN(100)
 	take := func(resource string) string {
 		return "DECLARE @r int EXEC @r = sp_getapplock '" + resource + "', 'Exclusive', 'Session', 0 SELECT CONCAT(@r, ' ', DB_NAME())"
@@ -163,12 +163,12 @@ func (p *player) exclusiveLock() error {
 	}
 	got, err := tds.Texts(both[0].Message.Payload, p.login.Version, false)
 	if err != nil || len(got) != 1 {
-		return nil // FMTONLY, ROWCOUNT or a similar option
+		return nil // FMTONLY, ROWCOUNT or a similar option suppressed the row
 	}
 	p.counted()
 	status, database, _ := strings.Cut(got[0], " ")
 	has := status == "0" || status == "1"
-	h, key := &p.run.locked, name+" of "+database // each database has its own
+	h, key := &p.run.locked, name+" of "+database // each database has its own application locks
 	if has {
 		h.mu.Lock()
 		other, taken := h.by[key]
@@ -230,7 +230,7 @@ func (p *player) namesake() error {
 	}
 	who, other := any1(p.r, namesakes...), any1(p.r, namesakes...)
 	login := p.login
-	login.Features = nil // such as a token
+	login.Features = nil // removes features such as an access token
 	login.Database, login.UserName, login.Password = who.Database, who.Name, other.Password
 	p.note(fmt.Sprintf("login as %s of %s, with the password %s", who.Name, who.Database, other.Password))
 	p.leave() // keeping one backend while waiting for another could deadlock

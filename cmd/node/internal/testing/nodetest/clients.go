@@ -15,8 +15,8 @@ import (
 	"sluice.internal/sluice.git/internal/testing/testwait"
 )
 
-// DSN is a connection string of go-mssqldb. Options are pairs of names and values;
-// "user" and "password" replace those of the usual login.
+// DSN returns a connection string for go-mssqldb. Options are pairs of names and values; "user" and
+// "password" replace those of the usual login.
 func DSN(addr net.Addr, database string, options ...string) string {
 	q := url.Values{"database": {database}, "encrypt": {"disable"}, "dial timeout": {"60"}, "connection timeout": {"60"}}
 	for i := 0; i+1 < len(options); i += 2 {
@@ -63,13 +63,13 @@ func (n *Node) Open(t *testing.T, database string, options ...string) *sql.DB {
 	return Open(t, DSN(n.TDS(), database, options...))
 }
 
-// Conn is one connection to the node; see DSN.
+// Conn returns one connection to the node; see DSN.
 func (n *Node) Conn(t *testing.T, database string, options ...string) *sql.Conn {
 	t.Helper()
 	return Conn(t, DSN(n.TDS(), database, options...))
 }
 
-// Beginner is a handle or a connection.
+// Beginner can begin a transaction. It is a *sql.DB or a *sql.Conn.
 type Beginner interface {
 	BeginTx(ctx context.Context, o *sql.TxOptions) (*sql.Tx, error)
 }
@@ -95,7 +95,7 @@ func Closing(t *testing.T, c io.Closer) {
 	}
 }
 
-// Querier is a handle, a connection or a transaction.
+// Querier can run a query. It is a *sql.DB, a *sql.Conn or a *sql.Tx.
 type Querier interface {
 	QueryContext(ctx context.Context, q string, args ...any) (*sql.Rows, error)
 }
@@ -145,7 +145,7 @@ func SQLErrors(err error) []int32 {
 	return numbers
 }
 
-// Eventually waits until f holds, and returns how long that took.
+// Eventually waits until f returns true, and returns how long that took.
 func Eventually(t *testing.T, what string, f func() bool) time.Duration {
 	t.Helper()
 	return testwait.Within(t, testwait.Timeout, what, f)

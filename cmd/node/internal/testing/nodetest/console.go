@@ -18,7 +18,7 @@ func ConsoleConfig(buckets ...configs.Bucket) *configs.Config {
 	return c
 }
 
-// Console is a connection to the node's console.
+// Console returns a connection to the node's console.
 func (n *Node) Console(t *testing.T, role string) *sql.Conn {
 	t.Helper()
 	return n.Conn(t, "sluice", "user", role)

@@ -18,7 +18,8 @@ const NodeSPN = "MSSQLSvc/sluice.example:1433"
 // Sales is the RID of alice's group.
 const Sales = 2001
 
-// Domain is a simulated Kerberos realm with the users alice, bob and admin, who is sensitive.
+// Domain is a simulated Kerberos realm with the users alice, bob and admin. admin is marked as
+// sensitive, and so cannot be delegated.
 type Domain struct {
 	*kerberostest.Realm
 	// Kerberos has the keytab of the account "node".

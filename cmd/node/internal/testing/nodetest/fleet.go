@@ -34,7 +34,7 @@ type Fleet struct {
 	Loan      time.Duration
 	Heartbeat time.Duration
 	StateDir  string
-	Join      string // where the next node joins, "" for the first
+	Join      string // gossip address that the next node joins; "" for the first node
 	Nodes     []*Node
 
 	t *testing.T
@@ -57,7 +57,7 @@ func NewFleet(t *testing.T, limit int, witnesses ...string) *Fleet {
 		StateDir: t.TempDir(), SQL: Server(t, sandbox.Options{}),
 	}
 	var err error
-	if f.Redis, err = redisd.Start(local(Port(t))); err != nil { // tests restart it
+	if f.Redis, err = redisd.Start(local(Port(t))); err != nil { // a reserved port, because tests restart Redis
 		t.Fatal(err)
 	}
 	t.Cleanup(f.Redis.Close)
@@ -80,8 +80,8 @@ func (f *Fleet) Config(name string) *configs.Config {
 	}
 	c.Limits.HoldTime, c.Limits.LoanTime, c.Limits.StateDir = f.Hold, f.Loan, f.StateDir
 	c.Limits.Witnesses = f.Witnesses
-	c.Limits.Guard = false     // it would be a second process of the test binary
-	c.Pool.ServerKeepAlive = 0 // its server is on loopback and answers at once
+	c.Limits.Guard = false     // the guard would be a second process of the test binary
+	c.Pool.ServerKeepAlive = 0 // the server is on loopback and responds at once
 	return c
 }
 
@@ -108,8 +108,8 @@ func (f *Fleet) StartAll(names ...string) {
 	f.Granting()
 }
 
-// Granting waits until the nodes are one fleet and may get slots. Until
-// then a node does not outlive an outage of Redis.
+// Granting waits until the nodes are one fleet and may get slots. Until then a node does not
+// survive an outage of Redis.
 func (f *Fleet) Granting() {
 	f.t.Helper()
 	Eventually(f.t, "all nodes are in the fleet and may get slots", func() bool {

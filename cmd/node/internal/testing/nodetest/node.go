@@ -25,7 +25,7 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// User and Password are a login of every server here.
+// User and Password are a valid login on every server that this package starts.
 const (
 	User     = "sa"
 	Password = "Sluice!123"
@@ -80,10 +80,10 @@ type Node struct {
 	Next *configs.Config // the configuration that a reload reads
 	once sync.Once
 
-	received atomic.Int64 // bytes, by the clients of Dial
+	received atomic.Int64 // bytes received by the clients that Dial returned
 }
 
-// An Option changes something of a node that has no configuration key.
+// An Option changes a node setting that has no configuration key.
 type Option func(*node.Options)
 
 // BlindAnalyzer makes the node treat every request as harmless.
@@ -134,7 +134,7 @@ func Start(t *testing.T, c *configs.Config, options ...Option) *Node {
 	return n
 }
 
-// End stops the node by calling how, at most once.
+// End stops the node with the given function. Only the first call has an effect.
 func (n *Node) End(how func()) { n.once.Do(how) }
 
 // ReloadWith reloads the node with the configuration c.
@@ -146,7 +146,7 @@ func (n *Node) ReloadWith(t *testing.T, c *configs.Config) {
 	}
 }
 
-// TDS is where clients connect.
+// TDS returns the address that clients connect to.
 func (n *Node) TDS() *net.TCPAddr { return n.Addr("tds").(*net.TCPAddr) }
 
 // Fleet returns the node's fleet component.
@@ -155,7 +155,7 @@ func (n *Node) Fleet() *fleet.Fleet { return n.Status().Fleet }
 // Clients returns the number of connected clients.
 func (n *Node) Clients() int { return n.Status().Sessions.Connections() }
 
-// Gauges are those of the node's first bucket.
+// Gauges returns the gauges of the node's first bucket.
 func (n *Node) Gauges() *bucket.Gauges { return n.Status().Buckets()[0].Gauges }
 
 // Get fetches a page of one of the node's HTTP ports.
@@ -174,7 +174,7 @@ func (n *Node) Get(t *testing.T, port, path string) (int, string) {
 	return r.StatusCode, string(body)
 }
 
-// Metrics are the node's metrics by name and labels.
+// Metrics returns the node's metrics by name and labels.
 func (n *Node) Metrics(t *testing.T) map[string]float64 {
 	t.Helper()
 	_, text := n.Get(t, "metrics", "/metrics")
@@ -194,14 +194,14 @@ func (n *Node) Metrics(t *testing.T) map[string]float64 {
 	return all
 }
 
-// Metric returns the value of one metric, ok false if it is not there.
+// Metric returns the value of one metric; ok is false if it does not exist.
 func (n *Node) Metric(t *testing.T, name string) (v float64, ok bool) {
 	t.Helper()
 	v, ok = n.Metrics(t)[name]
 	return v, ok
 }
 
-// Sessions is what /debug/actors shows of a bucket's clients.
+// Sessions returns a bucket's clients as /debug/actors shows them.
 func (n *Node) Sessions(t *testing.T, bucket string) []session.Info {
 	t.Helper()
 	_, body := n.Get(t, "health", "/debug/actors?kind=session&state=1&bucket="+bucket)

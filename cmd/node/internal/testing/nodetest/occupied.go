@@ -22,15 +22,14 @@ func busyFleet(t *testing.T) *Fleet {
 		r.Start(c)
 	}
 	r.Granting()
-	Eventually(t, "the port for clients is open", func() bool { // it closes after a slow start
+	Eventually(t, "the port for clients is open", func() bool { // the port closes temporarily if startup is slow
 		log := r.Nodes[0].Log.String()
 		return strings.Count(log, "client port closed") == strings.Count(log, "client port reopened")
 	})
 	return r
 }
 
-// Occupied is the first node of a busy fleet, with clients that run, wait, and
-// are pinned.
+// Occupied returns the first node of a busy fleet, with clients that run, wait, and are pinned.
 func Occupied(t *testing.T) *Node {
 	t.Helper()
 	n := busyFleet(t).Nodes[0]
@@ -40,8 +39,8 @@ func Occupied(t *testing.T) *Node {
 	One[int](t, pin, "CREATE TABLE #items (id int) INSERT #items VALUES (471147114) SELECT 1")
 	job := n.Conn(t, "app1", "app name", "nightly job")
 	One[int](t, job, "EXEC sp_getapplock @Resource = 'nightly', @LockMode = 'Exclusive', @LockOwner = 'Session' SELECT 1")
-	// All log in before the first of them runs: a login that was never seen
-	// would have to wait for a backend.
+	// All clients log in before any of them runs a request, because a login that the node has not
+	// seen before would have to wait for a backend.
 	reports := n.Conn(t, "app1", "app name", "report of sales")
 	One[int](t, reports, "SELECT 1")
 	var later []func()

@@ -8,7 +8,7 @@ import (
 )
 
 // The kernel does not assign these ports to outgoing connections or to listeners on port 0, so they
-// stay free while a node restarts. The range above belongs to scripts/rig.
+// stay free while a node restarts. The next higher range belongs to scripts/rig.
 const (
 	firstPort = 15000
 	lastPort  = 20000

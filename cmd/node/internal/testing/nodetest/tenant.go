@@ -17,7 +17,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Authority is the token service that the servers of a Tenant name.
+// Authority is the URL of the token service that a Tenant's servers announce.
 const Authority = "https://login.sluice.test/tenant"
 
 // Tenant issues made-up access tokens, and verifies them for embedded servers. The zero value is ready.
@@ -25,10 +25,10 @@ type Tenant struct{ issued sync.Map }
 
 // Grant describes a token.
 type Grant struct {
-	User    string // its upn
+	User    string // the token's upn claim
 	Groups  []string
-	Expires time.Time // the default is in a day
-	Shown   string    // the server's name for its sessions; the default is User
+	Expires time.Time // defaults to one day from now
+	Shown   string    // the user name that the server reports; defaults to User
 }
 
 // Forge returns a token that no server accepts.
