@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// Access is what a program needs to reach the HTTP ports of a node.
+// Access holds the addresses and the token that a program needs to reach the HTTP ports of a node.
 type Access struct {
 	HealthAddr string // host:port on which the node serves /health
-	DebugAddr  string // the same for /debug
+	DebugAddr  string // host:port on which the node serves /debug
 	Token      Secret // admin.token
 	TokenFrom  string // the file or variable that has Token
 	TokenErr   error  // why the token may be missing

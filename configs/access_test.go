@@ -61,7 +61,7 @@ func TestEnvFileIsBetweenFilesAndEnvironment(t *testing.T) {
 	}
 }
 
-// systemd reads the file as root, so the service's user need not be able to.
+// systemd reads the file as root, so the service's user needs no read permission.
 func TestUnreadableEnvFileIsAWarning(t *testing.T) {
 	src := installed(t, oneBucket, "")
 	src.EnvFile = t.TempDir()

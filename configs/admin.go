@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Admin controls who may inspect and administer a node. HTTP accepts its users, callers with the
-// token and, if no token is set, local callers. TDS accepts only its users.
+// Admin controls who may inspect and administer a node. HTTP accepts the logins in Users, callers
+// with the token and, if no token is set, local callers. TDS accepts only the logins in Users.
 type Admin struct {
 	Token     Secret `mapstructure:"token" live:"true"`
 	TokenFile string `mapstructure:"token_file" live:"true" usage:"file that contains admin.token"`

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Balancers are the networks of proxy_protocol_from.
+// Balancers returns the networks listed in proxy_protocol_from.
 func (p Proxy) Balancers() []netip.Prefix {
 	var all []netip.Prefix
 	for _, s := range p.ProxyProtocolFrom {

@@ -47,13 +47,13 @@ type EffectiveBucket struct {
 	Port          int      // 0: SQL Server Browser reports the port of Instance
 	Instance      string   // "" for the default instance
 	FailoverHosts []string // each as host:port or host\instance
-	Databases     []string // database and databases together, in that order
+	Databases     []string // the values of the keys database and databases, in that order
 	Username      string
 	Password      Secret
 	KeytabFile    string // instead of Password; Username is then the principal, or empty
 
 	MaxConnections     int           // backend connections open at a time, idle ones included
-	ReserveConnections int           // of MaxConnections, those that are used only while no request completes
+	ReserveConnections int           // the part of MaxConnections that is used only while no request completes
 	MinIdle            int           // idle backends kept ready, at most MaxConnections
 	MaxIdleTime        time.Duration // > 0
 	MaxLifetime        time.Duration // 0: no limit
@@ -64,9 +64,9 @@ type EffectiveBucket struct {
 	LoginRate          int           // logins per second; 0: no limit
 	BackendTLS         BackendTLS    // ServerName is set
 	Pooling            PoolingMode   // unless the client's route overrides it
-	Pins               Pins          // the same
+	Pins               Pins          // unless the client's route overrides them
 
-	Timeouts ClientTimeouts // the same
+	Timeouts ClientTimeouts // unless the client's route or user overrides them
 }
 
 // defaultConnectionTimeout bounds connect plus login of one backend.
@@ -184,7 +184,7 @@ func (c *Config) backendTLS(b Bucket) BackendTLS {
 	return t
 }
 
-// listed yields the names in database and databases.
+// listed yields the names in Database and Databases.
 func (b Bucket) listed(yield func(string) bool) {
 	if b.Database != "" && !yield(b.Database) {
 		return

@@ -28,7 +28,8 @@ func (t TLS) LoadCertificate() (tls.Certificate, error) {
 	return cert, nil
 }
 
-// loadCertificate returns a problem for the key that the user has to change.
+// loadCertificate is like LoadCertificate, but reports a failure as a problem with the
+// configuration key that the user has to change.
 func (t TLS) loadCertificate() (tls.Certificate, *Problem) {
 	const want = "must be a .pfx file or a PEM certificate chain"
 	data, err := readCertificateFile(t.CertFile)
@@ -89,7 +90,7 @@ func (t TLS) loadPEM(chain []byte) (cert tls.Certificate, _ *Problem) {
 	return cert, fileProblem("tls.key_file", t.KeyFile, "must be a PEM private key", err)
 }
 
-// passwordProblem names the form of the password that the user has set.
+// passwordProblem returns a problem for tls.cert_password_file if that is set, or else for tls.cert_password.
 func (t TLS) passwordProblem(want string, err error) *Problem {
 	if t.CertPasswordFile != "" {
 		return &Problem{Key: "tls.cert_password_file", Value: t.CertPasswordFile, Want: want, Err: err}
@@ -137,9 +138,8 @@ func readCertificateFile(path string) ([]byte, error) {
 	return pemText(data), err
 }
 
-// pemText converts PEM or Base64 from the encodings of Windows, and leaves DER as it is. The PEM
-// decoder would silently skip a block behind a byte order mark, which concatenated files have
-// in the middle too.
+// pemText converts PEM or Base64 from the encodings of Windows, and leaves DER as it is. The PEM decoder
+// would silently skip a block after a byte order mark, which concatenated files have in the middle too.
 func pemText(data []byte) []byte {
 	if text, err := fromUTF16(data); err == nil {
 		data = text

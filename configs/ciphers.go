@@ -45,8 +45,8 @@ var opensslWords = strings.NewReplacer(
 	"AES_", "AES", "CBC_", "", "RC4_128", "RC4", "_", "-",
 )
 
-// opensslName is ECDHE-RSA-AES128-GCM-SHA256 for
-// TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256.
+// opensslName converts an IANA suite name to OpenSSL's form, for example
+// TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256 to ECDHE-RSA-AES128-GCM-SHA256.
 func opensslName(name string) string { return opensslWords.Replace(name) }
 
 func (v *checker) ciphers() {

@@ -40,7 +40,7 @@ type Config struct {
 	Warnings []string
 
 	origins origins
-	remnant bool // see Follow
+	remnant bool // the only bucket is left over from removals; see Follow
 }
 
 // PoolingMode is how long a client keeps its backend connection.
@@ -50,7 +50,7 @@ type PoolingMode string
 const (
 	PoolingSession     PoolingMode = "session"     // until the client disconnects
 	PoolingTransaction PoolingMode = "transaction" // until its request or transaction ends
-	PoolingObserve     PoolingMode = "observe"     // as session, counting what transaction would have pinned
+	PoolingObserve     PoolingMode = "observe"     // like session, but counts the pins that transaction pooling would cause
 )
 
 // Proxy holds the settings for clients and the load balancer, and the defaults that buckets
@@ -93,8 +93,8 @@ type AuthMode string
 
 // The authentication modes.
 const (
-	AuthPassthrough AuthMode = "passthrough" // the client's own, checked by SQL Server
-	AuthMapped      AuthMode = "mapped"      // those of auth.users or of the bucket
+	AuthPassthrough AuthMode = "passthrough" // the client's own credentials, checked by SQL Server
+	AuthMapped      AuthMode = "mapped"      // the credentials in auth.users, or the bucket's
 )
 
 // Auth configures client authentication and the mapping to server logins.
@@ -112,7 +112,7 @@ type User struct {
 	Password            Secret   `mapstructure:"password"`
 	PasswordFile        string   `mapstructure:"password_file"`
 	Principal           string   `mapstructure:"principal"`    // instead of User and Password
-	Group               string   `mapstructure:"group"`        // the same, as a SID
+	Group               string   `mapstructure:"group"`        // a group's SID, also instead of User and Password
 	BackendUser         string   `mapstructure:"backend_user"` // empty: the bucket's username and password
 	BackendPassword     Secret   `mapstructure:"backend_password"`
 	BackendPasswordFile string   `mapstructure:"backend_password_file"`
@@ -138,7 +138,7 @@ type Route struct {
 	Timeouts `mapstructure:",squash"`
 }
 
-// Pool holds the defaults of the backend pools that have no place in [Proxy].
+// Pool holds the defaults of the backend pools that are not in [Proxy].
 type Pool struct {
 	MaxIdleTime       time.Duration `mapstructure:"max_idle_time" live:"true" default:"proxy.idle_timeout" usage:"time after which an idle backend is closed (0: use proxy.idle_timeout)"`
 	MaxLifetime       time.Duration `mapstructure:"max_lifetime" live:"true" usage:"age at which a backend is closed once it is idle (0: never)"`
@@ -186,7 +186,7 @@ const (
 	ErrorStyleDrivers ErrorStyle = "drivers" // a number that drivers retry
 )
 
-// Errors is how the node's own errors look to a client.
+// Errors configures how the node's own errors appear to a client.
 type Errors struct {
 	Style ErrorStyle `mapstructure:"style" usage:"error numbers used for errors that Sluice raises: sluice or drivers"`
 }

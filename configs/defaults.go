@@ -45,8 +45,7 @@ func base() *Config {
 			MaxParallelLogins: 64,
 			Enclaves:          true,
 			DeadServerTimeout: 12 * time.Second,
-			// SQL Server sends its first probe after 30 s of silence, and ten more, a
-			// second apart.
+			// SQL Server sends its first keepalive probe after 30 s of silence, and then ten more, a second apart.
 			ServerKeepAlive: 40 * time.Second,
 			ResetCheck:      true,
 			CleanTimeout:    5 * time.Second,

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Diff is what a reload has to do to get from one configuration to another.
+// Diff lists the changes between two configurations, for a reload.
 type Diff struct {
 	Added   []EffectiveBucket
 	Removed []EffectiveBucket // with their old settings
@@ -26,7 +26,7 @@ type BucketChange struct {
 
 	Address   bool // host, port or failover_hosts: open backends go to the wrong server
 	Login     bool // username, password or keytab_file
-	TLS       bool // backend_tls: open backends keep what they were opened with
+	TLS       bool // backend_tls: open backends keep their old TLS settings
 	Databases bool // the listed databases
 	Limit     bool // max_connections
 	Pooling   bool // pooling or pins: for clients that log in from now on

@@ -117,7 +117,7 @@ func table(heading string, keys []Key) string {
 	if len(keys) == 0 {
 		return ""
 	}
-	var rows []string // without their first cell
+	var rows []string // table rows without their first cell
 	names := map[string][]string{}
 	add := func(name, row string) {
 		if names[row] == nil {
@@ -175,7 +175,7 @@ func (k Key) meaning() string {
 	if k.Usage == "" || k.Usage == usageRetired {
 		return more
 	}
-	// Values that are explained one by one need no list before that.
+	// Drop the usage's list of values if the meaning explains them one by one.
 	text := k.Usage
 	if what, values, ok := strings.Cut(text, ": "); ok && strings.HasPrefix(more, "`"+firstWord.FindString(values)+"`: ") {
 		text = what

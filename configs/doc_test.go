@@ -74,7 +74,7 @@ func TestMeaningsDoNotRepeatUsages(t *testing.T) {
 	words := func(s string) []string {
 		return strings.FieldsFunc(strings.ToLower(s), func(r rune) bool { return strings.ContainsRune(" .,:;()`", r) })
 	}
-	const alike = 4 // words in a row
+	const alike = 4 // this many consecutive equal words count as a repetition
 	for _, k := range Keys() {
 		more := " " + strings.Join(words(meanings[k.Path]), " ") + " "
 		for usage := words(k.Usage); len(usage) >= alike; usage = usage[1:] {

@@ -23,9 +23,8 @@ type document struct {
 	origins origins
 }
 
-// parseDocument reads one YAML document. Problems with single keys (repeats)
-// go to ps; the returned error means that nothing of the file can be used. No
-// error repeats a value, which might be a secret.
+// parseDocument reads one YAML document. Problems with single keys (duplicates) go to ps; the returned
+// error means that nothing of the file can be used. No error repeats a value, which might be a secret.
 func parseDocument(source string, data []byte, ps *problems) (document, error) {
 	doc := document{root: map[string]any{}, origins: origins{}}
 	if err := checkTextSize(data); err != nil {
@@ -98,7 +97,8 @@ type builder struct {
 	cursor   cursor
 }
 
-// cursor is where textAt last looked. A generated file may be one long line.
+// cursor is the position of the last textAt call. It avoids rescanning a generated file that is one
+// long line.
 type cursor struct {
 	line, column int
 	rest         []byte
@@ -124,7 +124,7 @@ func (b *builder) value(n *yaml.Node, path string) (any, error) {
 		b.note(path, n, "")
 		list := make([]any, len(n.Content))
 		for i, item := range n.Content {
-			// Origins of valid names would take more memory than the list.
+			// In a long list, skip the origins of valid names: they would take more memory than the list.
 			if i >= longList && item.Kind == yaml.ScalarNode && item.Tag == "!!str" && strings.TrimSpace(item.Value) != "" && copied(item.Value) == "" && !b.hasEscape(item) {
 				list[i] = item.Value
 				continue
@@ -137,7 +137,7 @@ func (b *builder) value(n *yaml.Node, path string) (any, error) {
 		return list, nil
 	}
 	if b.swallowed(n, path) {
-		return mask, nil // a placeholder, so that it is not also reported as missing
+		return mask, nil // a placeholder, so that the key is not also reported as missing
 	}
 	if n.Tag == "!!null" {
 		return nil, nil
@@ -146,7 +146,7 @@ func (b *builder) value(n *yaml.Node, path string) (any, error) {
 		p := at(origin{source: b.source, line: n.Line}, path)
 		p.Want = wrong
 		if !b.problems.warn(p) {
-			return mask, nil // so that it is not also reported as missing
+			return mask, nil // a placeholder, so that the key is not also reported as missing
 		}
 	}
 	if !b.checkEscapes(n, path) {
@@ -224,7 +224,7 @@ func (b *builder) hasEscape(n *yaml.Node) bool {
 }
 
 // checkEscapes reports values such as "C:\new" and "CORP\tom", and returns whether n can be used.
-// Only a query has a use for line breaks and tabs.
+// Only a query may contain line breaks and tabs.
 func (b *builder) checkEscapes(n *yaml.Node, path string) bool {
 	if !b.hasEscape(n) || path == "directory.query" || strings.HasPrefix(path, privatePrefix) {
 		return true

@@ -59,7 +59,7 @@ func (c *Config) node(v reflect.Value, path string, limit int) *yaml.Node {
 	}
 	n := &yaml.Node{Kind: yaml.ScalarNode, Value: formatValue(v)}
 	if v.Kind() == reflect.String {
-		n.Tag = "!!str" // makes the encoder quote what would read as a number
+		n.Tag = "!!str" // makes the encoder quote strings that look like numbers
 		if _, err := parseBool(n.Value); err == nil {
 			n.Style = yaml.DoubleQuotedStyle // older YAML parsers would read a bool
 		}
@@ -76,7 +76,7 @@ func (c *Config) group(v reflect.Value, path string, limit int) *yaml.Node {
 		if f.value.Kind() == reflect.Pointer && f.value.IsNil() {
 			continue
 		}
-		if joinPath(path, f.name) == matchHostNameKey && c.DetectsHostName() { // false would mean never
+		if joinPath(path, f.name) == matchHostNameKey && c.DetectsHostName() { // writing false would turn the detection off
 			continue
 		}
 		n.Content = append(n.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: f.name}, c.node(f.value, joinPath(path, f.name), limit))

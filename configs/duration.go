@@ -38,7 +38,7 @@ func parseDuration(text string) (time.Duration, error) {
 		}
 		return r
 	}, text)
-	if strings.HasSuffix(text, "M") { // minutes or months?
+	if strings.HasSuffix(text, "M") { // "M" is ambiguous: minutes or months
 		return 0, errNotOfType
 	}
 	text = strings.ToLower(text)

@@ -94,15 +94,14 @@ func bindEnv(v *viper.Viper, env environment, ps *problems) (names map[string]bo
 }
 
 // listEnv puts variables of list entries, as in SLUICE_BUCKETS_<ID>_PASSWORD,
-// SLUICE_AUTH_USERS_<USER>_PASSWORD and SLUICE_ADMIN_USERS_<USER>_PASSWORD, into
-// the lists of m, in which viper has no keys. It adds their names to names and
-// their origins to given.
+// SLUICE_AUTH_USERS_<USER>_PASSWORD and SLUICE_ADMIN_USERS_<USER>_PASSWORD, into the lists of m,
+// whose entries viper cannot address. It adds their names to names and their origins to given.
 func listEnv(m map[string]any, env environment, names map[string]bool, given origins, ps *problems) {
 	auth, _ := m["auth"].(map[string]any)
 	admin, _ := m["admin"].(map[string]any)
 	lists := []struct {
 		entries any
-		path    string // of the list
+		path    string // key path of the list
 		named   string // key that names an entry
 	}{
 		{m["buckets"], "buckets", "id"},
@@ -161,8 +160,7 @@ func setPath(m map[string]any, path []string, text string) {
 	m[path[len(path)-1]] = text
 }
 
-// serviceLink matches what Kubernetes sets for a service whose name begins
-// with "sluice".
+// serviceLink matches the variables that Kubernetes sets for a service whose name begins with "sluice".
 var serviceLink = regexp.MustCompile(`_SERVICE_(HOST|PORT)(_[A-Z0-9_]+)?$|_PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?$`)
 
 // unknownEnv warns about unknown variables with Sluice's prefix. They are not errors, because other

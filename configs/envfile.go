@@ -18,7 +18,7 @@ import (
 type environment struct {
 	path     string
 	fromFile map[string]string
-	warnings []string // about lines of the file
+	warnings []string // warnings about lines of the file
 }
 
 // envDialect is the set of rules by which the service reads its environment file.
@@ -99,8 +99,8 @@ func (e environment) names() []string {
 
 var variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
-// parseEnvFile reads the format of systemd's EnvironmentFile. Like systemd, it expands nothing, and
-// skips what is not an assignment, including "export NAME=value". The warnings never show a value.
+// parseEnvFile reads the format of systemd's EnvironmentFile. Like systemd, it expands nothing, and skips any
+// line that is not an assignment, including "export NAME=value". The warnings never show a value.
 func parseEnvFile(text string, d envDialect) (all map[string]string, warnings []string) {
 	all = map[string]string{}
 	for number := 1; text != ""; {

@@ -16,7 +16,7 @@ func (c *Config) checkFiles(ps *problems) {
 		p.Value, p.Want, p.Err = path, want+": "+err.Error(), err
 		ps.add(p)
 	}
-	if c.TLS.CertFile != "" && c.TLS.CertPassword != mask { // its file is unreadable, which is reported
+	if c.TLS.CertFile != "" && c.TLS.CertPassword != mask { // mask means an unreadable password file, which is already reported
 		if _, p := c.TLS.loadCertificate(); p != nil {
 			from, _ := c.origins.find(p.Key)
 			p.Source, p.Line = from.source, from.line

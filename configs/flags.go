@@ -29,8 +29,8 @@ func (f *flagText) String() string         { return f.text }
 func (f *flagText) Type() string           { return f.kind }
 func (f *flagText) Set(given string) error { f.text = given; return nil }
 
-// flagKind is the word for the value in the help. It avoids pflag's own type
-// names, which would make viper convert the text.
+// flagKind returns the type name that a flag's help text shows. It avoids pflag's own type names,
+// which would make viper convert the text.
 func flagKind(t reflect.Type) string {
 	if t.Kind() == reflect.Pointer { // unset differs from the zero value
 		t = t.Elem()

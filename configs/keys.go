@@ -141,7 +141,7 @@ func bucketKey(i int, name string) string { return fmt.Sprintf("buckets[%d].%s",
 func userKey(i int, name string) string   { return fmt.Sprintf("auth.users[%d].%s", i, name) }
 func routeKey(i int, name string) string  { return fmt.Sprintf("routes[%d].%s", i, name) }
 
-// formatValue writes a value the way a file would hold it.
+// formatValue formats a value as it would appear in a configuration file.
 func formatValue(v reflect.Value) string {
 	if v.Kind() == reflect.Pointer {
 		if v.IsNil() {

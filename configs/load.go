@@ -20,8 +20,8 @@ type Sources struct {
 	// runs with such a value can restart.
 	Lenient bool
 	// EnvFile names a file of variables in the format of systemd's EnvironmentFile, which the
-	// process's own override. It need not exist, and causes only a warning if it cannot be opened.
-	// On Windows it may be UTF-16, and a backslash in it is an ordinary character.
+	// process's own variables override. The file need not exist, and causes only a warning if it
+	// cannot be opened. On Windows it may be UTF-16, and a backslash in it is an ordinary character.
 	EnvFile string
 }
 
@@ -31,7 +31,7 @@ func Load(src Sources) (*Config, error) {
 	ps := problems{lenient: src.Lenient}
 	env, err := readEnvironment(src.EnvFile, nativeEnvDialect())
 	ps.warnings = env.warnings
-	if errors.Is(err, errEnvEncoding) { // a node must not run without a token that is set there
+	if errors.Is(err, errEnvEncoding) { // the file may set a token, without which the node must not run
 		ps.add(Problem{Want: err.Error(), Err: err})
 		ps.unread = true
 	} else if err != nil {

@@ -106,7 +106,7 @@ func TestExampleDefaultsAreTheDefaults(t *testing.T) {
 	if !reflect.DeepEqual(d, Diff{}) {
 		t.Errorf("proxy.yaml changes defaults: %+v", d)
 	}
-	inUsers := false // their values are made up
+	inUsers := false // the example users have made-up values
 	for line := range strings.SplitSeq(string(data), "\n") {
 		inUsers = strings.Contains(line, "# users:") || inUsers && strings.HasPrefix(line, "  #   ")
 		name, value, ok := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "# "), ": ")
@@ -182,7 +182,7 @@ func TestListEnvironment(t *testing.T) {
 
 func TestUnknownEnvironmentWarns(t *testing.T) {
 	t.Setenv("SLUICE_PROXY_LISTEN_PROT", "1")
-	t.Setenv("SLUICE_SERVICE_HOST", "10.0.0.1") // as Kubernetes sets for a service
+	t.Setenv("SLUICE_SERVICE_HOST", "10.0.0.1") // Kubernetes sets this variable for a service
 	t.Setenv("SLUICE_PORT", "tcp://10.0.0.1:1433")
 	t.Setenv("SLUICE_PORT_1433_TCP_ADDR", "10.0.0.1")
 	c := mustParse(t, oneBucket)
@@ -274,8 +274,8 @@ func TestDefaultsAreValidOnceThereIsABucket(t *testing.T) {
 	}
 }
 
-// wantProblem looks for a problem; an empty part matches anything, but an empty
-// value means that none is shown.
+// wantProblem expects err to contain a matching problem. An empty argument matches anything, except
+// that an empty value requires that no value is shown.
 func wantProblem(t *testing.T, err error, source, key, value, want string) {
 	t.Helper()
 	var e *Error

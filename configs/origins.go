@@ -27,8 +27,8 @@ func (o origins) has(key string) bool {
 	return ok
 }
 
-// find returns the origin of key or of the nearest group around it; exact says
-// which of the two it was.
+// find returns the origin of key, or else that of the nearest enclosing group. exact is true in the
+// first case.
 func (o origins) find(key string) (from origin, exact bool) {
 	key = strings.ToLower(key)
 	for exact = true; key != ""; exact = false {
@@ -40,7 +40,7 @@ func (o origins) find(key string) (from origin, exact bool) {
 	return origin{}, false
 }
 
-// parentKey returns the group or list that key is in, or nothing.
+// parentKey returns the group or list that key is in, or "".
 func parentKey(key string) string {
 	return key[:max(0, strings.LastIndexAny(key, ".["))]
 }

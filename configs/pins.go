@@ -6,8 +6,7 @@ import (
 	"strings"
 )
 
-// Pins changes what pins a client to its backend in transaction pooling. A
-// list that is nil inherits.
+// Pins changes what pins a client to its backend in transaction pooling. A nil list inherits its value.
 type Pins struct {
 	Silence []string `mapstructure:"silence"` // reasons that no longer pin
 	Raise   []string `mapstructure:"raise"`   // reasons that pin although the state could be tracked
@@ -20,7 +19,7 @@ type AskTransactions string
 // The values of AskTransactions.
 const (
 	AskAuto   AskTransactions = "auto"   // servers that may not report transactions
-	AskAlways AskTransactions = "always" // all
+	AskAlways AskTransactions = "always" // all servers
 	AskNever  AskTransactions = "never"
 )
 
@@ -148,7 +147,7 @@ func (c *Config) poolingWarnings() []string {
 			w = append(w, fmt.Sprintf("%s: pins.silence %s: clients may lose this session state between requests", name, strings.Join(own.Silence, ", ")))
 		}
 	}
-	own, byRoute := map[string]PoolingMode{}, map[string]PoolingMode{} // by bucket
+	own, byRoute := map[string]PoolingMode{}, map[string]PoolingMode{} // pooling modes by bucket id
 	for _, r := range c.Routes {
 		if r.Pooling != "" && r.Pooling != PoolingSession {
 			byRoute[FoldName(r.Bucket)] = r.Pooling

@@ -15,7 +15,7 @@ var ErrInvalid = errors.New("invalid configuration")
 type Problem struct {
 	Source string // "proxy.yaml", "SLUICE_LOG_LEVEL", "--log.level"; empty for a default
 	Line   int    // in a file; 0 when there is none
-	Key    string // "buckets[3].max_connections"; empty when a whole file is meant
+	Key    string // "buckets[3].max_connections"; empty when the problem concerns a whole file
 	Value  string // as given, secrets masked; empty when it is missing or must not be shown
 	Want   string // describes a valid value
 	Err    error  // the cause, where there is one

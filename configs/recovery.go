@@ -5,9 +5,9 @@ import "encoding/base64"
 // Recovery configures session recovery, which lets clients resume on another node.
 type Recovery struct {
 	Enabled      bool   `mapstructure:"enabled" usage:"offer session recovery to clients that request it"`
-	Key          Secret `mapstructure:"key"` // base64
+	Key          Secret `mapstructure:"key"` // base64-encoded
 	KeyFile      string `mapstructure:"key_file" usage:"file that contains recovery.key"`
-	OtherKey     Secret `mapstructure:"other_key"` // base64
+	OtherKey     Secret `mapstructure:"other_key"` // base64-encoded
 	OtherKeyFile string `mapstructure:"other_key_file" usage:"file that contains recovery.other_key"`
 }
 

@@ -19,7 +19,7 @@ type revoked struct {
 	from, till time.Time // period in which all of the CA's lists are valid; zero till: no expiry
 }
 
-// Why a certificate is refused.
+// Errors for a refused client certificate.
 var (
 	ErrRevoked   = errors.New("the certificate is revoked")
 	ErrNoCurrent = errors.New("tls.client_crl_file has no current revocation list for the certificate's CA")

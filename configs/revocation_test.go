@@ -51,7 +51,7 @@ func inPEM(kind string, ders ...[]byte) (text []byte) {
 }
 
 func TestRevocations(t *testing.T) {
-	root, stranger := newCA(t, "root", tls.Certificate{}), newCA(t, "root", tls.Certificate{}) // of the same name
+	root, stranger := newCA(t, "root", tls.Certificate{}), newCA(t, "root", tls.Certificate{}) // two CAs with the same name
 	below := newCA(t, "below", root.signs)
 	soon := time.Now().Add(time.Hour)
 	leaf := func(serial int64) *x509.Certificate { return &x509.Certificate{SerialNumber: big.NewInt(serial)} }

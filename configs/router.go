@@ -83,7 +83,7 @@ type Decision struct {
 // found without a bucket.
 type DirectoryLookup func(name string) (bucket string, found bool)
 
-// Route decides where l goes; directory is nil if there is none. The first step that knows the
+// Route decides where l goes; directory is nil if there is none. The first step that matches the
 // login decides, even if its bucket does not exist: an unknown target is never guessed.
 func (r *Router) Route(l Login, directory DirectoryLookup) Decision {
 	c := r.c
@@ -102,7 +102,7 @@ func (r *Router) Route(l Login, directory DirectoryLookup) Decision {
 	return r.fallback(l)
 }
 
-// fallback decides on a login that neither a route nor the directory knows.
+// fallback routes a login that matches neither a route nor the directory.
 func (r *Router) fallback(l Login) Decision {
 	c := r.c
 	if r.usesLists {
@@ -122,9 +122,8 @@ func (r *Router) fallback(l Login) Decision {
 	return Decision{By: ByNothing}
 }
 
-// Fallbacks returns the buckets to which logins with a directory name can go if the directory does
-// not have that name. A login that chooses a bucket by its server name is not considered, unless
-// the names are server names.
+// Fallbacks returns the buckets that logins with this name can reach if the directory lacks the name. It
+// ignores logins that choose a bucket by server name, unless the directory is keyed by server name.
 func (r *Router) Fallbacks(name string) (buckets []string) {
 	var l Login
 	switch r.c.Directory.Key {
@@ -166,7 +165,7 @@ func earlierRule(a, b int) int {
 	return min(a, b)
 }
 
-// firstForAccount returns the first rule with one pattern that matches either spelling of a name.
+// firstForAccount returns the first single-pattern rule that matches an account's name or its alias.
 func (x *ruleIndex) firstForAccount(name, alias string) int {
 	first := x.first(nil, name)
 	if alias == "" {

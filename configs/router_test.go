@@ -123,7 +123,7 @@ func TestStrandedDatabases(t *testing.T) {
 	const covered = "routes: [{database: app1, bucket: b1}, {database: 'app?', bucket: b2}, {server_name: 'b?', bucket: b1}]\n"
 	for _, tt := range []struct {
 		name, old, now string
-		warning        string // part of it; empty: none
+		warning        string // a substring of the expected warning; empty: no warning
 		refused        bool
 	}{
 		{"first route", "", replicaRoute, "app1 of bucket b1, shared of bucket b1, app2 of bucket b2 and 1 more are refused", true},

@@ -10,7 +10,7 @@ import (
 // only rules whose patterns all begin with a wildcard are tried for every login.
 type ruleIndex struct {
 	fields   int
-	patterns [][]rune // normalized, fields per rule; nil matches anything
+	patterns [][]rune // normalized, one per rule and field; nil matches anything
 	rules    map[ruleKey][]int
 	prefixes [][]int // per field, the lengths of the prefixes in rules
 }
@@ -60,8 +60,8 @@ func newRuleIndex(count, fields int, pattern func(rule, field int) string) *rule
 	return x
 }
 
-// first returns the first rule whose patterns match values and that accept agrees to,
-// or -1. A nil accept agrees to all.
+// first returns the first rule whose patterns match values and for which accept returns true, or
+// -1. A nil accept allows every rule.
 func (x *ruleIndex) first(accept func(rule int) bool, values ...string) int {
 	if len(x.rules) == 0 {
 		return -1

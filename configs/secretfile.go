@@ -44,7 +44,7 @@ func readValueFile(path string) (string, error) {
 		return "", err
 	}
 	tooLong := len(data) > maxSecretFile
-	for _, mark := range []string{"\xef\xbb\xbf", "\xff\xfe", "\xfe\xff"} { // as PowerShell and Notepad write
+	for _, mark := range []string{"\xef\xbb\xbf", "\xff\xfe", "\xfe\xff"} { // byte order marks, which PowerShell and Notepad write
 		if strings.HasPrefix(string(data), mark) {
 			if data, err = utf8Text(data); err != nil {
 				return "", err
@@ -117,11 +117,11 @@ func (s secretFiles) fill(secret reflect.Value, key string, file reflect.Value) 
 	if err != nil {
 		p.Value, p.Want, p.Err = file.String(), "must be a file that contains only the secret: "+err.Error(), err
 		s.problems.add(p)
-		text = mask // a placeholder, so that it is not also reported as missing
+		text = mask // a placeholder, so that the key is not also reported as missing
 	} else if !utf8.ValidString(text) && isUnicodeSecret(key) {
 		p.Value, p.Want = file.String(), notUTF8
 		s.problems.warn(p)
-	} else if strings.HasSuffix(text, " ") { // as "echo secret > file" writes in cmd.exe
+	} else if strings.HasSuffix(text, " ") { // "echo secret > file" in cmd.exe writes a trailing space
 		p.Value, p.Want = file.String(), "ends with a space, which counts as part of the secret; remove it unless that is intended"
 		s.problems.warnings = append(s.problems.warnings, p.String())
 	}

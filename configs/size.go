@@ -15,7 +15,7 @@ import (
 const (
 	maxFileSize = 32 << 20
 	maxValues   = 1_000_000
-	maxEntries  = 100_000 // of a list such as routes or users
+	maxEntries  = 100_000 // entries in one list, such as routes or users
 	maxDepth    = 64
 )
 
@@ -68,7 +68,7 @@ func checkTreeSize(n *yaml.Node, depth int, count *int) error {
 	}
 	for i, child := range n.Content {
 		if n.Kind == yaml.MappingNode && i%2 == 0 {
-			continue // a key
+			continue // mapping keys do not count as values
 		}
 		if err := checkTreeSize(child, depth+1, count); err != nil {
 			return err

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Unless combine_routes is set, the first route switches off routing by buckets[].databases.
-// This file finds the listed databases that are stranded by that.
+// Unless combine_routes is set, the first route switches off routing by buckets[].databases. This file
+// finds the listed databases that are stranded as a result: their logins no longer reach their bucket.
 
 const combineFix = "set combine_routes: true to use the lists after the routes, or combine_routes: false if this is intended"
 

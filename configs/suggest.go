@@ -23,8 +23,8 @@ var otherWords = map[string][]string{
 	"max_client_connections": {"max_client_conn", "max_connections", "maxconn"},
 }
 
-// suggest returns the key nearest to name: one of the same group spelt alike,
-// or one of the same name in another group, or nothing.
+// suggest returns the key nearest to name: a similarly spelled key in the same group, or a key of
+// the same name in another group. It returns "" if there is none.
 func suggest(keys []Key, name string) string {
 	group, leaf := splitKey(name)
 	for _, k := range keys {

@@ -22,7 +22,7 @@ func fromUTF16(data []byte) ([]byte, error) {
 	switch {
 	case len(data) < 2:
 		return data, nil
-	case data[0] == 0xff && data[1] == 0xfe, data[0] != 0 && data[1] == 0: // a mark, or a Latin letter
+	case data[0] == 0xff && data[1] == 0xfe, data[0] != 0 && data[1] == 0: // a byte order mark, or a Latin letter
 		order = unicode.LittleEndian
 	case data[0] == 0xfe && data[1] == 0xff, data[0] == 0 && data[1] != 0:
 		order = unicode.BigEndian
@@ -30,7 +30,7 @@ func fromUTF16(data []byte) ([]byte, error) {
 		return data, nil
 	}
 	text, err := unicode.UTF16(order, unicode.UseBOM).NewDecoder().Bytes(data)
-	if len(data)%2 != 0 || bytes.ContainsRune(text, '\u0a0d') { // no character, but CRLF in single bytes
+	if len(data)%2 != 0 || bytes.ContainsRune(text, '\u0a0d') { // U+0A0D is unassigned: it is a single-byte CRLF read as UTF-16
 		return nil, errMixedText
 	}
 	return text, err
@@ -73,11 +73,11 @@ const opticalQuotes = "“”„‟‘’‚‛«»"
 const backslashHint = `has a \ in double quotation marks, where it starts an escape sequence; use single quotation marks`
 
 var (
-	escapeError     = regexp.MustCompile(`escape|hexa?decimal`)               // the second is for "C:\Users"
-	quotedBackslash = regexp.MustCompile(`^[^"]*("[^"\\]*"[^"]*)*"[^"\\]*\\`) // after an opening quotation mark
+	escapeError     = regexp.MustCompile(`escape|hexa?decimal`)               // "C:\Users" causes the error about hexadecimal digits
+	quotedBackslash = regexp.MustCompile(`^[^"]*("[^"\\]*"[^"]*)*"[^"\\]*\\`) // a backslash after an opening quotation mark
 )
 
-// isEscaped reports whether r is what YAML makes of a backslash and a letter, as in "C:\new".
+// isEscaped reports whether r results from a YAML escape sequence, as in "C:\new".
 func isEscaped(r rune) bool {
 	return r < ' ' || r == '\u0085' || r == '\u00a0' || r == '\u2028' || r == '\u2029'
 }

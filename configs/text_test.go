@@ -93,7 +93,8 @@ func TestCopiedText(t *testing.T) {
 	}
 }
 
-// Earlier releases accepted such values, so a node that runs with one must be able to restart.
+// Earlier releases accepted values with copy-and-paste errors, so a node that runs with one must be
+// able to restart.
 func TestCopiedTextOfARunningNode(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "a.yaml")
 	load := func(text string) (*Config, error) {

@@ -5,7 +5,7 @@ import "crypto/tls"
 // TLSMode is the encryption policy for clients.
 type TLSMode string
 
-// The client-side TLS modes. MS-TDS 2.2.6.5 names the PRELOGIN answers.
+// The client-side TLS modes. MS-TDS 2.2.6.5 names the PRELOGIN responses.
 const (
 	TLSOff      TLSMode = "off"      // answered with NOT_SUP; TDS 8.0 is refused as well
 	TLSOptional TLSMode = "optional" // as the client requests, but at least the login
@@ -68,9 +68,9 @@ type BackendTLSMode string
 // The backend TLS modes.
 const (
 	BackendTLSOff        BackendTLSMode = "off"         // NOT_SUP: nothing is encrypted, not even the password
-	BackendTLSLogin      BackendTLSMode = "login"       // the login only
-	BackendTLSRequired   BackendTLSMode = "required"    // everything, the certificate is not verified
-	BackendTLSVerifyFull BackendTLSMode = "verify-full" // everything, certificate and name are verified
+	BackendTLSLogin      BackendTLSMode = "login"       // encrypts only the login
+	BackendTLSRequired   BackendTLSMode = "required"    // encrypts everything, without verifying the certificate
+	BackendTLSVerifyFull BackendTLSMode = "verify-full" // encrypts everything, and verifies the certificate and name
 	BackendTLSStrict     BackendTLSMode = "strict"      // TDS 8.0: TLS first, verified
 )
 

@@ -14,7 +14,7 @@ type UserRule struct {
 	Certificate     string   `mapstructure:"certificate"`       // required name in the client certificate; empty: any
 	MaxConnections  int      `mapstructure:"max_connections"`   // per bucket and user; 0: unlimited
 	MaxClients      int      `mapstructure:"max_clients"`       // per node and user; 0: unlimited
-	LoginsPerSecond int      `mapstructure:"logins_per_second"` // the same
+	LoginsPerSecond int      `mapstructure:"logins_per_second"` // per node and user; 0: unlimited
 	Timeouts        `mapstructure:",squash"`
 }
 

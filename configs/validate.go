@@ -15,7 +15,7 @@ import (
 const (
 	maxPort           = 65535
 	minPacketSize     = 512   // MS-TDS 2.2.6.4, LOGIN7 PacketSize
-	maxPacketSize     = 32767 // the same
+	maxPacketSize     = 32767 // MS-TDS 2.2.6.4, LOGIN7 PacketSize
 	maxSQLConnections = 32767 // SQL Server's "user connections" option
 	maxRedisDB        = 1 << 15
 )
@@ -53,10 +53,10 @@ type checker struct {
 	c        *Config
 	problems *problems
 	keys     []Key
-	ids      map[string]bool // of the buckets, in lower case
+	ids      map[string]bool // bucket ids, in lower case
 }
 
-// fail reports key, whose value is value, unless ok.
+// fail reports a problem with key and its value, unless ok is true.
 func (v *checker) fail(ok bool, key string, value any, want string) {
 	if ok {
 		return
@@ -69,7 +69,7 @@ func (v *checker) fail(ok bool, key string, value any, want string) {
 	case exact && from.text != "":
 		p.Value = shown(k, from)
 	case reflect.ValueOf(value).IsZero() && !exact:
-		p.Value = "" // missing
+		p.Value = "" // the value is missing
 	case k.Secret:
 		p.Value = mask
 	default:

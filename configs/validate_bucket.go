@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// bucketIDPattern keeps ids fit for Redis hash tags, metric labels and the
-// server names of connection strings.
+// bucketIDPattern allows only ids that are valid in Redis hash tags, metric labels and the server
+// names of connection strings.
 var bucketIDPattern = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,62}[A-Za-z0-9])?$`)
 
 func (v *checker) buckets() {

@@ -9,7 +9,7 @@ import (
 // Value is one key with its value as text, secrets masked.
 type Value struct {
 	Key, Value string
-	From       string // its source, or "default"
+	From       string // the value's source, or "default"
 	Live       bool   // a reload applies a change
 }
 

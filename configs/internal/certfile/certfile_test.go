@@ -148,7 +148,7 @@ func TestChainInAnyOrder(t *testing.T) {
 	}
 }
 
-// The MAC, the certificates and the key each have their own count.
+// The MAC, the certificates and the key each have their own iteration count.
 func TestEveryIterationCountIsLimited(t *testing.T) {
 	t.Parallel()
 	const usual, high = "\x02\x03\x00\x80\x00", "\x02\x03\x7f\xff\xff"

@@ -18,7 +18,7 @@ import (
 const (
 	maxPFXSize    = 1 << 20
 	maxIterations = 2_000_000
-	maxDepth      = 24 // of DER values, which is deeper than any iteration count
+	maxDepth      = 24 // nesting of DER values; no iteration count is nested this deep
 )
 
 // ErrPassword means that the password does not open a .pfx file.
@@ -88,7 +88,7 @@ func DecodePFX(data []byte, password string) (tls.Certificate, error) {
 	return cert, nil
 }
 
-// explain translates an error of the library, most of which have only their text.
+// explain translates an error of the PKCS #12 library. Most can be identified only by their text.
 func explain(err error) error {
 	switch text := strings.TrimPrefix(err.Error(), "pkcs12: "); {
 	case errors.Is(err, pkcs12.ErrIncorrectPassword):
