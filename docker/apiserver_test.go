@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// cluster is an API server of Kubernetes with its etcd. Nothing runs pods: it judges
-// objects, with the admission that a real one has.
+// cluster is a Kubernetes API server with its etcd. It runs no pods, but validates objects with the
+// admission control of a real cluster.
 type cluster struct {
 	t       *testing.T
 	kubectl string
@@ -55,7 +55,7 @@ clusters: [{ name: test, cluster: { server: "https://`+host+`:6443", insecure-sk
 	return c
 }
 
-// try runs kubectl with an input and returns what it says.
+// try runs kubectl with the given standard input, and returns its output.
 func (c *cluster) try(input string, args ...string) (string, error) {
 	cmd := exec.Command(c.kubectl, append([]string{"--kubeconfig", c.config, "--cache-dir", filepath.Dir(c.config)}, args...)...)
 	cmd.Stdin = strings.NewReader(input)
@@ -128,9 +128,8 @@ func (c *cluster) restricted(namespace string) {
 		"    pod-security.kubernetes.io/warn: restricted\n", "-f", "-")
 }
 
-// An API server takes the manifests as README.md has them applied, and again without
-// a change. The namespace lets restricted pods in alone, and those of the StatefulSet
-// are among them.
+// An API server accepts the manifests when they are applied as README.md describes, and applying them
+// again changes nothing. The namespace admits only restricted pods, which include the StatefulSet's.
 func testKustomize(t *testing.T, c *cluster) {
 	dir := kustomization(t, "sluice")
 	c.apply("", "-k", dir)
@@ -280,7 +279,7 @@ func testChartUpgrades(t *testing.T, c *cluster) {
 	must("single", "--set", "replicas=1,config.redis.addr=,existingStateClaim=state")
 	refused([]string{"--set", "existingStateClaim=state"}, "existingStateClaim cannot be used with Redis")
 
-	// No controller runs here, so the test reports the pods.
+	// No controller runs here, so the test sets the pod count itself.
 	pods := func(n string) {
 		c.must("", "patch", "-n", namespace, set, "--subresource=status", "--type=merge", "-p", `{"status": {"replicas": `+n+`}}`)
 	}

@@ -15,7 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// compose is what the tests need of compose.yaml, in its long form.
+// compose holds the parts of compose.yaml that the tests need, in the long syntax.
 type compose struct {
 	Services map[string]service
 	Networks map[string]any
@@ -55,7 +55,7 @@ func read(t *testing.T, path string) []byte {
 	return b
 }
 
-// The schema is that of the Compose Specification; it knows every key.
+// compose.yaml matches the schema of the Compose Specification, and has no unknown keys.
 func TestComposeSchema(t *testing.T) {
 	schema, err := jsonschema.NewCompiler().Compile("testdata/compose-spec.json")
 	if err != nil {
@@ -157,7 +157,7 @@ func mustExist(t *testing.T, who, path string) {
 	}
 }
 
-// Every published port is of this machine only, and is published once.
+// Every published port is bound to loopback, and is published once.
 func TestComposePorts(t *testing.T) {
 	published := map[string]string{}
 	for name, s := range loadCompose(t).Services {
@@ -195,7 +195,7 @@ func envExample(t *testing.T, path string) map[string]string {
 	return env
 }
 
-// expand puts variables into a text as docker compose does.
+// expand substitutes variables in a text, as docker compose does.
 func expand(text string, env map[string]string) (string, error) {
 	var missing error
 	out := variable.ReplaceAllStringFunc(text, func(m string) string {
@@ -212,7 +212,7 @@ func expand(text string, env map[string]string) (string, error) {
 	return strings.ReplaceAll(out, "$$", "$"), missing
 }
 
-// What compose.yaml wants to know is in .env.example, and nothing else is.
+// The file .env.example defines exactly the variables that compose.yaml uses.
 func TestComposeVariables(t *testing.T) {
 	env := envExample(t, ".env.example")
 	used := map[string]bool{}
@@ -229,7 +229,7 @@ func TestComposeVariables(t *testing.T) {
 	}
 }
 
-// All nodes are witnesses, members to join and balanced to.
+// Every node is a witness, a gossip seed and an HAProxy server.
 func TestComposeNodes(t *testing.T) {
 	c := loadCompose(t)
 	var nodes []string

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// composeCommand is Compose in either of its forms; the test is skipped without.
+// composeCommand returns the Compose plugin or the standalone program. It skips the test if neither exists.
 func composeCommand(t *testing.T) []string {
 	t.Helper()
 	if docker, err := exec.LookPath("docker"); err == nil && exec.Command(docker, "compose", "version").Run() == nil {
@@ -18,8 +18,8 @@ func composeCommand(t *testing.T) []string {
 	return []string{need(t, "docker-compose")}
 }
 
-// Compose itself reads the file, gives each node the variables that the other tests
-// take it to give, and asks for consent to the license.
+// Compose itself reads the file, gives each node the variables that the other tests assume, and
+// asks for consent to the license.
 func TestProgramComposeReadsTheStack(t *testing.T) {
 	compose := composeCommand(t)
 	config := func(env ...string) ([]byte, error) {

@@ -24,7 +24,7 @@ func need(t *testing.T, program string) string {
 	return path
 }
 
-// mustRun runs a command with more variables and returns what it says.
+// mustRun runs a command with additional environment variables, and returns its output.
 func mustRun(t *testing.T, env []string, name string, args ...string) string {
 	t.Helper()
 	cmd := exec.Command(name, args...)
@@ -36,8 +36,8 @@ func mustRun(t *testing.T, env []string, name string, args ...string) string {
 	return string(out)
 }
 
-// environment returns what compose gives a node, with the values of
-// .env.example and a key where that has none.
+// environment returns the variables that Compose gives a node, using the values of .env.example and
+// a gossip key, which that file lacks.
 func environment(t *testing.T, node string) []string {
 	t.Helper()
 	env := envExample(t, ".env.example")
@@ -53,7 +53,7 @@ func environment(t *testing.T, node string) []string {
 	return out
 }
 
-// Nodes accept the files as they are, and warn of nothing but what is meant to be so.
+// Nodes accept the shipped files, with only the expected warnings.
 func TestProgramAcceptsNodeConfigs(t *testing.T) {
 	kubernetes := []string{"SLUICE_PROXY_INSTANCE_ID=sluice-0", "SLUICE_GOSSIP_ADVERTISE_ADDR=10.0.0.1"}
 	for name, value := range envExample(t, "kubernetes/secret.env.example") {
@@ -82,7 +82,7 @@ func TestProgramAcceptsNodeConfigs(t *testing.T) {
 func TestHAProxyAcceptsItsConfig(t *testing.T) {
 	out := mustRun(t, nil, need(t, "haproxy"), "-c", "-f", "haproxy/haproxy.cfg")
 	for line := range strings.Lines(out) {
-		// The nodes' names are those of another network.
+		// The nodes' names resolve only in the Compose network.
 		if strings.Contains(line, "[WARNING]") && !strings.Contains(line, "could not resolve address 'node-") {
 			t.Error(line)
 		}
@@ -93,7 +93,7 @@ func TestPrometheusAcceptsItsConfig(t *testing.T) {
 	mustRun(t, nil, need(t, "promtool"), "check", "config", "prometheus/prometheus.yml")
 }
 
-// Dashboards ask the data source that is provisioned, or let people choose.
+// Dashboards query the provisioned data source, or let the user choose one.
 func TestGrafana(t *testing.T) {
 	var sources struct {
 		Datasources []struct{ UID, URL string }
@@ -132,12 +132,12 @@ func TestProgramAsASystemdUnit(t *testing.T) {
 	var files []string
 	for _, name := range []string{"sluice.service", "sluice.socket"} {
 		for _, m := range regexp.MustCompile(`(?m)^Exec\w+=(\S+)`).FindAllSubmatch(read(t, "systemd/"+name), -1) {
-			// Small installations have no more: Debian's kill is a package of its own.
+			// A minimal installation may lack other programs: on Debian, even kill is in a separate package.
 			if command := string(m[1]); command != "/usr/bin/sluice" && command != "/bin/sh" {
 				t.Errorf("%s needs %s, which may not be there", name, command)
 			}
 		}
-		// The program is not where it will be.
+		// The binary is not installed, so point the unit at the test's build.
 		unit := strings.ReplaceAll(string(read(t, "systemd/"+name)), "/usr/bin/sluice", program)
 		file := filepath.Join(dir, name)
 		if err := os.WriteFile(file, []byte(unit), 0o600); err != nil {
@@ -150,7 +150,7 @@ func TestProgramAsASystemdUnit(t *testing.T) {
 	}
 }
 
-// number is what a pattern finds in a file, in seconds.
+// number returns the number of seconds that a pattern captures in a file.
 func number(t *testing.T, file, pattern string) int {
 	t.Helper()
 	m := regexp.MustCompile(pattern).FindSubmatch(read(t, file))
@@ -186,8 +186,8 @@ func TestTimeToDrain(t *testing.T) {
 	}
 }
 
-// docker/stack.sh update replaces the nodes one after the other, and a fleet refuses one
-// that has other times or witnesses: an update must leave those of the first release.
+// docker/stack.sh update replaces the nodes one at a time, and a fleet refuses a node with
+// different timings or witnesses. These settings must therefore stay as in the first release.
 func TestStackUpdatesANodeAtATime(t *testing.T) {
 	text := string(read(t, "node/proxy.yaml"))
 	for _, key := range []string{"witnesses: [node-1, node-2, node-3]\n", "hold_time: 15s\n", "loan_time: 5s\n"} {

@@ -87,8 +87,8 @@ func TestDockerfileShape(t *testing.T) {
 	}
 }
 
-// ignored reports whether the build context does without a file: the last line
-// of a .dockerignore that matches a path, or a folder above it, decides.
+// ignored reports whether the build context excludes a file: the last line of a .dockerignore that
+// matches a path, or a folder above it, decides.
 func ignored(t *testing.T, file, name string) bool {
 	t.Helper()
 	out := false
@@ -129,7 +129,7 @@ func matches(t *testing.T, pattern, name string) bool {
 	return false
 }
 
-// copied are the sources of the Dockerfile's COPY.
+// copied returns the source paths of the Dockerfile's COPY instructions.
 func copied(t *testing.T) (list []string) {
 	t.Helper()
 	for _, args := range instructions(t, "COPY") {
@@ -180,7 +180,7 @@ func TestBuildContext(t *testing.T) {
 			t.Errorf("%s is sent to the builder", name)
 		}
 	}
-	// Dockerfiles of other people find what they copy.
+	// Users' own Dockerfiles may copy these files, so they must stay in the build context.
 	for _, name := range []string{"bin/sluice", "Makefile", ".git/HEAD", "configs/buckets.yaml", "configs/tls.pem"} {
 		if ignored(t, "../.dockerignore", name) {
 			t.Errorf("%s is kept from every Dockerfile", name)
@@ -188,7 +188,7 @@ func TestBuildContext(t *testing.T) {
 	}
 }
 
-// buildCommand is the Dockerfile's own, for another place and version.
+// buildCommand returns the Dockerfile's build command, with a different output path and version.
 func buildCommand(to string) (string, error) {
 	all, err := dockerfile()
 	if err != nil {
@@ -226,7 +226,7 @@ func sluice(t *testing.T) string {
 	return path
 }
 
-// scratch is a folder for what several tests share.
+// scratch is a directory for files that several tests share.
 var scratch string
 
 func TestMain(m *testing.M) {
@@ -246,7 +246,7 @@ func TestProgramOfTheImage(t *testing.T) {
 		t.Errorf("version says %q, %v", out, err)
 	}
 	if runtime.GOOS != "linux" {
-		return // the image's binary is an ELF file, this one is not
+		return // unlike the image's binary, this platform's is not an ELF file
 	}
 	f, err := elf.Open(sluice(t))
 	if err != nil {

@@ -109,7 +109,7 @@ func TestChartNamesWhatIsRequired(t *testing.T) {
 	mustMention(t, err, "image is required", "config.buckets is required", "config.redis.addr or config.redis.addrs is required")
 }
 
-// The schema and the templates each report all mistakes at once, so a case has several.
+// The schema and the templates each report all mistakes at once, so each case contains several mistakes.
 func TestChartRejectsMistakes(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -13,8 +13,8 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// configRules returns what the chart's schema requires of keys beyond their types. A rule
-// may accept more than Sluice does, but never less.
+// configRules returns the constraints that the chart's schema puts on keys beyond their types. A
+// rule may accept more than Sluice does, but never less.
 func configRules() map[string]object {
 	// Sluice ignores the case of these words, which a JSON schema's enum cannot do.
 	words := func(list string) object { return object{"type": "string", "pattern": "(?i)^(" + list + ")$"} }
@@ -23,7 +23,7 @@ func configRules() map[string]object {
 		pooling  = "session|transaction|observe"
 		backend  = "off|login|required|verify-full|strict"
 		versions = `1\.0|1\.1|1\.2|1\.3`
-		inherit  = "|" // the empty string
+		inherit  = "|" // also allows the empty string
 		hostPort = `(\[.*\]|[^:]*):[-+]?[0-9]+`
 		exact    = 1<<53 - 1 // as in helm/schema.yaml
 	)
@@ -56,13 +56,13 @@ func configRules() map[string]object {
 		"proxy.packet_size_limit":   between(512, 32767),
 		"redis.pool_size":           between(1, exact),
 
-		// Sluice ignores these, at least in some configurations.
+		// Sluice ignores these keys, at least in some configurations.
 		"fallback.local_limit_divisor":  between(-exact, exact),
 		"directory.max_removed_percent": between(-exact, exact),
 	}
 }
 
-// problemWith returns what Sluice wants instead of a value, or "" if it accepts the value.
+// problemWith returns Sluice's description of a valid value, or "" if it accepts this one.
 func problemWith(t *testing.T, file, key string, value any) string {
 	t.Helper()
 	config := object{
@@ -153,7 +153,7 @@ func TestSchemaAllowsSluicesNumbers(t *testing.T) {
 	for _, k := range configs.Keys() {
 		rule := ruleOf(schema, k.Path)
 		for bound, step := range map[string]int{"minimum": -1, "maximum": 1} {
-			// The larger bounds are Helm's.
+			// Larger bounds are limits of Helm, not of Sluice.
 			if n, ok := rule[bound].(int); ok && n > -1<<30 && n < 1<<30 {
 				if checked++; problemWith(t, file, k.Path, n+step) == "" {
 					t.Errorf("Sluice accepts %s = %d, which the schema rejects", k.Path, n+step)

@@ -15,14 +15,14 @@ import (
 	"sluice.internal/sluice.git/configs"
 )
 
-// labels are those by which everything finds the pods.
+// labels are Kubernetes labels, by which other objects select the pods.
 type labels map[string]string
 
 type labelSelector struct {
 	MatchLabels labels `yaml:"matchLabels"`
 }
 
-// manifest is what the tests need of a Kubernetes object.
+// manifest holds the fields of a Kubernetes object that the tests need.
 type manifest struct {
 	APIVersion string `yaml:"apiVersion"`
 	Kind       string
@@ -39,18 +39,18 @@ type manifest struct {
 		PodSelector labelSelector `yaml:"podSelector"`
 		Ingress     []struct{ Ports []struct{ Port string } }
 		Endpoints   []endpoint `yaml:"podMetricsEndpoints"`
-		// A Service has plain labels here, the others a labelSelector.
+		// A Service's selector is plain labels; other kinds have a labelSelector.
 		Selector yaml.Node
 	}
-	Data map[string]string // of a ConfigMap
-	// Of a Kustomization.
+	Data map[string]string // only in a ConfigMap
+	// The remaining fields occur only in a Kustomization.
 	Resources []string
 	ConfigMap []generator `yaml:"configMapGenerator"`
 	Secret    []generator `yaml:"secretGenerator"`
 	Images    []struct{ Name string }
 }
 
-// endpoint is what a PodMonitor scrapes.
+// endpoint is a scrape target of a PodMonitor.
 type endpoint struct {
 	Port        string
 	Relabelings []struct {
@@ -240,8 +240,7 @@ func TestJob(t *testing.T) {
 	}
 }
 
-// The pod's ports are those of the configuration, and whoever names one means
-// one that there is.
+// The pod's ports match the configuration, and every reference to a port names one that exists.
 func TestKubernetesPorts(t *testing.T) {
 	_, all := kustomized(t)
 	c := one(t, all, "StatefulSet", "sluice").Spec.Template.Spec.Containers[0]
@@ -335,7 +334,7 @@ func TestKubernetesVolumes(t *testing.T) {
 	mustExist(t, "kustomization.yaml", filepath.Join("kubernetes", k.Secret[0].Envs[0]+".example"))
 }
 
-// The witnesses are pods that there are, by the names that they give themselves.
+// Every witness is an existing pod, listed under the name that its node uses.
 func TestKubernetesWitnesses(t *testing.T) {
 	_, all := kustomized(t)
 	set := one(t, all, "StatefulSet", "sluice")

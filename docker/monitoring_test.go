@@ -53,7 +53,7 @@ func reference(t *testing.T) map[string]metric {
 // of returns the metric that a name in an expression stands for.
 func of(known map[string]metric, name string) (m metric, ok bool) {
 	if m, ok = known[name]; ok {
-		return m, m.kind != "histogram" // whose samples have other names
+		return m, m.kind != "histogram" // a histogram's samples have suffixed names
 	}
 	for _, suffix := range []string{"_bucket", "_sum", "_count"} {
 		if base, cut := strings.CutSuffix(name, suffix); cut && known[base].kind == "histogram" {
@@ -70,7 +70,7 @@ var (
 	aggregated = regexp.MustCompile(`\b(?:by|on|ignoring|without)\s*\(([^)]*)\)`)
 )
 
-// wrongIn lists what an expression names that there is not.
+// wrongIn lists the metrics and labels in an expression that do not exist.
 func wrongIn(known map[string]metric, expr string) (wrong []string) {
 	expr = quoted.ReplaceAllString(expr, `""`)
 	labels := map[string]bool{"instance": true, "job": true, "le": true}
@@ -138,7 +138,7 @@ func rules(t *testing.T) []rule {
 	return all
 }
 
-// withRecorded adds what recording rules make.
+// withRecorded adds the metrics that recording rules produce.
 func withRecorded(t *testing.T, known map[string]metric) map[string]metric {
 	t.Helper()
 	for _, r := range rules(t) {
@@ -272,7 +272,7 @@ func promtool(t *testing.T, args ...string) {
 	}
 }
 
-// Each alert fires when it should and only then, as Prometheus sees it.
+// Each alert fires exactly when it should, according to promtool.
 func TestAlertsFire(t *testing.T) {
 	promtool(t, "check", "rules", alertsFile)
 	promtool(t, "test", "rules", casesFile)

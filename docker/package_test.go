@@ -7,13 +7,13 @@ import (
 	"testing"
 )
 
-// What make dist writes is the same each time, and has what a service needs.
+// The packages of make dist are reproducible, and contain the files that the service needs.
 func TestProgramOfThePackages(t *testing.T) {
 	var sums [2]string
 	dir := ""
 	for i := range sums {
 		dir = t.TempDir()
-		// Also in another folder for temporary files, whose name must not be in it.
+		// Each build has a different temporary directory, whose name must not end up in the packages.
 		mustRun(t, []string{"TMPDIR=" + t.TempDir(), "SOURCE_DATE_EPOCH=1700000000"}, "go", "run", "-C", "../scripts/dist", ".",
 			"--version", "v1.2.0-4-gabcdef0", "--targets", "linux/amd64", "--to", dir)
 		sums[i] = string(read(t, filepath.Join(dir, "SHA256SUMS")))
@@ -29,7 +29,7 @@ func TestProgramOfThePackages(t *testing.T) {
 	}
 }
 
-// Removing a package ends all of its units, an update none.
+// Removing a package stops all of its units. An update stops none.
 func TestRemovalEndsTheService(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "systemctl"), []byte("#!/bin/sh\necho \"$@\"\n"), 0o700); err != nil {
@@ -46,7 +46,8 @@ func TestRemovalEndsTheService(t *testing.T) {
 	}
 }
 
-// Whoever has installed the first release by hand has a configuration, and maybe a node.
+// The package's install script allows for a manual installation of the first release, which leaves
+// a configuration and possibly a running node.
 func TestPackageOverAnInstallationByHand(t *testing.T) {
 	dir := t.TempDir()
 	script := strings.NewReplacer("/run/systemd/system", dir+"/none", "/etc/", dir+"/").Replace(string(read(t, "../scripts/dist/postinstall.sh")))

@@ -21,9 +21,8 @@ import (
 	_ "github.com/microsoft/go-mssqldb"
 )
 
-// rig is the stack of compose.yaml as processes of this machine. Each service
-// has a loopback address of its own, so that ports are those of the files; only
-// names are replaced by addresses.
+// rig runs the stack of compose.yaml as local processes. Each service has its own loopback address,
+// so the ports stay as in the files; only host names are replaced by addresses.
 type rig struct {
 	t     *testing.T
 	dir   string
@@ -57,8 +56,8 @@ func newRig(t *testing.T) *rig {
 // addr is where a service listens.
 func (r *rig) addr(service, port string) string { return net.JoinHostPort(r.hosts[service], port) }
 
-// located writes a file of the stack with addresses in place of names, and with
-// the other replacements, which must apply.
+// located copies a file of the stack, with host names replaced by addresses. It also applies the
+// pairs in replace, each of which must match.
 func (r *rig) located(file string, replace ...string) string {
 	r.t.Helper()
 	text := string(read(r.t, file))
@@ -92,7 +91,7 @@ func (r *rig) run(name string, env []string, program string, args ...string) *pr
 		r.t.Fatal(err)
 	}
 	go func() {
-		_ = p.cmd.Wait() // cmd.ProcessState says how
+		_ = p.cmd.Wait() // cmd.ProcessState has the exit status
 		log.Close()
 		close(p.ended)
 	}()
@@ -108,13 +107,13 @@ func (r *rig) run(name string, env []string, program string, args ...string) *pr
 	return p
 }
 
-// end ends a process and waits for it.
+// end sends the process a signal, and waits for it to exit.
 func (p *process) end(with syscall.Signal) {
-	_ = p.cmd.Process.Signal(with) // it may have ended
+	_ = p.cmd.Process.Signal(with) // the process may have exited already
 	<-p.ended
 }
 
-// eventually waits for a condition, which returns what is missing.
+// eventually waits until the function missing returns nil.
 func (r *rig) eventually(what string, within time.Duration, missing func() error) {
 	r.t.Helper()
 	var err error
@@ -140,7 +139,7 @@ func (r *rig) listens(service, port string) {
 	})
 }
 
-const appPassword = "Change-me-2" // of .env.example
+const appPassword = "Change-me-2" // the value in .env.example
 
 // startSQL starts an embedded SQL server in the place of SQL Server n.
 func (r *rig) startSQL(n int) {
@@ -153,7 +152,7 @@ func (r *rig) startSQL(n int) {
 
 func (r *rig) startRedis() {
 	r.t.Helper()
-	// As a service of compose.yaml is told, less the shell.
+	// This is the redis service's command in compose.yaml, without the shell.
 	r.run("redis", nil, need(r.t, "redis-server"), r.located("redis/redis.conf"), "--requirepass", envExample(r.t, ".env.example")["REDIS_PASSWORD"],
 		"--bind", r.hosts["redis"], "--dir", r.dir)
 	r.listens("redis", "6379")
@@ -165,7 +164,7 @@ func (r *rig) startNode(n int, more ...string) *process {
 	r.t.Helper()
 	name := fmt.Sprintf("node-%d", n)
 	host := r.hosts[name]
-	state := filepath.Join(r.dir, name+"-state") // its volume
+	state := filepath.Join(r.dir, name+"-state") // stands in for the node's volume
 	if err := os.MkdirAll(state, 0o700); err != nil {
 		r.t.Fatal(err)
 	}
@@ -180,7 +179,7 @@ func (r *rig) startNode(n int, more ...string) *process {
 	return r.run(name, append(env, more...), sluice(r.t), "serve", "--config", "node/proxy.yaml", "--buckets", "node/buckets.yaml")
 }
 
-// ready waits until a node says by the image's own means that it takes clients.
+// ready waits until the image's health command reports that a node accepts clients.
 func (r *rig) ready(node string) {
 	r.t.Helper()
 	r.eventually(node+" is ready", 40*time.Second, func() error {
@@ -196,21 +195,21 @@ func (r *rig) startHAProxy() {
 	r.t.Helper()
 	host := r.hosts["haproxy"]
 	file := r.located("haproxy/haproxy.cfg", "bind :1433", "bind "+host+":1433", "bind :8404", "bind "+host+":8404",
-		// What the tests' machine allows of files may be less.
+		// The test machine may have a lower limit on open files.
 		"maxconn 20000", "maxconn 1000",
-		// So that a test sees an idle connection outlive them.
+		// Short timeouts let a test check that an idle connection outlives them.
 		"timeout client 1m", "timeout client 1s", "timeout server 1m", "timeout server 1s")
 	r.run("haproxy", nil, need(r.t, "haproxy"), "-db", "-f", file)
 	r.listens("haproxy", "1433")
 }
 
-// startPrometheus starts it with the stack's file and rules, asking more often.
+// startPrometheus starts Prometheus with the stack's configuration and rules, but shorter intervals.
 func (r *rig) startPrometheus() {
 	r.t.Helper()
 	r.located("prometheus/alerts.yml")
 	file := r.located("prometheus/prometheus.yml", "scrape_interval: 10s", "scrape_interval: 1s", "evaluation_interval: 10s", "evaluation_interval: 1s")
 	text := string(read(r.t, file))
-	for name, host := range r.hosts { // the middle ones of a list
+	for name, host := range r.hosts { // also replace the names in the middle of a list
 		text = strings.ReplaceAll(text, " "+name+":", " "+host+":")
 	}
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -220,7 +219,7 @@ func (r *rig) startPrometheus() {
 		"--web.listen-address="+r.addr("prometheus", "9090"))
 }
 
-// get asks for a page.
+// get fetches a URL and returns the body.
 func get(u string) ([]byte, error) {
 	c := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 	resp, err := c.Get(u)

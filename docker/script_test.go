@@ -10,8 +10,7 @@ import (
 	"testing"
 )
 
-// script is stack.sh in a folder of its own, with a small program in the place of
-// Docker that writes down how it is called.
+// script is a copy of stack.sh in its own directory, with a fake Docker that records its calls.
 type script struct {
 	t          *testing.T
 	dir, calls string
@@ -33,7 +32,7 @@ if [[ $2 == config ]]; then echo "${SERVICES-grafana}"; exit; fi
 echo "${*:2:6}" >>` + s.calls + `
 if [[ $2 == exec && $4 == grafana ]]; then GF_SECURITY_ADMIN_PASSWORD="of the container" "${@:5}"; fi
 if [[ $2 == exec && $4 != grafana ]]; then echo "$OLD" >` + s.dir + "/old; fi\n"
-	// Grafana's own program is called in its container.
+	// This fake replaces the Grafana command that the script runs in Grafana's container.
 	grafana := "#!/bin/sh\ncat >" + s.dir + "/grafana-password\n"
 	for name, text := range map[string]string{"docker": fake, "grafana": grafana} {
 		if err := os.WriteFile(filepath.Join(s.dir, name), []byte(text), 0o700); err != nil {
@@ -43,14 +42,14 @@ if [[ $2 == exec && $4 != grafana ]]; then echo "$OLD" >` + s.dir + "/old; fi\n"
 	return s
 }
 
-// run returns what the script says, and how it called Docker.
+// run runs the script, and returns its output and its calls to Docker.
 func (s script) run(env string, args ...string) (said, calls string, err error) {
 	s.t.Helper()
 	_ = os.Remove(s.calls)
 	cmd := exec.Command("bash", append([]string{filepath.Join(s.dir, "stack.sh")}, args...)...)
 	cmd.Env = append(os.Environ(), "PATH="+s.dir+":"+os.Getenv("PATH"), "ACCEPT_EULA=", env)
 	out, err := cmd.CombinedOutput()
-	text, _ := os.ReadFile(s.calls) // there is none without a call
+	text, _ := os.ReadFile(s.calls) // the file exists only if Docker was called
 	return string(out), string(text), err
 }
 
@@ -65,8 +64,8 @@ func (s script) must(env string, args ...string) string {
 
 func (s script) env() map[string]string { return envExample(s.t, filepath.Join(s.dir, ".env")) }
 
-// Docker is called only when the license is accepted, which is noted, so that
-// whoever calls Compose later has the same.
+// The script calls Docker only after the license is accepted. It records the consent in .env, so
+// that it also applies to later Compose commands.
 func TestStackScript(t *testing.T) {
 	s := newScript(t, "2.20.3")
 	if said, calls, err := s.run("", "up"); err == nil || !strings.Contains(said, "license") || calls != "" {
@@ -110,10 +109,10 @@ func TestStackScriptUpdates(t *testing.T) {
 	}
 }
 
-// What is in .env stays, whatever characters it has; what is new is added.
+// Existing values in .env are kept, whatever characters they contain. Missing ones are added.
 func TestStackScriptCompletesPasswords(t *testing.T) {
 	s := newScript(t, "2.20.3")
-	old := "# mine\nACCEPT_EULA=\nAPP_PASSWORD=a|b&c\\1/d=e\nMSSQL_SA_PASSWORD=Former-password-1" // and no newline
+	old := "# mine\nACCEPT_EULA=\nAPP_PASSWORD=a|b&c\\1/d=e\nMSSQL_SA_PASSWORD=Former-password-1" // without a final newline
 	if err := os.WriteFile(filepath.Join(s.dir, ".env"), []byte(old), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -134,8 +133,7 @@ func TestStackScriptCompletesPasswords(t *testing.T) {
 	}
 }
 
-// A .env that somebody wrote may have quotation marks, which Compose takes off, and
-// no newline at its end.
+// A handwritten .env may have quotation marks, which Compose removes, and no final newline.
 func TestStackScriptReadsWhatPeopleWrite(t *testing.T) {
 	s := newScript(t, "2.20.3")
 	text := []string{`ACCEPT_EULA="Y"`}

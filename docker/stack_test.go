@@ -43,9 +43,9 @@ func (r *rig) prepare(n int) {
 	}
 }
 
-// The scripts of the init service run twice, by a program like sqlcmd, and the
-// second time change nothing. server.sql is only checked as text, because its
-// second run needs PWDCOMPARE; the tests of scripts/sqlserver cover its first run.
+// The init service's scripts are run twice by a program like sqlcmd, and the second run changes
+// nothing. server.sql is only checked as text, because its second run needs PWDCOMPARE; the tests
+// of scripts/sqlserver cover its first run.
 func TestProgramRunsInitScripts(t *testing.T) {
 	tsql := need(t, "tsql")
 	r := newRig(t)
@@ -79,17 +79,17 @@ func TestProgramRunsInitScripts(t *testing.T) {
 	mustRun(t, nil, "bash", "-n", "sql/init.sh")
 }
 
-// load is clients that connect through HAProxy, ask, and leave.
+// load is a set of clients that repeatedly connect through HAProxy, run a query and disconnect.
 type load struct {
-	done    atomic.Int64 // answers
-	retries atomic.Int64 // tries that failed and were tried again
+	done    atomic.Int64 // successful queries
+	retries atomic.Int64 // attempts that failed and were retried
 	lost    atomic.Pointer[error]
 	stop    context.CancelFunc
 	clients sync.WaitGroup
 }
 
-// A client connects that often before it gives up, and waits twice as long each
-// time, as retry policies of drivers do.
+// A client's number of attempts and its first pause. The pause doubles after each attempt, as in
+// the retry policies of drivers.
 const (
 	tries      = 7
 	firstPause = 50 * time.Millisecond
@@ -137,7 +137,7 @@ func (r *rig) ask(ctx context.Context, database string, l *load) (err error) {
 	return err
 }
 
-// goesOn waits for as many answers more, and fails if one did not come.
+// goesOn waits for 60 more successful queries, and fails the test if a client has given up.
 func (l *load) goesOn(r *rig, when string) {
 	r.t.Helper()
 	from := l.done.Load()
@@ -153,8 +153,8 @@ func (l *load) goesOn(r *rig, when string) {
 	r.t.Logf("%s: %d answers so far, %d tries repeated", when, l.done.Load(), l.retries.Load())
 }
 
-// The stack starts, serves, shows itself to Prometheus, and goes on serving
-// while a node leaves and comes back, and while one dies and comes back.
+// The stack starts, serves clients and is scraped by Prometheus. It keeps serving while one node
+// stops and restarts, and while another crashes and restarts.
 func TestProgramsOfTheStack(t *testing.T) {
 	for _, program := range []string{"redis-server", "haproxy", "prometheus"} {
 		need(t, program)
@@ -205,7 +205,7 @@ func TestProgramsOfTheStack(t *testing.T) {
 	r.procs["node-2"].end(syscall.SIGKILL)
 	l.goesOn(r, "after the death of node-2")
 	r.balanced("node-2 is out", "UP", "DOWN", "UP")
-	// By limits.state_dir its slots are free before hold_time is over.
+	// The state in limits.state_dir frees the crashed node's slots before the slot timeout expires.
 	died := time.Now()
 	r.startNode(2)
 	r.ready("node-2")
@@ -225,7 +225,7 @@ func (r *rig) transactions(count int) []*sql.Tx {
 		if err != nil {
 			r.t.Fatal(err)
 		}
-		// One in which nothing was done yet is lost without harm.
+		// Run a query, because losing an empty transaction is harmless.
 		if _, err := orders(r.t.Context(), tx); err != nil {
 			r.t.Fatal(err)
 		}
@@ -234,8 +234,8 @@ func (r *rig) transactions(count int) []*sql.Tx {
 	return all
 }
 
-// checkFrozen sees that HAProxy ends the sessions of a node that answers nothing, as
-// one does whose machine is gone.
+// checkFrozen checks that HAProxy ends the sessions of an unresponsive node, such as one whose
+// machine has failed.
 func (r *rig) checkFrozen(node string) {
 	r.t.Helper()
 	idle := r.idleConnections(6)
@@ -296,8 +296,8 @@ func (r *rig) idleConnections(count int) []*sql.Conn {
 	return all
 }
 
-// checkIdle sees that connections outlived HAProxy's time-outs for connections
-// under way (see startHAProxy).
+// checkIdle checks that idle connections have outlived HAProxy's client and server
+// timeouts (see startHAProxy).
 func (r *rig) checkIdle(all []*sql.Conn) {
 	r.t.Helper()
 	testwait.Pause(r.t.Context(), 1500*time.Millisecond)
@@ -309,8 +309,8 @@ func (r *rig) checkIdle(all []*sql.Conn) {
 	}
 }
 
-// checkPrometheus sees that every target is up and every rule is loaded and has
-// been evaluated without an error.
+// checkPrometheus checks that every target is up and every rule is loaded and has been evaluated
+// without an error.
 func (r *rig) checkPrometheus() {
 	r.t.Helper()
 	base := "http://" + r.addr("prometheus", "9090") + "/api/v1/"

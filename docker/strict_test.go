@@ -7,8 +7,7 @@ import (
 	"testing"
 )
 
-// The manifests are read into the types of Kubernetes, which must know
-// every key.
+// The manifests decode into Kubernetes' own types, without unknown keys.
 func TestProgramReadsManifestsStrictly(t *testing.T) {
 	dir := t.TempDir()
 	mustRun(t, nil, "go", "build", "-C", "kubernetes/strict", "-o", dir+"/strict", ".")

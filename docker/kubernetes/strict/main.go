@@ -19,7 +19,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// object returns an empty object of a kind that is known here, or nil.
+// object returns an empty object of the given kind, or nil if the kind is not supported.
 func object(version, kind string) any {
 	switch version + " " + kind {
 	case "v1 Namespace":
@@ -65,7 +65,7 @@ func check(file string) error {
 		if err != nil {
 			return fmt.Errorf("%s, %s: %w", file, head.Kind, err)
 		}
-		// As the API server reads it: upper and lower case differ.
+		// Decode case-sensitively, as the API server does.
 		unknown, err := json.UnmarshalStrict(text, o)
 		if err := errors.Join(append(unknown, err)...); err != nil {
 			return fmt.Errorf("%s, %s: %w", file, head.Kind, err)
