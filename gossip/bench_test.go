@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// BenchmarkLink sends a message to a peer on loopback and waits for its answer.
+// BenchmarkLink sends a message to a peer on loopback and waits for its reply.
 func BenchmarkLink(b *testing.B) {
 	for _, key := range []string{"", string(testKey)} {
 		b.Run(fmt.Sprintf("key=%t", key != ""), func(b *testing.B) {

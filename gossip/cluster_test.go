@@ -258,7 +258,7 @@ func TestRestart(t *testing.T) {
 				c.converge(3, all...)
 				publish(all[2], "k", "old")
 				testwait.Within(t, 5*time.Second, "old value", func() bool { v, _ := value(all[0], "node-2#1", "k"); return v == "old" })
-				_ = all[2].Close() // no goodbye
+				_ = all[2].Close() // no Leave, so this looks like a crash
 				again := c.start(tt.host, func(c *Config) { c.ID, c.Name = "node-2#2", "node-2" })
 				publish(again, "k", "new")
 				d := testwait.Within(t, 5*time.Second, "new value", func() bool { v, _ := value(all[0], "node-2#2", "k"); return v == "new" })

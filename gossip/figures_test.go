@@ -147,7 +147,7 @@ func (s *store) version(id, key string) uint64 {
 	return 0
 }
 
-// staleness compares all copies with what was published last.
+// staleness returns how many versions the members' copies lag behind the published values.
 func staleness(all []*Gossip, version map[int]uint64, bucket func(int) string) (most, mean float64) {
 	count := 0
 	for _, g := range all {

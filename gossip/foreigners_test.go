@@ -17,7 +17,7 @@ func TestForeigners(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		change func(*Config)
-		kind   Kind // what the members of the cluster see
+		kind   Kind // the problem that the cluster's members report
 		theirs Kind
 		text   string
 	}{

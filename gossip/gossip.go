@@ -312,9 +312,8 @@ func (g *Gossip) Leave(ctx context.Context) error {
 		return err
 	}
 	g.queue.addFirst(g.cfg.ID, byeKey, e)
-	// Use a short timeout: memberlist would keep waiting to send its own notice even
-	// after the last other member has left. That notice travels in the same packets as
-	// the goodbye, ahead of it.
+	// Use a short timeout: memberlist would keep waiting to send its own notice even after the last other
+	// member has left. That notice travels in the same packets as the byeKey value, ahead of it.
 	_ = g.list.Leave(leavePoll)
 	tick := time.NewTicker(leavePoll)
 	defer tick.Stop()
