@@ -16,7 +16,7 @@ import (
 
 // LinkConfig holds the settings for Listen.
 type LinkConfig struct {
-	// ID, Cluster, Protocol and SecretKey are those of Config.
+	// ID, Cluster, Protocol and SecretKey have the same meaning as in Config.
 	ID, Cluster string
 	Protocol    int
 	SecretKey   []byte
@@ -48,7 +48,7 @@ type LinkConfig struct {
 const (
 	QueueMessages = 1024    // messages queued per peer
 	QueueBytes    = 4 << 20 // bytes queued per peer
-	// MaxWait is how long a message may be queued before it is dropped. A later heartbeat
+	// MaxWait is how long a message may be queued before it is dropped. An older heartbeat
 	// would be useless.
 	MaxWait = 10 * time.Second
 

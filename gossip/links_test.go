@@ -15,7 +15,7 @@ import (
 	"sluice.internal/sluice.git/internal/testing/testwait"
 )
 
-// node is a peer with what it received.
+// node is a peer that records the messages it receives.
 type node struct {
 	*Links
 	mu  sync.Mutex
@@ -111,7 +111,7 @@ func withKey(k string) func(*LinkConfig) {
 	return func(c *LinkConfig) { c.SecretKey = []byte(k) }
 }
 
-// bubble runs a test without a key and with one.
+// bubble runs a test in virtual time, once without a secret key and once with one.
 func bubble(t *testing.T, f func(*testing.T, *linkRig, func(*LinkConfig))) {
 	for _, key := range []string{"", string(testKey)} {
 		t.Run(fmt.Sprintf("key of %d bytes", len(key)), func(t *testing.T) {

@@ -78,7 +78,7 @@ func TestLoopback(t *testing.T) {
 	}
 	testwait.Within(t, 10*time.Second, "the address where nobody is, is told", func() bool { _, ok := problem(c.g, JoinFailed); return ok })
 
-	// Strangers on both ports.
+	// Send foreign traffic to both ports.
 	for _, addr := range []string{a.g.Addr(), a.l.Addr().String()} {
 		conn, err := net.Dial("tcp", addr)
 		if err != nil {

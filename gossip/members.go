@@ -41,7 +41,7 @@ type Member struct {
 // goneRetention is how long a member that left or failed stays listed, with its values.
 // lostRetryTime is how long a failed member's address is retried, to heal partitions. maxLost
 // limits the number of such addresses, and of missing names. missingRetention is how long a name
-// is missing after its member failed.
+// is listed as missing after its member failed.
 const (
 	missingRetention = 15 * time.Minute
 	goneRetention    = time.Minute
@@ -59,7 +59,7 @@ type members struct {
 	// notification may arrive before or after that.
 	byes map[string]time.Time
 	lost map[string]time.Time // addresses of failed members
-	// missing has the time of failure for each name that no member has had since.
+	// missing maps a failed member's name to the time of failure, until a member has that name again.
 	missing map[string]time.Time
 	live    atomic.Int32 // number of live members, including this one
 }
@@ -305,8 +305,8 @@ func compare(all []Member, predecessor time.Duration, now time.Time) (found []Pr
 		if len(ms) < 2 {
 			continue
 		}
-		// A restarted process is listed together with its predecessor until that is
-		// declared dead. If both have the same address, it cannot be a real duplicate.
+		// A restarted process is listed together with its predecessor until the predecessor
+		// is declared dead. If both have the same address, it cannot be a real duplicate.
 		slices.SortFunc(ms, func(a, b Member) int { return cmp.Or(a.Since.Compare(b.Since), strings.Compare(a.ID, b.ID)) })
 		second := ms[1]
 		if now.Sub(second.Since) < predecessor || ms[0].Addr == second.Addr {

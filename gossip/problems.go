@@ -101,7 +101,7 @@ func (b *problemSet) clear(kind Kind, subject string) {
 	delete(b.m, problemKey{kind, subject})
 }
 
-// replace sets the problems of the given kinds to present.
+// replace replaces all problems of the given kinds with those in present.
 func (b *problemSet) replace(kinds []Kind, present []Problem, now time.Time) (changed bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

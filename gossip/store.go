@@ -80,7 +80,7 @@ func (s *store) origin(id string, now time.Time) *origin {
 	return o
 }
 
-// drop forgets what a member published.
+// drop removes the values that a member published.
 func (s *store) drop(id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

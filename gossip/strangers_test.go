@@ -16,7 +16,7 @@ import (
 	"sluice.internal/sluice.git/internal/testing/testwait"
 )
 
-// A foreign node is detected, on both sides if both can know, and changes nothing.
+// A foreign node has no effect, and is reported by each side that can detect the mismatch.
 func TestLinkStrangers(t *testing.T) {
 	otherKey := strings.Repeat("k", 32)
 	for _, tt := range []struct {

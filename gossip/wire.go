@@ -68,7 +68,7 @@ func uvarintLen(v uint64) int { return (bits.Len64(v|1) + 6) / 7 }
 // fieldLen returns the size that appendField gives a field of n bytes.
 func fieldLen(n int) int { return n + uvarintLen(uint64(n)) }
 
-// meta is what memberlist carries for each member.
+// meta is the metadata that memberlist distributes for each member.
 type meta struct {
 	protocol int
 	name     string

@@ -97,7 +97,7 @@ func FuzzEntries(f *testing.F) {
 	})
 }
 
-// contents lists "id key version" of a message.
+// contents returns "id key version" for each entry of a message.
 func contents(t *testing.T, b []byte) (all []string) {
 	t.Helper()
 	if err := decodeEntries(b, 1, func(id, key []byte, version uint64, _ time.Duration, _ []byte) {
@@ -164,7 +164,7 @@ func TestQueueReplace(t *testing.T) {
 	now := time.Now()
 	q := newQueue()
 	q.add("a", "k", entry{2, nil, now}, 0)
-	q.add("a", "k", entry{1, nil, now}, 0) // older
+	q.add("a", "k", entry{1, nil, now}, 0) // an older version
 	q.add("a", "l", entry{1, nil, now}, 3)
 	q.addFirst("a", byeKey, entry{1, nil, now})
 	if got := contents(t, q.take(1300, 4, 1, now)); fmt.Sprint(got) != "[a  1 a k 2 a l 1]" {
@@ -173,7 +173,7 @@ func TestQueueReplace(t *testing.T) {
 	if q.has("a", "l") || !q.has("a", "k") {
 		t.Error("the one offered for the last time is still there, or the other is not")
 	}
-	q.add("a", "k", entry{3, nil, now}, 0) // starts again
+	q.add("a", "k", entry{3, nil, now}, 0) // a new version restarts the transmit count
 	for range 4 {
 		q.take(1300, 4, 1, now)
 	}

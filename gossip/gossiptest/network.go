@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Network joins hosts by their addresses.
+// Network connects simulated hosts, which are identified by IP address.
 type Network struct {
 	mu       sync.Mutex
 	hosts    map[string]*Host

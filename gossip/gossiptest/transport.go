@@ -19,7 +19,7 @@ type Transport struct {
 
 var _ memberlist.NodeAwareTransport = (*Transport)(nil)
 
-// Port is the port of packets and streams.
+// Port returns the port, which packets and streams share.
 func (t *Transport) Port() int { return t.listener.port }
 
 // FinalAdvertiseAddr implements memberlist.Transport.
@@ -88,7 +88,7 @@ func (t *Transport) DialAddressTimeout(addr memberlist.Address, timeout time.Dur
 	return t.DialTimeout(addr.Addr, timeout)
 }
 
-// DialContext is DialTimeout that ends with ctx.
+// DialContext is like DialTimeout, but is canceled by ctx.
 func (t *Transport) DialContext(ctx context.Context, addr string) (net.Conn, error) {
 	return t.host.Dial(ctx, addr)
 }
