@@ -10,14 +10,14 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Identity is who a client is.
+// Identity identifies the user behind a client connection.
 type Identity struct {
-	// Name is what routes, users and the console see. It contains @ or a backslash, or is empty if
-	// the credential does not reveal it.
+	// Name is the login name for routes, users and the console. It contains @ or a backslash, or
+	// is empty if the credential does not reveal it.
 	Name string
 	// Alias is the name of a Windows account as SQL Server spells it, DOMAIN\user, or empty.
 	Alias string
-	// Foreign means that another domain than the node's vouches for Alias, and could have chosen any.
+	// Foreign means that Alias comes from a domain other than the node's, which could assert any alias.
 	Foreign bool
 	// Key is equal for two clients only if a server gives them the same permissions. It begins with
 	// the name of the scheme, contains no secret, and is the same on all nodes.
@@ -53,7 +53,7 @@ type Client struct {
 	Conn  net.Conn    // has the login timeout as its deadline
 	// TLS is nil unless the whole connection is encrypted.
 	TLS *tls.ConnectionState
-	// Destination returns where the login would be routed without a name.
+	// Destination returns where the login would be routed if it had no user name.
 	Destination func() (Destination, error)
 }
 

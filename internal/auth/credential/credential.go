@@ -1,4 +1,4 @@
-// Package credential separates who a client is from what opens server connections for it.
+// Package credential separates a client's identity from the credential that opens its server connections.
 //
 //   - An [Authenticator] reads a client's login messages, and returns an [Identity] and a
 //     [Credential]. There is one for each scheme, in the scheme's own package.
@@ -21,13 +21,13 @@ import (
 // must not reveal its secret.
 type Credential interface {
 	// Expires returns when the credential stops being valid; the zero time means never. Connections
-	// that it has opened are retired shortly before, unless it is LoginOnly.
+	// that it has opened are retired shortly before, unless the credential is LoginOnly.
 	Expires() time.Time
 	// Federated reports whether PRELOGIN must announce federated authentication.
 	Federated() bool
 	// Begin completes l for one connection. l is a shallow copy, so its slices must be replaced,
 	// not modified. Begin runs on the dialing goroutine, and may block until ctx ends. The Exchange
-	// is nil if the server's response needs no attention.
+	// is nil if the server's response needs no processing.
 	Begin(ctx context.Context, to Server, l *tds.Login7) (Exchange, error)
 }
 
@@ -50,7 +50,7 @@ type Server struct {
 	Verified bool
 }
 
-// Exchange is the rest of one login.
+// Exchange handles the steps of one login that follow the LOGIN7.
 type Exchange interface {
 	// Challenge handles the body of an SSPI or FEDAUTHINFO token, whether it arrives in a message of
 	// its own or with the LOGINACK. It returns the payload of the reply, or nil to send none.
@@ -67,7 +67,7 @@ func Expired(c Credential, now time.Time) bool {
 }
 
 // maxMargin is how long before its credential expires a connection is retired, so that a request
-// which starts on it just before can finish.
+// which starts at the last moment can finish.
 const maxMargin = time.Minute
 
 // RetireAt returns when to retire a connection whose credential expires at a given time. The margin
@@ -95,7 +95,7 @@ func NewContext(ctx context.Context, c Credential) context.Context {
 	return context.WithValue(ctx, contextKey{}, c)
 }
 
-// FromContext returns the credential of NewContext, or nil.
+// FromContext returns the credential that NewContext stored in ctx, or nil.
 func FromContext(ctx context.Context) Credential {
 	c, _ := ctx.Value(contextKey{}).(Credential)
 	return c

@@ -38,5 +38,5 @@ func (e *Error) Unwrap() error { return e.Err }
 // ErrExpired is the error of a login for which no valid credential remains.
 var ErrExpired error = &Error{Kind: Outdated, Text: "no valid credential remains"}
 
-// ErrProbed ends the login of a Credential that only wanted to see the server's challenge.
+// ErrProbed ends the login of a Credential that only fetches the server's challenge.
 var ErrProbed = errors.New("credential: the login was only a probe")

@@ -23,10 +23,10 @@ type Holder struct {
 	Connections atomic.Int32
 
 	mu         sync.Mutex
-	credential Credential // nil until one was accepted
+	credential Credential // nil until a credential has been accepted
 	digest     Digest
 	refused    bool
-	loginOnly  bool // of the last credential
+	loginOnly  bool // the last stored credential was LoginOnly
 }
 
 // Fixed returns a Holder that belongs to no client, for a login of the node itself. Its digest is
@@ -43,7 +43,7 @@ func (h *Holder) Identity() Identity { return h.identity }
 // maxUserName is the length of the longest user name in a LOGIN7.
 const maxUserName = 128
 
-// String returns the user of the identity's pool keys, which is never empty for a client.
+// String returns the user name in the identity's pool keys, which is never empty for a client.
 func (h *Holder) String() string {
 	name := cmp.Or(h.identity.Name, h.identity.Key)
 	return strings.ToValidUTF8(name[:min(len(name), maxUserName)], "")
@@ -63,7 +63,7 @@ func (h *Holder) Keep(c Credential, d Digest) {
 func Outlasts(a, b time.Time) bool { return !b.IsZero() && (a.IsZero() || a.After(b)) }
 
 // Refused records that a server has rejected a credential. If that is the current one, the next
-// verified credential replaces it, however soon that expires.
+// verified credential replaces it, even if the new one expires sooner.
 func (h *Holder) Refused(d Digest) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

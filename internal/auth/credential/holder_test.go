@@ -32,7 +32,7 @@ func TestHolderKeepsTheCredentialThatLastsLongest(t *testing.T) {
 	h.Keep(early, Digest{1})
 	want(late, noon)
 
-	h.Refused(Digest{3}) // such as a forged token
+	h.Refused(Digest{3}) // not the current credential: a forged token, for example
 	h.Keep(early, Digest{1})
 	want(late, noon)
 

@@ -10,7 +10,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// authorityValidFor bounds how long clients miss a change of a server's tenant.
+// authorityValidFor is the cache lifetime. It bounds how long a change of a server's
+// tenant goes unnoticed.
 const authorityValidFor = 10 * time.Minute
 
 // authorities caches the FEDAUTHINFO of each bucket's server, which names the tenant that issues its
@@ -20,7 +21,7 @@ type authorities struct {
 }
 
 type authority struct {
-	turn chan struct{} // has an element while a client uses the other fields
+	turn chan struct{} // semaphore that guards the other fields
 
 	server string
 	info   []byte

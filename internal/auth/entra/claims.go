@@ -52,7 +52,7 @@ func identify(raw []byte, sum [sha256.Size]byte) (id credential.Identity, expire
 	for _, name := range permissionClaims {
 		value := []byte(c[name])
 		if list := c.list(name); list != nil {
-			value, _ = json.Marshal(list) // strings always can be
+			value, _ = json.Marshal(list) // marshaling strings cannot fail
 		}
 		hash.Write(appendCounted(nil, value))
 	}

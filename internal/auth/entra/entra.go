@@ -1,6 +1,6 @@
 // Package entra pools Microsoft Entra ID logins. An access token is treated as a password that only the
-// server can verify: its claims say who the client claims to be, and count once a server has accepted
-// that very token. The package checks no signature and contacts no identity endpoint.
+// server can verify: its claims say who the client claims to be, and are trusted once a server has
+// accepted that exact token. The package checks no signature and contacts no identity endpoint.
 package entra
 
 import (

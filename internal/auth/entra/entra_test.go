@@ -88,7 +88,7 @@ func (scripted) SetDeadline(time.Time) error  { return nil }
 
 var verified = credential.Server{Encrypted: true, Verified: true}
 
-// challenging returns a server that answers each probe, and counts them.
+// challenging returns a server that responds to each probe with a challenge, and counts the probes.
 func challenging(server string, probes *int) credential.Destination {
 	return credential.Destination{Bucket: "b", Server: server, Probe: func(ctx context.Context, c credential.Credential) error {
 		*probes++

@@ -22,7 +22,7 @@ const nonceSize = 32
 
 var errMalformed error = &credential.Error{Kind: credential.Rejected, Text: "the driver sent an empty, oversized or malformed access token"}
 
-// cutCounted splits b after a value that has a 32-bit length.
+// cutCounted splits b after its first value, which has a 32-bit length prefix.
 func cutCounted(b []byte) (value, rest []byte, ok bool) {
 	if len(b) < 4 || uint64(binary.LittleEndian.Uint32(b)) > uint64(len(b)-4) {
 		return nil, nil, false
@@ -36,7 +36,7 @@ func appendCounted(dst, value []byte) []byte {
 }
 
 // decodeToken returns the token in data, which may end with a nonce. The node sends no nonce, and
-// ignores it.
+// ignores the client's.
 func decodeToken(data []byte) ([]byte, error) {
 	raw, rest, ok := cutCounted(data)
 	if !ok || len(raw) == 0 || len(raw) > maxToken || len(rest) != 0 && len(rest) != nonceSize {

@@ -108,7 +108,8 @@ func parseRequest(token []byte) (req messages.APReq, mechanism []byte, err error
 	return req, mechanism, nil
 }
 
-// openTicket decrypts and checks a ticket. The ticket's service name is not protected, so it selects nothing.
+// openTicket decrypts and checks a ticket. The ticket's service name is not protected, so
+// it is not used to select a key.
 func openTicket(k *Keytab, t messages.Ticket, now time.Time) (c *Client, sessionKey types.EncryptionKey, err error) {
 	var part messages.EncTicketPart
 	serviceKey, err := k.decrypt(t.EncPart, keyusage.KDC_REP_TICKET, part.Unmarshal)
@@ -164,7 +165,7 @@ func foreignTicket(k *Keytab, t messages.Ticket) error {
 // encryptedOnly drops the field for the decrypted part, which the library reads from the wire and writes to it.
 func encryptedOnly(t messages.Ticket) messages.Ticket {
 	t.DecryptedEncPart = messages.EncTicketPart{}
-	t.EncPart.Cipher = bytes.Clone(t.EncPart.Cipher) // does not keep the rest of the token in memory
+	t.EncPart.Cipher = bytes.Clone(t.EncPart.Cipher) // the copy lets the rest of the token be freed
 	return t
 }
 

@@ -192,7 +192,7 @@ func TestKeyDependsOnUserAndGroups(t *testing.T) {
 	keys := []string{first, accept(t, r, k, login{User: "bob"}).Key, accept(t, r, k, login{User: "mit"}).Key}
 	for _, change := range []func(*account){
 		func(a *account) { a.Groups = a.Groups[:1] },
-		func(a *account) { a.RID++ }, // deleted and created again
+		func(a *account) { a.RID++ }, // the account was deleted and created again
 		func(a *account) { a.RID = 0 },
 	} {
 		r.Change("alice", change)

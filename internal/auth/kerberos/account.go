@@ -14,8 +14,8 @@ import (
 
 const (
 	maxKDCWait = 30 * time.Second
-	tgtAge     = 10 * time.Minute // after which the account logs in to the KDC again
-	cacheSize  = 4096             // identities, and tickets
+	tgtAge     = 10 * time.Minute // the account logs in to the KDC again after this long
+	cacheSize  = 4096             // capacity of the identity cache and of the ticket cache
 )
 
 // Options configure an Account.
@@ -24,7 +24,7 @@ type Options struct {
 	KDCs   []string // host or host:port; empty: the realm's SRV records
 	// ReverifyAfter is how long tickets for servers are reused. A KDC issues none for a disabled account.
 	ReverifyAfter time.Duration
-	Network       Network // nil: the system's
+	Network       Network // nil means the system's network
 }
 
 // Account obtains and caches tickets with a keytab. It is safe for concurrent use, and has no goroutine.
@@ -46,7 +46,7 @@ type settings struct {
 	problem *lastProblem
 }
 
-// period is a time of at most ReverifyAfter in which the KDC's approval of an identity is reused.
+// period is an interval of at most ReverifyAfter in which the KDC's approval of an identity is reused.
 type period struct {
 	id       uint64
 	start    time.Time
@@ -100,8 +100,9 @@ func (a *Account) period(user *Client) *period {
 	return p
 }
 
-// refuseDuringOutage returns an error if a login in p needs a KDC, and none is reachable. The login
-// would otherwise wait for the KDC in a slot, for which an open connection may have been closed.
+// refuseDuringOutage returns an error if a login in p needs a KDC, and none is reachable.
+// The login would otherwise wait for the KDC while it occupies a slot, and an open
+// connection may have been closed to free that slot.
 func (a *Account) refuseDuringOutage(ctx context.Context, p *period) error {
 	s := a.settings.Load()
 	if p.approved.Load() || !s.kdcs.failing.Load() {
@@ -146,7 +147,7 @@ func (s *settings) logIn(ctx context.Context, maxAge time.Duration) (*ticket, er
 	return s.tgt.get(ctx, nil, maxAge, func(ctx context.Context) (*ticket, error) { return logIn(ctx, s.kdcs, s.Keytab) })
 }
 
-// stamp returns the time for an authenticator. Servers take two equal times for a replay.
+// stamp returns the time for an authenticator. Servers treat a repeated timestamp as a replay.
 func (a *Account) stamp() time.Time {
 	for {
 		last, now := a.lastStamp.Load(), time.Now().UnixMicro()

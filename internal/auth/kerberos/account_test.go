@@ -226,7 +226,7 @@ func TestCachedTicketsServeWhileTheKDCIsDown(t *testing.T) {
 		advance(time.Minute)
 		r.wantUser(r.logIn("alice").Credential, "sql1", "alice")
 		r.wantFailure(r.logIn("bob").Credential, "sql1", KDCUnreachable, credential.Unavailable)
-		_, _, err := r.authenticate(r.token("bob", nodeSPN)) // from now on, before the login takes a slot
+		_, _, err := r.authenticate(r.token("bob", nodeSPN)) // later logins fail before they take a slot
 		wantCause(r.t, err, KDCUnreachable)
 		r.wantUser(r.logIn("alice").Credential, "sql1", "alice")
 		r.SetFaults(kerberostest.Faults{})
@@ -275,7 +275,7 @@ func TestKeytabRotation(t *testing.T) {
 			wantCause(t, err, OutdatedKeytab)
 			advance(time.Minute)
 		}
-		r.wantRequests(1) // more would lock the account
+		r.wantRequests(1) // more requests would lock the account
 		r.Change("sql1", (*account).ChangePassword)
 		if l, _, err := r.authenticate(r.token("admin", sql1SPN)); l != nil || err != nil {
 			t.Errorf("a ticket for the server is not relayed: %v", err)
@@ -306,7 +306,7 @@ func TestServerMustProveItself(t *testing.T) {
 		}
 		wantCause(t, x.Accepted(nil), ServerUnproven)
 
-		r.Change("sql1", (*account).ChangePassword) // so the cached ticket is useless
+		r.Change("sql1", (*account).ChangePassword) // invalidates the cached ticket
 		advance(confirmWithin + time.Second)
 		r.wantUser(c, "sql1", "alice")
 

@@ -51,7 +51,7 @@ func (a *Authenticator) Authenticate(ctx context.Context, c *credential.Client) 
 	if err != nil {
 		return nil, forLogin(err)
 	}
-	// go-mssqldb hangs if the token is part of the login response. No driver answers it.
+	// go-mssqldb hangs if the token is part of the login response. No driver replies to the token.
 	if reply != nil {
 		if err := c.Send(tds.AppendSSPI(nil, reply)); err != nil {
 			return nil, err

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// retryAfter is how long a failure is shared, so that a burst of logins causes one request.
+	// retryAfter is how long a failure is cached, so that a burst of logins causes one request.
 	retryAfter = time.Second
 	// retryKeyAfter applies to a rejected key instead, because each attempt counts toward a lockout.
 	retryKeyAfter = 5 * time.Minute
@@ -23,15 +23,15 @@ const (
 // cachedTicket is one ticket and the request for it. Concurrent callers share a request, which
 // runs on the goroutine of one of them.
 type cachedTicket struct {
-	granting    bool                      // it is a ticket-granting ticket
-	unconfirmed atomic.Pointer[time.Time] // when it was first presented since the last confirmation
-	turn        chan struct{}             // its holder owns the fields below
+	granting    bool                      // true for a ticket-granting ticket
+	unconfirmed atomic.Pointer[time.Time] // first use of the ticket since a server last confirmed it
+	turn        chan struct{}             // semaphore that guards the fields below
 
 	ticket    *ticket
 	obtained  time.Time
 	err       error
 	retryAt   time.Time
-	failedFor *Client // whose ticket the failed request presented
+	failedFor *Client // the user whose ticket the failed request presented
 }
 
 func newCachedTicket(granting bool) *cachedTicket {

@@ -41,7 +41,7 @@ func (a *Account) CheckDelegation(ctx context.Context, spn string) error {
 // explainDelegation finds out whether a refused delegation is the user's fault. Samba uses one error
 // for a disabled user and for missing delegation.
 func (a *Account) explainDelegation(ctx context.Context, spn string, user *Client, err error) error {
-	if user != nil && CauseOf(err) == Disabled { // the KDC does not say which of the two accounts
+	if user != nil && CauseOf(err) == Disabled { // the KDC does not say whether the user or the service is disabled
 		if _, own := a.request(ctx, spn, nil); CauseOf(own) == ServiceDisabled {
 			return own
 		}

@@ -58,5 +58,5 @@ func (p principal) String() string {
 	return strings.Join(parts, "/") + "@" + escapeName.Replace(p.realm)
 }
 
-// is ignores case, as Active Directory does.
+// is reports whether two principals are equal, ignoring case as Active Directory does.
 func (p principal) is(other principal) bool { return strings.EqualFold(p.String(), other.String()) }

@@ -18,7 +18,7 @@ var fuzzKey = types.EncryptionKey{KeyType: etypeID.AES256_CTS_HMAC_SHA1_96, KeyV
 
 func fuzzKeytab() *Keytab { return &Keytab{keys: []key{{fuzzKey, 1}}} }
 
-// FuzzAccept sends what a client without a ticket can. No token is for the keytab's key.
+// FuzzAccept fuzzes the input of a client without a ticket. No token is encrypted with the keytab's key.
 func FuzzAccept(f *testing.F) {
 	r, _ := newRealm(f)
 	for _, m := range []mechanisms{nil, {kerberostest.MicrosoftKerberos, kerberostest.NTLM}} {
@@ -34,7 +34,7 @@ func FuzzAccept(f *testing.F) {
 	})
 }
 
-// FuzzAuthenticator sends what a client with a valid ticket can.
+// FuzzAuthenticator fuzzes the input of a client with a valid ticket.
 func FuzzAuthenticator(f *testing.F) {
 	r, k := newRealm(f)
 	r.Token(login{User: "mit", SPN: nodeSPN, Mutual: true, Authenticator: func(a *types.Authenticator) {
@@ -55,7 +55,7 @@ func FuzzAuthenticator(f *testing.F) {
 	})
 }
 
-// FuzzAuthorizationData sends what a client can have the KDC copy into its ticket.
+// FuzzAuthorizationData fuzzes the data that a client can have the KDC copy into its ticket.
 func FuzzAuthorizationData(f *testing.F) {
 	f.Add(kerberostest.PAC("alice", 1001, []uint32{2001}, fuzzKey)[0].ADData)
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -66,7 +66,7 @@ func FuzzAuthorizationData(f *testing.F) {
 	})
 }
 
-// FuzzReply sends what a false KDC or server can.
+// FuzzReply fuzzes the replies of a rogue KDC or server.
 func FuzzReply(f *testing.F) {
 	r, _ := newRealm(f)
 	token, _ := r.Token(login{User: "mit", SPN: nodeSPN})

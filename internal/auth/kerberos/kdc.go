@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	nextKDCAfter = time.Second // how long a silent KDC delays the attempt at the next one
+	nextKDCAfter = time.Second // how long to wait for a KDC before also trying the next one
 	maxKDCs      = 8
 	maxKDCReply  = 256 << 10
 )

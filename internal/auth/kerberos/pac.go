@@ -26,7 +26,7 @@ const (
 type logonName struct{ domain, account string }
 
 // membership returns the user's account name, SID and sorted group SIDs from a ticket's authorization
-// data. All are empty if the KDC issues no groups, as MIT's does not.
+// data. All are empty if the KDC issues no groups, as with MIT's KDC.
 func membership(data types.AuthorizationData, serviceKey types.EncryptionKey) (name logonName, user string, groups []string, err error) {
 	raw, err := findPAC(data)
 	if raw == nil || err != nil {
@@ -81,8 +81,9 @@ func findPAC(data types.AuthorizationData) (raw []byte, err error) {
 	return raw, nil
 }
 
-// verifyPAC checks the server signature (MS-PAC 2.8.1), and returns the logon information if there is any.
-// The ticket's encryption does not prove the PAC: a KDC copies a client's own authorization data into the ticket.
+// verifyPAC checks the server signature (MS-PAC 2.8.1), and returns the logon information
+// if there is any. The ticket's encryption does not authenticate the PAC: a KDC copies a
+// client's own authorization data into the ticket.
 func verifyPAC(raw []byte, serviceKey types.EncryptionKey) (logon []byte, err error) {
 	le := binary.LittleEndian
 	if len(raw) < 8 || uint64(le.Uint32(raw)) > uint64(len(raw)-8)/16 {

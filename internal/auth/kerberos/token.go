@@ -79,7 +79,7 @@ func parseReply(token []byte) (id uint16, message []byte, ok bool) {
 func der(tag asn1.Tag, contents ...[]byte) []byte {
 	var b cryptobyte.Builder
 	b.AddASN1(tag, func(b *cryptobyte.Builder) { b.AddBytes(bytes.Join(contents, nil)) })
-	return b.BytesOrPanic() // fails only for a tag above 30 or 4 GB of contents
+	return b.BytesOrPanic() // fails only for a tag above 30, or for 4 GB of contents
 }
 
 func kerberosToken(id uint16, message []byte) []byte {

@@ -21,8 +21,8 @@ import (
 
 // Faults are the ways in which the KDC can misbehave.
 type Faults struct {
-	Down  bool                         // it closes connections without a reply
-	Clock time.Duration                // the error of its clock
+	Down  bool                         // the KDC closes connections without a reply
+	Clock time.Duration                // offset of the KDC's clock
 	Reply func(*messages.KDCRepFields) // alters a reply to a TGS-REQ before its encryption
 }
 
@@ -164,7 +164,7 @@ func (r *Realm) grant(req *messages.TGSReq) ([]byte, int32) {
 		user = r.find(evidence.DecryptedEncPart.CName.PrincipalNameString())
 	}
 	if user.Disabled {
-		return nil, errorcode.KDC_ERR_POLICY // as for missing delegation, Samba does not say why
+		return nil, errorcode.KDC_ERR_POLICY // Samba gives no reason, and uses the same error for missing delegation
 	}
 	rep := messages.TGSRep{KDCRepFields: issue(msgtype.KRB_TGS_REP, &req.ReqBody, user, service)}
 	if r.faults.Reply != nil {

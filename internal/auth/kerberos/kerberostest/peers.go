@@ -91,8 +91,9 @@ func message(token []byte, id byte) []byte {
 	return m
 }
 
-// Verify accepts a token as the server with the account service would. The token must have the given
-// binding, unless that is empty. It returns the user, as name@REALM, and a raw token with the AP-REP.
+// Verify accepts a token like a server that runs under the given service account. The
+// token must have the given binding, unless that is empty. It returns the user, as
+// name@REALM, and a raw token with the AP-REP.
 func (r *Realm) Verify(service string, token []byte, binding string) (user string, reply []byte, err error) {
 	var req messages.APReq
 	if err := req.Unmarshal(message(token, 1)); err != nil {

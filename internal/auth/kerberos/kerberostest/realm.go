@@ -153,7 +153,7 @@ func newKey() types.EncryptionKey {
 	return k
 }
 
-// must is for encoders, which fail only if this package is wrong.
+// must panics on an error. It wraps encoders, which fail only if this package has a bug.
 func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
