@@ -34,7 +34,7 @@ type BucketLogin struct {
 	Login    tds.Login7
 	Holder   *credential.Holder // nil if Login has a password
 	Digest   bucket.Digest
-	Node     string // the host name that the server is shown
+	Node     string // the host name that is reported to the server
 }
 
 // User implements storedcode.Login.
@@ -73,14 +73,14 @@ func Lease(ctx context.Context, governor bucket.Ref, r *bucket.Request) (storedc
 		if err := c.backend.Clean(ctx); err == nil {
 			return c, nil
 		}
-		c.broken = true // the bucket has only so many connections that fail
+		c.broken = true // the loop ends, because the bucket has a finite number of broken connections
 		c.Release()
 		r = &bucket.Request{Key: r.Key, Digest: r.Digest, Login: r.Login, Trusted: r.Trusted, HostName: r.HostName, LoginDatabase: r.LoginDatabase, DefaultDatabase: r.DefaultDatabase}
 	}
 }
 
 // holder is the actor in whose name a lease is held. When it stops, the governor takes
-// back whatever it had asked for.
+// back its leases and pending requests.
 type holder struct{}
 
 // Receive implements actor.Actor.
@@ -122,8 +122,9 @@ func acquire(ctx context.Context, governor bucket.Ref, r *bucket.Request) (*conn
 	return nil, err
 }
 
-// classify marks the rejection of a login. Servers name the true reason first: 18456
-// follows 4060 too. stored means that the request relied on a login that the bucket keeps for clients.
+// classify wraps a login rejection in the matching storedcode error. The server's first
+// error is the cause: 18456 also follows 4060. stored means that the request relied on a
+// login that the bucket keeps for clients.
 func classify(err error, stored bool) error {
 	var refused *backend.LoginError
 	var unavailable *refusal.Error // the server or the database is temporarily unavailable

@@ -20,7 +20,7 @@ import (
 type conn struct {
 	governor bucket.Ref
 	self     actor.Ref[struct{}]
-	key      backend.Key // that it was requested with
+	key      backend.Key // the key with which the connection was requested
 	lease    *bucket.Lease
 	backend  *backend.Conn
 	broken   bool
@@ -81,7 +81,7 @@ func (c *conn) exchange(ctx context.Context, batch string) (payload []byte, err 
 }
 
 // sendBuffers are reused, because encoding the long catalog queries would otherwise be a large part of
-// all that a node allocates.
+// a node's allocations.
 type sendBuffers struct{ payload, packets []byte }
 
 var sendBufferPool = sync.Pool{New: func() any { return new(sendBuffers) }}
@@ -111,10 +111,10 @@ func (c *conn) Release() {
 	case c.broken:
 		how = bucket.Broken
 	case c.backend.SingleClient():
-		how = bucket.Used // which closes it
+		how = bucket.Used // makes the governor close the connection
 	case c.backend.Clean(context.Background()) != nil:
 		how = bucket.Broken
 	}
-	_ = c.governor.Tell(bucket.Release{Session: c.self.ID(), Lease: c.lease, How: how}) // else the death watch does it
+	_ = c.governor.Tell(bucket.Release{Session: c.self.ID(), Lease: c.lease, How: how}) // on failure, the governor's death watch frees the lease
 	c.self.Stop(nil)
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // Use is the measured demand for a bucket's connections in transaction pooling: the connections in
-// use, also by Sluice's own queries, plus the requests that wait for one.
+// use (including those for Sluice's own queries), plus the requests that wait for one.
 type Use struct {
 	Since    time.Time `json:"since,omitzero"` // zero: nothing was measured
 	Requests int64     `json:"requests"`
@@ -14,8 +14,8 @@ type Use struct {
 	PeakAt   time.Time `json:"peak_at,omitzero"`
 	// P99 is the demand that was not exceeded while 99% of the requests ran.
 	P99 int `json:"p99"`
-	// Keys is the most pool keys that open connections have had. With fewer connections than keys,
-	// requests need server logins. SharedKeys is the same if databases share connections.
+	// Keys is the peak number of pool keys among open connections. With fewer connections than keys,
+	// requests need server logins. SharedKeys is the equivalent figure if databases share connections.
 	Keys       int `json:"pool_keys"`
 	SharedKeys int `json:"shared_pool_keys"`
 }
@@ -24,7 +24,7 @@ type Use struct {
 type Sample struct {
 	At                       time.Time
 	Demand, Keys, SharedKeys int
-	Requests                 uint64 // a counter
+	Requests                 uint64 // cumulative number of requests
 }
 
 // Add merges another node's measurement. Peaks are added, as in Snapshot.Add. Since becomes the
@@ -43,13 +43,13 @@ func (u *Use) Add(o Use) {
 	u.SharedKeys += o.SharedKeys
 }
 
-// Meter derives a Use from periodic samples, so that it costs requests nothing. The zero value is
-// ready to use, by any goroutine.
+// Meter derives a Use from periodic samples, so that it adds no work to requests. The zero value
+// is ready for concurrent use.
 type Meter struct {
 	mu      sync.Mutex
-	use     Use // without P99
+	use     Use // P99 is not set here
 	levels  levels
-	counter uint64 // of the last sample
+	counter uint64 // Sample.Requests of the last sample
 }
 
 // Record adds a sample.
@@ -78,7 +78,7 @@ func (m *Meter) Reset() {
 	m.use, m.levels = Use{}, nil
 }
 
-// Use returns what has been measured.
+// Use returns the current measurement.
 func (m *Meter) Use() Use {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -87,7 +87,7 @@ func (m *Meter) Use() Use {
 	return u
 }
 
-// levels counts requests by how many connections were needed at their time. Its length is bounded
+// levels counts requests by how many connections were needed when they ran. Its length is bounded
 // by the number of connected clients.
 type levels []int64
 

@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// Cost describes a request that has been answered, and what transaction pooling would add to it.
+// Cost describes a completed request, and the work that transaction pooling would add to it.
 type Cost struct {
 	Took     time.Duration // from the request to the end of its response
 	Checkout bool          // the request would have to acquire a connection
 	Setup    bool          // with Checkout: settings or a deferred BEGIN would be sent first
-	Queries  int           // afterwards, to save values or to read session state back
+	Queries  int           // follow-up queries, to save values or to read session state back
 }
 
 // Overhead describes the round trips that transaction pooling would add to the clients' requests.
@@ -21,7 +21,7 @@ type Overhead struct {
 	// RoundTrip is the mean duration of a trivial request.
 	RoundTrip time.Duration `json:"round_trip_ns"`
 	// BusySeconds is the total time for which clients that were not pinned needed a connection, and
-	// PeakBusy the most such clients at one time.
+	// PeakBusy the largest number of such clients at one time.
 	BusySeconds float64 `json:"busy_seconds"`
 	PeakBusy    int     `json:"peak_busy"`
 }
@@ -55,10 +55,10 @@ func (o *Overhead) add(other Overhead) {
 	o.PeakBusy += other.PeakBusy
 }
 
-// overhead collects an Overhead. Observe mode sends no queries, so it takes the fastest of the
-// recent requests for a trivial one. That follows the load of the server and the network.
+// overhead collects an Overhead. Observe mode sends no queries, so it estimates a trivial request's
+// duration from the fastest recent request. The estimate tracks the load of the server and the network.
 type overhead struct {
-	sum        Overhead // without RoundTrip and PeakBusy
+	sum        Overhead // RoundTrip and PeakBusy are not set here
 	recent     [32]time.Duration
 	answered   int
 	roundTrips float64 // seconds: the sum of one estimate for each answered request

@@ -11,7 +11,7 @@ func TestOverheadGrowsWithTheTimeHeld(t *testing.T) {
 	const trip = 10 * time.Millisecond
 	for name, tc := range map[string]struct {
 		cost          Cost
-		think         time.Duration // inside a transaction
+		think         time.Duration // think time inside a transaction
 		alone, shared float64
 	}{
 		"query":       {Cost{Checkout: true}, 0, 0, 4},
@@ -21,7 +21,7 @@ func TestOverheadGrowsWithTheTimeHeld(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var r Recorder
-			r.Connect(Login{}).Set(Pinned, tempTable) // needs no further connection
+			r.Connect(Login{}).Set(Pinned, tempTable) // a pinned client adds no overhead
 			clients := []*Client{r.Connect(Login{}), r.Connect(Login{}), r.Connect(Login{}), r.Connect(Login{})}
 			for range 20 {
 				for _, c := range clients {

@@ -30,10 +30,10 @@ type Need uint8
 
 // The values of Need.
 const (
-	Idle   Need = iota // it would hold none
-	Unsure             // only if the procedures that it has called cannot be read
-	Busy               // for a request or a transaction
-	Pinned             // for session state, or because its login cannot be pooled
+	Idle   Need = iota // the client would hold no connection
+	Unsure             // it would hold one only if the procedures that it called cannot be read
+	Busy               // it would hold one for a request or a transaction
+	Pinned             // it would hold one for session state, or because its login cannot be pooled
 )
 
 // Cause is one occurrence of a finding.
@@ -44,15 +44,15 @@ type Cause struct {
 	Pins      bool
 }
 
-// Recorder collects the observations of one bucket. The zero value is ready to use, by any
-// goroutine, and holds no memory until a client connects.
+// Recorder collects the observations of one bucket. The zero value is ready for concurrent
+// use, and holds no memory until a client connects.
 type Recorder struct {
 	mu      sync.Mutex
 	clients map[*Client]struct{}
 	period  *period // nil until a client connects
 }
 
-// period is what has been observed since the first client or the last Reset.
+// period holds the observations since the first client or the last Reset.
 type period struct {
 	since    time.Time
 	total    usage
@@ -114,7 +114,7 @@ type Client struct {
 	app       *app
 	pool      *gauge
 	need      Need
-	causes    []Cause  // that apply now
+	causes    []Cause  // the causes that currently apply
 	counted   []string // reasons for which the period has counted this client
 	wasPinned bool
 	closed    bool
@@ -193,7 +193,7 @@ func (c *Client) update(f func()) {
 	f()
 }
 
-// Request counts a request. With runs, the request needs a connection until the next Set.
+// Request counts a request. If runs is true, the request needs a connection until the next Set.
 func (c *Client) Request(runs bool) {
 	c.update(func() {
 		for _, u := range c.usages() {
@@ -243,7 +243,7 @@ func (c *Client) move(to Need) {
 	c.need = to
 }
 
-// Note records a cause that does not last.
+// Note records a one-time cause.
 func (c *Client) Note(cause Cause) { c.update(func() { c.note(cause) }) }
 
 func (c *Client) note(cause Cause) {

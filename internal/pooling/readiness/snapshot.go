@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Snapshot is what has been observed of one bucket. Nodes exchange it as JSON.
+// Snapshot holds the observations of one bucket. Nodes exchange it as JSON.
 type Snapshot struct {
 	Since time.Time `json:"since,omitzero"` // zero: no client was observed
 	Usage
@@ -23,15 +23,15 @@ type Snapshot struct {
 type Usage struct {
 	Connections     int `json:"connections"`
 	PeakConnections int `json:"peak_connections"`
-	// Needed is the most connections that transaction pooling would have used at the same time,
-	// without the Overhead.
+	// Needed is the largest number of connections that transaction pooling would have used at
+	// the same time, without the Overhead.
 	Needed int `json:"needed"`
 	// NeededAtMost is Needed if every procedure that was not analyzed pins its callers.
 	NeededAtMost int       `json:"needed_at_most"`
 	NeededAt     time.Time `json:"needed_at,omitzero"`
 
 	Clients       int64 `json:"clients"`
-	PinnedClients int64 `json:"pinned_clients"` // at any time
+	PinnedClients int64 `json:"pinned_clients"` // clients that were ever pinned
 	PeakPinned    int   `json:"peak_pinned"`
 	Requests      int64 `json:"requests"`
 }
@@ -46,7 +46,7 @@ type Pools struct {
 	Truncated   bool `json:"truncated,omitempty"` // the figures are lower bounds
 }
 
-// App is the clients with one application name.
+// App describes the clients with one application name.
 type App struct {
 	Name  string `json:"name"`
 	Other bool   `json:"other,omitempty"` // all applications beyond MaxApps; Name is empty
@@ -72,7 +72,7 @@ type Example struct {
 
 // Reasons of findings that do not pin. The others are those of pins and of unpooled logins.
 const (
-	ReasonUnread       = "unread_procedure" // no login was available to read it
+	ReasonUnread       = "unread_procedure" // no login was available to read the procedure
 	ReasonHostName     = "host_name"
 	ReasonSPIDReturned = "spid_returned"
 	ReasonEarlierValue = "earlier_batch" // @@ERROR or @@ROWCOUNT of the previous request

@@ -13,14 +13,14 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Failure is a request of the node that has failed.
+// Failure describes a failure of one of the node's own requests.
 type Failure struct {
 	Purpose        Purpose
 	Database, User string
 	Err            error
 	// Cause classifies Err; it may be empty.
 	Cause string
-	// Expected means that the node has another way, or needs no result.
+	// Expected means that the node has a fallback, or needs no result.
 	Expected bool
 }
 
@@ -35,16 +35,16 @@ const (
 
 type kind struct {
 	purpose  Purpose
-	number   int32 // of the server's error
+	number   int32 // the server's error number
 	cause    string
 	expected bool
 }
 
-// limit is what has been logged of a kind.
+// limit is the log rate limit state of one kind of failure.
 type limit struct {
 	until      time.Time // the end of the window
-	databases  []string  // that were logged in it
-	suppressed int       // since the last message
+	databases  []string  // databases logged in this window
+	suppressed int       // failures not logged since the last message
 }
 
 // Failures counts and logs the failed requests of one bucket. A nil value does neither.
@@ -56,7 +56,7 @@ type Failures struct {
 	limits map[kind]*limit
 }
 
-// NewFailures returns Failures that call count for each one.
+// NewFailures returns Failures that call count for each failure.
 func NewFailures(log *slog.Logger, count func(Purpose)) *Failures {
 	return &Failures{log: log, count: count, limits: map[kind]*limit{}}
 }
@@ -68,7 +68,7 @@ func (fs *Failures) Count(p Purpose) {
 	}
 }
 
-// Report counts a failure, and logs it unless too many of its kind have been.
+// Report counts a failure, and logs it unless its kind has reached the rate limit.
 func (fs *Failures) Report(f Failure) {
 	if fs == nil {
 		return
@@ -125,7 +125,8 @@ func (fs *Failures) limit(k kind, now time.Time) *limit {
 	return fs.limits[k]
 }
 
-// quotingErrors repeat a value: failed conversions, overflows, truncations and session context keys.
+// quotingErrors quote a value in their message: failed conversions, overflows,
+// truncations and session context keys.
 var quotingErrors = []int32{220, 232, 244, 245, 248, 2628, 15664, 15665, 15666}
 
 // syntaxClass is the severity of syntax errors, which quote a part of the batch.

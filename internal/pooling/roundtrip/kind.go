@@ -2,8 +2,8 @@ package roundtrip
 
 import "iter"
 
-// Kind identifies one kind of request that a node sends on its own account. Every function that
-// sends such a request takes a Kind, and sluice verify has a check for each. The zero value is invalid.
+// Kind identifies one kind of request that a node sends for its own purposes. Every function that sends
+// such a request takes a Kind, and sluice verify has a check for each. The zero value is invalid.
 type Kind uint8
 
 // The kinds. Their descriptions are in kindTable.

@@ -1,5 +1,5 @@
-// Package roundtrip counts the requests that a node sends to servers on its own account,
-// and logs those that fail.
+// Package roundtrip counts the requests that a node sends to servers for its own
+// purposes, and logs those that fail.
 package roundtrip
 
 import "sync/atomic"
@@ -11,12 +11,12 @@ type Purpose uint8
 const (
 	Setup         Purpose = iota // a reset, USE and SET, perhaps with a deferred BEGIN
 	Begin                        // a deferred BEGIN alone
-	Prepare                      // a statement that the connection lacks
-	Unprepare                    // statements that no client needs
-	Catalog                      // definitions of stored code, and polls for changes
-	SaveValues                   // identity values and @@ROWCOUNT
-	RestoreValues                // the same, on another connection
-	Probe                        // what a request has left in the session
+	Prepare                      // prepares a statement that the connection lacks
+	Unprepare                    // releases statements that no client needs
+	Catalog                      // reads definitions of stored code, and polls for changes
+	SaveValues                   // saves identity values and @@ROWCOUNT
+	RestoreValues                // restores the saved values on another connection
+	Probe                        // queries the session state that a request has left
 	purposes
 )
 
@@ -27,8 +27,8 @@ func (p Purpose) String() string { return names[p] }
 // Counter is one series of the metric.
 type Counter interface{ Inc() }
 
-// Counters are the series of one bucket. Each is created when it first counts, because most
-// buckets need few of them.
+// Counters are the series of one bucket. Each is created on first use, because most buckets
+// need few of them.
 type Counters struct {
 	create func(p Purpose, waited bool) Counter
 	series [purposes][2]atomic.Pointer[Counter]

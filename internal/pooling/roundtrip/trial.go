@@ -33,8 +33,9 @@ func (t *Timings) Add(k Kind, began time.Time) {
 // Longest returns the longest round trip of a kind. sent is false if there was none.
 func (t *Timings) Longest(k Kind) (d time.Duration, sent bool) { return t.longest[k], t.sent[k] }
 
-// transientErrors have a severity below 17: locks, scans that met a change, databases that are
-// being recovered or are changing roles, and Azure's throttling and reconfiguration.
+// transientErrors are temporary although their severity is below 17: locks, scans
+// interrupted by a change, databases that are being recovered or are changing roles, and
+// Azure's throttling and reconfiguration.
 var transientErrors = []int32{
 	1222, 1205, 601, 3961, 596, 922, 927, 952, 976, 978, 983, 988,
 	10928, 10929, 40197, 40501, 40613, 49918, 49919, 49920,

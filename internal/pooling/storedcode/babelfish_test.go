@@ -9,8 +9,8 @@ import (
 
 var viewDefinition = regexp.MustCompile(`HAS_PERMS_BY_NAME\([^()]*'VIEW DEFINITION'\)`)
 
-// asBabelfish makes the emulator answer as Babelfish 4.3 does: ALTER keeps an object's date, and no
-// login has VIEW DEFINITION on a database.
+// asBabelfish makes the emulator respond as Babelfish 4.3 does: ALTER keeps an object's date, and
+// no login has VIEW DEFINITION on a database.
 func asBabelfish(ask asker) asker {
 	r := strings.NewReplacer("SERVERPROPERTY(N'Babelfish')", "1", "o.modify_date", "CAST('2000-01-01' AS datetime)")
 	return func(q request) ([]string, error) {

@@ -14,16 +14,16 @@ import (
 // DefaultCacheBytes is the limit of a Cache without MaxBytes.
 const DefaultCacheBytes = 256 << 20
 
-// Cache is the memory of one or more libraries, bounded by bytes. The zero value is ready to use, by
-// many goroutines.
+// Cache stores the data of one or more libraries, up to a limit in bytes. The zero value is ready
+// for concurrent use.
 type Cache struct {
 	// MaxBytes is the limit; 0 means DefaultCacheBytes. It must not change after first use.
 	MaxBytes int
 
 	mu         sync.Mutex   // may be taken under a library's lock; it also guards the code sets
-	partitions []*partition // that have values
+	partitions []*partition // the non-empty partitions
 	sets       map[codeKey]*codeSet
-	setBytes   int // their part of bytes
+	setBytes   int // the part of bytes that the code sets use
 	saltText   string
 
 	bytes     atomic.Int64
@@ -36,9 +36,9 @@ type Cache struct {
 type partition struct {
 	mu       sync.Mutex // also guards the library, where it is called "the lock"
 	cache    *Cache
-	lru      list.List           // of *slot; the front was used last
-	harmless []*statement.Module // shared by all entries with an equal summary
-	oldest   atomic.Uint64       // the last use of the value that it would evict; 0: none
+	lru      list.List           // holds *slot, most recently used first
+	harmless []*statement.Module // interned summaries, shared by all entries with an equal one
+	oldest   atomic.Uint64       // last use of the next value to evict; 0: there is none
 }
 
 // cached is a view, a catalog or an entry.
@@ -52,10 +52,10 @@ type slot struct {
 	element *list.Element
 	value   cached
 	size    int
-	used    uint64 // by Cache.clock
+	used    uint64 // Cache.clock at the last use
 }
 
-// slotBytes is what a list element and a map slot add to each value.
+// slotBytes is the overhead that a list element and a map slot add to each value.
 const slotBytes = 96
 
 // Bytes returns the estimated memory in use.
@@ -119,7 +119,8 @@ func (p *partition) remove(s *slot) {
 	}
 }
 
-// minValues of each library stay cached whatever their size. Otherwise code that does not fit could never be known.
+// minValues is how many values of each library stay cached whatever their size. Otherwise
+// code that exceeds the cache limit would never have a summary.
 const minValues = 16
 
 func (p *partition) publishOldest() {
@@ -131,7 +132,7 @@ func (p *partition) publishOldest() {
 }
 
 // trim evicts the least recently used values of any library until the rest fits. Waiting for another
-// library's lock could deadlock, so it passes over those that are busy.
+// library's lock could deadlock, so it skips locked libraries.
 func (p *partition) trim() {
 	var busy []*partition
 	for c := p.cache; c.Bytes() > c.limit(); {

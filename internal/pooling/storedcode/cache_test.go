@@ -66,7 +66,7 @@ func TestCacheSmallerThanACatalog(t *testing.T) {
 	})
 }
 
-// Requests build their keys without allocating, and must arrive at those of the lookups.
+// The keys that requests build without allocating must equal the keys of the lookups.
 func TestKeys(t *testing.T) {
 	for _, ref := range []statement.Reference{{Name: "p"}, {Schema: "s", Name: "pé😀"}, {Triggers: true, Schema: statement.AnyName, Name: "t"}} {
 		for _, home := range []string{"", "app"} {
@@ -143,7 +143,7 @@ func BenchmarkTenants(b *testing.B) {
 	}
 }
 
-// Buckets that are in use take the memory of one that is not, and of each other at the same time.
+// Active buckets evict the values of an idle one, and concurrently evict each other's.
 func TestEvictionAcrossLibraries(t *testing.T) {
 	simulate(t, func(r *rig) {
 		r.digests, r.lib.Cache = true, &Cache{MaxBytes: 100 << 10}

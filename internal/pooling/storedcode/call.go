@@ -6,7 +6,7 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// Call is code that a client has run without knowing what it leaves in the session.
+// Call records stored code that a client ran while its effect on the session was unknown.
 type Call struct {
 	Ref statement.Reference
 	// Hidden is the summary that applies while some of the code cannot be read. It is nil if the code
@@ -14,7 +14,7 @@ type Call struct {
 	Hidden *statement.Module
 
 	view  *View
-	event uint64 // the last one before it ran
+	event uint64 // the last change event before the code ran
 }
 
 // Repeats reports whether two calls have run the same code.
@@ -23,13 +23,13 @@ func (c Call) Repeats(o Call) bool {
 }
 
 func (c Call) request(how priority) progress {
-	if c.Hidden != nil { // any later change may have made it readable
+	if c.Hidden != nil { // any later change may have made the code readable
 		c.event = c.view.lib.events.Load()
 	}
 	return c.view.request([]statement.Reference{c.Ref}, c.event, how)
 }
 
-// maxHidden bounds the hidden code that one request can have reconsidered.
+// maxHidden bounds the calls of hidden code that one request records for a later recheck.
 const maxHidden = 256
 
 // noteHidden records that the request which is being analyzed runs hidden code.
@@ -61,10 +61,10 @@ func (k *Client) unreadCalls(refs []statement.Reference) (calls []Call) {
 	return calls
 }
 
-// Summary returns what is known of a call's code now, or nil. hidden means that a later summary may
-// know more.
+// Summary returns the current summary of a call's code, or nil. hidden means that some of the code
+// is unreadable, so a later summary may be more complete.
 func (k *Client) Summary(c Call) (m *statement.Module, hidden bool) {
-	if c.Ref.Database == "" && c.view.gone() && c.view.current.Load().usableAt(c.event) { // it was open when the code ran, so the code is not just missing
+	if c.Ref.Database == "" && c.view.gone() && c.view.current.Load().usableAt(c.event) { // the database was open when the code ran, so the code is not just missing
 		return statement.Unreadable(c.Ref.Name + " ran before its database became unavailable"), true
 	}
 	return c.view.summary(c.Ref.Triggers, objectName(c.Ref), c.event)

@@ -10,8 +10,8 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// catalogKey is a Place for the private catalog of a login that cannot read all definitions. For
-// the shared catalog it has only the Database.
+// catalogKey identifies a catalog. A shared catalog's key has only the Database. The private
+// catalog of a login that cannot read all definitions uses the full Place.
 type catalogKey Place
 
 func (k catalogKey) private() bool { return k.User != "" }
@@ -22,51 +22,51 @@ type catalog struct {
 	lib *Library
 	key catalogKey
 
-	// These are written under the lock, and read by requests without it.
+	// These fields are written under the lock, and read by requests without it.
 	names     atomic.Pointer[names] // nil until the first check has succeeded
 	version   atomic.Uint64         // changes when entries are dropped or names change
-	changedAt atomic.Uint64         // the last event that concerns the catalog
+	changedAt atomic.Uint64         // the last change event that affects the catalog
 	covered   atomic.Uint64         // the last event before the latest successful check began
 	expired   atomic.Bool           // routine checks had stopped, and none has been attempted since
-	overdue   atomic.Bool           // the same, but so recently that requests which cannot wait use the entries
+	overdue   atomic.Bool           // like expired, but so recent that requests which cannot wait use the entries
 	searchDue atomic.Bool           // the code has changed since the last successful search began
-	expecting atomic.Bool           // one of its databases may return at any moment
+	expecting atomic.Bool           // one of its databases is unavailable, and may return at any moment
 	searching atomic.Bool           // requests wait for the search
-	used      atomic.Bool           // since the last routine check; never set on an evicted catalog
+	used      atomic.Bool           // used since the last routine check; never set on an evicted catalog
 
 	// The rest is guarded by the lock.
 	slot       slot
 	evicted    bool
 	entries    map[string]*entry // by lookup.key; they take precedence over shared summaries
 	shared     membership
-	databases  map[string]*database // that the entries come from; "" is its own
+	databases  map[string]*database // the entries' source databases; "" is the catalog's own
 	subscribed []string             // its keys in Library.affected
 	recheck    time.Time            // when provisional entries expire; zero: there are none
-	found      findings             // of the last successful search
-	prefetch   prefetchState        // of popular names, since the code last changed
+	found      findings             // result of the last successful search
+	prefetch   prefetchState        // when to fetch popular names; reset when the code changes
 	slowSearch bool                 // the last search took too long for requests to wait for the next
 
-	wanted       map[want]struct{} // by the next run of read
-	checkDue     bool              // that run is a routine check too
-	wantsAll     bool              // it reads the code in advance (room.go)
-	readAllAt    uint64            // the version at which that was last done
+	wanted       map[want]struct{} // references for the next run of the read task
+	checkDue     bool              // the next run also makes a routine check
+	wantsAll     bool              // the next run also reads the code in advance (room.go)
+	readAllAt    uint64            // the version at which the code was last read in advance
 	read, search task
 	readers      readerChoice
 	turn         turn
 	problem      *Problem // why some of the code cannot be read
 }
 
-// names are what a check and a search have found, in the forms that the analyzer takes.
+// names holds the results of a check and a search, in the forms that the analyzer takes.
 type names struct {
 	current *statement.Names
 	// doubtful replaces current after a change: any table may have triggers then.
 	doubtful       *statement.Names
-	severalSchemas bool // contain code, so a login's default schema matters
+	severalSchemas bool // several schemas contain code, so a login's default schema matters
 	gone           bool // the database is offline or does not exist
-	hiddenTriggers bool // it has triggers, and no login may read its definitions
+	hiddenTriggers bool // the database has triggers, and no login may read its definitions
 }
 
-// want is a reference that a client has made through a view.
+// want is a reference to look up, with the view of the client that made it.
 type want struct {
 	view *View
 	ref  statement.Reference
@@ -96,8 +96,8 @@ func (c *catalog) subscribe(database string) {
 	}
 }
 
-// changed records an event. It may have ended a lock or granted a permission, so whatever has
-// failed is tried again without a pause.
+// changed records a change event. The change may have released a lock or granted a
+// permission, so failed work is retried immediately.
 func (c *catalog) changed(event uint64) {
 	c.changedAt.Store(event)
 	c.retryNow()
@@ -111,7 +111,7 @@ func (c *catalog) retryNow() {
 	}
 }
 
-// forget is changed for an event after which nothing is kept.
+// forget is like changed, but also discards everything that the catalog has cached.
 func (c *catalog) forget(event uint64) {
 	c.slowSearch = false
 	c.changed(event)
@@ -143,12 +143,12 @@ func (c *catalog) evict() {
 	}
 }
 
-// The usual arguments of clear.
+// The usual filters for catalog.clear.
 func everything(*entry) bool      { return true }
 func provisionalOnly(*entry) bool { return false }
 
-// unconfirmed reports whether missing code may have returned with its database, because no check
-// has begun since an event.
+// unconfirmed reports whether code that is recorded as missing may exist again: its database is
+// expected back, and no successful check has begun since event.
 func (c *catalog) unconfirmed(event uint64) bool {
 	return c.expecting.Load() && c.covered.Load() <= event
 }
@@ -192,8 +192,8 @@ type entry struct {
 	catalog  *catalog
 	key      string
 	module   *statement.Module // nil: the lookup failed
-	analysis *analysis         // for a code set, if it was read before the search
-	retryAt  int64             // after a failure, in Unix nanoseconds
+	analysis *analysis         // kept for a code set, if the entry was read before the search
+	retryAt  int64             // when to retry a failed lookup, in Unix nanoseconds
 	// provisional means that the result depends on something that no stamp reflects, such as
 	// a missing permission.
 	provisional bool
@@ -230,8 +230,8 @@ func (c *catalog) lacks(l lookup, now time.Time) bool {
 	return c.shared.get(c.lib.cache(), []byte(key)) == nil && (e == nil || e.module == nil && now.UnixNano() >= e.retryAt)
 }
 
-// store keeps the results of a reading that began at a version of the catalog. A node without a
-// summary has failed, and backs off. It takes the lock.
+// store keeps the results of a reading that began at the given catalog version. A node without
+// a summary has failed, and backs off. It takes the lock.
 func (c *catalog) store(version uint64, nodes []*node, now time.Time) {
 	defer c.lib.lock()()
 	if c.version.Load() != version || c.evicted {
@@ -281,8 +281,8 @@ func (c *catalog) store(version uint64, nodes []*node, now time.Time) {
 	c.account()
 }
 
-// searchedAt reports whether the names have all login values that the code used at an event. Otherwise
-// a request needs a connection with its client's own values.
+// searchedAt reports whether a search has found all login values that the code used as of event.
+// Otherwise a request needs a connection with its client's own values.
 func (c *catalog) searchedAt(event uint64) bool {
 	return c.usableAt(event) && !c.searchDue.Load()
 }

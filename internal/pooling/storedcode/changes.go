@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// maxChanged is how many databases a ChangeSet lists. More count as all.
+	// maxChanged is how many databases a ChangeSet lists. A larger set stands for all databases.
 	maxChanged = 32
 	// rollbackTime is how long the server is given to roll back the work of a client that has left.
 	rollbackTime = time.Second
@@ -37,8 +37,8 @@ func (s ChangeSet) Announce(changed func(database string)) {
 	}
 }
 
-// Abandon is Announce for work whose end Sluice will not see. It repeats the announcement when the
-// server has had time to roll back.
+// Abandon is like Announce, for work whose end Sluice will not see. It repeats the announcement
+// when the server has had time to roll back.
 func (s ChangeSet) Abandon(changed func(database string)) {
 	s.Announce(changed)
 	time.AfterFunc(rollbackTime, func() { s.Announce(changed) })
@@ -53,7 +53,7 @@ type ddl struct {
 type pendingDDL struct {
 	lib         *Library
 	uncommitted ChangeSet
-	defines     bool // uncommitted includes code, which others may not see as the client does
+	defines     bool // the changes include code, so other sessions may see different definitions
 }
 
 // record announces the changes of a request that has run in a view.
@@ -85,8 +85,9 @@ func (d *ddl) abandon() {
 	}
 }
 
-// TransactionEnded announces the changes of a transaction again, now that others can see them or
-// they are undone. If another transaction is open, it may still be the same one.
+// TransactionEnded announces the changes of a transaction again, now that others can see
+// them or they are undone. If open is true, the changes stay pending, because the open
+// transaction may still be the same one.
 func (d *ddl) TransactionEnded(open bool) {
 	if p := d.pending; p != nil {
 		p.uncommitted.Announce(p.lib.ChangedByClient)

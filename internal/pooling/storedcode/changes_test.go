@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// An event concerns its database, and those whose code calls into it.
+// A change event affects its own database, and the databases whose code calls into it.
 func TestEventsAreForOneDatabase(t *testing.T) {
 	simulate(t, func(r *rig) {
 		r.create("other", proc("q", "RETURN"))
@@ -59,7 +59,7 @@ func TestChangesAreAnnouncedAgainWhenTheTransactionEnds(t *testing.T) {
 	}
 }
 
-// What others can read says nothing about the code that an open transaction has changed.
+// Definitions read by other sessions do not apply to a client whose open transaction has changed code.
 func TestOwnUncommittedCode(t *testing.T) {
 	simulate(t, func(r *rig) {
 		k := r.app("db")
@@ -191,7 +191,7 @@ func TestChangesThatBypassSluice(t *testing.T) {
 	}, proc("p", "RETURN"), proc("caller", "EXEC other.dbo.q"))
 }
 
-// A database without clients is left alone, and is checked before the next client relies on it.
+// A database without clients gets no routine checks, and is checked before the next client relies on it.
 func TestLeavingTheRotation(t *testing.T) {
 	simulate(t, func(r *rig) {
 		k := r.app("db")
@@ -221,7 +221,7 @@ func TestPausedDatabasesAreNotChecked(t *testing.T) {
 	})
 }
 
-// Checks stay out of a database that must be free of connections, although it has idle clients.
+// Checks skip a database that must be free of connections, although it has idle clients.
 func TestVacatedDatabasesAreNotChecked(t *testing.T) {
 	for database, others := range map[string]int{"DB": 60, AnyDatabase: 0} {
 		simulate(t, func(r *rig) {

@@ -23,13 +23,13 @@ const (
 // database is the result of checking one database. It is immutable.
 type database struct {
 	status         status
-	missed         time.Time // when it was first found not to exist
+	missed         time.Time // when the database was first found not to exist
 	stamp          string
-	permitted      bool // the login has VIEW DEFINITION on it
+	permitted      bool // the login has VIEW DEFINITION on the database
 	allTables      bool // the login sees every table
 	hasTriggers    bool
-	singleUser     bool // it is offline to all but one session
-	severalSchemas bool // contain code
+	singleUser     bool // the database is offline to all but one session
+	severalSchemas bool // more than one schema contains code
 	staleDates     bool // see rowStaleDates
 	names          *statement.Names
 	namesHash      uint64 // identifies the names
@@ -39,7 +39,7 @@ type database struct {
 func (d *database) gone() bool { return d != nil && (d.status == nonexistent || d.status == offline) }
 
 // renameTime is how long a database that does not exist is expected back, as during a swap of names.
-// Some code names an optional database that never exists, and must not pay for that forever.
+// Some code names an optional database that never exists, and must not cause extra checks forever.
 const renameTime = time.Minute
 
 // expected reports whether a database that is gone may return at any moment.
@@ -59,7 +59,7 @@ func (d *database) same(o *database) bool {
 	return o != nil && o.comparable() && d.status == o.status && d.singleUser == o.singleUser && d.stamp == o.stamp && d.permitted == o.permitted && d.allTables == o.allTables
 }
 
-// outdated returns a copy of d that no check confirms.
+// outdated returns a copy of d that the next check treats as changed.
 func (d *database) outdated() *database {
 	o := *d
 	o.stamp += recentMark
@@ -69,8 +69,8 @@ func (d *database) outdated() *database {
 // errUnavailable means that a database cannot be opened. That may be temporary.
 var errUnavailable = fmt.Errorf("%w: the database is unavailable to the login", ErrNoResult)
 
-// check returns the state of a database. That is old itself, which may be nil, if nothing has changed.
-// likelyChanged saves the attempt to confirm that without reading the names.
+// check returns the state of a database, or old itself if nothing has changed. old may be nil. If
+// likelyChanged is true, it reads the names at once, instead of comparing only the stamp first.
 func check(ask asker, name string, old *database, likelyChanged bool) (*database, error) {
 	withNames := old == nil || likelyChanged || old.status != readable || !old.comparable()
 	d, err := readStamp(ask, name, withNames)
@@ -134,7 +134,7 @@ func readStamp(ask asker, name string, withNames bool) (*database, error) {
 	return d, nil
 }
 
-// addTextStamp makes a stamp change with any definition of a database.
+// addTextStamp extends a stamp so that it changes with the text of any definition in the database.
 func addTextStamp(ask asker, name, stamp string) (string, error) {
 	rows, err := ask(textStampQuery(name))
 	switch texts, ran := tagged(rows, rowTextStamp); {
@@ -152,8 +152,8 @@ func addTextStamp(ask asker, name, stamp string) (string, error) {
 // errIncomplete is the error for a result that lacks the row which proves that its query has run.
 var errIncomplete = fmt.Errorf("%w: it lacks a row", ErrNoResult)
 
-// diagnose returns the state of a database whose stamp query was refused with cause, if that has
-// a lasting reason. Otherwise it returns an error.
+// diagnose returns the state of a database whose stamp query was refused with cause, if the
+// refusal is not temporary. Otherwise it returns an error.
 func diagnose(ask asker, name string, old *database, cause error) (*database, error) {
 	d := &database{names: statement.NewNames(nil, nil).Partial(), status: inaccessible}
 	if hasNumber(cause, errorOtherDatabase) {

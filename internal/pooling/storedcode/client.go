@@ -10,21 +10,21 @@ import (
 // MaxWait is how long after its start a shared lookup may still delay requests.
 const MaxWait = 2 * time.Second
 
-// Client is stored code as the requests of one client see it, and implements statement.Code. It
+// Client gives one client's requests access to stored code, and implements statement.Code. It
 // belongs to one goroutine at a time. The zero value is ready for Begin.
 type Client struct {
 	view     *View
-	event    uint64 // the last one before the current request
-	version  uint64 // of the catalog when that request was analyzed
-	counted  bool   // in view.clients
+	event    uint64 // the last change event before the current request
+	version  uint64 // the catalog's version when the current request was analyzed
+	counted  bool   // the client is included in view.clients
 	occupies bool   // see Occupy
 	ddl
-	holder *holder // nil unless it keeps its connection for code
-	hidden *[]Call // that the current request runs; nil for most
+	holder *holder // nil unless the client keeps its connection until code is read
+	hidden *[]Call // hidden code that the current request runs; usually nil
 }
 
-// Begin prepares the analysis of a request. With a login, the client counts as being in the place
-// until it leaves. An observer passes neither a login nor a user.
+// Begin prepares the analysis of a request. With a login, the client is counted in the Place's
+// view until it leaves. In observe mode, the caller passes neither a login nor a user.
 func (k *Client) Begin(l *Library, at Place, login Login) {
 	if k.view == nil || k.view.lib != l || k.view.place != at {
 		k.leave()
@@ -74,7 +74,7 @@ func (k *Client) Triggers(n statement.ObjectName) *statement.Module { return k.g
 
 func (k *Client) get(triggers bool, n statement.ObjectName) *statement.Module {
 	if len(n.Database) == 0 && k.view.gone() {
-		return nil // if the request runs at all, its database has returned
+		return nil // if the request runs at all, its database is available again
 	}
 	m, hidden := k.view.summary(triggers, n, k.event)
 	if k.uncommittedCode() && (!triggers || m != nothing) {
@@ -98,10 +98,10 @@ func (k *Client) Names() *statement.Names {
 	return k.view.names(k.event)
 }
 
-// Event returns the last change that the request must see.
+// Event returns the number of the last change event that the request must see.
 func (k *Client) Event() uint64 { return k.event }
 
-// Rewind undoes the part of Begin that makes the request see the changes after an event.
+// Rewind resets the event that Begin recorded, so that the request need not see later changes.
 func (k *Client) Rewind(event uint64) { k.event = event }
 
 // Version changes whenever a request must be analyzed again.
@@ -119,9 +119,9 @@ func (k *Client) Stale() bool {
 	return v != nil && (v.lib.events.Load() != k.event || v.current.Load().version.Load() != k.version)
 }
 
-// Request starts to read what a request with verdict v needs. transacts means that it runs in a
-// transaction or may begin one, where later requests cannot wait. The result is nil if there is
-// nothing to wait for.
+// Request starts to read the code that a request with verdict v needs. transacts means that the
+// request runs in a transaction or may begin one, where later requests cannot wait. The result
+// is nil if there is nothing to wait for.
 func (k *Client) Request(v *statement.Verdict, transacts bool) *Lookup {
 	refs := v.Unread()
 	if !k.depends(v, transacts) {
@@ -143,15 +143,16 @@ func (k *Client) depends(v *statement.Verdict, transacts bool) bool {
 	return k.view != nil && (len(v.Unread()) > 0 || mayRun && len(v.ChangedDatabases()) == 0)
 }
 
-// Doubt is what a request's verdict may lack, because a lookup or a search is late or not permitted.
+// Doubt lists the information that a request's verdict may lack, because a lookup or a
+// search is late or not permitted.
 type Doubt struct {
-	Unread     bool                  // the request runs unread code
-	Unsearched bool                  // it is not known which login values the code of its databases uses
-	Hidden     bool                  // it may fire a trigger that cannot be read
-	Used       statement.LoginValues // by code that the verdict omits or, while that is unread, by any in its database
+	Unread     bool                  // the request runs stored code that has not been analyzed yet
+	Unsearched bool                  // the login values used by the code in its databases are unknown
+	Hidden     bool                  // the request may fire a trigger that cannot be read
+	Used       statement.LoginValues // values used by code that the verdict omits; for unread code, by any code in its database
 }
 
-// Doubt has the arguments of Request.
+// Doubt returns the information that verdict v may lack. The arguments are as for Request.
 func (k *Client) Doubt(v *statement.Verdict, transacts bool) (d Doubt) {
 	if !k.depends(v, transacts) {
 		return d
@@ -165,7 +166,7 @@ func (k *Client) Doubt(v *statement.Verdict, transacts bool) (d Doubt) {
 		if k.mayHaveChanged(ref.Database) {
 			continue
 		}
-		if m := k.Known(ref); m != nil { // the verdict is older, or could not rely on it
+		if m := k.Known(ref); m != nil { // the verdict predates this summary, or could not rely on it
 			d.Used |= m.LoginValues()
 			continue
 		}
@@ -176,7 +177,7 @@ func (k *Client) Doubt(v *statement.Verdict, transacts bool) (d Doubt) {
 	return d
 }
 
-// Lookup is the reading that one request waits for. Other requests may share it.
+// Lookup is the background work that one request waits for. Other requests may share that work.
 type Lookup struct {
 	view    *View
 	refs    []statement.Reference
@@ -198,8 +199,8 @@ func (l *Lookup) Done() <-chan struct{} {
 	return l.pending.done
 }
 
-// Wait returns when the lookup has succeeded or failed, at the deadline, or once one of its stages
-// is older than MaxWait. It returns false as soon as stop has a value. The lookup goes on regardless.
+// Wait returns when the lookup has succeeded or failed, at the deadline, or once one of its stages is
+// older than MaxWait. It returns false as soon as stop is signaled. The lookup goes on regardless.
 func (l *Lookup) Wait(deadline time.Time, stop <-chan struct{}) bool {
 	for stage := 0; stage == 0 || stage < maxStages && l.advance(); stage++ {
 		left := min(time.Until(deadline), time.Until(l.pending.since.Add(MaxWait)))

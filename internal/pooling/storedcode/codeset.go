@@ -8,11 +8,12 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// An analysis is a summary together with all that it was computed from. It is immutable once stored.
+// An analysis is a summary together with the inputs that it was computed from. It is
+// immutable once stored.
 type analysis struct {
 	lookup
 	module  *statement.Module
-	content uint64 // the contentOf its definitions
+	content uint64 // hash of its definitions, from contentOf
 	callees []*analysis
 }
 
@@ -30,9 +31,9 @@ func (a *analysis) size() int {
 type codeSet struct {
 	key      codeKey
 	manifest *manifest
-	tables   *statement.Names     // the names of each of its databases
+	tables   *statement.Names     // the names, which are equal in all of the set's databases
 	analyses map[string]*analysis // by lookup.key
-	users    int                  // catalogs
+	users    int                  // number of catalogs that use the set
 	bytes    int
 }
 
@@ -49,7 +50,7 @@ func newCodeKey(digest string, d *database, found findings) codeKey {
 	return k
 }
 
-// confirmed returns those of some analyses and their callees that are valid for the set.
+// confirmed returns the analyses, among roots and their callees, that are valid for the set.
 func (s *codeSet) confirmed(roots []*analysis) map[*analysis]bool {
 	valid, callers := map[*analysis]bool{}, map[*analysis][]*analysis{}
 	var differing []*analysis
@@ -85,8 +86,8 @@ const (
 	allSetsPart = 2
 )
 
-// adopt adds the valid ones of some analyses to a set. It returns those for which the set now stands.
-// mu is held, as for growSet and newSet.
+// adopt adds the valid analyses among offered to a set, and returns those that the set now covers. mu
+// must be held, as for growSet and newSet.
 func (c *Cache) adopt(s *codeSet, offered []*analysis) map[*analysis]bool {
 	valid := s.confirmed(offered)
 	for a := range valid {
@@ -108,7 +109,7 @@ func (c *Cache) growSet(s *codeSet, bytes int) {
 	c.bytes.Add(int64(bytes))
 }
 
-// newSet caches a set, with the analyses of similar sets that its differences from them do not affect.
+// newSet caches a new set. It inherits the analyses of similar sets that are valid for it too.
 func (c *Cache) newSet(key codeKey, m *manifest, tables *statement.Names, similar ...*codeSet) *codeSet {
 	s := &codeSet{key: key, manifest: m, tables: tables, analyses: map[string]*analysis{}}
 	if c.sets == nil {
@@ -143,7 +144,8 @@ func (c *Cache) manifestFor(key codeKey, ask asker, database string) *manifest {
 // membership is a catalog's reference to a codeSet. The lock guards it.
 type membership struct {
 	set *codeSet // nil: there is none
-	// current is false from a change until the next search, which takes the unchanged code from the set.
+	// current is false from a change until the next search, which reuses the set's analyses
+	// of unchanged code.
 	current bool
 }
 
@@ -172,7 +174,7 @@ func (m *membership) leave(c *Cache) {
 	m.move(c, nil)
 }
 
-// move changes the set. It may be nil. Cache.mu is held.
+// move switches to another set, which may be nil. Cache.mu is held.
 func (m *membership) move(c *Cache, to *codeSet) {
 	if to != nil {
 		to.users++
@@ -187,8 +189,8 @@ func (m *membership) move(c *Cache, to *codeSet) {
 	*m = membership{to, to != nil}
 }
 
-// share makes a catalog that has just been searched use the set with a manifest, or with nil none.
-// The entries that it has read meanwhile move there. The lock is held.
+// share attaches a catalog that has just been searched to the code set for m, or to none if m is
+// nil. The entries that the catalog has read meanwhile move to the set. The lock is held.
 func (c *catalog) share(m *manifest) {
 	cache, own := c.lib.cache(), *c.databases[""]
 	if m == nil {

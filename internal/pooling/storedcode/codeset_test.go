@@ -29,7 +29,7 @@ func sharing(t *testing.T, f func(r *rig, k []*client), objects ...object) {
 	})
 }
 
-// touch has the client's database checked and searched.
+// touch triggers a check and a search of the client's database.
 func (k *client) touch() {
 	k.prepare("SELECT a FROM plain")
 	pass(time.Millisecond)
@@ -93,7 +93,7 @@ func TestSearchWithoutDigestOrManifest(t *testing.T) {
 	}
 }
 
-// Whatever databases have had in common, each gets the answers of a library that has read only it.
+// Whatever code databases have shared, each gets the same summaries as from a library of its own.
 func TestSharedSummariesEqualSeparateOnes(t *testing.T) {
 	for seed := range shortOr(5, 30) {
 		random := rand.New(rand.NewPCG(uint64(seed), 0))

@@ -4,8 +4,8 @@ import "sluice.internal/sluice.git/actors/statement"
 
 // These methods serve callers that wait for the catalog however long it takes.
 
-// Lend makes a login the one that reads the client's place. Attempts that began without it end
-// first, and their failures cause no pause.
+// Lend sets the login that reads the code of the client's Place. Attempts that began without
+// that login end first, and their failures cause no backoff.
 func (k *Client) Lend(login Login) {
 	v := k.view
 	unlock := v.lib.lock()
@@ -49,14 +49,14 @@ func (k *Client) Check() {
 	}
 }
 
-// Read returns when one attempt has been made to read some code.
+// Read returns when one attempt has been made to read the code that refs name.
 func (k *Client) Read(refs []statement.Reference) { k.view.await(refs, k.event, nil) }
 
 // maxStages bounds the stages of one attempt: a check, a change of catalog, the default schema, the
 // definitions, a search, and some repetitions after changes.
 const maxStages = 16
 
-// await is Read for a view. It returns early when stop is closed.
+// await implements Client.Read for a view. It returns early when stop is closed.
 func (v *View) await(refs []statement.Reference, event uint64, stop <-chan struct{}) {
 	l := Lookup{view: v, refs: refs, event: event}
 	for stage := 0; stage < maxStages && l.advance(); stage++ {

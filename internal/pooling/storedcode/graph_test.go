@@ -9,7 +9,7 @@ import (
 )
 
 // In a random graph of procedures and triggers, with cycles, code pins for exactly the
-// state that it can reach, in whatever order the graph is first met.
+// state that it can reach, in whatever order the graph is first visited.
 func TestRandomCallGraphs(t *testing.T) {
 	t.Parallel()
 	states := []struct{ text, reason string }{
@@ -98,7 +98,7 @@ func TestRoundTrips(t *testing.T) {
 	})
 }
 
-// Code past the budget pins its callers, and only them.
+// Code that exceeds the read budget pins its callers, and only them.
 func TestBudget(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(r *rig) {
@@ -126,7 +126,7 @@ func TestBudget(t *testing.T) {
 	})
 }
 
-// A text that writes more tables than are tracked is judged by all triggers of the database.
+// A batch that writes more tables than are tracked is assumed to fire all triggers of the database.
 func TestManyTables(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(r *rig) {

@@ -13,10 +13,10 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// holders are the clients that keep a connection until some code is read, and the workers that wait
-// for a connection. Where one waits for the other, the holder lends its connection (loan.go).
+// holders tracks the clients that keep a connection until some code is read, and the workers that
+// wait for a connection. If they wait for each other, the client lends its connection (loan.go).
 type holders struct {
-	unread atomic.Int32 // members of all that have unread code
+	unread atomic.Int32 // number of holders with an unread-code pin
 
 	mu         sync.Mutex // may be taken under the library's lock
 	all        []*holder
@@ -24,15 +24,15 @@ type holders struct {
 	discounted time.Time
 }
 
-// holder is one such client. holders.mu guards it.
+// holder is a client that keeps its connection until some code is read. holders.mu guards it.
 type holder struct {
 	view      *View
 	calls     []Call
-	databases []string // that contain its code
-	unread    bool     // false if all of that code is hidden, which may never change
+	databases []string // the databases that contain the called code
+	unread    bool     // false if all called code is hidden, which may be permanent
 	since     time.Time
-	awaits    <-chan struct{} // the attempt to read it
-	wake      func()          // nil until its request has run
+	awaits    <-chan struct{} // closed when the attempt to read the code ends
+	wake      func()          // nil until the client's request has run
 }
 
 // set adds or updates a holder. mu is held.
@@ -61,8 +61,8 @@ func (h *holders) remove(member *holder) {
 	}
 }
 
-// discountKnown stops counting the holders whose code has been read. One that is running a long request
-// has not noticed that yet.
+// discountKnown stops counting the holders whose code has been read. A holder that is running a long
+// request has not noticed that yet.
 func (h *holders) discountKnown() {
 	calls := map[*holder][]Call{}
 	h.mu.Lock()
@@ -84,7 +84,7 @@ func (h *holders) discountKnown() {
 	}
 }
 
-// attemptEnded wakes the holders whose attempt is over.
+// attemptEnded wakes the holders whose read attempt has ended.
 func (h *holders) attemptEnded() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -104,9 +104,9 @@ func (h *holder) wakeIfDone() {
 
 // Pressure is how much of a pool is taken by clients that have run unread code, or are about to.
 type Pressure struct {
-	Pool     int // connections
-	Holds    int // such clients
-	Database int // those of them that use the caller's database
+	Pool     int // pool size, in connections
+	Holds    int // clients that have run unread code, or are about to
+	Database int // the part of Holds that uses the caller's database
 	Backlog  int // lookups that wait for a worker
 }
 
@@ -136,9 +136,9 @@ func (k *Client) Admit(refs []statement.Reference, rule func(unread bool, p Pres
 	return admitted
 }
 
-// Follow has the code of calls read, and makes the client a holder until Unfollow. It reports whether
-// an attempt is in progress. wake is called when that ends, and when a Loan is urgent. It must not
-// block. The caller repeats Follow until it knows all the code.
+// Follow starts reading the called code, and makes the client a holder until Unfollow. It reports
+// whether an attempt is in progress. wake is called when the attempt ends, and when a Loan is urgent.
+// wake must not block. The caller repeats Follow until it knows all the code.
 func (k *Client) Follow(calls []Call, wake func()) (reading bool) {
 	next := holder{view: k.view, calls: calls, wake: wake}
 	observes := k.view.place.User == ""
@@ -147,7 +147,7 @@ func (k *Client) Follow(calls []Call, wake func()) (reading bool) {
 		if c.Hidden == nil && !observes && !k.UncommittedCode() {
 			how, next.unread = blocking, true
 		}
-		if !k.UncommittedCode() || !k.mayHaveChanged(c.Ref.Database) { // else others cannot see it yet
+		if !k.UncommittedCode() || !k.mayHaveChanged(c.Ref.Database) { // otherwise other sessions cannot see the code yet
 			next.awaits = c.request(how).or(progress{done: next.awaits}).done
 		}
 		next.databases = append(next.databases, c.view.place.Database, c.Ref.Database)
@@ -163,8 +163,9 @@ func (k *Client) Follow(calls []Call, wake func()) (reading bool) {
 	return next.awaits != nil
 }
 
-// Precede is Follow for a request that has a connection, and waits for its own code before it runs. It
-// returns false once an attempt has failed, unless the server was only slow and no search can take its place.
+// Precede is like Follow, for a request that has a connection and waits for its code to
+// be read before it runs. It returns false once an attempt has failed, unless the query
+// only timed out and no current search result can substitute for it.
 func (k *Client) Precede(refs []statement.Reference, wake func()) (late bool) {
 	return k.Follow(k.unreadCalls(refs), wake) || slices.ContainsFunc(refs, func(ref statement.Reference) bool {
 		c := k.view.other(ref.Database).current.Load()
@@ -182,7 +183,7 @@ func (k *Client) Unfollow() {
 	}
 }
 
-// Exhausted reports whether all connections are held for unread code, so that only a Loan can read it.
+// Exhausted reports whether all connections have unread-code pins, so that only a Loan can read the code.
 func (l *Library) Exhausted() bool {
 	size, _ := l.pool()
 	return int(l.holders.unread.Load()) >= max(size, 1)

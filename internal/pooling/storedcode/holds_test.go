@@ -14,7 +14,7 @@ import (
 var locked = faults{fails: func(query) error { return serverError(errorLockTimeout) }}
 
 // hold follows the client's calls for some time, as an idle session does, and reports whether all were
-// read. It lends own, unless that is nil.
+// read. It runs loans on the connection own, unless that is nil.
 func (k *client) hold(limit time.Duration, own Conn) bool {
 	woken, end := time.NewTimer(0), time.Now().Add(limit)
 	for {
@@ -54,7 +54,7 @@ func TestHoldsLastUntilTheCodeIsRead(t *testing.T) {
 			}
 			pass(time.Minute)
 			r.equal("holds", r.lib.Status().Holds, size)
-			r.between("queries", r.count(""), 1, 2*25) // a locked check has a second form
+			r.between("queries", r.count(""), 1, 2*25) // a check that hits a lock sends a second query
 			r.set(faults{})
 			all.Wait()
 			r.equal("holds afterwards", r.lib.Status().Holds, 0)
@@ -130,7 +130,7 @@ func TestLookupBorrowsAHoldersConnection(t *testing.T) {
 	}
 }
 
-// A holder that cannot read the code stays one, and the code does not count as hidden from the bucket.
+// A holder that cannot read the code keeps its pin, and the code is not marked as hidden for the bucket.
 func TestHolderWithoutPermissionWaitsForTheBucketsLogin(t *testing.T) {
 	simulate(t, func(r *rig) {
 		r.lib.Pool = func() (int, int) { return 1, 1 }

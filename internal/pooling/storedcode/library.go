@@ -1,7 +1,7 @@
-// Package storedcode knows which session state the procedures and triggers of a bucket leave
-// behind. A Library reads definitions in the background, on connections of its own, and caches
-// their summaries. Each client looks at them through a Client, which also tracks the code that
-// has run before it was read. See DESIGN.md.
+// Package storedcode determines which session state the procedures and triggers of a bucket
+// leave behind. A Library reads definitions in the background, on connections of its own, and
+// caches their summaries. Each client accesses them through a Client, which also tracks the
+// code that has run before it was read. See DESIGN.md.
 package storedcode
 
 import (
@@ -21,11 +21,11 @@ type Library struct {
 	Pool func() (size, inUse int)
 	// Budget returns how many routine checks per second this node may make.
 	Budget func() float64
-	// Paused reports whether routine checks must stay out of a database.
+	// Paused reports whether routine checks must skip a database.
 	Paused func(database string) bool
 	// Announce tells other nodes that a client has changed a database. It must not block.
 	Announce func(database string)
-	// AwaitAnnounced returns once other nodes have got all announcements, or after a short time.
+	// AwaitAnnounced returns once other nodes have received all announcements, or after a short time.
 	AwaitAnnounced func()
 	// Queried is called for each query. awaited means that a request has asked for it.
 	Queried func(awaited bool)
@@ -45,9 +45,9 @@ type Library struct {
 	part      partition
 	views     map[Place]*View
 	catalogs  map[catalogKey]*catalog
-	affected  map[string][]*catalog // by a change of the database with this lower-case name
+	affected  map[string][]*catalog // catalogs to invalidate when a database changes, by its lower-case name
 	popular   popular
-	common    codeKey // of the code that has last been found in several databases
+	common    codeKey // key of the code set most recently found in several databases
 	scheduler scheduler
 	rotation  rotation
 	work      background
@@ -81,7 +81,7 @@ func (l *Library) acquire() {
 	l.part.cache = l.cache() // a Library has no constructor
 }
 
-// defaultPoolSize is assumed without Library.Pool.
+// defaultPoolSize is assumed if Library.Pool is nil.
 const defaultPoolSize = 8
 
 func (l *Library) pool() (size, inUse int) {
@@ -171,7 +171,7 @@ func (l *Library) each(database string, f func(*catalog)) {
 	}
 }
 
-// ChangedByClient is Changed for a change that has passed through this node.
+// ChangedByClient is like Changed, for a change that has passed through this node.
 func (l *Library) ChangedByClient(database string) {
 	l.Changed(database)
 	if l.Announce != nil {
@@ -247,7 +247,7 @@ func (l *Library) Close() {
 	l.Clear()
 }
 
-// background tracks the library's goroutines. The lock guards all but running.
+// background tracks the library's goroutines. The lock guards all fields except running.
 type background struct {
 	ctx     context.Context
 	cancel  context.CancelFunc

@@ -19,13 +19,13 @@ var errStarved = errors.New("all connections are in use")
 // own session.
 type Loan struct {
 	Kind    roundtrip.Kind
-	Query   string // for Batch
+	Query   string // the query text, to be passed to Batch
 	Timeout time.Duration
 
-	view     *View // whose login must run it; nil: the bucket's
+	view     *View // the view whose login must run the query; nil: the bucket's login
 	database string
 	due      time.Time
-	lastWay  bool // no holder's login can take the place of this one
+	lastWay  bool // the worker cannot fall back to a holder's login
 	taken    context.CancelFunc
 	done     chan struct{}
 	rows     []string
@@ -38,7 +38,8 @@ func (l *Loan) Return(rows []string, err error) {
 	close(l.done)
 }
 
-// concerns reports whether a holder waits for the query. None waits for a search, which may take minutes.
+// concerns reports whether a holder waits for the query. No holder waits for a search,
+// which may take minutes.
 func (l *Loan) concerns(h *holder) bool {
 	return l.Kind != roundtrip.CatalogSearch && slices.Contains(h.databases, l.database)
 }
@@ -98,7 +99,7 @@ func (k *Client) TakeLoan() *Loan {
 	own := func(l *Loan) bool { return l.concerns(k.holder) }
 	queued := k.holder.awaits != nil && len(h.loans) >= maxWorkers(size) && !slices.ContainsFunc(h.loans, own)
 	inTheWay := func(l *Loan) bool {
-		another := slices.ContainsFunc(h.all, l.fits) // which gets time to take it
+		another := slices.ContainsFunc(h.all, l.fits) // another holder can run the query, and gets time to take it
 		return due(l) && !another && (own(l) && !l.lastWay || queued && !slices.ContainsFunc(h.all, l.concerns))
 	}
 	if l := h.take(inTheWay); l != nil {

@@ -13,18 +13,18 @@ import (
 type scope byte
 
 const (
-	inSchema     scope = 's' // the one that the name gives
+	inSchema     scope = 's' // the schema that qualifies the name
 	inDefault    scope = 'd' // the default schema of the caller, and dbo
 	inAnySchema  scope = 'a'
 	inSystemCode scope = 'y' // the system's own procedures, which every database lists
 	inMaster     scope = 'm' // users' procedures in master, which every database can call
 )
 
-// lookup is a name to be resolved: a procedure, or whatever a write to a table runs.
+// lookup is a name to be resolved: a procedure, or the code that a write to a table runs.
 type lookup struct {
 	triggers bool
 	scope    scope
-	database string // "" is the catalog's own
+	database string // "" means the catalog's own database
 	schema   string
 	name     string
 }
@@ -41,7 +41,7 @@ func newLookup(ref statement.Reference, home string) lookup {
 	return l
 }
 
-// appendKey appends the key of a lookup in the cache, up to its name.
+// appendKey appends the key of a lookup in the cache, except for the name.
 func (l *lookup) appendKey(b []byte) []byte {
 	kind := byte('p')
 	if l.triggers {
@@ -87,8 +87,8 @@ func appendUTF8(b, text []byte) []byte {
 	return b
 }
 
-// inCatalog reports whether a catalog query can settle the lookup. Temporary
-// procedures are not in the database's catalog, and a string literal does not keep
+// inCatalog reports whether a catalog query can resolve the lookup. Temporary
+// procedures are not in the database's catalog, and a string literal does not preserve
 // every name: invalid UTF-16 is replaced, and a backslash can join two lines.
 func (l *lookup) inCatalog() bool {
 	odd := func(r rune) bool { return r == utf8.RuneError || unicode.IsControl(r) }

@@ -20,16 +20,17 @@ import (
 type manifest struct {
 	digest  string   // as digestSelect computes it
 	objects []listed // ordered by name
-	// matching identifies what decides, beyond ASCII case, which objects a name means: the collation
-	// and all other names that it may equate.
+	// matching is a hash of the inputs to name matching other than ASCII case: the collation, and
+	// the other names that it may treat as equal.
 	matching uint64
 }
 
-// listed is one definition in a manifest. Names are those by which a lookup finds it, as nameHash.
+// listed is one definition in a manifest. name and schema are the nameHash values by
+// which a lookup finds it.
 type listed struct {
 	name, schema    uint64
 	content         uint64 // a contentHash
-	called, written bool   // it is found by the lookup of a procedure, or of a table
+	called, written bool   // found by a procedure lookup, and by a table lookup, respectively
 }
 
 // maxListed is the size of the largest manifest, which keeps a typical response within MaxResponse.
@@ -45,7 +46,7 @@ func contentHash(kind, schema, textHash string) uint64 {
 	return hashOf([3]string{kind, schema, textHash})
 }
 
-// contentOf identifies the result of a lookup, in any order.
+// contentOf hashes the definitions that a lookup has found, regardless of their order.
 func contentOf(found []definition) (sum uint64) {
 	for _, d := range found {
 		textHash := ""
@@ -57,7 +58,7 @@ func contentOf(found []definition) (sum uint64) {
 	return sum
 }
 
-// content returns the contentOf all definitions that a lookup finds if case is ignored.
+// content returns the hash (see contentOf) of all definitions that a lookup finds if case is ignored.
 func (m *manifest) content(l lookup) (sum uint64) {
 	objects := m.objects
 	if !l.anyTable() {
@@ -83,7 +84,7 @@ func (m *manifest) content(l lookup) (sum uint64) {
 const hashesLongText = "CAST(SERVERPROPERTY(N'ProductMajorVersion') AS int) >= 13 OR CAST(SERVERPROPERTY(N'EngineEdition') AS int) >= 5"
 
 // manifestQuery returns a rowCollation, and a rowListed for each row that a definitionsQuery can have.
-// Its fields are separated by a character 1: the type, the schema and name that find it, the
+// Its fields are separated by NCHAR(1): the type, the schema and name by which a lookup finds it, the
 // definition's schema, and the SHA-256 hash of the text, if that is available.
 func manifestQuery(database string) request {
 	sys := bracket(database) + ".sys."
@@ -113,14 +114,16 @@ func digestSelect(database, salt string) string {
 	return "SELECT CONCAT(N'z', COUNT(1), N' ', SUM(CAST(" + hash + " AS decimal(38, 0)))) FROM (" + manifestQuery(database).text + ") manifest"
 }
 
-// worthListing reports whether the database with a digest has code, but not too much.
+// worthListing reports whether a digest shows that its database has code, but not too
+// much for a manifest.
 func worthListing(digest string) bool {
 	count, _, _ := strings.Cut(digest, " ")
 	n, err := strconv.Atoi(count)
 	return err == nil && n > 1 && n <= maxListed
 }
 
-// readManifest computes the digest from the rows, because the code may have changed since the server did.
+// readManifest fetches a manifest. It recomputes the digest from the rows, because the
+// code may have changed since the server computed it.
 func readManifest(ask asker, database, salt string) (*manifest, error) {
 	rows, err := ask(manifestQuery(database))
 	if err != nil {

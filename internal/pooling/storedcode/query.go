@@ -21,9 +21,9 @@ func Batch(query string) string {
 	return scoped(batchOptions + "SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED " + query)
 }
 
-// BatchInTransaction is Batch for a session that may have a transaction. It keeps the isolation level,
-// because a snapshot transaction fails if its first read uses another. The query has an inner scope, so
-// that XACT_ABORT is already off when it is compiled.
+// BatchInTransaction is like Batch, for a session that may have a transaction. It keeps the isolation
+// level, because a snapshot transaction fails if its first read uses another. The query has an inner
+// scope, so that XACT_ABORT is already off when it is compiled.
 func BatchInTransaction(query string) string { return scoped(batchOptions + scoped(query)) }
 
 const batchOptions = "SET IMPLICIT_TRANSACTIONS OFF SET XACT_ABORT OFF SET ROWCOUNT 0 SET TEXTSIZE 2147483647 SET LOCK_TIMEOUT 100 SET NO_BROWSETABLE OFF "
@@ -36,18 +36,18 @@ type request struct {
 	text string
 }
 
-// Every query returns at least one row, so that an empty result is never taken for
-// an answer. The first character of a row says what it is.
+// Every query returns at least one row, so that an empty result is never mistaken for a
+// valid one. The first character of a row gives its type.
 const (
-	rowStamp        = 's' // changes with any stored code
-	rowCascadeStamp = 'c' // changes with the name of any table whose changes cascade
+	rowStamp        = 's' // a stamp that changes with any stored code
+	rowCascadeStamp = 'c' // a stamp of the names of tables whose changes cascade
 	rowStaleDates   = 'x' // ALTER does not change an object's date
-	rowTextStamp    = 'y' // changes with any definition
+	rowTextStamp    = 'y' // a stamp that changes with the text of any definition
 	rowSchemas      = 'm' // several schemas contain code
-	rowTable        = 't' // has triggers or a sessionDefault, or is a view or synonym
+	rowTable        = 't' // a table with triggers or a sessionDefault, or a view or synonym
 	rowTriggers     = 'g' // the database has triggers
 	rowNoPermission = 'n' // the login of a search lacks VIEW DEFINITION
-	rowProcedure    = 'p' // in an inventory
+	rowProcedure    = 'p' // a procedure in an inventory
 	rowLoginValues  = 'w' // the statement.LoginValueCalls that a module or a column default contains
 	rowBackendUse   = 'b' // a function, view, synonym or default that contains a word of the search
 	rowCascade      = 'f' // a table whose changes cascade
@@ -55,11 +55,11 @@ const (
 	rowPermission   = 'v' // the login has VIEW DEFINITION on the database
 	rowLogin        = 'l' // followed by 1 if the login sees every object and definition
 	rowSchema       = 'h' // the login's default schema
-	rowAccess       = 'd' // HAS_DBACCESS
-	rowListed       = 'o' // in a manifest
-	rowCollation    = 'k' // in a manifest
-	rowDigest       = 'z' // of a manifest
-	rowEnd          = '.' // of a query for definitions; rowPermission may follow
+	rowAccess       = 'd' // the result of HAS_DBACCESS
+	rowListed       = 'o' // a definition in a manifest
+	rowCollation    = 'k' // the collation in a manifest
+	rowDigest       = 'z' // the digest of a manifest
+	rowEnd          = '.' // the end of a query for definitions; rowPermission may follow
 )
 
 // codeTypes are the objects that may change what a request does: code, synonyms,
@@ -74,11 +74,12 @@ const (
 	cascading = "(f.delete_referential_action > 0 OR f.update_referential_action > 0)"
 )
 
-// recentMark ends a stamp while an object's date is so recent that another change could have the same.
+// recentMark is appended to a stamp while an object's date is so recent that another
+// change could get the same date.
 const recentMark = " new"
 
-// sessionDefault is true for a column default k that may depend on the backend. The server stores
-// defaults without spaces before parentheses.
+// sessionDefault returns a SQL condition that is true for a column default k that may depend on
+// the backend. The server stores defaults without spaces before parentheses.
 var sessionDefault = sync.OnceValue(func() string {
 	var conditions []string
 	for _, word := range backendWords() {
@@ -104,11 +105,12 @@ func hasPermission(database, permission string) string {
 	return "HAS_PERMS_BY_NAME(" + literal(bracket(database)) + ", N'DATABASE', N'" + permission + "') = 1"
 }
 
-// onBabelfish is false on SQL Server, which returns NULL for a property that it does not know.
+// onBabelfish is a SQL condition. It is false on SQL Server, which returns NULL for a
+// property that it does not know.
 const onBabelfish = "SERVERPROPERTY(N'Babelfish') IS NOT NULL"
 
-// viewsDefinitions is true if the login may read a database's definitions. Babelfish reports VIEW
-// DEFINITION for no login, but it has no DENY that could limit CONTROL.
+// viewsDefinitions returns a SQL condition that is true if the login may read a database's definitions.
+// Babelfish reports VIEW DEFINITION for no login, but it has no DENY that could limit CONTROL.
 func viewsDefinitions(database string) string {
 	return "(" + hasPermission(database, "VIEW DEFINITION") + " OR " + onBabelfish + " AND " + hasPermission(database, "CONTROL") + ")"
 }
@@ -117,7 +119,7 @@ func seesDefinitions(database string) string {
 	return "CASE WHEN " + viewsDefinitions(database) + " THEN N'v' ELSE N'' END"
 }
 
-// tagged returns the rest of the first row of a kind.
+// tagged returns the first row that starts with tag, without the tag.
 func tagged(rows []string, tag byte) (rest string, ok bool) {
 	for _, r := range rows {
 		if r != "" && r[0] == tag {
@@ -146,8 +148,8 @@ func schemaQuery(database string) request {
 	return request{roundtrip.CatalogSchema, text}
 }
 
-// sumOfHashes is an aggregate that changes with any of some values in any row. CHECKSUM would miss
-// changes that cancel out, such as two objects that swap names.
+// sumOfHashes returns a SQL aggregate that changes with any of the given values in any row.
+// CHECKSUM would miss changes that cancel out, such as two objects that swap names.
 func sumOfHashes(values ...string) string {
 	return "SUM(CAST(CAST(SUBSTRING(HASHBYTES('SHA2_256', CONCAT(" + strings.Join(values, ", N' ', ") + ")), 1, 4) AS int) AS bigint))"
 }
@@ -157,8 +159,8 @@ type listing uint8
 
 const (
 	noTables    listing = iota
-	exactTables         // those at which a write may run code, which takes the text of column defaults
-	moreTables          // also all others with a default; it reads no definition, so no migration blocks it
+	exactTables         // tables where a write may run code; this reads the text of column defaults
+	moreTables          // also all other tables with a default; reads no definition, so no migration blocks it
 )
 
 // stampSelects asks for a value that changes with any of the code, and for a listing of
@@ -202,14 +204,14 @@ func textStampQuery(database string) request {
 	return request{roundtrip.CatalogTextStamp, text}
 }
 
-// diagnosisQuery finds out why a stamp query failed. It compiles wherever that does,
-// but reads no catalog rows and so meets no lock, and it does not open the database.
+// diagnosisQuery finds out why a stamp query failed. It compiles wherever the stamp query
+// does, but reads no catalog rows and so waits for no lock, and it does not open the database.
 func diagnosisQuery(database string) request {
 	text := stampSelects(database, "sys", " AND 1 = 0", exactTables) + unionAll + "SELECT CONCAT(N'd', HAS_DBACCESS(" + literal(database) + "))"
 	return request{roundtrip.CatalogDiagnosis, text}
 }
 
-// containsAny is true if a column contains any of the words, in any case.
+// containsAny returns a SQL condition that is true if a column contains any of the words, ignoring case.
 func containsAny(column string, words ...string) string {
 	conditions := make([]string, len(words))
 	for i, w := range words {
@@ -219,7 +221,7 @@ func containsAny(column string, words ...string) string {
 }
 
 // usersQuery asks for the functions, views, synonyms and column defaults that contain any of the
-// words. A row is rowBackendUse, the name (of its table, for a default), a character 1, and the text.
+// words. A row is rowBackendUse, the name (of its table, for a default), NCHAR(1), and the text.
 func usersQuery(database string, words []string) request {
 	sys := bracket(database) + ".sys"
 	row := func(text string) string {
@@ -233,8 +235,8 @@ func usersQuery(database string, words []string) request {
 	return request{roundtrip.CatalogUsers, text}
 }
 
-// searchQuery is the first usersQuery of a search. It also asks which values that are fixed at login
-// any definition mentions, and with complete it includes completeQuery.
+// searchQuery is the first usersQuery of a search. It also asks which login values (those fixed at
+// login) the definitions mention. If complete is true, it includes completeQuery.
 func searchQuery(database string, complete bool) request {
 	last := unionAll + "SELECT CASE WHEN " + viewsDefinitions(database) + " THEN N'' ELSE N'n' END"
 	if complete {
@@ -264,9 +266,9 @@ type definition struct {
 }
 
 // definitionsQuery asks for up to maxBatch lookups in one database. A row is the type in two
-// characters, whether the text is shown, the schema, a character 1, and the text. With several
-// lookups, a character 2 and the index of each that the object matches follow the schema: only the
-// server can compare names in its collation.
+// characters, whether the text is shown, the schema, NCHAR(1), and the text. With several lookups,
+// NCHAR(2) and the index of each lookup that the object matches follow the schema: only the server
+// can compare names in its collation.
 func definitionsQuery(database string, batch []*node) request {
 	q := definitionSelects{sys: bracket(database) + ".sys.", batch: batch}
 	kind := roundtrip.CatalogDefinitions
@@ -293,8 +295,8 @@ type definitionSelects struct {
 	triggers bool
 }
 
-// match returns the indexes of a row and its condition. object and schema are the aliases of the
-// views that have the names.
+// match returns SQL for the indexes of the lookups that a row matches, and the row filter.
+// object and schema are the aliases of the views that have the names.
 func (q definitionSelects) match(object, schema string) (indexes, where string) {
 	var names, conditions []string
 	seeks := true
@@ -324,7 +326,7 @@ func (q definitionSelects) objects(object, join, types string) string {
 		" WHERE o.type IN " + types + where
 }
 
-// writes returns the selects for all that a write to a table may run.
+// writes returns the selects for all code that a write to a table may run.
 func (q definitionSelects) writes() []string {
 	sys := q.sys
 	indexes, where := q.match("p", "d")
@@ -337,13 +339,13 @@ func (q definitionSelects) writes() []string {
 			" WHERE " + cascading + where,
 		"SELECT CONCAT(N'D 1', d.name" + binary + indexes + ", NCHAR(1), k.definition" + binary + ") FROM " + sys + "default_constraints k" +
 			" JOIN " + sys + "objects p ON p.object_id = k.parent_object_id JOIN " + sys + "schemas d ON d.schema_id = p.schema_id" +
-			" WHERE 1 = 1" + where, // a condition on the text could meet the lock of another table's default
+			" WHERE 1 = 1" + where, // a condition on the text could wait for the lock of another table's default
 	}
 }
 
 func (l *lookup) anyTable() bool { return l.triggers && l.name == statement.AnyName }
 
-// condition is true for the rows of a catalog view that the lookup means.
+// condition returns the SQL condition for the rows of a catalog view that match the lookup.
 func (l *lookup) condition(object, schema string) string {
 	c := object + ".name = " + literal(l.name)
 	if l.anyTable() {
@@ -395,7 +397,7 @@ func parseDefinitions(rows []string, n int) (found [][]definition, ok bool) {
 }
 
 // inventoryQuery lists procedures and tables with triggers. A row is rowProcedure or rowTable, the
-// schema, a character 1, and the name.
+// schema, NCHAR(1), and the name.
 func inventoryQuery(database string, limit int) request {
 	sys := bracket(database) + ".sys"
 	text := "SELECT TOP " + strconv.Itoa(limit) + " CONCAT(CASE WHEN o.type = 'P' THEN N'p' ELSE N't' END, s.name" + binary + ", NCHAR(1), o.name" + binary + ")" +

@@ -15,7 +15,7 @@ func (e *emulator) asker(executeOnly bool) asker {
 	return func(q request) ([]string, error) { return run(Batch(q.text)) }
 }
 
-// The dates of these objects are those of virtual time, except that of one, which is far later.
+// The objects are dated in virtual time, except for one that is dated in real time, which is far later.
 func TestStampOnTheEmulator(t *testing.T) {
 	t.Parallel()
 	e := newEmulator(t, "CREATE PROC future AS RETURN", "CREATE SCHEMA s")

@@ -101,7 +101,7 @@ func (s *schedule) change(random *rand.Rand, end time.Time) {
 		s.create(s.names[i], versioned(version))
 		switch random.IntN(10) {
 		case 0:
-			continue // it bypasses Sluice
+			continue // this change bypasses Sluice
 		case 1:
 			s.lib.Reread(s.names[i])
 		case 2:

@@ -10,14 +10,14 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// The budget of one reading. Code that leads to more pins its callers.
+// The budget of one reading. Code whose call graph exceeds it pins its callers.
 const (
-	maxModules = 8192     // names and definitions
-	maxBytes   = 16 << 20 // of definitions, as UTF-8
+	maxModules = 8192     // number of names and definitions
+	maxBytes   = 16 << 20 // total size of the definitions, as UTF-8
 	maxQueries = 256
 	maxBatch   = 32 // names in one query
-	// maxReadings bounds the readings for one request, which has them one name at a
-	// time if they exceed the budget together.
+	// maxReadings bounds the readings for one request. Names that exceed the budget
+	// together are read one at a time.
 	maxReadings = 16
 )
 
@@ -27,20 +27,20 @@ var nothing, missing = statement.Nothing(), statement.Missing()
 // node is a lookup in the call graph.
 type node struct {
 	lookup
-	module      *statement.Module // nil until it is solved, and if it cannot be
+	module      *statement.Module // nil until the node is summarized, or if that fails
 	provisional bool              // see entry
 	cached      bool              // module comes from the catalog
 	fetched     bool
-	failed      bool      // a query for it has failed
-	alone       bool      // it must not share a query
-	optional    bool      // nobody needs it yet, so it is dropped unless its first query finds it
+	failed      bool      // a query for the node has failed
+	alone       bool      // the node needs a query of its own
+	optional    bool      // prefetched: dropped unless its first query finds it
 	exists      bool      // its query has found a definition
 	analysis    *analysis // nil if the summary depends on more than a manifest lists
 
-	fixed   *statement.Module // of its definitions that call nothing; nil: there are none
-	callers []definition      // its definitions that must be analyzed again once their callees are
-	aliases []*node           // that it stands for
-	edges   []*node           // all that it depends on
+	fixed   *statement.Module // summary of its definitions that call nothing; nil: there are none
+	callers []definition      // definitions to analyze again once their callees are summarized
+	aliases []*node           // the nodes that this name resolves to
+	edges   []*node           // all nodes that this one depends on
 	visit
 }
 
@@ -51,12 +51,12 @@ type reading struct {
 	pending   []*node
 	databases map[string]*database
 	complete  map[string]bool // by database: the login sees every object
-	hidden    string          // why the first unreadable procedure is
+	hidden    string          // why the first unreadable procedure cannot be read
 
 	modules, bytes, queries int
 }
 
-// read makes the results of lookups known, and those of optional ones that share their first query.
+// read resolves and caches the needed lookups, and the optional ones that share their first query.
 // hidden says why a procedure could not be read, if there was one.
 func (s source) read(needed, optional []lookup) (hidden string, err error) {
 	size := maxBatch
@@ -122,11 +122,11 @@ func (g *reading) run(needed, optional []lookup) error {
 	return nil
 }
 
-// node returns the node of a lookup, and has it fetched if it is not cached.
+// node returns the node of a lookup, and queues it for fetching if it is not cached.
 func (g *reading) node(l lookup) *node {
 	n := g.nodes[l]
 	if n != nil {
-		if n.optional && n.failed { // it was dropped, and is needed after all
+		if n.optional && n.failed { // a dropped prefetch is needed after all
 			n.failed, g.pending = false, append(g.pending, n)
 		}
 		n.optional = false
@@ -158,15 +158,15 @@ func (g *reading) nextBatch() (batch []*node) {
 		}
 		return fits
 	})
-	// In a fixed order, the same names make the same query, whichever of them were needed.
+	// Sort, so that the same names produce the same query, whichever of them were needed.
 	slices.SortFunc(batch, func(a, b *node) int { return strings.Compare(a.key(), b.key()) })
 	return batch
 }
 
-// tooManyDatabases stands for a database that checks have no room for.
+// tooManyDatabases is the placeholder for a database beyond maxDatabases.
 var tooManyDatabases = &database{status: inaccessible}
 
-// database returns the state of a database, or nil if the server does not tell it now.
+// database returns the state of a database, or nil if the server cannot report it now.
 func (g *reading) database(name string) (*database, error) {
 	d, ok := g.databases[name]
 	if ok {
@@ -216,7 +216,7 @@ func (g *reading) fetch(batch []*node) error {
 		}
 		found[i] = slices.DeleteFunc(found[i], plainDefault)
 		if n.optional && slices.ContainsFunc(found[i], func(d definition) bool { return !d.shown }) {
-			found[i] = nil // it is reported when a client calls it
+			found[i] = nil // the unreadable code is reported when a client calls it
 		}
 		n.exists = len(found[i]) > 0
 		n.failed = n.optional && !n.exists
@@ -256,7 +256,7 @@ func (g *reading) retry(batch []*node, err error) {
 	}
 	for _, n := range batch {
 		switch {
-		case n.scope == inMaster && hasNumber(err, errorOtherDatabase): // so it cannot be called either
+		case n.scope == inMaster && hasNumber(err, errorOtherDatabase): // master is out of reach, so its procedures cannot be called either
 			n.fetched, n.fixed = true, missing
 		case n.scope == inMaster && closed(err):
 			n.fetched, n.fixed = true, g.unreadable(n, "", "is not visible"+remedies)
@@ -341,7 +341,7 @@ func (g *reading) absent(n *node) error {
 
 func (n *node) alias(to *node) { n.aliases, n.edges = append(n.aliases, to), append(n.edges, to) }
 
-// remedies ends the name of a pin for a procedure that another login could read.
+// remedies is the advice appended to the name of a pin for a procedure that another login could read.
 const remedies = "; set the bucket's username, GRANT VIEW DEFINITION, or list it in pool.stateless_procedures"
 
 // unreadable is the summary of a procedure whose text the server does not show.
@@ -354,7 +354,7 @@ func (g *reading) unreadable(n *node, schema, why string) *statement.Module {
 }
 
 // add analyzes a definition for the first time, as if its callees did nothing. That
-// finds them, and is the final result if there are none.
+// finds the callees, and is the final result if there are none.
 func (g *reading) add(n *node, d definition) {
 	g.modules++
 	g.bytes += len(d.text)
@@ -362,7 +362,7 @@ func (g *reading) add(n *node, d definition) {
 	switch {
 	case d.kind == "FN", d.kind == "FS": // functions cannot change session state
 		m = nothing
-	case d.kind == "X" && strings.EqualFold(d.schema, "sys"): // those that change it are known by name
+	case d.kind == "X" && strings.EqualFold(d.schema, "sys"): // those that change session state are known by name
 		m = nothing
 	case n.triggers && !d.shown:
 		m, n.provisional = statement.Trusted(), true

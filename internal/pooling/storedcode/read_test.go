@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// Servers say that there is code in several ways, and hide it in more.
+// Servers have several ways to report that code exists, and more ways to hide it.
 func TestWhatServersShow(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(r *rig) {
@@ -102,7 +102,7 @@ func TestServersWithoutCatalog(t *testing.T) {
 	}, proc("p", "SELECT 1"))
 }
 
-// An sp_ name that is in no other place may be in master.
+// An sp_ name that is found nowhere else may be in master.
 func TestSystemNames(t *testing.T) {
 	for name, c := range map[string]struct {
 		login            account
@@ -178,7 +178,8 @@ func TestDefaultSchemaChanges(t *testing.T) {
 	}, proc("a.p", "RETURN"))
 }
 
-// Names that other tenants use come with the first query, but only those that exist and can be read.
+// Names that other tenants use are prefetched in the first query, but only those that
+// exist and can be read.
 func TestPopularNames(t *testing.T) {
 	simulate(t, func(r *rig) {
 		var told []string

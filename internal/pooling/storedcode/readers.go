@@ -8,16 +8,17 @@ import (
 	"time"
 )
 
-// A catalog is read with the bucket's login if that can read all definitions, and else with a
-// client's login that can. A client whose login cannot gets a private catalog of what it sees.
+// A catalog is read with the bucket's login if that can read all definitions, and else with a client's
+// login that can. A client whose login cannot gets a private catalog of the code that it can see.
 
 const (
 	// Pauses after rejected credentials are long, because each attempt counts towards the lockout
 	// of the account.
 	firstLockout, lastLockout = 5 * time.Minute, time.Hour
-	// permissionsLast is how long a missing permission is believed.
+	// permissionsLast is how long a missing permission is cached.
 	permissionsLast = time.Minute
-	// directFor is how long the bucket's login logs in to a database once that has proven necessary.
+	// directFor is how long the bucket's login logs in directly to a database once that has
+	// proven necessary.
 	directFor = 15 * time.Minute
 )
 
@@ -25,18 +26,18 @@ const (
 type reader struct {
 	login    Login
 	bucket   *bucketLogin // nil for a client's login
-	database string       // that the bucket's login logs in to; "": its default database
-	view     *View        // of the client; nil for the bucket's login
+	database string       // the database that the bucket's login logs in to; "": its default
+	view     *View        // the client's view; nil for the bucket's login
 	partial  bool         // the result counts even if the login cannot read all definitions
 }
 
-// readerChoice is what a catalog remembers about who can read it. The lock guards it.
+// readerChoice records which logins can read a catalog. The lock guards it.
 type readerChoice struct {
-	user         *View     // that has used the catalog last; it has a login if any user had one
-	proven       *View     // whose login has read all definitions last time
+	user         *View     // the view that used the catalog last, preferring views with a login
+	proven       *View     // the view whose login read all definitions last time
 	byBucket     bool      // the last successful reader was the bucket's login
-	refusedUntil time.Time // the bucket's login could not read the database, although it was available
-	directUntil  time.Time // three-part names do not work, as on Azure SQL Database
+	refusedUntil time.Time // the bucket's login is skipped until then: it could not read an available database
+	directUntil  time.Time // log in directly until then: three-part names fail, as on Azure SQL Database
 }
 
 // candidates returns the bucket's and the clients' readers of a catalog, best first.
@@ -59,8 +60,8 @@ func (c *catalog) candidates(now time.Time) (bucket, clients []reader) {
 	return bucket, clients
 }
 
-// awaitsBucketLogin reports whether the server rejects the bucket's login, while what that login has
-// read is still valid. A login that sees less must not replace it. The lock is held.
+// awaitsBucketLogin reports whether the server rejects the bucket's login, while the code that it
+// has read is still valid. A login that sees less must not replace that code. The lock is held.
 func (c *catalog) awaitsBucketLogin(now time.Time) bool {
 	b := c.lib.login.Load()
 	return b != nil && !b.allows(c.key.Database, now) && c.readers.byBucket && c.covered.Load() >= c.changedAt.Load()
@@ -68,11 +69,12 @@ func (c *catalog) awaitsBucketLogin(now time.Time) bool {
 
 // withReader calls f with one reader after another, until one succeeds or a failure is transient.
 //
-// An offline database refuses the bucket's login just as a missing user does. So that refusal
-// counts only if it is repeated after a client's login has shown that the database is available.
+// An offline database refuses the bucket's login in the same way as a database in which
+// the login has no user. So that refusal counts only if it is repeated after a client's
+// login has shown that the database is available.
 func (c *catalog) withReader(ctx context.Context, w *worker, f func(reader, asker) error) error {
 	bucket, clients := c.candidates(time.Now())
-	var limited []reader // clients' logins that have answered, but lack the permission
+	var limited []reader // clients' logins that got a response, but lack the permission
 	err := errNoLogin
 	try := func(readers []reader) (concluded bool) {
 		for _, r := range readers {
@@ -85,7 +87,7 @@ func (c *catalog) withReader(ctx context.Context, w *worker, f func(reader, aske
 				limited = append(limited, r)
 			case errors.Is(err, ErrPermission):
 				w.fail(r, c.key.Database, err)
-			case errors.Is(err, errStarved) && len(limited) == 0: // a holder may read it with its own login
+			case errors.Is(err, errStarved) && len(limited) == 0: // a holder may read the code with its own login
 				bucket = nil
 			case rejected(err), failedToConnect(err) && r.bucket == nil && !errors.Is(err, context.DeadlineExceeded):
 			case transient(err):
@@ -97,7 +99,7 @@ func (c *catalog) withReader(ctx context.Context, w *worker, f func(reader, aske
 	if try(bucket) {
 		return err
 	}
-	if errors.Is(err, ErrPermission) { // it has opened the database, so this refusal counts at once
+	if errors.Is(err, ErrPermission) { // the login has opened the database, so this refusal counts at once
 		unlock := c.lib.lock()
 		c.readers.refusedUntil = time.Now().Add(permissionsLast)
 		unlock()
@@ -127,7 +129,8 @@ func (c *catalog) withReader(ctx context.Context, w *worker, f func(reader, aske
 
 func rejected(err error) bool { return errors.Is(err, ErrCredentials) || errors.Is(err, ErrDatabase) }
 
-// readBy remembers the reader that has succeeded, when the bucket's login had so many ways to try.
+// readBy records the reader that succeeded. bucketWays is the number of candidates with
+// the bucket's login.
 func (c *catalog) readBy(r reader, bucketWays int) {
 	defer c.lib.lock()()
 	choice, now := &c.readers, time.Now()
@@ -151,7 +154,7 @@ func (c *catalog) handOver(limited []reader, bucketRefused bool) {
 	}
 	for _, r := range limited {
 		v := r.view
-		if choice.proven == v { // others must not rely on what it has read
+		if choice.proven == v { // other logins must not rely on the code that this one has read
 			choice.proven = nil
 			c.changedAt.Store(c.lib.events.Add(1))
 		}
@@ -170,10 +173,10 @@ type bucketLogin struct {
 	unproven chan struct{} // allows one login at a time while accepted is false
 
 	mu          sync.Mutex
-	accepted    bool      // by the server, at the last attempt
-	lockedUntil time.Time // the credentials were rejected
+	accepted    bool      // the server accepted the last attempt
+	lockedUntil time.Time // no attempts until then, because the credentials were rejected
 	lockouts    int
-	directUntil time.Time // it needs a database to log in, as a contained user does
+	directUntil time.Time // until then, logins must name a database, as a contained user's do
 }
 
 func newBucketLogin(l Login) *bucketLogin {

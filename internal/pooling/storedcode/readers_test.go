@@ -14,12 +14,12 @@ import (
 
 var errReset = errors.New("connection reset")
 
-// temporaryErrors say nothing about what can be read later.
+// temporaryErrors are errors after which a later read may succeed.
 var temporaryErrors = []error{
 	errReset, serverError(errorLockTimeout), serverError(1205), serverError(40501), &tds.ServerError{Number: 701, Class: 17}, serverError(942),
 }
 
-// To a login that does not see everything, a missing row proves nothing.
+// If a login cannot see every object, a missing row does not prove that the object is absent.
 func TestLimitedLogins(t *testing.T) {
 	simulate(t, func(r *rig) {
 		var told []string
@@ -54,7 +54,7 @@ func TestLimitedLoginsArriveTogether(t *testing.T) {
 	}, proc("p", "RETURN"))
 }
 
-// What one login cannot see does not reach the logins that it has shared a catalog with.
+// One login's missing permissions do not affect the logins with which it has shared a catalog.
 func TestOneLoginDoesNotSpoilTheSharedCatalog(t *testing.T) {
 	for name, limited := range map[string]account{"DENY": {denied: "t"}, "another database": {blind: []string{"other"}}} {
 		t.Run(name, func(t *testing.T) {
@@ -192,7 +192,7 @@ func TestLastGoodAnalysisDuringAnOutage(t *testing.T) {
 	}
 }
 
-// Whichever steps a temporary failure affects, code is either unread or judged rightly.
+// Whichever steps a temporary failure affects, code is either unread or analyzed correctly.
 func TestTemporaryFailuresAreNotVerdicts(t *testing.T) {
 	t.Parallel()
 	check := func(r *rig, name string, bucket, leaves bool, f faults) {
@@ -204,7 +204,7 @@ func TestTemporaryFailuresAreNotVerdicts(t *testing.T) {
 		login.home = "db"
 		r.set(f)
 		k := r.client(login, "db")
-		if leaves { // before the answer
+		if leaves { // the client disconnects before the response
 			k.Begin(r.lib, k.place, k.login)
 			k.Request(k.judge("EXEC p"), false)
 			k.Close()

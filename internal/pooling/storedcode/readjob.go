@@ -30,13 +30,13 @@ func (j *readJob) run(ctx context.Context, w *worker) error {
 		w.problem, partial = nil, r.partial
 		s := source{c, r, ask, w}
 		hidden, err = s.update(wanted, checkDue)
-		if !checkDue && refused(err) && closed(err) { // since its last check
+		if !checkDue && refused(err) && closed(err) { // the database has become unavailable since its last check
 			hidden, err = s.update(wanted, true)
 		}
 		return err
 	})
 	if err == nil && w.asked == asked && w.problem == nil {
-		return nil // the lookups are known or backing off, which says nothing about the catalog's problem
+		return nil // no query ran (all lookups are cached or backing off), so keep the catalog's problem
 	}
 	if c.conclude(w.problem, err, partial) {
 		w.then = c.startSearch
@@ -77,7 +77,7 @@ func (c *catalog) lookupsFor(wanted []want) (needed, optional []lookup) {
 	if n := c.names.Load(); n != nil && (c.prefetch == prefetchDue || c.prefetch == prefetchWithLookups && len(needed) > 0) {
 		expectsShared := c.prefetch == prefetchDue && !c.key.private() && c.lib.common != codeKey{}
 		c.prefetch = prefetchWithLookups
-		if expectsShared { // the search is likely to find them analyzed
+		if expectsShared { // the search will probably find the popular names in a shared code set
 			return needed, nil
 		}
 		optional = slices.DeleteFunc(slices.Clone(c.lib.popular.lookups), func(l lookup) bool {
@@ -96,7 +96,7 @@ func (c *catalog) conclude(problem *Problem, err error, partial bool) (search bo
 	switch {
 	case problem != nil:
 		c.problem = problem
-	case errors.Is(err, errNoLogin) && c.problem != nil: // which says why the bucket's login is pausing
+	case errors.Is(err, errNoLogin) && c.problem != nil: // keep the problem that explains why the bucket's login is backing off
 		c.problem.At = time.Now()
 	case errors.Is(err, ErrLoginGone):
 	case err != nil:
@@ -118,19 +118,19 @@ type source struct {
 }
 
 // needsPermission reports whether the reader must have VIEW DEFINITION on a database; "" is the
-// catalog's own. Clients' logins share a catalog only if all of them would fill it alike.
+// catalog's own. Clients' logins share a catalog only if all of them would read the same contents.
 func (s source) needsPermission(database string) bool {
 	return !s.reader.partial && (database == "" || s.reader.bucket == nil)
 }
 
-// check is the function of that name, for a database that the catalog needs.
+// check wraps the package-level check, for a database that the catalog needs.
 func (s source) check(name string, old *database, likelyChanged bool) (*database, error) {
 	earlier := s.worker.problem
 	d, err := check(s.ask, cmp.Or(name, s.catalog.key.Database), old, likelyChanged)
 	if err != nil {
 		return nil, err
 	}
-	if d.status == readable { // its second query has made up for a lock that the first met
+	if d.status == readable { // if the first query hit a lock, the fallback query has succeeded
 		s.worker.problem = earlier
 	}
 	unlock := s.catalog.lib.lock()
@@ -138,7 +138,7 @@ func (s source) check(name string, old *database, likelyChanged bool) (*database
 	unlock()
 	wasOpen, byBucket := old != nil && old.status == readable, s.reader.bucket != nil
 	switch {
-	case name == "" && d.status == nonexistent && byBucket && old == nil: // a client's login may see it
+	case name == "" && d.status == nonexistent && byBucket && old == nil: // a client's login may see the database
 		return nil, errUnavailable
 	case name == "" && d.singleUser && inUse: // a client may have the only session
 		return nil, errUnavailable
@@ -152,15 +152,15 @@ func (s source) check(name string, old *database, likelyChanged bool) (*database
 	return d, nil
 }
 
-// refresh checks whether any of the catalog's code has changed, and drops the entries if so. Those
-// of databases that are gone stay, because their code may return at any moment. After a failure the catalog
-// keeps what it had. needed means that a lookup follows.
+// refresh checks whether any of the catalog's code has changed, and drops the entries if so. Entries of
+// databases that are gone stay, because their code may return at any moment. After a failure the catalog
+// keeps its contents. needed means that a lookup follows.
 func (s source) refresh(needed bool) error {
 	c := s.catalog
 	unlock := c.lib.lock()
 	begun, event, before := time.Now(), c.lib.events.Load(), maps.Clone(c.databases)
 	if c.expecting.Load() {
-		event = c.lib.events.Add(1) // which orders the check after the requests that wait for it
+		event = c.lib.events.Add(1) // a new event orders the check after the requests that wait for it
 	}
 	spent := s.worker.spent
 	announced := c.covered.Load() < c.changedAt.Load()
@@ -175,7 +175,7 @@ func (s source) refresh(needed bool) error {
 		if !needed && !announced {
 			return errUnavailable
 		}
-		own.severalSchemas = before[""].severalSchemas // which the entries' keys depend on
+		own.severalSchemas = before[""].severalSchemas // the entries' keys depend on this flag
 	}
 	for _, name := range slices.Sorted(maps.Keys(before)) {
 		if name == "" {
@@ -229,12 +229,12 @@ func (s source) refresh(needed bool) error {
 	return nil
 }
 
-// maxDatabases is how many databases the code of one database may depend on, with its own. Every
-// check covers all of them.
+// maxDatabases is how many databases the code of one database may depend on, including itself.
+// Every check covers all of them.
 const maxDatabases = 32
 
 // database returns the state of a database that the catalog's code uses, and makes checks cover it
-// from now on. It returns tooManyDatabases if they have no room for it.
+// from now on. It returns tooManyDatabases if the catalog already has maxDatabases.
 func (s source) database(name string) (*database, error) {
 	c := s.catalog
 	unlock := c.lib.lock()
@@ -251,7 +251,7 @@ func (s source) database(name string) (*database, error) {
 	case d != nil:
 		return d, nil
 	case name == "":
-		return nil, errUnavailable // it was evicted
+		return nil, errUnavailable // the catalog was evicted
 	case full:
 		return tooManyDatabases, nil
 	}
@@ -285,8 +285,8 @@ type popular struct{ lookups []lookup }
 type prefetchState uint8
 
 const (
-	prefetchWithLookups prefetchState = iota // in queries that are needed anyway
-	prefetchDue                              // in the next read, even if no name is needed
+	prefetchWithLookups prefetchState = iota // fetch them in queries that are needed anyway
+	prefetchDue                              // fetch them in the next read, even if no name is needed
 	// prefetchOff follows a failed query with popular names. One of them may be locked, and would
 	// delay every later lookup too.
 	prefetchOff

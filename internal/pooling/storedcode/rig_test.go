@@ -42,7 +42,7 @@ func (r *rig) close() {
 	})
 }
 
-// shortOr returns the size of a test.
+// shortOr returns short under -short, and otherwise full.
 func shortOr(short, full int) int {
 	if testing.Short() {
 		return short
@@ -50,7 +50,7 @@ func shortOr(short, full int) int {
 	return full
 }
 
-// pass lets time pass, and then everything that can run.
+// pass advances virtual time, and then waits until all goroutines are blocked.
 func pass(d time.Duration) {
 	<-time.After(d)
 	synctest.Wait()
@@ -117,7 +117,7 @@ func (k *client) judge(text string) *statement.Verdict {
 	return &v
 }
 
-// prepare returns the verdict on a text after the request has waited for its lookups.
+// prepare returns the verdict on a batch after the request has waited for its lookups.
 func (k *client) prepare(text string) *statement.Verdict {
 	k.Begin(k.rig.lib, k.place, k.login)
 	v, event, deadline := k.judge(text), k.Event(), time.Now().Add(MaxWait)
@@ -137,7 +137,7 @@ func (k *client) prepare(text string) *statement.Verdict {
 // run prepares and runs a request.
 func (k *client) run(text string) { k.calls = append(k.calls, k.Ran(k.prepare(text))...) }
 
-// pins returns why a text pins, or "unread" if some of its code could not be read.
+// pins returns why a batch pins, or "unread" if some of its code could not be read.
 func (k *client) pins(text string) string {
 	v := k.prepare(text)
 	if len(v.Unread()) > 0 {
@@ -146,7 +146,8 @@ func (k *client) pins(text string) string {
 	return strings.Trim(fmt.Sprint(v.Reasons()), "[]")
 }
 
-// expect checks the pins of texts, given in pairs, and returns how long the requests have waited.
+// expect takes pairs of a batch and its expected pins, checks them, and returns how long
+// the requests waited.
 func (k *client) expect(pairs ...string) time.Duration {
 	k.rig.t.Helper()
 	begun := time.Now()

@@ -8,12 +8,14 @@ import (
 	"sluice.internal/sluice.git/actors/statement"
 )
 
-// Any transaction may call unread code. If all connections did, and no client could read the code on
-// its own connection, none would ever be released. So the last connection of a pool waits before it
-// begins such a transaction, and gives way to lookups meanwhile. If no other transaction ends, it
-// begins only once no client has unread code, and its database has been read in advance.
+// Any transaction may call unread code. If all connections did, and no client could read
+// the code on its own connection, none would ever be released. So the client with a
+// pool's last connection waits before it begins such a transaction, and yields the
+// connection to lookups meanwhile. If no other transaction ends, the transaction begins
+// only once no client has unread code, and its database has been read in advance.
 
-// roomWait is how long it waits for another transaction to end. The others may be waiting for this one.
+// roomWait is how long the client with the last connection waits for another transaction
+// to end. The other transactions may be waiting for this one.
 const roomWait = time.Second
 
 // room counts the connections that clients cannot release at will.
@@ -80,10 +82,10 @@ func (k *Client) Vacate() {
 	r.notify()
 }
 
-// maxYields bounds how often a request gives way for lookups that no holder waits for.
+// maxYields bounds how often a request yields its connection to lookups that no holder waits for.
 const maxYields = 3
 
-// AwaitRoom waits until the client occupies its connection, or stop has a value. It returns true if the
+// AwaitRoom waits until the client occupies its connection, or stop is signaled. It returns true if the
 // request must release the connection and queue again. yields is how often it has done so.
 func (k *Client) AwaitRoom(yields int, stop <-chan struct{}) (yield bool) {
 	lib := k.view.lib
@@ -115,8 +117,8 @@ func (k *Client) AwaitRoom(yields int, stop <-chan struct{}) (yield bool) {
 	return false
 }
 
-// readInAdvance has the view's code read before it is called. It returns false if that has been done
-// since the code last changed.
+// readInAdvance starts reading the view's code before it is called. It returns false if that has
+// been done since the code last changed.
 func (v *View) readInAdvance() bool {
 	defer v.lib.lock()()
 	c := v.use(nil)
@@ -128,7 +130,7 @@ func (v *View) readInAdvance() bool {
 	return true
 }
 
-// access is whether a login could read definitions at some time.
+// access records whether a login could read definitions, and when that was checked.
 type access struct {
 	reads bool
 	at    time.Time
@@ -154,11 +156,11 @@ func (k *Client) ReadsAlone(ask func(*Loan) ([]string, error)) bool {
 	return answer == "1"
 }
 
-// maxInAdvance is the most procedures and tables with triggers that inAdvance returns.
+// maxInAdvance is the maximum number of procedures and tables with triggers that inAdvance returns.
 const maxInAdvance = 200
 
-// inAdvance returns the code to read before clients call it. That is needed only if no room can be
-// left, as in a pool of one, and clients may be unable to lend their connection.
+// inAdvance returns the code to read before clients call it. That is needed only if no connection can
+// be kept free for lookups, as in a pool of one, and clients may be unable to lend their connection.
 func (s source) inAdvance() (wanted []want) {
 	c := s.catalog
 	size, _ := c.lib.pool()

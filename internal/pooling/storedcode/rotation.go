@@ -6,26 +6,26 @@ import (
 )
 
 // Changes that bypass Sluice are found by routine checks. The databases in use take turns, at a rate
-// that covers all of them in targetDelay, but at least once a second and at most within the budget.
+// that covers all of them in targetDelay, but at least once a second and never above the budget.
 
 const (
-	// DefaultBudget is the number of routine checks per second without Library.Budget.
+	// DefaultBudget is the number of routine checks per second if Library.Budget is nil.
 	DefaultBudget = 10
-	minInterval   = time.Second // between two checks of one database
+	minInterval   = time.Second // minimum time between two checks of one database
 	targetDelay   = 30 * time.Second
 	// firstUse is how long the request that waits for a first check is given to finish.
 	firstUse = 500 * time.Millisecond
-	// checkShare is how many times its duration a slow check pauses, up to targetDelay.
+	// checkShare times a check's duration is the minimum interval until the next, up to targetDelay.
 	checkShare = 20
-	// schemaInterval is how many times more rarely a login's default schema is checked.
+	// schemaInterval is the factor by which default schemas are checked less often than catalogs.
 	schemaInterval = 60
 )
 
 // turn is the place of a catalog or a view in the rotation. The lock guards it.
 type turn struct {
-	list      *list.List // nil: it gets no checks
+	list      *list.List // nil: not in the rotation, so not checked
 	element   *list.Element
-	last      time.Time // when its last turn was, or a later check began
+	last      time.Time // time of the last turn, or the start of a later check
 	confirmed time.Time // when the last successful check began
 	notBefore time.Time
 }
@@ -41,7 +41,8 @@ func (t *turn) checked(begun time.Time, took time.Duration) {
 	}
 }
 
-// rotation has those that get routine checks, the longest ago first. The lock guards it.
+// rotation lists the catalogs and views that get routine checks, least recently checked
+// first. The lock guards it.
 type rotation struct {
 	catalogs, views list.List
 	timer           *time.Timer // nil while both lists are empty
@@ -86,8 +87,8 @@ func (l *Library) checkDelay() time.Duration {
 	return round
 }
 
-// keepChecking gives a catalog that is in use routine checks. If those had stopped for longer than
-// a round of all catalogs would take, requests wait for one first. The lock is held.
+// keepChecking schedules routine checks for a catalog that is in use. If its checks had stopped for
+// longer than a round of all catalogs would take, requests wait for a check first. The lock is held.
 func (l *Library) keepChecking(c *catalog) {
 	t := &c.turn
 	if t.listed() || c.names.Load() == nil {
@@ -114,7 +115,7 @@ func (c *catalog) discountFirstUse() {
 	time.AfterFunc(firstUse, func() { c.used.Store(false) })
 }
 
-// keepAsking gives a view routine checks of its default schema. The lock is held.
+// keepAsking schedules routine checks of a view's default schema. The lock is held.
 func (l *Library) keepAsking(v *View) {
 	l.rotation.remove(&v.turn)
 	v.turn.last, v.turn.list = time.Now(), &l.rotation.views
@@ -183,7 +184,8 @@ func (c *catalog) connected() bool {
 	return user != nil && user.clients.Load() > 0 && user.current.Load() == c
 }
 
-// viewsTurn asks for a default schema again. In an unused place, the next request that needs it asks.
+// viewsTurn refreshes a view's default schema. For an unused view, that is left to the
+// next request that needs it.
 func (l *Library) viewsTurn(v *View, now time.Time) bool {
 	if v.clients.Load() == 0 || !v.current.Load().turn.listed() {
 		l.rotation.remove(&v.turn)

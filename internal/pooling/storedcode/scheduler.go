@@ -37,17 +37,17 @@ type job interface {
 // guards it.
 type task struct {
 	job  job
-	slow bool // it is expected to take long
+	slow bool // the job is expected to take long
 	hung bool // its last attempt has timed out
 
-	lane     *list.List // in which it is queued; nil: it is not
+	lane     *list.List // the task's queue; nil if it is not queued
 	element  *list.Element
 	running  bool
-	again    bool // it was submitted while it ran
+	again    bool // the task was resubmitted while it ran
 	priority priority
 	done     chan struct{} // closed when the queued or running attempt ends; nil: there is none
-	since    time.Time     // when that was submitted
-	failures int           // in a row
+	since    time.Time     // when the attempt was submitted
+	failures int           // consecutive failures
 	retryAt  time.Time
 }
 
@@ -55,16 +55,16 @@ func (t *task) progress() progress { return progress{t.done, t.since} }
 
 func (t *task) retryNow() { t.retryAt = time.Time{} }
 
-// end wakes those who wait for the task's attempt.
+// end wakes the goroutines that wait for the task's attempt.
 func (t *task) end() {
 	close(t.done)
 	t.done, t.running, t.again, t.priority = nil, false, false, routine
 }
 
-// scheduler orders the tasks of a library by priority. One that failed last time ranks as routine.
+// scheduler orders the tasks of a library by priority. A task that failed last time ranks as routine.
 // Slow and hanging tasks get at most half of the workers, so that they cannot occupy all of them.
 type scheduler struct {
-	quick                [blocking + 1]list.List // of *task, by priority
+	quick                [blocking + 1]list.List // queues of *task, by priority
 	slow                 list.List
 	workers, slowWorkers int
 	busy                 int // workers that run a task
@@ -74,18 +74,18 @@ type scheduler struct {
 // two if that leaves one for clients.
 func maxWorkers(poolSize int) int { return max(poolSize/4, min(2, poolSize-1), 1) }
 
-// usualBacklog is how many tasks may be queued before each further one justifies two workers.
+// usualBacklog is the queue length above which each further task allows two more workers.
 const usualBacklog = 32
 
-// workerLimit is maxWorkers, unless a cold node has a backlog. Its clients then wait without
-// connections, so workers may use the idle ones, up to three quarters of the pool. The lock is held.
+// workerLimit is maxWorkers, unless a cold node has a backlog. Its clients then wait without connections,
+// so workers may use the idle connections, up to three quarters of the pool. The lock is held.
 func (l *Library) workerLimit() (workers, poolSize int) {
 	s := &l.scheduler
 	size, inUse := l.pool()
 	return max(maxWorkers(size), min(2*(s.queued()-usualBacklog), s.workers+size-inUse-size/16-1, size*3/4)), size
 }
 
-// submit has a task run, unless it is backing off. The lock is held.
+// submit schedules a task, unless it is backing off. The lock is held.
 func (l *Library) submit(t *task, p priority) progress {
 	now := time.Now()
 	if l.work.stopped || t.done == nil && now.Before(t.retryAt) {

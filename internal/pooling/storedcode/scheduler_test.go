@@ -74,7 +74,7 @@ func TestBacklogUsesIdleConnections(t *testing.T) {
 	}
 }
 
-// A request waits no longer than MaxWait after the lookup began, and does not end it.
+// A request waits no longer than MaxWait after the lookup began, and does not cancel the lookup.
 func TestMaxWait(t *testing.T) {
 	simulate(t, func(r *rig) {
 		r.set(faults{takes: func(q query) time.Duration { return map[string]time.Duration{"definitions": 4 * time.Second}[q.kind] }})
@@ -92,8 +92,8 @@ func TestMaxWait(t *testing.T) {
 	}, proc("p", opensKey))
 }
 
-// Databases in trouble have clients and DDL all the time. Once each has shown its trouble, a
-// healthy database is read at once.
+// The faulty databases have clients and DDL all the time. Once the fault of each has been
+// detected, a healthy database is read without delay.
 func TestTroubleDelaysOnlyItself(t *testing.T) {
 	t.Parallel()
 	bad := func(q query) bool { return strings.HasPrefix(q.database, "bad") }

@@ -12,27 +12,28 @@ import (
 
 // Functions and views change no session state, so they are not read by name. But a few depend on
 // the backend, through @@SPID or a value that is fixed at login. Only a search of all definitions
-// finds those. It runs once after each change, beside the lookups.
+// finds those. It runs once after each change, concurrently with the lookups.
 
 const (
 	// maxUseQueries bounds the search for objects that depend on the backend through others.
 	maxUseQueries = 16
 	// quickSearch is the longest search that requests wait for when it is repeated.
 	quickSearch = 250 * time.Millisecond
-	// searchShare is how many times its duration a slower search pauses before it is repeated.
+	// searchShare times a slow search's duration is the pause before it is repeated.
 	searchShare = 10
 )
 
-// backendWords are what the server searches definitions for. The analyzer decides what they mean.
+// backendWords returns the words that the server searches for in definitions. The
+// analyzer decides what they mean.
 func backendWords() []string { return append([]string{"@@spid"}, statement.LoginValueCalls...) }
 
 // findings are the result of a search.
 type findings struct {
 	uses  map[string]statement.BackendUse // by the name of a function, view, synonym or table
-	login statement.LoginValues           // that any definition mentions
+	login statement.LoginValues           // the login values that any definition mentions
 	// denied means that definitions may be hidden from the login.
 	denied bool
-	digest string // of the database's manifest, if it was asked for
+	digest string // digest of the database's manifest, if it was requested
 }
 
 func (f findings) addTo(names *statement.Names) *statement.Names {
@@ -74,7 +75,7 @@ func searchWithDigest(ask asker, database string, first request, salt string) (f
 	return f, err
 }
 
-// take adds the rows of a search query, and returns the uses that are new.
+// take records the rows of a search query, and returns the uses that are new.
 func (f *findings) take(rows []string, names *statement.Names) map[string]statement.BackendUse {
 	found := map[string]statement.BackendUse{}
 	for _, row := range rows {
@@ -154,7 +155,7 @@ func (j *searchJob) run(ctx context.Context, w *worker) error {
 	if c.slowSearch = took > quickSearch; c.slowSearch {
 		c.search.retryAt = time.Now().Add(searchShare * took)
 	}
-	c.search.slow = c.slowSearch || c.search.slow && !read // until one has proven quick
+	c.search.slow = c.slowSearch || c.search.slow && !read // searches count as slow until one has finished quickly
 	current := c.databases[""] == own
 	if current || err != nil || c.slowSearch {
 		defer c.searching.Store(false)
@@ -171,7 +172,7 @@ func (j *searchJob) run(ctx context.Context, w *worker) error {
 	if differs := !maps.Equal(found.uses, c.found.uses); differs || found.login != c.found.login {
 		c.found = found
 		c.publish()
-		if differs { // summaries depend on them
+		if differs { // summaries depend on the findings
 			c.clear(everything)
 		} else {
 			c.version.Store(c.lib.cache().versions.Add(1))

@@ -20,7 +20,7 @@ import (
 // object is a row of a fake catalog.
 type object struct {
 	kind, schema, name string
-	text               string // "": hidden
+	text               string // the definition; "" if it is hidden
 	on                 string // the table of a trigger, or the one that a foreign key references
 }
 
@@ -42,21 +42,21 @@ const opensKey = "OPEN SYMMETRIC KEY k DECRYPTION BY CERTIFICATE c"
 // server answers the catalog queries. The SQL itself is tested in query_test.go.
 type server struct {
 	mu        sync.Mutex
-	databases map[string]map[string][]object // by the lower-case name that finds them
+	databases map[string]map[string][]object // by database, then by lower-case lookup name
 	stamps    map[string]int
 	faults    faults
-	digests   bool           // it computes them, so equal code is shared
+	digests   bool           // the server computes digests, so equal code is shared
 	asked     map[string]int // queries by kind, and by kind and database
 	logins    []string       // attempts, as user/database
 	open      int
-	peak      int // of open
+	peak      int // peak number of open connections
 }
 
-// faults are what a server does besides answering. The functions may be nil, and run under its lock.
+// faults configures how a server misbehaves. The functions may be nil, and run under its lock.
 type faults struct {
 	takes  func(query) time.Duration
 	fails  func(query) error
-	rows   func(query) []string // nil: the true ones
+	rows   func(query) []string // replaces a query's rows; nil: the real rows
 	away   func(database string) bool
 	reject func(a *account, database string) error
 }
@@ -122,7 +122,7 @@ func serverError(number int32) error { return &tds.ServerError{Number: number, C
 type account struct {
 	server       *server
 	name, schema string
-	home         string   // the database of its connections, unless it is the bucket's
+	home         string   // the database of its connections, except for the bucket's login
 	blind        []string // databases in which it lacks VIEW DEFINITION
 	closed       []string // databases that it cannot open
 	denied       string   // an object that a DENY hides from it
@@ -199,7 +199,7 @@ func parseQuery(sql string) query {
 	return q
 }
 
-// Query answers from the state at its start, so a slow answer may be out of date.
+// Query uses the state at its start, so a slow response may be out of date.
 func (c *connection) Query(ctx context.Context, sql string) (rows []string, err error) {
 	s, q := c.server, parseQuery(sql)
 	var takes time.Duration
@@ -298,7 +298,7 @@ func stampRows(objects map[string][]object, stamp int, sees, names bool) []strin
 	return rows
 }
 
-// definitionRows answers the selects for one kind of lookup, given the first of them.
+// definitionRows returns the rows of the selects for one kind of lookup, given the first of them.
 func definitionRows(objects map[string][]object, sql string, triggers, sees bool) (rows []string) {
 	indexes := strings.Split(sql, "CONCAT(NCHAR(2), ")[1:]
 	for i, text := range strings.Split(sql[strings.LastIndex(sql, " AND (")+len(" AND ("):], " OR ") {

@@ -130,7 +130,7 @@ func (g *reading) evaluate(n *node) *statement.Module {
 			if to := g.nodes[l]; to != nil {
 				return to.module
 			}
-			return nil // callers are pinned for it
+			return nil // an unknown callee pins the callers
 		}))
 	}
 	return cmp.Or(m, nothing)
@@ -165,7 +165,7 @@ func (g *reading) analyze(n *node, d definition, callee func(lookup) *statement.
 // moduleCode is the statement.Code of a definition that is being analyzed.
 type moduleCode struct {
 	own    string // the catalog's database
-	node   *node  // of the definition
+	node   *node  // the node that the definition belongs to
 	schema string
 	names  *statement.Names
 	callee func(lookup) *statement.Module

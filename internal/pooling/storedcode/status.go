@@ -7,13 +7,14 @@ import (
 	"time"
 )
 
-// Problem is why a login could not read stored code.
+// Problem describes why a login could not read stored code.
 type Problem struct {
 	Database, User string
 	Err            error
 	At             time.Time
 	ByBucket       bool // User is the bucket's own login
-	// Expected marks a refusal that is normal for some servers and logins, and that another query makes up for.
+	// Expected marks a refusal that is normal for some servers and logins, and for which
+	// there is a fallback query.
 	Expected bool
 }
 
@@ -35,11 +36,11 @@ func (p Problem) Cause() string {
 
 // Status describes a library.
 type Status struct {
-	Cached  int           // catalogs
-	Checked int           // of them, those that get routine checks
+	Cached  int           // number of cached catalogs
+	Checked int           // cached catalogs that get routine checks
 	Delay   time.Duration // how long a change that bypasses Sluice may currently go unnoticed
 	Queued  int           // tasks that wait for a worker
-	Holds   int           // connections that are held for unread code
+	Holds   int           // connections with an unread-code pin
 }
 
 // Status returns the library's state.

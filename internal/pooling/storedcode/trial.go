@@ -58,7 +58,7 @@ type trial struct {
 	ask      asker
 }
 
-// expect requires a row with a tag and, if any are given, with one of some values.
+// expect runs q and requires a row with the tag. If values are given, the row must have one of them.
 func (t trial) expect(q request, tag byte, values ...string) error {
 	rows, err := t.ask(q)
 	switch value, found := tagged(rows, tag); {
@@ -104,10 +104,10 @@ func (t trial) search() error {
 	if err != nil && transient(err) {
 		return err
 	}
-	if _, stale := tagged(rows, rowStaleDates); stale || err != nil { // a refusal is the subject of another trial
+	if _, stale := tagged(rows, rowStaleDates); stale || err != nil { // another trial reports a refusal
 		return t.expect(q, rowLogin, "0", "1")
 	}
-	q.text += unionAll + digestSelect(t.database, absentName) // which contains the manifestQuery
+	q.text += unionAll + digestSelect(t.database, absentName) // digestSelect includes the manifestQuery
 	return t.expect(q, rowLogin, "0", "1")
 }
 
@@ -125,7 +125,7 @@ func (t trial) definitions() error {
 	}
 	absent := len(lookups)
 	rows, err := t.ask(inventoryQuery(t.database, maxSamples))
-	if err != nil && transient(err) { // a refusal is the subject of another trial
+	if err != nil && transient(err) { // another trial reports a refusal
 		return err
 	}
 	for _, ref := range parseInventory(rows) {

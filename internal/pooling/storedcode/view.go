@@ -17,15 +17,15 @@ type View struct {
 	place Place
 
 	current atomic.Pointer[catalog] // never nil
-	schema  atomic.Pointer[string]  // nil until the server was asked; "": it did not tell
-	clients atomic.Int32            // whose last request ran in this place
+	schema  atomic.Pointer[string]  // default schema; nil until queried; "" if the server reported none
+	clients atomic.Int32            // number of clients whose last request ran in this place
 	access  atomic.Pointer[access]  // see Client.ReadsAlone
 	told    atomic.Bool             // Library.Hidden was called
 
 	// The rest is guarded by the lock.
 	slot      slot
-	login     Login // of a recent client; nil if it has had only observers
-	private   bool  // no login that is available to it can read all definitions
+	login     Login // a recent client's login; nil if all clients were in observe mode
+	private   bool  // no login available to the view can read all definitions
 	askSchema task
 	turn      turn
 }
@@ -46,11 +46,11 @@ func (v *View) account() {
 func (v *View) evict() {
 	v.lib.part.remove(&v.slot)
 	v.lib.rotation.remove(&v.turn)
-	v.schema.Store(nil) // it is no longer checked
+	v.schema.Store(nil) // the schema is no longer checked for changes
 	delete(v.lib.views, v.place)
 }
 
-// forget drops what is known of the login's permissions and default schema. The lock is held.
+// forget drops the login's cached permissions and default schema. The lock is held.
 func (v *View) forget() {
 	v.private = false
 	v.schema.Store(nil)
@@ -75,8 +75,8 @@ func (v *View) attach() *catalog {
 	return c
 }
 
-// use records that a request depends on the view, and returns its catalog. A login means that the
-// request runs in the view's database, which may therefore have returned. The lock is held.
+// use records that a request depends on the view, and returns its catalog. A non-nil login means that
+// the request runs in the view's database, which may therefore be available again. The lock is held.
 func (v *View) use(login Login) *catalog {
 	if login != nil {
 		v.login = login
@@ -96,8 +96,8 @@ func (v *View) use(login Login) *catalog {
 	return c
 }
 
-// other returns the login's view of a database, and records its use; "" is this one. It takes the
-// lock for another one.
+// other returns the login's view of a database, and records its use; "" means v itself. For any
+// other database, it takes the lock.
 func (v *View) other(database string) *View {
 	if database == "" || database == v.place.Database {
 		return v
@@ -131,7 +131,7 @@ func (v *View) defaultSchema(n *names) (schema string, ok bool) {
 // names returns the names for a request that began after an event.
 func (v *View) names(event uint64) *statement.Names {
 	c := v.current.Load()
-	valid := c.usableAt(event) // first, because a check publishes its names before it counts
+	valid := c.usableAt(event) // read first: a check publishes its names before it marks the catalog usable
 	switch n := c.names.Load(); {
 	case n == nil:
 		return nil
@@ -159,7 +159,7 @@ func (v *View) summary(triggers bool, name statement.ObjectName, event uint64) (
 		return nil, false
 	}
 	n := c.names.Load()
-	if n == nil { // it was evicted just now
+	if n == nil { // the catalog was just evicted
 		return nil, false
 	}
 	if triggers && !n.current.Has(name.Name) {
@@ -170,7 +170,7 @@ func (v *View) summary(triggers bool, name statement.ObjectName, event uint64) (
 		return nil, false
 	}
 	var room [160]byte
-	doubtful := c.unconfirmed(event) // first, because a check drops entries before it counts
+	doubtful := c.unconfirmed(event) // read first: a check drops entries before it marks the catalog confirmed
 	m, _, provisional := c.get(appendKeyOf(room[:0], triggers, name, schema))
 	if doubtful && m != nil && m.CallsMissing() {
 		return nil, false
@@ -202,7 +202,7 @@ func (v *View) resolve(c *catalog, ref statement.Reference, now time.Time) (l lo
 // progress is work that a caller can wait for. The zero value means that there is none.
 type progress struct {
 	done  <-chan struct{} // closed when an attempt has ended
-	since time.Time       // when it was first asked for
+	since time.Time       // when the work was first requested
 }
 
 func (p progress) or(other progress) progress {
@@ -213,12 +213,12 @@ func (p progress) or(other progress) progress {
 }
 
 // maxWanted bounds the references that wait for a catalog's next reading. Callers ask again for
-// what is left out.
+// any that are dropped.
 const maxWanted = 1024
 
-// request starts the work that a request needs which began after an event: a check of the database,
-// and the lookups of some references. It returns one part that is in progress. If there is none,
-// the rest is known or backing off after a failure.
+// request starts the work for a request that began after event: a check of the database, and the
+// lookups of refs. It returns one part of that work that is in progress. If there is none, every
+// result is cached or backing off after a failure.
 func (v *View) request(refs []statement.Reference, event uint64, how priority) (p progress) {
 	byView := map[*View][]statement.Reference{v: nil}
 	for _, ref := range refs {
@@ -236,7 +236,7 @@ func (v *View) requestOwn(refs []statement.Reference, event uint64, how priority
 	c, now := v.use(nil), time.Now()
 	valid := c.validAt(event)
 	reads := !valid
-	if !c.recheck.IsZero() && now.After(c.recheck) && c.read.done == nil { // without waiting for its turn
+	if !c.recheck.IsZero() && now.After(c.recheck) && c.read.done == nil { // check now, without waiting for the rotation
 		c.checkDue = true
 		v.lib.submit(&c.read, routine)
 	}
@@ -273,7 +273,7 @@ func (v *View) searchProgress() progress {
 	}
 	defer v.lib.lock()()
 	p := c.search.progress()
-	if !c.search.running { // behind a backlog of searches, every first use would take MaxWait
+	if !c.search.running { // shorten the wait, or a backlog of searches would delay every first use by MaxWait
 		p.since = p.since.Add(quickSearch - MaxWait)
 	}
 	return p
@@ -284,7 +284,7 @@ type schemaJob View
 
 func (j *schemaJob) run(ctx context.Context, w *worker) error {
 	v := (*View)(j)
-	if w.awaited && v.schema.Load() != nil { // an earlier attempt has answered the request
+	if w.awaited && v.schema.Load() != nil { // an earlier attempt has already fetched the schema
 		return nil
 	}
 	unlock := v.lib.lock()
@@ -300,7 +300,7 @@ func (j *schemaJob) run(ctx context.Context, w *worker) error {
 			return err
 		}
 	}
-	schema, _ := tagged(rows, rowSchema) // without it, a name stands for that object in every schema
+	schema, _ := tagged(rows, rowSchema) // without a default schema, names are looked up in every schema
 	defer v.lib.lock()()
 	if old := v.schema.Swap(&schema); old != nil && *old != schema {
 		v.current.Load().version.Store(v.lib.cache().versions.Add(1))

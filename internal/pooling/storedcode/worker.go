@@ -11,9 +11,9 @@ import (
 type Login interface {
 	// User returns the login's name.
 	User() string
-	// Connect returns a connection. A client's login ignores database. The bucket's logs in to
-	// it, or with "" to its default database; if the server rejects that, the error wraps
-	// ErrCredentials or ErrDatabase.
+	// Connect returns a connection. A client's login ignores database. The bucket's login logs
+	// in to it, or with "" to its default database; if the server rejects that, the error
+	// wraps ErrCredentials or ErrDatabase.
 	Connect(ctx context.Context, database string) (Conn, error)
 }
 
@@ -43,19 +43,19 @@ const (
 // asker runs a query of this package.
 type asker func(request) (rows []string, err error)
 
-// worker runs tasks until none is left. It keeps its connection from one to the next where it can.
+// worker runs tasks until none is left. It keeps its connection between tasks where it can.
 type worker struct {
 	lib      *Library
 	conn     Conn
 	leased   time.Time
 	awaited  bool          // a request has asked for the current task
-	timeout  time.Duration // of its queries
+	timeout  time.Duration // query timeout of the current task
 	then     func()        // submits a task that follows the current one, under the lock; may be nil
-	problem  *Problem      // its latest failure
-	starved  bool          // its last wait for a connection was ended by a holder
+	problem  *Problem      // the current task's latest failure
+	starved  bool          // a holder ended the worker's last wait for a connection
 	borrowed bool          // a holder has run a query of the current task
-	spent    time.Duration // in queries, by all tasks
-	asked    int           // queries, by all tasks
+	spent    time.Duration // total query time of all tasks
+	asked    int           // total number of queries of all tasks
 }
 
 func (w *worker) run(ctx context.Context) {
@@ -76,7 +76,8 @@ func (w *worker) run(ctx context.Context) {
 		unlock()
 		err := t.job.run(ctx, w)
 		unlock = l.lock()
-		// The last task's clients can have its connection, if it is released before they wake.
+		// After the last task, release the connection before waking the task's clients, so that
+		// they can use it.
 		if w.then == nil && !t.again && l.scheduler.runnable(workers) == 0 {
 			unlock()
 			w.release()
@@ -143,7 +144,7 @@ func (w *worker) connectOrBorrow(ctx context.Context, r reader, loan *Loan) (err
 		w.conn, err = r.login.Connect(ctx, "")
 	}
 	w.leased = time.Now()
-	if err != nil && fits { // a session outlasts the password with which it logged in
+	if err != nil && fits { // wait for a holder, whose session works even if its password no longer does
 		select {
 		case <-ctx.Done():
 		case <-time.After(2 * loanAfter):
