@@ -33,7 +33,7 @@ type Key struct {
 // Entry is a repeated error.
 type Entry struct {
 	Key
-	Message     string // the latest
+	Message     string // message of the latest occurrence
 	First, Last time.Time
 	Count       int
 	// Recent counts the last minute's errors of the Source, including those of other entries.
@@ -117,7 +117,7 @@ func (l *Log) Failing(now time.Time) (all []Source) {
 func isProblem(cause string, errors, logins int) bool {
 	switch cause {
 	case "", "killed", "draining", "moved", "bucket_removed", "paused", "client_paused", "client_idle_timeout", "session_expired":
-		return false // the operator has asked for these
+		return false // the operator caused these errors deliberately
 	case "login_refused", "login_rejected", "credential_rejected", "too_many_failed_logins", "login_timeout", "protocol", "tls":
 		return errors >= Threshold && errors > logins // wrong passwords and port scans are common
 	}

@@ -1,5 +1,5 @@
-// Package trace buffers what selected clients do, until an operator fetches it. Clients never wait
-// for a reader: a full buffer drops lines, and counts them.
+// Package trace buffers the activity of selected clients, until an operator fetches it. Clients
+// never wait for a reader: a full buffer drops lines, and counts them.
 package trace
 
 import (
@@ -11,8 +11,8 @@ import (
 
 const (
 	maxTraces = 8
-	maxLines  = 5000 // of one trace between two fetches
-	// expiry ends a trace whose reader has gone.
+	maxLines  = 5000 // lines per trace between two fetches
+	// expiry is how long a trace lasts without a fetch.
 	expiry = 30 * time.Second
 )
 
@@ -28,11 +28,11 @@ type Line struct {
 	At             time.Time
 	Event          string // request, release, disconnect or error
 	SPID           uint16 // 0 if no server connection was used
-	Statement      string // normalized
+	Statement      string // the normalized statement
 	Waited, Served time.Duration
 	Rows           uint64
 	Error          int32
-	Batches        string // the node's own
+	Batches        string // batches that the node itself sent
 	Reason         string // why the connection was kept or released, or the cause of the error
 }
 
@@ -52,14 +52,14 @@ type buffer struct {
 	batch Batch
 }
 
-// Batch is what a trace has collected since the last fetch.
+// Batch holds the lines that a trace has collected since the last fetch.
 type Batch struct {
 	Started bool // the fetch has started the trace
 	Lines   []Line
-	Lost    int // lines after those
+	Lost    int // number of lines dropped after Lines
 }
 
-// On reports whether there is a trace. Callers ask before they build a Line.
+// On reports whether any trace is running. Callers check it before they build a Line.
 func (h *Hub) On() bool { return h.on.Load() }
 
 // Add gives a line to the traces that it matches.

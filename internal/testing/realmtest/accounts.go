@@ -54,7 +54,7 @@ func (r *Realm) AllowDelegation(t testing.TB, account string, spns ...string) {
 	r.apply(t, change(account, "add", "msDS-AllowedToDelegateTo", spns...))
 }
 
-// Disable disables an account. It replaces the mark of MarkSensitive.
+// Disable disables an account. It clears the flag set by MarkSensitive.
 func (r *Realm) Disable(t testing.TB, account string) {
 	t.Helper()
 	r.apply(t, change(account, "replace", "userAccountControl", fmt.Sprint(normalAccount|accountDisabled)))

@@ -41,7 +41,7 @@ type Realm struct {
 	dir  string
 	gss  *gssProcess
 	mu   sync.Mutex
-	stop func() // of the running KDC, or nil
+	stop func() // stops the running KDC; nil if there is none
 }
 
 // Start starts a realm without accounts, and removes it when the test ends. It skips
@@ -53,7 +53,7 @@ func Start(t testing.TB) *Realm {
 	dir, err := os.MkdirTemp("", "realm")
 	check(t, err)
 	t.Cleanup(func() { check(t, os.RemoveAll(dir)) })
-	// With an address of its own, no other test takes the port while the KDC is stopped.
+	// The KDC has its own address, so that no other test takes the port while the KDC is stopped.
 	host := fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(254), rand.IntN(256), 1+rand.IntN(254))
 	r := &Realm{dir: dir, Config: filepath.Join(dir, "krb5.conf"), KDC: net.JoinHostPort(host, kdcPort)}
 	check(t, os.WriteFile(r.Config, fmt.Appendf(nil, krb5Conf, Name, r.KDC), 0o600))

@@ -57,7 +57,7 @@ func (r *Realm) provision(t testing.TB) {
 		empty := filepath.Join(work, "empty.conf")
 		check(t, os.WriteFile(empty, nil, 0o600))
 		r.run(t, "", append(argv, "--configfile="+empty, "--targetdir="+work, "--option=log file="+r.path("samba.log"))...)
-		if err := os.Rename(filepath.Join(work, "private"), template); !os.IsExist(err) { // another test was first
+		if err := os.Rename(filepath.Join(work, "private"), template); !os.IsExist(err) { // another test may have created the template first
 			check(t, err)
 		}
 	}
@@ -74,7 +74,7 @@ func (r *Realm) StartKDC(t testing.TB) {
 	}
 	log, err := os.OpenFile(r.path("kdc.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	check(t, err)
-	defer log.Close() // the child has its own
+	defer log.Close() // the child has its own descriptor
 	cmd := r.command("samba", "--interactive", "--model=single", "--configfile="+r.path("smb.conf"))
 	cmd.Stdout, cmd.Stderr = log, log
 	// Samba exits when this pipe closes, so it cannot outlive the test's process.
@@ -84,10 +84,10 @@ func (r *Realm) StartKDC(t testing.TB) {
 	exited := make(chan struct{})
 	go func() {
 		defer close(exited)
-		_ = cmd.Wait() // it is killed, or its log has the reason
+		_ = cmd.Wait() // either Samba was killed, or its log explains the exit
 	}()
 	r.stop = func() {
-		_ = cmd.Process.Kill() // it may have exited
+		_ = cmd.Process.Kill() // Samba may have exited already
 		<-exited
 	}
 	testwait.Within(t, 3*time.Minute, "the KDC listens", func() bool {

@@ -1,4 +1,4 @@
-// Package testwait is how tests wait when they cannot use testing/synctest because
+// Package testwait provides waits for tests that cannot use testing/synctest because
 // they involve real sockets or processes.
 //
 // Tests do not sleep in the hope that something has happened, and do not assert
@@ -35,8 +35,8 @@ func Within(t testing.TB, timeout time.Duration, what string, cond func() bool) 
 	return time.Since(start)
 }
 
-// Returns calls f in another goroutine, and fails the test if f has not returned
-// after Timeout. To show that f does not wait for something, make that take an hour.
+// Returns calls f in another goroutine, and fails the test if f has not returned after
+// Timeout. To show that f does not wait for an operation, make the operation take an hour.
 func Returns(t testing.TB, what string, f func()) {
 	t.Helper()
 	done := make(chan struct{})
