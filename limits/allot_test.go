@@ -92,8 +92,8 @@ func TestOwe(t *testing.T) {
 	}
 }
 
-// A session that lacks slots learns which sessions exceed their fair share. One that returned slots
-// learns which lack them.
+// A session that lacks slots is told which sessions exceed their fair share. One that returned
+// slots is told which lack them.
 func TestAnswerPeers(t *testing.T) {
 	p := poolOf(10, map[Session]want{"a": {held: 7, demand: 7}, "b": {held: 3, demand: 2}, "c": {demand: 5}, "d": {}})
 	a := p.allot()

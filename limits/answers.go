@@ -319,8 +319,9 @@ func (n *Node) applyShares(all map[string]Share, held bool) {
 			b.owned = sh.Held
 		}
 		b.limit, b.owe = sh.Limit, sh.Owe
-		// The ledger looks for agreement only in a declaration, and the last session that disagreed
-		// may have ended since. A limit that was in effect before has been replaced on purpose.
+		// The ledger checks for agreement only when limits are declared, and the last session
+		// that disagreed may have ended since, so declare again. The exception is a limit that
+		// was in effect before, because it has been replaced on purpose.
 		if mine := n.configured.limits[name]; mine == sh.Limit.Max {
 			b.applied = mine
 		} else if sh.Conflict && mine > 0 && mine != b.applied {

@@ -43,7 +43,7 @@ const (
 	loanIdle    = 1                      // heartbeats for which an unneeded loan is kept
 )
 
-// borrow asks one peer for lack slots, unless a request is already pending.
+// borrow asks one peer for the missing slots (lack), unless a request is already pending.
 func (l *loans) borrow(lack int, peers []Process, at sessionState) {
 	if l.borrowing != nil {
 		return

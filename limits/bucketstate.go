@@ -7,7 +7,7 @@ type bucketState struct {
 	name     string
 	limit    Limit
 	conflict string // describes a mismatch with other nodes' max_connections; empty if none
-	applied  int    // this node's max_connections when that was last seen in effect
+	applied  int    // this node's configured max_connections, as last seen in effect
 
 	owned    int // the ledger's count, minus slots returned since
 	disputed int // owned slots that another session may own too; returned, never used

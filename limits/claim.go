@@ -25,7 +25,7 @@ func (n *Node) claim(b *bucketState) int { return max(n.requestClaim(b), n.keyCl
 
 // keyClaim returns the slots that the node claims to keep a connection for each pool key.
 // Requests on any node come first, and the nodes divide the other slots max-min fairly.
-// Another node's need is only a sample, so it is left room for twice as much.
+// Another node's need is only a sample, so twice that amount is left for it.
 func (n *Node) keyClaim(b *bucketState) int {
 	if b.use.Keys <= 1 { // a single key replaces no connections
 		return 0

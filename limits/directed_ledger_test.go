@@ -101,8 +101,9 @@ func forget(t *testing.T, l *Ledger, op Recover) *Ledger {
 	return e
 }
 
-// lateReturnAfterRecovery: a returns 2 of 4 slots, and the call is delayed. The ledger loses its data.
-// a cannot reach it, and is booked with the 2 slots that it still has. Then the call arrives.
+// lateReturnAfterRecovery: a returns 2 of 4 slots, and the call is delayed. The ledger
+// loses its data. a cannot reach it, and is booked (credited from witness reports) with
+// the 2 slots that it still has. Then the call arrives.
 func lateReturnAfterRecovery(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	late := Sync{Epoch: l.epoch, Session: a1, Seq: 9, Items: []Item{{Bucket: bucketB, Return: 2}}}
@@ -156,7 +157,7 @@ func reapOfAnotherEpoch(t *testing.T, off ruleSet) bool {
 	return l.sessions[a1] == nil
 }
 
-// lateReap: a was renewed after it had been seen silent.
+// lateReap: session a was renewed after another node had observed its silence.
 func lateReap(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	seen := l.sessions[a1].renewals
@@ -177,7 +178,7 @@ func consentOfForgetful(t *testing.T, off ruleSet) bool {
 }
 
 // reapOfBooked: a is booked and kept alive by its witnesses, but the ledger does not
-// know which those are.
+// know which witnesses they are.
 func reapOfBooked(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	l = forget(t, l, Recover{Have: l.epoch})
@@ -186,8 +187,8 @@ func reapOfBooked(t *testing.T, off ruleSet) bool {
 	return l.sessions[a1] == nil
 }
 
-// listThatWasLost: the answer to a's Reassert, with c in the list, is lost.
-// Then c gets slots, and a rebuilds the next ledger without c.
+// listThatWasLost: the reply to a's Reassert, with c in the member list, is lost. Then
+// c gets slots, and a rebuilds the next ledger without c.
 func listThatWasLost(t *testing.T, off ruleSet) bool {
 	l := ledgerOf(t, off, 4, a1)
 	l = forget(t, l, Recover{Have: l.epoch, Memory: true, Members: []Session{a1}, Limits: map[string]Limit{bucketB: {4, 1}}})

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// slowAnswer: the right must count from when the node sent the call, not from the reply.
+// slowAnswer: the right to the slots must count from when the node sent the call, not from the reply.
 func slowAnswer(t *testing.T, off ruleSet) bool {
 	r := joined(t, off, rigParams(), 4)
 	r.up = false
@@ -52,7 +52,7 @@ func deadThatSpeak(_ *testing.T, off ruleSet) bool {
 	return ok && !ack.Dead
 }
 
-// lateHeartbeat: a heartbeat with fewer slots comes after the one with more.
+// lateHeartbeat: a heartbeat with fewer slots comes after a newer one with more.
 func lateHeartbeat(_ *testing.T, off ruleSet) bool {
 	w := testWitness(off)
 	w.heartbeat(heartbeatOf(a1, 2, Epoch{}, 4), 0)

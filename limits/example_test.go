@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// TestWorkedExample plays the example of DESIGN.md, which has these rows: a node
-// loses the fleet, and 40 s later the server.
+// TestWorkedExample reproduces the rows of the example in DESIGN.md: a node loses the
+// fleet, and 40 s later the server.
 func TestWorkedExample(t *testing.T) {
 	p := outageParams()
 	w := newWorld(1, simSetup{hosts: 3, buckets: 1, limit: 10, witnesses: 3, p: p}, 0)

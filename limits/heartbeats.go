@@ -10,7 +10,7 @@ import (
 type heartbeats struct {
 	seq   uint64
 	next  time.Duration
-	until time.Duration            // when the right backed by a quorum of pinned witnesses expires
+	until time.Duration            // when the right to slots backed by a quorum of pinned witnesses expires
 	sent  map[uint64]time.Duration // send time of each heartbeat that may still be acknowledged
 	acked map[string]time.Duration // by witness: send time of the latest heartbeat that it acknowledged
 	boots map[string]string        // by witness: the boot ID that it reported last
@@ -25,8 +25,8 @@ func newHeartbeats() heartbeats {
 	}
 }
 
-// updateExpiry recomputes until: the slot timeout, less the clock margin, after the latest
-// send time that a quorum of pinned witnesses has acknowledged.
+// updateExpiry recomputes the field until: the slot timeout, less the clock margin, after
+// the latest send time that a quorum of pinned witnesses has acknowledged.
 func (b *heartbeats) updateExpiry(p Params) {
 	b.until = 0
 	q := p.Quorum()

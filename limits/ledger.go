@@ -216,8 +216,8 @@ func (l *Ledger) rolledBack(a *account, op Sync) bool {
 	return (op.Ack > l.version || a != nil && !a.booked && op.Seq > a.seq+1) && !l.disabledRules.has(RuleWentBack)
 }
 
-// markEligible sets a.clear once every session has acknowledged a member list that includes
-// a. Any of them can then name a in a recovery, so a may own slots (R13).
+// markEligible sets a.eligible once every session has acknowledged a member list that
+// includes a. Any of them can then name a in a recovery, so a may own slots (R13).
 func (l *Ledger) markEligible(a *account) {
 	if a.eligible {
 		return

@@ -17,9 +17,9 @@ type lentLoan struct {
 type lentState int
 
 const (
-	lentOut    lentState = iota // counted in owned; not usable here before until
+	lentOut    lentState = iota // counted in owned; not usable here until the loan expires
 	lentMoving                  // the ledger has been asked to move it to the borrower
-	lentMoved                   // moved, so not in owned; the borrower may not know before until
+	lentMoved                   // moved, so not in owned; the borrower may not know until the loan expires
 	lentHeld                    // counted in owned, but a lost ledger may have moved it; never used here
 )
 

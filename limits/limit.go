@@ -36,7 +36,7 @@ func (l *Ledger) isNewer(a *account, op Declare) bool {
 	return op.No > a.lastDeclare || l.disabledRules.has(RuleDeclareOrder)
 }
 
-// removeUnusedBuckets removes those of the buckets that no session serves or owns slots of. A
+// removeUnusedBuckets removes the given buckets that no session serves or owns slots of. A
 // recovering ledger cannot know that, and removes none.
 //
 // When a removed bucket is added again, its limit's version restarts at 1. So a bucket

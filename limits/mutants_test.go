@@ -13,7 +13,7 @@ import (
 
 var simFind = flag.Int("sim.find", 0, "search this many schedules for each rule's mutant, from -sim.first")
 
-// caught is, for each rule, the first schedule in which the fleet exceeds a limit
+// caught holds, for each rule, the first schedule in which the fleet exceeds a limit
 // without that rule. Rules that no random schedule catches are in [directed].
 var caught = map[Rule]uint64{
 	RuleReplid: 1, RuleSeq: 2, RuleAllKnown: 1, RuleReturn: 4, RuleFence: 2, RuleReportWait: 5, RuleLoanFirst: 1,

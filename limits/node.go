@@ -22,7 +22,7 @@ type Node struct {
 	sessions int
 	epoch    Epoch
 	members  members
-	renewed  time.Duration   // when the right that the ledger last renewed expires
+	renewed  time.Duration   // when the right to the slots expires, as last renewed by the ledger
 	former   []formerSession // ended sessions that the ledger may still list
 
 	witness    *Witness
@@ -42,7 +42,7 @@ type Node struct {
 	lending       *lending
 
 	peers    []Process
-	needs    map[Process]map[string]Need // as each peer last reported them
+	needs    map[Process]map[string]Need // each peer's last reported needs, by bucket
 	watching failureDetector
 	quit     bool
 

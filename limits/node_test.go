@@ -51,7 +51,7 @@ func TestLostReply(t *testing.T) {
 	r.other(b1)
 	r.wait(2 * time.Second)
 	r.syncOf(b1, Item{Bucket: bucketB, Demand: 4})
-	r.wait(2 * time.Second) // a owes 2
+	r.wait(2 * time.Second) // a must return 2 slots
 	r.up = false
 	r.use(2, 0)
 	r.wait(20 * time.Millisecond)

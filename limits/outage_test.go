@@ -62,7 +62,7 @@ func (o outage) inUse(hosts ...int) int {
 	return n
 }
 
-// until returns how long the hosts take to use n connections.
+// until runs until the hosts use n connections, and fails the test if that takes longer than within.
 func (o outage) until(n int, within time.Duration, what string, hosts ...int) {
 	o.t.Helper()
 	start := o.now

@@ -10,8 +10,8 @@ import (
 // Params are the protocol's timings and witnesses. All nodes of a fleet must use the
 // same values. The ledger refuses a node whose Fingerprint differs.
 type Params struct {
-	// Hold is how long a session stays valid after its last renewal (T). All durations
-	// use a monotonic clock that keeps running while the machine is suspended.
+	// Hold is the slot timeout: how long a session stays valid after its last renewal (T).
+	// All durations use a monotonic clock that keeps running while the machine is suspended.
 	Hold time.Duration
 	// Heartbeat is the interval between periodic Syncs, and between heartbeats to the
 	// witnesses. It must not exceed a third of Hold.

@@ -15,7 +15,7 @@ type rig struct {
 	l              *Ledger
 	replid         string
 	now            time.Duration
-	up             bool // the ledger answers at once; otherwise calls wait in calls
+	up             bool // the ledger replies at once; otherwise calls are queued
 	calls          []CallLedger
 	sent           []Send
 	reportedDemand []Note
@@ -111,7 +111,7 @@ func (r *rig) other(s Session) {
 	}
 }
 
-// syncOf makes a Sync of a session in the ledger, with its next number.
+// syncOf executes a Sync for s directly in the ledger, with its next sequence number.
 func (r *rig) syncOf(s Session, items ...Item) Reply {
 	r.t.Helper()
 	return r.l.Do(Sync{Epoch: r.l.epoch, Session: s, Seq: r.l.sessions[s].seq + 1, Ack: r.l.version, Items: items}, r.replid)

@@ -20,7 +20,7 @@ const (
 	RuleBooked                     // R10: booked sessions need a quorum
 	RuleReturn                     // R4: returned slots are deducted before the Sync is sent
 	RuleSendTime                   // R5: time is counted from sending
-	RuleReplyMatch                 // R4: an answer is for the call in flight
+	RuleReplyMatch                 // R4: only the reply to the call in flight is accepted
 	RuleFence                      // R3: connections are closed in time
 	RuleDead                       // R9: heartbeats of a dead session are rejected
 	RulePromise                    // R9: no consent while a promise holds
@@ -41,7 +41,7 @@ const (
 	RuleListAck                    // R13: a list is known when it was acknowledged
 	RuleDeclareOrder               // an outdated Declare is ignored
 	RuleServerEnd                  // R2: a slot is free when the server has ended the connection
-	RuleKeepAlive                  // R2: or, if the server does not respond, after its keep-alive timeout
+	RuleKeepAlive                  // R2: if the server does not respond, a slot is free after its keep-alive timeout
 	RuleLeaveEnds                  // R19: a dead process leaves only when no server has its connections
 	RuleLoanServer                 // R16: lent slots are reused only when no server has their connections
 	RuleSilentServer               // R10: a session is reaped only when no server has its connections

@@ -36,7 +36,7 @@ func (g *gov) entitle(e Entitle) {
 	g.report(true)
 }
 
-// shrink closes idle connections above the slots, and with force also those in use.
+// shrink closes idle connections beyond the entitlement, and with force also those in use.
 func (g *gov) shrink(force bool) {
 	for g.open-g.closing > g.slots && (g.open-g.closing > g.inUse || force) {
 		if g.open-g.closing == g.inUse {
@@ -141,7 +141,7 @@ func (g *gov) serve() {
 	}
 	for g.inUse < g.want() {
 		switch {
-		case g.open-g.closing > g.inUse: // an idle one
+		case g.open-g.closing > g.inUse: // reuse an idle connection
 			g.inUse++
 			g.served = g.p.h.clock()
 		case g.mayOpen():

@@ -62,7 +62,7 @@ func simulate(seed uint64, length time.Duration, off ruleSet, pauses bool) *worl
 	return w
 }
 
-// tracing prints what -sim.trace asks for.
+// tracing prints the trace that the flag -sim.trace selects.
 func (w *world) tracing() {
 	if *simSeed == 0 {
 		return
@@ -118,7 +118,7 @@ func TestSimulation(t *testing.T) {
 	case seeds == 0 && testing.Short():
 		seeds = 3
 	case seeds == 0 && raceEnabled:
-		seeds = 8 // one of each setup
+		seeds = 8 // one seed for each setup
 	case seeds == 0:
 		seeds = 40
 	}

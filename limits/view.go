@@ -26,7 +26,7 @@ type View struct {
 	Buckets   []BucketView  `json:"buckets"`
 }
 
-// BucketView is what a node holds of one bucket.
+// BucketView describes a node's slots in one bucket.
 type BucketView struct {
 	Bucket   string        `json:"bucket"`
 	Limit    int           `json:"limit"` // the fleet-wide limit; 0 while unknown
@@ -86,7 +86,7 @@ func (n *Node) spareOf(b *bucketState) int {
 	return max(b.kept()-b.disputed-b.use.InUse-b.loans.requestedSlots(), 0)
 }
 
-// Bucket returns what the node holds of one bucket.
+// Bucket returns the state of the node's slots in one bucket.
 func (n *Node) Bucket(name string) (BucketView, bool) {
 	b := n.buckets[name]
 	if b == nil {

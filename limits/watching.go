@@ -6,17 +6,16 @@ import (
 	"time"
 )
 
-// failureDetector is a node's failure detector. It finds dead sessions, and finishes a
-// recovery in which some sessions do not report. Any node may watch. A finding takes
-// effect only with the witnesses' consent, and only if the session has not been renewed
-// since.
+// failureDetector finds dead sessions, and finishes a recovery in which some sessions
+// do not report. Any node may run one. A finding takes effect only with the witnesses'
+// consent, and only if the session has not been renewed since.
 type failureDetector struct {
 	p     Params
 	off   ruleSet
 	every time.Duration // interval between List calls
 
 	next   time.Duration
-	epoch  Epoch // the epoch of seen; renewal counts restart in each epoch
+	epoch  Epoch // the epoch of the observations in seen; renewal counts restart in each epoch
 	seen   map[Session]observation
 	order  []Session // the keys of seen, sorted
 	reap   []Session // sessions for which to attempt a Reap
@@ -44,7 +43,7 @@ type observation struct {
 	state    State
 	asked    time.Duration
 	consents map[string]Consent
-	given    time.Duration // when the oldest of consents arrived
+	given    time.Duration // when the oldest entry in consents arrived
 }
 
 // closeAttempt is an attempt to finish a recovery without the missing sessions.
@@ -163,8 +162,8 @@ func (w *failureDetector) askWitnesses(ask func(Msg), at sessionState) {
 	}
 }
 
-// consentFor is how long a consent is kept, in hold times. It must be shorter than the
-// time for which the witness remembers having given it.
+// consentFor is how long a consent is kept, in slot timeouts. It must be shorter than
+// the time for which the witness remembers having given it.
 const consentFor = forgetAfter / 4
 
 func (w *failureDetector) consented(m GiveConsent, now time.Duration) {

@@ -107,8 +107,8 @@ func (w *Witness) markDead(s Session, now time.Duration) {
 	w.dead[s] = now
 }
 
-// report returns all promises that still hold. If the witness is old, it also marks the
-// missing sessions without one as dead.
+// report returns all promises that still hold. If the witness has run for longer than a
+// promise lasts, it also marks the missing sessions without a promise as dead.
 func (w *Witness) report(q AskReport, now time.Duration) Report {
 	out := Report{Epoch: q.Epoch, Witness: w.name, Old: w.hasRunFor(now, w.p.recoveryWait(q.Missing, w.off)), Latest: w.latest, Missing: q.Missing, Promises: map[Session]Promise{}}
 	for s, p := range w.promises {
@@ -130,8 +130,8 @@ func (w *Witness) report(q AskReport, now time.Duration) Report {
 	return out
 }
 
-// forgetAfter is how long dead sessions are remembered, in hold times. It far exceeds
-// any message delay.
+// forgetAfter is how long dead sessions are remembered, in slot timeouts. It far
+// exceeds any message delay.
 const forgetAfter = 100
 
 // expire drops records that can no longer have an effect.

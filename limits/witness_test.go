@@ -77,9 +77,9 @@ func TestWitnessReport(t *testing.T) {
 	}{
 		"missing":    {five, true},           // the report asked for it, and it had no promise
 		"unknown":    {five, true},           // not asked for, but it should have sent a heartbeat by then
-		"twin":       {Epoch{6, "z"}, true},  // of another ledger with the same number
-		"new":        {six, false},           // joined since
-		"alive":      {five, false},          // promised
+		"twin":       {Epoch{6, "z"}, true},  // belongs to another ledger with the same epoch number
+		"new":        {six, false},           // joined after the report
+		"alive":      {five, false},          // has a promise
 		"even later": {Epoch{7, "y"}, false}, // joined a later ledger
 	} {
 		if ack, _ := w.heartbeat(heartbeatOf(s, 9, c.e, 1), 21*sec); ack.Dead != c.dead {

@@ -321,7 +321,7 @@ func (w *walk) closing() limits.Op {
 	return op
 }
 
-// corrupt corrupts an op in a way that no node would.
+// corrupt makes an op invalid in a way that no node would.
 func (w *walk) corrupt(op limits.Op) limits.Op {
 	epoch := []limits.Epoch{{}, {N: w.now.Epoch.N, Tag: "twisted"}, {N: w.now.Epoch.N + 1, Tag: w.now.Epoch.Tag}, {N: 1 << 49}}[w.rnd.IntN(4)]
 	switch o := op.(type) {

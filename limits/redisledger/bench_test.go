@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// fleet fills a ledger with sessions that all hold something in every bucket.
+// fleet fills a ledger with sessions that all own slots in every bucket.
 func fleet(b *testing.B, s *store, sessions, buckets int) limits.Epoch {
 	b.Helper()
 	e := s.Do(b, limits.Recover{Replid: s.replid, Tag: "t1", Config: "bench", Open: true}).Epoch
@@ -48,8 +48,8 @@ func items(n, demand int) []limits.Item {
 	return out
 }
 
-// inRedis reports what the server itself counts of the time in scripts, and of
-// the INFO that each of them asks for.
+// inRedis reports the time that Redis itself measures for the scripts, and for the INFO
+// command that each script calls.
 func inRedis(b *testing.B, s *store) {
 	b.Helper()
 	text, err := s.client.Info(b.Context(), "commandstats").Result()
@@ -70,9 +70,8 @@ func inRedis(b *testing.B, s *store) {
 	}
 }
 
-// benchmark measures Syncs of one session after another that name many
-// buckets: what a session wants of them changes all the time. Tight lets all
-// together want more than there is.
+// benchmark measures multi-bucket Syncs, sent by each session in turn with constantly
+// changing demand. In the tight case, the total demand exceeds the limit.
 func benchmark(b *testing.B, buckets int) {
 	s := installed(b)
 	for _, sessions := range []int{3, 100} {

@@ -34,7 +34,7 @@ type Config struct {
 	PoolSize int
 	// A timeout of 0 selects the go-redis default. A call's context may end it earlier.
 	DialTimeout, ReadTimeout, WriteTimeout time.Duration
-	// Key is the fleet's hash, see [Key].
+	// Key is the Redis key of the fleet's hash; see [Key].
 	Key string
 	// Observe is called after each call, on the caller's goroutine, with the op's name,
 	// the status or "ERROR", and the duration. It may be nil.

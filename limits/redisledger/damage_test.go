@@ -16,7 +16,7 @@ func both(t *testing.T, test func(t *testing.T, s *server)) {
 	t.Run("redis-server", func(t *testing.T) { test(t, installed(t)) })
 }
 
-// everyOp is one of each, as a session that is there would send it.
+// everyOp returns one op of each kind, as a session that has joined would send it.
 func everyOp(e limits.Epoch, replid string) []limits.Op {
 	return []limits.Op{
 		limits.Hello{},
@@ -50,7 +50,7 @@ func TestKeyOfAnotherType(t *testing.T) {
 	})
 }
 
-// ready makes an open ledger in which a has a session and 5 slots of db.
+// ready creates an open ledger in which session a owns 5 slots of the bucket db.
 func ready(t *testing.T, st *store) limits.Epoch {
 	t.Helper()
 	e := st.Do(t, limits.Recover{Replid: st.replid, Tag: "t1", Open: true}).Epoch
@@ -171,8 +171,8 @@ func TestDamageIsNamed(t *testing.T) {
 	})
 }
 
-// A hash that lost its head is an empty ledger, and the next one has nothing of
-// it.
+// A hash without its "meta" field is an empty ledger, and the next ledger inherits none
+// of its data.
 func TestHeadIsGone(t *testing.T) {
 	both(t, func(t *testing.T, s *server) {
 		st := s.open(t, "f")

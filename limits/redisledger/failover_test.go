@@ -11,8 +11,8 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// virtualAddress leads to one server or another, as an address that moves or a
-// TCP proxy does. Connections stay where they were made.
+// virtualAddress forwards to a server that can be switched, like a floating IP address
+// or a TCP proxy. Existing connections stay with their original server.
 type virtualAddress struct {
 	addr string
 	to   atomic.Value
@@ -40,8 +40,7 @@ func follow(t *testing.T, replica, master *server) {
 	eventually(t, "the replica has everything", func() bool { return replica.client.Exists(t.Context(), Key("f")).Val() == 1 })
 }
 
-// soon wants an answer of the store that has taken over within two seconds,
-// from a client that calls as often as a node does while it has no ledger.
+// soon polls until the new master replies, and logs how long that took.
 func soon(t *testing.T, l *Ledger, before limits.Reply) {
 	t.Helper()
 	began := time.Now()
@@ -83,7 +82,7 @@ func TestFailoverBehindAnAddress(t *testing.T) {
 	soon(t, l, before)
 }
 
-// A cluster whose master dies is asked again as soon as a replica has its slots.
+// After a cluster's master dies, calls resume as soon as a replica has taken over its hash slots.
 func TestClusterFailover(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a failover takes seconds")

@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/limits"
 )
 
-// A password is changed at Redis and then here, and one that Redis refuses is not taken.
+// A password is changed in Redis and then in the client. A password that Redis rejects is not adopted.
 func TestAnotherPassword(t *testing.T) {
 	s := installed(t)
 	acl := func(args ...any) {
@@ -24,7 +24,7 @@ func TestAnotherPassword(t *testing.T) {
 	reconnects := func() error {
 		t.Helper()
 		acl("CLIENT", "KILL", "USER", "ledger")
-		_, err := l.Do(t.Context(), limits.Hello{}) // which finds the connection closed, or opens another
+		_, err := l.Do(t.Context(), limits.Hello{}) // this call finds the connection closed, or opens another
 		if err != nil {
 			_, err = l.Do(t.Context(), limits.Hello{})
 		}

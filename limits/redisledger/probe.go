@@ -22,8 +22,8 @@ type Finding struct {
 	Err error
 }
 
-// slowCall is how long nodes wait for a ledger's answer before they borrow slots
-// from each other.
+// slowCall is how long nodes wait for a ledger's reply before they borrow slots from
+// each other.
 const slowCall = 300 * time.Millisecond
 
 // Probe checks everything that the ledger needs from Redis, and stops at the first

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// rights are what a user of the ledger needs in a server of its own.
+// rights are the ACL permissions that the ledger's user needs on a standalone server.
 var rights = []any{"~sluice:*", "+eval", "+evalsha", "+hget", "+hmget", "+hset", "+hdel", "+hkeys", "+info"}
 
 func TestProbe(t *testing.T) {
@@ -54,7 +54,7 @@ func TestProbe(t *testing.T) {
 	})
 	t.Run("idle connections are ended", func(t *testing.T) {
 		set(t, "timeout", "1", "0")
-		for idle := 2 * time.Second; ; idle *= 2 { // Redis looks now and then
+		for idle := 2 * time.Second; ; idle *= 2 { // Redis checks for idle connections only periodically
 			c := Config{Addrs: []string{s.addr}, Key: Key("f")}
 			found := Probe(t.Context(), c, idle)
 			if last := found[len(found)-1]; strings.Contains(last.Warning, "must reconnect") {
@@ -70,7 +70,7 @@ func TestProbe(t *testing.T) {
 	}
 }
 
-// finds probes s and wants one warning and parts of one error, or none.
+// finds probes s, and expects the given warning and error substrings. An empty string expects none.
 func finds(t *testing.T, s *server, c Config, warning string, fault ...string) {
 	t.Helper()
 	c.Addrs, c.Key = []string{s.addr}, Key("f")

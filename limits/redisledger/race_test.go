@@ -2,6 +2,6 @@
 
 package redisledger
 
-// raceEnabled shortens what the race detector makes ten times as slow and can find
-// nothing in: `make test-full` runs this package without it as well.
+// raceEnabled shortens tests that the race detector slows tenfold and in which it can
+// find no races. `make test-full` also runs this package without it.
 const raceEnabled = true

@@ -59,7 +59,7 @@ func (r *Register) Load(ctx context.Context) ([]byte, error) {
 	return r.cached, nil
 }
 
-// Swap replaces the value. It returns false if the stored one is not old.
+// Swap replaces the value. It returns false if the stored value differs from old.
 func (r *Register) Swap(ctx context.Context, old, next []byte) (bool, error) {
 	return r.swap.Run(ctx, r.client, []string{r.key}, digestOf(old), digestOf(next), next).Bool()
 }

@@ -23,7 +23,7 @@ import (
 	"sluice.internal/sluice.git/tds/testcert"
 )
 
-// works opens c and wants an empty ledger there.
+// works opens c and expects an empty ledger.
 func works(t *testing.T, c Config) *Ledger {
 	t.Helper()
 	l, err := Open(c)
@@ -80,8 +80,8 @@ func TestUserWithFewRights(t *testing.T) {
 	}
 }
 
-// A database other than 0 and a cluster each need what the package names for
-// them, and the server then has nothing to complain of.
+// A database other than 0 and a cluster each need the extra permissions in the package
+// comment. With them, the server denies no command.
 func TestRightsForDatabasesAndClusters(t *testing.T) {
 	cluster := installed(t, "--cluster-enabled", "yes", "--cluster-port", portOf(freeAddr(t)))
 	if err := cluster.client.Do(t.Context(), "CLUSTER", "ADDSLOTSRANGE", 0, 16383).Err(); err != nil {
@@ -121,7 +121,7 @@ func TestRightsForDatabasesAndClusters(t *testing.T) {
 	}
 }
 
-// lifeOf does what needs every right.
+// lifeOf runs ledger operations that together need every permission.
 func lifeOf(t *testing.T, c Config) error {
 	l, err := Open(c)
 	if err != nil {
@@ -190,7 +190,7 @@ func relay(t *testing.T, l net.Listener, server func() string) {
 			}
 			pipe := func(to, from net.Conn) func() {
 				return func() {
-					_, _ = io.Copy(to, from) // ends with either side
+					_, _ = io.Copy(to, from) // ends when either side closes
 					to.Close()
 					from.Close()
 				}
@@ -328,8 +328,7 @@ func TestReplicationIDIsHidden(t *testing.T) {
 	}
 }
 
-// A server that does not answer in time gives an error, and what was asked may
-// have happened.
+// A call that times out returns an error, although its op may have taken effect.
 func TestServerThatIsSilent(t *testing.T) {
 	s, err := redisd.Start("127.0.0.1:0")
 	if err != nil {
@@ -357,7 +356,7 @@ func TestServerThatIsSilent(t *testing.T) {
 	})
 }
 
-// Sessions that ask at the same time get no more than there is.
+// Concurrent sessions together get no more slots than the limit.
 func TestSessionsAtTheSameTime(t *testing.T) {
 	const most, sessions, rounds = 20, 8, 60
 	s := installed(t)

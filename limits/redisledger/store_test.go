@@ -17,12 +17,12 @@ import (
 	"sluice.internal/sluice.git/sandbox/redisd"
 )
 
-// server is a Redis of a test.
+// server is a Redis server that a test has started.
 type server struct {
 	addr   string
-	client *redis.Client // of the test, beside the ledger's
-	renew  func()        // gives it a new history, and may cut connections
-	stop   func()        // kills it
+	client *redis.Client // the test's own client, separate from the ledger's
+	renew  func()        // changes the replication ID, and may close connections
+	stop   func()        // kills the server
 	slow   bool
 }
 
@@ -54,7 +54,7 @@ func installed(t testing.TB, args ...string) *server {
 	return start(t, "redis-server", args...)
 }
 
-// valkey starts valkey-server, which understands what redis-server does.
+// valkey starts valkey-server, which is compatible with redis-server.
 func valkey(t testing.TB) *server {
 	t.Helper()
 	return start(t, "valkey-server")
@@ -123,7 +123,7 @@ func eventually(t testing.TB, what string, done func() bool) {
 	}
 }
 
-// store is a ledger on a server as the contract wants it.
+// store adapts a ledger on a server to ledgertest.Store.
 type store struct {
 	*server
 	ledger *Ledger
@@ -146,7 +146,7 @@ func (s *server) open(t testing.TB, name string) *store {
 	return st
 }
 
-// learn waits until the ledger answers, and notes the history that it shows.
+// learn waits until the ledger replies, and records its replication ID.
 func (s *store) learn(t testing.TB) {
 	t.Helper()
 	eventually(t, "the ledger answers", func() bool {
