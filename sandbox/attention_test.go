@@ -31,7 +31,7 @@ func TestAttentionRunning(t *testing.T) {
 		c.sendBatch("wait", 0)
 		waitFor(t, "the request runs", func() bool { return s.Stats().Requests == 2*round+1 })
 		c.attention()
-		// The response first, in a message of its own.
+		// The response comes first, in a message of its own.
 		if got := sprint(c.answer()); got != "[done(fd 002 fd 0)]" {
 			t.Errorf("response %s", got)
 		}

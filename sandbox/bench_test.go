@@ -82,7 +82,7 @@ func BenchmarkThroughput(b *testing.B) {
 	})
 }
 
-// BenchmarkLoopback is the floor for BenchmarkSelectOne: the same bytes with no
+// BenchmarkLoopback is the baseline for BenchmarkSelectOne: the same bytes with no
 // server behind the socket.
 func BenchmarkLoopback(b *testing.B) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")

@@ -35,7 +35,7 @@ func appendBrowse(dst []byte, cols []tsql.Column) []byte {
 			if table == len(tables) {
 				tables = append(tables, n)
 			}
-			table++ // 0 stands for none
+			table++ // table numbers start at 1; 0 means no table
 		}
 		status := byte(0)
 		for _, s := range []struct {
@@ -57,7 +57,7 @@ func appendBrowse(dst []byte, cols []tsql.Column) []byte {
 	}
 	var names []byte
 	for _, t := range tables {
-		names = append(names, 2) // parts
+		names = append(names, 2) // number of name parts
 		for _, part := range []string{t.schema, t.table} {
 			text := tds.AppendUTF16(nil, part)
 			names = append(binary.LittleEndian.AppendUint16(names, uint16(len(text)/2)), text...)

@@ -33,7 +33,7 @@ func TestCursorNamesItsTable(t *testing.T) {
 	}
 }
 
-// R2DBC's driver fetches from a cursor only if something follows its opening.
+// R2DBC's driver fetches from a cursor only if the DONEINPROC of its opening has the MORE bit.
 func TestCursorOpeningIsAStatement(t *testing.T) {
 	s := start(t, Options{Databases: []string{"app1"}})
 	c := connect(t, s, tds.Login7{Database: "app1"})

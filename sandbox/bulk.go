@@ -13,8 +13,8 @@ import (
 // errDiscarded means that the client withdrew a bulk load before its end.
 var errDiscarded = errors.New("sandbox: bulk load taken back by the client")
 
-// bulkLoad answers a bulk-load message: COLMETADATA, rows, DONE (MS-TDS
-// 2.2.6.1). Rows go to the engine as they arrive.
+// bulkLoad handles a bulk-load message: COLMETADATA, rows, DONE (MS-TDS 2.2.6.1). Rows
+// go to the engine as they arrive.
 func (s *session) bulkLoad(h tds.Header, first []byte) error {
 	if s.bulk == "" {
 		return fmt.Errorf("%w: bulk data without INSERT BULK", errProtocol)
@@ -86,9 +86,9 @@ func (s *session) load(ctx context.Context, stmt string, r *bulkReader) (int64, 
 type bulkReader struct {
 	in         *packetReader
 	version    tds.Version
-	encryption byte // as session.encryption
+	encryption byte // same as session.encryption
 
-	last      tds.Header // of the packet read last
+	last      tds.Header // header of the last packet read
 	attention bool       // an attention arrived in the middle of the message
 	buf       []byte     // received bytes; buf[at:] is not yet decoded
 	at        int

@@ -26,7 +26,7 @@ func catalogServer(t *testing.T, product Product) *Server {
 	return s
 }
 
-// outcome is the only value that a query returns, or its error's number.
+// outcome returns a query's single value, or its error number.
 func outcome(ctx context.Context, db *sql.DB, query string) string {
 	var got string
 	err := db.QueryRowContext(ctx, query).Scan(&got)

@@ -14,12 +14,12 @@ import (
 // CatalogFault slows down or fails the statements that read system views. Without Delay,
 // Block or LockTimeout, it only counts them.
 type CatalogFault struct {
-	Database string // whose views are affected; empty: all databases
+	Database string // the database whose views are affected; empty: all
 	View     string // such as "sys.sql_modules"; empty: all but the sys.dm_ views
 
 	Delay       time.Duration
-	Block       bool // until Release, whatever LOCK_TIMEOUT is
-	LockTimeout bool // error 1222, after Delay
+	Block       bool // block until Release, regardless of LOCK_TIMEOUT
+	LockTimeout bool // fail with error 1222, after Delay
 }
 
 func (f CatalogFault) affects(r tsql.CatalogRead) bool {
@@ -35,10 +35,10 @@ type ActiveCatalogFault struct {
 	queries, waiting atomic.Int64
 }
 
-// Release ends the fault, and lets the waiting statements continue. It may be repeated.
+// Release ends the fault, and lets the waiting statements continue. It is idempotent.
 func (a *ActiveCatalogFault) Release() { a.release() }
 
-// Queries is the number of statements that have met the fault.
+// Queries is the number of statements that the fault has affected.
 func (a *ActiveCatalogFault) Queries() int { return int(a.queries.Load()) }
 
 // Waiting is the number of statements that the fault delays or blocks now.

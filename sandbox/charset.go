@@ -33,7 +33,7 @@ func appendChars(dst []byte, s string, collation [5]byte) []byte {
 	return dst
 }
 
-// decodeChars is the text of bytes in the code page of a collation.
+// decodeChars decodes bytes in the code page of a collation.
 func decodeChars(b []byte, collation [5]byte) string {
 	ascii := true
 	for _, c := range b {

@@ -163,7 +163,7 @@ func (c *client) expectEOF() {
 	}
 }
 
-// token is one token of a response, with what it holds.
+// token is one token of a response, with its decoded contents.
 type token struct {
 	kind   tds.Token
 	done   tds.Done
@@ -203,7 +203,7 @@ func find(ts []token, kind tds.Token) *token {
 	return nil
 }
 
-// kinds is the sequence of token types, rows counted once.
+// kinds returns the sequence of token types, with rows counted once.
 func kinds(ts []token) []tds.Token {
 	var ks []tds.Token
 	for _, tk := range ts {

@@ -18,7 +18,7 @@ var fixedSizes = map[tds.TypeID]int{
 // userTypeTimestamp is the user type by which drivers distinguish a rowversion from a binary(8).
 const userTypeTimestamp = 80
 
-// wireColumns are the columns of a result as a client of version v sees them.
+// wireColumns returns the columns of a result as a client of version v sees them.
 func wireColumns(dst []tds.Column, cols []tsql.Column, v tds.Version) []tds.Column {
 	dst = dst[:0]
 	for _, c := range cols {
@@ -46,8 +46,8 @@ func wireColumns(dst []tds.Column, cols []tsql.Column, v tds.Version) []tds.Colu
 	return dst
 }
 
-// withoutNulls are the types of columns that have no NULLs, by nullable type and
-// width: drivers read such values without a length (MS-TDS 2.2.5.4.1).
+// withoutNulls maps a nullable type and its width to the type of a NOT NULL column:
+// drivers read such values without a length (MS-TDS 2.2.5.4.1).
 var withoutNulls = map[tds.TypeInfo]tds.TypeID{
 	{ID: tds.TypeBitN, Size: 1}: tds.TypeBit,
 	{ID: tds.TypeIntN, Size: 1}: tds.TypeInt1, {ID: tds.TypeIntN, Size: 2}: tds.TypeInt2,
@@ -57,8 +57,8 @@ var withoutNulls = map[tds.TypeInfo]tds.TypeID{
 	{ID: tds.TypeDateTimN, Size: 4}: tds.TypeDateTim4, {ID: tds.TypeDateTimN, Size: 8}: tds.TypeDateTime,
 }
 
-// wireType is the type that stands for t in TDS version v: older versions lack
-// some, and the server sends those clients the nearest older type.
+// wireType returns the type that stands for t in TDS version v: older versions lack
+// some types, and the server sends those clients the nearest older type.
 func wireType(t tds.TypeInfo, v tds.Version) tds.TypeInfo {
 	if n, ok := fixedSizes[t.ID]; ok {
 		t.Size = n

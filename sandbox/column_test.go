@@ -6,8 +6,8 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Drivers read the values of a column without NULLs by its fixed type; the
-// variable ones are for columns that may hold NULL.
+// Drivers read a NOT NULL column by its fixed-length type. Variable-length types are
+// for nullable columns.
 func TestColumnsWithoutNullsHaveFixedTypes(t *testing.T) {
 	s, err := Start(Options{})
 	if err != nil {

@@ -15,12 +15,12 @@ import (
 // conn is one TCP connection, from accept to close.
 type conn struct {
 	srv    *Server
-	raw    net.Conn // TCP
+	raw    net.Conn // the underlying TCP connection
 	faults []Fault
 	seen   *witnessed
 
-	stream net.Conn // what packets are read from and written to: TCP or TLS
-	// encrypted: the whole session is inside TLS.
+	stream net.Conn // the connection that carries the packets: TCP or TLS
+	// encrypted means that the whole session uses TLS.
 	encrypted bool
 	mars      bool // all traffic after the login uses SMP frames
 

@@ -19,7 +19,7 @@ type Engine interface {
 type EngineSession interface {
 	Close()
 	Reset(keepTransaction bool)
-	Impersonates() bool // after EXECUTE AS; it cannot be reset then
+	Impersonates() bool // true after EXECUTE AS, when the session cannot be reset
 	Run(ctx context.Context, sql string, sink tsql.Sink) error
 	Execute(ctx context.Context, proc string, params []tsql.Param, sink tsql.Sink) error
 	Begin(isolation byte, name string, sink tsql.Sink) error

@@ -15,7 +15,7 @@ import (
 	"sluice.internal/sluice.git/internal/testing/testwait"
 )
 
-// start starts a server on the T-SQL engine that ends with the test.
+// start starts a server on the T-SQL engine, and closes it when the test ends.
 func start(t testing.TB, o Options) *Server {
 	t.Helper()
 	s, err := Start(o)

@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// The order of tokens around prepared statements is what drivers rely on.
+// Drivers rely on the order of tokens around prepared statements.
 func TestEnginePreparedTokens(t *testing.T) {
 	s := start(t, Options{})
 	c := connect(t, s, tds.Login7{})

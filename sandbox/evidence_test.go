@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// These tests expect what recordings and reports of SQL Server show.
+// These tests expect the behavior that recordings and reports of SQL Server show.
 
 // line prints a response: DONE, PROC (DONEPROC) and IN (DONEINPROC) with
 // status/command/count in hexadecimal, and rows in brackets.

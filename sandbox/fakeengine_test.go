@@ -64,8 +64,8 @@ func (s *fakeSession) Reset(keep bool) {
 func intColumn(name string) []tsql.Column { return []tsql.Column{{Name: name, Type: intType}} }
 
 // Run supports: "select N", "rows N", "wait" (until cancelled), "stream" (rows until cancelled),
-// "print TEXT", "fail", "fatal", "break", "begin", "two", "wide" (a row of NULLs), "" and what
-// tests add.
+// "print TEXT", "fail", "fatal", "break", "begin", "two", "wide" (a row of NULLs), "" and any
+// batches that tests add.
 func (s *fakeSession) Run(ctx context.Context, sql string, sink tsql.Sink) error {
 	word, arg, _ := strings.Cut(sql, " ")
 	n, _ := strconv.ParseInt(arg, 10, 64)
@@ -130,8 +130,8 @@ func (s *fakeSession) Run(ctx context.Context, sql string, sink tsql.Sink) error
 	return nil
 }
 
-// Execute returns the parameters as a row and output parameters as they came;
-// sp_executesql's first two are left out.
+// Execute returns the parameters as a row and output parameters unchanged;
+// sp_executesql's first two parameters are left out.
 func (s *fakeSession) Execute(ctx context.Context, proc string, params []tsql.Param, sink tsql.Sink) error {
 	switch proc {
 	case "sp_executesql":
@@ -203,7 +203,7 @@ func (s *fakeSession) BulkInsert(_ context.Context, stmt string, _ []tsql.Column
 	}
 }
 
-// startFake starts a server on a fake engine that ends with the test.
+// startFake starts a server on a fake engine, and closes it when the test ends.
 func startFake(t testing.TB, o Options) (*Server, *fakeEngine) {
 	t.Helper()
 	e := &fakeEngine{}

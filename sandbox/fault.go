@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// FaultKind is a way to misbehave.
+// FaultKind identifies a way in which the server can misbehave.
 type FaultKind int
 
 // Kinds of faults.
@@ -32,8 +32,8 @@ const (
 	GarbageTokens
 	// DieMidRow resets the connection in the middle of the first row sent.
 	DieMidRow
-	// RejectReset ignores RESETCONNECTION: the session is not reset, and no
-	// ENVCHANGE 18 says it was.
+	// RejectReset ignores RESETCONNECTION: the session is not reset, and no ENVCHANGE 18
+	// is sent.
 	RejectReset
 	// CloseOnReset closes the connection when asked to reset it.
 	CloseOnReset
@@ -71,14 +71,14 @@ type Fault struct {
 	// for as long as they live. 0 means all, those already open included,
 	// until ClearFaults.
 	Connections int
-	Bytes       int           // CutMidRow
-	Delay       time.Duration // LateAnswer
+	Bytes       int           // for CutMidRow: bytes sent before the cut
+	Delay       time.Duration // for LateAnswer: the wait before each request
 	// Detectable exempts TDS 7.1 sessions from RejectReset. They have no reset acknowledgement, so
 	// they could not detect the fault.
 	Detectable bool
 }
 
-// faults is the server's list of faults. Requests look at it without a lock.
+// faults is the server's list of faults. Requests read it without a lock.
 type faults struct {
 	all atomic.Pointer[[]Fault]
 

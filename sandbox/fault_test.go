@@ -15,7 +15,7 @@ func param(name string, t tds.TypeInfo, v tsql.Value) tsql.Param {
 	return tsql.Param{Name: name, Type: t, Value: v}
 }
 
-// expectSilence checks that nothing comes for a while.
+// expectSilence checks that the server sends nothing for a while.
 func (c *client) expectSilence() {
 	c.t.Helper()
 	_ = c.raw.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
@@ -31,7 +31,7 @@ func TestFaultOfNextConnections(t *testing.T) {
 	refused := func() {
 		nc, err := net.Dial("tcp", s.Addr().String())
 		if err != nil {
-			return // the reset was faster
+			return // the reset arrived before Dial returned
 		}
 		defer nc.Close()
 		if _, err := nc.Read(make([]byte, 1)); err == nil {

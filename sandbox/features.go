@@ -45,7 +45,7 @@ func (a *loginAnswer) features() []tds.Feature {
 	return fs
 }
 
-// encryption is the version of column encryption agreed on; 0 is none.
+// encryption returns the negotiated version of column encryption, or 0 for none.
 func (a *loginAnswer) encryption() byte {
 	for _, f := range a.features() {
 		if f.ID == tds.FeatureColumnEncryption {

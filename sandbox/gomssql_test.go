@@ -52,7 +52,7 @@ func TestDriverEncryption(t *testing.T) {
 		}
 		for _, tc := range []struct {
 			encrypt string
-			fails   Encryption // the server setting with which it cannot work
+			fails   Encryption // the server setting with which this case must fail
 			params  []string
 		}{
 			{"disable", EncryptionRequired, nil},

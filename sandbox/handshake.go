@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// handshakeBudget bounds what a client may send during the TLS handshake, in bytes.
+// handshakeBudget bounds the data that a client may send during the TLS handshake, in bytes.
 const handshakeBudget = 64 << 10
 
 // newHandshake returns the handshake settings for a server with these options. cert is nil if it
@@ -25,8 +25,8 @@ func newHandshake(o Options, cert *tls.Certificate) tds.ServerHandshake {
 	return h
 }
 
-// handshake brings a new connection to its LOGIN7: TLS first or PRELOGIN first,
-// encryption as negotiated.
+// handshake runs a new connection's handshake up to the LOGIN7: TLS first or PRELOGIN
+// first, encryption as negotiated.
 func (c *conn) handshake() (*tds.Login7, *packetReader, error) {
 	h := c.srv.handshake
 	h.Shake = func(sec *tls.Conn) error {

@@ -50,7 +50,7 @@ func TestKillStatement(t *testing.T) {
 		{"KILL 52", `[message(6104 "Cannot use KILL to kill your own process.") done(fd 002 fd 0)]`},
 		{"kill 999;", `[message(6106 "Process ID 999 is not an active process ID.") done(fd 002 fd 0)]`},
 		{" Kill 51 ;", "[done(fd 000 fd 0)]"},
-		{"kill", "[done(fd 000 fd 0)]"}, // the fake engine's
+		{"kill", "[done(fd 000 fd 0)]"}, // not a KILL statement, so the fake engine handles it
 	} {
 		if got := sprint(c.batch(tc.sql)); got != tc.want {
 			t.Errorf("%q: %s, want %s", tc.sql, got, tc.want)

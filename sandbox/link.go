@@ -13,7 +13,7 @@ type Link struct{ shape atomic.Pointer[Shape] }
 
 // Shape describes a link's latency and bandwidth.
 type Shape struct {
-	Delay  time.Duration // in each direction
+	Delay  time.Duration // latency in each direction
 	Jitter time.Duration // by how much the delay varies, up and down
 	Rate   int           // bytes per second, per connection and direction; 0: unlimited
 }
@@ -37,12 +37,12 @@ func (l *Link) Late(n int) time.Duration {
 	return max(late, 0)
 }
 
-// linked is a connection over a link. A close is not delayed: the witness counts the clients that
-// have closed, not those whose last packet has arrived.
+// linked is a connection over a link. A close is not delayed: the server's connection counter
+// (witness) counts the clients that have closed, not those whose last packet has arrived.
 type linked struct {
 	*net.TCPConn
 	link *Link
-	done <-chan struct{} // ends every wait
+	done <-chan struct{} // closed to interrupt all delays
 	hang *hang
 }
 

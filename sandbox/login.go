@@ -13,7 +13,7 @@ import (
 	"sluice.internal/sluice.git/tds/smp"
 )
 
-// errNoSession means that a login has been answered and no session follows.
+// errNoSession means that a login was refused or redirected, so no session follows.
 var errNoSession = errors.New("sandbox: login refused or routed elsewhere")
 
 // authenticator is an Engine with logins of its own, those of CREATE LOGIN.
@@ -141,7 +141,7 @@ func (c *conn) verifyToken(a *loginAnswer, s *SSPI) (user string, err error) {
 	return user, err
 }
 
-// open makes the session and answers the login.
+// open creates the session and sends the login response.
 func (c *conn) open(a *loginAnswer, r *packetReader, user string, account Login) (*session, error) {
 	l := a.login
 	ses := newSession(c, r, a.version)
@@ -204,7 +204,7 @@ func (c *conn) grantPacketSize(asked int) int {
 	return min(max(asked, tds.MinPacketSize), limit)
 }
 
-// stall reads and drops what the client sends until the connection ends.
+// stall reads and discards the client's input until the connection ends.
 func (c *conn) stall(r *packetReader) error {
 	for {
 		if _, _, err := r.next(); err != nil {

@@ -16,12 +16,12 @@ const progName = "Microsoft SQL Server\x00\x00"
 // latin1 is SQL_Latin1_General_CP1_CI_AS, the server's collation.
 var latin1 = [5]byte{0x09, 0x04, 0xD0, 0x00, 0x34}
 
-// loginAnswer builds the server's answers to one LOGIN7.
+// loginAnswer builds the server's responses to one LOGIN7.
 type loginAnswer struct {
 	conn    *conn
 	login   *tds.Login7
 	version tds.Version
-	initial []byte // state, for session recovery
+	initial []byte // initial session state, for session recovery
 	resumed recovery
 }
 
@@ -30,14 +30,14 @@ func (a *loginAnswer) message(dst []byte, number int32, class byte, text string)
 	return e.Append(dst, a.version)
 }
 
-// finish sends an answer after which the server closes.
+// finish sends a final response, after which the server closes the connection.
 func (a *loginAnswer) finish(tokens []byte) error {
 	c := a.conn
 	if err := c.send(0, tokens); err != nil {
 		return err
 	}
-	// Closing with unread input would reset the connection, and the client
-	// might lose the answer: give it a moment to close its end first.
+	// Closing with unread input would reset the connection, and the client might lose the
+	// response. Give the client a moment to close its end first.
 	_ = c.raw.SetReadDeadline(time.Now().Add(lingerTime))
 	if t, ok := c.raw.(interface{ CloseWrite() error }); ok {
 		_ = t.CloseWrite()
@@ -46,7 +46,7 @@ func (a *loginAnswer) finish(tokens []byte) error {
 	return errNoSession
 }
 
-// lingerTime is how long a connection stays half open after a final answer.
+// lingerTime is how long a connection stays half open after a final response.
 const lingerTime = time.Second
 
 // failure sends ERROR tokens and DONE, and counts a failed login.
@@ -68,14 +68,14 @@ func (a *loginAnswer) noDatabase(user string) error {
 	return a.failure(a.message(b, 18456, 14, loginFailedText(user)))
 }
 
-// refuse answers a login past MaxConnections, which the witness has counted.
+// refuse rejects a login beyond MaxConnections. The refusal has already been counted.
 func (a *loginAnswer) refuse() error {
 	b := a.message(nil, 17809, 20, fmt.Sprintf("Could not connect because the maximum number of '%d' user connections has already been reached. The system administrator can use sp_configure to increase the maximum value. The connection has been closed.", a.conn.srv.opts.MaxConnections))
 	return a.finish(tds.Done{Status: tds.DoneError}.Append(b, a.version))
 }
 
-// success is the answer to a login that succeeds, in the order in which SQL
-// Server gives it.
+// success returns the response to a successful login, with the tokens in SQL Server's
+// order.
 func (a *loginAnswer) success(packetSize int) []byte {
 	b := a.conn.srv.appendPartner(a.greeting(packetSize))
 	if features := a.features(); len(features) > 0 {
@@ -109,7 +109,7 @@ func (a *loginAnswer) recovers() bool {
 	return asked && a.version.AtLeast(tds.V74) && !a.conn.srv.opts.NoSessionRecovery
 }
 
-// route sends the client to another server; the client closes.
+// route redirects the client to another server. The client then closes the connection.
 func (a *loginAnswer) route(to tds.Routing) error {
 	b := a.greeting(tds.DefaultPacketSize)
 	b = tds.EnvChange{Type: tds.EnvRouting, Routing: to}.Append(b)
