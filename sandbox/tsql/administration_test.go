@@ -64,7 +64,7 @@ func TestSchemaLocks(t *testing.T) {
 	} {
 		expect(t, reader, step[0], step[1])
 	}
-	// The transaction ends after the reader's rows were made.
+	// The transaction ends after the reader's rows have been generated.
 	e.SetCatalogHook(func(context.Context, []CatalogRead) error {
 		migration.rollbackAll()
 		return nil

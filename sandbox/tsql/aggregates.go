@@ -63,7 +63,7 @@ func (o *onlyOne) Step(_ *sqlite.FunctionContext, args []driver.Value) error {
 	err := errf(512, "Subquery returned more than 1 value. This is not permitted when the subquery follows =, !=, <, <= , >, >= or when the subquery is used as an expression.").terminates()
 	id, _ := args[0].(int64)
 	if v, ok := o.eng.runs.Load(id); ok {
-		v.(*execution).err = err //nolint:forcetypeassert // nothing else is in it
+		v.(*execution).err = err //nolint:forcetypeassert // the map holds only executions
 	}
 	return err
 }
@@ -72,7 +72,7 @@ func (o *onlyOne) WindowInverse(*sqlite.FunctionContext, []driver.Value) error {
 func (o *onlyOne) WindowValue(*sqlite.FunctionContext) (driver.Value, error)   { return o.v, nil }
 func (o *onlyOne) Final(*sqlite.FunctionContext)                               {}
 
-// scalarSQL is the text of a subquery that stands for its only value.
+// scalarSQL returns the SQLite text that evaluates q as a scalar subquery.
 func scalarSQL(q *query) string {
 	if q.single {
 		return "(" + q.sql + ")"

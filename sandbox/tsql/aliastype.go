@@ -90,7 +90,7 @@ func (s *Session) eachAlias(f func(t *aliasType)) {
 	})
 }
 
-// typeRows are those of sys.types.
+// typeRows returns the rows of sys.types.
 func typeRows(s *Session) (rows [][]Value) {
 	row := func(name string, id, user int64, t typ, null bool) []Value {
 		precision, scale := t.digits()
@@ -134,7 +134,7 @@ func (t typ) digits() (precision, scale Value) {
 		return int64(sysTypeOf(t).precision), int64(4)
 	case t.kind == kDateTime:
 		return int64(23), int64(3)
-	case t.kind == kTime, t.kind == kDateTime2, t.kind == kDateTimeOffset: // 16, 27 and 34 with seven digits
+	case t.kind == kTime, t.kind == kDateTime2, t.kind == kDateTimeOffset: // precision 16, 27 and 34 at scale 7
 		p := sysTypeOf(t).precision - 7 + int(t.scale)
 		if t.scale == 0 {
 			p-- // no decimal point

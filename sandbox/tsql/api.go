@@ -15,10 +15,10 @@ type Column struct {
 	Type     tds.TypeInfo
 	Nullable bool
 	Identity bool
-	// Computed: an expression and not a column of a table.
+	// Computed is set for an expression, as opposed to a column of a table.
 	Computed   bool
 	RowVersion bool
-	Base       *BaseColumn // of results that name their origin, such as those of cursors
+	Base       *BaseColumn // set in results that report their source columns, such as cursor results
 	Default    bool        // in a table-valued parameter: rows omit the value, and the default applies
 }
 
@@ -82,7 +82,7 @@ type EnvKind byte
 const (
 	EnvDatabase  EnvKind = 1
 	EnvLanguage  EnvKind = 2
-	EnvCollation EnvKind = 7 // to the server's only collation
+	EnvCollation EnvKind = 7 // always changes to the server's only collation
 	EnvBegin     EnvKind = 8
 	EnvCommit    EnvKind = 9
 	EnvRollback  EnvKind = 10
@@ -106,9 +106,9 @@ type Done struct {
 	Nested   bool // the statement is part of a procedure, a trigger or dynamic SQL
 }
 
-// Sink receives what a batch produces, in order. It is called from the
-// goroutine that called Run, never concurrently. An error of Row or Columns
-// (the client is gone) ends the batch.
+// Sink receives the output of a batch, in order. It is called from the goroutine
+// that called Run, never concurrently. An error from Row or Columns (the client is
+// gone) ends the batch.
 type Sink interface {
 	Columns([]Column) error
 	Row([]Value) error // the slice is reused after the call
@@ -126,7 +126,7 @@ type LoginOptions struct {
 	AppName, HostName        string
 	ProcessID                uint32
 	ANSIDefaults             bool // fODBC or fOLEDB of LOGIN7
-	// ExecuteOnly is a login without VIEW DEFINITION: the text of every module is
+	// ExecuteOnly marks a login without VIEW DEFINITION: the text of every module is
 	// NULL, and HAS_PERMS_BY_NAME reports no permission but EXECUTE.
 	ExecuteOnly bool
 	// HideTables omits tables and views from the catalog views, with their triggers and
@@ -134,7 +134,7 @@ type LoginOptions struct {
 	HideTables bool
 	Master     MasterAccess
 	Contained  bool // the user is authenticated by Database, not by the server
-	// Replica is the server that the session is on; nil: the engine's own.
+	// Replica is the server that the session is on; nil means the engine's own server.
 	Replica *Replica
 }
 
@@ -147,7 +147,7 @@ type LoginOptions struct {
 //
 //	func (s *Session) Close()                      // rolls back, drops temp tables
 //	func (s *Session) Reset(keepTransaction bool)  // sp_reset_connection
-//	func (s *Session) Impersonates() bool          // which nobody can reset
+//	func (s *Session) Impersonates() bool          // if so, it cannot be reset
 //	func (s *Session) Run(ctx context.Context, sql string, sink Sink) error           // SQLBatch
 //	func (s *Session) Execute(ctx context.Context, proc string, params []Param, sink Sink) error // RPC
 //	func (s *Session) Begin(isolation byte, name string, sink Sink) error            // TM requests

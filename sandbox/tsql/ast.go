@@ -68,11 +68,11 @@ type (
 		style expr
 		try   bool
 		parse bool // PARSE, TRY_PARSE
-		using expr // its culture
+		using expr // the culture argument of PARSE
 	}
 	funcExpr struct {
 		name     string   // upper case, dbo. kept for user functions
-		written  []string // its parts as written
+		written  []string // the name's parts as written
 		args     []expr
 		distinct bool
 		over     *overClause
@@ -80,7 +80,7 @@ type (
 		line     int32
 	}
 	overClause struct {
-		name      string // of the WINDOW clause
+		name      string // a window name from the WINDOW clause
 		partition []expr
 		order     []orderItem
 		frame     string
@@ -100,7 +100,7 @@ type selectStmt struct {
 	order     []orderItem
 	offset    expr
 	fetch     expr
-	into      *tableName // of the first query specification
+	into      *tableName // INTO target of the first query specification
 	as        *forClause // FOR XML or FOR JSON
 	recursion *int64     // OPTION (MAXRECURSION n)
 }
@@ -197,7 +197,7 @@ type (
 		target   tableName
 		cols     []string
 		output   *outputClause
-		source   *selectStmt // nil with defaults or exec
+		source   *selectStmt // nil for DEFAULT VALUES and INSERT ... EXEC
 		defaults bool
 		exec     *execStmt
 	}
@@ -304,7 +304,7 @@ type (
 	}
 	throwStmt struct {
 		stmtPos
-		number, msg, state expr // all nil to throw again
+		number, msg, state expr // all nil for a rethrow
 	}
 	waitStmt struct {
 		stmtPos

@@ -19,7 +19,7 @@ type (
 		nullSet      bool
 		identity     bool
 		seed, inc    int64
-		wideSeed     *big.Int // beyond bigint; seed is 0 then
+		wideSeed     *big.Int // a seed too large for bigint; seed is then 0
 		deflt        expr
 		defltName    string
 		defltText    string
@@ -44,7 +44,7 @@ type (
 	}
 	alterTableStmt struct {
 		stmtPos
-		indexOptions // of REBUILD
+		indexOptions // options of REBUILD
 		name         tableName
 		add          []columnDef
 		addCons      []constraintDef
@@ -66,7 +66,7 @@ type (
 		what   string // TABLE, VIEW, PROCEDURE, TRIGGER, INDEX, DATABASE, SCHEMA
 		exists bool
 		names  []tableName
-		on     []tableName // of indexes
+		on     []tableName // DROP INDEX: the table of each index
 	}
 	createIndexStmt struct {
 		stmtPos

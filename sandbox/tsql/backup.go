@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// backupStmt is BACKUP DATABASE or RESTORE DATABASE. A backup is an unlisted copy of the
-// database that ends with the engine; no file is written.
+// backupStmt is BACKUP DATABASE or RESTORE DATABASE. A backup is an unlisted copy
+// of the database that lasts until the engine is closed; no file is written.
 type backupStmt struct {
 	stmtPos
 	name, device        string
@@ -179,7 +179,7 @@ func copyObject(o any, d *database) any {
 	return o
 }
 
-// copied returns a changed shallow copy.
+// copied returns a shallow copy of original, after applying change to the copy.
 func copied[T any](original *T, change func(*T)) *T {
 	next := *original
 	change(&next)

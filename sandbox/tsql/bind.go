@@ -263,7 +263,7 @@ func (c *compiler) bindCase(x *caseExpr, sc *scope) (*bexpr, error) {
 	return c.choose(conds, append(vals, els))
 }
 
-// alike converts expressions to their common type, and returns it.
+// alike converts expressions to their common type, and returns that type.
 func (c *compiler) alike(all []*bexpr) (t typ, err error) {
 	t = tNull
 	for _, x := range all {
@@ -277,7 +277,8 @@ func (c *compiler) alike(all []*bexpr) (t typ, err error) {
 	return t, nil
 }
 
-// choose is the value of the first true condition, or the last value.
+// choose returns an expression that yields the value for the first true condition, or
+// else the last value.
 func (c *compiler) choose(conds, vals []*bexpr) (*bexpr, error) {
 	nullable := slices.ContainsFunc(vals, func(v *bexpr) bool { return v.nullable })
 	t, err := c.alike(vals)

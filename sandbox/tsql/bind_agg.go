@@ -233,7 +233,7 @@ func (c *compiler) stringAgg(x *funcExpr, args []*bexpr, sc *scope, over string)
 	return c.newLeaf("group_concat("+c.sqlOf(a)+","+c.sqlOf(args[1])+order+")"+over, r, true), nil
 }
 
-// deviation binds VAR, VARP, STDEV and STDEVP from sums.
+// deviation binds VAR, VARP, STDEV and STDEVP by computing them from sums.
 func (c *compiler) deviation(name string, a *bexpr, over string) (*bexpr, error) {
 	f, err := c.coerce(a, tFloat)
 	if err != nil {

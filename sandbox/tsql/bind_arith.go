@@ -17,7 +17,7 @@ func (c *compiler) refit(e *bexpr, t typ) *bexpr {
 	})
 }
 
-// arith is an arithmetic, bitwise or string operation.
+// arith binds an arithmetic, bitwise or string operation.
 func (c *compiler) arith(op string, l, r *bexpr) (*bexpr, error) {
 	if l.t.isNull() && r.t.isNull() {
 		return constant(nil, tInt), nil
@@ -115,7 +115,7 @@ func (c *compiler) concat(l, r *bexpr) (*bexpr, error) {
 	}), nil
 }
 
-// variable is the variable-length sibling of a fixed string type.
+// variable returns the variable-length counterpart of a fixed-length string type.
 func variable(t typ) typ {
 	switch t.kind {
 	case kChar:
@@ -256,7 +256,7 @@ func intOp(op string, a, b int64, t typ) (Value, error) {
 	return intRange(n, tBigInt, overflowType(t))
 }
 
-// overflowType makes intRange report 8115 for small integer arithmetic.
+// overflowType returns the type that intRange checks the result of integer arithmetic against.
 func overflowType(t typ) typ { return t }
 
 func moneyOp(op string, a, b Money, t typ) (Value, error) {

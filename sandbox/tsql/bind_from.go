@@ -123,7 +123,7 @@ func (n tableName) full() string {
 	return strings.Join(parts, ".")
 }
 
-// addSource enters a source into sc and returns its text in FROM.
+// addSource adds a source to sc and returns its text for the FROM clause.
 func (c *compiler) addSource(sc *scope, alias string, name tableName, sql string, cols []scol, t *table) string {
 	src := &source{alias: strings.ToLower(alias), shown: cmp.Or(alias, name.name), name: name, sql: c.alias(), table: t}
 	if src.alias == "" {
@@ -255,7 +255,7 @@ func (c *compiler) funcTableSQL(x *funcTable, sc *scope) (string, error) {
 	return "", errNoObject(x.of.full())
 }
 
-// key is a text that is equal for equal expressions in one scope, or "".
+// key returns a string that is the same for equal expressions in one scope, or "" if e has none.
 func (c *compiler) key(e expr, sc *scope) string {
 	switch x := e.(type) {
 	case *litExpr:
@@ -343,12 +343,13 @@ func (c *compiler) keys(tag string, sc *scope, list ...expr) string {
 	return b.String() + ")"
 }
 
-// hasAggregate reports an aggregate function outside of subqueries and OVER.
+// hasAggregate reports whether e calls an aggregate function, outside subqueries and OVER.
 func hasAggregate(e expr) bool {
 	return calls(e, func(x *funcExpr) bool { return aggregateNames[x.name] && x.over == nil })
 }
 
-// calls reports whether an expression calls a function that matches meant, outside of subqueries.
+// calls reports whether an expression calls a function for which meant returns true,
+// outside of subqueries.
 func calls(e expr, meant func(*funcExpr) bool) bool {
 	any := func(list ...expr) bool {
 		for _, x := range list {

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// ordinal reports that e is the position of one of n columns.
+// ordinal returns a column's index if e is the position of one of n columns, as in ORDER BY 2.
 func ordinal(e expr, n int) (int, bool) {
 	if l, ok := e.(*litExpr); ok && l.kind == tokInt {
 		i, err := strconv.Atoi(l.text)
@@ -15,7 +15,7 @@ func ordinal(e expr, n int) (int, bool) {
 	return 0, false
 }
 
-// shows reports whether a column of a table is among those of the result.
+// shows reports whether the table column e is in the query's select list.
 func (q *query) shows(e *bexpr) bool {
 	return slices.ContainsFunc(q.cols, func(o outCol) bool { return o.e != nil && o.e.sql == e.sql })
 }

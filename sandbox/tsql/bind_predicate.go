@@ -97,7 +97,7 @@ func (c *compiler) bindIn(x *inExpr, sc *scope) (*bexpr, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A plain list of values of the column's class: one IN.
+	// If the values have the column's storage class, use a single SQLite IN.
 	if len(l.leaves) > 0 && len(list) > 3 {
 		var sqls []string
 		t := l.t
@@ -136,7 +136,7 @@ func (c *compiler) bindIn(x *inExpr, sc *scope) (*bexpr, error) {
 	return p, nil
 }
 
-// inSubquery is "l IN (sub)".
+// inSubquery binds "l IN (sub)".
 func (c *compiler) inSubquery(l *bexpr, sub *selectStmt, sc *scope) (*bexpr, error) {
 	q, err := c.selectSQL(sub, sc, false)
 	if err != nil {

@@ -25,7 +25,7 @@ type outCol struct {
 	assign   string
 	op       string
 	version  bool        // a rowversion
-	base     *BaseColumn // under SET NO_BROWSETABLE ON
+	base     *BaseColumn // set only under SET NO_BROWSETABLE ON
 }
 
 // colNames is "c1,c2,...".
@@ -51,8 +51,8 @@ func (c *compiler) selectSQL(sel *selectStmt, parent *scope, exists bool) (*quer
 	return c.querySQL(sel, parent, exists, false)
 }
 
-// querySQL is selectSQL; raw makes the leaves of the items the columns, for
-// items that Go evaluates.
+// querySQL is like selectSQL. With raw, the query returns the leaves of the select
+// items as its columns, so that Go can evaluate the items.
 func (c *compiler) querySQL(sel *selectStmt, parent *scope, exists, raw bool) (*query, error) {
 	if sel.as != nil {
 		return c.formattedSQL(sel, parent)
@@ -81,7 +81,7 @@ func (c *compiler) querySQL(sel *selectStmt, parent *scope, exists, raw bool) (*
 	return q, nil
 }
 
-// statementSQL binds the query of a statement: one without FROM is left to Go.
+// statementSQL binds a statement's top-level query. A query without FROM is evaluated in Go.
 func (c *compiler) statementSQL(sel *selectStmt, raw bool) (*query, error) {
 	if len(sel.ctes) == 0 {
 		c.top, _ = sel.body.(*querySpec)
@@ -314,7 +314,7 @@ func (c *compiler) bindItems(spec *querySpec, sc *scope, q *query) error {
 	return nil
 }
 
-// rawItems makes the leaves of all items the columns of q.
+// rawItems replaces the columns of q by the leaves of all its select items.
 func (c *compiler) rawItems(q *query) {
 	for _, col := range q.cols {
 		q.raw = appendLeaves(q.raw, col.e.leaves)

@@ -25,7 +25,7 @@ type database struct {
 	created    time.Time
 	state      atomic.Int64 // stateOnline and so on
 	single     atomic.Bool  // SINGLE_USER
-	aliases    atomic.Bool  // it has, or had, types of CREATE TYPE ... FROM
+	aliases    atomic.Bool  // the database has, or had, alias types (CREATE TYPE ... FROM)
 	accounts   []*account
 	properties []property
 	schemas    map[string]int
@@ -88,7 +88,7 @@ type check struct {
 	enforcement
 }
 
-// enforcement is what ALTER TABLE ... CHECK and NOCHECK set.
+// enforcement is the constraint state that ALTER TABLE ... CHECK and NOCHECK set.
 type enforcement struct {
 	disabled  bool
 	untrusted bool // existing rows may not have been checked
@@ -103,13 +103,13 @@ type foreignKey struct {
 	enforcement
 }
 
-// identity generates identity values; rollbacks do not undo that.
+// identity generates identity values; a rollback does not return them.
 type identity struct {
 	mu        sync.Mutex
 	seed, inc int64
 	last      int64
 	used      bool
-	base      *big.Int // a seed beyond bigint, which the others are relative to; of table variables only
+	base      *big.Int // a seed too large for bigint, which the other fields are relative to; table variables only
 }
 
 // nextAs returns the next value converted to the column's type.
@@ -131,7 +131,7 @@ func (i *identity) next() int64 {
 	return i.last
 }
 
-// see notes an explicit value.
+// see records an explicitly inserted identity value.
 func (i *identity) see(n int64) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -310,7 +310,7 @@ func (t *table) col(name string) (int, *column) {
 	return -1, nil
 }
 
-// scols are the columns as a source of a query.
+// scols returns the table's columns in the form that a query source uses.
 func (t *table) scols() []scol {
 	cols := make([]scol, len(t.cols))
 	for i, c := range t.cols {
@@ -356,7 +356,7 @@ func storeName(id int64, session bool) string {
 	return "main.t" + strconv.FormatInt(id, 10)
 }
 
-// tempTable is a #table of a session, made at a nesting level.
+// tempTable is a session's #table, with the nesting level at which it was created.
 type tempTable struct {
 	t     *table
 	level int
@@ -373,7 +373,7 @@ func (s *Session) lookup(f *frame, n tableName) (*table, *view, error) {
 		return nil, nil, abortf(1087, `Must declare the table variable "%s".`, n.name).class(15).state(2)
 	}
 	if n.schema == "" && n.db == "" && f != nil && f.trigger != nil {
-		if t := f.tables[strings.ToLower(n.name)]; t != nil { // inserted, deleted
+		if t := f.tables[strings.ToLower(n.name)]; t != nil { // a trigger's inserted or deleted table
 			return t, nil, nil
 		}
 	}

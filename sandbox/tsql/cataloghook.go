@@ -11,8 +11,8 @@ type CatalogRead struct {
 	View     string // in lower case, such as sys.sql_modules
 }
 
-// CatalogHook is called once for each statement that reads system views, before its
-// first row. The rows are those from before the call. It may wait, until ctx ends.
+// CatalogHook is called once for each statement that reads system views, before its first
+// row. The rows are generated before the call. The hook may block until ctx ends.
 // ErrLockTimeout fails the statement with error 1222; another error ends the request.
 type CatalogHook func(ctx context.Context, reads []CatalogRead) error
 

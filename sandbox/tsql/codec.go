@@ -44,7 +44,7 @@ func storeClass(t typ) string {
 var guidOrder = [16]int{10, 11, 12, 13, 14, 15, 8, 9, 7, 6, 5, 4, 3, 2, 1, 0}
 
 // encode turns a value into its stored form: integers, money and times are
-// integers, decimals and uniqueidentifiers blobs that sort like their values.
+// integers, decimals and uniqueidentifiers are blobs that sort like their values.
 func encode(v Value, t typ) driver.Value {
 	switch x := v.(type) {
 	case nil:
@@ -143,8 +143,8 @@ func decode(v driver.Value, t typ) Value {
 	return v
 }
 
-// collate compares strings as SQL_Latin1_General_CP1_CI_AS does, roughly:
-// without case, trailing blanks ignored.
+// collate compares strings as SQL_Latin1_General_CP1_CI_AS does, roughly: ignoring
+// case and trailing spaces.
 func collate(a, b string) int {
 	a, b = strings.TrimRight(a, " "), strings.TrimRight(b, " ")
 	for a != "" && b != "" {
@@ -176,7 +176,7 @@ func compare(a, b Value) int {
 		y, _ := b.(string)
 		return collate(x, y)
 	case bool:
-		y, _ := toInt(b) // a bit is compared with integers as they are
+		y, _ := toInt(b) // the integer is not converted to a bit for the comparison
 		return order(boolInt(x), y)
 	case int64:
 		y, _ := toInt(b)

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// ectx is what the evaluation of an expression can see.
+// ectx is the context in which an expression is evaluated.
 type ectx struct {
 	ctx  context.Context
 	s    *Session
@@ -24,7 +24,7 @@ type leaf struct {
 	slot int
 	sql  string
 	t    typ
-	col  int // of a row-bound expression: index of the column
+	col  int // column index, if the expression is bound to a row
 }
 
 // bexpr is a bound expression. It can always be computed in Go from its leaves;
@@ -49,8 +49,8 @@ type site struct {
 	e *bexpr
 }
 
-// compiler turns one statement into SQLite text. A parameter ?1 is the number
-// of the execution, the others are the values of params.
+// compiler turns one statement into SQLite text. Parameter ?1 is the execution's
+// ID; the other parameters are the values of params.
 type compiler struct {
 	s       *Session
 	f       *frame
@@ -61,11 +61,11 @@ type compiler struct {
 	nalias  int
 	tables  []*table // tables read
 	catalog []CatalogRead
-	// virtual: a virtual table is read, for which SQLite takes a snapshot of all tables.
+	// virtual is set if a virtual table is read, for which SQLite takes a snapshot of all tables.
 	virtual bool
-	// sources are those of base tables, by their names in SQLite's text.
+	// sources holds the base table sources, by their names in the SQLite text.
 	sources map[string]*source
-	top     *querySpec // of the statement itself
+	top     *querySpec // the statement's top-level query
 	// recursion is the value of OPTION (MAXRECURSION), or nil.
 	recursion *int64
 }
@@ -129,8 +129,8 @@ func appendLeaves(list, more []*leaf) []*leaf {
 	return list
 }
 
-// sqlOf is the SQLite text that computes e in its stored form: itself if there
-// is one, a parameter if it is the same for all rows, else a call back to Go.
+// sqlOf is the SQLite text that computes e in its stored form: e.sql if set, a
+// parameter if the value is the same for all rows, or else a callback to Go.
 func (c *compiler) sqlOf(e *bexpr) string {
 	if e.sql != "" {
 		return e.sql
@@ -165,7 +165,7 @@ func (c *compiler) collated(e *bexpr) string {
 
 // source is a table, view, subquery or function in a FROM clause.
 type source struct {
-	alias string // as the statement calls it, lower case
+	alias string // the name that the statement uses, in lower case
 	shown string // the alias in its original case
 	name  tableName
 	sql   string // SQLite alias
@@ -182,7 +182,7 @@ type scol struct {
 	nullable bool
 	identity bool
 	version  bool // a rowversion
-	node     bool // of nodes()
+	node     bool // an element returned by nodes()
 	sql      string
 	index    int
 }
@@ -195,7 +195,7 @@ type scope struct {
 	grouped bool
 	inAgg   int
 	groups  []groupKey
-	// aggregates: forbidden (WHERE, ON) when false.
+	// aggregates is false where aggregate functions are forbidden (WHERE, ON).
 	aggregates bool
 }
 

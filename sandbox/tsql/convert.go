@@ -12,7 +12,7 @@ import (
 	"unicode/utf8"
 )
 
-// convOpts are what a conversion depends on besides the types.
+// convOpts are the settings that affect a conversion.
 type convOpts struct {
 	style      int
 	dateFormat string // mdy, dmy, ymd, ...
@@ -240,7 +240,7 @@ func roundSignificant(x float64, digits int) float64 {
 	return r
 }
 
-// expo writes an exponent with three digits.
+// expo pads the exponent in s to three digits.
 func expo(s string) string {
 	m, e, _ := strings.Cut(s, "e")
 	return m + "e" + e[:1] + strings.Repeat("0", max(0, 3-len(e[1:]))) + e[1:]

@@ -24,7 +24,7 @@ func code1252(r rune) (byte, bool) {
 	return '?', false
 }
 
-// to1252 replaces what code page 1252 cannot hold by question marks.
+// to1252 replaces characters outside code page 1252 with question marks.
 func to1252(s string) string {
 	ascii := true
 	for i := range len(s) {

@@ -11,10 +11,10 @@ import (
 type culture struct {
 	name             string
 	months, days     []string // nil: English
-	short, long      string   // dates, as patterns of .NET
+	short, long      string   // date patterns in .NET syntax
 	point, thousands string
-	money            string // n stands for the number
-	order            string // of the parts of a date
+	money            string // currency pattern; n stands for the number
+	order            string // order of day, month and year
 }
 
 var cultures = []culture{
@@ -38,10 +38,10 @@ var cultures = []culture{
 	},
 }
 
-// languageCultures belong to the languages of SET LANGUAGE.
+// languageCultures maps the languages of SET LANGUAGE to culture names.
 var languageCultures = map[string]string{"us_english": "en-US", "British": "en-GB", "Deutsch": "de-DE", "Français": "fr-FR", "Español": "es-ES", "Italiano": "it-IT"}
 
-// cultureOf is the named culture, or for NULL that of the session.
+// cultureOf returns the named culture, or the session's culture if name is NULL.
 func (x *ectx) cultureOf(name Value) (*culture, error) {
 	want := str(name)
 	if want == "" && x.s != nil {
@@ -91,7 +91,7 @@ func (c *culture) neutral(s string, to typ) string {
 	return s
 }
 
-// parseText is PARSE of a text.
+// parseText implements PARSE for the string s.
 func (x *ectx) parseText(s string, from, to typ, named Value) (Value, error) {
 	c, err := x.cultureOf(named)
 	if err != nil {

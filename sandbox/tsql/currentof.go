@@ -57,7 +57,7 @@ func (r *runner) withKeys(x *queryStmt) (*queryStmt, *table) {
 	if t == nil {
 		return nil, nil
 	}
-	spec := *x.sel.body.(*querySpec)   //nolint:forcetypeassert // keyedTable has looked
+	spec := *x.sel.body.(*querySpec)   //nolint:forcetypeassert // keyedTable has checked the type
 	from := spec.from[0].(*namedTable) //nolint:forcetypeassert // as above
 	name := from.alias
 	if name == "" {

@@ -45,19 +45,19 @@ const (
 	rowMissing = 2
 )
 
-// cursor is an API server cursor. One over a table with a key keeps the keys and
-// reads the rows as they are fetched; any other keeps the rows.
+// cursor is an API server cursor. A cursor over a table with a key stores the keys
+// and reads the rows as they are fetched. Any other cursor stores the rows.
 type cursor struct {
 	cols    []Column
 	scroll  int64
 	concur  int64
-	keys    [][]Value // or nil
-	rows    [][]Value // if there are no keys
+	keys    [][]Value // nil if the cursor stores rows
+	rows    [][]Value // used only if keys is nil
 	table   *table
-	row     *selectStmt // one row of the query by its key, whose values are @key1, @key2, ...
+	row     *selectStmt // selects one row by its key, passed as @key1, @key2, ...
 	keyCols []*column
-	vars    map[string]*localVar // of the query
-	first   int                  // of the rows fetched last, from 1; 0: before the first row
+	vars    map[string]*localVar // the query's variables
+	first   int                  // 1-based position at which the last fetch began; 0: before the first row
 	fetched int
 }
 
@@ -114,8 +114,8 @@ func (c *cursor) move(how, at, n int) (adjusted bool) {
 	return adjusted
 }
 
-// openCursor makes a cursor of a query. A nil cursor without an error means
-// that the text is not a query.
+// openCursor opens a cursor over a query. A nil cursor without an error means that
+// the text is not a query.
 func (r *runner) openCursor(sql string, params []procParam, args []procArg, scroll, concur int64) (*cursor, error) {
 	f := &frame{s: r.s, vars: map[string]*localVar{}}
 	if err := r.bindArgs("sp_cursoropen", f, params, args); err != nil {
@@ -204,7 +204,7 @@ func (t *table) primary() *index {
 	return nil
 }
 
-// keepKeys runs a query for the keys of its rows alone.
+// keepKeys runs a query and stores only the keys of its rows in c.
 func (r *runner) keepKeys(c *cursor, t *table, sel *selectStmt) error {
 	spec := *sel.body.(*querySpec)
 	from := spec.from[0].(*namedTable)
@@ -281,7 +281,7 @@ func (t *table) base(o outCol) *BaseColumn {
 	return &BaseColumn{Expression: true}
 }
 
-// describeCursor begins the result that shows rows of a cursor.
+// describeCursor begins the result set for a cursor's rows.
 func (r *runner) describeCursor(c *cursor) error {
 	cols := append([]Column(nil), c.cols...)
 	for i := range cols {

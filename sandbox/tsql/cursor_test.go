@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// seen keeps the events of a request.
+// seen records the events of a request.
 type seen struct {
 	discard
 	columns  []Column
@@ -158,7 +158,7 @@ func TestKeysetCursorSeesChanges(t *testing.T) {
 	}
 }
 
-// ODBC's call of a procedure yields a handle, which sp_execute takes.
+// ODBC's procedure call through sp_prepexecrpc returns a handle that sp_execute accepts.
 func TestPrepExecRPC(t *testing.T) {
 	c := newCaller(t)
 	c.run("CREATE PROCEDURE p @a int, @b int = 5, @c int OUTPUT AS BEGIN SET @c = @a * @b RETURN @a END")

@@ -46,7 +46,7 @@ var (
 	baseDate         = minSmallDateTime
 )
 
-// fitTime rounds t to the precision of type to. from is for the message.
+// fitTime rounds t to the precision of type to. from is used in the error message.
 func fitTime(t time.Time, from, to typ) (Value, error) {
 	switch to.kind {
 	case kDate:
@@ -75,7 +75,7 @@ func fitTime(t time.Time, from, to typ) (Value, error) {
 	return roundTime(t, to.scale), nil // datetimeoffset
 }
 
-// wall drops the zone and keeps the clock.
+// wall drops the time zone and keeps the wall-clock time.
 func wall(t time.Time) time.Time {
 	return time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), time.UTC)
 }

@@ -20,7 +20,7 @@ func parseTime(s, order string, style int) (time.Time, bool) {
 	return p.parse()
 }
 
-// timeParser reads date parts, a clock and a zone in the forms that T-SQL takes.
+// timeParser reads date parts, a time of day and a zone in the forms that T-SQL accepts.
 type timeParser struct {
 	s       string
 	order   string
@@ -136,7 +136,7 @@ func (p *timeParser) date(s string) bool {
 			p.d = n[i]
 		}
 	}
-	if len(parts[2]) == 4 && p.order[2] != 'y' { // ymd order with the year last
+	if len(parts[2]) == 4 && p.order[2] != 'y' { // a four-digit last part is the year, whatever DATEFORMAT says
 		p.y, p.m, p.d = n[2], n[0], n[1]
 	}
 	return true
@@ -231,7 +231,7 @@ func (p *timeParser) clock(s string) bool {
 	return true
 }
 
-// tooPrecise reports seconds with more than three decimals, which datetime refuses.
+// tooPrecise reports whether the seconds have more than three decimals, which datetime rejects.
 func tooPrecise(s string) bool {
 	_, seconds, ok := strings.Cut(s[strings.LastIndexByte(s, ':')+1:], ".")
 	if !ok || !strings.Contains(s, ":") {

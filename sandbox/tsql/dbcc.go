@@ -131,7 +131,7 @@ func (r *runner) largestIdentity(t *table) (string, error) {
 	if err != nil || len(row) == 0 || row[0] == nil {
 		return "NULL", err
 	}
-	return row[0].(string), nil //nolint:forcetypeassert // the query makes it text
+	return row[0].(string), nil //nolint:forcetypeassert // the query returns text
 }
 
 // reseed makes the next identity value follow n, or be n if none was generated yet.
@@ -180,7 +180,7 @@ func (r *runner) kill(x *killStmt) error {
 	return nil
 }
 
-// sessionInfo is what is known of a session.
+// sessionInfo looks up a session by its ID.
 func (e *Engine) sessionInfo(id int64) (SessionInfo, bool) {
 	for _, i := range e.sessionInfos() {
 		if int64(i.ID) == id {
@@ -190,8 +190,8 @@ func (e *Engine) sessionInfo(id int64) (SessionInfo, bool) {
 	return SessionInfo{}, false
 }
 
-// openTransaction is DBCC OPENTRAN: the session whose transaction is the oldest, as
-// far as that is known.
+// openTransaction runs DBCC OPENTRAN. It reports the first listed session with an
+// open transaction in the current database as the oldest.
 func (r *runner) openTransaction() {
 	for _, i := range r.s.eng.sessionInfos() {
 		if i.OpenTransactions > 0 && i.Database == r.s.db.name {

@@ -26,8 +26,8 @@ func (d *database) checkOnline() error {
 	return nil
 }
 
-// closeDatabase puts a database that no session uses into a state in which none can enter.
-// With evict, it ends the other sessions. If it returns false, the state is unchanged.
+// closeDatabase puts an unused database into a state that keeps sessions out. With
+// evict, it ends the other sessions. If it returns false, the state is unchanged.
 func (r *runner) closeDatabase(d *database, state int64, evict bool) bool {
 	e := r.s.eng
 	evict = evict && e.opts.Kill != nil

@@ -29,7 +29,7 @@ type cursorStmt struct {
 	global bool     // local cursors are ignored
 	how    int      // FETCH: fetchNext and so on
 	n      expr     // FETCH ABSOLUTE or RELATIVE
-	into   []string // FETCH: variables, nil to send the row
+	into   []string // FETCH INTO variables; nil: send the row to the client
 }
 
 func (p *parser) startsCursor() bool {

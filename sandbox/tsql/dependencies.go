@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// dependencyRows are those of sys.sql_expression_dependencies: what the text of
-// each view, procedure, function and trigger reads, changes or calls.
+// dependencyRows returns the rows of sys.sql_expression_dependencies: the objects
+// that each view, procedure, function and trigger reads, changes or calls.
 func dependencyRows(s *Session) (rows [][]Value) {
 	for _, module := range moduleRows(s) {
 		toks, err := tokenize(str(module[1]), true)

@@ -8,16 +8,16 @@ import (
 // SQLite needs two steps for some queries: an inner query computes the select list and the sort
 // keys, and an outer query does the rest.
 
-// enclosed are the names of what an inner query computes.
+// enclosed describes an inner query's columns, and the outer query that selects from them.
 type enclosed struct {
-	items  []selectItem // of the outer query
+	items  []selectItem // select list of the outer query
 	order  []orderItem
-	names  []string // of all columns of the inner query
-	titles []string // of the items, as the client sees them
+	names  []string // generated names of all columns of the inner query
+	titles []string // column names that the client sees
 	extra  []selectItem
 }
 
-// enclose prepares the outer query. It binds the inner one for its columns only.
+// enclose prepares the outer query. It binds the inner one only to find its columns.
 func (c *compiler) enclose(inner *querySpec, outer *scope, order []orderItem) (*enclosed, error) {
 	bare := *inner
 	bare.top, bare.distinct = nil, false
@@ -53,7 +53,7 @@ func (c *compiler) enclose(inner *querySpec, outer *scope, order []orderItem) (*
 	return e, nil
 }
 
-// derived is the inner query as a table of the outer one.
+// derived returns the inner query as a derived table for the outer one.
 func (e *enclosed) derived(specs []*querySpec) *derivedTable {
 	var body queryExpr
 	for _, spec := range specs {
@@ -97,7 +97,7 @@ func (c *compiler) outerSQL(e *enclosed, spec *querySpec, outer *scope, sel *sel
 	return q, nil
 }
 
-// tiesSQL binds TOP ... WITH TIES: the rows that rank among the first.
+// tiesSQL binds TOP ... WITH TIES: it selects rows by their rank.
 func (c *compiler) tiesSQL(spec *querySpec, outer *scope, sel *selectStmt, exists, raw bool) (*query, error) {
 	if len(sel.order) == 0 {
 		return nil, abortf(1062, "The TOP N WITH TIES clause is not allowed without a corresponding ORDER BY clause.").class(15)
@@ -108,7 +108,7 @@ func (c *compiler) tiesSQL(spec *querySpec, outer *scope, sel *selectStmt, exist
 	}
 	table := e.derived([]*querySpec{spec})
 	if spec.distinct {
-		table.sel.body.(*querySpec).distinct = true //nolint:forcetypeassert // of one spec
+		table.sel.body.(*querySpec).distinct = true //nolint:forcetypeassert // derived was given a single spec
 	}
 	ranked := &querySpec{
 		items: []selectItem{{e: &starExpr{}}, {e: &funcExpr{name: "RANK", over: &overClause{order: e.order}}}, {e: &funcExpr{name: "COUNT_BIG", args: []expr{&starExpr{}}, over: &overClause{}}}},

@@ -17,7 +17,7 @@ import (
 
 // Options configures an Engine; the zero value is usable.
 type Options struct {
-	// Databases exist besides master, tempdb, model and msdb.
+	// Databases are created in addition to master, tempdb, model and msdb.
 	Databases []string
 	// ServerName is @@SERVERNAME; default SANDBOX.
 	ServerName string
@@ -47,7 +47,7 @@ type SessionInfo struct {
 	Login, Host, Program   string
 	Status                 string // running or sleeping
 	Database               string
-	Isolation              byte // as in TM requests: 2 is READ COMMITTED
+	Isolation              byte // numbered as in transaction-manager requests: 2 is READ COMMITTED
 	OpenTransactions       int
 	LastRequest            time.Time
 	TextSize               int64
@@ -65,11 +65,11 @@ type Engine struct {
 	drv     *sqlite.Driver
 	dir     string
 	dsn     string
-	writer  chan struct{} // holds a token while nobody writes
+	writer  chan struct{} // write lock: contains a token while no session is writing
 	runs    sync.Map      // int64 -> *execution
 	nextRun atomic.Int64
 	nextTx  atomic.Uint64
-	version atomic.Uint64 // rowversion
+	version atomic.Uint64 // rowversion counter
 	locks   appLocks
 	plans   planCache
 	started time.Time
@@ -142,7 +142,7 @@ func execute(c driver.Conn, sql string) error {
 	return err
 }
 
-// register gives the SQLite driver our functions and collation.
+// register registers the engine's functions and collation with the SQLite driver.
 func (e *Engine) register() error {
 	var failed error
 	for name, f := range e.aggregates() {
@@ -177,8 +177,8 @@ func (e *Engine) HasDatabase(name string) bool {
 	return d != nil && d.checkOnline() == nil
 }
 
-// NewSession begins a session; an empty database is master. The session must
-// be used by one goroutine at a time and be closed.
+// NewSession begins a session; an empty database name means master. The session
+// must be used by one goroutine at a time and be closed.
 func (e *Engine) NewSession(spid int, o LoginOptions) (*Session, error) {
 	name := o.Database
 	if name == "" {
@@ -251,7 +251,7 @@ func (e *Engine) run(args []driver.Value) (*execution, int64, error) {
 	return ex, n, nil
 }
 
-// sinkRow is the SQLite function sink(run, columns...): a row of the result.
+// sinkRow is the SQLite function sink(run, columns...), which receives one result row.
 func (e *Engine) sinkRow(_ *sqlite.FunctionContext, args []driver.Value) (driver.Value, error) {
 	id, _ := args[0].(int64)
 	v, ok := e.runs.Load(id)

@@ -17,16 +17,16 @@ const (
 type sqlError struct {
 	msg  Message
 	ends severity
-	// terminated: the server adds INFO 3621 (statement terminated).
+	// terminated makes the server add INFO 3621 (statement terminated).
 	terminated bool
-	// raised: by RAISERROR or THROW, which XACT_ABORT treats differently.
+	// raised marks an error from RAISERROR or THROW, which XACT_ABORT treats differently.
 	raised bool
-	throws bool // by THROW: ends the batch
+	throws bool // raised by THROW, which ends the batch
 }
 
 func (e *sqlError) Error() string { return fmt.Sprintf("%d: %s", e.msg.Number, e.msg.Text) }
 
-// numberOf is the number of an error that the client sees, 0 for any other.
+// numberOf returns the SQL error number of err, or 0 if err is not a SQL error.
 func numberOf(err error) int32 {
 	var e *sqlError
 	if errors.As(err, &e) {

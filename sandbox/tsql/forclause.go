@@ -6,8 +6,8 @@ import "strings"
 type forClause struct {
 	json       bool
 	mode       string // AUTO, PATH or RAW
-	element    string // of each row in XML
-	root       string // "" is none
+	element    string // name of each row's XML element
+	root       string // name of the root element; "": none
 	nulls      bool   // INCLUDE_NULL_VALUES
 	bare       bool   // WITHOUT_ARRAY_WRAPPER
 	subelement bool   // ELEMENTS
@@ -76,7 +76,7 @@ const (
 func (c *compiler) formattedSQL(sel *selectStmt, parent *scope) (*query, error) {
 	plain := *sel
 	plain.as = nil
-	c.top = nil // its rows are needed in SQLite
+	c.top = nil // SQLite must compute the rows, even without FROM
 	q, err := c.querySQL(&plain, parent, false, false)
 	if err != nil {
 		return nil, err

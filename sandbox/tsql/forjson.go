@@ -19,7 +19,7 @@ func (f *forClause) writeJSON(cols []outCol, rows [][]Value) (Value, error) {
 	}
 	sep := "."
 	if f.mode == "AUTO" {
-		sep = "\x00" // names are taken as they are
+		sep = "\x00" // do not split the names
 	}
 	if f.nest.names != nil {
 		if err := f.writeNested(&b, cols, rows, 0); err != nil {
@@ -101,13 +101,13 @@ func jsonText(v Value, col *outCol) (string, error) {
 // floatText is a float as the server writes it in JSON and XML.
 func floatText(f float64) string {
 	text := fmt.Sprintf("%.15e", f)
-	if i := len(text) - 2; text[i-1] == '+' || text[i-1] == '-' { // three digits of exponent
+	if i := len(text) - 2; text[i-1] == '+' || text[i-1] == '-' { // pad the exponent to three digits
 		text = text[:i] + "0" + text[i:]
 	}
 	return text
 }
 
-// isoTime is a date or time in the form of ISO 8601, without a fraction of zeros.
+// isoTime formats a date or time as ISO 8601, and omits a zero fraction.
 func isoTime(x time.Time, t typ) string {
 	switch t.kind {
 	case kDate:
@@ -120,7 +120,7 @@ func isoTime(x time.Time, t typ) string {
 	return x.Format("2006-01-02T15:04:05.9999999")
 }
 
-// quoteJSON is a string in JSON; the server escapes the slash, too.
+// quoteJSON quotes s as a JSON string. Like SQL Server, it also escapes slashes.
 func quoteJSON(s string) string {
 	var b strings.Builder
 	e := json.NewEncoder(&b)

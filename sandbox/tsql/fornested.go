@@ -9,8 +9,8 @@ import (
 // nesting describes how FOR JSON AUTO nests the rows of joined tables: the table whose column comes
 // first contains the next table.
 type nesting struct {
-	names  []string // of the tables, from the outermost on
-	levels []int    // of the columns
+	names  []string // table names, outermost first
+	levels []int    // nesting level of each column
 }
 
 // nesting returns the zero value if a column comes from a source other than a table.

@@ -7,13 +7,13 @@ import (
 
 // scalarFunc is a built-in function over plain values.
 type scalarFunc struct {
-	min, max int // arguments; max < 0: any number
-	// args are the parameter types, the last one repeated: s any string (kept),
-	// n nvarchar(max), i int, b bigint, f float, a anything as it is.
+	min, max int // number of arguments; max < 0: no limit
+	// args has one letter per parameter type, and the last repeats: s is any string
+	// (unconverted), n nvarchar(max), i int, b bigint, f float, and a any type (unconverted).
 	args    string
 	typ     func(args []*bexpr) typ
-	nulls   bool // called with NULL arguments; else the result is NULL
-	never   bool // never NULL
+	nulls   bool // accepts NULL arguments; otherwise one makes the result NULL
+	never   bool // the result is never NULL
 	changes bool // a different value for every row
 	eval    func(x *ectx, v []Value, t []typ) (Value, error)
 }

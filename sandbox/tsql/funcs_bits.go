@@ -18,7 +18,7 @@ func bitsOf(v Value, t typ) []byte {
 	return binary.BigEndian.AppendUint64(nil, uint64(num(v)))[8-size:]
 }
 
-// ofBits is the value of a type that has these bytes.
+// ofBits converts bytes, most significant first, to a value of type t.
 func ofBits(b []byte, t typ) Value {
 	switch {
 	case t.isBinary():
@@ -60,7 +60,7 @@ func bitFuncs(m map[string]scalarFunc) {
 		}
 		return int64(n), nil
 	}}
-	// place finds a bit; the lowest is that of the last byte.
+	// place returns a bit's byte index and mask. Bit 0 is in the last byte.
 	place := func(b []byte, at int64) (i int, mask byte, err error) {
 		if at < 0 || at >= int64(8*len(b)) {
 			return 0, 0, errf(50000, "The value has no bit %d.", at)

@@ -280,7 +280,7 @@ func dateTrunc(part string, t time.Time) time.Time {
 		return time.Date(y, m, 1, 0, 0, 0, 0, loc)
 	case "week":
 		return time.Date(y, m, d-int(t.Weekday()), 0, 0, 0, 0, loc)
-	case "iso_week": // it begins on Monday
+	case "iso_week": // an ISO week begins on Monday
 		return time.Date(y, m, d-(int(t.Weekday())+6)%7, 0, 0, 0, 0, loc)
 	case "hour":
 		return t.Truncate(time.Hour)
@@ -367,7 +367,7 @@ func dateFuncs(m map[string]scalarFunc) {
 		if err != nil {
 			return nil, abortf(289, "Cannot construct data type time, some of the arguments have values which are not valid.")
 		}
-		return timeOfDay(d.(time.Time)), nil //nolint:forcetypeassert // that function makes them
+		return timeOfDay(d.(time.Time)), nil //nolint:forcetypeassert // the call above returns a time.Time
 	}}
 	zoneFuncs(m)
 }

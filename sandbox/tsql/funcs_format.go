@@ -21,7 +21,7 @@ func formatFunc(x *ectx, v []Value, t []typ) (Value, error) {
 	}
 	if d, ok := v[0].(time.Time); ok {
 		if t[0].kind == kTime && strings.ContainsAny(strings.ReplaceAll(f, `\`, ""), ":.") && !strings.Contains(f, `\`) {
-			return nil, nil // .NET requires these to be escaped in TimeSpan patterns
+			return nil, nil // .NET requires these characters to be escaped in TimeSpan patterns
 		}
 		switch f {
 		case "d":

@@ -112,8 +112,8 @@ func identify(o any) (id int64, name string) {
 	return 0, ""
 }
 
-// objectRow is the row of sys.objects of the object whose id is v[0], in the
-// current database or, if v[1] is given, in that one.
+// objectRow returns the sys.objects row of the object with ID v[0], in database
+// v[1] if given, or else in the current database.
 func (s *Session) objectRow(v []Value) []Value {
 	d := s.db
 	if len(v) > 1 {
@@ -134,7 +134,7 @@ func (s *Session) objectRow(v []Value) []Value {
 	return nil
 }
 
-// schemaName is the schema with an id in the current database.
+// schemaName returns the name of the schema with the given ID in the current database.
 func (s *Session) schemaName(id Value) Value {
 	s.eng.cat.mu.RLock()
 	defer s.eng.cat.mu.RUnlock()

@@ -10,7 +10,7 @@ import (
 // mostUnpacked is the maximum size of a DECOMPRESS result, in bytes.
 const mostUnpacked = 64 << 20
 
-// packingFuncs are COMPRESS, DECOMPRESS, which use gzip, and random bytes.
+// packingFuncs adds COMPRESS and DECOMPRESS, which use gzip, and CRYPT_GEN_RANDOM.
 func packingFuncs(m map[string]scalarFunc) {
 	whole := fixed(typ{kind: kVarBinary, size: maxSize})
 	m["COMPRESS"] = scalarFunc{1, 1, "a", whole, false, false, false, func(_ *ectx, v []Value, t []typ) (Value, error) {
@@ -20,7 +20,7 @@ func packingFuncs(m map[string]scalarFunc) {
 		}
 		var b bytes.Buffer
 		w := gzip.NewWriter(&b)
-		if _, err := w.Write(data.([]byte)); err != nil { //nolint:forcetypeassert // convert makes them
+		if _, err := w.Write(data.([]byte)); err != nil { //nolint:forcetypeassert // convert returns []byte here
 			return nil, err
 		}
 		err = w.Close()

@@ -128,7 +128,7 @@ func (s *Session) tableProperty(t *table, name string) Value {
 	return nil
 }
 
-// allColumns are the arguments of a call, where * stands for all columns in CHECKSUM.
+// allColumns returns a call's arguments, with the * in CHECKSUM expanded to all columns.
 func allColumns(name string, args []expr, sc *scope) []expr {
 	if _, star := args0(args).(*starExpr); !star || sc == nil || name != "CHECKSUM" && name != "BINARY_CHECKSUM" {
 		return args

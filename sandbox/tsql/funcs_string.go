@@ -33,7 +33,7 @@ func subString(s string, start, length int, t typ) string {
 	return cutString(rest, length, t)
 }
 
-// charIndex is the position of a in s from start on, without case.
+// charIndex returns the position of a in s, searching from start and ignoring case.
 func charIndex(a, s string, start int) int64 {
 	ra, rs := []rune(strings.ToLower(a)), []rune(strings.ToLower(s))
 	if len(ra) == 0 {
@@ -327,7 +327,7 @@ func dataLength(v Value, t typ) Value {
 
 // soundex is the code by which SOUNDEX finds names that sound alike.
 func soundex(s string) string {
-	const codes = "01230120022455012623010202" // of A to Z
+	const codes = "01230120022455012623010202" // codes of A to Z
 	code := []byte("0000")
 	n := 0
 	last := byte('0')

@@ -206,7 +206,7 @@ func errorFuncs(m map[string]scalarFunc) {
 	})
 }
 
-// bindSessionContext binds SESSION_CONTEXT, typed as the value it finds.
+// bindSessionContext binds SESSION_CONTEXT, whose type is that of the stored value.
 func bindSessionContext(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 	if err := argCount(x, 1, 1); err != nil {
 		return nil, err
@@ -217,7 +217,7 @@ func bindSessionContext(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 	}
 	t := nvarchar(4000)
 	if len(arg.leaves) == 0 {
-		v, err := arg.eval(c.s.newECtx(nil, c.f)) //nolint:staticcheck // evaluates a name, nothing that waits
+		v, err := arg.eval(c.s.newECtx(nil, c.f)) //nolint:staticcheck // evaluating the name never blocks
 		if err != nil {
 			return nil, err
 		}

@@ -4,8 +4,8 @@ import (
 	"strings"
 )
 
-// function is a user-defined function. It returns a value, the rows of a query,
-// or those that its body puts into a table variable.
+// function is a user-defined function. It returns a value, the rows of a query, or
+// the rows that its body puts into a table variable.
 type function struct {
 	id     int64
 	db     *database
@@ -22,7 +22,7 @@ type function struct {
 type returnsClause struct {
 	value    typ
 	query    *selectStmt      // RETURN (SELECT ...)
-	variable string           // of the table that the body fills
+	variable string           // name of the table variable that the body fills
 	rows     *createTableStmt // that table's definition
 }
 
@@ -128,7 +128,7 @@ func (r *runner) createFunction(x *createFunctionStmt) error {
 		id: r.s.eng.cat.newID(), db: d, schema: orDBO(x.name.schema), name: x.name.name,
 		params: x.params, returnsClause: x.returns, body: x.body, text: x.text, module: newModule(x.hidden),
 	}
-	if old, ok := r.s.eng.cat.get(d, f.schema, f.name).(*function); ok { // altered
+	if old, ok := r.s.eng.cat.get(d, f.schema, f.name).(*function); ok { // ALTER of an existing function
 		f.id, f.dates = old.id, old.dates
 	}
 	return r.s.write(r.ctx, true, func(*store) error {
@@ -137,7 +137,7 @@ func (r *runner) createFunction(x *createFunctionStmt) error {
 	})
 }
 
-// nameOf makes a name of its parts as written.
+// nameOf builds a tableName from the parts of a multi-part name.
 func nameOf(parts []string) (n tableName) {
 	for i, part := range parts {
 		switch len(parts) - i {

@@ -23,7 +23,7 @@ func (c *compiler) bindCall(f *function, x *funcExpr, sc *scope) (*bexpr, error)
 	}), nil
 }
 
-// functionArgs gives the arguments the types of the parameters.
+// functionArgs converts the arguments to the types of the parameters.
 func (c *compiler) functionArgs(f *function, args []*bexpr) ([]*bexpr, error) {
 	if len(args) != len(f.params) {
 		if len(args) < len(f.params) {
@@ -70,7 +70,7 @@ func (c *compiler) tableCallSQL(f *function, x *funcTable, args []*bexpr, sc *sc
 	return c.addRows(sc, alias, c.sqlOf(rows), cols), nil
 }
 
-// columns are those of the rows that f returns.
+// columns returns the result columns of a table-valued function.
 func (f *function) columns(s *Session) ([]scol, error) {
 	if f.rows != nil {
 		cols := make([]scol, len(f.rows.cols))

@@ -27,7 +27,7 @@ func (p *parser) groupBy() (groupClause, error) {
 	return sets, nil
 }
 
-// maxGroupingSets is the server's own limit.
+// maxGroupingSets is SQL Server's limit.
 const maxGroupingSets = 4096
 
 func (p *parser) cross(a, b groupClause) (groupClause, error) {
@@ -91,7 +91,7 @@ func (p *parser) groupPart() ([]expr, error) {
 		if err == nil && p.op(")") && (p.isOp(",") || p.isOp(")") || p.cur().kind != tokOp) {
 			return list, nil
 		}
-		p.i = start // (a + b) * c
+		p.i = start // backtrack: the parenthesis began an expression such as (a + b) * c
 	} else {
 		p.i = start
 	}

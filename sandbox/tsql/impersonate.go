@@ -3,7 +3,7 @@ package tsql
 // principal is the user that a session acts as. Any name is accepted as a user and a login.
 type principal struct {
 	name  string
-	login bool // else a user of the database
+	login bool // false for a database user
 }
 
 // asStmt is EXECUTE AS, SETUSER or REVERT.

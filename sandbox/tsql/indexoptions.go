@@ -41,7 +41,7 @@ func (t *table) rebuild(ignoreDuplicates bool) {
 // ignoredRow is the rowid of a row that IGNORE_DUP_KEY has discarded.
 const ignoredRow = -1
 
-// onConflict returns the clauses with which SQLite's INSERT discards such rows.
+// onConflict returns the clauses with which SQLite's INSERT discards duplicates for IGNORE_DUP_KEY.
 func (w *rowWriter) onConflict() (sql string) {
 	for _, k := range w.t.keys {
 		if w.mayIgnore && k.unique && k.ignoreDuplicates && k.filter == "" {

@@ -103,8 +103,8 @@ func bindJSONQuery(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 	return e, nil
 }
 
-// bindJSONModify binds JSON_MODIFY(text, path, value): NULL removes, and a path
-// that begins with append adds to an array.
+// bindJSONModify binds JSON_MODIFY(text, path, value): a NULL value removes the
+// key, and a path that begins with append adds to an array.
 func bindJSONModify(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 	if err := argCount(x, 3, 3); err != nil {
 		return nil, err
@@ -236,8 +236,8 @@ func (p *parser) jsonColumn() (selectItem, error) {
 	return selectItem{e: &castExpr{e: f, t: t}, alias: name}, nil
 }
 
-// openJSONSQL binds the rows of OPENJSON: those of an array or of an object's
-// members. For the columns of WITH an object is one row.
+// openJSONSQL binds the rows of OPENJSON: one per array element or object member.
+// With a WITH clause, an object is one row.
 func (c *compiler) openJSONSQL(x *funcTable, args []*bexpr, sc *scope) (string, error) {
 	if len(args) < 1 || len(args) > 2 {
 		return "", errSyntax("OPENJSON")

@@ -28,8 +28,8 @@ const (
 type token struct {
 	kind       tokKind
 	text       string
-	upper      string // of identifiers and operators
-	start, end int    // bytes in the source
+	upper      string // text in upper case, for identifiers and operators
+	start, end int    // byte offsets in the source
 	line       int32
 }
 
@@ -89,7 +89,7 @@ func (l *lexer) skipSpace() error {
 	return nil
 }
 
-// skipComment steps over a comment; they nest.
+// skipComment steps over a comment; comments can nest.
 func (l *lexer) skipComment() error {
 	depth := 0
 	line := l.line
@@ -261,7 +261,7 @@ func (l *lexer) number() tokKind {
 		if p < len(l.src) && (l.src[p] == '+' || l.src[p] == '-') {
 			p++
 		}
-		// T-SQL takes "1e" for 1e0.
+		// T-SQL reads "1e" as 1e0.
 		if p >= len(l.src) || isDigit(l.src[p]) || !isWordByte(l.src[p]) {
 			kind = tokFloat
 			for p < len(l.src) && isDigit(l.src[p]) {

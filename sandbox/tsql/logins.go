@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// credentials are what a login of CREATE LOGIN connects with.
+// credentials are the password and settings of a login created by CREATE LOGIN.
 type credentials struct {
 	password, database, language string
 	disabled                     bool
@@ -61,8 +61,8 @@ func (c *credentials) apply(o loginOptions) {
 	}
 }
 
-// Authenticate checks the password of a login that CREATE LOGIN made, and returns its
-// default database. A newPassword that is not nil replaces a correct password.
+// Authenticate checks the password of a login that CREATE LOGIN made, and returns its default
+// database. If the password is correct and newPassword is not nil, it changes the password.
 func (e *Engine) Authenticate(user, password string, newPassword *string) (database string, ok bool) {
 	e.cat.mu.Lock()
 	defer e.cat.mu.Unlock()

@@ -19,7 +19,7 @@ import (
 //	= 1 | x   a row; … stands for any text, and "= ..." for rows that vary
 //	> text    a message
 //	! 208 no  an error, with its number
-//	~         this server lacks it, and must say where to go instead
+//	~         unsupported here; the error must name a server that supports it
 //
 // Comment lines begin with #.
 type manualEntry struct {
@@ -56,8 +56,8 @@ func readManual(t *testing.T, file string) (list []manualEntry) {
 	return list
 }
 
-// printed records an answer in the lines of the manual, with values as sqlcmd
-// prints them.
+// printed records a response in the line format of manualEntry, with values as
+// sqlcmd prints them.
 type printed struct {
 	recorder
 	lines []string
@@ -124,7 +124,7 @@ func sqlcmdText(v Value, t typ) string {
 	return show(v)
 }
 
-// answer runs a batch and returns the lines of its answer.
+// answer runs a batch and returns the lines of its response.
 func answer(t *testing.T, s *Session, sql string) []string {
 	t.Helper()
 	p := &printed{}
@@ -134,8 +134,8 @@ func answer(t *testing.T, s *Session, sql string) []string {
 	return p.lines
 }
 
-// compare returns "" if the answer is the manual's. It checks only the columns and messages that
-// the manual names.
+// compare returns "" if the response matches the manual's. It checks only the
+// columns and messages that the manual names.
 func (e manualEntry) compare(got []string) string {
 	named := strings.Join(e.answer, "\n")
 	var seen []string

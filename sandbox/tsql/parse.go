@@ -38,7 +38,7 @@ func parseWith(src string, quotedIDs bool, vars []string, types func(tableName) 
 	return p.statements(func() bool { return false })
 }
 
-// statements parses until the end of input or until stop.
+// statements parses until the end of input or until stop returns true.
 func (p *parser) statements(stop func() bool) ([]stmt, error) {
 	var list []stmt
 	for {

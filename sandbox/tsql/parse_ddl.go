@@ -198,7 +198,7 @@ func (p *parser) moduleOptions() (hidden bool, err error) {
 			}
 			p.advance() // CALLER, SELF, OWNER or a name
 		default:
-			for p.cur().kind == tokIdent && !p.is("AS") && !p.is("BEGIN") && !p.is("RETURN") || p.isOp("=") { // RETURNS NULL ON NULL INPUT, INLINE = ON
+			for p.cur().kind == tokIdent && !p.is("AS") && !p.is("BEGIN") && !p.is("RETURN") || p.isOp("=") { // options such as RETURNS NULL ON NULL INPUT, INLINE = ON
 				p.advance()
 			}
 		}

@@ -4,8 +4,8 @@ import (
 	"strings"
 )
 
-// written parses what INSERT, UPDATE, DELETE and MERGE begin with: TOP, the table that is written
-// to, after an optional keyword, and hints.
+// written parses the common start of INSERT, UPDATE, DELETE and MERGE: TOP, an
+// optional keyword, the target table and its hints.
 func (p *parser) written(word string) (top *topClause, target tableName, err error) {
 	if top, err = p.topClause(); err != nil {
 		return nil, target, err

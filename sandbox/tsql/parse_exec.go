@@ -4,7 +4,7 @@ import (
 	"strings"
 )
 
-// odbcCall parses {call p(args)} and {? = call p(args)} without markers.
+// odbcCall parses {call p(args)} and {? = call p(args)} without parameter markers.
 func (p *parser) odbcCall() (stmt, error) {
 	at := p.at()
 	p.advance()

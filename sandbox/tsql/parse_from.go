@@ -168,7 +168,7 @@ func (p *parser) tablePrimary() (tableRef, error) {
 	return t, p.tableHints()
 }
 
-// startsHint reports the old form of a hint without WITH: t (NOLOCK).
+// startsHint reports whether an old-style hint without WITH follows, as in t (NOLOCK).
 func (p *parser) startsHint() bool {
 	switch p.peek(1).upper {
 	case "NOLOCK", "HOLDLOCK", "UPDLOCK", "ROWLOCK", "TABLOCK", "TABLOCKX", "READPAST", "XLOCK", "PAGLOCK", "READUNCOMMITTED", "READCOMMITTED":

@@ -12,7 +12,7 @@ type (
 		clauses []mergeClause
 		output  *outputClause
 	}
-	// mergeClause is a WHEN with what it does.
+	// mergeClause is a WHEN clause and its action.
 	mergeClause struct {
 		rows     mergeRows
 		cond     expr

@@ -258,7 +258,7 @@ func (p *parser) columnOrFunc() (expr, error) {
 	parts := []string{first}
 	for p.isOp(".") {
 		if p.startsMethod(0) && !strings.EqualFold(first, "dbo") {
-			break // postfix parses it
+			break // leave the method call to parser.postfix
 		}
 		p.advance()
 		if p.op("*") {

@@ -94,7 +94,7 @@ func (p *parser) keywordStatement(t *token) (s stmt, known bool, err error) {
 	return s, known, err
 }
 
-// simpleStatement parses the statements without structure.
+// simpleStatement parses the statements that have a trivial syntax.
 func (p *parser) simpleStatement(t *token) (s stmt, known bool, err error) {
 	at := p.at()
 	switch t.upper {

@@ -161,7 +161,7 @@ func (p *parser) signedInt() (int64, error) {
 	return n, nil
 }
 
-// seed parses an identity seed, which is wide if bigint cannot hold it.
+// seed parses an identity seed. It is returned in wide if bigint cannot hold it.
 func (p *parser) seed() (n int64, wide *big.Int, err error) {
 	sign := ""
 	if p.op("-") {

@@ -2,15 +2,15 @@ package tsql
 
 import "strings"
 
-// MasterAccess is what a login may do in master.
+// MasterAccess is a login's level of access to master.
 type MasterAccess int
 
 // Levels of access to master.
 const (
 	// MasterFull is the same access as in any other database.
 	MasterFull MasterAccess = iota
-	// MasterGuest is that of an ordinary login on SQL Server: the catalog views work,
-	// but list no user objects, and HAS_PERMS_BY_NAME reports no permission.
+	// MasterGuest is the access of an ordinary login on SQL Server: the catalog views
+	// work, but list no user objects, and HAS_PERMS_BY_NAME reports no permission.
 	MasterGuest
 	// MasterDenied makes any reference to master fail with error 916.
 	MasterDenied

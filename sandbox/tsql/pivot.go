@@ -76,7 +76,7 @@ func (c *compiler) pivotSQL(x *pivotTable, sc *scope) (string, error) {
 	return c.derivedSQL(&derivedTable{sel: &selectStmt{body: spec}, alias: x.alias}, sc)
 }
 
-// rest are the columns of the source that are not among used, which must exist.
+// rest returns the source's columns except those named in used. Every name in used must exist.
 func (x *pivotTable) rest(sc *scope, used []string) ([]expr, error) {
 	left := map[string]bool{}
 	for _, name := range used {

@@ -14,7 +14,7 @@ type account struct {
 	role        bool
 	members     []string
 	created     time.Time
-	credentials // of a login
+	credentials // logins only
 }
 
 // principalStmt is CREATE, ALTER or DROP of a LOGIN, USER or ROLE.
@@ -23,7 +23,7 @@ type principalStmt struct {
 	verb, kind, name string
 	exists           bool
 	renamed          string
-	member           string // ALTER ROLE
+	member           string // the member that ALTER ROLE adds or drops
 	add              bool
 	login            loginOptions
 }
@@ -79,7 +79,7 @@ func find(list []*account, name string) int {
 
 var (
 	fixedRoles       = []string{"public", "db_owner", "db_datareader", "db_datawriter", "db_ddladmin", "db_accessadmin", "db_securityadmin", "db_backupoperator", "db_denydatareader", "db_denydatawriter"}
-	fixedRoleIDs     = []int64{16384, 16390, 16391, 16387, 16385, 16386, 16389, 16392, 16393} // of all but public
+	fixedRoleIDs     = []int64{16384, 16390, 16391, 16387, 16385, 16386, 16389, 16392, 16393} // IDs of fixedRoles, except public
 	fixedServerRoles = []string{"public", "sysadmin", "serveradmin", "securityadmin", "setupadmin", "processadmin", "diskadmin", "dbcreator", "bulkadmin"}
 )
 
@@ -162,7 +162,7 @@ func (s *Session) accountRows(list []*account, kind string) (rows [][]Value) {
 	return rows
 }
 
-// memberRows are pairs of the ids of a role and of a member of it.
+// memberRows returns a (role ID, member ID) row for each role membership.
 func (s *Session) memberRows(list []*account, principals [][]Value) (rows [][]Value) {
 	id := func(name string) Value {
 		for _, row := range principals {

@@ -17,7 +17,7 @@ const (
 	AzureSQL // Azure SQL Database
 )
 
-// release is what a product reports about itself.
+// release holds a product's name, edition and version.
 type release struct {
 	name, edition   string
 	update, article string // cumulative update and its KB article

@@ -59,7 +59,7 @@ func propertyProcs() map[string]builtinProc {
 	return map[string]builtinProc{"sp_addextendedproperty": change(add), "sp_updateextendedproperty": change(update), "sp_dropextendedproperty": change(drop)}
 }
 
-// levelName is schema.table.column as far as it is given.
+// levelName joins the levels that are given into schema.table.column.
 func levelName(levels []procArg) string {
 	var parts []string
 	for i := 1; i < len(levels); i += 2 {

@@ -15,7 +15,7 @@ type runner struct {
 	nested  int // depth of procedures and dynamic batches
 	below   int // in a function's body: the nesting depth of its callers
 	calls   int // depth of EXEC statements and of the RPC
-	firing  int // depth of triggers
+	firing  int // nesting depth of triggers
 	rpc     bool
 	anyDone bool
 	open    bool // a result set has begun and not ended
@@ -124,7 +124,7 @@ func (r *runner) statement(st stmt) (flow, error) {
 	return flowNext, r.failed(se, cmdOf(st))
 }
 
-// failed reports an error and returns nil if the batch goes on.
+// failed handles a statement's error. It returns nil if the batch continues.
 func (r *runner) failed(err error, cmd uint16) error {
 	var se *sqlError
 	if !errors.As(err, &se) {
@@ -165,7 +165,7 @@ func writes(st stmt) bool {
 	return true
 }
 
-// rollsBack are the errors that end the batch and roll back its transaction.
+// rollsBack marks the errors that end the batch and roll back its transaction.
 var rollsBack = map[int32]bool{241: true, 242: true, 244: false, 245: true, 235: true, 8114: true, 8169: true, 295: true, 3960: true, 1205: true, 9812: true, 529: true}
 
 // report sends an ERROR or INFO, and the INFO that a statement was terminated.
@@ -354,7 +354,7 @@ func (r *runner) value(c *compiler, b *bexpr) (Value, error) {
 	return v, err
 }
 
-// implicit begins the transaction that SET IMPLICIT_TRANSACTIONS ON asks for.
+// implicit begins a transaction if SET IMPLICIT_TRANSACTIONS ON requires one.
 func (r *runner) implicit() error {
 	if r.s.tran.count == 0 && r.s.opts.on("IMPLICIT_TRANSACTIONS") {
 		r.s.begin("", r.sink)

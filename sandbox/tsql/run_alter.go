@@ -201,7 +201,7 @@ func (r *runner) dropParts(st *store, n *table, x *alterTableStmt) error {
 	return nil
 }
 
-// users are the constraints and indexes that need a column.
+// users returns the names of the constraints and indexes that depend on column i.
 func (t *table) users(i int) (names []string) {
 	if c := t.cols[i]; c.deflt != nil {
 		names = append(names, c.defltName)
@@ -224,7 +224,7 @@ func (t *table) users(i int) (names []string) {
 	return names
 }
 
-// removeColumn takes column i out and renumbers what refers to later ones.
+// removeColumn removes column i and renumbers the references to later columns.
 func (t *table) removeColumn(i int) {
 	t.cols = append(t.cols[:i], t.cols[i+1:]...)
 	shift := func(cols []int) []int {

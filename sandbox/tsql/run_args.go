@@ -2,7 +2,7 @@ package tsql
 
 import "strings"
 
-// bindArgs makes the variables of a call from its arguments.
+// bindArgs creates a call's parameter variables from its arguments.
 func (r *runner) bindArgs(proc string, f *frame, params []procParam, args []procArg) error {
 	given := make([]bool, len(params))
 	named := false

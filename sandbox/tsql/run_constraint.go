@@ -120,7 +120,7 @@ func (r *runner) addConstraint(t *table, def constraintDef) error {
 
 func (r *runner) addForeignKey(t *table, def constraintDef, cols []int) error {
 	if t.session {
-		return nil // the server ignores them on temporary tables
+		return nil // SQL Server ignores foreign keys on temporary tables
 	}
 	ref, _, err := r.s.lookup(r.f, def.refTable)
 	if err != nil {

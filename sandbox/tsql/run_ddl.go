@@ -80,7 +80,7 @@ func (r *runner) createSchema(name string) error {
 	return nil
 }
 
-// checkNewName refuses the name of an object that exists.
+// checkNewName returns an error if an object with that name already exists.
 func (r *runner) checkNewName(n tableName) error {
 	d := r.s.database(n.db)
 	if d == nil {
@@ -108,8 +108,8 @@ func (r *runner) checkNewName(n tableName) error {
 	return nil
 }
 
-// level is the nesting level that temporary tables belong to. Table variables
-// are one above it: those of a batch end with it, its temporary tables do not.
+// level is the nesting level that temporary tables belong to. Table variables use level+1,
+// because they are dropped at the end of a batch while temporary tables are not.
 func (r *runner) level() int { return 2 * (r.below + r.nested) }
 
 func (s *Session) tempLevel(t *table) int {
@@ -248,7 +248,7 @@ func (r *runner) createView(x *createViewStmt) error {
 	}
 	d := r.s.database(x.name.db)
 	v := &view{id: r.s.eng.cat.newID(), db: d, schema: orDBO(x.name.schema), name: x.name.name, colNames: x.cols, sel: x.sel, text: x.text, dates: newDates()}
-	if old, ok := r.s.eng.cat.get(d, v.schema, v.name).(*view); ok { // altered
+	if old, ok := r.s.eng.cat.get(d, v.schema, v.name).(*view); ok { // ALTER of an existing view
 		v.id, v.dates = old.id, old.dates
 	}
 	return r.s.write(r.ctx, true, func(*store) error {
@@ -273,7 +273,7 @@ func (r *runner) createProc(x *createProcStmt) error {
 		d = r.s.eng.tempdb
 	}
 	p := &proc{id: r.s.eng.cat.newID(), db: d, schema: orDBO(x.name.schema), name: x.name.name, params: x.params, body: x.body, text: x.text, module: newModule(x.hidden)}
-	if old, ok := r.s.eng.cat.get(d, p.schema, p.name).(*proc); ok { // altered
+	if old, ok := r.s.eng.cat.get(d, p.schema, p.name).(*proc); ok { // ALTER of an existing procedure
 		p.id, p.dates = old.id, old.dates
 	}
 	return r.s.define(r.ctx, lockedObject{d, p.id}, func(*store) error {
@@ -289,7 +289,7 @@ func orDBO(s string) string {
 	return s
 }
 
-// checkDefinable checks the name of CREATE, ALTER or CREATE OR ALTER.
+// checkDefinable checks the object name in CREATE, ALTER or CREATE OR ALTER.
 func (r *runner) checkDefinable(n tableName, alter, orNew bool, same func(any) bool) error {
 	d := r.s.database(n.db)
 	if d == nil {

@@ -21,8 +21,8 @@ func (r *runner) target(n tableName) (*table, error) {
 	return t, nil
 }
 
-// changed finds the rows of an UPDATE or DELETE: it returns a query whose first
-// column is the rowid, and the scope to bind expressions in.
+// changed binds the target and the FROM clause of an UPDATE or DELETE. It returns the scope
+// to bind expressions in, the target's source, and the SQLite text of WITH and FROM.
 func (r *runner) changed(c *compiler, ctes []cte, target tableName, from []tableRef, verb string) (sc *scope, src *source, with, fromSQL string, err error) {
 	outer := &scope{}
 	if with, err = c.bindCTEs(ctes, outer); err != nil {
@@ -126,7 +126,7 @@ func (r *runner) find(c *compiler, sc *scope, src *source, with, from string, wh
 	return list[:n], err
 }
 
-// topCount is how many of n rows TOP leaves.
+// topCount is how many of n rows TOP selects.
 func (r *runner) topCount(top *topClause, n int) (int, error) {
 	if top == nil {
 		return n, nil
@@ -176,7 +176,7 @@ func (r *runner) update(x *updateStmt) error {
 func (r *runner) updateRows(x *updateStmt, c *compiler, sc *scope, src *source, with, from string) error {
 	t := src.table
 	var err error
-	var cols []int // of the SET items; -1 for a variable alone
+	var cols []int // column index of each SET item; -1 if it sets only a variable
 	var exprs []*bexpr
 	for _, set := range x.sets {
 		i := -1

@@ -45,7 +45,7 @@ func (r *runner) dropDatabase(name string, exists bool) error {
 	if err := r.dropRows(d); err != nil {
 		return err
 	}
-	d.state.Store(stateOffline) // for a login in progress
+	d.state.Store(stateOffline) // makes a login in progress fail
 	r.s.eng.cat.dropDB(name)
 	return nil
 }

@@ -17,15 +17,16 @@ type procArg struct {
 	set    func(v Value, t typ) error // stores an output value
 }
 
-// prepared is a statement of sp_prepare.
+// prepared is a statement prepared by sp_prepare.
 type prepared struct {
 	sql    string
 	params []procParam
-	call   *execStmt // of sp_prepexecrpc
+	call   *execStmt // set by sp_prepexecrpc
 	bound  binding
 }
 
-// binding is what must not change between preparing a statement and running it.
+// binding holds the session settings that must not change between preparing a statement
+// and running it.
 type binding struct {
 	db                *database
 	ansiNulls, quoted bool
@@ -138,7 +139,7 @@ func (r *runner) call(name tableName, args []procArg) (int64, error) {
 			return 0, err
 		}
 	}
-	if p, _ := r.findProc(name); p != nil { // it may have changed during the wait
+	if p, _ := r.findProc(name); p != nil { // the procedure may have changed during the wait
 		return r.callProc(p, args)
 	}
 	if name.schema == "" || strings.EqualFold(name.schema, "sys") || strings.EqualFold(name.schema, "dbo") {
@@ -196,7 +197,7 @@ func (r *runner) scoped(f *frame, work func() error) error {
 	}
 	if err == nil && counts && r.s.tran.count != before {
 		mismatch := errf(266, "Transaction count after EXECUTE indicates a mismatching number of BEGIN and COMMIT statements. Previous count = %d, current count = %d.", before, r.s.tran.count).state(2)
-		mismatch.raised = true // XACT_ABORT ignores it
+		mismatch.raised = true // XACT_ABORT ignores this error
 		return mismatch
 	}
 	return err
@@ -208,7 +209,7 @@ func restoreOptions(o, old *options) {
 	*o = *old
 }
 
-// dynamic runs the text of EXEC('..') or sp_executesql; a USE in it ends with it.
+// dynamic runs the text of EXEC('..') or sp_executesql; a USE lasts only until the text ends.
 func (r *runner) dynamic(sql string, params []procParam, args []procArg) (int64, error) {
 	db := r.s.db
 	status, err := r.runDynamic(sql, params, args)

@@ -143,8 +143,8 @@ func errIdentityGiven(t *table) error {
 	return errf(8101, "An explicit value for the identity column in table '%s' can only be specified when a column list is used and IDENTITY_INSERT is ON.", t.name)
 }
 
-// width is how many columns VALUES or a list of expressions has, 0 if that is not
-// known at once.
+// width returns the number of columns in VALUES or a select list, or 0 if that
+// needs binding.
 func (s *selectStmt) width() int {
 	switch x := s.body.(type) {
 	case *valuesExpr:
@@ -162,7 +162,7 @@ func (s *selectStmt) width() int {
 	return 0
 }
 
-// sourceRows reads what VALUES or a query gives.
+// sourceRows reads the rows of an INSERT's VALUES or query.
 func (r *runner) sourceRows(x *insertStmt, t *table, cols []int) ([][]Value, []typ, error) {
 	if x.defaults {
 		return [][]Value{nil}, nil, nil
@@ -211,7 +211,7 @@ func countColumns(have, want int, listed, values bool) error {
 }
 
 // literalRows evaluates VALUES rows without SQLite; done is false if one has a
-// subquery. Each value keeps its own type: it is converted to the column's.
+// subquery. Each value is converted from its own type directly to the column's.
 func (r *runner) literalRows(c *compiler, v *valuesExpr, cols []int, t *table, listed bool) (rows [][]Value, types []typ, done bool, err error) {
 	x := r.s.newECtx(r.ctx, r.f)
 	w := &rowWriter{r: r, t: t}
@@ -248,7 +248,7 @@ func (r *runner) literalRows(c *compiler, v *valuesExpr, cols []int, t *table, l
 	return rows, types, true, nil
 }
 
-// fill makes a full row of the values given: conversion, identity, defaults.
+// fill builds a full row from the given values, applying conversions, identity and defaults.
 func (w *rowWriter) fill(row []Value, types []typ, cols []int) ([]Value, error) {
 	if err := w.prepare(); err != nil {
 		return nil, err

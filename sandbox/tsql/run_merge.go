@@ -23,20 +23,20 @@ var mergeVerbs = []string{"INSERT", "UPDATE", "DELETE"}
 // boundClause is a WHEN bound to the columns of the joined rows.
 type boundClause struct {
 	mergeClause
-	cols    []int // of the target
+	cols    []int // column indexes in the target
 	exprs   []*bexpr
 	written []int
 	w       *rowWriter
 }
 
-// mergedRow is a row of source and target joined.
+// mergedRow is a row of the join of source and target.
 type mergedRow struct {
 	rowid  int64
-	found  bool // in the target
+	found  bool // the row exists in the target
 	old    []Value
 	source []Value
-	holds  []bool    // the conditions of the clauses
-	vals   [][]Value // their values
+	holds  []bool    // whether each clause's condition is true
+	vals   [][]Value // the values of each clause's expressions
 }
 
 // merge runs MERGE: first the rows of the source, then those that only the
@@ -87,8 +87,8 @@ func (r *runner) mergeInto(t *table, x *mergeStmt) error {
 	return r.finishDML(m.out, cmdMerge, m.n)
 }
 
-// join binds the statement and computes its rows; missing means that they are
-// those of the target without a match.
+// join binds the statement and computes its rows. With missing, it returns the
+// target rows that have no match in the source.
 func (m *merging) join(missing bool) ([]mergedRow, error) {
 	wanted := !missing
 	for _, c := range m.x.clauses {
@@ -193,7 +193,7 @@ func (m *merging) join(missing bool) ([]mergedRow, error) {
 	return rows, err
 }
 
-// bind binds the clauses' values, and once the OUTPUT clause.
+// bind binds the values of the WHEN clauses and, unless missing is set, the OUTPUT clause.
 func (m *merging) bind(c *compiler, sc *scope, of *source, sources []*source, missing bool) error {
 	r, t := m.r, m.t
 	m.clauses = nil

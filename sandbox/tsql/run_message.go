@@ -28,7 +28,7 @@ func (r *runner) print(x *printStmt) error {
 	return nil
 }
 
-// systemMessages are those that the system's own procedures raise by number.
+// systemMessages are the messages that system procedures raise by number.
 var systemMessages = map[int64]string{
 	15009: "The object '%s' does not exist in database '%s' or is invalid for this operation.",
 	15123: "The configuration option '%s' does not exist, or it may be an advanced option.",
@@ -112,7 +112,7 @@ func (r *runner) evalInt(e expr) (int64, error) {
 	return n, nil
 }
 
-// formatMessage fills in the printf-like marks of RAISERROR and FORMATMESSAGE.
+// formatMessage fills in the printf-like placeholders of RAISERROR and FORMATMESSAGE.
 func formatMessage(f string, args []Value) (string, error) {
 	var b strings.Builder
 	n := 0

@@ -1,6 +1,6 @@
 package tsql
 
-// outputRows collects what the OUTPUT clause of a statement yields.
+// outputRows collects the rows of a statement's OUTPUT clause.
 type outputRows struct {
 	r    *runner
 	q    *query
@@ -9,7 +9,7 @@ type outputRows struct {
 	cols []int
 	old  map[*leaf]int
 	new  map[*leaf]int
-	more map[*leaf]int // what MERGE adds
+	more map[*leaf]int // the extra columns of MERGE
 	rows [][]Value
 }
 

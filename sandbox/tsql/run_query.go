@@ -58,14 +58,14 @@ func columnsOf(q *query) []Column {
 	return cols
 }
 
-// literalRow answers a SELECT without FROM, which needs no SQLite.
+// literalRow runs a SELECT without FROM, which needs no SQLite.
 func (r *runner) literalRow(q *query) error {
 	x := r.s.newECtx(r.ctx, r.f)
 	row := make([]Value, len(q.cols))
 	var err error
 	for i, o := range q.cols {
 		if row[i], err = o.e.eval(x); err != nil {
-			// The server has described the result by the time it computes it.
+			// SQL Server sends the column metadata before it computes the row.
 			return errors.Join(r.columns(columnsOf(q)), err)
 		}
 	}

@@ -42,7 +42,7 @@ func (r *runner) setOption(x *setOptStmt) error {
 	return nil
 }
 
-// setCommand is the command in the Done of a SET.
+// setCommand returns the Done.CurCmd of a SET statement.
 func setCommand(x *setOptStmt) uint16 {
 	switch {
 	case x.names[0] == "DATEFORMAT" || x.names[0] == "LANGUAGE":

@@ -21,7 +21,7 @@ type rowWriter struct {
 	st   *store
 	t    *table
 	verb string // INSERT or UPDATE, for messages
-	// all: rows hold a value for every column, identity included.
+	// all is set if rows hold a value for every column, identity included.
 	all bool
 
 	sql      string
@@ -34,7 +34,7 @@ type rowWriter struct {
 
 // rule is an expression over the columns of the row being written.
 type rule struct {
-	col  int // of computed columns
+	col  int // column index, for a computed column
 	chk  *check
 	e    *bexpr
 	cols []*leaf
@@ -105,8 +105,8 @@ func (w *rowWriter) prepare() error {
 	return nil
 }
 
-// assignValue converts v to the type of a column as INSERT and UPDATE do: what
-// does not fit is an error.
+// assignValue converts v to the type of a column as INSERT and UPDATE do: a value
+// that does not fit is an error.
 func (w *rowWriter) assignValue(v Value, from typ, col *column) (Value, error) {
 	if v == nil {
 		return nil, nil
@@ -264,7 +264,7 @@ func (w *rowWriter) written(cols []int) []int {
 	return out
 }
 
-// constraint turns SQLite's refusal into the error of SQL Server.
+// constraint converts a SQLite constraint violation to SQL Server's error.
 func (w *rowWriter) constraint(err error, row []Value) error {
 	var se *sqlite.Error
 	if !errors.As(err, &se) || se.Code()&0xff != sqlite3.SQLITE_CONSTRAINT {
@@ -279,8 +279,8 @@ func (w *rowWriter) constraint(err error, row []Value) error {
 	return w.r.s.storeError(w.r.ctx, err)
 }
 
-// duplicate is error 2627 or 2601 for the index that SQLite's text names by
-// its columns.
+// duplicate returns error 2627 or 2601 for the index whose columns SQLite's error
+// text lists.
 func (w *rowWriter) duplicate(text string, row []Value) error {
 	for _, k := range w.t.keys {
 		var names []string

@@ -23,7 +23,7 @@ type recorder struct {
 	b    strings.Builder
 	cols []Column
 	rows int
-	// fail makes Row return it.
+	// fail, if set, is the error that Row returns.
 	fail error
 }
 

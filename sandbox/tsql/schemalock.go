@@ -72,11 +72,11 @@ var definitionViews = wordSet("SQL_MODULES ALL_SQL_MODULES DEFAULT_CONSTRAINTS")
 type definitionSource struct {
 	view     sysRows
 	db       *database
-	releases uint64 // Engine.schemaReleases before the rows were made
+	releases uint64 // Engine.schemaReleases before the rows were generated
 }
 
-// lockedDefinition makes a definition wait for its object's lock. Only the rows for which a
-// query evaluates the column wait.
+// lockedDefinition makes reading a definition wait for its object's lock. Only the
+// rows for which a query evaluates the column wait.
 func (c *compiler) lockedDefinition(src *source, definition *bexpr) *bexpr {
 	column := func(name string) int {
 		return slices.IndexFunc(src.cols, func(col scol) bool { return col.name == name })
@@ -84,7 +84,7 @@ func (c *compiler) lockedDefinition(src *source, definition *bexpr) *bexpr {
 	from, idAt, textAt := src.definitions, column("object_id"), column("definition")
 	id := c.newLeaf(src.cols[idAt].sql, tBigInt, true)
 	lockID := id
-	if at := column("parent_object_id"); at >= 0 { // a constraint has its table's lock
+	if at := column("parent_object_id"); at >= 0 { // a constraint is covered by its table's lock
 		lockID = c.newLeaf(src.cols[at].sql, tBigInt, true)
 	}
 	e := compose(definition.t, []*bexpr{id, lockID, definition}, func(x *ectx) (Value, error) {
@@ -98,7 +98,7 @@ func (c *compiler) lockedDefinition(src *source, definition *bexpr) *bexpr {
 		if x.s.eng.schemaReleases.Load() == from.releases {
 			return definition.eval(x)
 		}
-		// The row may have a text that was rolled back.
+		// Read the definition again, because the earlier text may have been rolled back.
 		current := x.s.db
 		x.s.db = from.db
 		defer func() { x.s.db = current }()

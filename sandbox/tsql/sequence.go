@@ -155,7 +155,7 @@ func (r *runner) createSequence(x *createSequenceStmt) error {
 	})
 }
 
-// restart begins again, at another number if one is given.
+// restart restarts the sequence, at the given value if there is one.
 func (i *identity) restart(at *int64) {
 	i.mu.Lock()
 	defer i.mu.Unlock()

@@ -33,9 +33,9 @@ type Session struct {
 	caught   []*sqlError
 	context  []byte // CONTEXT_INFO
 	keys     map[string]sessionKey
-	opened   map[string]bool // symmetric keys
+	opened   map[string]bool // open symmetric keys
 	handles  map[int64]*prepared
-	lastID   int64 // of handles
+	lastID   int64 // last prepared statement handle
 
 	cursors     map[int64]*cursor
 	lastCursor  int64
@@ -43,7 +43,7 @@ type Session struct {
 	cursorRows  int64                      // @@CURSOR_ROWS
 	fetchStatus int64                      // @@FETCH_STATUS
 	acting      []principal                // impersonation stack; the last is current
-	role        string                     // of sp_setapprole
+	role        string                     // application role set by sp_setapprole
 	gotoLabel   string
 	text        string  // the last batch
 	calls       int     // nesting depth of function calls
@@ -61,7 +61,7 @@ type sessionKey struct {
 // frame holds the variables of a batch or of a procedure's run.
 type frame struct {
 	s         *Session
-	outer     *frame // whose table variables are visible
+	outer     *frame // enclosing frame, whose table variables are visible
 	vars      map[string]*localVar
 	tables    map[string]*table
 	proc      string
@@ -90,7 +90,7 @@ type localVar struct {
 	val Value
 }
 
-// publish refreshes what sys.dm_exec_sessions shows of the session.
+// publish updates the session's row in sys.dm_exec_sessions.
 func (s *Session) publish(running bool) {
 	status := "sleeping"
 	if running {
@@ -139,9 +139,9 @@ func (s *Session) Unlist() {
 	delete(s.eng.sessions, s)
 }
 
-// Reset returns the session to its state after login, as sp_reset_connection does. The isolation
-// level stays, except on Azure SQL Database. An open transaction is rolled back unless it is to be
-// kept. No events are sent.
+// Reset returns the session to its state after login, as sp_reset_connection does.
+// The isolation level stays, except on Azure SQL Database. An open transaction is
+// rolled back unless keepTransaction is set. No events are sent.
 func (s *Session) Reset(keepTransaction bool) {
 	if !keepTransaction {
 		s.rollbackAll()
@@ -228,10 +228,10 @@ const (
 	cmdNone        = 0xFD
 )
 
-// Error is an error of SQL Server from a method without a sink.
+// Error is a SQL Server error, returned by methods that have no Sink to send it to.
 type Error struct {
 	Message Message
-	// Terminated: INFO 3621 follows the message.
+	// Terminated means that INFO 3621 follows the message.
 	Terminated bool
 }
 
@@ -288,7 +288,7 @@ var exclusive = map[string]string{"ANSI_NULL_DFLT_ON": "ANSI_NULL_DFLT_OFF", "AN
 
 // set changes a flag without touching the shared map.
 func (o *options) set(name string, v bool) {
-	if other := exclusive[name]; v && other != "" { // of the two at most one is ON
+	if other := exclusive[name]; v && other != "" { // the two options are mutually exclusive
 		o.set(other, false)
 	}
 	if o.flags[name] == v {
@@ -307,7 +307,7 @@ type language struct {
 	dateFormat string
 	dateFirst  int
 	id         int
-	message    string // of INFO 5703
+	message    string // text of INFO 5703
 }
 
 var languages = map[string]language{

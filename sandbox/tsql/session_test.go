@@ -192,7 +192,7 @@ func TestOrderSurvivesSink(t *testing.T) {
 	}
 }
 
-// TestConcurrentWriters counts up rows in many sessions at once.
+// TestConcurrentWriters increments rows from many sessions at once.
 func TestConcurrentWriters(t *testing.T) {
 	e := testEngine(t)
 	run(t, testSession(t, e, 50), "CREATE TABLE c(id int PRIMARY KEY, n int); INSERT c VALUES(1, 0)")

@@ -19,7 +19,7 @@ func TestNoSnapshotOfSystemViews(t *testing.T) {
 		run(t, b, "CREATE TABLE t(v int); CREATE TABLE u(v int)")
 		run(t, a, "BEGIN TRAN; CREATE TABLE #mine(a int)")
 		run(t, a, read)
-		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond) // it may have to wait
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond) // the write may have to wait
 		_ = b.Run(ctx, "INSERT u VALUES(1)", &recorder{})
 		cancel()
 		if got := run(t, a, "INSERT t VALUES(1); COMMIT; SELECT v FROM t"); !strings.Contains(got, "row 1") {

@@ -6,14 +6,14 @@ import (
 )
 
 // State is a part of a session's state as session recovery reports it (MS-TDS 2.2.7.21). The
-// numbers and layouts of those that can be recovered are SQL Server's, as far as drivers know them.
+// IDs and layouts of the recoverable states are SQL Server's, as far as drivers know them.
 type State struct {
 	ID          byte
 	Value       []byte
 	Recoverable bool
 }
 
-// Numbers of states.
+// State IDs.
 const (
 	stateOptions   = 0
 	stateDates     = 2
@@ -31,7 +31,7 @@ var stateFlags = map[string]uint32{
 	"ANSI_NULLS": 0x4000000, "ANSI_WARNINGS": 0x10000000,
 }
 
-// States returns the session's state in parts, in the order of their numbers. Handles of prepared
+// States returns the session's state in parts, ordered by ID. Handles of prepared
 // statements are not reported, as drivers forget theirs with the connection.
 func (s *Session) States() []State {
 	le := binary.LittleEndian

@@ -59,7 +59,7 @@ func (st *store) forget() {
 func (st *store) prepare(sql string) (driver.Stmt, func(), error) {
 	if st.running[sql] { // a function calls itself
 		p, err := st.c.Prepare(sql)
-		return p, func() { _ = p.Close() }, err // it has run to its end
+		return p, func() { _ = p.Close() }, err // the statement has completed by then
 	}
 	p, ok := st.stmts[sql]
 	if !ok {
@@ -141,7 +141,7 @@ func (s *Session) newECtx(ctx context.Context, f *frame) *ectx {
 	return &ectx{ctx: ctx, s: s, f: f, now: time.Now().UTC()}
 }
 
-// runQuery executes q and hands every row, stored form, to row.
+// runQuery executes q and calls row for every row, with values in their stored form.
 func (s *Session) runQuery(ctx context.Context, c *compiler, q *query, n int, row func(ex *execution, vals []driver.Value) error) error {
 	if err := s.beforeRead(ctx, c.tables, c.virtual); err != nil {
 		return err
@@ -192,7 +192,7 @@ func (s *Session) execute(ctx context.Context, c *compiler, sql string, row func
 
 var missingTable = regexp.MustCompile(`no such table: (?:main\.|temp\.)?t(\d+)`)
 
-// storeError turns an error of SQLite into what a client may see.
+// storeError converts a SQLite error to one that can be shown to a client.
 func (s *Session) storeError(ctx context.Context, err error) error {
 	if err == nil {
 		return nil

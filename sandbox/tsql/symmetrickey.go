@@ -14,8 +14,8 @@ type keyStmt struct {
 	open bool
 }
 
-// symmetricKey parses OPEN SYMMETRIC KEY k DECRYPTION BY ..., CLOSE SYMMETRIC
-// KEY k and CLOSE ALL SYMMETRIC KEYS. The master key does nothing.
+// symmetricKey parses OPEN SYMMETRIC KEY k DECRYPTION BY ..., CLOSE SYMMETRIC KEY
+// k and CLOSE ALL SYMMETRIC KEYS. Opening or closing the master key has no effect.
 func (p *parser) symmetricKey() (stmt, bool) {
 	s := &keyStmt{stmtPos: p.at(), open: p.is("OPEN")}
 	from := p.i
@@ -67,8 +67,8 @@ func (r *runner) useKey(x *keyStmt) error {
 	return nil
 }
 
-// keyFuncs are those that need a symmetric key. The guid of a key is made of
-// its name, and the cipher text is not a secret.
+// keyFuncs adds the functions that need a symmetric key. A key's GUID is derived
+// from its name, and the ciphertext is not secure.
 func keyFuncs(m map[string]scalarFunc) {
 	guid := func(name string) (g GUID) {
 		sum := sha256.Sum256([]byte(strings.ToLower(name)))

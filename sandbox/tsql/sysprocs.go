@@ -132,8 +132,8 @@ func prepare(r *runner, args []procArg) (int64, error) {
 	return 0, nil
 }
 
-// describePrepared sends the columns of a prepared SELECT, without rows. What
-// cannot be bound yet fails when it is executed.
+// describePrepared sends the columns of a prepared SELECT, without rows. A
+// statement that cannot be bound yet fails when it is executed.
 func (r *runner) describePrepared(p *prepared) error {
 	f := &frame{s: r.s, vars: map[string]*localVar{}}
 	var names []string

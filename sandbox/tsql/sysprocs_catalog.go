@@ -93,7 +93,7 @@ func spTables(r *runner, args []procArg) (int64, error) {
 
 func spColumns(r *runner, args []procArg) (int64, error) { return describeColumns(r, args, false) }
 
-// spColumns100 includes the additions of SQL Server 2008.
+// spColumns100 is sp_columns with the columns added in SQL Server 2008.
 func spColumns100(r *runner, args []procArg) (int64, error) { return describeColumns(r, args, true) }
 
 func describeColumns(r *runner, args []procArg, more bool) (int64, error) {

@@ -36,8 +36,8 @@ func give(args []procArg, i int, n int64) error {
 	return args[i].set(n, tInt)
 }
 
-// openAs opens a cursor whose handle, scroll and concurrency options and row count
-// are the arguments from at on.
+// openAs opens a cursor. args[cursorAt] receives its handle. The scroll options,
+// concurrency options and row count start at args[at].
 func (r *runner) openAs(sql string, params []procParam, args []procArg, cursorAt, at int, values []procArg) (int64, error) {
 	scroll := intArg(args, at)
 	c, err := r.openCursor(sql, params, values, scroll, intArg(args, at+1))
@@ -267,7 +267,7 @@ func cursorOption(r *runner, args []procArg) (int64, error) {
 	return 0, err
 }
 
-// cursorClose is sp_cursorclose @cursor; -1 stands for all.
+// cursorClose is sp_cursorclose @cursor; -1 closes all cursors.
 func cursorClose(r *runner, args []procArg) (int64, error) {
 	if intArg(args, 0) == -1 {
 		r.s.cursors = nil

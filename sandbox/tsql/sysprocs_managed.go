@@ -90,7 +90,7 @@ var managedTypes = map[kind]Value{
 	kXML: int64(25), kDate: int64(31), kTime: int64(32), kDateTime2: int64(33), kDateTimeOffset: int64(34),
 }
 
-// managedColumns is the list of columns behind GetSchema("Columns").
+// managedColumns lists the columns for GetSchema("Columns").
 func managedColumns(r *runner, args []procArg) (int64, error) {
 	a := want(args, 5, "@Catalog", "@Owner", "@Table", "@Column", "@SchemaType")
 	view := r.s.eng.views["information_schema.columns"]

@@ -2,7 +2,7 @@ package tsql
 
 import "strings"
 
-// rename is sp_rename: of tables, modules and synonyms, and of columns and indexes.
+// rename implements sp_rename for tables, modules, synonyms, columns and indexes.
 func rename(r *runner, args []procArg) (int64, error) {
 	a := want(args, 3, "@objname", "@newname", "@objtype")
 	kind, to := strings.ToUpper(str(a[2].val)), str(a[1].val)

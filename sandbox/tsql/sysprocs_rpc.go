@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// odbcReturn matches the prefix of CALL with which the application requests the return status; that
-// comes in a token of its own, not in a parameter.
+// odbcReturn matches the prefix of CALL with which the application requests the
+// return status; the status is sent in its own token, not in a parameter.
 var odbcReturn = regexp.MustCompile(`^\s*\{\s*\?\s*=\s*`)
 
 // prepExecRPC is sp_prepexecrpc @handle OUT, N'p', values..., with which ODBC calls
@@ -20,7 +20,7 @@ func prepExecRPC(r *runner, args []procArg) (int64, error) {
 		return 0, err
 	}
 	if !strings.HasPrefix(strings.TrimSpace(str(args[1].val)), "{") {
-		for i := range args[2:] { // a name alone: all values are its arguments
+		for i := range args[2:] { // the text is only a procedure name, so all values are its arguments
 			call.args = append(call.args, execArg{e: &varExpr{"@" + itoa(int64(i))}, output: args[2+i].set != nil})
 		}
 	}
@@ -70,7 +70,7 @@ func parseCall(text string) (*execStmt, error) {
 	return nil, errSyntax(text)
 }
 
-// callText runs a parsed call with the values of its markers.
+// callText runs a parsed call with the values of its parameter markers.
 func (r *runner) callText(call *execStmt, values []procArg) (int64, error) {
 	args := make([]procArg, len(call.args))
 	next := 0

@@ -57,7 +57,7 @@ func define(cols string, rows func(s *Session) [][]Value) sysRows {
 	}}
 }
 
-// empty makes a view of things that this server does not have.
+// empty defines a view without rows, for a feature that this server lacks.
 func empty(cols string) sysRows { return define(cols, func(*Session) [][]Value { return nil }) }
 
 const columnCols = "object_id:i name:n column_id:i system_type_id:t user_type_id:i max_length:s precision:t scale:t collation_name:n is_nullable:b is_identity:b is_computed:b default_object_id:i encryption_type:i " +
@@ -156,8 +156,8 @@ var sysFunctions = map[string]sysRows{
 	}),
 }
 
-// sysView enters a system view into sc and returns its text in FROM, "" if there
-// is none of that name.
+// sysView adds a system view to sc and returns its FROM text, or "" if there is no
+// such view.
 func (c *compiler) sysView(x *namedTable, sc *scope) (string, error) {
 	n, s := x.name, c.s
 	schema := strings.ToLower(n.schema)

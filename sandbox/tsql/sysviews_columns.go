@@ -83,5 +83,5 @@ func detailViews() map[string]sysRows {
 	}
 }
 
-// triggerVerbs in the order of their numbers in sys.trigger_events.
+// triggerVerbs are ordered by their type numbers in sys.trigger_events.
 var triggerVerbs = []string{"INSERT", "UPDATE", "DELETE"}

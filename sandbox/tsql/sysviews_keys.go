@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Object ids of constraints follow from that of their table.
+// A constraint's object ID is derived from its table's ID.
 const (
 	constraintIDs = 1000
 	foreignFrom   = 500 // offset within a table's range, after its keys
@@ -14,8 +14,8 @@ const (
 
 const objectCols = "name:n object_id:i schema_id:i type:c type_desc:n create_date:d modify_date:d is_ms_shipped:b parent_object_id:i "
 
-// keyViews are the system views of keys, constraints and sequences, which
-// mappers and tools read.
+// keyViews are the system views of keys, constraints and sequences, which ORMs and
+// tools read.
 func keyViews() map[string]sysRows {
 	return map[string]sysRows{
 		"sys.sequences":                define("name:n object_id:i schema_id:i type:c type_desc:n create_date:d modify_date:d is_ms_shipped:b start_value:l increment:l minimum_value:l maximum_value:l is_cycling:b is_cached:b cache_size:i system_type_id:t user_type_id:i precision:t scale:t current_value:l", sequenceRows),

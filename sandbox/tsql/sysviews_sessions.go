@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// sessionViews are the system views of sessions and of what they do.
+// sessionViews are the system views of sessions and their activity.
 func sessionViews() map[string]sysRows {
 	return map[string]sysRows{
 		"sys.dm_exec_sessions": define("session_id:s login_time:d host_name:n program_name:n login_name:n original_login_name:n status:n database_id:s transaction_isolation_level:s open_transaction_count:i is_user_process:b last_request_start_time:d text_size:i language:n date_format:n date_first:s lock_timeout:i "+
@@ -76,12 +76,12 @@ func (e *Engine) databaseID(name string) Value {
 	return nil
 }
 
-// textHandle stands for the text that a session ran last.
+// textHandle returns a handle for the last batch that a session ran.
 func textHandle(session int) []byte {
 	return binary.BigEndian.AppendUint32([]byte{2, 0, 0, 0}, uint32(session))
 }
 
-// textOf is the text that a handle stands for.
+// textOf returns the batch text that a handle refers to.
 func (e *Engine) textOf(v Value) Value {
 	b, ok := v.([]byte)
 	if !ok || len(b) != 8 {

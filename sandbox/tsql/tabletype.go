@@ -109,8 +109,8 @@ func (r *runner) tableTypeOf(variable string, n tableName) (*tableType, error) {
 	return nil, abortf(2715, "Column, parameter, or variable %s: Cannot find data type %s.", variable, n.full()).state(3)
 }
 
-// tableOf makes an empty table of a type, for a variable that lives at the
-// given level of procedures.
+// tableOf creates an empty table of a table type, for a variable at the given
+// nesting level.
 func (r *runner) tableOf(variable string, n tableName, level int) (*table, error) {
 	tt, err := r.tableTypeOf(variable, n)
 	if err != nil {
@@ -152,7 +152,7 @@ func (r *runner) tableParam(p procParam, a procArg) (*table, error) {
 		t.readOnly = true
 		return t, nil
 	}
-	t, err := r.tableOf(p.name, *p.table, r.level()+2) // ends with the procedure
+	t, err := r.tableOf(p.name, *p.table, r.level()+2) // dropped when the procedure ends
 	if err != nil {
 		return nil, err
 	}

@@ -13,7 +13,7 @@ const (
 // shown is the query of a view or CTE through which a statement changes rows.
 type shown struct {
 	name  string
-	cols  []string // of WITH name (cols) or CREATE VIEW name (cols)
+	cols  []string // column names from WITH name (cols) or CREATE VIEW name (cols)
 	sel   *selectStmt
 	table tableName
 }
@@ -45,9 +45,9 @@ func (r *runner) behind(ctes []cte, n tableName, verb string) (*shown, error) {
 	return nil, errUnsupported("changing rows through '" + n.name + "', which shows more than the rows of one table")
 }
 
-// join is the FROM of the statement on the table, whose alias is baseAlias.
+// join returns the FROM clause that joins the query to its base table, aliased as baseAlias.
 func (s *shown) join() []tableRef {
-	spec, sel := *s.sel.body.(*querySpec), *s.sel //nolint:forcetypeassert // behind has looked
+	spec, sel := *s.sel.body.(*querySpec), *s.sel //nolint:forcetypeassert // checked when s was built
 	spec.items = append(spec.items[:len(spec.items):len(spec.items)], selectItem{e: &colExpr{[]string{rowColumn}}, alias: rowColumn})
 	sel.body = &spec
 	query := &derivedTable{sel: &sel, alias: s.name}
@@ -58,7 +58,7 @@ func (s *shown) join() []tableRef {
 	return []tableRef{&joinTable{kind: "INNER", l: &namedTable{name: s.table, alias: baseAlias}, r: query, on: on}}
 }
 
-// column is the table's name of a column that the query shows.
+// column maps a column name of the query to its name in the base table.
 func (s *shown) column(r *runner, name string) (string, error) {
 	cols, err := s.columns(r)
 	if err != nil {
@@ -82,7 +82,7 @@ func (s *shown) columns(r *runner) (list [][2]string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, it := range s.sel.body.(*querySpec).items { //nolint:forcetypeassert // behind has looked
+	for _, it := range s.sel.body.(*querySpec).items { //nolint:forcetypeassert // checked when s was built
 		switch x := it.e.(type) {
 		case *starExpr:
 			for _, c := range t.cols {

@@ -72,7 +72,7 @@ func bindAtTimeZone(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 		if err != nil {
 			return nil, err
 		}
-		a := d.(time.Time).In(z) //nolint:forcetypeassert // of its type
+		a := d.(time.Time).In(z) //nolint:forcetypeassert // date and time values are time.Time
 		if from.kind != kDateTimeOffset {
 			a = inZone(d.(time.Time), z) //nolint:forcetypeassert // as above
 		}
@@ -81,12 +81,12 @@ func bindAtTimeZone(c *compiler, x *funcExpr, sc *scope) (*bexpr, error) {
 	}), nil
 }
 
-// inZone is the same date and clock in another zone.
+// inZone returns the same date and wall-clock time in another zone.
 func inZone(a time.Time, z *time.Location) time.Time {
 	return time.Date(a.Year(), a.Month(), a.Day(), a.Hour(), a.Minute(), a.Second(), a.Nanosecond(), z)
 }
 
-// offsetType is datetimeoffset with the digits that the first argument has.
+// offsetType is datetimeoffset with the scale of the first argument.
 func offsetType(args []*bexpr) typ {
 	t := tDateTimeOffset
 	switch a := args[0].t; a.kind {
@@ -111,7 +111,7 @@ func zoneFuncs(m map[string]scalarFunc) {
 			if err != nil {
 				return nil, err
 			}
-			return f(d.(time.Time), z), nil //nolint:forcetypeassert // of its type
+			return f(d.(time.Time), z), nil //nolint:forcetypeassert // date and time values are time.Time
 		}}
 	}
 	m["SWITCHOFFSET"] = in(tDateTimeOffset, time.Time.In)

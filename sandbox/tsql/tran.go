@@ -7,16 +7,16 @@ import (
 	"time"
 )
 
-// transaction is the state of a session's transaction. SQLite's transaction
-// begins later, with the first statement that needs it: reads before the first
-// write each see what is committed.
+// transaction is the state of a session's transaction. SQLite's transaction begins
+// later, with the first statement that needs it: until the first write, each read
+// sees the latest committed data.
 type transaction struct {
 	count  int
 	id     uint64
 	name   string
 	doomed bool // can only be rolled back
 	begun  bool // SQLite's transaction is open
-	writer bool // and holds the engine's writer token
+	writer bool // the transaction holds the engine's writer token
 	undo   []func()
 	saves  []savepoint
 	next   int
@@ -65,7 +65,7 @@ func (s *Session) unlockWriter() {
 	}
 }
 
-// beginStore opens SQLite's transaction, for writing shared tables if shared.
+// beginStore opens SQLite's transaction. If shared is set, it can write shared tables.
 func (s *Session) beginStore(ctx context.Context, shared bool) error {
 	st, err := s.open()
 	if err != nil {
@@ -154,7 +154,7 @@ func (s *Session) write(ctx context.Context, shared bool, fn func(st *store) err
 	if err != nil {
 		return err
 	}
-	within := s.tran.begun // of a transaction, or of the statement that called a function
+	within := s.tran.begun // inside a transaction, or inside the statement that called a function
 	if err := s.beginStore(ctx, shared); err != nil {
 		return err
 	}
@@ -182,7 +182,7 @@ func (s *Session) write(ctx context.Context, shared bool, fn func(st *store) err
 	return st.control("RELEASE stmt")
 }
 
-// revert undoes changes of the catalogue down to a mark.
+// revert undoes the catalog changes after position mark in the undo log.
 func (s *Session) revert(mark int) {
 	for i := len(s.tran.undo) - 1; i >= mark; i-- {
 		s.tran.undo[i]()
@@ -266,7 +266,7 @@ func (s *Session) save(name string) error {
 	return nil
 }
 
-// rollbackTo is ROLLBACK TRANSACTION name: to a savepoint, or all.
+// rollbackTo is ROLLBACK TRANSACTION name: to a savepoint, or the whole transaction.
 func (s *Session) rollbackTo(name string, sink Sink) error {
 	if s.tran.count == 0 {
 		return errf(3903, "The ROLLBACK TRANSACTION request has no corresponding BEGIN TRANSACTION.")
@@ -285,8 +285,8 @@ func (s *Session) rollbackTo(name string, sink Sink) error {
 		if sp.sql != "" {
 			return s.store.control("ROLLBACK TO " + sp.sql)
 		}
-		// Nothing had been written when the savepoint was made. The writer
-		// token is given up with it.
+		// Nothing had been written when the savepoint was made. Ending SQLite's
+		// transaction also releases the writer token.
 		return s.endStore(false)
 	}
 	if strings.EqualFold(s.tran.name, name) {

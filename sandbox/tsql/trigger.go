@@ -2,7 +2,7 @@ package tsql
 
 import "slices"
 
-// module is what procedures and triggers have in common.
+// module holds the fields that procedures, functions and triggers share.
 type module struct {
 	dates
 	hidden bool // WITH ENCRYPTION
@@ -80,7 +80,7 @@ func (r *runner) createTrigger(x *createTriggerStmt) error {
 	g := &trigger{
 		id: c.newID(), db: t.db, schema: t.schema, name: x.name.name, on: t.id, verbs: x.verbs, body: x.body, text: x.text, module: newModule(x.hidden), instead: x.instead,
 	}
-	if old, ok := c.get(g.db, g.schema, g.name).(*trigger); ok { // altered
+	if old, ok := c.get(g.db, g.schema, g.name).(*trigger); ok { // ALTER of an existing trigger
 		g.id, g.dates = old.id, old.dates
 	}
 	return r.s.define(r.ctx, lockedObject{g.db, g.id}, func(*store) error {
@@ -103,7 +103,7 @@ func (c *catalog) triggers(t *table) (all []*trigger) {
 	return all
 }
 
-// moduleRows are those of sys.sql_modules.
+// moduleRows returns the rows of sys.sql_modules.
 func moduleRows(s *Session) (rows [][]Value) {
 	add := func(id int64, text string, hidden bool) {
 		row := []Value{id, text}

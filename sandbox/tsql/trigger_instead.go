@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// An INSTEAD OF trigger gets the rows that the statement would have changed, and nothing else
-// happens. Only views need one to be changed at all.
+// An INSTEAD OF trigger receives the rows that the statement would have changed, and the statement
+// itself changes nothing. Unlike a table, a view may need such a trigger to be updatable.
 
 // instead is the trigger that runs in place of verb on t; nil if there is none, or
-// if it is this trigger that changes t.
+// if the trigger itself is changing t.
 func (r *runner) instead(t *table, verb string) *trigger {
 	for _, g := range r.s.eng.cat.triggers(t) {
 		if g.instead && !g.disabled && slices.Contains(g.verbs, verb) && !slices.Contains(r.s.replacing, g.id) {
@@ -19,7 +19,7 @@ func (r *runner) instead(t *table, verb string) *trigger {
 	return nil
 }
 
-// replaceBy runs such a trigger for n rows.
+// replaceBy runs an INSTEAD OF trigger for n rows.
 func (r *runner) replaceBy(g *trigger, t *table, verb string, cmd uint16, rows *changedRows, n int64) error {
 	r.s.replacing = append(r.s.replacing, g.id)
 	r.s.rowcount = n
@@ -32,7 +32,7 @@ func (r *runner) replaceBy(g *trigger, t *table, verb string, cmd uint16, rows *
 	return nil
 }
 
-// viewTable is a view in the form of a table without a store, for its triggers.
+// viewTable represents a view as a table without storage, for the view's triggers.
 func (s *Session) viewTable(v *view) *table {
 	t := &table{id: v.id, db: v.db, schema: v.schema, name: v.name}
 	for i, c := range s.columnsOfObject(v) {
@@ -41,8 +41,8 @@ func (s *Session) viewTable(v *view) *table {
 	return t
 }
 
-// changeable is the table that a statement changes, which may be a view if a
-// trigger takes the rows.
+// changeable is the table that a statement changes, which may be a view if it has
+// an INSTEAD OF trigger.
 func (r *runner) changeable(n tableName, verb string) (*table, error) {
 	if _, v, err := r.s.lookup(r.f, n); err == nil && v != nil {
 		if t := r.s.viewTable(v); r.instead(t, verb) != nil {

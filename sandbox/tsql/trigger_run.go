@@ -12,7 +12,7 @@ type changedRows struct {
 	set           []int // columns that an UPDATE set
 }
 
-// watch collects what a statement changes if a trigger needs the rows.
+// watch returns a collector for the rows that a statement changes, if a trigger needs them.
 func (r *runner) watch(t *table, verb string) *changedRows {
 	for _, g := range r.s.eng.cat.triggers(t) {
 		if g.after(verb) {
@@ -76,7 +76,7 @@ func (r *runner) fire(t *table, verb string, rows *changedRows, count int64) err
 	return nil
 }
 
-// after reports whether the trigger follows a statement.
+// after reports whether g is an enabled AFTER trigger for verb.
 func (g *trigger) after(verb string) bool {
 	return !g.instead && !g.disabled && slices.Contains(g.verbs, verb)
 }
@@ -129,7 +129,7 @@ func (r *runner) changedTable(t *table, name string, rows [][]Value) (*table, er
 	})
 }
 
-// firing is the trigger that a frame belongs to.
+// firing describes the trigger execution that a frame belongs to.
 type firing struct {
 	t    *table
 	verb string

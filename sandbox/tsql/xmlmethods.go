@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// methodExpr is x.value(path, type), x.exist(path) or x.query(path) of an xml.
+// methodExpr is x.value(path, type), x.exist(path) or x.query(path) on an xml value.
 type methodExpr struct {
 	of   expr
 	name string
@@ -25,7 +25,7 @@ func (p *parser) isMethod(ahead int) bool {
 	return slices.Contains(xmlMethods, p.peek(ahead).text) && p.peek(ahead+1).text == "(" && (k == tokString || k == tokNString)
 }
 
-// method parses a method from its name on.
+// method parses an xml method call, starting at its name.
 func (p *parser) method(of expr) (expr, error) {
 	m := &methodExpr{of: of, name: p.advance().text}
 	p.advance()
@@ -100,8 +100,8 @@ func (c *compiler) bindMethod(x *methodExpr, sc *scope) (*bexpr, error) {
 	}), nil
 }
 
-// nodesOf follows a path from a document or, if the text is one that nodes() has
-// found, from its element.
+// nodesOf evaluates a path from the document root or, if nodes() returned the
+// text, from its element.
 func nodesOf(text string, node bool, path xmlPath) ([]*xmlNode, error) {
 	root, err := parseXML(text)
 	if err != nil {

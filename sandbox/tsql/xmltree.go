@@ -11,11 +11,11 @@ import (
 type xmlNode struct {
 	kind     xmlKind
 	name     string
-	value    string // of attributes and texts
+	value    string // set for attributes and text nodes
 	attrs    []*xmlNode
 	children []*xmlNode
 	parent   *xmlNode
-	place    int // among its parent's children, or attributes
+	place    int // index among its parent's children or attributes
 }
 
 type xmlKind uint8

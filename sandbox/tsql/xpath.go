@@ -23,7 +23,7 @@ func parsePath(text string) (xmlPath, error) {
 	return xmlPath{e, strings.TrimSpace(text)}, nil
 }
 
-// find evaluates the path from n: to nodes, or to one value, which is a text then.
+// find evaluates the path from n. A scalar result is returned as a single text node.
 func (x xmlPath) find(n *xmlNode) (nodes []*xmlNode, err error) {
 	defer func() {
 		if recover() != nil { // the library panics on an invalid argument
