@@ -23,10 +23,10 @@ type Encryption int
 
 // Encryption settings.
 const (
-	// EncryptionOn lets the client choose: nothing, the login only, or all.
-	// This is what SQL Server does unless "Force Encryption" is set.
+	// EncryptionOn lets the client choose to encrypt nothing, the login only, or
+	// everything. This is what SQL Server does unless "Force Encryption" is set.
 	EncryptionOn Encryption = iota
-	// EncryptionOff answers NOT_SUP, as a server without a certificate.
+	// EncryptionOff responds with NOT_SUP, like a server without a certificate.
 	EncryptionOff
 	// EncryptionRequired encrypts everything or ends the connection.
 	EncryptionRequired
@@ -74,7 +74,7 @@ type Login struct {
 	// HideTables omits tables and views from the catalog views, with their triggers and
 	// constraints, as for a login that has no permission on them. Queries still work.
 	HideTables bool
-	// Master is what the login may do in master; the default is everything.
+	// Master is the login's level of access to master; the default is full access.
 	Master tsql.MasterAccess
 }
 
@@ -85,7 +85,7 @@ type SSPI struct {
 	Database  string
 	Challenge []byte
 	Reply     []byte
-	// Verify, if not nil, replaces that exchange, as Kerberos needs only the token in
+	// Verify, if not nil, replaces the fixed exchange, because Kerberos needs only the token in
 	// LOGIN7. state is nil without TLS. A reply is sent in a message of its own.
 	Verify func(token []byte, state *tls.ConnectionState) (user string, reply []byte, err error)
 }
@@ -94,7 +94,7 @@ type SSPI struct {
 // 127.0.0.1 with the login sa (no password) and the databases master and tempdb.
 type Options struct {
 	Addr       string  // host:port to listen on; default 127.0.0.1:0
-	ServerName string  // @@SERVERNAME and the server of messages; default SANDBOX
+	ServerName string  // @@SERVERNAME and the server name in messages; default SANDBOX
 	Product    Product // the server to emulate; default SQL Server 2022
 	Logins     map[string]Login
 	Contained  []ContainedUser // contained database users
@@ -111,7 +111,7 @@ type Options struct {
 	Encryption Encryption
 	// NoStrict refuses TDS 8.0, in which TLS comes before PRELOGIN.
 	NoStrict bool
-	// Certificate of the server; a self-signed one is made when nil.
+	// Certificate is the server's TLS certificate; if nil, a self-signed one is generated.
 	Certificate *tls.Certificate
 	// PacketSizeMax is the largest packet size granted, in bytes; default 32,767.
 	PacketSizeMax int
@@ -120,8 +120,8 @@ type Options struct {
 	SSPI *SSPI
 	// Entra allows logins with an access token; nil refuses them with error 18456.
 	Entra *Entra
-	// ReadOnlyRouting (host:port) is where logins with read-only intent are
-	// sent by ENVCHANGE 20; empty sends none.
+	// ReadOnlyRouting (host:port) is where logins with read-only intent are sent by
+	// ENVCHANGE 20; empty disables routing.
 	ReadOnlyRouting string
 	// NoSessionRecovery emulates a server before 2014, or Babelfish, which does not acknowledge the
 	// feature.
@@ -136,7 +136,7 @@ type Options struct {
 	// Listen, if not nil, configures the listener and its TCP keep-alive. Go's default is longer
 	// than SQL Server's.
 	Listen *net.ListenConfig
-	// Link, if not nil, carries every connection.
+	// Link, if not nil, is the simulated network link that every connection passes through.
 	Link *Link
 	// Engine replaces the T-SQL engine. The server closes it.
 	Engine Engine
@@ -145,7 +145,7 @@ type Options struct {
 	ReplicaOf *Server
 	Logger    *slog.Logger
 
-	routing tds.Routing // ReadOnlyRouting
+	routing tds.Routing // parsed from ReadOnlyRouting
 }
 
 // withDefaults validates o and returns a copy with the defaults filled in.
@@ -166,7 +166,7 @@ func (o Options) withDefaults() (Options, error) {
 	if o.Listen != nil {
 		listen = *o.Listen
 	}
-	listen.SetMultipathTCP(false) // such sockets take no filter, which Vanish needs
+	listen.SetMultipathTCP(false) // MPTCP sockets do not support the packet filter that Vanish needs
 	o.Listen = &listen
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.NewTextHandler(io.Discard, nil))

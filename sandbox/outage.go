@@ -93,9 +93,9 @@ func (s *Server) closeListener() error {
 	return nil
 }
 
-// Hang emulates a stopped process on a working host. The system accepts connections and
-// acknowledges packets, but the server answers nothing, and counts even closed connections until
-// wake is called. It needs Options.Link.
+// Hang emulates a stopped process on a working host. The system accepts
+// connections and acknowledges packets, but the server does not respond, and
+// counts even closed connections until wake is called. It needs Options.Link.
 func (s *Server) Hang() (wake func(), err error) {
 	over := make(chan struct{})
 	if s.opts.Link == nil || !s.witness.hang.over.CompareAndSwap(nil, &over) {
@@ -109,10 +109,10 @@ func (s *Server) Hang() (wake func(), err error) {
 
 // hang is the state of Hang.
 type hang struct {
-	over atomic.Pointer[chan struct{}] // nil while the server runs
+	over atomic.Pointer[chan struct{}] // closed when the hang ends; nil while the server is not hung
 }
 
-// wait returns when the server runs, or done is closed.
+// wait blocks while the server is hung, or until done is closed.
 func (h *hang) wait(done <-chan struct{}) {
 	if over := h.over.Load(); over != nil {
 		select {

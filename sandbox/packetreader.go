@@ -34,7 +34,7 @@ func newPacketReader(src io.Reader) *packetReader {
 	return r
 }
 
-// bufferSize leaves room for a byte more than a packet: see recordRules.
+// bufferSize is one byte more than a packet, as recordRules requires.
 func bufferSize(packetSize int) int { return packetSize + 1 }
 
 // agree applies the settings that were negotiated at login.
@@ -48,7 +48,7 @@ func (r *packetReader) agree(packetSize int, exact bool) {
 // message is a reassembled message of a client.
 type message struct {
 	typ     tds.PacketType
-	status  tds.Status // of the first packet, with IGNORE of the last
+	status  tds.Status // the first packet's status, plus the last packet's IGNORE bit
 	payload []byte
 }
 
@@ -91,8 +91,8 @@ func (r *packetReader) message(limit int) (message, error) {
 	return r.rest(h, p, limit)
 }
 
-// rest completes the message that begins with a packet. An attention in the middle of a message
-// replaces it.
+// rest completes the message whose first packet is h and p. An attention in the
+// middle of a message replaces it.
 func (r *packetReader) rest(h tds.Header, p []byte, limit int) (message, error) {
 	m := message{typ: h.Type, status: h.Status, payload: p}
 	if h.EOM() {

@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// peerWatch knows which TCP connections have been closed by their clients,
-// without reading from them: an epoll set of its own that waits for FIN and RST
-// only. The kernel takes a socket out of it when the socket is closed.
+// peerWatch detects TCP connections that their clients have closed, without
+// reading from them. It uses its own epoll set, which waits only for FIN and RST.
+// The kernel removes a socket from the set when the socket is closed.
 type peerWatch struct{ epoll int }
 
 func newPeerWatch() (*peerWatch, error) {
@@ -24,7 +24,7 @@ func newPeerWatch() (*peerWatch, error) {
 
 func (p *peerWatch) close() error { return unix.Close(p.epoll) }
 
-// add begins to watch a connection. Numbers fit 32 bits.
+// add starts watching a connection. number identifies it and must fit in 32 bits.
 func (p *peerWatch) add(c net.Conn, number uint32) error {
 	sc, ok := c.(syscall.Conn)
 	if !ok {

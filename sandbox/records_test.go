@@ -14,7 +14,7 @@ import (
 func TestTLSRecordsFollowPackets(t *testing.T) {
 	long := "rows 1 -- " + string(make([]byte, 3000))
 	for name, c := range map[string]struct {
-		cut  func(message []byte) [][]byte // into records
+		cut  func(message []byte) [][]byte // splits the message into TLS records
 		good bool
 	}{
 		"a record for each packet":    {func(m []byte) [][]byte { return [][]byte{m[:4096], m[4096:]} }, true},

@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// execute runs a request and appends all of its response.
+// execute runs a request and appends its complete response to the output.
 func (s *session) execute(ctx context.Context, m message) error {
 	if m.status&(tds.StatusReset|tds.StatusResetSkipTran) != 0 {
 		if s.engine.Impersonates() {
@@ -47,7 +47,7 @@ func (s *session) execute(ctx context.Context, m message) error {
 	return err
 }
 
-// reset does what the RESETCONNECTION bits of a request ask for. Its
+// reset resets the session if a request's RESETCONNECTION bits are set. The
 // acknowledgement is the first token of the response.
 func (s *session) reset(status tds.Status) {
 	if f, ok := s.conn.fault(RejectReset); ok && (!f.Detectable || s.version.AtLeast(tds.V72)) {
@@ -67,8 +67,8 @@ func (s *session) reset(status tds.Status) {
 }
 
 // checkTransaction compares the transaction descriptor of a request with the
-// session's. A client that is in another transaction than the server gets an
-// error instead of an answer (MS-TDS 2.2.5.3.2).
+// session's. If they differ, the client gets an error instead of a result (MS-TDS
+// 2.2.5.3.2).
 func (s *session) checkTransaction(h tds.AllHeaders) bool {
 	if !s.version.AtLeast(tds.V72) {
 		return true

@@ -16,19 +16,19 @@ var errCut = errors.New("sandbox: response cut by a fault")
 const keepResponseBuf = 64 << 10
 
 // responseWriter turns a token stream into packets. Tokens are appended to buf;
-// whole packets go out as soon as they are full, each in one Write, and the
-// last one with finish. What is held in memory is a packet and a token.
+// whole packets go out as soon as they are full, each in one Write, and the last
+// one with finish. Only one packet and one token are kept in memory.
 type responseWriter struct {
 	c          *conn
 	spid       uint16
 	packetSize int
 
 	buf []byte // room for a header, then tokens not yet sent
-	id  byte   // of the next packet
+	id  byte   // ID of the next packet
 	err error  // the connection's first error
 
-	sent  int // bytes of this response sent
-	cutAt int // fault: close the connection after this many; 0 never
+	sent  int // bytes sent so far in this response
+	cutAt int // injected fault: close the connection after this many bytes; 0: never
 }
 
 func newResponseWriter(c *conn, spid, packetSize int) *responseWriter {
@@ -77,7 +77,7 @@ func (w *responseWriter) value(t *tds.TypeInfo, v tsql.Value) (err error) {
 	return nil
 }
 
-// flush sends the packets that are full, but always keeps something for the
+// flush sends the packets that are full, but always keeps some bytes for the
 // packet that will end the message.
 func (w *responseWriter) flush() error {
 	if len(w.buf) <= w.packetSize {
@@ -118,8 +118,8 @@ func (w *responseWriter) send(p []byte, status tds.Status) {
 	_, w.err = w.c.stream.Write(p)
 }
 
-// dieMidRow sends the response up to half of the row that ends buf and begins
-// at from, then resets the connection.
+// dieMidRow sends the response up to the middle of the row in buf[from:], then
+// resets the connection.
 func (w *responseWriter) dieMidRow(from int) error {
 	half := from + (len(w.buf)-from)/2
 	// The packet's length includes the whole row.

@@ -64,7 +64,7 @@ func (a *loginAnswer) checkRole() error {
 // because their common engine identifies sessions by id.
 const replicaSPIDs = 500
 
-// sharedEngine is the engine of another server, which closes it.
+// sharedEngine wraps an engine that another server owns, so its Close does nothing.
 type sharedEngine struct{ Engine }
 
 func (sharedEngine) Close() error { return nil }

@@ -23,9 +23,9 @@ type rpcDecoder struct {
 
 var errEncrypted = errors.New("encrypted parameters are not supported by this server")
 
-// decode reads the calls of an RPC request, b beginning after ALL_HEADERS;
-// enclaves means that each call has room for an enclave package.
-// Names and values do not alias b.
+// decode reads the calls of an RPC request. b starts after ALL_HEADERS. enclaves
+// means that each call has room for an enclave package. Names and values do not
+// alias b.
 func (d *rpcDecoder) decode(b []byte, v tds.Version, enclaves bool) ([]rpcCall, error) {
 	d.calls = d.calls[:0]
 	clear(d.params)
@@ -50,7 +50,7 @@ func (d *rpcDecoder) decode(b []byte, v tds.Version, enclaves bool) ([]rpcCall, 
 		if len(b) > 0 {
 			b = b[1:] // the separator; one at the end is allowed
 		}
-		// A later append may move params, which leaves this view intact.
+		// A later append may reallocate params, but this subslice stays valid.
 		d.calls = append(d.calls, rpcCall{h.Proc(), d.params[first:len(d.params):len(d.params)]})
 	}
 	if len(d.calls) == 0 {
@@ -59,7 +59,7 @@ func (d *rpcDecoder) decode(b []byte, v tds.Version, enclaves bool) ([]rpcCall, 
 	return d.calls, nil
 }
 
-// param reads one parameter and returns what follows it.
+// param reads one parameter and returns the remaining bytes.
 func (d *rpcDecoder) param(b []byte) ([]byte, error) {
 	h, err := tds.DecodeParamHeader(b)
 	if err != nil {

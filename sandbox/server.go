@@ -31,7 +31,7 @@ type Server struct {
 	opts          Options
 	log           *slog.Logger
 	engine        Engine
-	cert          *tls.Certificate // nil if it does not encrypt
+	cert          *tls.Certificate // nil if the server does not encrypt
 	logins        loginStore
 	witness       *witness
 	faults        faults
@@ -149,7 +149,7 @@ func (s *Server) closeConns() {
 	}
 }
 
-// Stats returns the counts as of now.
+// Stats returns a snapshot of the server's counters.
 func (s *Server) Stats() Stats {
 	st := s.witness.snapshot()
 	st.Requests, st.Attentions, st.Resets = int(s.requests.Load()), int(s.attentions.Load()), int(s.resets.Load())
@@ -171,17 +171,17 @@ func (s *Server) Refused() int { return s.Stats().Refused }
 // Events returns the latest events, oldest first; see Options.KeepEvents.
 func (s *Server) Events() []Event { return s.witness.log() }
 
-// SetFault makes connections misbehave from now on. A fault of all connections
-// replaces an earlier one of its kind.
+// SetFault makes connections misbehave from now on. A server-wide fault replaces
+// an earlier one of the same kind.
 func (s *Server) SetFault(f Fault) { s.faults.set(f) }
 
-// ClearFaults removes server-wide and pending faults. Connections that took a fault when they were
-// accepted keep it.
+// ClearFaults removes server-wide and pending faults. Connections that were
+// assigned a fault when they were accepted keep it.
 func (s *Server) ClearFaults() { s.faults.clear() }
 
-// KillSession ends a session as KILL does: what it runs is cancelled and
-// answered with error 596, then its connection is closed. It reports whether
-// there was such a session, and does not wait for its end.
+// KillSession ends a session as KILL does: its running request is cancelled with
+// error 596, then its connection is closed. It reports whether there was such a
+// session, and does not wait for its end.
 func (s *Server) KillSession(spid int) bool {
 	s.mu.Lock()
 	ses := s.sessions[spid]

@@ -30,17 +30,17 @@ type session struct {
 	version    tds.Version
 	packetSize int
 	spid       int
-	encryption byte   // version of column encryption agreed on; 0 is none
+	encryption byte   // negotiated version of column encryption; 0: none
 	ended      uint64 // the transaction that this request's reset has rolled back
 	bulk       string // the INSERT BULK whose data must come next
 	rpc        rpcDecoder
 	recovery   recovery
-	streams    *streams // of a login with MARS, else nil
+	streams    *streams // nil unless the login uses MARS
 
 	mu     sync.Mutex
-	ctx    context.Context // of requests, until one is cancelled
+	ctx    context.Context // shared by successive requests, until one is cancelled
 	cancel context.CancelCauseFunc
-	busy   bool // a request runs
+	busy   bool // a request is running
 	killed bool
 }
 
@@ -178,11 +178,11 @@ func (s *session) serveMessage() error {
 	return s.request(m)
 }
 
-// acknowledge answers an attention, in a message of its own.
+// acknowledge sends the acknowledgement of an attention, in a separate message.
 func (s *session) acknowledge() error {
 	s.conn.srv.attentions.Add(1)
 	status := tds.DoneAttention
-	if s.bulk != "" { // it ends a bulk load whose rows never came
+	if s.bulk != "" { // the attention ends a bulk load whose rows never arrived
 		status |= tds.DoneError
 	}
 	s.bulk = ""
@@ -194,14 +194,14 @@ func (s *session) acknowledge() error {
 	return s.out.finish()
 }
 
-// discarded answers a request that the client withdrew before its end.
+// discarded responds to a request that the client withdrew before sending all of it.
 func (s *session) discarded() error {
 	s.out.begin()
 	s.out.buf = tds.Done{Status: tds.DoneError, CurCmd: tds.CurCmdNone}.Append(s.out.buf, s.version)
 	return s.out.finish()
 }
 
-// request answers one SQLBatch, RPC or transaction-manager request.
+// request serves one SQLBatch, RPC or transaction-manager request.
 func (s *session) request(m message) error {
 	s.conn.srv.requests.Add(1)
 	if err := s.misbehave(m); err != nil {
@@ -242,7 +242,7 @@ func (s *session) misbehave(m message) error {
 	return nil
 }
 
-// late waits out a LateAnswer fault.
+// late waits for the delay of a LateAnswer fault.
 func (s *session) late(ctx context.Context) error {
 	f, ok := s.conn.fault(LateAnswer)
 	if !ok {

@@ -232,7 +232,7 @@ func TestReset(t *testing.T) {
 	s, e := startFake(t, Options{})
 	c := connect(t, s, tds.Login7{})
 	c.batch("begin")
-	c.sendBatch("select 1", tds.StatusReset) // with the descriptor of a transaction that ends
+	c.sendBatch("select 1", tds.StatusReset) // carries the descriptor of the transaction that the reset ends
 	if ts := c.answer(); sprint(ts) != `[env(18 "") env(10 "") 81 row[1] done(fd 010 c1 1)]` {
 		t.Errorf("tokens %v", ts)
 	}
@@ -366,7 +366,7 @@ func TestBulkLoad(t *testing.T) {
 	}
 	e.mu.Unlock()
 
-	// Withdrawn before its end: no acknowledgement of an attention follows.
+	// The client withdraws the load with the IGNORE bit. No attention acknowledgement follows.
 	c.batch("insert bulk t (a int)")
 	packets := tds.AppendMessage(nil, tds.PacketBulkLoad, 0, 0, c.size, data)
 	if _, err := c.conn.Write(packets[:3*c.size]); err != nil {

@@ -13,20 +13,20 @@ import (
 // nullsForNBCRow is the minimum number of NULLs for which a row is sent with a NULL bitmap.
 const nullsForNBCRow = 4
 
-// sink turns what the engine produces into the tokens of one response.
+// sink turns the engine's output into the tokens of one response.
 type sink struct {
 	ses *session
 	out *responseWriter
-	ctx context.Context // of the request, checked for every row
+	ctx context.Context // the request's context, checked for every row
 
 	cols    []tds.Column
-	engine  []tsql.Column // as the engine gave them
+	engine  []tsql.Column // the columns as the engine described them
 	convert bool          // the client's version lacks one of the column types
-	rows    int           // in this response
+	rows    int           // rows in this response
 
 	rpc     bool // statements end with DONEINPROC
 	held    tds.Done
-	holding bool // held is not sent: whether more follows is not yet known
+	holding bool // a DONE is pending, until it is known whether more tokens follow
 	failed  bool // an error has been sent since the last DONE
 	result  bool // a result set has begun since the last DONE
 	errors  int
@@ -76,7 +76,7 @@ func (k *sink) Columns(cols []tsql.Column) error {
 	return k.out.flush()
 }
 
-// Row sends a row of the result set begun last.
+// Row sends a row of the current result set.
 func (k *sink) Row(values []tsql.Value) error {
 	if err := k.ctx.Err(); err != nil {
 		return context.Cause(k.ctx)
@@ -210,7 +210,7 @@ func (k *sink) EnvChange(e tsql.EnvChange) {
 		w.New, w.Old = e.New, e.Old
 	}
 	if !k.ses.version.AtLeast(tds.V72) && e.Kind >= tsql.EnvBegin {
-		return // TDS 7.1 has no descriptors
+		return // TDS 7.1 has no transaction descriptors
 	}
 	k.out.buf = w.Append(k.out.buf)
 }
@@ -218,7 +218,7 @@ func (k *sink) EnvChange(e tsql.EnvChange) {
 // ReturnStatus sets the return status of a procedure.
 func (k *sink) ReturnStatus(n int32) { k.status, k.hasStatus = n, true }
 
-// ReturnValue takes an output parameter.
+// ReturnValue records an output parameter.
 func (k *sink) ReturnValue(ordinal int, p tsql.Param) {
 	k.outputs = append(k.outputs, output{ordinal, p})
 }
@@ -260,7 +260,7 @@ func (k *sink) appendReturnValue(o output) {
 		k.Message(internalError(err))
 		return
 	}
-	if !k.ses.version.AtLeast(tds.V72) { // the token's length, with the value
+	if !k.ses.version.AtLeast(tds.V72) { // before TDS 7.2 the token has a length, which includes the value
 		const before = 1 + 2
 		binary.LittleEndian.PutUint16(k.out.buf[from+1:], uint16(min(len(k.out.buf)-from-before, math.MaxUint16)))
 	}
@@ -282,8 +282,8 @@ func (k *sink) endBatch() {
 	k.holding = false
 }
 
-// cancelled ends a response that an attention cut short. Its acknowledgement is
-// a message of its own.
+// cancelled ends a response that an attention cut short. The attention is
+// acknowledged in a separate message.
 func (k *sink) cancelled() {
 	k.release()
 	if k.ses.conn.srv.opts.Product == SQLServer2022 {

@@ -23,7 +23,7 @@ const maxStreams = 1024
 
 // streams are the MARS streams of one login. It is nil without MARS.
 type streams struct {
-	turn chan struct{} // held by the request that runs
+	turn chan struct{} // semaphore, held by the running request
 	wg   sync.WaitGroup
 
 	mu  sync.Mutex
@@ -157,7 +157,7 @@ func (m *streams) kill(c *conn) {
 	_ = c.raw.SetDeadline(time.Now().Add(killGrace))
 }
 
-// heldBack is a stream whose writes can be held back. One goroutine writes.
+// heldBack is a stream whose writes can be buffered and sent later. Only one goroutine writes.
 type heldBack struct {
 	net.Conn
 	holding bool
@@ -182,7 +182,7 @@ func (h *heldBack) release() error {
 	return err
 }
 
-// frameRules are recordRules for frames: no TLS record goes past the end of one.
+// frameRules is like recordRules, but for MARS frames: no TLS record may cross the end of a frame.
 type frameRules struct {
 	net.Conn
 	buf  []byte // unread bytes of the last record

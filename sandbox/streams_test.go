@@ -127,7 +127,7 @@ func TestAttentionMeetsItsStream(t *testing.T) {
 	}
 }
 
-// While a client sends rows it may ask for more of them in another stream.
+// While a client sends bulk rows on one stream, it can run a query on another.
 func TestBulkLoadBesideAnotherStream(t *testing.T) {
 	s := start(t, Options{})
 	_, open := multiplexed(t, s, tds.EncryptNotSupported)
@@ -181,7 +181,7 @@ func TestKillEndsAllStreams(t *testing.T) {
 func TestWhoBreaksTheRulesOfStreams(t *testing.T) {
 	s := start(t, Options{})
 	c, _ := multiplexed(t, s, tds.EncryptNotSupported)
-	c.sendBatch("SELECT 1", 0) // outside a frame
+	c.sendBatch("SELECT 1", 0) // sent without a MARS frame
 	waitFor(t, "the connection is closed", func() bool { return s.Sessions() == 0 })
 }
 

@@ -12,7 +12,7 @@ const (
 	epochDayFrom1    = 719_162 // days since 0001-01-01
 	epochDayFrom1900 = 25_567  // days since 1900-01-01
 	secondsPerDay    = 86_400
-	ticksPerDay      = 300 * secondsPerDay // of datetime
+	ticksPerDay      = 300 * secondsPerDay // a datetime tick is 1/300 s
 )
 
 // wall splits a time into the day number of its calendar date, counted from
@@ -33,7 +33,7 @@ func unwall(day, ns int64) time.Time {
 	return time.Unix(day*secondsPerDay, ns).UTC()
 }
 
-// scaleUnit is the length in ns of one unit of a time of a scale.
+// scaleUnit is the resolution, in nanoseconds, of a time with the given scale.
 func scaleUnit(scale byte) int64 {
 	u := int64(1e9)
 	for range min(scale, 9) {
@@ -65,8 +65,8 @@ func appendClock(dst []byte, ns int64, scale byte) []byte {
 	return appendUintN(dst, uint64(ns/scaleUnit(scale)), tds.TimeSize(scale))
 }
 
-// appendTime appends a value of one of the date and time types, without length.
-// size tells DATETIME (8) and SMALLDATETIME (4) apart.
+// appendTime appends a value of one of the date and time types, without a length
+// prefix. size tells DATETIME (8) and SMALLDATETIME (4) apart.
 func appendTime(dst []byte, id tds.TypeID, size int, scale byte, t time.Time) []byte {
 	le := binary.LittleEndian
 	if id == tds.TypeDateTimeOffset {

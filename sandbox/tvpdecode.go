@@ -14,7 +14,7 @@ const (
 	tvpOrderUnique = 0x10
 	tvpOrdering    = 0x11
 
-	tvpNull    = 0xFFFF // column count of NULL
+	tvpNull    = 0xFFFF // the column count that marks a NULL table
 	tvpDefault = 0x0200 // flag of a column without values
 )
 
@@ -38,7 +38,7 @@ func (r *valueReader) table() *tsql.Table {
 			return t
 		}
 		r.take(size)
-		r.take(2 * int(r.uint(1))) // its name, which is that of the type
+		r.take(2 * int(r.uint(1))) // skip the column name; the table type defines it
 		types = append(types, info)
 		t.Columns = append(t.Columns, tsql.Column{Type: info, Nullable: flags&uint64(tds.ColNullable) != 0, Default: flags&tvpDefault != 0})
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 func TestTableValuedParameter(t *testing.T) {
-	columns := []byte{2, 0, 0, 0, 0, 0, 1, 0, 0x26, 4, 0, 0, 0, 0, 0, 0, 2, 0x26, 8, 0} // int NULL; bigint by default
+	columns := []byte{2, 0, 0, 0, 0, 0, 1, 0, 0x26, 4, 0, 0, 0, 0, 0, 0, 2, 0x26, 8, 0} // a nullable int, and a bigint that uses its default
 	for name, c := range map[string]struct {
 		value []byte
 		want  string

@@ -96,8 +96,8 @@ func (r *valueReader) long(t tds.TypeInfo, row bool) tsql.Value {
 	return r.decode(t, r.take(int(n)))
 }
 
-// plp reads a partially length-prefixed value. What it returns aliases the
-// input if there is one chunk.
+// plp reads a partially length-prefixed value. The result aliases the input if
+// there is one chunk.
 func (r *valueReader) plp() (b []byte, null bool) {
 	if total := r.uint(8); total == plpNull || r.err != nil {
 		return nil, true

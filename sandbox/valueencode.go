@@ -14,8 +14,8 @@ import (
 // plpNull is the length of a NULL in PLP form (MS-TDS 2.2.5.2.3).
 const plpNull = math.MaxUint64
 
-// textPointer is what a TEXT, NTEXT or IMAGE value begins with in a row: a pointer and a timestamp,
-// which are unused but required.
+// textPointer is the prefix of a TEXT, NTEXT or IMAGE value in a row: a pointer
+// and a timestamp, which are unused but required.
 var textPointer = [1 + 16 + 8]byte{16, 'd', 'u', 'm', 'm', 'y', ' ', 't', 'e', 'x', 't', 'p', 't', 'r', 0, 0, 0, 'd', 'u', 'm', 'm', 'y', 'T', 'S', 0}
 
 // appendValue appends a value in the encoding for a row or a RETURNVALUE. On error dst is returned
@@ -87,8 +87,8 @@ func appendPLP(dst []byte, t *tds.TypeInfo, v tsql.Value) ([]byte, error) {
 	return append(dst, 0, 0, 0, 0), err
 }
 
-// appendData appends the bytes of a character or binary value, without length;
-// types of fixed width are padded.
+// appendData appends the bytes of a character or binary value, without a length
+// prefix; types of fixed width are padded.
 func appendData(dst []byte, t *tds.TypeInfo, v tsql.Value) ([]byte, error) {
 	at := len(dst)
 	switch t.ID {
@@ -126,7 +126,7 @@ func appendData(dst []byte, t *tds.TypeInfo, v tsql.Value) ([]byte, error) {
 	return dst, nil
 }
 
-// appendScalar appends the bytes of a value of at most 17 bytes, without length.
+// appendScalar appends the bytes of a value of at most 17 bytes, without a length prefix.
 func appendScalar(dst []byte, t *tds.TypeInfo, v tsql.Value) ([]byte, error) {
 	switch t.ID {
 	case tds.TypeInt1, tds.TypeInt2, tds.TypeInt4, tds.TypeInt8, tds.TypeIntN, tds.TypeBit, tds.TypeBitN:

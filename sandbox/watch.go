@@ -15,18 +15,18 @@ const watchTick = 2 * time.Millisecond
 // idleTicks is the number of ticks without a request after which the watchdog sleeps.
 const idleTicks = 50
 
-// States of a watch, in the low bits of its word; the rest counts requests.
+// States of a watch, stored in the low bits of watch.word. The other bits count requests.
 const (
 	watchOff   = 0
-	watchArmed = 1 // a request runs
-	watchFired = 2 // a packet is being read, or has been and is to be collected
+	watchArmed = 1 // a request is running
+	watchFired = 2 // a packet is being read, or is waiting to be collected
 	watchMask  = 3
 	watchNext  = 4
 )
 
-// watch reads one packet while a request runs, so that an attention or the end
-// of the connection is seen at once. Whatever it reads, the session gets from
-// collect when it asks for the next packet.
+// watch reads one packet while a request runs, so that an attention or the end of
+// the connection is seen at once. The session receives the result from collect
+// when it needs the next packet.
 type watch struct {
 	word   atomic.Uint64
 	seen   uint64 // word at the previous tick; only the watchdog uses it
@@ -42,14 +42,14 @@ type watched struct {
 	err     error
 }
 
-// newWatch makes a watch that hands what it reads to notice, on a goroutine of
-// its own, before collect returns it.
+// newWatch returns a watch that passes each read result to notice, on a separate
+// goroutine, before collect returns that result.
 func newWatch(r *packetReader, dog *watchdog, notice func(watched)) *watch {
 	return &watch{result: make(chan watched, 1), read: r.read, notice: notice, dog: dog}
 }
 
-// arm starts the watch for a request that is about to run. From then to disarm
-// the session does not read.
+// arm starts the watch for a request that is about to run. The session must not
+// read until it calls disarm.
 func (w *watch) arm() {
 	if v := w.word.Load(); v&watchMask == watchOff {
 		w.word.Store(v + watchNext + watchArmed)
@@ -97,12 +97,12 @@ func (w *watch) run() {
 	w.result <- p
 }
 
-// watchdog looks at all watches at every tick, while there are requests.
+// watchdog polls all watches on every tick, for as long as there are requests.
 type watchdog struct {
 	awake atomic.Bool
 	start func(func())            // runs a function on a goroutine that the server waits for
 	each  func(look func(*watch)) // visits all watches
-	done  <-chan struct{}         // ends it
+	done  <-chan struct{}         // closed to stop the watchdog
 }
 
 // wake starts the watchdog if it sleeps.
@@ -128,7 +128,7 @@ func (d *watchdog) run() {
 			continue
 		}
 		d.awake.Store(false)
-		// A request that began since the last look found the watchdog awake.
+		// Poll once more: a request that began since the last poll did not wake the watchdog.
 		if !d.look() || !d.awake.CompareAndSwap(false, true) {
 			return
 		}

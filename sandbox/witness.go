@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// EventKind is what an Event reports.
+// EventKind is the type of an Event.
 type EventKind string
 
 // Kinds of events.
@@ -52,19 +52,19 @@ type Stats struct {
 // connection and then opens another could be seen with both.
 type witness struct {
 	start time.Time
-	max   int // sessions; 0 no limit
+	max   int // session limit; 0: none
 	keep  int
-	hang  hang // a server that hangs notices no close
+	hang  hang // a hung server does not detect closed connections
 
 	mu     sync.Mutex
 	peers  *peerWatch // nil once the server is closed
 	stats  Stats
 	open   map[uint32]*witnessed
-	events []Event // ring of keep events once full
+	events []Event // ring buffer of the latest events, at most keep
 	oldest int
 }
 
-// witnessed is what the witness knows of one TCP connection.
+// witnessed is the witness's record of one TCP connection.
 type witnessed struct {
 	id       uint32
 	gone     bool // no longer counted: closed by us or by the client
@@ -81,7 +81,7 @@ func newWitness(maxSessions, keep int) (*witness, error) {
 	return &witness{start: time.Now(), max: maxSessions, keep: keep, peers: peers, open: make(map[uint32]*witnessed)}, nil
 }
 
-// close ends the watch of the clients; the counts stay.
+// close stops watching for client disconnects. The counts remain readable.
 func (w *witness) close() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -111,7 +111,7 @@ func (w *witness) connected(conn net.Conn) *witnessed {
 	return c
 }
 
-// loggedIn counts a session, or reports that MaxConnections is reached.
+// loggedIn counts a session, or returns false if MaxConnections is reached.
 func (w *witness) loggedIn(c *witnessed, spid int, user, db string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

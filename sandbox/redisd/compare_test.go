@@ -9,8 +9,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// scripts are run on Redis and here, on an empty database each, with the key
-// {k} and the arguments a and 7.
+// scripts are run on Redis and on this server, each on an empty database, with the
+// key {k} and the arguments a and 7.
 var scripts = []string{
 	// Replies.
 	"return 1", "return 3.99", "return -3.99", "return 'x'", "return true", "return false", "return nil", "return",
@@ -121,7 +121,7 @@ func TestScriptsAnswerAsWithRedis(t *testing.T) {
 	}
 }
 
-// Commands around scripts, each on a new connection after the ones before it.
+// Script-related commands, run in sequence, get the same replies as from Redis.
 func TestCommandsAnswerAsWithRedis(t *testing.T) {
 	theirs, ours := client(t, realServer(t)), client(t, start(t).Addr())
 	sha := shaOf("return ARGV[1]")

@@ -28,7 +28,7 @@ func (g *gate) open() {
 	}
 }
 
-// pass waits until the gate is open, and reports false when done came first.
+// pass waits until the gate is open, and reports false if done is closed first.
 func (g *gate) pass(done <-chan struct{}) bool {
 	for {
 		g.mu.Lock()
@@ -55,8 +55,8 @@ type conn struct {
 	gone   func(*conn) // called once, by Close
 }
 
-// Read holds back what arrived while the server is paused: a paused process
-// would not have read it.
+// Read withholds incoming data while the server is paused, because a paused
+// process would not have read it.
 func (c *conn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if !c.gate.pass(c.done) {

@@ -1,11 +1,11 @@
-// Package redisd stands in for Redis in the demo and in tests. It is a server
-// inside the process, on miniredis, with what the ledger's scripts need
-// besides: INFO with a replication id that changes at every start, also from
-// inside a script, cjson and error replies as Redis 7.0 has them, and scripts
-// that are forgotten when the server stops. It can be stopped, restarted with
-// or without its data, paused and emptied.
+// Package redisd stands in for Redis in the demo and in tests. It is an in-process
+// server built on miniredis, and adds the features that the ledger's scripts need:
+// INFO (also inside a script) with a replication id that changes at every start,
+// cjson and error replies as in Redis 7.0, and a script cache that is cleared when
+// the server stops. It can be stopped, restarted with or without its data, paused
+// and emptied.
 //
-// It is not Redis. What a script may not rely on:
+// It is not Redis. A script must not rely on:
 //
 //   - the order of pairs() and of HKEYS, HGETALL and the like, which differs;
 //   - "..", table.concat and string.format("%s") with a number that has a

@@ -7,14 +7,14 @@ import "errors"
 const (
 	maxArgs = 1 << 20
 	maxArg  = 64 << 20 // bytes
-	maxLine = 32       // of a header, without its CR LF
+	maxLine = 32       // bytes in a header line, without its CR LF
 )
 
 // errProtocol ends a connection that does not send commands as arrays of bulk strings.
 var errProtocol = errors.New("protocol error: not a RESP array of bulk strings")
 
-// framing checks a stream of commands before miniredis sees it, which panics on
-// an empty array and on a length out of range. It keeps no data.
+// framing checks a stream of commands before miniredis reads it, because miniredis
+// panics on an empty array and on a length out of range. It keeps no data.
 type framing struct {
 	args int // remaining arguments of the current command
 	body int // remaining bytes of the current argument, including CR LF

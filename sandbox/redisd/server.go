@@ -20,7 +20,7 @@ type Server struct {
 	life sync.Mutex // held during an entire start or stop
 	addr string     // host:port, fixed at the first start
 	shut bool
-	data *miniredis.Miniredis // nil: nothing kept
+	data *miniredis.Miniredis // nil if no data is kept
 	l    net.Listener         // nil: stopped
 	done chan struct{}        // closed when the accept loop has ended
 
@@ -78,13 +78,13 @@ func (s *Server) Restart(keep bool) error {
 	return s.start()
 }
 
-// Pause makes the server accept connections and answer nothing, like a stopped
-// process. A command that was read before may still be carried out; its reply
-// is held back.
+// Pause makes the server accept connections but send no replies, like a stopped
+// process. A command that was read before may still be carried out; its reply is
+// held back.
 func (s *Server) Pause() { s.gate.close() }
 
-// Resume ends a pause: what clients sent meanwhile is carried out, except on
-// connections they closed without waiting for an answer.
+// Resume ends a pause. Commands that arrived during it are executed, unless their
+// client has closed the connection without waiting for the reply.
 func (s *Server) Resume() { s.gate.open() }
 
 // FlushAll drops all data. The replication id and the scripts stay.
@@ -104,7 +104,7 @@ func (s *Server) Close() {
 	s.shut = true
 }
 
-// start needs s.life.
+// start starts the server. The caller holds s.life.
 func (s *Server) start() error {
 	id, err := newReplID()
 	if err != nil {
@@ -137,7 +137,7 @@ func (s *Server) start() error {
 	return nil
 }
 
-// stop needs s.life.
+// stop stops the server. The caller holds s.life.
 func (s *Server) stop(keep bool) {
 	if s.l != nil {
 		s.l.Close()

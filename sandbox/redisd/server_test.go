@@ -24,7 +24,7 @@ func replID(t *testing.T, c *redis.Client) string {
 	return id
 }
 
-// eventually waits until ok or fails with what.
+// eventually waits until ok returns true. On a timeout, it fails the test with the text in what.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -106,7 +106,7 @@ func TestStop(t *testing.T) {
 	if c, err := net.Dial("tcp", s.Addr()); !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("dial: %v, %v", c, err)
 	}
-	s.Stop(true) // again
+	s.Stop(true) // a second Stop is harmless
 	if s.ReplID() != id {
 		t.Error("a stop changes the replication id")
 	}
@@ -118,7 +118,7 @@ func TestStop(t *testing.T) {
 		t.Errorf("kept: %q, %v", v, err)
 	}
 	s.Stop(true)
-	s.Stop(false) // drops what the first one kept
+	s.Stop(false) // drops the data that the first Stop kept
 	if err := s.Restart(true); err != nil {
 		t.Fatal(err)
 	}
@@ -173,7 +173,7 @@ func TestPause(t *testing.T) {
 	if err := c.HSet(ctx, "h", "a", "1").Err(); !errors.As(err, &timeout) || !timeout.Timeout() {
 		t.Errorf("command while paused: %v", err)
 	}
-	// A new connection is accepted, and not answered either.
+	// A new connection is accepted, but gets no reply either.
 	raw, err := net.Dial("tcp", s.Addr())
 	if err != nil {
 		t.Fatal(err)
@@ -202,7 +202,7 @@ func TestPause(t *testing.T) {
 	}
 }
 
-// A paused process that is killed never carries out what it had not read.
+// A paused process that is killed never executes the commands that it had not read.
 func TestStopWhilePaused(t *testing.T) {
 	s := start(t)
 	raw, err := net.Dial("tcp", s.Addr())
@@ -215,7 +215,7 @@ func TestStopWhilePaused(t *testing.T) {
 	if _, err := raw.Write([]byte("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n")); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Restart(true); err != nil { // which ends the pause
+	if err := s.Restart(true); err != nil { // also ends the pause
 		t.Fatal(err)
 	}
 	if n, err := client(t, s.Addr()).DBSize(t.Context()).Result(); n != 0 || err != nil {
@@ -241,7 +241,7 @@ func TestFlushAll(t *testing.T) {
 		t.Errorf("replication id %s became %s", id, again)
 	}
 	s.Stop(false)
-	s.FlushAll() // has nothing to empty
+	s.FlushAll() // there is no data to drop
 }
 
 func TestScriptInTransactionAndRESP2(t *testing.T) {
