@@ -71,8 +71,8 @@ func TestGoals(t *testing.T) {
 	}
 }
 
-// testLab has the echo server in this process, reached directly and through
-// HAProxy if it is installed.
+// testLab returns a lab with the echo server in this process, reached directly and
+// through HAProxy if it is installed.
 func testLab(t *testing.T) *lab {
 	t.Helper()
 	l := &lab{dir: t.TempDir(), ports: rig.NewPortPicker(), skipped: map[string]string{}, opts: options{backend: backendEcho}}
@@ -148,7 +148,7 @@ func TestConnectsWaitForTheLogin(t *testing.T) {
 
 func TestIdleSessions(t *testing.T) {
 	l := testLab(t)
-	// This process serves as the one that is measured.
+	// The test measures its own process.
 	debug := httptest.NewServer(http.DefaultServeMux)
 	t.Cleanup(http.DefaultClient.CloseIdleConnections)
 	t.Cleanup(debug.Close)

@@ -17,22 +17,22 @@ type login struct {
 	user, password, database string
 }
 
-// conn is a TDS client with just enough of the protocol to keep its own cost
-// out of the figures: it sends prepared bytes and looks at headers and at the
-// final DONE of what comes back.
+// conn is a TDS client with just enough of the protocol to keep its own cost out
+// of the figures: it sends prepared bytes and parses only the headers and the
+// final DONE of a response.
 type conn struct {
 	net    net.Conn
 	reader *tds.PacketReader
-	mux    *smp.Mux // with MARS; net is one of its streams then
+	mux    *smp.Mux // set with MARS; net is then one of its streams
 }
 
 const (
 	protocol   = tds.V74
 	packetSize = tds.DefaultPacketSize
-	// idleReadSize is the buffer of a client that only ever reads answers to
-	// logins and to SELECT 1, in bytes.
+	// idleReadSize is the buffer of a client that only ever reads responses to logins
+	// and to SELECT 1, in bytes.
 	idleReadSize = packetSize
-	// readSize is the buffer of one that reads large results: twice the largest packet.
+	// readSize is the buffer of a client that reads large results: twice the largest packet.
 	readSize = 2 * (tds.MaxPacketSize + 1)
 )
 
@@ -43,7 +43,7 @@ func batch(text string) []byte {
 
 var selectOne = batch("SELECT 1")
 
-// dial connects to address and logs in. The connection's deadline is patience from now; see within.
+// dial connects to address and logs in. It sets the connection's deadline to the hang timeout.
 func dial(ctx context.Context, address string, l login, encrypt bool, bufferSize int) (*conn, error) {
 	return dialAs(ctx, address, l, manner{encrypt: encrypt}, bufferSize)
 }
@@ -51,7 +51,7 @@ func dial(ctx context.Context, address string, l login, encrypt bool, bufferSize
 // manner holds a client's protocol options.
 type manner struct {
 	encrypt bool
-	mars    bool // as drivers do with MultipleActiveResultSets
+	mars    bool // request MARS, as drivers do with MultipleActiveResultSets
 }
 
 func dialAs(ctx context.Context, address string, l login, m manner, bufferSize int) (*conn, error) {
@@ -105,7 +105,7 @@ var errNoMARS = errors.New("MARS is declined")
 // handshakeBudget bounds the TLS handshake of either side in bytes.
 const handshakeBudget = 64 << 10
 
-// errRefused means that the server answered with an error.
+// errRefused means that the server responded with an error.
 var errRefused = errors.New("the server answered with an error")
 
 func (c *conn) login(l login) error {
@@ -144,9 +144,9 @@ func (c *conn) login(l login) error {
 	return errors.New("login: neither accepted nor refused")
 }
 
-// exec sends a prepared request, reads the answer to its end and returns its
-// size in bytes, headers included. An answer that reports an error, or that
-// does not begin with a result set, is an error.
+// exec sends a prepared request, reads the whole response and returns its size in
+// bytes, headers included. A response that reports an error, or that does not
+// begin with a result set, is an error.
 func (c *conn) exec(request []byte) (size int64, err error) {
 	if _, err := c.net.Write(request); err != nil {
 		return 0, err

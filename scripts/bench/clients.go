@@ -20,10 +20,10 @@ import (
 type clientsOrder struct {
 	Set     string        `json:"set"` // name of a set of connections
 	Open    int           `json:"open,omitempty"`
-	Address string        `json:"address,omitempty"` // with Open
+	Address string        `json:"address,omitempty"` // with Open: the address to connect to
 	Login   []string      `json:"login,omitempty"`   // with Open: user, password, database
-	For     time.Duration `json:"for,omitempty"`     // without Open
-	Takes   time.Duration `json:"takes,omitempty"`   // of each request at the server
+	For     time.Duration `json:"for,omitempty"`     // without Open: how long to send requests
+	Takes   time.Duration `json:"takes,omitempty"`   // duration of each request on the server
 	Active  int           `json:"active,omitempty"`  // clients that send requests in a closed loop
 	Every   time.Duration `json:"every,omitempty"`   // interval between requests of the other clients; 0: none
 }
@@ -174,7 +174,7 @@ func (c *clients) use(ctx context.Context, o clientsOrder) clientsAnswer {
 							a.Now = append(a.Now, us)
 						}
 					})
-				default: // all of them wait
+				default: // all occasional clients are still waiting for responses
 				}
 			}
 		}

@@ -59,7 +59,7 @@ func connectsOf(ctx context.Context, r *report, targets []target, s sizes, clien
 	return nil
 }
 
-// visit is one short-lived connection.
+// visit connects, logs in, runs SELECT 1 and disconnects.
 func visit(ctx context.Context, address string, l login, encrypt bool) error {
 	c, err := dial(ctx, address, l, encrypt, idleReadSize)
 	if err != nil {

@@ -21,7 +21,7 @@ import (
 // login succeeds.
 type echoServer struct {
 	listener  net.Listener
-	delay     time.Duration // what a login costs
+	delay     time.Duration // added to each login
 	handshake tds.ServerHandshake
 
 	mu    sync.Mutex
@@ -102,7 +102,7 @@ func (s *echoServer) serve(c net.Conn) error {
 		if err != nil {
 			return err
 		}
-		if first && bytes.Equal(p, selectOne) { // the commonest by far
+		if first && bytes.Equal(p, selectOne) { // fast path for the most common request
 			if _, err := c.Write(one); err != nil {
 				return err
 			}
@@ -155,7 +155,7 @@ func loginAnswer(l tds.Login7) []byte {
 	b = tds.LoginAck{Interface: 1, Version: protocol, ProgName: "Microsoft SQL Server", ProgVersion: [4]byte{16}}.Append(b)
 	size := strconv.Itoa(packetSize)
 	b = tds.EnvChange{Type: tds.EnvPacketSize, New: size, Old: size}.Append(b)
-	if _, asked := l.Feature(tds.FeatureSessionRecovery); asked { // as servers from 2014 on
+	if _, asked := l.Feature(tds.FeatureSessionRecovery); asked { // acknowledge it, like SQL Server 2014 and later
 		b = tds.FeatureExtAck{Features: []tds.Feature{{ID: tds.FeatureSessionRecovery}}}.Append(b)
 	}
 	return tds.AppendMessage(nil, tds.PacketReply, 0, 51, packetSize, tds.Done{}.Append(b, protocol))

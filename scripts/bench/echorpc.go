@@ -16,7 +16,7 @@ type echoHandles struct {
 	open     map[int32]bool
 }
 
-// answer appends the answer to a request of which payload is the first packet.
+// answer appends the response to a request, given the payload of its first packet.
 func (e *echoHandles) answer(dst []byte, typ tds.PacketType, payload []byte) ([]byte, order, error) {
 	switch typ {
 	case tds.PacketRPC:
@@ -36,8 +36,8 @@ func (e *echoHandles) answer(dst []byte, typ tds.PacketType, payload []byte) ([]
 	return appendOne(dst, tds.Done{}), order{}, nil
 }
 
-// question answers a node's probe queries for the transaction count (always 0) and the session
-// settings. The node would misinterpret a canned row.
+// question responds to a node's probe queries for the transaction count (always 0)
+// and the session settings. The node would misinterpret a canned row.
 func (e *echoHandles) question(dst []byte, text string) (answer []byte, ok bool) {
 	switch {
 	case text == "SELECT @@TRANCOUNT":
@@ -54,7 +54,7 @@ func (e *echoHandles) question(dst []byte, text string) (answer []byte, ok bool)
 	return tds.Done{Status: tds.DoneCount, Count: 1}.Append(dst, protocol), true
 }
 
-// appendOne appends a result of one row; done says how it ends.
+// appendOne appends a one-row result that ends with done.
 func appendOne(dst []byte, done tds.Done) []byte {
 	dst = tds.AppendColMetadata(dst, []tds.Column{{Type: tds.TypeInfo{ID: tds.TypeInt4, Size: 4}}}, protocol)
 	dst = append(dst, byte(tds.TokenRow), 1, 0, 0, 0)
@@ -63,7 +63,7 @@ func appendOne(dst []byte, done tds.Done) []byte {
 	return done.Append(dst, protocol)
 }
 
-// calls answers the calls of an RPC message that came in one packet.
+// calls responds to the calls of an RPC message that came in one packet.
 func (e *echoHandles) calls(dst, payload []byte) ([]byte, error) {
 	h, err := tds.DecodeAllHeaders(payload, protocol)
 	if err != nil {
@@ -133,7 +133,7 @@ func (e *echoHandles) call(dst []byte, proc tds.ProcID, handle int32, more tds.D
 	return end.Append(dst, protocol), nil
 }
 
-// unknownHandle is SQL Server's number for a handle that it does not know.
+// unknownHandle is SQL Server's error number for an unknown prepared statement handle.
 const unknownHandle = 8179
 
 var intParam = tds.TypeInfo{ID: tds.TypeIntN, Size: 4}

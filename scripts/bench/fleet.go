@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// A fleet is nodes that share their limits through a Redis process.
+// A fleet is a set of nodes that share their limits through a Redis process.
 type fleet struct {
 	redis string
 	first *rig.Launcher

@@ -33,7 +33,7 @@ type link struct {
 	trace            atomic.Pointer[tracer]
 
 	mu     sync.Mutex
-	delays []time.Duration // actual, since the last takeDelays
+	delays []time.Duration // actual delays since the last takeDelays
 }
 
 // parcel is a packet on its way to the server. A parcel without data closes the connection.
@@ -44,7 +44,7 @@ type parcel struct {
 }
 
 const (
-	linkQueue = 4096    // parcels; far more than one per connection
+	linkQueue = 4096    // queued packets; far more than one per connection
 	maxDelays = 1 << 16 // samples between two calls of takeDelays
 )
 

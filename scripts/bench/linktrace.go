@@ -25,7 +25,7 @@ func (t *tracer) request(connection int, h tds.Header, payload []byte) {
 	fmt.Fprintf(t.out, "%s\t%d\t%.2f\t%s\n", t.label, connection, time.Since(t.start).Seconds()*1000, describeRequest(h, payload))
 }
 
-// asciiText matches text in UTF-16, which spares the trace a parser of RPC parameters.
+// asciiText matches ASCII text in UTF-16, so that the trace need not parse RPC parameters.
 var asciiText = regexp.MustCompile(`([ -~\n\r]\x00){6,}`)
 
 // describeRequest describes the first packet of a request.

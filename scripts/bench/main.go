@@ -26,15 +26,15 @@ const (
 )
 
 type options struct {
-	sluice, baseline string // paths; empty: leave out
+	sluice, baseline string // paths of the binaries; empty: omit that target
 	backend          string
 	user, password   string
 	only             string
 	short            bool
 	out              string
-	document         string        // with a part for this command; empty: none
-	part             string        // of the document
-	timeout          time.Duration // of the run; 0: longest
+	document         string        // Markdown file with a part for this command's report; empty: none
+	part             string        // name of that part
+	timeout          time.Duration // for the whole run; 0: the default
 }
 
 // sizes holds the counts and durations of a run.
@@ -150,7 +150,7 @@ const longest = 6 * time.Minute
 
 var errTooLong = errors.New("the run took too long")
 
-// measure runs what was asked for.
+// measure runs the selected benchmarks.
 func (o *options) measure(ctx context.Context) (*report, error) {
 	l, err := newLab(ctx, *o)
 	if err != nil {

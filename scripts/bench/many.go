@@ -17,7 +17,7 @@ type manySizes struct {
 	clients, active, backends int
 	takes                     time.Duration
 	rounds                    int
-	length                    time.Duration // of a block
+	length                    time.Duration // duration of a block
 	every                     time.Duration // interval between requests of idle clients
 	heap                      string        // path of a heap profile
 }
@@ -67,7 +67,7 @@ type manyNodes struct {
 	lab   *lab
 	nodes []*node
 	procs []*clientProcess
-	per   int // clients of each
+	per   int // clients per node
 	sizes manySizes
 }
 
@@ -208,7 +208,7 @@ func (c *manyNodes) connect(ctx context.Context, r *report) error {
 	return nil
 }
 
-// share is process i's part of n things.
+// share returns process i's share when n is divided among the client processes.
 func (c *manyNodes) share(n, i int) int {
 	part := n / len(c.procs)
 	if i < n%len(c.procs) {

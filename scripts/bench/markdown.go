@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// markdown writes the report as a part of a document: its tables, and what was run.
-// A part that is not one of docs/results/pooling.md gets every figure.
+// markdown writes the report as a part of a document: its tables and a description
+// of the run. A part that docs/results/pooling.md does not have gets every figure.
 func (r *report) markdown(w io.Writer, part string) {
 	tables := r.pageTables(part)
 	for _, p := range tables {

@@ -19,9 +19,9 @@ type node struct {
 
 // nodeSettings are the settings that vary between a benchmark's nodes.
 type nodeSettings struct {
-	limit   int    // of connections to each backend
-	pooling string // as proxy.pooling; empty: session
-	fleet   *fleet // nil: the node is alone
+	limit   int    // connection limit of each bucket
+	pooling string // value of proxy.pooling; empty: session
+	fleet   *fleet // nil for a standalone node
 }
 
 func (l *lab) addSluice(ctx context.Context, name, path string, s nodeSettings, direct target) error {
@@ -105,7 +105,7 @@ func adaptToEcho(n *rig.Launcher) {
 	}
 }
 
-// stop ends the node ahead of the lab.
+// stop stops a node before the lab is closed.
 func (l *lab) stop(n *node) {
 	n.process.stop()
 	for i, p := range l.running {

@@ -14,8 +14,8 @@ import (
 // order is a request's instruction to the echo server. It is sent in a comment after a plain
 // statement, so that it does not affect the node's analysis.
 type order struct {
-	takes time.Duration // before the answer
-	rows  int           // of a result of some size; 0: one row of one column
+	takes time.Duration // delay before the response
+	rows  int           // number of result rows; 0: one row of one column
 	cells cells
 }
 
@@ -44,7 +44,7 @@ func (o order) text() string {
 
 func (o order) batch() []byte { return batch(o.text()) }
 
-// orderOf reads the order in the text of a batch; one without gets the zero order.
+// orderOf parses the echo instruction in a batch. It returns the zero value if there is none.
 func orderOf(text string) (o order, err error) {
 	rest, ok := strings.CutPrefix(text, orderPrefix)
 	if !ok {

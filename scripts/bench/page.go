@@ -51,7 +51,7 @@ func (r *report) pageTables(part string) []pageTable {
 	return nil
 }
 
-// rowsOf returns a row for each target of a measure.
+// rowsOf returns a row for each target of a measurement.
 func (r *report) rowsOf(measure string) (rows []pageRow) {
 	for _, row := range r.tableOf(measure).rows {
 		rows = append(rows, pageRow{row.target, measure, []string{row.target}})

@@ -23,11 +23,11 @@ const (
 // A peerLoad is one workload of the comparison, in both protocols.
 type peerLoad struct {
 	row           string
-	clients, pool int // of a pooler
+	clients, pool int // the pooler's number of clients and pool size
 	target        float64
 
-	ways             []string // that Sluice's clients take in turn; none: SELECT 1
-	script, protocol string   // of pgbench
+	ways             []string // execution methods that Sluice's clients rotate through; none: SELECT 1
+	script, protocol string   // pgbench's script and query protocol
 }
 
 // relayed is the number of HAProxy's clients. HAProxy does not pool, so the server has

@@ -25,8 +25,8 @@ const (
 // errNoNode means that a pooling benchmark was run without a node binary.
 var errNoNode = errors.New("--sluice names no binary")
 
-// newPoolingLab has a direct connection, HAProxy, a bare relay, a node that pools by
-// session and one that pools by transaction side by side.
+// newPoolingLab starts a lab with these targets: a direct connection, HAProxy, a
+// bare relay, a node in session pooling and a node in transaction pooling.
 func newPoolingLab(ctx context.Context, o options, limit int) (*lab, error) {
 	if o.sluice == "" {
 		return nil, errNoNode
@@ -67,7 +67,7 @@ func profile(ctx context.Context, n *node, path string, length time.Duration) (w
 	return func() error { return <-done }
 }
 
-// saveTo writes what is at a URL to a file; nothing if path is empty.
+// saveTo downloads a URL to a file. It does nothing if path is empty.
 func saveTo(ctx context.Context, url, path string) error {
 	if path == "" {
 		return nil
@@ -101,8 +101,8 @@ func fetch(ctx context.Context, url string) (*http.Response, error) {
 	return resp, nil
 }
 
-// metricSum sums up the values of a node's metrics of one name whose labels
-// contain with.
+// metricSum sums a node's series of the named metric whose labels contain the
+// string with.
 func (n *node) metricSum(ctx context.Context, name, with string) (float64, error) {
 	resp, err := fetch(ctx, n.metrics)
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// An order survives encoding, and otherwise looks like a plain statement.
+// An echo instruction survives encoding, and otherwise looks like a plain statement.
 func TestOrders(t *testing.T) {
 	for _, o := range []order{
 		{}, {takes: 10 * time.Millisecond}, {rows: 7, cells: cellsNarrow}, {takes: time.Second, rows: 1, cells: cellsWide},

@@ -25,7 +25,7 @@ type postgres struct {
 	password string
 	address  string
 	pooler   string // PgBouncer's address
-	pid      int    // PgBouncer's
+	pid      int    // PgBouncer's process ID
 	versions string
 	prepares bool // PgBouncer supports prepared statements in transaction pooling
 }
@@ -81,7 +81,7 @@ func (l *lab) startPostgres(ctx context.Context, programs map[string]string, poo
 	}
 	connections := 10
 	for _, size := range pools {
-		connections += 2 * size // PgBouncer's and HAProxy's
+		connections += 2 * size // one set for PgBouncer and one for HAProxy
 	}
 	if p, err = start("postgres", "-D", "data", "-h", "127.0.0.1", "-p", port(g.address), "-k", "", "-N", strconv.Itoa(connections)); err != nil {
 		return nil, err
@@ -123,7 +123,8 @@ const (
 	parameterScript = "parameter.sql"
 )
 
-// pgbouncerConfig leaves everything else at its default. Logins are not logged, as on the nodes.
+// pgbouncerConfig is PgBouncer's configuration; unlisted settings keep their defaults.
+// As on the nodes, logins are not logged.
 const pgbouncerConfig = `[pgbouncer]
 listen_addr = 127.0.0.1
 listen_port = %s
@@ -157,8 +158,8 @@ func (g *postgres) writeFiles(pools []int) (err error) {
 	return err
 }
 
-// load runs a script in a closed loop, for a whole number of seconds. That time includes
-// the logins, so a block that they use up on a busy machine is repeated with more.
+// load runs a script in a closed loop, for a whole number of seconds. That time includes the
+// logins, so if they use all of it on a busy machine, the block is repeated with more time.
 func (g *postgres) load(ctx context.Context, address, database, script, protocol string, clients int, length time.Duration) (requests, rate float64, err error) {
 	const longestBlock = 16 // seconds
 	for seconds := max(1, int(length.Seconds())); ; seconds *= 2 {

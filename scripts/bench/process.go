@@ -21,16 +21,16 @@ import (
 type process struct {
 	*rig.Process
 	name  string
-	in    io.WriteCloser // its stdin, as out is its stdout; nil except after startTalking
+	in    io.WriteCloser // in and out are the child's stdin and stdout; nil unless it was started with pipes
 	out   io.ReadCloser
-	lines *bufio.Reader // of out
+	lines *bufio.Reader // reads from out
 	spare func() bool   // cancels its termination at the end of the run
 }
 
-// readyWithin is how long a child has to start.
+// readyWithin is how long a child may take to start.
 const readyWithin = 15 * time.Second
 
-// stopWithin is how long a child has to end by itself.
+// stopWithin is how long a child may take to exit by itself.
 const stopWithin = 5 * time.Second
 
 // startProcess runs a command whose output goes to a file in dir. The child is
@@ -75,7 +75,7 @@ func (p *process) explain(err error) error {
 // stop ends the process and waits for it.
 func (p *process) stop() {
 	p.spare()
-	if p.out != nil { // it must not block on a full pipe
+	if p.out != nil { // the child must not block on a full pipe
 		_ = p.in.Close()
 		_ = p.out.Close()
 	}

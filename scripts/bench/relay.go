@@ -16,7 +16,7 @@ import (
 // client.
 const targetRelay = "bare relay"
 
-// runRelay is the process behind targetRelay.
+// runRelay is the main function of the targetRelay process.
 func runRelay(ctx context.Context, args []string) error {
 	fs := flag.NewFlagSet("relay", flag.ContinueOnError)
 	listen := fs.String("listen", "127.0.0.1:0", "host:port to listen on")

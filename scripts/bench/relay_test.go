@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Messages of any size pass the bare relay as they are.
+// Messages of any size pass through the bare relay unchanged.
 func TestRelay(t *testing.T) {
 	l := testLab(t)
 	between, err := net.Listen("tcp", "127.0.0.1:0")

@@ -22,7 +22,7 @@ type figure struct {
 type goal struct {
 	Text  string  `json:"text"`
 	Value float64 `json:"value"`
-	Least bool    `json:"at_least"` // else at most
+	Least bool    `json:"at_least"` // Bound is a minimum; otherwise a maximum
 	Bound float64 `json:"bound"`
 	Met   bool    `json:"met"`
 
@@ -183,7 +183,7 @@ func (f figure) text() string {
 	return fmt.Sprintf("%s [%s, %s]", number(f.Median), number(f.Low), number(f.High))
 }
 
-// number writes v with about three digits.
+// number formats v with about three significant digits.
 func number(v float64) string {
 	switch {
 	case v >= 100 || v <= -100:

@@ -10,8 +10,8 @@ import (
 
 const measureRoundTrip = "round trip, 1 connection"
 
-// roundTrip measures SELECT 1 on one connection for each target, in blocks that
-// take turns.
+// roundTrip measures SELECT 1 on one connection for each target, in alternating
+// blocks.
 func roundTrip(ctx context.Context, r *report, targets []target, s sizes) error {
 	conns, err := dialEach(ctx, targets)
 	if err != nil {
@@ -56,8 +56,8 @@ func roundTrip(ctx context.Context, r *report, targets []target, s sizes) error 
 	return nil
 }
 
-// rounds calls block for each of n targets, count times over, each round
-// beginning with another target so that none always follows the same one.
+// rounds runs count rounds, each of which calls block for all n targets. Each round starts
+// with a different target, so that no target always follows the same one.
 func rounds(ctx context.Context, count, n int, block func(i int) error) error {
 	for round := range count {
 		for k := range n {

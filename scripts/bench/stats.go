@@ -15,7 +15,7 @@ type spread struct {
 	Blocks int     `json:"blocks"`
 }
 
-// spreadOf does not keep values. Without values the spread is zero.
+// spreadOf summarizes values without retaining the slice. It returns zero for no values.
 func spreadOf(values []float64) spread {
 	if len(values) == 0 {
 		return spread{}

@@ -12,8 +12,8 @@ const (
 	measureStorm     = "prepared statements, runs of statements"
 	measureStormPins = "in all of these"
 
-	stormTexts = 20 // different statements
-	stormUses  = 10 // executions of a statement in a row
+	stormTexts = 20 // number of distinct statements
+	stormUses  = 10 // consecutive executions of a statement
 )
 
 // Ways to run statements.
@@ -30,7 +30,7 @@ var stormWays = []string{wayBatch, wayExecuteSQL, wayKept, wayPrepExec, wayPrepa
 
 type stormSizes struct {
 	clients, backends int
-	uses              int // of a handle
+	uses              int // executions per handle
 	rounds            int
 	length            time.Duration
 }
@@ -144,7 +144,7 @@ func (l *lab) storm(ctx context.Context, s stormSizes, cpu, way string) (*report
 	return r, nil
 }
 
-// stormReport compares each target with HAProxy, and the ways with each other.
+// stormReport compares each target with HAProxy, and the execution methods with each other.
 func (l *lab) stormReport(r *report, rates [][][]float64) {
 	of := func(way string) int {
 		for w, name := range stormWays {

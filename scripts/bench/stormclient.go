@@ -16,7 +16,7 @@ type stormClient struct {
 	kept    map[string]int32 // handles of statements
 	buf     []byte
 	walker  tds.Walker
-	unknown *atomic.Int64 // errors 8179
+	unknown *atomic.Int64 // counts error 8179 (unknown handle)
 
 	// Values parsed from the current response.
 	handle int32
@@ -30,7 +30,7 @@ func newStormClient(c *conn, number int, unknown *atomic.Int64) *stormClient {
 	return s
 }
 
-// turn runs the next statement some times.
+// turn runs the next statement uses times, with the given execution method.
 func (s *stormClient) turn(way string, uses int) error {
 	number := s.next % stormTexts
 	s.next++
@@ -133,8 +133,8 @@ func (s *stormClient) call(parts ...part) error {
 	return s.send(tds.PacketRPC, b)
 }
 
-// send sends a request and reads the answer to its end. An error 8179 is
-// counted, any other is returned.
+// send sends a request and reads the whole response. An error 8179 is counted, any
+// other is returned.
 func (s *stormClient) send(typ tds.PacketType, payload []byte) error {
 	s.buf = payload
 	s.handle, s.failed = 0, nil

@@ -40,8 +40,7 @@ func stream(ctx context.Context, r *report, targets []target, s sizes, request [
 	return nil
 }
 
-// sqlRowData is the data of a row of the request that a SQL server answers, in
-// bytes.
+// sqlRowData is the number of data bytes per row when the backend is a SQL server.
 const sqlRowData = 8000
 
 // streamRequest asks for a result of at least size bytes.

@@ -13,20 +13,20 @@ import (
 // target is one path to the server, direct or through a proxy.
 type target struct {
 	name    string
-	address string // with a backend whose logins cost nothing
-	slow    string // with one whose logins cost slowLogin
-	login   login  // for address
-	slowLog login  // for slow
-	encrypt bool   // between the client and what it connects to
-	pid     int    // of the process in the middle, 0 if there is none
-	node    *node  // if that is a node
+	address string // leads to the server without a login delay
+	slow    string // leads to the server whose logins take slowLogin
+	login   login  // credentials for address
+	slowLog login  // credentials for slow
+	encrypt bool   // use TLS between the client and the target
+	pid     int    // the proxy's process ID; 0 for a direct connection
+	node    *node  // set if the proxy is a node
 }
 
-// lab is everything a run needs, processes included.
+// lab holds the processes, files and targets of a run.
 type lab struct {
 	opts      options
-	dir       string   // of configurations and logs
-	otherDirs []string // that are removed with dir
+	dir       string   // directory for configurations and logs
+	otherDirs []string // more directories, removed together with dir
 	running   []*process
 	ports     *rig.PortPicker
 	fast      string // address of the backend without a login delay
@@ -42,7 +42,7 @@ const (
 	slowDatabase = "app2"
 )
 
-// newLab starts the backends and what is to be compared.
+// newLab starts the backends and the targets to compare.
 func newLab(ctx context.Context, o options) (*lab, error) {
 	return buildLab(ctx, o, func(l *lab, direct target) error {
 		if err := l.startHAProxy(ctx, targetHAProxy1, "nbthread 1", direct); err != nil {
@@ -122,7 +122,7 @@ func (l *lab) write(name, text string) (string, error) {
 	return path, os.WriteFile(path, []byte(text), 0o600)
 }
 
-// startBackend starts a server of its own process and returns its address.
+// startBackend starts a server in its own process and returns its address.
 func (l *lab) startBackend(ctx context.Context, name, delay string) (string, error) {
 	ports, err := l.freePorts(1)
 	if err != nil {
@@ -200,7 +200,7 @@ func (l *lab) startRelay(ctx context.Context, direct target) error {
 	}
 	t := direct
 	t.name, t.pid = targetRelay, p.PID()
-	t.slow = "" // it has one server
+	t.slow = "" // the relay forwards to only one server
 	if t.address, err = p.line("READY"); err != nil {
 		return err
 	}

@@ -14,8 +14,8 @@ const (
 	loopClients       = 32
 )
 
-// throughput measures SELECT 1 in a closed loop: every client asks again as
-// soon as it has its answer.
+// throughput measures SELECT 1 in a closed loop: every client sends its next
+// request as soon as it has a response.
 func throughput(ctx context.Context, r *report, targets []target, s sizes) error {
 	conns := make([][]*conn, len(targets))
 	for i, t := range targets {

@@ -17,7 +17,7 @@ import (
 type scenario struct {
 	name, title string
 	databases   int
-	paced       bool // else the clients never pause
+	paced       bool // if false, the clients never pause
 }
 
 var tripsScenarios = []scenario{
@@ -30,13 +30,13 @@ type tripsSizes struct {
 	clients, backends int
 	rtt               time.Duration
 	rounds            int
-	length            time.Duration // of a paced block
+	length            time.Duration // duration of a paced block
 }
 
 // tripsRun is one run of the command "trips".
 type tripsRun struct {
 	tripsSizes
-	lab       *lab // of the drivers' processes
+	lab       *lab // owns the drivers' processes
 	scenarios []scenario
 	trace     io.Writer // nil: none
 	results   []tripsResult

@@ -171,7 +171,8 @@ proxy_node_round_trips_total{bucket_id="b",purpose="setup",waited="false"} 32
 	for _, g := range r.Goals {
 		met = append(met, g.Met)
 	}
-	// Round trips and latency at half load, exactly one extra trip when saturated, no errors.
+	// The goals are: round trips and latency at half load, exactly one extra trip when
+	// saturated, and no errors.
 	if want := []bool{false, false, true, true}; !slices.Equal(met, want) {
 		t.Errorf("goals: %+v, want them met as %v", r.Goals, want)
 	}

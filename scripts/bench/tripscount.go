@@ -16,14 +16,15 @@ type ownTrip struct {
 	waited  bool
 }
 
-// tripCounts are a target's counters, or their growth. Only a node has more than link and logins.
+// tripCounts holds a target's counters, or the difference of two readings. Targets
+// other than nodes set only link and logins.
 type tripCounts struct {
 	link      float64 // requests that crossed the link
-	logins    float64 // on the link; they are not requests
+	logins    float64 // logins that crossed the link; not counted as requests
 	forwarded float64 // client requests that the node sent to the server
 	own       map[ownTrip]float64
 	acquired  float64 // backends that the bucket granted
-	queued    float64 // those of them after a wait
+	queued    float64 // backends granted after a wait
 }
 
 // plus returns c + factor*d.

@@ -10,9 +10,9 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// cpuUse is the CPU time of everything that takes part in a block, or its growth.
+// cpuUse holds the CPU time of each process in a block, or the difference of two readings.
 type cpuUse struct {
-	machine                     time.Duration // of all processes, steal time included
+	machine                     time.Duration // total of all processes, steal time included
 	driver, proxy, link, server time.Duration
 }
 
@@ -20,9 +20,9 @@ func (u cpuUse) minus(v cpuUse) cpuUse {
 	return cpuUse{u.machine - v.machine, u.driver - v.driver, u.proxy - v.proxy, u.link - v.link, u.server - v.server}
 }
 
-// readCPUUse takes process IDs. proxy is 0 for a direct connection.
+// readCPUUse reads the CPU times for the given process IDs. proxy is 0 for a direct connection.
 func readCPUUse(driver, proxy, server int) (u cpuUse, err error) {
-	u.driver = familyCPUTime(driver) // which is a script
+	u.driver = familyCPUTime(driver) // the driver is a script, so include its children
 	u.proxy, _ = cpuTime(proxy)
 	u.link, _ = cpuTime(os.Getpid())
 	u.server, _ = cpuTime(server)
@@ -30,7 +30,8 @@ func readCPUUse(driver, proxy, server int) (u cpuUse, err error) {
 	return u, err
 }
 
-// familyCPUTime includes a process's descendants. A process that has exited counts as 0.
+// familyCPUTime returns the CPU time of a process and its descendants. A process that
+// has exited counts as 0.
 func familyCPUTime(pid int) time.Duration {
 	sum, _ := cpuTime(pid)
 	for _, child := range rig.Children(pid) {

@@ -14,7 +14,7 @@ import (
 // driver is a suite of scripts/drivers that has clients for the command "trips".
 type driver struct {
 	name, suite  string
-	needs        [][]string // commands that succeed if it is installed
+	needs        [][]string // commands that succeed if the driver is installed
 	keepsHandles bool       // its clients keep prepared statements
 }
 

@@ -22,7 +22,7 @@ type tripsLab struct {
 	*lab
 	server    *process
 	databases []string
-	links     []*link // of each target
+	links     []*link // one per target
 }
 
 func emptyLab(o options, skipped map[string]string) (*lab, error) {

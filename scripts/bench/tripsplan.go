@@ -28,7 +28,7 @@ const tripsKeys = 100
 // step is one operation of one client.
 type step struct {
 	client    int
-	due       time.Duration // from the start of the plan; a client that is late starts immediately
+	due       time.Duration // offset from the start of the plan; a client that is late starts immediately
 	operation string
 	key       int
 }
@@ -84,12 +84,12 @@ func preparingPlan(clients int) plan {
 	return p
 }
 
-// outcome is what a driver reports of a plan.
+// outcome is a driver's result for a plan.
 type outcome struct {
-	latencies []time.Duration // of the operations that succeeded
+	latencies []time.Duration // one per successful operation
 	failed    int
 	lastStart time.Duration
-	length    time.Duration // until the last operation ended
+	length    time.Duration // time until the last operation ended
 }
 
 // parseOutcome reads a driver's response to a plan of count steps.

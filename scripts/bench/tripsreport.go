@@ -30,7 +30,7 @@ type targetResult struct {
 type tripsResult struct {
 	driver   string
 	scenario scenario
-	load     float64 // of an ideal pool, if the scenario is paced
+	load     float64 // utilization of an ideal pool, if the scenario is paced
 	targets  []targetResult
 }
 
@@ -115,7 +115,8 @@ func (res tripsResult) row(t targetResult) string {
 	return res.driver + ", " + res.scenario.title + " (" + t.name + ")"
 }
 
-// requests is the number of client requests, which is that of round trips on a direct connection.
+// requests is the number of client requests, which equals the number of round trips on
+// a direct connection.
 func (res tripsResult) requests() float64 {
 	direct, _, _ := res.targets[0].total()
 	return direct.link

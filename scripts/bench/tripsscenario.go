@@ -59,8 +59,8 @@ func (run *tripsRun) warmUp(d *driverProcess, t target, databases []string) erro
 
 // pace is the load of the paced scenarios, in operations per second.
 type pace struct {
-	half       float64 // keeps half of the backends busy
-	affordable float64 // takes cpuBudget on a direct connection
+	half       float64 // the rate that keeps half of the backends busy
+	affordable float64 // the rate that uses cpuBudget on a direct connection
 }
 
 // cpuBudget is the share of the machine that driver, link and server may use. The rest is for the
@@ -72,8 +72,8 @@ func (p pace) rate() float64 { return min(p.half, p.affordable) }
 // load is the share of the time that the backends of an ideal pool are busy.
 func (p pace) load() float64 { return ratio(p.rate(), 2*p.half) }
 
-// paceOf derives the pace from blocks of as many direct clients as half of the backends, which
-// never pause. The best block counts, because compilers and other processes only slow them.
+// paceOf derives the pace from blocks in which direct clients, half as many as there are backends,
+// never pause. It uses the best block, because compilers and other processes can only slow a block.
 func paceOf(blocks []tripsBlock, cores int) (p pace) {
 	for _, b := range blocks {
 		affordable := math.Inf(1)
@@ -112,7 +112,7 @@ func (run *tripsRun) measureScenario(ctx context.Context, l *tripsLab, d *driver
 			i := (round + turn) % len(l.targets)
 			t, k := l.targets[i], l.links[i]
 			if t.name == targetHAProxy && !s.paced {
-				continue // with a connection for each client, it is never saturated
+				continue // HAProxy has a connection for each client, so it is never saturated
 			}
 			if round == 0 && run.trace != nil && t.name != targetHAProxy {
 				k.trace.Store(&tracer{out: run.trace, label: d.name + "\t" + s.name + "\t" + t.name, start: time.Now()})

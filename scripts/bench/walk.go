@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// measureWalk names the measure of a result of rows of one kind.
+// measureWalk returns the name of the measurement for one row type and result size.
 func measureWalk(c cells, size int) string {
 	return fmt.Sprintf("result of %d MiB, %s rows", size>>20, c)
 }
