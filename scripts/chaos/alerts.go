@@ -14,8 +14,8 @@ func (r *trial) recordMetrics(ctx context.Context) {
 	})
 }
 
-// judgeAlerts reports the shipped alerts that the run has raised. One that blames Sluice is a
-// violation, unless the schedule went beyond the guarantee.
+// judgeAlerts reports the shipped alerts that the run has raised. An alert that blames
+// Sluice is a violation, unless the faults exceeded the conditions of the limit guarantee.
 func (r *trial) judgeAlerts(ctx context.Context) error {
 	fired, err := r.metrics.Fired(ctx, r.dir)
 	if errors.Is(err, alerts.ErrUnavailable) {

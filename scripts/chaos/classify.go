@@ -17,20 +17,20 @@ import (
 type failureKind int
 
 const (
-	failedOdd      failureKind = iota // nothing that a fault explains
-	failedBusy                        // refused because there is no capacity: as documented
-	failedDraining                    // the node shuts down
-	failedFenced                      // the node gave up its connections
+	failedOdd      failureKind = iota // an error that no fault explains
+	failedBusy                        // refused for lack of capacity, as documented
+	failedDraining                    // the node is shutting down
+	failedFenced                      // the node was fenced and closed its server connections
 	failedServer                      // the node could not reach the server, or lost it
-	failedNetwork                     // refused, closed or without an answer in time
+	failedNetwork                     // the connection was refused, was closed or timed out
 	failedKilled                      // the server reported that the session was killed
 	failedRole                        // the server is not the primary
 )
 
 // failure is a session that failed.
 type failure struct {
-	began, at time.Time // of the session, and of its end
-	node      int       // 0: not known, through a balancer
+	began, at time.Time // when the session began and when it failed
+	node      int       // 0: unknown, because the client used the load balancer
 	kind      failureKind
 	text      string
 }
@@ -64,7 +64,7 @@ const (
 	readOnly       = 3906
 	mirrorDatabase = 954
 	roleResolving  = 983
-	cannotOpen     = 4060 // follows 954
+	cannotOpen     = 4060 // sent after error 954
 )
 
 func classifyNumber(e mssql.Error) (failureKind, string) {
@@ -89,7 +89,7 @@ func classifyNumber(e mssql.Error) (failureKind, string) {
 	case cause == refusal.BackendUnavailable, cause == refusal.BackendLost:
 		return failedServer, text
 	}
-	return failedOdd, text + ": " + e.Message // no client of this rig should meet it
+	return failedOdd, text + ": " + e.Message // no client of this rig should get this error
 }
 
 // excuseTime is how long after a fault its effects may still appear, in addition to the time that

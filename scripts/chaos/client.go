@@ -19,7 +19,7 @@ const (
 	dialWithin    = 3 * time.Second
 )
 
-// open returns a handle that makes a connection for each use and keeps none.
+// open returns a database handle that connects for each use and keeps no idle connections.
 func open(addr, db string) (*sql.DB, error) {
 	return load.Open(load.Target{
 		Addr: addr, User: rig.User, Password: rig.Password, DialTimeout: dialWithin,
@@ -47,13 +47,13 @@ DECLARE @i INT = 0; BEGIN TRAN; WHILE @i < @p1 BEGIN INSERT INTO mine VALUES (@i
 type client struct {
 	load   *demand
 	bucket int
-	row    int // in the bucket's table
+	row    int // the client's row in the bucket's table
 	home   int // node that it always uses; 0: any
 	rng    *rand.Rand
 	// values are the row's possible values: several if the response to a write was lost. Such a write
 	// must not take effect after a later one, although scripts/load briefly allows that.
 	values []int64
-	handle int32 // of the session's prepared statement; 0: not prepared
+	handle int32 // handle of the session's prepared statement; 0: not prepared
 }
 
 // session connects to a node, works and closes. It returns the time until the
@@ -84,7 +84,7 @@ func (c *client) session(ctx context.Context, h *sql.DB, node int) (waited time.
 	return waited, nil
 }
 
-// work is one thing that a client does in its session.
+// work is one operation in a client's session.
 type work func(context.Context, *sql.Conn) error
 
 // echo checks that the server returns the value that it was sent.
@@ -101,7 +101,7 @@ func (c *client) echo(ctx context.Context, conn *sql.Conn) error {
 	return nil
 }
 
-// Texts that change the client's row. Both columns change, or neither does.
+// Statements that change the client's row. Both columns change, or neither does.
 const (
 	writeText = "BEGIN TRAN; UPDATE mine SET v = @p1 WHERE id = @p2; UPDATE mine SET w = @p1 WHERE id = @p2; "
 	keepText  = writeText + "COMMIT"
@@ -121,7 +121,7 @@ func (c *client) write(ctx context.Context, conn *sql.Conn) error {
 		return c.read(ctx, conn)
 	}
 	if _, err := conn.ExecContext(ctx, keepText, v, c.row); err != nil {
-		c.values = append(c.values, v) // it may be written, now or a little later
+		c.values = append(c.values, v) // the write may take effect, now or a little later
 		return fmt.Errorf("update: %w", err)
 	}
 	c.values = []int64{v}
@@ -156,17 +156,17 @@ func (c *client) transaction(ctx context.Context, conn *sql.Conn) error {
 	if err != nil {
 		return fmt.Errorf("begin: %w", err)
 	}
-	defer tx.Rollback() //nolint:errcheck // it has ended already, or the connection has
+	defer tx.Rollback() //nolint:errcheck // the transaction or its connection has already ended
 	v := c.rng.Int64()
-	// Without parameters: a table made within sp_executesql would end with it.
+	// Use no parameters: a table created inside sp_executesql is dropped when that call ends.
 	if _, err := tx.ExecContext(ctx, fmt.Sprintf("CREATE TABLE #own (v BIGINT); INSERT INTO #own VALUES (%d)", v)); err != nil {
 		return fmt.Errorf("transaction: %w", err)
 	}
 	return c.finish(ctx, tx, v)
 }
 
-// finish reads the transaction's value and commits, or leaves both to the
-// reset of the connection.
+// finish checks the value in the temporary table and usually commits. Otherwise it
+// leaves the transaction uncommitted.
 func (c *client) finish(ctx context.Context, tx *sql.Tx, v int64) error {
 	var got int64
 	if err := tx.QueryRowContext(ctx, "SELECT v FROM #own").Scan(&got); err != nil {

@@ -8,7 +8,7 @@ import (
 // cuts tracks the network paths on which packets are dropped. Overlapping faults may cut the same
 // path, which is restored when the last of them ends.
 type cuts struct {
-	change func(verb string, ways []string) error // of the packet filter: add or delete
+	change func(verb string, ways []string) error // updates the packet filter; verb is add or delete
 
 	mu sync.Mutex
 	by map[string]int // number of faults that cut each path

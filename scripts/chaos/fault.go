@@ -14,19 +14,19 @@ type Fault string
 // The faults. Only node faults take a node number.
 const (
 	Kill         Fault = "kill"          // SIGKILL; started again under the same name at the end
-	KillGuard    Fault = "kill-guard"    // the same, and the guard is killed too
+	KillGuard    Fault = "kill-guard"    // like Kill, but the guard is killed too
 	Leave        Fault = "leave"         // SIGTERM; started again at the end
 	Pause        Fault = "pause"         // SIGSTOP for less than the slot timeout
 	LongPause    Fault = "long-pause"    // SIGSTOP for longer than the slot timeout
 	Join         Fault = "join"          // an extra node joins, and leaves at the end
 	CutRedis     Fault = "cut-redis"     // partition between a node and Redis
 	CutGossip    Fault = "cut-gossip"    // partition between a node and the other nodes
-	CutBoth      Fault = "cut-both"      // both of these
+	CutBoth      Fault = "cut-both"      // CutRedis and CutGossip together
 	CutServer    Fault = "cut-server"    // packets between a node and the SQL servers vanish
-	Freeze       Fault = "freeze"        // as a machine that is stopped: SIGSTOP of the node and its guard, all packets vanish
-	Slow         Fault = "slow"          // every packet that a node sends is late (needs netem)
+	Freeze       Fault = "freeze"        // like a suspended machine: SIGSTOP of the node and its guard, and all packets are dropped
+	Slow         Fault = "slow"          // every packet that a node sends is delayed (needs netem)
 	RedisKill    Fault = "redis-kill"    // SIGKILL; comes back empty
-	RedisBack    Fault = "redis-restart" // saved and killed; comes back with what it had
+	RedisBack    Fault = "redis-restart" // saved and killed; comes back with its data
 	RedisOld     Fault = "redis-old"     // SIGKILL; comes back as it was at the last redis-save
 	RedisSave    Fault = "redis-save"    // no fault: keeps a copy for redis-old
 	RedisFlush   Fault = "redis-flush"   // FLUSHALL
@@ -43,10 +43,10 @@ const (
 	ServerOver   Fault = "server-over"   // planned failover: sessions end, logins fail meanwhile, then the servers exchange roles
 	ServerDemote Fault = "server-demote" // the servers exchange roles; sessions stay on the read-only old primary
 	ServerCrash  Fault = "server-crash"  // the primary crashes and its replica takes over; it returns as the replica
-	ServerVanish Fault = "server-vanish" // the same, but the primary's host sends no packet until it returns
-	ServerHang   Fault = "server-hang"   // the same, but the primary's process stops while its host answers, and then wakes
+	ServerVanish Fault = "server-vanish" // like ServerCrash, but the primary's host sends no packet until it returns
+	ServerHang   Fault = "server-hang"   // like ServerCrash, but the process stops while its host still responds, and later resumes
 	DNSChange    Fault = "dns-change"    // the host name moves to the other server; the old one stays writable
-	Move         Fault = "move"          // a tenant is paused for the length, and moves to its other server
+	Move         Fault = "move"          // a tenant is paused for the step's duration, and moves to its other server
 	LoadUniform  Fault = "load-uniform"  // no fault: clients choose any node
 	LoadOn       Fault = "load-on"       // no fault: clients choose this node
 )
@@ -58,18 +58,18 @@ const (
 	targetNode target = iota
 	targetRedis
 	targetLoad
-	targetRedisLink // of a node
-	targetServer    // of a bucket
+	targetRedisLink // a node's link to Redis
+	targetServer    // a bucket's server
 	targetServerLink
-	targetWayToServers // of a node
+	targetWayToServers // a node's path to the SQL servers
 	targetTenant
 )
 
 // traits are the properties of a kind of fault.
 type traits struct {
 	target  target
-	lasts   bool // it has a length
-	network bool // it needs a namespace per node
+	lasts   bool // the fault has a duration
+	network bool // the fault needs a network namespace per node
 	weight  int  // frequency in random schedules; 0: never chosen directly
 }
 
@@ -124,7 +124,7 @@ func (f Fault) ofNode() bool {
 	return t == targetNode || t == targetRedisLink || t == targetWayToServers
 }
 
-// ofServer reports whether a fault is one of a bucket's server, which the step names.
+// ofServer reports whether a fault affects a bucket's server, which the step names.
 func (f Fault) ofServer() bool {
 	t := faults[f].target
 	return t == targetServer || t == targetServerLink
@@ -160,7 +160,7 @@ func (f Fault) failsOver() bool {
 	return f == ServerOver || f == ServerDemote || f == ServerCrash || f == ServerVanish || f == ServerHang || f == DNSChange
 }
 
-// fitsServers reports whether a fault can be applied to servers in that form.
+// fitsServers reports whether a fault can be applied to servers in the given topology.
 func (f Fault) fitsServers(form string) bool {
 	switch f {
 	case DNSChange:
@@ -184,8 +184,8 @@ func randomFaults(network bool) []Fault {
 	return all
 }
 
-// parseFaults reads names with commas between them; empty means all that the
-// network allows.
+// parseFaults parses comma-separated fault names. Empty text selects all that the
+// network supports.
 func parseFaults(text string, network bool) ([]Fault, error) {
 	if text == "" {
 		return randomFaults(network), nil

@@ -14,9 +14,9 @@ type Plan struct {
 	Duration              time.Duration
 	Hold                  time.Duration // limits.hold_time
 	Faults                []Fault
-	Pooling               string // session, transaction or mixed: each seed chooses
-	Redis                 string // a form of Redis, or mixed
-	Servers               string // a form of the servers, or mixed
+	Pooling               string // session, transaction, or mixed to choose by seed
+	Redis                 string // a Redis topology, or mixed
+	Servers               string // a server topology, or mixed
 }
 
 // mixed lets each schedule choose its pooling mode and its Redis and server topologies.
@@ -52,7 +52,7 @@ func Generate(seed uint64, p Plan) Schedule {
 	return g.out
 }
 
-// targetKey is a node, a bucket's server, or Redis (neither).
+// targetKey identifies a node, a bucket's server or, with neither number set, Redis.
 type targetKey struct {
 	target       target
 	node, bucket int
@@ -61,14 +61,14 @@ type targetKey struct {
 type generator struct {
 	Plan
 	rng  *rand.Rand
-	busy map[targetKey]time.Duration // until when a target has a fault
+	busy map[targetKey]time.Duration // when each target's current fault ends
 	out  Schedule
 }
 
 // grain is the resolution of times in schedules.
 const grain = 10 * time.Millisecond
 
-// between draws a time from low to high.
+// between returns a random duration from low to high.
 func (g *generator) between(low, high time.Duration) time.Duration {
 	if high <= low {
 		return low.Truncate(grain)
@@ -89,7 +89,7 @@ func (g *generator) loads() {
 	}
 }
 
-// pick draws a fault by weight.
+// pick chooses a random fault, by weight.
 func (g *generator) pick() Fault {
 	sum := 0
 	for _, f := range g.Faults {
@@ -135,7 +135,7 @@ func (g *generator) add(at time.Duration) {
 		s.Way = []string{waysBoth, waysBoth, wayOut, wayIn}[way]
 	}
 	if s.Fault == RedisAway && (at < g.Duration*2/5 || !late) {
-		return // it would exclude most other faults
+		return // this fault would exclude most other faults
 	}
 	if s.Fault == RedisOld {
 		if s.For += time.Second; at < time.Second {
@@ -188,7 +188,7 @@ func keyOf(s Step) targetKey { return targetKey{faults[s.Fault].target, s.Node, 
 
 func (g *generator) free(s Step) bool { return g.busy[keyOf(s)] <= s.At }
 
-// length draws how long a fault lasts.
+// length chooses a random duration for a fault.
 func (g *generator) length(f Fault) time.Duration {
 	switch f {
 	case Kill, KillGuard, Leave:
@@ -225,7 +225,7 @@ func (g *generator) length(f Fault) time.Duration {
 	case ServerOver:
 		return g.between(100*time.Millisecond, 2*time.Second)
 	case ServerHang:
-		// The limit does not cover a hang that outlasts the session of a node that has ended.
+		// The limit is not guaranteed if a hang outlasts the fleet session of a node that has exited.
 		return g.between(500*time.Millisecond, g.Hold*4/5)
 	case ServerVanish:
 		return g.between(time.Second, g.Hold*8/5)

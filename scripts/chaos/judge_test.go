@@ -116,7 +116,7 @@ func TestBefore(t *testing.T) {
 	}
 }
 
-// ramp makes samples every 15 ms from a function of the seconds.
+// ramp returns a sample for every 15 ms. held gives the usage at a time in seconds.
 func ramp(to float64, held func(at float64) int) []Sample {
 	var list []Sample
 	for at := 0.0; at < to; at += 0.015 {

@@ -14,7 +14,7 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// demand is all clients of a run.
+// demand is the client load of a run.
 type demand struct {
 	cluster   *rig.Cluster
 	pooling   string
@@ -29,7 +29,7 @@ type demand struct {
 	ok       int
 	refused  map[string]int
 	failures []failure
-	lost     int // failures that are not kept
+	lost     int // failures dropped beyond maxFailures
 	wrong    []failure
 	waits    map[int][]wait // by node
 }
@@ -80,8 +80,8 @@ func (l *demand) close() error {
 	return errors.Join(failed...)
 }
 
-// start runs that many clients for each bucket until ctx ends; home, if not
-// nil, gives the i-th its node.
+// start runs count clients per bucket until ctx ends. home, if not nil, returns
+// client i's node.
 func (l *demand) start(ctx context.Context, count int, home func(i int) int) {
 	for b := range l.held {
 		for i := range min(count, maxClients) {
@@ -121,8 +121,8 @@ func (l *demand) run(ctx context.Context, c *client) {
 	}
 }
 
-// choose picks the node for a client's next session: 0 is the balancer, -1
-// means that none takes clients now.
+// choose picks the node for a client's next session: 0 is the balancer, -1 means
+// that no node accepts clients now.
 func (l *demand) choose(c *client) int {
 	if l.cluster.Balance != nil && c.home == 0 && l.hot.Load() == 0 {
 		return 0
@@ -144,10 +144,10 @@ func (l *demand) choose(c *client) int {
 	return up[c.rng.IntN(len(up))]
 }
 
-// hold counts the connections that clients have.
+// hold adjusts the count of connections that clients are using, by bucket and node.
 func (l *demand) hold(bucket, node, change int) { l.held[bucket][node].Add(int64(change)) }
 
-// sample adds to a sample what clients hold.
+// sample records in s how many connections the clients are using.
 func (l *demand) sample(s *Sample) {
 	s.ByNode = make([]int, len(l.cluster.Nodes))
 	for b := range l.held {

@@ -76,7 +76,7 @@ func run(ctx context.Context, args []string) error {
 	return runAll(ctx, o, plans, base, func() network { return loopback{rig.NewLoopback()} })
 }
 
-// plans are the schedules that were asked for.
+// plans returns the schedules that the options select.
 func (o *Options) plans() ([]Schedule, error) {
 	if o.ScheduleFile != "" {
 		f, err := os.Open(o.ScheduleFile)
@@ -105,7 +105,7 @@ func (o *Options) plans() ([]Schedule, error) {
 	return all, nil
 }
 
-// fits returns why a schedule cannot be run with these options.
+// fits returns an error if a schedule cannot be run with these options.
 func (o *Options) fits(s Schedule) error {
 	if o.Witnesses > s.Nodes {
 		return fmt.Errorf("--witnesses %d: there are %d nodes", o.Witnesses, s.Nodes)
@@ -118,7 +118,7 @@ func (o *Options) fits(s Schedule) error {
 	return nil
 }
 
-// again is the command that runs a schedule once more.
+// again returns the command line that replays a schedule.
 func (o *Options) again(s Schedule, file string) string {
 	words := []string{"scripts/chaos/run.sh"}
 	if s.Name != "" {

@@ -11,8 +11,8 @@ import (
 // Mark records the actual execution of a step.
 type Mark struct {
 	Step     Step
-	From, To time.Time // To is zero while it lasts
-	Note     string    // what went wrong with it, or that it was skipped
+	From, To time.Time // To is zero while the step is in effect
+	Note     string    // the step's error, or a note that it was skipped
 	// Borrowed is how many slots of each bucket the node had on loan right before
 	// it was stopped.
 	Borrowed []int
@@ -33,14 +33,14 @@ func (m *marks) begin(s Step, now time.Time) int {
 	return len(m.list) - 1
 }
 
-// lent notes what a node that is about to be stopped has borrowed.
+// lent records the slots that a node that is about to be stopped has borrowed.
 func (m *marks) lent(i int, borrowed []int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.list[i].Borrowed = borrowed
 }
 
-// end closes the mark; err, if any, is noted.
+// end records the end of step i, and its error if any.
 func (m *marks) end(i int, now time.Time, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -52,7 +52,7 @@ func (m *marks) end(i int, now time.Time, err error) {
 	}
 }
 
-// endAll closes all open marks.
+// endAll records the end of all steps that are still in effect.
 func (m *marks) endAll(now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -40,9 +40,9 @@ func hotPhases(list []Sample, done []Mark, limit int, end time.Time) (lines, mis
 	return lines, missed
 }
 
-// hotPhase returns after which time a node's clients held enough of the limits,
-// -1 if they never did; the mean share that they held in the second half of the
-// phase; and the largest.
+// hotPhase returns how long a node's clients took to reach the required share of
+// the limits (-1 if they never did), their mean share in the second half of the
+// phase, and their peak share.
 func hotPhase(list []Sample, node, limit int, phase span) (after time.Duration, mean, best float64) {
 	after = -1
 	half := phase.from.Add(phase.to.Sub(phase.from) / 2)

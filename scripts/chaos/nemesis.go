@@ -19,7 +19,7 @@ type nemesis struct {
 	tenant   *tenant
 	marks    *marks
 	schedule Schedule
-	zero     time.Time // when the part with faults began
+	zero     time.Time // start of the fault phase
 	log      func(format string, args ...any)
 }
 
@@ -66,8 +66,8 @@ func (n *nemesis) step(ctx context.Context, s Step) {
 	}
 }
 
-// borrowed asks a node how many slots of each bucket it has on loan; nil: it did
-// not answer.
+// borrowed asks a node how many slots of each bucket it has on loan; nil if it
+// does not respond.
 func (n *nemesis) borrowed(ctx context.Context, node *rig.Node) []int {
 	m, err := n.cluster.Probe.Metrics(ctx, node)
 	if err != nil {

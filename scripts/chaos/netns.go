@@ -15,24 +15,24 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// Addresses within the namespaces. Nothing outside of them sees these.
+// Addresses inside the namespaces, which are not visible from outside.
 const (
 	subnet      = "10.231.0."
 	prefixLen   = "/24"
 	hubHost     = 1
 	redisHost   = 2
-	relayHost   = 3  // another address of the hub
-	serverHost  = 4  // and another
-	standbyHost = 5  // and another, for the servers' replicas
-	nodeHost    = 10 // of node-0; node-1 has the next
+	relayHost   = 3  // the hub's address for relays
+	serverHost  = 4  // the hub's address for the SQL servers
+	standbyHost = 5  // the hub's address for the servers' replicas
+	nodeHost    = 10 // address of node-0; the other nodes follow
 )
 
-// namespacePrefix, in the environment, tells the inner process that it runs in
-// the hub and how the namespaces are called.
+// namespacePrefix is the environment variable with the prefix of the namespace
+// names. If it is set, this is the inner process, which runs in the hub.
 const namespacePrefix = "CHAOS_NAMESPACES"
 
-// namespaces is a network with a namespace for each node and one for Redis.
-// They meet at a bridge in the hub, where this process lives.
+// namespaces is a network with a namespace for each node and one for Redis. A
+// bridge connects them in the hub, the namespace in which this process runs.
 type namespaces struct {
 	prefix string
 	cuts   *cuts
@@ -133,7 +133,7 @@ func (n namespaces) slow(node int) (func() error, error) {
 // errSkipped means that this machine does not support a step.
 var errSkipped = errors.New("skipped")
 
-// create makes the namespaces of Redis and of that many nodes.
+// create creates the namespaces for Redis and the given number of nodes.
 func (n namespaces) create(nodes int) error {
 	hub := n.prefix + "-hub"
 	lines := [][]string{
@@ -168,7 +168,7 @@ func (n namespaces) create(nodes int) error {
 	return tool(packetFilter, "ip", "netns", "exec", hub, "nft", "-f", "-")
 }
 
-// remove deletes the namespaces that are there; with them go their links.
+// remove deletes the existing namespaces, which also deletes their links.
 func (n namespaces) remove() error {
 	out, err := exec.Command("ip", "netns", "list").Output()
 	if err != nil {
@@ -184,7 +184,7 @@ func (n namespaces) remove() error {
 	return errors.Join(failed...)
 }
 
-// tool runs a command to its end.
+// tool runs a command and waits for it to exit.
 func tool(input string, argv ...string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
@@ -231,7 +231,7 @@ func runInNamespaces(nodes int, args []string) (err error) {
 	for {
 		select {
 		case s := <-stop:
-			_ = inner.Process.Signal(s) // it may have ended just now
+			_ = inner.Process.Signal(s) // the process may have just exited
 		case err := <-done:
 			var exit *exec.ExitError
 			if errors.As(err, &exit) {

@@ -13,11 +13,11 @@ type network interface {
 	replicaHost() string
 	// dnsHost is an address whose port 53 one fleet can use.
 	dnsHost() string
-	// cut severs the links that a fault names and returns how to mend them.
+	// cut severs the links that a fault names and returns a function that restores them.
 	cut(s Step) (mend func() error, err error)
 }
 
-// loopback has everything on the loopback interface.
+// loopback is a network with all processes on the loopback interface.
 type loopback struct{ rig.Loopback }
 
 func (loopback) replicaHost() string { return "127.0.0.2" }

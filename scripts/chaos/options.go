@@ -15,7 +15,7 @@ import (
 
 // Options are the settings of a run.
 type Options struct {
-	Scenarios []string // directed schedules; none: random ones
+	Scenarios []string // names of fixed schedules; none: use random schedules
 
 	Nodes, Limit, Buckets int
 	Seed                  uint64
@@ -23,8 +23,8 @@ type Options struct {
 	Duration              time.Duration
 	Faults                []Fault
 	Pooling               string // empty: mixed for random schedules, session for scenarios
-	Redis                 string // its form; empty: mixed for random schedules, single for scenarios
-	Servers               string // their form; empty: mixed for random schedules, single for scenarios
+	Redis                 string // Redis topology; empty: mixed for random schedules, single for scenarios
+	Servers               string // server topology; empty: mixed for random schedules, single for scenarios
 	Parallel              int    // schedules that run at a time
 	ScheduleFile          string
 
@@ -48,7 +48,7 @@ type Options struct {
 
 	knows   rig.Capabilities
 	stamp   publish.Stamp
-	changed []string // given flags that a schedule does not store
+	changed []string // command-line flags that a replay needs, because a schedule does not store them
 }
 
 // inSchedule reports whether a flag is stored in a schedule, or is irrelevant to a replay.

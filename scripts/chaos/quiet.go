@@ -11,7 +11,7 @@ import (
 
 // This file checks for leaks after the load has ended.
 
-// measureIdle notes how many goroutines nodes have before there are clients.
+// measureIdle records the nodes' goroutine count before any client connects.
 func (r *trial) measureIdle(ctx context.Context) error {
 	const within = 10 * time.Second
 	for _, n := range r.cluster.Nodes[:r.schedule.Nodes] {

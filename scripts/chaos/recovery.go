@@ -16,13 +16,13 @@ const shortTime = 200 * time.Millisecond
 // shortage is an interval in which clients could not use the full limits.
 type shortage struct {
 	span
-	open bool // it was not over at the end
+	open bool // still ongoing at the end
 }
 
 // shortages lists the shortages before end.
 func shortages(list []Sample, limit int, end time.Time) []shortage {
 	var all []shortage
-	var now span // of the samples that are not full
+	var now span // the current run of samples below the required usage
 	note := func(open bool) {
 		if !now.from.IsZero() && now.to.Sub(now.from) >= shortTime {
 			all = append(all, shortage{now, open})

@@ -17,7 +17,7 @@ func (s Schedule) title() string {
 	return fmt.Sprintf("seed %d", s.Seed)
 }
 
-// done counts the disturbances of a schedule.
+// done returns a text that lists a schedule's faults and their counts.
 func (s Schedule) done() string {
 	counts := map[Fault]int{}
 	for _, st := range s.Steps {
@@ -99,7 +99,7 @@ func counted(w io.Writer, what string, counts map[string]int) {
 	}
 }
 
-// summary sums over runs.
+// summary prints the totals of all runs.
 func summary(w io.Writer, all []*result, took, bound time.Duration) {
 	violations, apart, odd, ok, failed := 0, 0, 0, 0, []string(nil)
 	for _, r := range all {

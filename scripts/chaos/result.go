@@ -15,25 +15,25 @@ import (
 type result struct {
 	schedule  Schedule
 	loadStart time.Time
-	zero      time.Time // the faults begin
-	healed    time.Time // all of them have ended
+	zero      time.Time // start of the fault phase
+	healed    time.Time // when all faults had ended
 	loadEnd   time.Time
 
-	warmUp    time.Duration // until the limit was reached first
-	recovered time.Duration // after the last fault
+	warmUp    time.Duration // time until the limit was first reached
+	recovered time.Duration // recovery time after the last fault
 	calm      float64       // share of the limits in use before the faults
-	inUse     float64       // the same while there were faults
-	peaks     []int         // most connections of each server
+	inUse     float64       // share of the limits in use during the faults
+	peaks     []int         // peak connections of each server
 
 	violations []string
-	apart      []string // over the limit while a node was stopped for too long
-	doubtful   []string // over the limit in a single sample
+	apart      []string // overruns of the limit while a node was stopped for too long
+	doubtful   []string // overruns seen in only one sample
 	odd        []string // client errors that nothing explains
-	notes      []string // of steps that could not be done
-	warnings   []string // of the program, about its configuration
+	notes      []string // steps that could not be executed, and gaps in observation
+	warnings   []string // the node's warnings about its configuration
 
 	recoveries           []recovery
-	measures             []string // of scenarios that have some
+	measures             []string // scenario-specific measurements
 	ok, refused, failed  int
 	refusedFor, failedOf map[string]int
 }
@@ -42,7 +42,7 @@ func (r *result) violate(format string, args ...any) {
 	r.violations = append(r.violations, fmt.Sprintf(format, args...))
 }
 
-// since is a moment as seconds after the start of the faults.
+// since formats t as seconds since the start of the faults.
 func (r *result) since(t time.Time) string { return fmt.Sprintf("%.2fs", t.Sub(r.zero).Seconds()) }
 
 // judge computes the result from the collected data.
@@ -139,7 +139,7 @@ func (r *trial) judgeLogs() {
 	for _, n := range r.cluster.Nodes {
 		text, err := os.ReadFile(filepath.Join(r.dir, n.Name+".log"))
 		if err != nil {
-			continue // it was never started
+			continue // the node was never started
 		}
 		for _, bad := range []string{"panic", "DATA RACE", "fatal error"} {
 			if i := bytes.Index(text, []byte(bad)); i >= 0 {

@@ -67,7 +67,7 @@ at 2s redis-kill for 500ms
 	}
 }
 
-// The faults of servers and links, with clients that share backends.
+// Server and link faults are injected while clients share backends.
 func TestProgramWithABadServerAndSlowLinks(t *testing.T) {
 	const schedule = `
 nodes 1

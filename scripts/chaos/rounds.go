@@ -24,8 +24,8 @@ func (c *client) rounds(ctx context.Context, conn *sql.Conn, node int) error {
 	return nil
 }
 
-// prepared reads the client's row by a handle, which is good for the whole
-// session, whatever backend runs it.
+// prepared reads the client's row by a prepared statement handle, which is valid
+// for the whole session, whichever backend runs it.
 func (c *client) prepared(ctx context.Context, conn *sql.Conn) error {
 	if c.handle == 0 {
 		handle, err := load.Prepare(ctx, conn, "@id int", "SELECT v, w FROM mine WHERE id = @id")
@@ -47,7 +47,7 @@ func (c *client) held(ctx context.Context, conn *sql.Conn, node int) error {
 	c.load.hold(c.bucket, node, 1)
 	defer func() {
 		c.load.hold(c.bucket, node, -1)
-		_ = tx.Rollback() // it has ended already, or the connection has
+		_ = tx.Rollback() // the transaction or its connection has already ended
 	}()
 	const text = "SELECT @@SPID, @@TRANCOUNT"
 	var before, after, open int

@@ -31,11 +31,11 @@ type trial struct {
 	metrics alerts.History
 	marks   marks
 	res     *result
-	idle    float64 // most goroutines of a node before there were clients
+	idle    float64 // highest goroutine count of any node before clients connected
 }
 
 // calm is how long the fleet runs without faults after it has reached the limit
-// and before the first fault, so that there is something to compare with.
+// and before the first fault, to provide a baseline.
 const calm = 2 * time.Second
 
 // runSchedule runs one schedule from the start of the servers to their end.
@@ -146,7 +146,7 @@ func (r *trial) underLoad(ctx context.Context) (err error) {
 // connections only during transactions.
 const betweenTransactions = 1.5
 
-// warmUp waits until clients hold enough of every bucket, and a little longer.
+// warmUp waits until clients use the required share of every limit, and a little longer.
 func (r *trial) warmUp(ctx context.Context) {
 	start := r.res.loadStart
 	if !rig.Eventually(ctx, r.opts.WarmUp, func() bool { return r.isFull(start) }) {
@@ -162,7 +162,7 @@ func (r *trial) warmUp(ctx context.Context) {
 	r.res.calm = share(r.series.all(), r.schedule.Limit, span{time.Now().Add(-calm), time.Now()})
 }
 
-// isFull reports whether clients have held enough of every bucket since then.
+// isFull reports whether clients have reached the required share of every limit since the given time.
 func (r *trial) isFull(since time.Time) bool {
 	list := r.series.all()
 	const recent = 20
@@ -184,7 +184,7 @@ func (r *trial) recover(ctx context.Context) {
 	rig.Sleep(ctx, calm)
 }
 
-// lookBack is how much history askWhenOver saves from before an overrun.
+// lookBack is how much history is saved from before an overrun of the limit.
 const lookBack = 10 * time.Second
 
 // askWhenOver saves the nodes' status and the servers' recent events for the first few overruns of

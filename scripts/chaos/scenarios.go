@@ -13,28 +13,28 @@ type scenario struct {
 	about   string
 	network bool // needs --netns
 	length  time.Duration
-	redis   string   // its form, if the scenario needs one
-	servers string   // their form, if the scenario needs one
+	redis   string   // Redis topology, if the scenario needs one
+	servers string   // server topology, if the scenario needs one
 	set     []string // key=value for every node's configuration
 	// patience overrides the clients' session timeout.
 	patience time.Duration
 	steps    func(o *Options) []Step
 }
 
-// at is a step that many seconds after the warm-up.
+// at returns a step that starts the given number of seconds after the warm-up.
 func at(seconds float64, f Fault, node int, length time.Duration) Step {
 	return Step{At: time.Duration(seconds * float64(time.Second)), Fault: f, Node: node, For: length}
 }
 
-// atServer is a step for the first bucket's server, that many seconds after the warm-up.
+// atServer returns a step for the first bucket's server, timed in seconds after the warm-up.
 func atServer(seconds float64, f Fault, length time.Duration) Step {
 	st := at(seconds, f, 0, length)
 	st.Bucket = 1
 	return st
 }
 
-// scenarios lists the directed schedules. Those called hot-node and fairness
-// are measures (see measures.go).
+// scenarios lists the fixed schedules. The hot-node and fairness scenarios take
+// measurements (see measures.go).
 func scenarios() map[string]scenario {
 	const s = time.Second
 	one := func(st ...Step) func(*Options) []Step { return func(*Options) []Step { return st } }
@@ -108,7 +108,7 @@ func scenarios() map[string]scenario {
 	}
 }
 
-// failoverOf names the scenario of a form of Redis.
+// failoverOf returns the name of the failover scenario for a Redis topology.
 func failoverOf(form string) string { return "failover-" + form }
 
 // failover changes the Redis master in one topology, both by a planned failover and by a crash. All
@@ -127,7 +127,7 @@ func failover(form string) scenario {
 	}
 }
 
-// late is a step that makes a link slow, that many seconds after the warm-up.
+// late returns a step that adds latency to a link, timed in seconds after the warm-up.
 func late(seconds float64, f Fault, by, length time.Duration) Step {
 	st := at(seconds, f, 0, length)
 	if st.By = by; f.ofNode() {
@@ -144,14 +144,14 @@ func oneWay(o *Options) []Step {
 	return []Step{out, in}
 }
 
-// Scenarios with figures of their own.
+// Scenarios that report their own measurements.
 const (
 	hotNode    = "hot-node"
 	fairness   = "fairness"
 	serverAway = "server-away"
 )
 
-// scenarioNames lists what can be run; network means that links can be cut.
+// scenarioNames lists the available scenarios; network means that links can be cut.
 func scenarioNames(network bool) []string {
 	var names []string
 	for name, s := range scenarios() {
@@ -163,7 +163,7 @@ func scenarioNames(network bool) []string {
 	return names
 }
 
-// schedule makes a scenario into a schedule.
+// schedule converts a scenario to a schedule.
 func (s scenario) schedule(name string, o *Options) Schedule {
 	return Schedule{
 		Name: name, Seed: o.Seed, Nodes: o.Nodes, Limit: o.Limit, Buckets: o.Buckets,

@@ -16,17 +16,17 @@ import (
 // Directions of a cut.
 const (
 	waysBoth = ""
-	wayOut   = "out" // what the node sends is lost
-	wayIn    = "in"  // what is sent to the node is lost
+	wayOut   = "out" // packets from the node are dropped
+	wayIn    = "in"  // packets to the node are dropped
 )
 
 // Step is one action in a schedule.
 type Step struct {
-	At    time.Duration // since the end of the warm-up
-	For   time.Duration // until it is undone; 0: it has no end of its own
+	At    time.Duration // start time, from the end of the warm-up
+	For   time.Duration // time until the step is undone; 0: it has no end of its own
 	Fault Fault
-	Node  int    // from 1; 0 if no node is meant
-	Way   string // of a cut
+	Node  int    // node number, from 1; 0: none
+	Way   string // direction of a cut
 	// Bucket selects the affected server, from 1; 0: none.
 	Bucket int
 	Count  int           // sessions that backend-kill kills; 0: all
@@ -36,17 +36,17 @@ type Step struct {
 // Schedule is everything that is chosen before a run: the same schedule does
 // the same things at the same times.
 type Schedule struct {
-	Name        string // of a directed scenario; empty for a random one
+	Name        string // scenario name; empty for a random schedule
 	Seed        uint64
-	Nodes       int // running from the start; a join adds number Nodes+1
+	Nodes       int // nodes at the start; a join adds node Nodes+1
 	Limit       int // max_connections of each bucket
 	Buckets     int
-	Duration    time.Duration // of the part with faults
-	Persistence string        // of Redis: none, rdb or aof
-	Pooling     string        // of all clients: session or transaction
-	Redis       string        // how nodes find it: single, address, sentinel or cluster
+	Duration    time.Duration // length of the fault phase
+	Persistence string        // Redis persistence: none, rdb or aof
+	Pooling     string        // pooling mode of all clients: session or transaction
+	Redis       string        // how nodes find Redis: single, address, sentinel or cluster
 	Servers     string        // how nodes find a bucket's primary: single, dns, hosts or mirror
-	Steps       []Step        // in the order of At
+	Steps       []Step        // sorted by At
 }
 
 // Pooling modes, as in proxy.pooling.
@@ -59,7 +59,7 @@ var errSchedule = errors.New("schedule")
 
 func (s Step) String() string { return fmt.Sprintf("at %v %s", s.At, s.what()) }
 
-// what is the step without its time.
+// what describes the step, without its time.
 func (s Step) what() string {
 	var b strings.Builder
 	b.WriteString(string(s.Fault))
@@ -97,7 +97,7 @@ func (s Schedule) String() string {
 	return b.String()
 }
 
-// ParseSchedule reads what Schedule.String writes. Blank lines and those that
+// ParseSchedule parses the output of Schedule.String. Blank lines and those that
 // begin with # are skipped.
 func ParseSchedule(r io.Reader) (Schedule, error) {
 	s := Schedule{Buckets: 1, Persistence: rig.PersistNone, Pooling: poolSession, Redis: rig.RedisSingle, Servers: rig.ServersSingle}

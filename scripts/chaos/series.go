@@ -8,10 +8,10 @@ import (
 // Sample holds the counts at one moment.
 type Sample struct {
 	At       time.Time
-	Sessions []int // logged in at each server
-	Held     []int // by clients, of each bucket
-	ByNode   []int // held by clients through each node, from node-1
-	Strange  bool  // a node's ledger is in another state than at first
+	Sessions []int // sessions logged in at each server
+	Held     []int // connections in use by clients, per bucket
+	ByNode   []int // connections in use by clients, per node, starting at node-1
+	Strange  bool  // a node's ledger state differs from the initial one
 }
 
 // series collects samples. Its methods may be called from any goroutine.
@@ -39,7 +39,7 @@ const enough = 95
 // mostly returns the required share of a limit, rounded up.
 func mostly(limit int) int { return (limit*enough + 99) / 100 }
 
-// full reports whether clients hold enough of every bucket.
+// full reports whether clients use the required share of every bucket's limit.
 func (x Sample) full(limit int) bool {
 	for _, n := range x.Held {
 		if n < mostly(limit) {
@@ -49,8 +49,8 @@ func (x Sample) full(limit int) bool {
 	return len(x.Held) > 0
 }
 
-// reached returns how long after from every bucket is full for the first time,
-// not looking past until.
+// reached returns the delay after from until every bucket is first full. It
+// ignores samples after until.
 func reached(list []Sample, limit int, from, until time.Time) (time.Duration, bool) {
 	for _, x := range list {
 		if x.At.Before(from) {
@@ -66,7 +66,7 @@ func reached(list []Sample, limit int, from, until time.Time) (time.Duration, bo
 	return 0, false
 }
 
-// heldAt is what the clients of each node held at the last sample up to t, or the first.
+// heldAt returns each node's connections in use at the last sample up to t, or else the first sample.
 func heldAt(list []Sample, t time.Time) []int {
 	var held []int
 	for _, x := range list {

@@ -6,15 +6,15 @@ import "time"
 // that its slots have expired.
 const pauseGrace = time.Second
 
-// tolerated returns the intervals in which the limit is not guaranteed: a node that was stopped
-// until the others declared it dead keeps its sockets until it resumes. They do so after no
-// heartbeat for unheard, so a short stop also qualifies if the node was cut off before. If its
-// packets are dropped, servers close its connections after their keep-alive timeout, which is too
-// late only if the node was cut off from the fleet first. A node whose clock also stopped learns of
-// the expiry only from others, and may open connections until then.
+// tolerated returns the intervals in which the limit is not guaranteed: a node that was stopped until
+// the others declared it dead keeps its sockets until it resumes. A node is declared dead after the
+// duration unheard without a heartbeat, so a short stop also qualifies if the node was cut off before.
+// If its packets are dropped, servers close its connections after their keep-alive timeout, which is
+// too late only if the node was cut off from the fleet first. A node whose clock also stopped learns
+// of the expiry only from others, and may open connections until then.
 func tolerated(list []Mark, witnesses int, unheard, keepAlive time.Duration) []span {
-	// tooLong reports whether the node of m, sending nothing from silent on, can have been without a
-	// heartbeat for unheard before until.
+	// tooLong reports whether m's node, which sends nothing after the time silent,
+	// may have gone without a heartbeat for the duration unheard by the time until.
 	tooLong := func(m Mark, silent, until time.Time) bool {
 		// Require only part of that time: the last heartbeat precedes the stop by up to one interval, and
 		// the other nodes' clocks keep running while this machine is busy.

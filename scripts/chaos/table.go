@@ -25,13 +25,13 @@ func recoveryBound(hold time.Duration) time.Duration { return 2*hold + 15*time.S
 type tableRow struct {
 	After  string  `json:"after"`
 	Times  int     `json:"times"`
-	Never  int     `json:"never"` // not before the end of the run
+	Never  int     `json:"never"` // recoveries that had not finished when the run ended
 	Median float64 `json:"median_s"`
 	Worst  float64 `json:"worst_s"`
 	Bound  float64 `json:"bound_s"`
 }
 
-// recoveryTable sums over runs, in the order of the rows' names.
+// recoveryTable aggregates the recovery times of all runs into rows, sorted by name.
 func recoveryTable(all []*result, bound time.Duration) []tableRow {
 	took := map[string][]time.Duration{}
 	never := map[string]int{}
@@ -49,7 +49,7 @@ func recoveryTable(all []*result, bound time.Duration) []tableRow {
 	}
 	var rows []tableRow
 	for what := range never {
-		took[what] = append(took[what], []time.Duration(nil)...) // a row without a time
+		took[what] = append(took[what], []time.Duration(nil)...) // create the row even if it has no recovery time
 	}
 	for _, what := range slices.Sorted(maps.Keys(took)) {
 		list := took[what]
@@ -164,7 +164,7 @@ func (rec record) markdown(w io.Writer) {
 	}
 }
 
-// write makes the two files of a report.
+// write writes the report's Markdown and JSON files.
 func (rec record) write(path string) error {
 	var text strings.Builder
 	rec.markdown(&text)

@@ -14,7 +14,7 @@ import (
 
 const (
 	tenantDatabase = "mover"
-	// PAUSE is repeated for pauseWithin, and RESUME for resumeWithin.
+	// How long PAUSE and RESUME are retried.
 	pauseWithin, resumeWithin = 3 * time.Second, 20 * time.Second
 	writeEvery                = 25 * time.Millisecond
 )
@@ -29,7 +29,7 @@ type tenant struct {
 
 	moving sync.Mutex // held from a move's PAUSE to its RESUME; guards the fields below
 	home   int        // the server that has the data
-	sealed [2]int     // rows of each server when it last had to stop changing
+	sealed [2]int     // each server's row count when it was last sealed (writes to it had to stop)
 	moves  int
 	wrong  []string
 }
@@ -93,7 +93,7 @@ func (t *tenant) rows(ctx context.Context, server int) (n int) {
 	return n
 }
 
-// checkSealed reports writes that a server has taken since it was sealed.
+// checkSealed reports writes that a server has accepted since it was sealed.
 func (t *tenant) checkSealed(ctx context.Context, server int, when string) {
 	if n := t.rows(ctx, server); n != t.sealed[server] {
 		t.wrong = append(t.wrong, fmt.Sprintf("%d writes of the tenant reached %s %s", n-t.sealed[server], rig.HomeName(server), when))
@@ -101,7 +101,7 @@ func (t *tenant) checkSealed(ctx context.Context, server int, when string) {
 	}
 }
 
-// command repeats the first of some commands that works, on nodes that are up.
+// command tries each console command on each node that is up, until one succeeds or time runs out.
 func (t *tenant) command(ctx context.Context, within time.Duration, texts ...string) (err error) {
 	err = errors.New("no node is up")
 	for deadline := time.Now().Add(within); time.Now().Before(deadline) && rig.Sleep(ctx, 4*writeEvery); {
@@ -119,13 +119,13 @@ func (t *tenant) remap(ctx context.Context) (err error) {
 	for _, n := range t.cluster.Nodes {
 		if t.cluster.Probe.IsUp(n.Index) {
 			err = errors.Join(err, n.MapTenant(t.home))
-			_ = n.Console(ctx, "RELOAD") // a node that misses it must hold the tenant
+			_ = n.Console(ctx, "RELOAD") // a node that misses the reload must quarantine the tenant
 		}
 	}
 	return err
 }
 
-// move pauses the tenant, and returns the rest of the procedure.
+// move pauses the tenant, and returns a function that completes the move.
 func (t *tenant) move(ctx context.Context) (finish func() error, err error) {
 	const pause, resume = "PAUSE DATABASE " + tenantDatabase + " 2", "RESUME DATABASE " + tenantDatabase
 	t.moving.Lock()
