@@ -12,13 +12,13 @@ const (
 	HeaderTrace              uint16 = 3
 )
 
-// AllHeaders is what a proxy reads of an ALL_HEADERS block, which SQLBatch, RPC
-// and transaction-manager requests begin with from TDS 7.2 on.
+// AllHeaders holds the fields that a proxy needs from an ALL_HEADERS block, which
+// SQLBatch, RPC and transaction-manager requests begin with from TDS 7.2 on.
 type AllHeaders struct {
 	Transaction   uint64 // transaction descriptor; 0 outside a transaction
 	Outstanding   uint32 // outstanding request count
-	Notifications bool   // a query notification is asked for
-	Size          int    // of the block in bytes
+	Notifications bool   // the client requests a query notification
+	Size          int    // size of the block in bytes
 }
 
 // DecodeAllHeaders reads the block at the start of a request's payload. Before

@@ -15,7 +15,7 @@ import (
 	"testing"
 )
 
-// captured is one message as a real driver sent it, or the answer it got.
+// captured is one message as a real driver sent it, or the response to it.
 type captured struct {
 	name string // <driver>-<message>[-reply]
 	file []byte
@@ -46,9 +46,9 @@ func capturedMessages(tb testing.TB) (all []captured) {
 	return all
 }
 
-// capturedExpectations reads what index.txt expects of each message: lines of
-// the form "<file> expect: type 0x04 packets 1 payload 13 complete; <content>".
-// The content was written by another decoder than ours.
+// capturedExpectations reads each message's expected content from index.txt:
+// lines of the form "<file> expect: type 0x04 packets 1 payload 13 complete;
+// <content>". The content was written by an independent decoder.
 func capturedExpectations(t *testing.T) map[string]string {
 	t.Helper()
 	expect := map[string]string{}
@@ -72,7 +72,7 @@ func capturedExpectations(t *testing.T) map[string]string {
 	return expect
 }
 
-// Messages of real drivers decode, and to what index.txt says of them.
+// Messages of real drivers decode to the content that index.txt lists.
 func TestCapturedMessages(t *testing.T) {
 	expect := capturedExpectations(t)
 	all := capturedMessages(t)
@@ -136,8 +136,8 @@ func (c captured) version() Version {
 	return V74
 }
 
-// request describes a request as index.txt does, as far as the two agree on
-// how to write texts.
+// request formats a request as index.txt does, except where the two decoders
+// format strings differently.
 func (c captured) request(t *testing.T, v Version) string {
 	t.Helper()
 	b := c.msg.Payload
@@ -225,7 +225,7 @@ func (c captured) checkTokens(t *testing.T, want string, v Version) {
 	if err != nil && !(c.cut && errors.Is(err, ErrShort)) {
 		t.Fatal(err)
 	}
-	// Of a message that was cut the last row has only begun.
+	// In a truncated message, the last row is incomplete.
 	if extra := w.Rows() - rows; extra > 1 || extra == 1 && !c.cut {
 		t.Errorf("%d rows, want %d", w.Rows(), rows)
 	}

@@ -7,17 +7,17 @@ import (
 	"sync"
 )
 
-// ClientHandshake is how a client takes a connection to its LOGIN7.
+// ClientHandshake configures the client's side of the handshake that precedes LOGIN7.
 type ClientHandshake struct {
-	// Encryption is what the client asks for: nothing (EncryptNotSupported), the
-	// login at least (EncryptOff) or everything. With Strict it has no meaning.
+	// Encryption is how much the client asks to encrypt: nothing (EncryptNotSupported),
+	// the login at least (EncryptOff) or everything. It is ignored with Strict.
 	Encryption Encryption
 	Strict     bool        // TLS comes first (TDS 8.0)
 	TLS        *tls.Config // nil: the client has no TLS
 	Budget     int         // bytes that the server may send during a TLS handshake in PRELOGIN packets
 	Product    ProductVersion
 	FedAuth    bool // tells the server that the client can do federated authentication
-	MARS       bool // asks for it; the server has the last word
+	MARS       bool // requests MARS, which the server may decline
 	// LoopMark is sent as THREADID, which servers use only for debugging (MS-TDS 2.2.6.5). Greet
 	// returns ErrLoop if the server is a ServerHandshake with the same mark. 0 is no mark.
 	LoopMark uint32
@@ -25,14 +25,14 @@ type ClientHandshake struct {
 
 // Greeted is a connection on which a login can be sent.
 type Greeted struct {
-	Conn   net.Conn // what to read and write next
-	Server PreLogin // the server's answer
+	Conn   net.Conn // the connection for all further reads and writes
+	Server PreLogin // the server's PRELOGIN response
 
-	plain net.Conn // where TLS ends after the first packet of the login, nil if it does not
+	plain net.Conn // connection to use after the first login packet; nil unless TLS ends there
 }
 
-// Greet sends PRELOGIN and encrypts as agreed. With ErrNoAgreement the server's
-// answer is there.
+// Greet sends PRELOGIN and starts the negotiated encryption. With
+// ErrNoAgreement, the result still has the server's response.
 func (h *ClientHandshake) Greet(conn net.Conn) (Greeted, error) {
 	g := Greeted{Conn: conn}
 	ask := h.Encryption
@@ -85,8 +85,8 @@ func (h *ClientHandshake) config() *tls.Config {
 	return cfg
 }
 
-// encrypt does what the ENCRYPTION options of both sides add up to (MS-TDS
-// 2.2.6.5).
+// encrypt starts the encryption negotiated by both sides' ENCRYPTION options
+// (MS-TDS 2.2.6.5).
 func (h *ClientHandshake) encrypt(g *Greeted) error {
 	got := g.Server.Encryption
 	full := got == EncryptOn || got == EncryptRequired
@@ -125,14 +125,14 @@ func (h *ClientHandshake) StartTLS(conn net.Conn) (*PacketConn, error) {
 	return NewPacketConn(sec), nil
 }
 
-// Encrypted reports whether what follows the login is encrypted.
+// Encrypted reports whether the traffic after the login is encrypted.
 func (g *Greeted) Encrypted() bool {
 	_, secure := g.Conn.(*PacketConn)
 	return secure && g.plain == nil
 }
 
-// SendLogin sends a LOGIN7. Where only the login is encrypted, that is its
-// first packet alone; what follows, in both directions, is in clear.
+// SendLogin sends a LOGIN7. With login-only encryption, only its first packet is
+// encrypted; all later traffic, in both directions, is plaintext.
 func (g *Greeted) SendLogin(l *Login7) error {
 	msg := AppendMessage(nil, PacketLogin7, 0, 0, DefaultPacketSize, l.Append(nil))
 	if g.plain == nil {
@@ -155,13 +155,13 @@ func (g *Greeted) SendLogin(l *Login7) error {
 // connection on which a record holds more than the packet size.
 type PacketConn struct {
 	*tls.Conn
-	mu sync.Mutex // what one Write is given stays in one piece
+	mu sync.Mutex // keeps concurrent writes from interleaving
 }
 
 // NewPacketConn wraps a client's connection.
 func NewPacketConn(c *tls.Conn) *PacketConn { return &PacketConn{Conn: c} }
 
-// Write takes whole packets.
+// Write sends b, which must consist of whole packets.
 func (c *PacketConn) Write(b []byte) (n int, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -29,12 +29,12 @@ type Column struct {
 	UserType uint32 // 16 bits before TDS 7.2
 	Flags    uint16
 	Type     TypeInfo
-	Table    []string // of TEXT, NTEXT and IMAGE: the parts of the table's name
+	Table    []string // for TEXT, NTEXT and IMAGE: the parts of the table's name
 }
 
 // AppendColMetadata appends a COLMETADATA token with its type byte. Without
-// columns it is the one that announces no metadata. More than 65,534 columns
-// cannot be said and are cut.
+// columns the token announces no metadata. Columns beyond 65,534 cannot be
+// encoded and are dropped.
 func AppendColMetadata(dst []byte, cols []Column, v Version) []byte {
 	dst = append(dst, byte(TokenColMetadata))
 	if len(cols) == 0 {
@@ -72,10 +72,10 @@ func (c *Column) append(dst []byte, v Version) []byte {
 	return appendBVarchar(dst, c.Name)
 }
 
-// DecodeColMetadata reads the COLMETADATA whose body begins b, as NextToken or
-// a bulk load message gives it after the type byte, and returns the bytes it
-// takes. No columns are returned where the token announces no metadata. It
-// reads the layout without column encryption. To follow rows use a Walker.
+// DecodeColMetadata reads the COLMETADATA whose body is at the start of b, as
+// NextToken or a bulk load message gives it after the type byte, and returns its
+// size in bytes. No columns are returned where the token announces no metadata.
+// It reads the layout without column encryption. To follow rows use a Walker.
 func DecodeColMetadata(b []byte, v Version) (cols []Column, n int, err error) {
 	c := cursor{b: b}
 	count := int(c.u16())
@@ -85,7 +85,7 @@ func DecodeColMetadata(b []byte, v Version) (cols []Column, n int, err error) {
 	if count == noMetadata {
 		return nil, 2, nil
 	}
-	// The count is the sender's word; a column takes at least this many bytes.
+	// The count is untrusted, so check it against the minimum size of a column.
 	const least = 2 + 2 + 1 + 1
 	if count*least > len(c.b) {
 		return nil, 0, fmt.Errorf("COLMETADATA of %d columns: %w", count, ErrShort)
@@ -139,7 +139,7 @@ func (c *cursor) column(col *Column, v Version) (err error) {
 	return c.err
 }
 
-// tableName reads the parts of a table's name; before TDS 7.2 it is one text.
+// tableName reads the parts of a table's name; before TDS 7.2 it is a single string.
 func (c *cursor) tableName(v Version) (parts []string) {
 	n := 1
 	if v.AtLeast(V72) {

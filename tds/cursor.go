@@ -4,8 +4,8 @@ import "encoding/binary"
 
 // cursor reads little-endian fields off a slice. After the first read past the
 // end every further read returns zero, err stays ErrShort and missing says how
-// many bytes that first read lacked. It allocates nothing but the texts it
-// returns, and with skipText set not even those.
+// many bytes that first read lacked. It allocates only the strings that it
+// returns, and nothing if skipText is set.
 type cursor struct {
 	b        []byte
 	err      error

@@ -2,9 +2,9 @@ package tds
 
 import "encoding/binary"
 
-// SetTransaction puts another transaction descriptor into the ALL_HEADERS block
-// that b begins with. It returns false if the block has none; it must have been
-// decoded before.
+// SetTransaction replaces the transaction descriptor in the ALL_HEADERS block at
+// the start of b. It returns false if the block has none. The caller must have
+// decoded the block first.
 func SetTransaction(b []byte, descriptor uint64) bool {
 	const entry = 4 + 2 // length and type, before the descriptor
 	if len(b) < 4 {

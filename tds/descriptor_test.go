@@ -28,7 +28,7 @@ func TestSetTransaction(t *testing.T) {
 			t.Errorf("%s: %+v, %v", tc.name, h, err)
 		}
 	}
-	for n := range 22 { // a block that was not decoded does no harm
+	for n := range 22 { // a truncated block must not cause a panic
 		SetTransaction(AppendAllHeaders(nil, 7, V74)[:n], 1)
 	}
 }

@@ -23,7 +23,7 @@ const (
 // Values of Done.CurCmd, undocumented but stable.
 const (
 	CurCmdNone       uint16 = 0xFD
-	CurCmdOpen       uint16 = 0x20 // of a cursor
+	CurCmdOpen       uint16 = 0x20 // opening a cursor
 	CurCmdSelect     uint16 = 0xC1
 	CurCmdInsert     uint16 = 0xC3
 	CurCmdDelete     uint16 = 0xC4
@@ -36,7 +36,7 @@ const (
 	CurCmdBulkInsert uint16 = 0xF0
 )
 
-// Done is a DONE, DONEPROC or DONEINPROC token; Kind is which, the zero Kind is DONE.
+// Done is a DONE, DONEPROC or DONEINPROC token, as selected by Kind. The zero Kind is DONE.
 type Done struct {
 	Kind   Token
 	Status DoneStatus

@@ -5,22 +5,22 @@ import (
 	"net"
 )
 
-// Offer is how a server encrypts the connections of its clients.
+// Offer is a server's encryption policy for client connections.
 type Offer int
 
-// Offers, in rising strictness.
+// Encryption policies, from least to most strict.
 const (
 	OfferNone     Offer = iota // nothing is encrypted
-	OfferOptional              // what the client asks for, the login in any case: SQL Server without Force Encryption
+	OfferOptional              // the login, and the rest if the client asks: SQL Server without Force Encryption
 	OfferFull                  // everything, for each client that can encrypt
 	OfferRequired              // everything, or the client is refused: SQL Server with Force Encryption
 )
 
-// AnswerEncryption is what a server answers to a client's ENCRYPTION value
-// (MS-TDS 3.3.5.1, the table of the ENCRYPTION option). Answered with
-// EncryptOff the login alone is encrypted, with EncryptOn and EncryptRequired
-// everything, with EncryptNotSupported nothing. ok is false where the two
-// cannot agree: the answer is still the one to send, and one side then gives up.
+// AnswerEncryption returns a server's response to a client's ENCRYPTION value
+// (MS-TDS 3.3.5.1, the table of the ENCRYPTION option). A response of EncryptOff
+// encrypts only the login, EncryptOn and EncryptRequired everything, and
+// EncryptNotSupported nothing. ok is false if negotiation fails: the response
+// must still be sent, and one side then gives up.
 func AnswerEncryption(client Encryption, o Offer) (answer Encryption, ok bool) {
 	switch client &^ EncryptClientCert {
 	case EncryptOff:
@@ -36,7 +36,7 @@ func AnswerEncryption(client Encryption, o Offer) (answer Encryption, ok bool) {
 			return EncryptNotSupported, false
 		}
 		return EncryptOn, true
-	default: // NOT_SUP and what nobody defined
+	default: // NOT_SUP and undefined values
 		if o == OfferRequired {
 			return EncryptRequired, false
 		}
@@ -45,7 +45,7 @@ func AnswerEncryption(client Encryption, o Offer) (answer Encryption, ok bool) {
 }
 
 // RecordConn keeps crypto/tls from reading past the end of a TLS record. Where
-// only the login is encrypted, the bytes behind its records are plain TDS.
+// only the login is encrypted, the bytes after its records are plain TDS.
 type RecordConn struct {
 	net.Conn
 	header [5]byte // type u8, version u16, length u16 (RFC 5246, 6.2.1)
@@ -53,7 +53,7 @@ type RecordConn struct {
 	left   int // bytes of the current record's body not yet read
 }
 
-// NewRecordConn wraps what crypto/tls is to read from.
+// NewRecordConn wraps the connection that crypto/tls will read from.
 func NewRecordConn(c net.Conn) *RecordConn { return &RecordConn{Conn: c} }
 
 // Read returns bytes of one record at most.

@@ -2,8 +2,8 @@ package tds
 
 import "testing"
 
-// MS-TDS 3.3.5.1, the table of the ENCRYPTION option, and OfferFull, which
-// leaves out what would keep all but the login in clear.
+// MS-TDS 3.3.5.1, the table of the ENCRYPTION option, and OfferFull, which never
+// agrees to login-only encryption.
 func TestAnswerEncryption(t *testing.T) {
 	const off, on, not, req = EncryptOff, EncryptOn, EncryptNotSupported, EncryptRequired
 	type answer struct {

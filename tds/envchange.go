@@ -30,9 +30,9 @@ const (
 	EnvEnhancedRouting     EnvType = 21
 )
 
-// EnvChange is an ENVCHANGE token. Which fields count depends on Type: texts
-// for database, language, packet size, partner and user instance; bytes for
-// collation and the transaction types; Routing for the two routing types.
+// EnvChange is an ENVCHANGE token. Which fields are used depends on Type:
+// strings for database, language, packet size, partner and user instance; bytes
+// for collation and the transaction types; Routing for the two routing types.
 type EnvChange struct {
 	Type               EnvType
 	New, Old           string
@@ -76,7 +76,7 @@ func (e EnvChange) Append(dst []byte) []byte {
 	case e.Type == EnvPromoteTransaction:
 		dst = binary.LittleEndian.AppendUint32(dst, uint32(len(e.NewBytes)))
 		dst = append(append(dst, e.NewBytes...), 0)
-		binary.LittleEndian.PutUint16(dst[at+1:], 1) // as servers send it
+		binary.LittleEndian.PutUint16(dst[at+1:], 1) // servers send a token length of 1 for this type
 		return dst
 	default:
 		for _, b := range [...][]byte{e.NewBytes, e.OldBytes} {
@@ -116,7 +116,7 @@ func DecodeEnvChange(body []byte) (EnvChange, error) {
 }
 
 // Descriptor returns the transaction descriptor of an ENVCHANGE 8 to 12 or 17,
-// whichever side carries it; 0 if neither does.
+// from its new or old value; 0 if neither has one.
 func (e EnvChange) Descriptor() uint64 {
 	for _, b := range [...][]byte{e.NewBytes, e.OldBytes} {
 		if len(b) == 8 {
@@ -126,5 +126,5 @@ func (e EnvChange) Descriptor() uint64 {
 	return 0
 }
 
-// TransactionBytes is the form of a transaction descriptor in ENVCHANGE.
+// TransactionBytes encodes a transaction descriptor for ENVCHANGE.
 func TransactionBytes(d uint64) []byte { return binary.LittleEndian.AppendUint64(nil, d) }

@@ -27,8 +27,8 @@ func (e *ServerError) Error() string {
 	return fmt.Sprintf("SQL Server error %d, state %d, class %d: %s", e.Number, e.State, e.Class, e.Text)
 }
 
-// Append appends the token, ERROR for class 11 and above and INFO below. Texts
-// too long for it are cut.
+// Append appends the token, ERROR for class 11 and above and INFO below. Strings
+// that are too long are truncated.
 func (e *ServerError) Append(dst []byte, v Version) []byte {
 	at := len(dst)
 	t := TokenInfo

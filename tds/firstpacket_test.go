@@ -55,7 +55,7 @@ func TestFirstPacketAlone(t *testing.T) {
 	}
 }
 
-// gather keeps what is written once it is on.
+// gather buffers writes while on is set.
 type gather struct {
 	net.Conn
 	on bool

@@ -12,7 +12,7 @@ import (
 // only makes each run slower.
 const maxFuzzInput = 4 << 10
 
-// fuzzVersions are those whose layouts differ; the fuzzer picks by a byte.
+// fuzzVersions are the TDS versions whose layouts differ; the fuzzer selects one with a byte.
 var fuzzVersions = [...]Version{V74, V71, V72}
 
 func fuzzVersion(pick byte) Version { return fuzzVersions[int(pick)%len(fuzzVersions)] }
@@ -29,8 +29,8 @@ func addCaptured(f *testing.F, add func(payload []byte), types ...PacketType) {
 	}
 }
 
-// stable checks that what encode makes of a decoded value decodes to the same
-// value and encodes to the same bytes again.
+// stable checks that a decoded value survives a round trip: its encoding decodes
+// to the same value, which encodes to the same bytes again.
 func stable[T any](t *testing.T, v T, encode func(T) []byte, decode func([]byte) (T, error)) {
 	t.Helper()
 	b := encode(v)
@@ -309,8 +309,8 @@ func FuzzColMetadata(f *testing.F) {
 	})
 }
 
-// FuzzWalker feeds a stream whole and in pieces cut where the fuzzer says: the
-// tokens and the outcome must be the same.
+// FuzzWalker feeds a stream whole and split at offsets that the fuzzer chooses:
+// the tokens and the outcome must be the same.
 func FuzzWalker(f *testing.F) {
 	for i, v := range fuzzVersions {
 		stream, _ := bigStream(v)

@@ -34,7 +34,7 @@ const (
 const (
 	login7Fixed71 = 86 // up to and including AtchDBFile
 	login7Fixed72 = 94 // with ChangePassword and cbSSPILong
-	// maxLoginText bounds each text field, in UTF-16 units, but for AtchDBFile.
+	// maxLoginText bounds each text field, in UTF-16 units, except AtchDBFile.
 	maxLoginText   = 128
 	maxLoginDBFile = 260
 )
@@ -66,7 +66,7 @@ type Login7 struct {
 
 	HostName    string
 	UserName    string
-	Password    string // in clear; the wire carries it obfuscated only
+	Password    string // plaintext; on the wire it is merely obfuscated
 	AppName     string
 	ServerName  string
 	CltIntName  string
@@ -75,9 +75,9 @@ type Login7 struct {
 	ClientID    [6]byte
 	SSPI        []byte
 	AtchDBFile  string
-	NewPassword string // with LoginChangePassword
+	NewPassword string // used with LoginChangePassword
 
-	Features []Feature // with LoginExtension
+	Features []Feature // used with LoginExtension
 
 	// UserAlias is another spelling of UserName, which a server may set once it has authenticated the
 	// user. It is never encoded or decoded, so a client cannot supply it.
@@ -90,7 +90,7 @@ type Feature struct {
 	Data []byte
 }
 
-// String names the login without its secrets.
+// String describes the login without its secrets.
 func (l Login7) String() string {
 	return fmt.Sprintf("user=%q database=%q app=%q host=%q server=%q tds=%v", l.UserName, l.Database, l.AppName, l.HostName, l.ServerName, l.Version)
 }
@@ -98,7 +98,7 @@ func (l Login7) String() string {
 // GoString keeps the secrets out of the output of %#v.
 func (l Login7) GoString() string { return "tds.Login7{" + l.String() + "}" }
 
-// LogValue keeps the secrets out of structured logs, JSON among them.
+// LogValue keeps the secrets out of structured logs, including JSON.
 func (l Login7) LogValue() slog.Value { return slog.StringValue(l.String()) }
 
 // Integrated reports whether the login uses SSPI.
@@ -183,7 +183,7 @@ func DecodeLogin7(b []byte) (Login7, error) {
 			if l.Features, n, err = decodeFeatures(b[off:]); err != nil {
 				return l, fmt.Errorf("login7: %w", err)
 			}
-			// Both could cover the whole message, and both are copied.
+			// SSPI and FeatureExt are both copied, and each could span the whole message.
 			if len(l.SSPI)+n > len(b)-login7Fixed71 {
 				return l, errors.New("login7: SSPI and FeatureExt overlap")
 			}
@@ -192,14 +192,14 @@ func DecodeLogin7(b []byte) (Login7, error) {
 	return l, d.err
 }
 
-// login7Decoder resolves the offset/length pairs of LOGIN7; its first error stays.
+// login7Decoder resolves the offset/length pairs of LOGIN7, and keeps the first error.
 type login7Decoder struct {
 	b   []byte
 	err error
 }
 
-// bytes returns n bytes at offset off. With n == 0 the offset is not looked
-// at: some clients leave it zero.
+// bytes returns n bytes at offset off. With n == 0 the offset is ignored: some
+// clients leave it zero.
 func (d *login7Decoder) bytes(field string, off, n int) []byte {
 	if n == 0 || d.err != nil {
 		return nil
@@ -234,9 +234,9 @@ func (d *login7Decoder) password(field string, at int) string {
 	return DecodeUTF16(clear)
 }
 
-// Append appends the payload of the message (without packet header). Texts
-// past their limit are cut. Features are written only for 7.2 and later, with
-// LoginExtension set to match.
+// Append appends the payload of the message (without packet header). Strings
+// over their limit are truncated. Features are written only for 7.2 and later,
+// with LoginExtension set to match.
 func (l *Login7) Append(dst []byte) []byte {
 	fixed := login7Fixed72
 	if !l.Version.AtLeast(V72) {

@@ -11,8 +11,8 @@ import (
 // PacketType is the first byte of a packet header (MS-TDS 2.2.3.1.1).
 type PacketType byte
 
-// Packet types. All that a server sends is a PacketReply, but for the TLS
-// handshake, which travels in PacketPreLogin both ways.
+// Packet types. A server sends only PacketReply, except in the TLS handshake,
+// which travels in PacketPreLogin both ways.
 const (
 	PacketSQLBatch     PacketType = 0x01
 	PacketPreTDS7Login PacketType = 0x02
@@ -49,8 +49,8 @@ func (t PacketType) IsRequest() bool {
 // Status is the second byte of a packet header (MS-TDS 2.2.3.1.2).
 type Status byte
 
-// Status bits. The two reset bits count only on the first packet of a
-// SQLBatch, RPC or transaction-manager request.
+// Status bits. The two reset bits apply only on the first packet of a SQLBatch,
+// RPC or transaction-manager request.
 const (
 	StatusEOM           Status = 0x01 // last packet of the message
 	StatusIgnore        Status = 0x02 // client: discard this message; comes with EOM
@@ -75,8 +75,8 @@ var (
 	ErrMessageTooLong = errors.New("tds: message too long")
 	// ErrShort means that a structure ends before all of its fields.
 	ErrShort = errors.New("tds: truncated")
-	// ErrEmptyPacket means that a packet other than a message's last has no
-	// payload: an endless message could be made of such.
+	// ErrEmptyPacket means that a packet other than a message's last has no payload.
+	// Such packets would allow an endless message.
 	ErrEmptyPacket = errors.New("tds: empty packet within a message")
 	// ErrMixedMessage means that the type changed between packets of one message.
 	ErrMixedMessage = errors.New("tds: packet type changed within a message")
@@ -120,11 +120,11 @@ func (h Header) Append(dst []byte) []byte {
 		byte(h.SPID>>8), byte(h.SPID), h.PacketID, h.Window)
 }
 
-// AppendMessage appends payload as one message of packets of at most
-// packetSize bytes, the last one marked EOM. The status bits are set on every
-// packet; EOM is added where it belongs. Every packet but the last is exactly
-// packetSize long, as TDS 7.3 and later demand of clients (MS-TDS 2.2.3.1.4).
-// A packetSize outside of what a header can say is brought inside.
+// AppendMessage appends payload as one message of packets of at most packetSize
+// bytes, the last one marked EOM. The status bits are set on every packet; EOM
+// is added where it belongs. Every packet but the last is exactly packetSize
+// long, as TDS 7.3 and later demand of clients (MS-TDS 2.2.3.1.4). packetSize is
+// clamped to the range that a header allows.
 func AppendMessage(dst []byte, typ PacketType, status Status, spid uint16, packetSize int, payload []byte) []byte {
 	room := min(max(packetSize, HeaderSize+1), MaxPacketSize) - HeaderSize
 	dst = slices.Grow(dst, len(payload)+HeaderSize*max((len(payload)+room-1)/room, 1))
@@ -146,14 +146,14 @@ func AppendMessage(dst []byte, typ PacketType, status Status, spid uint16, packe
 // Message is one reassembled message.
 type Message struct {
 	Type    PacketType
-	Status  Status // of the first packet, with the EOM and IGNORE bits of the last
+	Status  Status // status of the first packet, with the EOM and IGNORE bits of the last
 	SPID    uint16
 	Payload []byte
 }
 
 // ReadMessage reads one whole message, appending its payload to buf[:0]. It never
 // reads past the message's last byte. An attention in the middle of a request
-// takes its place: the client has given the request up. A payload above limit
+// replaces it, because the client has abandoned the request. A payload above limit
 // bytes ends in ErrMessageTooLong, and no buffer larger than limit is ever
 // allocated. Payload aliases buf while it fits buf's capacity.
 func ReadMessage(r io.Reader, buf []byte, limit int) (Message, error) {
@@ -204,8 +204,8 @@ func ReadMessage(r io.Reader, buf []byte, limit int) (Message, error) {
 	}
 }
 
-// extend makes b longer by n bytes. Where it must allocate it doubles, but not
-// past limit, which b and n together do not exceed.
+// extend lengthens b by n bytes. If it must allocate, it doubles the capacity,
+// up to limit. len(b)+n must not exceed limit.
 func extend(b []byte, n, limit int) []byte {
 	need := len(b) + n
 	if need <= cap(b) {

@@ -127,14 +127,14 @@ func TestReadMessageLimits(t *testing.T) {
 	}
 }
 
-// What a peer can make ReadMessage allocate in all is less than three times
-// the limit, whatever the sizes of its packets.
+// ReadMessage allocates less than three times the limit in total, whatever
+// packet sizes the peer uses.
 func TestReadMessageAllocation(t *testing.T) {
 	const limit = 32 << 10
 	for _, size := range []int{9, 100, 512, 4096, 32767} {
 		packet := append(Header{Type: PacketLogin7, Length: size}.Append(nil), make([]byte, size-HeaderSize)...)
 		message := bytes.Repeat(packet, limit/(size-HeaderSize)+1)
-		least := uint64(math.MaxUint64) // of some tries: the runtime allocates too, now and then
+		least := uint64(math.MaxUint64) // minimum of several runs, because the runtime also allocates
 		for range 5 {
 			var before, after runtime.MemStats
 			r := bytes.NewReader(message)

@@ -9,21 +9,21 @@ import (
 // ErrPacketSize means that a packet is larger than its reader has room for.
 var ErrPacketSize = errors.New("tds: packet larger than agreed")
 
-// PacketReader cuts a stream into packets with as few reads as it can.
+// PacketReader splits a stream into packets with as few reads as it can.
 type PacketReader struct {
 	src      io.Reader
 	buf      []byte
 	from, to int // buf[from:to] has been read and not yet returned
 }
 
-// NewPacketReader returns a reader with a buffer of size bytes, which is how
-// large a packet may be.
+// NewPacketReader returns a reader with a buffer of size bytes, which is also
+// the maximum packet size.
 func NewPacketReader(src io.Reader, size int) *PacketReader {
 	return &PacketReader{src: src, buf: make([]byte, size)}
 }
 
 // Next returns the next packet, header included. The slice is valid until the
-// call after it.
+// next call.
 func (r *PacketReader) Next() (Header, []byte, error) {
 	for {
 		have := r.buf[r.from:r.to]
@@ -55,7 +55,7 @@ func (r *PacketReader) Next() (Header, []byte, error) {
 	}
 }
 
-// Resize gives r a buffer of size bytes. What it has read stays.
+// Resize gives r a buffer of size bytes. Buffered data is kept.
 func (r *PacketReader) Resize(size int) {
 	have := r.buf[r.from:r.to]
 	buf := make([]byte, max(size, len(have)))

@@ -9,7 +9,7 @@ import (
 )
 
 func TestPacketReader(t *testing.T) {
-	first := AppendMessage(nil, PacketSQLBatch, 0, 0, 512, make([]byte, 1000)) // of two packets
+	first := AppendMessage(nil, PacketSQLBatch, 0, 0, 512, make([]byte, 1000)) // a message of two packets
 	second := AppendMessage(nil, PacketRPC, StatusReset, 0, 1024, make([]byte, 1016))
 	all := append(bytes.Clone(first), second...)
 	for name, src := range map[string]io.Reader{

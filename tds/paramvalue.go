@@ -19,7 +19,7 @@ const (
 	tvpColumnDefault = 0x0200 // column flag: rows carry no value for it
 )
 
-// skipValue steps over a value that is whole in memory.
+// skipValue steps over a value that is entirely in memory.
 func (c *cursor) skipValue(t *TypeInfo, rpcInput bool) {
 	switch t.form(rpcInput) {
 	case valueFixed:
@@ -69,7 +69,7 @@ func (c *cursor) skipTable() {
 			if err != nil || c.err != nil {
 				return
 			}
-			if t.ID == TypeTVP || t.ID == TypeNull { // tables do not nest, and rows without bytes would take time without end
+			if t.ID == TypeTVP || t.ID == TypeNull { // tables do not nest, and zero-byte values would allow unbounded work
 				c.err = ErrUnknownType
 				return
 			}

@@ -32,24 +32,24 @@ const (
 	EncryptOn           Encryption = 0x01
 	EncryptNotSupported Encryption = 0x02
 	EncryptRequired     Encryption = 0x03
-	// EncryptClientCert is a flag beside OFF, ON and REQ: the client offers a certificate.
+	// EncryptClientCert is a flag combined with OFF, ON and REQ: the client offers a certificate.
 	EncryptClientCert Encryption = 0x80
 )
 
-// MaxPreLogin is the largest PRELOGIN payload accepted, in bytes: what fits
-// one packet of the size in force before login.
+// MaxPreLogin is the largest PRELOGIN payload accepted, in bytes: the payload of
+// one packet of the pre-login size.
 const MaxPreLogin = DefaultPacketSize - HeaderSize
 
-// ProductVersion is the VERSION option: of the server product in a server's
-// answer, of the client library in a client's.
+// ProductVersion is the VERSION option: the product version in a server's
+// PRELOGIN, and the library version in a client's.
 type ProductVersion struct {
 	Major, Minor byte
 	Build        uint16
 	SubBuild     uint16
 }
 
-// PreLogin is a PRELOGIN message of either direction. Which options are there
-// is said by Present.
+// PreLogin is a PRELOGIN message of either direction. Present records which
+// options it contains.
 type PreLogin struct {
 	Present         [optCount]bool // by PreLoginOption
 	Version         ProductVersion
@@ -63,17 +63,17 @@ type PreLogin struct {
 	FromServer      bool   // encode THREADID empty, as servers do
 }
 
-// Has reports whether option o is there.
+// Has reports whether option o is present.
 func (p *PreLogin) Has(o PreLoginOption) bool { return int(o) < optCount && p.Present[o] }
 
-// Set marks options as being there.
+// Set marks options as present.
 func (p *PreLogin) Set(options ...PreLoginOption) {
 	for _, o := range options {
 		p.Present[o] = true
 	}
 }
 
-// DecodePreLogin reads a PRELOGIN payload. Unknown options are passed over; an
+// DecodePreLogin reads a PRELOGIN payload. Unknown options are skipped; an
 // option whose offset or length points outside the payload is an error, as is
 // one that comes twice or a payload that does not begin with VERSION.
 func DecodePreLogin(b []byte) (PreLogin, error) {
@@ -102,7 +102,7 @@ func DecodePreLogin(b []byte) (PreLogin, error) {
 		if n == 0 {
 			off = 0
 		}
-		// Each could point at the same bytes, and each would copy them.
+		// Duplicate options could all point at the same bytes, and each would copy them.
 		if p.Has(id) {
 			return p, fmt.Errorf("tds: prelogin option %d comes twice", id)
 		}

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// MS-TDS 2.2.6.5: a client's message as laid out there.
+// A client's message has the layout of MS-TDS 2.2.6.5.
 func TestPreLoginLayout(t *testing.T) {
 	b := []byte{
 		0x00, 0, 0x1A, 0, 6, // VERSION
@@ -62,7 +62,7 @@ func TestPreLoginHostile(t *testing.T) {
 			t.Errorf("%s: %v, want %v", tc.name, err, tc.err)
 		}
 	}
-	// Unknown options are passed over, and an empty one may have any offset.
+	// Unknown options are skipped, and an empty one may have any offset.
 	ok := append([]byte{0, 0, 16, 0, 6, 0x42, 0, 16, 0, 1, 3, 0xFF, 0xFF, 0, 0, 0xFF}, make([]byte, 6)...)
 	if p, err := DecodePreLogin(ok); err != nil || !p.Has(OptThreadID) {
 		t.Errorf("%+v, %v", p, err)

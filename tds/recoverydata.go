@@ -5,20 +5,20 @@ import (
 	"fmt"
 )
 
-// RecoveryData is what a client that lost its connection sends with its next
-// login, as data of FeatureSessionRecovery (MS-TDS 2.2.6.4): the session as it
-// was after the first login, and what has changed since.
+// RecoveryData is the state that a client sends with its next login after losing
+// its connection, as data of FeatureSessionRecovery (MS-TDS 2.2.6.4): the
+// session as it was after the first login, and what has changed since.
 type RecoveryData struct{ Initial, Current RecoveryRecord }
 
-// RecoveryRecord is one of the two. In Current what is as in Initial may be
-// left out.
+// RecoveryRecord is the initial or current session state in RecoveryData.
+// Current may omit values that are the same as in Initial.
 type RecoveryRecord struct {
 	Database, Language string
 	Collation          []byte // 5 bytes, or none
 	States             []SessionStateValue
 }
 
-// Append appends the data.
+// Append appends the encoded data of FeatureSessionRecovery.
 func (d RecoveryData) Append(dst []byte) []byte {
 	for _, r := range [...]RecoveryRecord{d.Initial, d.Current} {
 		at := len(dst)
@@ -30,7 +30,7 @@ func (d RecoveryData) Append(dst []byte) []byte {
 	return dst
 }
 
-// DecodeRecoveryData reads the data. Values alias b.
+// DecodeRecoveryData parses the data of FeatureSessionRecovery. Values alias b.
 func DecodeRecoveryData(b []byte) (d RecoveryData, err error) {
 	c := cursor{b: b}
 	for _, r := range [...]*RecoveryRecord{&d.Initial, &d.Current} {

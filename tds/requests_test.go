@@ -180,7 +180,7 @@ func TestParamValueSizeTVP(t *testing.T) {
 	}
 }
 
-// tailIf is what follows a value that should end before it.
+// tailIf returns trailing bytes that must not be read as part of a value, or nil if ok is false.
 func tailIf(ok bool) []byte {
 	if ok {
 		return []byte{0xFF, 1, 2}
@@ -188,7 +188,7 @@ func tailIf(ok bool) []byte {
 	return nil
 }
 
-// Values of requests are laid out as in rows but for TEXT and its like.
+// Values have the same layout in requests as in rows, except for TEXT and similar types.
 func TestParamValueSize(t *testing.T) {
 	for _, tv := range walkValues {
 		for _, val := range tv.values {
@@ -239,7 +239,7 @@ func TestTransMgrLayout(t *testing.T) {
 	}
 }
 
-// MS-TDS 2.2.5.6: every TYPE_INFO of results and of requests, and what is cut.
+// MS-TDS 2.2.5.6: every TYPE_INFO of results and of requests, both whole and truncated.
 func TestTypeInfoRoundTrip(t *testing.T) {
 	types := []TypeInfo{
 		{ID: TypeTVP, Name: TypeName{Schema: "dbo", Type: "list"}},
@@ -277,7 +277,7 @@ func TestTypeInfoRoundTrip(t *testing.T) {
 	}
 }
 
-// MS-TDS 2.2.5.6, by hand.
+// MS-TDS 2.2.5.6, with hand-written encodings.
 func TestTypeInfoLayout(t *testing.T) {
 	for _, tc := range []struct {
 		t TypeInfo
@@ -305,7 +305,7 @@ func TestColMetadata(t *testing.T) {
 	cols := allTypesColumns()
 	for _, v := range []Version{V71, V72, V74} {
 		want := allTypesColumns()
-		if v == V71 { // the table's name is one text
+		if v == V71 { // the table's name is a single string
 			for i := range want {
 				if want[i].Table != nil {
 					want[i].Table = []string{"tab"}
@@ -338,7 +338,7 @@ func TestColMetadata(t *testing.T) {
 	}
 }
 
-// A value's handle is found whether or not the rest of its list is there.
+// Int extracts a statement handle from a RETURNVALUE, and rejects NULL.
 func TestReturnValueInt(t *testing.T) {
 	rv := ReturnValue{Ordinal: 2, Name: "@h", Status: 1, Type: TypeInfo{ID: TypeIntN, Size: 4}, Value: []byte{4, 0x78, 0x56, 0x34, 0x12}}
 	b := rv.Append(nil, V74)

@@ -24,16 +24,16 @@ const (
 // maxResultText is the longest text of a row in UTF-16 units.
 const maxResultText = 4000
 
-// ResultColumn is a column of such a result set.
+// ResultColumn is a column of a result set that this process generates.
 type ResultColumn struct {
 	Name string
 	Kind ResultKind
-	// Width is how long the texts of a column may be, in UTF-16 units; 0: 4,000.
-	// Tools make columns that wide.
+	// Width is the maximum text length, in UTF-16 units; 0: 4,000. Client tools
+	// display the column at this width.
 	Width int
 }
 
-// FitColumns returns the columns with texts declared no wider than those in rows.
+// FitColumns returns the columns with each text column narrowed to its longest value in rows.
 func FitColumns(cols []ResultColumn, rows [][]any) []ResultColumn {
 	fit := slices.Clone(cols)
 	for i := range fit {
@@ -84,8 +84,8 @@ func AppendResultColumns(dst []byte, cols []ResultColumn, v Version) []byte {
 }
 
 // AppendResultRow appends a ROW with one value for each column (MS-TDS
-// 2.2.7.17). Texts past 4,000 units are cut. With an error, which wraps
-// ErrResultValue, dst is returned as it was.
+// 2.2.7.17). Strings over 4,000 units are truncated. With an error, which wraps
+// ErrResultValue, dst is returned unchanged.
 func AppendResultRow(dst []byte, cols []ResultColumn, values []any) ([]byte, error) {
 	if len(values) != len(cols) {
 		return dst, fmt.Errorf("%w: %d values for %d columns", ErrResultValue, len(values), len(cols))

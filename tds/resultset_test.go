@@ -9,7 +9,7 @@ import (
 
 var resultColumns = []ResultColumn{{Name: "name"}, {Name: "n", Kind: ResultInt}, {Name: "share", Kind: ResultFloat}, {Name: "on", Kind: ResultBit}}
 
-// A walker, which follows servers' responses, must find the tokens where they are.
+// A Walker must find the token boundaries in a generated result set, as in a server's response.
 func TestResultSetIsWalked(t *testing.T) {
 	for _, v := range []Version{V71, V72, V74} {
 		b := AppendResultColumns(nil, resultColumns, v)
@@ -42,7 +42,7 @@ func TestResultSetIsWalked(t *testing.T) {
 		if err != nil || len(cols) != len(resultColumns) || cols[3].Name != "on" || cols[0].Type.Collation != defaultCollation {
 			t.Errorf("%v: columns %+v, %v", v, cols, err)
 		}
-		// Scripts count on the types: a driver makes another one of its own of each.
+		// Scripts depend on the column types, because a driver maps each to a different native type.
 		for i, id := range []TypeID{TypeNVarChar, TypeIntN, TypeFltN, TypeBitN} {
 			if cols[i].Type.ID != id {
 				t.Errorf("%v: column %s is of type %v", v, cols[i].Name, cols[i].Type.ID)

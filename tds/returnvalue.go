@@ -8,15 +8,15 @@ import (
 // ReturnValue is a RETURNVALUE token (MS-TDS 2.2.7.19): an output parameter, or
 // the result of a user-defined function.
 type ReturnValue struct {
-	Ordinal  uint16 // of the parameter; 0 before TDS 7.2, which has the token's length there
+	Ordinal  uint16 // position of the parameter; 0 before TDS 7.2, which has the token's length there
 	Name     string
 	Status   byte // 1 for an output parameter, 2 for a function
 	UserType uint32
 	Flags    uint16
 	Type     TypeInfo
-	// Value is the value as on the wire, its length included. Decoded it
-	// aliases the body from offset ValueAt to its end; it is empty where a
-	// Walker left out a long one.
+	// Value is the value as on the wire, its length included. After decoding, it
+	// aliases the body from offset ValueAt to its end; it is empty where a Walker
+	// omitted a long value.
 	Value   []byte
 	ValueAt int
 }
@@ -59,7 +59,7 @@ func (r ReturnValue) Int() (n int32, ok bool) {
 	return n, ok
 }
 
-// returnValueHead reads all that comes before the value.
+// returnValueHead reads the fields before the value.
 func (c *cursor) returnValueHead(v Version, encryption bool) ReturnValue {
 	r := ReturnValue{Ordinal: c.u16(), Name: c.bVarchar(), Status: c.u8(), UserType: c.userType(v), Flags: c.u16()}
 	if c.err != nil {

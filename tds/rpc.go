@@ -56,16 +56,16 @@ const (
 	RPCNoExecFlag  byte = 0xFE
 )
 
-// RPCHeader is the head of one RPC request: all that comes before its
-// parameters. Exactly one of ProcID and Name is set.
+// RPCHeader is the header of one RPC request: the fields before its parameters.
+// Exactly one of ProcID and Name is set.
 type RPCHeader struct {
 	ProcID  ProcID
 	Name    string
 	Options uint16
-	Size    int // bytes read
+	Size    int // encoded size in bytes
 }
 
-// Proc is the procedure's name, whichever way it was given.
+// Proc returns the procedure's name, whether the request gave a name or a number.
 func (r RPCHeader) Proc() string {
 	if r.ProcID != 0 {
 		return r.ProcID.String()
@@ -73,14 +73,14 @@ func (r RPCHeader) Proc() string {
 	return r.Name
 }
 
-// DecodeRPCHeader reads the head of an RPC request, b beginning after
+// DecodeRPCHeader reads the header of an RPC request. b must begin after
 // ALL_HEADERS or after a batch separator.
 func DecodeRPCHeader(b []byte) (RPCHeader, error) {
 	s, err := ScanRPC(b)
 	return RPCHeader{ProcID: s.ProcID, Name: DecodeUTF16(s.Name), Options: s.Options, Size: s.Size}, err
 }
 
-// Append appends the head; parameters follow.
+// Append appends the header; parameters follow.
 func (r RPCHeader) Append(dst []byte) []byte {
 	if r.ProcID != 0 {
 		dst = append(dst, 0xFF, 0xFF)

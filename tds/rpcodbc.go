@@ -3,8 +3,8 @@ package tds
 // ODBCCall returns the name of the procedure that the text of sp_prepexecrpc calls.
 // The text is that name alone, as Microsoft's driver sends it, or an ODBC call such
 // as {call p(?, ?)} or {? = call p(?)}, all in UTF-16LE. ok is false unless all of
-// the arguments are markers: then the values that come along are those of the
-// procedure, in this order.
+// the arguments are parameter markers, in which case the RPC's values are the
+// procedure's arguments, in order.
 func ODBCCall(text []byte) (name []byte, ok bool) {
 	c := callText{text: text[:len(text)&^1]}
 	c.skip()
@@ -61,7 +61,7 @@ func ODBCCall(text []byte) (name []byte, ok bool) {
 	return name, ended && len(name) > 0 && c.at >= len(c.text)
 }
 
-// nameAlone is a text that holds nothing but a name, whose parts may be quoted.
+// nameAlone parses text that consists only of a name, whose parts may be quoted.
 func (c *callText) nameAlone() (name []byte, ok bool) {
 	from, quote := c.at, byte(0)
 	for ; c.at < len(c.text) && (quote != 0 || !c.blank()); c.at += 2 {
@@ -71,7 +71,7 @@ func (c *callText) nameAlone() (name []byte, ok bool) {
 			if ch == quote {
 				quote = 0
 			}
-		case ch == '[', ch == ']' && c.at > from: // ]] is one of the name
+		case ch == '[', ch == ']' && c.at > from: // ]] is an escaped bracket within the name
 			quote = ']'
 		case ch == '"':
 			quote = ch
@@ -85,14 +85,14 @@ func (c *callText) nameAlone() (name []byte, ok bool) {
 	return name, quote == 0 && len(name) > 0 && c.at >= len(c.text)
 }
 
-// callText is a text that is read from at on.
+// callText scans UTF-16LE text; at is the current byte offset.
 type callText struct {
 	text []byte
 	at   int
 }
 
-// char is the character at hand in lower case, 0 at the end and for what is not
-// ASCII.
+// char returns the current character in lower case, or 0 at the end or if it is
+// not ASCII.
 func (c *callText) char() byte {
 	if c.at >= len(c.text) || c.text[c.at+1] != 0 || c.text[c.at] >= 0x80 {
 		return 0
@@ -113,7 +113,7 @@ func (c *callText) skip() {
 	}
 }
 
-// mark steps over blanks and, if it is there, a character.
+// mark skips white space, and then consumes ch if it is next. It reports whether it was.
 func (c *callText) mark(ch byte) bool {
 	c.skip()
 	if c.char() != ch || ch == 0 {

@@ -13,15 +13,15 @@ const (
 // byte is a batch separator instead.
 const maxParamName = 128
 
-// ParamHeader is all that comes before the value of an RPC parameter.
+// ParamHeader holds the fields before the value of an RPC parameter.
 type ParamHeader struct {
 	Name   string // with its '@'; empty for a positional parameter
 	Status byte
 	Type   TypeInfo
-	Size   int // bytes read
+	Size   int // encoded size in bytes
 }
 
-// DecodeParamHeader reads the head of the parameter at the start of b. A byte
+// DecodeParamHeader reads the header of the parameter at the start of b. A byte
 // that separates requests of a batch, such as RPCBatchFlag, is not a parameter:
 // see IsRPCSeparator.
 func DecodeParamHeader(b []byte) (ParamHeader, error) {
@@ -33,7 +33,7 @@ func DecodeParamHeader(b []byte) (ParamHeader, error) {
 	return ParamHeader{Name: DecodeUTF16(p.Name), Status: p.Status, Type: p.Type, Size: len(b) - len(c.b)}, nil
 }
 
-// paramHead reads all that comes before the value of a parameter.
+// paramHead reads the fields before the value of a parameter.
 func (c *cursor) paramHead(p *ParamScan) error {
 	n := int(c.u8())
 	if n > maxParamName {
@@ -46,7 +46,7 @@ func (c *cursor) paramHead(p *ParamScan) error {
 	return nil
 }
 
-// Append appends the head; the value follows.
+// Append appends the header; the value follows.
 func (p ParamHeader) Append(dst []byte) []byte {
 	name := truncateUTF16(p.Name, maxParamName)
 	dst = append(appendBVarchar(dst, name), p.Status)

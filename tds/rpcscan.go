@@ -2,17 +2,17 @@ package tds
 
 import "fmt"
 
-// RPCScan is the head of one RPC request as DecodeRPCHeader reads it, but with
+// RPCScan is the header of one RPC request as DecodeRPCHeader reads it, but with
 // the name left in the message: reading it allocates nothing.
 type RPCScan struct {
 	ProcID    ProcID
 	Name      []byte // UTF-16LE, aliases the input; nil when ProcID is set
 	Options   uint16
 	OptionsAt int // offset of the option flags' two bytes
-	Size      int // bytes read
+	Size      int // encoded size in bytes
 }
 
-// ScanRPC reads the head of an RPC request, b beginning after ALL_HEADERS or
+// ScanRPC reads the header of an RPC request. b must begin after ALL_HEADERS or
 // after a batch separator.
 func ScanRPC(b []byte) (RPCScan, error) {
 	c := cursor{b: b}
@@ -35,16 +35,16 @@ func ScanRPC(b []byte) (RPCScan, error) {
 type ParamScan struct {
 	Name    []byte // UTF-16LE with its '@', aliases the input; empty for a positional parameter
 	Status  byte
-	Type    TypeInfo // without its Name
+	Type    TypeInfo // Type.Name is not decoded
 	ValueAt int      // offset of the value, which begins with its length if it has one
-	Size    int      // of the whole parameter in bytes; 0 while its value is not whole
+	Size    int      // size of the whole parameter in bytes; 0 while its value is incomplete
 }
 
-// ScanParam locates the parameter at the start of b, which must not be a
-// separator (IsRPCSeparator). Of a parameter that b ends within it returns what
-// there is and an error that wraps ErrShort: with ValueAt above 0 all but the
-// value was there. Only table-valued parameters make it allocate. The cipher
-// information behind the value of an encrypted parameter is not counted.
+// ScanParam locates the parameter at the start of b, which must not be a separator
+// (IsRPCSeparator). If b ends within the parameter, it returns the fields read so
+// far and an error that wraps ErrShort; ValueAt is then above 0 if only the value
+// is incomplete. Only table-valued parameters make it allocate. The cipher
+// information after the value of an encrypted parameter is not counted.
 func ScanParam(b []byte) (ParamScan, error) {
 	var p ParamScan
 	err := p.scan(b)

@@ -84,7 +84,7 @@ func TestTextParam(t *testing.T) {
 	}
 }
 
-// Gathering and the body together say where a token that straddles lies.
+// Gathering and the token's body together locate a token that spans packets.
 func TestGathering(t *testing.T) {
 	rv := ReturnValue{Name: "@h", Status: 1, Type: TypeInfo{ID: TypeIntN, Size: 4}, Value: []byte{4, 1, 2, 3, 4}}.Append(nil, V74)
 	stream := Done{Kind: TokenDoneProc, CurCmd: CurCmdExecute}.Append(rv, V74)

@@ -6,83 +6,84 @@ import (
 	"fmt"
 )
 
-// RPCStep is what an RPCWalker has come across.
+// RPCStep is the kind of element that an RPCWalker has reached.
 type RPCStep byte
 
-// Steps. Slices that come with them are valid until the next one.
+// Steps of an RPCWalker. A step's slices are valid until the next step.
 const (
-	// RPCCall is the head of a call, in Call.
+	// RPCCall is the header of a call, in Call.
 	RPCCall RPCStep = iota + 1
 	// RPCParam is a parameter: Param, whose offsets count from At, and Value as it
-	// was sent, with its length. With a Size of 0 only the head is there, and the
-	// value comes in parts.
+	// was sent, with its length. If Param.Size is 0, only the header has been read,
+	// and the value follows in RPCPart steps.
 	RPCParam
-	// RPCPart is a part of such a value, without lengths, in Value. It may be empty.
+	// RPCPart is a part of a streamed value, without length fields, in Value. It may be empty.
 	RPCPart
-	// RPCSeparator comes behind a call, before the next one or the end.
+	// RPCSeparator follows a call, and precedes the next call or the end of the message.
 	RPCSeparator
-	// RPCEnd is the end of a message, behind a call or a separator.
+	// RPCEnd is the end of a message, after a call or a separator.
 	RPCEnd
-	// RPCCut is the end of a message within something.
+	// RPCCut means that the message ended prematurely.
 	RPCCut
-	// RPCLost means that the rest is not understood; Err says why.
+	// RPCLost means that the rest of the message cannot be parsed; Err says why.
 	RPCLost
 )
 
-// maxRPCHeld bounds what is kept of a call's head or a parameter until it is whole,
-// in bytes. Values of types that may be longer come in parts, but for tables.
+// maxRPCHeld limits the bytes buffered for an incomplete call header or parameter. Values
+// of types that may be longer are streamed in parts, except table-valued parameters.
 const maxRPCHeld = 68 << 10
 
-// maxTableReread bounds how much of a table is read again because more of it has come,
-// in bytes: packets of 512 bytes do not get there, and tiny ones would keep a processor busy.
+// maxTableReread limits the total bytes of a table-valued parameter that are parsed again as more
+// of it arrives. Packets of 512 bytes stay below the limit; tiny ones would keep a processor busy.
 const maxTableReread = 8 << 20
 
-// RPCWalker reads the calls of an RPC message as its bytes come, split anywhere:
+// RPCWalker reads the calls of an RPC message as its bytes arrive, split anywhere:
 //
 //	w.Feed(payload, last)
 //	for w.Next() {
 //		switch w.Step { ... }
 //	}
 //
-// Tables that are too long to be held, and encrypted parameters, are where it loses
-// its way. What is whole in a payload is read there, without a copy.
+// It stops with RPCLost at an encrypted parameter, or a table-valued parameter that
+// is too long to buffer. An element that lies within one payload is parsed in place,
+// without a copy.
 type RPCWalker struct {
 	Step  RPCStep
-	At    int // where it begins in the payload that was fed last; less than 0 in those before
-	Index int // of a parameter in its call, from 0
+	At    int // offset of the step in the latest payload; negative if it began in an earlier one
+	Index int // position of a parameter in its call, from 0
 	Call  RPCScan
 	Param ParamScan
 	Value []byte
-	Last  bool // of RPCPart: the value ends here
-	Null  bool // it is NULL
+	Last  bool // for RPCPart: the value ends here
+	Null  bool // for RPCPart: the value is NULL
 
 	version Version
 	state   rpcState
-	chunks  bool // of a value in parts: past its total length
-	last    bool // the message ends with what was fed
-	told    bool // of its end
+	chunks  bool // the total length of a streamed PLP value has been read
+	last    bool // the latest payload ends the message
+	told    bool // Next has reported the final step
 	calls   int
 	err     error
-	size    int    // of the payload that was fed last
-	rest    []byte // of it
-	held    []byte // what is not whole yet
-	skip    uint64 // bytes to come of ALL_HEADERS, or of a part of a value
-	reread  int    // bytes of a table
+	size    int    // size of the latest payload
+	rest    []byte // unparsed part of the latest payload
+	held    []byte // buffered bytes of an incomplete element
+	skip    uint64 // remaining bytes of ALL_HEADERS, or of a part of a value
+	reread  int    // bytes of an incomplete table parsed so far; see maxTableReread
 }
 
 type rpcState byte
 
 const (
-	rpcCall    rpcState = iota // at the head of a call
+	rpcCall    rpcState = iota // at the header of a call
 	rpcParam                   // at a parameter or a separator
-	rpcLength                  // at a length of a value in parts
-	rpcBytes                   // in its bytes
+	rpcLength                  // at a length field of a streamed value
+	rpcBytes                   // in the data of a streamed value
 	rpcHeaders                 // at ALL_HEADERS
-	rpcSkip                    // in them
+	rpcSkip                    // inside ALL_HEADERS
 )
 
-// Reset makes the walker ready for a message of a connection that speaks version v,
-// from its beginning or, without headers, from its first call on.
+// Reset prepares the walker for a message in TDS version v. If headers is true, the
+// input starts at the beginning of the message, and otherwise at its first call.
 func (w *RPCWalker) Reset(v Version, headers bool) {
 	*w = RPCWalker{version: v, held: w.held[:0]}
 	if headers && v.AtLeast(V72) {
@@ -90,17 +91,17 @@ func (w *RPCWalker) Reset(v Version, headers bool) {
 	}
 }
 
-// Feed takes the next payload, or last the rest of the message. It must not change
-// until Next has returned false.
+// Feed supplies the next payload; last means that it ends the message. The payload
+// must not change until Next has returned false.
 func (w *RPCWalker) Feed(payload []byte, last bool) {
 	w.rest, w.size, w.last = payload, len(payload), last
 }
 
-// Err is why the walker has lost its way. It wraps ErrLostSync.
+// Err returns the error that stopped the walker. It wraps ErrLostSync.
 func (w *RPCWalker) Err() error { return w.err }
 
-// Pending is how many bytes of a call's head are at the end of what was fed, if that ends
-// inside of one.
+// Pending returns the number of buffered bytes if the input so far ends inside a call's
+// header, and otherwise 0.
 func (w *RPCWalker) Pending() int {
 	if w.err != nil || w.state != rpcCall {
 		return 0
@@ -108,7 +109,7 @@ func (w *RPCWalker) Pending() int {
 	return len(w.held)
 }
 
-// Next goes on to the next step. It returns false when all that was fed is read.
+// Next advances to the next step. It returns false when the input so far is consumed.
 func (w *RPCWalker) Next() bool {
 	w.Step = 0
 	for w.err == nil && len(w.rest) > 0 {
@@ -139,7 +140,7 @@ func (w *RPCWalker) Next() bool {
 	return true
 }
 
-// bytes takes what there is of a part of known size.
+// bytes consumes the available bytes of a part whose size is known.
 func (w *RPCWalker) bytes() {
 	n := int(min(w.skip, uint64(len(w.rest))))
 	part := w.rest[:n]
@@ -159,7 +160,7 @@ func (w *RPCWalker) bytes() {
 	w.Step, w.Value, w.Last, w.Null = RPCPart, part, w.state == rpcParam, false
 }
 
-// read reads the next thing, or keeps what there is of it until the rest has come.
+// read parses the next element, or buffers it if it is incomplete.
 func (w *RPCWalker) read() {
 	view, before := w.rest, len(w.held)
 	if before > 0 {
@@ -180,7 +181,7 @@ func (w *RPCWalker) read() {
 	w.rest = nil
 }
 
-// part reads what begins with view and returns its size, or ErrShort.
+// part parses the element at the start of view and returns its size, or ErrShort.
 func (w *RPCWalker) part(view []byte) (size int, err error) {
 	switch w.state {
 	case rpcCall:
@@ -209,7 +210,7 @@ func (w *RPCWalker) part(view []byte) (size int, err error) {
 	return w.length(view)
 }
 
-// param reads a parameter, or its head if its value is to come in parts.
+// param parses a parameter, or only its header if the value will be streamed.
 func (w *RPCWalker) param(view []byte) (size int, err error) {
 	p := &w.Param
 	err = p.scan(view)
@@ -217,7 +218,7 @@ func (w *RPCWalker) param(view []byte) (size int, err error) {
 	case p.ValueAt == 0:
 		return 0, err
 	case p.Status&ParamEncrypted != 0:
-		return 0, fmt.Errorf("%w: encrypted parameter", ErrUnknownType) // its value is followed by more
+		return 0, fmt.Errorf("%w: encrypted parameter", ErrUnknownType) // cipher information follows the value
 	case err == nil:
 		size, w.Value = p.Size, view[p.ValueAt:p.Size]
 	case p.Type.ID == TypeTVP:
@@ -233,14 +234,14 @@ func (w *RPCWalker) param(view []byte) (size int, err error) {
 	return size, nil
 }
 
-// inParts reports whether the value of a parameter may be longer than a message can be
-// held.
+// inParts reports whether values of this type may be too long to buffer, and so can be
+// streamed.
 func (t TypeInfo) inParts() bool {
 	f := t.form(true)
 	return f == valuePLP || f == valueTextRPC
 }
 
-// length reads a length of a value that comes in parts.
+// length parses a length field of a streamed value.
 func (w *RPCWalker) length(view []byte) (size int, err error) {
 	c := cursor{b: view}
 	null, done := false, false

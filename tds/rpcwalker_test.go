@@ -7,12 +7,12 @@ import (
 	"testing"
 )
 
-// rpcEvents notes what an RPCWalker tells, and checks that the bytes lie where
-// it says.
+// rpcEvents records an RPCWalker's steps, and checks the offsets that it
+// reports.
 type rpcEvents struct {
 	t      *testing.T
-	all    []byte // fed so far, with the payload being fed at its end
-	start  int    // of that payload
+	all    []byte // all input so far, ending with the current payload
+	start  int    // offset of the current payload in all
 	events []string
 }
 
@@ -147,9 +147,9 @@ func TestRPCWalkerValues(t *testing.T) {
 
 func TestRPCWalkerLost(t *testing.T) {
 	head := RPCHeader{ProcID: ProcExecute}.Append(AppendAllHeaders(nil, 0, V74))
-	// A table without columns whose rows do not end where they could be held.
+	// A table without columns, whose rows exceed the buffer limit.
 	table := append(ParamHeader{Type: TypeInfo{ID: TypeTVP}}.Append(bytes.Clone(head)), 0xFF, 0xFF, tvpEnd)
-	// One with columns that have no type: a short request could have many millions of values.
+	// A table with columns that have no type: a short request could have many millions of values.
 	untyped := append(bytes.Clone(table[:len(table)-3]), 1, 0, 0, 0, 0, 0, 0, 0, byte(TypeNull), 0, tvpEnd, tvpRow, tvpEnd)
 	for name, b := range map[string][]byte{
 		"untyped":    untyped,
@@ -169,7 +169,7 @@ func TestRPCWalkerLost(t *testing.T) {
 	}
 }
 
-// A table may come in packets of any usual size. In tiny ones it would be read too often.
+// A table may come in packets of any usual size. In tiny ones it would be parsed again too often.
 func TestRPCWalkerTable(t *testing.T) {
 	b := ParamHeader{Type: TypeInfo{ID: TypeTVP}}.Append(RPCHeader{Name: "p"}.Append(AppendAllHeaders(nil, 0, V74)))
 	b = append(b, 1, 0, 0, 0, 0, 0, 0, 0, byte(TypeInt1), 0, tvpEnd)
@@ -213,7 +213,7 @@ func FuzzRPCWalker(f *testing.F) {
 			errs[i] = r.feed(&w, packets...)
 			events[i] = fmt.Sprint(r.events)
 		}
-		// A head past maxRPCHeld is taken where it is in one piece only.
+		// A header longer than maxRPCHeld is accepted only if it arrives in one piece.
 		if errs[0] == nil && errs[1] == nil && events[0] != events[1] {
 			t.Fatalf("%s, in two packets %s", events[0], events[1])
 		}

@@ -9,14 +9,14 @@ import (
 // ErrNotScalar means that a response does not hold one readable value.
 var ErrNotScalar = errors.New("tds: no single value in the response")
 
-// Value is one of a row as a server sent it, with the length before it.
+// Value is one column value as the server sent it, including its length prefix.
 type Value struct {
 	Type TypeInfo
-	Raw  []byte // part of the response; nil for a NULL that the row leaves out
+	Raw  []byte // aliases the response; nil for a NULL that the row leaves out
 }
 
-// Text returns an integer or a text; others are ErrNotScalar, as is NULL. Text
-// that is not UTF-16 must be ASCII.
+// Text returns an integer or character value as a string, and ErrNotScalar for
+// other types and NULL. Text that is not UTF-16 must be ASCII.
 func (v Value) Text() (string, error) {
 	if v.Raw == nil {
 		return "", fmt.Errorf("%w: NULL", ErrNotScalar)
@@ -28,8 +28,8 @@ func (v Value) Text() (string, error) {
 // Values returns the rows of a whole response whose result sets have one column
 // each. An error of the server is a *ServerError; a response without a result set
 // is ErrNotScalar. encryption means that the server acknowledged
-// FeatureColumnEncryption. It is for short answers to questions of one's own; to
-// follow responses of any kind use a Walker.
+// FeatureColumnEncryption. It is for short responses to the caller's own queries;
+// to follow responses of any kind use a Walker.
 func Values(payload []byte, v Version, encryption bool) (rows []Value, err error) {
 	var column *TypeInfo
 	for b := payload; len(b) > 0; {
@@ -76,7 +76,7 @@ func Values(payload []byte, v Version, encryption bool) (rows []Value, err error
 	return rows, nil
 }
 
-// Texts is Values for texts and integers that are never NULL.
+// Texts is like Values, but returns strings. The values must be text or integers, and not NULL.
 func Texts(payload []byte, v Version, encryption bool) (rows []string, err error) {
 	values, err := Values(payload, v, encryption)
 	if err != nil {
@@ -92,7 +92,7 @@ func Texts(payload []byte, v Version, encryption bool) (rows []string, err error
 	return rows, nil
 }
 
-// ScalarText is Texts for a response of one row.
+// ScalarText is like Texts, for a response with exactly one row.
 func ScalarText(payload []byte, v Version, encryption bool) (string, error) {
 	values, err := Values(payload, v, encryption)
 	if err != nil {

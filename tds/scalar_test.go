@@ -79,7 +79,7 @@ func FuzzScalarText(f *testing.F) {
 		if again, err2 := ScalarText(b, v, false); got != again || (err == nil) != (err2 == nil) {
 			t.Errorf("%q, %v, then %q, %v", got, err, again, err2)
 		}
-		// What is read is what a walker finds a row of.
+		// If ScalarText succeeds, a Walker must find exactly one row.
 		if err == nil && v == V74 {
 			w := Walker{}
 			w.Reset(v)
@@ -90,8 +90,8 @@ func FuzzScalarText(f *testing.F) {
 	})
 }
 
-// A server that has agreed to column encryption tells of a table of keys before
-// the columns.
+// A server that has agreed to column encryption sends a table of keys before the
+// columns.
 func TestAnswersWithColumnEncryption(t *testing.T) {
 	column := []Column{{Name: "n", Type: TypeInfo{ID: TypeInt4, Size: 4}}}
 	plain := AppendColMetadata(nil, column, V74)

@@ -10,9 +10,9 @@ import (
 )
 
 var (
-	// ErrProtocol means that a peer sent something other than what was due.
+	// ErrProtocol means that a peer sent an unexpected or invalid message.
 	ErrProtocol = errors.New("tds: protocol error")
-	// ErrNoAgreement means that client and server want encryption that cannot be combined.
+	// ErrNoAgreement means that client and server have incompatible encryption settings.
 	ErrNoAgreement = errors.New("tds: no encryption that both sides accept")
 	// ErrStrictOff means that a client began with TLS, as TDS 8.0 does, and the
 	// server does not offer that.
@@ -30,14 +30,14 @@ func (e *TLSError) Unwrap() error { return e.Err }
 // alpn is the name of TDS 8.0 in TLS (MS-TDS 2.1).
 const alpn = "tds/8.0"
 
-// ServerTLS is a server's side of the two ways in which TDS uses TLS.
+// ServerTLS holds a server's configurations for the two ways in which TDS uses TLS.
 type ServerTLS struct {
-	Strict  *tls.Config // first on the connection (TDS 8.0); nil: not offered
+	Strict  *tls.Config // TLS precedes all TDS messages (TDS 8.0); nil: not offered
 	Wrapped *tls.Config // the handshake travels in PRELOGIN packets
 }
 
-// NewServerTLS takes the certificate and the versions from cfg; the rest is as
-// TDS needs it.
+// NewServerTLS takes the certificate and the versions from cfg; it sets the
+// other options as TDS requires.
 func NewServerTLS(cfg *tls.Config) ServerTLS {
 	strict := cfg.Clone()
 	// Drivers expect a packet in one record, not in the small ones that Go
@@ -53,7 +53,7 @@ func NewServerTLS(cfg *tls.Config) ServerTLS {
 	return ServerTLS{Strict: strict, Wrapped: wrapped}
 }
 
-// ServerHandshake is how a server takes clients from their first byte to their LOGIN7.
+// ServerHandshake configures the server's side of the handshake that precedes LOGIN7.
 type ServerHandshake struct {
 	Product ProductVersion
 	Offer   Offer
@@ -71,20 +71,20 @@ type ServerHandshake struct {
 	Shake func(*tls.Conn) error
 }
 
-// Greeting is a client whose LOGIN7 is next.
+// Greeting is the result of a handshake with a client, whose next message is LOGIN7.
 type Greeting struct {
-	Asked     PreLogin  // zero if the client began with its LOGIN7
-	Conn      net.Conn  // what follows the login goes over it
-	Login     io.Reader // what to read the LOGIN7 from
+	Asked     PreLogin  // the client's PRELOGIN; zero if the client began with its LOGIN7
+	Conn      net.Conn  // carries the traffic after the login
+	Login     io.Reader // the reader for the LOGIN7
 	Encrypted bool      // Conn is TLS
-	MARS      bool      // what follows the answer to the login is in frames of package smp
+	MARS      bool      // traffic after the login response uses the frames of package smp
 }
 
-// Greet answers a client up to its LOGIN7. The first byte tells TLS of TDS 8.0
-// from the PRELOGIN of TDS 7.x, and both from the LOGIN7 of clients that send
-// no PRELOGIN, as jTDS does unless it is to encrypt. With ErrNoAgreement the
-// client has its answer, and the greeting is good for those that go on in clear
-// all the same.
+// Greet runs the handshake up to the client's LOGIN7. The first byte
+// distinguishes TLS (TDS 8.0), PRELOGIN (TDS 7.x) and a LOGIN7 without PRELOGIN,
+// which jTDS sends unless it encrypts. With ErrNoAgreement the response has been
+// sent, and the greeting is still usable for a client that continues in
+// plaintext.
 func (h *ServerHandshake) Greet(conn net.Conn) (Greeting, error) {
 	var head [HeaderSize]byte
 	if _, err := io.ReadFull(conn, head[:]); err != nil {
@@ -159,9 +159,9 @@ func (h *ServerHandshake) preLogin(g *Greeting, from net.Conn) error {
 	return nil
 }
 
-// answer is the answer to a client's PRELOGIN. agreed is false if the two
-// cannot agree on encryption. Drivers that are declined MARS work without it, and
-// refuse a second open result by themselves.
+// answer builds the response to a client's PRELOGIN. agreed is false if client and
+// server cannot agree on encryption. Drivers that are declined MARS work without
+// it, and refuse a second open result by themselves.
 func (h *ServerHandshake) answer(asked *PreLogin, strict bool) (answer PreLogin, agreed bool) {
 	answer = PreLogin{Version: h.Product, Instance: []byte{0}, FromServer: true}
 	answer.Set(OptVersion, OptEncryption, OptInstance, OptThreadID, OptMARS)
@@ -198,7 +198,7 @@ func (h *ServerHandshake) answer(asked *PreLogin, strict bool) (answer PreLogin,
 	return answer, agreed
 }
 
-// secure runs a TLS handshake over below, which stands on shim.
+// secure runs a TLS handshake over the connection below, which is shim or wraps it.
 func (h *ServerHandshake) secure(g *Greeting, shim *HandshakeConn, below net.Conn, cfg *tls.Config) error {
 	sec := tls.Server(below, cfg)
 	shake := h.Shake
@@ -206,7 +206,7 @@ func (h *ServerHandshake) secure(g *Greeting, shim *HandshakeConn, below net.Con
 		shake = (*tls.Conn).Handshake
 	}
 	if err := shake(sec); err != nil {
-		_ = shim.Flush() // the alert that says why
+		_ = shim.Flush() // sends the TLS alert that explains the failure
 		return &TLSError{err}
 	}
 	if err := shim.Finish(); err != nil {
@@ -217,7 +217,7 @@ func (h *ServerHandshake) secure(g *Greeting, shim *HandshakeConn, below net.Con
 }
 
 // ReadLogin7 reads a client's LOGIN7 of at most limit bytes, into buf if it has
-// room. What it returns does not alias buf.
+// room. The result does not alias buf.
 func ReadLogin7(r io.Reader, buf []byte, limit int) (l Login7, err error) {
 	m, err := ReadMessage(r, buf, limit)
 	if err != nil {
@@ -239,7 +239,7 @@ func (l *Login7) decodeMessage(m *Message) (err error) {
 	return nil
 }
 
-// badMessage tells a message that breaks the protocol from a connection that failed.
+// badMessage distinguishes a protocol violation from a connection failure.
 func badMessage(what string, err error) error {
 	for _, broken := range [...]error{ErrMessageTooLong, ErrPacketLength, ErrMixedMessage, ErrEmptyPacket, ErrShort} {
 		if errors.Is(err, broken) {
@@ -249,7 +249,7 @@ func badMessage(what string, err error) error {
 	return fmt.Errorf("%s: %w", what, err)
 }
 
-// prefixConn gives back bytes that were read to look at them.
+// prefixConn replays bytes that were already read for inspection.
 type prefixConn struct {
 	net.Conn
 	prefix []byte

@@ -5,24 +5,24 @@ import (
 	"fmt"
 )
 
-// SessionState is a SESSIONSTATE token (MS-TDS 2.2.7.21): what of a session has
-// changed. A server sends it, right before the DONE that ends a response, to
-// clients that asked for FeatureSessionRecovery.
+// SessionState is a SESSIONSTATE token (MS-TDS 2.2.7.21): the changes to a
+// session's state. A server sends it, right before the DONE that ends a
+// response, to clients that asked for FeatureSessionRecovery.
 type SessionState struct {
-	SeqNo       uint32 // counts the tokens of a connection; RecoveryOff ends them
-	Recoverable bool   // holds for all of States
+	SeqNo       uint32 // sequence number on the connection; RecoveryOff ends the sequence
+	Recoverable bool   // applies to all of States
 	States      []SessionStateValue
 }
 
-// SessionStateValue is one of up to 256 parts of a session's state. What an ID
-// stands for is the server's business; few are documented.
+// SessionStateValue is one of up to 256 parts of a session's state. The server
+// defines the meaning of each ID; few are documented.
 type SessionStateValue struct {
 	ID    byte
 	Value []byte
 }
 
-// RecoveryOff is the SeqNo of a server that has given up following the
-// session's state.
+// RecoveryOff is the SeqNo of a server that has stopped tracking the session's
+// state.
 const RecoveryOff = 0xFFFFFFFF
 
 // Append appends the token with its type byte.
@@ -51,8 +51,8 @@ func DecodeSessionState(body []byte) (SessionState, error) {
 	return s, err
 }
 
-// AppendSessionStates appends states as they stand in SESSIONSTATE and as data
-// of FeatureSessionRecovery in FEATUREEXTACK.
+// AppendSessionStates appends states as they are encoded in SESSIONSTATE and as
+// data of FeatureSessionRecovery in FEATUREEXTACK.
 func AppendSessionStates(dst []byte, states []SessionStateValue) []byte {
 	for _, v := range states {
 		if dst = append(dst, v.ID); len(v.Value) < 0xFF {

@@ -12,7 +12,7 @@ func TestSessionState(t *testing.T) {
 	tests := []struct {
 		name string
 		s    SessionState
-		size int // of the body
+		size int // size of the body
 	}{
 		{"nothing", SessionState{SeqNo: 3, Recoverable: true}, 5},
 		{"one", SessionState{SeqNo: 1, States: []SessionStateValue{{5, []byte{1, 0, 0, 0}}}}, 11},

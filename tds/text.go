@@ -64,7 +64,7 @@ func utf16Len(s string) int {
 	return n
 }
 
-// truncateUTF16 cuts s to at most n UTF-16 units.
+// truncateUTF16 shortens s to at most n UTF-16 units.
 func truncateUTF16(s string, n int) string {
 	for i, r := range s {
 		w := 1
@@ -91,7 +91,7 @@ func appendUSVarchar(dst []byte, s string) []byte {
 	return appendUTF16(binary.LittleEndian.AppendUint16(dst, uint16(utf16Len(s))), s)
 }
 
-// IsSpace reports whether SQL Server takes a UTF-16 unit of T-SQL for white space: a
-// control character, or what Unicode calls a space, such as U+00A0 from a web page. All
-// that read T-SQL go by it.
+// IsSpace reports whether SQL Server treats a UTF-16 unit of T-SQL as white space: a
+// control character, or a Unicode space such as U+00A0 from a web page. All code that
+// parses T-SQL uses this definition.
 func IsSpace(unit uint16) bool { return unit <= ' ' || unit >= 0x85 && unicode.IsSpace(rune(unit)) }

@@ -1,9 +1,8 @@
 package tds
 
-// LongValue returns the bytes of an RPC parameter's value without their lengths, b
-// holding the whole value of a type whose values may come in parts (RPCWalker): of
-// text, ntext, image, and of those with a length of Max. As for TextParam, chunks are
-// joined.
+// LongValue returns the data of an RPC parameter's value without its length fields. b
+// must hold the whole value, of a type that RPCWalker may stream: text, ntext, image,
+// or a type of length Max. As in TextParam, chunks are joined.
 func LongValue(t TypeInfo, b []byte) (value []byte, null bool) {
 	c := cursor{b: b}
 	if t.PLP() {
@@ -13,9 +12,9 @@ func LongValue(t TypeInfo, b []byte) (value []byte, null bool) {
 }
 
 // TextParam returns the UTF-16LE bytes of an NVARCHAR, NCHAR or NTEXT value of
-// an RPC parameter, b beginning with the value. The bytes alias b, but where a
-// PLP value comes in several chunks: those are joined in a new slice. null says
-// that the value is NULL. ok is false for other types and if b ends too soon.
+// an RPC parameter. b must begin with the value. The bytes alias b, unless a PLP
+// value has several chunks, which are joined in a new slice. null says that the
+// value is NULL. ok is false for other types and if b ends too soon.
 func TextParam(t TypeInfo, b []byte) (text []byte, null, ok bool) {
 	c := cursor{b: b}
 	switch {
@@ -60,7 +59,7 @@ func (c *cursor) plpText() (text []byte, null bool) {
 			text = chunk
 			continue
 		}
-		text = append(text, chunk...) // take left no capacity behind the first chunk
+		text = append(text, chunk...) // copies, because the first chunk has no spare capacity
 	}
 	return text, false
 }

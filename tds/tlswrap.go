@@ -14,8 +14,8 @@ var (
 	// ErrHandshakeTooLong means that a peer sent more bytes during a TLS
 	// handshake than its budget allows.
 	ErrHandshakeTooLong = errors.New("tds: TLS handshake exceeds its budget")
-	// ErrHandshakePacket means that a packet of another type stands where one
-	// with TLS handshake bytes is expected.
+	// ErrHandshakePacket means that a packet of the wrong type arrived during a TLS
+	// handshake.
 	ErrHandshakePacket = errors.New("tds: packet in TLS handshake is of another type")
 )
 
@@ -23,30 +23,29 @@ var (
 // failed handshake, which is an alert of a few bytes.
 const closeFlushTimeout = time.Second
 
-// HandshakeConn carries a TLS handshake inside PRELOGIN packets (MS-TDS
-// 2.2.6.5, 3.2.5.2), as TDS 7.x wants it: give it to crypto/tls, run the
-// handshake, then call Finish. Until then Read strips packet headers and Write
-// adds them; after that both go straight to the connection below, and no
-// buffer is kept.
+// HandshakeConn carries a TLS handshake inside PRELOGIN packets (MS-TDS 2.2.6.5,
+// 3.2.5.2), as TDS 7.x requires: give it to crypto/tls, run the handshake, then
+// call Finish. Until then Read strips packet headers and Write adds them; after
+// that both go straight to the underlying connection, and no buffer is kept.
 //
-// Writes are gathered and sent as one message when the next Read comes, or by
-// Flush: drivers expect one message for each flight. Reads never take a byte
-// beyond the current packet from the connection below.
+// Writes are buffered and sent as one message when the next Read comes, or by
+// Flush: drivers expect one message for each flight. Reads never consume a byte
+// beyond the current packet from the underlying connection.
 //
 // TLS 1.3 must not be negotiated through it: its session tickets follow the
 // handshake, and the two sides would not agree whether they are wrapped.
 //
 // Before Finish one goroutine may use it, but any may close it: crypto/tls does
 // so when the context of a handshake ends. After Finish it is as safe for
-// concurrent use as the connection below.
+// concurrent use as the underlying connection.
 type HandshakeConn struct {
 	conn     net.Conn
-	raw      bool // no packets: the budget only
+	raw      bool // no packet framing; only the budget applies
 	server   bool
 	finished bool
 
 	budget int              // bytes that may still be read before Finish
-	header [HeaderSize]byte // of the packet being read
+	header [HeaderSize]byte // header of the packet being read
 	nhead  int              // bytes of header read so far
 	left   int              // payload bytes of the current packet not yet read
 
@@ -57,10 +56,10 @@ type HandshakeConn struct {
 }
 
 // NewServerHandshakeConn wraps the server's side of a connection: the peer is a
-// client, and its packets must be PacketPreLogin. At most budget bytes,
-// headers included, are read before Finish; beyond them Read fails with
-// ErrHandshakeTooLong. crypto/tls would buffer handshake messages of up to
-// 256 KiB from a peer that is not yet known.
+// client, and its packets must be PacketPreLogin. At most budget bytes, headers
+// included, are read before Finish; beyond them Read fails with
+// ErrHandshakeTooLong. crypto/tls would buffer handshake messages of up to 256
+// KiB from an unauthenticated peer.
 func NewServerHandshakeConn(conn net.Conn, budget int) *HandshakeConn {
 	return &HandshakeConn{conn: conn, budget: budget, server: true}
 }
@@ -72,14 +71,14 @@ func NewClientHandshakeConn(conn net.Conn, budget int) *HandshakeConn {
 }
 
 // NewStrictHandshakeConn bounds a handshake that comes first on the connection
-// (TDS 8.0) and is in no packets. Only the budget applies.
+// (TDS 8.0) and is not wrapped in packets. Only the budget applies.
 func NewStrictHandshakeConn(conn net.Conn, budget int) *HandshakeConn {
 	return &HandshakeConn{conn: conn, budget: budget, raw: true}
 }
 
-// Finish ends the handshake: it sends what is gathered and makes the
-// connection a pass-through. Payload of a packet that was begun but not read
-// to its end is still delivered first.
+// Finish ends the handshake: it sends the buffered writes and makes the
+// connection a pass-through. Payload of a packet that was begun but not read to
+// its end is still delivered first.
 func (c *HandshakeConn) Finish() error {
 	c.sending.Lock()
 	defer c.sending.Unlock()
@@ -88,7 +87,7 @@ func (c *HandshakeConn) Finish() error {
 	return err
 }
 
-// Flush sends the writes gathered so far as one message.
+// Flush sends the writes buffered so far as one message.
 func (c *HandshakeConn) Flush() error {
 	c.sending.Lock()
 	defer c.sending.Unlock()
@@ -105,14 +104,14 @@ func (c *HandshakeConn) flush() error {
 	return err
 }
 
-// fillHeader completes the last packet gathered. All before it are complete.
+// fillHeader completes the header of the last buffered packet. Earlier packets are already complete.
 func (c *HandshakeConn) fillHeader(s Status) {
 	p := c.out[c.packet:]
 	p[0], p[1], p[6] = byte(PacketPreLogin), byte(s), byte(c.packet/DefaultPacketSize+1)
 	binary.BigEndian.PutUint16(p[2:], uint16(len(p)))
 }
 
-// Write gathers b during the handshake.
+// Write buffers b during the handshake.
 func (c *HandshakeConn) Write(b []byte) (int, error) {
 	if c.finished || c.raw {
 		return c.conn.Write(b)
@@ -161,8 +160,8 @@ func (c *HandshakeConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// readHeader reads the next packet's header. A read that fails half-way, for a
-// deadline, can be taken up again.
+// readHeader reads the next packet's header. A read that fails partway because
+// of a deadline can be resumed.
 func (c *HandshakeConn) readHeader() error {
 	for c.nhead < HeaderSize {
 		n, err := c.readBudget(c.header[c.nhead:])
@@ -198,36 +197,36 @@ func (c *HandshakeConn) readBudget(b []byte) (int, error) {
 	return n, err
 }
 
-// Close closes the connection below. If the handshake failed, the alert that
-// says why is sent first. If another goroutine is sending, nothing is added:
-// the close ends its write.
+// Close closes the underlying connection. If the handshake failed, the alert
+// that says why is sent first. If another goroutine is sending, nothing is
+// added: the close ends its write.
 func (c *HandshakeConn) Close() error {
 	if c.sending.TryLock() {
 		defer c.sending.Unlock()
 		if !c.finished && len(c.out) > 0 {
 			if err := c.conn.SetWriteDeadline(time.Now().Add(closeFlushTimeout)); err == nil {
-				_ = c.flush() // the peer may be gone, which Close is about anyway
+				_ = c.flush() // best effort: the peer may be gone
 			}
 		}
 	}
 	return c.conn.Close()
 }
 
-// NetConn returns the connection below. After Finish, and once what was left
-// of the last packet has been read, using it directly is the same.
+// NetConn returns the underlying connection. After Finish, and once the rest of
+// the last packet has been read, using it directly is equivalent.
 func (c *HandshakeConn) NetConn() net.Conn { return c.conn }
 
-// LocalAddr returns the local address of the connection below.
+// LocalAddr returns the local address of the underlying connection.
 func (c *HandshakeConn) LocalAddr() net.Addr { return c.conn.LocalAddr() }
 
-// RemoteAddr returns the remote address of the connection below.
+// RemoteAddr returns the remote address of the underlying connection.
 func (c *HandshakeConn) RemoteAddr() net.Addr { return c.conn.RemoteAddr() }
 
-// SetDeadline sets the deadlines of the connection below.
+// SetDeadline sets the deadlines of the underlying connection.
 func (c *HandshakeConn) SetDeadline(t time.Time) error { return c.conn.SetDeadline(t) }
 
-// SetReadDeadline sets the read deadline of the connection below.
+// SetReadDeadline sets the read deadline of the underlying connection.
 func (c *HandshakeConn) SetReadDeadline(t time.Time) error { return c.conn.SetReadDeadline(t) }
 
-// SetWriteDeadline sets the write deadline of the connection below.
+// SetWriteDeadline sets the write deadline of the underlying connection.
 func (c *HandshakeConn) SetWriteDeadline(t time.Time) error { return c.conn.SetWriteDeadline(t) }

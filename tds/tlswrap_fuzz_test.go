@@ -10,8 +10,7 @@ import (
 )
 
 // FuzzHandshakeConn reads a peer's bytes through the packet framing of a
-// handshake: never more than the budget is taken, and after Finish nothing of
-// what follows is lost.
+// handshake: reads never exceed the budget, and no data is lost after Finish.
 func FuzzHandshakeConn(f *testing.F) {
 	f.Add(packets(tds.PacketPreLogin, 16, "0123456789abcdef"), 100, true)
 	f.Add(packets(tds.PacketReply, 64, "0123456789abcdef"), 10, false)
@@ -37,7 +36,7 @@ func FuzzHandshakeConn(f *testing.F) {
 			t.Fatal(err)
 		}
 		left := r.Len()
-		// A packet that ends early is still known to.
+		// A truncated packet is still reported after Finish.
 		if rest, err := io.ReadAll(c); err != nil && !errors.Is(err, io.ErrUnexpectedEOF) || len(rest) != left {
 			t.Fatalf("%d of %d bytes after Finish, %v", len(rest), left, err)
 		}

@@ -15,7 +15,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// recordConn keeps what was written to it, one entry a Write.
+// recordConn records the data of each Write.
 type recordConn struct {
 	net.Conn
 	writes [][]byte
@@ -39,7 +39,7 @@ func (c rwConn) Close() error                     { return nil }
 func (c rwConn) SetWriteDeadline(time.Time) error { return nil }
 
 // handshake runs a TLS 1.2 handshake in PRELOGIN packets and returns both ends
-// with the connections below.
+// with their underlying connections.
 func handshake(t *testing.T, extraNames int) (client, server *tls.Conn, cw, sw *recordConn) {
 	t.Helper()
 	cert := tdstest.Certificate(t, extraNames)
@@ -71,7 +71,7 @@ func TestHandshakeConn(t *testing.T) {
 	for _, tc := range []struct {
 		name       string
 		extraNames int
-		packets    int // of the server's first flight
+		packets    int // number of packets in the server's first flight
 	}{
 		{"small certificate", 0, 1},
 		{"certificate over 4 KiB", 200, 2},
@@ -173,7 +173,7 @@ func TestHandshakeConnRead(t *testing.T) {
 	}
 }
 
-// Nothing read during the handshake may be lost or taken too far.
+// The handshake must neither lose bytes nor read too far.
 func TestHandshakeConnFinishMidPacket(t *testing.T) {
 	in := append(packets(tds.PacketPreLogin, 64, "flight+more"), "raw bytes"...)
 	r := bytes.NewReader(in)
@@ -247,8 +247,8 @@ func TestStrictHandshakeConnBudget(t *testing.T) {
 	}
 }
 
-// A handshake whose context ends is closed by another goroutine than the one
-// that runs it, whatever that one is doing.
+// When a handshake's context ends, another goroutine closes the connection, at
+// any point of the handshake.
 func TestHandshakeConnCloseDuringHandshake(t *testing.T) {
 	for range 100 {
 		a, b := net.Pipe()

@@ -70,10 +70,10 @@ func NextToken(b []byte, v Version) (t Token, body, rest []byte, err error) {
 	return t, b[1+head : 1+size], b[1+size:], nil
 }
 
-// tokenExtent returns the size of a token's length field and of all that
-// follows its type byte, length field included, from those bytes. With fewer
-// bytes than it needs to tell, size is the number it would look at next and
-// more than len(b). It allocates nothing.
+// tokenExtent returns the size of a token's length field and of all that follows
+// its type byte, length field included. b begins after the type byte. If b is
+// too short to determine the size, size exceeds len(b) and is the number of
+// bytes needed to continue. It allocates nothing.
 func tokenExtent(t Token, b []byte, v Version) (head, size int, err error) {
 	switch t {
 	case TokenDone, TokenDoneProc, TokenDoneInProc:
@@ -102,7 +102,7 @@ func tokenExtent(t Token, b []byte, v Version) (head, size int, err error) {
 	case TokenColMetadata, TokenRow, TokenNBCRow, TokenReturnValue, TokenDataClass:
 		return 0, 0, ErrNeedsMetadata
 	}
-	return 0, 0, ErrUnknownToken // ALTMETADATA and ALTROW among them: servers from 2012 on send none
+	return 0, 0, ErrUnknownToken // includes ALTMETADATA and ALTROW, which SQL Server 2012 and later never send
 }
 
 // envChangeExtent is tokenExtent of ENVCHANGE. The length field of type 15
@@ -132,8 +132,8 @@ func envChangeExtent(b []byte) (head, size int, err error) {
 	return 2, 2 + 1 + 4 + int(n) + 1, nil
 }
 
-// featureListSize returns the size of the list of features at the start of b,
-// its terminator included, or, where b ends first, of what to look at next.
+// featureListSize returns the size of the list of features at the start of b, its
+// terminator included. If b ends first, it returns the number of bytes needed to continue.
 func featureListSize(b []byte) (int, error) {
 	for i := 0; ; {
 		switch {

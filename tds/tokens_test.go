@@ -80,7 +80,7 @@ func TestEnvChangeLayout(t *testing.T) {
 	}
 }
 
-// equalEnv compares without regard to nil and empty bytes.
+// equalEnv compares two tokens, and treats nil and empty slices as equal.
 func equalEnv(a, b EnvChange) bool {
 	same := bytes.Equal(a.NewBytes, b.NewBytes) && bytes.Equal(a.OldBytes, b.OldBytes)
 	a.NewBytes, a.OldBytes, b.NewBytes, b.OldBytes = nil, nil, nil, nil

@@ -23,11 +23,11 @@ const (
 type TransMgr struct {
 	Headers   AllHeaders
 	Type      TransMgrType
-	Isolation byte   // of BEGIN, and of the transaction that BeginNext starts; 0 leaves it as it is
-	Name      string // of BEGIN, COMMIT, ROLLBACK, SAVE
+	Isolation byte   // level for BEGIN, and for the transaction that BeginNext starts; 0: unchanged
+	Name      string // transaction or savepoint name for BEGIN, COMMIT, ROLLBACK and SAVE
 	BeginNext bool   // COMMIT and ROLLBACK: start a new transaction at once
 	NextName  string
-	Payload   []byte // of the DTC requests, aliases the input
+	Payload   []byte // data of a DTC request; aliases the input
 }
 
 // DecodeTransMgr reads the payload of a transaction-manager request.

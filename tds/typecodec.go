@@ -7,13 +7,13 @@ import (
 )
 
 // ErrUnknownType means that a TYPE_INFO begins with a byte that names no data
-// type, or with one that cannot stand where it does.
+// type, or with a type that is not allowed there.
 var ErrUnknownType = errors.New("tds: unknown data type")
 
 // DecodeTypeInfo reads the TYPE_INFO (MS-TDS 2.2.5.6) at the start of b and
 // returns the number of bytes it takes. rpcInput means that it describes a
 // parameter of a request: a UDT is laid out differently there, and a TVP is
-// allowed. Of a TVP only the name is read; its columns are part of the value.
+// allowed. For a TVP, only the name is read; its columns are part of the value.
 func DecodeTypeInfo(b []byte, rpcInput bool) (t TypeInfo, n int, err error) {
 	c := cursor{b: b}
 	t, err = c.typeInfo(rpcInput)
@@ -26,7 +26,7 @@ func (c *cursor) typeInfo(rpcInput bool) (t TypeInfo, err error) {
 	return t, err
 }
 
-// typeInto is typeInfo for a place that is there already.
+// typeInto is like typeInfo, but decodes into t.
 func (c *cursor) typeInto(t *TypeInfo, rpcInput bool) error {
 	*t = TypeInfo{ID: TypeID(c.u8())}
 	if c.err != nil {
@@ -82,8 +82,8 @@ func (c *cursor) typeInto(t *TypeInfo, rpcInput bool) error {
 	return fmtTypeErr(t.ID, c.err, c.skipText)
 }
 
-// fmtTypeErr names the type in an error. A walker, which sees ErrShort
-// whenever metadata straddles packets, asks for the bare one.
+// fmtTypeErr names the type in an error. A walker, which sees ErrShort whenever
+// metadata straddles packets, sets bare to get the error unwrapped.
 func fmtTypeErr(id TypeID, err error, bare bool) error {
 	if err == nil || bare {
 		return err
@@ -91,12 +91,12 @@ func fmtTypeErr(id TypeID, err error, bare bool) error {
 	return fmt.Errorf("TYPE_INFO 0x%02x: %w", byte(id), err)
 }
 
-// Append appends the TYPE_INFO as it stands in a response: in COLMETADATA and
-// RETURNVALUE. Names past their limit are cut. A type that layouts do not know
-// appends its type byte alone.
+// Append appends the TYPE_INFO as it is encoded in a response: in COLMETADATA
+// and RETURNVALUE. Names over their limit are truncated. For an unknown type,
+// only the type byte is appended.
 func (t TypeInfo) Append(dst []byte) []byte { return t.appendInfo(dst, false) }
 
-// AppendRPC appends the TYPE_INFO as it stands before a parameter of an RPC
+// AppendRPC appends the TYPE_INFO as it is encoded before a parameter of an RPC
 // request. It differs from Append for UDT only.
 func (t TypeInfo) AppendRPC(dst []byte) []byte { return t.appendInfo(dst, true) }
 

@@ -61,7 +61,7 @@ const Max = 0xFFFF
 // step over, decode or encode a value of a column or parameter.
 type TypeInfo struct {
 	ID        TypeID
-	Size      int      // maximum length in bytes; Max for PLP; of INTN, FLTN, ... the width; of TIME and DATETIME2 that of the scale
+	Size      int      // maximum length in bytes; Max for PLP; the width for INTN, FLTN, ...; derived from the scale for TIME and DATETIME2
 	Precision byte     // DECIMALN, NUMERICN
 	Scale     byte     // DECIMALN, NUMERICN, TIME, DATETIME2, DATETIMEOFFSET
 	Collation [5]byte  // character types only

@@ -1,6 +1,6 @@
 package tds
 
-// infoForm is what follows the type byte in a TYPE_INFO.
+// infoForm is the layout of the fields after the type byte in a TYPE_INFO.
 type infoForm byte
 
 const (
@@ -18,12 +18,12 @@ const (
 	infoTVP                     // names
 )
 
-// valueForm is how the length of a value is found: all that is needed to step
-// over it.
+// valueForm is the encoding of a value's length, which is all that is needed to
+// skip the value.
 type valueForm byte
 
 const (
-	valueFixed   valueForm = iota // by the type alone
+	valueFixed   valueForm = iota // the type determines the length
 	valueLen8                     // u8 length, 0 = NULL
 	valueLen16                    // u16 length, 0xFFFF = NULL
 	valueLen32                    // u32 length, 0 = NULL (sql_variant)
@@ -35,8 +35,8 @@ const (
 
 type typeLayout struct {
 	info  infoForm
-	value valueForm // of a 16-bit length with maximum length Max it becomes valuePLP
-	size  int       // of fixed types and DATE in bytes
+	value valueForm // valueLen16 becomes valuePLP if the maximum length is Max
+	size  int       // size in bytes, for fixed-length types and DATE
 }
 
 // layoutOf returns the layout of a data type (MS-TDS 2.2.5.4); ok is false for
@@ -86,8 +86,8 @@ func layoutOf(id TypeID) (l typeLayout, ok bool) {
 	return typeLayout{}, false
 }
 
-// form is how values of this type give their length, in a request's parameter
-// if rpcInput is set and in a response otherwise.
+// form returns how values of this type encode their length, in a request's
+// parameter if rpcInput is set and in a response otherwise.
 func (t TypeInfo) form(rpcInput bool) valueForm {
 	l, _ := layoutOf(t.ID)
 	switch {

@@ -28,9 +28,9 @@ func (v Version) rank() uint32 {
 // AtLeast reports whether v is o or newer.
 func (v Version) AtLeast(o Version) bool { return v.rank() >= o.rank() }
 
-// Normalize returns the known version whose layouts v's messages have: the
-// newest one that is not newer than v. It fails below 7.1, whose messages
-// differ in ways no supported server speaks.
+// Normalize returns the known version with the same message layouts as v: the
+// newest one that is not newer than v. It fails below 7.1, whose message formats
+// no supported server uses.
 func (v Version) Normalize() (Version, error) {
 	for _, k := range [...]Version{V80, V74, V73B, V73A, V72, V71} {
 		if k == V80 && v != V80 {

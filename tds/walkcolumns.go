@@ -2,15 +2,15 @@ package tds
 
 import "slices"
 
-// Columns is what a Walker needs to know of the columns of a result set. The
-// zero Columns is none.
+// Columns is the column metadata that a Walker needs to skip the rows of a
+// result set. The zero value describes no result set.
 type Columns struct{ rules []columnRule }
 
-// Known reports whether they are those of a result set.
+// Known reports whether c describes a result set.
 func (c Columns) Known() bool { return c.rules != nil }
 
-// Columns returns those of the result set that the message being fed had last.
-// A result set without columns has none.
+// Columns returns the columns of the latest result set in the current message,
+// or the zero value if that result set has none.
 func (w *Walker) Columns() Columns {
 	if !w.known || len(w.columns) == 0 {
 		return Columns{}
@@ -18,9 +18,9 @@ func (w *Walker) Columns() Columns {
 	return Columns{slices.Clone(w.columns)}
 }
 
-// Expect makes rows that come without metadata be read as those of c: servers
-// leave it out where a client asks for that (RPCNoMetadata). It counts for the
-// message that begins now.
+// Expect sets the columns for rows that arrive without metadata, which servers
+// omit at a client's request (RPCNoMetadata). It applies to the message that
+// begins now.
 func (w *Walker) Expect(c Columns) {
 	if c.Known() && w.AtToken() && !w.known {
 		w.columns, w.known = append(w.columns[:0], c.rules...), true

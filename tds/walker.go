@@ -5,17 +5,17 @@ import (
 	"fmt"
 )
 
-// ErrLostSync means that a Walker no longer knows where tokens begin. The cause
-// is wrapped beside it.
+// ErrLostSync means that a Walker no longer knows where tokens begin. The
+// returned error also wraps the cause.
 var ErrLostSync = errors.New("tds: lost track of the token stream")
 
-// Handler receives the tokens that a Walker comes across.
+// Handler receives the tokens that a Walker finds.
 type Handler interface {
-	// Token is called once for each token but ROW and NBCROW, in the order of
-	// the stream, when the token's last byte has been fed. Body is what
-	// follows the type byte and the length field, as the Decode functions want
-	// it, and is valid during the call only. Of a RETURNVALUE whose value is
-	// longer than MaxReturnValue the body ends before the value.
+	// Token is called once for each token except ROW and NBCROW, in the order of the
+	// stream, when the token's last byte has been fed. Body is what follows the type
+	// byte and the length field, as the Decode functions expect, and is valid during
+	// the call only. For a RETURNVALUE whose value is longer than MaxReturnValue,
+	// the body ends before the value.
 	//
 	// Where body lies wholly inside the payload being fed, at is its offset
 	// there and changing body changes the payload in place; otherwise at is -1
@@ -25,10 +25,10 @@ type Handler interface {
 
 // MaxReturnValue is the longest value of a RETURNVALUE, in bytes without its
 // length field, that a Walker hands to its Handler. Handles of prepared
-// statements and cursors have 4.
+// statements and cursors have 4 bytes.
 const MaxReturnValue = 32
 
-// What a Walker keeps between messages, in bytes and columns; more is freed.
+// Buffer sizes that a Walker keeps between messages, in bytes and columns. Larger buffers are freed.
 const (
 	keepScratch = 4 << 10
 	keepColumns = 1 << 10
@@ -64,23 +64,23 @@ type Walker struct {
 	total   int // size of the message so far
 	tokenAt int // see Offset
 
-	skip   uint64  // bytes of a value to pass over before anything else
+	skip   uint64  // bytes of a value to skip before anything else
 	small  [8]byte // start of a length field that straddles packets
 	nsmall int
 
-	columns []columnRule // of the current result set
+	columns []columnRule // columns of the current result set
 	known   bool         // columns is valid
-	current []columnRule // of the row or value being stepped over
+	current []columnRule // rules for the row or value being skipped
 	column  int          // index into current
 	phase   valuePhase
 	nulls   []byte // NBCROW: the bitmap
 	nbc     bool   // current row is an NBCROW
 	streak  streak
 
-	token   Token // being gathered
+	token   Token // type of the token being buffered
 	scratch []byte
 	parse   tokenParse
-	value   [1]columnRule // of a RETURNVALUE
+	value   [1]columnRule // rule for the value of a RETURNVALUE
 }
 
 type walkState byte
@@ -99,7 +99,7 @@ func (w *Walker) Reset(v Version) {
 	w.toMessageStart()
 }
 
-// toMessageStart forgets the message before; only the buffers stay.
+// toMessageStart clears the state of the previous message, but keeps the buffers.
 func (w *Walker) toMessageStart() {
 	w.total, w.tokenAt = 0, 0
 	w.state, w.skip, w.nsmall, w.phase = walkToken, 0, 0, phaseStart
@@ -121,8 +121,8 @@ func (w *Walker) Offset() int { return w.tokenAt }
 // Rows returns the number of rows begun since Reset.
 func (w *Walker) Rows() uint64 { return w.rows }
 
-// AtToken reports whether all that was fed ends at the end of a token, as it must
-// at the end of a message.
+// AtToken reports whether the input so far ends at a token boundary, as it must at
+// the end of a message.
 func (w *Walker) AtToken() bool { return w.err == nil && w.state == walkToken && w.skip == 0 }
 
 // Walk walks over the payload of the next packet of the message. After the
@@ -140,7 +140,7 @@ func (w *Walker) Walk(payload []byte) error {
 			if b = w.discard(b); w.skip > 0 {
 				return nil
 			}
-			// A row goes on even if b is empty: its other values may take no bytes.
+			// Continue the row even if b is empty: its remaining values may take no bytes.
 			if w.state != walkRow {
 				continue
 			}
@@ -175,13 +175,13 @@ func (w *Walker) EndOfMessage() error {
 	return w.err
 }
 
-// lose makes cause the reason why the walk ends.
+// lose ends the walk with an error that wraps ErrLostSync and cause.
 func (w *Walker) lose(cause error) error {
 	w.err = fmt.Errorf("%w in token 0x%02x: %w", ErrLostSync, byte(w.token), cause)
 	return w.err
 }
 
-// begin starts on the token at the start of b.
+// begin starts parsing the token at the start of b.
 func (w *Walker) begin(b []byte) []byte {
 	w.token, w.tokenAt = Token(b[0]), w.total-len(b)
 	if w.token != TokenRow && w.token != TokenNBCRow {

@@ -15,9 +15,9 @@ type event struct {
 	body  string
 }
 
-// recorder keeps what a Walker hands over and checks the offsets it is told.
+// recorder records a Walker's tokens and checks the reported offsets.
 type recorder struct {
-	payload []byte // being fed
+	payload []byte // the current payload
 	events  []event
 	outside error
 }
@@ -102,7 +102,7 @@ func TestWalkerEveryTokenEveryCut(t *testing.T) {
 			if w.Rows() != 6 {
 				t.Errorf("%d rows, want 6", w.Rows())
 			}
-			step := 7 // layouts differ little: every offset for one version only
+			step := 7 // layouts differ little, so only one version tests every offset
 			if v == V74 {
 				step = 1
 			}
@@ -126,7 +126,7 @@ func TestWalkerEveryTokenEveryCut(t *testing.T) {
 	}
 }
 
-// What ends too early is an error at the end of the message, not before.
+// A truncated token is an error at the end of the message, not before.
 func TestWalkerTruncated(t *testing.T) {
 	stream, _ := bigStream(V74)
 	var w Walker
@@ -178,7 +178,7 @@ func TestWalkerLosesSync(t *testing.T) {
 	}
 }
 
-// A value of MaxReturnValue bytes is handed over, one byte more is not.
+// A value of MaxReturnValue bytes reaches the Handler; a longer one does not.
 func TestWalkerReturnValueBound(t *testing.T) {
 	for _, n := range []int{0, MaxReturnValue, MaxReturnValue + 1} {
 		rv := ReturnValue{Type: TypeInfo{ID: TypeBigVarBinary, Size: 100}, Value: cat(le16(n), strings.Repeat("x", n))}
@@ -258,8 +258,8 @@ func TestWalkerHandler(t *testing.T) {
 	})
 }
 
-// Metadata is that of one message: handles of different statements would
-// otherwise be taken for each other's.
+// Metadata applies to one message only. Otherwise, the rows of one prepared
+// statement could be parsed with the columns of another.
 func TestWalkerMetadataEndsWithMessage(t *testing.T) {
 	var w Walker
 	w.Reset(V74)
@@ -335,7 +335,7 @@ func TestWalkerDataClassification(t *testing.T) {
 	}
 }
 
-// Once its buffers have grown, a walker allocates nothing, whatever straddles.
+// Once its buffers have grown, a walker allocates nothing, even for tokens that span packets.
 func TestWalkerAllocatesNothing(t *testing.T) {
 	stream, _ := bigStream(V74)
 	w := Walker{Handler: handlerFunc(func(Token, []byte, int) error { return nil })}

@@ -3,13 +3,13 @@ package tds
 // Stages of a COLMETADATA.
 const (
 	stageColumnCount = iota
-	stageKeyCount    // column encryption: count of the key table
-	stageKeys        // column encryption: its entries
+	stageKeyCount    // column encryption: number of entries in the key table
+	stageKeys        // column encryption: entries of the key table
 	stageColumns
 )
 
-// metadataPart reads the next part of a COLMETADATA (MS-TDS 2.2.7.4) and
-// records the columns' rules. A part is taken whole or, with c.err set, not.
+// metadataPart reads the next part of a COLMETADATA (MS-TDS 2.2.7.4) and records
+// the columns' rules. It either consumes a whole part, or sets c.err.
 func (w *Walker) metadataPart(c *cursor) (last bool) {
 	p := &w.parse
 	switch p.stage {
@@ -19,8 +19,8 @@ func (w *Walker) metadataPart(c *cursor) (last bool) {
 			return false
 		}
 		if n == noMetadata {
-			// The columns are those of the result set before, if there was one;
-			// a row without any is where the walk ends.
+			// The previous result set's columns apply, if there was one. Otherwise, the walk
+			// fails at the first row.
 			return true
 		}
 		w.columns, w.known = w.columns[:0], n == 0
@@ -90,10 +90,10 @@ func (c *cursor) skipKey() {
 }
 
 // skipCryptoMetadata steps over a CryptoMetaData after its ordinal, which a
-// RETURNVALUE has not.
+// RETURNVALUE lacks.
 func (c *cursor) skipCryptoMetadata(v Version) {
 	c.userType(v)
-	_, _ = c.typeInfo(false) // of the value in clear; the error stays in c
+	_, _ = c.typeInfo(false) // type of the plaintext value; any error stays in c
 	if c.u8() == 0 {
 		c.bVarchar() // name of a custom algorithm
 	}

@@ -19,7 +19,7 @@ const (
 // streak counts consecutive rows of equal size. It only decides when comparing
 // layouts is worth trying, and has no effect on the result of a walk.
 type streak struct {
-	size uint16 // of the last row, truncated
+	size uint16 // size of the last row, truncated to 16 bits
 	rows uint16
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 // randomResult is a result set whose rows mostly repeat the layout of the row
-// before. Those that do not often have the same size nevertheless.
+// before. Rows with a different layout often still have the same size.
 func randomResult(rng *rand.Rand) (stream []byte, rows int) {
 	widths := []int{1, 2, 3, 5, 8, 9, 63, 64, 65, 130}
 	cols := make([]Column, widths[rng.IntN(1+rng.IntN(len(widths)))])
@@ -55,7 +55,7 @@ func randomResult(rng *rand.Rand) (stream []byte, rows int) {
 	return Done{Status: DoneMore}.Append(stream, V74), rows
 }
 
-// walkOutcome is everything that a Walker tells about the bytes fed so far.
+// walkOutcome is everything that a Walker reports about the bytes fed so far.
 func walkOutcome(w *Walker) string {
 	return fmt.Sprintf("%d rows, at a token: %t, error: %v", w.Rows(), w.AtToken(), w.Err())
 }

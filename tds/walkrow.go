@@ -5,10 +5,10 @@ import (
 	"errors"
 )
 
-// columnRule is all it takes to step over a column's values.
+// columnRule holds the information needed to skip a column's values.
 type columnRule struct {
 	form valueForm
-	size uint32 // of a fixed-length value in bytes
+	size uint32 // size of a fixed-length value in bytes
 }
 
 func (t TypeInfo) rule() columnRule {
@@ -19,7 +19,7 @@ func (t TypeInfo) rule() columnRule {
 	return r
 }
 
-// valuePhase is how far a value with more than one length field has come.
+// valuePhase is the parser's position in a value with more than one length field.
 type valuePhase byte
 
 const (
@@ -28,10 +28,10 @@ const (
 	phaseChunk               // before the length of a PLP chunk
 )
 
-// errTextLength is the cause of a lost walk at a TEXT with a negative length.
+// errTextLength ends a walk at a TEXT value with a negative length.
 var errTextLength = errors.New("tds: negative length of a value")
 
-// discard passes over what is left of a value.
+// discard skips the remaining bytes of a value.
 func (w *Walker) discard(b []byte) []byte {
 	if w.skip >= uint64(len(b)) {
 		w.skip -= uint64(len(b))
@@ -42,7 +42,7 @@ func (w *Walker) discard(b []byte) []byte {
 	return b
 }
 
-// bitmap gathers the bitmap of an NBCROW: one bit a column, 1 for a NULL that
+// bitmap gathers the bitmap of an NBCROW: one bit per column, 1 for a NULL that
 // is left out (MS-TDS 2.2.7.15).
 func (w *Walker) bitmap(b []byte) []byte {
 	n := min((len(w.columns)+7)/8-len(w.nulls), len(b))
@@ -54,9 +54,9 @@ func (w *Walker) bitmap(b []byte) []byte {
 	return w.row(b[n:])
 }
 
-// row steps over the values that are left of the current row and returns what
-// follows them. When the payload ends first it notes where, and w.skip tells
-// how much of a value is to be passed over in the next.
+// row skips the remaining values of the current row and returns the rest of b.
+// If the payload ends first, it saves its position, and w.skip is the number of
+// bytes to skip in the next payload.
 func (w *Walker) row(b []byte) []byte {
 	cols, i := w.current, w.column
 	for i < len(cols) {
@@ -111,9 +111,9 @@ func (w *Walker) row(b []byte) []byte {
 	return b
 }
 
-// stepValue steps over one value of any form, in as many calls as the packets
-// it is spread over. done means that all its length fields have been read;
-// w.skip is then what is left of its bytes. Not done, all of b is consumed.
+// stepValue skips one value of any form, with one call for each packet that it
+// spans. done means that all its length fields have been read; w.skip is then
+// the number of bytes left. If done is false, all of b has been consumed.
 func (w *Walker) stepValue(b []byte, r columnRule) (rest []byte, done bool) {
 	for w.err == nil {
 		if w.skip > 0 {
@@ -148,8 +148,8 @@ func lengthSize(form valueForm, phase valuePhase) int {
 	return 1
 }
 
-// nextPhase takes in length field f, sets what is to be passed over after it,
-// and reports whether it was the value's last.
+// nextPhase parses length field f, sets the number of bytes to skip after it,
+// and reports whether it was the value's last length field.
 func (w *Walker) nextPhase(form valueForm, f []byte) bool {
 	le := binary.LittleEndian
 	phase := w.phase

@@ -125,7 +125,7 @@ func stepNBCRow(cols []columnRule, b []byte, at int) (end, i int) {
 	return at, len(cols)
 }
 
-// len16 is the length that a 16-bit field says; 0xFFFF stands for NULL.
+// len16 decodes a 16-bit length field; 0xFFFF stands for NULL.
 func len16(b []byte) int {
 	n := binary.LittleEndian.Uint16(b)
 	if n == 0xFFFF {
@@ -134,8 +134,8 @@ func len16(b []byte) int {
 	return int(n)
 }
 
-// stepPLP steps over the PLP value (MS-TDS 2.2.5.2.3) at offset at of b. Where
-// that is not whole, or of another form, it stays where it is.
+// stepPLP steps over the PLP value (MS-TDS 2.2.5.2.3) at offset at of b. If the
+// value is incomplete or not PLP, it returns at and false.
 func stepPLP(form valueForm, b []byte, at int) (end int, ok bool) {
 	le := binary.LittleEndian
 	if form != valuePLP || len(b)-at < 8 {

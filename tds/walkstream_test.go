@@ -3,7 +3,7 @@ package tds
 import "strings"
 
 // walkValues has for every data type a value, a NULL and an empty value where
-// there are such, as they stand in a ROW (MS-TDS 2.2.5.4, 2.2.5.5).
+// the type allows them, encoded as in a ROW (MS-TDS 2.2.5.4, 2.2.5.5).
 var walkValues = []struct {
 	name   string
 	typ    TypeInfo
@@ -106,7 +106,7 @@ func nbcRow() []byte {
 	return row
 }
 
-// bigStream is a response with every token, and all it should give.
+// bigStream returns a response with every token, and the expected events.
 func bigStream(v Version) (stream []byte, want []event) {
 	add := func(t Token, head int, token []byte) {
 		stream = append(stream, token...)

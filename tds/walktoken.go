@@ -2,8 +2,8 @@ package tds
 
 import "errors"
 
-// tokenParse is how far the parse of a token of many parts has come; it is kept
-// while the token's bytes are still arriving so that none is read twice.
+// tokenParse is the parser's position in a multi-part token. It is kept while
+// the token's bytes are still arriving, so that no part is parsed twice.
 type tokenParse struct {
 	at    int // offset of the next part in the token's bytes
 	stage int // meaning depends on the token
@@ -12,8 +12,8 @@ type tokenParse struct {
 	long  bool
 }
 
-// gather hands the token that b begins, or goes on with, to the Handler if it
-// is whole, and keeps what there is of it if not. It returns what follows.
+// gather passes the token that b begins or continues to the Handler if it is
+// complete, and buffers it otherwise. It returns the rest of b.
 func (w *Walker) gather(b []byte) []byte {
 	for {
 		view, straddles := b, len(w.scratch) > 0
@@ -32,15 +32,15 @@ func (w *Walker) gather(b []byte) []byte {
 		case size <= len(view):
 			at := -1
 			if straddles {
-				// To learn that the value of a RETURNVALUE is long, its length
-				// field was gathered too; the walk over the value needs it.
+				// The length field of a long RETURNVALUE was buffered too, to detect that the
+				// value is long. Keep it for skipping the value.
 				w.nsmall = copy(w.small[:], view[size:])
 			} else {
 				at, b = w.fed-len(b)+head, b[size:]
 			}
 			w.deliver(view[head:size], at)
 			if w.state == walkRow && w.err == nil {
-				return w.row(b) // a length that was gathered may be wrong
+				return w.row(b) // validates the buffered length field now
 			}
 			return b
 		case !straddles:
@@ -81,8 +81,8 @@ func (w *Walker) extent(b []byte) (head, size int, err error) {
 	return tokenExtent(w.token, b, w.version)
 }
 
-// parts reads the parts of a token whose extent only they tell, and returns as
-// tokenExtent does the token's size or what to look at next.
+// parts parses a token whose size can only be found by reading its parts. Like
+// tokenExtent, it returns the token's size, or the number of bytes needed to continue.
 func (w *Walker) parts(b []byte) (size int, err error) {
 	for {
 		c := cursor{b: b[w.parse.at:], skipText: true}
@@ -108,8 +108,8 @@ func (w *Walker) parts(b []byte) (size int, err error) {
 	}
 }
 
-// returnValuePart reads the head of a RETURNVALUE, then, if it is short, the
-// value. Of a long one it notes the rule by which to step over it.
+// returnValuePart reads the header of a RETURNVALUE, then, if it is short, the
+// value. For a long value, it records the rule for skipping it.
 func (w *Walker) returnValuePart(c *cursor) (last bool) {
 	if w.parse.stage == 0 {
 		r := c.returnValueHead(w.version, w.ColumnEncryption)
@@ -126,7 +126,7 @@ func (w *Walker) returnValuePart(c *cursor) (last bool) {
 }
 
 // shortValue reads a value of at most MaxReturnValue bytes and reports whether
-// it was one; a longer one is left unread.
+// the value was that short; a longer one is left unread.
 func (r columnRule) shortValue(c *cursor) bool {
 	start := c.b
 	n := 0

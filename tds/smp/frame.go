@@ -1,6 +1,6 @@
 // Package smp is the Session Multiplex Protocol (MC-SMP), by which several
-// sessions of one login share a connection: what SQL Server's drivers call MARS.
-// State holds the rules and does no I/O; Mux gives each session as a net.Conn.
+// sessions of one login share a connection. SQL Server's drivers call this MARS.
+// State holds the rules and does no I/O; Mux exposes each session as a net.Conn.
 package smp
 
 import (
@@ -11,13 +11,13 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Flag is what a frame is. A frame has exactly one.
+// Flag is the type of a frame. A frame has exactly one flag.
 type Flag byte
 
 // The kinds of frames (MC-SMP 2.2.1.1).
 const (
 	Syn  Flag = 1 // opens a session
-	Ack  Flag = 2 // tells of a new window
+	Ack  Flag = 2 // announces a new window
 	Fin  Flag = 4 // its sender will not use the session any more
 	Data Flag = 8 // carries one TDS packet
 )
@@ -46,8 +46,8 @@ const (
 	MaxFrame = HeaderSize + tds.MaxPacketSize
 )
 
-// ErrProtocol means that a peer broke the rules: the connection is of no use
-// any more.
+// ErrProtocol means that a peer violated the protocol, which makes the
+// connection unusable.
 var ErrProtocol = errors.New("smp: protocol error")
 
 func violation(format string, args ...any) error {
@@ -59,7 +59,7 @@ type Header struct {
 	Flag    Flag
 	Session uint16
 	Length  int
-	Seq     uint32 // of the sender's last DATA frame, this one included
+	Seq     uint32 // sequence number of the sender's last DATA frame, this one included
 	Window  uint32 // the largest Seq that the sender is ready to receive
 }
 

@@ -9,7 +9,7 @@ import (
 
 // oneWay is a connection over which a client has sent some bytes, and hung up.
 type oneWay struct {
-	net.Conn // for what nobody calls
+	net.Conn // supplies the methods that are never called
 	bytes.Reader
 }
 
@@ -17,8 +17,8 @@ func (s *oneWay) Read(p []byte) (int, error)  { return s.Reader.Read(p) }
 func (s *oneWay) Write(p []byte) (int, error) { return len(p), nil }
 func (s *oneWay) Close() error                { return nil }
 
-// Whatever a client sends, its sessions end with the connection, and are no more than
-// there may be.
+// Whatever a client sends, its sessions end with the connection, and never exceed the
+// limit.
 func FuzzMux(f *testing.F) {
 	payload := message([]byte("SELECT 1"))
 	begin := Header{Flag: Syn, Length: HeaderSize, Window: 4}.Append(nil)

@@ -9,28 +9,28 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Mux is one end of a connection whose sessions are served here. It has one
-// goroutine, which reads; it ends when the connection does. What is held of a
-// session that nobody reads is bounded by its window.
+// Mux multiplexes sessions at one end of a connection. Its only goroutine reads
+// frames until the connection ends. The unread data buffered for a session is
+// bounded by the session's window.
 type Mux struct {
 	conn net.Conn
 	side Side
 	done chan struct{}
 
-	sending sync.Mutex // held while a frame is made and written, so that they go out in order
+	sending sync.Mutex // held while a frame is built and written, so that frames go out in order
 	frame   []byte
 
 	mu       sync.Mutex
 	state    State
-	sessions map[uint16]*Session // those that somebody here has
-	opened   []*Session          // by the client, not accepted yet
-	arrived  sync.Cond           // of mu: opened or err has changed
+	sessions map[uint16]*Session // sessions in use at this end
+	opened   []*Session          // opened by the client, not accepted yet
+	arrived  sync.Cond           // uses mu; signaled when opened or err changes
 	next     uint16              // number of the next session that is opened here
-	err      error               // why the connection is over
+	err      error               // why the connection ended
 }
 
 // New serves the sessions of a connection, at most limit at a time, and owns it from
-// then on. conn is given each frame by one Write.
+// then on. Each frame is sent in a single Write.
 func New(conn net.Conn, side Side, limit int) *Mux {
 	m := &Mux{conn: conn, side: side, done: make(chan struct{}), state: State{MaxSessions: limit}, sessions: map[uint16]*Session{}}
 	m.arrived.L = &m.mu
@@ -92,14 +92,14 @@ func (m *Mux) Close() error {
 	return err
 }
 
-// Err is why the connection is over, nil if it is not.
+// Err returns why the connection ended, or nil if it is still open.
 func (m *Mux) Err() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.err
 }
 
-// fail ends all sessions for a reason. The first counts.
+// fail ends all sessions with err. Only the first error is kept.
 func (m *Mux) fail(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -113,8 +113,8 @@ func (m *Mux) fail(err error) {
 	}
 }
 
-// read takes frames until the connection is over. It never writes: if both ends
-// waited for each other to read, neither would.
+// read receives frames until the connection ends. It never writes, because the
+// two ends would deadlock if each waited for the other to read.
 func (m *Mux) read() {
 	defer close(m.done)
 	var head [HeaderSize]byte
@@ -131,7 +131,7 @@ func (m *Mux) read() {
 	}
 }
 
-// ReadHeader reads the header of the next frame. io.EOF is an end between frames.
+// ReadHeader reads the header of the next frame. It returns io.EOF if the stream ends between frames.
 func ReadHeader(r io.Reader, buf *[HeaderSize]byte) (Header, error) {
 	if _, err := io.ReadFull(r, buf[:]); err != nil {
 		return Header{}, err
@@ -139,7 +139,7 @@ func ReadHeader(r io.Reader, buf *[HeaderSize]byte) (Header, error) {
 	return ParseHeader(buf[:])
 }
 
-// ReadPacket reads the packet of a DATA frame, behind its header.
+// ReadPacket reads the packet of a DATA frame, after its header.
 func ReadPacket(r io.Reader, h Header) ([]byte, error) {
 	packet := make([]byte, h.Length-HeaderSize)
 	if _, err := io.ReadFull(r, packet); err != nil {
@@ -155,7 +155,7 @@ func ReadPacket(r io.Reader, h Header) ([]byte, error) {
 }
 
 func (m *Mux) take(h Header) error {
-	if err := m.judge(h); err != nil { // first: a peer that breaks the rules is not to have memory here
+	if err := m.judge(h); err != nil { // validate first, so that an invalid frame allocates no buffer
 		return err
 	}
 	var packet []byte

@@ -66,7 +66,7 @@ func TestSessionsEchoAtOnce(t *testing.T) {
 	var all sync.WaitGroup
 	for i := range 20 {
 		c, s := open(t, client, server)
-		all.Go(func() { // many windows long
+		all.Go(func() { // the data spans many windows
 			if _, err := io.Copy(s, s); err != nil {
 				t.Error(err)
 			}
@@ -92,7 +92,7 @@ func TestSessionsEchoAtOnce(t *testing.T) {
 	}
 }
 
-// waitFor waits until something holds of a mux.
+// waitFor waits until a condition on the mux is true.
 func waitFor(t *testing.T, m *Mux, holds func() bool) {
 	t.Helper()
 	testwait.Until(t, "the multiplexer reaches the expected state", func() bool {

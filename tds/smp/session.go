@@ -18,9 +18,9 @@ type Session struct {
 
 	// Guarded by the mux's mu.
 	changed  sync.Cond
-	packets  [][]byte // that have come, not all of the first has to be there
+	packets  [][]byte // received packets; the first may be partly consumed
 	finished bool     // the other side will send nothing more
-	closed   bool     // by us
+	closed   bool     // closed at this end
 	reading  deadline
 	writing  deadline
 }
@@ -28,7 +28,7 @@ type Session struct {
 // deadline is a time after which calls fail.
 type deadline struct {
 	at    time.Time
-	timer *time.Timer // wakes those who wait
+	timer *time.Timer // wakes blocked calls
 }
 
 func (d *deadline) over() bool { return !d.at.IsZero() && !time.Now().Before(d.at) }
@@ -36,8 +36,8 @@ func (d *deadline) over() bool { return !d.at.IsZero() && !time.Now().Before(d.a
 // ID is the session's number.
 func (s *Session) ID() uint16 { return s.id }
 
-// Read returns what there is of the next packet. After the other side's end it
-// returns io.EOF.
+// Read returns bytes of at most one packet. It returns io.EOF after the peer has
+// ended the session.
 func (s *Session) Read(b []byte) (int, error) {
 	m := s.mux
 	m.mu.Lock()
@@ -70,8 +70,8 @@ func (s *Session) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// acknowledge notes that a packet has been read. That the other side cannot be
-// told is for the next call to say.
+// acknowledge records that a packet has been read, and sends an ACK if one is
+// due. A failure to send it is reported by the session's next call.
 func (s *Session) acknowledge() {
 	m := s.mux
 	m.sending.Lock()
@@ -79,7 +79,7 @@ func (s *Session) acknowledge() {
 	var ack Header
 	due := false
 	m.mu.Lock()
-	if m.sessions[s.id] == s && m.err == nil { // its number may be another's by now
+	if m.sessions[s.id] == s && m.err == nil { // the session ID may have been reused
 		ack, due = m.state.Take(s.id, m.side)
 	}
 	m.mu.Unlock()
@@ -101,7 +101,7 @@ func (s *Session) over(d *deadline) error {
 	return nil
 }
 
-// Write takes whole TDS packets, and waits while the window is closed.
+// Write sends b, which must consist of whole TDS packets, and waits while the window is closed.
 func (s *Session) Write(b []byte) (n int, err error) {
 	for n < len(b) {
 		h, err := tds.ParseHeader(b[n:])
@@ -163,7 +163,7 @@ func (s *Session) trySend(packet []byte) (sent bool, err error) {
 	return true, m.write(h, packet)
 }
 
-// Close ends the session. The connection stays.
+// Close ends the session. The connection stays open.
 func (s *Session) Close() error {
 	m := s.mux
 	m.sending.Lock()
@@ -190,10 +190,10 @@ func (s *Session) Close() error {
 	return m.write(fin, nil)
 }
 
-// LocalAddr is the connection's.
+// LocalAddr returns the local address of the underlying connection.
 func (s *Session) LocalAddr() net.Addr { return s.mux.conn.LocalAddr() }
 
-// RemoteAddr is the connection's.
+// RemoteAddr returns the remote address of the underlying connection.
 func (s *Session) RemoteAddr() net.Addr { return s.mux.conn.RemoteAddr() }
 
 // SetDeadline sets both deadlines.
@@ -202,11 +202,11 @@ func (s *Session) SetDeadline(t time.Time) error {
 	return s.SetWriteDeadline(t)
 }
 
-// SetReadDeadline makes reads fail from then on, also those that wait already.
+// SetReadDeadline makes reads fail after t, including reads that are already blocked.
 func (s *Session) SetReadDeadline(t time.Time) error { return s.set(&s.reading, t) }
 
-// SetWriteDeadline makes writes that wait for the window fail. Whether the
-// connection itself takes a frame is a matter of its own deadline.
+// SetWriteDeadline limits how long writes wait for the window. Writing a frame
+// to the underlying connection is subject only to that connection's deadline.
 func (s *Session) SetWriteDeadline(t time.Time) error { return s.set(&s.writing, t) }
 
 func (s *Session) set(d *deadline, t time.Time) error {

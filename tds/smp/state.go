@@ -14,28 +14,28 @@ const (
 	Server
 )
 
-// Other is the end across.
+// Other returns the opposite side.
 func (s Side) Other() Side { return 1 - s }
 
 func (s Side) String() string { return [...]string{"client", "server"}[s] }
 
 const (
 	// Window is how many DATA frames each side may send before it hears from the
-	// other. No frame says so: it is the same for all who speak the protocol.
+	// other. It is not negotiated: all implementations use the same value.
 	Window = 4
-	// ackAfter is how many frames must have been taken since the other side was
-	// told last for an ACK to be due.
+	// ackAfter is the ACK threshold: an ACK is due when more than this many frames
+	// have been consumed since the window was last announced.
 	ackAfter = 2
 )
 
-// State is what is known of the sessions of one connection, by the frames of both
-// sides. An end of it makes its own frames by State and has it judge those of the
-// other; a proxy between the two has it judge both. It is not safe for concurrent use.
+// State tracks the sessions of one connection from the frames of both sides. An
+// endpoint uses it to build its own frames and to validate the peer's; a proxy uses it
+// to validate both. It is not safe for concurrent use.
 type State struct {
-	// MaxSessions is how many may be open at a time; 0: as many as there are numbers.
+	// MaxSessions limits the sessions open at a time; 0: limited only by the range of IDs.
 	MaxSessions int
-	// sessions are in the order of their numbers. Most connections have one or two,
-	// and there may be hundreds of thousands of connections.
+	// sessions is sorted by ID. Most connections have one or two, and there may be
+	// hundreds of thousands of connections.
 	sessions []session
 }
 
@@ -44,11 +44,11 @@ type session struct {
 	sides [2]half
 }
 
-// half is what one side has sent in a session.
+// half is the state of one side of a session.
 type half struct {
-	seq    uint32 // of the last DATA frame
-	window uint32 // the largest seq that it lets the other side send
-	taken  uint32 // DATA frames of the other side that were used; for ends only
+	seq    uint32 // sequence number of the last DATA frame
+	window uint32 // the largest seq that this side lets the other send
+	taken  uint32 // number of the peer's DATA frames consumed; only endpoints count them
 	fin    bool
 }
 
@@ -67,7 +67,7 @@ func (s *State) Sessions() []uint16 {
 // Has reports whether a session is open.
 func (s *State) Has(id uint16) bool { return s.of(id) != nil }
 
-// find returns where a session is, or would be.
+// find returns a session's index, or the index at which to insert it.
 func (s *State) find(id uint16) (at int, ok bool) {
 	return slices.BinarySearchFunc(s.sessions, id, func(o session, id uint16) int { return cmp.Compare(o.id, id) })
 }
@@ -81,21 +81,22 @@ func (s *State) of(id uint16) *[2]half {
 	return nil
 }
 
-// Finished reports whether a side has sent its FIN in a session, or there is none.
+// Finished reports whether a side has sent its FIN in a session, or the session is not open.
 func (s *State) Finished(id uint16, side Side) bool {
 	h := s.of(id)
 	return h == nil || h[side].fin
 }
 
-// after reports whether sequence number a is behind b; numbers wrap.
+// after reports whether sequence number a is later than b; numbers wrap.
 func after(a, b uint32) bool { return int32(a-b) > 0 }
 
-// Pass checks a frame that a side has sent, and notes what it tells. An error
-// is a violation after which nothing more is known.
+// Pass validates a frame that a side has sent, and updates the state. An error is a
+// protocol violation, after which the state is undefined.
 //
-// Frames of one session may overtake each other but for DATA: drivers make an ACK
-// while another of their threads sends. So the numbers of others than DATA are not
-// looked at, a window never shrinks, and an ACK may come after the session's end.
+// Within a session, only DATA frames are ordered: drivers build an ACK while
+// another of their threads sends. Therefore only the sequence numbers of DATA
+// frames are checked, a window never shrinks, and an ACK may arrive after the
+// session's end.
 func (s *State) Pass(from Side, h Header) error {
 	session := s.of(h.Session)
 	switch {
@@ -171,8 +172,8 @@ func (s *State) Send(id uint16, side Side, n int) (Header, error) {
 	return s.frame(id, side, Data, n)
 }
 
-// Take notes that a DATA frame of the other side has been used. With due the
-// ACK must be sent.
+// Take records that one of the peer's DATA frames was consumed. If due is true,
+// the caller must send ack.
 func (s *State) Take(id uint16, side Side) (ack Header, due bool) {
 	h := s.of(id)
 	if h == nil || h[side].fin {
@@ -186,7 +187,7 @@ func (s *State) Take(id uint16, side Side) (ack Header, due bool) {
 	return ack, err == nil
 }
 
-// Took is Take where this side is about to send DATA, which tells the other as well.
+// Took is like Take, for a side that is about to send DATA, which announces the window without an ACK.
 func (s *State) Took(id uint16, side Side) {
 	if h := s.of(id); h != nil {
 		h[side].taken++
@@ -202,7 +203,7 @@ func (s *State) Finish(id uint16, side Side) (Header, bool) {
 	return h, err == nil
 }
 
-// frame makes a frame of an end. It tells how much the end has taken.
+// frame builds a side's next frame, whose window reflects the frames that the side has consumed.
 func (s *State) frame(id uint16, side Side, f Flag, n int) (Header, error) {
 	h := Header{Flag: f, Session: id, Length: HeaderSize + n}
 	if session := s.of(id); session != nil {

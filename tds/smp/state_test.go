@@ -23,7 +23,7 @@ func TestRules(t *testing.T) {
 	syn := frame(Client, Syn, 0, 0, 4)
 	for name, c := range map[string]struct {
 		frames []sent
-		wrong  string // what the last one is refused for, "" if it is not
+		wrong  string // expected error for the last frame; "" if it is valid
 	}{
 		"a session from its begin to its end": {frames: []sent{
 			syn, frame(Client, Data, 0, 1, 4), frame(Server, Data, 0, 1, 5), frame(Server, Data, 0, 2, 5),
@@ -126,7 +126,7 @@ func TestHeaders(t *testing.T) {
 	}
 }
 
-// FuzzState feeds frames of both sides, as bytes, to the rules.
+// FuzzState feeds frames of both sides, as bytes, to a State.
 func FuzzState(f *testing.F) {
 	f.Add([]byte{0, 1, 0, 0, 4, 0, 8, 0, 1, 4, 1, 8, 0, 1, 4, 0, 4, 0, 0, 0, 1, 4, 0, 0, 0})
 	f.Fuzz(func(t *testing.T, b []byte) {

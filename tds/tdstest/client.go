@@ -14,27 +14,27 @@ import (
 // ErrNoLoginAck means that a login response has neither LOGINACK nor ERROR.
 var ErrNoLoginAck = errors.New("tdstest: login response without LOGINACK")
 
-// Client is one scripted connection to a server. It does no more than it is
-// told: each method is one step. It is for one goroutine, but for Attention,
-// which may be called while another one waits in Read.
+// Client is one scripted connection to a server. Each method performs one step
+// and nothing else. It is not safe for concurrent use, except that Attention may
+// be called while another goroutine waits in Read.
 type Client struct {
 	wire
-	// Version is what LOGIN7 asks for until the server answered, then what it
-	// answered.
+	// Version is the TDS version that LOGIN7 requests, and after the login the
+	// negotiated version.
 	Version tds.Version
 	// Transaction is the descriptor that requests carry. Read keeps it up to
 	// date.
 	Transaction uint64
 	// Login is the last login response.
 	Login Response
-	// Recovery makes the client one with session recovery.
+	// Recovery, if not nil, enables session recovery.
 	Recovery *Recovery
 
 	server tds.Greeted
 	closed bool
 }
 
-// ClientConfig is how Connect logs in.
+// ClientConfig holds the login settings for Connect.
 type ClientConfig struct {
 	Encryption tds.Encryption // PRELOGIN's ENCRYPTION
 	TLS        *tls.Config    // nil: a handshake fails
@@ -42,7 +42,7 @@ type ClientConfig struct {
 	Login      tds.Login7     // Version zero is 7.4, or 8.0 if Strict
 }
 
-// NewClient makes a client of a connection, on which nothing was sent yet.
+// NewClient returns a client for a connection on which nothing has been sent yet.
 func NewClient(c net.Conn) *Client {
 	return &Client{wire: newWire(c), server: tds.Greeted{Conn: c}, Version: tds.V74}
 }
@@ -56,8 +56,8 @@ func Dial(addr string) (*Client, error) {
 	return NewClient(c), nil
 }
 
-// Connect does all that comes before the first request. The error of a login
-// that the server refuses is a *tds.ServerError.
+// Connect runs the handshake and logs in. The error of a login that the server
+// refuses is a *tds.ServerError.
 func (c *Client) Connect(cfg ClientConfig) error {
 	h := tds.ClientHandshake{
 		Encryption: cfg.Encryption, Strict: cfg.Strict, TLS: cfg.TLS, Budget: handshakeBudget, Product: tds.ProductVersion{Major: 1},
@@ -87,7 +87,7 @@ func (c *Client) Connect(cfg ClientConfig) error {
 	return nil
 }
 
-// PreLogin sends a PRELOGIN and reads the answer.
+// PreLogin sends a PRELOGIN and reads the response.
 func (c *Client) PreLogin(p tds.PreLogin) (tds.PreLogin, error) {
 	if err := c.send(tds.PacketPreLogin, 0, p.Append(nil)); err != nil {
 		return tds.PreLogin{}, fmt.Errorf("prelogin: %w", err)
@@ -137,7 +137,7 @@ func (c *Client) Batch(text string, status tds.Status) error {
 	return c.send(tds.PacketSQLBatch, status, b.Append(nil, c.Version))
 }
 
-// RPC sends a request for a procedure; params are its parameters, laid out.
+// RPC sends a request for a procedure; params are its encoded parameters.
 func (c *Client) RPC(h tds.RPCHeader, params []byte, status tds.Status) error {
 	b := tds.AppendAllHeaders(nil, c.Transaction, c.Version)
 	return c.send(tds.PacketRPC, status, append(h.Append(b), params...))
@@ -149,7 +149,7 @@ func (c *Client) TransMgr(t tds.TransMgr) error {
 	return c.send(tds.PacketTransMgr, 0, t.Append(nil, c.Version))
 }
 
-// Attention asks the server to stop.
+// Attention asks the server to cancel the current request.
 func (c *Client) Attention() error {
 	_, err := c.conn.Write(tds.AppendAttention(nil))
 	return err
@@ -177,7 +177,7 @@ func (c *Client) Query(text string) (Response, error) {
 	return c.Read()
 }
 
-// follow notes what has changed, as the server says.
+// follow applies the changes that a response reports to the client's state.
 func (c *Client) follow(r Response) {
 	for _, t := range r.Tokens {
 		if t.Kind != tds.TokenEnvChange {
@@ -208,7 +208,7 @@ func (c *Client) Conn() net.Conn {
 	return c.conn
 }
 
-// Close closes the connection without a word.
+// Close closes the connection without sending anything.
 func (c *Client) Close() error {
 	if c.closed {
 		return nil

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// Deafen has all packets to a TCP socket vanish, while those from it go on, or lets
-// them through again.
+// Deafen drops all incoming packets of a TCP socket, or stops dropping them if deaf
+// is false. Outgoing packets are not affected.
 func Deafen(tb testing.TB, c net.Conn, deaf bool) {
 	tb.Helper()
 	raw, err := c.(*net.TCPConn).SyscallConn()

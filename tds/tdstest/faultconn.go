@@ -8,9 +8,9 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// FaultConn is a connection that misbehaves as its fields say. They are set
-// before use. Of what fails, both directions of the connection below are
-// closed, so that the peer sees it too.
+// FaultConn is a connection that injects the faults in its fields, which must be
+// set before use. A failure closes both directions of the underlying connection,
+// so that the peer sees it too.
 type FaultConn struct {
 	net.Conn
 	// CutReadAfter and CutWriteAfter close the connection after that many bytes;
@@ -18,8 +18,8 @@ type FaultConn struct {
 	CutReadAfter, CutWriteAfter int
 	// Dribble reads and writes one byte at a time.
 	Dribble bool
-	// ReadGate and WriteGate hold every Read or Write back until they are
-	// closed; nil is open.
+	// ReadGate and WriteGate block every Read or Write until they are closed; nil
+	// does not block.
 	ReadGate, WriteGate <-chan struct{}
 	// Alter is given every whole message written, its packet headers included,
 	// with its number from 0, and returns what is sent instead. Bytes that do
@@ -32,12 +32,12 @@ type FaultConn struct {
 	messages  int
 }
 
-// NewFaultConn wraps c; without more it behaves well.
+// NewFaultConn wraps c, with no faults enabled.
 func NewFaultConn(c net.Conn) *FaultConn {
 	return &FaultConn{Conn: c, CutReadAfter: -1, CutWriteAfter: -1, closed: make(chan struct{})}
 }
 
-// wait waits at a gate.
+// wait blocks until the gate opens or the connection is closed.
 func (f *FaultConn) wait(gate <-chan struct{}) error {
 	if gate == nil {
 		return nil
@@ -50,7 +50,7 @@ func (f *FaultConn) wait(gate <-chan struct{}) error {
 	}
 }
 
-// Read reads from the connection below, with the faults.
+// Read reads from the underlying connection, with the faults.
 func (f *FaultConn) Read(b []byte) (int, error) {
 	if err := f.wait(f.ReadGate); err != nil {
 		return 0, err
@@ -72,7 +72,7 @@ func (f *FaultConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Write writes to the connection below, with the faults.
+// Write writes to the underlying connection, with the faults.
 func (f *FaultConn) Write(b []byte) (int, error) {
 	if err := f.wait(f.WriteGate); err != nil {
 		return 0, err
@@ -96,8 +96,8 @@ func (f *FaultConn) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// messageSize returns the size of the message that b begins with; ok is false
-// if b ends first. What is not a packet is a message by itself.
+// messageSize returns the size of the message that b begins with; ok is false if
+// b ends first. Data that is not a TDS packet counts as one message.
 func messageSize(b []byte) (size int, ok bool) {
 	for at := 0; ; {
 		if len(b)-at < tds.HeaderSize {
@@ -142,7 +142,7 @@ func (f *FaultConn) write(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// Close closes the connection and wakes what waits at a gate.
+// Close closes the connection and wakes the calls that wait at a gate.
 func (f *FaultConn) Close() error {
 	f.closeOnce.Do(func() { close(f.closed) })
 	return f.Conn.Close()

@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// Withheld is for how long, on average of its processors, the machine has run others
-// while this process was ready to run. It is 0 on systems that do not say. Tests take
-// it off what they measure by the clock.
+// Withheld returns how long this process's threads have waited for a CPU, divided by
+// the number of CPUs. It is 0 on systems that do not report this. Tests subtract it
+// from wall-clock measurements.
 func Withheld() time.Duration {
 	var sum time.Duration
-	threads, _ := filepath.Glob("/proc/self/task/*/schedstat") // the pattern is right
+	threads, _ := filepath.Glob("/proc/self/task/*/schedstat") // cannot fail: the pattern is valid
 	for _, file := range threads {
 		text, err := os.ReadFile(file)
 		if err != nil {

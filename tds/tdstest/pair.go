@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Pair returns both ends of a TCP connection on loopback, which the test's end closes.
+// Pair returns both ends of a TCP connection on loopback. They are closed when the test ends.
 func Pair(t testing.TB) (a, b *net.TCPConn) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -8,27 +8,28 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Recovery is what a driver with session recovery keeps of its session. Given
-// to one client after the other, each goes on with the session of the one
-// before, as a driver does that finds its connection closed. The zero value
-// begins a session.
+// Recovery is the state that a driver keeps for session recovery. When it is
+// passed from one client to the next, each resumes the previous client's
+// session, as a driver does that finds its connection closed. The zero value
+// begins a new session.
 type Recovery struct {
-	// Java makes it that of Microsoft's driver for Java, which takes the states
-	// that a recovery login is answered with for those that the session began
-	// with. The one for .NET takes them for what has changed since.
+	// Java imitates Microsoft's JDBC driver, which treats the states in the response
+	// to a recovery login as the session's initial states. The .NET driver treats
+	// them as later changes.
 	Java bool
 	Data tds.RecoveryData
-	Told int // SESSIONSTATE tokens
+	Told int // number of SESSIONSTATE tokens received
 
 	begun bool
-	seq   map[byte]uint32 // of Data.Current's states
+	seq   map[byte]uint32 // sequence numbers of Data.Current's states
 	lost  map[byte]bool   // states that cannot be recovered
 }
 
-// ErrNoRecovery means that a server does not promise session recovery.
+// ErrNoRecovery means that a server did not acknowledge session recovery.
 var ErrNoRecovery = errors.New("tdstest: no acknowledgement of session recovery")
 
-// Recoverable is what the driver looks at when it finds the connection closed.
+// Recoverable reports whether every state can be recovered. A driver checks this when it
+// finds the connection closed.
 func (m *Recovery) Recoverable() bool {
 	for _, lost := range m.lost {
 		if lost {
@@ -38,7 +39,7 @@ func (m *Recovery) Recoverable() bool {
 	return true
 }
 
-// feature is what the next login asks with.
+// feature returns the session recovery feature for the next login.
 func (m *Recovery) feature() tds.Feature {
 	f := tds.Feature{ID: tds.FeatureSessionRecovery}
 	if m.begun {
@@ -47,13 +48,13 @@ func (m *Recovery) feature() tds.Feature {
 	return f
 }
 
-// begin reads the answer to a login.
+// begin processes a login response.
 func (m *Recovery) begin(r Response) error {
 	states, err := promised(r)
 	if err != nil {
 		return err
 	}
-	if !m.begun { // else they were heard already
+	if !m.begun { // otherwise the database, language and collation are already recorded
 		m.names(r, true)
 	}
 	m.lost = map[byte]bool{}
@@ -110,8 +111,8 @@ func (m *Recovery) names(r Response, initial bool) {
 	}
 }
 
-// hear notes what a response tells of the session. What drivers would
-// stumble over is an error.
+// hear records the session changes in a response. It returns an error for
+// anything that real drivers would mishandle.
 func (m *Recovery) hear(r Response) error {
 	for i, t := range r.Tokens {
 		switch {

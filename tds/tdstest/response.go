@@ -6,13 +6,13 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// Token is one token of a response, rows left out.
+// Token is one token of a response, other than a row.
 type Token struct {
 	Kind tds.Token
 	Body []byte // what follows the type byte and the length field
 }
 
-// Response is one message from a server, taken apart.
+// Response is one parsed message from a server.
 type Response struct {
 	Message tds.Message
 	Tokens  []Token
@@ -20,7 +20,7 @@ type Response struct {
 	version tds.Version
 }
 
-// collector is the Handler behind ParseResponse.
+// collector is the Handler that ParseResponse uses.
 type collector []Token
 
 func (c *collector) Token(t tds.Token, body []byte, _ int) error {
@@ -28,7 +28,7 @@ func (c *collector) Token(t tds.Token, body []byte, _ int) error {
 	return nil
 }
 
-// ParseResponse takes a server's message apart; v is the version agreed on.
+// ParseResponse parses a server's message; v is the negotiated version.
 func ParseResponse(m tds.Message, v tds.Version) (Response, error) {
 	var tokens collector
 	w := tds.Walker{Handler: &tokens}

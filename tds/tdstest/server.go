@@ -16,8 +16,8 @@ import (
 // script and closes the connection.
 type Step func(c *ServerConn) error
 
-// Script is what a server does on one connection, in order; at its end the
-// connection is closed.
+// Script lists the steps that a server runs on one connection, in order; at its
+// end the connection is closed.
 type Script []Step
 
 // Record is one message that a server received.
@@ -29,17 +29,17 @@ type Record struct {
 // Server is a scripted server. It does nothing that its scripts do not say.
 type Server struct {
 	tb       testing.TB
-	listener net.Listener // nil for one that only has pipes
+	listener net.Listener // nil for a server that only has pipes
 	scripts  []Script
 	running  sync.WaitGroup
 	stopped  chan struct{} // closed by Close
 	filter   atomic.Pointer[Filter]
 
 	mu      sync.Mutex
-	changed chan struct{} // closed and replaced when received or ended grows
+	changed chan struct{} // closed and replaced when records or ended grows
 	conns   map[net.Conn]struct{}
 	started int
-	ended   map[int]error // of scripts that have ended, by the number of their connection
+	ended   map[int]error // results of finished scripts, by connection number
 	records []Record
 	closed  bool
 }
@@ -52,9 +52,9 @@ type Filter func(c *ServerConn, m tds.Message) (handled bool, err error)
 func (s *Server) SetFilter(f Filter) { s.filter.Store(&f) }
 
 // NewServer starts a server on a loopback port. The n-th connection runs the
-// n-th script, those after the last one the last again. It stops when the test
-// ends; a script that failed by then fails the test, unless what it met is the
-// end of its connection or its error was fetched with Wait.
+// n-th script, and any further connections run the last script. The server stops
+// when the test ends; a script that failed by then fails the test, unless its
+// error only means that the connection ended, or was fetched with Wait.
 func NewServer(tb testing.TB, scripts ...Script) *Server {
 	tb.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -67,7 +67,7 @@ func NewServer(tb testing.TB, scripts ...Script) *Server {
 	return s
 }
 
-// NewPipeServer makes a server that listens nowhere: see Pipe.
+// NewPipeServer makes a server without a listener: see Pipe.
 func NewPipeServer(tb testing.TB, scripts ...Script) *Server { return newServer(tb, scripts) }
 
 func newServer(tb testing.TB, scripts []Script) *Server {
@@ -122,7 +122,7 @@ func (s *Server) serve(c net.Conn) {
 	})
 }
 
-// notify wakes those who wait for a change; s.mu is held.
+// notify wakes the goroutines that wait for a change; s.mu is held.
 func (s *Server) notify() {
 	close(s.changed)
 	s.changed = make(chan struct{})

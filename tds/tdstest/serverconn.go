@@ -9,15 +9,15 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// ErrScript means that a client sent something else than the script expects.
+// ErrScript means that a client sent a message that the script does not expect.
 var ErrScript = errors.New("tdstest: client left the script")
 
 // ServerConn is the server's end of one connection, as its script's steps see it.
 type ServerConn struct {
 	wire
-	Number  int         // from 0
-	Version tds.Version // of the login
-	Login   tds.Login7  // once received
+	Number  int         // connection number, from 0
+	Version tds.Version // TDS version of the login
+	Login   tds.Login7  // set once LOGIN7 has been received
 	Client  tds.PreLogin
 
 	server    *Server
@@ -69,9 +69,9 @@ func (c *ServerConn) Expect(typ tds.PacketType) (tds.Message, error) {
 // Reply sends tokens as one message.
 func (c *ServerConn) Reply(tokens []byte) error { return c.send(tds.PacketReply, 0, tokens) }
 
-// Handshake is how a scripted server begins a connection.
+// Handshake configures a scripted server's PRELOGIN response and TLS.
 type Handshake struct {
-	Encryption  tds.Encryption   // what PRELOGIN is answered with
+	Encryption  tds.Encryption   // ENCRYPTION value of the PRELOGIN response
 	Certificate *tls.Certificate // nil: no TLS
 	TLS         *tls.Config      // instead of Certificate
 	Strict      bool             // TLS first

@@ -7,7 +7,7 @@ import (
 	"sluice.internal/sluice.git/tds"
 )
 
-// LoginTokens is the answer to a login that succeeds, in the order that SQL
+// LoginTokens returns the response to a successful login, in the order that SQL
 // Server uses (MS-TDS 4.3), without the final DONE.
 func LoginTokens(l tds.Login7) []byte {
 	db := l.Database
@@ -47,10 +47,10 @@ func LoginFail(e tds.ServerError) Step {
 	}
 }
 
-// Answer makes the tokens that answer a request.
+// Answer builds the tokens of the response to a request.
 type Answer func(c *ServerConn, m tds.Message) []byte
 
-// DoneAnswer answers with a DONE that says nothing more.
+// DoneAnswer responds with only an empty DONE.
 func DoneAnswer(c *ServerConn, _ tds.Message) []byte { return tds.Done{}.Append(nil, c.Version) }
 
 // ErrorAnswer answers with an ERROR and a DONE.
@@ -71,9 +71,9 @@ func IntRows(values ...int32) Answer {
 	}
 }
 
-// Expect reads one request of the type and answers it. A request with the
-// reset bit gets the acknowledgement of the reset in front. A nil answer
-// leaves the request unanswered.
+// Expect reads one request of the type and answers it. If the request has the
+// reset bit, the response begins by acknowledging the reset. A nil answer leaves
+// the request unanswered.
 func Expect(typ tds.PacketType, answer Answer) Step {
 	return func(c *ServerConn) error {
 		m, err := c.Expect(typ)
@@ -84,7 +84,7 @@ func Expect(typ tds.PacketType, answer Answer) Step {
 	}
 }
 
-// answer replies to a request, a reset acknowledged first.
+// answer responds to a request. It first acknowledges a reset, if one was requested.
 func (c *ServerConn) answer(m tds.Message, answer Answer) error {
 	var b []byte
 	if m.Status&(tds.StatusReset|tds.StatusResetSkipTran) != 0 {
@@ -93,9 +93,9 @@ func (c *ServerConn) answer(m tds.Message, answer Answer) error {
 	return c.Reply(append(b, answer(c, m)...))
 }
 
-// Serve answers requests by their type until the client closes. An attention
-// is acknowledged unless answers has something for it; a type that answers
-// does not have is an error.
+// Serve answers requests by their type until the client closes. An attention is
+// acknowledged unless answers has an entry for it; any other type without an
+// entry is an error.
 func Serve(answers map[tds.PacketType]Answer) Step {
 	return func(c *ServerConn) error {
 		for {
@@ -128,7 +128,7 @@ func AcknowledgeAttention(c *ServerConn) error {
 	return c.Reply(tds.Done{Status: tds.DoneAttention, CurCmd: tds.CurCmdNone}.Append(nil, c.Version))
 }
 
-// Send sends tokens as one message, unasked.
+// Send sends tokens as one message, without waiting for a request.
 func Send(tokens []byte) Step { return func(c *ServerConn) error { return c.Reply(tokens) } }
 
 // SendRaw sends bytes as they are, such as half a message or garbage.
@@ -139,8 +139,8 @@ func SendRaw(b []byte) Step {
 	}
 }
 
-// WaitFor holds the script until ch is closed or receives. When the server is
-// closed it is held no longer.
+// WaitFor blocks the script until ch is closed or delivers a value, or the
+// server is closed.
 func WaitFor(ch <-chan struct{}) Step {
 	return func(c *ServerConn) error {
 		select {

@@ -29,7 +29,7 @@ func TestHandshakes(t *testing.T) {
 		name      string
 		client    tds.Encryption
 		server    Handshake
-		encrypted bool // after the login
+		encrypted bool // whether traffic after the login is encrypted
 		err       error
 	}{
 		{"plain", tds.EncryptNotSupported, Handshake{Encryption: tds.EncryptNotSupported}, false, nil},
@@ -174,8 +174,8 @@ func TestAttention(t *testing.T) {
 	}
 }
 
-// The second connection runs the second script, and a script that the client
-// leaves says so.
+// The second connection runs the second script, and a script fails if the client
+// deviates from it.
 func TestScriptsByConnection(t *testing.T) {
 	s := NewServer(t, Script{Hangup}, Script{plain(), LoginOK(), Expect(tds.PacketRPC, DoneAnswer)})
 	first, err := Dial(s.Addr())

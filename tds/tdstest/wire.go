@@ -13,10 +13,10 @@ const (
 	handshakeBudget = 256 << 10
 )
 
-// wire is one end of a connection: messages over plain TCP, TLS, or TLS for a
-// while.
+// wire is one end of a connection: messages over plain TCP, TLS, or TLS for the
+// login only.
 type wire struct {
-	raw        net.Conn // as it came
+	raw        net.Conn // the original connection
 	conn       net.Conn // raw or the TLS connection over it
 	packetSize int
 	spid       uint16

@@ -1,4 +1,4 @@
-// Package testcert makes certificates for servers that stand in for others.
+// Package testcert creates certificates for test servers and emulators.
 package testcert
 
 import (
@@ -32,9 +32,9 @@ func New(names ...string) (tls.Certificate, error) {
 	}, tls.Certificate{})
 }
 
-// Sign returns a certificate of that form, signed by another one; the zero value has it
-// sign itself. Where the form does not say, it has a serial number at random and
-// is valid now and for a year.
+// Sign returns a certificate from the template form, signed with by, or self-signed if
+// by is the zero value. Unless the template sets them, the serial number is random and
+// the certificate is valid now and for a year.
 func Sign(form x509.Certificate, by tls.Certificate) (tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -43,8 +43,8 @@ func Sign(form x509.Certificate, by tls.Certificate) (tls.Certificate, error) {
 	return sign(form, key, by)
 }
 
-// SQLServer returns a certificate as SQL Server makes it for itself: with an RSA key, and
-// of no name.
+// SQLServer returns a certificate like SQL Server's self-signed fallback, with an RSA key
+// and no host name.
 func SQLServer(serial int64) (tls.Certificate, error) {
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
@@ -81,7 +81,7 @@ func sign(form x509.Certificate, key crypto.Signer, by tls.Certificate) (tls.Cer
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}, nil
 }
 
-// Revoke returns a revocation list of by, as DER: of that form, with these serial numbers.
+// Revoke returns a DER revocation list of the serial numbers, from the template form and signed with by.
 func Revoke(form x509.RevocationList, by tls.Certificate, serials ...int64) ([]byte, error) {
 	form.Number = big.NewInt(1)
 	form.ThisUpdate = time.Now().Add(-time.Hour)
