@@ -8,7 +8,7 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// watcher follows every change of the servers' counts, with its time.
+// watcher records every change of the servers' connection and session counts, with its time.
 type watcher struct {
 	load   *demand
 	series *series
@@ -20,7 +20,7 @@ type watcher struct {
 	normal  string // the healthy ledger state; empty: not known yet
 }
 
-// witness follows one server. The limit applies to each server of a bucket.
+// witness tracks the connection counts of one server. The limit applies to each server of a bucket.
 type witness struct {
 	*rig.Witness
 	name string

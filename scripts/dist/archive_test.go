@@ -62,7 +62,7 @@ func TestWindowsArchive(t *testing.T) {
 	checkLinks(t, files, "")
 }
 
-// The second release has other temporary folders, other file times and another time zone.
+// The two builds differ in their temporary folders, file times and time zone.
 func TestArchivesAreReproducible(t *testing.T) {
 	first, firstBinary := testRelease(t)
 	second, secondBinary := testRelease(t)

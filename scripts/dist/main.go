@@ -20,16 +20,16 @@ import (
 	"time"
 )
 
-// release is one version, made from the repository at root into the folder to.
+// release describes the build of one version: root is the repository, and to is the output folder.
 type release struct {
 	root, to, work string
 	version        string
-	time           time.Time   // of every file in it
+	time           time.Time   // modification time of every packaged file
 	manual         [][2]string // see stageManual
 	sbom           bool        // whether to write bills of materials
 }
 
-// target is what a binary runs on, as Go names it.
+// target is a platform: GOOS and GOARCH.
 type target struct{ os, arch string }
 
 func (t target) binaryName() string {
@@ -204,7 +204,7 @@ func (r release) make(t target) error {
 	return nil
 }
 
-// materials lists the modules that a binary is built of.
+// materials writes a bill of materials, which lists the modules in a binary.
 func (r release) materials(binary, file string) error {
 	cmd := exec.Command("go", "tool", "cyclonedx-gomod", "bin", "-json", "-std", "-noserial", "-notimestamp", "-version", r.version, "-output", filepath.Join(r.to, file), binary)
 	out, err := cmd.CombinedOutput()

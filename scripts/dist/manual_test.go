@@ -35,7 +35,7 @@ func testRelease(t *testing.T) (r release, binary string) {
 	return r, filepath.Join(r.work, "sluice")
 }
 
-// checkLinks checks the pages among some files, which are given by name.
+// checkLinks checks the links of the Markdown pages in files, which is keyed by file name.
 func checkLinks(t *testing.T, files map[string]string, root string) {
 	t.Helper()
 	target, links := regexp.MustCompile(`(?:\]\(|(?:src|href)=")([^)"#:\s]+)[)"#]`), 0

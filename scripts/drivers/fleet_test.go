@@ -21,7 +21,7 @@ import (
 // driver is a driver suite whose clients keep running while nodes restart.
 type driver struct {
 	suite string
-	needs []string // programs
+	needs []string // programs that must be installed
 	// recovers means that the driver reconnects without an error for the application.
 	recovers bool
 }
@@ -49,7 +49,7 @@ const (
 func TestProgramRestartsReachNoApplication(t *testing.T) {
 	t.Parallel() // waits most of the time
 	judgeFleet(t, syscall.SIGTERM, func(f *fleet, suite string, crossed int) int {
-		if suite == "jdbc" { // connections that did not pause while their node drained
+		if suite == "jdbc" { // allow for connections that were never idle while their node drained
 			crossed += fleetClients * f.unpaused
 		}
 		return crossed
@@ -81,7 +81,7 @@ func TestProgramKilledNodesCostRequestsUnderWay(t *testing.T) {
 		if suite == "jdbc" {
 			return fleetClients * f.ended
 		}
-		return crossed + f.ended // one per killed node
+		return crossed + f.ended // allow one error per killed node
 	})
 }
 
@@ -125,7 +125,7 @@ func fleetRounds(t *testing.T) int {
 func (f *fleet) run(rounds int, end syscall.Signal) (told map[string]*counts, crossed int) {
 	f.t.Helper()
 	told = map[string]*counts{}
-	ends := float64(2 * rounds * fleetClients) // clients that leave a node may come to the next one
+	ends := float64(2 * rounds * fleetClients) // clients that leave a node may move to the next node to restart
 	late := lateness(f.t.Context(), func() {
 		for left := rounds; left > 0; {
 			left -= f.lap(told, left, end)
@@ -158,9 +158,9 @@ func lateness(ctx context.Context, f func()) time.Duration {
 	return sum / time.Duration(n)
 }
 
-// counts are what the clients of a driver have seen.
+// counts holds the request and error totals of a driver's clients.
 type counts struct {
-	requests, busy, idle int // errors of busy and of idle clients
+	requests, busy, idle int // busy and idle count the errors of each kind of client
 	texts                string
 }
 
@@ -170,7 +170,7 @@ func (c *counts) String() string {
 
 var toldBySuite = regexp.MustCompile(`fleet/clients\tbusy: (\d+) requests, (\d+) errors; idle: (\d+) requests, (\d+) errors(.*)`)
 
-// add adds what a suite has printed.
+// add parses a suite's output and adds its totals.
 func (c *counts) add(out []byte) error {
 	m := toldBySuite.FindSubmatch(out)
 	if m == nil {
@@ -178,7 +178,7 @@ func (c *counts) add(out []byte) error {
 	}
 	var n [4]int
 	for i := range n {
-		n[i], _ = strconv.Atoi(string(m[i+1])) // the expression has digits only
+		n[i], _ = strconv.Atoi(string(m[i+1])) // the pattern matches only digits
 	}
 	c.requests, c.busy, c.idle = c.requests+n[0]+n[2], c.busy+n[1], c.idle+n[3]
 	c.texts += string(m[5])
@@ -190,7 +190,7 @@ type fleet struct {
 	cluster *rig.Cluster
 	drivers []driver
 	drain   time.Duration
-	env     []string // of the drivers' programs
+	env     []string // environment of the drivers' programs
 	ended   int      // number of node terminations
 	// unpaused counts the drains that had to close connections in use.
 	unpaused int
@@ -261,8 +261,8 @@ func missing(programs []string) string {
 	return ""
 }
 
-// lap runs the clients of all drivers during at most that many rolling restarts, which stop nodes
-// with the signal end. It returns the number of rounds completed.
+// lap runs the clients of all drivers during up to rounds rolling restarts, which stop nodes with
+// the signal end. It returns the number of rounds completed.
 func (f *fleet) lap(told map[string]*counts, rounds int, end syscall.Signal) (done int) {
 	f.t.Helper()
 	folder := f.t.TempDir()

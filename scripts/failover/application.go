@@ -15,7 +15,7 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// Clients of an application. The busy ones are numbered first.
+// Number of clients in an application. The busy clients are numbered first.
 const (
 	busyClients = 4
 	idleClients = 4

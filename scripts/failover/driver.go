@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// endpoint is what an application's connection string names.
+// endpoint is the server address in an application's connection string.
 type endpoint struct {
 	host        string
 	port        int    // unused with an instance

@@ -20,7 +20,7 @@ type kind struct {
 	window time.Duration
 	// prepare adapts the servers and s.endpoint before any client connects; may be nil.
 	prepare func(s *site) error
-	// fail runs the failover, in which no server is the primary for the time gap.
+	// fail runs the failover. gap is how long neither server is the primary.
 	fail func(ctx context.Context, s *site, gap time.Duration) error
 }
 

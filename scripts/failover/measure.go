@@ -34,8 +34,8 @@ type bench struct {
 // retry interval fits all of them.
 func gapOf(round int) time.Duration { return time.Second + time.Duration(round)*770*time.Millisecond }
 
-// measure runs every planned kind for that many rounds and the others once, with
-// at most parallel rounds at a time.
+// measure runs each kind of planned failover for planned rounds, and the other
+// kinds once. At most parallel rounds run at a time.
 func (b *bench) measure(ctx context.Context, kinds []kind, planned, parallel int) (r report, err error) {
 	type job struct {
 		rows  []comparison

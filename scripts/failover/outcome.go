@@ -21,7 +21,7 @@ type request struct {
 	reply
 }
 
-// history is what the clients of a trial saw.
+// history holds the results of all requests in a trial.
 type history struct {
 	oldPrimary, newPrimary string
 	promoted               time.Time // when the new primary became available

@@ -18,7 +18,7 @@ const tolerance = 100 * time.Millisecond
 // rounds are the outcomes of the repetitions of one trial.
 type rounds []outcome
 
-// median is the upper median, so that never is not averaged.
+// median is the upper median, so that the sentinel value never is not averaged.
 func (r rounds) median(of func(outcome) time.Duration) time.Duration {
 	var all []time.Duration
 	for _, o := range r {
@@ -67,7 +67,7 @@ func (c comparison) verdict() (missed []string) {
 // report is the results page.
 type report struct {
 	stamp       publish.Stamp
-	comparisons []comparison // those of one kind are adjacent
+	comparisons []comparison // grouped by kind
 	skipped     []string
 }
 

@@ -10,7 +10,7 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// database is that of the rig's first bucket.
+// database is the database of the rig's first bucket.
 const database = "app1"
 
 // loginTime is how long the servers take for a login.
@@ -23,7 +23,7 @@ type site struct {
 	pair     *rig.Pair
 	dns      *rig.DNS // nil: the servers are known by address
 	browser  *rig.Browser
-	endpoint endpoint      // of the servers
+	endpoint endpoint      // address of the servers
 	node     *rig.Launcher // nil: a direct connection
 	closers  []func() error
 }

@@ -37,7 +37,7 @@ const (
 type trial struct {
 	kind       kind
 	driver     driver
-	command    []string // of the driver's program
+	command    []string // command line of the driver's program
 	sluice     string   // the node's binary; empty: a direct connection
 	gap        time.Duration
 	mirrorPort int           // 0: any free port
@@ -119,7 +119,7 @@ func (t *trial) run(ctx context.Context) (outcome, error) {
 	return h.outcome(), errors.Join(err, errors.Join(failed[:]...), ctx.Err())
 }
 
-// keepWriting is one busy client. It repeats no write: each is a new one.
+// keepWriting runs one busy client. It never retries a write.
 func (t *trial) keepWriting(ctx context.Context, client int, newPrimary string, recovered *atomic.Int32) (writes []request, err error) {
 	streak := 0
 	for wait := pause * time.Duration(client) / busyClients; rig.Sleep(ctx, wait); wait = pause {

@@ -13,7 +13,7 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// patience only turns a hang into a failure.
+// patience is a generous timeout, whose only purpose is to turn a hang into a failure.
 const patience = 3 * time.Minute
 
 // user is an account with tickets.
@@ -43,7 +43,7 @@ func (s *site) withNewTickets(t *testing.T, account string) user {
 func (s *site) withShortTicket(t *testing.T, account string, lifetime time.Duration) (u user, validUntil, expiredBy time.Time, err error) {
 	t.Helper()
 	u = user{account, s.Login(t, account)}
-	validUntil = time.Now().Add(lifetime - time.Second) // tickets have whole seconds
+	validUntil = time.Now().Add(lifetime - time.Second) // ticket times are in whole seconds
 	_, err = u.tickets.Token(s.spn, realmtest.TokenOptions{Lifetime: lifetime})
 	return u, validUntil, time.Now().Add(lifetime + time.Second), err
 }

@@ -18,7 +18,7 @@ const driverLogins = 10
 // driver is a suite in scripts/drivers.
 type driver struct {
 	suite string
-	needs string // a shell command that succeeds if it is installed
+	needs string // a shell command that succeeds if the driver is installed
 }
 
 var (
@@ -106,11 +106,11 @@ func testPooledDrivers(t *testing.T, d *domain, mode string) {
 	})
 }
 
-// A busy pool logs in no more, so the node never sees a newer ticket.
+// A busy pool makes no new logins, so the node never sees a newer ticket.
 func testBusyPoolAtExpiry(t *testing.T, d *domain) {
 	sqlClient.require(t)
 	s := d.poolingSite(t, transaction)
-	s.Settings["recovery.key"] = "MDEyMzQ1Njc4OWFiY2RlZg==" // for the one idle connection
+	s.Settings["recovery.key"] = "MDEyMzQ1Njc4OWFiY2RlZg==" // lets the one idle connection recover its session
 	s.start(t)
 	for lifetime := 12 * time.Second; lifetime < patience; lifetime *= 2 {
 		u, validUntil, expiredBy, ticketErr := s.withShortTicket(t, s.newUser(t).account, lifetime)

@@ -95,7 +95,7 @@ func rejectLogin(h *tds.ServerHandshake, c net.Conn) {
 		return
 	}
 	l, err := tds.ReadLogin7(g.Login, nil, tds.MaxLogin7Payload)
-	if err != nil { // the node's probe sends none
+	if err != nil { // the node's probe sends no LOGIN7
 		return
 	}
 	e := tds.ServerError{Number: 18456, Class: 14, State: 1, Text: "SQL login"}

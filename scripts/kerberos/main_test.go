@@ -93,7 +93,7 @@ func runInNamespace(t *testing.T) {
 
 	self, err := os.Executable()
 	check(t, err)
-	run := flag.Lookup("test.run").Value.String() // it may select subtests
+	run := flag.Lookup("test.run").Value.String() // the pattern may select subtests
 	cmd := isolated(self, "-test.v", "-test.parallel=4", "-test.timeout=15m", "-test.run="+run)
 	cmd.Env = append(cmd.Environ(), binaryVariable+"="+binary)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

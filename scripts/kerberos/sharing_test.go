@@ -95,7 +95,7 @@ func testManyClients(t *testing.T, d *domain, mode string) {
 	testwait.Pause(t.Context(), time.Until(expired))
 
 	if lapsing.stay {
-		// Its clients stay connected until the account has no connection left.
+		// The expired account's clients stay connected until it has no connection left.
 		s.primary.KillAll()
 		for _, c := range lapsing.clients {
 			_ = c.Conn().SetDeadline(time.Now().Add(patience))
@@ -158,7 +158,7 @@ func testKDCOutage(t *testing.T, d *domain, mode string) {
 		wantRefusal(t, "a login while the KDC is down", s.visit(newcomer, newcomer.loginName()), cause)
 		allAreServed()
 	}
-	// Another login of the same account cannot be verified, and must not cost it its connections.
+	// Another login of the same account cannot be verified, and must not close the account's connections.
 	wantRefusal(t, "a second login while the KDC is down", s.visit(connected, connected.loginName()), cause)
 	allAreServed()
 

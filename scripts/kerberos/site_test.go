@@ -27,7 +27,7 @@ const (
 // namespace has no other listeners, and the kernel's ephemeral ports are higher.
 const (
 	maxSites  = 30
-	relayPort = 1433 // of the node without a keytab, whose SPN belongs to the servers' account
+	relayPort = 1433 // port of the node without a keytab, whose SPN belongs to the servers' account
 )
 
 type sitePorts struct {
@@ -80,7 +80,7 @@ func spn(host string, port int) string { return fmt.Sprintf("MSSQLSvc/%s:%d", ho
 type site struct {
 	*domain
 	*rig.Launcher
-	spn              string // of the node
+	spn              string // the node's service principal name
 	primary, replica *sandbox.Server
 	// suffix is appended to the login name of new server sessions.
 	suffix atomic.Pointer[string]

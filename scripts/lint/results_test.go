@@ -13,12 +13,13 @@ import (
 // The last two alternatives are from the summary of scripts/chaos.
 var failureMark = regexp.MustCompile(`\b(FAIL|FAILED|BROKE)\b|"passed": *false|, [1-9]\d* violations,|, [1-9]\d* runs that broke`)
 
-// acceptedVerdicts are all that a column of verdicts may contain. A missed speed goal is not a failure.
+// acceptedVerdicts are the only values that a column of verdicts may contain. A missed speed goal is not
+// a failure.
 var acceptedVerdicts = []string{"passed", "pass", "slower"}
 
 // failedLines returns the numbers of the lines that report a failure.
 func failedLines(text string) (numbers []int) {
-	column := -1 // of the current table's verdicts
+	column := -1 // index of the current table's verdict column
 	for i, line := range strings.Split(text, "\n") {
 		cells := strings.Split(line, "|")
 		for j, cell := range cells {

@@ -206,7 +206,7 @@ var sources = sync.OnceValues(func() (map[string][]*ast.File, error) {
 	return all, err
 })
 
-// files has the positions of sources.
+// files is the file set for positions in sources.
 var files = token.NewFileSet()
 
 func sourcesByFolder(t *testing.T) map[string][]*ast.File {

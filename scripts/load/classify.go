@@ -15,28 +15,28 @@ import (
 	"sluice.internal/sluice.git/actors/refusal"
 )
 
-// Class is the kind of error a client met.
+// Class is the kind of error a client received.
 type Class string
 
 // Classes of errors.
 const (
-	Busy    Class = "busy"    // refused because there is no capacity: a documented number of the node
-	Refused Class = "refused" // another documented number of the node
+	Busy    Class = "busy"    // a documented Sluice error that reports a lack of capacity
+	Refused Class = "refused" // any other documented Sluice error
 	SQL     Class = "sql"     // an error of the SQL server
-	Network Class = "network" // refused, closed or without an answer in time
+	Network Class = "network" // the connection was refused, was closed or timed out
 	Other   Class = "other"
 )
 
-// Failure is an error as it is counted: one for each number, or text, and kind
-// of operation.
+// Failure is the key by which errors are counted: the error's number or text,
+// and the kind of operation.
 type Failure struct {
 	Class  Class  `json:"class"`
-	Number int32  `json:"number,omitempty"` // of the first error the server sent; 0: none
+	Number int32  `json:"number,omitempty"` // number of the first error the server sent; 0: none
 	Text   string `json:"text"`
 	Kind   Kind   `json:"kind"`
 }
 
-// ErrWrong means that a client did not get what it had written.
+// ErrWrong means that a client did not read back the data that it had written.
 var ErrWrong = errors.New("wrong answer")
 
 // classify classifies an error. Its text is short, and identical for the same cause except in SQL
@@ -71,7 +71,7 @@ func OfNetwork(err error) (text string, ok bool) {
 	}
 	for _, s := range []string{"EOF", "connection reset", "broken pipe"} {
 		if strings.Contains(err.Error(), s) {
-			return connectionClosed, true // the driver does not always wrap
+			return connectionClosed, true // the driver does not always wrap the underlying error
 		}
 	}
 	return "", false

@@ -12,14 +12,14 @@ import (
 // belongs to one goroutine.
 type client struct {
 	run    *Run
-	index  int // among the clients of the run
+	index  int // position among the clients of the run
 	bucket int
 	row    int
 	rng    *rand.Rand
 	value  rowValue
 
 	conn    *sql.Conn // nil: not connected
-	expires time.Time // of the connection; zero: never
+	expires time.Time // when to replace the connection; zero: never
 	handles handles
 }
 
@@ -29,8 +29,7 @@ const (
 	retryMost  = 800 * time.Millisecond
 )
 
-// live runs the client until ctx ends. An operation that has begun is not cut
-// short by that.
+// live runs the client until ctx ends. An operation in progress still completes.
 func (c *client) live(ctx context.Context) {
 	defer c.disconnect()
 	start := c.run.start.Add(c.run.config.RampUp * time.Duration(c.index) / time.Duration(c.run.config.Clients))
@@ -118,7 +117,7 @@ func (c *client) disconnect() {
 	c.run.record.connected(c.bucket, -1)
 }
 
-// operate runs one operation that was scheduled for the time meant.
+// operate runs one operation. meant is its scheduled start.
 func (c *client) operate(ctx context.Context, meant time.Time) {
 	limit := c.run.config.OperationTimeout + c.run.config.Hold
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// ErrConfig means that a run cannot be made as it is configured.
+// ErrConfig means that a run's configuration is invalid.
 var ErrConfig = errors.New("load: invalid configuration")
 
 // Bucket is a database that clients use.
@@ -15,12 +15,12 @@ type Bucket struct {
 	Weight   float64 `json:"weight"` // share of the clients, relative to the others'
 }
 
-// Target is where clients connect to.
+// Target is the server or proxy that clients connect to.
 type Target struct {
 	Addr           string // host:port
 	User, Password string
 	Params         map[string]string // additional connection string parameters
-	DialTimeout    time.Duration     // of the TCP connect; 0: 5 s
+	DialTimeout    time.Duration     // TCP connect timeout; 0: 5 s
 }
 
 // Config describes a run.
@@ -38,8 +38,8 @@ type Config struct {
 	// ConnectionTime is how long a client uses a connection before it reconnects, with 20% jitter; 0:
 	// until the connection fails.
 	ConnectionTime time.Duration `json:"connection_time_ns"`
-	RampUp         time.Duration `json:"ramp_up_ns"`  // over which clients start evenly
-	Duration       time.Duration `json:"duration_ns"` // of everything, ramp-up included
+	RampUp         time.Duration `json:"ramp_up_ns"`  // period over which clients start evenly
+	Duration       time.Duration `json:"duration_ns"` // total run time, including the ramp-up
 	MaxOperations  int64         `json:"max_operations"`
 	// Hold is how long a transaction stays open between its first and last statements. Such
 	// transactions write nothing, so that other clients wait only for the pool and not for locks.
@@ -48,10 +48,10 @@ type Config struct {
 	OperationTimeout time.Duration `json:"operation_timeout_ns"`
 	// OnConnect is sent first on each connection; empty: nothing.
 	OnConnect string `json:"on_connect,omitempty"`
-	// FirstRow is the row of the first client. Runs at the same time need rows
-	// of their own.
+	// FirstRow is the row of the first client. Concurrent runs need rows of their
+	// own.
 	FirstRow int           `json:"first_row"`
-	Tick     time.Duration `json:"tick_ns"` // of the time series
+	Tick     time.Duration `json:"tick_ns"` // sampling interval of the time series
 	Seed     uint64        `json:"seed"`
 }
 

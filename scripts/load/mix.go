@@ -12,8 +12,8 @@ type Kind string
 const (
 	Connect     Kind = "connect"
 	Simple      Kind = "simple"      // a batch of plain text
-	ExecuteSQL  Kind = "executesql"  // the same with parameters, by sp_executesql
-	Prepared    Kind = "prepared"    // the same with a handle, by sp_prepare and sp_execute
+	ExecuteSQL  Kind = "executesql"  // like Simple, with parameters, through sp_executesql
+	Prepared    Kind = "prepared"    // like Simple, with a handle, through sp_prepare and sp_execute
 	Transaction Kind = "transaction" // begin, read, write, read, commit or roll back
 	Procedure   Kind = "procedure"   // a stored procedure with an output parameter
 	DDL         Kind = "ddl"         // create, fill, read and drop a table

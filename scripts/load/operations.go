@@ -101,7 +101,7 @@ const (
 	writeText = "UPDATE " + tableName + " SET v = @v WHERE id = @id"
 )
 
-// executeSQL does what prepared does without a handle.
+// executeSQL reads or writes the client's row through sp_executesql, without a handle.
 func (c *client) executeSQL(ctx context.Context) error {
 	if c.value.known && c.rng.IntN(writeOneIn) == 0 {
 		v := c.rng.Int64()
@@ -139,7 +139,7 @@ func (c *client) procedure(ctx context.Context) error {
 	return orElse(err, c.wrote(v, nil))
 }
 
-// orElse returns the first of two errors.
+// orElse returns the first non-nil error.
 func orElse(a, b error) error {
 	if a != nil {
 		return a

@@ -31,7 +31,7 @@ func (c *client) prepared(ctx context.Context) error {
 	return c.scan(c.conn.QueryRowContext(ctx, "sp_execute", c.handles.read, token, int32(c.row)), token)
 }
 
-// prepare makes sure that the connection has a statement.
+// prepare prepares a statement on the connection, unless it already has a handle.
 func (c *client) prepare(ctx context.Context, handle *int32, params, text string) (err error) {
 	if *handle == 0 {
 		*handle, err = Prepare(ctx, c.conn, params, text)
@@ -39,7 +39,7 @@ func (c *client) prepare(ctx context.Context, handle *int32, params, text string
 	return err
 }
 
-// Prepare returns a connection's handle of a statement, by sp_prepare.
+// Prepare calls sp_prepare on the connection and returns the statement's handle.
 func Prepare(ctx context.Context, conn *sql.Conn, params, text string) (int32, error) {
 	var got sql.NullInt32
 	_, err := conn.ExecContext(ctx, "sp_prepare", sql.Named("handle", sql.Out{Dest: &got}),

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Progress is one line about how a run is going.
+// Progress returns a one-line status of the run.
 func (r *Run) Progress(p Point) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%5.0fs  clients %d/%d  ops/s %.0f  p50 %s  p99 %s", p.At, p.Clients, r.config.Clients,

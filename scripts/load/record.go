@@ -44,7 +44,7 @@ const maxFailures = 200
 // maxWrong bounds the wrong answers whose text is kept.
 const maxWrong = 20
 
-// recorder collects what clients report. Its methods may be called from any
+// recorder collects the clients' results. Its methods may be called from any
 // goroutine.
 type recorder struct {
 	mu       sync.Mutex
@@ -95,7 +95,7 @@ func (r *recorder) done(c *client, kind Kind, meant, start, end time.Time, err e
 	}
 	t.count++
 	response := micros(end.Sub(meant))
-	// Values are within the bounds of the histogram, so that these cannot fail.
+	// Values are within the bounds of the histogram, so that these calls cannot fail.
 	_ = t.response.RecordValue(response)
 	_ = t.service.RecordValue(micros(end.Sub(start)))
 	if kind == Connect {
@@ -134,7 +134,7 @@ func (r *recorder) failed(t *tally, kind Kind, at time.Time, err error) {
 	r.failures[f].last = at
 }
 
-// endTick returns what happened since the tick before.
+// endTick returns the measurements since the previous tick.
 func (r *recorder) endTick(at time.Duration) Point {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -14,7 +14,7 @@ type Result struct {
 	Started    time.Time       `json:"started"`
 	Seconds    float64         `json:"seconds"`
 	Config     Config          `json:"config"`
-	Operations int64           `json:"operations"` // that succeeded
+	Operations int64           `json:"operations"` // successful operations
 	PerSecond  float64         `json:"per_second"`
 	Errors     int64           `json:"errors"`
 	Wrong      int64           `json:"wrong"`
@@ -62,7 +62,7 @@ type WrongAnswer struct {
 	Text string    `json:"text"`
 }
 
-// BucketResult is how one bucket was used.
+// BucketResult holds the results for one bucket.
 type BucketResult struct {
 	Database   string `json:"database"`
 	Clients    int    `json:"clients"`
@@ -70,7 +70,7 @@ type BucketResult struct {
 	PerClient  Spread `json:"operations_per_client"`
 }
 
-// Spread is how operations are spread over clients.
+// Spread describes the distribution of operations among clients.
 type Spread struct {
 	Clients  int   `json:"clients"`
 	Unserved int   `json:"unserved"` // clients that completed no operation
@@ -94,7 +94,7 @@ type Point struct {
 	Held       []int   `json:"held"`    // connections, by bucket
 }
 
-// result makes a result of what was recorded up to end.
+// result summarizes the measurements up to end.
 func (r *Run) result(end time.Time) Result {
 	tallies, wrong, clients, buckets := r.record.copies()
 	res := Result{Started: r.start, Seconds: end.Sub(r.start).Seconds(), Config: r.config, WrongOnes: wrong, Series: r.Series()}

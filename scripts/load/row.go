@@ -13,14 +13,14 @@ const lateWrite = 10 * time.Second
 // that is read.
 type rowValue struct {
 	known bool
-	value int64           // of the last write that was answered
-	maybe []possibleValue // writes without an answer
+	value int64           // value of the last acknowledged write
+	maybe []possibleValue // unacknowledged writes
 }
 
 // possibleValue is the value of an unacknowledged write.
 type possibleValue struct {
 	value int64
-	until time.Time // zero: until a later write is answered
+	until time.Time // zero: until a later write is acknowledged
 }
 
 // wrote records an acknowledged write.

@@ -14,13 +14,13 @@ import (
 type Run struct {
 	config  Config
 	homes   []int     // bucket of each client
-	handles []*sql.DB // of each bucket
+	handles []*sql.DB // database handle of each bucket
 	record  *recorder
 	start   time.Time
 
-	started atomic.Int64 // operations
+	started atomic.Int64 // number of operations started
 	cancel  context.CancelFunc
-	stop    context.CancelFunc // of the ticks
+	stop    context.CancelFunc // stops the goroutine that records the time series
 	clients sync.WaitGroup
 	ticks   sync.WaitGroup
 
@@ -86,7 +86,7 @@ func (r *Run) admit() bool {
 	return false
 }
 
-// tick adds a point to the series at every tick, and one for the rest at the end.
+// tick adds a point to the series at every tick, and one for the final partial tick.
 func (r *Run) tick(ctx context.Context, watch func(*Run, Point)) {
 	t := time.NewTicker(r.config.Tick)
 	defer t.Stop()

@@ -6,14 +6,14 @@ import (
 	"fmt"
 )
 
-// Names of what Setup creates.
+// Names of the objects that Setup creates.
 const (
 	tableName     = "loadgen_rows"
 	procedureName = "loadgen_swap"
 )
 
-// Setup makes the table of a database, with that many rows at least, and the
-// procedure. What is there already is kept.
+// Setup creates the procedure and the table in a database, with at least the
+// given number of rows. Existing objects and rows are kept.
 func Setup(ctx context.Context, t Target, database string, rows int) (err error) {
 	h, err := Open(t, database)
 	if err != nil {

@@ -23,7 +23,7 @@ var (
 // No tenant's schema is in the catalog, and the procedures differ only in their names.
 // One response therefore serves all queries that differ only in those names.
 type catalogCache struct {
-	responses recordings // by the query about tenant 0 and procedure 0
+	responses recordings // keyed by the query, normalized to tenant 0 and procedure 0
 }
 
 func (c *catalogCache) run(ctx context.Context, s *tsql.Session, sql string, sink tsql.Sink) error {

@@ -28,8 +28,8 @@ type statementStyle int
 
 const (
 	withExecuteSQL statementStyle = iota
-	withPrepExec                  // followed by sp_unprepare
-	withLiterals                  // in batches
+	withPrepExec                  // sp_prepexec, followed by sp_unprepare
+	withLiterals                  // batches with literal values
 )
 
 type transactionStyle int
@@ -85,7 +85,7 @@ func (d *driver) login() tds.Login7 {
 	return l
 }
 
-// initialize sends what follows the login.
+// initialize sends the requests that follow the login.
 func (d *driver) initialize(t *tenant) error {
 	if d.settings != "" {
 		if err := t.batches(d.settings); err != nil {
@@ -135,7 +135,8 @@ func (d *driver) perform(t *tenant, op operation) error {
 	return cmp.Or(err, endErr)
 }
 
-// execute sends an operation and checks the answer: the identity value of an INSERT, or else the database's name.
+// execute sends an operation and checks the response: the identity value of an INSERT, or else the database's
+// name.
 func (d *driver) execute(t *tenant, op operation, status tds.Status) error {
 	want, text := t.database, op.text
 	if op.kind == insert {
@@ -180,7 +181,7 @@ func intType() tds.TypeInfo { return tds.TypeInfo{ID: tds.TypeIntN, Size: intSiz
 func unprepare(t *tenant, r tdstest.Response) (result []byte, err error) {
 	for _, token := range r.Tokens {
 		if token.Kind == tds.TokenReturnValue && len(token.Body) > intSize {
-			handle := append(tds.ParamHeader{Type: intType()}.Append(nil), token.Body[len(token.Body)-intSize-1:]...) // with its length
+			handle := append(tds.ParamHeader{Type: intType()}.Append(nil), token.Body[len(token.Body)-intSize-1:]...) // the value includes its length byte
 			_, err := t.response(t.client.RPC(tds.RPCHeader{ProcID: tds.ProcUnprepare}, handle, 0))
 			return r.Message.Payload[:bytes.LastIndex(r.Message.Payload, token.Body)-1], err
 		}

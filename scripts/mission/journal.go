@@ -20,10 +20,10 @@ func (j *journal) commit(writes []write) {
 	j.writes = append(j.writes, writes...)
 }
 
-// writeCheck counts writes by what became of them.
+// writeCheck counts writes by outcome.
 type writeCheck struct{ acknowledged, lost, repeated, misrouted int }
 
-// verify compares the journal with what the tenants were told.
+// verify compares the journal with the writes that were acknowledged to the tenants.
 func (j *journal) verify(tenants []*tenant) (c writeCheck) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -25,9 +25,9 @@ const (
 
 // A call is one unit of a tenant's work: a request, or a transaction.
 type call struct {
-	due       time.Duration // after the start of the load
-	choice    int           // below procedures; selects what the call does
-	procedure int           // that it runs, if any, in the realistic workload
+	due       time.Duration // scheduled time, relative to the start of the load
+	choice    int           // in [0, procedures); selects the call's operation
+	procedure int           // the procedure to run, if any, in the realistic workload
 }
 
 // schedule returns each tenant's calls in order. Arrivals are a Poisson process
@@ -75,8 +75,8 @@ func (out *outcomes) notServed() int {
 	return len(out.latencies(func(s sample) bool { return !s.served }))
 }
 
-// A sample is a call's times, after the start of the load. A call that was not
-// served ends with the grace period, so that it does not improve the latencies.
+// A sample holds a call's times, relative to the start of the load. A call that was
+// not served ends with the grace period, so that it does not improve the latencies.
 type sample struct {
 	due, end time.Duration
 	served   bool
@@ -127,7 +127,7 @@ func (out *outcomes) failed(stage string, err error) {
 const connectWithin = time.Minute
 
 // connectAll connects the tenants, atOnce at a time and spread over the addresses, and returns those that logged in.
-// Those that log in with a call only get their address.
+// Tenants that log in on demand are returned too, with an address but no connection.
 func connectAll(ctx context.Context, o options, w workload, addresses []string, atOnce int, out *outcomes) []*tenant {
 	all := make([]*tenant, o.tenants)
 	balancer := rand.New(rand.NewPCG(o.seed, balancerStream))
@@ -210,7 +210,7 @@ func (l load) deadline() time.Time { return l.start.Add(l.duration + l.grace) }
 
 // limit returns a context that ends with the grace period, and then interrupts the calls in progress.
 func (l load) limit(ctx context.Context) (context.Context, func()) {
-	var connected []*tdstest.Client // the others set the deadline when they log in
+	var connected []*tdstest.Client // the other tenants set the deadline when they log in
 	for _, t := range l.tenants {
 		if t.client != nil {
 			connected = append(connected, t.client)

@@ -51,7 +51,7 @@ func buildWithLockTimes(ctx context.Context, dir string) (binary string, err err
 	for line := range strings.Lines(files) {
 		name, path, _ := strings.Cut(strings.TrimSpace(line), " ")
 		name, own := strings.CutPrefix(name, module)
-		if !own || strings.HasPrefix(name, "sandbox/") || strings.HasPrefix(name, "tds/") { // they have no node-wide state
+		if !own || strings.HasPrefix(name, "sandbox/") || strings.HasPrefix(name, "tds/") { // these packages have no node-wide state
 			continue
 		}
 		source, err := os.ReadFile(path)
@@ -86,7 +86,8 @@ func goCommand(ctx context.Context, args ...string) (string, error) {
 	return string(out), nil
 }
 
-// lockNote reports the time in node-wide mutexes: those of which a node has one, or fewer than buckets.
+// lockNote reports the time for which node-wide mutexes were held. A mutex is node-wide if a node has
+// one instance of it, or fewer instances than buckets.
 func (m measurement) lockNote() string {
 	held := map[string]float64{}
 	var total, long float64

@@ -22,7 +22,7 @@ const (
 	queueSampleEvery = 200 * time.Millisecond
 )
 
-// A period is a part of the load, in times after its start.
+// A period is a time range, relative to the start of the load.
 type period struct{ from, to time.Duration }
 
 func (p period) length() time.Duration         { return p.to - p.from }
@@ -41,12 +41,12 @@ func (o options) afterStall() period {
 	return period{from, min(from+afterStallLength, o.measured().to)}
 }
 
-// A measurement is what one variant of the realistic workload achieved.
+// A measurement holds the results of one variant of the realistic workload.
 type measurement struct {
 	variant
 	out          *outcomes
-	first, last  counters  // at the ends of the measured period
-	queueLengths []float64 // during that period, with --queue
+	first, last  counters  // readings at the start and end of the measured period
+	queueLengths []float64 // sampled during the measured period, with --queue
 	deployment   period
 
 	peak, held, notReset int
@@ -56,7 +56,7 @@ type measurement struct {
 
 // counters are totals of the server and the nodes.
 type counters struct {
-	at                               time.Duration // after the start of the load
+	at                               time.Duration // time since the start of the load
 	messages, catalogQueries, logins int
 	nodes                            rig.Metrics
 }
@@ -73,7 +73,7 @@ func (c counters) waitedRoundTrips() (n float64, reported bool) {
 	return n, reported
 }
 
-// latencies returns those of the calls that were due in a period.
+// latencies returns the latencies of the calls that were due in a period.
 func (m measurement) latencies(p period) []time.Duration {
 	return m.out.latencies(func(s sample) bool { return p.contains(s.due) })
 }

@@ -25,7 +25,7 @@ type options struct {
 	seed                 uint64
 	document, keep       string
 
-	// Of the realistic workload:
+	// Options of the realistic workload:
 	compare                    string
 	hangingCatalog             bool
 	warmUp                     time.Duration
@@ -104,13 +104,14 @@ func (o options) validate() error {
 	return nil
 }
 
-// Names for all workloads of a part.
+// Names that select a whole group of workloads.
 const (
 	allRealistic = "all-realistic"
 	allSimple    = "all-simple"
 )
 
-// selectWorkloads returns what --only names. Variants of the realistic workload follow their baseline.
+// selectWorkloads returns the workloads that --only names. Variants of the realistic workload follow
+// their baseline.
 func selectWorkloads(o options) (realistic []variant, simple []workload, err error) {
 	for name := range strings.SplitSeq(cmp.Or(o.only, allRealistic+","+allSimple), ",") {
 		before := len(realistic) + len(simple)

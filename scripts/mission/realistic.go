@@ -11,9 +11,9 @@ import (
 // A variant is the realistic workload with some options.
 type variant struct {
 	name, flags, summary string
-	direct               bool // tenants connect to the server
-	floor                bool // it is repeated with --trust
-	options                   // the flags, and then the command line
+	direct               bool // tenants bypass Sluice
+	floor                bool // the variant is repeated with --trust
+	options                   // parsed from flags, and then from the command line
 }
 
 // Names of the variant that --compare repeats, and of the repetition.
@@ -97,7 +97,7 @@ const (
 type operation struct {
 	kind          operationKind
 	text          string
-	transactional bool // even if the driver's default is autocommit
+	transactional bool // runs in a transaction, even if the driver's default is autocommit
 }
 
 func (k operationKind) writes() bool { return k == insert || k == procedure }

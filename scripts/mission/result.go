@@ -8,17 +8,17 @@ import (
 	"time"
 )
 
-// result is what one workload achieved.
+// result holds the measurements of one workload.
 type result struct {
 	workload  workload
 	offered   int
-	latencies []time.Duration // of served calls, sorted
+	latencies []time.Duration // sorted latencies of the served calls
 	elapsed   time.Duration   // the duration of the load, or until the last call was served
 	errors    map[string]int  // by kind
 
 	limit, peak int    // server connections
-	logins      int    // at the server
-	first       counts // while the tenants connected and the pool filled
+	logins      int    // logins counted at the server
+	first       counts // totals while the tenants connected and the pool filled
 	held        int    // server connections that clients held after the load
 	lostUpdates int    // acknowledged to a tenant as committed, but not committed
 	server      observations

@@ -19,7 +19,7 @@ func runDir(o options, parent, name string) (dir string, cleanUp func(), err err
 	dir = filepath.Join(parent, name)
 	return dir, func() {
 		if o.keep == "" {
-			_ = os.RemoveAll(dir) // a temporary directory
+			_ = os.RemoveAll(dir) // best effort: the directory is temporary
 		}
 	}, rig.RunDir(dir)
 }

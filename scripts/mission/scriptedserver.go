@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// Every message takes a random time between these at the server.
+// Bounds of the random time that the server takes for each message.
 const (
 	minMessageTime = time.Millisecond
 	maxMessageTime = 5 * time.Millisecond
@@ -24,7 +24,7 @@ type scriptedEngine struct {
 	*tsql.Engine
 	workTime, catalogTime time.Duration
 	// loadEnded ends the delay of catalog queries. Routine checks would otherwise always use a
-	// connection, which cannot be told from one that a client holds.
+	// connection, which cannot be distinguished from one that a client holds.
 	loadEnded atomic.Bool
 	catalog   tenantCatalog
 	journal   journal
@@ -62,7 +62,7 @@ func (e *scriptedEngine) NewSession(spid int, o tsql.LoginOptions) (sandbox.Engi
 
 func (e *scriptedEngine) stall(d time.Duration) { e.stalledUntil.Store(time.Now().Add(d).UnixNano()) }
 
-// delay takes the time of one message.
+// delay simulates the processing time of one message.
 func (e *scriptedEngine) delay(ctx context.Context) {
 	stalled := max(0, time.Until(time.Unix(0, e.stalledUntil.Load())))
 	rig.Sleep(ctx, stalled+minMessageTime+rand.N(maxMessageTime-minMessageTime))

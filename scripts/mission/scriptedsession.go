@@ -23,11 +23,11 @@ type scriptedSession struct {
 	uncommitted []write
 }
 
-// sessionState is what a reset clears.
+// sessionState is the state that a reset clears.
 type sessionState struct {
 	database                string
-	tenant                  int      // of the last statement
-	prepared                []string // by handle - 1
+	tenant                  int      // tenant that sent the last statement
+	prepared                []string // statement texts, indexed by handle - 1
 	identity, scopeIdentity string   // "" is NULL
 }
 
@@ -42,7 +42,7 @@ func (s *scriptedSession) Reset(keepTransaction bool) {
 	}
 }
 
-// receive takes the time of a message, and returns the sink for its response.
+// receive simulates the processing time of a message, and returns the sink for its response.
 func (s *scriptedSession) receive(ctx context.Context, sink tsql.Sink) tsql.Sink {
 	s.engine.delay(ctx)
 	return followingSink{sink, s}
@@ -194,7 +194,7 @@ func (s *scriptedSession) Execute(ctx context.Context, proc string, params []tsq
 type request struct {
 	text         string
 	tenant, call int
-	nested       bool // in an RPC
+	nested       bool // the statement runs inside an RPC
 }
 
 func (r request) kind() operationKind {

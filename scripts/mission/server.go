@@ -52,7 +52,7 @@ func serverOptions(o options, l layout) sandbox.Options {
 	return sandbox.Options{LoginDelay: o.loginTime, Encryption: sandbox.EncryptionOff, Databases: databases, Logins: logins}
 }
 
-// newDatabases returns an engine with databases, and runs the batches in those that are to be filled.
+// newDatabases returns an engine with the given databases. fill has the batches to run in each.
 func newDatabases(ctx context.Context, databases []string, fill map[string][]string) (*tsql.Engine, error) {
 	e, err := tsql.New(tsql.Options{Databases: databases, ServerName: "mission"})
 	if err != nil {
@@ -81,9 +81,9 @@ func runBatches(ctx context.Context, e *tsql.Engine, database string, batches []
 	return nil
 }
 
-// observations are what the server has seen of requests.
+// observations are the server's request counts.
 type observations struct {
-	requests    int         // of tenants, apart from begin and commit
+	requests    int         // tenants' requests, excluding begin and commit
 	nodeQueries int         // queries that no tenant sent
 	notReset    int         // requests on a connection that another tenant used last
 	autocommits int         // updates outside a transaction
@@ -130,7 +130,7 @@ type session struct {
 	*tsql.Session
 	engine  *engine
 	catalog *catalogCache
-	tenant  int   // of the last request since the login or a reset
+	tenant  int   // sender of the last request since the login or a reset
 	updates []int // tenants of the open transaction's updates
 }
 
@@ -145,7 +145,7 @@ func (s *session) Reset(keepTransaction bool) {
 	}
 }
 
-// Run executes a batch. Tenants send none, so it is the node's.
+// Run executes a batch. Tenants send none, so every batch comes from the node.
 func (s *session) Run(ctx context.Context, sql string, sink tsql.Sink) error {
 	defer s.delay(ctx, time.Now())
 	s.engine.observe(func(o *observations) { o.nodeQueries++ })

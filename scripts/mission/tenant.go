@@ -25,7 +25,7 @@ type tenant struct {
 	uncommitted, committed int // updates that were acknowledged
 
 	// In the realistic workload:
-	calls        int   // begun so far; the number of a call identifies its write
+	calls        int   // calls begun so far; the number of a call identifies its write
 	acknowledged []int // calls whose write was committed
 }
 

@@ -55,9 +55,9 @@ func (c *tenantCatalog) revision(database string) int {
 	return c.migrations[database] % len(templates())
 }
 
-// run answers a query of a login whose current database is given.
+// run answers a login's catalog query. database is the session's current database.
 func (c *tenantCatalog) run(ctx context.Context, login tsql.LoginOptions, database, sql string, sink tsql.Sink) error {
-	if i := strings.LastIndex(sql, "EXEC sp_executesql N''"); i > 0 { // in a client's transaction, it has a second scope
+	if i := strings.LastIndex(sql, "EXEC sp_executesql N''"); i > 0 { // in a client's transaction, the query is nested twice
 		sql = strings.ReplaceAll(strings.TrimSuffix(sql[i:], "'"), "''", "'")
 	}
 	about := cmp.Or(tenantSchema.FindString(sql), database)
@@ -110,7 +110,7 @@ func definitionRows(sql string, revision int) (rows []string) {
 	return append(rows, ".v")
 }
 
-// The beginnings of the node's query for the hash of each definition, and of that for their sum.
+// Prefixes of two of the node's queries: for the hash of each definition, and for the sum of the hashes.
 const (
 	manifestSelect = "SELECT CONCAT(N''k''"
 	digestSelect   = "SELECT CONCAT(N''z''"
@@ -129,7 +129,7 @@ func manifestRows(revision int) []string {
 
 var digestSalt = regexp.MustCompile(`N''(\w+)'', line`)
 
-// substituteDigest replaces the last part of a search with its result for all procedures.
+// substituteDigest replaces the digest query at the end of a batch with its result for all procedures.
 func substituteDigest(sql string, revision int) string {
 	search, digest, _ := strings.Cut(sql, digestSelect)
 	salt := digestSalt.FindStringSubmatch(digest)

@@ -26,8 +26,8 @@ type layout struct {
 	ownSchema   bool
 	executeOnly bool // the tenants' login cannot read definitions; the bucket's login can
 	ownLogin    bool
-	databases   int // over which the tenants are spread, with pool.share_databases; 0: there is one
-	nodes       int // 0: one
+	databases   int // number of tenant databases, with pool.share_databases; 0: one
+	nodes       int // number of nodes; 0: one
 	buckets     int // 0: one; each has a login, by which tenants are routed
 	// halfLoad makes queries take so long that half of the connections are in use.
 	halfLoad bool
@@ -37,7 +37,7 @@ type layout struct {
 }
 
 const (
-	perTenant  = math.MaxInt // databases
+	perTenant  = math.MaxInt // value of layout.databases: one for each tenant
 	fleetNodes = 10
 )
 
@@ -60,7 +60,8 @@ func read(t *tenant, _ call) error {
 	return t.expectOwnName(t.executeSQL("SELECT name FROM " + t.schema + ".orders WHERE tenant = @tenant"))
 }
 
-// readInDatabase gets the tenant's name only in the tenant's database. The rows are all in one.
+// readInDatabase reads the tenant's row, and checks that the query ran in the tenant's database.
+// All tenants' rows are stored in one database.
 func readInDatabase(t *tenant, _ call) error {
 	r, err := t.executeSQL("SELECT name + N' in ' + DB_NAME() FROM " + database + ".dbo.orders WHERE tenant = @tenant")
 	return t.expect(tenantName(t.id)+" in "+t.database, r, err)
@@ -98,7 +99,7 @@ func bucketName(i int) string { return fmt.Sprintf("bucket-%03d", i+1) }
 
 func procedureName(i int) string { return fmt.Sprintf("order_step_%03d", i) }
 
-// account is where a tenant connects to and finds its data.
+// account holds a tenant's login, database, schema and driver.
 type account struct {
 	user, database, schema string
 	driver                 *driver

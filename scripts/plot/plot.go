@@ -26,7 +26,7 @@ type Mark struct {
 // Chart is a chart of lines over time.
 type Chart struct {
 	Title string
-	Unit  string // of the vertical axis
+	Unit  string // unit of the vertical axis
 	Lines []Line
 	Marks []Mark
 	// Limit is drawn as a horizontal line; 0: none.
@@ -108,7 +108,7 @@ func (c Chart) extent() (x, y float64) {
 	return x, y
 }
 
-// parts are the stretches of a line between its gaps.
+// parts returns the segments of a line between its gaps.
 func (l Line) parts() [][]Point {
 	var all [][]Point
 	var now []Point
@@ -128,7 +128,7 @@ func (l Line) parts() [][]Point {
 	return all
 }
 
-// Thin downsamples a line to at most that many points, keeping the highest of each interval.
+// Thin downsamples a line to at most the given number of points, keeping the highest of each interval.
 func Thin(points []Point, most int) []Point {
 	per := (len(points) + most - 1) / most
 	if per <= 1 {

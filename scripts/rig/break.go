@@ -12,8 +12,8 @@ const (
 	lastSPID  = 1000
 )
 
-// KillSome kills that many sessions of the server, as KILL does, those with the
-// lowest ids; 0: all.
+// KillSome kills the count sessions with the lowest ids, as KILL does. A count
+// of 0 kills all.
 func (s *Server) KillSome(count int) {
 	if count == 0 {
 		s.KillAll()
@@ -32,7 +32,7 @@ func (s *Server) GoAway() {
 	s.KillAll()
 }
 
-// ComeBack ends GoAway.
+// ComeBack reverses GoAway.
 func (s *Server) ComeBack() { s.ClearFaults() }
 
 // Slow adds latency in each direction between the server and its clients; 0 removes it.

@@ -23,9 +23,9 @@ type Cluster struct {
 
 	opts    Options
 	buckets []Address
-	dns     *DNS // of the nodes; nil: the machine's
+	dns     *DNS // the nodes' name server; nil: the machine's resolver
 
-	watching sync.WaitGroup // of the probe
+	watching sync.WaitGroup // the probe's goroutines
 	unwatch  context.CancelFunc
 
 	mu     sync.Mutex
@@ -117,7 +117,7 @@ func (c *Cluster) startPairs(ctx context.Context) (err error) {
 	return nil
 }
 
-// ServersOf lists every server of a bucket, from 0.
+// ServersOf lists every server of a bucket. Buckets are numbered from 0.
 func (c *Cluster) ServersOf(bucket int) []*Server {
 	if len(c.Pairs) > 0 {
 		return c.Pairs[bucket].Servers[:]

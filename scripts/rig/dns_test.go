@@ -35,7 +35,7 @@ func TestDNSAnswersWithTheLatestAddresses(t *testing.T) {
 }
 
 func TestDNSLeavesTheMachinesResolverAlone(t *testing.T) {
-	before, _ := os.ReadFile("/etc/resolv.conf") // without one, the test is skipped
+	before, _ := os.ReadFile("/etc/resolv.conf") // without this file, the test is skipped
 	host := LoopbackHost()
 	d, err := StartDNS(host, t.TempDir())
 	if errors.Is(err, ErrNoDNS) {

@@ -103,7 +103,7 @@ func (s *Store) takeOver(ctx context.Context, next *Redis) error {
 	return errors.Join(failed...)
 }
 
-// changed waits until there is another master than old.
+// changed waits until a server other than old is the master.
 func (s *Store) changed(ctx context.Context, old *Redis) error {
 	if !Eventually(ctx, takeOverWithin, func() bool { m, err := s.Master(ctx); return err == nil && m != old }) {
 		return fmt.Errorf("redis %s: %s is still the master", s.form, old.Address())

@@ -92,7 +92,7 @@ func startTime(pid int) (start string, ok bool) {
 	return fields[started], true
 }
 
-// Running reports whether it is still the same process.
+// Running reports whether the process still runs. A later process with the same PID does not count.
 func (k Kin) Running() bool {
 	start, ok := startTime(k.PID)
 	return ok && start == k.start

@@ -17,7 +17,7 @@ import (
 // Balancer is HAProxy in TCP mode, in front of the nodes.
 type Balancer struct {
 	proc  *Process
-	Addr  string // for clients
+	Addr  string // address that clients connect to
 	admin string
 }
 

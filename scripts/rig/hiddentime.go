@@ -24,10 +24,10 @@ const (
 	clockPackage = "sluice.internal/sluice.git/cmd/node/internal/cluster/fleet"
 	clockFile    = "clock_linux.go"
 	overlayFile  = "overlay.json"
-	hiddenTime   = "RIG_HIDDEN_TIME" // in the environment of a node: path of its file
+	hiddenTime   = "RIG_HIDDEN_TIME" // environment variable with the path of a node's clock file
 )
 
-// withClock writes the files for building with that clock to dir, and returns the build flags.
+// withClock writes the files for building with the stoppable clock to dir, and returns the build flags.
 func withClock(ctx context.Context, dir string) ([]string, error) {
 	out, err := exec.CommandContext(ctx, "go", "list", "-f", "{{.Dir}}", clockPackage).Output()
 	if err != nil {

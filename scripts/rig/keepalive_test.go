@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// within runs what in a network namespace. Sockets stay in the one in which they
-// were made.
+// within runs a function in a network namespace. Sockets stay in the namespace in
+// which they were created.
 func within(t *testing.T, namespace string, what func()) {
 	t.Helper()
 	done := make(chan error)
@@ -79,7 +79,7 @@ func TestConnectionsThatServersStillHave(t *testing.T) {
 			t.Fatalf("the server has %d connections, want %d", s.Stats().Connections, want)
 		}
 	}
-	const soon = 10 * time.Second // on a busy machine
+	const soon = 10 * time.Second // allows for a busy machine
 	var all []net.Conn
 	within(t, client, func() {
 		for range 3 {
@@ -99,7 +99,7 @@ func TestConnectionsThatServersStillHave(t *testing.T) {
 
 	ip(t, "-n %s link set eth0 down", client)
 	cut := time.Now()
-	_ = all[1].Close() // and one that stays open here
+	_ = all[1].Close() // the client keeps all[2] open
 	defer all[2].Close()
 	has(0, soon)
 	// The last packet arrived at most one keep-alive idle period before the cut.

@@ -52,7 +52,7 @@ func ParseMetrics(page []byte) Metrics {
 	return m
 }
 
-// Bucket is a metric of a bucket, without further labels.
+// Bucket returns the value of a metric whose only label is the bucket.
 func (m Metrics) Bucket(name, bucket string) float64 {
 	return m[fmt.Sprintf("%s{bucket_id=%q}", name, bucket)]
 }

@@ -14,7 +14,7 @@ type Network interface {
 	Hub() string
 	// Server is the address on which this process runs the SQL servers.
 	Server() string
-	// Redis is the address of Redis, Node that of a node, from 1.
+	// Redis and Node return the addresses of Redis and of a node. Nodes are numbered from 1.
 	Redis() string
 	Node(i int) string
 	// Relay is the address on which this process runs the relays to Redis.
@@ -30,7 +30,7 @@ type Network interface {
 // NodePorts are the ports of a node.
 type NodePorts struct{ TDS, Health, Metrics, Gossip, Peer int }
 
-// Loopback has everything on 127.0.0.1.
+// Loopback is a Network that runs everything on 127.0.0.1.
 type Loopback struct{ taken *PortPicker }
 
 // NewLoopback returns a network on 127.0.0.1.
@@ -53,7 +53,7 @@ type PortPicker struct {
 	marks     []net.PacketConn // closed when the picker is garbage collected
 }
 
-// Ports below the first one are for tests of cmd/node.
+// Ports below firstPort are for tests of cmd/node.
 const (
 	firstPort = 20000
 	lastPort  = 32000

@@ -15,14 +15,14 @@ import (
 
 // Node is one member of the fleet, which may be started many times.
 type Node struct {
-	Index   int // from 1
+	Index   int // node number, from 1
 	Name    string
 	Ports   NodePorts
-	dir     string // of its files; kept over restarts
+	dir     string // directory of the node's files; kept across restarts
 	cluster *Cluster
-	relay   *Relay // to Redis; nil: none
+	relay   *Relay // link to Redis; nil: none
 	clock   machineClock
-	home    int // to which of Options.Homes its files map the tenant
+	home    int // index in Options.Homes to which the node's files map the tenant
 
 	mu       sync.Mutex
 	proc     *Process
@@ -35,7 +35,7 @@ const (
 	nodeStopWithin  = 12 * time.Second // in addition to the drain time
 )
 
-// Addr is a port of the node with its host.
+// Addr returns host:port for one of the node's ports.
 func (n *Node) Addr(port int) string {
 	return net.JoinHostPort(n.cluster.opts.Network.Node(n.Index), strconv.Itoa(port))
 }
@@ -56,7 +56,7 @@ func (n *Node) redis() string {
 	return n.relay.Address()
 }
 
-// Start runs the node; Ready tells when it serves.
+// Start starts the node. Use Ready to wait until it serves.
 func (n *Node) Start(extra ...string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()

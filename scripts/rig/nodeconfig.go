@@ -141,8 +141,8 @@ func (c *Cluster) CheckConfig(n *Node) ([]string, error) {
 	return warnings, nil
 }
 
-// NodeName is the name of a node, from 1; BucketName that of a bucket, from 0,
-// and Database its database.
+// NodeName returns the name of node i, counted from 1. BucketName and Database
+// return the name and the database of a bucket, counted from 0.
 func NodeName(i int) string   { return fmt.Sprintf("node-%d", i) }
 func BucketName(i int) string { return fmt.Sprintf("bucket-%d", i+1) }
 func Database(i int) string   { return fmt.Sprintf("app%d", i+1) }

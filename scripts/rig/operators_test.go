@@ -13,7 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// onIPv6 has the nodes on ::1.
+// onIPv6 is a Network whose nodes listen on ::1.
 type onIPv6 struct{ Loopback }
 
 func (onIPv6) Node(int) string { return "::1" }

@@ -8,11 +8,11 @@ import (
 
 // Options describe a fleet.
 type Options struct {
-	Dir     string // of files and logs; each run has its own
+	Dir     string // directory for files and logs; each run has its own
 	Sluice  string // path of the program
 	Knows   Capabilities
 	Network Network
-	Name    string // of the fleet
+	Name    string // fleet name
 
 	Nodes int // nodes that Start starts
 	Spare int // additional nodes, which can join later
@@ -21,25 +21,26 @@ type Options struct {
 	// servers.
 	Buckets  int
 	External []Address
-	// Homes are the servers of one more tenant, each a bucket. It is on the first until Node.MapTenant.
+	// Homes are the servers among which an additional tenant can move, each a bucket. The tenant is on
+	// the first until Node.MapTenant is called.
 	Homes      []Address
-	LoginDelay time.Duration // of the buckets' servers
+	LoginDelay time.Duration // time that the buckets' servers take for a login
 	// ServerForm is one of ServerForms; empty: single. Any other gives each bucket
 	// a second server at ReplicaHost, another address of this process.
 	ServerForm, ReplicaHost string
-	DNSHost                 string // where the DNS server of the form dns listens
+	DNSHost                 string // address of the DNS server, for ServersDNS
 	// ServerKeepAlive is how long servers take to drop the connection of an unreachable client. Nodes
 	// get the same value; 0: DefaultServerKeepAlive.
 	ServerKeepAlive time.Duration
 	// Prepare, if not nil, creates the clients' objects on a new server.
 	Prepare func(ctx context.Context, addr, database string) error
 
-	Persistence string // of Redis
-	RedisForm   string // how nodes find it; empty: a single server
+	Persistence string // Redis persistence mode
+	RedisForm   string // Redis topology; empty: a single server
 	RelayRedis  bool   // each node reaches Redis over a relay, which can be slow
 	HAProxy     bool   // clients come through HAProxy
 	Bootstrap   bool   // the first start of node-1 creates the ledger at once
-	Witnesses   int    // the first nodes
+	Witnesses   int    // number of witnesses, which are the first nodes
 	Hold, Loan  time.Duration
 	Heartbeat   time.Duration
 	// QueueTimeout is proxy.queue_timeout.
@@ -51,7 +52,7 @@ type Options struct {
 	Set                      []string // group.key=value, for every node's configuration
 }
 
-// Address is where a bucket's SQL server is. Its login is that of the clients.
+// Address locates a bucket's SQL server. The bucket uses the same login as the clients.
 type Address struct {
 	Host     string
 	Port     int

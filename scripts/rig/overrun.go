@@ -7,7 +7,7 @@ import "time"
 type Overrun struct {
 	Bucket   int
 	From, To time.Time
-	Peak     int  // connections
+	Peak     int  // highest connection count
 	Sessions bool // there were also too many sessions logged in
 	Seen     int  // number of consecutive samples over the limit
 }
@@ -17,8 +17,8 @@ type Overrun struct {
 // moment; it cannot be counted twice, and cannot log in.
 func (o Overrun) Certain() bool { return o.Sessions || o.Seen > 1 }
 
-// Meter follows the counts of one server. It is a plain state machine: counts
-// go in, overruns come out.
+// Meter tracks the connection and session counts of one server. It is a plain
+// state machine: counts go in, overruns come out.
 type Meter struct {
 	Bucket, Limit  int
 	Peak, Sessions int // most connections and sessions at a time
@@ -29,7 +29,7 @@ type Meter struct {
 // MaxOverruns limits the stored overruns of a run.
 const MaxOverruns = 1000
 
-// Observe takes the counts of one moment.
+// Observe records one sample of the counts.
 func (m *Meter) Observe(at time.Time, connections, sessions int) {
 	m.Peak, m.Sessions = max(m.Peak, connections), max(m.Sessions, sessions)
 	if connections <= m.Limit && sessions <= m.Limit {
@@ -48,8 +48,8 @@ func (m *Meter) Observe(at time.Time, connections, sessions int) {
 	o.Sessions = o.Sessions || sessions > m.Limit
 }
 
-// Merged joins overruns with less than gap between them: one cause makes many
-// when connections come and go.
+// Merged joins overruns with less than gap between them: one cause produces many
+// overruns when connections come and go.
 func Merged(list []Overrun, gap time.Duration) []Overrun {
 	var out []Overrun
 	for _, o := range list {

@@ -9,7 +9,7 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// sec is a moment as seconds.
+// sec converts seconds to a point in time.
 func sec(s float64) time.Time {
 	return time.Unix(1_000_000, 0).Add(time.Duration(s * float64(time.Second)))
 }

@@ -37,15 +37,15 @@ type Pair struct {
 
 // PairOptions describe a Pair.
 type PairOptions struct {
-	Bucket   int       // from 0; it names the servers and their database
+	Bucket   int       // bucket number, from 0; determines the server and database names
 	Hosts    [2]string // IPv4 addresses of this process
-	Port     int       // of both servers
+	Port     int       // port of both servers
 	Mirrored bool      // database mirroring instead of an availability group
 	DNS      *DNS      // may be nil
 }
 
-// StartPair starts two servers, of which the first is the primary. Of o it uses
-// LoginDelay, ServerKeepAlive and Prepare.
+// StartPair starts two servers, of which the first is the primary. It uses only
+// LoginDelay, ServerKeepAlive and Prepare from o.
 func StartPair(ctx context.Context, o Options, po PairOptions) (*Pair, error) {
 	p := &Pair{HostName: BucketName(po.Bucket) + ".sluice.test", mirrored: po.Mirrored, dns: po.DNS}
 	addr := func(i int) string { return net.JoinHostPort(po.Hosts[i], strconv.Itoa(po.Port)) }

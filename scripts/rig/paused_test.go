@@ -24,7 +24,7 @@ func (h *holders) held() int {
 	return h.have
 }
 
-// start begins that many clients of a node's first bucket, which last until ctx ends.
+// start starts count clients of a node's first bucket, which run until ctx ends.
 func (h *holders) start(ctx context.Context, t *testing.T, n *Node, count int) {
 	db, err := sql.Open("sqlserver", "sqlserver://"+User+":"+Password+"@"+n.Addr(n.Ports.TDS)+"?encrypt=disable&database="+Database(0))
 	if err != nil {

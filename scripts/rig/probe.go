@@ -13,7 +13,7 @@ import (
 // Health is the part of /health that the rig reads.
 type Health struct {
 	Status  string `json:"status"`
-	Ledger  any    `json:"ledger"` // its state, in whatever form
+	Ledger  any    `json:"ledger"` // ledger state, as any JSON type
 	Buckets []struct {
 		ID      string `json:"id"`
 		Open    int    `json:"open"`
@@ -28,7 +28,7 @@ type Probe struct {
 	http *http.Client
 
 	mu     sync.Mutex
-	up     map[int]bool   // answered the last health check
+	up     map[int]bool   // whether each node responded to the last health check
 	ledger map[int]string // the last reported ledger state
 }
 
@@ -52,7 +52,7 @@ func (p *Probe) Ready(ctx context.Context, n *Node) bool {
 	return err == nil && code == http.StatusOK
 }
 
-// Health asks a node for its counts.
+// Health fetches a node's /health page.
 func (p *Probe) Health(ctx context.Context, n *Node) (Health, error) {
 	var h Health
 	body, _, err := p.Get(ctx, n, "/health")
@@ -87,7 +87,7 @@ func (p *Probe) Watch(ctx context.Context, n *Node) {
 		up, ledger := n.Running() && p.Ready(ctx, n), []byte(nil)
 		if up {
 			if h, err := p.Health(ctx, n); err == nil {
-				ledger, _ = json.Marshal(h.Ledger) // it came from JSON
+				ledger, _ = json.Marshal(h.Ledger) // cannot fail: the value was decoded from JSON
 			}
 		}
 		p.mu.Lock()

@@ -14,13 +14,13 @@ import (
 	"time"
 )
 
-// Process is a child. It is killed by the kernel if this process dies.
+// Process is a child process. It is killed by the kernel if this process dies.
 type Process struct {
 	name     string
 	cmd      *exec.Cmd
 	log      string // path of its output
 	done     chan struct{}
-	err      error       // of Wait; read after done
+	err      error       // result of Wait; valid once done is closed
 	expected atomic.Bool // its exit was requested
 }
 
@@ -29,14 +29,14 @@ func StartProcess(name, log string, argv []string) (*Process, error) {
 	return start(name, log, argv, func(*exec.Cmd) {})
 }
 
-// StartTalking is StartProcess for a command that reads in and prints out. Only what it
-// writes to stderr goes to the file.
+// StartTalking is like StartProcess, but returns pipes to the command's stdin and
+// stdout. Only stderr goes to the file.
 func StartTalking(name, log string, argv []string) (p *Process, in io.WriteCloser, out io.ReadCloser, err error) {
 	stdin, in, err := os.Pipe()
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	defer stdin.Close() // the child has its own
+	defer stdin.Close() // the child has its own descriptor
 	out, stdout, err := os.Pipe()
 	if err != nil {
 		return nil, nil, nil, errors.Join(err, in.Close())

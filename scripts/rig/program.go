@@ -46,8 +46,9 @@ func RunDir(path string) error {
 	return err
 }
 
-// WorkDir returns the directory for a run's files, and a cleanup function. It uses keep, whose
-// files are all kept, or for "" a temporary directory named after what.
+// WorkDir returns the directory for a run's files, and a cleanup function. If keep is set, that
+// directory is used and all its files are kept. Otherwise the directory is temporary, and named
+// after the argument what.
 func WorkDir(keep, what string) (dir string, done func(), err error) {
 	if keep != "" {
 		dir, err = filepath.Abs(keep)
@@ -59,8 +60,8 @@ func WorkDir(keep, what string) (dir string, done func(), err error) {
 	dir, err = os.MkdirTemp("", "sluice-"+what+"-")
 	return dir, func() {
 		for _, name := range []string{programName, clockFile, overlayFile} {
-			_ = os.Remove(filepath.Join(dir, name)) // if it was built
+			_ = os.Remove(filepath.Join(dir, name)) // the file exists only after a build
 		}
-		_ = os.Remove(dir) // only if no logs are in it
+		_ = os.Remove(dir) // succeeds only if no logs remain
 	}, err
 }

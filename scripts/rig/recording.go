@@ -6,7 +6,7 @@ import (
 	"sluice.internal/sluice.git/sandbox/tsql"
 )
 
-// Recording is a tsql.Sink that keeps its events for other sinks.
+// Recording is a tsql.Sink that stores its events for replay to other sinks.
 type Recording []func(tsql.Sink) error
 
 func (r *Recording) add(event func(tsql.Sink)) {

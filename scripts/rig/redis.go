@@ -25,8 +25,8 @@ const (
 
 // Redis is a real Redis with a directory of its own.
 type Redis struct {
-	path        string   // of the program
-	prefix      []string // of the command, to run it in its namespace
+	path        string   // path of the program
+	prefix      []string // command prefix that runs Redis in its namespace
 	host        string
 	port        int
 	dir         string
@@ -50,7 +50,7 @@ const (
 // Address is host:port.
 func (r *Redis) Address() string { return net.JoinHostPort(r.host, strconv.Itoa(r.port)) }
 
-// Start runs the server on what its directory holds and waits until it answers.
+// Start runs the server with the data in its directory, and waits until it responds.
 func (r *Redis) Start(ctx context.Context) error {
 	argv := append(append([]string(nil), r.prefix...), r.path)
 	if r.config != "" {
@@ -140,7 +140,7 @@ func (r *Redis) Save() (err error) {
 	return err
 }
 
-// KeepCopy saves and puts the file aside for BringBackCopy.
+// KeepCopy writes a snapshot and keeps a copy for BringBackCopy.
 func (r *Redis) KeepCopy() error {
 	if err := r.Save(); err != nil {
 		return err
@@ -163,11 +163,11 @@ func (r *Redis) BringBackCopy() error {
 	return ignoreMissing(os.Rename(filepath.Join(r.dir, oldDumpFile), filepath.Join(r.dir, dumpFile)))
 }
 
-// Pause stops and resume continues the process.
+// Pause suspends the process until Resume.
 func (r *Redis) Pause() error  { return r.proc.Signal(syscall.SIGSTOP) }
 func (r *Redis) Resume() error { return r.proc.Signal(syscall.SIGCONT) }
 
-// Hang makes the server take commands and answer none of them for a time.
+// Hang makes the server accept commands without responding, for the duration d.
 func (r *Redis) Hang(d time.Duration) error {
 	return r.Command(fmt.Sprintf("CLIENT PAUSE %d ALL", d.Milliseconds()))
 }

@@ -17,7 +17,7 @@ func (r *Redis) do(ctx context.Context, words ...any) error {
 	return r.ask(ctx, func(c *redis.Client) error { return c.Do(ctx, words...).Err() })
 }
 
-// ask calls what with a client for the server.
+// ask calls a function with a client for the server.
 func (r *Redis) ask(_ context.Context, what func(*redis.Client) error) error {
 	c := redis.NewClient(&redis.Options{
 		Addr: r.Address(), Protocol: 2, DisableIdentity: true, MaxRetries: -1, DialerRetries: 1,

@@ -24,7 +24,7 @@ type Relay struct {
 const (
 	relayDialWithin = time.Second
 	relayChunk      = 16 << 10 // bytes
-	relayChunks     = 64       // in flight, per connection and direction
+	relayChunks     = 64       // chunks in flight, per connection and direction
 )
 
 // startRelay listens at a free port of host. Close must be called.
@@ -58,7 +58,7 @@ func (r *Relay) accept() {
 	for {
 		c, err := r.ln.Accept()
 		if err != nil {
-			return // closed
+			return // the listener is closed
 		}
 		r.wg.Go(func() { r.join(c.(*net.TCPConn)) })
 	}
@@ -124,6 +124,6 @@ func (r *Relay) carry(from, to *net.TCPConn) {
 			_ = from.Close()
 		}
 	}
-	_ = to.CloseWrite() // it may have gone already
+	_ = to.CloseWrite() // the peer may have disconnected already
 	reading.Wait()
 }

@@ -11,7 +11,7 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// far is a server at the other end of a relay.
+// far starts a server behind a relay.
 func far(t *testing.T) (relay *Relay, accept func() *net.TCPConn) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -99,7 +99,7 @@ func TestRelayToNobody(t *testing.T) {
 	defer relay.Close() //nolint:errcheck // it has nothing left to say
 	client, err := net.Dial("tcp", relay.Address())
 	if err != nil {
-		return // it was reset that early
+		return // the reset arrived during the dial
 	}
 	defer client.Close() //nolint:errcheck // it has been reset
 	_ = client.SetDeadline(time.Now().Add(10 * time.Second))

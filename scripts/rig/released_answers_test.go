@@ -29,13 +29,13 @@ type forms map[string]string
 
 // different matches the names that the current version is allowed to lack.
 var different = []*regexp.Regexp{
-	// Its Redis client does not send HELLO.
+	// The current version's Redis client does not send HELLO.
 	regexp.MustCompile(`^proxy_redis_.*"hello"`),
 	// Only the node that starts a fleet recovers the ledger. Here that is the first release's node.
 	regexp.MustCompile(`^proxy_redis_.*"recover"`),
 }
 
-// missing lists the names in a release's answer that this program lacks.
+// missing lists the names in a release's response that the current version lacks.
 func (f forms) missing(now forms) (all []string) {
 	for _, name := range slices.Sorted(maps.Keys(f)) {
 		meant := slices.ContainsFunc(different, func(r *regexp.Regexp) bool { return r.MatchString(name) })
@@ -58,7 +58,7 @@ func (f forms) addJSON(path string, v any) {
 		for _, value := range v {
 			f.addJSON(path+"[]", value)
 		}
-	case nil: // of any type
+	case nil: // null is compatible with any type
 	default:
 		f[path] = fmt.Sprintf("%T", v)
 	}
@@ -273,7 +273,7 @@ func sameAnswers(t *testing.T, p programs) {
 	for _, query := range []string{"/debug/actors?show=", "/debug/actors?show=lists&format=", "/debug/actors?kind=session&sort=", "/debug/tenants?by="} {
 		c.values(query)
 	}
-	const last = "DRAIN" // ends the nodes
+	const last = "DRAIN" // this command stops the nodes
 	c.commands(func(usage string) bool { return usage != last })
 	c.routes(p.source)
 	c.commands(func(usage string) bool { return usage == last })
@@ -319,7 +319,7 @@ func (c compared) occupy() {
 	for _, client := range []struct {
 		bucket         int
 		first, text    string // first is awaited, because a catalog query can make the counts match early
-		inUse, waiting int    // of the bucket, at each node, once the client has come
+		inUse, waiting int    // the bucket's expected counts on each node after the client connects
 	}{
 		{0, "CREATE TABLE #items (id int)", "SELECT 1", 1, 0},
 		{0, "BEGIN TRAN; SELECT 1", "WAITFOR DELAY '00:01'", 2, 0},

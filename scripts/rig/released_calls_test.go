@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// startPeers starts a node of the release and one of this program, and waits until each
-// answers the other's calls.
+// startPeers starts a node of the release and one of the current version, and waits
+// until each answers the other's calls.
 func startPeers(t *testing.T, p programs, changes ...func(*Options)) compared {
 	t.Helper()
 	c := startCompared(t, p, changes...)
@@ -81,7 +81,7 @@ func callsBetweenVersions(t *testing.T, p programs) {
 		other := c.Nodes[1-i]
 		c.wantColumn(n, "FLEET SHOW CLIENTS WHERE database = '"+Database(0)+"'", "node", NodeName(1), NodeName(2))
 		filter := " WHERE node = '" + other.Name + "' AND client = "
-		id := c.client(other) // its range depends on the version
+		id := c.client(other) // the range of client ids depends on the version
 		c.wantColumn(n, "FLEET SHOW CLIENTS"+filter+id, "client", id)
 
 		c.command(n, "FLEET PAUSE "+BucketName(1))
@@ -100,8 +100,8 @@ func callsBetweenVersions(t *testing.T, p programs) {
 	}
 }
 
-// pausesBetweenVersions pauses a database and resumes it, from each version. RESUME
-// sends the held client's login to both versions, from 0.6.0 on with the field UserAlias.
+// pausesBetweenVersions pauses a database and resumes it, from each version. RESUME sends
+// the waiting client's login to both versions, from 0.6.0 on with the field UserAlias.
 func pausesBetweenVersions(t *testing.T, p programs) {
 	c := startPeers(t, p)
 	for i := range 4 {

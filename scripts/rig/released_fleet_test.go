@@ -198,8 +198,8 @@ func (f *mixed) share(what string) {
 	}
 }
 
-// replacedNodes replaces a release with this program and back, with the same files. Only
-// nodes of the release may disconnect clients.
+// replacedNodes replaces a release with the current version and back, with the same
+// files. Only nodes of the release may disconnect clients.
 func replacedNodes(t *testing.T, p programs) {
 	f := startMixed(t, p, 3*shareWithin, p.old, p.old, p.old)
 	f.share("the release")
@@ -256,7 +256,7 @@ func killedProcesses(t *testing.T, p programs) {
 }
 
 // vanishedMachines checks that lost machines are detected after hold_time. Most witnesses run the
-// release. Those of 0.1.0 do not wait for server_keep_alive.
+// release. Witnesses of 0.1.0 do not wait for server_keep_alive.
 func vanishedMachines(t *testing.T, p programs) {
 	f := startMixed(t, p, shareWithin/3, p.old, p.now, p.old, p.old, p.now)
 	f.share("a mixed fleet")

@@ -13,7 +13,7 @@ import (
 	"sluice.internal/sluice.git/sandbox/redisd"
 )
 
-// programs are the binaries of a release and of this code.
+// programs are the binaries of a release and of the current version.
 type programs struct {
 	old, now string
 	source   string // directory with all files of the release
@@ -48,7 +48,7 @@ func embeddedRedis() {
 	select {}
 }
 
-// What was stored opens in every later release, and old and new nodes run side by side.
+// Stored data is readable in every later release, and old and new nodes run side by side.
 func TestProgramWithEarlierReleases(t *testing.T) {
 	needRedis(t)
 	now, err := Build(t.Context(), t.TempDir(), false)

@@ -23,10 +23,10 @@ func startResponder(addr string, answer func(request []byte) []byte) (*responder
 		for {
 			n, from, err := conn.ReadFrom(request)
 			if err != nil {
-				return // closed
+				return // the socket is closed
 			}
 			if response := answer(request[:n]); response != nil {
-				_, _ = conn.WriteTo(response, from) // the client asks again
+				_, _ = conn.WriteTo(response, from) // after a failure, the client retries
 			}
 		}
 	})

@@ -14,7 +14,7 @@ import (
 type Server struct {
 	*sandbox.Server
 	Name string        // its @@SERVERNAME
-	link *sandbox.Link // between it and its clients
+	link *sandbox.Link // network link between the server and its clients
 	Base time.Time     // time origin of its events
 	host string
 	port int
@@ -26,8 +26,8 @@ const keepEvents = 4096
 // Host is the server's IP address.
 func (s *Server) Host() string { return s.host }
 
-// startServer starts a server of the i-th bucket with what clients need. With a
-// source it is a replica, which shares the source's data and link.
+// startServer starts a server of the i-th bucket with the objects that clients
+// need. With a source it is a replica, which shares the source's data and link.
 func startServer(ctx context.Context, o Options, i int, listen string, source *Server) (*Server, error) {
 	name, link := BucketName(i), &sandbox.Link{}
 	var replicaOf *sandbox.Server

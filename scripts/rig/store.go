@@ -116,7 +116,7 @@ func (s *Store) settled(ctx context.Context, master *Redis) error {
 	return nil
 }
 
-// Master is the server that has the ledger now, as nodes are told.
+// Master returns the server that is currently announced to nodes as the master, and has the ledger.
 func (s *Store) Master(ctx context.Context) (*Redis, error) {
 	var addr string
 	switch s.form {

@@ -15,7 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// formCluster gives the first server all slots but one for each voter.
+// formCluster assigns one hash slot to each voter, and all others to the first server.
 func (s *Store) formCluster(ctx context.Context, fleet string) error {
 	first := s.servers[0]
 	err := first.ask(ctx, func(c *redis.Client) error {
@@ -24,7 +24,7 @@ func (s *Store) formCluster(ctx context.Context, fleet string) error {
 			return err
 		}
 		const slots = 16384
-		from := 0 // of the slots of the voters
+		from := 0 // the voters' first hash slot
 		if slot < voters {
 			from = slots - voters
 		}
@@ -88,7 +88,7 @@ sentinel parallel-syncs %[4]s %[8]d
 	return os.WriteFile(r.config, []byte(text), 0o600)
 }
 
-// watched is what a Sentinel knows of the master.
+// watched returns a Sentinel's view of the master.
 func (r *Redis) watched(ctx context.Context) (seen map[string]string, err error) {
 	err = r.ask(ctx, func(c *redis.Client) error {
 		cmd := redis.NewMapStringStringCmd(ctx, "sentinel", "master", masterName)
@@ -99,7 +99,7 @@ func (r *Redis) watched(ctx context.Context) (seen map[string]string, err error)
 	return seen, err
 }
 
-// newStore prepares the servers of Redis in the form that was asked for.
+// newStore prepares the Redis servers in the requested topology.
 func (c *Cluster) newStore() (*Store, error) {
 	form := cmp.Or(c.opts.RedisForm, RedisSingle)
 	if !slices.Contains(RedisForms(), form) {

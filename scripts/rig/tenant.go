@@ -12,7 +12,7 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// HomeName is the bucket of one of Options.Homes, from 0.
+// HomeName returns the bucket name of Options.Homes[i].
 func HomeName(i int) string { return fmt.Sprintf("home-%d", i+1) }
 
 // AddHome starts a server with a tenant's database, and adds it to Homes. The caller closes it.

@@ -6,18 +6,18 @@ import (
 	"sluice.internal/sluice.git/sandbox"
 )
 
-// Witness follows every change of the counts of one server. It belongs to one
-// goroutine.
+// Witness tracks every change of the connection counts of one server. It belongs
+// to one goroutine.
 type Witness struct {
 	Meter  Meter
 	Missed int // polls that were too late to see every event
 
 	server *Server
-	last   sandbox.Event // the latest seen
+	last   sandbox.Event // the latest event processed
 }
 
-// NewWitness returns a witness of a server, whose bucket has that limit. What
-// happened before does not count.
+// NewWitness returns a witness of a server, whose bucket has that limit. Earlier
+// events are ignored.
 func NewWitness(s *Server, bucket, limit int) *Witness {
 	w := &Witness{server: s, Meter: Meter{Bucket: bucket, Limit: limit}}
 	if events := s.Events(); len(events) > 0 {
@@ -34,7 +34,7 @@ const LookEvery = 15 * time.Millisecond
 func (w *Witness) Look() (sessions int) {
 	stats := w.server.Stats() // also removes closed connections from the counts
 	fresh, complete := after(w.server.Events(), w.last)
-	if !complete && len(fresh) == keepEvents { // with fewer, none has been dropped
+	if !complete && len(fresh) == keepEvents { // with fewer events, none has been dropped
 		w.Missed++
 	}
 	for _, e := range fresh {

@@ -30,8 +30,8 @@ func baseline() scenario {
 	}
 }
 
-// clientsName is the name of a scenario's only group of clients, and
-// steadyPhase that of the part in which nothing happens.
+// clientsName is the name of a scenario's only group of clients, and steadyPhase
+// the name of the phase with no disruption.
 const (
 	clientsName = "clients"
 	steadyPhase = "steady"

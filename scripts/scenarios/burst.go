@@ -50,8 +50,8 @@ func judgeBurst(r Record) []Check {
 // calm is how long response times must stay normal to count as settled.
 const calm = 3
 
-// settled returns the time from after until the median response time stayed below bound
-// milliseconds for a while, or infinity if it never did.
+// settled returns how long it took, starting at the time after, until the median response
+// time stayed below bound milliseconds for a while, or infinity if it never did.
 func (l Load) settled(after, bound float64) float64 {
 	since := math.Inf(1)
 	for _, x := range l.Result.Series {

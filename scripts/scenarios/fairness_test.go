@@ -23,7 +23,7 @@ func TestProgramSharesAFleetByTenant(t *testing.T) {
 		busy   = 500
 		limit  = 20
 	)
-	small := []int{0, 0, 0, 0, 0, 0, 0, 0, 0, 1} // the node of each
+	small := []int{0, 0, 0, 0, 0, 0, 0, 0, 0, 1} // the node of each small tenant
 	o := programs(t)
 	c, err := rig.NewCluster(t.Context(), (&trial{opts: o, fleet: fleet{
 		nodes: 3, witnesses: 3, buckets: 1, limit: limit, set: []string{"fairness.tenant=application", "proxy.queue_timeout=1m"},

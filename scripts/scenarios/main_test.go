@@ -133,7 +133,7 @@ func TestReport(t *testing.T) {
 	}
 }
 
-// programs builds what a test with real processes runs.
+// programs builds the binaries that a test with real processes runs.
 func programs(t *testing.T) *options {
 	t.Helper()
 	if testing.Short() {

@@ -43,7 +43,7 @@ func (l Load) failures(except ...load.Class) int64 {
 // line is a straight line through points: y = at + slope*x.
 type line struct{ at, slope float64 }
 
-// fit lays a line through points by least squares.
+// fit computes the least-squares line through the points.
 func fit(x, y []float64) line {
 	n := float64(len(x))
 	if n < 2 {
@@ -77,8 +77,8 @@ func floor(samples []NodeSample, value func(NodeSample) float64, stretch float64
 	return x, y
 }
 
-// growth is how much a value of a node grew over a phase, by the line
-// through its floor, and the value at the start of that line.
+// growth fits a line through the minima (see floor) of a node's value in a
+// phase. It returns the line's rise over the phase, and its starting value.
 func (r Record) growth(node int, p Phase, value func(NodeSample) float64) (grown, start float64) {
 	const stretches = 12
 	var of []NodeSample
@@ -136,8 +136,8 @@ func largest(list []float64) float64 {
 	return most
 }
 
-// back returns the time from after until a bucket has enough sessions for the duration stay, or
-// infinity if it never does.
+// back returns how long it took, starting at the time after, until a bucket had enough sessions
+// for the duration stay, or infinity if it never did.
 func (r Record) back(bucket int, after float64, enough int, stay float64) float64 {
 	since := math.Inf(1)
 	for _, c := range r.Counts {

@@ -75,7 +75,7 @@ func TestSettled(t *testing.T) {
 	if got := l.settled(1, 400); got != 4 {
 		t.Error(got)
 	}
-	l.Result.Series[7].Operations = 0 // nothing came through
+	l.Result.Series[7].Operations = 0 // no operation completed
 	if got := l.settled(1, 400); !math.IsInf(got, 1) {
 		t.Error(got)
 	}

@@ -24,7 +24,7 @@ func (w *nodeWatch) watch(ctx context.Context) {
 			}
 			m, err := w.t.cluster.Probe.Metrics(ctx, n)
 			if err != nil {
-				continue // it may have just ended
+				continue // the node may have just ended
 			}
 			w.samples = append(w.samples, sampleOf(at, n.Index, w.t.fleet.buckets, m))
 		}

@@ -14,7 +14,7 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// errOptions means that a command line cannot be run.
+// errOptions means that the command line is invalid.
 var errOptions = errors.New("command line")
 
 // options are the settings of a run.
@@ -24,7 +24,7 @@ type options struct {
 	breakIt    bool
 	pooling    string
 	dsn        string
-	direct     load.Target // of dsn
+	direct     load.Target // parsed from dsn
 	backendTLS string
 	out        string // folder of the report; empty: none
 	keep       string // folder of configurations and logs

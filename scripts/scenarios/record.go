@@ -6,8 +6,8 @@ import (
 	"sluice.internal/sluice.git/scripts/load"
 )
 
-// Record is everything that was measured in one run of a scenario; judges look
-// at nothing else. Times are seconds since Started.
+// Record is everything that was measured in one run of a scenario; the checks
+// use nothing else. Times are seconds since Started.
 type Record struct {
 	Scenario string    `json:"scenario"`
 	Short    bool      `json:"short"`
@@ -29,16 +29,16 @@ type Record struct {
 	Loads  []Load       `json:"loads"`
 }
 
-// BucketCount is what the server of a bucket saw.
+// BucketCount holds the counts measured at a bucket's server.
 type BucketCount struct {
 	Name     string `json:"name"`
 	Peak     int    `json:"peak_connections"`
 	Sessions int    `json:"peak_sessions"`
-	Over     int    `json:"over"`     // stretches of time over the limit
-	Doubtful int    `json:"doubtful"` // in one sample only: the client closed before the server accepted
+	Over     int    `json:"over"`     // number of periods over the limit
+	Doubtful int    `json:"doubtful"` // overruns in one sample only: the client closed before the server accepted
 }
 
-// Phase is a named stretch of a run.
+// Phase is a named period of a run.
 type Phase struct {
 	Name string  `json:"name"`
 	From float64 `json:"from"`
@@ -60,21 +60,21 @@ type Count struct {
 // NodeSample is one sample of a node's metrics. Per-bucket values are in bucket order.
 type NodeSample struct {
 	At                    float64
-	Node                  int // from 1
+	Node                  int // node number, from 1
 	Heap, RSS, Goroutines float64
 	Clients, Pinned       float64
 	Open, Idle            []float64
 	Waiting, Slots        []float64
 }
 
-// Load is what a group of clients measured.
+// Load holds the measurements of a group of clients.
 type Load struct {
 	Name   string      `json:"name"`
-	Offset float64     `json:"offset"` // of its start
+	Offset float64     `json:"offset"` // the group's start time within the run
 	Result load.Result `json:"result"`
 }
 
-// Check is one pass condition with what was measured.
+// Check is one pass condition with its measured value.
 type Check struct {
 	What string `json:"what"`
 	Got  string `json:"got"`

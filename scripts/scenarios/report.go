@@ -53,7 +53,7 @@ func (o *options) database() string {
 	return "the embedded one, on SQLite"
 }
 
-// section writes about one scenario.
+// section writes the report's section for one scenario.
 func section(b *strings.Builder, dir string, r row) error {
 	fmt.Fprintf(b, "\n## %s\n\n%s. Took %.0f s.\n\n", r.scenario.name, capital(r.scenario.title), r.took.Seconds())
 	if r.err != nil {

@@ -21,13 +21,13 @@ type scenario struct {
 type fleet struct {
 	nodes, spare, buckets int
 	limit                 int
-	loginDelay            time.Duration // of the embedded servers
-	set                   []string      // of every node's configuration
+	loginDelay            time.Duration // time that the embedded servers take for a login
+	set                   []string      // settings added to every node's configuration
 	witnesses             int
-	hold                  time.Duration // limits.hold_time; 0: the rig's
+	hold                  time.Duration // slot timeout (limits.hold_time); 0: the rig's default
 }
 
-// scenarios are the nine rows, in order.
+// scenarios returns the nine scenarios in report order.
 func scenarios() []scenario {
 	return []scenario{
 		baseline(), burst(), steady(), instance(), redis(), uneven(), scaleOut(), longTransactions(), preparedStorm(),
@@ -49,7 +49,7 @@ func pressing(clients int, hold time.Duration) load.Config {
 	return load.Config{Clients: clients, Mix: load.Mix{load.Transaction: 100}, Hold: hold}
 }
 
-// evenly has the same weight for every bucket.
+// evenly returns buckets of equal weight.
 func evenly(buckets int) []load.Bucket {
 	var all []load.Bucket
 	for i := range buckets {

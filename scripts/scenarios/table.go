@@ -7,7 +7,7 @@ import (
 	"text/tabwriter"
 )
 
-// figures are what the table shows of a row.
+// figures are the table cells for one scenario.
 type figures struct {
 	name, verdict, limit, clients, rate, p99, errors, wrong, conditions string
 }
@@ -68,7 +68,7 @@ func printTable(w io.Writer, rows []row) {
 	for _, r := range rows {
 		fmt.Fprintln(t, strings.Join(r.figures().cells(), "\t"))
 	}
-	_ = t.Flush() // to a terminal
+	_ = t.Flush() // an error writing to the terminal is ignored
 }
 
 // printChecks prints every condition of a scenario.

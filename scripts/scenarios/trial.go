@@ -18,22 +18,22 @@ import (
 type trial struct {
 	opts    *options
 	fleet   fleet
-	broken  bool // the scenario's condition is to be broken
+	broken  bool // the run has the deliberate defect of --break
 	cluster *rig.Cluster
 	target  load.Target
 	rows    int // table rows assigned to client groups so far
 	log     func(format string, args ...any)
 
-	mu     sync.Mutex // of the record's marks, phases and loads
+	mu     sync.Mutex // guards the record's marks, phases and loads
 	record Record
 }
 
-// The fleet's timings are short, as in chaos, so that their effects appear quickly.
+// The fleet's timings are short, as in scripts/chaos, so that their effects appear quickly.
 const (
 	holdTime  = 6 * time.Second
 	loanTime  = 2 * time.Second
 	heartbeat = 500 * time.Millisecond
-	// queueTimeout is the default.
+	// queueTimeout is the default of proxy.queue_timeout.
 	queueTimeout = 30 * time.Second
 	tableRows    = 1200
 	longestRun   = 45 * time.Minute
@@ -93,7 +93,7 @@ func (t *trial) measured(ctx context.Context, s scenario) error {
 	return errors.Join(err, w.close())
 }
 
-// options are the rig's for a scenario.
+// options returns the rig's options for the scenario.
 func (t *trial) options(dir string) rig.Options {
 	f, o := t.fleet, t.opts
 	r := rig.Options{
@@ -178,7 +178,7 @@ func (t *trial) phase(ctx context.Context, name string, settle, length time.Dura
 	return nil
 }
 
-// clients is a group of clients at work.
+// clients is a running group of clients.
 type clients struct {
 	t      *trial
 	name   string
@@ -211,7 +211,7 @@ func (t *trial) start(ctx context.Context, name string, c load.Config) (*clients
 	return &clients{t, name, r.Started().Sub(t.record.Started).Seconds(), r}, nil
 }
 
-// end stops the group and keeps what it measured.
+// end stops the group and records its results.
 func (c *clients) end() error {
 	c.run.Stop()
 	res, err := c.run.Wait()
@@ -221,7 +221,7 @@ func (c *clients) end() error {
 	return err
 }
 
-// length chooses between the short form and the whole one.
+// length returns the duration for a short or a full run, as the options select.
 func (t *trial) length(short, whole time.Duration) time.Duration {
 	if t.opts.short {
 		return short

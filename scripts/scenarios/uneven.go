@@ -16,7 +16,7 @@ func uneven() scenario {
 			const hold = 400 * time.Millisecond
 			c := pressing(150, hold)
 			c.Buckets = evenly(t.fleet.buckets)
-			c.Buckets[0].Weight = 16 // of 20 in all
+			c.Buckets[0].Weight = 16 // the weights add up to 20
 			t.record.Clients, t.record.Hold = c.Clients, hold.Seconds()
 			l, err := t.start(ctx, clientsName, c)
 			if err != nil {

@@ -78,8 +78,8 @@ func (w *eventWitness) results() (all []BucketCount, counts []Count, missed int,
 
 func (w *eventWitness) close() error { return nil }
 
-// appName is the application name of the clients, by which a SQL Server tells
-// their sessions from others.
+// appName is the application name of the clients, which identifies their
+// sessions on a SQL Server.
 const appName = "scenarios"
 
 // pollWitness polls a SQL Server for its sessions.

@@ -14,7 +14,7 @@ import (
 
 const (
 	queryLimit  = time.Minute
-	changeLimit = 3 * time.Minute // to create or remove the container
+	changeLimit = 3 * time.Minute // time to create or remove the container
 	pullLimit   = 30 * time.Minute
 
 	minMemoryMB = 2000 // with less, SQL Server refuses to start

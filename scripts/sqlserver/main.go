@@ -38,7 +38,7 @@ func main() {
 
 	// The signals stay caught, so that a second Ctrl-C cannot interrupt the removal.
 	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
-	if !signal.Ignored(syscall.SIGHUP) { // nohup
+	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores SIGHUP
 		signals = append(signals, syscall.SIGHUP)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), signals...)
@@ -64,7 +64,7 @@ func main() {
 
 // prepare checks everything that can be checked before a container exists.
 func (r *runner) prepare(ctx context.Context, reportPath string) (err error) {
-	// The image takes any value for acceptance, even N.
+	// The image treats any value as acceptance, even N.
 	if !strings.EqualFold(os.Getenv("ACCEPT_EULA"), "Y") {
 		return errors.New(licenseNotice)
 	}

@@ -14,7 +14,7 @@ import (
 
 const (
 	testDatabase   = "scratch"
-	secondDatabase = "second" // of the login app, which docker/sql/server.sql creates
+	secondDatabase = "second" // database of the login app, which docker/sql/server.sql creates
 )
 
 var batchSeparator = regexp.MustCompile(`(?mi)^GO\s*$`)

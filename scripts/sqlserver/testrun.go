@@ -16,12 +16,12 @@ type testRun struct {
 	tests   []*test // in the order of their start
 	other   excerpt // output outside any test, such as compiler errors
 	partial []byte  // an incomplete line
-	err     error   // of the command
+	err     error   // the command's error
 }
 
 type test struct {
 	name   string
-	status status // failed until it ends otherwise
+	status status // failed until the test reports another result
 	output excerpt
 }
 

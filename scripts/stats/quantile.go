@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Quantile interpolates between the two values nearest to q, which is from 0
-// to 1. sorted is in rising order; without values the answer is 0.
+// Quantile interpolates between the two values nearest to q, which is from 0 to
+// 1. sorted is in ascending order; without values the result is 0.
 func Quantile[T ~int64 | ~float64](sorted []T, q float64) T {
 	if len(sorted) == 0 {
 		return 0

@@ -38,9 +38,9 @@ type client struct {
 	report clientReport
 
 	// Shared with the worker:
-	busy  atomic.Bool   // it writes in transactions, one after the other
-	wake  chan struct{} // when it becomes busy
-	round atomic.Int64  // in which its last acknowledged write began
+	busy  atomic.Bool   // the client runs write transactions back to back
+	wake  chan struct{} // signaled when the client becomes busy
+	round atomic.Int64  // the round in which its last acknowledged write began
 }
 
 func (c *client) connect(ctx context.Context) bool {

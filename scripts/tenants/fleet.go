@@ -27,7 +27,7 @@ admin: {users: [{user: %s, password: %s, roles: [admin]}]}
 
 const (
 	operator      = "operator"
-	restartedNode = nodes - 1 // from 0; the console is on node 0
+	restartedNode = nodes - 1 // node index, from 0; the console is on node 0
 )
 
 // fleet is the nodes, their Redis and their directory file.
@@ -129,7 +129,7 @@ func (f *fleet) console(ctx context.Context, node int, command string) (all []ma
 	return all, errors.Join(err, rows.Err(), rows.Close())
 }
 
-// usage is what a node's process reports about itself.
+// usage is the resource use that a node's process reports.
 type usage struct {
 	clients        int
 	resident, peak float64 // bytes

@@ -15,7 +15,7 @@ type writeID struct{ client, seq int }
 type event struct {
 	writeID
 	bucket    int
-	database  string // the connection's current one
+	database  string // the connection's current database
 	committed bool   // false: executed in a transaction that is still open
 }
 
@@ -38,14 +38,14 @@ func (j *journal) snapshot() []event {
 	return slices.Clip(j.events)
 }
 
-// evidence is all that the judge sees.
+// evidence is the complete input of judge.
 type evidence struct {
 	plan
 	events    []event
 	peaks     []int          // most TCP connections at each bucket's server
 	limit     int            // max_connections
 	reports   []clientReport // by client
-	restarted int            // the node, from 0
+	restarted int            // index of the restarted node, from 0
 }
 
 // A rule is one pass condition.

@@ -15,15 +15,15 @@ func tenantName(tenant int) string { return fmt.Sprintf("tenant_%06d", tenant) }
 // clientSpec describes one client. Its ID is its index in the plan.
 type clientSpec struct {
 	ID, Tenant int
-	Node       int           // from 0
+	Node       int           // node index, from 0
 	Moves      bool          // its tenant moves
-	Offset     time.Duration // of its writes within the interval
+	Offset     time.Duration // time of the client's write within each interval
 }
 
 // A move takes a tenant from one bucket to another.
 type move struct {
 	tenant, from, to int
-	restart          bool // a node restarts during it
+	restart          bool // a node restarts during the move
 
 	// Lengths of the journal when PAUSE had returned, and before RESUME was sent.
 	paused, resumed int

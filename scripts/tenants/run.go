@@ -19,9 +19,9 @@ type phase struct {
 	name     string
 	duration time.Duration
 	sample
-	logins        int // at the servers
+	logins        int // logins counted at the servers
 	before, after [nodes]usage
-	load          string // the machine's load average at its end
+	load          string // the machine's load average at the end of the phase
 }
 
 type result struct {
@@ -40,7 +40,7 @@ type scenario struct {
 	servers  *servers
 	fleet    *fleet
 	workers  workers
-	mapping  []int // as in the directory file
+	mapping  []int // each tenant's bucket, as in the directory file
 	progress io.Writer
 }
 

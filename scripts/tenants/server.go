@@ -106,7 +106,7 @@ type session struct {
 	*tsql.Session
 	server                  bucketEngine
 	loginDatabase, database string
-	transaction             uint64 // of uncommitted
+	transaction             uint64 // the transaction that the uncommitted events belong to
 	uncommitted             []event
 }
 
@@ -165,7 +165,7 @@ func (s *session) Execute(ctx context.Context, proc string, params []tsql.Param,
 	e := event{writeID: id, bucket: s.server.bucket, database: s.database, committed: s.Transaction() == 0}
 	s.server.shared.journal.add(e)
 	if !e.committed {
-		if s.transaction != s.Transaction() { // the earlier one was rolled back
+		if s.transaction != s.Transaction() { // the earlier transaction was rolled back
 			s.transaction, s.uncommitted = s.Transaction(), nil
 		}
 		s.uncommitted = append(s.uncommitted, e)

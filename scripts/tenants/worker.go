@@ -31,16 +31,16 @@ const (
 	opConnect operation = "connect" // log all clients in
 	opStart   operation = "start"   // begin to write
 	opRound   operation = "round"   // wait until each client has begun and finished a write
-	opBusy    operation = "busy"    // make a tenant's clients busy, then as opRound for them
-	opRelax   operation = "relax"   // as opRound for a tenant's clients, which are then no longer busy
+	opBusy    operation = "busy"    // make a tenant's clients busy, then wait for them as opRound does
+	opRelax   operation = "relax"   // wait for a tenant's clients as opRound does, then end their busy mode
 	opSample  operation = "sample"  // return the counts since the last sample
 	opStop    operation = "stop"    // disconnect and return the clients' reports
 )
 
 type command struct {
 	Op     operation
-	Setup  workerSetup // of opConnect
-	Tenant int         // of opBusy and opRelax
+	Setup  workerSetup // argument of opConnect
+	Tenant int         // argument of opBusy and opRelax
 }
 
 type workerSetup struct {
@@ -51,7 +51,7 @@ type workerSetup struct {
 
 type sample struct {
 	Writes    int
-	Latencies []time.Duration // of tenants that do not move
+	Latencies []time.Duration // write latencies of tenants that do not move
 	Errors    map[string]int
 }
 
@@ -152,7 +152,7 @@ func setBusy(clients []*client, busy bool) {
 }
 
 // awaitWrites waits until each client has an acknowledged write that began after the call.
-// It returns what went wrong, or "".
+// It returns a description of the failure, or "".
 func (w *worker) awaitWrites(ctx context.Context, clients []*client) string {
 	round, left := w.round.Add(1), slices.Clone(clients)
 	if rig.Eventually(ctx, w.Patience, func() bool {

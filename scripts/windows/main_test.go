@@ -14,7 +14,8 @@ import (
 	"sluice.internal/sluice.git/scripts/rig"
 )
 
-// patience only turns a hang into a failure. Sluice's own timeouts are set to it too.
+// patience is a generous timeout that only turns a hang into a failure. Sluice's own
+// timeouts are set to it too.
 const patience = 3 * time.Minute
 
 const (

@@ -66,8 +66,8 @@ func connectionString(server *sandbox.Server) string {
 	return fmt.Sprintf("Server=127.0.0.1,%d;Database=%s;User Id=%s;Password=%s", server.Addr().(*net.TCPAddr).Port, database, user, password)
 }
 
-// adapt edits what sluice init wrote: the node listens on loopback, and no timeout
-// expires on a slow machine.
+// adapt edits the files that sluice init wrote: the node listens on loopback, and
+// no timeout expires on a slow machine.
 func (s *site) adapt(t *testing.T) {
 	long := patience.String()
 	s.set(t, rig.Settings{

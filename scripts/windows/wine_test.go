@@ -86,7 +86,7 @@ func (w *wine) awaitBoot(t *testing.T) {
 		return err == nil
 	}))
 	definition, library := filepath.Join(w.dir, "shim.def"), w.native(`C:\windows\system32\bcryptprimitives.dll`)
-	if _, err := os.Stat(library); err == nil { // a later Wine
+	if _, err := os.Stat(library); err == nil { // later versions of Wine include the library
 		return
 	}
 	check(t, os.WriteFile(definition, []byte(randomShim), 0o600))
@@ -120,7 +120,7 @@ func (w *wine) run(t *testing.T, program string, args ...string) (output string,
 	return output, status
 }
 
-// try is run for goroutines other than the test's.
+// try is like run, but returns an error, for use outside the test's goroutine.
 func (w *wine) try(ctx context.Context, program string, args ...string) (output string, status int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*patience)
 	defer cancel()

@@ -39,7 +39,7 @@ func main() {
 	}
 }
 
-// limits bounds what is written for one connection.
+// limits bounds how much traffic is recorded for one connection.
 type limits struct {
 	messages int // per connection, both directions together
 	packets  int // per message

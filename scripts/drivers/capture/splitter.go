@@ -11,7 +11,7 @@ const headerSize = 8
 // message is one TDS message as it was on the wire, packet headers included.
 type message struct {
 	side string // "client" or "server"
-	raw  []byte // at most the packets that the limit allows, so it may lack its end
+	raw  []byte // truncated after the maximum number of packets
 }
 
 // typeName names the packet type (MS-TDS 2.2.3.1.1).
@@ -49,11 +49,11 @@ type splitter struct {
 	maxPackets int
 	save       func(message) error
 
-	header  []byte // of the packet that is being read
-	left    int    // bytes of its payload still to come
+	header  []byte // header of the packet that is being read
+	left    int    // payload bytes of that packet not yet read
 	current []byte // the message so far
-	packets int    // of the message so far
-	off     bool   // no longer TDS
+	packets int    // number of packets in the message so far
+	off     bool   // the stream is no longer TDS, so recording has stopped
 }
 
 func newSplitter(side string, maxPackets int, save func(message) error) *splitter {
@@ -122,7 +122,7 @@ func (s *splitter) keep(p []byte) {
 	}
 }
 
-// knownType tells a TDS packet from a TLS record, whose types are 0x14..0x17.
+// knownType distinguishes a TDS packet from a TLS record, whose types are 0x14..0x17.
 func knownType(t byte) bool {
 	return t >= 0x01 && t <= 0x12
 }

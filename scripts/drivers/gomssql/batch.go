@@ -10,13 +10,13 @@ import (
 	"github.com/golang-sql/sqlexp"
 )
 
-// queryer is what *sql.Conn, *sql.DB, *sql.Tx and *sql.Stmt wrappers share.
+// queryer is the interface that *sql.Conn, *sql.DB, *sql.Tx and *sql.Stmt wrappers share.
 type queryer interface {
 	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)
 }
 
-// report runs a batch and renders everything the server answered in the order
-// it came: result sets, row counts, messages and errors.
+// report runs a batch and renders the whole response in order: result sets, row
+// counts, messages and errors.
 func report(ctx context.Context, q queryer, text string, args ...any) (string, error) {
 	messages := &sqlexp.ReturnMessage{}
 	rows, err := q.QueryContext(ctx, text, append(args, messages)...)

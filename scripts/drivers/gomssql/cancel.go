@@ -32,8 +32,8 @@ const (
 
 // cancelWait runs a long query, cancels it and fails if that takes too long.
 func cancelWait(ctx context.Context, c *sql.Conn) error {
-	// The driver keeps its connection after a cancel, not after a deadline, which
-	// it takes for a network error.
+	// The driver keeps its connection after a cancel, not after a deadline, which it
+	// treats as a network error.
 	short, stop := context.WithCancel(ctx)
 	defer stop()
 	timer := time.AfterFunc(cancelAfter, stop)
@@ -106,7 +106,7 @@ func cancelInTransaction(ctx context.Context, e endpoint) (string, error) {
 	})
 }
 
-// cancelDeadline lets a deadline end a long query; the pool then goes on.
+// cancelDeadline lets a deadline end a long query; the pool must remain usable.
 func cancelDeadline(ctx context.Context, e endpoint) (string, error) {
 	db, err := sql.Open("sqlserver", e.dsn(nil))
 	if err != nil {

@@ -16,7 +16,7 @@ type endpoint struct {
 	password   string
 	database   string
 
-	// user2, password2 and database2 name a second login that lands in another
+	// user2, password2 and database2 name a second login that connects to another
 	// database (behind a proxy: another server). Empty when there is none.
 	user2, password2, database2 string
 
@@ -102,7 +102,7 @@ func (e endpoint) setMode(q url.Values, mode string) {
 	q.Set("TrustServerCertificate", "true")
 }
 
-// hasMode reports whether the endpoint takes logins in this encryption mode.
+// hasMode reports whether the endpoint accepts logins in this encryption mode.
 func (e endpoint) hasMode(mode string) bool { return slices.Contains(e.modes, mode) }
 
 // missing returns the first of the needed capabilities that the endpoint lacks, or "".

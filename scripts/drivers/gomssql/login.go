@@ -8,7 +8,7 @@ import (
 	"net/url"
 )
 
-// loginCases log in, in every way that must work and in those that must not.
+// loginCases test the logins that must succeed and those that must fail.
 func loginCases() []testCase {
 	var cases []testCase
 	for _, mode := range knownModes {
@@ -54,7 +54,7 @@ func loginCases() []testCase {
 	)
 }
 
-// loginAndAsk logs in and asks where it landed.
+// loginAndAsk logs in and queries which database it has reached.
 func loginAndAsk(ctx context.Context, dsn string) (string, error) {
 	return withConn(ctx, dsn, func(c *sql.Conn) (string, error) {
 		return report(ctx, c, "SELECT DB_NAME() AS db, 1 AS one")
@@ -92,7 +92,7 @@ func loginSecondUser(ctx context.Context, e endpoint) (string, error) {
 }
 
 // loginPacketSize logs in with a packet size and moves enough data both ways to
-// need several packets of it.
+// need several packets.
 func loginPacketSize(size string) func(context.Context, endpoint) (string, error) {
 	return func(ctx context.Context, e endpoint) (string, error) {
 		dsn := e.dsn(func(_ *url.URL, q url.Values) { q.Set("packet size", size) })

@@ -138,8 +138,8 @@ func poolSameSession(ctx context.Context, e endpoint) (string, error) {
 	return fmt.Sprintf("%d session in 20 uses", len(seen)), nil
 }
 
-// leakedHandle prepares a statement, leaves without freeing it and tries its
-// handle from a new connection.
+// leakedHandle prepares a statement, disconnects without freeing it and tries
+// its handle from a new connection.
 func leakedHandle(ctx context.Context, e endpoint) (string, error) {
 	var handle sql.NullInt32
 	if _, err := withConn(ctx, e.dsn(nil), func(c *sql.Conn) (string, error) {

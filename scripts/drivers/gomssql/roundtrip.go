@@ -116,7 +116,7 @@ func manyParameters(ctx context.Context, e endpoint) (string, error) {
 	})
 }
 
-// letters makes a text of n ASCII characters without a short period.
+// letters returns n ASCII characters with no short repeating sequence.
 func letters(n int) string {
 	b := make([]byte, n)
 	x := uint32(1)
@@ -127,7 +127,7 @@ func letters(n int) string {
 	return string(b)
 }
 
-// pattern makes n bytes without a short period.
+// pattern returns n bytes with no short repeating sequence.
 func pattern(n int) []byte {
 	b := make([]byte, n)
 	x := uint32(7)

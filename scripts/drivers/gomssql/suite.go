@@ -12,7 +12,7 @@ import (
 // caseTimeout bounds one case; a case that hangs is a failure, not a hung run.
 const caseTimeout = 300 * time.Second
 
-// testCase is one line of the output.
+// testCase is one driver test, which produces one line of output.
 type testCase struct {
 	name  string
 	needs []string // capabilities without which the case is skipped

@@ -39,7 +39,7 @@ func BlamesSluice(alert string) bool {
 // Scrape returns the values of a node's series, by name with labels. Nodes count from 0.
 type Scrape func(ctx context.Context, node int) (map[string]float64, error)
 
-// History has the metrics of each scrape and node. They are nil if the node did not respond.
+// History has the metrics of each scrape and node. An entry is nil if the node did not respond.
 type History [][]map[string]float64
 
 // Record scrapes the nodes until ctx ends.
@@ -73,7 +73,7 @@ func (h History) series(rules string) (input []map[string]string) {
 	for at, pages := range h {
 		for node, page := range pages {
 			if page == nil && !started[node] {
-				continue // a spare node is not lost
+				continue // a spare node that has not started must not count as down
 			}
 			started[node] = true
 			add := func(series string, v float64) {

@@ -29,7 +29,7 @@ func (m Machine) String() string {
 // A Stamp identifies the run that produced a result. Embed it in a JSON result.
 type Stamp struct {
 	Command string    `json:"command"`
-	Commit  string    `json:"commit"` // of the checkout, even if the command names another binary
+	Commit  string    `json:"commit"` // HEAD of the checkout, even if the command names another binary
 	Dirty   bool      `json:"dirty"`  // there were uncommitted changes outside docs/results
 	Time    time.Time `json:"time"`
 	Machine Machine   `json:"machine"`

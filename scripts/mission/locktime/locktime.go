@@ -18,11 +18,11 @@ const (
 	LongSeconds = "lock_held_long_seconds"
 )
 
-// Long is the duration from which a hold also counts in LongSeconds. On a busy machine, the
-// holder has then usually been preempted.
+// Long is the threshold from which the time that a lock was held also counts in LongSeconds.
+// On a busy machine, the holder has then usually been preempted.
 const Long = 500 * time.Microsecond
 
-// totals are those of all mutexes with one declaration.
+// totals are the sums over all mutexes that share a declaration.
 type totals struct{ instances, held, long atomic.Int64 }
 
 var (

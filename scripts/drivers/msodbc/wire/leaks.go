@@ -41,7 +41,7 @@ func leakCases() []testCase {
 				return said, fmt.Errorf("leaving: %w", err)
 			}
 			text, err := with(true, leak.look)
-			text, _, _ = strings.Cut(text, " status(") // servers differ in whether an error has one
+			text, _, _ = strings.Cut(text, " status(") // servers differ in whether an error comes with a return status
 			return text, err
 		}})
 	}

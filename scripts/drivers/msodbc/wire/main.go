@@ -12,7 +12,7 @@ import (
 
 type testCase struct {
 	name  string
-	needs string // a capability, or nothing
+	needs string // a required capability, or ""
 	run   func() (string, error)
 }
 

@@ -67,7 +67,7 @@ func (st *statement) run(declared, sql string, values ...param) error {
 		old = out(st.handle)
 	}
 	if sql == st.text && strings.HasPrefix(sql, "SELECT") {
-		options = noMetadata // known from the run before
+		options = noMetadata // the columns are known from the previous execution
 	}
 	said, err := st.call(tds.ProcPrepExec, options, append([]param{old, text(declared), text(sql)}, values...)...)
 	if err == nil && strings.Contains(said, "message(") {

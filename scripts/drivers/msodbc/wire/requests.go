@@ -12,7 +12,7 @@ import (
 
 const state = "SELECT @@TRANCOUNT AS depth, COUNT(*) AS n FROM drv_wire"
 
-// steps runs requests in order and joins what they show.
+// steps runs requests in order and joins their output.
 func steps(list ...func() (string, error)) (string, error) {
 	var seen []string
 	for _, step := range list {

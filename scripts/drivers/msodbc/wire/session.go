@@ -15,17 +15,17 @@ import (
 	"sluice.internal/sluice.git/tds/tdstest"
 )
 
-// session is a connection as the driver keeps it.
+// session is a connection with the state that the driver keeps for it.
 type session struct {
 	*tdstest.Client
 	autocommit bool
-	worked     bool    // since the transaction began
-	handle     int32   // of the statement prepared last
-	outputs    []int32 // of the last response
+	worked     bool    // a request was sent since the transaction began
+	handle     int32   // handle of the most recently prepared statement
+	outputs    []int32 // output parameters of the last response
 }
 
 // connect logs in as the driver does. With autocommit off, which is the default
-// of most Python packages over it, it begins a transaction at once.
+// of most Python packages built on the driver, it begins a transaction at once.
 func connect(autocommit bool) (*session, error) {
 	c, err := tdstest.Dial(net.JoinHostPort(os.Getenv("TDS_HOST"), os.Getenv("TDS_PORT")))
 	if err != nil {
@@ -35,7 +35,7 @@ func connect(autocommit bool) (*session, error) {
 		return nil, errors.Join(err, c.Close())
 	}
 	cfg := tdstest.ClientConfig{
-		Encryption: tds.EncryptOff,                                                      // Encrypt=no: the login alone
+		Encryption: tds.EncryptOff,                                                      // Encrypt=no: only the login is encrypted
 		TLS:        &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12}, //nolint:gosec // TrustServerCertificate=yes
 		Login: tds.Login7{
 			Version: tds.V74, OptionFlags1: 0xE0, OptionFlags2: 0x03, ClientLCID: 0x409,
@@ -112,7 +112,7 @@ func (s *session) call(proc tds.ProcID, options uint16, params ...param) (string
 	return s.answer()
 }
 
-// param is an int, an output of that type, or text.
+// param is an RPC parameter: an int, an int output, or text.
 type param struct {
 	n    int32
 	null bool
@@ -198,7 +198,7 @@ func (s *session) render(b []byte) (string, error) {
 	return strings.Join(seen, " "), nil
 }
 
-// output reads a RETURNVALUE, of which all are ints here.
+// output parses a RETURNVALUE token. All output parameters in this program are ints.
 func (s *session) output(b []byte) (text string, rest []byte, err error) {
 	const fixed = 2 + 1 + 1 + 4 + 2 + 2 + 1 // ordinal, length of the name, status, user type, flags, type, length
 	if len(b) < fixed || len(b) < fixed+2*int(b[2]) {
