@@ -3,6 +3,9 @@ package routing
 import (
 	"cmp"
 	"fmt"
+	"iter"
+	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -51,7 +54,7 @@ func Compare(old, next *Table) Changes {
 		}
 	}
 	if old.Directory != nil {
-		for name := range old.Directory.Mapping.All {
+		for name := range affectedNames(old, next) {
 			known(WithName(configs.Login{}, cfg.Directory.Key, name), configs.ByDirectory)
 		}
 	}
@@ -61,6 +64,16 @@ func Compare(old, next *Table) Changes {
 		}
 	}
 	return c.Changes
+}
+
+// affectedNames yields the names of old's directory that next may route differently. A moving tenant
+// waits for the reload, so the usual one, which changes only entries, does not resolve every name.
+func affectedNames(old, next *Table) iter.Seq2[string, string] {
+	a, b := old.Router.Config(), next.Router.Config()
+	if next.Directory != nil && a.Directory.Key == b.Directory.Key && maps.Equal(old.servers, next.servers) && reflect.DeepEqual(a.Routes, b.Routes) {
+		return old.Directory.Mapping.ChangedIn(next.Directory.Mapping)
+	}
+	return old.Directory.Mapping.All
 }
 
 type comparison struct {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"testing"
@@ -70,6 +71,16 @@ func TestCompare(t *testing.T) {
 		if got.Moved != tc.moved || got.FallBack != tc.fallBack || got.Check(tc.fallBack) != nil || (got.Check(9) == nil) != (tc.fallBack == 0) {
 			t.Errorf("%s: %+v", name, got)
 		}
+	}
+}
+
+func TestCompareChangedEntries(t *testing.T) {
+	old, next := start(t, tenants, nil, nil), start(t, "x,sql2\ny,sql2\nnew,sql2\n", nil, nil)
+	if got := Compare(old, next); got.Moved != 2 || got.FallBack != 1 {
+		t.Errorf("x moves and z falls back: %+v", got)
+	}
+	if got := maps.Collect(affectedNames(old, next)); !maps.Equal(got, map[string]string{"x": "sql1", "z": "sql2"}) {
+		t.Errorf("resolved names: %v", got)
 	}
 }
 

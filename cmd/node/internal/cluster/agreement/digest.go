@@ -26,9 +26,17 @@ const (
 	directoryShards = 64
 )
 
-func hash(parts ...string) uint64 {
+func hash(parts ...string) uint64 { return hashFolded(configs.FoldName(strings.Join(parts, "\x00"))) }
+
+// hashFolded is hash for parts that are already folded. It does not allocate.
+func hashFolded(parts ...string) uint64 {
 	h := fnv.New64a()
-	_, _ = h.Write([]byte(configs.FoldName(strings.Join(parts, "\x00")))) // writing to a hash never fails
+	for i, part := range parts {
+		if i > 0 {
+			_, _ = h.Write([]byte{0})
+		}
+		_, _ = h.Write([]byte(part)) // writing to a hash never fails
+	}
 	return h.Sum64()
 }
 
@@ -71,8 +79,9 @@ func digestOf(t *routing.Table) Digest {
 	}
 	shards := make([]uint64, directoryShards)
 	if t.Directory != nil {
+		key := configs.FoldName(string(c.Directory.Key))
 		for name, id := range t.Directory.Mapping.All {
-			shards[mix(hash(name))%directoryShards] += mix(hash(string(c.Directory.Key), name, target(id)))
+			shards[mix(hashFolded(name))%directoryShards] += mix(hashFolded(key, name, target(id)))
 		}
 	}
 	defaultID := c.DefaultBucket

@@ -108,6 +108,17 @@ func (m *Mapping) Count(bucket string) int {
 	return 0
 }
 
+// ChangedIn is like All, but omits the names that next lists with the same bucket.
+func (m *Mapping) ChangedIn(next *Mapping) iter.Seq2[string, string] {
+	return func(yield func(name, bucket string) bool) {
+		for name, bucket := range m.All {
+			if e, found := next.entries[name]; (!found || next.buckets[e.bucket] != bucket) && !yield(name, bucket) {
+				return
+			}
+		}
+	}
+}
+
 // Changes counts the differences between two mappings. A name that loses its bucket is removed.
 type Changes struct{ Added, Moved, Removed int }
 

@@ -55,14 +55,15 @@ func (m *Mapping) checksum() (sum uint32) {
 }
 
 func (m *Mapping) encode(to io.Writer, source string, read time.Time) error {
-	w := bufio.NewWriter(to)
+	w := bufio.NewWriterSize(to, 64<<10)
 	h := savedHeader{savedVersion, source, read, m.buckets[1:], m.Len(), m.Missing(), m.checksum()}
 	if h.Missing > 0 {
 		h.Version = savedVersionMissing
 	}
 	err := json.NewEncoder(w).Encode(h)
 	for name, e := range m.entries {
-		fmt.Fprintf(w, "%d\t%s\n", e.bucket, name) // Flush returns the error
+		line := append(strconv.AppendInt(w.AvailableBuffer(), int64(e.bucket), 10), '\t')
+		_, _ = w.Write(append(append(line, name...), '\n')) // Flush returns the error
 	}
 	for name, bucket := range m.missing {
 		fmt.Fprintf(w, "%s\t%s\n", bucket, name)

@@ -84,7 +84,7 @@ func (s *State) accept(m, previous *Mapping, c *configs.Config) error {
 			return err
 		}
 	}
-	if previous != nil && (changes != (Changes{}) || previous.Missing() > 0) {
+	if previous != nil && (previous != s.Mapping || changes.Removed > 0 || previous.Missing() > 0) {
 		if err := m.keepFrom(previous, c); err != nil {
 			return err
 		}
