@@ -108,13 +108,10 @@ func (p *service) badRequest(detail string) *refusal.Error {
 func (p *service) runBatch(dst []byte, text string, done tds.Token) ([]byte, func()) {
 	v := p.conn.Version()
 	a := p.operator.Run(text)
-	dones := len(a.Results)
-	if a.Err != nil {
-		dones++
-	}
+	dones := len(a.Results) // an error, which may arise below, adds a last one
 	end := func(d tds.Done) {
 		dones--
-		if d.Kind = done; dones > 0 || done != tds.TokenDone {
+		if d.Kind = done; dones > 0 || dones == 0 && a.Err != nil || done != tds.TokenDone {
 			d.Status |= tds.DoneMore
 		}
 		dst = d.Append(dst, v)
